@@ -2,9 +2,12 @@
 # and Maven, and image needs Docker; the others say what else they need.
 
 BROKERS ?= 1
-# A bare `make test` is for a machine of any size: packages one per core, and
-# a limit that only a test that hangs meets.
+# Only a test that hangs meets this limit, on a machine of any size.
 TESTFLAGS ?= -timeout 30m
+# The packages that wait longest for real processes come first, so that the others run meanwhile.
+PKG ?= ./tests/integration ./tests/secrecy ./...
+# Two packages share each core, since many tests wait. `make lint` runs go vet, so go test need not.
+GOTEST := go test -vet=off -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
 FUZZTIME ?= 10000x
 
 # What runs again on a real Kafka: all that speaks to the log.
@@ -59,11 +62,19 @@ attacks-long: ## the attacks that `make test` skips: all floods, and a liar duri
 	DSV_TEST_LONG=1 go test -count=1 -v -run 'Floods|OneLiar' ./tests/attacks
 
 .PHONY: test
-test: ## all tests that need nothing but Go
-	go test $(TESTFLAGS) ./...
+test: ## the short form of all tests that need nothing but Go; PKG=./internal/meta runs one package
+	$(GOTEST) $(TESTFLAGS) $(PKG)
+
+.PHONY: test-long
+test-long: ## the long forms, and all suites that CI leaves out (root on Debian)
+	.ci/long
+
+.PHONY: test-compat
+test-compat: ## programs and data of earlier releases still work (needs the git history)
+	DSV_TEST_COMPAT=1 $(GOTEST) -count=1 -timeout 30m ./tests/compat ./tests/upgrade
 
 .PHONY: race
-race: ## the same under the race detector
+race: ## `make test` under the race detector
 	CGO_ENABLED=1 go test -race -timeout 30m ./...
 
 .PHONY: fuzz
@@ -124,7 +135,7 @@ test-kafka: ## the integration suite on a real Apache Kafka (JDK 17, Maven); BRO
 	trap '$(KAFKACTL) down --dir "$$dir" || true; rm -rf "$$dir"' EXIT; \
 	env=$$($(KAFKACTL) up --brokers $(BROKERS) --dir "$$dir"); eval "$$env"; \
 	echo "on Apache Kafka at $$DSV_TEST_KAFKA"; \
-	go test -count=1 -timeout 30m $(KAFKASUITE)
+	go test -vet=off -count=1 -timeout 60m $(KAFKASUITE)
 
 .PHONY: test-s3
 test-s3: ## backups on a real S3 service; builds versitygw, unless VERSITYGW names it

@@ -23,12 +23,14 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // A keeper that is started without any argument but its address stays within 64 MB under
 // a flood, and answers its nodes. Strangers open connections and say nothing, or show
 // certificates of 200 kB; 20 nodes send endless bodies on as many connections as they get.
 func TestKeeperUnderAFlood(t *testing.T) {
+	long.Only(t)
 	ca, err := identity.NewCA("prod", time.Hour)
 	if err != nil {
 		t.Fatal(err)

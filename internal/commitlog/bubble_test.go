@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,21 +14,19 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/tests/faults"
+	"github.com/dsvault/dsv/tests/long"
 	"github.com/dsvault/dsv/tests/memnet"
 )
 
 // brokers is the host of the embedded brokers; each Log has a host of its own.
 const brokers = "127.0.0.1"
 
-// A stretch (an hour if DSV_TEST_LONG is set) of a cluster of five on a network in memory, with delays, cuts, broken
+// A stretch (an hour in the long form) of a cluster of five on a network in memory, with delays, cuts, broken
 // connections, leader moves and stops of the brokers: every record that was
 // acknowledged is read by all, at its offset, and all read the same.
 func TestSimulated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		minutes := 6
-		if os.Getenv("DSV_TEST_LONG") != "" {
-			minutes = 60
-		}
+		minutes := long.Choose(6, 60)
 		begin := time.Now()
 		b, network := memBrokers(t, 3)
 		w := &world{t: t, cfg: newConfig(b.Addrs()), broker: b}

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/tests/kafka"
+	"github.com/dsvault/dsv/tests/long"
 	"github.com/google/go-cmp/cmp"
 )
 
@@ -21,9 +22,7 @@ import (
 // what was acknowledged is there, at its offset, and all read the same. What the
 // client sent again after a lost acknowledgement may be there twice.
 func TestKilledKafka(t *testing.T) {
-	if os.Getenv("DSV_TEST_LONG") == "" {
-		t.Skip("takes minutes: DSV_TEST_LONG is not set")
-	}
+	long.Only(t)
 	c, err := kafka.Load(os.Getenv("DSV_TEST_KAFKA_DIR"))
 	if err != nil {
 		t.Skip("needs a real Kafka: DSV_TEST_KAFKA_DIR is not set")

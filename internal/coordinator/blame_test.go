@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // These tests hold that a node blames nobody who is not at fault, does not bury its log, and bounds the work for a caller.
@@ -44,6 +45,7 @@ func (b *sharedBuffer) Write(p []byte) (int, error) { b.Lock(); defer b.Unlock()
 
 // A hole that is put off for ten minutes, since a holder has no store, is not tried each second.
 func TestPutOff(t *testing.T) {
+	long.Only(t)
 	log := new(sharedBuffer)
 	bubble(t, core.Options{Nodes: 6, Strangers: 1, Repair: true, Log: log}, func(t *testing.T, c *core.Cluster) {
 		c.Nodes[4].Stop()

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // One bit of an old revocation is changed on the broker's disk. A node with an empty disk misses the
@@ -169,6 +170,7 @@ func TestASpoiledLogWithoutTheOldJoins(t *testing.T) {
 // Two of four nodes fill empty disks from the same spoiled log. That they agree makes neither whole. And where they
 // hear only each other, an old store must stay.
 func TestNewStoresDoNotConfirmEachOther(t *testing.T) {
+	long.Only(t)
 	for _, apart := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := core.New(t, core.Options{Disk: true, Repair: true, Nodes: 4, Quorum: dsv.Quorum{N: 4, K: 2, W: 3}})

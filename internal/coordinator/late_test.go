@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // A caller repeats a write whose outcome is unknown, and is refused. The first try must not take effect later.
@@ -128,6 +129,7 @@ func TestPositionIsAsNewAsTheContent(t *testing.T) {
 
 // After a long scan in which no helper was of use, repair goes on soon.
 func TestRepairAfterAFruitlessScan(t *testing.T) {
+	long.Only(t)
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		a := c.Nodes[0]
 		c.Nodes[4].Stop()

@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // Who may only read cannot fill the log: the holders answer. Only an instant that the log's
@@ -98,6 +99,7 @@ func TestListBesideALargeBatch(t *testing.T) {
 // A holder names no more than so many staged transactions. The reader does not take the others
 // for decided.
 func TestMoreStagedThanNamed(t *testing.T) {
+	long.Only(t)
 	bubble(t, tight, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "old")
 		c.CutLog(1)

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // slowNames stands for a large store: each scan of names takes a while. With versions, those of versions do instead.
@@ -65,6 +66,7 @@ func warnings(c *core.Cluster, n *core.Node) string {
 
 // A count may begin when only the control topic has the second theft. It finds nothing, and must not pass for an all-clear, then or later.
 func TestCountBeforeThePartitionHasTheTheft(t *testing.T) {
+	long.Only(t)
 	bubble(t, core.Options{Nodes: 7, Quorum: dsv.Quorum{K: 3, N: 5, W: 4}, Repair: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		s := slowed(n)
@@ -115,6 +117,7 @@ func TestCountFromBeforeATheft(t *testing.T) {
 
 // Strict lists of one token, while the partition gets writes: those that fit into the time must be answered.
 func TestStrictListsAtOnce(t *testing.T) {
+	long.Only(t)
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, ns := c.Nodes[0], path("K").NS
 		s := slowed(n)
@@ -160,6 +163,7 @@ func deletedNames(c *core.Cluster, n *core.Node, ns dsv.Namespace) {
 
 // Whatever looks through names waits for its token's turn, and ends with its request. Reads of secrets do not wait, and watches have turns of their own.
 func TestScansTakeTurns(t *testing.T) {
+	long.Only(t)
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, ns := c.Nodes[0], path("K").NS
 		s, page := slowed(n), dsv.ListOptions{Limit: 1000, Consistency: dsv.Local}
@@ -232,6 +236,7 @@ func TestAWriterDoesNotTakeAnotherTokensTurn(t *testing.T) {
 
 // The time ends in the middle of a long history. Its first pages are no answer: they lack the live version.
 func TestShardsOfAHistoryThatIsCutShort(t *testing.T) {
+	long.Only(t)
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		s := slowed(n)

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/faults"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 func seenAt(n *core.Node, how int) string {
@@ -37,6 +38,7 @@ func seenAt(n *core.Node, how int) string {
 
 // Each kind of change, each kind of strict read, at a node that lags; also after a JOIN that it has not read.
 func TestEachReadAtALaggingNode(t *testing.T) {
+	long.Only(t)
 	for how := range 6 {
 		for _, mode := range []int{0, 1 + how%2} {
 			bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
@@ -67,6 +69,7 @@ func TestEachReadAtALaggingNode(t *testing.T) {
 
 // A counter by if_version and idempotency keys, retried at other nodes, while nodes crash and join.
 func TestCounterBesideCrashes(t *testing.T) {
+	long.Only(t)
 	for _, seed := range []uint64{11} {
 		bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 			put(t, c.Nodes[0], "K", "1")
@@ -299,6 +302,7 @@ func TestSettingsStoppedOnTwo(t *testing.T) {
 
 // Honest large reads, many at once, with one holder off, are not refused by the bound on unread answers.
 func TestManyLargeReads(t *testing.T) {
+	long.Only(t)
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		put(t, n, "K", string(make([]byte, 1<<20)))

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // These tests hold that a caller's share does not stop the caller himself.
@@ -31,6 +32,7 @@ func cutTheFifth(c *core.Cluster) {
 
 // One honest node of five has a fault. One client writes, one request at a time; the log refuses some of them.
 func TestOneFaultyHolderSlowsNoWriter(t *testing.T) {
+	long.Only(t)
 	for _, fault := range []string{"cut", "no log", "no log, and a new token"} {
 		t.Run(fault, func(t *testing.T) {
 			bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
@@ -57,6 +59,7 @@ func TestOneFaultyHolderSlowsNoWriter(t *testing.T) {
 }
 
 func TestACutHolderSlowsNoWriters(t *testing.T) {
+	long.Only(t)
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		put(t, n, "K", "v")

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 const mib = 1 << 20
@@ -103,6 +104,7 @@ func (g *greedy) others(n *core.Node, count int, every time.Duration) {
 }
 
 func TestOneCallerLeavesRoom(t *testing.T) {
+	long.Only(t)
 	const ms, us = time.Millisecond, time.Microsecond
 	manyAtOnce := func(delay time.Duration, each func(*greedy, time.Duration)) func(*greedy) {
 		return func(g *greedy) {
@@ -182,6 +184,7 @@ func TestOneCallerLeavesRoom(t *testing.T) {
 
 // The token hangs up at all five nodes. Reads of others go on, and so does its revocation.
 func TestAReaderAtAllNodesLeavesRoom(t *testing.T) {
+	long.Only(t)
 	withGreedy(t, mib, func(g *greedy) {
 		for i, n := range g.Nodes {
 			for _, o := range g.Nodes[:i] {
@@ -223,9 +226,11 @@ func readerAtTwoSites(t *testing.T, far, size int, every, hangUp time.Duration) 
 
 // The near holders are enough for his reads, and every write needs one of the far ones.
 func TestAReaderLeavesRoomOnFarLinks(t *testing.T) {
+	long.Only(t)
 	readerAtTwoSites(t, 2, mib, 40*time.Millisecond, 0)
 }
 
 func TestSmallReadsThatAreGivenUpLeaveRoom(t *testing.T) {
+	long.Only(t)
 	readerAtTwoSites(t, 4, 12000, 500*time.Microsecond, 250*time.Microsecond)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/dev"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // cluster starts five nodes in one process and gives an operator's session on
@@ -157,6 +158,7 @@ func wantNames(t *testing.T, c *dev.Cluster) {
 // The broker has lost all. The cluster must start, since dsvctl log rebuild needs the nodes. These end then, and nothing
 // starts them. The next start of the cluster must follow the new log.
 func TestAStartAfterARebuild(t *testing.T) {
+	long.Only(t)
 	opt := dev.Options{Dir: t.TempDir()}
 	if err := errors.Join(cluster(t, opt).Close(), os.RemoveAll(opt.Dir+"/broker-data")); err != nil {
 		t.Fatal(err)

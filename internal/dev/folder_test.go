@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // thief has a store, and believes everybody.
@@ -32,6 +33,7 @@ func (thief) Admit(dsv.NodeID, []byte, []*wire.StoreProof) error {
 // Who has a node's configuration folder, and not its store, gets no connection to any other
 // node. With the store as well the same program gets answers.
 func TestFolderWithoutStore(t *testing.T) {
+	long.Only(t)
 	lay := setup.Layout{Dir: t.TempDir()}
 	c := cluster(t, dev.Options{Dir: lay.Dir})
 	topo, err := setup.LoadTopology(lay.Topology())

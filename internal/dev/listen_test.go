@@ -9,11 +9,13 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/dev"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // TestListensOnLoopbackOnly asks the kernel where this process listens while a
 // cluster runs in it.
 func TestListensOnLoopbackOnly(t *testing.T) {
+	long.Only(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("needs /proc")
 	}

@@ -3,6 +3,8 @@ package dotenv
 import (
 	"strings"
 	"testing"
+
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // faultsWith says what run and render refuse when S is value, and any other secret is "x".
@@ -135,6 +137,7 @@ func TestEncodedBefore(t *testing.T) {
 
 // A secret is followed through lines that grow and lines in a ring, and in good time.
 func TestSecretsBehindManyVariables(t *testing.T) {
+	long.Only(t)
 	for _, text := range []string{
 		"A=secret(S)\n" + strings.Repeat("A=${A}${A}\n", 30) + "U=a${A}",
 		"B=${A}\nA=${B}\nA=secret(S)\nU=a${B}",

@@ -11,9 +11,10 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/long"
 )
 
-var hostileFiles = flag.Int("files", 150, "how many files TestStepsBoundTimeAndMemory makes")
+var hostileFiles = flag.Int("files", long.Choose(25, 150), "how many files TestStepsBoundTimeAndMemory makes")
 
 // busy is the processor time of f: unlike the time of day, other programs do not add to it.
 func busy(f func()) time.Duration {

@@ -11,10 +11,12 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/envfile"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // A job with a fixed idempotency key has lost many races. Once the others are quiet, it must get through.
 func TestTheKeyOfAFileOutlastsRefusals(t *testing.T) {
+	long.Only(t)
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, i := c.Nodes[0], 0
 		run := func(other func()) error {

@@ -13,10 +13,12 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/envfile"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // The bound on work leaves room for the largest files that people have, in every dialect.
 func TestLargeFilesAreRendered(t *testing.T) {
+	long.Only(t)
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		put(t, n, "K", "p@ss word")
@@ -63,6 +65,7 @@ func TestWorkOnAFileEndsWithTheRequest(t *testing.T) {
 
 // Rendering this file without a bound would take minutes. The test needs real time.
 func TestRenderingEnds(t *testing.T) {
+	long.Only(t)
 	c := core.New(t, core.Options{})
 	text := "U=https://h/" + strings.Repeat("a", 65000) + "\nV=${U}?" + strings.Repeat("a=secret(S|default '+'|urlencode)&", 43) + "\n"
 	for i := range 115 {

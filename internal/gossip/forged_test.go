@@ -16,6 +16,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 const (
@@ -117,6 +118,7 @@ func TestForgedAliveIsNotCurrent(t *testing.T) {
 
 // With the gossip key alone: a few packets, once. Twelve minutes later n5 starts anew, as with an empty disk.
 func TestForgedAliveEndsWithItsSender(t *testing.T) {
+	long.Only(t)
 	for name, versions := range map[string]string{"other metadata": trueVersions, "other versions": "\x05\x05\x05\x07\x07\x07"} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 5, func(t *testing.T, g *group) {

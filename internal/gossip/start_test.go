@@ -9,10 +9,12 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // Somebody with the gossip key says that a node is elsewhere, while that starts. It must not take itself for dead.
 func TestAForgedWordAtTheStart(t *testing.T) {
+	long.Only(t)
 	str := func(s string) string { return string([]byte{0xa0 + byte(len(s))}) + s } // MessagePack
 	alive := "\x04\x86" + str("Incarnation") + "\xce\xff\xff\xff\xfe" + str("Node") + str("n1") + str("Addr") + str("\x7f\x00\x00\x09") +
 		str("Port") + "\xcd\x1f\x0a" + str("Meta") + str("0123456789abcdef") + str("Vsn") + str("\x01\x05\x02\x00\x00\x00")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // keepers is a changing set of keepers and the node n1 that uses them.
@@ -141,6 +142,7 @@ func (k *keepers) opens() bool {
 // Keepers are replaced, restarted, silent, more and fewer: the node always gets
 // its key, and no two keepers are ever given one share.
 func TestEveryKeeperHasAShareOfItsOwn(t *testing.T) {
+	long.Only(t)
 	for seed := range uint64(15) {
 		bubble(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 4))
@@ -197,6 +199,7 @@ func TestEveryKeeperHasAShareOfItsOwn(t *testing.T) {
 // often the node stops on the way: after each write the keepers have the key
 // between them.
 func TestTheThresholdChanges(t *testing.T) {
+	long.Only(t)
 	for seed := range uint64(15) {
 		bubble(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 5))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // A keeper that says again and again that it lost its share is never given another one:
@@ -127,6 +128,7 @@ func TestANewKeeperThatLies(t *testing.T) {
 
 // One keeper claims a high generation while the key is made. The others must not be led there.
 func TestAHighClaimLeadsNobody(t *testing.T) {
+	long.Only(t)
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
 		if _, err := w.k[2].table.claim("n1", maxGeneration-2, "x"); err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 func TestDayZeroThenRestart(t *testing.T) {
@@ -224,6 +225,7 @@ func TestNewKeyWaitsForAllToConfirm(t *testing.T) {
 // A keeper that holds something else counts for nothing. A node that runs puts
 // its own share back and raises an alarm.
 func TestWrongSharesAreLeftOutAndPutRight(t *testing.T) {
+	long.Only(t)
 	flip := func(b []byte, at int) []byte { b[at] ^= 1; return b }
 	lie := func(b []byte, change func(*share)) []byte {
 		s, err := decodeShare(b)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // contenders runs several processes of node n1 with new directories at once.
@@ -89,6 +90,7 @@ func TestTwoBootstrapsOneWinner(t *testing.T) {
 // same one, at most one made it, and the next start finds it or, if nobody had
 // one, makes it.
 func TestBootstrapsCutShortNeverMakeTwoKeys(t *testing.T) {
+	long.Only(t)
 	for seed := range uint64(150) {
 		bubble(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 2))

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 var (
@@ -34,6 +35,7 @@ func (w *world) of(s dsv.KeeperSet) *Client {
 // then as many keepers restart as may: the next process gets the key from those that its
 // disk names, and they are as they should be.
 func TestReshareCutShortAtEachStep(t *testing.T) {
+	long.Only(t)
 	for _, way := range [][2]dsv.KeeperSet{{few, many}, {many, few}, {few, few}} {
 		for last, done := 0, false; !done; last++ {
 			bubble(t, func(t *testing.T) {

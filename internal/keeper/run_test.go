@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 func TestEmptyKeeperIsRefilledWithTheSameBytes(t *testing.T) {
@@ -46,6 +47,7 @@ func TestEmptyKeeperIsRefilledWithTheSameBytes(t *testing.T) {
 }
 
 func TestLostKeeperIsToldAndRefilledWhenItReturns(t *testing.T) {
+	long.Only(t)
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
 		check, _, shares := w.dayZero()

@@ -6,6 +6,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 func (w *world) outcome(caller, key string) (id dsv.TxID, s TxStatus, ok bool) {
@@ -122,6 +123,7 @@ func TestUnchangedIsKeptAndAnsweredOnce(t *testing.T) {
 // An answer is kept for a day at least, whatever the pace of the log, and in a
 // quiet partition for months: that is why a key is never for another request.
 func TestAnswersAreKeptForADayAtLeast(t *testing.T) {
+	long.Only(t)
 	for pace, days := range map[int64]int64{4 * second: 1, MaxStep: 1, minute: 1, hour: 90} {
 		w := newWorld(t)
 		w.quick = true

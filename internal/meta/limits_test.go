@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // A version is deleted and undeleted until its intervals are full; the value can
@@ -118,6 +119,7 @@ const (
 // also have to clear away as much as a record can, fit one transaction of the
 // store: else every node would stop at them, for good.
 func TestLargestRecordsFitATransaction(t *testing.T) {
+	long.Only(t)
 	w := bareWorld(t)
 	w.quick = true
 	w.cfg = Config{Q: dsv.Quorum{K: 8, N: 16, W: 9}, Partitions: 1}

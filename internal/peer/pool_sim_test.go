@@ -13,12 +13,14 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // Five nodes under delays, cuts and crashes: every call ends exactly once, an
 // answer is always the answer to its own request, and after the faults every
 // pair is connected again.
 func TestSimulation(t *testing.T) {
+	long.Only(t)
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { simulate(t, seed) })

@@ -21,6 +21,7 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/faults"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 func trimming(t *testing.T, f func(*core.Cluster)) {
@@ -148,6 +149,7 @@ func stateOf(c *core.Cluster, st store.Store) (sums [][]byte, pieces []*metapb.S
 
 // The state of a large cluster takes longer to read than anybody waits for its next piece.
 func TestLargeCheckpoint(t *testing.T) {
+	long.Only(t)
 	bubble(t, func(c *core.Cluster) {
 		a, b := c.Nodes[0], c.Nodes[1]
 		for i := range 600 {

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // small is a store whose transactions hold few bytes.
@@ -138,6 +139,7 @@ func TestFullDiskWhileApplying(t *testing.T) {
 
 // Waiters go when their wait ends, and nobody waits on a replica that stopped.
 func TestWaitersEnd(t *testing.T) {
+	long.Only(t)
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		rep := c.Nodes[0].Rep
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)

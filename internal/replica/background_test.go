@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // slowScans is a store in which a scan of a whole partition takes 5 ms, while slow is set.
@@ -71,6 +72,7 @@ func TestCheckpointsOfManyPartitionsAtOnce(t *testing.T) {
 
 // After a crash all shards are looked at. A partition that has stopped must not keep that from the others.
 func TestAStoppedPartitionDoesNotStopTheAudit(t *testing.T) {
+	long.Only(t)
 	bubble(t, core.Options{Partitions: 2, Repair: true, Disk: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		var h *core.Hand

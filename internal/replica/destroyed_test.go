@@ -6,11 +6,13 @@ import (
 
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // One record destroys more versions than a node clears away at once. The node goes on by itself,
 // also after a restart, and leaves what was written since.
 func TestDestroyInSteps(t *testing.T) {
+	long.Only(t)
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		batch := func(op core.Op) int64 {

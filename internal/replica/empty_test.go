@@ -13,11 +13,13 @@ import (
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // The disk of a node with an empty directory may not be mounted. So it takes the place of the store before
 // only while k others have their shards, or when the operator has given the node another key since.
 func TestEmptyDirectoryWaits(t *testing.T) {
+	long.Only(t)
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		n.Applied(0, c.Begin("app", create("K", "v")).All())

@@ -7,10 +7,12 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/faults"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // A broker that answers fetches with an error has lost nothing. Reads go on, and afterwards writes do.
 func TestFetchErrorsPass(t *testing.T) {
+	long.Only(t)
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, path := c.Nodes[0], core.Path("app", "K")
 		for _, e := range faults.FetchErrors {

@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 const seconds = int64(time.Second / time.Microsecond)
@@ -367,6 +368,7 @@ func TestSweep(t *testing.T) {
 
 // Who takes a node does not destroy what it has coordinated long before, at holders that have not read the COMMIT.
 func TestALateRevokeDestroysNothing(t *testing.T) {
+	long.Only(t)
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		c.CutLog(4)
 		h := c.Begin("app", create("K", "v"))

@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // A store that after a crash shows newer rows and lacks older ones, as one does
@@ -116,6 +117,7 @@ func TestOlderMetadataIsNoticed(t *testing.T) {
 // Rows that change under a running node, as after a merge of damaged tables, stop it within a minute. Its close
 // is clean then, and yet the next start must not believe them.
 func TestRowsAreCheckedWhileTheNodeRuns(t *testing.T) {
+	long.Only(t)
 	for prefix, next := range map[string]error{"m\x00\x00v": state.ErrDamaged, "dtoken:": nil} { // tokens come back from the log
 		bubble(t, core.Options{Disk: true}, func(t *testing.T, c *core.Cluster) {
 			n := c.Nodes[0]

@@ -13,11 +13,13 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // Kafka loses a rotation (write, destroy version 1). n5 is hostile and has no token: it reports the state with the
 // rotation, and lists a shard that it lacks. No run has --newest.
 func TestAClaimedShardIsNamed(t *testing.T) {
+	long.Only(t)
 	for _, c := range []struct {
 		name  string
 		read  int // honest nodes that have read the rotation

@@ -26,6 +26,7 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 func newApart(t *testing.T) *apart { return newApartWith(t, core.Options{}) }
@@ -95,6 +96,7 @@ func (c *coy) Rows(ctx context.Context, what string, p dsv.Partition, each func(
 
 // n1 and n2 have not read the last, acknowledged write; n3 and n4 have. n5 forks before it and hangs up twice.
 func TestALiarHidesFromTheComparison(t *testing.T) {
+	long.Only(t)
 	for _, refuse := range []int{0, 1, 2} {
 		synctest.Test(t, func(t *testing.T) {
 			a, k := newApart(t), core.Path("app", "PASSWORD")
@@ -180,6 +182,7 @@ func TestALiarBreaksTheTails(t *testing.T) {
 
 // The false backup has all version rows of the true one, a head that says offset 0, and one secret's row changed.
 func TestAFalseBackupClaimsToBeOld(t *testing.T) {
+	long.Only(t)
 	for _, how := range []string{"control: true head", "roll back", "delete"} {
 		synctest.Test(t, func(t *testing.T) {
 			a, k := newApart(t), core.Path("app", "PASSWORD")
@@ -235,6 +238,7 @@ func TestAFalseBackupClaimsToBeOld(t *testing.T) {
 
 // n5 goes on from the newest state with ticks whose times go to and fro: the clock E gains 25 hours.
 func TestALiarWindsNoClock(t *testing.T) {
+	long.Only(t)
 	synctest.Test(t, func(t *testing.T) {
 		a, k := newApart(t), core.Path("app", "K")
 		put := func() (dsv.Written, error) {
@@ -275,6 +279,7 @@ func TestALiarWindsNoClock(t *testing.T) {
 
 // Whatever one node reports, the log is made anew with all secrets.
 func TestFalseReports(t *testing.T) {
+	long.Only(t)
 	for name, lie := range map[string]func(*reported){
 		"unopened": func(n *reported) { n.Unopened = []int{0, 1, 7, -1} },
 		"damaged":  func(n *reported) { n.Damaged, n.Ended = []int{0, 1}, []int{0, 1} },
@@ -301,6 +306,7 @@ func TestFalseReports(t *testing.T) {
 
 // Records around the limit of a tail stop no node that has many to apply at once.
 func TestLargeRecordsFitBesideTheTail(t *testing.T) {
+	long.Only(t)
 	synctest.Test(t, func(t *testing.T) {
 		a := newApart(t)
 		a.CutLog(0)

@@ -21,6 +21,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 func rowsOf(n *core.Node) (all []*metapb.State) {
@@ -56,6 +57,7 @@ func restarted(t *testing.T, as recovery.Node, rows []*metapb.State) *reported {
 
 // Kafka loses a write and a token, one node reads on far beyond their places, and all restart without a log.
 func TestRebuildComparesRows(t *testing.T) {
+	long.Only(t)
 	var as recovery.Node
 	var before, lost, far []*metapb.State
 	var token string

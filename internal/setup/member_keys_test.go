@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // A command asks a node for one key, and never for one that its directory knows to be replaced.
@@ -72,6 +73,7 @@ func TestALeftOverKeyNeverCountsAgain(t *testing.T) {
 
 // Keys that were replaced are not those of a restore: one lying node could else have them signed into a new log.
 func TestOnlyARestoreHasNewKeys(t *testing.T) {
+	long.Only(t)
 	l := begin(t)
 	do(t, Options{Dir: l.Dir})
 	r := commandIn(t, l, io.Discard)

@@ -22,6 +22,7 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // play has the liar apply records of its choice, and keep them as its tail.
@@ -45,6 +46,7 @@ func isCommit(r commitlog.Record) bool { m := meta.Decode(r.Body); return m.GetC
 
 // Two nodes lag. In the records of n5, a write that was refused stands at the end, where it succeeds.
 func TestARefusedWriteStaysRefused(t *testing.T) {
+	long.Only(t)
 	for _, how := range []string{"control", "destroy", "undelete"} {
 		synctest.Test(t, func(t *testing.T) {
 			a, k := newApart(t), core.Path("app", "K")
@@ -139,6 +141,7 @@ func (s sends) Rows(ctx context.Context, what string, p dsv.Partition, each func
 
 // A restored node sends true rows that nobody would store, beside its false ones.
 func TestDecoysInABackup(t *testing.T) {
+	long.Only(t)
 	for _, how := range []string{"control: plain lie", "twice", "other prefix"} {
 		synctest.Test(t, func(t *testing.T) {
 			a, k := newApart(t), core.Path("app", "PASSWORD")

@@ -13,12 +13,14 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/tests/faults"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // TestLostLogIsNotFilledAnew: a cluster has lived, and its log is deleted, made
 // anew by somebody, or half gone. init must not write one record into what is
 // there, nor make a topic: nodes would take it for their log.
 func TestLostLogIsNotFilledAnew(t *testing.T) {
+	long.Only(t)
 	const control = commitlog.Control
 	for name, lose := range map[string]func(t *testing.T, l Layout, b *commitlog.Broker){
 		"topics deleted": func(t *testing.T, l Layout, b *commitlog.Broker) {

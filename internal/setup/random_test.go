@@ -15,11 +15,12 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 var (
 	firstFork = flag.Uint64("fork", 1, "first seed of TestRandomForks")
-	forks     = flag.Uint64("forks", 6, "how many seeds TestRandomForks plays")
+	forks     = flag.Uint64("forks", long.Choose[uint64](1, 6), "how many seeds TestRandomForks plays")
 )
 
 // acked is a change that a caller was told has taken effect.

@@ -9,10 +9,12 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // Kafka loses a write that n1, n2 and n5 have read. n5 never got its shard (w = 4). n3 and n4 go on and drop theirs.
 func TestAHoleAtANodeThatWentNoFurther(t *testing.T) {
+	long.Only(t)
 	synctest.Test(t, func(t *testing.T) {
 		a, k := newApartWith(t, core.Options{Disk: true}), core.Path("app", "K")
 		n1 := a.Nodes[0]
@@ -49,6 +51,7 @@ func TestAHoleAtANodeThatWentNoFurther(t *testing.T) {
 // A rotation (write, destroy version 1) that only n1 and n5 read before Kafka loses it. n5 never got the new shard.
 // n2 lags. n3 and n4 go on. Version 1 still has three shards, at n2, n3 and n4. Trusting n3 is the control.
 func TestTrustDoesNotDestroyTheLastValue(t *testing.T) {
+	long.Only(t)
 	for _, trust := range []string{"n3", "n1"} {
 		synctest.Test(t, func(t *testing.T) {
 			a, k := newApartWith(t, core.Options{Disk: true}), core.Path("app", "K")

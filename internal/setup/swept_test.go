@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // cutShort has Kafka lose a write of app:K that only n1 and n2 have read. The others go on, and so drop its shards.
@@ -35,6 +36,7 @@ func cutShort(t *testing.T) *apart {
 // No word of the operator brings such a write back. The command must not promise that, for he would give up
 // the older value, and the changes of the others, for nothing.
 func TestTrustBringsNoShardsBack(t *testing.T) {
+	long.Only(t)
 	for _, how := range []string{"lost", "closed", "closed, and the others are stopped"} {
 		t.Run(how, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { trustAfterCut(t, how != "lost", strings.HasSuffix(how, "stopped")) })

@@ -22,6 +22,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/faults"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // robbed is a cluster with one secret. A thief has its second key of the operator, its log key, and all rights in Kafka.
@@ -198,6 +199,7 @@ var replacements = map[string]func(*robbed){
 
 // The operator makes the log anew, while a log of the replaced key lies there.
 func TestNodesThatKnowOfTheReplacementFollowTheOperator(t *testing.T) {
+	long.Only(t)
 	for name, replace := range replacements {
 		t.Run(name, func(t *testing.T) {
 			rob(t, func(r *robbed) {
@@ -220,6 +222,7 @@ func TestNodesThatKnowOfTheReplacementFollowTheOperator(t *testing.T) {
 
 // A node that starts has only its rows to judge by.
 func TestAReplacedKeyGetsNoState(t *testing.T) {
+	long.Only(t)
 	for name, replace := range replacements {
 		t.Run(name, func(t *testing.T) {
 			var rows []*metapb.State

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 func writeOp(n *core.Node, t *testing.T, k dsv.Path, kind dsv.OpKind, v ...uint64) error {
@@ -43,6 +44,7 @@ func afterRestart(a *apart, off int) []*reported {
 
 // TestAWitnessIsNoShard, and the secret is then deleted (not destroyed).
 func TestADeletedSecretNeedsShards(t *testing.T) {
+	long.Only(t)
 	for _, trust := range [][]string{{"n4"}, nil, {"n1", "n2", "n3", "n4", "n5"}} {
 		synctest.Test(t, func(t *testing.T) {
 			a, k := newApartWith(t, core.Options{Disk: true}), core.Path("app", "K")

@@ -22,6 +22,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // blank sends a state without rows, and no tail. A node that has reported another sum cannot be compared.
@@ -152,6 +153,7 @@ func TestTailsProveTheNewestState(t *testing.T) {
 
 // n5 is the furthest, and lies. Whatever it changes, its state is not taken, also with --newest and beside one honest node.
 func TestAFalseStateIsNeverTaken(t *testing.T) {
+	long.Only(t)
 	synctest.Test(t, func(t *testing.T) {
 		a := stopApart(t)
 		for name, lie := range map[string]func(store.Store){
@@ -206,6 +208,7 @@ func (w withShardsOf) Rows(ctx context.Context, what string, p dsv.Partition, ea
 
 // n4 goes on from its true state with records of its own, to be further than n5 and leave out the last write.
 func TestOtherRecordsDropNoWrite(t *testing.T) {
+	long.Only(t)
 	synctest.Test(t, func(t *testing.T) {
 		a := stopApart(t)
 		nodes := a.honest(0, 1, 2, 4)
@@ -225,6 +228,7 @@ func TestOtherRecordsDropNoWrite(t *testing.T) {
 
 // The oldest of k backups decides a restore, but only if records lead to it from one more.
 func TestAFalseBackupDoesNotDecide(t *testing.T) {
+	long.Only(t)
 	synctest.Test(t, func(t *testing.T) {
 		a := stopApart(t)
 		a.tool.restoring = true
@@ -353,6 +357,7 @@ func TestNewLogLostBeforeMostFollow(t *testing.T) {
 
 // All nodes change to a new log, and one partition of it is lost before any of them has read it.
 func TestNewLogLostInOnePartition(t *testing.T) {
+	long.Only(t)
 	for topic, p := range map[string]dsv.Partition{"test.log.1": 0, "test.control.1": commitlog.Control} {
 		synctest.Test(t, func(t *testing.T) {
 			a := stopApart(t)

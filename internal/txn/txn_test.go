@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/txn"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 func TestCommit(t *testing.T) {
@@ -192,6 +193,7 @@ func TestCommitWithOtherAcknowledgements(t *testing.T) {
 // The node ends, or its replica does, in the middle of writes: every answer is
 // a certain or an unknown one, and nothing breaks.
 func TestStopUnderWrites(t *testing.T) {
+	long.Only(t)
 	for name, stop := range map[string]func(*core.Cluster){
 		"close":    func(c *core.Cluster) { c.Nodes[0].Stop() },
 		"sealed":   func(c *core.Cluster) { c.Nodes[0].Peers.Open(nil) },

@@ -31,11 +31,13 @@ import (
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // A thief has ca.key and the clear header of one backup. While the operator runs log rebuild, he answers at the
 // addresses of three nodes, with settings that have a token of his own. That works only with their member keys.
 func TestTheAuthorityChoosesNoState(t *testing.T) {
+	long.Only(t)
 	t.Run("with the member keys", func(t *testing.T) {
 		if read, said := poseAsThree(t, true); !read {
 			t.Errorf("the attack does not work at all, so that it shows nothing:\n%s", said)

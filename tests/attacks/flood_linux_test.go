@@ -23,6 +23,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 var floodFor = flag.Duration("flood", 3*time.Second, "how long each flood of TestHostileNodeFloods lasts")
@@ -49,6 +50,7 @@ func rss(pid int) (mib int) {
 // One hostile node, to which no token was shown, floods the peer port of n2 over its one connection.
 // Each flood ends after -flood, or when n2 has 3 GiB. n2 must go on taking writes, in bounded memory.
 func TestHostileNodeFloods(t *testing.T) {
+	long.Only(t)
 	t.Chdir("../..")
 	ctx, dir := context.Background(), t.TempDir()
 	w := &world{logs: dir, dir: filepath.Join(dir, "world"), began: time.Now()}

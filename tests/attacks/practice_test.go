@@ -19,6 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // twins are a living cluster with one secret, and one that is restored from it up to dsvctl log rebuild.
@@ -46,7 +47,7 @@ func startTwins(t *testing.T) twins {
 		files, _ := filepath.Glob(filepath.Join(place, "*.dsvbackup"))
 		backups = append(backups, files...)
 	}
-	w.restored, err = cluster.Start(ctx, cluster.Options{Dir: t.TempDir(), Bin: filepath.Join(dir, "bin"), Partitions: 2, Restore: backups, Init: []string{"--fingerprint", top.Cluster.ID}})
+	w.restored, err = cluster.Start(ctx, cluster.Options{Dir: t.TempDir(), Partitions: 2, Restore: backups, Init: []string{"--fingerprint", top.Cluster.ID}})
 	must(t, err)
 	t.Cleanup(func() { _ = w.restored.Close() })
 	return w
@@ -113,6 +114,7 @@ func (w twins) revoked() {
 // The operator practises a restore with a key that is in force. A thief has a node of the practice and one of the living
 // cluster, and copies all that was signed for the practice into the living logs.
 func TestAPracticeSignsNothingThatCountsElsewhere(t *testing.T) {
+	long.Only(t)
 	w := startTwins(t)
 	lay, dir := w.living.Layout(), w.restored.Layout().Dir
 
@@ -179,6 +181,7 @@ func TestAPracticeSignsNothingThatCountsElsewhere(t *testing.T) {
 // A restore breaks off after its CONFIG, its topics are deleted, and it begins again from a copy of the directory. A thief
 // has kept that CONFIG. If the second run signed the same, he could put it ahead of the revocations, and so void them.
 func TestARestoreSignsNoConfigTwice(t *testing.T) {
+	long.Only(t)
 	w := startTwins(t)
 	must(t, w.living.Close())
 	lay, first := w.restored.Layout(), w.copyOfDir().Dir

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"net"
-	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -22,14 +21,13 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // n1 is hostile. It stalls one run of log rebuild. To the next it says that it follows the log of that run, and
 // then it completes that log itself. All honest nodes must follow one log.
 func TestOneLiarSplitsNoCluster(t *testing.T) {
-	if os.Getenv("DSV_TEST_LONG") == "" {
-		t.Skip("takes a minute: DSV_TEST_LONG is not set")
-	}
+	long.Only(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 110*time.Second)
 	defer cancel()
 	c, err := cluster.Start(ctx, cluster.Options{Dir: t.TempDir(), Partitions: 2})

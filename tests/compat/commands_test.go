@@ -2,7 +2,6 @@ package compat
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -11,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/tests/compat/release"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // restoredFlags are the flags of release.Legacy that a7c61bb1 lacked, by command. With this list, only the long form
@@ -23,7 +23,7 @@ var restoredFlags = commandSet{
 
 func TestCommands(t *testing.T) {
 	compareReleases(t, "commands", func(t *testing.T, old *release.Release) []string {
-		if old == release.Legacy && os.Getenv("DSV_TEST_LONG") != "1" {
+		if old == release.Legacy && !long.Enabled() {
 			return commandBreaks(t, restoredFlags)
 		}
 		commands := commandSet{}

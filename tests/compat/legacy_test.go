@@ -2,7 +2,6 @@ package compat
 
 import (
 	"context"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/configtest"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // TestLegacyFixture runs the programs on a few files that release.Legacy wrote.
@@ -22,9 +22,7 @@ func TestLegacyFixture(t *testing.T) {
 // TestLegacyDirectories has the real programs of release.Legacy write the directories, and read them afterwards.
 func TestLegacyDirectories(t *testing.T) {
 	release.Require(t)
-	if os.Getenv("DSV_TEST_LONG") != "1" {
-		t.Skip("this test builds release 4b0478b: set DSV_TEST_LONG=1 as well")
-	}
+	long.Only(t)
 	t.Parallel()
 	oldBin := release.Legacy.Bin(t)
 	oldCtl := func(stdin string, args ...string) string {

@@ -9,11 +9,13 @@ import (
 
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/tests/failpoints/fail"
+	"github.com/dsvault/dsv/tests/long"
 	"github.com/dsvault/dsv/tests/overlay"
 )
 
 // Who changes an anchor learns it here, without a run of `make failpoints`.
 func TestEveryPointApplies(t *testing.T) {
+	long.Only(t)
 	points, seen := slices.Concat(coordinator, others), map[string]bool{}
 	for _, p := range points {
 		if seen[p.name] || strings.Count(p.code, "HIT") != 1 {

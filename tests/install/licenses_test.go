@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/dsvault/dsv/tests/long"
 )
 
 const vaultModule = "github.com/hashicorp/vault"
@@ -32,6 +34,7 @@ func TestOnlyShamirOfVaultIsLinked(t *testing.T) {
 var mplTitle = regexp.MustCompile(`(?im)^\s*Mozilla Public License,? version 2\.0\s*$`)
 
 func TestReadmeNamesTheLibrariesUnderMPL(t *testing.T) {
+	long.Only(t)
 	docs := t.TempDir()
 	shell{t: t, dir: checkout(t)}.run("tools/dist/notices.sh", docs)
 	checkNotices(t, docs, goList(t, "{{with .Module}}{{if not .Main}}{{.Path}}@{{.Version}}{{end}}{{end}}"))

@@ -24,7 +24,7 @@ type bad struct {
 
 const badKey = "/v1/ns/bad/secrets/KEY"
 
-func long(n int) string { return strings.Repeat("x", n) }
+func filler(n int) string { return strings.Repeat("x", n) }
 
 func invalid(method, path, body, field string, headers ...string) bad {
 	return bad{method, path, body, headers, 400, dsv.CodeInvalid, field, 0}
@@ -35,12 +35,12 @@ func invalid(method, path, body, field string, headers ...string) bad {
 func badFields() (out []bad) {
 	add := func(b ...bad) { out = append(out, b...) }
 	nine := strings.Repeat("a%2F", 8) + "a"
-	for _, ns := range []string{"%2F", "a%2F", "%2Fa", "a%2F%2Fb", "..", "a%2F..%2Fb", "a%252Fb", "a%20b", "%C3%A9", "%FF", "a%00", nine, long(65), "-", "a:b"} {
+	for _, ns := range []string{"%2F", "a%2F", "%2Fa", "a%2F%2Fb", "..", "a%2F..%2Fb", "a%252Fb", "a%20b", "%C3%A9", "%FF", "a%00", nine, filler(65), "-", "a:b"} {
 		add(invalid("GET", "/v1/ns/"+ns+"/secrets/KEY", "", "namespace"), invalid("PUT", "/v1/ns/"+ns+"/secrets/KEY", `{"text":"x"}`, "namespace"),
 			invalid("GET", "/v1/ns/"+ns+"/secrets", "", "namespace"), invalid("POST", "/v1/ns/"+ns+"/batch", `{"operations":[{"op":"get","key":"A"}]}`, "namespace"))
 	}
 	add(invalid("GET", badKey, "", "namespace", "X-DSV-Namespace: other"), invalid("GET", "/v1/ns/-/secrets/KEY", "", "namespace", "X-DSV-Namespace: a//b"))
-	for _, key := range []string{".hidden", "..", "a%2Fb", "a:b", "a%0Ab", long(129), "%E2%82%AC"} {
+	for _, key := range []string{".hidden", "..", "a%2Fb", "a:b", "a%0Ab", filler(129), "%E2%82%AC"} {
 		for _, call := range [][2]string{{"GET", ""}, {"PUT", ""}, {"POST", ""}, {"DELETE", ""}, {"GET", "/versions"}, {"GET", "/shards"}, {"POST", "/undelete"}, {"POST", "/destroy"}} {
 			add(invalid(call[0], "/v1/ns/bad/secrets/"+key+call[1], "", "key"))
 		}
@@ -50,12 +50,12 @@ func badFields() (out []bad) {
 		"consistency=": "consistency", "consistency=Strict": "consistency", "nope=1": "nope", "%zz": "query"} {
 		add(invalid("GET", badKey+"?"+q, "", field))
 	}
-	for q, field := range map[string]string{"limit=0": "limit", "limit=1001": "limit", "limit=ten": "limit", "prefix=a/b": "prefix", "prefix=" + long(129): "prefix", "after=%FF": "after",
+	for q, field := range map[string]string{"limit=0": "limit", "limit=1001": "limit", "limit=ten": "limit", "prefix=a/b": "prefix", "prefix=" + filler(129): "prefix", "after=%FF": "after",
 		"deleted=1": "deleted", "consistency=no": "consistency", "cursor=x": "cursor"} {
 		add(invalid("GET", "/v1/ns/bad/secrets?"+q, "", field))
 	}
 	for h, field := range map[string]string{"If-Match: 1": "If-Match", `If-Match: W/"1"`: "If-Match", "If-Match: *": "If-Match", `If-Match: "99999999999999999999"`: "If-Match",
-		`If-None-Match: "1"`: "If-None-Match", "Idempotency-Key: " + long(129): "Idempotency-Key", "Idempotency-Key: é": "Idempotency-Key", "Idempotency-Key: ": "Idempotency-Key",
+		`If-None-Match: "1"`: "If-None-Match", "Idempotency-Key: " + filler(129): "Idempotency-Key", "Idempotency-Key: é": "Idempotency-Key", "Idempotency-Key: ": "Idempotency-Key",
 		"DSV-Requested-At: now": "DSV-Requested-At"} {
 		add(invalid("PUT", badKey, `{"text":"x"}`, field, h))
 	}
@@ -104,8 +104,8 @@ func badBodies() (out []bad) {
 		other(415, dsv.CodeUnsupportedMedia, "", "PUT", badKey, `{"text":"x"}`, "Content-Type: "+typ)
 	}
 	other(415, dsv.CodeUnsupportedMedia, "", "PUT", badKey, `{"text":"x"}`, "Content-Encoding: gzip")
-	other(413, dsv.CodeTooLarge, "value", "PUT", badKey, long(dsv.MaxValue+1), "Content-Type: application/octet-stream")
-	other(413, dsv.CodeTooLarge, "text", "PUT", badKey, `{"text":"`+long(dsv.MaxValue+1)+`"}`)
+	other(413, dsv.CodeTooLarge, "value", "PUT", badKey, filler(dsv.MaxValue+1), "Content-Type: application/octet-stream")
+	other(413, dsv.CodeTooLarge, "text", "PUT", badKey, `{"text":"`+filler(dsv.MaxValue+1)+`"}`)
 	other(413, dsv.CodeTooLarge, "value", "PUT", badKey, `{"value":"`+base64.StdEncoding.EncodeToString(make([]byte, dsv.MaxValue+1))+`"}`)
 	other(405, dsv.CodeMethodNotAllowed, "", "PATCH", badKey, "")
 	other(405, dsv.CodeMethodNotAllowed, "", "PUT", "/v1/cluster", "")

@@ -17,6 +17,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // serial is that of the certificate which node i shows to a new connection.
@@ -122,6 +123,7 @@ func (w *world) changed(t *testing.T, args ...string) {
 // When all have ended, nodes and keepers still give each other shares of root keys, and
 // nothing else works; renewed by the book, everything does.
 func TestCertificates(t *testing.T) {
+	long.Only(t)
 	if onKafka() > 0 {
 		t.Skip("Apache Kafka takes new certificates at a restart")
 	}

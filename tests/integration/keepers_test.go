@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // keepersFull waits until every node has seen, from now on, every keeper hold
@@ -48,6 +49,7 @@ func (w *world) restartKeeper(t *testing.T, i int) {
 // never makes itself a new key over its old directory, and opens by itself as
 // soon as it can.
 func TestKeepers(t *testing.T) {
+	long.Only(t)
 	w := quiet(t)
 	w.keepersFull(t)
 	p := pathOf(t, "keepers", "KEY")

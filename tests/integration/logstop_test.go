@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // TestLogStopped: every broker is killed under the load of 16 clients. Never
 // may a write be acknowledged without the log, hang, or be told 503 and be
 // kept; a second after the kill every write is refused at once.
 func TestLogStopped(t *testing.T) {
+	long.Only(t)
 	w := shared(t)
 	quiet := pathOf(t, "logstop/quiet", "KEY")
 	if _, err := w.at[0].Put(t.Context(), quiet, secret("still here"), nil); err != nil {

@@ -8,11 +8,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // A node gets a new key while it is off, Kafka loses that change, and the log is made anew. The node first reads
 // the old log, which has its old key. It must find the new log all the same.
 func TestANewKeyThatOnlyTheNewLogHas(t *testing.T) {
+	long.Only(t)
 	if onKafka() > 0 {
 		t.Skip("it sets the log back by a copy of the embedded broker's directory")
 	}
@@ -51,6 +54,7 @@ func TestANewKeyThatOnlyTheNewLogHas(t *testing.T) {
 
 // The store of a node is gone, and only its process has the shards. A new log must not end that process.
 func TestADisklessNodeDoesNotRestart(t *testing.T) {
+	long.Only(t)
 	if onKafka() > 0 {
 		t.Skip("it loses the log by emptying the embedded broker's directory")
 	}

@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // TestOriginalFaults: each of the 16 faults that the DSV of old had, as a case
 // that would show it here.
 func TestOriginalFaults(t *testing.T) {
+	long.Only(t)
 	for _, c := range []struct {
 		name string
 		test func(*testing.T)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/long"
 	"github.com/dsvault/dsv/tests/programs"
 )
 
@@ -58,6 +59,7 @@ func (w *world) powerCut(t *testing.T) {
 // TestEverythingOff: after a power cut of all machines no process has a root key any
 // more. Two of three people bring every secret back, one after the other.
 func TestEverythingOff(t *testing.T) {
+	long.Only(t)
 	w := quiet(t)
 	key := func(n string) string { return w.Layout().PersonKey("person-" + n) }
 	for _, n := range []string{"1", "2", "3"} {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/long"
 	"github.com/google/go-cmp/cmp"
 )
 
@@ -77,6 +78,7 @@ func testRepairWithoutMixing(t *testing.T) {
 // TestHealthyReadsRepairNothing: reads of a healthy cluster, and of one with a
 // node merely down, never make new shares.
 func TestHealthyReadsRepairNothing(t *testing.T) {
+	long.Only(t)
 	w := quiet(t)
 	w.healthy(t)
 	w.aged(t)

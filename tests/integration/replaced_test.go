@@ -10,12 +10,15 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // TestOldProcessOfAReplacedNode: a node is paused while all keepers lose their memory, and
 // a new machine with its identity makes a new root key. Then the old process wakes up, while
 // the new one restarts: that gets its key.
 func TestOldProcessOfAReplacedNode(t *testing.T) {
+	long.Only(t)
 	w := quiet(t)
 	w.keepersFull(t)
 	const i = 4

@@ -15,12 +15,14 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/dev"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // TestReshare: keeper k3 moves to another address, under writes, while a node is killed
 // again and again in the middle of it. Nodes that start with their old files find the new
 // keepers, and every write that was acknowledged is there.
 func TestReshare(t *testing.T) {
+	long.Only(t)
 	w := quiet(t)
 	w.keepersFull(t)
 	type write struct {
@@ -123,6 +125,7 @@ func freeAddr(t *testing.T) string {
 // keepers by way of the thief's machines, which then go away. A node that restarts is sealed,
 // and opens again without people once its list of keepers is deleted.
 func TestKeepersThatLeadAstray(t *testing.T) {
+	long.Only(t)
 	w := quiet(t)
 	w.keepersFull(t)
 	thief, leave := context.WithCancel(t.Context())

@@ -12,11 +12,14 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // TestRollingRestart: all nodes are restarted, one after the other, behind a balancer that
 // knows nothing but /readyz. Clients that try nothing twice lose no request.
 func TestRollingRestart(t *testing.T) {
+	long.Only(t)
 	w := quiet(t)
 	w.healthy(t)
 	front := w.balancer(t)

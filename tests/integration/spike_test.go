@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // TestSpikeFaults: what the prototype before this one got wrong.
 func TestSpikeFaults(t *testing.T) {
+	long.Only(t)
 	t.Run("1 200 concurrent puts make 200 versions", testPutsAtOnce)
 	t.Run("2 a number is never used again", testNumbers)
 	t.Run("4 metadata shows every version on every node", testMetadata)

@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // TestStatusThroughLossAndReturn: every node that runs says how much is lost
 // and how much more may be, and is right about what is still served.
 func TestStatusThroughLossAndReturn(t *testing.T) {
+	long.Only(t)
 	w := quiet(t)
 	w.healthy(t)
 	p := pathOf(t, "status", "KEY")
@@ -97,6 +99,7 @@ func (w *world) readyFor(t *testing.T, i int, read, write bool) {
 // TestStoppedNodeHasLeft: a node that is stopped on purpose, here by SIGTERM,
 // shows as left to the others, and soon; one that is killed shows as dead.
 func TestStoppedNodeHasLeft(t *testing.T) {
+	long.Only(t)
 	w := quiet(t)
 	w.healthy(t)
 	shows := func(i int, want string) {

@@ -10,11 +10,13 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // TestTrimmedLog: the log is trimmed again and again while writes go on. A node that was off since
 // before, and one that lost its directory, come back by themselves and have every secret.
 func TestTrimmedLog(t *testing.T) {
+	long.Only(t)
 	w := ownWorld(t, "trimmed", 4, func(o *cluster.Options) {
 		o.Quorum, o.Partitions, o.KeepLog = dsv.Quorum{N: 4, K: 2, W: 3}, 2, 4*time.Second
 	})

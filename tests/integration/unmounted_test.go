@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // TestUnmountedDisks: three nodes start with empty directories in place of their disks. They must wait, and
 // status must name them. One goes on once the operator says that its disk is lost, the others with their disks.
 func TestUnmountedDisks(t *testing.T) {
+	long.Only(t)
 	w := quiet(t)
 	move := func(from, to string) {
 		t.Helper()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 const lostNode, wipedKeys = 3, 8
@@ -32,6 +33,7 @@ func wipedValue(k int, v uint64) string { return fmt.Sprintf("key %d version %d"
 // itself and be refilled, and no strict read, through it or others, may ever be
 // wrong meanwhile.
 func TestDirectoryDeleted(t *testing.T) {
+	long.Only(t)
 	d := &wiped{w: quiet(t)}
 	w := d.w
 	for k := range d.paths {

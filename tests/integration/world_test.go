@@ -14,12 +14,13 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 var (
-	opsFlag   = flag.Int("ops", 10_000, "operations of TestLinearizable, by 32 clients in all")
+	opsFlag   = flag.Int("ops", long.Choose(1_000, 10_000), "operations of TestLinearizable, by 32 clients in all")
 	readsFlag = flag.Int("reads", 20_000, "reads of TestHealthyReadsRepairNothing, of each cluster")
-	pairsFlag = flag.Int("pairs", 3, "pairs of nodes that TestKillAnyTwoNodesDuringWrites kills; 10 are all there are")
+	pairsFlag = flag.Int("pairs", long.Choose(1, 3), "pairs of nodes that TestKillAnyTwoNodesDuringWrites kills; 10 are all there are")
 )
 
 // limit is how long a thing that takes a second on a quiet machine may take on

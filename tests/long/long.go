@@ -3,6 +3,7 @@
 package long
 
 import (
+	"flag"
 	"os"
 	"testing"
 )
@@ -12,11 +13,13 @@ func Enabled() bool {
 	return os.Getenv("DSV_TEST_LONG") != ""
 }
 
-// Only skips a test that has no short form, unless the long forms are to run.
+// Only skips a test that has no short form. The test runs if the long forms are to run, or if it was selected
+// with -run: a command that names a test must not pass without running it.
 func Only(t testing.TB) {
 	t.Helper()
-	if !Enabled() {
-		t.Skip("this test is long: make test-long runs it")
+	selected := flag.Lookup("test.run").Value.String() != ""
+	if !Enabled() && !selected {
+		t.Skip("this test is long: name it with -run, or use make test-long")
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 var seeds = flag.Uint64("seeds", 2, "random logs of 1,000 records")
@@ -41,6 +42,7 @@ func mustHaveSeen(t *testing.T, seen map[string]int, all ...any) {
 }
 
 func TestRandomLogs(t *testing.T) {
+	long.Only(t)
 	seen := map[string]int{}
 	for seed := range *seeds {
 		a := newAuthor(seed)
@@ -62,6 +64,7 @@ func TestRandomLogs(t *testing.T) {
 
 // Outcomes are forgotten while their idempotency keys are used again. More than 64 end at once.
 func TestADayLater(t *testing.T) {
+	long.Only(t)
 	a := newAuthor(1)
 	a.write(100)
 	for range 300 {
@@ -108,6 +111,7 @@ func TestUndeletesHaveAnEnd(t *testing.T) {
 // The log of a cluster whose nodes write at once, crash, lose their disks and are replaced: the
 // reference has the digest that all of them have.
 func TestLogOfACluster(t *testing.T) {
+	long.Only(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 2, Repair: true})
 		for round, event := range []func(){

@@ -11,11 +11,13 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // A hostile node writes versions of which two holders lack their shards, reads them at the others, and stalls
 // the repairs that its reads cause. Those must not fill the links between honest nodes.
 func TestRepairsForReadsFillNoLink(t *testing.T) {
+	long.Only(t)
 	const fetch, help = 3, 5 // kinds of requests
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[1], "A", "v")

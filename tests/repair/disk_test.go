@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // A node that lost its directory gets all its shards again: of every version, old ones and
@@ -84,6 +85,7 @@ func TestNewDiskWithAState(t *testing.T) {
 // never comes back would keep the new machine out of every load balancer. It is not whole then, so no
 // other may be replaced.
 func TestNewDiskWhileOthersAreAway(t *testing.T) {
+	long.Only(t)
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "A", "v")
 		put(t, c.Nodes[0], "B", "v")

@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // A holder with too little room for its shards bothers nobody, and makes them again when there is
 // room.
 func TestHolderWithoutRoom(t *testing.T) {
+	long.Only(t)
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		n, full := c.Nodes[0], c.Nodes[4]
 		disk := full.FillableDisk()

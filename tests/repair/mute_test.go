@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // dropFetches makes a node hostile: it answers pings and all else, but no fetch, and keeps nothing of it.
@@ -31,6 +32,7 @@ func dropFetches(n *core.Node) {
 
 // A token is shown to the honest n1 once. Ten minutes later n1 must not have its key.
 func TestAMuteHolderKeepsNoKeyInMemory(t *testing.T) {
+	long.Only(t)
 	for _, hostile := range []bool{false, true} {
 		t.Run(fmt.Sprint("hostile=", hostile), func(t *testing.T) {
 			bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {

@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 var reads = flag.Int("reads", 2000, "reads of a healthy cluster")
@@ -204,6 +205,7 @@ func TestRepairBesideDestroy(t *testing.T) {
 
 // What too few others have is left alone for a day, and the rest is made again beside it.
 func TestWhatIsLostForGood(t *testing.T) {
+	long.Only(t)
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "A", "v")
 		put(t, c.Nodes[0], "B", "v")

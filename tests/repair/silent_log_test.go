@@ -11,10 +11,12 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // A token writes once at n1 while the log goes away. Ten minutes later n1 must not have its key.
 func TestASilentLogKeepsNoKeyInMemory(t *testing.T) {
+	long.Only(t)
 	for _, after := range []time.Duration{0, 600 * time.Millisecond} {
 		t.Run(fmt.Sprint(after), func(t *testing.T) {
 			bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {

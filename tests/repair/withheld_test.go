@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // The kinds of messages between nodes.
@@ -39,6 +40,7 @@ func TestWithheldToken(t *testing.T) {
 
 // A hostile holder answers pings, and never a stage. Coordinators must not keep the shards for it.
 func TestWithheldAcknowledgements(t *testing.T) {
+	long.Only(t)
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		heap := func() int {
 			var m runtime.MemStats
@@ -70,6 +72,7 @@ func TestWithheldAcknowledgements(t *testing.T) {
 
 // One helper that answers late costs one question. Where most are slow, questions get smaller.
 func TestSlowHelpers(t *testing.T) {
+	long.Only(t)
 	for name, x := range map[string]struct {
 		slow         []int
 		secrets, len int

@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/tests/disk"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 var seedFlag = flag.Uint64("seed", 0, "seed of TestDamage, 0 draws one")
@@ -27,6 +28,7 @@ var seedFlag = flag.Uint64("seed", 0, "seed of TestDamage, 0 draws one")
 // with which directory. Without that directory it comes back. Nobody ever reads
 // anything wrong meanwhile, on any node.
 func TestDamage(t *testing.T) {
+	long.Only(t)
 	h := theHouse(t)
 	seed := *seedFlag
 	if seed == 0 {

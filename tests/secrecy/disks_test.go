@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // stored is one version whose value the test knows.
@@ -38,6 +39,7 @@ var pins = []struct{ group, value string }{
 // holds, nor that two secrets hold the same, nor how long one is within its
 // bucket, nor test a guess. With one disk more he reads them all.
 func TestFewerThanKDisksTellNothing(t *testing.T) {
+	long.Only(t)
 	h := theHouse(t)
 	many, versions, other := h.storePins(t)
 	loots := []*loot{h.rob(t, 0), h.rob(t, 1), h.rob(t, 2)}

@@ -20,6 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // The race detector has terabytes of memory of its own: this is not built with it.
@@ -132,6 +133,7 @@ func TestNothingStaysInMemory(t *testing.T) {
 
 // The search must find what is there, and must not make a clear copy of what it looks for.
 func TestTheSearchDoesNotFindItself(t *testing.T) {
+	long.Only(t)
 	var wanted [][]byte
 	for range 16 { // large, so that some lie just before the search's buffer
 		block := make([]byte, 1<<20)

@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 func withTLS(t *testing.T, f func(*world)) { withPartitions(t, 1, f) }
@@ -71,6 +72,7 @@ func TestStopDuringABackup(t *testing.T) {
 
 // Kafka goes away, for n1 a moment later than for the others. Backups that are made long after lack what n1 has acknowledged.
 func TestABackupWithoutKafkaWarns(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		k := simPath("K1")
 		w.put(0, k, "old")
@@ -91,6 +93,7 @@ func TestABackupWithoutKafkaWarns(t *testing.T) {
 
 // Kafka goes away while two nodes are one TICK ahead.
 func TestBackupsWithoutKafka(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		w.put(0, simPath("K1"), "v")
 		time.Sleep(time.Second)
@@ -116,6 +119,7 @@ func TestBackupsWithoutKafka(t *testing.T) {
 
 // The old node runs and answers, and has only missed the newest CONFIG.
 func TestGoneWhileItAnswers(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		w.put(0, simPath("K1"), "v")
 		time.Sleep(time.Second)

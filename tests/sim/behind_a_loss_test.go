@@ -15,11 +15,13 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/tests/faults"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // Kafka comes back from a copy. n5 has seen nothing newer, and the others cannot tell it of the loss for a while.
 // It must give no old value, and take no write.
 func TestBehindALoss(t *testing.T) {
+	long.Only(t)
 	others := func(f func(int)) {
 		for i := range 4 {
 			f(i)
@@ -72,6 +74,7 @@ func TestBehindALoss(t *testing.T) {
 
 // n5 starts behind lost settings. It must not say that a token is revoked which the others still take.
 func TestARevocationBehindALoss(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
 		issue := func() string {
 			s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
@@ -96,6 +99,7 @@ func TestARevocationBehindALoss(t *testing.T) {
 
 // n5 has staged the lost write, and so appends TICKs by itself. They must not hide the loss from a later read.
 func TestOwnTicksBehindALoss(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
 		w.loseRecords(false, func() {
 			for _, key := range []string{"K1", "K3", "K4", "K5"} {
@@ -148,6 +152,7 @@ func (w *world) mustRefuse(i int, write bool) {
 
 // n5 hears that k owners are ahead of it, and they cannot reach Kafka yet. It must give no old value.
 func TestALossIsFoundWithoutARequest(t *testing.T) {
+	long.Only(t)
 	for name, then := range map[string]func(*world){
 		"two of them stop": func(w *world) { w.stopNode(0); w.stopNode(1) },
 		"it restarts": func(w *world) { // each start forgets the stop, and its barrier fills a lost place
@@ -187,6 +192,7 @@ func (w *world) startBehind() {
 
 // The first barrier of n5 finds the loss. The one that waits behind it would fill the last lost place, and the others would not notice.
 func TestAStoppedPartitionSendsNoBarrier(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
 		w.loseRecords(false, func() { w.stopNode(4); w.put(0, simPath("K1"), "new") })
 		w.net.HealBoth(host(4), brokerHost)
@@ -206,6 +212,7 @@ func TestAStoppedPartitionSendsNoBarrier(t *testing.T) {
 
 // Kafka acknowledges a barrier, and loses it before anybody has read it. Later barriers must not wait for it for ever.
 func TestALostBarrierBlocksNoWrite(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
 		w.put(0, simPath("K1"), "old")
 		putBack := w.copyBroker()

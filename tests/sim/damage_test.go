@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/tests/disk"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 var flips = flag.Int("flips", 0, "flip so many bits in the files of nodes in each random run, instead of its other faults")
@@ -28,6 +29,7 @@ const (
 
 // TestFlippedBits: a flipped bit on one disk, or on n-k at once, gives no wrong answer and loses nothing.
 func TestFlippedBits(t *testing.T) {
+	long.Only(t)
 	all := newTotals()
 	for _, s := range []uint64{3, 4} { // 2 of 4, and 3 of 5
 		t.Run(fmt.Sprint("seed=", s), func(t *testing.T) { all.add(playWith(t, s, func(r *run) { r.flipBits(25) })) })

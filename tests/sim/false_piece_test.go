@@ -25,10 +25,12 @@ import (
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // n5 goes on from the true state by one void record, and sends its pieces with a protobuf field that no sum covers.
 func TestUnknownFieldInAPiece(t *testing.T) {
+	long.Only(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) { unknownField(t, dir) })
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 var (
@@ -21,6 +22,7 @@ var (
 // Two nodes and the operator are at one site, and the others and Kafka at another. No task may take a round trip for each partition
 // under one limit of time, nor give up on a node that is only far.
 func TestFarApart(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, *farPartitions, func(w *world) {
 		ctx, path := context.Background(), simPath("K1")
 		for _, here := range []string{"operator", host(3), host(4)} {

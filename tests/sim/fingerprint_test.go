@@ -11,10 +11,12 @@ import (
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // A key of the operator was replaced long ago. Then log.config is deleted, as log rebuild and its runbook ask in some cases.
 func TestTheFingerprintOutlastsLogConfig(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		var said strings.Builder
 		w.put(0, core.Path("app", "K"), "v")

@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 var forks = flag.Uint64("forks", 2, "how many seeds TestAForkedLog plays")
@@ -26,6 +27,7 @@ var forks = flag.Uint64("forks", 2, "how many seeds TestAForkedLog plays")
 // The status must tell of the fork. No secret from before may be lost, and a change that was acknowledged
 // meanwhile only if dsvctl log rebuild names it. At the end the cluster is whole.
 func TestAForkedLog(t *testing.T) {
+	long.Only(t)
 	for s := *seed; s < *seed+*forks; s++ {
 		t.Run(fmt.Sprint(s), func(t *testing.T) {
 			dir := t.TempDir()
@@ -224,6 +226,7 @@ func (f *forked) checkEnd() {
 // Four holders store a write, and two of them read a log without its COMMIT. If they dropped their shards when its time is over,
 // two would be left.
 func TestHoldersOnAFalseLogKeepTheirShards(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		spare := w.newSlot(5) // it reads their log too
 		w.must(w.changeMembers(context.Background(), io.Discard, setup.MemberChange{New: spare.described()}))

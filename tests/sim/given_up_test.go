@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // restartFor lets time pass, and starts nodes again that end for a new log, as dsvnode does.
@@ -21,6 +22,7 @@ func (w *world) restartFor(d time.Duration) {
 
 // k nodes come back from an earlier log, and tell of a token that was given up with it. Nobody may wait for that token.
 func TestNobodyWaitsForASettingThatWasGivenUp(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		w.put(0, simPath("K1"), "v")
 		time.Sleep(3 * time.Second)
@@ -58,6 +60,7 @@ func TestNobodyWaitsForASettingThatWasGivenUp(t *testing.T) {
 
 // Kafka answers, but takes no records. No node lacks anything.
 func TestIndexReadsGoOnWhileKafkaIsFull(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		ctx, p := context.Background(), simPath("K1")
 		w.put(0, p, "v")

@@ -20,6 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // logConfig tells how somebody with the log key reaches a generation of the log from a host.
@@ -56,6 +57,7 @@ func (w *world) closeOnly(ps ...dsv.Partition) {
 
 // A command that closes the log breaks off before the control topic. Status names the way on, and that way works.
 func TestAHalfClosedLog(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
 		ctx := context.Background()
 		w.put(0, simPath("K1"), "v")
@@ -98,6 +100,7 @@ func (w *world) block(p dsv.Partition, when func(kmsg.Request) bool) (mend func(
 
 // One partition takes no records, for good. The command must not close the others, and the way that it names must work.
 func TestALogThatCannotBeClosed(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
 		w.put(0, simPath("K1"), "v")
 		other := 1 - w.nodes[0].replica().PartitionOf(simPath("K1").NS)
@@ -120,6 +123,7 @@ func TestALogThatCannotBeClosed(t *testing.T) {
 
 // A partition takes no records for a while, and no node knows that yet. The command must leave the log, and the directory, as they were.
 func TestARefusedCloseLeavesNothing(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
 		other := 1 - w.nodes[0].replica().PartitionOf(simPath("K1").NS)
 		fault := w.broker.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "sim.log", Partitions: []int32{int32(other)}, Err: kerr.NotEnoughReplicas, Count: -1})
@@ -137,6 +141,7 @@ func TestARefusedCloseLeavesNothing(t *testing.T) {
 
 // A partition that is closed already need not take records.
 func TestAClosedPartitionHoldsNothingUp(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
 		small := func(r kmsg.Request) bool { return len(r.(*kmsg.ProduceRequest).Topics[0].Partitions[0].Records) < 400 } // a CONFIG gets in
 		defer w.block(1, small)()

@@ -10,11 +10,13 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // Two owners and the heir read a false log that lacks one COMMIT, and are cut off just after that write. Then a disk is
 // lost. The owner that is to leave has the third shard, so it must stay.
 func TestAnHeirOnAFalseLogLetsNoOwnerGo(t *testing.T) {
+	long.Only(t)
 	for _, gone := range []bool{false, true} {
 		t.Run(fmt.Sprint("gone ", gone), func(t *testing.T) { heirOnAFalseLog(t, gone) })
 	}
@@ -60,6 +62,7 @@ func heirOnAFalseLog(t *testing.T, gone bool) {
 // A replacement is stopped, the new node fills its disk, and then owners die under writes: it has the k-th shard. The
 // operator does what docs/runbooks/empty-disks.md says.
 func TestAnHeirThatIsNeededStays(t *testing.T) {
+	long.Only(t)
 	five := dsv.Quorum{N: 5, K: 3, W: 4}
 	for name, c := range map[string]heirCase{
 		"five": {q: five}, "four": {q: dsv.Quorum{N: 4, K: 2, W: 3}}, "seven": {q: dsv.Quorum{N: 7, K: 3, W: 5}},
@@ -136,6 +139,7 @@ func (c heirCase) play(w *world) {
 
 // n5 reads a log in which nothing happens, and reaches too few owners to learn that it lacks a write.
 func TestAnOwnerThatHearsTooFewSavesNothing(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		time.Sleep(20 * time.Second)
 		defer w.fork(w.nodes[4:5], false)()

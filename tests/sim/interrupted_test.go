@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // changeMembers runs dsvctl member for at most a minute.
@@ -22,6 +23,7 @@ func (w *world) changeMembers(ctx context.Context, out io.Writer, ch setup.Membe
 
 // --stolen is stopped just when its CONFIG is in the log, and run again, as it says.
 func TestAnInterruptedChangeSaysWhatIsLeftToDo(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		w.put(0, simPath("K1"), "v")
 		time.Sleep(time.Second)

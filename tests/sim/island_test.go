@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // island cuts n5, n6 and n7 off from the other nodes. They hear each other, and the operator reaches them.
@@ -45,6 +46,7 @@ func (w *world) fork(some []*slot, room bool) (end func()) {
 // An owner, an heir and a new member agree with each other and with their broker, but have all missed a write.
 // Their word must not let the tool remove the node that has the third shard.
 func TestNodesThatAreCutOffTogetherDoNotCountAsWhole(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		n6, n7 := w.newSlot(5), w.newSlot(6)
 		w.must(w.changeMembers(context.Background(), io.Discard, setup.MemberChange{New: n7.described()}))
@@ -67,6 +69,7 @@ func TestNodesThatAreCutOffTogetherDoNotCountAsWhole(t *testing.T) {
 }
 
 func TestNodesThatAreCutOffTogetherAllowNoGone(t *testing.T) {
+	long.Only(t)
 	for _, log := range []string{"none", "false and quiet", "false"} {
 		t.Run(log, func(t *testing.T) { goneBesideAnIsland(t, log) })
 	}
@@ -106,6 +109,7 @@ func goneBesideAnIsland(t *testing.T, log string) {
 
 // To prove that a node is whole must not take a round trip for each partition.
 func TestMembersChangeFarFromKafka(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 64, func(w *world) {
 		w.crash(1, false)
 		for i := range w.nodes {
@@ -121,6 +125,7 @@ func TestMembersChangeFarFromKafka(t *testing.T) {
 
 // n5 hears from the others that it is behind. A watcher must learn that, and go to another node.
 func TestAWatchEndsAtADeposedLeader(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		ctx, p := context.Background(), simPath("K1")
 		w.put(0, p, "old")
@@ -145,6 +150,7 @@ func TestAWatchEndsAtADeposedLeader(t *testing.T) {
 
 // k nodes confirm each other, and their leader tells them that they have all. But they have staged the write that they lack.
 func TestBackupsAtADeposedLeaderWarn(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		p := simPath("K1")
 		w.put(0, p, "old")

@@ -21,6 +21,7 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // withholder is a broker without any key of DSV. It goes by the sizes of records.
@@ -79,6 +80,7 @@ func (w *world) keepBack() *withholder {
 // The brokers keep a destroy back for five minutes, to append it behind the next write. That write must be refused
 // until the destroy has taken effect, has expired, or has ended with its log.
 func TestACommitThatIsKeptBackDestroysNothingLater(t *testing.T) {
+	long.Only(t)
 	for _, end := range []string{"appended", "expired", "rebuilt"} {
 		t.Run(end, func(t *testing.T) {
 			withPartitions(t, 1, func(w *world) {
@@ -132,6 +134,7 @@ func TestACommitThatIsKeptBackDestroysNothingLater(t *testing.T) {
 // The brokers show a destroy only to the node that answers it, and append it for the others seconds later. No value
 // that was acknowledged in between may go with it.
 func TestAnAnsweredDestroyTakesNoLaterValue(t *testing.T) {
+	long.Only(t)
 	for _, answer := range []string{"done", "not found"} {
 		t.Run(answer, func(t *testing.T) {
 			withPartitions(t, 1, func(w *world) {
@@ -177,6 +180,7 @@ func TestAnAnsweredDestroyTakesNoLaterValue(t *testing.T) {
 // The log is lost during a write, and made anew from a node that is five minutes behind. By the clock of the new log,
 // that write would stay undecided for as long.
 func TestANewLogLeavesNoSecretFrozen(t *testing.T) {
+	long.Only(t)
 	withQuorum(t, dsv.Quorum{N: 4, K: 2, W: 3}, 1, func(w *world) {
 		path := simPath("DB")
 		write := func() error {
@@ -212,6 +216,7 @@ func TestANewLogLeavesNoSecretFrozen(t *testing.T) {
 
 // An owner and two spare members are off. A write whose COMMIT is lost must expire all the same.
 func TestSpareMembersThatAreOffFreezeNoSecret(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		for i := 5; i < 7; i++ {
 			w.must(w.changeMembers(context.Background(), io.Discard, setup.MemberChange{New: w.newSlot(i).described()}))
@@ -250,6 +255,7 @@ func TestADestroyOfAVersionOfAFalseLog(t *testing.T) {
 
 // Two of four nodes are away, so nobody can confirm that a failed write has expired. That is no fault of the brokers.
 func TestStatusDoesNotBlameTheBrokersForNodes(t *testing.T) {
+	long.Only(t)
 	withQuorum(t, dsv.Quorum{N: 4, K: 2, W: 3}, 1, func(w *world) {
 		p := simPath("DB")
 		w.put(0, p, "v")

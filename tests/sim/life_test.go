@@ -23,6 +23,7 @@ import (
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 var lives = flag.Uint64("lives", 1, "how many seeds TestALongLife plays, from -seed on")
@@ -31,6 +32,7 @@ var lives = flag.Uint64("lives", 1, "how many seeds TestALongLife plays, from -s
 // one every node must give the newest values, and be whole, and the reference machine must get the same state out of the log.
 // TestRandom has faults in the middle of such things, but no restore.
 func TestALongLife(t *testing.T) {
+	long.Only(t)
 	for s := *seed; s < *seed+*lives; s++ {
 		t.Run(fmt.Sprint(s), func(t *testing.T) {
 			dir := t.TempDir()

@@ -16,11 +16,13 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // n1 is off. The others acknowledge a write, are stopped, and get new keys. Kafka loses the write and the keys.
 // They must stay up with keys that the log does not name: only they have the write.
 func TestKafkaLosesNewKeys(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
 		t, ctx, path := w.t, context.Background(), simPath("K1")
 		w.put(0, path, "old")
@@ -72,6 +74,7 @@ func TestKafkaLosesNewKeys(t *testing.T) {
 // Kafka loses a change that the nodes have read, and the operator has an older copy of his directory. It must not
 // sign a second CONFIG for that epoch: nodes would end up with different ones.
 func TestAnOlderCopySignsNoSecondConfig(t *testing.T) {
+	long.Only(t)
 	for lost, want := range map[dsv.NodeID]string{"n5": "lacks a change that n1, n2, n3, n4", "": "does not count for n1, n2, n3, n4, n5"} {
 		withPartitions(t, 2, func(w *world) {
 			older := map[string][]byte{filepath.Join(w.lay.Dir, "log.config"): nil, w.lay.Topology(): nil, w.lay.OperatorKey(2): nil}
@@ -107,6 +110,7 @@ func TestAnOlderCopySignsNoSecondConfig(t *testing.T) {
 
 // Somebody copies the wrong file over a key. The node would not come back from its next start.
 func TestAnOverwrittenKeyForbidsARestart(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
 		for _, name := range []string{"member.key", "log.key", "gossip.key"} {
 			path := filepath.Join(w.lay.Node("n2"), name)

@@ -16,11 +16,13 @@ import (
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/history"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // Nodes take the places of others while some follow the log late. Who was removed goes on, cut off from
 // the log, and does not know it. Every answer must fit one order.
 func TestMembersChange(t *testing.T) {
+	long.Only(t)
 	for _, q := range []dsv.Quorum{{K: 2, N: 4, W: 3}, {K: 3, N: 5, W: 4}} {
 		t.Run(fmt.Sprintf("%d of %d", q.K, q.N), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { membersChange(t, q) })

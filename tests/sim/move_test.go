@@ -14,11 +14,13 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 	"github.com/dsvault/dsv/tests/memnet"
 )
 
 // A move is interrupted when the old log is closed, and then a node dies. The same command must get writes going again.
 func TestMoveGoesOnWithoutANode(t *testing.T) {
+	long.Only(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		r := newRun(t, dir, 4, &counts{})
@@ -74,6 +76,7 @@ func (w *world) edit(path, old, now string) {
 
 // A node would look for other topics on the new Kafka, so it could never follow. Writes must go on until that is mended.
 func TestMoveClosesNothingThatNodesCannotFollow(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
 		defer w.anotherBroker().Close()
 		const right, wrong = "\nlog:\n", "\nlog:\n    kafka: {topic_prefix: a.}\n"
@@ -91,6 +94,7 @@ func TestMoveClosesNothingThatNodesCannotFollow(t *testing.T) {
 
 // A move is interrupted when the old log is closed, and one node has not read the last change of keys.
 func TestMoveGoesOnWhileANodeLags(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
 		old := w.broker.Addrs()[0]
 		w.stopNode(4)
@@ -120,6 +124,7 @@ func TestMoveGoesOnWhileANodeLags(t *testing.T) {
 
 // A node has to stay off, since it may be in foreign hands. The log moves only with --newest.
 func TestMoveBeginsWithoutANode(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
 		defer w.anotherBroker().Close()
 		w.stopNode(1)
@@ -136,6 +141,7 @@ func TestMoveBeginsWithoutANode(t *testing.T) {
 
 // The power fails when the files name the new brokers already. No disk has synced the last COMMIT, which only the old Kafka has.
 func TestAPowerCutBeforeAMove(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
 		w.put(0, simPath("K1"), "old")
 		time.Sleep(10 * time.Second)

@@ -15,12 +15,14 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // A node that was off and starts while the log is away serves what it can know: local reads,
 // and strict reads that the other holders prove. It never gives an old version for the
 // newest, it refuses writes and says why, and it joins by itself when the log is back.
 func TestStartWithoutTheLog(t *testing.T) {
+	long.Only(t)
 	for _, how := range []struct {
 		name string
 		end  func(*world, int)
@@ -100,6 +102,7 @@ func TestStartWhileTheLogTakesNothing(t *testing.T) {
 // What was changed among the tokens while a node was off may be a revocation: without the
 // log it does not learn it, and stays sealed.
 func TestStartWithoutTheLogAndTheNewestTokens(t *testing.T) {
+	long.Only(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
@@ -172,6 +175,7 @@ func TestAllStartWithoutTheLogAndOneMissedARevocation(t *testing.T) {
 // A token is revoked while one node alone cannot read the log. That node hears of it from the
 // others, and so lets in nobody until it knows better.
 func TestRevokedWhileOneNodeHasNoLog(t *testing.T) {
+	long.Only(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
@@ -229,6 +233,7 @@ func TestTheLogEndsUnderAWrite(t *testing.T) {
 
 // A node that is cut off from the log and from most others does not hear of a revocation. So after a minute it tells no more names.
 func TestANodeThatIsCutOffTellsNoNames(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
 		ctx, p := context.Background(), simPath("K1")
 		w.put(4, p, "v")
@@ -277,6 +282,7 @@ func TestANodeThatIsCutOffTellsNoNames(t *testing.T) {
 
 // The others may have gone on in a new log, and have revoked a token there.
 func TestALoneNodeOnAClosedLogTellsNoNames(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
 		for i := range 4 {
 			w.net.CutBoth(host(4), host(i))

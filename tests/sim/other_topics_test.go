@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/internal/store/badger"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // kafkaAdmin is somebody who changes topics with Kafka's own tools.
@@ -25,6 +26,7 @@ func (w *world) kafkaAdmin(do func(*kadm.Client)) {
 }
 
 func TestAnAddedPartitionDoesNoHarm(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
 		w.kafkaAdmin(func(a *kadm.Client) {
 			done, err := a.CreatePartitions(context.Background(), 1, "sim.log")
@@ -43,6 +45,7 @@ func TestAnAddedPartitionDoesNoHarm(t *testing.T) {
 
 // Both topics are deleted, and Kafka makes them again with its defaults. A node that restarts then must not say that it reads the log.
 func TestTopicsComeBackWithDefaults(t *testing.T) {
+	long.Only(t)
 	for _, partitions := range []int32{1, 4} {
 		withPartitions(t, 2, func(w *world) {
 			w.put(0, simPath("K1"), "v")
@@ -67,6 +70,7 @@ func TestTopicsComeBackWithDefaults(t *testing.T) {
 
 // A file with too few partitions must be named: the topics no longer show it.
 func TestTooFewPartitionsInAFile(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 3, func(w *world) {
 		w.edit(w.lay.Topology(), "partitions: 3", "partitions: 2")
 		if err := w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}); !strings.Contains(fmt.Sprint(err), "cluster.yaml") {
@@ -87,6 +91,7 @@ func TestTooFewPartitionsInAFile(t *testing.T) {
 
 // A Kafka of one broker gets two more, so nodes that restart do not follow the log. Too few are left to read it to its end.
 func TestNoCloseWithoutKOwners(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
 		spare := w.newSlot(5) // owns nothing, so it does not count
 		w.must(w.changeMembers(context.Background(), io.Discard, setup.MemberChange{New: spare.described()}))

@@ -14,11 +14,13 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // The first k nodes have a write and a revocation that Kafka then loses. The others never read these, the last one
 // on purpose, and it appends TICKs in their place. The rebuild must not drop them by itself, and keeps them with --trust.
 func TestWhatKOutvotedNodesHaveIsKept(t *testing.T) {
+	long.Only(t)
 	for _, q := range []dsv.Quorum{{N: 4, K: 2, W: 3}, {N: 7, K: 3, W: 5}} {
 		t.Run(fmt.Sprint(q.N), func(t *testing.T) {
 			withQuorum(t, q, 1, func(w *world) {

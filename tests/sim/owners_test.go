@@ -21,11 +21,13 @@ import (
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // Two disks were replaced long ago. The new log begins with the state of n1, which stops. The other four take that
 // state, and must not count the old disks as stores that may still run: they would wait for n1.
 func TestOldDisksDoNotStopANewLog(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		w.put(0, simPath("K1"), "v1")
 		for i := 1; i <= 2; i++ {
@@ -57,6 +59,7 @@ func TestOldDisksDoNotStopANewLog(t *testing.T) {
 
 // A spare becomes an owner and does not read that. It has no shard, and thinks that it lacks none.
 func TestASpareThatLagsIsNotWhole(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		w.put(0, simPath("K1"), "v")
 		n6 := w.newSlot(5)
@@ -84,6 +87,7 @@ func TestASpareThatLagsIsNotWhole(t *testing.T) {
 // Maybe only one node has the right to trim. If the others began the next checkpoint before it has, it would keep the
 // records of both.
 func TestNoCheckpointBeforeTheTrim(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
 		rep := w.nodes[0].replica()
 		checkpoints := func() int { // in a minute under load

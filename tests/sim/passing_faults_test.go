@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/faults"
+	"github.com/dsvault/dsv/tests/long"
 	"github.com/dsvault/dsv/tests/memnet"
 )
 
@@ -28,6 +29,7 @@ func (w *world) mustRead(i int, key, want string) {
 
 // n5 is dead, so the rebuild needs --newest. Only n1 has applied the last write, and the operator's way to it fails for a while.
 func TestARebuildBearsAPassingFault(t *testing.T) {
+	long.Only(t)
 	for name, c := range map[string]struct {
 		dial  int32 // to n1, at which the fault begins
 		lasts time.Duration
@@ -83,6 +85,7 @@ func TestARebuildBearsAPassingFault(t *testing.T) {
 
 // Three nodes start while a leader of Kafka answers them that was deposed, and does not know of that for 2 s.
 func TestAStartAtADeposedLeader(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
 		w.put(0, simPath("K1"), "old")
 		time.Sleep(2 * time.Second)
@@ -107,6 +110,7 @@ func TestAStartAtADeposedLeader(t *testing.T) {
 
 // Kafka knows no topic for a while, and then has the same ones again.
 func TestHiddenTopicsComeBack(t *testing.T) {
+	long.Only(t)
 	for _, d := range []time.Duration{8 * time.Second, 2 * time.Minute} {
 		withPartitions(t, 1, func(w *world) {
 			w.put(0, simPath("K1"), "old")
@@ -130,6 +134,7 @@ func TestHiddenTopicsComeBack(t *testing.T) {
 
 // A rebuild that could not begin has promised nothing, so the nodes go on when the topics show again.
 func TestHiddenTopicsAfterARebuildThatFailed(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		end := w.hideTopics()
 		if w.rebuildLog(io.Discard, setup.Rebuilding{}) == nil {
@@ -143,6 +148,7 @@ func TestHiddenTopicsAfterARebuildThatFailed(t *testing.T) {
 
 // The nodes have ended themselves for a new log, and Kafka goes away before they are up again.
 func TestKafkaGoesWhileNodesRestartForANewLog(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		w.put(0, simPath("K1"), "v")
 		time.Sleep(3 * time.Second)
@@ -171,6 +177,7 @@ func TestASilentTrustedNodeKeepsTheLogOpen(t *testing.T) {
 
 // If fetches fail for good, the nodes name the error before status advises a new log.
 func TestFetchesThatFailForGood(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
 		defer faults.FailFetches(w.broker, faults.FetchErrors[0])()
 		time.Sleep(55 * time.Second)

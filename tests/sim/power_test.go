@@ -11,11 +11,13 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/tests/history"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // The power goes for all nodes at once, in the middle of writes, and comes back before the
 // log does. No answer may be wrong then or later, and nothing acknowledged is lost.
 func TestPowerCutOfEverything(t *testing.T) {
+	long.Only(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer

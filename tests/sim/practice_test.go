@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // rivals returns the first CONFIG, and the two that another directory signs to close the first log and to begin the next: after a
@@ -51,6 +52,7 @@ func (w *world) rivals(top setup.Topology, restored bool) []*metapb.Config {
 
 // A thief with the log key copies them into one partition of the next log. That run must fail, and the next one mend all.
 func TestARivalOfTheFirstConfigSpoilsOnlyOneRebuild(t *testing.T) {
+	long.Only(t)
 	for _, p := range []dsv.Partition{1, commitlog.Control} {
 		for _, restored := range []bool{true, false} {
 			t.Run(fmt.Sprint(p, restored), func(t *testing.T) {

@@ -25,6 +25,7 @@ import (
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/history"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 var (
@@ -37,6 +38,7 @@ var (
 // TestRandom runs a cluster for each seed. The seed gives the quorum, the keys, the faults and their times, and
 // what the clients ask. In TestExact it also gives the order of goroutines, and so the whole run.
 func TestRandom(t *testing.T) {
+	long.Only(t)
 	all := newTotals()
 	for s := *seed; s < *seed+*seeds; s++ {
 		t.Run(fmt.Sprint("seed=", s), func(t *testing.T) { all.add(playSeed(t, s)) })

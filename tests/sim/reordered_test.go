@@ -18,11 +18,13 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // The brokers copy two COMMITs into another log, the later one first. Three machines read that while their disks are
 // not mounted. When the disks are back, the brokers show it to all nodes, as a log that is trimmed past what they have.
 func TestACheckpointOfAReorderedLog(t *testing.T) {
+	long.Only(t)
 	for name, first := range map[string]dsv.Op{"put": {Kind: dsv.OpPut, Value: dsv.SecretOf([]byte("leaked"))}, "destroy": {Kind: dsv.OpDestroy, All: true}} {
 		t.Run(name, func(t *testing.T) {
 			withTLS(t, func(w *world) {
@@ -91,6 +93,7 @@ func TestACheckpointOfAReorderedLog(t *testing.T) {
 // A write is refused, and then the secret is made. The brokers keep a copy of the log in which the refused write stands last,
 // and show that to nodes that begin with an empty disk. The operator makes the log anew, and does what the command says.
 func TestARefusedWriteThatIsMovedBehindTheNext(t *testing.T) {
+	long.Only(t)
 	for name, c := range map[string]struct {
 		refused dsv.Op
 		spares  int // k of them read the copy to its end; without them one new disk does, and the topics are deleted
@@ -155,6 +158,7 @@ func TestARefusedWriteThatIsMovedBehindTheNext(t *testing.T) {
 // The same with a refused delete, which two owners and a spare member read. They are k, but must neither outvote the
 // other owners nor decide the new log.
 func TestASpareMemberGivesNoMajority(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		ctx, p, spare := context.Background(), simPath("DB"), w.newSlot(5)
 		w.must(w.changeMembers(ctx, io.Discard, setup.MemberChange{New: spare.described()}))

@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -72,6 +73,7 @@ func replacedThief(w *world) func(generation int, makeTopics bool, level uint32)
 }
 
 func TestAReplacedKeyBlocksNoLaterRebuild(t *testing.T) {
+	long.Only(t)
 	for name, level := range map[string]uint32{"control": meta.Level, "level99": 99} {
 		t.Run(name, func(t *testing.T) {
 			withTLS(t, func(w *world) {
@@ -95,6 +97,7 @@ func TestAReplacedKeyBlocksNoLaterRebuild(t *testing.T) {
 
 // The thief reads the CONFIG that makes the log in a data partition, and signs it behind a history of his own in the control topic.
 func TestARebuildAfterASplicedHistory(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		ctx := context.Background()
 		w.put(0, core.Path("app", "K"), "v")
@@ -148,6 +151,7 @@ func TestARebuildAfterASplicedHistory(t *testing.T) {
 
 // The thief of a key has been first in one partition. His key is replaced all the same, and the operator is told of him.
 func TestAThiefsConfigInOnePartition(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
 		ctx := context.Background()
 		stolen, err := setup.OperatorKey(w.lay.OperatorKey(2))

@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // restore makes new machines from backups and has people open them. They wait for their first log then. move may change the address of a node.
@@ -130,6 +131,7 @@ func (w *world) restoreAndLose(lose func()) (dsv.Secret, error) {
 
 // The state of a restore has the old tokens. Only records of its first log revoke them.
 func TestARestoreWhoseLogIsLostRevivesNoToken(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
 		firstKey := w.lay.MemberKey("n5")
 		old, err := w.restoreAndLose(func() {
@@ -162,6 +164,7 @@ func TestARestoreWhoseLogIsLostRevivesNoToken(t *testing.T) {
 }
 
 func TestARestoreWithoutItsControlTopicRevivesNoToken(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
 		old, _ := w.restoreAndLose(func() { w.must(w.broker.Fake().DeleteRecords("sim.control.1", 0, -1)) })
 		if stale := w.takes(old); stale > 0 {

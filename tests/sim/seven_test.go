@@ -9,10 +9,12 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // Three of seven nodes have a revocation when the log is lost. The other four lack it, or say so.
 func TestFourOldStatesDoNotOutvoteThreeNewOnes(t *testing.T) {
+	long.Only(t)
 	withQuorum(t, dsv.Quorum{N: 7, K: 3, W: 5}, 1, func(w *world) {
 		w.put(0, simPath("DB"), "secret")
 		token := auth.NewToken()

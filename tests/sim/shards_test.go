@@ -11,11 +11,13 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // Two nodes come back from a crash while the log takes no records, so their new stores cannot join. A node
 // that lacks shards must not take that for a loss, and makes them when the log is back.
 func TestHelpersThatHaveNotJoined(t *testing.T) {
+	long.Only(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dir, io.Discard)
@@ -43,6 +45,7 @@ func TestHelpersThatHaveNotJoined(t *testing.T) {
 // A node that hears neither the log nor the others does not know which shards it lacks. It must not count
 // when another one is to be removed for good.
 func TestANodeThatIsCutOffDoesNotCountAsWhole(t *testing.T) {
+	long.Only(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{options: options{quorum: dsv.Quorum{N: 5, K: 3, W: 4}, partitions: 2, tls: true}}

@@ -20,6 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/history"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 var (
@@ -34,6 +35,7 @@ const clients = 6
 // whole directory. Nothing acknowledged may be lost, every answer must fit one
 // order, all nodes must end with the same state and every hole refilled.
 func TestSimulation(t *testing.T) {
+	long.Only(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer

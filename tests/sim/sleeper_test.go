@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 var sleepers = flag.Uint64("sleepers", 1, "how many seeds TestASleeperAndTheOperator plays")
@@ -25,6 +26,7 @@ var sleepers = flag.Uint64("sleepers", 1, "how many seeds TestASleeperAndTheOper
 // One node sleeps while the operator does random things with keys, tokens, disks and logs. Then it wakes.
 // No read may give an old or destroyed value, no revoked token may read, and all nodes must end with just their shards.
 func TestASleeperAndTheOperator(t *testing.T) {
+	long.Only(t)
 	for s := *seed; s < *seed+*sleepers; s++ {
 		t.Run(fmt.Sprint(s), func(t *testing.T) {
 			dir := t.TempDir()

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // openTool is dsvctl on the operator's machine, with the first of his keys. The caller closes it.
@@ -58,6 +59,7 @@ func (w *world) restartEnded() {
 
 // Somebody deletes records of a new log that no node follows yet, or too few. The operator does what docs/runbooks/log-lost.md says.
 func TestANewLogIsSpoiled(t *testing.T) {
+	long.Only(t)
 	for _, follow := range []int{0, 2} {
 		t.Run(fmt.Sprint(follow, " follow it"), func(t *testing.T) { withTLS(t, func(w *world) { spoiled(w, follow) }) })
 	}

@@ -15,10 +15,12 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // Two nodes miss a change of tokens, and start without the log. A hostile third one keeps quiet: with their shards it would have three.
 func TestTwoOthersTellOfARevocation(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
 		w.stopNode(3)
 		w.stopNode(4)
@@ -44,6 +46,7 @@ func TestTwoOthersTellOfARevocation(t *testing.T) {
 // Two nodes begin anew, a token is revoked, and their former disks come back without the log. Nobody lets these in.
 // A hostile n3 keeps quiet. The first two nodes dial all others, and the last two are dialed.
 func TestAFormerDiskHearsOfARevocation(t *testing.T) {
+	long.Only(t)
 	for _, back := range [][]int{{0, 1}, {3, 4}} {
 		for _, revoked := range []bool{true, false} {
 			withPartitions(t, 1, func(w *world) {
@@ -102,6 +105,7 @@ func (w *world) newDiskTakesState(i int) {
 
 // A new disk takes the tokens as of the last rebuild, and loses the log before it has read on.
 func TestANewDiskReadsTheTokensFirst(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
 		thief := auth.NewToken()
 		s, err := auth.Issue(thief, auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"list"}})
@@ -124,6 +128,7 @@ func TestANewDiskReadsTheTokensFirst(t *testing.T) {
 
 // After a restore only the control topic says that the old tokens are revoked, and no other node may have read it.
 func TestANewDiskWaitsForTheControlTopic(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
 		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
 		w.restartFor(20 * time.Second)
@@ -145,6 +150,7 @@ func TestANewDiskWaitsForTheControlTopic(t *testing.T) {
 
 // A certificate of the brokers that has ended looks like brokers that are off, unless the node tells what it met.
 func TestANodeSaysWhyItHasNoLog(t *testing.T) {
+	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
 		says := func() bool {
 			return strings.Contains(strings.Join(w.status(4).Alarms, "\n"), "has not reached the log since its start: "+commitlog.ErrUnreachable.Error()+": ")

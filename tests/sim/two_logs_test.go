@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/faults"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // onLine calls a function with each line that the tool says.
@@ -33,6 +34,7 @@ func (w *world) hideTopics() (show func()) {
 // Kafka hides the topics, the operator makes the log anew, and the old topics show again once the nodes have told their states.
 // Nobody has closed them. Whatever a node acknowledges from then on must be there in the end.
 func TestNoWriteIsLostBetweenTwoLogs(t *testing.T) {
+	long.Only(t)
 	restart := func(n int) func(*world) {
 		return func(w *world) {
 			for i := range n {
@@ -116,6 +118,7 @@ func TestABackupWhileTopicsAreHidden(t *testing.T) {
 
 // The topics show again, and a write is acknowledged, after the nodes have told their states and before they leave the log.
 func TestARebuildNoticesThatTheNodesHaveGoneOn(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		show := w.hideTopics()
 		err := w.rebuildLog(&hook{on: "n5  has its state ready", f: func() {
@@ -134,6 +137,7 @@ func TestARebuildNoticesThatTheNodesHaveGoneOn(t *testing.T) {
 
 // A request to leave the first log is held up on its way, and arrives when another run has made the next log.
 func TestALateRequestToLeave(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		w.must(w.broker.Fake().DeleteTopic("sim.log"))
 		time.Sleep(10 * time.Second)
@@ -160,6 +164,7 @@ func TestALateRequestToLeave(t *testing.T) {
 
 // The same request arrives when n1 has changed to the next log, and has read nothing of it yet.
 func TestARequestToLeaveBetweenTwoLogs(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		member := w.nodes[0].replica().Config().KeyOf("n1")
 		w.must(w.broker.Fake().DeleteTopic("sim.log"))
@@ -182,6 +187,7 @@ func TestARequestToLeaveBetweenTwoLogs(t *testing.T) {
 
 // n5 is behind, and uses up its time for the rows that the command compares. It must still be asked to leave the log.
 func TestASlowNodeLeavesTheLog(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		w.put(0, simPath("K1"), "old")
 		time.Sleep(2 * time.Second)

@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // Two copies of the directory make the log anew at once, under different numbers: one has used a number before,
 // whose topics were deleted. The nodes must not end up on two logs.
 func TestTwoRebuildsWithDifferentNumbers(t *testing.T) {
+	long.Only(t)
 	withTLS(t, func(w *world) {
 		w.put(0, simPath("K1"), "old")
 		time.Sleep(2 * time.Second)

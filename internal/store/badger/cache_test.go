@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // A counter that is read back at once, by others than who wrote it, never goes
 // back, whether it comes from the cache or from Badger.
 func TestCacheWhileWriting(t *testing.T) {
+	long.Only(t)
 	s := openTest(t, t.TempDir(), Options{memTable: 1 << 20})
 	defer s.Close()
 	var told atomic.Uint64

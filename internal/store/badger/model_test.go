@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // modelKeys collide, nest and carry.
@@ -91,7 +92,7 @@ func (m *modelTxn) write(t *testing.T, rnd *rand.Rand) {
 // The store against a plain map: readers of every age beside one writer, and a
 // store that is closed, or dies, and is opened again.
 func TestAgainstModel(t *testing.T) {
-	t.Run("memory", func(t *testing.T) { runModel(t, OpenMemory(), nil, 3000) })
+	t.Run("memory", func(t *testing.T) { runModel(t, OpenMemory(), nil, long.Choose(500, 3000)) })
 	t.Run("badger", func(t *testing.T) {
 		dir, opt, clean := t.TempDir(), Options{memTable: 1 << 20}, false
 		runModel(t, openTest(t, dir, opt), func(s store.Store) store.Store {
@@ -103,7 +104,7 @@ func TestAgainstModel(t *testing.T) {
 				dir = copied
 			}
 			return openTest(t, dir, opt)
-		}, 2000)
+		}, long.Choose(300, 2000))
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/long"
 )
 
 // drive is a disk that can lose its power: it knows what of each log was made
@@ -125,6 +126,7 @@ func (d *drive) image(path string) []byte {
 // A power cut takes commits that nobody waited for, from the newest backwards,
 // each whole, and none that Commit told of.
 func TestPowerCut(t *testing.T) {
+	long.Only(t)
 	if !ownSync {
 		t.Skip("Badger syncs every commit here")
 	}

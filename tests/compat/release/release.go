@@ -10,10 +10,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
-	"syscall"
 	"testing"
+
+	"github.com/dsvault/dsv/tests/programs"
 )
 
 // Supported lists the releases whose programs must keep working and whose data must keep opening, oldest first.
@@ -46,15 +46,10 @@ func Require(t *testing.T) {
 	}
 }
 
-var root = sync.OnceValues(func() (string, error) {
-	out, err := output(exec.Command("go", "env", "GOMOD"))
-	return filepath.Dir(strings.TrimSpace(out)), err
-})
-
 // Root returns the root folder of the working tree.
 func Root(t *testing.T) string {
 	t.Helper()
-	dir, err := root()
+	dir, err := programs.Root()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,18 +60,7 @@ func Root(t *testing.T) string {
 func Locked(t *testing.T, name string, use func(dir string) error) error {
 	t.Helper()
 	dir := folder(t, name)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	lock, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer lock.Close()
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
-		return err
-	}
-	return use(dir)
+	return programs.Locked(dir, func() error { return use(dir) })
 }
 
 func folder(t *testing.T, name string) string {
@@ -110,24 +94,23 @@ func (r *Release) Source(t *testing.T) string {
 // Bin returns the folder of the release's dsvnode and dsvctl.
 func (r *Release) Bin(t *testing.T) string {
 	t.Helper()
+	if r == Tree {
+		bin, err := programs.Dir()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return bin
+	}
 	source := r.Source(t)
 	bin := filepath.Join(folder(t, r.Name), "bin")
-	build := func(into string) error {
-		cmd := exec.Command("go", "build", "-buildvcs=false", "-o", into+"/", "./cmd/...")
-		cmd.Dir = source
-		if r != Tree {
-			UseOwnModule(cmd)
-		}
-		_, err := output(cmd)
-		return err
-	}
 	r.built.Do(func() {
-		if r == Tree {
-			// The go command leaves programs alone that are up to date.
-			r.err = Locked(t, r.Name, func(string) error { return build(bin) })
-		} else {
-			r.err = r.createOnce(t, bin, build)
-		}
+		r.err = r.createOnce(t, bin, func(into string) error {
+			cmd := exec.Command("go", "build", "-o", into+"/", "./cmd/...")
+			cmd.Dir = source
+			UseOwnModule(cmd)
+			_, err := output(cmd)
+			return err
+		})
 	})
 	if r.err != nil {
 		t.Fatalf("the programs of %s: %v", r.Name, r.err)
