@@ -13,10 +13,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
-	"github.com/dsvault/dsv/tests/long"
 )
 
-var seeds = flag.Uint64("seeds", long.Choose[uint64](10, 40), "random logs to run through machine and twin")
+var seeds = flag.Uint64("seeds", 40, "random logs to run through machine and twin")
 
 // TestMachineAgainstItsTwin runs random logs through the machine and the twin:
 // same verdicts at every record, same answers to every lookup, invariants after

@@ -53,8 +53,9 @@ func TestUnpatchedBadgerWarns(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			n.gossip = gossip.New(gossip.Config{Self: cfg.Node.ID}) // Start would make it.
+			n.gossip = gossip.New(gossip.Config{Self: cfg.Node.ID}) // The findings ask it about the members.
 			own := health.Messages(n.findings())
+			n.gossip = nil // It was never started, so the node must not leave it.
 			if slices.Contains(own, "n1 "+errUnpatched.Error()+". See "+badgerRunbook) != c.warns {
 				t.Errorf("its own status warns of %q", own)
 			}
