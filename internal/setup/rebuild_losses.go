@@ -152,12 +152,11 @@ func (d tokenDiff) Base(chunk *metapb.State) {
 // Lacks names the tokens whose creation or revocation the base lacks. A token that the base has revoked is no loss.
 func (d tokenDiff) Lacks(chunk *metapb.State) (names []string) {
 	for _, row := range chunk.GetRows() {
-		key := string(row.GetKey())
 		id, ok := control.ActiveTokenID(row.GetKey())
 		if !ok {
 			id, ok = control.RevokedTokenID(row.GetKey())
 		}
-		if ok && !d[key] && !d[string(control.RevokedTokenKey(id))] {
+		if ok && !d[string(row.GetKey())] && !d[string(control.RevokedTokenKey(id))] {
 			names = append(names, fmt.Sprintf("the token %.40q", id))
 		}
 	}
