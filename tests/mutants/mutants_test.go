@@ -3,10 +3,13 @@ package main
 import (
 	"go/parser"
 	"go/token"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/overlay"
+	"github.com/dsvault/dsv/tests/patched"
 )
 
 // Who changes a line that a variant replaces learns it here, without a run of `make mutants`.
@@ -18,18 +21,29 @@ func TestEveryVariantApplies(t *testing.T) {
 		}
 		seen[v.Name] = true
 		for _, e := range v.Edits {
-			if !strings.HasPrefix(e.File, "internal/") && !strings.HasPrefix(e.File, ".build/badger/") || strings.HasSuffix(e.File, "_test.go") || e.Old == e.New {
+			if !strings.HasPrefix(e.File, "internal/") && !strings.HasPrefix(e.File, patchedBadger) || strings.HasSuffix(e.File, "_test.go") || e.Old == e.New {
 				t.Errorf("%s does not change the product in %s", v.Name, e.File)
 			}
 		}
-		files, err := overlay.Apply("../..", v.Edits)
-		if err != nil {
-			t.Errorf("%s: %v", v.Name, err)
-		}
-		for path, text := range files {
-			if _, err := parser.ParseFile(token.NewFileSet(), path, text, 0); err != nil {
-				t.Errorf("%s: %v", v.Name, err)
-			}
+		t.Run(v.Name, func(t *testing.T) { checkApplies(t, v) })
+	}
+}
+
+// patchedBadger is the folder into which make writes the patched Badger.
+const patchedBadger = ".build/badger/"
+
+// checkApplies fails unless the edits of v find their texts and leave valid Go.
+func checkApplies(t *testing.T, v overlay.Variant) {
+	if slices.ContainsFunc(v.Edits, func(e overlay.Edit) bool { return strings.HasPrefix(e.File, patchedBadger) }) {
+		patched.Require(t, badger.Patched())
+	}
+	files, err := overlay.Apply("../..", v.Edits)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for path, text := range files {
+		if _, err := parser.ParseFile(token.NewFileSet(), path, text, 0); err != nil {
+			t.Error(err)
 		}
 	}
 }
