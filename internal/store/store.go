@@ -22,6 +22,7 @@ var (
 	ErrCorrupt   = errors.New("store: data damaged")
 	ErrVersion   = errors.New("store: written by another version of DSV")
 	ErrWrongKey  = errors.New("store: encryption key does not fit this directory")
+	ErrMissed    = errors.New("store: the watcher has missed changes, and must read its rows again")
 
 	// ErrGone wraps ErrDiskFull, so that callers wait as they do for free space. Its text leaves that error out.
 	ErrGone = fmt.Errorf("store: its files were deleted or moved%.0w", ErrDiskFull)
@@ -38,6 +39,9 @@ type Store interface {
 	// Begin starts a transaction on the newest committed state. Only one writable transaction can be open at a time,
 	// so Begin waits until the previous one or ctx has ended. After a failed write or sync it returns ErrFailed.
 	Begin(ctx context.Context, mode Mode) (Txn, error)
+	// Watch follows the commits that change keys with one of the prefixes, or any key if there is no prefix, from now
+	// until ctx ends or the store is closed. The store keeps no history.
+	Watch(ctx context.Context, prefixes ...[]byte) (*Watcher, error)
 	// Close ends every open transaction with ErrClosed, syncs all commits and closes the files.
 	// Further calls do nothing.
 	Close() error
@@ -59,6 +63,9 @@ const (
 // return ErrEnded. A writable transaction blocks all other writers, so it expires after 30 s, and its methods then
 // return ErrExpired. Keys and values are copied in both directions.
 type Txn interface {
+	// Revision numbers the newest commit that the transaction sees. If the transaction commits writes, their revision
+	// is one higher. Revisions can be compared only while the store stays open.
+	Revision() uint64
 	// Get returns the value of a key, or ErrNotFound. An empty value is not nil.
 	Get(key []byte) ([]byte, error)
 	// Put sets the value of a key. The transaction stays usable after ErrBadKey, ErrTooLarge, ErrTxnTooBig
@@ -66,6 +73,9 @@ type Txn interface {
 	Put(key, value []byte) error
 	// Delete removes a key. It returns 1 if the key existed, and otherwise 0.
 	Delete(key []byte) (int, error)
+	// DeletePrefix removes all keys with the prefix, and returns how many it removed. After ErrTxnTooBig it has
+	// removed the first so many, and the caller may commit that and go on in another transaction.
+	DeletePrefix(prefix []byte) (int, error)
 	// Count returns how many keys have the prefix.
 	Count(prefix []byte) (int, error)
 	// Scan returns one page of the rows whose keys have the prefix, in byte order, and whether more rows follow.

@@ -27,6 +27,7 @@ type Store struct {
 	floor     floor
 	snapshots snapshots
 	cache     *cache
+	feed      store.Feed
 	writer    chan struct{} // holds an element while a writable transaction is open
 
 	open    sync.RWMutex    // read-locked by each operation of a transaction
@@ -223,6 +224,11 @@ func (s *Store) Begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
 	return t, nil
 }
 
+// Watch implements store.Store.
+func (s *Store) Watch(ctx context.Context, prefixes ...[]byte) (*store.Watcher, error) {
+	return s.feed.Watch(ctx, prefixes...)
+}
+
 // Close implements store.Store. If it succeeds, Whole has the same value after the next Open.
 func (s *Store) Close() error {
 	s.open.Lock()
@@ -232,6 +238,7 @@ func (s *Store) Close() error {
 	if closed {
 		return nil
 	}
+	s.feed.End(store.ErrClosed)
 	s.ballast.Wait()
 
 	err := s.sync(s.snapshots.last())

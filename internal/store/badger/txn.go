@@ -71,6 +71,8 @@ func (t *txn) end(reason error) {
 	}
 }
 
+func (t *txn) Revision() uint64 { return t.at }
+
 func (t *txn) Abort() error { return t.drop(store.ErrEnded) }
 
 // drop ends the transaction without a commit. It returns ErrEnded if the transaction has ended before.
@@ -190,6 +192,14 @@ func (t *txn) Delete(key []byte) (int, error) {
 	return 1, t.write(bytes.Clone(key), nil)
 }
 
+func (t *txn) DeletePrefix(prefix []byte) (int, error) {
+	if err := t.enter(true); err != nil {
+		return 0, err
+	}
+	t.leave()
+	return store.DeleteEach(t, prefix)
+}
+
 func (t *txn) Count(prefix []byte) (n int, err error) {
 	err = t.iterate(prefix, prefix, func(it *badgerdb.Iterator) error {
 		for n = 0; it.Valid(); it.Next() {
@@ -298,5 +308,6 @@ func (t *txn) commit() (uint64, error) {
 	}
 	t.s.cache.commit(t.wrote, at)
 	t.s.snapshots.show(at, t.s.db)
+	t.s.feed.Publish(at, t.wrote)
 	return at, nil
 }
