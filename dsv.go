@@ -2,12 +2,11 @@
 //
 // To read and write secrets from a Go program, start with package client. What
 // it sends is in requests.go, what it returns in answers.go and status.go: the
-// server uses the same types. Names, ids and the quorum are in dsv.go, the one
-// error type is in errors.go, and [Secret] holds secret bytes.
+// server uses the same types. Names are in names.go, ids and the quorum in dsv.go,
+// the one error type is in errors.go, and [Secret] holds secret bytes.
 package dsv
 
 import (
-	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
@@ -17,107 +16,14 @@ import (
 	"strings"
 )
 
-// Limits of names and values. Sizes are bytes.
+// Limits of values and requests. Sizes are bytes.
 const (
-	MaxSegments     = 8       // segments of a namespace
-	MaxSegment      = 64      // one segment of a namespace
-	MaxKey          = 128     // a key
 	MaxValue        = 1 << 20 // a value, unless configured lower
 	MaxBatchOps     = 256     // operations of one batch
 	MaxBatchBytes   = 4 << 20 // values of one batch, in all
 	MaxIdempotency  = 128     // an idempotency key
 	MicrosPerSecond = 1_000_000
 )
-
-// Namespace is a well-formed namespace: 1 to 8 segments of [A-Za-z0-9._-]{1,64}
-// joined by "/". The zero value is no namespace.
-type Namespace struct{ s string }
-
-// ParseNamespace returns the namespace s names, or a KindInvalid error that
-// names the field "namespace".
-func ParseNamespace(s string) (Namespace, error) {
-	if s == "" {
-		return Namespace{}, Invalid("namespace", "is empty: use 1 to 8 segments of [A-Za-z0-9._-] joined by \"/\"")
-	}
-	if strings.Count(s, "/") >= MaxSegments {
-		return Namespace{}, Invalid("namespace", "has more than 8 segments")
-	}
-	for seg := range strings.SplitSeq(s, "/") {
-		switch {
-		case seg == "":
-			return Namespace{}, Invalid("namespace", "has an empty segment")
-		case len(seg) > MaxSegment:
-			return Namespace{}, Invalid("namespace", "has a segment of more than 64 characters")
-		case seg == "." || seg == "..":
-			return Namespace{}, Invalid("namespace", "has a segment \".\" or \"..\"")
-		case !alphabet(seg):
-			return Namespace{}, Invalid("namespace", "has a character outside [A-Za-z0-9._-]")
-		}
-	}
-	return Namespace{s}, nil
-}
-
-func (n Namespace) String() string { return n.s }
-
-// MarshalText is String.
-func (n Namespace) MarshalText() ([]byte, error) { return []byte(n.s), nil }
-
-// IsZero reports whether n is the zero value.
-func (n Namespace) IsZero() bool { return n.s == "" }
-
-// Key is a well-formed key inside a namespace: 1 to 128 characters of
-// [A-Za-z0-9._-], no leading ".". The zero value is no key.
-type Key struct{ s string }
-
-// ParseKey returns the key s names, or a KindInvalid error that names the
-// field "key".
-func ParseKey(s string) (Key, error) {
-	switch {
-	case s == "":
-		return Key{}, Invalid("key", "is empty: use 1 to 128 characters of [A-Za-z0-9._-]")
-	case len(s) > MaxKey:
-		return Key{}, Invalid("key", "is longer than 128 characters")
-	case s[0] == '.':
-		return Key{}, Invalid("key", "begins with \".\"")
-	case !alphabet(s):
-		return Key{}, Invalid("key", "has a character outside [A-Za-z0-9._-]")
-	}
-	return Key{s}, nil
-}
-
-func (k Key) String() string { return k.s }
-
-// MarshalText is String.
-func (k Key) MarshalText() ([]byte, error) { return []byte(k.s), nil }
-
-// IsZero reports whether k is the zero value.
-func (k Key) IsZero() bool { return k.s == "" }
-
-// Path names one secret.
-type Path struct {
-	NS  Namespace
-	Key Key
-}
-
-// ParsePath parses both halves.
-func ParsePath(ns, key string) (Path, error) {
-	n, err1 := ParseNamespace(ns)
-	k, err2 := ParseKey(key)
-	if err := cmp.Or(err1, err2); err != nil {
-		return Path{}, err
-	}
-	return Path{n, k}, nil
-}
-
-func (p Path) String() string { return p.NS.s + ":" + p.Key.s }
-
-// MarshalText is String, so a line of a log names both halves.
-func (p Path) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
-
-// alphabet reports whether s has no character outside [A-Za-z0-9._-].
-func alphabet(s string) bool {
-	return strings.Trim(s, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-") == ""
-}
 
 // NodeID is the name of a member or keeper: 1 to 64 of [a-z0-9-].
 type NodeID string

@@ -254,10 +254,10 @@ func (q *call) flag(name string, set bool) {
 }
 
 func nsURL(ns dsv.Namespace) string {
-	return "/v1/ns/" + strings.ReplaceAll(ns.String(), "/", "%2F")
+	return "/v1/ns/" + url.PathEscape(ns.String())
 }
 
-func secretURL(p dsv.Path) string { return nsURL(p.NS) + "/secrets/" + p.Key.String() }
+func secretURL(p dsv.Path) string { return nsURL(p.NS) + "/secrets/" + url.PathEscape(p.Key.String()) }
 
 func headerTime(h http.Header, name string) dsv.Time {
 	t, _ := time.Parse(time.RFC3339Nano, h.Get(name)) // zero where there is none

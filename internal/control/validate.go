@@ -44,6 +44,9 @@ func Validate(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (*met
 	if err != nil {
 		return nil, err
 	}
+	if conf.Level < 4 && slices.ContainsFunc(created.GetPrefixes(), isExtended) {
+		return nil, dsv.Invalid("prefixes", "has a long name or one with %XX, which needs level 4: run dsvctl log upgrade")
+	}
 	// An administrator who could create administrators could outrun each revocation.
 	createsAdmin := slices.Contains(created.GetVerbs(), auth.Admin.String())
 	if conf.Level >= 2 && createsAdmin && s.GetAuthor() != auth.Operator {
@@ -67,6 +70,12 @@ func Validate(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (*met
 		return nil, dsv.E(dsv.KindConflict, dsv.CodeExists, "there is a token with this id already")
 	}
 	return created, nil
+}
+
+// isExtended reports whether a prefix is one that nodes below level 4 cannot read.
+func isExtended(prefix string) bool {
+	ns, err := dsv.ParseNamespace(prefix)
+	return err == nil && ns.Extended()
 }
 
 // checkForm refuses a setting that neither creates nor revokes a token.

@@ -90,7 +90,7 @@ func combine(c *core.Cluster, n *core.Node, h *core.Hand, shards map[int][]byte)
 func TestInfoIsNoLargerThanTheClusterNeeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
-		longest := &wire.Change{Namespace: strings.Repeat("n", dsv.MaxSegments*(dsv.MaxSegment+1)), Key: strings.Repeat("k", dsv.MaxKey), Version: 1 << 63, ValidFromUs: -1, ValidToUs: -1, Offset: -1}
+		longest := &wire.Change{Namespace: strings.Repeat("n", dsv.MaxNamespace), Key: strings.Repeat("k", dsv.MaxName), Version: 1 << 63, ValidFromUs: -1, ValidToUs: -1, Offset: -1}
 		for _, try := range []struct {
 			honest  bool
 			changes []*wire.Change

@@ -34,13 +34,13 @@ func invalid(method, path, body, field string, headers ...string) bad {
 // node is in internal/api.
 func badFields() (out []bad) {
 	add := func(b ...bad) { out = append(out, b...) }
-	nine := strings.Repeat("a%2F", 8) + "a"
-	for _, ns := range []string{"%2F", "a%2F", "%2Fa", "a%2F%2Fb", "..", "a%2F..%2Fb", "a%252Fb", "a%20b", "%C3%A9", "%FF", "a%00", nine, filler(65), "-", "a:b"} {
+	tooDeep := strings.Repeat("a%2F", dsv.MaxDepth) + "a"
+	for _, ns := range []string{"%2F", "a%2F", "%2Fa", "a%2F%2Fb", "..", "a%2F..%2Fb", "a%252Fb", "a%20b", "%C3%A9", "%FF", "a%00", tooDeep, filler(dsv.MaxName + 1), "-", "a:b"} {
 		add(invalid("GET", "/v1/ns/"+ns+"/secrets/KEY", "", "namespace"), invalid("PUT", "/v1/ns/"+ns+"/secrets/KEY", `{"text":"x"}`, "namespace"),
 			invalid("GET", "/v1/ns/"+ns+"/secrets", "", "namespace"), invalid("POST", "/v1/ns/"+ns+"/batch", `{"operations":[{"op":"get","key":"A"}]}`, "namespace"))
 	}
 	add(invalid("GET", badKey, "", "namespace", "X-DSV-Namespace: other"), invalid("GET", "/v1/ns/-/secrets/KEY", "", "namespace", "X-DSV-Namespace: a//b"))
-	for _, key := range []string{".hidden", "..", "a%2Fb", "a:b", "a%0Ab", filler(129), "%E2%82%AC"} {
+	for _, key := range []string{".hidden", "..", "a%2Fb", "a:b", "a%0Ab", filler(dsv.MaxName + 1), "%E2%82%AC"} {
 		for _, call := range [][2]string{{"GET", ""}, {"PUT", ""}, {"POST", ""}, {"DELETE", ""}, {"GET", "/versions"}, {"GET", "/shards"}, {"POST", "/undelete"}, {"POST", "/destroy"}} {
 			add(invalid(call[0], "/v1/ns/bad/secrets/"+key+call[1], "", "key"))
 		}
@@ -50,7 +50,7 @@ func badFields() (out []bad) {
 		"consistency=": "consistency", "consistency=Strict": "consistency", "nope=1": "nope", "%zz": "query"} {
 		add(invalid("GET", badKey+"?"+q, "", field))
 	}
-	for q, field := range map[string]string{"limit=0": "limit", "limit=1001": "limit", "limit=ten": "limit", "prefix=a/b": "prefix", "prefix=" + filler(129): "prefix", "after=%FF": "after",
+	for q, field := range map[string]string{"limit=0": "limit", "limit=1001": "limit", "limit=ten": "limit", "prefix=a/b": "prefix", "prefix=" + filler(dsv.MaxName+1): "prefix", "after=%FF": "after",
 		"deleted=1": "deleted", "consistency=no": "consistency", "cursor=x": "cursor"} {
 		add(invalid("GET", "/v1/ns/bad/secrets?"+q, "", field))
 	}

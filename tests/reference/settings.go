@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
@@ -32,6 +33,11 @@ func (m *Machine) set(s *metapb.Setting) bool {
 	case s.Revision == 1 && old == nil && proto.Unmarshal(s.Value, t) == nil && t.Id == s.Id && t.LifeUs >= 0 && t.LifeUs <= 10_000*365*day:
 		if _, err := auth.FromProto(t); err != nil || isAdmin(t) && s.Author != auth.Operator && m.config.Level >= 2 {
 			return false
+		}
+		for _, prefix := range t.Prefixes {
+			if ns, _ := dsv.ParseNamespace(prefix); ns.Extended() && m.config.Level < 4 {
+				return false
+			}
 		}
 		if t.CreatedUs, t.CreatedBy, t.ExpiresUs = now, s.Author, 0; s.Author != auth.Operator {
 			t.CreatedBy = "token:" + s.Author

@@ -34,7 +34,7 @@ func badNames() []bad {
 	inv := func(path, field string, headers ...string) bad {
 		return bad{"GET", path, "", headers, 400, dsv.CodeInvalid, field, 0}
 	}
-	nine := strings.Repeat("a%2F", 8) + "a"
+	tooDeep := strings.Repeat("a%2F", dsv.MaxDepth) + "a"
 	return []bad{
 		inv("/v1/ns/%2F/secrets/K", "namespace"),
 		inv("/v1/ns/a%2F/secrets/K", "namespace"),
@@ -47,9 +47,9 @@ func badNames() []bad {
 		inv("/v1/ns/%C3%A9/secrets/K", "namespace"),
 		inv("/v1/ns/%FF/secrets/K", "namespace"),
 		inv("/v1/ns/a%00/secrets/K", "namespace"),
-		inv("/v1/ns/"+nine+"/secrets/K", "namespace"),
-		inv("/v1/ns/"+long(65)+"/secrets/K", "namespace"),
-		inv("/v1/ns/"+nine+"/secrets", "namespace"),
+		inv("/v1/ns/"+tooDeep+"/secrets/K", "namespace"),
+		inv("/v1/ns/"+long(dsv.MaxName+1)+"/secrets/K", "namespace"),
+		inv("/v1/ns/"+tooDeep+"/secrets", "namespace"),
 		inv("/v1/ns/-/secrets/K", "namespace"),
 		inv("/v1/ns/a/secrets/K", "namespace", "X-DSV-Namespace: b"),
 		inv("/v1/ns/-/secrets/K", "namespace", "X-DSV-Namespace: a//b"),
@@ -60,7 +60,7 @@ func badNames() []bad {
 		inv("/v1/ns/a/secrets/a%252Fb", "key"),
 		inv("/v1/ns/a/secrets/a:b", "key"),
 		inv("/v1/ns/a/secrets/a%0Ab", "key"),
-		inv("/v1/ns/a/secrets/"+long(129), "key"),
+		inv("/v1/ns/a/secrets/"+long(dsv.MaxName+1), "key"),
 		inv("/v1/ns/a/secrets/%E2%82%AC/versions", "key"),
 		inv("/v1/operations/x", "operation"),
 		inv("/v1/operations/"+dsv.TxIDOf(1, 1, "n1", nil).String()+"A", "operation"),
@@ -98,7 +98,7 @@ func badParameters() []bad {
 		{"PUT", "/v1/keepers", "{}", nil, 400, dsv.CodeInvalid, "DSV-Signature", 0},
 		{"GET", "/v1/operations/" + dsv.TxIDOf(1, 1, "n1", nil).String() + "?x=1", "", nil, 400, dsv.CodeInvalid, "x", 0},
 		list("?limit=0", "limit"), list("?limit=1001", "limit"), list("?limit=ten", "limit"), list("?limit=", "limit"), list("?limit=-1", "limit"),
-		list("?prefix=a/b", "prefix"), list("?prefix=.a", "prefix"), list("?prefix="+long(129), "prefix"), list("?after=%FF", "after"),
+		list("?prefix=a/b", "prefix"), list("?prefix=.a", "prefix"), list("?prefix="+long(dsv.MaxName+1), "prefix"), list("?after=%FF", "after"),
 		list("?deleted=1", "deleted"), list("?deleted=", "deleted"), list("?consistency=no", "consistency"), list("?cursor=x", "cursor"),
 		put("If-Match", "If-Match: 1"), put("If-Match", `If-Match: "x"`), put("If-Match", `If-Match: W/"1"`), put("If-Match", `If-Match: ""`),
 		put("If-Match", `If-Match: "1", "2"`), put("If-Match", "If-Match: *"), put("If-Match", `If-Match: "01"`), put("If-Match", `If-Match: "99999999999999999999"`),
@@ -191,7 +191,7 @@ func badOthers() []bad {
 		{"POST", "/v1/ns/a/batch", `{"operations":[` + strings.TrimSuffix(ops.String(), ",") + `]}`, nil, 413, dsv.CodeTooLarge, "operations", 0},
 		{"POST", "/v1/ns/a/batch", `{"operations":[` + strings.TrimSuffix(big, ",") + `]}`, nil, 413, dsv.CodeTooLarge, "operations", 4<<20/maxValue + 1},
 		b(``, "operations", 0), b(`1`, "operations", 1), b(good+`,{}`, "op", 2), b(good+`,{"op":"rename","key":"B"}`, "op", 2), b(`{"op":1,"key":"A"}`, "op", 1),
-		b(`{"op":"delete"}`, "key", 1), b(`{"op":"delete","key":".x"}`, "key", 1), b(`{"op":"delete","key":"`+long(129)+`"}`, "key", 1), b(`{"op":"delete","key":5}`, "key", 1),
+		b(`{"op":"delete"}`, "key", 1), b(`{"op":"delete","key":".x"}`, "key", 1), b(`{"op":"delete","key":"`+long(dsv.MaxName+1)+`"}`, "key", 1), b(`{"op":"delete","key":5}`, "key", 1),
 		b(good+`,`+good, "key", 2), b(good+`,{"op":"get","key":"B"}`, "op", 2), b(`{"op":"get","key":"B"},`+good, "op", 2), b(`{"op":"create","key":"A"}`, "value", 1),
 		b(`{"op":"create","key":"A","text":"x","value":""}`, "value", 1), b(`{"op":"delete","key":"A","text":"x"}`, "text", 1), b(`{"op":"get","key":"A","if_version":1}`, "if_version", 1),
 		b(`{"op":"get","key":"A","version":0}`, "version", 1), b(`{"op":"create","key":"A","text":"x","version":1}`, "version", 1), b(`{"op":"destroy","key":"A"}`, "versions", 1),

@@ -1,0 +1,70 @@
+package dsv_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/dsvault/dsv"
+)
+
+func TestEscapedNames(t *testing.T) {
+	for text, want := range map[string]string{
+		"db.url": "db.url", "my key": "my%20key", "a@b:c": "a%40b%3Ac", "100%": "100%25", "%20": "%2520",
+		"é": "%C3%A9", "\xff\x00": "%FF%00", ".env": "%2Eenv", "...": "%2E..",
+	} {
+		key, err := dsv.ParseKey(dsv.EscapeKey(text))
+		if err != nil || key.String() != want || dsv.Unescape(want) != text {
+			t.Errorf("%q became %q, %v; want %q", text, key, err, want)
+		}
+	}
+	for _, name := range []string{"%", "a%2", "%zz", "%c3%a9", "%41", "a%2Fb", "a%2Eb", "%2E", "%2E.", "%2E%2E", "a b"} {
+		_, keyErr := dsv.ParseKey(name)
+		_, namespaceErr := dsv.ParseNamespace(name)
+		if keyErr == nil || namespaceErr == nil {
+			t.Errorf("%q: as a key %v, as a namespace %v", name, keyErr, namespaceErr)
+		}
+	}
+}
+
+func TestLimitsOfNames(t *testing.T) {
+	name := strings.Repeat("n", dsv.MaxName)
+	deepest := strings.Repeat("a/", dsv.MaxDepth-1) + "a"
+	longest := strings.Repeat(name+"/", 3)[:dsv.MaxNamespace]
+	for ns, more := range map[string]string{name: "n", deepest: "/a", longest: "n"} {
+		if _, err := dsv.ParsePath(ns, name); err != nil {
+			t.Errorf("at the limit: %v", err)
+		}
+		if _, err := dsv.ParseNamespace(ns + more); err == nil {
+			t.Errorf("%q is accepted", ns+more)
+		}
+	}
+	if _, err := dsv.ParseKey(name + "n"); err == nil {
+		t.Error("a key beyond the limit is accepted")
+	}
+}
+
+// Each text has one name, and the names that are not extended are exactly those of levels 1 to 3.
+func FuzzNames(f *testing.F) {
+	basicKey := regexp.MustCompile(`^[\w-][\w.-]{0,127}$`)
+	basicNamespace := regexp.MustCompile(`^[\w.-]{1,64}(/[\w.-]{1,64}){0,7}$`)
+	for _, n := range []int{7, 8, 64, 65, 128, 129} {
+		f.Add(strings.Repeat("a", n))
+		f.Add(strings.Repeat("a/", n) + "a")
+	}
+	f.Add("%2Ea%20b")
+	f.Add(".a/%25")
+	f.Fuzz(func(t *testing.T, s string) {
+		if dsv.Unescape(dsv.EscapeKey(s)) != s {
+			t.Error("the text is lost")
+		}
+		key, err := dsv.ParseKey(s)
+		if err == nil && (dsv.EscapeKey(dsv.Unescape(s)) != s || key.Extended() == basicKey.MatchString(s)) {
+			t.Errorf("key %q, extended: %v", key, key.Extended())
+		}
+		ns, err := dsv.ParseNamespace(s)
+		if err == nil && (dsv.EscapeSegment(dsv.Unescape(s)) != s || ns.Extended() == basicNamespace.MatchString(s)) {
+			t.Errorf("namespace %q, extended: %v", ns, ns.Extended())
+		}
+	})
+}
