@@ -3,7 +3,6 @@ package auth
 import (
 	"crypto/subtle"
 	"hash/crc32"
-	"maps"
 	"slices"
 	"sync/atomic"
 
@@ -11,11 +10,12 @@ import (
 	"github.com/dsvault/dsv/internal/proof"
 )
 
-// TokenSet is an immutable snapshot of all grants at one revision of the settings. It is safe for concurrent
+// TokenSet is an immutable snapshot of all grants and other settings at one revision. It is safe for concurrent
 // use. The zero TokenSet authenticates nobody.
 type TokenSet struct {
 	revision uint64
-	grants   [256]map[string]*entry // by bucketOf, so that a change copies only one bucket
+	grants   [256]map[string]*entry    // by bucketOf, so that a change copies only one bucket
+	others   map[string]map[string]any // the other settings, by type and id
 }
 
 func bucketOf(id string) byte { return byte(crc32.ChecksumIEEE([]byte(id))) }
@@ -52,34 +52,11 @@ func errAdminSent(id string) error {
 // NewTokenSet takes a snapshot of grants. If two have the same id, the later one counts. A grant that
 // [Grant.Validate] refuses is left out.
 func NewTokenSet(revision uint64, grants []Grant) *TokenSet {
-	return new(TokenSet).With(revision, grants, nil)
-}
-
-// With returns the snapshot of a later revision, with granted added and revoked removed.
-func (s *TokenSet) With(revision uint64, granted []Grant, revoked []string) *TokenSet {
-	later := &TokenSet{revision: revision, grants: s.grants}
-	var copied [256]bool
-	writable := func(id string) map[string]*entry {
-		i := bucketOf(id)
-		if !copied[i] {
-			copied[i] = true
-			later.grants[i] = map[string]*entry{}
-			maps.Copy(later.grants[i], s.grants[i])
-		}
-		return later.grants[i]
+	changes := make([]Change, len(grants))
+	for i, g := range grants {
+		changes[i] = Change{Type: TokenType, ID: g.ID, Value: g}
 	}
-	for _, g := range granted {
-		if g.Validate() != nil {
-			delete(writable(g.ID), g.ID)
-			continue
-		}
-		g.Prefixes = slices.Clone(g.Prefixes)
-		writable(g.ID)[g.ID] = &entry{Grant: g}
-	}
-	for _, id := range revoked {
-		delete(writable(id), id)
-	}
-	return later
+	return new(TokenSet).With(revision, changes)
 }
 
 // Revision returns the revision of the settings that the set was made from.

@@ -14,31 +14,11 @@ import (
 
 // Effect is what one record has changed. The caller publishes it once the transaction is committed.
 type Effect struct {
-	Head     meta.Head    // The position after the record.
-	Changed  bool         // The digest of the settings has changed.
-	Config   *meta.Config // The new CONFIG, or nil.
-	Revision uint64       // The new revision of the settings, or 0.
-	Granted  []auth.Grant // The tokens that were created.
-	Revoked  []string     // The ids of the tokens that were revoked.
-}
-
-// Load returns the head of the control topic and the active tokens.
-func Load(tx store.Txn) (meta.Head, *auth.TokenSet, error) {
-	offset, revision, err := ReadPosition(tx)
-	if err != nil {
-		return meta.Head{}, nil, err
-	}
-	var grants []auth.Grant
-	err = EachActiveToken(tx, func(t *metapb.Token) error {
-		g, err := auth.FromProto(t)
-		grants = append(grants, g)
-		return err
-	})
-	if err != nil {
-		return meta.Head{}, nil, err
-	}
-	head, err := readHead(tx, offset)
-	return head, auth.NewTokenSet(revision, grants), err
+	Head     meta.Head     // The position after the record.
+	Changed  bool          // The digest of the settings has changed.
+	Config   *meta.Config  // The new CONFIG, or nil.
+	Revision uint64        // The new revision of the settings, or 0.
+	Changes  []auth.Change // What changes in memory.
 }
 
 // Apply applies the next record of the control topic. m is its decoded body, and scope names the log that it was
@@ -108,7 +88,7 @@ func (s *step) applySetting(scope string, rec commitlog.Record, m *metapb.Record
 	if token == nil {
 		err = s.revoke(setting.GetId(), conf.Level)
 	} else {
-		err = s.create(token)
+		err = activeTokens.put(s, token)
 	}
 	if err != nil {
 		return err
@@ -121,25 +101,9 @@ func (s *step) applySetting(scope string, rec commitlog.Record, m *metapb.Record
 	return nil
 }
 
-func (s *step) create(t *metapb.Token) error {
-	g, err := auth.FromProto(t)
-	if err != nil {
-		return err
-	}
-	s.effect.Granted = append(s.effect.Granted, g)
-	if err := s.delta.toggleToken(activePart, t); err != nil {
-		return err
-	}
-	return putMessage(s.tx, activeTokens.key(t.GetId()), t)
-}
-
 // revoke replaces a token, which need not exist, by a tombstone. level is that of the active CONFIG.
 func (s *step) revoke(id string, level uint32) error {
-	active, err := activeTokens.find(s.tx, id)
-	if err != nil {
-		return err
-	}
-	earlier, err := revokedTokens.find(s.tx, id) // Only a forged backup has both rows.
+	active, err := activeTokens.Get(s.tx, id)
 	if err != nil {
 		return err
 	}
@@ -147,19 +111,10 @@ func (s *step) revoke(id string, level uint32) error {
 	if level >= 2 {
 		tombstone.Name = active.GetName()
 	}
-	err = errors.Join(
-		s.delta.toggleToken(activePart, active),
-		s.delta.toggleToken(revokedPart, earlier),
-		s.delta.toggleToken(revokedPart, tombstone),
-	)
-	if err != nil {
+	if err := activeTokens.remove(s, id); err != nil {
 		return err
 	}
-	s.effect.Revoked = append(s.effect.Revoked, id)
-	if _, err := s.tx.Delete(activeTokens.key(id)); err != nil {
-		return err
-	}
-	return putMessage(s.tx, revokedTokens.key(id), tombstone)
+	return revokedTokens.put(s, tombstone)
 }
 
 // finish stores the digest and the position after rec.

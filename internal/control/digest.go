@@ -7,9 +7,9 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -33,16 +33,6 @@ func (d *digest) toggle(kind byte, part []byte) {
 
 func (d *digest) toggleRevision(revision uint64) {
 	d.toggle(revisionPart, binary.BigEndian.AppendUint64(nil, revision))
-}
-
-// toggleToken is toggle for a token. A nil token changes nothing.
-func (d *digest) toggleToken(kind byte, t *metapb.Token) error {
-	if t == nil {
-		return nil
-	}
-	b, err := deterministic.Marshal(t)
-	d.toggle(kind, b)
-	return err
 }
 
 // addToStored toggles all parts of d in the stored digest.
@@ -72,7 +62,7 @@ func VerifyDigest(tx store.Txn) error {
 	if err != nil {
 		return err
 	}
-	computed, err := computeDigest(tx)
+	computed, err := computeDigest(tx, nil)
 	if err != nil || !bytes.Equal(computed[:], stored) {
 		return ErrDigest
 	}
@@ -85,7 +75,8 @@ func Unconfigured(tx store.Txn) bool {
 	return errors.Is(err, store.ErrNotFound)
 }
 
-func computeDigest(tx store.Txn) (digest, error) {
+// computeDigest reads all settings. It calls visit, unless that is nil, with those that are kept in memory.
+func computeDigest(tx store.Txn, visit func(auth.Change)) (digest, error) {
 	var d digest
 	_, revision, err := ReadPosition(tx)
 	if err != nil {
@@ -97,10 +88,12 @@ func computeDigest(tx store.Txn) (digest, error) {
 	}
 	d.toggle(configPart, conf.Sum[:])
 	d.toggleRevision(revision)
-	err = activeTokens.each(tx, func(t *metapb.Token) error { return d.toggleToken(activePart, t) })
-	if err != nil {
-		return d, err
-	}
-	err = revokedTokens.each(tx, func(t *metapb.Token) error { return d.toggleToken(revokedPart, t) })
+	err = store.Scan(tx, []byte(settingsPrefix), func(row store.Row) error {
+		k, id := kindOf(row.Key)
+		if k == nil {
+			return nil
+		}
+		return k.readRow(id, row.Value, &d, visit)
+	})
 	return d, err
 }

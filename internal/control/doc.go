@@ -7,7 +7,8 @@
 //
 // # Rows
 //
-// Integers are big endian. The active CONFIG lies under meta.Prefix(commitlog.Control).
+// Integers are big endian. The active CONFIG lies under meta.Prefix(commitlog.Control). The rows below 'd' are
+// items of package datastore. Their index rows are each node's own: no snapshot, digest or decision depends on them.
 //
 //	"dtoken:" id               an active token
 //	"dremoved-token:" id       a revoked token

@@ -28,11 +28,12 @@ var pureNames = map[string][]string{
 		"CodeAdministration", "CodeExists", "CodeNotFound",
 	},
 	module + "/internal/auth": {
-		"Admin", "FromProto", "Grant", "IsID", "NewTokenSet", "Operator", "Scope", "Signed", "SignedByAny",
+		"Admin", "Change", "FromProto", "Grant", "IsID", "NewTokenSet", "Operator", "Scope", "Signed", "SignedByAny",
 		"TokenSet", "TokenType",
 	},
+	module + "/internal/datastore": {"Codec", "Field", "Index", "ItemRows", "NewType", "Set", "Text", "Time", "Type"},
 	module + "/internal/commitlog": {"Control", "Record"},
-	module + "/internal/store":     {"ErrNotFound", "Page", "Row", "Scan", "Txn", "Value"},
+	module + "/internal/store":     {"ErrNotFound", "Event", "Page", "Row", "Scan", "Txn", "Value"},
 }
 
 // All nodes must get the same rows from the same records. So the machine uses nothing impure, and nothing whose

@@ -6,19 +6,15 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/datastore"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/store"
 )
 
 // The keys and key prefixes of the rows that the package comment lists.
 const (
-	settingsPrefix = "d"
-
-	activeTokens tokenRows = settingsPrefix + auth.TokenType + ":"
-	// Revoked tokens stay for ever. Otherwise a copy of an old record, appended again, would bring a token back.
-	revokedTokens tokenRows = settingsPrefix + "removed-token:"
+	settingsPrefix = datastore.ItemRows
 
 	// With all CONFIGs of the control topic, a node without a state can verify the newest one.
 	configsPrefix = "rc"
@@ -75,8 +71,7 @@ func ResetPrefixes() [][]byte {
 		[]byte(digestKey),
 		[]byte(positionKey),
 		meta.Prefix(commitlog.Control),
-		[]byte(activeTokens),
-		[]byte(revokedTokens),
+		[]byte(settingsPrefix),
 	}
 }
 

@@ -3,13 +3,11 @@ package control
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
@@ -30,12 +28,8 @@ func ValidateRow(row *metapb.Row, configs []*metapb.Config, newLog int) error {
 			return errors.New("it names a place in a later log, so nodes would skip records there")
 		}
 	}
-	if id, ok := ActiveTokenID(row.GetKey()); ok {
-		// Nobody could revoke a token that lies under a malformed id, or under that of another token.
-		t, err := decodeToken(value)
-		if err != nil || !auth.IsID(id) || t.GetId() != id {
-			return fmt.Errorf("it has a token under the id %q, which is another's", id)
-		}
+	if k, id := kindOf(row.GetKey()); k != nil {
+		return k.validateRow(id, value)
 	}
 	return nil
 }

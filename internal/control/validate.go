@@ -53,11 +53,11 @@ func Validate(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (*met
 		return nil, dsv.E(dsv.KindDenied, dsv.CodeAdministration,
 			"only a key of the operator makes an administrator's token: give --admin-token-file operator-1.key")
 	}
-	active, err := activeTokens.find(tx, s.GetId())
+	active, err := activeTokens.Get(tx, s.GetId())
 	if err != nil {
 		return nil, err
 	}
-	revoked, err := revokedTokens.find(tx, s.GetId())
+	revoked, err := revokedTokens.Get(tx, s.GetId())
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +131,7 @@ func verifySigner(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) e
 	if !auth.IsID(s.GetAuthor()) {
 		return dsv.Invalid("author", "is not a token id")
 	}
-	author, err := activeTokens.find(tx, s.GetAuthor())
+	author, err := activeTokens.Get(tx, s.GetAuthor())
 	if err != nil {
 		return err
 	}

@@ -63,8 +63,7 @@ type applied struct {
 
 	settings bool   // the settings have changed
 	revision uint64 // of the settings, or 0 if it stays
-	granted  []auth.Grant
-	revoked  []string // token ids
+	changes  []auth.Change
 }
 
 // run applies the log until ctx ends or the replica fails. It does not wait for the disk, except after a setting. So
@@ -291,8 +290,7 @@ func (a *applier) applySetting(tx store.Txn, rec entry, out *applied) error {
 	out.heads = append(out.heads, setting.Head)
 	out.settings = out.settings || setting.Changed
 	out.revision = cmp.Or(setting.Revision, out.revision)
-	out.granted = append(out.granted, setting.Granted...)
-	out.revoked = append(out.revoked, setting.Revoked...)
+	out.changes = append(out.changes, setting.Changes...)
 	return nil
 }
 
@@ -388,7 +386,7 @@ func (a *applier) publish(out *applied) {
 		a.parts.part(p).newRank.Store(true)
 	}
 	if out.revision > 0 {
-		a.parts.tokens.Store(a.parts.Tokens().With(out.revision, out.granted, out.revoked))
+		a.parts.tokens.Store(a.parts.Tokens().With(out.revision, out.changes))
 	}
 
 	// The stores come first, then the CONFIGs, then the heads. ownerTracker.poll reads them in reverse order.
