@@ -44,6 +44,9 @@ func (p Prefix) Covers(ns dsv.Namespace) bool {
 	return !ns.IsZero() && (p.all || begins && (rest == "" || rest[0] == '/'))
 }
 
+// contains reports whether p covers all that q covers; false for the zero q.
+func (p Prefix) contains(q Prefix) bool { return p.all && q.all || p.Covers(q.ns) }
+
 // String is the form ParsePrefix reads.
 func (p Prefix) String() string { return p.ns.String() }
 
@@ -54,7 +57,8 @@ type Grant struct {
 	Key           [ed25519.PublicKeySize]byte // the public half of Token.Key
 	Prefixes      []Prefix
 	Verbs         Verb
-	ExpiresMicros int64 // first microsecond in which it no longer counts; 0 = never
+	Role, RoleID  string // A token has a role, or else prefixes and verbs.
+	ExpiresMicros int64  // first microsecond in which it no longer counts; 0 = never
 	CreatedMicros int64
 	CreatedBy     string
 }
@@ -75,13 +79,15 @@ func (g Grant) Validate() error {
 	if !printable(g.CreatedBy) {
 		bad("created_by", "is longer than 128 bytes or not printable text")
 	}
-	if len(g.Prefixes) == 0 || len(g.Prefixes) > MaxPrefixes {
+	if len(g.Prefixes) == 0 && g.Role == "" || len(g.Prefixes) > MaxPrefixes {
 		bad("prefixes", "must be 1 to 64 prefixes")
 	}
 	if slices.Contains(g.Prefixes, Prefix{}) {
 		bad("prefixes", "has a prefix that covers nothing")
 	}
 	switch {
+	case g.Role != "":
+		faults = append(faults, CheckName("role", g.Role))
 	case g.Verbs&Admin != 0 && g.Verbs != Admin:
 		bad("verbs", "has admin with others: an administrator's token does nothing else, so make a second token for them")
 	case g.Verbs == Admin && !slices.Contains(g.Prefixes, Prefix{all: true}):
@@ -98,6 +104,29 @@ func (g Grant) Validate() error {
 	return errors.Join(faults...)
 }
 
+// CountsAt reports whether a grant uses only what a level of records has.
+func (g Grant) CountsAt(level uint32) bool {
+	if g.Role != "" {
+		return level >= PolicyLevel
+	}
+	return VerbsAt(level).Has(g.Verbs)
+}
+
+// Caller returns the bearer of the token at a revision of the settings. It has no rights if its role is deleted.
+func (g *Grant) Caller(revision uint64, policy *Policy) *Caller {
+	c := &Caller{ID: "token:" + g.ID, Name: g.Name, Revision: revision, Role: g.Role, ExpiresMicros: g.ExpiresMicros}
+	c.Account = c.ID
+	if role := policy.Role(g.RoleID); role != nil {
+		c.Rules = role.Rules
+		return c
+	}
+	c.Rules = make([]Rule, len(g.Prefixes))
+	for i, p := range g.Prefixes {
+		c.Rules[i] = Rule{Prefix: p, Verbs: g.Verbs}
+	}
+	return c
+}
+
 // FromProto reads a token setting. It reports faults as Validate does: a setting that is not wholly
 // understood grants nothing.
 func FromProto(m *metapb.Token) (Grant, error) {
@@ -107,6 +136,10 @@ func FromProto(m *metapb.Token) (Grant, error) {
 		ExpiresMicros: m.GetExpiresUs(),
 		CreatedMicros: m.GetCreatedUs(),
 		CreatedBy:     m.GetCreatedBy(),
+	}
+	if len(m.GetPrefixes()) == 0 && len(m.GetVerbs()) == 0 { // Nodes below PolicyLevel ignore a role beside them too.
+		g.Role = m.GetRole()
+		g.RoleID = m.GetRoleId()
 	}
 	var faults []error
 	if len(m.GetKey()) == len(g.Key) {
@@ -127,7 +160,7 @@ func FromProto(m *metapb.Token) (Grant, error) {
 // Describe is what people see of a token setting.
 func Describe(m *metapb.Token) dsv.Token {
 	verbs, _ := ParseVerbs(m.GetVerbs()) // a setting may repeat them
-	return dsv.Token{ID: m.GetId(), Name: m.GetName(), Prefixes: m.GetPrefixes(), Verbs: verbs.Names(),
+	return dsv.Token{ID: m.GetId(), Name: m.GetName(), Prefixes: append([]string{}, m.GetPrefixes()...), Verbs: verbs.Names(), Role: m.GetRole(),
 		Created: dsv.TimeOf(m.GetCreatedUs()), CreatedBy: m.GetCreatedBy(), Expires: dsv.TimeOf(m.GetExpiresUs())}
 }
 

@@ -26,6 +26,7 @@ type Request struct {
 	Name     string        // for people
 	Prefixes []string      // namespaces, each with all below it; "" = all
 	Verbs    []string      // see AllVerbs, or admin alone
+	Role     string        // in place of Prefixes and Verbs
 	Life     time.Duration // from when the log has it; 0 = for ever
 }
 
@@ -35,15 +36,17 @@ func Issue(t Token, r Request) (*metapb.Setting, error) {
 	switch {
 	case r.Name == "":
 		return nil, dsv.Invalid("name", "is missing: say what the token is for")
-	case len(r.Prefixes) == 0:
+	case r.Role != "" && len(r.Prefixes)+len(r.Verbs) > 0:
+		return nil, dsv.Invalid("role", "says what the token may do: give no prefixes or verbs with it")
+	case r.Role == "" && len(r.Prefixes) == 0:
 		return nil, dsv.Invalid("prefixes", `is missing: name the namespaces, or "" for all`)
-	case len(r.Verbs) == 0:
+	case r.Role == "" && len(r.Verbs) == 0:
 		return nil, dsv.Invalid("verbs", "is missing: name one or more of "+AllVerbs.String())
 	case r.Life != 0 && r.Life < time.Second:
 		return nil, dsv.Invalid("life", "must be at least 1s")
 	}
 	key := t.Public()
-	row := &metapb.Token{Id: t.ID, Key: key[:], Name: r.Name, Prefixes: r.Prefixes, Verbs: r.Verbs, LifeUs: r.Life.Microseconds()}
+	row := &metapb.Token{Id: t.ID, Key: key[:], Name: r.Name, Prefixes: r.Prefixes, Verbs: r.Verbs, Role: r.Role, LifeUs: r.Life.Microseconds()}
 	if _, err := FromProto(row); err != nil {
 		first := dsv.AsError(err)
 		return nil, dsv.Invalid(first.Field, first.Detail)
@@ -53,8 +56,12 @@ func Issue(t Token, r Request) (*metapb.Setting, error) {
 }
 
 // Revocation is the setting that ends a token for good.
-func Revocation(id string) *metapb.Setting {
-	return &metapb.Setting{Type: TokenType, Id: id, Revision: 2}
+func Revocation(id string) *metapb.Setting { return Deletion(TokenType, id) }
+
+// Deletion is the setting that ends an item of any type for good. Its revision is always 2, so no update can
+// outrun it.
+func Deletion(typ, id string) *metapb.Setting {
+	return &metapb.Setting{Type: typ, Id: id, Revision: 2}
 }
 
 // Operator is the author of settings that a key of the operator has signed. It stands above all

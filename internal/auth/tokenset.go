@@ -137,5 +137,5 @@ func (s *TokenSet) active(id string, nowMicros int64) (*entry, error) {
 }
 
 func (s *TokenSet) caller(g *entry) *Caller {
-	return &Caller{ID: "token:" + g.ID, Revision: s.revision, grant: g}
+	return g.Caller(s.revision, s.Policy())
 }

@@ -67,8 +67,8 @@ func (s *step) applySetting(scope string, rec commitlog.Record, m *metapb.Record
 		return nil
 	}
 	if rec.Offset/dsv.LogPlaces > int64(conf.Generation) {
-		// Ahead of the CONFIG that begins a new log, the operator revokes the tokens of a backup. Nothing else
-		// counts there.
+		// Ahead of the CONFIG that begins a new log, the operator removes the tokens and bindings of a backup.
+		// Nothing else counts there.
 		if setting.GetAuthor() != auth.Operator || !IsRevocation(setting) {
 			return nil
 		}
@@ -78,19 +78,14 @@ func (s *step) applySetting(scope string, rec commitlog.Record, m *metapb.Record
 		}
 	}
 
-	token, err := Validate(s.tx, conf, setting, meta.AppendTime(rec.AppendTime))
+	write, err := decide(s.tx, conf, setting, meta.AppendTime(rec.AppendTime))
 	if _, void := errors.AsType[*dsv.Error](err); void {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if token == nil {
-		err = s.revoke(setting.GetId(), conf.Level)
-	} else {
-		err = activeTokens.put(s, token)
-	}
-	if err != nil {
+	if err := write(s); err != nil {
 		return err
 	}
 

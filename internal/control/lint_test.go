@@ -25,11 +25,12 @@ var pureNames = map[string][]string{
 	"fmt": {"Errorf"},
 	module: {
 		"E", "Error", "Invalid", "LogPlaces", "MicrosPerSecond", "KindConflict", "KindDenied", "KindNotFound",
-		"CodeAdministration", "CodeExists", "CodeNotFound",
+		"CodeAdministration", "CodeExists", "CodeNotFound", "CodeVersionMismatch",
 	},
 	module + "/internal/auth": {
 		"Admin", "Change", "FromProto", "Grant", "IsID", "NewTokenSet", "Operator", "Scope", "Signed", "SignedByAny",
 		"TokenSet", "TokenType",
+		"BindingType", "IDPrefix", "IssuerType", "ItemPath", "ItemType", "ParseItem", "PolicyLevel", "RoleType",
 	},
 	module + "/internal/datastore": {"Codec", "Field", "Index", "ItemRows", "NewType", "Set", "Text", "Time", "Type"},
 	module + "/internal/commitlog": {"Control", "Record"},

@@ -12,6 +12,7 @@ var activeTokens = &kind[*metapb.Token]{
 		datastore.Text("name", (*metapb.Token).GetName),
 		datastore.Set("prefix", (*metapb.Token).GetPrefixes),
 		datastore.Set("verb", (*metapb.Token).GetVerbs),
+		datastore.Text("role", (*metapb.Token).GetRole),
 		datastore.Text("created_by", (*metapb.Token).GetCreatedBy),
 		datastore.Time("created", (*metapb.Token).GetCreatedUs),
 		datastore.Time("expires", (*metapb.Token).GetExpiresUs),

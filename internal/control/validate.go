@@ -18,21 +18,26 @@ const (
 	// maxLife is the longest life of a token that expires, in microseconds: 10,000 years.
 	maxLife = 10_000 * 365 * 24 * 3600 * dsv.MicrosPerSecond
 
-	// An id has at most two settings in its life, and each carries its number.
+	// A token has at most two settings in its life, and each carries its number.
 	createRevision = 1
 	revokeRevision = 2
 )
 
-// IsRevocation reports whether a setting revokes a token. Every other setting creates one.
+// IsRevocation reports whether a setting revokes a token, or deletes a role, an issuer or a binding.
 func IsRevocation(s *metapb.Setting) bool { return len(s.GetValue()) == 0 }
 
-// Validate returns the token that a setting creates at the log time at, or nil if the setting revokes one. It
-// returns a *dsv.Error for a setting that has no effect; any other error is the store's.
+// Validate returns a *dsv.Error for a setting that has no effect at the log time at; any other error is the store's.
 //
 // A setting has an effect if an active key of the operator or of an administrator has signed it, and if its revision
 // follows the last one of its id. So a copy of an old record does nothing. A token can be revoked before it is
 // created, because a node may have withheld the record that creates it.
-func Validate(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (*metapb.Token, error) {
+func Validate(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) error {
+	_, err := decide(tx, conf, s, at)
+	return err
+}
+
+// decide is Validate, and also returns the function that writes the setting's effect.
+func decide(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (write func(*step) error, err error) {
 	if err := checkForm(s); err != nil {
 		return nil, err
 	}
@@ -40,7 +45,37 @@ func Validate(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (*met
 	if err := verifySigner(tx, conf, s, at); err != nil {
 		return nil, err
 	}
-	created, err := tokenOf(s, at)
+	if k := itemKindOf(s.GetType()); k != nil {
+		item, err := validateItem(tx, conf, s, at)
+		if item == nil {
+			return func(st *step) error { return st.deleteItem(k, s.GetId()) }, err
+		}
+		return func(st *step) error { return k.put(st, item) }, err
+	}
+	token, err := validateToken(tx, conf, s, at)
+	if token == nil {
+		return func(st *step) error { return st.revoke(s.GetId(), conf.Level) }, err
+	}
+	return func(st *step) error { return activeTokens.put(st, token) }, err
+}
+
+// Holds reports whether the rows are as a setting would leave them. It does not verify the signature.
+func Holds(tx store.Txn, s *metapb.Setting) (bool, error) {
+	if k := itemKindOf(s.GetType()); k != nil {
+		return itemHolds(tx, k, s)
+	}
+	_, active, err := activeTokens.Lookup(tx, s.GetId())
+	if err != nil || !IsRevocation(s) {
+		return active, err
+	}
+	_, revoked, err := revokedTokens.Lookup(tx, s.GetId())
+	return revoked && !active, err
+}
+
+// validateToken is Validate for a token whose signature is verified. It returns the token that the setting creates,
+// or nil if it revokes one.
+func validateToken(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (*metapb.Token, error) {
+	created, err := tokenOf(tx, conf.Level, s, at)
 	if err != nil {
 		return nil, err
 	}
@@ -78,12 +113,14 @@ func isExtended(prefix string) bool {
 	return err == nil && ns.Extended()
 }
 
-// checkForm refuses a setting that neither creates nor revokes a token.
+// checkForm refuses a setting of an unknown type, or with a revision that its type cannot have.
 func checkForm(s *metapb.Setting) error {
-	if !auth.IsID(s.GetId()) || s.GetType() != auth.TokenType || len(s.GetValue()) > MaxSetting {
-		return dsv.Invalid("setting", "is not a token")
+	isItem := itemKindOf(s.GetType()) != nil
+	knownType := isItem || s.GetType() == auth.TokenType
+	if !auth.IsID(s.GetId()) || !knownType || len(s.GetValue()) > MaxSetting {
+		return dsv.Invalid("setting", "is not a token, a role, an issuer or a binding of at most 64 KiB")
 	}
-	inOrder := s.GetRevision() == createRevision
+	inOrder := isItem || s.GetRevision() == createRevision
 	if IsRevocation(s) {
 		inOrder = s.GetRevision() == revokeRevision
 	}
@@ -94,7 +131,7 @@ func checkForm(s *metapb.Setting) error {
 }
 
 // tokenOf returns the token that a setting would create at the log time at, or nil for a revocation.
-func tokenOf(s *metapb.Setting, at int64) (*metapb.Token, error) {
+func tokenOf(tx store.Txn, level uint32, s *metapb.Setting, at int64) (*metapb.Token, error) {
 	if IsRevocation(s) {
 		return nil, nil
 	}
@@ -104,19 +141,33 @@ func tokenOf(s *metapb.Setting, at int64) (*metapb.Token, error) {
 	if err != nil || t.GetId() != s.GetId() || !validLife {
 		return nil, dsv.Invalid("value", "is not a token")
 	}
-	if _, err := auth.FromProto(t); err != nil {
+	grant, err := auth.FromProto(t)
+	if err != nil {
 		return nil, err
 	}
-	t.CreatedUs = at
-	t.CreatedBy = s.GetAuthor()
-	if s.GetAuthor() != auth.Operator {
-		t.CreatedBy = "token:" + s.GetAuthor()
+	if !grant.CountsAt(level) {
+		return nil, errPolicyLevel
 	}
+	if grant.Role != "" {
+		if t.RoleId, err = idOfName(tx, roles, grant.Role); err != nil {
+			return nil, err
+		}
+	}
+	t.CreatedUs = at
+	t.CreatedBy = authorOf(s)
 	t.ExpiresUs = 0
 	if t.GetLifeUs() > 0 {
 		t.ExpiresUs = at + t.GetLifeUs()
 	}
 	return t, nil
+}
+
+// authorOf returns the author of a setting as rows name it.
+func authorOf(s *metapb.Setting) string {
+	if s.GetAuthor() == auth.Operator {
+		return auth.Operator
+	}
+	return "token:" + s.GetAuthor()
 }
 
 // verifySigner returns nil if the author of a setting has signed it, and is the operator or an administrator.

@@ -11,7 +11,6 @@ import (
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -39,7 +38,7 @@ func (r *Replica) VerifyAdmin(id string, signed func(key []byte) bool) error {
 
 // PutSetting appends a setting and waits until it is applied here. It returns the revision of the settings with it,
 // and whether it has revoked an id that no token ever had. A setting that would have no effect is not appended: a
-// second revocation succeeds, and any other is refused.
+// repeated revocation or change of the policy succeeds, and any other is refused.
 func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (revision uint64, stray bool, err error) {
 	if err := r.health.Refusal(health.StopsApplying, health.LeftBehind); err != nil {
 		return 0, false, err
@@ -65,7 +64,8 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (revision u
 		err = r.WaitApplied(ctx, pos)
 	}
 	tombstone, readErr := Read(r, func(tx store.Txn) (*metapb.Token, error) { return control.RevokedToken(tx, s.GetId()) })
-	if err := cmp.Or(err, readErr); err != nil {
+	tookEffect, holdsErr := Read(r, func(tx store.Txn) (bool, error) { return control.Holds(tx, s) })
+	if err := cmp.Or(err, readErr, holdsErr); err != nil {
 		return 0, false, &dsv.Error{
 			Kind: dsv.KindUnknownOutcome,
 			Code: dsv.CodeOutcomeUnknown,
@@ -75,12 +75,6 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (revision u
 		}
 	}
 
-	active := r.Tokens().Has(s.GetId())
-	revoked := tombstone != nil && !active
-	tookEffect := active
-	if control.IsRevocation(s) {
-		tookEffect = revoked
-	}
 	if !tookEffect { // Its author was revoked first, or its new token is revoked already.
 		return 0, false, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch,
 			"another change of the tokens or members came first, and nothing took effect. "+
@@ -88,25 +82,32 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (revision u
 	}
 	// The revision is lower than the offset suggests if another record had done the same.
 	revision = min(uint64(offset)+1, r.Tokens().Revision())
-	return revision, revoked && tombstone.GetCreatedUs() == 0, nil
+	return revision, control.IsRevocation(s) && tombstone != nil && tombstone.GetCreatedUs() == 0, nil
 }
 
 // precheckSetting validates a setting against the applied state. It returns -1 if the setting is to be appended. For
-// a repeated revocation it returns an offset that includes the first one, which the tokens in memory may still lack.
+// a repeated setting it returns an offset that includes the first one, which the tokens in memory may still lack.
 func precheckSetting(tx store.Txn, s *metapb.Setting) (offset int64, err error) {
 	conf, _, err := meta.ReadConfig(tx, commitlog.Control)
 	if err == nil {
-		_, err = control.Validate(tx, conf, s, time.Now().UnixMicro())
+		err = control.Validate(tx, conf, s, time.Now().UnixMicro())
 	}
-	if err == nil || !control.IsRevocation(s) {
+	if err == nil || !mayBeRepeated(s, err) {
 		return -1, err
 	}
-	// A token that has revoked itself has left no key to verify the repetition with.
-	byItself := dsv.KindOf(err) == dsv.KindDenied && s.GetAuthor() == s.GetId()
-	repeated := dsv.KindOf(err) == dsv.KindNotFound || byItself && !state.Absent(tx, control.RevokedTokenKey(s.GetId()))
-	if !repeated {
-		return -1, err
+	if holds, readErr := control.Holds(tx, s); !holds {
+		return -1, cmp.Or(readErr, err)
 	}
 	offset, _, err = control.ReadPosition(tx)
 	return offset, err
+}
+
+// mayBeRepeated reports whether a setting would get this refusal if it had taken effect before.
+func mayBeRepeated(s *metapb.Setting, refusal error) bool {
+	if !control.IsRevocation(s) {
+		return dsv.CodeOf(refusal) == dsv.CodeVersionMismatch
+	}
+	// A token that has revoked itself has left no key to verify the repetition with.
+	byItself := dsv.KindOf(refusal) == dsv.KindDenied && s.GetAuthor() == s.GetId()
+	return byItself || dsv.KindOf(refusal) == dsv.KindNotFound
 }

@@ -154,7 +154,11 @@ func (w *logWork) do(ctx context.Context) error {
 	if err := w.reached(configured); err != nil {
 		return err
 	}
-	if err := w.tokens(ctx, l, found, t.Cluster.ID); err != nil {
+	_, first, err := t.config()
+	if err != nil {
+		return err
+	}
+	if err := w.tokens(ctx, l, found, first); err != nil {
 		return err
 	}
 	return w.reached(complete)

@@ -233,7 +233,7 @@ func (b *rebuild) run(ctx context.Context, key ed25519.PrivateKey, how Rebuildin
 			return err
 		}
 		w.Operator = key
-		if err := w.tokens(ctx, l.Log, &surveyed{}, next.ID()); err != nil {
+		if err := w.tokens(ctx, l.Log, &surveyed{}, next); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/recovery"
 )
@@ -41,8 +42,8 @@ func (s *surveyed) byOperator(m *metapb.Setting) bool {
 	return auth.SignedByAny(s.config.Operators, s.config.ID(), m)
 }
 
-// tokens appends the first tokens that the log has not had yet, for the CONFIG with this id.
-func (w *logWork) tokens(ctx context.Context, l *commitlog.Log, found *surveyed, config string) error {
+// tokens appends the first tokens that the log has not had yet, for a CONFIG.
+func (w *logWork) tokens(ctx context.Context, l *commitlog.Log, found *surveyed, config meta.Config) error {
 	f, ok, err := w.first(found.founder)
 	defer f.wipe()
 	if err != nil || !ok {
@@ -52,7 +53,7 @@ func (w *logWork) tokens(ctx context.Context, l *commitlog.Log, found *surveyed,
 		auth.Token
 		name string
 		verb auth.Verb
-	}{{f.admin, "administrator", auth.Admin}, {f.everyday, "everyday", auth.AllVerbs}} {
+	}{{f.admin, "administrator", auth.Admin}, {f.everyday, "everyday", auth.AllVerbs & auth.VerbsAt(config.Level)}} {
 		if found.made[t.ID] {
 			continue
 		}
@@ -63,7 +64,7 @@ func (w *logWork) tokens(ctx context.Context, l *commitlog.Log, found *surveyed,
 		if w.Operator == nil {
 			return conflict(filepath.Base(Layout{}.OperatorKey(1)), "of this cluster signs the first tokens, and is not in the directory: put it or the other key of the operator back, and run this again")
 		}
-		auth.SignAs(auth.Operator, w.Operator, config, s)
+		auth.SignAs(auth.Operator, w.Operator, config.ID(), s)
 		if err := appendSetting(ctx, l, s); err != nil {
 			return err
 		}

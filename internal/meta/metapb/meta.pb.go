@@ -1610,6 +1610,8 @@ type Token struct {
 	CreatedUs     int64                  `protobuf:"varint,7,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"`
 	CreatedBy     string                 `protobuf:"bytes,8,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
 	LifeUs        int64                  `protobuf:"varint,9,opt,name=life_us,json=lifeUs,proto3" json:"life_us,omitempty"` // from the append time on; 0 = for ever
+	Role          string                 `protobuf:"bytes,10,opt,name=role,proto3" json:"role,omitempty"`                   // level 4: the name of a role, in place of prefixes and verbs
+	RoleId        string                 `protobuf:"bytes,11,opt,name=role_id,json=roleId,proto3" json:"role_id,omitempty"` // The machine sets it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1705,6 +1707,20 @@ func (x *Token) GetLifeUs() int64 {
 		return x.LifeUs
 	}
 	return 0
+}
+
+func (x *Token) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *Token) GetRoleId() string {
+	if x != nil {
+		return x.RoleId
+	}
+	return ""
 }
 
 type HeadRow struct {
@@ -2911,7 +2927,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x16\n" +
 	"\x06author\x18\x04 \x01(\tR\x06author\x12\x1a\n" +
 	"\brevision\x18\x05 \x01(\x04R\brevision\x12\x1c\n" +
-	"\tsignature\x18\x06 \x01(\fR\tsignature\"\xe5\x01\n" +
+	"\tsignature\x18\x06 \x01(\fR\tsignature\"\x92\x02\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x12\n" +
@@ -2924,7 +2940,10 @@ const file_meta_proto_rawDesc = "" +
 	"created_us\x18\a \x01(\x03R\tcreatedUs\x12\x1d\n" +
 	"\n" +
 	"created_by\x18\b \x01(\tR\tcreatedBy\x12\x17\n" +
-	"\alife_us\x18\t \x01(\x03R\x06lifeUs\"\x97\x02\n" +
+	"\alife_us\x18\t \x01(\x03R\x06lifeUs\x12\x12\n" +
+	"\x04role\x18\n" +
+	" \x01(\tR\x04role\x12\x17\n" +
+	"\arole_id\x18\v \x01(\tR\x06roleId\"\x97\x02\n" +
 	"\aHeadRow\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x11\n" +
 	"\x04t_us\x18\x02 \x01(\x03R\x03tUs\x12\x11\n" +

@@ -1,0 +1,159 @@
+package auth
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// Defaults and limits of a binding.
+const (
+	DefaultTTL = time.Hour
+	MaxTTL     = 24 * time.Hour
+	// KubernetesMaxAge bounds the age of a pod's JWT by default. It can be valid for a year, also after the pod is gone.
+	KubernetesMaxAge = 2 * time.Hour
+
+	longestMaxAge = 10 * 365 * 24 * time.Hour
+	maxConditions = 32
+	maxValues     = 64 // of one condition, and audiences
+)
+
+// Binding gives a role to certain JWTs of an issuer. It counts only while both exist under their ids.
+type Binding struct {
+	Item
+	Issuer, IssuerID string
+	Role, RoleID     string
+	Audiences        []string
+	Conditions       []Condition
+	NameClaim        string // "" for sub
+	TTL              time.Duration
+	MaxAge           time.Duration // 0 for the default: see [Binding.AgeLimit]
+}
+
+// BindingPath returns the name of a binding that is unique in the cluster.
+func BindingPath(issuer, name string) string { return issuer + "/" + name }
+
+// Path returns ISSUER/NAME.
+func (b *Binding) Path() string { return BindingPath(b.Issuer, b.Name) }
+
+// AgeLimit returns how long after its iat a JWT of the binding's issuer is accepted, or 0 for no limit.
+func (b *Binding) AgeLimit(issuer *Issuer) time.Duration {
+	if b.MaxAge == 0 && issuer.Kind == dsv.IssuerKubernetes {
+		return KubernetesMaxAge
+	}
+	return b.MaxAge
+}
+
+// BindingSetting returns the setting that creates a binding. If b has an id, the setting follows b's revision
+// instead. It names role and issuer, and the log looks up their ids.
+func BindingSetting(b dsv.Binding) (*Setting, error) {
+	body := &metapb.Binding{
+		Issuer:    b.Issuer,
+		Role:      b.Role,
+		Audiences: b.Audiences,
+		NameClaim: b.NameClaim,
+		TtlS:      cmp.Or(b.TTLSeconds, seconds(DefaultTTL)),
+		MaxAgeS:   b.MaxAgeSeconds,
+	}
+	for _, claim := range slices.Sorted(maps.Keys(b.Claims)) {
+		body.Conditions = append(body.Conditions, &metapb.Binding_Condition{Claim: claim, Values: b.Claims[claim]})
+	}
+	return itemSetting(b.PolicyItem, &metapb.PolicyItem{Name: b.Name, Body: &metapb.PolicyItem_Binding{Binding: body}})
+}
+
+func parseBinding(m *metapb.PolicyItem) (*Binding, error) {
+	body := m.GetBinding()
+	if body.GetTtlS() < 1 || body.GetTtlS() > seconds(MaxTTL) {
+		return nil, dsv.Invalid("ttl", "must be between 1s and 24h")
+	}
+	if body.GetMaxAgeS() < 0 || body.GetMaxAgeS() > seconds(longestMaxAge) {
+		return nil, dsv.Invalid("max_age", "must be between 1s and 10 years")
+	}
+	b := &Binding{
+		Item:      itemOf(m),
+		Issuer:    body.GetIssuer(),
+		IssuerID:  body.GetIssuerId(),
+		Role:      body.GetRole(),
+		RoleID:    body.GetRoleId(),
+		Audiences: body.GetAudiences(),
+		NameClaim: body.GetNameClaim(),
+		TTL:       time.Duration(body.GetTtlS()) * time.Second,
+		MaxAge:    time.Duration(body.GetMaxAgeS()) * time.Second,
+	}
+	for _, c := range body.GetConditions() {
+		b.Conditions = append(b.Conditions, Condition{Claim: c.GetClaim(), Values: c.GetValues()})
+	}
+	err := cmp.Or(
+		CheckName("name", b.Name),
+		CheckName("issuer", b.Issuer),
+		CheckName("role", b.Role),
+		checkValues("audiences", b.Audiences),
+		checkText("name_claim", b.nameClaim()),
+		checkConditions(b.Conditions),
+	)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(b.Conditions, b.excludesStrangers) {
+		return nil, errStrangers
+	}
+	return b, nil
+}
+
+func checkConditions(conditions []Condition) error {
+	if len(conditions) > maxConditions {
+		return dsv.Invalid("claims", "must be at most 32")
+	}
+	for i, c := range conditions {
+		if i > 0 && conditions[i-1].Claim >= c.Claim {
+			return dsv.Invalid("claims", "must be sorted, and each be named once")
+		}
+		if err := cmp.Or(checkText("claims", c.Claim), checkValues("claim "+c.Claim, c.Values)); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(c.Values, malformedPattern) {
+			return dsv.Invalid("claim "+c.Claim, "may have one * in a value, at its start or its end")
+		}
+	}
+	return nil
+}
+
+func checkValues(field string, values []string) error {
+	if len(values) == 0 || len(values) > maxValues {
+		return dsv.Invalid(field, "must have 1 to 64 values")
+	}
+	for _, value := range values {
+		if err := checkText(field, value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *Binding) nameClaim() string { return cmp.Or(b.NameClaim, "sub") }
+
+// Describe is what people see of a binding.
+func (b *Binding) Describe() dsv.Binding {
+	claims := map[string][]string{}
+	for _, c := range b.Conditions {
+		claims[c.Claim] = c.Values
+	}
+	return dsv.Binding{
+		PolicyItem:    b.Item,
+		Issuer:        b.Issuer,
+		IssuerID:      b.IssuerID,
+		Role:          b.Role,
+		RoleID:        b.RoleID,
+		Audiences:     b.Audiences,
+		Claims:        claims,
+		NameClaim:     b.NameClaim,
+		TTLSeconds:    seconds(b.TTL),
+		MaxAgeSeconds: seconds(b.MaxAge),
+	}
+}
+
+func seconds(d time.Duration) int64 { return int64(d / time.Second) }

@@ -1,0 +1,100 @@
+package auth
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// maxText is the longest URL, audience, claim name or claim value of a setting, in bytes.
+const maxText = 512
+
+// Issuer is a source of JWTs that the cluster trusts. Its keys and its CA are not parsed here: the log must decide
+// alike on all nodes, whatever their libraries accept.
+type Issuer = dsv.Issuer
+
+// IssuerSetting returns the setting that creates an issuer. If i has an id, the setting follows i's revision instead.
+func IssuerSetting(i dsv.Issuer) (*Setting, error) {
+	body := &metapb.Issuer{
+		Kind:         i.Kind,
+		Issuer:       i.Issuer,
+		DiscoveryUrl: i.DiscoveryURL,
+		JwksUrl:      i.JWKSURL,
+		Keys:         i.Keys,
+		Ca:           i.CA,
+	}
+	return itemSetting(i.PolicyItem, &metapb.PolicyItem{Name: i.Name, Body: &metapb.PolicyItem_Issuer{Issuer: body}})
+}
+
+func parseIssuer(m *metapb.PolicyItem) (*Issuer, error) {
+	body := m.GetIssuer()
+	i := &Issuer{
+		PolicyItem:   itemOf(m),
+		Kind:         body.GetKind(),
+		Issuer:       body.GetIssuer(),
+		DiscoveryURL: body.GetDiscoveryUrl(),
+		JWKSURL:      body.GetJwksUrl(),
+		Keys:         body.GetKeys(),
+		CA:           body.GetCa(),
+	}
+	if i.Name == "token" {
+		return nil, dsv.Invalid("name", "is reserved: Vault's clients expect their own routes under auth/token")
+	}
+	err := cmp.Or(CheckName("name", i.Name), checkText("issuer", i.Issuer), checkKind(i), checkKeySource(i))
+	if err != nil {
+		return nil, err
+	}
+	return i, nil
+}
+
+func checkKind(i *Issuer) error {
+	switch i.Kind {
+	case dsv.IssuerJWT, dsv.IssuerKubernetes:
+		return nil
+	case dsv.IssuerSPIFFE:
+		if strings.Trim(i.Issuer, "abcdefghijklmnopqrstuvwxyz0123456789-_.") != "" {
+			return dsv.Invalid("issuer", "must be a trust domain, like example.org")
+		}
+		return nil
+	}
+	return dsv.Invalid("kind", "must be jwt, kubernetes or spiffe")
+}
+
+func checkKeySource(i *Issuer) error {
+	sources := 0
+	for _, source := range []string{i.DiscoveryURL, i.JWKSURL, i.Keys} {
+		if source != "" {
+			sources++
+		}
+	}
+	switch {
+	case sources != 1:
+		return dsv.Invalid("keys", "need exactly one source: discovery, a JWKS URL, or the keys themselves")
+	case i.DiscoveryURL != "":
+		return checkURL("discovery_url", i.DiscoveryURL)
+	case i.JWKSURL != "":
+		return checkURL("jwks_url", i.JWKSURL)
+	case i.CA != "":
+		return dsv.Invalid("ca", "is of no use with keys that are not fetched")
+	}
+	return nil
+}
+
+func checkURL(field, url string) error {
+	rest, secure := strings.CutPrefix(url, "https://")
+	host, _, _ := strings.Cut(rest, "/")
+	if !secure || host == "" || strings.ContainsAny(host, "@ ") {
+		return dsv.Invalid(field, "must be an https:// URL without a user name")
+	}
+	return checkText(field, url)
+}
+
+func checkText(field, text string) error {
+	isControl := func(r rune) bool { return r < ' ' || 0x7f <= r && r <= 0x9f }
+	if text == "" || len(text) > maxText || strings.ContainsFunc(text, isControl) {
+		return dsv.Invalid(field, "must be 1 to 512 bytes, without control characters")
+	}
+	return nil
+}

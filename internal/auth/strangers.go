@@ -1,0 +1,75 @@
+package auth
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+)
+
+// This file decides whether a binding says who may log in. The log applies these rules, so a change needs a level.
+
+var errStrangers = dsv.Invalid("claims", "would admit strangers: bind one that says who the caller is, such as sub, "+
+	"repository, project_path, groups, a verified email, or the name claim. A * may only follow a whole owner, as in acme/*")
+
+// identityClaims name a caller, or an organization that it belongs to.
+var identityClaims = []string{
+	"sub", "oid", "tid", "hd",
+	"repository", "repository_id", "repository_owner", "repository_owner_id", "enterprise_id", "workflow_ref",
+	"project_path", "project_id", "namespace_path", "namespace_id", "job_project_path", "job_project_id",
+	"/kubernetes.io/namespace", "/kubernetes.io/serviceaccount/uid",
+}
+
+// commonClaims have values that any user of an issuer can get. They name nobody, even as the name claim.
+var commonClaims = []string{
+	"iss", "aud", "azp", "exp", "nbf", "iat", "nonce", "scope", "name", "email_verified",
+	"ref", "ref_path", "ref_type", "ref_protected", "environment", "event_name", "workflow", "job_workflow_ref",
+	"pipeline_source", "/kubernetes.io/serviceaccount/name", "/kubernetes.io/pod/name",
+}
+
+// excludesStrangers reports whether a condition alone keeps out the other users of a shared issuer.
+func (b *Binding) excludesStrangers(c Condition) bool {
+	claim := c.Claim
+	if strings.LastIndex(claim, "/") == 0 { // The pointer /aud is the claim aud.
+		claim = claim[1:]
+	}
+	var identifies bool
+	switch {
+	case claim == "email":
+		identifies = slices.ContainsFunc(b.Conditions, demandsVerifiedEmail)
+	case slices.Contains(identityClaims, claim), strings.HasSuffix(claim, "groups"), strings.HasSuffix(claim, "roles"):
+		identifies = true
+	case c.Claim == b.NameClaim:
+		identifies = !slices.Contains(commonClaims, claim)
+	}
+	open := func(pattern string) bool { return !fixesOwner(claim, pattern) }
+	return identifies && !slices.ContainsFunc(c.Values, open)
+}
+
+func demandsVerifiedEmail(c Condition) bool {
+	return c.Claim == "email_verified" && slices.Equal(c.Values, []string{"true"})
+}
+
+// fixesOwner reports whether all values that match a pattern belong to one owner. "repo:acme/*" does, and
+// "repo:acme*" does not, because anybody can register acme-other.
+func fixesOwner(claim, pattern string) bool {
+	if suffix, open := strings.CutPrefix(pattern, "*"); open {
+		return claim == "email" && len(suffix) > 1 && suffix[0] == '@'
+	}
+	prefix, open := strings.CutSuffix(pattern, "*")
+	if !open {
+		return true
+	}
+	const separators = "/:"
+	closed := prefix[:strings.LastIndexAny(prefix, separators)+1]
+	segments := len(strings.FieldsFunc(closed, func(r rune) bool { return strings.ContainsRune(separators, r) }))
+	switch {
+	case claim == "email":
+		return false
+	case strings.HasPrefix(prefix, "system:"), strings.Contains(prefix, "://"):
+		return segments >= 3 // system:serviceaccount:NAMESPACE: or spiffe://DOMAIN/PATH/
+	case claim == "sub":
+		return segments >= 2 // repo:OWNER/
+	}
+	return segments >= 1
+}

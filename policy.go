@@ -1,0 +1,72 @@
+package dsv
+
+// Policy says who may log in, and with which rights.
+type Policy struct {
+	Roles    []Role    `json:"roles"`
+	Issuers  []Issuer  `json:"issuers"`
+	Bindings []Binding `json:"bindings"`
+}
+
+// PolicyItem is what roles, issuers and bindings have in common.
+type PolicyItem struct {
+	ID        string `json:"id"` // A name that is deleted and created again gets another id.
+	Name      string `json:"name"`
+	Revision  uint64 `json:"revision"` // 1 when it is created, and one more with each update
+	Updated   Time   `json:"updated"`
+	UpdatedBy string `json:"updated_by"`
+}
+
+// Rule allows verbs in a namespace and all below it.
+type Rule struct {
+	Prefix string   `json:"prefix"` // "" for all namespaces
+	Verbs  []string `json:"verbs"`
+}
+
+// Role is a named list of rules. Its callers may do what any of the rules allows.
+type Role struct {
+	PolicyItem
+	Rules []Rule `json:"rules"`
+}
+
+// The kinds of issuers.
+const (
+	IssuerJWT        = "jwt"
+	IssuerKubernetes = "kubernetes"
+	IssuerSPIFFE     = "spiffe"
+)
+
+// Issuer is a source of JWTs that the cluster trusts. It has exactly one of DiscoveryURL, JWKSURL and Keys.
+type Issuer struct {
+	PolicyItem
+	Kind         string `json:"kind"`
+	Issuer       string `json:"issuer"`                  // the exact claim iss, or a SPIFFE trust domain
+	DiscoveryURL string `json:"discovery_url,omitempty"` // of the OpenID configuration document
+	JWKSURL      string `json:"jwks_url,omitempty"`      // of a JSON Web Key Set or a SPIFFE bundle
+	Keys         string `json:"keys,omitempty"`          // a JSON Web Key Set or a SPIFFE bundle
+	CA           string `json:"ca,omitempty"`            // PEM, trusted for the URLs in place of the system's roots
+}
+
+// Binding gives a role to certain JWTs of an issuer. Its name is unique among the bindings of that issuer.
+type Binding struct {
+	PolicyItem
+	Issuer        string              `json:"issuer"`
+	IssuerID      string              `json:"issuer_id"`
+	Role          string              `json:"role"`
+	RoleID        string              `json:"role_id"`
+	Audiences     []string            `json:"audiences"`            // A JWT needs one of them.
+	Claims        map[string][]string `json:"claims"`               // A JWT needs each claim, with one of its values.
+	NameClaim     string              `json:"name_claim,omitempty"` // names the caller; "" for sub
+	TTLSeconds    int64               `json:"ttl_s"`                // how long a login lasts
+	MaxAgeSeconds int64               `json:"max_age_s,omitempty"`  // of a JWT; 0 means 2 h for Kubernetes, and else any age
+}
+
+// Identity describes the caller of a request.
+type Identity struct {
+	Caller  string `json:"caller"` // as histories name it
+	Name    string `json:"name"`
+	Role    string `json:"role,omitempty"`
+	Issuer  string `json:"issuer,omitempty"`  // of a login
+	Binding string `json:"binding,omitempty"` // of a login
+	Rules   []Rule `json:"rules"`
+	Expires Time   `json:"expires"`
+}
