@@ -93,6 +93,13 @@ const (
 	CodeNotReady         Code = "not_ready"
 	CodeOutcomeUnknown   Code = "outcome_unknown"
 	CodeDiskFull         Code = "disk_full"
+
+	CodeExpired          Code = "expired"           // 404: the last version has expired
+	CodeDeleted          Code = "deleted"           // 404: the version was deleted, and can be undeleted
+	CodeCASRequired      Code = "cas_required"      // 412: the write must say which version it expects
+	CodeRevisionMismatch Code = "revision_mismatch" // 412: of a secret's metadata
+	CodeTooManyLabels    Code = "too_many_labels"   // 409
+	CodeImporting        Code = "importing"         // 409: the import of the secret is not complete
 )
 
 // Phases of a failed write (`phase` in a problem document).

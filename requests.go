@@ -19,6 +19,12 @@ const (
 	OpDelete   OpKind = "delete"
 	OpUndelete OpKind = "undelete"
 	OpDestroy  OpKind = "destroy"
+
+	OpDeleteVersions   OpKind = "delete_versions"   // hides the values of Versions; without any, of the last version
+	OpUndeleteVersions OpKind = "undelete_versions" // undoes that, and an expiry
+	OpSetMetadata      OpKind = "set_metadata"      // changes labels and limits, and no version
+	OpPurge            OpKind = "purge"             // destroys all versions, and removes history and metadata
+	OpImport           OpKind = "import"            // adds a version that was written elsewhere
 )
 
 // Op is one operation on one secret: a request of its own, or one of a batch.
@@ -27,13 +33,25 @@ type Op struct {
 	Key       Key      `json:"key,omitzero"`
 	Value     Secret   `json:"-"`                    // of a create, update or put; see AppendWithValue
 	Version   uint64   `json:"version,omitempty"`    // of a get; 0 = the newest
-	Versions  []uint64 `json:"versions,omitempty"`   // of a destroy: ascending and distinct
+	Versions  []uint64 `json:"versions,omitempty"`   // to destroy, delete or undelete: ascending and distinct
 	All       bool     `json:"all,omitempty"`        // of a destroy: every version
 	IfVersion *uint64  `json:"if_version,omitempty"` // of a write: the live version must be this; 0 = none may be live
+
+	IfLastVersion *uint64          `json:"if_last_version,omitempty"` // the last version, live or not, must be this; 0 = there is none
+	IgnoreMissing bool             `json:"ignore_missing,omitempty"`  // those of Versions that do not exist or are destroyed are skipped
+	JSON          bool             `json:"json,omitempty"`            // the value is a JSON object, whose members are the secret's fields
+	Force         bool             `json:"force,omitempty"`           // a new version is made even if the value is current already
+	Expires       Time             `json:"expires,omitzero"`          // when the version that is written or undeleted expires
+	TTLSeconds    int64            `json:"ttl_seconds,omitempty"`     // the same, counted from the write
+	Metadata      *MetadataChange  `json:"metadata,omitempty"`        // of set_metadata; a create, update, put or import may have it too
+	Import        *ImportedVersion `json:"import,omitempty"`          // of an import
 }
 
 // HasValue reports whether the operation stores a value.
 func (o Op) HasValue() bool {
+	if o.Kind == OpImport {
+		return o.Import != nil && !o.Import.Destroyed
+	}
 	return o.Kind == OpCreate || o.Kind == OpUpdate || o.Kind == OpPut
 }
 
@@ -104,6 +122,9 @@ type ListOptions struct {
 	Deleted     bool   // also secrets that are not live; namespaces that have no others
 	Consistency Consistency
 	MinPosition *Position // as in ReadOptions
+
+	Labels    Labels    // only secrets that match these
+	ExpiresBy time.Time // only secrets that expire by then, or have expired and are not deleted; zero = all
 }
 
 // Page sizes of a list.

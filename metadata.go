@@ -1,0 +1,77 @@
+package dsv
+
+// MaxTTLSeconds is the longest time to live of a version: 100 years.
+const MaxTTLSeconds = 100 * 365 * 24 * 3600
+
+// Limits govern the writes to a secret, or to all secrets in and below a namespace. The zero value limits nothing.
+// Where several apply, the greatest MaxVersions and the shortest TTLSeconds count, and any CASRequired.
+type Limits struct {
+	MaxVersions int64 `json:"max_versions"` // a write destroys all but the newest so many versions; 0 = not set
+	TTLSeconds  int64 `json:"ttl_seconds"`  // a new version expires after this time at the latest; 0 = not set
+	CASRequired bool  `json:"cas_required"` // an update or put must have IfVersion or IfLastVersion
+}
+
+// Metadata describes a secret as a whole. A secret can have metadata before it has a version.
+type Metadata struct {
+	Namespace     string `json:"namespace"`
+	Key           string `json:"key"`
+	Labels        Labels `json:"labels"`
+	Limits        Limits `json:"limits"`              // its own
+	Effective     Limits `json:"effective"`           // together with those of its namespaces
+	Revision      uint64 `json:"revision"`            // how often labels or limits were set
+	LastVersion   uint64 `json:"last_version"`        // live or not; 0 = there is none
+	OldestVersion uint64 `json:"oldest_version"`      // the first that MaxVersions has left; 0 before it has taken any
+	Importing     bool   `json:"importing,omitempty"` // an import has begun, and its last version is not in
+	Created       Time   `json:"created"`
+	Updated       Time   `json:"updated"` // when it last got a version, labels or limits
+
+	Position Position `json:"-"`
+}
+
+// NamespaceLimits are the limits of a namespace.
+type NamespaceLimits struct {
+	Namespace string `json:"namespace"`
+	Limits    Limits `json:"limits"`    // its own
+	Effective Limits `json:"effective"` // together with those of the namespaces above it
+
+	Position Position `json:"-"`
+}
+
+// LimitsChange sets the fields of Limits that are not nil. To change MaxVersions, a caller needs the verb destroy.
+type LimitsChange struct {
+	MaxVersions *int64 `json:"max_versions,omitempty"`
+	TTLSeconds  *int64 `json:"ttl_seconds,omitempty"`
+	CASRequired *bool  `json:"cas_required,omitempty"`
+}
+
+// MetadataChange changes the labels and limits of a secret.
+type MetadataChange struct {
+	LimitsChange
+	Labels        Labels  `json:"labels,omitzero"`          // are set; one with an empty value is removed
+	ReplaceLabels bool    `json:"replace_labels,omitempty"` // all other labels are removed
+	IfRevision    *uint64 `json:"if_revision,omitempty"`    // Metadata.Revision must be this
+	IfExists      bool    `json:"if_exists,omitempty"`      // the secret must have a version or metadata already
+}
+
+// Limits of an import.
+const (
+	MaxImportedAuthor    = 128  // bytes of an author
+	MaxImportedIntervals = 1000 // intervals and skipped versions of one request, in all
+)
+
+// ImportedVersion is a version that was written elsewhere. Versions are imported in order, from 1 on.
+// A time that is out of order or lies ahead is moved to the nearest one that is not.
+type ImportedVersion struct {
+	Version uint64 `json:"version"`
+	// Intervals has at least one. Only the last interval of the Last version may be open: the secret is live then.
+	Intervals   []Interval `json:"intervals"`
+	Author      string     `json:"author,omitempty"`
+	RequestedAt Time       `json:"requested_at,omitzero"` // zero = the start of its first interval
+	DeletedAt   Time       `json:"deleted_at,omitzero"`   // as in Version
+	DeletedBy   string     `json:"deleted_by,omitempty"`
+	Destroyed   bool       `json:"destroyed,omitempty"` // it comes without a value
+	DestroyedAt Time       `json:"destroyed_at,omitzero"`
+	DestroyedBy string     `json:"destroyed_by,omitempty"`
+	Skipped     uint64     `json:"skipped,omitempty"` // so many versions just before it are unknown, and come as destroyed
+	Last        bool       `json:"last,omitempty"`    // it ends the import
+}
