@@ -55,6 +55,9 @@ type Written struct {
 	// Position is the place of the decision in the log. Sent back as
 	// ReadOptions.MinPosition it gives read-your-writes on any node.
 	Position Position `json:"-"`
+
+	Expires Time   `json:"expires,omitzero"` // of the version that was written or undeleted
+	Labels  Labels `json:"labels,omitzero"`  // of the secret; not in a batch
 }
 
 // BatchResult answers a batch in the order of its operations: Written for
@@ -82,6 +85,13 @@ type Version struct {
 	PaddedSize  int        `json:"padded_size"` // bytes; the value is not longer
 	DestroyedBy string     `json:"destroyed_by,omitempty"`
 	DestroyedAt Time       `json:"destroyed_at,omitzero"`
+
+	JSON       bool   `json:"json,omitempty"`      // as in Op
+	Expires    Time   `json:"expires,omitzero"`    // it is not current from then on
+	DeletedAt  Time   `json:"deleted_at,omitzero"` // since then, OpDeleteVersions hides its value
+	DeletedBy  string `json:"deleted_by,omitempty"`
+	ImportedAt Time   `json:"imported_at,omitzero"` // times and authors before this are what the importer said
+	ImportedBy string `json:"imported_by,omitempty"`
 }
 
 // History is every version of a secret, ascending.
@@ -111,6 +121,10 @@ type Found struct {
 
 	Position Position      `json:"-"`
 	Lag      time.Duration `json:"-"` // of the node's reading of the log, for local answers
+
+	JSON    bool   `json:"json,omitempty"`   // as in Op
+	Expires Time   `json:"expires,omitzero"` // as in Version
+	Labels  Labels `json:"labels,omitzero"`  // of the secret, as they are now; not in a batch
 }
 
 // Name is one secret of a list.
@@ -120,6 +134,9 @@ type Name struct {
 	Version   uint64 `json:"version"`
 	Deleted   bool   `json:"deleted,omitempty"`
 	Stolen    bool   `json:"stolen,omitempty"` // thieves have at least k-1 shards of it: it needs a new value
+
+	Expires Time   `json:"expires,omitzero"` // of its last version; with Deleted, it has expired
+	Labels  Labels `json:"labels,omitzero"`  // not in Changes
 }
 
 // Names is one page of a list, in byte order.
@@ -141,7 +158,8 @@ type Namespaces struct {
 // order of their newest changes.
 type Changes struct {
 	Changes  []Name   `json:"changes"`
-	Position Position `json:"-"` // from which to ask next
+	Position Position `json:"-"`              // from which to ask next
+	AsOf     Time     `json:"as_of,omitzero"` // expiries up to this instant are reported
 }
 
 // States of a reference in a .env file. One with a fault has the fault's Code instead.

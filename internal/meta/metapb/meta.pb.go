@@ -35,19 +35,34 @@ const (
 	OpKind_UNDELETE            OpKind = 5
 	OpKind_DESTROY             OpKind = 6
 	OpKind_KEEP                OpKind = 7 // an UPDATE or PUT of the value that the secret has: only the answer is kept
+	// From level 4 on.
+	OpKind_DELETE_VERSIONS   OpKind = 8
+	OpKind_UNDELETE_VERSIONS OpKind = 9
+	OpKind_SET_METADATA      OpKind = 10
+	OpKind_PURGE             OpKind = 11
+	OpKind_SET_LIMITS        OpKind = 12 // of the namespace: it has no key, and stands alone
+	OpKind_IMPORT            OpKind = 13
+	OpKind_IMPORT_DESTROYED  OpKind = 14
 )
 
 // Enum value maps for OpKind.
 var (
 	OpKind_name = map[int32]string{
-		0: "OP_KIND_UNSPECIFIED",
-		1: "CREATE",
-		2: "UPDATE",
-		3: "PUT",
-		4: "DELETE",
-		5: "UNDELETE",
-		6: "DESTROY",
-		7: "KEEP",
+		0:  "OP_KIND_UNSPECIFIED",
+		1:  "CREATE",
+		2:  "UPDATE",
+		3:  "PUT",
+		4:  "DELETE",
+		5:  "UNDELETE",
+		6:  "DESTROY",
+		7:  "KEEP",
+		8:  "DELETE_VERSIONS",
+		9:  "UNDELETE_VERSIONS",
+		10: "SET_METADATA",
+		11: "PURGE",
+		12: "SET_LIMITS",
+		13: "IMPORT",
+		14: "IMPORT_DESTROYED",
 	}
 	OpKind_value = map[string]int32{
 		"OP_KIND_UNSPECIFIED": 0,
@@ -58,6 +73,13 @@ var (
 		"UNDELETE":            5,
 		"DESTROY":             6,
 		"KEEP":                7,
+		"DELETE_VERSIONS":     8,
+		"UNDELETE_VERSIONS":   9,
+		"SET_METADATA":        10,
+		"PURGE":               11,
+		"SET_LIMITS":          12,
+		"IMPORT":              13,
+		"IMPORT_DESTROYED":    14,
 	}
 )
 
@@ -582,8 +604,10 @@ type Prepare struct {
 	Caller         string                 `protobuf:"bytes,6,opt,name=caller,proto3" json:"caller,omitempty"`
 	RequestId      string                 `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	IdempotencyKey string                 `protobuf:"bytes,8,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
-	Epoch          uint64                 `protobuf:"varint,9,opt,name=epoch,proto3" json:"epoch,omitempty"`   // of the CONFIG that the coordinator goes by
-	Checks         []*Check               `protobuf:"bytes,10,rep,name=checks,proto3" json:"checks,omitempty"` // from level 2 on
+	Epoch          uint64                 `protobuf:"varint,9,opt,name=epoch,proto3" json:"epoch,omitempty"`                             // of the CONFIG that the coordinator goes by
+	Checks         []*Check               `protobuf:"bytes,10,rep,name=checks,proto3" json:"checks,omitempty"`                           // from level 2 on
+	Inherited      *Limits                `protobuf:"bytes,11,opt,name=inherited,proto3" json:"inherited,omitempty"`                     // from level 4 on: of the namespace and those above it, which lie in other partitions
+	CallerName     string                 `protobuf:"bytes,12,opt,name=caller_name,json=callerName,proto3" json:"caller_name,omitempty"` // from level 4 on: of a caller who has logged in
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -688,6 +712,380 @@ func (x *Prepare) GetChecks() []*Check {
 	return nil
 }
 
+func (x *Prepare) GetInherited() *Limits {
+	if x != nil {
+		return x.Inherited
+	}
+	return nil
+}
+
+func (x *Prepare) GetCallerName() string {
+	if x != nil {
+		return x.CallerName
+	}
+	return ""
+}
+
+// What governs the writes to a secret or below a namespace. A zero is not set.
+type Limits struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	MaxVersions   uint32                 `protobuf:"varint,1,opt,name=max_versions,json=maxVersions,proto3" json:"max_versions,omitempty"`
+	TtlS          uint32                 `protobuf:"varint,2,opt,name=ttl_s,json=ttlS,proto3" json:"ttl_s,omitempty"`
+	CasRequired   bool                   `protobuf:"varint,3,opt,name=cas_required,json=casRequired,proto3" json:"cas_required,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Limits) Reset() {
+	*x = Limits{}
+	mi := &file_meta_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Limits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Limits) ProtoMessage() {}
+
+func (x *Limits) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Limits.ProtoReflect.Descriptor instead.
+func (*Limits) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Limits) GetMaxVersions() uint32 {
+	if x != nil {
+		return x.MaxVersions
+	}
+	return 0
+}
+
+func (x *Limits) GetTtlS() uint32 {
+	if x != nil {
+		return x.TtlS
+	}
+	return 0
+}
+
+func (x *Limits) GetCasRequired() bool {
+	if x != nil {
+		return x.CasRequired
+	}
+	return false
+}
+
+type Label struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Value         string                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Label) Reset() {
+	*x = Label{}
+	mi := &file_meta_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Label) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Label) ProtoMessage() {}
+
+func (x *Label) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Label.ProtoReflect.Descriptor instead.
+func (*Label) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Label) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Label) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+// A change of limits and, for a secret, of labels.
+type MetadataChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	MaxVersions   *uint32                `protobuf:"varint,1,opt,name=max_versions,json=maxVersions,proto3,oneof" json:"max_versions,omitempty"`
+	TtlS          *uint32                `protobuf:"varint,2,opt,name=ttl_s,json=ttlS,proto3,oneof" json:"ttl_s,omitempty"`
+	CasRequired   *bool                  `protobuf:"varint,3,opt,name=cas_required,json=casRequired,proto3,oneof" json:"cas_required,omitempty"`
+	MayDestroy    bool                   `protobuf:"varint,4,opt,name=may_destroy,json=mayDestroy,proto3" json:"may_destroy,omitempty"` // max_versions may change; holders then ask for the verb destroy
+	Labels        []*Label               `protobuf:"bytes,5,rep,name=labels,proto3" json:"labels,omitempty"`                            // ascending by name; an empty value removes
+	ReplaceLabels bool                   `protobuf:"varint,6,opt,name=replace_labels,json=replaceLabels,proto3" json:"replace_labels,omitempty"`
+	IfRevision    *uint64                `protobuf:"varint,7,opt,name=if_revision,json=ifRevision,proto3,oneof" json:"if_revision,omitempty"`
+	IfExists      bool                   `protobuf:"varint,8,opt,name=if_exists,json=ifExists,proto3" json:"if_exists,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MetadataChange) Reset() {
+	*x = MetadataChange{}
+	mi := &file_meta_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MetadataChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MetadataChange) ProtoMessage() {}
+
+func (x *MetadataChange) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MetadataChange.ProtoReflect.Descriptor instead.
+func (*MetadataChange) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *MetadataChange) GetMaxVersions() uint32 {
+	if x != nil && x.MaxVersions != nil {
+		return *x.MaxVersions
+	}
+	return 0
+}
+
+func (x *MetadataChange) GetTtlS() uint32 {
+	if x != nil && x.TtlS != nil {
+		return *x.TtlS
+	}
+	return 0
+}
+
+func (x *MetadataChange) GetCasRequired() bool {
+	if x != nil && x.CasRequired != nil {
+		return *x.CasRequired
+	}
+	return false
+}
+
+func (x *MetadataChange) GetMayDestroy() bool {
+	if x != nil {
+		return x.MayDestroy
+	}
+	return false
+}
+
+func (x *MetadataChange) GetLabels() []*Label {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *MetadataChange) GetReplaceLabels() bool {
+	if x != nil {
+		return x.ReplaceLabels
+	}
+	return false
+}
+
+func (x *MetadataChange) GetIfRevision() uint64 {
+	if x != nil && x.IfRevision != nil {
+		return *x.IfRevision
+	}
+	return 0
+}
+
+func (x *MetadataChange) GetIfExists() bool {
+	if x != nil {
+		return x.IfExists
+	}
+	return false
+}
+
+// Who did something to a version, and when.
+type Stamp struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	By            string                 `protobuf:"bytes,1,opt,name=by,proto3" json:"by,omitempty"`
+	AtUs          int64                  `protobuf:"varint,2,opt,name=at_us,json=atUs,proto3" json:"at_us,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Stamp) Reset() {
+	*x = Stamp{}
+	mi := &file_meta_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Stamp) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Stamp) ProtoMessage() {}
+
+func (x *Stamp) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Stamp.ProtoReflect.Descriptor instead.
+func (*Stamp) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Stamp) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *Stamp) GetAtUs() int64 {
+	if x != nil {
+		return x.AtUs
+	}
+	return 0
+}
+
+// The past of a version that was written elsewhere.
+type Imported struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Skipped       uint32                 `protobuf:"varint,2,opt,name=skipped,proto3" json:"skipped,omitempty"` // versions just before it that come as destroyed
+	Last          bool                   `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`
+	Intervals     []*Interval            `protobuf:"bytes,4,rep,name=intervals,proto3" json:"intervals,omitempty"`
+	Written       *Stamp                 `protobuf:"bytes,5,opt,name=written,proto3" json:"written,omitempty"`
+	Deleted       *Stamp                 `protobuf:"bytes,6,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	Destroyed     *Stamp                 `protobuf:"bytes,7,opt,name=destroyed,proto3" json:"destroyed,omitempty"` // only with IMPORT_DESTROYED
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Imported) Reset() {
+	*x = Imported{}
+	mi := &file_meta_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Imported) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Imported) ProtoMessage() {}
+
+func (x *Imported) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Imported.ProtoReflect.Descriptor instead.
+func (*Imported) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Imported) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Imported) GetSkipped() uint32 {
+	if x != nil {
+		return x.Skipped
+	}
+	return 0
+}
+
+func (x *Imported) GetLast() bool {
+	if x != nil {
+		return x.Last
+	}
+	return false
+}
+
+func (x *Imported) GetIntervals() []*Interval {
+	if x != nil {
+		return x.Intervals
+	}
+	return nil
+}
+
+func (x *Imported) GetWritten() *Stamp {
+	if x != nil {
+		return x.Written
+	}
+	return nil
+}
+
+func (x *Imported) GetDeleted() *Stamp {
+	if x != nil {
+		return x.Deleted
+	}
+	return nil
+}
+
+func (x *Imported) GetDestroyed() *Stamp {
+	if x != nil {
+		return x.Destroyed
+	}
+	return nil
+}
+
 // A precondition on a secret that the transaction has read and does not change.
 type Check struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -699,7 +1097,7 @@ type Check struct {
 
 func (x *Check) Reset() {
 	*x = Check{}
-	mi := &file_meta_proto_msgTypes[6]
+	mi := &file_meta_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -711,7 +1109,7 @@ func (x *Check) String() string {
 func (*Check) ProtoMessage() {}
 
 func (x *Check) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[6]
+	mi := &file_meta_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -724,7 +1122,7 @@ func (x *Check) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Check.ProtoReflect.Descriptor instead.
 func (*Check) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{6}
+	return file_meta_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Check) GetKey() string {
@@ -747,19 +1145,20 @@ type Op struct {
 	Kind          OpKind                 `protobuf:"varint,2,opt,name=kind,proto3,enum=dsv.meta.v1.OpKind" json:"kind,omitempty"`
 	IfVersion     *uint64                `protobuf:"varint,3,opt,name=if_version,json=ifVersion,proto3,oneof" json:"if_version,omitempty"` // the live version must be this; 0 = must not be live
 	All           bool                   `protobuf:"varint,4,opt,name=all,proto3" json:"all,omitempty"`                                    // DESTROY: every version
-	Versions      []uint64               `protobuf:"varint,5,rep,packed,name=versions,proto3" json:"versions,omitempty"`                   // DESTROY: these, ascending
+	Versions      []uint64               `protobuf:"varint,5,rep,packed,name=versions,proto3" json:"versions,omitempty"`                   // DESTROY, DELETE_VERSIONS, UNDELETE_VERSIONS: these, ascending
 	Digests       [][]byte               `protobuf:"bytes,6,rep,name=digests,proto3" json:"digests,omitempty"`                             // SHA-256 of each shard, rank order; n of them, or none for a marker
 	PaddedSize    uint32                 `protobuf:"varint,7,opt,name=padded_size,json=paddedSize,proto3" json:"padded_size,omitempty"`
 	Asked         OpKind                 `protobuf:"varint,8,opt,name=asked,proto3,enum=dsv.meta.v1.OpKind" json:"asked,omitempty"`                  // KEEP: what the caller asked for, UPDATE or PUT
 	KeptVersion   uint64                 `protobuf:"varint,9,opt,name=kept_version,json=keptVersion,proto3" json:"kept_version,omitempty"`           // KEEP: the version that has the value
 	KnownVersion  *uint64                `protobuf:"varint,10,opt,name=known_version,json=knownVersion,proto3,oneof" json:"known_version,omitempty"` // DESTROY, from level 3 on: the last version that its coordinator knew of
+	Options       *OpOptions             `protobuf:"bytes,11,opt,name=options,proto3" json:"options,omitempty"`                                      // from level 4 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_meta_proto_msgTypes[7]
+	mi := &file_meta_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -771,7 +1170,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[7]
+	mi := &file_meta_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -784,7 +1183,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{7}
+	return file_meta_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Op) GetKey() string {
@@ -857,6 +1256,105 @@ func (x *Op) GetKnownVersion() uint64 {
 	return 0
 }
 
+func (x *Op) GetOptions() *OpOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+type OpOptions struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	IfLastVersion *uint64                `protobuf:"varint,1,opt,name=if_last_version,json=ifLastVersion,proto3,oneof" json:"if_last_version,omitempty"` // the last version, live or not, must be this
+	IgnoreMissing bool                   `protobuf:"varint,2,opt,name=ignore_missing,json=ignoreMissing,proto3" json:"ignore_missing,omitempty"`
+	Json          bool                   `protobuf:"varint,3,opt,name=json,proto3" json:"json,omitempty"`
+	ExpiresUs     int64                  `protobuf:"varint,4,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`
+	TtlS          uint32                 `protobuf:"varint,5,opt,name=ttl_s,json=ttlS,proto3" json:"ttl_s,omitempty"`
+	Metadata      *MetadataChange        `protobuf:"bytes,6,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	Imported      *Imported              `protobuf:"bytes,7,opt,name=imported,proto3" json:"imported,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpOptions) Reset() {
+	*x = OpOptions{}
+	mi := &file_meta_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpOptions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpOptions) ProtoMessage() {}
+
+func (x *OpOptions) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpOptions.ProtoReflect.Descriptor instead.
+func (*OpOptions) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *OpOptions) GetIfLastVersion() uint64 {
+	if x != nil && x.IfLastVersion != nil {
+		return *x.IfLastVersion
+	}
+	return 0
+}
+
+func (x *OpOptions) GetIgnoreMissing() bool {
+	if x != nil {
+		return x.IgnoreMissing
+	}
+	return false
+}
+
+func (x *OpOptions) GetJson() bool {
+	if x != nil {
+		return x.Json
+	}
+	return false
+}
+
+func (x *OpOptions) GetExpiresUs() int64 {
+	if x != nil {
+		return x.ExpiresUs
+	}
+	return 0
+}
+
+func (x *OpOptions) GetTtlS() uint32 {
+	if x != nil {
+		return x.TtlS
+	}
+	return 0
+}
+
+func (x *OpOptions) GetMetadata() *MetadataChange {
+	if x != nil {
+		return x.Metadata
+	}
+	return nil
+}
+
+func (x *OpOptions) GetImported() *Imported {
+	if x != nil {
+		return x.Imported
+	}
+	return nil
+}
+
 // Ack is a holder's acknowledgement: its store has signed the root of a tree (see package proof)
 // that has the SHA-256 of the PREPARE as a leaf.
 type Ack struct {
@@ -873,7 +1371,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_meta_proto_msgTypes[8]
+	mi := &file_meta_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -885,7 +1383,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[8]
+	mi := &file_meta_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -898,7 +1396,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{8}
+	return file_meta_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Ack) GetHolder() uint32 {
@@ -956,7 +1454,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_meta_proto_msgTypes[9]
+	mi := &file_meta_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -968,7 +1466,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[9]
+	mi := &file_meta_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -981,7 +1479,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{9}
+	return file_meta_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Commit) GetPrepare() []byte {
@@ -1020,7 +1518,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_meta_proto_msgTypes[10]
+	mi := &file_meta_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1032,7 +1530,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[10]
+	mi := &file_meta_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1045,7 +1543,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{10}
+	return file_meta_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Join) GetNode() string {
@@ -1106,7 +1604,7 @@ type Tick struct {
 
 func (x *Tick) Reset() {
 	*x = Tick{}
-	mi := &file_meta_proto_msgTypes[11]
+	mi := &file_meta_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1616,7 @@ func (x *Tick) String() string {
 func (*Tick) ProtoMessage() {}
 
 func (x *Tick) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[11]
+	mi := &file_meta_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1629,7 @@ func (x *Tick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tick.ProtoReflect.Descriptor instead.
 func (*Tick) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{11}
+	return file_meta_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Tick) GetNonce() uint64 {
@@ -1152,7 +1650,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_meta_proto_msgTypes[12]
+	mi := &file_meta_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1164,7 +1662,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[12]
+	mi := &file_meta_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1177,7 +1675,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{12}
+	return file_meta_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Config) GetDocument() []byte {
@@ -1222,7 +1720,7 @@ type ConfigDocument struct {
 
 func (x *ConfigDocument) Reset() {
 	*x = ConfigDocument{}
-	mi := &file_meta_proto_msgTypes[13]
+	mi := &file_meta_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1234,7 +1732,7 @@ func (x *ConfigDocument) String() string {
 func (*ConfigDocument) ProtoMessage() {}
 
 func (x *ConfigDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[13]
+	mi := &file_meta_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1247,7 +1745,7 @@ func (x *ConfigDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigDocument.ProtoReflect.Descriptor instead.
 func (*ConfigDocument) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{13}
+	return file_meta_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ConfigDocument) GetCluster() string {
@@ -1403,7 +1901,7 @@ type Address struct {
 
 func (x *Address) Reset() {
 	*x = Address{}
-	mi := &file_meta_proto_msgTypes[14]
+	mi := &file_meta_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1415,7 +1913,7 @@ func (x *Address) String() string {
 func (*Address) ProtoMessage() {}
 
 func (x *Address) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[14]
+	mi := &file_meta_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1428,7 +1926,7 @@ func (x *Address) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Address.ProtoReflect.Descriptor instead.
 func (*Address) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{14}
+	return file_meta_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Address) GetMember() string {
@@ -1470,7 +1968,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_meta_proto_msgTypes[15]
+	mi := &file_meta_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1482,7 +1980,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[15]
+	mi := &file_meta_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1495,7 +1993,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{15}
+	return file_meta_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Place) GetNext() int64 {
@@ -1528,7 +2026,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_meta_proto_msgTypes[16]
+	mi := &file_meta_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1540,7 +2038,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[16]
+	mi := &file_meta_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1553,7 +2051,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{16}
+	return file_meta_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Setting) GetType() string {
@@ -1618,7 +2116,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_meta_proto_msgTypes[17]
+	mi := &file_meta_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1630,7 +2128,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[17]
+	mi := &file_meta_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1643,7 +2141,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{17}
+	return file_meta_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Token) GetId() string {
@@ -1741,7 +2239,7 @@ type HeadRow struct {
 
 func (x *HeadRow) Reset() {
 	*x = HeadRow{}
-	mi := &file_meta_proto_msgTypes[18]
+	mi := &file_meta_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1753,7 +2251,7 @@ func (x *HeadRow) String() string {
 func (*HeadRow) ProtoMessage() {}
 
 func (x *HeadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[18]
+	mi := &file_meta_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1766,7 +2264,7 @@ func (x *HeadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadRow.ProtoReflect.Descriptor instead.
 func (*HeadRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{18}
+	return file_meta_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *HeadRow) GetOffset() int64 {
@@ -1851,7 +2349,7 @@ type ConfigRow struct {
 
 func (x *ConfigRow) Reset() {
 	*x = ConfigRow{}
-	mi := &file_meta_proto_msgTypes[19]
+	mi := &file_meta_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1863,7 +2361,7 @@ func (x *ConfigRow) String() string {
 func (*ConfigRow) ProtoMessage() {}
 
 func (x *ConfigRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[19]
+	mi := &file_meta_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1876,7 +2374,7 @@ func (x *ConfigRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigRow.ProtoReflect.Descriptor instead.
 func (*ConfigRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{19}
+	return file_meta_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ConfigRow) GetClusterId() string {
@@ -1910,7 +2408,7 @@ type StoresRow struct {
 
 func (x *StoresRow) Reset() {
 	*x = StoresRow{}
-	mi := &file_meta_proto_msgTypes[20]
+	mi := &file_meta_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1922,7 +2420,7 @@ func (x *StoresRow) String() string {
 func (*StoresRow) ProtoMessage() {}
 
 func (x *StoresRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[20]
+	mi := &file_meta_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1935,7 +2433,7 @@ func (x *StoresRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoresRow.ProtoReflect.Descriptor instead.
 func (*StoresRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{20}
+	return file_meta_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *StoresRow) GetStores() []*StoreEntry {
@@ -1959,7 +2457,7 @@ type StoreEntry struct {
 
 func (x *StoreEntry) Reset() {
 	*x = StoreEntry{}
-	mi := &file_meta_proto_msgTypes[21]
+	mi := &file_meta_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1971,7 +2469,7 @@ func (x *StoreEntry) String() string {
 func (*StoreEntry) ProtoMessage() {}
 
 func (x *StoreEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[21]
+	mi := &file_meta_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1984,7 +2482,7 @@ func (x *StoreEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreEntry.ProtoReflect.Descriptor instead.
 func (*StoreEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{21}
+	return file_meta_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *StoreEntry) GetNode() string {
@@ -2045,7 +2543,7 @@ type CheckpointRow struct {
 
 func (x *CheckpointRow) Reset() {
 	*x = CheckpointRow{}
-	mi := &file_meta_proto_msgTypes[22]
+	mi := &file_meta_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2057,7 +2555,7 @@ func (x *CheckpointRow) String() string {
 func (*CheckpointRow) ProtoMessage() {}
 
 func (x *CheckpointRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[22]
+	mi := &file_meta_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2070,7 +2568,7 @@ func (x *CheckpointRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRow.ProtoReflect.Descriptor instead.
 func (*CheckpointRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{22}
+	return file_meta_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CheckpointRow) GetMark() int64 {
@@ -2132,7 +2630,7 @@ type Confirmation struct {
 
 func (x *Confirmation) Reset() {
 	*x = Confirmation{}
-	mi := &file_meta_proto_msgTypes[23]
+	mi := &file_meta_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2144,7 +2642,7 @@ func (x *Confirmation) String() string {
 func (*Confirmation) ProtoMessage() {}
 
 func (x *Confirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[23]
+	mi := &file_meta_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2157,7 +2655,7 @@ func (x *Confirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmation.ProtoReflect.Descriptor instead.
 func (*Confirmation) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{23}
+	return file_meta_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Confirmation) GetNode() string {
@@ -2193,7 +2691,7 @@ type TxRow struct {
 
 func (x *TxRow) Reset() {
 	*x = TxRow{}
-	mi := &file_meta_proto_msgTypes[24]
+	mi := &file_meta_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2205,7 +2703,7 @@ func (x *TxRow) String() string {
 func (*TxRow) ProtoMessage() {}
 
 func (x *TxRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[24]
+	mi := &file_meta_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2218,7 +2716,7 @@ func (x *TxRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxRow.ProtoReflect.Descriptor instead.
 func (*TxRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{24}
+	return file_meta_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *TxRow) GetState() TxState {
@@ -2298,13 +2796,14 @@ type OpShape struct {
 	IfVersion     *uint64                `protobuf:"varint,3,opt,name=if_version,json=ifVersion,proto3,oneof" json:"if_version,omitempty"`
 	All           bool                   `protobuf:"varint,4,opt,name=all,proto3" json:"all,omitempty"`
 	Versions      []uint64               `protobuf:"varint,5,rep,packed,name=versions,proto3" json:"versions,omitempty"`
+	Options       []byte                 `protobuf:"bytes,6,opt,name=options,proto3" json:"options,omitempty"` // SHA-256 of the OpOptions, if there are any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *OpShape) Reset() {
 	*x = OpShape{}
-	mi := &file_meta_proto_msgTypes[25]
+	mi := &file_meta_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2316,7 +2815,7 @@ func (x *OpShape) String() string {
 func (*OpShape) ProtoMessage() {}
 
 func (x *OpShape) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[25]
+	mi := &file_meta_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2329,7 +2828,7 @@ func (x *OpShape) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpShape.ProtoReflect.Descriptor instead.
 func (*OpShape) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{25}
+	return file_meta_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *OpShape) GetKey() string {
@@ -2367,6 +2866,13 @@ func (x *OpShape) GetVersions() []uint64 {
 	return nil
 }
 
+func (x *OpShape) GetOptions() []byte {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
 type OpResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -2375,13 +2881,16 @@ type OpResult struct {
 	ValidFromUs   int64                  `protobuf:"varint,4,opt,name=valid_from_us,json=validFromUs,proto3" json:"valid_from_us,omitempty"` // of the interval opened, or 0
 	ValidToUs     int64                  `protobuf:"varint,5,opt,name=valid_to_us,json=validToUs,proto3" json:"valid_to_us,omitempty"`       // of the interval closed, or 0
 	Unchanged     bool                   `protobuf:"varint,6,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
+	ExpiresUs     int64                  `protobuf:"varint,7,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"` // of the version whose interval was opened
+	PurgedTo      uint64                 `protobuf:"varint,8,opt,name=purged_to,json=purgedTo,proto3" json:"purged_to,omitempty"`    // as in SecretRow, before the operation
+	Labeled       bool                   `protobuf:"varint,9,opt,name=labeled,proto3" json:"labeled,omitempty"`                      // as in SecretRow, after it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *OpResult) Reset() {
 	*x = OpResult{}
-	mi := &file_meta_proto_msgTypes[26]
+	mi := &file_meta_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2393,7 +2902,7 @@ func (x *OpResult) String() string {
 func (*OpResult) ProtoMessage() {}
 
 func (x *OpResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[26]
+	mi := &file_meta_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2406,7 +2915,7 @@ func (x *OpResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpResult.ProtoReflect.Descriptor instead.
 func (*OpResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{26}
+	return file_meta_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *OpResult) GetKey() string {
@@ -2451,6 +2960,27 @@ func (x *OpResult) GetUnchanged() bool {
 	return false
 }
 
+func (x *OpResult) GetExpiresUs() int64 {
+	if x != nil {
+		return x.ExpiresUs
+	}
+	return 0
+}
+
+func (x *OpResult) GetPurgedTo() uint64 {
+	if x != nil {
+		return x.PurgedTo
+	}
+	return 0
+}
+
+func (x *OpResult) GetLabeled() bool {
+	if x != nil {
+		return x.Labeled
+	}
+	return false
+}
+
 type Interval struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	FromUs        int64                  `protobuf:"varint,1,opt,name=from_us,json=fromUs,proto3" json:"from_us,omitempty"`
@@ -2463,7 +2993,7 @@ type Interval struct {
 
 func (x *Interval) Reset() {
 	*x = Interval{}
-	mi := &file_meta_proto_msgTypes[27]
+	mi := &file_meta_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2475,7 +3005,7 @@ func (x *Interval) String() string {
 func (*Interval) ProtoMessage() {}
 
 func (x *Interval) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[27]
+	mi := &file_meta_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2488,7 +3018,7 @@ func (x *Interval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Interval.ProtoReflect.Descriptor instead.
 func (*Interval) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{27}
+	return file_meta_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Interval) GetFromUs() int64 {
@@ -2531,7 +3061,7 @@ type Destruction struct {
 
 func (x *Destruction) Reset() {
 	*x = Destruction{}
-	mi := &file_meta_proto_msgTypes[28]
+	mi := &file_meta_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2543,7 +3073,7 @@ func (x *Destruction) String() string {
 func (*Destruction) ProtoMessage() {}
 
 func (x *Destruction) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[28]
+	mi := &file_meta_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2556,7 +3086,7 @@ func (x *Destruction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destruction.ProtoReflect.Descriptor instead.
 func (*Destruction) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{28}
+	return file_meta_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Destruction) GetBy() string {
@@ -2587,13 +3117,23 @@ type SecretRow struct {
 	BoundaryUs    int64                  `protobuf:"varint,3,opt,name=boundary_us,json=boundaryUs,proto3" json:"boundary_us,omitempty"`          // the latest valid_from or valid_to
 	ChangedOffset int64                  `protobuf:"varint,4,opt,name=changed_offset,json=changedOffset,proto3" json:"changed_offset,omitempty"` // newest decided change of the key (also delete)
 	DestroyedTo   uint64                 `protobuf:"varint,5,opt,name=destroyed_to,json=destroyedTo,proto3" json:"destroyed_to,omitempty"`       // versions up to this one are destroyed, whatever their rows say
+	// From level 4 on.
+	PurgedTo      uint64  `protobuf:"varint,6,opt,name=purged_to,json=purgedTo,proto3" json:"purged_to,omitempty"`    // versions up to this one no longer exist for callers, who count from the next
+	TrimmedTo     uint64  `protobuf:"varint,7,opt,name=trimmed_to,json=trimmedTo,proto3" json:"trimmed_to,omitempty"` // versions up to this one fell to max_versions
+	ExpiresUs     int64   `protobuf:"varint,8,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"` // of the last version while live is set, which an expiry does not clear
+	Limits        *Limits `protobuf:"bytes,9,opt,name=limits,proto3" json:"limits,omitempty"`
+	Labeled       bool    `protobuf:"varint,10,opt,name=labeled,proto3" json:"labeled,omitempty"`                           // it has a LabelsRow
+	Revision      uint64  `protobuf:"varint,11,opt,name=revision,proto3" json:"revision,omitempty"`                         // changes of metadata
+	FirstSetUs    int64   `protobuf:"varint,12,opt,name=first_set_us,json=firstSetUs,proto3" json:"first_set_us,omitempty"` // time of the first of them
+	LastSetUs     int64   `protobuf:"varint,13,opt,name=last_set_us,json=lastSetUs,proto3" json:"last_set_us,omitempty"`    // and of the last
+	Importing     bool    `protobuf:"varint,14,opt,name=importing,proto3" json:"importing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SecretRow) Reset() {
 	*x = SecretRow{}
-	mi := &file_meta_proto_msgTypes[29]
+	mi := &file_meta_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2605,7 +3145,7 @@ func (x *SecretRow) String() string {
 func (*SecretRow) ProtoMessage() {}
 
 func (x *SecretRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[29]
+	mi := &file_meta_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2618,7 +3158,7 @@ func (x *SecretRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRow.ProtoReflect.Descriptor instead.
 func (*SecretRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{29}
+	return file_meta_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SecretRow) GetLastVersion() uint64 {
@@ -2656,6 +3196,113 @@ func (x *SecretRow) GetDestroyedTo() uint64 {
 	return 0
 }
 
+func (x *SecretRow) GetPurgedTo() uint64 {
+	if x != nil {
+		return x.PurgedTo
+	}
+	return 0
+}
+
+func (x *SecretRow) GetTrimmedTo() uint64 {
+	if x != nil {
+		return x.TrimmedTo
+	}
+	return 0
+}
+
+func (x *SecretRow) GetExpiresUs() int64 {
+	if x != nil {
+		return x.ExpiresUs
+	}
+	return 0
+}
+
+func (x *SecretRow) GetLimits() *Limits {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+func (x *SecretRow) GetLabeled() bool {
+	if x != nil {
+		return x.Labeled
+	}
+	return false
+}
+
+func (x *SecretRow) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *SecretRow) GetFirstSetUs() int64 {
+	if x != nil {
+		return x.FirstSetUs
+	}
+	return 0
+}
+
+func (x *SecretRow) GetLastSetUs() int64 {
+	if x != nil {
+		return x.LastSetUs
+	}
+	return 0
+}
+
+func (x *SecretRow) GetImporting() bool {
+	if x != nil {
+		return x.Importing
+	}
+	return false
+}
+
+type LabelsRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Labels        []*Label               `protobuf:"bytes,1,rep,name=labels,proto3" json:"labels,omitempty"` // ascending by name
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LabelsRow) Reset() {
+	*x = LabelsRow{}
+	mi := &file_meta_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LabelsRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LabelsRow) ProtoMessage() {}
+
+func (x *LabelsRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LabelsRow.ProtoReflect.Descriptor instead.
+func (*LabelsRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *LabelsRow) GetLabels() []*Label {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
 type VersionRow struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	ShareSet         []byte                 `protobuf:"bytes,1,opt,name=share_set,json=shareSet,proto3" json:"share_set,omitempty"`
@@ -2671,13 +3318,18 @@ type VersionRow struct {
 	Earlier          uint32                 `protobuf:"varint,12,opt,name=earlier,proto3" json:"earlier,omitempty"`                                            // intervals before the newest, each in a row of its own
 	Destruction      *Destruction           `protobuf:"bytes,13,opt,name=destruction,proto3" json:"destruction,omitempty"`                                     // by name
 	DestructionOfAll *Destruction           `protobuf:"bytes,14,opt,name=destruction_of_all,json=destructionOfAll,proto3" json:"destruction_of_all,omitempty"` // when this one was the last
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// From level 4 on.
+	Json          bool   `protobuf:"varint,15,opt,name=json,proto3" json:"json,omitempty"`
+	ExpiresUs     int64  `protobuf:"varint,16,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`
+	Deleted       *Stamp `protobuf:"bytes,17,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	Imported      *Stamp `protobuf:"bytes,18,opt,name=imported,proto3" json:"imported,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VersionRow) Reset() {
 	*x = VersionRow{}
-	mi := &file_meta_proto_msgTypes[30]
+	mi := &file_meta_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2689,7 +3341,7 @@ func (x *VersionRow) String() string {
 func (*VersionRow) ProtoMessage() {}
 
 func (x *VersionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[30]
+	mi := &file_meta_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2702,7 +3354,7 @@ func (x *VersionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRow.ProtoReflect.Descriptor instead.
 func (*VersionRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{30}
+	return file_meta_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *VersionRow) GetShareSet() []byte {
@@ -2796,6 +3448,34 @@ func (x *VersionRow) GetDestructionOfAll() *Destruction {
 	return nil
 }
 
+func (x *VersionRow) GetJson() bool {
+	if x != nil {
+		return x.Json
+	}
+	return false
+}
+
+func (x *VersionRow) GetExpiresUs() int64 {
+	if x != nil {
+		return x.ExpiresUs
+	}
+	return 0
+}
+
+func (x *VersionRow) GetDeleted() *Stamp {
+	if x != nil {
+		return x.Deleted
+	}
+	return nil
+}
+
+func (x *VersionRow) GetImported() *Stamp {
+	if x != nil {
+		return x.Imported
+	}
+	return nil
+}
+
 var File_meta_proto protoreflect.FileDescriptor
 
 const file_meta_proto_rawDesc = "" +
@@ -2829,7 +3509,7 @@ const file_meta_proto_rawDesc = "" +
 	"\tsignature\x18\x04 \x01(\fR\tsignature\"-\n" +
 	"\x03Row\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\xca\x02\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\x9e\x03\n" +
 	"\aPrepare\x12\x12\n" +
 	"\x04txid\x18\x01 \x01(\fR\x04txid\x12 \n" +
 	"\vcoordinator\x18\x02 \x01(\tR\vcoordinator\x12\x1c\n" +
@@ -2842,10 +3522,46 @@ const file_meta_proto_rawDesc = "" +
 	"\x0fidempotency_key\x18\b \x01(\tR\x0eidempotencyKey\x12\x14\n" +
 	"\x05epoch\x18\t \x01(\x04R\x05epoch\x12*\n" +
 	"\x06checks\x18\n" +
-	" \x03(\v2\x12.dsv.meta.v1.CheckR\x06checks\"3\n" +
+	" \x03(\v2\x12.dsv.meta.v1.CheckR\x06checks\x121\n" +
+	"\tinherited\x18\v \x01(\v2\x13.dsv.meta.v1.LimitsR\tinherited\x12\x1f\n" +
+	"\vcaller_name\x18\f \x01(\tR\n" +
+	"callerName\"c\n" +
+	"\x06Limits\x12!\n" +
+	"\fmax_versions\x18\x01 \x01(\rR\vmaxVersions\x12\x13\n" +
+	"\x05ttl_s\x18\x02 \x01(\rR\x04ttlS\x12!\n" +
+	"\fcas_required\x18\x03 \x01(\bR\vcasRequired\"1\n" +
+	"\x05Label\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xed\x02\n" +
+	"\x0eMetadataChange\x12&\n" +
+	"\fmax_versions\x18\x01 \x01(\rH\x00R\vmaxVersions\x88\x01\x01\x12\x18\n" +
+	"\x05ttl_s\x18\x02 \x01(\rH\x01R\x04ttlS\x88\x01\x01\x12&\n" +
+	"\fcas_required\x18\x03 \x01(\bH\x02R\vcasRequired\x88\x01\x01\x12\x1f\n" +
+	"\vmay_destroy\x18\x04 \x01(\bR\n" +
+	"mayDestroy\x12*\n" +
+	"\x06labels\x18\x05 \x03(\v2\x12.dsv.meta.v1.LabelR\x06labels\x12%\n" +
+	"\x0ereplace_labels\x18\x06 \x01(\bR\rreplaceLabels\x12$\n" +
+	"\vif_revision\x18\a \x01(\x04H\x03R\n" +
+	"ifRevision\x88\x01\x01\x12\x1b\n" +
+	"\tif_exists\x18\b \x01(\bR\bifExistsB\x0f\n" +
+	"\r_max_versionsB\b\n" +
+	"\x06_ttl_sB\x0f\n" +
+	"\r_cas_requiredB\x0e\n" +
+	"\f_if_revision\",\n" +
+	"\x05Stamp\x12\x0e\n" +
+	"\x02by\x18\x01 \x01(\tR\x02by\x12\x13\n" +
+	"\x05at_us\x18\x02 \x01(\x03R\x04atUs\"\x95\x02\n" +
+	"\bImported\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x18\n" +
+	"\askipped\x18\x02 \x01(\rR\askipped\x12\x12\n" +
+	"\x04last\x18\x03 \x01(\bR\x04last\x123\n" +
+	"\tintervals\x18\x04 \x03(\v2\x15.dsv.meta.v1.IntervalR\tintervals\x12,\n" +
+	"\awritten\x18\x05 \x01(\v2\x12.dsv.meta.v1.StampR\awritten\x12,\n" +
+	"\adeleted\x18\x06 \x01(\v2\x12.dsv.meta.v1.StampR\adeleted\x120\n" +
+	"\tdestroyed\x18\a \x01(\v2\x12.dsv.meta.v1.StampR\tdestroyed\"3\n" +
 	"\x05Check\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xe5\x02\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\x97\x03\n" +
 	"\x02Op\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.dsv.meta.v1.OpKindR\x04kind\x12\"\n" +
@@ -2859,9 +3575,20 @@ const file_meta_proto_rawDesc = "" +
 	"\x05asked\x18\b \x01(\x0e2\x13.dsv.meta.v1.OpKindR\x05asked\x12!\n" +
 	"\fkept_version\x18\t \x01(\x04R\vkeptVersion\x12(\n" +
 	"\rknown_version\x18\n" +
-	" \x01(\x04H\x01R\fknownVersion\x88\x01\x01B\r\n" +
+	" \x01(\x04H\x01R\fknownVersion\x88\x01\x01\x120\n" +
+	"\aoptions\x18\v \x01(\v2\x16.dsv.meta.v1.OpOptionsR\aoptionsB\r\n" +
 	"\v_if_versionB\x10\n" +
-	"\x0e_known_version\"\x94\x01\n" +
+	"\x0e_known_version\"\xa7\x02\n" +
+	"\tOpOptions\x12+\n" +
+	"\x0fif_last_version\x18\x01 \x01(\x04H\x00R\rifLastVersion\x88\x01\x01\x12%\n" +
+	"\x0eignore_missing\x18\x02 \x01(\bR\rignoreMissing\x12\x12\n" +
+	"\x04json\x18\x03 \x01(\bR\x04json\x12\x1d\n" +
+	"\n" +
+	"expires_us\x18\x04 \x01(\x03R\texpiresUs\x12\x13\n" +
+	"\x05ttl_s\x18\x05 \x01(\rR\x04ttlS\x127\n" +
+	"\bmetadata\x18\x06 \x01(\v2\x1b.dsv.meta.v1.MetadataChangeR\bmetadata\x121\n" +
+	"\bimported\x18\a \x01(\v2\x15.dsv.meta.v1.ImportedR\bimportedB\x12\n" +
+	"\x10_if_last_version\"\x94\x01\n" +
 	"\x03Ack\x12\x16\n" +
 	"\x06holder\x18\x01 \x01(\rR\x06holder\x12\x19\n" +
 	"\bstore_id\x18\x02 \x01(\fR\astoreId\x12\x14\n" +
@@ -2996,22 +3723,27 @@ const file_meta_proto_rawDesc = "" +
 	"\x06caller\x18\b \x01(\tR\x06caller\x12'\n" +
 	"\x0fidempotency_key\x18\t \x01(\tR\x0eidempotencyKey\x12,\n" +
 	"\x06shapes\x18\n" +
-	" \x03(\v2\x14.dsv.meta.v1.OpShapeR\x06shapes\"\xa5\x01\n" +
+	" \x03(\v2\x14.dsv.meta.v1.OpShapeR\x06shapes\"\xbf\x01\n" +
 	"\aOpShape\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.dsv.meta.v1.OpKindR\x04kind\x12\"\n" +
 	"\n" +
 	"if_version\x18\x03 \x01(\x04H\x00R\tifVersion\x88\x01\x01\x12\x10\n" +
 	"\x03all\x18\x04 \x01(\bR\x03all\x12\x1a\n" +
-	"\bversions\x18\x05 \x03(\x04R\bversionsB\r\n" +
-	"\v_if_version\"\xc1\x01\n" +
+	"\bversions\x18\x05 \x03(\x04R\bversions\x12\x18\n" +
+	"\aoptions\x18\x06 \x01(\fR\aoptionsB\r\n" +
+	"\v_if_version\"\x97\x02\n" +
 	"\bOpResult\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.dsv.meta.v1.OpKindR\x04kind\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12\"\n" +
 	"\rvalid_from_us\x18\x04 \x01(\x03R\vvalidFromUs\x12\x1e\n" +
 	"\vvalid_to_us\x18\x05 \x01(\x03R\tvalidToUs\x12\x1c\n" +
-	"\tunchanged\x18\x06 \x01(\bR\tunchanged\"z\n" +
+	"\tunchanged\x18\x06 \x01(\bR\tunchanged\x12\x1d\n" +
+	"\n" +
+	"expires_us\x18\a \x01(\x03R\texpiresUs\x12\x1b\n" +
+	"\tpurged_to\x18\b \x01(\x04R\bpurgedTo\x12\x18\n" +
+	"\alabeled\x18\t \x01(\bR\alabeled\"z\n" +
 	"\bInterval\x12\x17\n" +
 	"\afrom_us\x18\x01 \x01(\x03R\x06fromUs\x12\x13\n" +
 	"\x05to_us\x18\x02 \x01(\x03R\x04toUs\x12!\n" +
@@ -3021,14 +3753,29 @@ const file_meta_proto_rawDesc = "" +
 	"\vDestruction\x12\x0e\n" +
 	"\x02by\x18\x01 \x01(\tR\x02by\x12\x13\n" +
 	"\x05at_us\x18\x02 \x01(\x03R\x04atUs\x12\x14\n" +
-	"\x05after\x18\x03 \x01(\x04R\x05after\"\xad\x01\n" +
+	"\x05after\x18\x03 \x01(\x04R\x05after\"\xcb\x03\n" +
 	"\tSecretRow\x12!\n" +
 	"\flast_version\x18\x01 \x01(\x04R\vlastVersion\x12\x12\n" +
 	"\x04live\x18\x02 \x01(\bR\x04live\x12\x1f\n" +
 	"\vboundary_us\x18\x03 \x01(\x03R\n" +
 	"boundaryUs\x12%\n" +
 	"\x0echanged_offset\x18\x04 \x01(\x03R\rchangedOffset\x12!\n" +
-	"\fdestroyed_to\x18\x05 \x01(\x04R\vdestroyedTo\"\xfd\x03\n" +
+	"\fdestroyed_to\x18\x05 \x01(\x04R\vdestroyedTo\x12\x1b\n" +
+	"\tpurged_to\x18\x06 \x01(\x04R\bpurgedTo\x12\x1d\n" +
+	"\n" +
+	"trimmed_to\x18\a \x01(\x04R\ttrimmedTo\x12\x1d\n" +
+	"\n" +
+	"expires_us\x18\b \x01(\x03R\texpiresUs\x12+\n" +
+	"\x06limits\x18\t \x01(\v2\x13.dsv.meta.v1.LimitsR\x06limits\x12\x18\n" +
+	"\alabeled\x18\n" +
+	" \x01(\bR\alabeled\x12\x1a\n" +
+	"\brevision\x18\v \x01(\x04R\brevision\x12 \n" +
+	"\ffirst_set_us\x18\f \x01(\x03R\n" +
+	"firstSetUs\x12\x1e\n" +
+	"\vlast_set_us\x18\r \x01(\x03R\tlastSetUs\x12\x1c\n" +
+	"\timporting\x18\x0e \x01(\bR\timporting\"7\n" +
+	"\tLabelsRow\x12*\n" +
+	"\x06labels\x18\x01 \x03(\v2\x12.dsv.meta.v1.LabelR\x06labels\"\x8e\x05\n" +
 	"\n" +
 	"VersionRow\x12\x1b\n" +
 	"\tshare_set\x18\x01 \x01(\fR\bshareSet\x121\n" +
@@ -3045,7 +3792,12 @@ const file_meta_proto_rawDesc = "" +
 	" \x03(\rR\aholders\x12\x18\n" +
 	"\aearlier\x18\f \x01(\rR\aearlier\x12:\n" +
 	"\vdestruction\x18\r \x01(\v2\x18.dsv.meta.v1.DestructionR\vdestruction\x12F\n" +
-	"\x12destruction_of_all\x18\x0e \x01(\v2\x18.dsv.meta.v1.DestructionR\x10destructionOfAll*s\n" +
+	"\x12destruction_of_all\x18\x0e \x01(\v2\x18.dsv.meta.v1.DestructionR\x10destructionOfAll\x12\x12\n" +
+	"\x04json\x18\x0f \x01(\bR\x04json\x12\x1d\n" +
+	"\n" +
+	"expires_us\x18\x10 \x01(\x03R\texpiresUs\x12,\n" +
+	"\adeleted\x18\x11 \x01(\v2\x12.dsv.meta.v1.StampR\adeleted\x12.\n" +
+	"\bimported\x18\x12 \x01(\v2\x12.dsv.meta.v1.StampR\bimported*\xee\x01\n" +
 	"\x06OpKind\x12\x17\n" +
 	"\x13OP_KIND_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
@@ -3057,7 +3809,17 @@ const file_meta_proto_rawDesc = "" +
 	"\x06DELETE\x10\x04\x12\f\n" +
 	"\bUNDELETE\x10\x05\x12\v\n" +
 	"\aDESTROY\x10\x06\x12\b\n" +
-	"\x04KEEP\x10\a*@\n" +
+	"\x04KEEP\x10\a\x12\x13\n" +
+	"\x0fDELETE_VERSIONS\x10\b\x12\x15\n" +
+	"\x11UNDELETE_VERSIONS\x10\t\x12\x10\n" +
+	"\fSET_METADATA\x10\n" +
+	"\x12\t\n" +
+	"\x05PURGE\x10\v\x12\x0e\n" +
+	"\n" +
+	"SET_LIMITS\x10\f\x12\n" +
+	"\n" +
+	"\x06IMPORT\x10\r\x12\x14\n" +
+	"\x10IMPORT_DESTROYED\x10\x0e*@\n" +
 	"\aTxState\x12\x18\n" +
 	"\x14TX_STATE_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tCOMMITTED\x10\x01\x12\f\n" +
@@ -3076,7 +3838,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_meta_proto_goTypes = []any{
 	(OpKind)(0),            // 0: dsv.meta.v1.OpKind
 	(TxState)(0),           // 1: dsv.meta.v1.TxState
@@ -3086,64 +3848,84 @@ var file_meta_proto_goTypes = []any{
 	(*Confirm)(nil),        // 5: dsv.meta.v1.Confirm
 	(*Row)(nil),            // 6: dsv.meta.v1.Row
 	(*Prepare)(nil),        // 7: dsv.meta.v1.Prepare
-	(*Check)(nil),          // 8: dsv.meta.v1.Check
-	(*Op)(nil),             // 9: dsv.meta.v1.Op
-	(*Ack)(nil),            // 10: dsv.meta.v1.Ack
-	(*Commit)(nil),         // 11: dsv.meta.v1.Commit
-	(*Join)(nil),           // 12: dsv.meta.v1.Join
-	(*Tick)(nil),           // 13: dsv.meta.v1.Tick
-	(*Config)(nil),         // 14: dsv.meta.v1.Config
-	(*ConfigDocument)(nil), // 15: dsv.meta.v1.ConfigDocument
-	(*Address)(nil),        // 16: dsv.meta.v1.Address
-	(*Place)(nil),          // 17: dsv.meta.v1.Place
-	(*Setting)(nil),        // 18: dsv.meta.v1.Setting
-	(*Token)(nil),          // 19: dsv.meta.v1.Token
-	(*HeadRow)(nil),        // 20: dsv.meta.v1.HeadRow
-	(*ConfigRow)(nil),      // 21: dsv.meta.v1.ConfigRow
-	(*StoresRow)(nil),      // 22: dsv.meta.v1.StoresRow
-	(*StoreEntry)(nil),     // 23: dsv.meta.v1.StoreEntry
-	(*CheckpointRow)(nil),  // 24: dsv.meta.v1.CheckpointRow
-	(*Confirmation)(nil),   // 25: dsv.meta.v1.Confirmation
-	(*TxRow)(nil),          // 26: dsv.meta.v1.TxRow
-	(*OpShape)(nil),        // 27: dsv.meta.v1.OpShape
-	(*OpResult)(nil),       // 28: dsv.meta.v1.OpResult
-	(*Interval)(nil),       // 29: dsv.meta.v1.Interval
-	(*Destruction)(nil),    // 30: dsv.meta.v1.Destruction
-	(*SecretRow)(nil),      // 31: dsv.meta.v1.SecretRow
-	(*VersionRow)(nil),     // 32: dsv.meta.v1.VersionRow
+	(*Limits)(nil),         // 8: dsv.meta.v1.Limits
+	(*Label)(nil),          // 9: dsv.meta.v1.Label
+	(*MetadataChange)(nil), // 10: dsv.meta.v1.MetadataChange
+	(*Stamp)(nil),          // 11: dsv.meta.v1.Stamp
+	(*Imported)(nil),       // 12: dsv.meta.v1.Imported
+	(*Check)(nil),          // 13: dsv.meta.v1.Check
+	(*Op)(nil),             // 14: dsv.meta.v1.Op
+	(*OpOptions)(nil),      // 15: dsv.meta.v1.OpOptions
+	(*Ack)(nil),            // 16: dsv.meta.v1.Ack
+	(*Commit)(nil),         // 17: dsv.meta.v1.Commit
+	(*Join)(nil),           // 18: dsv.meta.v1.Join
+	(*Tick)(nil),           // 19: dsv.meta.v1.Tick
+	(*Config)(nil),         // 20: dsv.meta.v1.Config
+	(*ConfigDocument)(nil), // 21: dsv.meta.v1.ConfigDocument
+	(*Address)(nil),        // 22: dsv.meta.v1.Address
+	(*Place)(nil),          // 23: dsv.meta.v1.Place
+	(*Setting)(nil),        // 24: dsv.meta.v1.Setting
+	(*Token)(nil),          // 25: dsv.meta.v1.Token
+	(*HeadRow)(nil),        // 26: dsv.meta.v1.HeadRow
+	(*ConfigRow)(nil),      // 27: dsv.meta.v1.ConfigRow
+	(*StoresRow)(nil),      // 28: dsv.meta.v1.StoresRow
+	(*StoreEntry)(nil),     // 29: dsv.meta.v1.StoreEntry
+	(*CheckpointRow)(nil),  // 30: dsv.meta.v1.CheckpointRow
+	(*Confirmation)(nil),   // 31: dsv.meta.v1.Confirmation
+	(*TxRow)(nil),          // 32: dsv.meta.v1.TxRow
+	(*OpShape)(nil),        // 33: dsv.meta.v1.OpShape
+	(*OpResult)(nil),       // 34: dsv.meta.v1.OpResult
+	(*Interval)(nil),       // 35: dsv.meta.v1.Interval
+	(*Destruction)(nil),    // 36: dsv.meta.v1.Destruction
+	(*SecretRow)(nil),      // 37: dsv.meta.v1.SecretRow
+	(*LabelsRow)(nil),      // 38: dsv.meta.v1.LabelsRow
+	(*VersionRow)(nil),     // 39: dsv.meta.v1.VersionRow
 }
 var file_meta_proto_depIdxs = []int32{
-	11, // 0: dsv.meta.v1.Record.commit:type_name -> dsv.meta.v1.Commit
-	12, // 1: dsv.meta.v1.Record.join:type_name -> dsv.meta.v1.Join
-	13, // 2: dsv.meta.v1.Record.tick:type_name -> dsv.meta.v1.Tick
-	14, // 3: dsv.meta.v1.Record.config:type_name -> dsv.meta.v1.Config
-	18, // 4: dsv.meta.v1.Record.setting:type_name -> dsv.meta.v1.Setting
+	17, // 0: dsv.meta.v1.Record.commit:type_name -> dsv.meta.v1.Commit
+	18, // 1: dsv.meta.v1.Record.join:type_name -> dsv.meta.v1.Join
+	19, // 2: dsv.meta.v1.Record.tick:type_name -> dsv.meta.v1.Tick
+	20, // 3: dsv.meta.v1.Record.config:type_name -> dsv.meta.v1.Config
+	24, // 4: dsv.meta.v1.Record.setting:type_name -> dsv.meta.v1.Setting
 	3,  // 5: dsv.meta.v1.Record.state:type_name -> dsv.meta.v1.State
 	4,  // 6: dsv.meta.v1.Record.mark:type_name -> dsv.meta.v1.Mark
 	5,  // 7: dsv.meta.v1.Record.confirm:type_name -> dsv.meta.v1.Confirm
 	6,  // 8: dsv.meta.v1.State.rows:type_name -> dsv.meta.v1.Row
-	9,  // 9: dsv.meta.v1.Prepare.ops:type_name -> dsv.meta.v1.Op
-	8,  // 10: dsv.meta.v1.Prepare.checks:type_name -> dsv.meta.v1.Check
-	0,  // 11: dsv.meta.v1.Op.kind:type_name -> dsv.meta.v1.OpKind
-	0,  // 12: dsv.meta.v1.Op.asked:type_name -> dsv.meta.v1.OpKind
-	10, // 13: dsv.meta.v1.Commit.acks:type_name -> dsv.meta.v1.Ack
-	17, // 14: dsv.meta.v1.ConfigDocument.places:type_name -> dsv.meta.v1.Place
-	16, // 15: dsv.meta.v1.ConfigDocument.addresses:type_name -> dsv.meta.v1.Address
-	23, // 16: dsv.meta.v1.StoresRow.stores:type_name -> dsv.meta.v1.StoreEntry
-	25, // 17: dsv.meta.v1.CheckpointRow.confirmed:type_name -> dsv.meta.v1.Confirmation
-	1,  // 18: dsv.meta.v1.TxRow.state:type_name -> dsv.meta.v1.TxState
-	28, // 19: dsv.meta.v1.TxRow.results:type_name -> dsv.meta.v1.OpResult
-	27, // 20: dsv.meta.v1.TxRow.shapes:type_name -> dsv.meta.v1.OpShape
-	0,  // 21: dsv.meta.v1.OpShape.kind:type_name -> dsv.meta.v1.OpKind
-	0,  // 22: dsv.meta.v1.OpResult.kind:type_name -> dsv.meta.v1.OpKind
-	29, // 23: dsv.meta.v1.VersionRow.interval:type_name -> dsv.meta.v1.Interval
-	30, // 24: dsv.meta.v1.VersionRow.destruction:type_name -> dsv.meta.v1.Destruction
-	30, // 25: dsv.meta.v1.VersionRow.destruction_of_all:type_name -> dsv.meta.v1.Destruction
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	14, // 9: dsv.meta.v1.Prepare.ops:type_name -> dsv.meta.v1.Op
+	13, // 10: dsv.meta.v1.Prepare.checks:type_name -> dsv.meta.v1.Check
+	8,  // 11: dsv.meta.v1.Prepare.inherited:type_name -> dsv.meta.v1.Limits
+	9,  // 12: dsv.meta.v1.MetadataChange.labels:type_name -> dsv.meta.v1.Label
+	35, // 13: dsv.meta.v1.Imported.intervals:type_name -> dsv.meta.v1.Interval
+	11, // 14: dsv.meta.v1.Imported.written:type_name -> dsv.meta.v1.Stamp
+	11, // 15: dsv.meta.v1.Imported.deleted:type_name -> dsv.meta.v1.Stamp
+	11, // 16: dsv.meta.v1.Imported.destroyed:type_name -> dsv.meta.v1.Stamp
+	0,  // 17: dsv.meta.v1.Op.kind:type_name -> dsv.meta.v1.OpKind
+	0,  // 18: dsv.meta.v1.Op.asked:type_name -> dsv.meta.v1.OpKind
+	15, // 19: dsv.meta.v1.Op.options:type_name -> dsv.meta.v1.OpOptions
+	10, // 20: dsv.meta.v1.OpOptions.metadata:type_name -> dsv.meta.v1.MetadataChange
+	12, // 21: dsv.meta.v1.OpOptions.imported:type_name -> dsv.meta.v1.Imported
+	16, // 22: dsv.meta.v1.Commit.acks:type_name -> dsv.meta.v1.Ack
+	23, // 23: dsv.meta.v1.ConfigDocument.places:type_name -> dsv.meta.v1.Place
+	22, // 24: dsv.meta.v1.ConfigDocument.addresses:type_name -> dsv.meta.v1.Address
+	29, // 25: dsv.meta.v1.StoresRow.stores:type_name -> dsv.meta.v1.StoreEntry
+	31, // 26: dsv.meta.v1.CheckpointRow.confirmed:type_name -> dsv.meta.v1.Confirmation
+	1,  // 27: dsv.meta.v1.TxRow.state:type_name -> dsv.meta.v1.TxState
+	34, // 28: dsv.meta.v1.TxRow.results:type_name -> dsv.meta.v1.OpResult
+	33, // 29: dsv.meta.v1.TxRow.shapes:type_name -> dsv.meta.v1.OpShape
+	0,  // 30: dsv.meta.v1.OpShape.kind:type_name -> dsv.meta.v1.OpKind
+	0,  // 31: dsv.meta.v1.OpResult.kind:type_name -> dsv.meta.v1.OpKind
+	8,  // 32: dsv.meta.v1.SecretRow.limits:type_name -> dsv.meta.v1.Limits
+	9,  // 33: dsv.meta.v1.LabelsRow.labels:type_name -> dsv.meta.v1.Label
+	35, // 34: dsv.meta.v1.VersionRow.interval:type_name -> dsv.meta.v1.Interval
+	36, // 35: dsv.meta.v1.VersionRow.destruction:type_name -> dsv.meta.v1.Destruction
+	36, // 36: dsv.meta.v1.VersionRow.destruction_of_all:type_name -> dsv.meta.v1.Destruction
+	11, // 37: dsv.meta.v1.VersionRow.deleted:type_name -> dsv.meta.v1.Stamp
+	11, // 38: dsv.meta.v1.VersionRow.imported:type_name -> dsv.meta.v1.Stamp
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -3161,15 +3943,17 @@ func file_meta_proto_init() {
 		(*Record_Mark)(nil),
 		(*Record_Confirm)(nil),
 	}
-	file_meta_proto_msgTypes[7].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[25].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[8].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[12].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[13].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[31].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   31,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
