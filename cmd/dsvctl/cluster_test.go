@@ -36,7 +36,9 @@ func TestScriptsOnACluster(t *testing.T) {
 		Setup: func(env *testscript.Env) error {
 			for _, line := range c.Exports() {
 				name, value, _ := strings.Cut(strings.TrimPrefix(line, "export "), "=")
-				env.Setenv(name, strings.Trim(value, "'"))
+				if strings.HasPrefix(name, "DSV_") { // Scripts that import from a Vault name their own.
+					env.Setenv(name, strings.Trim(value, "'"))
+				}
 			}
 			env.Setenv("HOME", env.WorkDir)
 			env.Setenv("EXAMPLES", examples)

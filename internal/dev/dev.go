@@ -239,9 +239,9 @@ func (c *Cluster) Endpoints() []string {
 	return lists.Map(c.topo.Nodes, func(n setup.Node) string { return "https://" + net.JoinHostPort(n.Host, strconv.Itoa(n.Ports.API)) })
 }
 
-// Exports returns lines for a shell, after which dsvctl finds the cluster, also if the
-// shell has the exports of another one. For a cluster in memory they contain the token
-// itself.
+// Exports returns lines for a shell, after which dsvctl and the clients of Vault find the cluster,
+// also if the shell has the exports of another one. For a cluster in memory they contain the
+// token itself.
 func (c *Cluster) Exports() []string {
 	var caFile, caPEM, tokenFile, token, adminFile string
 	if c.mem != nil {
@@ -249,7 +249,7 @@ func (c *Cluster) Exports() []string {
 	} else {
 		caFile, tokenFile, adminFile = setup.ShellWord(c.lay.CACert()), setup.ShellWord(c.lay.Token()), setup.ShellWord(c.lay.AdminToken())
 	}
-	return []string{
+	exports := []string{
 		"export DSV_ADDR=" + strings.Join(c.Endpoints(), ","),
 		"export DSV_CA=" + caFile,
 		"export DSV_CA_PEM=" + caPEM,
@@ -258,4 +258,14 @@ func (c *Cluster) Exports() []string {
 		"export DSV_ADMIN_TOKEN_FILE=" + adminFile,
 		"export DSV_NAMESPACE=dev",
 	}
+	// Clients of Vault take one address, and no file with a token.
+	for _, product := range []string{"VAULT", "BAO"} {
+		exports = append(exports,
+			"export "+product+"_ADDR="+c.Endpoints()[0],
+			"export "+product+"_CACERT="+caFile,
+			"export "+product+`_CACERT_BYTES="$DSV_CA_PEM"`,
+			"export "+product+"_TOKEN="+cmp.Or(token, `"$(cat `+tokenFile+`)"`),
+		)
+	}
+	return exports
 }

@@ -150,7 +150,12 @@ func wantNames(t *testing.T, c *dev.Cluster) {
 		name, _, _ := strings.Cut(strings.TrimPrefix(line, "export "), "=")
 		names = append(names, name)
 	}
-	if want := []string{"DSV_ADDR", "DSV_CA", "DSV_CA_PEM", "DSV_TOKEN_FILE", "DSV_TOKEN", "DSV_ADMIN_TOKEN_FILE", "DSV_NAMESPACE"}; !slices.Equal(names, want) {
+	want := []string{
+		"DSV_ADDR", "DSV_CA", "DSV_CA_PEM", "DSV_TOKEN_FILE", "DSV_TOKEN", "DSV_ADMIN_TOKEN_FILE", "DSV_NAMESPACE",
+		"VAULT_ADDR", "VAULT_CACERT", "VAULT_CACERT_BYTES", "VAULT_TOKEN",
+		"BAO_ADDR", "BAO_CACERT", "BAO_CACERT_BYTES", "BAO_TOKEN",
+	}
+	if !slices.Equal(names, want) {
 		t.Errorf("exports of %q, want %q", names, want)
 	}
 }
