@@ -54,6 +54,9 @@ func (c *Call) Param(name string) string {
 // list, which is no well-formed name, version, position or time.
 func (c *Call) Header(name string) string { return strings.Join(c.R.Header[name], ", ") }
 
+// SetCode names the outcome of a request that fails although its handler answers it.
+func (c *Call) SetCode(code dsv.Code) { c.W.Header()["Dsv-Code"] = []string{string(code)} }
+
 // renewDeadline gives the request its full time from now on.
 func (c *Call) renewDeadline() {
 	if c.cancel != nil {

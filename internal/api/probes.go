@@ -34,7 +34,7 @@ func Readyz(c *Call) error {
 	}
 	var out bytes.Buffer
 	ready := true
-	for _, check := range c.server.checks(need) {
+	for _, check := range c.Checks(need) {
 		switch {
 		case !check.OK:
 			fmt.Fprintf(&out, "[-]%s failed: %s\n", check.Name, check.Reason)
@@ -56,8 +56,9 @@ func Readyz(c *Call) error {
 	return c.Send(http.StatusOK, mediaText, out.Bytes())
 }
 
-// checks returns all checks of /readyz, the seal first.
-func (s *Server) checks(need string) []Check {
+// Checks returns all checks of /readyz, the seal first. need is "", "read" or "write".
+func (c *Call) Checks(need string) []Check {
+	s := c.server
 	coord, reason := s.cfg.State()
 	checks := []Check{{Name: "seal", OK: coord != nil, Reason: reason}}
 	if s.draining.Load() {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"net/http"
+	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -24,6 +25,29 @@ type Protocol interface {
 	// WriteError answers with e, through [Call.Send]. e is fit to be shown to the caller. For a request that
 	// matches no route, c.Route is nil.
 	WriteError(c *Call, e *dsv.Error)
+}
+
+// Matcher is a Protocol that finds its routes by itself, because patterns cannot describe its paths.
+// Its patterns only name the routes, so [Call.Param] finds nothing in them.
+type Matcher interface {
+	Protocol
+
+	// Match returns the method and the pattern of the request's route, or false to leave the request to the
+	// other protocols. reserved says that one of those has a route that begins with the same two segments.
+	Match(r *http.Request, reserved bool) (method, pattern string, ok bool)
+}
+
+// BearerToken is [Protocol.Token] for the header Authorization.
+func BearerToken(h http.Header) (token string, sent bool) {
+	values := h["Authorization"]
+	if len(values) != 1 {
+		return "", false
+	}
+	scheme, token, _ := strings.Cut(values[0], " ")
+	if !strings.EqualFold(scheme, "Bearer") {
+		return "", true
+	}
+	return token, true
 }
 
 // Route is one row of a protocol's table.

@@ -29,13 +29,26 @@ type router struct {
 	mux       *chi.Mux
 	endpoints map[string]*endpoint // by "METHOD pattern"
 	protocols []Protocol
+	matchers  []Matcher
+	reserved  map[string]bool // the first two segments of each pattern in mux
+	serve     func(*endpoint, http.ResponseWriter, *http.Request)
 }
 
 // newRouter mounts the routes of all protocols. No handler is registered elsewhere, so every request that
 // has a route goes through serve.
 func newRouter(protocols []Protocol, serve func(*endpoint, http.ResponseWriter, *http.Request)) *router {
-	rt := &router{mux: chi.NewRouter(), endpoints: map[string]*endpoint{}, protocols: protocols}
+	rt := &router{
+		mux:       chi.NewRouter(),
+		endpoints: map[string]*endpoint{},
+		protocols: protocols,
+		reserved:  map[string]bool{},
+		serve:     serve,
+	}
 	for _, p := range protocols {
+		matcher, isMatcher := p.(Matcher)
+		if isMatcher {
+			rt.matchers = append(rt.matchers, matcher)
+		}
 		for _, route := range p.Routes() {
 			name := route.Method + " " + route.Pattern
 			if rt.endpoints[name] != nil {
@@ -43,6 +56,10 @@ func newRouter(protocols []Protocol, serve func(*endpoint, http.ResponseWriter, 
 			}
 			e := &endpoint{Route: route, protocol: p}
 			rt.endpoints[name] = e
+			if isMatcher {
+				continue
+			}
+			rt.reserved[firstTwoSegments(route.Pattern)] = true
 			rt.mux.MethodFunc(route.Method, route.Pattern, func(w http.ResponseWriter, r *http.Request) {
 				serve(e, w, r)
 			})
@@ -51,6 +68,23 @@ func newRouter(protocols []Protocol, serve func(*endpoint, http.ResponseWriter, 
 	rt.mux.NotFound(rt.notFound)
 	rt.mux.MethodNotAllowed(rt.methodNotAllowed)
 	return rt
+}
+
+func (rt *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	for _, m := range rt.matchers {
+		if method, pattern, ok := m.Match(r, rt.reserved[firstTwoSegments(r.URL.Path)]); ok {
+			rt.serve(rt.endpoints[method+" "+pattern], w, r)
+			return
+		}
+	}
+	rt.mux.ServeHTTP(w, r)
+}
+
+// firstTwoSegments returns "/v1/ns" of "/v1/ns/a/secrets".
+func firstTwoSegments(path string) string {
+	_, rest, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	second, _, _ := strings.Cut(rest, "/")
+	return path[:len(path)-len(rest)+len(second)]
 }
 
 func (rt *router) notFound(w http.ResponseWriter, r *http.Request) {

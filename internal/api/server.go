@@ -94,7 +94,7 @@ func New(cfg Config) *Server {
 }
 
 // Handler returns the routes with their pipeline. The limits on connections apply only through Serve.
-func (s *Server) Handler() http.Handler { return s.router.mux }
+func (s *Server) Handler() http.Handler { return s.router }
 
 // Serve answers on l until Shutdown, and then returns nil. It closes l.
 func (s *Server) Serve(l net.Listener, conf *tls.Config) error {

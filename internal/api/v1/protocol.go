@@ -15,15 +15,7 @@ type Protocol struct{}
 
 // Token returns the bearer token of the header Authorization.
 func (Protocol) Token(h http.Header) (token string, sent bool) {
-	values := h["Authorization"]
-	if len(values) != 1 {
-		return "", false
-	}
-	scheme, token, _ := strings.Cut(values[0], " ")
-	if !strings.EqualFold(scheme, "Bearer") {
-		return "", true
-	}
-	return token, true
+	return api.BearerToken(h)
 }
 
 // Names parses the path elements {ns} and {key}, as far as the route has them.
