@@ -42,7 +42,7 @@ type Issuer struct {
 	Issuer       string `json:"issuer"`                  // the exact claim iss, or a SPIFFE trust domain
 	DiscoveryURL string `json:"discovery_url,omitempty"` // of the OpenID configuration document
 	JWKSURL      string `json:"jwks_url,omitempty"`      // of a JSON Web Key Set or a SPIFFE bundle
-	Keys         string `json:"keys,omitempty"`          // a JSON Web Key Set or a SPIFFE bundle
+	Keys         string `json:"keys,omitempty"`          // a JSON Web Key Set, a SPIFFE bundle, or public keys in PEM
 	CA           string `json:"ca,omitempty"`            // PEM, trusted for the URLs in place of the system's roots
 }
 
@@ -53,11 +53,11 @@ type Binding struct {
 	IssuerID      string              `json:"issuer_id"`
 	Role          string              `json:"role"`
 	RoleID        string              `json:"role_id"`
-	Audiences     []string            `json:"audiences"`            // A JWT needs one of them.
-	Claims        map[string][]string `json:"claims"`               // A JWT needs each claim, with one of its values.
-	NameClaim     string              `json:"name_claim,omitempty"` // names the caller; "" for sub
-	TTLSeconds    int64               `json:"ttl_s"`                // how long a login lasts
-	MaxAgeSeconds int64               `json:"max_age_s,omitempty"`  // of a JWT; 0 means 2 h for Kubernetes, and else any age
+	Audiences     []string            `json:"audiences"`                 // A JWT needs one of them.
+	Claims        map[string][]string `json:"claims"`                    // A JWT needs each claim, with one of its values.
+	NameClaim     string              `json:"name_claim,omitempty"`      // names the caller; "" for sub
+	TTLSeconds    int64               `json:"ttl_seconds"`               // how long a login lasts
+	MaxAgeSeconds int64               `json:"max_age_seconds,omitempty"` // of a JWT; 0 means 2 h for Kubernetes, and else any age
 }
 
 // Identity describes the caller of a request.

@@ -92,7 +92,7 @@ var (
 		"an internal error; the node's log has it under the request id")
 )
 
-// publicError returns err as the caller may see it. A refusal has one text whatever its cause, an internal
+// publicError returns err as the caller may see it. A refusal tells only what the caller knows, an internal
 // error loses its cause, and a request that ran out of time says what that means for a read or a write.
 func publicError(err error, write bool) *dsv.Error {
 	e := dsv.AsError(err)
@@ -101,6 +101,8 @@ func publicError(err error, write bool) *dsv.Error {
 		return errUnauthenticated
 	case e.Code == dsv.CodeAdministration, e.Kind == dsv.KindDenied && len(e.Faults) > 0:
 		return e // These details tell nothing about secrets.
+	case errors.Is(e, auth.ErrExplained):
+		return &dsv.Error{Kind: e.Kind, Code: e.Code, Detail: e.Detail, Index: e.Index}
 	case e.Kind == dsv.KindDenied:
 		return &dsv.Error{Kind: e.Kind, Code: dsv.CodeDenied, Detail: auth.ErrDenied.Detail, Index: e.Index}
 	case e.Kind != dsv.KindInternal:

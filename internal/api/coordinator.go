@@ -32,6 +32,7 @@ type Coordinator interface {
 	Reshare(ctx context.Context, m coordinator.Command, k dsv.KeeperSet) error
 	Rotate(ctx context.Context, m coordinator.Command) error
 
+	ListPolicy(ctx context.Context, s *coordinator.Session, after string) (page dsv.Policy, next string, err error)
 	SettingScope() (dsv.SettingScope, error)
 	PutSetting(ctx context.Context, s dsv.Setting) (dsv.SettingApplied, error)
 	ListTokens(ctx context.Context, s *coordinator.Session, after string) (list []dsv.Token, next string, err error)

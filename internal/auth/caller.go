@@ -44,18 +44,15 @@ func (c *Caller) AllowNamespace(v Verb, ns dsv.Namespace) error {
 func (c *Caller) VerbsIn(ns dsv.Namespace) Verb { return c.verbsUnder(Prefix{ns: ns}) }
 
 // AllowObserve returns nil if the caller may see the state of the cluster, which belongs to no namespace.
-func (c *Caller) AllowObserve() error { return c.AllowCluster(Observe) }
-
-// AllowCluster returns nil if any rule has the verb v, which is one that belongs to no namespace.
-func (c *Caller) AllowCluster(v Verb) error {
+func (c *Caller) AllowObserve() error {
 	for _, r := range c.rules() {
-		if (r.Verbs & clusterVerbs).Has(v) {
+		if r.Verbs.Has(Observe) {
 			return nil
 		}
 	}
 	return dsv.E(dsv.KindDenied, dsv.CodeAdministration,
-		fmt.Sprintf("%v lacks the right %v, which is needed to look at the cluster; "+
-			"an administrator can make a token that has it: dsvctl token create", c, v))
+		fmt.Sprintf("%v lacks the right observe, which is needed to look at the cluster; "+
+			"an administrator can make a token that has it: dsvctl token create", c))
 }
 
 // Below returns prefixes that cover exactly those namespaces under a prefix in which the caller has v.

@@ -47,6 +47,9 @@ func (p Prefix) Covers(ns dsv.Namespace) bool {
 // contains reports whether p covers all that q covers; false for the zero q.
 func (p Prefix) contains(q Prefix) bool { return p.all && q.all || p.Covers(q.ns) }
 
+// Namespace returns the topmost namespace under the prefix. It is zero for the prefix that covers all.
+func (p Prefix) Namespace() dsv.Namespace { return p.ns }
+
 // String is the form ParsePrefix reads.
 func (p Prefix) String() string { return p.ns.String() }
 

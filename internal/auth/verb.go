@@ -23,16 +23,13 @@ const (
 	Destroy
 	Watch   // the names of secrets that change
 	Observe // the state of the cluster: members, keepers, the log, the list of tokens
-	Audit   // the audit trail of the cluster
+	Audit   // the audit trail of a namespace
 	Import  // versions with the times and authors that they had elsewhere
 
 	// AllVerbs is every verb that a token for requests can have.
 	AllVerbs Verb = 1<<iota - 1
 	// Admin is the right to sign settings. It stands alone: a token that has it is never sent.
 	Admin = AllVerbs + 1
-
-	// clusterVerbs belong to no namespace, so the prefix of their rule does not matter.
-	clusterVerbs = Observe | Audit
 )
 
 // VerbsAt returns the verbs that a new token can have at a level of records.

@@ -55,7 +55,18 @@ func OnCluster() Access {
 // the same whether the secret or namespace exists or not. Use Authorize wherever a denial refuses a request
 // or a part of it. One request may be authorized more than once.
 func (s *Session) Authorize(a Access) error {
-	return s.decide(a)
+	return s.explain(a, s.decide(a))
+}
+
+// explain has a denial name the caller, the verbs and the namespace.
+func (s *Session) explain(a Access, err error) error {
+	switch {
+	case dsv.CodeOf(err) != dsv.CodeDenied:
+		return err
+	case a.Scope == ScopeTree:
+		return s.Caller.Denial(a.Verbs, a.Tree.Namespace())
+	}
+	return s.Caller.Denial(a.Verbs, a.Path.NS)
 }
 
 // Can reports whether Authorize would allow the access. Use it where the answer only selects how a request

@@ -219,7 +219,11 @@ func (b *rebuild) run(ctx context.Context, key ed25519.PrivateKey, how Rebuildin
 		b.say("The operator's keys, and which nodes were stolen, are as in the backups. " +
 			"If a key was replaced since, run dsvctl operator replace again before others can reach the nodes.")
 		b.say("The numbers of lost versions are given again: look at dsvctl secret history before you name a version")
-		if err := l.revokeOldTokens(ctx, from[control][0], how.Keep, key); err != nil {
+		deletions, err := b.policyDeletions(ctx, b.answered(nodes), from[control][0])
+		if err != nil {
+			return err
+		}
+		if err := l.revokeOldTokens(ctx, from[control][0], how.Keep, deletions, key); err != nil {
 			return err
 		}
 	}

@@ -242,6 +242,9 @@ func sameTokens(rows map[dsv.NodeID]map[string]string, taken dsv.NodeID, k int) 
 func describeToken(id string, row []byte) string {
 	token := new(metapb.Token)
 	_ = proto.Unmarshal(row, token) // state.ValidateChunk refuses a damaged row.
+	if token.GetRole() != "" {
+		return fmt.Sprintf("\n  %.40q, named %.64q, with the role %.64q", id, token.GetName(), token.GetRole())
+	}
 	verbs := strings.Join(token.GetVerbs(), ",")
 	prefixes := cmp.Or(strings.Join(token.GetPrefixes(), ","), "(all)")
 	return fmt.Sprintf("\n  %.40q, named %.64q, may %.100q below %.200q", id, token.GetName(), verbs, prefixes)

@@ -62,9 +62,11 @@ func (l *newLog) catchUp(ctx context.Context, st store.Store, places []meta.Plac
 	return nil
 }
 
-// revokeOldTokens revokes the tokens in the settings of a backup, except for those to keep. It must come before anybody
-// sees the first CONFIG of this log, since no token can create others until then.
-func (l *newLog) revokeOldTokens(ctx context.Context, from *reported, keep []string, key ed25519.PrivateKey) error {
+// revokeOldTokens revokes the tokens in the settings of a backup, except for those to keep, and appends deletions.
+// It must come before anybody sees the first CONFIG of this log, since no token can create others until then.
+func (l *newLog) revokeOldTokens(
+	ctx context.Context, from *reported, keep []string, deletions []*auth.Setting, key ed25519.PrivateKey,
+) error {
 	var tokens []string
 	err := from.snapshot(ctx, commitlog.Control, func(chunk *metapb.State) error {
 		ids, err := state.ValidateChunk(commitlog.Control, chunk, l.configs, l.now, l.cfg.Generation)
@@ -79,7 +81,9 @@ func (l *newLog) revokeOldTokens(ctx context.Context, from *reported, keep []str
 		return err
 	}
 	for _, id := range tokens {
-		revocation := auth.Revocation(id)
+		deletions = append(deletions, auth.Revocation(id))
+	}
+	for _, revocation := range deletions {
 		// The signature is for this log only, since the cluster may live on elsewhere.
 		auth.SignAs(auth.Operator, key, l.Scope, revocation)
 		if err := appendSetting(ctx, l.Log, revocation); err != nil {

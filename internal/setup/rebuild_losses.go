@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/dsvault/dsv"
@@ -39,7 +40,7 @@ func (b *rebuild) compare(ctx context.Context, c candidate, nodes []*reported, i
 	}
 	var diff snapshotDiff = new(meta.Diff)
 	if index == b.partitions() {
-		diff = tokenDiff{}
+		diff = settingsDiff{keys: map[string]bool{}, revisions: map[string]uint64{}}
 	}
 	baseErr := readSnapshot(ctx, c.same, p, func(chunk *metapb.State) error {
 		diff.Base(chunk)
@@ -140,23 +141,40 @@ func (b *rebuild) listShards(
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
 
-// tokenDiff is the snapshotDiff of the control topic. It has the keys of the base's rows.
-type tokenDiff map[string]bool
+// settingsDiff is the snapshotDiff of the control topic.
+type settingsDiff struct {
+	keys      map[string]bool   // of the base's rows
+	revisions map[string]uint64 // of the base's roles, issuers and bindings, by type and id
+}
 
-func (d tokenDiff) Base(chunk *metapb.State) {
+// revisionOf counts a deletion as later than every update.
+func revisionOf(item control.PolicyRow) uint64 {
+	if item.Deleted {
+		return math.MaxUint64
+	}
+	return item.Item.GetRevision()
+}
+
+func (d settingsDiff) Base(chunk *metapb.State) {
 	for _, row := range chunk.GetRows() {
-		d[string(row.GetKey())] = true
+		d.keys[string(row.GetKey())] = true
+		if item, ok := control.ReadPolicyRow(row); ok {
+			d.revisions[item.Type+item.ID] = revisionOf(item)
+		}
 	}
 }
 
-// Lacks names the tokens whose creation or revocation the base lacks. A token that the base has revoked is no loss.
-func (d tokenDiff) Lacks(chunk *metapb.State) (names []string) {
+// Lacks names the settings whose last change the base lacks. What the base has revoked or deleted is no loss.
+func (d settingsDiff) Lacks(chunk *metapb.State) (names []string) {
 	for _, row := range chunk.GetRows() {
+		if item, ok := control.ReadPolicyRow(row); ok && revisionOf(item) > d.revisions[item.Type+item.ID] {
+			names = append(names, fmt.Sprintf("the setting %.40q", item.Type+" "+item.ID))
+		}
 		id, ok := control.ActiveTokenID(row.GetKey())
 		if !ok {
 			id, ok = control.RevokedTokenID(row.GetKey())
 		}
-		if ok && !d[string(row.GetKey())] && !d[string(control.RevokedTokenKey(id))] {
+		if ok && !d.keys[string(row.GetKey())] && !d.keys[string(control.RevokedTokenKey(id))] {
 			names = append(names, fmt.Sprintf("the token %.40q", id))
 		}
 	}

@@ -26,7 +26,7 @@ const (
 	noStore  = "does not prove to have the store of n1"
 	noToken  = "no usable identity"
 	unproven = "the token is unknown, wrong or expired"
-	noRight  = "lacks the right for this operation"
+	noRight  = "lacks the right"
 	stays    = "the secret is still there"
 	sealed   = "no record of the log can be read"
 )

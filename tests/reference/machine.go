@@ -62,7 +62,8 @@ type name struct{ namespace, key string }
 func New(p dsv.Partition, logScope string) *Machine {
 	return &Machine{partition: p, logScope: logScope, head: &metapb.HeadRow{ClearedUs: -life}, stores: map[string]*metapb.StoreEntry{},
 		outcomes: map[dsv.TxID]*metapb.TxRow{}, answers: map[request]dsv.TxID{}, secrets: map[name]*secret{},
-		settings: settings{tokens: map[string]*metapb.Token{}, revoked: map[string]*metapb.Token{}}}
+		settings: settings{tokens: map[string]*metapb.Token{}, revoked: map[string]*metapb.Token{},
+			items: map[string]*metapb.PolicyItem{}, deletedItems: map[string]bool{}}}
 }
 
 // Apply takes the next record.

@@ -112,6 +112,10 @@ func (m *Machine) loadSetting(r *metapb.Row, err *error) {
 		m.tokens[id] = parse[metapb.Token](r.Value, err)
 	case "dremoved-token":
 		m.revoked[id] = parse[metapb.Token](r.Value, err)
+	case "drole", "dissuer", "dbinding":
+		m.items[kind[1:]+":"+id] = parse[metapb.PolicyItem](r.Value, err)
+	case "dremoved-item":
+		m.deletedItems[id] = true
 	case "rp":
 		m.head.Offset, m.revision = number(r.Value), number(r.Value[8:])
 	}

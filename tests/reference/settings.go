@@ -15,13 +15,19 @@ import (
 // settings are what the control topic has beside its CONFIG.
 type settings struct {
 	tokens, revoked map[string]*metapb.Token
+	items           map[string]*metapb.PolicyItem // by TYPE:ID
+	deletedItems    map[string]bool
 	revision        int64 // the place after the newest setting that had an effect
 }
 
-// set makes or revokes a token. It reports whether the setting had an effect.
+// set applies a setting. It reports whether the setting had an effect.
 func (m *Machine) set(s *metapb.Setting) bool {
 	old, now := m.tokens[s.Id], m.head.LastAppendUs
 	switch t := new(metapb.Token); {
+	case itemParts[s.Type] != "":
+		if !m.setItem(s) {
+			return false
+		}
 	case s.Type != "token" || !auth.IsID(s.Id) || len(s.Value) > 64<<10 || m.revoked[s.Id] != nil && old == nil || !m.maySet(s):
 		return false
 	case s.Revision == 2 && len(s.Value) == 0:
@@ -38,6 +44,9 @@ func (m *Machine) set(s *metapb.Setting) bool {
 			if ns, _ := dsv.ParseNamespace(prefix); ns.Extended() && m.config.Level < 4 {
 				return false
 			}
+		}
+		if !m.bindToken(t) {
+			return false
 		}
 		if t.CreatedUs, t.CreatedBy, t.ExpiresUs = now, s.Author, 0; s.Author != auth.Operator {
 			t.CreatedBy = "token:" + s.Author
@@ -72,7 +81,7 @@ func (m *Machine) maySet(s *metapb.Setting) bool {
 	return operator(scope) || isAdmin(by) && (by.ExpiresUs == 0 || m.head.LastAppendUs < by.ExpiresUs) && auth.Signed(by.Key, scope, s)
 }
 
-// settingsDigest is the XOR of the hashes of CONFIG, revision and tokens. It is zero before the first CONFIG.
+// settingsDigest is the XOR of the hashes of CONFIG, revision, tokens and policy. It is zero before the first CONFIG.
 func (m *Machine) settingsDigest() (digest [32]byte) {
 	if m.config == nil {
 		return digest
@@ -85,6 +94,12 @@ func (m *Machine) settingsDigest() (digest [32]byte) {
 	}
 	for _, t := range m.revoked {
 		add("x", marshal(t))
+	}
+	for _, item := range m.items {
+		add(itemParts[auth.ItemType(item)], marshal(item))
+	}
+	for key := range m.deletedItems {
+		add("X", marshal(&metapb.PolicyItem{Id: key}))
 	}
 	return digest
 }

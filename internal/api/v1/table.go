@@ -43,6 +43,8 @@ func (Protocol) Routes() []api.Route {
 
 		// Tokens and other settings.
 		{Method: get, Pattern: "/v1/tokens", Guard: api.Observe, Handle: handler(call.listTokens, "after")},
+		{Method: get, Pattern: "/v1/policy", Guard: api.Observe, Handle: handler(call.listPolicy, "after")},
+		{Method: get, Pattern: "/v1/whoami", Guard: api.Authenticated, Handle: handler(call.whoami)},
 		{Method: get, Pattern: "/v1/settings", Guard: api.Signed, Handle: handler(call.settingScope)},
 		{Method: post, Pattern: "/v1/settings", Guard: api.Signed, Write: true, Handle: handler(call.putSetting)},
 		retiredTokenRoute(post, "/v1/tokens", "create", get),

@@ -1,0 +1,35 @@
+package client
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/dsvault/dsv"
+)
+
+// WhoAmI tells who the client is to the cluster, what it may do, and until when.
+func (c *Client) WhoAmI(ctx context.Context) (id dsv.Identity, err error) {
+	_, err = c.fetch(ctx, reading("whoami", http.MethodGet, "", "/v1/whoami"), &id)
+	return id, err
+}
+
+// Policy lists all roles, issuers and bindings, sorted by name. It needs the verb observe.
+func (c *Client) Policy(ctx context.Context) (dsv.Policy, error) {
+	var all dsv.Policy
+	for after := ""; ; {
+		var page struct {
+			dsv.Policy
+			Next string
+		}
+		if _, err := c.fetch(ctx, listing("policy", "/v1/policy", "", &dsv.ListOptions{After: after}), &page); err != nil {
+			return dsv.Policy{}, err
+		}
+		all.Roles = append(all.Roles, page.Roles...)
+		all.Issuers = append(all.Issuers, page.Issuers...)
+		all.Bindings = append(all.Bindings, page.Bindings...)
+		if page.Next <= after {
+			return all, nil
+		}
+		after = page.Next
+	}
+}

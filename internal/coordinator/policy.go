@@ -1,0 +1,54 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+)
+
+// policyPageSize is the size in bytes at which a page of the policy ends.
+const policyPageSize = 256 << 10
+
+// ListPolicy returns one page of the bindings, issuers and roles. next is the after of the next page, "" on the last.
+func (c *Coordinator) ListPolicy(_ context.Context, s *Session, after string) (_ dsv.Policy, next string, _ error) {
+	if err := cmp.Or(s.Authorize(OnCluster()), c.rep.CheckIsolation(), s.Reserve(4*policyPageSize)); err != nil {
+		return dsv.Policy{}, "", err
+	}
+	policy := c.rep.Tokens().Policy()
+	list := dsv.Policy{Roles: []dsv.Role{}, Issuers: []dsv.Issuer{}, Bindings: []dsv.Binding{}}
+	page := &policyPage{after: after}
+	// The cursors ascend, because a blank sorts before every character of a name.
+	for _, b := range policy.Bindings() {
+		addToPage(page, &list.Bindings, auth.BindingType+" "+b.Issuer+" "+b.Name, b.Describe)
+	}
+	for _, i := range policy.Issuers() {
+		addToPage(page, &list.Issuers, auth.IssuerType+" "+i.Name, func() dsv.Issuer { return *i })
+	}
+	for _, r := range policy.Roles() {
+		addToPage(page, &list.Roles, auth.RoleType+" "+r.Name, r.Describe)
+	}
+	return list, page.next, nil
+}
+
+// policyPage selects the items of one page.
+type policyPage struct {
+	after string
+	size  int
+	next  string // the cursor of the item that has filled the page
+}
+
+func addToPage[T any](page *policyPage, list *[]T, cursor string, describe func() T) {
+	if cursor <= page.after || page.next != "" {
+		return
+	}
+	item := describe()
+	*list = append(*list, item)
+	encoded, _ := json.Marshal(item) // Plain fields always encode.
+	page.size += len(encoded)
+	if page.size >= policyPageSize {
+		page.next = cursor
+	}
+}

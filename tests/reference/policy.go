@@ -1,0 +1,84 @@
+package reference
+
+import (
+	"encoding/hex"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// itemParts has the types of a policy's settings, each with its letter in the digest.
+var itemParts = map[string]string{"role": "R", "issuer": "I", "binding": "B"}
+
+// setItem creates, updates or deletes a role, an issuer or a binding. It reports whether the setting had an effect.
+func (m *Machine) setItem(s *metapb.Setting) bool {
+	if !auth.IsID(s.Id) || len(s.Value) > 64<<10 || !m.maySet(s) {
+		return false
+	}
+	key := s.Type + ":" + s.Id
+	old := m.items[key]
+	open := m.config.Level >= 4 && !m.deletedItems[key]
+	if len(s.Value) == 0 {
+		if s.Revision != 2 || old == nil && !open {
+			return false
+		}
+		delete(m.items, key)
+		m.deletedItems[key] = true
+		return true
+	}
+
+	item := new(metapb.PolicyItem)
+	if !open || s.Revision != old.GetRevision()+1 || proto.Unmarshal(s.Value, item) != nil {
+		return false
+	}
+	if _, err := auth.ParseItem(item); err != nil || auth.ItemType(item) != s.Type {
+		return false
+	}
+	path := auth.ItemPath(item)
+	if s.Id[:8] != hex.EncodeToString(sum([]byte(path))[:4]) || m.itemID(s.Type, path) != old.GetId() {
+		return false
+	}
+	if b := item.GetBinding(); b != nil {
+		b.IssuerId = m.itemID("issuer", b.Issuer)
+		b.RoleId = m.itemID("role", b.Role)
+		if b.IssuerId == "" || b.RoleId == "" {
+			return false
+		}
+	}
+	item.Id = s.Id
+	item.Revision = s.Revision
+	item.UpdatedUs = m.head.LastAppendUs
+	item.UpdatedBy = s.Author
+	if s.Author != auth.Operator {
+		item.UpdatedBy = "token:" + s.Author
+	}
+	m.items[key] = item
+	return true
+}
+
+// itemID returns the id of the item with a path, or "".
+func (m *Machine) itemID(settingType, path string) string {
+	for key, item := range m.items {
+		if strings.HasPrefix(key, settingType+":") && auth.ItemPath(item) == path {
+			return item.Id
+		}
+	}
+	return ""
+}
+
+// bindToken gives a new token the id of its role, if it has one. It reports whether the role and the verbs exist.
+func (m *Machine) bindToken(t *metapb.Token) bool {
+	if len(t.Verbs) == 0 {
+		t.RoleId = m.itemID("role", t.Role)
+		return t.RoleId != "" && m.config.Level >= 4
+	}
+	for _, verb := range t.Verbs {
+		if verb == "audit" || verb == "import" {
+			return m.config.Level >= 4
+		}
+	}
+	return true
+}
