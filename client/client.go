@@ -18,6 +18,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // Defaults of Config.
@@ -172,7 +173,7 @@ func (t *trust) transport() *http.Transport {
 	}
 	t.looked = time.Now()
 	text, err := os.ReadFile(t.file)
-	if roots := x509.NewCertPool(); err == nil && !bytes.Equal(text, t.text) && roots.AppendCertsFromPEM(text) {
+	if roots := x509.NewCertPool(); err == nil && !bytes.Equal(text, t.text) && roots.AppendCertsFromPEM(textfile.PEM(text)) {
 		t.now.CloseIdleConnections()
 		t.text, t.now = text, transport(roots, t.node)
 	}
@@ -212,7 +213,7 @@ func rootsOf(cfg Config) (*x509.CertPool, string) {
 		from = cfg.CAFile
 	}
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(text) {
+	if !pool.AppendCertsFromPEM(textfile.PEM(text)) {
 		return nil, "has no certificate in PEM form: " + from
 	}
 	return pool, ""

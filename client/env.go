@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // FromEnv returns a client by the variables that dsvctl reads: DSV_ADDR, DSV_TOKEN or else DSV_TOKEN_FILE,
@@ -38,8 +39,9 @@ func FromEnv() (*Client, error) {
 }
 
 // TokenOf is the token in the text of a file, without the byte order mark and line ends that editors add.
+// The text may be UTF-16.
 func TokenOf(text []byte) dsv.Secret {
-	return dsv.SecretOf(bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff"))))
+	return dsv.SecretOf(bytes.TrimSpace(textfile.Decode(text)))
 }
 
 // Env stores the enc()s of a .env file in a namespace and reads its secret()s, all or none. The error has

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // encryption is a format in which another tool keeps secrets.
@@ -56,10 +57,7 @@ var pgpSessionKeyTags = []byte{0x84, 0x85, 0x8c, 0xc1, 0xc3}
 // encryptionOf returns the format of the ciphertext in a value or a file, or nil if there is none.
 // Comments do not count.
 func encryptionOf(b []byte) *encryption {
-	b = bytes.TrimPrefix(b, []byte("\ufeff"))
-	if isUTF16(b) {
-		b = bytes.ReplaceAll(b[2:], []byte{0}, nil) // enough to find the patterns, which are ASCII
-	}
+	b = textfile.Decode(b)
 	for _, e := range encryptions {
 		if e.file != nil && e.file.Match(b) || e.hasValueIn(b) {
 			return e
@@ -103,7 +101,7 @@ func (a *app) refuseEncryptedFile(name string, text []byte) error {
 
 // readEnvToStore is readEnv for a command that stores the file's plain values.
 func (a *app) readEnvToStore(ctx context.Context, name string) (*envFile, error) {
-	text, err := a.input(ctx, name, "a .env file", maxEnvFile)
+	text, err := a.inputText(ctx, name, "a .env file", maxEnvFile)
 	if err != nil {
 		return nil, err
 	}

@@ -6,13 +6,13 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // maxEnvFile bounds a .env file.
@@ -20,20 +20,15 @@ const maxEnvFile = 16 << 20
 
 // envFile is a .env file that was read without a fault.
 type envFile struct {
-	name string
+	scope
 	was  []byte // the text that was read
 	file *dotenv.File
-	ns   dsv.Namespace // for references that name no namespace; zero if all name one
-	made bool          // dsvctl generated the file from the names in ns
-	only []string      // names to pass, if not all; file has those they need too
-
-	at    time.Time             // for which it is read; zero for now
-	known map[string]dsv.Secret // values that were read or are to be stored; see dotenv.Lookup
+	only []string // names to pass, if not all; file has those they need too
 }
 
 // readEnv reads FILE or - and refuses it with all its faults.
 func (a *app) readEnv(ctx context.Context, name string) (*envFile, error) {
-	text, err := a.input(ctx, name, "a .env file", maxEnvFile)
+	text, err := a.inputText(ctx, name, "a .env file", maxEnvFile)
 	if err != nil {
 		return nil, err
 	}
@@ -45,17 +40,11 @@ func (a *app) parseEnv(name string, text []byte) (*envFile, error) {
 	if len(faults) > 0 {
 		return nil, dotenv.Refusal(name, faults)
 	}
-	if err := file.CheckLimits(); err != nil {
+	s, err := a.newScope(name, file.References())
+	if err != nil {
 		return nil, err
 	}
-	e := &envFile{name: name, was: text, file: file, at: a.at.Time, known: map[string]dsv.Secret{}}
-	if slices.ContainsFunc(file.References(), func(r dotenv.Ref) bool { return r.NS.IsZero() }) {
-		var err error
-		if e.ns, err = a.namespace(); err != nil {
-			return nil, err
-		}
-	}
-	return e, nil
+	return &envFile{scope: s, was: text, file: file}, nil
 }
 
 // stores reports whether the file asks to store anything.
@@ -82,7 +71,7 @@ func (s *storing) register(a *app, cmd *cobra.Command) {
 	a.exactFlag(cmd)
 	a.updateFlag(cmd)
 	cmd.Flags().StringArrayVar(&s.values, "value", nil, "plaintext of enc(NAME): NAME=@FILE, or NAME=- for standard input; repeat for more")
-	cmd.Flags().BoolVar(&s.literal, "literal", false, "store ambiguous values as they are written, without expanding $VARIABLES or cutting at #")
+	cmd.Flags().BoolVar(&s.literal, "literal", false, "store ambiguous values as they are written, without expanding $VARIABLES or cutting at #, and name each")
 	cmd.Flags().BoolVar(&s.fromEnv, "values-from-env", false, "take missing values of enc() from the environment")
 	cmd.Flags().BoolVar(&s.inPlace, "in-place", false, "replace FILE by its template, in which enc() has become secret()")
 	cmd.Flags().StringVar(&s.templateOut, "template-out", "", "write the template to this file")
@@ -106,7 +95,7 @@ func (s *storing) prepare(ctx context.Context, e *envFile, template []byte) (*ta
 		return nil, usage("standard input cannot be replaced in place: use --template-out")
 	case s.inPlace:
 		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
-			if now, err := os.ReadFile(name); err != nil || !bytes.Equal(now, e.was) {
+			if now, err := textfile.Read(name); err != nil || !bytes.Equal(now, textfile.Decode(e.was)) {
 				return nil, usage(name + " was changed meanwhile: nothing was stored; run it again")
 			}
 		}

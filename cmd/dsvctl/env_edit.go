@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/textfile"
 )
 
 func envEdit(a *app) *cobra.Command {
@@ -63,13 +64,13 @@ editor may keep copies elsewhere: for vim, set EDITOR='vim -i NONE'.`,
 			editor := exec.Command("sh", "-c", "trap : INT; "+cmp.Or(a.getenv("VISUAL"), a.getenv("EDITOR"), "vi")+` "$1"`, "sh", path)
 			editor.Stdin, editor.Stdout, editor.Stderr = a.stdin, a.stdout, a.stderr
 			err := editor.Run()
-			text, unread := os.ReadFile(path)
+			text, unread := textfile.Read(path)
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) // an earlier Ctrl-C was meant for the editor
 			defer stop()
 			switch err = cmp.Or(err, unread); {
 			case err != nil:
 				return exitError(a.report(ctx, usage("the editor has failed ("+err.Error()+"); nothing was stored")))
-			case bytes.Equal(text, opened) || len(bytes.TrimSpace(text)) == 0:
+			case bytes.Equal(text, textfile.Decode(opened)) || len(bytes.TrimSpace(text)) == 0:
 				a.note("nothing was changed. An editor with a window must wait: set EDITOR='code --wait'")
 				return nil
 			}
@@ -133,6 +134,7 @@ func (ed *edit) plan(ctx context.Context, text []byte) (e *envFile, plan dotenv.
 	if faults = append(faults, m.Left...); len(faults) > 0 {
 		return nil, plan, dotenv.Refusal(e.name, faults)
 	}
+	ed.a.tellLines("note", m.Settled)
 	if e, err = ed.a.parseEnv(e.name, m.Text); err == nil {
 		plan, err = ed.a.plan(ctx, e, &storing{literal: ed.literal, typed: true}, m.Values)
 	}

@@ -102,6 +102,7 @@ func (a *app) marked(ctx context.Context, name string, s *storing, all bool, nam
 		return nil, nil, dotenv.Refusal(name, a.blameCiphertext(e, faults))
 	}
 	a.tellLines("left as it is", m.Left)
+	a.tellLines("note", m.Settled)
 	a.tellRequoted(m.Requoted)
 	for n, v := range m.Values {
 		if _, twice := values[n]; twice {

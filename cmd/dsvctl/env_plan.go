@@ -13,6 +13,9 @@ import (
 // plan finds the plaintext of every enc() in e: what was handed in, the file
 // itself, the environment where that was asked for, a prompt on a terminal.
 func (a *app) plan(ctx context.Context, e *envFile, s *storing, values map[string]dsv.Secret) (dotenv.Plan, error) {
+	if err := e.file.CheckLimits(); err != nil { // Nobody should type values in vain.
+		return dotenv.Plan{}, err
+	}
 	plan, faults := e.file.Template(values, s.literal)
 	if len(plan.Missing) > 0 {
 		plan.Wipe() // it is made again
@@ -50,6 +53,7 @@ func (a *app) plan(ctx context.Context, e *envFile, s *storing, values map[strin
 	for _, st := range plan.Stores {
 		e.known[dotenv.Ref{NS: e.ns, Key: st.Key}.ID()] = st.Value
 	}
+	a.tellLines("note", plan.Settled)
 	a.tellRequoted(plan.Requoted)
 	return plan, a.fits(e, plan)
 }
@@ -78,7 +82,7 @@ func (a *app) fits(e *envFile, plan dotenv.Plan) error {
 		return dotenv.Refusal(e.name, faults)
 	}
 	if total > dsv.MaxBatchBytes {
-		return dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, e.name+" stores more than 4 MiB: split it")
+		return dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, e.name+" stores more than 4 MiB: split it, or store its values with dsvctl secret import")
 	}
 	return nil
 }

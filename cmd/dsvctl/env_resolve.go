@@ -16,11 +16,22 @@ import (
 // resolve makes the one request of a file: it stores plan and reads what q asks for. The node gets
 // the references alone. Afterwards e.lookup finds the values.
 func (a *app) resolve(ctx context.Context, c *client.Client, e *envFile, plan dotenv.Plan, q dsv.EnvRequest) (dsv.Env, error) {
-	refs := e.file.References()
+	return a.fetch(ctx, c, &e.scope, e.file.References(), plan, q)
+}
+
+// fetch is resolve for the references of any template.
+func (a *app) fetch(ctx context.Context, c *client.Client, e *scope, refs []dotenv.Ref, plan dotenv.Plan, q dsv.EnvRequest) (dsv.Env, error) {
 	if len(refs) == 0 {
 		return dsv.Env{}, nil
 	}
-	q.Text, q.At, q.Consistency, q.Update = e.file.Names(), e.at, a.how, a.update
+	if err := dotenv.CheckLimits(refs); err != nil {
+		return dsv.Env{}, err
+	}
+	if err := a.findHomes(ctx, c, e, refs); err != nil {
+		return dsv.Env{}, err
+	}
+	refs = lists.Map(refs, e.placed)
+	q.Text, q.At, q.Consistency, q.Update = dotenv.Names(refs), e.at, a.how, a.update
 	q.Values = lists.Map(plan.Stores, func(st dotenv.Store) dsv.Op { return dsv.Op{Key: st.Key, Value: st.Value} })
 	got, err := c.Env(ctx, cmp.Or(e.ns, refs[0].NS), q, nil)
 	switch failed := dsv.AsError(err); {
@@ -43,8 +54,15 @@ func (a *app) resolve(ctx context.Context, c *client.Client, e *envFile, plan do
 		if got.References[i].Reference = refs[i].String(); r.Value.Reveal() != nil {
 			e.known[refs[i].In(e.ns, e.at).ID()] = r.Value
 		}
-		if r.State == dsv.RefDefault {
-			a.note("note: line %d: %s does not exist in %s, so its default counts", r.Line, dotenv.Ref{Key: refs[i].Key, Version: refs[i].Version, At: refs[i].At}.ID(), cmp.Or(refs[i].NS, e.ns))
+	}
+	if q.Answer == dsv.AnswerValues {
+		got.Faults = append(got.Faults, dotenv.SelectFields(refs, e.ns, e.at, e.known)...)
+	}
+	for i, answer := range got.References {
+		if r := refs[i]; answer.State == dsv.RefDefault || len(got.Faults) == 0 && e.lacksField(r) {
+			ns := cmp.Or(r.NS, e.ns)
+			r.NS = dsv.Namespace{}
+			a.note("note: line %d: %s does not exist in %s, so its default counts", r.Line, r.ValueID(), ns)
 		}
 	}
 	if len(got.Faults) > 0 {
@@ -59,11 +77,6 @@ func (a *app) resolve(ctx context.Context, c *client.Client, e *envFile, plan do
 var errOtherFile = dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node has answered for another file")
 
 const notFinal = "warning: the log's time has not passed the instant asked for, or its clock is wrong (see dsvctl status): this may not be the value of that instant"
-
-// lookup finds the value of a reference.
-func (e *envFile) lookup(r dotenv.Ref) (dsv.Secret, bool) {
-	return dotenv.Lookup(e.ns, e.at, e.known)(r)
-}
 
 // store makes all secrets of the plan, or none, at one point in the order.
 func (a *app) store(ctx context.Context, c *client.Client, e *envFile, plan dotenv.Plan) error {

@@ -218,7 +218,7 @@ func (in *importer) readFolder(dir, sub string) error {
 
 // readObject reads JSON or YAML. No error has a part of the text.
 func (in *importer) readObject(ctx context.Context, name string) error {
-	text, err := in.input(ctx, name, "JSON or YAML", 1<<30)
+	text, err := in.inputText(ctx, name, "JSON or YAML", 1<<30)
 	if err != nil {
 		return err
 	}

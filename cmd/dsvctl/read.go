@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -15,39 +14,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 )
-
-func secretGet(a *app) *cobra.Command {
-	var version uint64
-	cmd := a.onSecret(&cobra.Command{
-		Use: "get [NS:]KEY", Short: "Print the value of a secret", Args: args(1, 1),
-		Long: "Print the value of a secret, byte for byte. On a terminal a line end is added\nwhere the value has none. With -o json or yaml the value is base64, beside its\nversion and times.",
-	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
-		if cmd.Flags().Changed("version") && version == 0 {
-			return usage("version must be a whole number from 1")
-		}
-		found, err := a.get(cmd.Context(), c, p, version)
-		if err != nil {
-			return err
-		}
-		defer found.Value.Wipe()
-		if a.set.Output != "table" {
-			return a.print(struct {
-				dsv.Found
-				Value []byte `json:"value"`
-			}{found, found.Value.Reveal()}, nil)
-		}
-		err = a.data(found.Value.Reveal())
-		if err == nil && terminal(a.stdout) && !bytes.HasSuffix(found.Value.Reveal(), []byte("\n")) {
-			return a.data([]byte("\n"))
-		}
-		return err
-	})
-	cmd.Flags().Uint64Var(&version, "version", 0, "this version instead of the latest")
-	a.atFlag(cmd, "the version of that time")
-	cmd.MarkFlagsMutuallyExclusive("version", "at")
-	a.consistencyFlag(cmd)
-	return cmd
-}
 
 // get reads a secret as --at and --consistency say, or a version of it. It warns once if an answer for an instant is not final.
 func (a *app) get(ctx context.Context, c *client.Client, p dsv.Path, version uint64) (dsv.Found, error) {

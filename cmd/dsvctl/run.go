@@ -20,6 +20,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // Exit codes of `run` where the program did not start, as shells have them.
@@ -221,16 +222,6 @@ func (a *app) namespaceFile(ctx context.Context, c *client.Client, only []string
 	return e, nil
 }
 
-// refuse returns the error for the faults of a file that run was to use.
-func (e *envFile) refuse(faults []dsv.Fault) error {
-	for i := range faults {
-		if e.made {
-			faults[i].Line = 0 // nobody has seen that file
-		}
-	}
-	return dotenv.Refusal(e.name, faults)
-}
-
 // environment returns the program's environment: ours without DSV_*, and the variables of e.
 func (a *app) environment(ctx context.Context, c *client.Client, e *envFile, allow []string) ([]string, error) {
 	if e.made && len(e.file.References()) == 0 {
@@ -295,7 +286,7 @@ func (a *app) tellReplaced(e *envFile, variables []dotenv.Variable) {
 // peekText reads a .env file beside the one at work. It returns nil for a pipe, or if it cannot.
 func peekText(name string) (text []byte) {
 	if st, err := os.Stat(name); err == nil && st.Mode().IsRegular() && st.Size() <= maxEnvFile {
-		text, _ = os.ReadFile(name)
+		text, _ = textfile.Read(name)
 	}
 	return text
 }

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // allowEmptyFlag gives cmd the flag of every command that reads a value or a
@@ -27,7 +28,7 @@ func (a *app) allowEmptyFlag(cmd *cobra.Command) {
 
 // exactFlag gives cmd the flag of every command that reads a value.
 func (a *app) exactFlag(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&a.exact, "exact", false, "keep the line end of a value that is one line")
+	cmd.Flags().BoolVar(&a.exact, "exact", false, "keep every byte of a value: the line end of a single line, and UTF-16")
 }
 
 // value reads a secret from where arg says: "-" is standard input, "@FILE" a
@@ -43,6 +44,10 @@ func (a *app) value(ctx context.Context, arg, what string) (dsv.Secret, error) {
 		return dsv.Secret{}, usage("a value never stands in an argument, where others see it: use - for standard input or @FILE")
 	}
 	v, err := a.input(ctx, strings.TrimPrefix(arg, "@"), "the value of "+what, dsv.MaxValue)
+	if err == nil && !a.exact && isUTF16(v.Reveal()) {
+		a.note("note: the value of %s is text in UTF-16, and is stored as UTF-8; --exact keeps its bytes", what)
+		v, err = a.toUTF8(v, strings.TrimPrefix(arg, "@"), "the value of "+what)
+	}
 	a.warnOfCiphertext(what, v.Reveal())
 	if err == nil && a.trim {
 		return dsv.SecretOf(withoutLineEnd(v.Reveal())), nil
@@ -106,11 +111,9 @@ func (a *app) input(ctx context.Context, name, expected string, most int) (dsv.S
 	switch {
 	case err != nil:
 	case b.Len() > most:
-		err = usage(fmt.Sprintf("%s is larger than %d MiB", from, most>>20))
+		err = usage(fmt.Sprintf("%s is larger than %d MiB, the limit for %s: split it", from, most>>20, expected))
 	case terminal(in) && slices.ContainsFunc(bytes.Split(b.Reveal(), []byte("\n")), func(line []byte) bool { return len(line) >= maxTyped-1 }):
 		err = usage(from + " is a terminal, which cuts off a line at 4 KiB: use a file or a pipe")
-	case !a.exact && isUTF16(b.Reveal()):
-		err = usage(from + " is text in UTF-16, as PowerShell writes it, which other programs do not read: save it as UTF-8")
 	default:
 		err = a.notEmpty(b.Reveal(), from, expected)
 	}
@@ -121,7 +124,36 @@ func (a *app) input(ctx context.Context, name, expected string, most int) (dsv.S
 	return b, nil
 }
 
-// isUTF16 reports text in UTF-16 that begins with its mark and a letter of ASCII.
+// inputText is input for a file that must be text. It converts UTF-16.
+func (a *app) inputText(ctx context.Context, name, expected string, most int) (dsv.Secret, error) {
+	saved, err := a.input(ctx, name, expected, most)
+	if err != nil {
+		return dsv.Secret{}, err
+	}
+	return a.toUTF8(saved, name, expected)
+}
+
+// toUTF8 converts what input has read, which the caller does not use again.
+func (a *app) toUTF8(saved dsv.Secret, name, expected string) (dsv.Secret, error) {
+	if textfile.IsUTF16(saved.Reveal()) {
+		defer saved.Wipe()
+	}
+	text, err := textfile.ToUTF8(saved.Reveal())
+	if err != nil {
+		return dsv.Secret{}, usage(inputName(name) + " " + err.Error())
+	}
+	return dsv.SecretOf(text), a.notEmpty(text, inputName(name), expected)
+}
+
+// inputName is how a message names FILE or -.
+func inputName(name string) string {
+	if name == "-" {
+		return "standard input"
+	}
+	return name
+}
+
+// isUTF16 reports a value in UTF-16. A value may be any bytes, so it must begin with the mark and a Latin letter.
 func isUTF16(b []byte) bool {
 	return len(b) > 3 && (b[0] == 0xff && b[1] == 0xfe && b[3] == 0 || b[0] == 0xfe && b[1] == 0xff && b[2] == 0)
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/textfile"
 )
 
 const (
@@ -77,7 +78,7 @@ func (a *app) vaultFromEnv() (*vaultClient, error) {
 		family = "BAO_"
 	}
 	env := func(name string) string { return a.getenv(family + name) }
-	saved, _ := os.ReadFile(filepath.Join(a.getenv("HOME"), ".vault-token")) // it need not be there
+	saved, _ := textfile.Read(filepath.Join(a.getenv("HOME"), ".vault-token")) // it need not be there
 	token := strings.TrimSpace(cmp.Or(env("TOKEN"), string(saved)))
 	if env("ADDR") == "" || token == "" {
 		return nil, usage("set VAULT_ADDR and VAULT_TOKEN, or BAO_ADDR and BAO_TOKEN")
@@ -90,7 +91,7 @@ func (a *app) vaultFromEnv() (*vaultClient, error) {
 	if file := env("CACERT"); file != "" {
 		text, _ := os.ReadFile(file)
 		trust.RootCAs = x509.NewCertPool()
-		if !trust.RootCAs.AppendCertsFromPEM(text) {
+		if !trust.RootCAs.AppendCertsFromPEM(textfile.PEM(text)) {
 			return nil, usage(family + "CACERT names no file with a certificate")
 		}
 	}

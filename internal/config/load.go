@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // maxFileSize bounds the files that this package reads whole, in bytes.
@@ -125,7 +126,7 @@ func readFile(path string) ([]byte, error) {
 	if err == nil && (!info.Mode().IsRegular() || info.Size() > maxFileSize) {
 		return nil, errors.New("it is not a file of at most 1 MiB")
 	}
-	return os.ReadFile(path)
+	return textfile.Read(path)
 }
 
 // Resolve makes each relative path start at dir. It leaves empty paths empty.

@@ -13,6 +13,9 @@ import (
 // whoever may write that secret could change the rest: a host, another parameter, a command.
 var fitsText = regexp.MustCompile(`^\w[\w.-]*$`)
 
+// FitsAnywhere reports whether a value may stand beside any text.
+func FitsAnywhere(value []byte) bool { return fitsText.Match(value) }
+
 // urlencode() takes other secrets too. It stands for a whole part of a URL that programs decode:
 // a user, a password, a parameter or, in http, a piece of the path.
 var (
@@ -77,9 +80,9 @@ func (f *File) beside(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) 
 		read, at := it.fill(f, func(int) []byte { return []byte{'x'} })
 		for n, r := range it.refs {
 			v, _ := lookup(r)
-			plain := fitsText.Match(v.Reveal())
+			plain := r.AsFile || fitsText.Match(v.Reveal()) // No writer of a secret chooses the path of its file.
 			fits := plain && !r.Encoded || r.Encoded && f.fitsURL(v.Reveal(), read.value, at[n])
-			if !fits && !it.oneRef() && (r.filter == "" || !f.fitsFiltered(r, read.value, at, it.refs, at[n])) {
+			if !fits && !it.oneRef() && (r.Filter == "" || !f.fitsFiltered(r, read.value, at, it.refs, at[n])) {
 				misfits[i] = r.misfit(it.name, v.Reveal(), f.fitsURL(v.Reveal(), read.value, at[n]))
 			}
 			if !plain {
@@ -145,9 +148,9 @@ func (r Ref) misfit(name string, value []byte, encodable bool) string {
 	switch {
 	case r.Encoded:
 		text += ", which stands only for a whole user, password, parameter or path segment (not ..) of a URL: "
-	case r.filter == "json":
+	case r.Filter == JSON:
 		text += ", which stands only for a whole value in JSON, without quotes around it: "
-	case r.filter == "b64" && !encodable:
+	case r.Filter == Base64 && !encodable:
 		text += ", whose / and + would change a URL or path: "
 	case bytes.Contains(value, []byte("://")):
 		text += ", but it is a URL, so write that into the file, with a secret for its password alone; or "

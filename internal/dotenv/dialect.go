@@ -125,3 +125,18 @@ func (d Dialect) of() *dialect { return cmp.Or(d.d, smart) }
 
 // subdomain is one of DNS-1123, as names of Secrets are.
 var subdomain = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$`)
+
+// Read returns the variables of a .env file as the dialect's program reads them. It looks for no references.
+// A value in which that program would expand a variable is a fault. The dialect must be one of .env files.
+func (d Dialect) Read(text []byte) ([]Variable, []dsv.Fault) {
+	entries, faults := d.of().read(text)
+	var out []Variable
+	for _, e := range entries {
+		if len(d.of().activeAt(e.reading)) > 0 {
+			faults = append(faults, invalid(e.line, e.name, "is made of other variables: write its value out, or skip it with --except "+e.name))
+		} else if !e.alone {
+			out = append(out, Variable{e.name, dsv.SecretOf(e.value)})
+		}
+	}
+	return out, faults
+}

@@ -17,7 +17,8 @@
 //   - An unquoted value ends at the line end or at a blank before "#"; blanks
 //     around it do not count. foo#bar and A=#foo are values. Back-ticks and
 //     back-slashes are ordinary characters, but \$ is a $.
-//   - A value in single quotes is literal and may span lines.
+//   - A value in single quotes is literal and may span lines. If it cannot end at
+//     a \', because text follows, each \' in it is an apostrophe.
 //   - In double quotes \n, \r, \t, \", \\, \$ and \` are escapes, any other
 //     back-slash stands for itself; it may span lines.
 //   - Line ends in a quoted value are read as LF, also where they are CRLF.
@@ -35,6 +36,9 @@
 //	secret(NAME)  secret(ns/sub:NAME)  secret(NAME@3)  secret(NAME@2026-01-31T00:00:00Z)
 //	urlencode(NAME)  the same, but with %40 for @ and the like, as URLs have it
 //	secret(NAME | default "text" | b64 | urlencode)  with any of these filters, in this order; json in place of b64
+//	secret(NAME@-1)  the version before the current one
+//	secret(NAME#field)  one field of a JSON object
+//	secret(NAME | file)  the path of a file with the value, which the caller of WithVariables makes
 //	enc(NAME)
 //
 // and may be, as a whole and unquoted, enc("literal"), which stores the literal

@@ -24,14 +24,14 @@ func (f *File) Variables() (out []Variable, faults []dsv.Fault) {
 	}
 	for _, e := range f.filled() {
 		if bytes.IndexByte(e.value, 0) >= 0 {
-			faults = append(faults, dsv.Fault{Line: e.line, Name: e.name, Code: dsv.CodeUnprocessable, Detail: "has a NUL byte, which no environment can hold: write the value to a file"})
+			faults = append(faults, dsv.Fault{Line: e.line, Name: e.name, Code: dsv.CodeUnprocessable, Detail: "has a NUL byte, which no environment can hold: write the value to a file, with secret(NAME | file)"})
 		}
 		out = append(out, Variable{e.name, dsv.SecretOf(e.value)})
 	}
 	return out, faults
 }
 
-var glued = regexp.MustCompile(`\w(secret|urlencode)\([\w./:@-]+( *\|[^)]*)?\)`)
+var glued = regexp.MustCompile(`\w(secret|urlencode)\([\w./:@#%-]+( *\|[^)]*)?\)`)
 
 // Glued lists what looks like a reference and is text, because a letter, digit or _ stands
 // before it. In single quotes it is meant.
@@ -89,7 +89,7 @@ func (f *File) PlainValues() map[string][]byte {
 // after is made from. It skips lines that it cannot read, unless both texts have such: then they are no .env files.
 func Dropped(before, after, template []byte) (names []string) {
 	before = regexp.MustCompile(`(?ms)^([^=#\n]*=[ \t]*)(?:('[^']*'|"(?:\\.|[^"\\])*")|(\x60)[^\x60]+(\x60))`).ReplaceAll(before, []byte("$1$2$3$4")) // lines within back-ticks are a value, and must not be shown
-	old, oldFaults := smartGrammar.scan(before)
+	old, oldFaults := templateGrammar.scan(before)
 	next, faults := smartGrammar.scan(after)
 	if len(oldFaults) > 0 && len(faults) > 0 {
 		return nil

@@ -127,7 +127,7 @@ func (f *File) item(st statement) (*item, []dsv.Fault) {
 		it.refs = []Ref{{Kind: Literal, Line: line, Key: key, at: st.outer}}
 		return it, nil
 	}
-	found, faults := refs(st.value.of(f.text), st.value.from, line)
+	found, faults := inEnvFile.refs(st.value.of(f.text), st.value.from, line)
 	for i := range faults {
 		faults[i].Name = st.name
 	}
@@ -148,9 +148,9 @@ func (f *File) item(st statement) (*item, []dsv.Fault) {
 
 // What nobody means as a value, or inside one.
 var (
-	misspelt = regexp.MustCompile(`^((?i:enc|encrypt|secert)|secret )\([\w./:@-]+\)$`)
-	wrapped  = regexp.MustCompile(`(\$|\{)\{\s*(secret|urlencode|enc)\([\w./:@-]+( *\|[^)]*)?\)\s*\}`)
-	inside   = regexp.MustCompile(`(^|[^\w\s])(?i:secrets?|url_?encode)\([\w./:@-]+( *\|[^)]*)?\)`)
+	misspelt = regexp.MustCompile(`^((?i:enc|encrypt|secert)|secret )\([\w./:@#%-]+\)$`)
+	wrapped  = regexp.MustCompile(`(\$|\{)\{\s*(secret|urlencode|enc)\([\w./:@#%-]+( *\|[^)]*)?\)\s*\}`)
+	inside   = regexp.MustCompile(`(^|[^\w\s])(?i:secrets?|url_?encode)\([\w./:@#%-]+( *\|[^)]*)?\)`)
 )
 
 // texts returns what is written before each reference, and after the last one. A literal has no such text.
@@ -177,7 +177,7 @@ func (it *item) fill(f *File, with func(n int) []byte) (reading, []span) {
 	var filled []span
 	for n, text := range it.texts(f) {
 		f.meter.pass(text, "$`")
-		lit, places := smartGrammar.decode(text, it.quote)
+		lit, places := it.grammar().decode(text, it.quote)
 		for _, c := range places {
 			candidates = append(candidates, len(value)+c)
 		}
@@ -225,7 +225,7 @@ func (it *item) plain() bool { return !it.alone && len(it.refs) == 0 }
 
 // read is the value of a plain item, in memory of its own.
 func (it *item) read(text []byte) reading {
-	return smartGrammar.read(it.value.of(text), it.quote)
+	return it.grammar().read(it.value.of(text), it.quote)
 }
 
 // References lists all references in the order of the text.
@@ -244,17 +244,21 @@ func (f *File) Assignments() []Assignment {
 // CheckLimits refuses a file with more references than MaxEnc or MaxSecret,
 // with a *dsv.Error of KindTooLarge. Parse and Render do not ask it: a
 // template that came out of a file within the limits may be over them.
-func (f *File) CheckLimits() error {
+func (f *File) CheckLimits() error { return CheckLimits(f.References()) }
+
+// CheckLimits is File.CheckLimits for the references of any text.
+func CheckLimits(refs []Ref) error {
 	var count [Literal + 1]int
-	for _, r := range f.References() {
+	for _, r := range refs {
 		count[r.Kind]++
 	}
 	switch {
 	case count[Enc]+count[Literal] > MaxEnc:
 		return dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, fmt.Sprintf("the file would store %d secrets, and one file stores %d at most; nothing was stored: "+
-			"name those that are secret, with enc() or with --names", count[Enc]+count[Literal], MaxEnc))
+			"name those that are secret, with enc() or with --names, or store them all with dsvctl secret import", count[Enc]+count[Literal], MaxEnc))
 	case count[Secret] > MaxSecret:
-		return dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, fmt.Sprintf("more than %d secret() in one file", MaxSecret))
+		return dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, fmt.Sprintf("the file has %d secret(), and one file reads %d at most: "+
+			"split it, or get a whole namespace with dsvctl secret export", count[Secret], MaxSecret))
 	}
 	return nil
 }

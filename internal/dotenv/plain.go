@@ -11,7 +11,7 @@ import (
 
 var (
 	comment   = regexp.MustCompile(`#[^\r\n]*`)
-	reference = regexp.MustCompile(`(secret|urlencode)\([\w./:@-]+( *\| *\w+)* *\)`)
+	reference = regexp.MustCompile(`(secret|urlencode)\([\w./:@#%-]+( *\| *\w+)* *\)`)
 	disabled  = regexp.MustCompile(`^[#\s]+(?:export\s+)?([A-Z][A-Z0-9_]*|[a-z][a-z_.]*)\s*=.*[\pL\pN]`)
 	word      = regexp.MustCompile(`[\pL\pN]`)
 	inherited = regexp.MustCompile(`^(_?[A-Z][A-Z0-9_]*|[a-z0-9]+(_[a-z0-9]+)+)$`) // as names alone are written

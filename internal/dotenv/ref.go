@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/url"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -31,10 +32,13 @@ type Ref struct {
 	Key          dsv.Key
 	Version      uint64     // 0: not asked for
 	At           time.Time  // UTC, zero: not asked for
+	Back         uint64     // NAME@-1: so many versions before the one that is current, now or at the time that In sets
+	Field        string     // NAME#field: that field of a JSON object; "" for the whole value
+	AsFile       bool       // the program gets the path of a file with the value
 	Encoded      bool       // urlencode(...): its value as it stands in a URL
 	HasDefault   bool       // it has a value also if the secret does not exist
 	fallback     string     // that value
-	filter       string     // "b64", "json" or "": applied before Encoded
+	Filter       Filter     // applied before Encoded
 	ownNS, ownAt bool       // In has set NS, At
 	at           span       // in the text
 	value        dsv.Secret // set by WithVariables; a variable that is no secret has neither Kind nor Key
@@ -42,7 +46,7 @@ type Ref struct {
 
 // ID is the canonical form of what is named: "ns:KEY@3", without the parts that
 // are not given. Two references with one ID and one meaning of "own namespace"
-// have one value.
+// name one version of one secret.
 func (r Ref) ID() string {
 	s := r.Key.String()
 	if !r.NS.IsZero() {
@@ -54,8 +58,22 @@ func (r Ref) ID() string {
 	case !r.At.IsZero():
 		s += "@" + r.At.Format(time.RFC3339Nano)
 	}
+	if r.Back != 0 {
+		s += "@-" + strconv.FormatUint(r.Back, 10)
+	}
 	return s
 }
+
+// ValueID is ID with the field, if r names one.
+func (r Ref) ValueID() string {
+	if r.Field == "" {
+		return r.ID()
+	}
+	return r.ID() + "#" + string(URLEncode([]byte(r.Field)))
+}
+
+// Span returns the bytes that r takes in its text, without the one at to.
+func (r Ref) Span() (from, to int) { return r.at.from, r.at.to }
 
 // String is the reference as it is written in a file, but for a literal.
 func (r Ref) String() string {
@@ -66,10 +84,10 @@ func (r Ref) String() string {
 		r.At = time.Time{}
 	}
 	switch {
-	case r.Encoded && r.filter == "" && !r.HasDefault:
-		return encodes + r.ID() + ")"
+	case r.Encoded && r.Filter == "" && !r.HasDefault:
+		return encodes + r.ValueID() + ")"
 	case r.Kind == Secret:
-		return "secret(" + r.ID() + r.filters() + ")"
+		return "secret(" + r.ValueID() + r.filters() + ")"
 	}
 	return "enc(" + r.ID() + ")"
 }
@@ -77,24 +95,61 @@ func (r Ref) String() string {
 // fill is what stands in the place of r.
 func (r Ref) fill() []byte {
 	if r.Encoded {
-		return []byte(strings.ReplaceAll(url.QueryEscape(string(r.value.Reveal())), "+", "%20"))
+		return URLEncode(r.value.Reveal())
 	}
 	return r.value.Reveal()
+}
+
+// URLEncode returns a value percent-encoded, as it can stand in any part of a URL.
+func URLEncode(value []byte) []byte {
+	return []byte(strings.ReplaceAll(url.QueryEscape(string(value)), "+", "%20"))
 }
 
 const encodes = "urlencode("
 
 var (
 	// refStart is a reference up to the end of the name in it. Behind a letter, digit or _ it is text.
-	refStart = regexp.MustCompile(`\b((?:secret|urlencode|enc)\()[\w./:@+-]*`)
+	refStart = regexp.MustCompile(`\b((?:secret|urlencode|enc)\()[\w./:@+#%-]*`)
 	heads    = map[string]Kind{"secret(": Secret, encodes: Secret, "enc(": Enc}
 )
 
+// refSyntax is what the references of one kind of file may be.
+type refSyntax struct {
+	start   *regexp.Regexp // like refStart
+	filters []Filter
+	order   string // of its filters, for a fault
+}
+
+var (
+	inEnvFile = refSyntax{refStart, []Filter{"", Base64, JSON}, "| b64 or | json, | urlencode or | file"}
+	inAnyText = refSyntax{
+		start:   regexp.MustCompile(`\b((?:secret|urlencode)\()[\w./:@+#%-]*`),
+		filters: []Filter{"", Base64, JSON, YAML, XML, Shell, Raw},
+		order:   "one of | json, | yaml, | xml, | sh, | b64 and | raw, | urlencode",
+	}
+)
+
+// ReferencesIn returns the secret() references of a text that is no .env file, and what is wrong with others.
+func ReferencesIn(text []byte) ([]Ref, []dsv.Fault) {
+	refs, faults := inAnyText.refs(text, 0, 1)
+	return refs, append(faults, fileFaults(refs)...)
+}
+
+// fileFaults refuses the filter file where no program is run, whose end would remove the file.
+func fileFaults(refs []Ref) (faults []dsv.Fault) {
+	for _, r := range refs {
+		if r.AsFile {
+			faults = append(faults, invalid(r.Line, r.String(), "works only under dsvctl run: for a file that stays, use dsvctl secret get --out FILE"))
+		}
+	}
+	return faults
+}
+
 // refs returns the references in raw and what is wrong with others. at is the
 // place of raw in the text, line the line it begins on.
-func refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault) {
+func (s refSyntax) refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault) {
 	for pos := 0; ; {
-		found := refStart.FindSubmatchIndex(raw[pos:])
+		found := s.start.FindSubmatchIndex(raw[pos:])
 		if found == nil {
 			return out, faults
 		}
@@ -107,12 +162,14 @@ func refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault) {
 		switch m := filtersAt.FindSubmatch(raw[end:min(len(raw), end+maxFilters)]); {
 		case m != nil && head == "secret(":
 			r, err = parseRef(kind, string(raw[inside:end]))
-			r.HasDefault, r.filter, r.Encoded = m[1] != nil, string(m[2]), m[3] != nil
-			if pos = end + len(m[0]); r.HasDefault {
-				r.fallback = string(m[1][1 : len(m[1])-1])
+			r.setFilters(m)
+			pos = end + len(m[0])
+			if !slices.Contains(s.filters, r.Filter) {
+				err = errors.New("the filter " + string(r.Filter) + " is for dsvctl render: in a .env file, --dialect does the quoting")
 			}
 		case kind == Secret && bytes.HasPrefix(bytes.TrimLeft(raw[end:], " "), []byte("|")):
-			err = errors.New(`filters stand in secret(), each once and in this order: | default "text", | b64 or | json, | urlencode. That text has no $, \ or line end; within double quotes write 'text'`)
+			err = errors.New(`filters stand in secret(), each once and in this order: | default "text", ` + s.order +
+				`. That text has no $, \ or line end; within double quotes write 'text'`)
 		case end < len(raw) && raw[end] == ')':
 			r, err = parseRef(kind, string(raw[inside:end]))
 			pos = end + 1
@@ -131,6 +188,11 @@ func refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault) {
 
 func parseRef(kind Kind, inner string) (Ref, error) {
 	r := Ref{Kind: kind}
+	inner, field, hasField := strings.Cut(inner, "#")
+	if i := strings.IndexByte(field, '@'); i >= 0 { // The version may stand before or after the field.
+		inner += field[i:]
+		field = field[:i]
+	}
 	key, when, hasWhen := strings.Cut(inner, "@")
 	ns, afterNS, hasNS := strings.Cut(key, ":")
 	var err error
@@ -145,7 +207,12 @@ func parseRef(kind Kind, inner string) (Ref, error) {
 	if r.Key, err = dsv.ParseKey(key); err != nil {
 		return Ref{}, err
 	}
+	r.Field, err = url.PathUnescape(field)
 	switch {
+	case err != nil, hasField && field == "":
+		return Ref{}, errors.New("after # comes the name of a field, like secret(db#password), with %20 for a blank")
+	case kind == Enc && hasField:
+		return Ref{}, errors.New("stores a whole secret: leave the field out")
 	case kind == Enc && hasNS:
 		return Ref{}, errors.New("stores in the request's own namespace: leave the namespace out")
 	case kind == Enc && hasWhen:
@@ -157,14 +224,19 @@ func parseRef(kind Kind, inner string) (Ref, error) {
 }
 
 func (r *Ref) setWhen(when string) error {
-	if n, err := strconv.ParseUint(when, 10, 63); err == nil && n > 0 && when[0] != '0' {
-		r.Version = n
+	number, back := strings.CutPrefix(when, "-")
+	if n, err := strconv.ParseUint(number, 10, 63); err == nil && number[0] != '0' {
+		if back {
+			r.Back = n
+		} else {
+			r.Version = n
+		}
 		return nil
 	}
 	t, err := time.Parse(time.RFC3339Nano, when)
 	switch {
 	case err != nil || t.IsZero():
-		return errors.New("after @ comes a version from 1 or a time like 2026-01-31T00:00:00Z")
+		return errors.New("after @ comes a version from 1, -1 for the one before, or a time like 2026-01-31T00:00:00Z")
 	case t.Nanosecond()%1000 != 0:
 		return errors.New("times have microseconds at most")
 	}

@@ -26,6 +26,9 @@ import (
 // is deterministic, but for the end mark of a value for GitHub that has the usual one in it. The values are only read; the caller wipes them and the
 // output.
 func Render(f *File, lookup func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, []dsv.Fault) {
+	if faults := fileFaults(f.References()); len(faults) > 0 {
+		return nil, faults
+	}
 	full := f.WithVariables(func(r Ref) (dsv.Secret, bool) {
 		v, ok := lookup(r)
 		f.meter.pass(v.Reveal(), "")
@@ -65,7 +68,7 @@ func (d *dialect) render(f *File) ([]byte, []dsv.Fault) {
 		if it.alone && !d.alone && !(d == sh && it.export) {
 			faults = append(faults, cannotWrite(it.line, it.name, d, "it has a name and no value: remove the line"))
 		}
-		if it.alone || d == smart && len(it.refs) == 0 {
+		if it.alone || d.leaves(it) {
 			continue
 		}
 		e, fault := d.renderItem(f, it, it.values())
@@ -88,6 +91,10 @@ func (d *dialect) render(f *File) ([]byte, []dsv.Fault) {
 	}
 	return out, nil
 }
+
+// leaves reports whether a line stays untouched. One with \' does not: a shell would take the quotes of
+// all later lines the wrong way round, and run their values.
+func (d *dialect) leaves(it *item) bool { return d == smart && len(it.refs) == 0 && !it.apostrophes }
 
 // renderItem returns the replacement of one value.
 func (d *dialect) renderItem(f *File, it *item, values [][]byte) (edit, *dsv.Fault) {
@@ -187,7 +194,7 @@ func (d *dialect) ways(f *File, it *item, values [][]byte, want reading) []func(
 // inPlace keeps the literal parts byte for byte, and the quotes.
 func (d *dialect) inPlace(f *File, it *item, values [][]byte, want reading) ([]byte, bool) {
 	how := form{quote: it.quote}
-	if it.literal || it.quote == '"' && d.escapes == "" || !d.endIsClear(how, want.value) {
+	if it.literal || it.apostrophes || it.quote == '"' && d.escapes == "" || !d.endIsClear(how, want.value) {
 		return nil, false
 	}
 	out := make([]byte, 0, 2*len(want.value)+it.outer.to-it.outer.from)
@@ -325,7 +332,7 @@ func (d *dialect) verify(f *File, out []byte) []dsv.Fault {
 		if i >= len(got) || got[i].name != it.name || got[i].alone != it.alone {
 			return []dsv.Fault{cannotWrite(it.line, it.name, d, "the line is read as another one")}
 		}
-		if it.alone || d == smart && len(it.refs) == 0 {
+		if it.alone || d.leaves(it) {
 			continue
 		}
 		want := it.filledIn(f, it.values())

@@ -2,10 +2,8 @@ package dotenv
 
 import (
 	"bytes"
-	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -13,25 +11,6 @@ import (
 
 	"github.com/dsvault/dsv"
 )
-
-// filtersAt is what may follow the name in secret(). It takes maxFilters bytes at most.
-var filtersAt = regexp.MustCompile(`^(?: *\| *default +("[^"$\\\r\n]*"|'[^'$\\\r\n]*'))?(?: *\| *(b64|json))?( *\| *urlencode)? *\)`)
-
-const maxFilters = 1024
-
-// filters is their text.
-func (r Ref) filters() (text string) {
-	if r.HasDefault {
-		text = fmt.Sprintf(" | default %q", r.fallback)
-	}
-	if r.filter != "" {
-		text += " | " + r.filter
-	}
-	if r.Encoded {
-		text += " | urlencode"
-	}
-	return text
-}
 
 // In returns r in a request to the namespace ns for the time at, which is zero for now.
 func (r Ref) In(ns dsv.Namespace, at time.Time) Ref {
@@ -45,21 +24,15 @@ func (r Ref) In(ns dsv.Namespace, at time.Time) Ref {
 }
 
 // Lookup returns the lookup that Render and others take. known has the secrets that exist, by the ID
-// of r.In(ns, at). It applies the default, b64 and json. JSON has no form for what is not UTF-8.
+// of r.In(ns, at). It applies the default and the Filter. Fields need [SelectFields] first.
 func Lookup(ns dsv.Namespace, at time.Time, known map[string]dsv.Secret) func(Ref) (dsv.Secret, bool) {
 	return func(r Ref) (dsv.Secret, bool) {
-		v, ok := known[r.In(ns, at).ID()]
+		v, ok := known[r.In(ns, at).ValueID()]
 		if !ok && r.HasDefault {
 			v, ok = dsv.SecretOf([]byte(r.fallback)), true
 		}
-		switch r.filter {
-		case "b64":
-			v = dsv.SecretOf(base64.StdEncoding.AppendEncode(nil, v.Reveal()))
-		case "json":
-			text, _ := json.Marshal(string(v.Reveal())) // a string always encodes
-			v, ok = dsv.SecretOf(text), ok && utf8.Valid(v.Reveal())
-		}
-		return v, ok
+		filtered, fits := r.Filter.Apply(v.Reveal())
+		return dsv.SecretOf(filtered), ok && fits
 	}
 }
 
@@ -70,7 +43,7 @@ func (f *File) fitsFiltered(r Ref, value []byte, places []span, refs []Ref, at s
 	switch {
 	case r.Encoded:
 		return false
-	case r.filter == "b64":
+	case r.Filter == Base64:
 		word := value[bytes.LastIndexByte(value[:at.from], ' ')+1:]
 		word, _, _ = bytes.Cut(word, []byte(" "))
 		return !bytes.ContainsAny(word, "/$")
@@ -78,13 +51,13 @@ func (f *File) fitsFiltered(r Ref, value []byte, places []span, refs []Ref, at s
 	var edits []edit
 	for n, place := range places {
 		f.meter.pass(nil, "")
-		if refs[n].filter == "json" {
+		if refs[n].Filter == JSON {
 			edits = append(edits, edit{place, []byte(`"x"`)})
 		} else {
 			edits = append(edits, edit{place, []byte("1")})
 		}
 	}
-	return r.filter == "json" && json.Valid(apply(value, edits))
+	return r.Filter == JSON && json.Valid(apply(value, edits))
 }
 
 // RenderTemplate is Render for the text of a template. It leaves out a byte order mark, which many programs
@@ -101,16 +74,17 @@ func RenderTemplate(template []byte, lookup func(Ref) (dsv.Secret, bool), to Dia
 	return rendered, faults
 }
 
-// Names returns a file that has the references of f and nothing else, each on the line where it stood.
+// Names returns a file that has the references and nothing else, each on the line where it stood.
 // A node needs no more, so it sees no comment and no plain value.
-func (f *File) Names() []byte {
+func Names(refs []Ref) []byte {
 	var text []byte
 	line := 0
-	for _, r := range f.References() {
+	for _, r := range refs {
 		if r.Line > line {
 			text = append(text, strings.Repeat("\n", r.Line-max(line, 1))+"_="...)
 		}
-		r.filter, r.fallback, r.Encoded, line = "", "", false, r.Line
+		line = r.Line
+		r = Ref{Kind: r.Kind, NS: r.NS, Key: r.Key, Version: r.Version, At: r.At, Back: r.Back, HasDefault: r.HasDefault}
 		text = append(text, r.String()+" "...)
 	}
 	return text

@@ -50,6 +50,15 @@ type statement struct {
 	value  span // the value without
 	// literal: the value is enc("..."): outer is all of it, value and quote those of the literal
 	literal bool
+	// apostrophes: the value has \' in single quotes, as python-dotenv writes an apostrophe
+	apostrophes bool
+}
+
+// grammar returns how the value of a statement in a template is decoded.
+func (st statement) grammar() grammar {
+	g := smartGrammar
+	g.singleEscape = st.apostrophes
+	return g
 }
 
 // cursor is a place in a text.
@@ -244,7 +253,8 @@ func (s *scanner) quoted(st *statement) string {
 // quotes reads from a quote through its closing quote.
 func (s *scanner) quotes(st *statement) string {
 	st.quote = s.text[s.pos]
-	escapes := st.quote == '"' || s.singleEscape
+	st.apostrophes = s.template && !st.literal && hasApostrophes(s.text[s.pos:])
+	escapes := st.quote == '"' || s.singleEscape || st.apostrophes
 	for i := s.pos + 1; i < len(s.text); i++ {
 		switch c := s.text[i]; {
 		case c == st.quote:
@@ -256,6 +266,17 @@ func (s *scanner) quotes(st *statement) string {
 		}
 	}
 	return "has a quote that is never closed"
+}
+
+// hasApostrophes reports whether text begins with a value in single quotes that cannot end at its first \',
+// because more than a comment follows. So 'C:\dir\' keeps its back-slash.
+func hasApostrophes(text []byte) bool {
+	if text[0] != '\'' {
+		return false
+	}
+	value, rest, _ := bytes.Cut(text[1:], []byte("'"))
+	rest = bytes.TrimLeft(rest, " \t")
+	return bytes.HasSuffix(value, []byte(`\`)) && len(rest) > 0 && !lineEnd(rest[0]) && rest[0] != '#'
 }
 
 // onlyCommentAfter returns a fault unless only blanks and a comment follow.

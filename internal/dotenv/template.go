@@ -18,10 +18,11 @@ type Store struct {
 
 // Plan is what the enc()s of a file ask for.
 type Plan struct {
-	Stores   []Store  // one a name, in the order of the file
-	Missing  []Ref    // the enc()s (first of each name) that no source has a plaintext for
-	Template []byte   // the file with only secret()s left; nil while something is missing
-	Requoted []string // assignments whose value will be rendered with other quotes than the file had
+	Stores   []Store     // one a name, in the order of the file
+	Missing  []Ref       // the enc()s (first of each name) that no source has a plaintext for
+	Template []byte      // the file with only secret()s left; nil while something is missing
+	Settled  []dsv.Fault // as in Marked
+	Requoted []string    // assignments whose value will be rendered with other quotes than the file had
 }
 
 // Wipe clears the plaintexts that were taken from the file.
@@ -136,10 +137,11 @@ func (t *templater) assignment(name string) (value []byte, ok bool) {
 			continue
 		}
 		read := it.read(f.text)
-		ways, cure := f.twoWaysToStore(it, read, t.literal)
+		doubted, settled := f.judge(it, read, t.literal)
+		t.plan.Settled = append(t.plan.Settled, settled...)
 		switch {
-		case ways != "":
-			t.fault(it.line, name, twoWaysText+ways+"; "+cure)
+		case len(doubted) > 0:
+			t.faults = append(t.faults, doubted...)
 		case ok && !bytes.Equal(value, read.value):
 			t.fault(it.line, name, "is assigned before with another value")
 		}

@@ -35,6 +35,11 @@ func (f *file) try(ctx context.Context) (dsv.Env, error) {
 	for _, answer := range a.found {
 		answer.Value.Wipe()
 	}
+	for _, r := range a.refs {
+		if r.Field != "" {
+			a.values[r.ValueID()].Wipe()
+		}
+	}
 	return a.out, err
 }
 

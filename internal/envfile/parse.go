@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
@@ -49,6 +50,11 @@ func (f *file) parse(ctx context.Context) error {
 			faults = append(faults, faultOf(r, dsv.CodeInvalid, `has no plaintext: give it in "values"`))
 		}
 	}
+	for _, r := range f.refs {
+		if r.Back > 0 && f.storesKey(r.In(f.Namespace, f.At)) {
+			faults = append(faults, faultOf(r, dsv.CodeInvalid, "counts back from a secret that this file stores: store that first"))
+		}
+	}
 	if len(faults) > 0 {
 		return refusal(faults)
 	}
@@ -56,6 +62,11 @@ func (f *file) parse(ctx context.Context) error {
 		f.refs[i] = r.In(f.Namespace, f.At)
 	}
 	return f.checkStores()
+}
+
+// storesKey reports whether the file has an enc() for the secret of r.
+func (f *file) storesKey(r dotenv.Ref) bool {
+	return r.NS == f.Namespace && slices.ContainsFunc(f.plan.Stores, func(st dotenv.Store) bool { return st.Key == r.Key })
 }
 
 // checkStores refuses enc() values that are too large, or that come with options for reading old state.

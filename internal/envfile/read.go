@@ -1,6 +1,7 @@
 package envfile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -16,8 +17,13 @@ func (a *attempt) read(ctx context.Context) error {
 	for _, st := range a.plan.Stores {
 		a.values[a.id(st.Key)] = st.Value
 	}
+	named := map[string]bool{}
+	for _, r := range a.refs {
+		named[r.ID()] = true
+	}
 	questions := map[dsv.Namespace][]coordinator.Question{}
 	for _, r := range a.refs {
+		r.Back = 0 // readEarlier counts back from the version that is found here.
 		id := r.ID()
 		if _, seen := a.found[id]; seen {
 			continue
@@ -31,7 +37,7 @@ func (a *attempt) read(ctx context.Context) error {
 			Key:     r.Key,
 			Version: r.Version,
 			At:      r.At,
-			Value:   stored || a.Answer != dsv.AnswerNothing,
+			Value:   stored || a.Answer != dsv.AnswerNothing && named[id],
 		})
 	}
 	for ns, list := range questions {
@@ -39,7 +45,7 @@ func (a *attempt) read(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return a.readEarlier(ctx)
 }
 
 // mayRead reports whether the caller may read the secret of r. A secret that the file itself stores is only
@@ -53,12 +59,9 @@ func (a *attempt) mayRead(r dotenv.Ref, stored bool) bool {
 }
 
 func (a *attempt) readNamespace(ctx context.Context, ns dsv.Namespace, questions []coordinator.Question) error {
-	answers, err := a.secrets.Read(ctx, a.session, ns, questions, a.Consistency)
-	if errors.Is(err, context.DeadlineExceeded) && dsv.KindOf(err) == dsv.KindInternal {
-		err = coordinator.ErrLate // Otherwise the API would report a write with an unknown outcome.
-	}
+	answers, err := a.ask(ctx, ns, questions)
 	if err != nil {
-		return dsv.AtIndex(err, 0) // The index of a question means nothing to the caller.
+		return err
 	}
 	for i, q := range questions {
 		answer := answers[i]
@@ -72,4 +75,49 @@ func (a *attempt) readNamespace(ctx context.Context, ns dsv.Namespace, questions
 		}
 	}
 	return nil
+}
+
+// readEarlier looks up the references like NAME@-1. A version never changes its value, so they belong to
+// the same snapshot as the versions that they count back from.
+func (a *attempt) readEarlier(ctx context.Context) error {
+	questions := map[dsv.Namespace][]coordinator.Question{}
+	ids := map[dsv.Namespace][]string{}
+	for _, r := range a.refs {
+		if _, seen := a.found[r.ID()]; seen {
+			continue
+		}
+		current := a.found[dotenv.Ref{NS: r.NS, Key: r.Key, At: r.At}.ID()]
+		a.found[r.ID()] = coordinator.Answer{Err: cmp.Or(current.Err, errNoEarlier)}
+		if current.Err == nil && current.Version > r.Back {
+			q := coordinator.Question{Key: r.Key, Version: current.Version - r.Back, Value: a.Answer != dsv.AnswerNothing}
+			questions[r.NS] = append(questions[r.NS], q)
+			ids[r.NS] = append(ids[r.NS], r.ID())
+		}
+	}
+	for ns, list := range questions {
+		answers, err := a.ask(ctx, ns, list)
+		if err != nil {
+			return err
+		}
+		for i, id := range ids[ns] {
+			a.found[id] = answers[i]
+			if answers[i].Err == nil {
+				a.values[id] = answers[i].Value
+			}
+		}
+	}
+	return nil
+}
+
+var errNoEarlier error = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "the secret has no such earlier version")
+
+func (a *attempt) ask(ctx context.Context, ns dsv.Namespace, questions []coordinator.Question) ([]coordinator.Answer, error) {
+	answers, err := a.secrets.Read(ctx, a.session, ns, questions, a.Consistency)
+	if errors.Is(err, context.DeadlineExceeded) && dsv.KindOf(err) == dsv.KindInternal {
+		err = coordinator.ErrLate // Otherwise the API would report a write with an unknown outcome.
+	}
+	if err != nil {
+		return nil, dsv.AtIndex(err, 0) // The index of a question means nothing to the caller.
+	}
+	return answers, nil
 }

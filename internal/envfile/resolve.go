@@ -32,6 +32,9 @@ func (a *attempt) resolve() {
 			a.out.Faults = append(a.out.Faults, fault)
 		}
 	}
+	if a.Answer != dsv.AnswerNothing {
+		a.out.Faults = append(a.out.Faults, dotenv.SelectFields(a.refs, a.Namespace, a.At, a.values)...)
+	}
 }
 
 // stateOf returns the state of a reference: one of the dsv.Ref constants, or the code of a fault.
@@ -43,6 +46,8 @@ func (a *attempt) stateOf(r dotenv.Ref) string {
 	case err == nil || a.hasEnc(r.ID()):
 		return dsv.RefFound
 	case r.HasDefault && dsv.CodeOf(err) == dsv.CodeNotFound:
+		return dsv.RefDefault
+	case r.HasDefault && r.Back > 0 && dsv.CodeOf(err) == dsv.CodeDestroyed: // That is how a rotation ends.
 		return dsv.RefDefault
 	}
 	return string(dsv.CodeOf(err))
@@ -99,6 +104,9 @@ func explain(r dotenv.Ref, code dsv.Code) (dsv.Fault, bool) {
 		detail = "does not exist in " + r.NS.String()
 		if !r.At.IsZero() {
 			detail += " at " + r.At.Format(time.RFC3339)
+		}
+		if r.Back > 0 {
+			detail += `: until there is such a version, write | default ""`
 		}
 	case dsv.CodeDestroyed:
 		detail = "was destroyed"

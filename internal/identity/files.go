@@ -21,6 +21,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // KeySize is the length of a shared key in bytes.
@@ -61,7 +62,7 @@ func ReadKeyFile(path string) (dsv.Secret, error) {
 		return dsv.Secret{}, err
 	}
 	defer clear(line)
-	text := bytes.TrimSuffix(line, []byte{'\n'})
+	text := bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r"))
 	key := make([]byte, base64.StdEncoding.DecodedLen(len(text)))
 	n, err := base64.StdEncoding.Strict().Decode(key, text)
 	if err != nil || bytes.ContainsAny(text, "\r\n") || n != KeySize { // the decoder skips line breaks, and its error tells a byte of the key
@@ -98,7 +99,7 @@ func WriteFiles(f Files, ca, cert, key []byte) error {
 // writePair replaces a certificate and its key. Until the new certificate is there, the key
 // file has both keys.
 func writePair(certPath string, cert []byte, keyPath string, key []byte) error {
-	old, _ := os.ReadFile(keyPath)
+	old, _ := textfile.Read(keyPath)
 	defer clear(old)
 	both := slices.Concat(key, old)
 	defer clear(both)
@@ -187,7 +188,7 @@ func readFile(what, path string, private bool) ([]byte, error) {
 	case private && st.Mode().Perm()&0o077 != 0:
 		return nil, fmt.Errorf("identity: %s %s has mode %04o, open to group or others: chmod 600 it, or 440 if its group is that of this process", what, path, st.Mode().Perm())
 	}
-	b, err := os.ReadFile(path)
+	b, err := textfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("identity: %s cannot be read: %w", what, err)
 	}
@@ -202,7 +203,7 @@ func readCerts(read reader, what, path string) (certs []*x509.Certificate, err e
 	if err != nil {
 		return nil, err
 	}
-	block, rest := pem.Decode(text)
+	block, rest := pem.Decode(textfile.PEM(text))
 	for ; block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {
 			continue

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // How long certificates are valid.
@@ -92,8 +93,8 @@ func (r *Runner) DropAuthority() error {
 		next := ca.WithoutOthers()
 		for _, o := range r.owners() {
 			f := Identity(o.dir)
-			cert, _ := os.ReadFile(f.Cert)
-			key, _ := os.ReadFile(f.Key)
+			cert, _ := textfile.Read(f.Cert)
+			key, _ := textfile.Read(f.Key)
 			_, err := identity.FromPEM(next.PEM(), cert, key)
 			clear(key)
 			if err != nil {
@@ -192,8 +193,8 @@ func (r *Runner) issue(ca *identity.CA, o owner) error {
 // keystore writes the brokers' key and certificate in the form that Apache Kafka reads.
 func (r *Runner) keystore() error {
 	f := Identity(r.lay.Broker())
-	key, err1 := os.ReadFile(f.Key)
-	cert, err2 := os.ReadFile(f.Cert)
+	key, err1 := textfile.Read(f.Key)
+	cert, err2 := textfile.Read(f.Cert)
 	if err := errors.Join(err1, err2); err != nil {
 		return local(r.lay.Broker(), err)
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // DefaultPeople is who can open the nodes of a new cluster after everything was off.
@@ -159,7 +159,7 @@ func (r *Runner) person(name string, old people.Group) (people.Person, *people.K
 // writePeopleCluster writes what people have to know of the cluster. It changes with the
 // authority and the nodes.
 func (r *Runner) writePeopleCluster() (*people.Cluster, error) {
-	authority, err := os.ReadFile(r.lay.CACert())
+	authority, err := textfile.Read(r.lay.CACert())
 	if err != nil {
 		return nil, local(r.lay.CACert(), err)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // The ports of a topology that names none.
@@ -69,7 +69,7 @@ type Ports struct {
 // LoadTopology reads a topology from YAML and checks it. It also accepts the keys of release 4b0478b, with
 // Warnings. The error lists every fault with its line.
 func LoadTopology(path string) (Topology, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return Topology{}, &dsv.Error{
 			Kind:   dsv.KindInvalid,

@@ -1,0 +1,115 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+func secretGet(a *app) *cobra.Command {
+	var version uint64
+	var field string
+	var out outFlags
+	cmd := a.onSecret(&cobra.Command{
+		Use: "get [NS:]KEY", Short: "Print the value of a secret", Args: args(1, 1),
+		Long: `Print the value of a secret, byte for byte. On a terminal a line end is added
+where the value has none. With -o json or yaml the value is base64, beside its
+version and times.
+
+--field takes one field of a value that is a JSON object. A string gives its
+text, and any other field its JSON.
+
+--out replaces a file atomically, and gives it mode 0600. A file that cannot be
+replaced, such as a mount or one with hard links, is rewritten in place.`,
+		Example: "  dsvctl secret get team-a/app:db --field password\n  dsvctl secret get team-a/app:TLS_KEY --out tls.key",
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
+		switch {
+		case cmd.Flags().Changed("version") && version == 0:
+			return usage("version must be a whole number from 1")
+		case out.name == "" && out.mode != "":
+			return usage("--mode applies to a file: give --out too")
+		case out.name != "" && a.flags.Output != "":
+			return usage("--out writes the value alone: leave out -o")
+		}
+		found, err := a.get(cmd.Context(), c, p, version)
+		if err != nil {
+			return err
+		}
+		defer found.Value.Wipe()
+		if field != "" {
+			if found.Value, err = fieldOf(p, found.Value, field); err != nil {
+				return err
+			}
+			defer found.Value.Wipe()
+		}
+		if out.name == "" {
+			return a.printFound(found)
+		}
+		out.mode = cmp.Or(out.mode, "600")
+		return a.writeOut(cmd.Context(), &out, found.Value.Reveal())
+	})
+	cmd.Flags().Uint64Var(&version, "version", 0, "this version instead of the latest")
+	cmd.Flags().StringVar(&field, "field", "", "only this field of a value that is a JSON object")
+	cmd.Flags().StringVar(&out.name, "out", "", "write the value to this file and not to standard output")
+	cmd.Flags().StringVar(&out.mode, "mode", "", "mode of that file, like 640 (default 600)")
+	a.atFlag(cmd, "the version of that time")
+	cmd.MarkFlagsMutuallyExclusive("version", "at")
+	a.consistencyFlag(cmd)
+	return cmd
+}
+
+func (a *app) printFound(found dsv.Found) error {
+	value := found.Value.Reveal()
+	a.warnOfOutput(nil)
+	if a.set.Output != "table" {
+		return a.print(struct {
+			dsv.Found
+			Value []byte `json:"value"`
+		}{found, value}, nil)
+	}
+	err := a.data(value)
+	if err == nil && terminal(a.stdout) && !bytes.HasSuffix(value, []byte("\n")) {
+		return a.data([]byte("\n"))
+	}
+	return err
+}
+
+// fieldOf returns one field of the value of p. An error does not list the other fields, whose names are secret too.
+func fieldOf(p dsv.Path, value dsv.Secret, name string) (dsv.Secret, error) {
+	advice := ""
+	fields, err := dotenv.Fields(value, func(other string) bool {
+		if other != name && strings.EqualFold(other, name) {
+			advice = ": did you mean " + other + "?"
+		}
+		return other == name
+	})
+	if err != nil {
+		return dsv.Secret{}, usage(p.String() + " " + err.Error() + ": leave out --field")
+	}
+	field, found := fields[name]
+	if !found {
+		return dsv.Secret{}, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, fmt.Sprintf("%s has no field %q%s", p, name, advice))
+	}
+	return field, nil
+}
+
+// writeOut writes secret text to the file of --out, or else to standard output.
+func (a *app) writeOut(ctx context.Context, out *outFlags, text []byte) error {
+	file, err := out.prepare(ctx, len(text))
+	if err != nil {
+		return err
+	}
+	a.warnOfOutput(file)
+	if file == nil {
+		return a.data(text)
+	}
+	return file.commit(text)
+}

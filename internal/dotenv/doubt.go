@@ -1,0 +1,193 @@
+package dotenv
+
+import (
+	"bytes"
+	"encoding/json"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
+)
+
+// doubt is one way in which readers differ about a plain value.
+type doubt struct {
+	ways string // both readings, ours first
+	cure string // how to choose
+	firm bool   // --literal does not settle it
+}
+
+const twoWaysText = "is read in two ways: "
+
+// describe names the readings of all doubts about one value.
+func describe(doubts []doubt) string {
+	return twoWaysText + strings.Join(lists.Map(doubts, func(d doubt) string { return d.ways }), "; also ")
+}
+
+// doubts lists all that readers differ about in a plain value.
+func (f *File) doubts(it *item, read reading) (all []doubt) {
+	raw := it.value.of(f.text)
+	has := func(text string) bool { return bytes.Contains(raw, []byte(text)) }
+	add := func(ways, cure string) { all = append(all, doubt{ways: ways, cure: cure}) }
+	bare, single, double := it.quote == 0, it.quote == '\'', it.quote == '"'
+	ticks := bare && bytes.HasPrefix(raw, []byte("`"))
+	rest, _, _ := bytes.Cut(f.text[it.outer.to:], []byte{'\n'})
+
+	switch {
+	case ticks && bytes.ContainsRune(rest, '`'):
+		return []doubt{{"up to the #, or up to the second back-tick", "put the value in single quotes", true}}
+	case single && bytes.HasSuffix(raw, []byte(`\`)) && bytes.ContainsRune(rest, '\''):
+		add(`up to the \', or with an apostrophe there`, "if it ends there, give --literal, else put the value in double quotes")
+	case byDotenvx.Match(raw):
+		return []doubt{{"as it is written, or as dotenvx decrypts it", "run dotenvx decrypt first", true}}
+	case ticks && bytes.ContainsRune(raw[1:], '`'):
+		add("with its back-ticks, or without them", "if they belong to the value, give --literal, else write single quotes in their place")
+	}
+	if bare && has(`\$`) {
+		add(`with \$ for a $, or for two characters`, "if it is a $, give --literal, else put the value in single quotes")
+	}
+	if single && has(`\$`) { // Next.js wants it there.
+		add(`with \$ for two characters, or for a $`, "if it is two, give --literal, else write the $ alone")
+	}
+	if !single && has("$$") {
+		add("with $$ for two characters, or for one $, as docker compose reads it",
+			"if it is two, give --literal; if not, write one $ for each $$, in single quotes")
+	}
+	if read.expands() {
+		add("literally, or with variables and commands expanded",
+			"if it is literal, use single quotes or --literal; if not, skip it with --except "+it.name)
+	}
+	if single && f.namesOther(it, raw) {
+		add("as it is written, or with ${NAME} filled in, for which double quotes stand", "if it is meant as it is written, give --literal")
+	}
+	if bare && has("#") {
+		add("whole, or only up to the #", "if it is meant whole, put it in single quotes or give --literal; if not, write a blank before the #")
+	}
+	if double && escape.Match(raw) && !json.Valid(read.value) { // As JSON it makes sense in one way only.
+		add(`with \\ or \t for one character, or for two`, "if it is one, give --literal, else put the value in single quotes")
+	}
+	if single && has(`\\`) {
+		add("with two back-slashes, or with one", "if it is two, give --literal, else write one")
+	}
+	if bare && len(bytes.TrimSpace(raw)) < len(bytes.Trim(raw, " \t")) {
+		add("with an invisible blank at its beginning or end, like a no-break space, or without it",
+			"if that belongs to the value, put it in single quotes; if not, remove it")
+	}
+	if bare && tilde.Match(raw) {
+		add("with its ~, or with a home directory there, for which ${HOME} stands",
+			"if it is a ~, use single quotes or --literal; if not, write ${HOME} or the directory")
+	}
+	if bare && f.forShell(it, raw) {
+		add("whole, or as a shell takes it: up to a blank or ;, and unquoted",
+			"if it is meant whole, give --literal; if not, write what the shell takes")
+	}
+	return all
+}
+
+// judge decides about a value that leaves the file, so that nobody can look at its line again. If readers
+// differ about it, the result is a fault, or a note of all that literal has settled.
+func (f *File) judge(it *item, read reading, literal bool) (faults, settled []dsv.Fault) {
+	raw := it.value.of(f.text)
+	doubts := f.doubts(it, read)
+	if it.quote == '"' && anyEscape.Match(raw) && !isDocument(read.value) {
+		doubts = append(doubts, doubt{
+			ways: "with a back-slash as an escape, or as text",
+			cure: `--literal takes \" \$ \n \r as escapes, and \' \a \b \f \v as text; else write the value in single quotes`,
+		})
+	}
+	if literal && read.expands() && f.namesOther(it, raw) { // The flag may be meant for another line.
+		doubts = []doubt{{
+			ways: "as it is written, or with ${NAME} filled in",
+			cure: "if it is meant as it is written, put it in single quotes; if not, keep the line readable with --except " + it.name,
+			firm: true,
+		}}
+	}
+	switch {
+	case len(doubts) == 0:
+		return nil, nil
+	case literal && !doubts[0].firm:
+		return nil, []dsv.Fault{invalid(it.line, it.name, describe(doubts)+". --literal takes the first reading")}
+	}
+	return []dsv.Fault{invalid(it.line, it.name, describe(doubts)+"; "+doubts[0].cure)}, nil
+}
+
+// isDocument reports a JSON document or a key in PEM, whose escapes make sense in one way only.
+func isDocument(value []byte) bool {
+	return json.Valid(value) && bytes.ContainsAny(value[:1], "{[") || bytes.HasPrefix(value, []byte("-----BEGIN "))
+}
+
+// byDotenvx matches a value that dotenvx has encrypted. An empty one takes 97 bytes before base64.
+var byDotenvx = regexp.MustCompile(`^encrypted:[A-Za-z0-9+/]{100}`)
+
+// inShell finds what is written for a shell: a ; at the end, another assignment, quotes inside the first word, or
+// a back-slash before what only a shell would take for something else. It takes these without a
+// word, while it complains of My Shop or has no value at all for http://h/?a=1&b=2.
+var (
+	inShell   = regexp.MustCompile("^[^;]*;[ \t]*$|^\\S*[ \t;&]*[ \t][A-Z][A-Z0-9_]*=|[;&][ \t]*export[ \t]|^[ \t]*[^\\s\"'[{][^\\s\"']*(\"[^\"]*\"|'[^'\\s]*')")
+	escaped   = regexp.MustCompile("\\\\([ \t;&|<>()\"'#!*?~`]|$)|[\\w:]\\\\\\\\")
+	inWindows = regexp.MustCompile(`^([A-Za-z]:|\\)\\\w`) // C:\My Files\ or \\host\share
+)
+
+func (f *File) forShell(it *item, raw []byte) bool {
+	_, behind, _ := bytes.Cut(f.text[it.all.from:it.outer.to], []byte{'='})
+	return inShell.Match(behind) || escaped.Match(raw) && !inWindows.Match(raw) || it.export && bytes.ContainsAny(raw, " \t;")
+}
+
+// tilde is where a shell puts a home directory.
+var tilde = regexp.MustCompile(`(^|:)~[\w.+-]*([/:]|$)`)
+
+// These match escapes that not every reader knows in double quotes: anyEscape all of them, and escape
+// those that are worth a note at each run. A template needs the others, like \$.
+var (
+	escape    = regexp.MustCompile(`\\[\\t]`)
+	anyEscape = regexp.MustCompile("\\\\[\\\\$`\"'abfnrtv\n]")
+)
+
+// namesOther reports a ${NAME} whose NAME another line sets: half of the readers fill it in
+// in single quotes too.
+func (f *File) namesOther(it *item, raw []byte) bool {
+	return slices.ContainsFunc(written.FindAllSubmatch(raw, -1), func(m [][]byte) bool {
+		return string(m[1]) != it.name && f.assigned(string(m[1]))
+	})
+}
+
+// TwoWays lists the values, but for those in references, that readers take in two ways,
+// unless the reader of to gets what it makes of the line by itself. Detail names both
+// ways, and the one that it gets.
+func (f *File) TwoWays(to Dialect) (out []dsv.Fault) {
+	d := to.of()
+	for _, it := range f.items {
+		if it.alone || it.literal {
+			continue
+		}
+		read := it.own(f)
+		rest := read
+		if vars := f.variables(it); len(vars) > 0 && !slices.ContainsFunc(vars, func(m [][]byte) bool { return !d.fillsIn(m[0]) }) {
+			rest.active = nil // variables that d fills in by itself
+		}
+		if doubts := f.doubts(it, rest); len(doubts) > 0 && (rest.expands() || d.read == nil || !d.reads(f, it, edit{it.outer, it.outer.of(f.text)}, read)) {
+			out = append(out, invalid(it.line, it.name, describe(doubts)+f.which(it, rest, d)))
+		}
+		clear(read.value)
+	}
+	return out
+}
+
+// which says which of two ways d gets, and how to write the other.
+func (f *File) which(it *item, read reading, d *dialect) string {
+	const fill = `; "${NAME}" expands a variable`
+	switch {
+	case byDotenvx.Match(read.value):
+		return ". dsvctl does not decrypt it: run dotenvx decrypt first"
+	case read.expands() && len(d.activeAt(read)) > 0:
+		return ". The program gets the second; single quotes stand for the first"
+	case read.expands():
+		return ". The program gets the first, which single quotes make clear" + fill
+	case it.quote == '"', it.quote == 0 && bytes.Contains(it.value.of(f.text), []byte(`\$`)):
+		return ". The program gets the first; single quotes stand for the second"
+	case it.quote == 0:
+		return ". The program gets the first, which single quotes make clear"
+	}
+	return ". The program gets the first"
+}

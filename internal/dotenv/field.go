@@ -1,0 +1,89 @@
+package dotenv
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/dsvault/dsv"
+)
+
+// These errors continue a sentence that begins with the name of a secret.
+var (
+	errNoObject   = errors.New("has no fields, because its value is not a JSON object")
+	errFieldTwice = errors.New("has a JSON object with a field twice")
+)
+
+// Fields returns the wanted fields of a value that is a JSON object, each in memory of its own. A string
+// gives its text, and any other field its JSON as it is stored. A field that is null counts as absent.
+func Fields(value dsv.Secret, wanted func(name string) bool) (map[string]dsv.Secret, error) {
+	text := bytes.NewBuffer(bytes.TrimPrefix(value.Reveal(), []byte(bom))) // The decoder reads a Buffer in place.
+	d := jsontext.NewDecoder(text, jsontext.AllowDuplicateNames(true))
+	if first, err := d.ReadToken(); err != nil || first.Kind() != '{' {
+		return nil, errNoObject
+	}
+	fields := map[string]dsv.Secret{}
+	for d.PeekKind() == '"' {
+		token, err := d.ReadToken()
+		if err != nil {
+			return nil, errNoObject
+		}
+		name := token.String()
+		field, err := d.ReadValue()
+		switch _, twice := fields[name]; {
+		case err != nil:
+			return nil, errNoObject
+		case twice:
+			return nil, errFieldTwice
+		case !wanted(name) || field.Kind() == 'n':
+		case field.Kind() == '"':
+			unquoted, _ := jsontext.AppendUnquote(make([]byte, 0, len(field)), field) // The decoder has checked it.
+			fields[name] = dsv.SecretOf(unquoted)
+		default:
+			fields[name] = dsv.SecretOf(bytes.Clone(field))
+		}
+	}
+	_, unclosed := d.ReadToken()
+	if _, end := d.ReadToken(); unclosed != nil || end != io.EOF {
+		return nil, errNoObject
+	}
+	return fields, nil
+}
+
+// SelectFields adds the fields that refs name to known, where [Lookup] finds them. It parses each secret once.
+// It passes over secrets that known lacks, and missing fields that have a default.
+func SelectFields(refs []Ref, ns dsv.Namespace, at time.Time, known map[string]dsv.Secret) (faults []dsv.Fault) {
+	var ids []string
+	bySecret := map[string][]Ref{}
+	wanted := map[[2]string]bool{}
+	for _, r := range refs {
+		r = r.In(ns, at)
+		id := r.ID()
+		if _, read := known[id]; !read || r.Field == "" {
+			continue
+		}
+		if bySecret[id] == nil {
+			ids = append(ids, id)
+		}
+		bySecret[id] = append(bySecret[id], r)
+		wanted[[2]string{id, r.Field}] = true
+	}
+	for _, id := range ids {
+		fields, err := Fields(known[id], func(name string) bool { return wanted[[2]string{id, name}] })
+		for _, r := range bySecret[id] {
+			switch field, found := fields[r.Field]; {
+			case err != nil:
+				faults = append(faults, dsv.Fault{Line: r.Line, Name: r.String(), Code: dsv.CodeUnprocessable, Detail: err.Error()})
+			case found:
+				known[r.ValueID()] = field
+			case !r.HasDefault:
+				detail := "names a field that " + id + " does not have"
+				faults = append(faults, dsv.Fault{Line: r.Line, Name: r.String(), Code: dsv.CodeNotFound, Detail: detail})
+			}
+		}
+	}
+	return byLine(faults)
+}

@@ -1,0 +1,84 @@
+package dotenv
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"encoding/xml"
+	"fmt"
+	"regexp"
+	"slices"
+	"unicode/utf8"
+)
+
+// Filter encodes or quotes the value of a reference. The empty Filter leaves it as it is.
+type Filter string
+
+// The filters. A .env file has only the first two, because its dialect does the quoting.
+const (
+	Base64 Filter = "b64"
+	JSON   Filter = "json" // a string, with its quotes
+	YAML   Filter = "yaml" // a scalar on one line, with its double quotes
+	XML    Filter = "xml"  // the text of an element or an attribute, without quotes
+	Shell  Filter = "sh"   // one word of a POSIX shell, with its single quotes
+	Raw    Filter = "raw"  // the value as it is, wherever it stands
+)
+
+// Apply returns the filtered value. It is not ok if the filter's language cannot hold the value.
+func (f Filter) Apply(value []byte) (_ []byte, ok bool) {
+	switch f {
+	case Base64:
+		return base64.StdEncoding.AppendEncode(nil, value), true
+	case JSON:
+		text, _ := json.Marshal(string(value)) // A string always encodes.
+		return text, utf8.Valid(value)
+	case YAML:
+		return appendJSON(nil, value), utf8.Valid(value)
+	case XML:
+		var text bytes.Buffer
+		_ = xml.EscapeText(&text, value) // A Buffer takes everything.
+		replacement := []byte(string(utf8.RuneError))
+		return text.Bytes(), bytes.Count(text.Bytes(), replacement) == bytes.Count(value, replacement)
+	case Shell:
+		quote := []byte("'")
+		return slices.Concat(quote, bytes.ReplaceAll(value, quote, []byte(`'"'"'`)), quote), bytes.IndexByte(value, 0) < 0
+	}
+	return value, true
+}
+
+// filtersAt is what may follow the name in secret(). It takes maxFilters bytes at most.
+var filtersAt = regexp.MustCompile(`^(?: *\| *default +("[^"$\\\r\n]*"|'[^'$\\\r\n]*'))?` +
+	`(?: *\| *(b64|json|yaml|xml|shell|sh|raw))?(?: *\| *(urlencode|file))? *\)`)
+
+const maxFilters = 1024
+
+// setFilters takes the filters from a match of filtersAt.
+func (r *Ref) setFilters(match [][]byte) {
+	if quoted := match[1]; quoted != nil {
+		r.HasDefault = true
+		r.fallback = string(quoted[1 : len(quoted)-1])
+	}
+	r.Filter = Filter(match[2])
+	if r.Filter == "shell" {
+		r.Filter = Shell
+	}
+	r.Encoded = string(match[3]) == "urlencode"
+	r.AsFile = string(match[3]) == "file"
+}
+
+// filters is their text.
+func (r Ref) filters() (text string) {
+	if r.HasDefault {
+		text = fmt.Sprintf(" | default %q", r.fallback)
+	}
+	if r.Filter != "" {
+		text += " | " + string(r.Filter)
+	}
+	if r.Encoded {
+		text += " | urlencode"
+	}
+	if r.AsFile {
+		text += " | file"
+	}
+	return text
+}
