@@ -44,21 +44,6 @@ func (c *Client) PutSetting(ctx context.Context, s dsv.Setting) (done dsv.Settin
 	return done, err
 }
 
-// ListTokens lists all tokens, without their text.
-func (c *Client) ListTokens(ctx context.Context) ([]dsv.Token, error) {
-	for all, after := []dsv.Token{}, ""; ; {
-		var page struct {
-			Tokens []dsv.Token
-			Next   string
-		}
-		_, err := c.fetch(ctx, listing("tokens", "/v1/tokens", "", &dsv.ListOptions{After: after}), &page)
-		if all = append(all, page.Tokens...); err != nil || page.Next <= after {
-			return all, err
-		}
-		after = page.Next
-	}
-}
-
 // ReshareKeepers has the root key of one node split anew for other keepers or another threshold.
 // After an error the old keepers are in force.
 func (c *Client) ReshareKeepers(ctx context.Context, k dsv.KeeperSet, sign Signer) error {

@@ -101,6 +101,8 @@ var house = []row{
 		why: "the deterministic machine: no clock, no randomness, no log, no network"},
 	{pkg: "internal/control", floor: controlFloor, only: []string{"", "internal/auth", "internal/commitlog", "internal/datastore", "internal/meta", "internal/meta/metapb", "internal/store"},
 		why: "the state machine of the control topic: deterministic, like meta"},
+	{pkg: "internal/cache", floor: snapshots, never: []string{"internal/shard", "internal/keeper", "internal/gossip", "internal/commitlog"},
+		why: "the settings in memory, kept equal to the store; holds no value, key or shard"},
 	{pkg: "internal/state", floor: snapshots, never: []string{"internal/gossip", "internal/keeper", "internal/dotenv"},
 		why: "the rows of a store, and snapshots of them; needs no running node"},
 	{pkg: "internal/config", floor: controlFloor, never: []string{"internal/store", "internal/meta", "internal/gossip"},

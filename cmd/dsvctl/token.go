@@ -203,25 +203,6 @@ func (a *app) printNewToken(id string, r auth.Request, text dsv.Secret, file str
 	})
 }
 
-func tokenList(a *app) *cobra.Command {
-	return a.remote(&cobra.Command{Use: "list", Short: "List tokens", Args: args(0, 0)},
-		func(cmd *cobra.Command, c *client.Client, _ []string) error {
-			list, err := c.ListTokens(cmd.Context())
-			if err != nil {
-				return err
-			}
-			return a.print(map[string]any{"tokens": list}, func(w io.Writer) {
-				row(w, "ID", "NAME", "PREFIXES", "VERBS", "CREATED", "BY", "EXPIRES")
-				for _, t := range list {
-					for i, p := range t.Prefixes {
-						t.Prefixes[i] = cmp.Or(p, "(all)")
-					}
-					row(w, t.ID, t.Name, strings.Join(t.Prefixes, ","), strings.Join(t.Verbs, ","), when(t.Created), t.CreatedBy, when(t.Expires))
-				}
-			})
-		})
-}
-
 func tokenRevoke(a *app) *cobra.Command {
 	return a.signed(&cobra.Command{Use: "revoke ID", Short: "Revoke a token",
 		Long: `Revoke a token. If --addr names several nodes, two must confirm the revocation,

@@ -35,5 +35,6 @@ type Coordinator interface {
 	ListPolicy(ctx context.Context, s *coordinator.Session, after string) (page dsv.Policy, next string, err error)
 	SettingScope() (dsv.SettingScope, error)
 	PutSetting(ctx context.Context, s dsv.Setting) (dsv.SettingApplied, error)
-	ListTokens(ctx context.Context, s *coordinator.Session, after string) (list []dsv.Token, next string, err error)
+	ListTokens(ctx context.Context, s *coordinator.Session, q dsv.TokenQuery) (dsv.TokenPage, error)
+	VerifyStore(ctx context.Context, s *coordinator.Session, reload uint64) (dsv.StoreReport, error)
 }

@@ -130,7 +130,7 @@ func (s *TokenSet) VerifyAdmin(id string, nowMicros int64, signed func(key []byt
 // active returns the grant of a token that exists and has not expired.
 func (s *TokenSet) active(id string, nowMicros int64) (*entry, error) {
 	g := s.grants[bucketOf(id)][id]
-	if g == nil || g.ExpiresMicros != 0 && nowMicros >= g.ExpiresMicros {
+	if g == nil || g.expired(nowMicros) {
 		return nil, errRefused
 	}
 	return g, nil

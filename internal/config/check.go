@@ -44,6 +44,7 @@ func (c *Config) check(f *Faults) {
 		checkFiles(f, "api_identity", c.APIIdentity)
 	}
 	checkKeys(f, c.Keys)
+	checkCache(f, c.Cache)
 	// The range of the buffer follows from the quorum, so a wrong quorum must be fixed first.
 	if !f.Has("quorum.n") && !f.Has("quorum.k") {
 		between(f, "repair.trigger_buffer", c.Repair.TriggerBuffer, 0, max(c.Quorum.N-c.Quorum.K, 0))
@@ -229,6 +230,16 @@ func checkKeys(f *Faults, keys KeyFiles) {
 	}
 	if keys.Log != "" && keys.Log == keys.Gossip {
 		f.Add("keys.gossip", "is the file of keys.log: the two keys must differ")
+	}
+}
+
+func checkCache(f *Faults, c CacheConfig) {
+	const longest = 30 * 24 * time.Hour
+	if c.ReloadMin != 0 {
+		between(f, "cache.reload_min", c.ReloadMin, time.Second, longest)
+	}
+	if c.ReloadMax != 0 && !f.Has("cache.reload_min") {
+		between(f, "cache.reload_max", c.ReloadMax, max(c.ReloadMin, time.Second), longest)
 	}
 }
 

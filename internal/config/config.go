@@ -25,6 +25,7 @@ type Config struct {
 	Identity    identity.Files  `yaml:"identity"`
 	APIIdentity identity.Files  `yaml:"api_identity,omitempty"`
 	Keys        KeyFiles        `yaml:"keys"`
+	Cache       CacheConfig     `yaml:"cache,omitempty"`
 	Repair      RepairConfig    `yaml:"repair,omitempty"`
 	Limits      LimitsConfig    `yaml:"limits,omitempty"`
 	Telemetry   TelemetryConfig `yaml:"telemetry,omitempty"`
@@ -147,6 +148,16 @@ type KeyFiles struct {
 	// File with the public keys of the key custodians, written by `dsvctl init`. They unseal this node when
 	// the keepers have lost its root key. Default: none; the node's data is then lost with the keepers' shares.
 	People string `yaml:"people,omitempty"`
+}
+
+// CacheConfig configures the reloads that compare the tokens and roles in a node's memory with its store.
+// Its defaults are zero values, so that the files of `dsvctl init` stay readable for earlier releases.
+type CacheConfig struct {
+	// Pause before the first reload, and after one that found a difference: 1s to 30 days. It doubles after
+	// each reload that finds none. Default: 1m.
+	ReloadMin time.Duration `yaml:"reload_min,omitempty"`
+	// Longest pause between two reloads: `reload_min` to 30 days. Default: 24h.
+	ReloadMax time.Duration `yaml:"reload_max,omitempty"`
 }
 
 // RepairConfig configures the repair of missing shards.

@@ -14,11 +14,9 @@ import (
 
 // Effect is what one record has changed. The caller publishes it once the transaction is committed.
 type Effect struct {
-	Head     meta.Head     // The position after the record.
-	Changed  bool          // The digest of the settings has changed.
-	Config   *meta.Config  // The new CONFIG, or nil.
-	Revision uint64        // The new revision of the settings, or 0.
-	Changes  []auth.Change // What changes in memory.
+	Head    meta.Head    // The position after the record.
+	Changed bool         // The digest of the settings has changed.
+	Config  *meta.Config // The new CONFIG, or nil.
 }
 
 // Apply applies the next record of the control topic. m is its decoded body, and scope names the log that it was
@@ -92,7 +90,6 @@ func (s *step) applySetting(scope string, rec commitlog.Record, m *metapb.Record
 	s.delta.toggleRevision(s.revision)
 	s.revision = uint64(rec.Offset) + 1
 	s.delta.toggleRevision(s.revision)
-	s.effect.Revision = s.revision
 	return nil
 }
 

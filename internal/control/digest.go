@@ -35,6 +35,14 @@ func (d *digest) toggleRevision(revision uint64) {
 	d.toggle(revisionPart, binary.BigEndian.AppendUint64(nil, revision))
 }
 
+// emptyDigest returns the digest of a store without a CONFIG and without settings.
+func emptyDigest() []byte {
+	var d digest
+	d.toggle(configPart, make([]byte, sha256.Size))
+	d.toggleRevision(0)
+	return d[:]
+}
+
 // addToStored toggles all parts of d in the stored digest.
 func (d *digest) addToStored(tx store.Txn) error {
 	stored, err := store.Value(tx, []byte(digestKey))
@@ -42,10 +50,7 @@ func (d *digest) addToStored(tx store.Txn) error {
 		return err
 	}
 	if stored == nil {
-		var empty digest
-		empty.toggle(configPart, make([]byte, sha256.Size))
-		empty.toggleRevision(0)
-		stored = empty[:]
+		stored = emptyDigest()
 	}
 	sum := make([]byte, len(d))
 	subtle.XORBytes(sum, stored, d[:])
@@ -57,16 +62,32 @@ var ErrDigest = errors.New("the settings do not match their digest")
 
 // VerifyDigest reads all settings, and returns ErrDigest unless they match the stored digest. A store without a
 // digest does not match.
-func VerifyDigest(tx store.Txn) error {
+func VerifyDigest(tx store.Txn) error { return verifyDigest(tx, nil, nil) }
+
+// verifyDigest compares with ifAbsent where the store has no digest. visit is that of computeDigest.
+func verifyDigest(tx store.Txn, ifAbsent []byte, visit func(auth.Change)) error {
 	stored, err := store.Value(tx, []byte(digestKey))
 	if err != nil {
 		return err
 	}
-	computed, err := computeDigest(tx, nil)
-	if err != nil || !bytes.Equal(computed[:], stored) {
+	if stored == nil {
+		stored = ifAbsent
+	}
+	computed, err := computeDigest(tx, visit)
+	if err == nil && !bytes.Equal(computed[:], stored) {
 		return ErrDigest
 	}
-	return nil
+	return asDamage(err)
+}
+
+// asDamage turns the error of an unreadable row into ErrDigest. A store that does not answer is not damaged.
+func asDamage(err error) error {
+	for _, unreadable := range []error{errRow, meta.ErrCorrupt, meta.ErrTooOld, store.ErrCorrupt} {
+		if errors.Is(err, unreadable) {
+			return ErrDigest
+		}
+	}
+	return err
 }
 
 // Unconfigured reports whether the store certainly has no digest. It gets one with the first CONFIG.

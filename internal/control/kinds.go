@@ -28,6 +28,7 @@ type kind[M proto.Message] struct {
 
 // anyKind is a kind, whatever its message.
 type anyKind interface {
+	datastore.Index
 	IDOfKey(key []byte) (string, bool)
 
 	readRow(id string, row []byte, d *digest, visit func(auth.Change)) error
@@ -69,13 +70,6 @@ func (k *kind[M]) put(s *step, m M) error {
 	if err := k.toggle(&s.delta, m); err != nil {
 		return err
 	}
-	if k.parse != nil {
-		value, err := k.parse(m)
-		if err != nil {
-			return err
-		}
-		s.effect.Changes = append(s.effect.Changes, auth.Change{Type: k.Name(), ID: k.ID(m), Value: value})
-	}
 	return k.Put(s.tx, m)
 }
 
@@ -83,9 +77,6 @@ func (k *kind[M]) put(s *step, m M) error {
 func (k *kind[M]) remove(s *step, id string) error {
 	if err := k.toggleStored(s, id); err != nil {
 		return err
-	}
-	if k.parse != nil {
-		s.effect.Changes = append(s.effect.Changes, auth.Change{Type: k.Name(), ID: id})
 	}
 	return k.Delete(s.tx, id)
 }

@@ -25,7 +25,7 @@ var pureNames = map[string][]string{
 	"fmt": {"Errorf"},
 	module: {
 		"E", "Error", "Invalid", "LogPlaces", "MicrosPerSecond", "KindConflict", "KindDenied", "KindNotFound",
-		"CodeAdministration", "CodeExists", "CodeNotFound", "CodeVersionMismatch",
+		"CodeAdministration", "CodeExists", "CodeNotFound", "CodeVersionMismatch", "ParseNamespace",
 	},
 	module + "/internal/auth": {
 		"Admin", "Change", "FromProto", "Grant", "IsID", "NewTokenSet", "Operator", "Scope", "Signed", "SignedByAny",
@@ -34,7 +34,7 @@ var pureNames = map[string][]string{
 	},
 	module + "/internal/datastore": {"Codec", "Field", "Index", "ItemRows", "NewType", "Set", "Text", "Time", "Type"},
 	module + "/internal/commitlog": {"Control", "Record"},
-	module + "/internal/store":     {"ErrNotFound", "Event", "Page", "Row", "Scan", "Txn", "Value"},
+	module + "/internal/store":     {"ErrCorrupt", "ErrNotFound", "Event", "Page", "Row", "Scan", "Txn", "Value"},
 }
 
 // All nodes must get the same rows from the same records. So the machine uses nothing impure, and nothing whose

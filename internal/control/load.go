@@ -2,20 +2,61 @@ package control
 
 import (
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/datastore"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Load returns the head of the control topic and the settings that are kept in memory.
-func Load(tx store.Txn) (meta.Head, *auth.TokenSet, error) {
-	offset, revision, err := ReadPosition(tx)
+// ReadHead returns the head of the control topic.
+func ReadHead(tx store.Txn) (meta.Head, error) {
+	offset, _, err := ReadPosition(tx)
 	if err != nil {
-		return meta.Head{}, nil, err
+		return meta.Head{}, err
 	}
-	var changes []auth.Change
-	if _, err := computeDigest(tx, func(c auth.Change) { changes = append(changes, c) }); err != nil {
-		return meta.Head{}, nil, err
+	return readHead(tx, offset)
+}
+
+// ReadSettings calls visit with each setting that is kept in memory, and returns their revision. After ErrDigest, none
+// of them may be used. Unlike VerifyDigest, it accepts a store with neither settings nor a digest.
+func ReadSettings(tx store.Txn, visit func(auth.Change)) (revision uint64, err error) {
+	_, revision, err = ReadPosition(tx)
+	if err != nil {
+		return 0, asDamage(err)
 	}
-	head, err := readHead(tx, offset)
-	return head, new(auth.TokenSet).With(revision, changes), err
+	return revision, verifyDigest(tx, emptyDigest(), visit)
+}
+
+// WatchPrefixes returns the prefixes of the rows that ReadEvent needs.
+func WatchPrefixes() [][]byte { return [][]byte{[]byte(settingsPrefix), []byte(positionKey)} }
+
+// ReadEvent returns what a commit changes in memory, and the revision after it. It returns false for a commit that
+// cannot come from Apply, which always moves the position.
+func ReadEvent(event store.Event) (revision uint64, changes []auth.Change, ok bool) {
+	add := func(c auth.Change) { changes = append(changes, c) }
+	for _, row := range event.Rows {
+		var err error
+		switch k, id := kindOf(row.Key); {
+		case string(row.Key) == positionKey:
+			_, revision, err = decodePosition(row.Value)
+			ok = true
+		case k == nil:
+		case row.Value == nil:
+			add(auth.Change{Type: k.Name(), ID: id})
+		default:
+			err = k.readRow(id, row.Value, new(digest), add)
+		}
+		if err != nil {
+			return 0, nil, false
+		}
+	}
+	return revision, changes, ok
+}
+
+// Indexes returns the indexes of all kinds of settings.
+func Indexes() []datastore.Index {
+	var indexes []datastore.Index
+	for _, k := range kinds {
+		indexes = append(indexes, k)
+	}
+	return indexes
 }

@@ -82,6 +82,10 @@ func ReadPosition(tx store.Txn) (offset int64, revision uint64, err error) {
 	if err != nil || row == nil {
 		return -1, 0, err
 	}
+	return decodePosition(row)
+}
+
+func decodePosition(row []byte) (offset int64, revision uint64, err error) {
 	if len(row) != positionSize {
 		return 0, 0, errRow
 	}

@@ -10,7 +10,7 @@ import (
 var activeTokens = &kind[*metapb.Token]{
 	Type: newType(auth.TokenType, (*metapb.Token).GetId,
 		datastore.Text("name", (*metapb.Token).GetName),
-		datastore.Set("prefix", (*metapb.Token).GetPrefixes),
+		datastore.Set("prefix", indexedPrefixes),
 		datastore.Set("verb", (*metapb.Token).GetVerbs),
 		datastore.Text("role", (*metapb.Token).GetRole),
 		datastore.Text("created_by", (*metapb.Token).GetCreatedBy),
@@ -21,6 +21,21 @@ var activeTokens = &kind[*metapb.Token]{
 	validID: auth.IsID,
 	parse:   func(t *metapb.Token) (any, error) { return auth.FromProto(t) },
 }
+
+// indexedPrefixes writes the prefix for all namespaces as people do.
+func indexedPrefixes(t *metapb.Token) []string {
+	var prefixes []string
+	for _, prefix := range t.GetPrefixes() {
+		if prefix == "" {
+			prefix = "/"
+		}
+		prefixes = append(prefixes, prefix)
+	}
+	return prefixes
+}
+
+// Tokens returns the type of the tokens that are not revoked, for queries. Only Apply may write them.
+func Tokens() *datastore.Type[*metapb.Token] { return activeTokens.Type }
 
 // revokedTokens stay for ever. Otherwise a copy of an old record, appended again, would bring a token back.
 var revokedTokens = &kind[*metapb.Token]{

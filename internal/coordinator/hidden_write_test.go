@@ -237,7 +237,7 @@ func TestALoneNodeThatAppliesNothingTellsNoNames(t *testing.T) {
 			c.RevokeToken(id)
 			hearNobody(n, 70)
 			_, err1 := n.Coord.List(ctx, n.As(token), path("K").NS, dsv.ListOptions{Limit: 9, Consistency: dsv.Local})
-			_, _, err2 := n.Coord.ListTokens(ctx, n.As(token), "")
+			_, err2 := n.Coord.ListTokens(ctx, n.As(token), dsv.TokenQuery{})
 			for i, err := range []error{err1, err2, n.Rep.VerifyAdmin(c.Admin.ID, anyKey)} {
 				if dsv.CodeOf(err) != dsv.CodeNotReady {
 					t.Errorf("%s, request %d: %v", fault, i, err)

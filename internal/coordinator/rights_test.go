@@ -70,7 +70,7 @@ func TestDeniedBeforeAnyLookup(t *testing.T) {
 					return err
 				},
 				"status": func(dsv.Path) error { _, err := n.Coord.Status(ctx, s); return err },
-				"tokens": func(dsv.Path) error { _, _, err := n.Coord.ListTokens(ctx, s, ""); return err },
+				"tokens": func(dsv.Path) error { _, err := n.Coord.ListTokens(ctx, s, dsv.TokenQuery{}); return err },
 				"namespaces": func(p dsv.Path) error {
 					_, err := n.Coord.Namespaces(ctx, s, dsv.ListOptions{Prefix: p.NS.String(), Limit: 1})
 					return err
@@ -281,9 +281,10 @@ func TestAnAdministratorCanBeDismissed(t *testing.T) {
 		for range 250 {
 			issue(auth.Request{Name: "long", Verbs: slices.Repeat([]string{"read"}, 100), Prefixes: []string{""}})
 		}
-		first, next, err := n.Coord.ListTokens(ctx, n.Session(), "")
+		page, err := n.Coord.ListTokens(ctx, n.Session(), dsv.TokenQuery{})
 		c.Must(err)
-		rest, last, err := n.Coord.ListTokens(ctx, n.Session(), next)
+		second, err := n.Coord.ListTokens(ctx, n.Session(), dsv.TokenQuery{After: page.Next})
+		first, rest, last := page.Tokens, second.Tokens, second.Next
 		if err != nil || len(first) != 200 || len(rest) != 52 || last != "" || slices.ContainsFunc(first, func(t dsv.Token) bool { return len(t.Verbs) > 20 }) {
 			t.Errorf("%d and %d tokens, then %q: %v", len(first), len(rest), last, err)
 		}

@@ -1,21 +1,15 @@
 package coordinator
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/store"
 )
 
 // SettingScope returns what settings have to be signed for. It needs no token, as all tokens may be lost.
@@ -85,34 +79,4 @@ func (c *Coordinator) hasSettings(ctx context.Context, m dsv.NodeID, revision ui
 		}
 	}
 	return false
-}
-
-// tokenPage is how many tokens one answer has. With the longest prefixes these take 7 MB.
-const tokenPage = 200
-
-// ListTokens lists one page of the tokens whose ids are greater than after, without their text.
-// next is the after of the next page, "" on the last.
-func (c *Coordinator) ListTokens(_ context.Context, s *Session, after string) (list []dsv.Token, next string, err error) {
-	if err := cmp.Or(s.Authorize(OnCluster()), c.rep.CheckIsolation()); err != nil {
-		return nil, "", err
-	}
-	ids := c.rep.Tokens().IDs(after)
-	if len(ids) > tokenPage {
-		ids = ids[:tokenPage]
-		next = ids[tokenPage-1]
-	}
-	list = []dsv.Token{}
-	err = c.rep.View(func(tx store.Txn) error {
-		for _, id := range ids {
-			t, err := control.Token(tx, id)
-			if err = cmp.Or(err, s.Reserve(4*proto.Size(t))); err != nil {
-				return err
-			}
-			if len(t.GetVerbs()) > 0 { // else it was revoked just now
-				list = append(list, auth.Describe(t))
-			}
-		}
-		return nil
-	})
-	return list, next, err
 }

@@ -5,8 +5,7 @@ import (
 	"math"
 )
 
-// Field is an indexed property of the items of one type. Its values become parts of keys, so the type must bound
-// their length.
+// Field is an indexed property of the items of one type.
 type Field[T any] struct {
 	name   string
 	shape  shape

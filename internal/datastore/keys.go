@@ -36,7 +36,10 @@ func (t *Type[T]) valuePrefix(field, value string) string {
 	return t.index + field + separator + escaper.Replace(value)
 }
 
+// indexKey cuts a long value, so that every store takes the key. What is left is longer than any value of a condition,
+// so no answer changes.
 func (t *Type[T]) indexKey(field, value, id string) string {
+	value = value[:min(len(value), MaxValue+1)]
 	return t.valuePrefix(field, value) + separator + id
 }
 

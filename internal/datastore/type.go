@@ -138,7 +138,11 @@ func (t *Type[T]) replaceIndexRows(tx store.Txn, id string, keys []string) error
 			return err
 		}
 	}
-	for _, key := range without(keys, old) {
+	return putIndexRows(tx, without(keys, old))
+}
+
+func putIndexRows(tx store.Txn, keys []string) error {
+	for _, key := range keys {
 		if err := tx.Put([]byte(key), nil); err != nil {
 			return err
 		}

@@ -48,6 +48,11 @@ var (
 	NotJoined = define("not-joined", Degraded, "runbooks/node-sealed", ClosesAuthenticate)
 	// TokensStale means that other nodes have applied a change of the tokens that this node cannot read.
 	TokensStale = define("tokens-stale", Degraded, "runbooks/node-lagging", ClosesAuthenticate)
+	// CacheStale means that the settings cache has not heard from its store for too long.
+	CacheStale = define("cache-stale", Degraded, "runbooks/cache-drift", ClosesAuthenticate)
+	// CacheDrift means that a recent reload found the settings cache or an index to differ from the store. Its cause
+	// is in words that follow the node's name.
+	CacheDrift = define("cache-drift", Warning, "runbooks/cache-drift", noEffect)
 	// TokensUnread means that the node has not read the control topic to its end since its start. Known tokens
 	// pass, but an unknown token may be a new one.
 	TokensUnread = define("tokens-unread", Notice, "runbooks/node-lagging", noEffect)

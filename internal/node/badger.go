@@ -40,17 +40,7 @@ var errUnpatched = errors.New("runs a Badger that is not patched, and can lose d
 // hasUnpatchedStore reports whether the node is to warn about its Badger. The patch concerns only disks.
 func (n *Node) hasUnpatchedStore() bool { return n.world.UnpatchedBadger && !n.world.Memory }
 
-// addUnpatchedWarning makes the status of other nodes, of any version, show errUnpatched for the sender of info.
-//
-// It cannot use info.Warning, which also means that the node might not start again and so must not be stopped: that
-// would block the very upgrade that fixes the matter. info.Displaced is only shown, but instead of info.Warning. So
-// the text that would have been shown stays in front.
+// addUnpatchedWarning makes the status of other nodes show errUnpatched for the sender of info.
 func addUnpatchedWarning(info *wire.Info) {
-	warning := health.BadgerUnpatched.Because(errUnpatched).Error()
-	shown := cmp.Or(info.Displaced, info.Warning)
-	if shown == "" {
-		info.Displaced = warning
-		return
-	}
-	info.Displaced = shown + ". It also " + warning
+	addWarning(info, health.BadgerUnpatched.Because(errUnpatched))
 }

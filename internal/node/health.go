@@ -136,10 +136,22 @@ func (n *Node) findings() []*health.Finding {
 	if f := n.startObstacle(); f != nil {
 		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
 	}
+	if f := n.cacheDrift(); f != nil {
+		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
+	}
 	if n.hasUnpatchedStore() {
 		found = append(found, health.BadgerUnpatched.Newf("%s %w", n.cfg.Node.ID, errUnpatched))
 	}
 	return found
+}
+
+// cacheDrift returns the finding about a recent difference between the settings cache and the store, or nil.
+func (n *Node) cacheDrift() *health.Finding {
+	o := n.opened.Load()
+	if o == nil {
+		return nil
+	}
+	return o.rep.Health().Find(health.CacheDrift)
 }
 
 // settled reports whether this node may call itself whole: it has compared its state with the others, and is not

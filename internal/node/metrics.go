@@ -42,6 +42,7 @@ func (n *Node) metrics(add api.AddMetric) {
 	count("dsv_settings_revision",
 		"How far this node has applied the changes of tokens. Nodes differ only while one is behind.",
 		int64(o.rep.Tokens().Revision()))
+	addCacheMetrics(add, o.rep.Cache())
 
 	count("dsv_shards", "Shards that this node has.", stats.Shards)
 	count("dsv_missing_shards", "Versions whose shard this node should have and has not.", stats.Missing)

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"cmp"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/health"
@@ -28,6 +30,9 @@ func (n *Node) describe(info *wire.Info) {
 	if n.hasUnpatchedStore() {
 		addUnpatchedWarning(info)
 	}
+	if f := n.cacheDrift(); f != nil {
+		addWarning(info, f)
+	}
 
 	o := n.opened.Load()
 	if o == nil {
@@ -37,6 +42,21 @@ func (n *Node) describe(info *wire.Info) {
 	info.Unreadable = o.repair.Unreadable()
 	// A node that hears too few others does not know what it lacks, so it must also be current.
 	info.Whole = info.Whole && o.rep.Current() && n.settled()
+}
+
+// addWarning makes the status of other nodes, of any version, show a finding for the sender of info. The cause must be
+// in words that follow the node's name.
+//
+// It cannot use info.Warning, which also means that the node might not start again and so must not be stopped: that
+// would block the very restart that fixes the matter. info.Displaced is only shown, but instead of info.Warning. So
+// the text that would have been shown stays in front.
+func addWarning(info *wire.Info, f *health.Finding) {
+	shown := cmp.Or(info.Displaced, info.Warning)
+	if shown == "" {
+		info.Displaced = f.Error()
+		return
+	}
+	info.Displaced = shown + ". It also " + f.Error()
 }
 
 // probe implements status.Probe.

@@ -124,6 +124,8 @@ func (n *Node) openReplica(ctx context.Context, o *opened) error {
 		Incarnation: n.inc,
 		StagedBytes: int64(n.cfg.Limits.StagedBytes),
 		KeepLog:     n.cfg.Log.Keep,
+		ReloadMin:   n.cfg.Cache.ReloadMin,
+		ReloadMax:   n.cfg.Cache.ReloadMax,
 		Logger:      n.log,
 		Room:        n.dir.hasRoom,
 		Hangs:       o.store.Hangs,

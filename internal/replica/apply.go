@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/health"
@@ -61,9 +60,7 @@ type applied struct {
 	events   []Event
 	fatal    error // stops the replica once the rest is published
 
-	settings bool   // the settings have changed
-	revision uint64 // of the settings, or 0 if it stays
-	changes  []auth.Change
+	settings bool // the settings have changed
 }
 
 // run applies the log until ctx ends or the replica fails. It does not wait for the disk, except after a setting. So
@@ -230,7 +227,8 @@ func (a *applier) applyTxn(ctx context.Context, records []entry) (*applied, erro
 	}
 	commit := tx.CommitNoSync
 	if out.settings {
-		commit = tx.Commit // A node that starts without the log must know what was revoked.
+		// This waits for the disk, because a node that starts without the log must know what was revoked.
+		commit = func() error { return a.parts.cache.Commit(ctx, tx) }
 	}
 	for p, rec := range newest {
 		topic := a.log.TopicID(p)
@@ -289,8 +287,6 @@ func (a *applier) applySetting(tx store.Txn, rec entry, out *applied) error {
 	}
 	out.heads = append(out.heads, setting.Head)
 	out.settings = out.settings || setting.Changed
-	out.revision = cmp.Or(setting.Revision, out.revision)
-	out.changes = append(out.changes, setting.Changes...)
 	return nil
 }
 
@@ -384,9 +380,6 @@ func (a *applier) publish(out *applied) {
 	a.shards.publish(&out.shards)
 	for _, p := range out.newRanks {
 		a.parts.part(p).newRank.Store(true)
-	}
-	if out.revision > 0 {
-		a.parts.tokens.Store(a.parts.Tokens().With(out.revision, out.changes))
 	}
 
 	// The stores come first, then the CONFIGs, then the heads. ownerTracker.poll reads them in reverse order.

@@ -45,6 +45,8 @@ func (r *Replica) registerDetectors(cfg Config) {
 	r.registerIf(health.ReadsOldLog, r.readsOldLog, errLeftBehind)
 	r.registerIf(health.NotJoined, r.hearsNoRevocations, errNotJoinedYet)
 	r.registerIf(health.TokensStale, r.tokensStale, errTokensStale)
+	r.registerIf(health.CacheStale, r.cacheStale, errCacheStale)
+	h.Register(r.detectDrift, health.CacheDrift)
 	r.registerIf(health.TokensUnread, func() bool { return !r.control.complete.Load() }, errTokensUnread)
 
 	// The log.

@@ -5,11 +5,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cache"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
@@ -32,7 +32,7 @@ type partitions struct {
 	data    []*part // by id
 	control *part
 	all     []*part // the control topic, and then data
-	tokens  atomic.Pointer[auth.TokenSet]
+	cache   *cache.Cache
 }
 
 func newPartitions(e *env, count int, life *lifecycle, monitor *health.Monitor) *partitions {
@@ -60,7 +60,7 @@ func (ps *partitions) PartitionOf(ns dsv.Namespace) dsv.Partition {
 }
 
 // Tokens returns the active tokens.
-func (ps *partitions) Tokens() *auth.TokenSet { return ps.tokens.Load() }
+func (ps *partitions) Tokens() *auth.TokenSet { return ps.cache.Settings() }
 
 // Head returns the position and the clocks of a partition.
 func (ps *partitions) Head(p dsv.Partition) meta.Head { return ps.part(p).headNow() }

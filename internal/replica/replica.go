@@ -36,6 +36,8 @@ type Config struct {
 	StagedBytes int64
 	// KeepLog is how long records stay in the log at least. With 0, this node deletes none.
 	KeepLog time.Duration
+	// ReloadMin and ReloadMax bound the pause between reloads of the settings cache. With 0 they have its defaults.
+	ReloadMin, ReloadMax time.Duration
 
 	// Clean means that the store is new or was closed cleanly. Otherwise it gets a new id, and all its rows are
 	// checked.
@@ -117,6 +119,10 @@ func New(cfg Config) (*Replica, error) {
 	if err := r.View(r.load); err != nil {
 		return nil, err
 	}
+	if err := r.openCache(cfg); err != nil {
+		r.Close()
+		return nil, err
+	}
 	r.applier.announceConfig()
 	return r, nil
 }
@@ -166,7 +172,7 @@ func (r *Replica) assemble(cfg Config) {
 	}
 }
 
-// load reads into memory what is needed often: CONFIGs, heads, stores, tokens and counters.
+// load reads into memory what is needed often: CONFIGs, heads, stores and counters.
 func (r *Replica) load(tx store.Txn) error {
 	for _, p := range r.all {
 		conf, ok, err := meta.ReadConfig(tx, p.id)
@@ -189,11 +195,10 @@ func (r *Replica) load(tx store.Txn) error {
 	if !state.Absent(tx, state.LeftKey(r.env.log.Generation())) {
 		r.env.log.Leave()
 	}
-	head, tokens, err := control.Load(tx)
+	head, err := control.ReadHead(tx)
 	if err != nil {
 		return err
 	}
-	r.tokens.Store(tokens)
 	r.control.setHead(head)
 	return r.shards.load(tx)
 }
@@ -229,6 +234,7 @@ func (r *Replica) Start(from map[dsv.Partition]commitlog.Cursor, ask Ask) error 
 		r.settleLoop,
 		r.scrubber.run,
 		r.verifyLoop,
+		r.cacheLoop,
 		r.shards.noteMissingLoop,
 		r.checkpointer.run,
 		func(ctx context.Context) { r.owners.run(ctx, ask) },

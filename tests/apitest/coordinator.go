@@ -327,12 +327,25 @@ func (c *Coordinator) PutSetting(_ context.Context, s dsv.Setting) (dsv.SettingA
 	return dsv.SettingApplied{Missing: []dsv.NodeID{}}, err
 }
 
-func (c *Coordinator) ListTokens(context.Context, *coordinator.Session, string) ([]dsv.Token, string, error) {
+func (c *Coordinator) ListTokens(context.Context, *coordinator.Session, dsv.TokenQuery) (dsv.TokenPage, error) {
 	err := c.enter("token list")
 	defer c.mu.Unlock()
 	out := []dsv.Token{}
 	for _, id := range slices.Sorted(maps.Keys(c.tokens)) {
 		out = append(out, auth.Describe(c.tokens[id]))
 	}
-	return out, "", err
+	return dsv.TokenPage{Tokens: out}, err
+}
+
+// VerifyStore needs two requests, as a long reload does, and finds one difference.
+func (c *Coordinator) VerifyStore(_ context.Context, _ *coordinator.Session, reload uint64) (dsv.StoreReport, error) {
+	err := c.enter("store verify")
+	defer c.mu.Unlock()
+	report := dsv.StoreReport{Node: c.state.Node, Reload: 7}
+	if reload == report.Reload {
+		report.Done = true
+		report.Differences = 1
+		report.Drift = []dsv.Drift{{Kind: dsv.DriftExtra, Type: auth.TokenType, ID: "0123456789abcdef"}}
+	}
+	return report, err
 }

@@ -12,7 +12,11 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 )
 
-// parseQuery parses a request's query strictly: it may have only the allowed parameters, each once.
+// repeatable lists the parameters that a query may have more than once.
+var repeatable = []string{"where"}
+
+// parseQuery parses a request's query strictly: it may have only the allowed parameters, each once unless it is
+// repeatable.
 func parseQuery(r *http.Request, allowed []string) (url.Values, error) {
 	v, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
@@ -22,7 +26,7 @@ func parseQuery(r *http.Request, allowed []string) (url.Values, error) {
 		if !slices.Contains(allowed, name) {
 			return nil, dsv.Invalid(clip(strings.ToValidUTF8(name, "?")), "is no parameter of this call")
 		}
-		if len(values) > 1 {
+		if len(values) > 1 && !slices.Contains(repeatable, name) {
 			return nil, dsv.Invalid(name, "is given twice")
 		}
 	}
@@ -36,6 +40,18 @@ func (c call) boolParam(name string) (bool, error) {
 		return false, dsv.Invalid(name, "must be true or false")
 	}
 	return v == "true", nil
+}
+
+// limitParam is the parameter limit, 0 where it is absent.
+func (c call) limitParam(most int) (int, error) {
+	if !c.query.Has("limit") {
+		return 0, nil
+	}
+	limit, err := strconv.Atoi(c.query.Get("limit"))
+	if err != nil || limit < 1 || limit > most {
+		return 0, dsv.Invalid("limit", "must be a whole number from 1 to "+strconv.Itoa(most))
+	}
+	return limit, nil
 }
 
 // readOptions reads which version of a secret is asked for.
@@ -139,11 +155,9 @@ func listOptions[T any](c call, prefix string, parse func(string) (T, error)) (o
 			return o, dsv.Invalid(name, dsv.AsError(err).Detail)
 		}
 	}
-	if v.Has("limit") {
-		o.Limit, err = strconv.Atoi(v.Get("limit"))
-		if err != nil || o.Limit < 1 || o.Limit > dsv.MaxList {
-			return o, dsv.Invalid("limit", "must be a whole number from 1 to 1000")
-		}
+	o.Limit, err = c.limitParam(dsv.MaxList)
+	if err != nil {
+		return o, err
 	}
 	o.Deleted, err = c.boolParam("deleted")
 	if err != nil {

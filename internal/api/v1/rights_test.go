@@ -25,6 +25,7 @@ func TestRightsOfEachRoute(t *testing.T) {
 	}{
 		{"GET /metrics", "", auth.Observe, true, 200},
 		{"GET /v1/cluster", "", auth.Observe, true, 200},
+		{"POST /v1/store/verify", "", auth.Observe, true, 200},
 		{"GET /v1/tokens", "", auth.Observe, true, 200},
 		{"GET /v1/operations/" + operation, "", 0, true, 200},
 		{"GET /v1/ns", "", auth.List, true, 200},

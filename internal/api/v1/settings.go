@@ -4,12 +4,6 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// listTokens is GET /v1/tokens.
-func (c call) listTokens() error {
-	list, next, err := c.Coord.ListTokens(c.Context(), c.Session, c.query.Get("after"))
-	return c.reply(map[string]any{"tokens": list, "next": next}, err)
-}
-
 // settingScope is GET /v1/settings.
 func (c call) settingScope() error { return c.reply(c.Coord.SettingScope()) }
 

@@ -42,7 +42,11 @@ func (Protocol) Routes() []api.Route {
 		{Method: post, Pattern: "/v1/keys/rotate", Guard: api.Signed, Write: true, Handle: handler(call.rotate)},
 
 		// Tokens and other settings.
-		{Method: get, Pattern: "/v1/tokens", Guard: api.Observe, Handle: handler(call.listTokens, "after")},
+		{
+			Method: get, Pattern: "/v1/tokens", Guard: api.Observe,
+			Handle: handler(call.listTokens, "where", "after", "limit", "count"),
+		},
+		{Method: post, Pattern: "/v1/store/verify", Guard: api.Observe, Handle: handler(call.verifyStore, "reload")},
 		{Method: get, Pattern: "/v1/policy", Guard: api.Observe, Handle: handler(call.listPolicy, "after")},
 		{Method: get, Pattern: "/v1/whoami", Guard: api.Authenticated, Handle: handler(call.whoami)},
 		{Method: get, Pattern: "/v1/settings", Guard: api.Signed, Handle: handler(call.settingScope)},

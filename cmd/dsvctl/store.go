@@ -1,0 +1,88 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+)
+
+func storeCommand(a *app) *cobra.Command {
+	return group("store", "Check the stores of nodes", a.remote(&cobra.Command{
+		Use: "verify [NODE]", Short: "Compare the tokens and roles in memory with the store", Args: args(0, 1),
+		Long: `Have one node, or each in turn, read all tokens and other settings from its store
+now, and compare them with its memory and its indexes. A node mends what differs.
+If the store itself is damaged, the node takes nothing from it, and exits.
+
+The token needs the verb observe. The exit code is 6 if a node found a difference
+or was not verified.`,
+		Example: "  dsvctl store verify\n  dsvctl store verify n3",
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		if len(list) == 1 {
+			m, err := memberStatus(cmd.Context(), c, list[0])
+			if err != nil {
+				return err
+			}
+			return a.verifyStores(cmd.Context(), m)
+		}
+		s, err := c.Status(cmd.Context())
+		if err != nil {
+			return err
+		}
+		return a.verifyStores(cmd.Context(), s.Members...)
+	}))
+}
+
+// verification is the report of one node, or why there is none.
+type verification struct {
+	dsv.StoreReport
+	Error string `json:"error,omitempty"`
+}
+
+func (a *app) verifyStores(ctx context.Context, members ...dsv.MemberStatus) error {
+	var all []verification
+	var exit error
+	for _, m := range members {
+		var v verification
+		c, _, err := a.clientOf(ctx, m)
+		if err == nil {
+			v.StoreReport, err = c.VerifyStore(ctx)
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		v.Node = m.Node
+		if err != nil {
+			v.Error = err.Error()
+		}
+		if err != nil || v.Differences > 0 {
+			exit = exitError(exitDegraded)
+		}
+		all = append(all, v)
+	}
+	return cmp.Or(a.print(map[string]any{"nodes": all}, func(w io.Writer) { verificationTable(w, all) }), exit)
+}
+
+func verificationTable(w io.Writer, all []verification) {
+	row(w, "NODE", "SETTINGS", "TOOK", "NEXT", "RESULT")
+	for _, v := range all {
+		if v.Error != "" {
+			row(w, string(v.Node), "-", "-", "-", "not verified: "+v.Error)
+			continue
+		}
+		result := "ok"
+		if v.Differences > 0 {
+			result = fmt.Sprintf("%d mended: see docs/runbooks/cache-drift.md", v.Differences)
+		}
+		row(w, string(v.Node), strconv.Itoa(v.Settings), fmt.Sprintf("%.1fms", v.Took), when(v.Next), result)
+		for _, d := range v.Drift {
+			row(w, "", "", "", "", fmt.Sprintf("%s: %s %s", d.Kind, d.Type, d.ID))
+		}
+	}
+}

@@ -1,0 +1,28 @@
+package v1
+
+import (
+	"strconv"
+
+	"github.com/dsvault/dsv"
+)
+
+// listTokens is GET /v1/tokens.
+func (c call) listTokens() (err error) {
+	q := dsv.TokenQuery{Where: c.query["where"], After: c.query.Get("after")}
+	if q.Limit, err = c.limitParam(dsv.MaxTokenPage); err != nil {
+		return err
+	}
+	if q.Count, err = c.boolParam("count"); err != nil {
+		return err
+	}
+	return c.reply(c.Coord.ListTokens(c.Context(), c.Session, q))
+}
+
+// verifyStore is POST /v1/store/verify.
+func (c call) verifyStore() error {
+	reload, err := strconv.ParseUint(c.query.Get("reload"), 10, 64)
+	if err != nil && c.query.Has("reload") {
+		return dsv.Invalid("reload", "must be the number from an earlier answer")
+	}
+	return c.reply(c.Coord.VerifyStore(c.Context(), c.Session, reload))
+}
