@@ -59,7 +59,7 @@ const (
 // house is the table of design: floors, and a reason per row.
 var house = []row{
 	{pkg: "", floor: ground, why: "the words of the system; imports nothing of DSV, does no I/O"},
-	{pkg: "internal/wire", floor: ground, users: []string{"internal/gossip", "internal/state", "internal/replica", "internal/peer", "internal/status", "internal/node"},
+	{pkg: "internal/wire", floor: ground, users: []string{"internal/audit", "internal/audit/query", "internal/gossip", "internal/state", "internal/replica", "internal/peer", "internal/status", "internal/node"},
 		why: "generated messages between nodes: data, so leaves may use it too"},
 
 	{pkg: "client", floor: leaf, why: "Go client of the HTTP API: what an outside program may import, so words only"},
@@ -107,6 +107,12 @@ var house = []row{
 		why: "the rows of a store, and snapshots of them; needs no running node"},
 	{pkg: "internal/config", floor: controlFloor, never: []string{"internal/store", "internal/meta", "internal/gossip"},
 		why: "reads and checks configuration files; dsvctl init writes them without linking a node"},
+	{pkg: "internal/audit/auditpb", floor: leaf, outside: []string{"google.golang.org/protobuf"}, why: "generated data: audit records, and the questions about them"},
+	{pkg: "internal/audit/chain", floor: leaf, why: "sealed bytes in a hash chain, in a ring of files: knows nothing of what they say"},
+	{pkg: "internal/audit", floor: machine, never: []string{"internal/store", "internal/commitlog", "internal/shard", "internal/keeper"},
+		why: "one node's audit log: it waits for no store and no Kafka, and sees no shard"},
+	{pkg: "internal/audit/query", floor: controlFloor, never: []string{"internal/store", "internal/commitlog", "internal/audit/chain"},
+		why: "joins what all members say of their audit logs, and reads no file"},
 	{pkg: "internal/health", floor: leaf, why: "what can be wrong, and which requests it stops; knows no part of a node"},
 	{pkg: "internal/version", floor: ground, why: "the version of this build, which both programs print"},
 	{pkg: "internal/status", floor: reports, never: []string{"internal/gossip", "internal/keeper", "internal/identity", "internal/txn"},

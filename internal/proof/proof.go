@@ -34,6 +34,7 @@ const (
 	Caller  Label = "caller"  // the token's key: token id, store id of the receiver
 	Command Label = "command" // an administrator's or operator's key: store id of the receiver, 32 bytes of the exporter, the command
 	Answer  Label = "answer"  // the member's key: the fields of the operator's Command that it answers on this connection
+	Audit   Label = "audit"   // the member's key: node, chain id, run id, sequence number, hash, time
 )
 
 // Sign signs fields of a cluster.

@@ -1,0 +1,236 @@
+package dsv
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// AuditOp says what an event of the audit log is about. Later versions may add operations.
+type AuditOp string
+
+// The operations of the audit log.
+const (
+	AuditRead      AuditOp = "read"     // of a value
+	AuditCompare   AuditOp = "compare"  // a write fetched the value to see whether it changes; the caller did not get it
+	AuditMetadata  AuditOp = "metadata" // a look at a secret or its history, without a value
+	AuditList      AuditOp = "list"
+	AuditWatch     AuditOp = "watch"
+	AuditCreate    AuditOp = "create"
+	AuditUpdate    AuditOp = "update"
+	AuditPut       AuditOp = "put"
+	AuditDelete    AuditOp = "delete"
+	AuditUndelete  AuditOp = "undelete"
+	AuditDestroy   AuditOp = "destroy"
+	AuditPurge     AuditOp = "purge"
+	AuditImport    AuditOp = "import"
+	AuditConfigure AuditOp = "configure" // a change of labels or limits
+	AuditLogin     AuditOp = "login"
+	AuditAdmin     AuditOp = "admin"   // a signed setting or command
+	AuditQuery     AuditOp = "audit"   // a read of the audit log
+	AuditBackup    AuditOp = "backup"  // a node gave a backup
+	AuditRepair    AuditOp = "repair"  // a node gave parts with which another repairs its shards
+	AuditUnseal    AuditOp = "unseal"  // a key custodian gave a share
+	AuditStart     AuditOp = "start"   // a node began to record
+	AuditStop      AuditOp = "stop"    // a node stopped in good order
+	AuditRequest   AuditOp = "request" // any other request; the detail names its route
+)
+
+// AuditOps returns all operations that this version records.
+func AuditOps() []AuditOp {
+	return []AuditOp{
+		AuditRead, AuditCompare, AuditMetadata, AuditList, AuditWatch,
+		AuditCreate, AuditUpdate, AuditPut, AuditDelete, AuditUndelete, AuditDestroy,
+		AuditPurge, AuditImport, AuditConfigure,
+		AuditLogin, AuditAdmin, AuditQuery, AuditBackup, AuditRepair, AuditUnseal, AuditStart, AuditStop, AuditRequest,
+	}
+}
+
+// The outcome of an event is AuditOK, AuditSuperseded or the [Code] of an error.
+const (
+	AuditOK = "ok"
+	// AuditSuperseded means that the gateway fetched shards of a version, and then learned of a newer one.
+	AuditSuperseded = "superseded"
+	// AuditFailed is for filters only. It matches every outcome but AuditOK.
+	AuditFailed = "failed"
+)
+
+// The marks of a read that only its holders tell of.
+const (
+	// AuditUnreported means that the gateway answered the query, and has no record of the fetch.
+	AuditUnreported = "unreported"
+	// AuditGatewaySilent means that the gateway did not answer the query, or is no longer a member.
+	AuditGatewaySilent = "gateway_silent"
+)
+
+// AuditFilter selects events. The zero filter selects all that the caller may see.
+type AuditFilter struct {
+	Namespace string // this namespace and those below it; with Key, only this one
+	Key       string // needs Namespace
+	Caller    string // an id such as "token:0123456789abcdef", or the name of a token or login
+	Operation AuditOp
+	Outcome   string
+	Since     time.Time // counts from the beginning of its minute, since repetitions are folded
+	Until     time.Time // exclusive
+}
+
+// Check returns a KindInvalid error if the filter is malformed.
+func (f AuditFilter) Check() error {
+	if f.Namespace != "" || f.Key != "" {
+		if _, err := ParseNamespace(f.Namespace); err != nil {
+			return err
+		}
+	}
+	if f.Key != "" {
+		if _, err := ParseKey(f.Key); err != nil {
+			return err
+		}
+	}
+	switch {
+	case len(f.Caller) > 256 || strings.ToValidUTF8(f.Caller, "") != f.Caller:
+		return Invalid("caller", "must be UTF-8 text of at most 256 bytes")
+	case f.Operation != "" && !slices.Contains(AuditOps(), f.Operation):
+		var names []string
+		for _, op := range AuditOps() {
+			names = append(names, string(op))
+		}
+		return Invalid("operation", "must be one of "+strings.Join(names, ", "))
+	case len(f.Outcome) > 64 || strings.Trim(f.Outcome, "abcdefghijklmnopqrstuvwxyz_") != "":
+		return Invalid("outcome", "must be ok, failed, or an error code such as denied")
+	case !f.Until.IsZero() && !f.Since.Before(f.Until):
+		return Invalid("until", "must be later than since")
+	}
+	return nil
+}
+
+// AuditFacts are the fields that events and records have in common.
+type AuditFacts struct {
+	Time       Time    `json:"time"`  // of the first occurrence
+	Last       Time    `json:"last"`  // of the last one, which is in the same minute
+	Count      uint64  `json:"count"` // of occurrences
+	Operation  AuditOp `json:"operation"`
+	Outcome    string  `json:"outcome"`
+	Caller     string  `json:"caller,omitempty"` // empty if nobody was authenticated
+	CallerName string  `json:"caller_name,omitempty"`
+	Namespace  string  `json:"namespace,omitempty"`
+	Key        string  `json:"key,omitempty"`
+	Version    uint64  `json:"version,omitempty"`
+	Gateway    NodeID  `json:"gateway"`
+	Address    string  `json:"address,omitempty"`    // of the client, as the gateway saw it
+	RequestID  string  `json:"request_id,omitempty"` // of the first occurrence
+	Detail     string  `json:"detail,omitempty"`
+	// Summed means that the caller was over its budget, so only a count was kept. It may concern any secret of
+	// Namespace, or without a namespace any secret at all.
+	Summed bool `json:"summed,omitempty"`
+}
+
+// AuditEvent is what the records of all nodes say of one action and its repetitions within a minute.
+type AuditEvent struct {
+	AuditFacts
+	Holders []NodeID `json:"holders,omitempty"` // that gave a shard
+	Mark    string   `json:"mark,omitempty"`    // AuditUnreported or AuditGatewaySilent
+}
+
+// AuditCoverage says what an answer may lack.
+type AuditCoverage struct {
+	Silent  []NodeID `json:"silent"`  // members that did not answer
+	Damaged []NodeID `json:"damaged"` // members that could not read some of their records
+	// CompleteSince is the time from which on all members have all their records. It is zero if one is silent or
+	// damaged.
+	CompleteSince Time `json:"complete_since"`
+	// ReadsCompleteSince is the time from which on fewer than k members lack records, so that every read of a value
+	// shows. It is zero if there is no such time.
+	ReadsCompleteSince Time `json:"reads_complete_since"`
+}
+
+// AuditEvents is one page of events, the newest first. A page may be short, or empty, and still have a next one.
+type AuditEvents struct {
+	Events []AuditEvent `json:"events"`
+	Next   string       `json:"next,omitempty"` // continues the list; empty on the last page
+	AuditCoverage
+}
+
+// AuditGrouping says what one [AuditUse] sums up.
+type AuditGrouping string
+
+// The groupings.
+const (
+	AuditByCaller AuditGrouping = "caller" // the reads of one version by one caller
+	AuditBySecret AuditGrouping = "secret" // all reads of one secret
+)
+
+// AuditUse sums up reads of a value.
+type AuditUse struct {
+	Namespace  string `json:"namespace,omitempty"`
+	Key        string `json:"key,omitempty"`
+	Version    uint64 `json:"version,omitempty"`
+	State      string `json:"state,omitempty"` // of that version now, such as VersionCurrent; empty if unknown
+	Caller     string `json:"caller,omitempty"`
+	CallerName string `json:"caller_name,omitempty"`
+	First      Time   `json:"first"`
+	Last       Time   `json:"last"`
+	Count      uint64 `json:"count"`
+	Summed     bool   `json:"summed,omitempty"` // see AuditFacts
+	Mark       string `json:"mark,omitempty"`   // see AuditEvent
+}
+
+// AuditReads says who has read what, sorted by secret, version and caller.
+type AuditReads struct {
+	Reads []AuditUse `json:"reads"`
+	AuditCoverage
+}
+
+// The roles in which a node makes a record.
+const (
+	AuditGateway = "gateway" // it served the request
+	AuditHolder  = "holder"  // it gave a shard to the gateway
+)
+
+// AuditRecord is one record of one node. A read has one of its gateway, and one of each holder that gave a shard.
+type AuditRecord struct {
+	ID       string `json:"id"` // the same in every export, and unique
+	Node     NodeID `json:"node"`
+	Sequence uint64 `json:"sequence"` // in the node's chain
+	Role     string `json:"role"`
+	Repeats  uint64 `json:"repeats,omitempty"` // the sequence of the record whose further occurrences this one counts
+	AuditFacts
+}
+
+// AuditRecords is one page of an export.
+type AuditRecords struct {
+	Records []AuditRecord  `json:"records"`
+	Cursor  string         `json:"cursor"` // continues the export, at any node and at any later time
+	More    bool           `json:"more"`   // further records are waiting
+	Silent  []NodeID       `json:"silent"` // members whose records will follow when they answer
+	Gaps    []AuditProblem `json:"gaps"`   // records that were lost before they could be exported
+}
+
+// The kinds of an [AuditProblem].
+const (
+	AuditChanged = "changed" // records are not as they were written
+	AuditLost    = "lost"    // records that are younger than audit.keep are gone
+	AuditEnded   = "ended"   // the node no longer has the chain, or is no longer a member
+	AuditSilent  = "silent"  // the node did not answer
+)
+
+// AuditProblem is one thing that is wrong with a node's records.
+type AuditProblem struct {
+	Node   NodeID `json:"node"`
+	Kind   string `json:"kind"`
+	Time   Time   `json:"time"` // of the newest record that is known to be concerned; zero if unknown
+	Detail string `json:"detail"`
+}
+
+// AuditChain is the result of verifying the records of one node.
+type AuditChain struct {
+	Node      NodeID         `json:"node"`
+	Records   uint64         `json:"records"`   // that were read
+	Since     Time           `json:"since"`     // from when on the node has kept its records
+	Witnesses []NodeID       `json:"witnesses"` // members that keep a head which matches the chain
+	Problems  []AuditProblem `json:"problems"`
+}
+
+// AuditChains has the chain of each member, and of each former member whose heads are still kept.
+type AuditChains struct {
+	Chains []AuditChain `json:"chains"`
+}

@@ -1,0 +1,126 @@
+package audit
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit/auditpb"
+	"github.com/dsvault/dsv/internal/audit/chain"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+const (
+	// MaxElements bounds the repeated fields of a question or an answer.
+	MaxElements = 100_000
+	// maxAnswerBytes is the size at which an answer takes no further segment or record.
+	maxAnswerBytes = 2 << 20
+	// timeSlice is how long a node scans before it answers with what it has, and says where to go on.
+	timeSlice = time.Second
+)
+
+var errNoChain = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node cannot open its audit log")
+
+// Answer answers a question about this node's records, for a caller who may see those in scope.
+func (l *Log) Answer(ctx context.Context, cluster Cluster, scope Scope, q *auditpb.Request) (*auditpb.Response, error) {
+	needsAll := q.GetCheck() != nil || q.GetWitnessed() != nil
+	if len(scope) == 0 && q.GetOwnHead() == nil || needsAll && !scope.All() {
+		return nil, auth.ErrDenied
+	}
+	if l == nil || l.writer.chain.Load() == nil {
+		return nil, errNoChain
+	}
+	needsDisk := q.GetOwnHead() != nil || q.GetExport() != nil
+	if needsDisk && l.writer.err() == nil {
+		l.writer.awaitSync() // If the disk is slow, the answer is about fewer records.
+	}
+
+	a := l.newAnswer(ctx, scope)
+	var err error
+	switch q := q.Question.(type) {
+	case *auditpb.Request_Newest:
+		a.newest(q.Newest)
+	case *auditpb.Request_Related:
+		a.related(q.Related)
+	case *auditpb.Request_Sum:
+		a.sum(q.Sum)
+	case *auditpb.Request_Export:
+		err = a.export(q.Export)
+	case *auditpb.Request_Check:
+		a.check(q.Check)
+	case *auditpb.Request_Witnessed:
+		a.Heads, err = l.collectHeads(ctx, cluster)
+	case *auditpb.Request_OwnHead:
+		if a.durable.Sequence > 0 {
+			a.Heads = append(a.Heads, l.sign(a.durable))
+		}
+	default:
+		err = dsv.Invalid("question", "is not one this node knows")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return a.Response, ctx.Err()
+}
+
+// answer is a response while it is being made, from the records that the chain had at its beginning.
+type answer struct {
+	*auditpb.Response
+	ctx      context.Context
+	log      *Log
+	scope    Scope
+	chain    *chain.Chain
+	durable  chain.Head
+	segments []chain.Segment
+	began    time.Time
+	bytes    int // of Records
+}
+
+func (l *Log) newAnswer(ctx context.Context, scope Scope) *answer {
+	c := l.writer.chain.Load()
+	a := &answer{ctx: ctx, log: l, scope: scope, chain: c, durable: c.Durable(), began: time.Now()}
+	a.segments = c.Segments()
+	a.Response = &auditpb.Response{Chain: a.segments[0].Chain[:], Since: a.segments[0].Since}
+	for i := 1; i < len(a.segments); i++ {
+		if !a.segments[i].Follows(&a.segments[i-1]) {
+			a.Since = a.segments[i].Since
+		}
+	}
+	return a
+}
+
+// read calls each with the records of a segment that wanted selects, until it returns false. It notes damage in the
+// response, and returns it too.
+func (a *answer) read(s *chain.Segment, wanted func(uint64, chain.Tags) bool, each func(*auditpb.Record) bool) error {
+	if err := a.ctx.Err(); err != nil {
+		return err
+	}
+	err := a.chain.Read(*s, wanted, func(sequence uint64, record []byte) bool {
+		r := &auditpb.Record{Sequence: sequence}
+		return wire.Unmarshal(record, r, 0) != nil || each(r)
+	})
+	switch {
+	case errors.Is(err, chain.ErrDropped):
+		a.Since = max(a.Since, s.Newest)
+	case err != nil:
+		a.Damaged = true
+	}
+	return err
+}
+
+func (a *answer) add(r *auditpb.Record) {
+	a.Records = append(a.Records, r)
+	a.bytes += proto.Size(r)
+}
+
+func (a *answer) full() bool { return a.bytes > maxAnswerBytes }
+
+func (a *answer) late() bool { return time.Since(a.began) > timeSlice }
+
+func (a *answer) report(kind string, time int64, detail string) {
+	a.Problems = append(a.Problems, &auditpb.Problem{Kind: kind, Time: time, Detail: clean(detail)})
+}

@@ -1,0 +1,70 @@
+package audit
+
+import (
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit/auditpb"
+)
+
+// IsFetch reports whether a record says that shards were asked for or given.
+func IsFetch(r *auditpb.Record) bool {
+	fetches := r.Operation == string(dsv.AuditRead) || r.Operation == string(dsv.AuditCompare)
+	return fetches && (len(r.ShareSet) > 0 || r.Summed)
+}
+
+// Merge adds the occurrences of r to those of a tally.
+func Merge(tally, r *auditpb.Record) {
+	last := max(tally.Time+tally.Span, r.Time+r.Span)
+	tally.Time = min(tally.Time, r.Time)
+	tally.Span = last - tally.Time
+	tally.Count += r.Count
+}
+
+// sum tallies the fetches of each subject. A gateway has one tally of the values that it has handed out, and another,
+// with the operation compare, of all other fetches.
+func (a *answer) sum(q *auditpb.Sum) {
+	type tallyKey struct {
+		Subject
+		operation string
+		holder    bool
+	}
+	tallies := map[tallyKey]*auditpb.Record{}
+	sel := newSelector(q.Filter, a.scope)
+	take := func(r *auditpb.Record) bool {
+		if !IsFetch(r) || !sel.matches(r) {
+			return true
+		}
+		if r.Outcome != "" {
+			r.Operation = string(dsv.AuditCompare)
+		}
+		if q.BySecret {
+			r.Caller, r.CallerName = "", ""
+			r.ShareSet, r.Version = nil, 0
+		}
+		key := tallyKey{SubjectOf(a.log.cfg.Node, r), r.Operation, r.GivenTo != ""}
+		if tally := tallies[key]; tally != nil {
+			Merge(tally, r)
+			return true
+		}
+		r.Address, r.RequestId = "", ""
+		tallies[key] = r
+		a.add(r)
+		return true
+	}
+
+	for i := range a.segments {
+		s := &a.segments[i]
+		if s.First < q.From || !sel.overlaps(s) {
+			continue
+		}
+		if s.First > q.From && (a.late() || a.full()) {
+			a.Resume = s.First
+			return
+		}
+		_ = a.read(s, sel.mayMatch, take)
+	}
+	for _, r := range a.log.folds.pending() {
+		if a.bytes < 2*maxAnswerBytes { // Their first occurrences are counted in any case.
+			take(r)
+		}
+	}
+}

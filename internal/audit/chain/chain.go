@@ -1,0 +1,199 @@
+package chain
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Describe returns the time and the tags with which a record was appended.
+type Describe func(record []byte) (time int64, tags Tags)
+
+// Config configures a Chain. All fields are required.
+type Config struct {
+	Volume   Volume
+	Keys     [][]byte // The first seals new segments. The others open older ones.
+	Describe Describe
+	Keep     time.Duration
+	MaxBytes int64
+	Room     func() bool // reports whether the disk can spare another segment
+}
+
+// Head names a record, and with its hash all records before it.
+type Head struct {
+	Chain    [16]byte
+	Run      [8]byte // differs each time the chain is opened
+	Sequence uint64
+	Hash     Hash
+	Time     int64 // of the newest record
+}
+
+// Chain is an open chain. One goroutine at a time may call Append and Cut, and one other Sync, Reserve and Expire.
+// Any number may read. After an error of Append or Sync, close the chain and open it again.
+type Chain struct {
+	cfg   Config
+	run   [8]byte
+	frame []byte // Append's buffer
+
+	mu       sync.Mutex // It is never held during I/O.
+	segments []*Segment // the oldest first; never empty
+	spare    []string   // files without records
+	foreign  []string   // files that are no part of this chain, or that no key opens
+	lastFile int        // the highest number in a file's name
+	newNames bool       // files were made since the last SyncNames
+	durable  Head
+}
+
+// Append hands a record to the operating system, and returns its sequence number.
+func (c *Chain) Append(record []byte, time int64, tags Tags) (uint64, error) {
+	if len(record) > MaxRecord {
+		return 0, errors.New("the record is too large")
+	}
+	s := c.active()
+	if !s.fits(record) {
+		if err := c.Cut(); err != nil {
+			return 0, err
+		}
+		s = c.active()
+	}
+	c.frame = s.appendFrame(c.frame[:0], record)
+	if _, err := s.file.WriteAt(c.frame, s.End); err != nil {
+		return 0, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s.add(c.frame, time, tags)
+	return s.Next() - 1, nil
+}
+
+func (c *Chain) active() *Segment {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.segments[len(c.segments)-1]
+}
+
+// Cut begins a new segment. It does not wait for the disk: the next Sync finishes the old one.
+func (c *Chain) Cut() error {
+	last := c.active()
+	return c.begin(header{
+		Chain:    last.Chain,
+		Began:    last.Began,
+		Number:   last.Number + 1,
+		First:    last.Next(),
+		Since:    last.Newest,
+		Previous: last.Hash,
+	})
+}
+
+func (c *Chain) begin(h header) error {
+	name, err := c.takeFile()
+	if err != nil {
+		return err
+	}
+	f, err := c.cfg.Volume.Open(name)
+	if err != nil {
+		return err
+	}
+	s, err := beginSegment(f, name, c.cfg.Keys[0], h)
+	if err != nil {
+		return errors.Join(err, f.Close())
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.segments = append(c.segments, s)
+	return nil
+}
+
+// Sync makes all records durable that were appended before. It fails if their files were deleted or replaced.
+func (c *Chain) Sync() error {
+	open, head := c.unfinished()
+	for _, s := range open {
+		if err := s.file.CheckName(); err != nil {
+			return err
+		}
+	}
+	if len(open) == 1 && head == c.Durable() {
+		return nil
+	}
+	for _, s := range open {
+		if err := s.file.Sync(); err != nil {
+			return err
+		}
+	}
+	if err := c.syncNames(); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	c.durable = head
+	c.mu.Unlock()
+
+	for _, s := range open[:len(open)-1] {
+		if err := s.finish(); err != nil {
+			return err
+		}
+		_ = s.file.Close() // All of it is on the disk.
+		c.mu.Lock()
+		s.file, s.index = nil, nil
+		c.mu.Unlock()
+	}
+	return nil
+}
+
+// unfinished returns the segments whose files are open, of which the last is the active one, and the newest record.
+func (c *Chain) unfinished() (open []*Segment, head Head) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, s := range c.segments {
+		if s.file != nil {
+			open = append(open, s)
+			head = Head{Chain: s.Chain, Run: c.run, Sequence: s.Next() - 1, Hash: s.Hash, Time: s.Newest}
+		}
+	}
+	return open, head
+}
+
+func (c *Chain) syncNames() error {
+	c.mu.Lock()
+	needed := c.newNames
+	c.newNames = false
+	c.mu.Unlock()
+	if !needed {
+		return nil
+	}
+	return c.cfg.Volume.SyncNames()
+}
+
+// Durable returns the newest record that is on the disk. It is zero before the first Sync.
+func (c *Chain) Durable() Head {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.durable
+}
+
+// Segments returns copies of all segments, the oldest first. There is at least one.
+func (c *Chain) Segments() []Segment {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	list := make([]Segment, len(c.segments))
+	for i, s := range c.segments {
+		list[i] = *s
+		list[i].index = slices.Clip(s.index)
+	}
+	return list
+}
+
+// Ends returns copies of the oldest and of the active segment, and the size of all files.
+func (c *Chain) Ends() (oldest, active Segment, bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return *c.segments[0], *c.segments[len(c.segments)-1], int64(c.files()) * SegmentSize
+}
+
+// Close closes the files without syncing them. The chain can still be read.
+func (c *Chain) Close() {
+	open, _ := c.unfinished()
+	for _, s := range open {
+		_ = s.file.Close() // Only Sync promises anything.
+	}
+}

@@ -1,0 +1,118 @@
+package audit
+
+import (
+	"regexp"
+	"strings"
+	"unicode"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit/auditpb"
+	"github.com/dsvault/dsv/internal/auth"
+)
+
+// Caller is who has acted. The zero Caller is an unauthenticated client.
+type Caller struct {
+	ID      string
+	Name    string
+	Account string // whose budget pays for the records
+}
+
+// CallerOf returns what is recorded of an authenticated caller.
+func CallerOf(c *auth.Caller) Caller { return Caller{ID: c.ID, Name: c.Name, Account: c.Account} }
+
+// Named returns a caller who has no token, such as a node or a key custodian.
+func Named(kind, name string) Caller {
+	id := kind + ":" + name
+	return Caller{ID: id, Account: id}
+}
+
+// Author returns the caller whose signature was verified: the operator, or an administrator by the id of the token.
+func Author(id string) Caller {
+	if id == auth.Operator {
+		return Caller{ID: id, Account: id}
+	}
+	return Named("token", id)
+}
+
+// Entry is something that has happened. It has no field for a value or a credential.
+type Entry struct {
+	Operation dsv.AuditOp
+	Outcome   dsv.Code // empty for success
+	Caller    Caller
+	Path      dsv.Path
+	Set       dsv.ShareSet // of the shards that were asked for or given
+	Version   uint64
+	GivenTo   dsv.NodeID // the gateway, if this node is a holder that gives a shard
+	Address   string
+	RequestID string
+	Detail    string
+	Count     uint64 // of occurrences; 0 means 1
+}
+
+// OutcomeOf returns the outcome of an action that has ended with err.
+func OutcomeOf(err error) dsv.Code {
+	if err == nil {
+		return ""
+	}
+	return dsv.CodeOf(err)
+}
+
+// identity returns what e has in common with its repetitions.
+func (e Entry) identity() Entry {
+	e.RequestID = ""
+	e.Count = 0
+	if !e.Set.IsZero() {
+		e.Version = 0 // A holder has only the gateway's word for it.
+	}
+	return e
+}
+
+func (e Entry) record(time int64) *auditpb.Record {
+	r := &auditpb.Record{
+		Time:       time,
+		Operation:  string(e.Operation),
+		Outcome:    clean(string(e.Outcome)),
+		Caller:     clean(e.Caller.ID),
+		CallerName: clean(e.Caller.Name),
+		Namespace:  e.Path.NS.String(),
+		Key:        e.Path.Key.String(),
+		Version:    e.Version,
+		GivenTo:    string(e.GivenTo),
+		Address:    clean(e.Address),
+		RequestId:  clean(e.RequestID),
+		Detail:     clean(e.Detail),
+		Count:      e.Count,
+	}
+	switch {
+	case !e.Set.IsZero():
+		r.ShareSet = e.Set.Bytes()
+	case e.Version == 0: // Nothing shows that a secret has this name, so it may be a credential in the wrong place.
+		r.Namespace = redact(r.Namespace)
+		r.Key = redact(r.Key)
+	}
+	return r
+}
+
+// maxText bounds each free text of a record, in bytes.
+const maxText = 200
+
+// clean returns text without credentials and control characters, and of a bounded length.
+func clean(text string) string {
+	text = strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return unicode.ReplacementChar
+	}, redact(text))
+	return strings.ToValidUTF8(text[:min(len(text), maxText)], "")
+}
+
+// credential matches the text of a token, a pass or a JWT.
+var credential = regexp.MustCompile(`dsv\.([0-9a-f]{16}|p)\.[\w.-]{16,}|eyJ[\w-]{8,}\.[\w.-]{8,}`)
+
+func redact(text string) string {
+	if !strings.Contains(text, "dsv.") && !strings.Contains(text, "eyJ") {
+		return text
+	}
+	return credential.ReplaceAllLiteralString(text, "REDACTED")
+}

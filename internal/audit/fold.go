@@ -1,0 +1,112 @@
+package audit
+
+import (
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv/internal/audit/auditpb"
+)
+
+// Minute is the span within which repetitions are folded, in microseconds.
+const Minute = int64(time.Minute / time.Microsecond)
+
+// MinuteOf returns the beginning of the minute that a time lies in.
+func MinuteOf(micros int64) int64 { return micros - micros%Minute }
+
+// maxFolds bounds the memory for folds. Beyond it they end before their minute does.
+const maxFolds = 50_000
+
+// foldKey is what the occurrences of one fold have in common.
+type foldKey struct {
+	Entry
+	minute int64
+	summed bool
+}
+
+// fold counts the repetitions of a record.
+type fold struct {
+	time     int64 // of the record
+	sequence uint64
+	version  uint64
+	repeats  uint64
+	last     int64
+}
+
+// folds has the records of the current minute. It is safe for concurrent use.
+type folds struct {
+	mu   sync.Mutex
+	open map[foldKey]*fold
+}
+
+// repeat counts n more occurrences if key has a record, and returns the sequence number of that.
+func (fs *folds) repeat(key *foldKey, n uint64, now int64) (sequence uint64, ok bool) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	f := fs.open[*key]
+	if f == nil {
+		return 0, false
+	}
+	f.repeats += n
+	f.last = max(f.last, now)
+	return f.sequence, true
+}
+
+// add opens the fold of a record that was written, and reports whether there are too many now.
+func (fs *folds) add(key *foldKey, r *auditpb.Record, sequence uint64) (full bool) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	if fs.open == nil {
+		fs.open = map[foldKey]*fold{}
+	}
+	fs.open[*key] = &fold{time: r.Time, sequence: sequence, version: r.Version, last: r.Time}
+	return len(fs.open) >= maxFolds
+}
+
+// noMinute makes end close all folds.
+const noMinute = -1
+
+// end closes the folds of all minutes but one, and returns the records of their counts.
+func (fs *folds) end(except int64) (counts []*auditpb.Record) {
+	fs.mu.Lock()
+	ended := fs.open
+	fs.open = map[foldKey]*fold{} // A map never shrinks.
+	for key, f := range ended {
+		if key.minute == except {
+			fs.open[key] = f
+			delete(ended, key)
+		}
+	}
+	fs.mu.Unlock()
+	return countsOf(ended)
+}
+
+// pending returns the records of the counts so far.
+func (fs *folds) pending() []*auditpb.Record {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	return countsOf(fs.open)
+}
+
+func countsOf(all map[foldKey]*fold) (counts []*auditpb.Record) {
+	for key, f := range all {
+		if f.repeats == 0 {
+			continue
+		}
+		key.Version = f.version
+		r := key.record(f.time)
+		r.Count = f.repeats
+		r.Repeats = f.sequence
+		r.Span = f.last - f.time
+		r.Summed = key.summed
+		counts = append(counts, r)
+	}
+	return counts
+}
+
+// costOf returns the most bytes that a record and its count take on the disk.
+func costOf(r *auditpb.Record) float64 {
+	const framing = 50
+	return float64(2 * (proto.Size(r) + framing))
+}

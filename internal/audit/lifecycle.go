@@ -1,0 +1,195 @@
+package audit
+
+import (
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit/auditpb"
+	"github.com/dsvault/dsv/internal/audit/chain"
+	"github.com/dsvault/dsv/internal/sleep"
+)
+
+const (
+	// syncDelay lets records share a sync, and leaves the disk half of the second that is promised.
+	syncDelay = 500 * time.Millisecond
+	// retryEvery is the pause between two attempts to open a chain that has failed.
+	retryEvery = time.Second
+	// reserveOver is how long a log takes to reserve Config.ReserveBytes, so that a start is cheap.
+	reserveOver = time.Hour
+	// memoryBytes bounds the ring of a detached node.
+	memoryBytes = 16 << 20
+	// A segment ends after 1/cutShare of Config.Keep, since only whole segments expire.
+	cutShare = 16
+)
+
+// Open begins to record under a key, which the caller may wipe afterwards. If the files cannot be opened, the log keeps
+// trying, and Status says why. Call Open once.
+func (l *Log) Open(key dsv.Secret) {
+	l.keys.set(key)
+	l.openChain(false)
+	ctx, stop := context.WithCancel(context.Background())
+	l.stop = stop
+	l.wg.Go(func() { l.run(ctx) })
+}
+
+// Close writes the open counts, waits for the disk, and wipes the keys. Nobody may use the log any more.
+func (l *Log) Close() {
+	if l.stop == nil {
+		return
+	}
+	l.stop()
+	l.wg.Wait()
+	l.appendAll(append(l.folds.end(noMinute), l.ownRecord(dsv.AuditStop, "")))
+	l.writer.sync()
+	l.writer.failure.Store(&errClosed)
+	if c := l.writer.chain.Load(); c != nil {
+		c.Close()
+	}
+	l.keys.wipe()
+}
+
+func (l *Log) ownRecord(op dsv.AuditOp, detail string) *auditpb.Record {
+	e := Entry{Operation: op, Caller: Named("node", string(l.cfg.Node)), Detail: detail, Count: 1}
+	return e.record(time.Now().UnixMicro())
+}
+
+// appendAll lets requests take their turns between the records.
+func (l *Log) appendAll(records []*auditpb.Record) {
+	for _, r := range records {
+		if l.writer.lock() != nil {
+			return
+		}
+		_, _ = l.writer.append(r) // The writer remembers a failure.
+		l.writer.unlock()
+	}
+}
+
+// openChain replaces the chain with what the files have.
+func (l *Log) openChain(again bool) {
+	if l.writer.lock() != nil {
+		return
+	}
+	defer l.writer.unlock()
+	if old := l.writer.chain.Load(); old != nil {
+		old.Close()
+	}
+	c, err := l.load()
+	if err == nil {
+		l.writer.chain.Store(c)
+	}
+	detail := ""
+	if err == nil && again {
+		detail = "after a time without records"
+		err = c.Sync() // Otherwise a disk that syncs nothing would seem to work every other moment.
+	}
+	if err != nil {
+		l.writer.fail(err)
+		return
+	}
+	l.folds.end(noMinute) // Their records may be gone.
+	l.writer.failure.Store(nil)
+
+	l.earlyMu.Lock()
+	first := append(l.early, l.ownRecord(dsv.AuditStart, detail))
+	l.early = nil
+	l.earlyMu.Unlock()
+	for _, r := range first {
+		_, _ = l.writer.append(r) // The writer remembers a failure.
+	}
+}
+
+func (l *Log) load() (_ *chain.Chain, err error) {
+	cfg := chain.Config{
+		Volume:   l.cfg.Volume,
+		Describe: describe,
+		Keep:     l.cfg.Keep,
+		MaxBytes: l.cfg.MaxBytes,
+		Room:     l.cfg.Room,
+	}
+	l.inMemory.Store(l.cfg.Detached())
+	if l.inMemory.Load() {
+		cfg.Volume = chain.NewMemory()
+		cfg.MaxBytes = memoryBytes
+		cfg.Room = func() bool { return true }
+	} else if err := l.loadKeys(); err != nil {
+		return nil, err
+	}
+	cfg.Keys = l.keys.all()
+	return chain.Open(cfg)
+}
+
+// run syncs the records and looks after the ring until ctx ends. An idle log wakes once a minute.
+func (l *Log) run(ctx context.Context) {
+	began := time.Now()
+	minute := time.NewTimer(untilNextMinute())
+	defer minute.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-minute.C:
+			minute.Reset(untilNextMinute())
+			l.endMinute()
+		case <-l.writer.urgent:
+		case <-l.writer.dirty:
+			select {
+			case <-ctx.Done():
+				return
+			case <-l.writer.urgent:
+			case <-time.After(syncDelay):
+			}
+		}
+		l.writer.sync()
+		if !l.recover(ctx) {
+			return
+		}
+		share := min(1, float64(time.Since(began))/float64(reserveOver))
+		// Without a spare file, Append looks for one itself, and its error becomes the finding.
+		_ = l.writer.chain.Load().Reserve(int64(share * float64(l.cfg.ReserveBytes)))
+	}
+}
+
+func untilNextMinute() time.Duration {
+	now := time.Now().UnixMicro()
+	return time.Duration(MinuteOf(now)+Minute-now) * time.Microsecond
+}
+
+// recover opens a failed chain again. It returns false if ctx ends before that succeeds.
+func (l *Log) recover(ctx context.Context) bool {
+	for pause := time.Duration(0); l.writer.failure.Load() != nil; pause = retryEvery {
+		if !sleep.For(ctx, pause) {
+			return false
+		}
+		l.openChain(true)
+		if l.writer.failure.Load() == nil {
+			l.cfg.Logger.Info("this node writes its audit log again")
+		}
+	}
+	return true
+}
+
+// endMinute appends the counts of the minute that has ended, and lets old records expire.
+func (l *Log) endMinute() {
+	l.appendAll(l.folds.end(MinuteOf(time.Now().UnixMicro())))
+	if l.inMemory.Load() && !l.cfg.Detached() {
+		l.openChain(true)
+	}
+	if l.writer.err() != nil || l.writer.lock() != nil {
+		return
+	}
+	l.budgets.forgetIdle()
+	c := l.writer.chain.Load()
+	_, active, _ := c.Ends()
+	var err error
+	if active.Count > 0 && time.Since(time.UnixMicro(active.Oldest)) > l.cfg.Keep/cutShare && c.CanCut() {
+		err = c.Cut()
+	}
+	l.writer.unlock()
+	if err == nil {
+		err = c.Expire()
+	}
+	if err != nil {
+		l.writer.fail(err)
+	}
+}

@@ -1,0 +1,100 @@
+package query
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/audit/auditpb"
+	"github.com/dsvault/dsv/internal/lists"
+)
+
+// pageTime is how long Events tries to fill a page.
+const pageTime = 2 * time.Second
+
+// Events returns up to limit events, the newest first. after is the Next of the page before, or empty.
+//
+// It walks back through the records of all members in one order. Each event has one record that stands for it, and is
+// listed when the walk passes that. So no event is on two pages, however its other records lie.
+func (q *Query) Events(ctx context.Context, f dsv.AuditFilter, after string, limit int) (dsv.AuditEvents, error) {
+	var place *auditpb.Place
+	if after != "" {
+		place = new(auditpb.Place)
+		if err := decodeCursor(after, place); err != nil {
+			return dsv.AuditEvents{}, err
+		}
+	}
+	page := dsv.AuditEvents{Events: []dsv.AuditEvent{}}
+	for began := time.Now(); ; {
+		var records []record
+		records, place = q.newest(ctx, encodeFilter(f), place, limit)
+		join, joined := q.join(ctx, records)
+		for i, r := range records {
+			if i == joined || len(page.Events) == limit {
+				place = records[i-1].place()
+				break
+			}
+			if event, ok := join.eventOf(r); ok {
+				page.Events = append(page.Events, event)
+			}
+		}
+		if place == nil || len(page.Events) == limit || time.Since(began) > pageTime {
+			break
+		}
+	}
+	if place != nil {
+		page.Next = encodeCursor(place)
+	}
+	page.AuditCoverage = q.coverage()
+	return page, ctx.Err()
+}
+
+// newest returns all records from a horizon up to a place, the newest first. The horizon is nil if no older ones exist.
+func (q *Query) newest(
+	ctx context.Context, filter *auditpb.Filter, before *auditpb.Place, limit int,
+) (records []record, horizon *auditpb.Place) {
+	// A member can have two records of a read: as its gateway, and as a holder.
+	question := &auditpb.Newest{Filter: filter, Before: before, Limit: uint32(2 * limit)}
+	isBefore := func(p *auditpb.Place) bool { return before == nil || audit.ComparePlaces(p, before) < 0 }
+	beyond := func(p *auditpb.Place) bool { return horizon != nil && audit.ComparePlaces(p, horizon) < 0 }
+	for i, response := range q.askAll(ctx, &auditpb.Request{Question: &auditpb.Request_Newest{Newest: question}}) {
+		for _, r := range response.GetRecords()[:min(len(response.GetRecords()), dsv.MaxList)] {
+			records = append(records, record{r, q.members[i]})
+		}
+		if h := response.GetHorizon(); h != nil && isBefore(h) && !beyond(h) {
+			horizon = h
+		}
+	}
+	records = slices.DeleteFunc(records, func(r record) bool { return beyond(r.place()) || !isBefore(r.place()) })
+	slices.SortFunc(records, func(a, b record) int { return audit.ComparePlaces(b.place(), a.place()) })
+	return records, horizon
+}
+
+// maxQuestionBytes bounds the names in one question for related records.
+const maxQuestionBytes = 2 << 20
+
+// join collects what belongs to the first n of some records. n is as large as the answers allow, and at least 1.
+func (q *Query) join(ctx context.Context, records []record) (_ *join, n int) {
+	for size := 0; n < len(records) && size < maxQuestionBytes; n++ {
+		size += len(records[n].Namespace) + len(records[n].Key) + 100
+	}
+	for ; n > 0; n /= 2 {
+		question := &auditpb.Related{To: lists.Map(records[:n], func(r record) *auditpb.Record {
+			return &auditpb.Record{
+				Time:      r.Time,
+				Caller:    r.Caller,
+				Namespace: r.Namespace,
+				Key:       r.Key,
+				ShareSet:  r.ShareSet,
+				GivenTo:   string(r.subject().Gateway),
+			}
+		})}
+		responses := q.askAll(ctx, &auditpb.Request{Question: &auditpb.Request_Related{Related: question}})
+		if n == 1 || !slices.ContainsFunc(responses, (*auditpb.Response).GetMore) {
+			return q.newJoin(records[:n], responses), n
+		}
+	}
+	return nil, 0
+}

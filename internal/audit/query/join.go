@@ -1,0 +1,165 @@
+package query
+
+import (
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/audit/auditpb"
+)
+
+// skew is how far two nodes' times of one fetch may differ, in microseconds: by the 10 s beyond which the status warns
+// of their clocks, and by the longest request.
+const skew = 20 * dsv.MicrosPerSecond
+
+// join makes events of records.
+//
+// Each record of a gateway is an event, and the holders' records of that fetch only add their names to it. Records of
+// holders that no gateway accounts for make events of their own, for which the oldest record stands.
+type join struct {
+	q        *Query
+	byID     map[recordID]record
+	gateways map[audit.Subject][]record // of fetches
+	holders  map[audit.Subject][]record // the oldest first
+	sums     []record                   // of fetches, by gateways
+}
+
+type recordID struct {
+	node     dsv.NodeID
+	sequence uint64
+}
+
+func (r record) id() recordID { return recordID{r.node, r.Sequence} }
+
+func (q *Query) newJoin(records []record, related []*auditpb.Response) *join {
+	j := &join{
+		q:        q,
+		byID:     map[recordID]record{},
+		gateways: map[audit.Subject][]record{},
+		holders:  map[audit.Subject][]record{},
+	}
+	for _, r := range records {
+		j.add(r)
+	}
+	counts := map[recordID]*auditpb.Record{}
+	for i, response := range related {
+		for _, r := range response.GetRecords() {
+			if r.Repeats == 0 {
+				j.add(record{r, q.members[i]})
+			} else {
+				counts[recordID{q.members[i], r.Repeats}] = r
+			}
+		}
+	}
+	for id, count := range counts {
+		if first, ok := j.byID[id]; ok {
+			audit.Merge(first.Record, count)
+		}
+	}
+	for _, list := range j.holders {
+		slices.SortFunc(list, func(a, b record) int { return audit.ComparePlaces(a.place(), b.place()) })
+	}
+	return j
+}
+
+func (j *join) add(r record) {
+	if _, known := j.byID[r.id()]; known {
+		return
+	}
+	j.byID[r.id()] = r
+	subject := r.subject()
+	switch {
+	case r.ofHolder():
+		j.holders[subject] = append(j.holders[subject], r)
+	case audit.IsFetch(r.Record):
+		j.gateways[subject] = append(j.gateways[subject], r)
+		if r.Summed {
+			j.sums = append(j.sums, r)
+		}
+	}
+}
+
+// mayCover reports whether r may stand for a fetch that another node dates at a time. It allows for the rest of r's
+// minute, since a kill may have lost the count.
+func (r record) mayCover(time int64) bool {
+	return r.Time-skew <= time && time <= audit.MinuteOf(r.Time)+audit.Minute+skew
+}
+
+// eventOf returns the event for which a record stands, if there is one.
+func (j *join) eventOf(r record) (dsv.AuditEvent, bool) {
+	if !r.ofHolder() {
+		event := dsv.AuditEvent{AuditFacts: j.q.facts(r)}
+		for _, h := range j.holders[r.subject()] {
+			if audit.IsFetch(r.Record) && h.mayCover(r.Time) {
+				event.Holders = withNode(event.Holders, h.node)
+			}
+		}
+		return event, true
+	}
+	for _, group := range j.unreported(r.subject()) {
+		if group[0].id() == r.id() {
+			return j.eventOfHolders(group), true
+		}
+	}
+	return dsv.AuditEvent{}, false
+}
+
+// unreported returns the holders' records of a subject that its gateway does not account for, grouped by event.
+func (j *join) unreported(subject audit.Subject) (groups [][]record) {
+	for _, h := range j.holders[subject] {
+		if slices.ContainsFunc(j.gateways[subject], func(g record) bool { return g.mayCover(h.Time) }) {
+			continue
+		}
+		if last := len(groups) - 1; last >= 0 && belongs(h, groups[last]) {
+			groups[last] = append(groups[last], h)
+		} else {
+			groups = append(groups, []record{h})
+		}
+	}
+	return groups
+}
+
+// belongs reports whether a holder's record tells of the same minute's fetches as a group of older ones.
+func belongs(h record, group []record) bool {
+	sameMinute := audit.MinuteOf(h.Time) == audit.MinuteOf(group[0].Time)
+	again := slices.ContainsFunc(group, func(r record) bool { return r.node == h.node })
+	return sameMinute || !again && h.Time-group[0].Time <= skew
+}
+
+func (j *join) eventOfHolders(group []record) dsv.AuditEvent {
+	first := group[0]
+	event := dsv.AuditEvent{AuditFacts: j.q.facts(first)}
+	counts := map[dsv.NodeID]uint64{}
+	var last int64
+	for _, h := range group {
+		counts[h.node] += h.Count
+		last = max(last, h.Time+h.Span)
+		event.Count = max(event.Count, counts[h.node])
+	}
+	event.Holders = sortedNodes(counts)
+	event.Last = timeOf(last)
+
+	// Each node has its own budgets, so one may have a sum where another has every record.
+	inSum := slices.ContainsFunc(j.sums, func(sum record) bool {
+		return sum.mayCover(first.Time) && sum.includes(first.subject())
+	})
+	if !first.Summed && !inSum {
+		event.Mark = j.q.markFor(event.Gateway)
+	}
+	return event
+}
+
+// includes reports whether a gateway's sum may count the fetches of a subject.
+func (r record) includes(s audit.Subject) bool {
+	ofNamespace := r.Namespace == "" || r.Namespace == s.Namespace
+	return r.node == s.Gateway && ofNamespace && audit.MayBeOf(r.Record, s.Caller)
+}
+
+// withNode adds a node to a sorted set.
+func withNode(nodes []dsv.NodeID, node dsv.NodeID) []dsv.NodeID {
+	i, found := slices.BinarySearch(nodes, node)
+	if found {
+		return nodes
+	}
+	return slices.Insert(nodes, i, node)
+}

@@ -1,0 +1,228 @@
+// Package query asks all members about their audit logs, and joins their answers. It trusts no single member: a read
+// shows if any of its holders tells of it, and every answer says whose records it lacks.
+package query
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/audit/auditpb"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+const (
+	// askTimeout is how long a member has for one answer.
+	askTimeout = 4 * time.Second
+	// scanTimeout is how long a member has for all answers about its whole chain.
+	scanTimeout = 4 * time.Minute
+	// Timeout is enough for any query.
+	Timeout = 5 * time.Minute
+)
+
+// Config configures a Query. All fields are required.
+type Config struct {
+	Cluster   audit.Cluster // asks in the name of the caller
+	ClusterID string
+	K         int
+	Keep      time.Duration
+	// Version returns the number and the state of the version that has a share set. hint is the number that the
+	// gateway has named.
+	Version func(path dsv.Path, set dsv.ShareSet, hint uint64) (number uint64, state string)
+}
+
+// Query is one question to the cluster. A member that fails to answer is not asked again.
+type Query struct {
+	cfg     Config
+	members []dsv.NodeID
+
+	mu      sync.Mutex
+	silent  map[dsv.NodeID]error
+	damaged map[dsv.NodeID]bool
+	since   map[dsv.NodeID]int64
+}
+
+// New returns a Query, which serves one call of one of its methods.
+func New(cfg Config) *Query {
+	return &Query{
+		cfg:     cfg,
+		members: cfg.Cluster.Members(),
+		silent:  map[dsv.NodeID]error{},
+		damaged: map[dsv.NodeID]bool{},
+		since:   map[dsv.NodeID]int64{},
+	}
+}
+
+// ask returns nil if the member does not answer.
+func (q *Query) ask(ctx context.Context, node dsv.NodeID, request *auditpb.Request) *auditpb.Response {
+	if !q.answers(node) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	response, err := q.cfg.Cluster.Ask(ctx, node, request)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if err != nil {
+		q.silent[node] = err
+		return nil
+	}
+	q.since[node] = max(q.since[node], response.Since)
+	if response.Damaged {
+		q.damaged[node] = true
+	}
+	return response
+}
+
+// askAll returns the answers in the order of the members.
+func (q *Query) askAll(ctx context.Context, request *auditpb.Request) []*auditpb.Response {
+	responses := make([]*auditpb.Response, len(q.members))
+	lists.AtOnce(q.members, func(i int, node dsv.NodeID) { responses[i] = q.ask(ctx, node, request) })
+	return responses
+}
+
+// scan asks a member again and again, until it has gone through its chain or each returns false.
+func (q *Query) scan(
+	ctx context.Context, node dsv.NodeID, request func(from uint64) *auditpb.Request, each func(*auditpb.Response) bool,
+) {
+	ctx, cancel := context.WithTimeout(ctx, scanTimeout)
+	defer cancel()
+	for from := uint64(0); ; {
+		response := q.ask(ctx, node, request(from))
+		if response == nil || !each(response) || response.Resume <= from {
+			return
+		}
+		from = response.Resume
+	}
+}
+
+func (q *Query) answers(node dsv.NodeID) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.Contains(q.members, node) && q.silent[node] == nil
+}
+
+// markFor returns the mark of a read of which a gateway has told nothing.
+func (q *Query) markFor(gateway dsv.NodeID) string {
+	if q.answers(gateway) {
+		return dsv.AuditUnreported
+	}
+	return dsv.AuditGatewaySilent
+}
+
+func (q *Query) coverage() dsv.AuditCoverage {
+	const never = math.MaxInt64
+	starts := lists.Map(q.members, func(node dsv.NodeID) int64 {
+		if q.silent[node] != nil || q.damaged[node] {
+			return never
+		}
+		return q.since[node]
+	})
+	slices.Sort(starts)
+	withAllBut := func(lacking int) dsv.Time {
+		i := len(starts) - 1 - lacking
+		if i < 0 || starts[i] == never {
+			return dsv.Time{}
+		}
+		return timeOf(starts[i])
+	}
+	return dsv.AuditCoverage{
+		Silent:             sortedNodes(q.silent),
+		Damaged:            sortedNodes(q.damaged),
+		CompleteSince:      withAllBut(0),
+		ReadsCompleteSince: withAllBut(q.cfg.K - 1),
+	}
+}
+
+// sortedNodes never returns nil, so its result encodes as a JSON array.
+func sortedNodes[V any](m map[dsv.NodeID]V) []dsv.NodeID {
+	return append([]dsv.NodeID{}, slices.Sorted(maps.Keys(m))...)
+}
+
+// timeOf keeps a member's false time from making an answer that no client can parse.
+func timeOf(micros int64) dsv.Time { return dsv.TimeOf(max(micros, 0)) }
+
+// record is a record with the node that has made it.
+type record struct {
+	*auditpb.Record
+	node dsv.NodeID
+}
+
+func (r record) place() *auditpb.Place  { return audit.PlaceOf(r.node, r.Record) }
+func (r record) subject() audit.Subject { return audit.SubjectOf(r.node, r.Record) }
+func (r record) ofHolder() bool         { return r.GivenTo != "" }
+
+// version returns the number and the state of the version that a record is about.
+func (q *Query) version(r *auditpb.Record) (number uint64, state string) {
+	set, setErr := dsv.ShareSetFromBytes(r.ShareSet)
+	path, pathErr := dsv.ParsePath(r.Namespace, r.Key)
+	if setErr != nil || pathErr != nil {
+		return r.Version, ""
+	}
+	return q.cfg.Version(path, set, r.Version)
+}
+
+func (q *Query) facts(r record) dsv.AuditFacts {
+	version, _ := q.version(r.Record)
+	return dsv.AuditFacts{
+		Time:       timeOf(r.Time),
+		Last:       timeOf(r.Time + r.Span),
+		Count:      r.Count,
+		Operation:  dsv.AuditOp(r.Operation),
+		Outcome:    cmp.Or(r.Outcome, dsv.AuditOK),
+		Caller:     r.Caller,
+		CallerName: r.CallerName,
+		Namespace:  r.Namespace,
+		Key:        r.Key,
+		Version:    version,
+		Gateway:    r.subject().Gateway,
+		Address:    r.Address,
+		RequestID:  r.RequestId,
+		Detail:     r.Detail,
+		Summed:     r.Summed,
+	}
+}
+
+func problemsOf(node dsv.NodeID, response *auditpb.Response) []dsv.AuditProblem {
+	return lists.Map(response.Problems, func(p *auditpb.Problem) dsv.AuditProblem {
+		return dsv.AuditProblem{Node: node, Kind: p.Kind, Time: timeOf(p.Time), Detail: p.Detail}
+	})
+}
+
+func encodeFilter(f dsv.AuditFilter) *auditpb.Filter {
+	filter := &auditpb.Filter{
+		Namespace: f.Namespace,
+		Key:       f.Key,
+		Caller:    f.Caller,
+		Operation: string(f.Operation),
+		Outcome:   f.Outcome,
+		Since:     max(f.Since.UnixMicro(), 0),
+	}
+	if !f.Until.IsZero() {
+		filter.Until = max(f.Until.UnixMicro(), 1)
+	}
+	return filter
+}
+
+func encodeCursor(m proto.Message) string {
+	return base64.RawURLEncoding.EncodeToString(wire.Marshal(m))
+}
+
+// decodeCursor accepts only what encodeCursor has made of the same type.
+func decodeCursor(text string, m proto.Message) error {
+	b, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || wire.Unmarshal(b, m, audit.MaxElements) != nil || proto.Size(m) != len(b) {
+		return dsv.Invalid("after", "is not what an earlier answer of this call has given")
+	}
+	return nil
+}

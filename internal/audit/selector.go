@@ -1,0 +1,138 @@
+package audit
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit/auditpb"
+	"github.com/dsvault/dsv/internal/audit/chain"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/lists"
+)
+
+// Scope has the namespaces whose records a caller may see, each with those below it. "" stands for all records, also
+// those without a namespace. The zero Scope sees nothing.
+type Scope []string
+
+// ScopeOf returns where a caller has the verb audit.
+func ScopeOf(c *auth.Caller) Scope {
+	all, _ := auth.ParsePrefix("")
+	return lists.Map(c.Below(auth.Audit, all), auth.Prefix.String)
+}
+
+// All reports whether the scope has every record.
+func (s Scope) All() bool { return slices.Contains(s, "") }
+
+func under(namespace, tree string) bool {
+	rest, begins := strings.CutPrefix(namespace, tree)
+	return begins && (tree == "" || rest == "" || rest[0] == '/')
+}
+
+// selector finds the records that a filter matches within a scope: first by their tags, and then exactly.
+type selector struct {
+	filter       *auditpb.Filter
+	scope        Scope
+	since, until int64
+
+	kind, path   pattern
+	caller, name pattern
+	trees        []pattern // of the scope
+}
+
+func newSelector(f *auditpb.Filter, scope Scope) *selector {
+	f = cmp.Or(f, &auditpb.Filter{})
+	s := &selector{
+		filter: f,
+		scope:  scope,
+		since:  MinuteOf(f.Since),
+		until:  cmp.Or(f.Until, math.MaxInt64),
+		path:   pattern{}.withTree(f.Namespace),
+		trees:  lists.Map(scope, pattern{}.withTree),
+	}
+	if f.Key != "" {
+		s.path = s.path.withSecret(f.Namespace, f.Key)
+	}
+	if f.Operation != "" {
+		s.kind = s.kind.with(operationBits, f.Operation)
+	}
+	if f.Outcome != "" {
+		s.kind = s.kind.withFlag(failedBit, f.Outcome != dsv.AuditOK)
+	}
+	if f.Caller != "" {
+		s.caller = s.caller.with(callerBits, f.Caller)
+		s.name = s.name.with(nameBits, f.Caller)
+	}
+	return s
+}
+
+// overlaps reports whether a segment has records of the times that are asked for.
+func (s *selector) overlaps(segment *chain.Segment) bool {
+	return segment.Count > 0 && segment.Newest >= s.since && segment.Oldest < s.until
+}
+
+// mayMatch is false only for records that do not match.
+func (s *selector) mayMatch(_ uint64, stored chain.Tags) bool {
+	t := parseTags(stored)
+	if t&summedBit != 0 {
+		return s.kind.matches(t)
+	}
+	if !s.path.matches(t) || !s.kind.matches(t) {
+		return false
+	}
+	ofCaller := s.caller.matches(t) || s.name.matches(t)
+	return ofCaller && slices.ContainsFunc(s.trees, func(p pattern) bool { return p.matches(t) })
+}
+
+func (s *selector) matches(r *auditpb.Record) bool {
+	inTime := s.since <= r.Time && r.Time < s.until
+	return inTime && s.matchesKind(r) && s.matchesPath(r) && s.matchesCaller(r)
+}
+
+func (s *selector) matchesKind(r *auditpb.Record) bool {
+	if s.filter.Operation != "" && s.filter.Operation != r.Operation {
+		return false
+	}
+	switch s.filter.Outcome {
+	case "":
+		return true
+	case dsv.AuditFailed:
+		return r.Outcome != ""
+	}
+	return s.filter.Outcome == cmp.Or(r.Outcome, dsv.AuditOK)
+}
+
+func (s *selector) matchesPath(r *auditpb.Record) bool {
+	mayHaveReadAnything := r.Summed && r.Namespace == "" && r.Operation == string(dsv.AuditRead)
+	switch {
+	case mayHaveReadAnything:
+		return true
+	case !slices.ContainsFunc(s.scope, func(tree string) bool { return under(r.Namespace, tree) }):
+		return false
+	case s.filter.Key == "":
+		return under(r.Namespace, s.filter.Namespace)
+	}
+	return r.Namespace == s.filter.Namespace && (r.Key == s.filter.Key || r.Summed)
+}
+
+func (s *selector) matchesCaller(r *auditpb.Record) bool {
+	wanted := s.filter.Caller
+	return wanted == "" || wanted == r.CallerName || MayBeOf(r, wanted)
+}
+
+// MayBeOf reports whether a record may tell of a caller, who is given by id or name. A sum for a whole account does not
+// say which of a binding's logins it counts, and has no name.
+func MayBeOf(r *auditpb.Record, caller string) bool {
+	forAccount := r.Summed && r.Caller != "" && r.CallerName == ""
+	switch {
+	case r.Caller == caller:
+		return true
+	case strings.HasPrefix(caller, "token:"):
+		return false
+	case strings.HasPrefix(caller, "login:"):
+		return forAccount && strings.HasPrefix(r.Caller, "binding:")
+	}
+	return forAccount
+}

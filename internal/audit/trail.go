@@ -1,0 +1,101 @@
+package audit
+
+import (
+	"cmp"
+	"context"
+	"sync"
+
+	"github.com/dsvault/dsv"
+)
+
+// Trail makes the gateway's records of one request. The coordinator records each fetch, write and denial as it
+// happens. Finish records the request itself unless those tell all, so no route can forget to.
+//
+// It is safe for concurrent use. A nil Trail records nothing.
+type Trail struct {
+	log       *Log
+	address   string
+	requestID string
+
+	mu       sync.Mutex
+	request  Entry // what Finish records
+	recorded bool
+	failed   bool // a failure was recorded
+}
+
+// Begin returns the trail of a request from a client's address.
+func (l *Log) Begin(address, requestID string) *Trail {
+	if l == nil {
+		return nil
+	}
+	return &Trail{log: l, address: address, requestID: requestID}
+}
+
+type trailKey struct{}
+
+// WithTrail returns a context that carries t, for requests that have no session.
+func WithTrail(ctx context.Context, t *Trail) context.Context {
+	return context.WithValue(ctx, trailKey{}, t)
+}
+
+// TrailOf returns the trail that ctx carries, or nil.
+func TrailOf(ctx context.Context) *Trail {
+	t, _ := ctx.Value(trailKey{}).(*Trail)
+	return t
+}
+
+// Describe tells what is known of the request by now: its caller, operation, path or detail. Fields that are zero
+// stay as they were.
+func (t *Trail) Describe(e Entry) {
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.request.Caller = cmp.Or(e.Caller, t.request.Caller)
+	t.request.Operation = cmp.Or(e.Operation, t.request.Operation)
+	t.request.Path = cmp.Or(e.Path, t.request.Path)
+	t.request.Detail = cmp.Or(e.Detail, t.request.Detail)
+}
+
+// Record records a part of the request. If the node cannot record, the request goes on: the holders have their own
+// records, and a finding tells the operator.
+func (t *Trail) Record(e Entry) {
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	e.Caller = t.request.Caller
+	if e.Operation != dsv.AuditCompare && e.Outcome != dsv.AuditSuperseded {
+		t.recorded = true
+		t.failed = t.failed || e.Outcome != ""
+	}
+	t.mu.Unlock()
+	e.Address = t.address
+	e.RequestID = t.requestID
+	_ = t.log.Record(e)
+}
+
+// Finish ends a request with an outcome, which is empty for success. route describes a request of which nothing else
+// is known.
+func (t *Trail) Finish(route string, outcome dsv.Code) {
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	e := t.request
+	told := t.failed || t.recorded && outcome == ""
+	t.mu.Unlock()
+	if told {
+		return
+	}
+	e.Outcome = outcome
+	switch {
+	case e.Operation == "":
+		e.Operation = dsv.AuditRequest
+		e.Detail = route
+	case e.Operation == dsv.AuditRead && outcome == "": // No shard was fetched.
+		e.Operation = dsv.AuditMetadata
+	}
+	t.Record(e)
+}

@@ -1,0 +1,174 @@
+package audit
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit/auditpb"
+	"github.com/dsvault/dsv/internal/audit/chain"
+	"github.com/dsvault/dsv/internal/limit"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+const (
+	headsFile = "heads"
+	// headTimeout is how long a member has to tell its head.
+	headTimeout = time.Second
+	// A witness keeps the last head of each run for each of so many periods of Config.Keep: by default, for each day.
+	periods = 90
+	// maxRuns bounds the heads of one node in one period, so that restarts push no earlier head out.
+	maxRuns = 8
+)
+
+// Cluster is the way to the audit logs of all members, this node included.
+type Cluster interface {
+	Members() []dsv.NodeID
+	// KeyOf returns the public key of a member, and nil for any other node.
+	KeyOf(dsv.NodeID) []byte
+	Ask(context.Context, dsv.NodeID, *auditpb.Request) (*auditpb.Response, error)
+}
+
+// witness keeps heads of the other members' chains.
+//
+// A head covers all records before it, so it replaces an earlier one of the same run. The last head of an earlier run
+// stays, because the files may have been rewritten while the node was stopped.
+type witness struct {
+	turn    limit.Queue // guards the other fields, also during I/O
+	heads   []*auditpb.Head
+	loaded  bool
+	unsaved bool
+}
+
+// Witness collects the heads of the other members every minute, until ctx ends.
+func (l *Log) Witness(ctx context.Context, cluster Cluster) {
+	for sleep.For(ctx, time.Minute) {
+		_, _ = l.collectHeads(ctx, cluster) // The next round tries again.
+	}
+}
+
+// collectHeads asks the other members for their heads, and returns all that this node keeps then.
+func (l *Log) collectHeads(ctx context.Context, cluster Cluster) ([]*auditpb.Head, error) {
+	fresh := l.askHeads(ctx, cluster)
+	w := &l.witness
+	unlock, err := w.turn.Lock(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	// While the log fails, its earlier keys may not be loaded, and the file would seem to be damaged.
+	hasFiles := !l.inMemory.Load() && l.writer.err() == nil
+	if hasFiles && !w.loaded {
+		if err := l.loadHeads(); err != nil {
+			return nil, err
+		}
+	}
+	for _, h := range fresh {
+		w.keep(h, l.cfg.Keep.Microseconds()/periods)
+	}
+	oldest := time.Now().Add(-l.cfg.Keep).UnixMicro()
+	w.heads = slices.DeleteFunc(w.heads, func(h *auditpb.Head) bool { return h.Seen < oldest })
+	if hasFiles && w.unsaved { // On a full disk, the heads stay in memory until there is room.
+		w.unsaved = l.storeSealed(headsFile, l.keys.all()[0], wire.Marshal(&auditpb.Heads{Heads: w.heads})) != nil
+	}
+	return slices.Clone(w.heads), nil
+}
+
+// askHeads returns the valid heads of the members that answer.
+func (l *Log) askHeads(ctx context.Context, cluster Cluster) []*auditpb.Head {
+	ctx, cancel := context.WithTimeout(ctx, headTimeout)
+	defer cancel()
+	members := cluster.Members()
+	heads := make([]*auditpb.Head, len(members))
+	lists.AtOnce(members, func(i int, node dsv.NodeID) {
+		if node == l.cfg.Node {
+			return
+		}
+		question := &auditpb.Request_OwnHead{OwnHead: &auditpb.OwnHead{}}
+		answer, err := cluster.Ask(ctx, node, &auditpb.Request{Question: question})
+		if err != nil || len(answer.Heads) != 1 {
+			return
+		}
+		if h := answer.Heads[0]; h.Node == string(node) && SignedBy(h, l.cfg.Cluster, cluster.KeyOf(node)) {
+			h.Seen = time.Now().UnixMicro()
+			heads[i] = h
+		}
+	})
+	return slices.DeleteFunc(heads, func(h *auditpb.Head) bool { return h == nil })
+}
+
+func (l *Log) loadHeads() error {
+	content, err := l.loadSealed(headsFile, l.keys.all()...)
+	if err != nil {
+		return err
+	}
+	var stored auditpb.Heads
+	if err := wire.Unmarshal(content, &stored, 0); err != nil {
+		return err
+	}
+	l.witness.heads = append(stored.Heads, l.witness.heads...)
+	l.witness.loaded = true
+	return nil
+}
+
+// keep adds a head, or lets it replace one of its period, whose length is given in microseconds.
+func (w *witness) keep(h *auditpb.Head, period int64) {
+	replace := -1
+	runs := 0
+	for i, kept := range w.heads {
+		if kept.Node != h.Node {
+			continue
+		}
+		sameRun := bytes.Equal(kept.Chain, h.Chain) && bytes.Equal(kept.Run, h.Run)
+		if sameRun && h.Sequence <= kept.Sequence {
+			return
+		}
+		if kept.Seen/period == h.Seen/period {
+			runs++
+			if sameRun || runs == maxRuns {
+				replace = i
+			}
+		}
+	}
+	if replace >= 0 {
+		w.heads = slices.Delete(w.heads, replace, replace+1)
+	}
+	w.heads = append(w.heads, h)
+	w.unsaved = true
+}
+
+// sign returns the head as other members keep it.
+func (l *Log) sign(head chain.Head) *auditpb.Head {
+	h := &auditpb.Head{
+		Node:     string(l.cfg.Node),
+		Chain:    head.Chain[:],
+		Run:      head.Run[:],
+		Sequence: head.Sequence,
+		Hash:     head.Hash[:],
+		Time:     head.Time,
+	}
+	key := ed25519.NewKeyFromSeed(l.cfg.MemberKey.Reveal())
+	defer clear(key)
+	h.Signature = proof.Sign(key, proof.Audit, l.cfg.Cluster, signedFields(h)...)
+	return h
+}
+
+// SignedBy reports whether a head is well-formed, and signed with a member's key.
+func SignedBy(h *auditpb.Head, cluster string, key []byte) bool {
+	var form chain.Head
+	wellFormed := len(h.Chain) == len(form.Chain) && len(h.Run) == len(form.Run) && len(h.Hash) == len(form.Hash)
+	return wellFormed && proof.Verify(key, h.Signature, proof.Audit, cluster, signedFields(h)...)
+}
+
+func signedFields(h *auditpb.Head) [][]byte {
+	sequence := binary.BigEndian.AppendUint64(nil, h.Sequence)
+	at := binary.BigEndian.AppendUint64(nil, uint64(h.Time))
+	return [][]byte{[]byte(h.Node), h.Chain, h.Run, sequence, h.Hash, at}
+}

@@ -1,0 +1,146 @@
+package audit
+
+import (
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/dsvault/dsv/internal/audit/auditpb"
+	"github.com/dsvault/dsv/internal/audit/chain"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// patience is how long a request waits for the disk, or for another request that writes to it.
+const patience = 2 * time.Second
+
+var (
+	errClosed = errors.New("the audit log is not open")
+	errHangs  = errors.New("the disk does not answer")
+)
+
+// writer guards the chain. No request waits long for it, so a gateway whose disk hangs serves with the shards of
+// others.
+type writer struct {
+	log *slog.Logger
+
+	turn    chan struct{} // the lock for appending
+	chain   atomic.Pointer[chain.Chain]
+	failure atomic.Pointer[error] // stays until the chain is opened again
+	stuck   atomic.Bool           // a wait for the lock has failed, and its holder still has it
+	behind  atomic.Bool           // a wait for a sync has failed, and no sync has ended since
+
+	dirty  chan struct{}                 // asks for a sync soon
+	urgent chan struct{}                 // asks for a sync now
+	round  atomic.Pointer[chan struct{}] // is closed at the end of the next sync that begins
+}
+
+func newWriter(log *slog.Logger) *writer {
+	w := &writer{
+		log:    log,
+		turn:   make(chan struct{}, 1),
+		dirty:  make(chan struct{}, 1),
+		urgent: make(chan struct{}, 1),
+	}
+	w.failure.Store(&errClosed)
+	w.round.Store(new(make(chan struct{})))
+	return w
+}
+
+// signal leaves a value in a channel unless it is full, and reports whether it did.
+func signal(c chan struct{}) bool {
+	select {
+	case c <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+// err returns why nothing can be recorded now, or nil.
+func (w *writer) err() error {
+	if failure := w.failure.Load(); failure != nil {
+		return *failure
+	}
+	if w.behind.Load() || w.stuck.Load() && len(w.turn) > 0 {
+		return errHangs
+	}
+	return nil
+}
+
+// fail stops all appends until the chain is opened again.
+func (w *writer) fail(err error) {
+	before := w.failure.Swap(&err)
+	if before == nil || before == &errClosed {
+		w.log.Error("this node cannot write its audit log, and gives readers no shards until it can", "err", err)
+	}
+	signal(w.dirty)
+}
+
+func (w *writer) lock() error {
+	if signal(w.turn) {
+		return nil
+	}
+	select {
+	case w.turn <- struct{}{}:
+		return nil
+	case <-time.After(patience):
+		w.stuck.Store(true)
+		return errHangs
+	}
+}
+
+func (w *writer) unlock() {
+	w.stuck.Store(false)
+	<-w.turn
+}
+
+// append must be called with the lock.
+func (w *writer) append(r *auditpb.Record) (sequence uint64, err error) {
+	if failure := w.failure.Load(); failure != nil {
+		return 0, *failure
+	}
+	sequence, err = w.chain.Load().Append(wire.Marshal(r), r.Time, tagsOf(r))
+	if err != nil {
+		w.fail(err)
+	}
+	signal(w.dirty)
+	return sequence, err
+}
+
+// sync makes all records durable. One goroutine calls it.
+func (w *writer) sync() {
+	round := w.round.Swap(new(make(chan struct{})))
+	defer close(*round)
+	if w.failure.Load() == nil {
+		if err := w.chain.Load().Sync(); err != nil {
+			w.fail(err)
+		}
+	}
+	w.behind.Store(false)
+}
+
+// awaitSync reports whether a whole sync has passed in time.
+func (w *writer) awaitSync() bool {
+	round := w.round.Load()
+	signal(w.urgent)
+	select {
+	case <-*round:
+		return true
+	case <-time.After(patience):
+		return false
+	}
+}
+
+// awaitDurable returns nil once a record is on the disk. All who wait share one sync.
+func (w *writer) awaitDurable(sequence uint64) error {
+	c := w.chain.Load()
+	if c.Durable().Sequence < sequence && !w.awaitSync() {
+		w.behind.Store(true)
+		signal(w.urgent) // The sync may have ended just now, and only the end of another resets the flag.
+	}
+	if c.Durable().Sequence < sequence {
+		return errHangs
+	}
+	return nil
+}
