@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
@@ -25,9 +26,18 @@ type Coordinator interface {
 	Namespaces(ctx context.Context, s *coordinator.Session, o dsv.ListOptions) (dsv.Namespaces, error)
 	Changes(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, prefix string,
 		from *dsv.Position) (dsv.Changes, error)
+	Watch(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, prefix string,
+		from *dsv.Position, asOf time.Time) (dsv.Changes, error)
 	Shards(ctx context.Context, s *coordinator.Session, p dsv.Path) (dsv.Shards, error)
 	Operation(ctx context.Context, s *coordinator.Session, id dsv.TxID) (dsv.Outcome, error)
 	Status(ctx context.Context, s *coordinator.Session) (dsv.Status, error)
+
+	Entry(ctx context.Context, s *coordinator.Session, p dsv.Path, version uint64) (coordinator.Entry, error)
+	Entries(ctx context.Context, s *coordinator.Session, p dsv.Path) (dsv.Metadata, []coordinator.Entry, error)
+	Metadata(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Metadata, error)
+	Limits(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, o dsv.ReadOptions) (dsv.NamespaceLimits, error)
+	SetLimits(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, change dsv.LimitsChange,
+		m coordinator.Meta) (dsv.NamespaceLimits, error)
 
 	Reshare(ctx context.Context, m coordinator.Command, k dsv.KeeperSet) error
 	Rotate(ctx context.Context, m coordinator.Command) error

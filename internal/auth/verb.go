@@ -49,11 +49,23 @@ var verbNames = [...]string{
 var verbsOf = map[metapb.OpKind]Verb{
 	metapb.OpKind_CREATE: Create, metapb.OpKind_UPDATE: Update, metapb.OpKind_KEEP: Update, metapb.OpKind_PUT: Create | Update,
 	metapb.OpKind_DELETE: Delete, metapb.OpKind_UNDELETE: Undelete, metapb.OpKind_DESTROY: Destroy,
+	metapb.OpKind_DELETE_VERSIONS: Delete, metapb.OpKind_UNDELETE_VERSIONS: Undelete, metapb.OpKind_PURGE: Destroy,
+	metapb.OpKind_SET_METADATA: Update, metapb.OpKind_SET_LIMITS: Update,
+	metapb.OpKind_IMPORT: Import, metapb.OpKind_IMPORT_DESTROYED: Import,
 }
 
 // VerbsOf returns the verbs that an operation of the log needs, all of them;
 // none for one that is not known, which no caller is allowed.
 func VerbsOf(k metapb.OpKind) Verb { return verbsOf[k] }
+
+// VerbsOfOp is VerbsOf with the verbs that the operation's options add.
+func VerbsOfOp(op *metapb.Op) Verb {
+	verbs := VerbsOf(op.GetKind())
+	if verbs != 0 && op.GetOptions().GetMetadata().GetMayDestroy() {
+		verbs |= Destroy
+	}
+	return verbs
+}
 
 // ParseVerbs returns the set of the named verbs. The error is KindInvalid
 // (field "verbs") and names every unknown verb; Faults holds one entry each.

@@ -118,6 +118,12 @@ var logKinds = map[dsv.OpKind]metapb.OpKind{
 	dsv.OpDelete:   metapb.OpKind_DELETE,
 	dsv.OpUndelete: metapb.OpKind_UNDELETE,
 	dsv.OpDestroy:  metapb.OpKind_DESTROY,
+
+	dsv.OpDeleteVersions:   metapb.OpKind_DELETE_VERSIONS,
+	dsv.OpUndeleteVersions: metapb.OpKind_UNDELETE_VERSIONS,
+	dsv.OpSetMetadata:      metapb.OpKind_SET_METADATA,
+	dsv.OpPurge:            metapb.OpKind_PURGE,
+	dsv.OpImport:           metapb.OpKind_IMPORT,
 }
 
 // VerbsOf returns the verbs that an operation needs. An unknown operation has none, and is never allowed.

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -74,6 +75,7 @@ func (c *Coordinator) Read(
 	}
 	head := c.rep.Head(p) // before the snapshot
 	out := make([]Answer, len(asked))
+	numbers := make([]uint64, len(asked)) // A purge may give the public numbers to other versions meanwhile.
 	size := 0
 	lookup := func(tx store.Txn) (match, error) {
 		size = 0
@@ -84,7 +86,11 @@ func (c *Coordinator) Read(
 			if err != nil {
 				return match{}, err
 			}
+			if m.err != nil && dsv.KindOf(m.err) == dsv.KindNotFound {
+				m.version = meta.Version{} // For a precondition, no version of an expired secret is live.
+			}
 			out[i] = Answer{found(path, m.version, q.At), m.err}
+			numbers[i] = m.version.Number
 			out[i].NotFinal = notFinal(o, head)
 			if q.Value && m.err == nil {
 				size += m.version.PaddedSize
@@ -113,7 +119,9 @@ func (c *Coordinator) Read(
 	for i, q := range asked {
 		out[i].Position = pos
 		if q.Value && out[i].Err == nil {
-			group.Go(func() error { return c.readValue(ctx, s, dsv.Path{NS: ns, Key: q.Key}, &out[i].Found, i+1) })
+			group.Go(func() error {
+				return c.readValue(ctx, s, dsv.Path{NS: ns, Key: q.Key}, numbers[i], &out[i].Found, i+1)
+			})
 		}
 	}
 	if err := group.Wait(); err != nil {
@@ -147,12 +155,14 @@ func (c *Coordinator) confirmEach(ctx context.Context, s *Session, ns dsv.Namesp
 const batchTransit = maxTransit / 128
 
 // readValue fills in the value of f. index is the 1-based index of its question.
-func (c *Coordinator) readValue(ctx context.Context, s *Session, path dsv.Path, f *dsv.Found, index int) error {
+func (c *Coordinator) readValue(
+	ctx context.Context, s *Session, path dsv.Path, number uint64, f *dsv.Found, index int,
+) error {
 	r, err := c.read(ctx, &query{
 		path:       path,
 		by:         s,
 		verb:       auth.Read,
-		lookup:     c.version(path, dsv.ReadOptions{Version: f.Version}),
+		lookup:     c.stored(path, number),
 		value:      true,
 		fresh:      true,
 		minTransit: batchTransit,

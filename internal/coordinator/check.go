@@ -9,7 +9,10 @@ func (s *Session) CheckWrite(ns dsv.Namespace, op dsv.Op, m Meta) error {
 	if err := m.Validate(); err != nil {
 		return err
 	}
-	return s.checkOp(ns, op)
+	if err := s.checkOp(ns, op); err != nil {
+		return err
+	}
+	return checkTotals(op)
 }
 
 // CheckBatch is CheckWrite for operations that are done together. Its errors name the operation by its
@@ -40,13 +43,14 @@ func (s *Session) CheckBatch(ns dsv.Namespace, ops []dsv.Op, m Meta) error {
 		}
 		seen[op.Key] = true
 	}
-	return nil
+	return checkTotals(ops...)
 }
 
 func (s *Session) checkOp(ns dsv.Namespace, op dsv.Op) error {
 	verbs := VerbsOf(op.Kind)
 	if verbs == 0 {
-		return dsv.Invalid("op", "must be get, create, update, put, delete, undelete or destroy")
+		return dsv.Invalid("op", "must be get, create, update, put, delete, undelete, destroy, "+
+			"delete_versions, undelete_versions, set_metadata, purge or import")
 	}
 	if _, err := dsv.ParseKey(op.Key.String()); err != nil {
 		return err
@@ -69,7 +73,7 @@ func (s *Session) checkOp(ns dsv.Namespace, op dsv.Op) error {
 		}
 		last = v
 	}
-	return nil
+	return checkOptions(op)
 }
 
 func batchTooLarge(detail string) error {

@@ -47,7 +47,7 @@ func (c *Coordinator) get(
 		c.moveClock(ctx, o, p)
 	}
 	mayChange := notFinal(o, c.rep.Head(p))
-	q := &query{path: path, by: s, verb: auth.Read, lookup: c.version(path, o), value: value, fresh: fresh, hold: s.Hold}
+	q := &query{path: path, by: s, verb: auth.Read, lookup: c.withLabels(c.version(path, o)), value: value, fresh: fresh, hold: s.Hold}
 	r, err := c.read(ctx, q)
 	if f, ok := c.hinted(q, o, r, err); ok {
 		return f, nil
@@ -61,6 +61,7 @@ func (c *Coordinator) get(
 	}
 	f := found(path, r.version, o.At)
 	f.Value = r.value
+	f.Labels = r.labels
 	f.Position = r.position
 	f.NotFinal = mayChange
 	f.Lag = c.rep.Lag(p)
@@ -90,22 +91,46 @@ func (c *Coordinator) version(path dsv.Path, o dsv.ReadOptions) func(store.Txn) 
 		var ok bool
 		switch {
 		case o.Version > 0:
-			m.version, ok, err = meta.LookupVersion(tx, p, path, o.Version)
+			m.version, ok, err = meta.LookupPublic(tx, p, path, o.Version)
 		case !o.At.IsZero():
 			m.version, ok, err = meta.AsOf(tx, p, path, o.At.UnixMicro())
 		default:
 			m.version, ok, err = meta.Newest(tx, p, path)
 		}
-		if !ok {
+		m.version = m.version.At(time.Now().UnixMicro())
+		switch {
+		case !ok:
 			m.err = errNotFound
-		} else if m.version.Destroyed {
-			m.err = dsv.E(dsv.KindGone, dsv.CodeDestroyed, "the version was destroyed")
+		case m.version.Destroyed:
+			m.err = errDestroyed
+		case m.version.Deleted != nil:
+			m.err = errDeleted
+		case asksForLatest(o) && !m.version.Live():
+			m.err = dsv.E(dsv.KindNotFound, dsv.CodeExpired, "the secret has expired at "+dsv.TimeOf(m.version.Expires).String())
 		}
 		return m, err
 	}
 }
 
-var errNotFound = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "the secret or version does not exist")
+// stored is the lookup of a version that was found before, by its meta.Version.Number.
+func (c *Coordinator) stored(path dsv.Path, number uint64) func(store.Txn) (match, error) {
+	return func(tx store.Txn) (match, error) {
+		v, ok, err := meta.LookupVersion(tx, c.rep.PartitionOf(path.NS), path, number)
+		switch {
+		case !ok:
+			return match{err: errNotFound}, err
+		case v.Destroyed:
+			return match{version: v, err: errDestroyed}, nil
+		}
+		return match{version: v}, nil
+	}
+}
+
+var (
+	errNotFound  = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "the secret or version does not exist")
+	errDeleted   = dsv.E(dsv.KindNotFound, dsv.CodeDeleted, "the version was deleted, and can be undeleted")
+	errDestroyed = dsv.E(dsv.KindGone, dsv.CodeDestroyed, "the version was destroyed")
+)
 
 // found is the answer without its value: the version with the interval that
 // covers an instant, or with its last one.
@@ -113,11 +138,13 @@ func found(path dsv.Path, v meta.Version, at time.Time) dsv.Found {
 	f := dsv.Found{
 		Namespace:   path.NS.String(),
 		Key:         path.Key.String(),
-		Version:     v.Number,
+		Version:     v.Public(),
 		State:       stateOf(v),
 		RequestedAt: dsv.TimeOf(v.RequestedAt),
 		Author:      v.Author,
 		PaddedSize:  v.PaddedSize,
+		JSON:        v.JSON,
+		Expires:     dsv.TimeOf(v.Expires),
 	}
 	for _, iv := range v.Intervals {
 		f.ValidFrom = dsv.TimeOf(iv.From)
@@ -149,7 +176,7 @@ func (c *Coordinator) hinted(q *query, o dsv.ReadOptions, r result, err error) (
 	}
 	f, offset := c.cfg.Hint(q.path)
 	p := c.rep.PartitionOf(q.path.NS)
-	if offset <= c.rep.Applied(p) || err == nil && r.version.Number >= f.Version {
+	if offset <= c.rep.Applied(p) || err == nil && r.version.Public() >= f.Version {
 		return dsv.Found{}, false
 	}
 	f.Position = r.position

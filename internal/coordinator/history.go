@@ -1,8 +1,10 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"strings"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -34,32 +36,56 @@ func (c *Coordinator) History(ctx context.Context, s *Session, path dsv.Path, o 
 		Authors:   map[string]string{},
 		Position:  pos,
 	}
-	by := func(author string) string {
-		if author != "" {
-			out.Authors[author] = ""
-		}
-		return author
-	}
+	now := time.Now().UnixMicro()
 	for i, v := range versions {
-		out.Versions[i] = dsv.Version{
-			Version:     v.Number,
-			State:       stateOf(v),
-			RequestedAt: dsv.TimeOf(v.RequestedAt),
-			Author:      by(v.Author),
-			PaddedSize:  v.PaddedSize,
-			DestroyedBy: by(v.Destruction.GetBy()),
-			DestroyedAt: dsv.TimeOf(v.Destruction.GetAtUs()),
-		}
-		for _, iv := range v.Intervals {
-			out.Versions[i].Intervals = append(out.Versions[i].Intervals, dsv.Interval{
-				From:        dsv.TimeOf(iv.From),
-				To:          dsv.TimeOf(iv.To),
-				UndeletedBy: by(iv.UndeletedBy),
-				DeletedBy:   by(iv.DeletedBy),
-			})
-		}
+		out.Versions[i] = describe(v.At(now))
+		noteAuthors(out.Authors, out.Versions[i])
 	}
 	return out, c.nameAuthors(out.Authors)
+}
+
+func describe(v meta.Version) dsv.Version {
+	out := dsv.Version{
+		Version:     v.Public(),
+		State:       stateOf(v),
+		RequestedAt: dsv.TimeOf(v.RequestedAt),
+		Author:      v.Author,
+		PaddedSize:  v.PaddedSize,
+		DestroyedBy: v.Destruction.GetBy(),
+		DestroyedAt: dsv.TimeOf(v.Destruction.GetAtUs()),
+		JSON:        v.JSON,
+		Expires:     dsv.TimeOf(v.Expires),
+		DeletedAt:   dsv.TimeOf(v.Deleted.GetAtUs()),
+		DeletedBy:   v.Deleted.GetBy(),
+		ImportedAt:  dsv.TimeOf(v.Imported.GetAtUs()),
+		ImportedBy:  v.Imported.GetBy(),
+	}
+	for _, iv := range v.Intervals {
+		out.Intervals = append(out.Intervals, dsv.Interval{
+			From:        dsv.TimeOf(iv.From),
+			To:          dsv.TimeOf(iv.To),
+			UndeletedBy: iv.UndeletedBy,
+			DeletedBy:   iv.DeletedBy,
+		})
+	}
+	return out
+}
+
+// noteAuthors adds those who did something to a version in this cluster. Whoever an importer names is left out.
+func noteAuthors(authors map[string]string, v dsv.Version) {
+	authors[cmp.Or(v.ImportedBy, v.Author)] = ""
+	note := func(author string, at dsv.Time) {
+		if !at.Before(v.ImportedAt.Time) {
+			authors[author] = ""
+		}
+	}
+	note(v.DeletedBy, v.DeletedAt)
+	note(v.DestroyedBy, v.DestroyedAt)
+	for _, iv := range v.Intervals {
+		note(iv.UndeletedBy, iv.From)
+		note(iv.DeletedBy, iv.To)
+	}
+	delete(authors, "")
 }
 
 // nameAuthors sets the value of each author in the map to the name of the author's token.
@@ -82,19 +108,24 @@ const (
 	intervalBytes = 256
 )
 
-// versions reads every version of a secret, the oldest first. With an error, it still returns the versions
-// that this node knows, if it has read them all.
-func (c *Coordinator) versions(
-	ctx context.Context, s *Session, path dsv.Path, fresh bool,
-) (list []meta.Version, _ dsv.Position, _ error) {
+// chargeVersions returns a function that charges the caller for the memory of each version of a history.
+func chargeVersions(s *Session) func(meta.Version) error {
 	charged := uint64(0) // A read may look several times, and each version is charged once.
-	charge := func(v meta.Version) error {
+	return func(v meta.Version) error {
 		if v.Number <= charged {
 			return nil
 		}
 		charged = v.Number
 		return s.Reserve(versionBytes + intervalBytes*len(v.Intervals))
 	}
+}
+
+// versions reads every version of a secret, the oldest first. With an error, it still returns the versions
+// that this node knows, if it has read them all.
+func (c *Coordinator) versions(
+	ctx context.Context, s *Session, path dsv.Path, fresh bool,
+) (list []meta.Version, _ dsv.Position, _ error) {
+	charge := chargeVersions(s)
 	lookup := func(tx store.Txn) (m match, err error) {
 		list, err = meta.History(tx, c.rep.PartitionOf(path.NS), path, charge)
 		if err != nil || len(list) == 0 {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -24,8 +25,17 @@ func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o 
 	fresh, err := c.waitFresh(ctx, p, o.Consistency, o.MinPosition)
 	if err == nil {
 		out.Position, err = c.snapshot(ctx, s, auth.List, ns, fresh, func(tx store.Txn) (match, error) {
-			q := meta.ListQuery{NS: ns, Prefix: o.Prefix, After: o.After, Limit: o.Limit, Deleted: o.Deleted}
-			names, more, err := meta.List(tx, p, q)
+			names, more, err := meta.List(tx, p, meta.ListQuery{
+				NS:         ns,
+				Prefix:     o.Prefix,
+				After:      o.After,
+				Limit:      o.Limit,
+				Deleted:    o.Deleted,
+				Now:        time.Now().UnixMicro(),
+				ExpiresBy:  micros(o.ExpiresBy),
+				WithLabels: true,
+				Labels:     o.Labels,
+			})
 			out.Names = append([]dsv.Name{}, lists.Map(names, c.name)...)
 			out.Next = ""
 			if more {
@@ -39,7 +49,14 @@ func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o 
 }
 
 func (c *Coordinator) name(n meta.Listed) dsv.Name {
-	return dsv.Name{Key: n.Key.String(), Version: n.Version, Deleted: !n.Live, Stolen: n.Stolen >= c.rep.Quorum().K-1}
+	return dsv.Name{
+		Key:     n.Key.String(),
+		Version: n.Version,
+		Deleted: !n.Live,
+		Stolen:  n.Stolen >= c.rep.Quorum().K-1,
+		Expires: dsv.TimeOf(n.Expires),
+		Labels:  n.Labels,
+	}
 }
 
 // Namespaces returns one page of the namespaces that the caller may list. o.Limit must be set.
@@ -96,7 +113,7 @@ func namespacesOf(
 		if !root.Covers(ns) {
 			continue
 		}
-		names, _, err := meta.List(tx, p, meta.ListQuery{NS: ns, Limit: 1, Deleted: o.Deleted})
+		names, _, err := meta.List(tx, p, meta.ListQuery{NS: ns, Limit: 1, Deleted: o.Deleted, Now: time.Now().UnixMicro()})
 		if err != nil {
 			return nil, err
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/txn"
 )
 
 // query is what a read asks of one secret, or of a namespace.
@@ -33,6 +34,7 @@ func lookupNothing(store.Txn) (match, error) { return match{}, nil }
 // match is what a lookup finds. Its err is an answer too: 404 or 410.
 type match struct {
 	version meta.Version
+	labels  dsv.Labels // only withLabels finds them
 	err     error
 }
 
@@ -47,6 +49,7 @@ func (m match) shareSet() dsv.ShareSet {
 // result is the outcome of a read.
 type result struct {
 	version  meta.Version
+	labels   dsv.Labels
 	value    dsv.Secret
 	states   map[int]state.ShardState // what the holders reported of their shards, by rank
 	position dsv.Position
@@ -98,6 +101,9 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	}
 	if err != nil {
 		return result{}, err
+	}
+	if q.path.Extended() && c.rep.ConfigOf(p).Level < meta.OptionsLevel { // Older holders cannot parse the name.
+		return result{}, txn.ErrLevel
 	}
 	// The token may have expired or been revoked while the request waited for a position.
 	if _, err := c.rep.Tokens().Authenticate(q.by.Signer, time.Now().UnixMicro()); err != nil {
@@ -235,6 +241,7 @@ func (r *quorumRead) resultWithValue() (result, error) {
 func (r *quorumRead) result(value dsv.Secret) (result, error) {
 	return result{
 		version:  r.match.version,
+		labels:   r.match.labels,
 		value:    value,
 		states:   r.shards.states,
 		pending:  r.pending,

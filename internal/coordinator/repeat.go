@@ -78,7 +78,7 @@ func (c *Coordinator) repeat(
 		}
 	}
 	pos := dsv.Position{Partition: first.Partition, Offset: st.DecidedOffset}
-	return results(req.NS, st, first, pos), pos, nil
+	return c.written(req, st, first, pos), pos, nil
 }
 
 // checkSameValue returns errReused if a version has another value. A version that cannot be read in time
@@ -92,7 +92,7 @@ func (c *Coordinator) checkSameValue(
 		path:   path,
 		by:     s,
 		verb:   auth.Read,
-		lookup: c.version(path, dsv.ReadOptions{Version: version}),
+		lookup: c.stored(path, version),
 		value:  true,
 		fresh:  true,
 		hold:   s.Hold,
@@ -110,7 +110,8 @@ func (c *Coordinator) checkSameValue(
 func sameShape(s *metapb.OpShape, o txn.Op) bool {
 	sameTarget := s.GetKey() == o.Key.String() && s.GetKind() == o.Kind
 	sameVersions := s.GetAll() == o.All && slices.Equal(s.GetVersions(), o.Versions)
-	return sameTarget && sameVersions && sameCondition(s.IfVersion, o.IfVersion)
+	sameOptions := slices.Equal(s.GetOptions(), meta.OptionsSum(o.Options))
+	return sameTarget && sameVersions && sameOptions && sameCondition(s.IfVersion, o.IfVersion)
 }
 
 func sameCondition(a, b *uint64) bool {

@@ -49,7 +49,7 @@ func (c *Coordinator) Shards(ctx context.Context, s *Session, path dsv.Path) (ds
 func (c *Coordinator) shardsOf(
 	ctx context.Context, s *Session, path dsv.Path, v meta.Version, holders []dsv.NodeID,
 ) dsv.VersionShards {
-	out := dsv.VersionShards{Version: v.Number, ShareSet: v.ShareSet.String()}
+	out := dsv.VersionShards{Version: v.Public(), ShareSet: v.ShareSet.String()}
 	// No shard is sent, but each holder decrypts its own, so the probe counts like a read.
 	release, err := acquireTransit(ctx, &c.reads, s, int64(v.PaddedSize/c.rep.Quorum().K))
 	if err == nil {

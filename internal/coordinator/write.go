@@ -24,6 +24,9 @@ type Meta struct {
 	// Preconditions are about other secrets of the namespace. The write takes effect only if all still hold.
 	// They are ignored while the log has records of level 1.
 	Preconditions []Precondition
+
+	// KeepSame leaves a current version with the same value as it is, even if it has or would get an expiry.
+	KeepSame bool
 }
 
 // Precondition says which version of a secret is live. Version 0 says that none is.
@@ -47,11 +50,32 @@ func (c *Coordinator) Write(ctx context.Context, s *Session, ns dsv.Namespace, o
 	if err := s.CheckWrite(ns, op, m); err != nil {
 		return dsv.Written{}, err
 	}
-	out, _, err := c.run(ctx, s, c.request(s, ns, []dsv.Op{op}, m), true)
+	out, _, err := c.run(ctx, s, c.request(s, ns, []dsv.Op{op}, m), comparisonOf(op, m))
 	if err != nil || len(out) == 0 {
 		return dsv.Written{}, withOp(err, string(op.Kind), dsv.Path{NS: ns, Key: op.Key}.String())
 	}
 	return out[0], nil
+}
+
+// comparison says what must be as it is for an update or put to be left out as unchanged.
+type comparison uint8
+
+const (
+	compareNothing comparison = iota // it is never left out
+	compareValue
+	compareVersion // the value and its mark, and nothing expires
+)
+
+func comparisonOf(op dsv.Op, m Meta) comparison {
+	switch {
+	case op.Force, op.Metadata != nil, op.IfLastVersion != nil, op.TTLSeconds != 0:
+		return compareNothing
+	case m.KeepSame:
+		return compareValue
+	case !op.Expires.IsZero():
+		return compareNothing
+	}
+	return compareVersion
 }
 
 // Batch does all operations or none, at one point in the order: either writes
@@ -65,7 +89,7 @@ func (c *Coordinator) Batch(
 	if ops[0].Kind == dsv.OpGet {
 		out, err = c.batchGet(ctx, s, ns, ops)
 	} else {
-		out.Written, out.Position, err = c.run(ctx, s, c.request(s, ns, ops, m), false)
+		out.Written, out.Position, err = c.run(ctx, s, c.request(s, ns, ops, m), compareNothing)
 	}
 	return out, withOp(err, "batch", ns.String())
 }
@@ -76,12 +100,13 @@ func (c *Coordinator) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta
 	}
 	list := lists.Map(ops, func(o dsv.Op) txn.Op {
 		return txn.Op{
-			Kind:      logKinds[o.Kind],
+			Kind:      logKind(o),
 			Key:       o.Key,
 			Value:     o.Value,
 			IfVersion: o.IfVersion,
 			All:       o.All,
 			Versions:  o.Versions,
+			Options:   s.logOptions(ns, o),
 		}
 	})
 	var checks []*metapb.Check
@@ -109,7 +134,7 @@ func (c *Coordinator) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta
 // A request with preconditions never gets the answer of an earlier try, because it may have read older
 // versions than that try did. It gets errReused, and its caller reads again.
 func (c *Coordinator) run(
-	ctx context.Context, s *Session, req *txn.Request, compare bool,
+	ctx context.Context, s *Session, req *txn.Request, compare comparison,
 ) ([]dsv.Written, dsv.Position, error) {
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
@@ -120,9 +145,12 @@ func (c *Coordinator) run(
 	if known && len(req.Checks) == 0 {
 		return c.repeat(ctx, s, req, first)
 	}
+	if err := checkExpiries(req); err != nil {
+		return nil, dsv.Position{}, err
+	}
 	todo := req
 	op := req.Ops[0]
-	if compare && (op.Kind == metapb.OpKind_UPDATE || op.Kind == metapb.OpKind_PUT) {
+	if compare != compareNothing && (op.Kind == metapb.OpKind_UPDATE || op.Kind == metapb.OpKind_PUT) {
 		if err := c.cfg.Runner.Admit(req); err != nil { // Refuse early: the read can take long.
 			return nil, dsv.Position{}, err
 		}
@@ -130,22 +158,24 @@ func (c *Coordinator) run(
 		switch {
 		case err != nil:
 			return nil, pos, err
-		case same > 0 && req.IdempotencyKey == "":
+		case same.Number == 0, compare == compareVersion && !c.sameOptions(same, op):
+		case req.IdempotencyKey == "":
 			return []dsv.Written{{
 				Namespace: req.NS.String(),
 				Key:       op.Key.String(),
-				Version:   same,
+				Version:   same.Public(),
 				Unchanged: true,
 				Position:  pos,
 			}}, pos, nil
-		case same > 0:
+		default:
 			keep := *req
 			keep.Ops = []txn.Op{{
 				Kind:      metapb.OpKind_KEEP,
 				Asked:     op.Kind,
 				Key:       op.Key,
 				IfVersion: op.IfVersion,
-				Version:   same,
+				Version:   same.Number,
+				Options:   op.Options,
 			}}
 			todo = &keep
 		}
@@ -163,7 +193,7 @@ func (c *Coordinator) run(
 	case err != nil:
 		return nil, dsv.Position{}, err
 	case res.Status.State == meta.TxCommitted:
-		return results(req.NS, res.Status, res.Tx, res.Position), res.Position, nil
+		return c.written(req, res.Status, res.Tx, res.Position), res.Position, nil
 	case res.Status.Code == dsv.CodeIdempotencyReuse, len(req.Checks) > 0:
 		return nil, dsv.Position{}, errReused
 	}
@@ -195,7 +225,8 @@ func results(ns dsv.Namespace, st meta.TxStatus, tx dsv.TxID, pos dsv.Position) 
 	out := make([]dsv.Written, len(st.Results))
 	for i, r := range st.Results {
 		out[i] = dsv.Written{
-			Version:         r.Version,
+			Version:         meta.PublicOf(r),
+			Expires:         dsv.TimeOf(r.ExpiresUs),
 			ValidFrom:       dsv.TimeOf(r.ValidFromUs),
 			PreviousValidTo: dsv.TimeOf(r.ValidToUs),
 			Unchanged:       r.Unchanged,
@@ -213,17 +244,17 @@ func results(ns dsv.Namespace, st meta.TxStatus, tx dsv.TxID, pos dsv.Position) 
 // compareTimeout bounds a read whose value is only compared.
 const compareTimeout = 500 * time.Millisecond
 
-// unchanged returns the version whose value an update would write again, 0 if the newest one has
+// unchanged returns the version whose value an update would write again, the zero one if the newest one has
 // another value. It is a strict read before the write begins, so that nothing is stored for an
 // update that changes nothing. Only a caller who may read the value is told. A value that cannot
 // be read in time, or is not of the version that if_version names, counts as different: the log
 // then decides. So does one with another write pending, which may come much later (see replica.ErrOverdue).
 func (c *Coordinator) unchanged(
 	ctx context.Context, s *Session, ns dsv.Namespace, op txn.Op,
-) (uint64, dsv.Position, error) {
+) (meta.Version, dsv.Position, error) {
 	path := dsv.Path{NS: ns, Key: op.Key}
 	if !s.Can(OnSecret(auth.Read, path)) {
-		return 0, dsv.Position{}, nil
+		return meta.Version{}, dsv.Position{}, nil
 	}
 	short, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
@@ -237,20 +268,29 @@ func (c *Coordinator) unchanged(
 	})
 	defer got.value.Wipe()
 	if isDenial(err) {
-		return 0, got.position, err
+		return meta.Version{}, got.position, err
 	}
 	certain := err == nil && !got.pending && got.value.Reveal() != nil
-	conditionHolds := op.IfVersion == nil || *op.IfVersion == got.version.Number
+	conditionHolds := op.IfVersion == nil || *op.IfVersion == got.version.Public()
 	if !certain || !conditionHolds || !got.value.Equal(op.Value) {
-		return 0, got.position, nil
+		return meta.Version{}, got.position, nil
 	}
 	// Dishonest holders could hide a write, so the log has to confirm the version.
 	f, err := c.Head(ctx, s, path, dsv.ReadOptions{Consistency: dsv.Index})
 	if err != nil && ctx.Err() != nil {
-		return 0, got.position, err
+		return meta.Version{}, got.position, err
 	}
-	if err != nil || f.Version != got.version.Number {
-		return 0, got.position, nil
+	if err != nil || f.Version != got.version.Public() || f.ValidFrom != found(path, got.version, time.Time{}).ValidFrom {
+		return meta.Version{}, got.position, nil
 	}
-	return got.version.Number, got.position, nil
+	return got.version, got.position, nil
+}
+
+// sameOptions reports whether the log would accept a write and make a version like v of it.
+func (c *Coordinator) sameOptions(v meta.Version, op txn.Op) bool {
+	inherited, err := c.rep.Shards().InheritedLimits(v.Path.NS)
+	limits := meta.CombineLimits(v.Limits, inherited)
+	expires := v.Expires != 0 || limits.GetTtlS() != 0
+	refused := limits.GetCasRequired() && op.IfVersion == nil
+	return err == nil && !expires && !refused && v.JSON == op.Options.GetJson()
 }

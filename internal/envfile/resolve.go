@@ -47,7 +47,8 @@ func (a *attempt) stateOf(r dotenv.Ref) string {
 		return dsv.RefFound
 	case r.HasDefault && dsv.CodeOf(err) == dsv.CodeNotFound:
 		return dsv.RefDefault
-	case r.HasDefault && r.Back > 0 && dsv.CodeOf(err) == dsv.CodeDestroyed: // That is how a rotation ends.
+	case r.HasDefault && r.Back > 0 && dsv.CodeOf(err) == dsv.CodeDestroyed, // That is how a rotation ends.
+		r.HasDefault && r.Back > 0 && dsv.CodeOf(err) == dsv.CodeDeleted:
 		return dsv.RefDefault
 	}
 	return string(dsv.CodeOf(err))
@@ -110,6 +111,10 @@ func explain(r dotenv.Ref, code dsv.Code) (dsv.Fault, bool) {
 		}
 	case dsv.CodeDestroyed:
 		detail = "was destroyed"
+	case dsv.CodeExpired:
+		detail = "has expired in " + r.NS.String()
+	case dsv.CodeDeleted:
+		detail = "was deleted"
 	case dsv.CodeExists:
 		detail = "exists already in " + r.NS.String()
 	case dsv.CodeVersionMismatch:

@@ -72,6 +72,9 @@ func (a *attempt) confirmUnchanged(ctx context.Context, m coordinator.Meta) erro
 	}
 	first := a.plan.Stores[0]
 	update := dsv.Op{Kind: dsv.OpUpdate, Key: first.Key, Value: first.Value, IfVersion: &now[0].Version}
+	update.JSON = now[0].JSON
+	update.Expires = now[0].Expires
+	m.KeepSame = true
 	written, err := a.secrets.Write(ctx, a.session, a.Namespace, update, m)
 	if err != nil {
 		return a.writeError(err)
@@ -107,7 +110,7 @@ func (a *attempt) nextKey() (key string, committed bool, err error) {
 // fault of the enc() that the log has rejected.
 func (a *attempt) writeError(err error) error {
 	code := dsv.CodeOf(err)
-	conflict := code == dsv.CodeExists || code == dsv.CodeNotFound || code == dsv.CodeVersionMismatch
+	conflict := code == dsv.CodeExists || code == dsv.CodeNotFound || code == dsv.CodeExpired || code == dsv.CodeVersionMismatch
 	overtaken := code == dsv.CodeIdempotencyReuse // The same request was in progress at another node.
 	if (conflict || overtaken) && a.can(auth.Read) {
 		return errChanged // The next attempt reads what has changed.

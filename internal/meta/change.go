@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"encoding/binary"
 	"fmt"
 
 	"github.com/dsvault/dsv"
@@ -13,36 +12,59 @@ import (
 func (m *machine) change(t *transaction, states []*opState, out *metapb.TxRow) error {
 	out.State = metapb.TxState_COMMITTED
 	for i, s := range states {
-		res := &metapb.OpResult{Key: s.op.GetKey(), Kind: s.op.GetKind()}
+		row := s.secret.row
+		res := &metapb.OpResult{Key: s.op.GetKey(), Kind: s.op.GetKind(), PurgedTo: row.GetPurgedTo()}
 		out.Results = append(out.Results, res)
+		if s.op.GetKind() == metapb.OpKind_KEEP {
+			res.Kind, res.Version, res.Unchanged = s.op.GetAsked(), s.op.GetKeptVersion(), true
+			continue
+		}
 		if t.config.Level >= 2 && len(t.Msg.GetCaller()) <= maxAuthor {
 			s.author = t.Msg.GetCaller()
 		}
-		var err error
-		switch s.op.GetKind() {
-		case metapb.OpKind_CREATE, metapb.OpKind_UPDATE, metapb.OpKind_PUT:
-			err = m.addVersion(t, s, i, res)
-		case metapb.OpKind_DELETE:
-			err = m.closeLive(s, nil, res)
-		case metapb.OpKind_UNDELETE:
-			err = m.reopen(s, res)
-		case metapb.OpKind_DESTROY:
-			err = m.destroy(s, res)
-		case metapb.OpKind_KEEP:
-			res.Kind, res.Version, res.Unchanged = s.op.GetAsked(), s.op.GetKeptVersion(), true
-			continue
-		default:
-			err = fmt.Errorf("%w: operation kind %d", ErrBroken, s.op.GetKind())
-		}
-		if err != nil {
+		oldExpiry := row.GetExpiresUs()
+		if err := m.setMetadata(s); err != nil {
 			return err
 		}
-		s.secret.row.ChangedOffset = m.in.Offset
-		if err := m.put(s.secret.key, s.secret.old, s.secret.row); err != nil {
+		if err := m.changeVersions(t, s, i, res); err != nil {
+			return err
+		}
+		if err := m.indexExpiry(s.path, oldExpiry, row.GetExpiresUs()); err != nil {
+			return err
+		}
+		res.Labeled = row.GetLabeled()
+		row.ChangedOffset = m.in.Offset
+		if err := m.put(s.secret.key, s.secret.old, row); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// changeVersions does to the versions of a secret what operation i asks for.
+func (m *machine) changeVersions(t *transaction, s *opState, i int, res *metapb.OpResult) error {
+	switch s.op.GetKind() {
+	case metapb.OpKind_CREATE, metapb.OpKind_UPDATE, metapb.OpKind_PUT:
+		return m.addVersion(t, s, i, res)
+	case metapb.OpKind_DELETE:
+		return m.closeLive(s, nil, res)
+	case metapb.OpKind_UNDELETE:
+		return m.reopen(s, s.named[0], res)
+	case metapb.OpKind_DESTROY:
+		return m.destroy(s, res)
+	case metapb.OpKind_DELETE_VERSIONS:
+		return m.deleteVersions(s, res)
+	case metapb.OpKind_UNDELETE_VERSIONS:
+		return m.undeleteVersions(s, res)
+	case metapb.OpKind_PURGE:
+		return m.purge(s, res)
+	case metapb.OpKind_IMPORT, metapb.OpKind_IMPORT_DESTROYED:
+		return m.importVersion(t, s, i, res)
+	case metapb.OpKind_SET_METADATA:
+		res.Version = s.secret.row.GetLastVersion()
+		return nil
+	}
+	return fmt.Errorf("%w: operation kind %d", ErrBroken, s.op.GetKind())
 }
 
 // boundary returns the time at which an interval of the secret begins or ends now.
@@ -53,26 +75,50 @@ func (m *machine) boundary(s *opState) int64 {
 // addVersion adds the next version. The interval of the one before ends where the new
 // one begins.
 func (m *machine) addVersion(t *transaction, s *opState, i int, res *metapb.OpResult) error {
-	from, p, row := m.boundary(s), t.Msg, s.secret.row
+	from, row := m.boundary(s), s.secret.row
 	if row.GetLive() {
 		if err := m.closeAt(s, nil, from, ""); err != nil {
 			return err
 		}
 	}
 	row.LastVersion++
-	row.Live, row.BoundaryUs = true, from
-	res.Version, res.ValidFromUs = row.GetLastVersion(), from
-	return m.put(versionKey(m.p, s.path, row.GetLastVersion()), nil, &metapb.VersionRow{
+	v := m.newVersion(t, i)
+	v.Interval = &metapb.Interval{FromUs: from}
+	v.ExpiresUs = s.expiry(from, 0)
+	s.open(v, res)
+	s.trim()
+	return m.put(versionKey(m.p, s.path, row.GetLastVersion()), nil, v)
+}
+
+// newVersion returns the row of the version that operation i adds, still without an interval.
+func (m *machine) newVersion(t *transaction, i int) *metapb.VersionRow {
+	op := t.Msg.GetOps()[i]
+	return &metapb.VersionRow{
 		ShareSet:        dsv.ShareSet{Tx: t.Tx, Op: uint16(i)}.Bytes(),
-		Interval:        &metapb.Interval{FromUs: from},
-		RequestedAtUs:   p.GetRequestedAtUs(),
-		Author:          p.GetCaller(),
-		PaddedSize:      s.op.GetPaddedSize(),
-		Digests:         s.op.GetDigests(),
+		RequestedAtUs:   t.Msg.GetRequestedAtUs(),
+		Author:          t.Msg.GetCaller(),
+		PaddedSize:      op.GetPaddedSize(),
+		Digests:         op.GetDigests(),
 		CommittedOffset: m.in.Offset,
 		ShareSetEUs:     m.head.GetEUs(),
 		Holders:         t.acked,
-	})
+		Json:            op.GetOptions().GetJson(),
+	}
+}
+
+// open makes a secret live. v is its last version, whose newest interval is open.
+func (s *opState) open(v *metapb.VersionRow, res *metapb.OpResult) {
+	row, from := s.secret.row, v.GetInterval().GetFromUs()
+	row.Live, row.BoundaryUs, row.ExpiresUs = true, from, v.GetExpiresUs()
+	res.Version, res.ValidFromUs, res.ExpiresUs = row.GetLastVersion(), from, v.GetExpiresUs()
+}
+
+// retire stores a version that was deleted or destroyed. If it is the live one, its interval ends.
+func (m *machine) retire(s *opState, v *versionState, res *metapb.OpResult) error {
+	if v.n == s.secret.row.GetLastVersion() && s.secret.row.GetLive() {
+		return m.closeLive(s, v, res)
+	}
+	return m.put(v.key, v.old, v.row)
 }
 
 // closeLive ends the open interval, for DELETE and for DESTROY of the live version. v
@@ -83,12 +129,12 @@ func (m *machine) closeLive(s *opState, v *versionState, res *metapb.OpResult) e
 	if err := m.closeAt(s, v, to, s.author); err != nil {
 		return err
 	}
-	row.Live, row.BoundaryUs = false, to
-	res.Version, res.ValidToUs = row.GetLastVersion(), to
+	res.Version, res.ValidToUs = row.GetLastVersion(), minSet(to, row.GetExpiresUs())
+	row.Live, row.BoundaryUs, row.ExpiresUs = false, to, 0
 	return nil
 }
 
-// closeAt ends the open interval of the live version at a given time.
+// closeAt ends the open interval of the live version at a given time, or at its expiry if that is not later.
 func (m *machine) closeAt(s *opState, v *versionState, to int64, deletedBy string) error {
 	if v == nil {
 		var err error
@@ -99,21 +145,28 @@ func (m *machine) closeAt(s *opState, v *versionState, to int64, deletedBy strin
 	if v.row.GetInterval() == nil || v.row.GetInterval().GetToUs() != 0 {
 		return corrupt(v.key, "a live version without an open interval")
 	}
+	if Expired(v.row.GetExpiresUs(), to) {
+		to, deletedBy = v.row.GetExpiresUs(), ""
+	}
 	v.row.Interval.ToUs, v.row.Interval.DeletedBy = to, deletedBy
 	return m.put(v.key, v.old, v.row)
 }
 
 // reopen gives the last version another interval, and moves the one before to a row
 // of its own.
-func (m *machine) reopen(s *opState, res *metapb.OpResult) error {
-	from, v := m.boundary(s), s.target
-	if err := m.put(binary.BigEndian.AppendUint32(intervalPrefix(m.p, s.path, v.n), v.row.GetEarlier()), nil, v.row.GetInterval()); err != nil {
+func (m *machine) reopen(s *opState, v *versionState, res *metapb.OpResult) error {
+	from := m.boundary(s)
+	if s.secret.row.GetLive() { // It has expired.
+		v.row.Interval.ToUs = v.row.GetExpiresUs()
+	}
+	if err := m.put(intervalKey(m.p, s.path, v.n, v.row.GetEarlier()), nil, v.row.GetInterval()); err != nil {
 		return err
 	}
 	v.row.Earlier++
 	v.row.Interval = &metapb.Interval{FromUs: from, UndeletedBy: s.author}
-	s.secret.row.Live, s.secret.row.BoundaryUs = true, from
-	res.Version, res.ValidFromUs = v.n, from
+	v.row.Deleted = nil
+	v.row.ExpiresUs = s.expiry(from, v.row.GetExpiresUs())
+	s.open(v.row, res)
 	return m.put(v.key, v.old, v.row)
 }
 
@@ -126,33 +179,32 @@ func (m *machine) destroy(s *opState, res *metapb.OpResult) error {
 	if s.author != "" {
 		by = &metapb.Destruction{By: s.author, AtUs: m.boundary(s), After: row.GetDestroyedTo()}
 	}
-	store := func(v *versionState) error {
-		if v.n == row.GetLastVersion() && row.GetLive() {
-			return m.closeLive(s, v, res)
-		}
-		return m.put(v.key, v.old, v.row)
-	}
-	if s.op.GetAll() {
-		res.Version = row.GetLastVersion()
-		s.goneAfter, row.DestroyedTo = row.GetDestroyedTo(), row.GetLastVersion()
+	res.Version = s.highest
+	if len(s.op.GetVersions()) == 0 {
+		s.destroyThrough(row.GetLastVersion())
 		v, err := m.version(s.path, row.GetLastVersion())
 		if err != nil || s.goneAfter == v.n {
 			return err
 		}
 		v.row.DestructionOfAll = by
-		return store(v)
+		return m.retire(s, v, res)
 	}
-	res.Version = s.op.GetVersions()[len(s.op.GetVersions())-1]
-	for _, v := range s.toDestroy {
+	for _, v := range s.named {
 		set, err := dsv.ShareSetFromBytes(v.row.GetShareSet())
 		if err != nil {
 			return corrupt(v.key, err)
 		}
 		s.gone = append(s.gone, set)
 		v.row.Destroyed, v.row.Destruction, v.row.Digests, v.row.Holders = true, by, nil, nil
-		if err := store(v); err != nil {
+		if err := m.retire(s, v, res); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// destroyThrough destroys all versions up to n, without writing their rows.
+func (s *opState) destroyThrough(n uint64) {
+	s.goneAfter, s.goneThrough = s.secret.row.GetDestroyedTo(), n
+	s.secret.row.DestroyedTo = n
 }

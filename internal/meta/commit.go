@@ -119,6 +119,9 @@ func (m *machine) decide(t *transaction, out *metapb.TxRow) ([]*opState, error) 
 	if done, err := m.answered(t, out); err != nil || done {
 		return nil, err
 	}
+	if t.Msg.GetOps()[0].GetKind() == metapb.OpKind_SET_LIMITS {
+		return m.setLimits(t, out)
+	}
 	states, code, failed, err := m.preconditions(t)
 	if err != nil || code != "" {
 		reject(out, code, failed)
@@ -186,6 +189,7 @@ func shapesOf(ops []*metapb.Op) []*metapb.OpShape {
 	return lists.Map(ops, func(op *metapb.Op) *metapb.OpShape {
 		return &metapb.OpShape{
 			Key: op.GetKey(), Kind: cmp.Or(op.GetAsked(), op.GetKind()), IfVersion: op.IfVersion, All: op.GetAll(), Versions: op.GetVersions(),
+			Options: OptionsSum(op.GetOptions()),
 		}
 	})
 }
@@ -226,13 +230,14 @@ type Decision struct {
 
 // DecidedOp is one operation of a decided transaction.
 type DecidedOp struct {
-	Path      dsv.Path
-	Kind      metapb.OpKind
-	Version   uint64 // committed: the version assigned or affected; else 0
-	ShareSet  dsv.ShareSet
-	Gone      []dsv.ShareSet // of the versions that were destroyed by name
-	AllGone   bool           // all versions above GoneAfter up to Version were destroyed; Gone is empty then
-	GoneAfter uint64
+	Path        dsv.Path
+	Kind        metapb.OpKind
+	Version     uint64 // committed: the version assigned or affected; else 0
+	ShareSet    dsv.ShareSet
+	Gone        []dsv.ShareSet // of the versions that were destroyed by name
+	AllGone     bool           // all versions above GoneAfter up to GoneThrough were destroyed; Gone is empty then
+	GoneAfter   uint64
+	GoneThrough uint64
 }
 
 // finish writes out as the outcome of the transaction and reports the decision.
@@ -259,7 +264,8 @@ func (m *machine) finish(t *transaction, out *metapb.TxRow, states []*opState) (
 		o.ShareSet = dsv.ShareSet{Tx: t.Tx, Op: uint16(i)}
 		if d.Status.State == TxCommitted {
 			o.Version, o.Gone, o.GoneAfter = out.GetResults()[i].GetVersion(), states[i].gone, states[i].goneAfter
-			o.AllGone = op.GetAll()
+			o.GoneThrough = states[i].goneThrough
+			o.AllGone = o.GoneThrough > 0
 		}
 	}
 	m.eff.Decided = d

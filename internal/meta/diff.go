@@ -35,8 +35,8 @@ func (k *Kept) Add(piece *metapb.State) error {
 			if proto.Unmarshal(r.GetValue(), v) == nil && !v.GetDestroyed() && n > k.destroyed[path] {
 				k.Sets[string(v.GetShareSet())] = path
 			}
-		} else if path, to, _ := facts(r); to > 0 {
-			k.destroyed[path] = to
+		} else if path, secret, _ := facts(r); secret.GetDestroyedTo() > 0 {
+			k.destroyed[path] = secret.GetDestroyedTo()
 		} else if id, ok := txOfKey(key); ok && key[prefixLen-1] == kindTx {
 			k.Committed[id.String()] = proto.Unmarshal(r.GetValue(), tx) == nil && TxState(tx.GetState()) == TxCommitted
 		}
@@ -49,17 +49,22 @@ func (k *Kept) Add(piece *metapb.State) error {
 type Diff struct {
 	base      map[[sha256.Size]byte]bool // its facts
 	destroyed map[dsv.Path]uint64        // SecretRow.DestroyedTo there
+	lastSet   map[dsv.Path]int64         // SecretRow.LastSetUs there
 }
 
 // Base takes a piece of the base.
 func (d *Diff) Base(piece *metapb.State) {
 	if d.base == nil {
 		d.base, d.destroyed = map[[sha256.Size]byte]bool{}, map[dsv.Path]uint64{}
+		d.lastSet = map[dsv.Path]int64{}
 	}
 	for _, r := range piece.GetRows() {
-		path, destroyedTo, all := facts(r)
-		if destroyedTo > 0 {
-			d.destroyed[path] = destroyedTo
+		path, secret, all := facts(r)
+		if secret.GetLastSetUs() > 0 {
+			d.lastSet[path] = secret.GetLastSetUs()
+		}
+		if secret.GetDestroyedTo() > 0 {
+			d.destroyed[path] = secret.GetDestroyedTo()
 		}
 		for _, f := range all {
 			d.base[sha256.Sum256([]byte(f))] = true
@@ -70,8 +75,9 @@ func (d *Diff) Base(piece *metapb.State) {
 // Lacks returns the secrets with a change in a piece of another state that the base lacks.
 func (d *Diff) Lacks(piece *metapb.State) (paths []string) {
 	for _, r := range piece.GetRows() {
-		path, destroyedTo, all := facts(r)
-		if destroyedTo > d.destroyed[path] || slices.ContainsFunc(all, func(f string) bool { return !d.base[sha256.Sum256([]byte(f))] }) {
+		path, secret, all := facts(r)
+		ahead := secret.GetDestroyedTo() > d.destroyed[path] || secret.GetLastSetUs() > d.lastSet[path]
+		if ahead || slices.ContainsFunc(all, func(f string) bool { return !d.base[sha256.Sum256([]byte(f))] }) {
 			paths = append(paths, path.String())
 		}
 	}
@@ -79,27 +85,27 @@ func (d *Diff) Lacks(piece *metapb.State) (paths []string) {
 }
 
 // facts returns what a row tells of a secret and stays true after any later record: which versions were
-// written, when they began and ended to be current, and which are destroyed.
-func facts(r *metapb.Row) (path dsv.Path, destroyedTo uint64, all []string) {
+// written, when they began and ended to be current, and which are destroyed. A secret's own row is returned whole.
+func facts(r *metapb.Row) (path dsv.Path, secret *metapb.SecretRow, all []string) {
 	key, v := r.GetKey(), &metapb.VersionRow{Interval: new(metapb.Interval)}
 	var row proto.Message = v
 	switch {
 	case len(key) < prefixLen+3:
-		return path, 0, nil
+		return path, nil, nil
 	case key[prefixLen-1] == kindSecret:
 		s := new(metapb.SecretRow)
 		if path, ok := pathOf(key[prefixLen:]); ok && proto.Unmarshal(r.GetValue(), s) == nil {
-			return path, s.GetDestroyedTo(), nil
+			return path, s, nil
 		}
-		return path, 0, nil
+		return path, nil, nil
 	case key[prefixLen-1] == kindInterval:
 		key, row = key[:len(key)-4], v.Interval
 	case key[prefixLen-1] != kindVersion:
-		return path, 0, nil
+		return path, nil, nil
 	}
 	path, n, ok := versionOfKey(key)
 	if !ok || proto.Unmarshal(r.GetValue(), row) != nil {
-		return path, 0, nil
+		return path, nil, nil
 	}
 	note := func(holds bool, what string, detail any) {
 		if holds {
@@ -111,5 +117,5 @@ func facts(r *metapb.Row) (path dsv.Path, destroyedTo uint64, all []string) {
 	note(v.GetInterval().GetToUs() != 0, "to", []any{v.GetInterval().GetToUs(), v.GetInterval().GetDeletedBy()})
 	note(v.GetDestroyed(), "destroyed", nil)
 	note(v.GetDestructionOfAll() != nil, "was the last that a destroy of all took", nil)
-	return path, 0, all
+	return path, nil, all
 }

@@ -12,7 +12,7 @@ import (
 // Version is one version of a secret.
 type Version struct {
 	Path            dsv.Path
-	Number          uint64
+	Number          uint64 // is never used again; see Public
 	ShareSet        dsv.ShareSet
 	Intervals       []Interval // ordered, disjoint
 	RequestedAt     int64      // the request's own time, µs
@@ -26,6 +26,24 @@ type Version struct {
 
 	Destruction *metapb.Destruction // nil if it is not known; only History knows it for all versions
 	ofAll       *metapb.Destruction
+
+	JSON     bool
+	Expires  int64          // µs; 0 = never. Intervals and Live do not heed it: see At
+	Deleted  *metapb.Stamp  // not nil if its value is hidden
+	Imported *metapb.Stamp  // not nil if it was written elsewhere
+	Trimmed  bool           // it fell to max_versions
+	Last     bool           // its secret has no later version, and no import is about to bring one
+	Labeled  bool           // its secret has labels
+	Limits   *metapb.Limits // its secret's own
+	purgedTo uint64
+}
+
+// Public returns the number by which callers know the version. They count from 1 again after a purge.
+func (v Version) Public() uint64 { return v.Number - min(v.purgedTo, v.Number) }
+
+// PublicOf is Version.Public for the version of a result.
+func PublicOf(r *metapb.OpResult) uint64 {
+	return r.GetVersion() - min(r.GetPurgedTo(), r.GetVersion())
 }
 
 // Interval is [From, To) in µs; To 0 = open.
@@ -61,6 +79,19 @@ func LookupVersion(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64) (Vers
 	return versionOf(s, tx, p, path, n)
 }
 
+// LookupPublic is LookupVersion by the number that callers know. 0 stands for the last version, live or not,
+// which a secret lacks while it is imported.
+func LookupPublic(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64) (Version, bool, error) {
+	s, _, err := LookupSecret(tx, p, path)
+	if n == 0 && !s.GetImporting() {
+		n = LastPublic(s)
+	}
+	if err != nil || n == 0 || n > LastPublic(s) {
+		return Version{}, false, err
+	}
+	return versionOf(s, tx, p, path, s.GetPurgedTo()+n)
+}
+
 func versionOf(s *metapb.SecretRow, tx store.Txn, p dsv.Partition, path dsv.Path, n uint64) (Version, bool, error) {
 	key := versionKey(p, path, n)
 	value, err := store.Value(tx, key)
@@ -89,6 +120,9 @@ func versionOfRow(s *metapb.SecretRow, tx store.Txn, p dsv.Partition, it store.R
 		PaddedSize: int(row.GetPaddedSize()), Digests: row.GetDigests(), Destroyed: row.GetDestroyed(),
 		CommittedOffset: row.GetCommittedOffset(), ShareSetE: row.GetShareSetEUs(), Holders: row.GetHolders(),
 		Destruction: row.GetDestruction(), ofAll: row.GetDestructionOfAll(),
+		JSON: row.GetJson(), Expires: row.GetExpiresUs(), Deleted: row.GetDeleted(), Imported: row.GetImported(),
+		Trimmed: n <= s.GetTrimmedTo(), Last: n == s.GetLastVersion() && !s.GetImporting(),
+		Labeled: s.GetLabeled(), Limits: s.GetLimits(), purgedTo: s.GetPurgedTo(),
 	}
 	if n <= s.GetDestroyedTo() {
 		v.Destroyed, v.Digests, v.Holders = true, nil, nil
@@ -123,7 +157,7 @@ func intervalsOf(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64, row *me
 	return out, nil
 }
 
-// Newest returns the live version; false if the secret is not live.
+// Newest returns the live version, even if it has expired; false if the secret is not live.
 func Newest(tx store.Txn, p dsv.Partition, path dsv.Path) (Version, bool, error) {
 	s, ok, err := LookupSecret(tx, p, path)
 	if err != nil || !ok || !s.Live {
@@ -147,7 +181,7 @@ func AsOf(tx store.Txn, p dsv.Partition, path dsv.Path, t int64) (Version, bool,
 	// version lie before those of the next. A binary search finds the last
 	// version that began by t.
 	var found Version
-	lo, hi := uint64(0), s.LastVersion
+	lo, hi := s.GetPurgedTo(), s.LastVersion
 	for lo < hi {
 		mid := lo + (hi-lo+1)/2
 		v, ok, err := versionOf(s, tx, p, path, mid)
@@ -163,20 +197,28 @@ func AsOf(tx store.Txn, p dsv.Partition, path dsv.Path, t int64) (Version, bool,
 			hi = mid - 1
 		}
 	}
-	if !slices.ContainsFunc(found.Intervals, func(iv Interval) bool { return iv.Covers(t) }) {
+	if !slices.ContainsFunc(found.At(t).Intervals, func(iv Interval) bool { return iv.Covers(t) }) {
 		return Version{}, false, nil
 	}
 	return found, true, nil
 }
 
-// History returns all versions of a secret, oldest first; none if it never existed. If count is not nil, it
+// History returns the versions of a secret that are not purged, oldest first. If count is not nil, it
 // is called with each, and its error ends the reading.
-func History(tx store.Txn, p dsv.Partition, path dsv.Path, count func(Version) error) (versions []Version, err error) {
+func History(tx store.Txn, p dsv.Partition, path dsv.Path, count func(Version) error) ([]Version, error) {
+	return HistoryAfter(tx, p, path, 0, count)
+}
+
+// HistoryAfter is History for the versions whose Number exceeds after.
+func HistoryAfter(
+	tx store.Txn, p dsv.Partition, path dsv.Path, after uint64, count func(Version) error,
+) (versions []Version, err error) {
 	s, ok, err := LookupSecret(tx, p, path)
 	if err != nil || !ok {
 		return nil, err
 	}
-	err = store.Walk(tx, versionPrefix(p, path), store.Page{Limit: store.PageRows}, func(it store.Row) (bool, error) {
+	page := store.Page{After: versionKey(p, path, max(after, s.GetPurgedTo())), Limit: store.PageRows}
+	err = store.Walk(tx, versionPrefix(p, path), page, func(it store.Row) (bool, error) {
 		v, err := versionOfRow(s, tx, p, it)
 		if versions = append(versions, v); err == nil && count != nil {
 			err = count(v)

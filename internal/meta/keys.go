@@ -18,6 +18,9 @@ const (
 	kindSecret   = 's'
 	kindVersion  = 'v'
 	kindInterval = 'n'
+	kindLabels   = 'l'
+	kindLimits   = 'a'
+	kindExpiry   = 'x'
 
 	kindCheckpoint = 'k'
 )
@@ -94,9 +97,35 @@ func versionKey(p dsv.Partition, path dsv.Path, n uint64) []byte {
 
 // intervalPrefix is the prefix of the earlier intervals of a version.
 func intervalPrefix(p dsv.Partition, path dsv.Path, n uint64) []byte {
-	b := versionKey(p, path, n)
-	b[prefixLen-1] = kindInterval
-	return b
+	return withKind(versionKey(p, path, n), kindInterval)
+}
+
+func intervalKey(p dsv.Partition, path dsv.Path, n uint64, i uint32) []byte {
+	return binary.BigEndian.AppendUint32(intervalPrefix(p, path, n), i)
+}
+
+func labelsKey(p dsv.Partition, path dsv.Path) []byte {
+	return withKind(secretKey(p, path), kindLabels)
+}
+
+func limitsKey(p dsv.Partition, ns dsv.Namespace) []byte {
+	return withKind(secretPrefix(p, ns, 0), kindLimits)
+}
+
+// expiryPrefix is the prefix of a namespace in the index of expiries.
+func expiryPrefix(p dsv.Partition, ns dsv.Namespace) []byte {
+	return withKind(secretPrefix(p, ns, 0), kindExpiry)
+}
+
+func expiryKey(p dsv.Partition, path dsv.Path, expires int64) []byte {
+	b := binary.BigEndian.AppendUint64(expiryPrefix(p, path.NS), uint64(expires)^signBit)
+	return append(b, path.Key.String()...)
+}
+
+// withKind changes the kind of a key, in place.
+func withKind(key []byte, kind byte) []byte {
+	key[prefixLen-1] = kind
+	return key
 }
 
 // versionOfKey is the inverse of versionKey.

@@ -6,13 +6,18 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
+// maxListedLabels is how many bytes of labels end a page of a List early.
+const maxListedLabels = 1 << 20
+
 // Listed is one secret of a List.
 type Listed struct {
 	Key     dsv.Key
-	Version uint64 // the last one
+	Version uint64 // the last one, as callers know it
 	Live    bool
 	Changed int64 // offset of the record that decided its newest change
 	Stolen  int   // how many different shards of that version thieves have
+	Expires int64
+	Labels  dsv.Labels // if the query asks for them
 }
 
 // ListQuery selects the secrets of a List.
@@ -23,6 +28,27 @@ type ListQuery struct {
 	Limit   int    // 0 = no limit
 	Deleted bool   // also secrets that are not live
 	Since   int64  // only those that a record after this offset has changed
+
+	Now          int64      // a secret that has expired by then is not live
+	ExpiredAfter int64      // if not 0, an expiry after this and by Now counts as a change
+	ExpiresBy    int64      // if not 0, only secrets that expire by then, also if they have expired
+	Purged       bool       // with Deleted, also secrets that were purged
+	WithLabels   bool       // labels are read
+	Labels       dsv.Labels // with WithLabels, only secrets that match these
+}
+
+// selects reports whether the query takes a secret, whatever its labels.
+func (q ListQuery) selects(row *metapb.SecretRow) bool {
+	expires := row.GetExpiresUs()
+	expired := Expired(expires, q.Now)
+	justExpired := expired && q.ExpiredAfter != 0 && expires > q.ExpiredAfter
+	switch {
+	case row.GetChangedOffset() <= q.Since && !justExpired, !Exists(row) && !q.Purged:
+		return false
+	case q.ExpiresBy != 0:
+		return Expired(expires, q.ExpiresBy)
+	}
+	return q.Deleted || row.GetLive() && !expired
 }
 
 // List returns the secrets that q selects, in byte order of their keys. more
@@ -40,6 +66,7 @@ func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool
 	if err != nil {
 		return nil, false, err
 	}
+	labelBytes := 0
 	err = store.Walk(tx, append(base, q.Prefix...), page, func(it store.Row) (bool, error) {
 		row, err := unmarshal[metapb.SecretRow](it)
 		if err != nil {
@@ -49,16 +76,28 @@ func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool
 		if err != nil {
 			return false, corrupt(it.Key, err)
 		}
-		l := Listed{Key: key, Version: row.GetLastVersion(), Live: row.GetLive(), Changed: row.GetChangedOffset()}
-		if !l.Live && !q.Deleted || l.Changed <= q.Since {
+		if !q.selects(row) {
 			return true, nil
 		}
-		if q.Limit > 0 && len(names) == q.Limit {
+		l := Listed{Key: key, Version: LastPublic(row), Changed: row.GetChangedOffset(), Expires: row.GetExpiresUs()}
+		l.Live = row.GetLive() && !Expired(l.Expires, q.Now)
+		if q.WithLabels && row.GetLabeled() {
+			if l.Labels, err = LookupLabels(tx, p, dsv.Path{NS: q.NS, Key: key}); err != nil {
+				return false, err
+			}
+		}
+		if !l.Labels.Match(q.Labels) {
+			return true, nil
+		}
+		if q.Limit > 0 && (len(names) == q.Limit || labelBytes > maxListedLabels) {
 			more = true
 			return false, nil
 		}
 		l.Stolen, err = thefts.of(tx, p, dsv.Path{NS: q.NS, Key: l.Key}, row)
 		names = append(names, l)
+		for name, value := range l.Labels.All() {
+			labelBytes += len(name) + len(value)
+		}
 		return true, err
 	})
 	return names, more, err

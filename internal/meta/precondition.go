@@ -11,10 +11,13 @@ type opState struct {
 	path      dsv.Path
 	author    string // the caller, if the level in force keeps that
 	secret    secretState
-	target    *versionState   // UNDELETE: the last version
-	toDestroy []*versionState // DESTROY: those named that are not destroyed yet
-	gone      []dsv.ShareSet  // DESTROY: their shards
-	goneAfter uint64          // DESTROY of all: those up to this one were destroyed before
+	inherited *metapb.Limits  // of its namespace
+	named     []*versionState // the versions that it names, without those that are destroyed already
+	highest   uint64          // the highest version that it names, also if that is destroyed
+	labels    []*metapb.Label // of the secret afterwards, if it changes them
+	gone      []dsv.ShareSet  // of the versions that it has destroyed by name
+
+	goneAfter, goneThrough uint64 // the range of versions that it has destroyed at once
 }
 
 type secretState struct {
@@ -39,16 +42,16 @@ func (m *machine) preconditions(t *transaction) ([]*opState, dsv.Code, int, erro
 			return nil, "", 0, err
 		}
 		states[i] = s
-		if code, err := m.precondition(s); err != nil || code != "" {
-			return nil, code, i + 1, err
-		}
-		if !ifVersionHolds(s) {
-			return nil, dsv.CodeVersionMismatch, i + 1, nil
+		s.inherited = t.Msg.GetInherited()
+		for _, check := range [...]func(*opState) (dsv.Code, error){m.precondition, m.expectation, m.maySetMetadata} {
+			if code, err := check(s); err != nil || code != "" {
+				return nil, code, i + 1, err
+			}
 		}
 	}
 	for i, key := range t.Checks {
 		s, err := m.loadOp(dsv.Path{NS: t.NS, Key: key}, &metapb.Op{IfVersion: &t.Msg.GetChecks()[i].Version})
-		if err != nil || !ifVersionHolds(s) {
+		if err != nil || !m.ifVersionHolds(s) {
 			return nil, dsv.CodeVersionMismatch, 0, err
 		}
 	}
@@ -65,68 +68,115 @@ func (m *machine) loadOp(path dsv.Path, op *metapb.Op) (s *opState, err error) {
 // precondition returns the code of an operation that may not take effect, "" if it
 // may.
 func (m *machine) precondition(s *opState) (dsv.Code, error) {
-	exists, live := s.secret.old != nil, s.secret.row.GetLive()
-	switch s.op.GetKind() {
+	row, kind := s.secret.row, s.op.GetKind()
+	fitsImport := isImport(kind) || kind == metapb.OpKind_PURGE || kind == metapb.OpKind_SET_METADATA
+	if row.GetImporting() && !fitsImport {
+		return dsv.CodeImporting, nil
+	}
+	switch kind {
 	case metapb.OpKind_CREATE:
-		if live {
+		if m.live(s) {
 			return dsv.CodeExists, nil
 		}
-	case metapb.OpKind_UPDATE, metapb.OpKind_DELETE:
-		if !live {
+	case metapb.OpKind_UPDATE:
+		if !row.GetLive() {
+			return dsv.CodeNotFound, nil
+		}
+		if !m.live(s) {
+			return dsv.CodeExpired, nil
+		}
+	case metapb.OpKind_DELETE:
+		if !row.GetLive() { // An expired secret can be deleted, which ends the warnings about it.
 			return dsv.CodeNotFound, nil
 		}
 	case metapb.OpKind_UNDELETE:
-		return m.mayUndelete(s, exists, live)
-	case metapb.OpKind_DESTROY:
-		return m.mayDestroy(s, exists)
+		return m.mayUndelete(s)
+	case metapb.OpKind_DESTROY, metapb.OpKind_PURGE:
+		return m.mayDestroy(s)
+	case metapb.OpKind_DELETE_VERSIONS, metapb.OpKind_UNDELETE_VERSIONS:
+		return m.mayFlag(s)
+	case metapb.OpKind_IMPORT, metapb.OpKind_IMPORT_DESTROYED:
+		return mayImport(s), nil
 	case metapb.OpKind_KEEP:
-		if n := s.op.GetKeptVersion(); n < 1 || n > s.secret.row.GetLastVersion() {
+		if n := s.op.GetKeptVersion(); n <= row.GetPurgedTo() || n > row.GetLastVersion() {
 			return dsv.CodeVersionMismatch, nil
 		}
 	}
 	return "", nil
 }
 
-func (m *machine) mayUndelete(s *opState, exists, live bool) (dsv.Code, error) {
-	if !exists {
-		return dsv.CodeNotFound, nil
+// expectation checks the version that an operation expects, and that it expects one where a limit asks for that.
+func (m *machine) expectation(s *opState) (dsv.Code, error) {
+	o, kind := s.op.GetOptions(), s.op.GetKind()
+	expectsLast := o != nil && o.IfLastVersion != nil
+	overwrites := kind == metapb.OpKind_UPDATE || kind == metapb.OpKind_PUT
+	switch {
+	case !m.ifVersionHolds(s), expectsLast && o.GetIfLastVersion() != LastPublic(s.secret.row):
+		return dsv.CodeVersionMismatch, nil
+	case overwrites && s.op.IfVersion == nil && !expectsLast && s.limits().GetCasRequired():
+		return dsv.CodeCASRequired, nil
 	}
-	if live {
+	return "", nil
+}
+
+func (m *machine) mayUndelete(s *opState) (dsv.Code, error) {
+	if m.live(s) {
 		return dsv.CodeExists, nil
 	}
-	var err error
-	if s.target, err = m.version(s.path, s.secret.row.GetLastVersion()); err != nil {
-		return "", err
-	}
-	if s.destroyed(s.target) {
+	code, err := m.loadNamed(s, []uint64{LastPublic(s.secret.row)})
+	switch {
+	case code != "" || err != nil:
+		return code, err
+	case len(s.named) == 0:
 		return dsv.CodeDestroyed, nil
-	}
-	if s.target.row.GetEarlier()+1 >= MaxIntervals {
+	case s.named[0].full():
 		return dsv.CodeTooManyUndeletes, nil
 	}
 	return "", nil
 }
 
-// mayDestroy also collects the named versions that are not destroyed yet.
-func (m *machine) mayDestroy(s *opState, exists bool) (dsv.Code, error) {
-	if !exists {
+// full reports whether a version can get no other interval.
+func (v *versionState) full() bool { return v.row.GetEarlier()+1 >= MaxIntervals }
+
+// mayDestroy is the precondition of DESTROY and PURGE. Only a PURGE takes a secret that has no version.
+func (m *machine) mayDestroy(s *opState) (dsv.Code, error) {
+	if s.op.GetKind() == metapb.OpKind_DESTROY {
+		if code, err := m.loadNamed(s, s.op.GetVersions()); code != "" || err != nil {
+			return code, err
+		}
+	} else if !Exists(s.secret.row) {
 		return dsv.CodeNotFound, nil
 	}
-	last := s.secret.row.GetLastVersion() // that it takes
-	for _, n := range s.op.GetVersions() {
-		if last = n; n < 1 || n > s.secret.row.GetLastVersion() {
+	if len(s.op.GetVersions()) == 0 {
+		s.highest = s.secret.row.GetLastVersion()
+	}
+	if s.op.KnownVersion != nil && s.highest > s.op.GetKnownVersion() {
+		return CodeOvertaken, nil
+	}
+	return "", nil
+}
+
+// loadNamed reads the versions that callers know by these numbers, and sets s.named and s.highest.
+func (m *machine) loadNamed(s *opState, numbers []uint64) (dsv.Code, error) {
+	row := s.secret.row
+	if LastPublic(row) == 0 {
+		return dsv.CodeNotFound, nil
+	}
+	for _, n := range numbers {
+		if n < 1 || n > LastPublic(row) {
+			if s.op.GetOptions().GetIgnoreMissing() {
+				continue
+			}
 			return dsv.CodeNotFound, nil
 		}
-		v, err := m.version(s.path, n)
+		v, err := m.version(s.path, row.GetPurgedTo()+n)
 		if err != nil {
 			return "", err
 		}
+		s.highest = v.n
 		if !s.destroyed(v) {
-			s.toDestroy = append(s.toDestroy, v)
+			s.named = append(s.named, v)
 		}
-	}
-	if s.op.KnownVersion != nil && last > s.op.GetKnownVersion() {
-		return CodeOvertaken, nil
 	}
 	return "", nil
 }
@@ -136,13 +186,13 @@ func (s *opState) destroyed(v *versionState) bool {
 }
 
 // ifVersionHolds compares if_version with the live version; 0 means that none is live.
-func ifVersionHolds(s *opState) bool {
+func (m *machine) ifVersionHolds(s *opState) bool {
 	if s.op.IfVersion == nil {
 		return true
 	}
 	var live uint64
-	if s.secret.row.GetLive() {
-		live = s.secret.row.GetLastVersion()
+	if m.live(s) {
+		live = LastPublic(s.secret.row)
 	}
 	return live == s.op.GetIfVersion()
 }

@@ -17,7 +17,7 @@ import (
 const (
 	MaxCaller    = 128  // bytes of a caller's name
 	MaxRequestID = 256  // bytes of a request id
-	MaxDestroyed = 1000 // versions that one transaction destroys by name
+	MaxDestroyed = 1000 // versions that one transaction names or skips, and intervals that it imports
 	MaxIntervals = 1000 // of one version; it cannot be undeleted again then
 	MaxChecks    = 2256 // a .env file names 2,000 secrets to read and 256 to store
 	maxAuthor    = 32   // bytes of a caller who is kept as the author of a delete or destroy; a token has 22
@@ -25,7 +25,7 @@ const (
 	digestSize   = 32
 
 	// MaxElements bounds all lists of a PREPARE together, as wire.Few counts them: a version has up to 10 bytes.
-	MaxElements = 2*dsv.MaxBatchOps + MaxChecks + maxShards + 10*MaxDestroyed
+	MaxElements = 2*dsv.MaxBatchOps + MaxChecks + maxShards + 10*MaxDestroyed + MaxLabeledOps*dsv.MaxLabels
 )
 
 // Prepare is a PREPARE: what a transaction changes if it commits. The coordinator, the
@@ -67,12 +67,14 @@ func (p *Prepare) Void(c Config) string {
 		return VoidPartition
 	case len(p.Keys)*c.Q.N > maxShards, len(p.Checks) > MaxChecks, len(p.Checks) > 0 && c.Level < 2:
 		return VoidOps
+	case c.Level < OptionsLevel && p.NeedsOptionsLevel():
+		return VoidMalformed
 	}
 	for _, op := range p.Msg.GetOps() {
 		if HasShards(op.GetKind()) && len(op.GetDigests()) != c.Q.N {
 			return VoidDigests
 		}
-		if op.KnownVersion != nil && (c.Level < 3 || op.GetKind() != metapb.OpKind_DESTROY) {
+		if op.KnownVersion != nil && (c.Level < 3 || !Destroys(op.GetKind())) {
 			return VoidMalformed
 		}
 	}
@@ -85,7 +87,7 @@ func (p *Prepare) Path(op int) dsv.Path { return dsv.Path{NS: p.NS, Key: p.Keys[
 func validTexts(p *metapb.Prepare) bool {
 	_, err := dsv.ParseNodeID(p.GetCoordinator())
 	return err == nil && text(p.GetCaller(), MaxCaller) && text(p.GetRequestId(), MaxRequestID) &&
-		text(p.GetIdempotencyKey(), dsv.MaxIdempotency)
+		text(p.GetIdempotencyKey(), dsv.MaxIdempotency) && text(p.GetCallerName(), MaxCaller)
 }
 
 func text(s string, limit int) bool { return len(s) <= limit && utf8.ValidString(s) }
@@ -95,26 +97,40 @@ func (p *Prepare) readOps() (void string) {
 	if len(ops) == 0 || len(ops) > dsv.MaxBatchOps {
 		return VoidOps
 	}
-	named, seen := 0, map[dsv.Key]bool{}
+	named, labeled, seen := uint64(0), 0, map[dsv.Key]bool{}
 	p.Keys = make([]dsv.Key, len(ops))
 	for i, op := range ops {
-		var err error
-		if p.Keys[i], err = dsv.ParseKey(op.GetKey()); err != nil || !validShape(op) {
+		if !p.readKey(i) || !validShape(op) || !validOptions(op) {
 			return VoidMalformed
 		}
 		if !validDigests(op) {
 			return VoidDigests
 		}
-		named += len(op.GetVersions())
+		imported := op.GetOptions().GetImported()
+		named += uint64(len(op.GetVersions())+len(imported.GetIntervals())) + uint64(imported.GetSkipped())
+		if len(op.GetOptions().GetMetadata().GetLabels()) > 0 {
+			labeled++
+		}
 		seen[p.Keys[i]] = true
 	}
-	if named > MaxDestroyed {
+	if named > MaxDestroyed || labeled > MaxLabeledOps {
 		return VoidMalformed
 	}
 	if len(seen) < len(ops) {
 		return VoidDoubleKey
 	}
 	return ""
+}
+
+// readKey reads the key of an operation. SET_LIMITS has none, and stands alone.
+func (p *Prepare) readKey(i int) (ok bool) {
+	op := p.Msg.GetOps()[i]
+	if op.GetKind() == metapb.OpKind_SET_LIMITS {
+		return op.GetKey() == "" && len(p.Keys) == 1 && len(p.Msg.GetChecks()) == 0
+	}
+	var err error
+	p.Keys[i], err = dsv.ParseKey(op.GetKey())
+	return err == nil
 }
 
 func (p *Prepare) readChecks() (void string) {
@@ -131,20 +147,18 @@ func (p *Prepare) readChecks() (void string) {
 // validShape checks the fields that belong to one kind only.
 func validShape(op *metapb.Op) bool {
 	k := op.GetKind()
-	if k < metapb.OpKind_CREATE || k > metapb.OpKind_KEEP {
+	named := op.GetVersions()
+	switch {
+	case k < metapb.OpKind_CREATE || k > metapb.OpKind_IMPORT_DESTROYED,
+		op.GetAll() != (k == metapb.OpKind_DESTROY && len(named) == 0),
+		len(named) > 0 && !namesVersions(k),
+		k == metapb.OpKind_PURGE && op.KnownVersion == nil:
 		return false
 	}
-	if k == metapb.OpKind_DESTROY {
-		if op.GetAll() == (len(op.GetVersions()) > 0) {
+	for i, v := range named {
+		if i > 0 && v <= named[i-1] {
 			return false
 		}
-		for i, v := range op.GetVersions() {
-			if i > 0 && v <= op.GetVersions()[i-1] {
-				return false
-			}
-		}
-	} else if op.GetAll() || len(op.GetVersions()) > 0 {
-		return false
 	}
 	if k == metapb.OpKind_KEEP {
 		return op.GetAsked() == metapb.OpKind_UPDATE || op.GetAsked() == metapb.OpKind_PUT
@@ -154,7 +168,7 @@ func validShape(op *metapb.Op) bool {
 
 // HasShards reports whether operations of this kind write a value, and so n shards.
 func HasShards(k metapb.OpKind) bool {
-	return k == metapb.OpKind_CREATE || k == metapb.OpKind_UPDATE || k == metapb.OpKind_PUT
+	return isPut(k) || k == metapb.OpKind_IMPORT
 }
 
 func validDigests(op *metapb.Op) bool {

@@ -101,6 +101,20 @@ func (m *machine) put(key, old []byte, msg proto.Message) error {
 	return m.putRaw(key, old, value)
 }
 
+// replace is put for a row that was not read. An empty message has no row.
+func (m *machine) replace(key []byte, msg proto.Message) error {
+	old, err := store.Value(m.tx, key)
+	switch {
+	case err != nil:
+		return err
+	case proto.Size(msg) > 0:
+		return m.put(key, old, msg)
+	case old != nil:
+		return m.remove(key, old)
+	}
+	return nil
+}
+
 // putRaw is put for a value that is not a message.
 func (m *machine) putRaw(key, old, value []byte) error {
 	if old != nil {

@@ -83,7 +83,7 @@ func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.N
 		return nil, dsv.Invalid("caller", "is not who has signed")
 	}
 	for i, o := range q.Msg.GetOps() {
-		verb := auth.VerbsOf(o.Kind)
+		verb := auth.VerbsOfOp(o)
 		if verb == 0 {
 			return nil, dsv.Invalid("kind", "is not one this node knows")
 		}

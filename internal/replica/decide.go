@@ -151,7 +151,7 @@ func sweepSome(tx store.Txn, late []dsv.TxID, out *shardChanges) error {
 	return nil
 }
 
-// dropDestroyedBy removes the shards of the versions that an operation has destroyed. Of a DESTROY of all versions it
+// dropDestroyedBy removes the shards of the versions that an operation has destroyed. Of a whole range of versions it
 // removes no more than budget allows, and clearDestroyed does the rest.
 func dropDestroyedBy(tx store.Txn, o meta.DecidedOp, budget *int, out *shardChanges) error {
 	for _, set := range o.Gone {
@@ -162,7 +162,7 @@ func dropDestroyedBy(tx store.Txn, o meta.DecidedOp, budget *int, out *shardChan
 	if !o.AllGone {
 		return nil
 	}
-	versions := state.Destroyed{Partition: o.ShareSet.Tx.Partition, Path: o.Path, After: o.GoneAfter, Through: o.Version}
+	versions := state.Destroyed{Partition: o.ShareSet.Tx.Partition, Path: o.Path, After: o.GoneAfter, Through: o.GoneThrough}
 	return clearSome(tx, versions, budget, out)
 }
 

@@ -84,6 +84,13 @@ func (x *stagedIndex) len() int {
 
 func (x *stagedIndex) empty() bool { return x.len() == 0 }
 
+// has reports whether a transaction is staged for exactly this path.
+func (x *stagedIndex) has(p dsv.Path) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return len(x.byPath[p]) > 0
+}
+
 // of returns transactions that are staged for a key, or for a namespace if p has no key:
 // all, or MaxStaged of them.
 func (x *stagedIndex) of(p dsv.Path) []dsv.TxID {

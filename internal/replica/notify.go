@@ -9,7 +9,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -92,15 +91,15 @@ func (n *notifier) noteCommits(events []Event) {
 func (n *notifier) noteChanges(e Event) {
 	for i, o := range e.Decided.Ops {
 		res := e.Decided.Status.Results[i]
-		liveVersionStays := res.Unchanged || o.Kind == metapb.OpKind_DESTROY && res.ValidToUs == 0
+		liveVersionStays := res.ValidFromUs == 0 && res.ValidToUs == 0
 		if liveVersionStays {
 			continue
 		}
 		n.changes.Add(o.Path, &wire.Change{
 			Namespace:   o.Path.NS.String(),
 			Key:         o.Path.Key.String(),
-			Version:     res.Version,
-			Live:        res.ValidToUs == 0,
+			Version:     meta.PublicOf(res),
+			Live:        res.ValidToUs == 0 && res.ExpiresUs == 0, // A hint cannot say when it expires.
 			ValidFromUs: res.ValidFromUs,
 			ValidToUs:   res.ValidToUs,
 			Offset:      e.Position.Offset,

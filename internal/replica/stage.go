@@ -132,6 +132,9 @@ func (s *Shards) stage(ctx context.Context, q StageRequest) (durable bool, err e
 	if s.lacksVersion(q) {
 		return false, ErrUnknownVersion
 	}
+	if err := s.checkLimits(ctx, q, conf.Level); err != nil {
+		return false, err
+	}
 	st, rows, err := s.stageRows(q, rank, conf.Level)
 	if err != nil {
 		return false, err

@@ -162,6 +162,9 @@ func (a *attempt) commitIfReady() error {
 		if dsv.CodeOf(a.failed) == replica.ErrEpoch.Code {
 			return errAgain
 		}
+		if dsv.CodeOf(a.failed) == replica.ErrLimits.Code {
+			return errLimits
+		}
 		return a.noQuorum(false)
 	}
 	if len(a.good) < a.need {

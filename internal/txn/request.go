@@ -20,6 +20,7 @@ type Op struct {
 	Versions  []uint64
 	Version   uint64        // KEEP: the version
 	Asked     metapb.OpKind // KEEP: what the caller asked for
+	Options   *metapb.OpOptions
 }
 
 // Request is one transaction in one namespace. All its operations take effect or none.
@@ -28,6 +29,7 @@ type Request struct {
 	Ops            []Op
 	Checks         []*metapb.Check // secrets that were read, and must be as they were
 	Caller         string
+	CallerName     string // of a caller who has logged in
 	Proof          peer.Proof
 	RequestID      string
 	IdempotencyKey string
@@ -46,7 +48,7 @@ type Result struct {
 // refused.
 func Rejection(s meta.TxStatus, req *Request) error {
 	e := &dsv.Error{Code: s.Code, Index: s.FailedOp}
-	if s.FailedOp > 0 && s.FailedOp <= len(req.Ops) {
+	if s.FailedOp > 0 && s.FailedOp <= len(req.Ops) && !req.Ops[s.FailedOp-1].Key.IsZero() {
 		e.Path = dsv.Path{NS: req.NS, Key: req.Ops[s.FailedOp-1].Key}.String()
 	}
 	if len(req.Ops) == 1 {
@@ -63,6 +65,18 @@ func Rejection(s meta.TxStatus, req *Request) error {
 		e.Kind, e.Detail = dsv.KindGone, "the version was destroyed"
 	case dsv.CodeVersionMismatch:
 		e.Kind, e.Detail = dsv.KindPrecondition, "the secret has another version than the request expects"
+	case dsv.CodeExpired:
+		e.Kind, e.Detail = dsv.KindNotFound, "the secret has expired: put a new value, or undelete it"
+	case dsv.CodeCASRequired:
+		e.Kind, e.Detail = dsv.KindPrecondition, "the secret or its namespace requires check-and-set: say which version the write replaces"
+	case dsv.CodeRevisionMismatch:
+		e.Kind, e.Detail = dsv.KindPrecondition, "the metadata have another revision than the request expects"
+	case dsv.CodeTooManyLabels:
+		e.Kind, e.Detail = dsv.KindConflict, "the secret would have more than 64 labels: remove some"
+	case dsv.CodeImporting:
+		e.Kind, e.Detail = dsv.KindConflict, "the import of this secret is not complete: run it again, or purge the secret"
+	case dsv.CodeDenied:
+		e.Kind, e.Detail = dsv.KindDenied, "a limit on versions destroys, so changing it needs the right destroy"
 	}
 	return e
 }

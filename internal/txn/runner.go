@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // Runner runs transactions for one node.
@@ -38,6 +40,13 @@ func (r *Runner) Close() { r.tasks.Close() }
 // errAgain means that the transaction has to be tried again under a new txid.
 var errAgain = errors.New("txn: the txid was refused")
 
+// errLimits is errAgain because the holders know other limits of the namespace.
+var errLimits = fmt.Errorf("%w for its limits", errAgain)
+
+// ErrLevel refuses what older nodes of the cluster might not understand.
+var ErrLevel = dsv.Invalid("", "this request needs records of level 4, as labels, limits, expiry, JSON secrets, imports "+
+	"and long or escaped names do: upgrade all nodes, then run dsvctl log upgrade")
+
 // Run runs one transaction until it is decided or ctx ends. Errors are *dsv.Error. After
 // KindUnavailable nothing took effect. After KindUnknownOutcome the transaction may still
 // take effect; the error has its id in Operation.
@@ -54,10 +63,25 @@ func (r *Runner) Run(ctx context.Context, req *Request) (Result, error) {
 			return res, &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, Phase: dsv.PhaseOrdering,
 				Detail: "this node or some holders are behind in reading the log, and dsvctl status names them; nothing took effect", RetryAfter: time.Second}
 		}
-		if _, err := r.rep.Barrier(ctx, r.rep.PartitionOf(req.NS)); err != nil { // to catch up with the log's clock and CONFIG
+		if err := r.catchUp(ctx, req.NS, err); err != nil {
 			return res, err
 		}
 	}
+}
+
+// catchUp applies what an attempt that ended with cause has lacked: the log's clock and CONFIG, or limits.
+func (r *Runner) catchUp(ctx context.Context, ns dsv.Namespace, cause error) error {
+	partitions := []dsv.Partition{r.rep.PartitionOf(ns)}
+	if errors.Is(cause, errLimits) {
+		partitions = lists.Map(meta.Lineage(ns), r.rep.PartitionOf)
+		slices.Sort(partitions)
+	}
+	for _, p := range slices.Compact(partitions) {
+		if _, err := r.rep.Barrier(ctx, p); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Admit refuses a transaction that cannot succeed now: the log does not answer, this node does not
@@ -121,15 +145,19 @@ func (a *attempt) seal(conf *meta.Config) error {
 	p := &metapb.Prepare{
 		Txid: a.tx.Bytes(), Coordinator: string(a.r.rep.Node()), Namespace: a.req.NS.String(), RequestedAtUs: a.req.RequestedAt.UnixMicro(),
 		Caller: a.req.Caller, RequestId: a.req.RequestID, IdempotencyKey: a.req.IdempotencyKey, Epoch: conf.Epoch, Checks: a.req.Checks,
+		CallerName: a.req.CallerName,
 	}
 	a.shards = make([][][]byte, len(a.req.Ops))
 	for i, o := range a.req.Ops {
 		op := &metapb.Op{Key: o.Key.String(), Kind: o.Kind, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions, KeptVersion: o.Version, Asked: o.Asked}
+		op.Options = o.Options
 		path := dsv.Path{NS: a.req.NS, Key: o.Key}
-		if o.Kind == metapb.OpKind_DESTROY && conf.Level >= 3 {
-			if op.KnownVersion = new(a.r.rep.LastVersion(path)); !o.All { // holders need not have later ones than it takes
-				op.KnownVersion = new(min(*op.KnownVersion, slices.Max(o.Versions)))
+		if o.Kind == metapb.OpKind_DESTROY && conf.Level >= 3 || o.Kind == metapb.OpKind_PURGE {
+			known, err := a.knownVersion(path, o.Versions)
+			if err != nil {
+				return err
 			}
+			op.KnownVersion = &known
 		}
 		if meta.HasShards(o.Kind) {
 			b := shard.Binding{ClusterID: a.r.rep.ClusterID(), Path: path, Set: dsv.ShareSet{Tx: a.tx, Op: uint16(i)}}
@@ -141,12 +169,33 @@ func (a *attempt) seal(conf *meta.Config) error {
 		}
 		p.Ops = append(p.Ops, op)
 	}
+	if conf.Level >= meta.OptionsLevel && slices.ContainsFunc(p.Ops, meta.ObeysLimits) {
+		var err error
+		if p.Inherited, err = a.r.rep.Shards().InheritedLimits(a.req.NS); err != nil {
+			return err
+		}
+	}
 	b, err := proto.Marshal(p)
 	if err != nil {
 		return err
 	}
 	a.prepare, err = a.r.rep.Shards().ReadPrepare(b)
+	if err == nil && conf.Level < meta.OptionsLevel && a.prepare.NeedsOptionsLevel() {
+		return ErrLevel
+	}
 	return err
+}
+
+// knownVersion returns the last version that a destroy of the named versions, or of all, would take from a secret.
+// Holders need not have later ones.
+func (a *attempt) knownVersion(path dsv.Path, named []uint64) (uint64, error) {
+	return replica.Read(a.r.rep, func(tx store.Txn) (uint64, error) {
+		secret, _, err := meta.LookupSecret(tx, a.tx.Partition, path)
+		if len(named) == 0 {
+			return secret.GetLastVersion(), err
+		}
+		return secret.GetPurgedTo() + min(meta.LastPublic(secret), slices.Max(named)), err
+	})
 }
 
 // stage sends one node the part of a rank and calls done with the answer, once at most. It does not block.

@@ -105,7 +105,6 @@ var Variants = []Variant{
 
 	// PREPARE has the SHA-256 of a value, with which anybody can test a guess.
 	{Name: "hash-of-value-in-log", Seed: 1, Exact: true, Edits: []Edit{
-		{"internal/txn/runner.go", `"errors"`, `"errors"; "fmt"`},
 		{"internal/txn/runner.go", "a.shards[i], op.Digests, op.PaddedSize =", `p.RequestId = fmt.Sprintf("%x", shard.Digest(o.Value.Reveal())); a.shards[i], op.Digests, op.PaddedSize =`}}},
 	// A row has its shard in the clear.
 	{Name: "shard-not-sealed", Seed: 1, Exact: true, Edits: []Edit{

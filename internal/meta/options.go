@@ -1,0 +1,81 @@
+package meta
+
+import (
+	"crypto/sha256"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// OptionsLevel is the level that brought the options of an operation, the kinds above KEEP, and extended names.
+const OptionsLevel = 4
+
+// MaxLabeledOps is how many operations of one transaction may have labels. Each may write 41 KB.
+const MaxLabeledOps = 8
+
+// NeedsOptionsLevel reports whether the PREPARE is void below OptionsLevel.
+func (p *Prepare) NeedsOptionsLevel() bool {
+	isNew := func(op *metapb.Op) bool { return op.GetKind() > metapb.OpKind_KEEP || op.GetOptions() != nil }
+	newFields := p.Msg.GetInherited() != nil || p.Msg.GetCallerName() != "" || slices.ContainsFunc(p.Msg.GetOps(), isNew)
+	newKeys := slices.ContainsFunc(p.Keys, dsv.Key.Extended) || slices.ContainsFunc(p.Checks, dsv.Key.Extended)
+	return newFields || newKeys || p.NS.Extended()
+}
+
+// isPut reports whether operations of this kind make a new version now, as opposed to importing one.
+func isPut(k metapb.OpKind) bool {
+	return k == metapb.OpKind_CREATE || k == metapb.OpKind_UPDATE || k == metapb.OpKind_PUT
+}
+
+func isImport(k metapb.OpKind) bool {
+	return k == metapb.OpKind_IMPORT || k == metapb.OpKind_IMPORT_DESTROYED
+}
+
+func namesVersions(k metapb.OpKind) bool {
+	return k == metapb.OpKind_DESTROY || k == metapb.OpKind_DELETE_VERSIONS || k == metapb.OpKind_UNDELETE_VERSIONS
+}
+
+// Destroys reports whether operations of this kind name the last version that their coordinator knew of.
+func Destroys(k metapb.OpKind) bool { return k == metapb.OpKind_DESTROY || k == metapb.OpKind_PURGE }
+
+// ObeysLimits reports whether the effect of an operation depends on the limits of its namespace.
+func ObeysLimits(op *metapb.Op) bool {
+	k := op.GetKind()
+	return isPut(k) || k == metapb.OpKind_UNDELETE || k == metapb.OpKind_UNDELETE_VERSIONS
+}
+
+// validOptions reports whether an operation has the options that its kind needs, and only those that it can use.
+func validOptions(op *metapb.Op) bool {
+	k, o := op.GetKind(), op.GetOptions()
+	addsVersion := isPut(k) || isImport(k)
+	onlyMetadata := k == metapb.OpKind_SET_METADATA || k == metapb.OpKind_SET_LIMITS
+	switch {
+	case o == nil:
+		return !onlyMetadata && !isImport(k)
+	case o.GetIgnoreMissing() && !namesVersions(k),
+		o.GetJson() && !addsVersion && k != metapb.OpKind_KEEP,
+		o.GetTtlS() != 0 && !ObeysLimits(op),
+		o.GetExpiresUs() != 0 && !ObeysLimits(op) && !isImport(k) && k != metapb.OpKind_KEEP,
+		o.GetExpiresUs() < 0,
+		o.GetMetadata() == nil && onlyMetadata,
+		o.GetMetadata() != nil && !onlyMetadata && !addsVersion,
+		isImport(k) != (o.GetImported() != nil),
+		isImport(k) && !validImport(op):
+		return false
+	case k == metapb.OpKind_SET_LIMITS:
+		c := o.GetMetadata()
+		conditional := op.IfVersion != nil || o.IfLastVersion != nil || c.IfRevision != nil || c.GetIfExists()
+		return !conditional && !changesLabels(c)
+	}
+	return validLabels(o.GetMetadata().GetLabels())
+}
+
+// OptionsSum returns what the outcome under an idempotency key keeps of an operation's options.
+func OptionsSum(o *metapb.OpOptions) []byte {
+	if o == nil {
+		return nil
+	}
+	b, _ := deterministic.Marshal(o) // Only invalid UTF-8 fails, which no PREPARE has.
+	sum := sha256.Sum256(b)
+	return sum[:]
+}

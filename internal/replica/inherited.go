@@ -1,0 +1,59 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// ErrLimits refuses a write that carries other limits than this holder knows for its namespace.
+var ErrLimits = dsv.E(dsv.KindUnavailable, "limits", "the limits of the namespace are changing; try again")
+
+// limitsEvery is how often a stage looks whether it has applied a change of limits. The change may lie in any of
+// several partitions.
+const limitsEvery = 5 * time.Millisecond
+
+// InheritedLimits returns the limits that a write to a namespace has to carry, as far as this node has applied them.
+func (s *Shards) InheritedLimits(ns dsv.Namespace) (*metapb.Limits, error) {
+	return read(s.db, func(tx store.Txn) (*metapb.Limits, error) { return meta.InheritedLimits(tx, len(s.staged), ns) })
+}
+
+// checkLimits refuses a write that does not carry the limits of its namespace. The log cannot check them, and a
+// coordinator could otherwise destroy versions for a caller who may only write.
+//
+// It waits a moment for a change that this node has staged, or that only the coordinator has applied. If a staged
+// change stays undecided, only a write that carries a limit on versions is refused.
+func (s *Shards) checkLimits(ctx context.Context, q StageRequest, level uint32) error {
+	if level < meta.OptionsLevel || !slices.ContainsFunc(q.Msg.GetOps(), meta.ObeysLimits) {
+		return nil
+	}
+	carried := q.Msg.GetInherited()
+	deadline := time.Now().Add(maxRecordsWait)
+	for {
+		changing := slices.ContainsFunc(meta.Lineage(q.NS), s.limitsStaged) // The index comes first. See stagedIndex.
+		known, err := s.InheritedLimits(q.NS)
+		if err != nil {
+			return err
+		}
+		same := proto.Equal(known, carried)
+		late := time.Now().After(deadline) || ctx.Err() != nil
+		switch {
+		case same && !changing, same && late && carried.GetMaxVersions() == 0:
+			return nil
+		case late:
+			return ErrLimits
+		}
+		time.Sleep(limitsEvery)
+	}
+}
+
+func (s *Shards) limitsStaged(ns dsv.Namespace) bool {
+	return s.staged[s.parts.PartitionOf(ns)].has(dsv.Path{NS: ns})
+}

@@ -1,0 +1,40 @@
+package apitest
+
+import (
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/coordinator"
+)
+
+// Labels, limits and expiry are rules of the log, so their tests serve a real coordinator of package core.
+var errNeedsLog = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "apitest keeps no labels, limits or expiries")
+
+func (c *Coordinator) Entry(context.Context, *coordinator.Session, dsv.Path, uint64) (coordinator.Entry, error) {
+	return coordinator.Entry{}, errNeedsLog
+}
+
+func (c *Coordinator) Entries(context.Context, *coordinator.Session, dsv.Path) (dsv.Metadata, []coordinator.Entry, error) {
+	return dsv.Metadata{}, nil, errNeedsLog
+}
+
+func (c *Coordinator) Metadata(context.Context, *coordinator.Session, dsv.Path, dsv.ReadOptions) (dsv.Metadata, error) {
+	return dsv.Metadata{}, errNeedsLog
+}
+
+func (c *Coordinator) Limits(context.Context, *coordinator.Session, dsv.Namespace, dsv.ReadOptions) (dsv.NamespaceLimits, error) {
+	return dsv.NamespaceLimits{}, errNeedsLog
+}
+
+func (c *Coordinator) SetLimits(
+	context.Context, *coordinator.Session, dsv.Namespace, dsv.LimitsChange, coordinator.Meta,
+) (dsv.NamespaceLimits, error) {
+	return dsv.NamespaceLimits{}, errNeedsLog
+}
+
+func (c *Coordinator) Watch(
+	ctx context.Context, s *coordinator.Session, ns dsv.Namespace, prefix string, from *dsv.Position, _ time.Time,
+) (dsv.Changes, error) {
+	return c.Changes(ctx, s, ns, prefix, from)
+}
