@@ -12,6 +12,7 @@ package proof
 import (
 	"crypto/ecdh"
 	"crypto/ed25519"
+	"crypto/sha256"
 	"encoding/binary"
 
 	"github.com/dsvault/dsv"
@@ -34,7 +35,14 @@ const (
 	Caller  Label = "caller"  // the token's key: token id, store id of the receiver
 	Command Label = "command" // an administrator's or operator's key: store id of the receiver, 32 bytes of the exporter, the command
 	Answer  Label = "answer"  // the member's key: the fields of the operator's Command that it answers on this connection
-	Audit   Label = "audit"   // the member's key: node, chain id, run id, sequence number, hash, time
+	Pass    Label = "pass"    // the store's key: the public part of a pass
+	Child   Label = "child"   // the parent token's key: the child's accessor
+	Revoke  Label = "revoke"  // the key of a pass or child: its accessor
+
+	// Challenge is hashed, not signed: the public part of a pass, the fingerprint of the issuer's key, the JWT's
+	// header.payload, and the commitments of a proof.
+	Challenge Label = "challenge"
+	Audit     Label = "audit" // the member's key: node, chain id, run id, sequence number, hash, time
 )
 
 // Sign signs fields of a cluster.
@@ -46,6 +54,11 @@ func Sign(key ed25519.PrivateKey, l Label, cluster string, fields ...[]byte) []b
 // a wrong length is no error, it just does not count.
 func Verify(key, signature []byte, l Label, cluster string, fields ...[]byte) bool {
 	return len(key) == ed25519.PublicKeySize && ed25519.Verify(key, message(l, cluster, fields), signature)
+}
+
+// Hash returns the SHA-256 of what Sign would sign.
+func Hash(l Label, cluster string, fields ...[]byte) [sha256.Size]byte {
+	return sha256.Sum256(message(l, cluster, fields))
 }
 
 func message(l Label, cluster string, fields [][]byte) []byte {
