@@ -20,6 +20,8 @@ type Login struct {
 	Issuer   string `json:"issuer,omitempty"`
 	Binding  string `json:"binding,omitempty"`
 	Expires  Time   `json:"expires"`
+	// IssuerKind is the Kind of the issuer, after a login with a JWT.
+	IssuerKind string `json:"issuer_kind,omitempty"`
 	// TTL is the seconds that are left by the node's clock. It is 0 only for a token that never expires.
 	TTL int64 `json:"ttl_seconds"`
 	// Metadata has service_account_name, service_account_namespace and service_account_uid after a pod's login.

@@ -17,6 +17,7 @@ import (
 type Coordinator interface {
 	Authenticate(ctx context.Context, token dsv.Secret) (*coordinator.Session, error)
 
+	Logins
 	envfile.Secrets
 
 	Get(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error)

@@ -31,7 +31,8 @@ const maxStatements = 1024
 // Signer speaks for a caller to the stores of other nodes, which never see the caller's
 // token: it signs one statement for each store, which is of no use at any other.
 type Signer struct {
-	ID string // the token's
+	ID    string // the token's, or the [Chain.RootID]
+	Chain *Chain // nil for a static token
 
 	cluster string
 	public  [ed25519.PublicKeySize]byte

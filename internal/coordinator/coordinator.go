@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/limit"
+	"github.com/dsvault/dsv/internal/login"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
@@ -27,6 +28,7 @@ type Config struct {
 	Peers   *peer.Peers
 	Runner  *txn.Runner
 	Repair  *repair.Repairer
+	Logins  *login.Service
 	Probe   status.Probe                               // what Status asks of the rest of the node
 	Reshare func(context.Context, dsv.KeeperSet) error // changes the keepers of this node
 	Rotate  func(mustRun func() []string) error        // gives this node a new root key

@@ -45,22 +45,20 @@ const (
 
 // Authenticate returns the session of the bearer of a token. It reads only the settings that this node has
 // applied.
-func (c *Coordinator) Authenticate(_ context.Context, token dsv.Secret) (*Session, error) {
+func (c *Coordinator) Authenticate(ctx context.Context, token dsv.Secret) (*Session, error) {
 	if err := c.rep.Health().CanAuthenticate(); err != nil {
 		return nil, err
 	}
 	sum := sha256.Sum256(token.Reveal())
-	tokens := c.rep.Tokens()
 	signer, cached := c.signers.Get(sum)
 	if !cached {
-		t, err := auth.ParseToken(token.Reveal())
+		var err error
+		signer, err = auth.ParseSigner(c.rep.ClusterID(), token.Reveal())
 		if err != nil {
 			return nil, err
 		}
-		defer t.Secret.Wipe()
-		signer = auth.NewSigner(c.rep.ClusterID(), t)
 	}
-	caller, err := tokens.Authenticate(signer, time.Now().UnixMicro())
+	caller, err := c.callerOf(ctx, signer)
 	if err != nil {
 		return nil, cmp.Or(c.rep.Health().Refusal(health.TokensUnread), err)
 	}
@@ -68,6 +66,13 @@ func (c *Coordinator) Authenticate(_ context.Context, token dsv.Secret) (*Sessio
 		c.cacheSigner(sum, signer)
 	}
 	return &Session{Caller: caller, Signer: signer}, nil
+}
+
+func (c *Coordinator) callerOf(ctx context.Context, signer *auth.Signer) (*auth.Caller, error) {
+	if signer.Chain != nil {
+		return c.cfg.Logins.Authenticate(ctx, signer.Chain)
+	}
+	return c.rep.Tokens().Authenticate(signer, time.Now().UnixMicro())
 }
 
 // cacheSigner keeps a signer for a while, because deriving its key takes longer than reading a secret.

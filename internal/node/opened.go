@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/login"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
@@ -21,6 +22,7 @@ type opened struct {
 	store  store.Backend
 	log    *commitlog.Log
 	rep    *replica.Replica
+	logins *login.Service
 	runner *txn.Runner
 	repair *repair.Repairer
 	coord  *coordinator.Coordinator
@@ -40,6 +42,9 @@ func (o *opened) close(log *slog.Logger) (err error) {
 	if o.repair != nil { // The runner is made together with it.
 		o.repair.Close()
 		o.runner.Close()
+	}
+	if o.logins != nil {
+		o.logins.Close()
 	}
 	if o.rep != nil {
 		o.rep.Close()

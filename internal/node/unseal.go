@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/login"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/state"
@@ -100,6 +101,10 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (_ *opened, generati
 	if err := n.openReplica(ctx, o); err != nil {
 		return nil, generation, n.dir.withAdvice(fmt.Errorf("read the store in %s: %w", n.dir.storeDir(), err))
 	}
+	o.logins, err = login.New(login.Config{Replica: o.rep, Peers: n.peers, Dial: n.world.Dial, Logger: n.log})
+	if err != nil {
+		return nil, generation, n.dir.withAdvice(fmt.Errorf("read the logins in the store: %w", err))
+	}
 	n.source.Store(n.replicaSource(source, o.rep))
 	n.peers.Connect(o.rep)
 	n.openCoordinator(o)
@@ -161,6 +166,7 @@ func (n *Node) openCoordinator(o *opened) {
 		Peers:   n.peers,
 		Runner:  o.runner,
 		Repair:  o.repair,
+		Logins:  o.logins,
 		Hint:    n.monitor.hint,
 		Probe:   probe{n},
 		Reshare: n.key.reshare,
@@ -243,6 +249,7 @@ func (n *Node) beginServing(ctx context.Context, o *opened) error {
 	n.peers.Open(o.rep)
 	n.monitor.awaitConnections(ctx)
 	n.monitor.poll(ctx, o.rep) // The node trusts what it has read only after this comparison.
+	o.logins.AwaitNotes(ctx)
 	if err := n.Err(); err != nil {
 		return err // The node has failed meanwhile, and stays sealed.
 	}

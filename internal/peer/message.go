@@ -24,6 +24,11 @@ const (
 	kindInfo   = 4
 	kindHelp   = 5
 	kindRepair = 6
+
+	kindEndorse   = 7
+	kindPutNotes  = 8
+	kindListNotes = 9
+	kindGetNotes  = 10
 )
 
 // MaxLost is how many lost shards one request may name.
@@ -47,6 +52,9 @@ func (p Proof) to(store dsv.StoreID) *wire.Proof {
 	m := &wire.Proof{Verbs: uint32(p.Verbs), Revision: p.Revision}
 	if p.Caller != nil {
 		m.Token, m.Statement = p.Caller.ID, p.Caller.Statement(store)
+		if chain := p.Caller.Chain; chain != nil {
+			m.Chain = []byte(chain.Encoded())
+		}
 	}
 	return m
 }

@@ -23,6 +23,8 @@ type Peers struct {
 	Describe func(*wire.Info)
 	// Repair makes a shard of this node again if it is lost. Set it before Open.
 	Repair func(context.Context, state.ShardRef) error
+	// Logins serves all that concerns passes and children. Set it before Open.
+	Logins Logins
 
 	self    dsv.NodeID
 	pool    *Pool
@@ -127,6 +129,9 @@ func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 		return nil, errMessage
 	}
 	p.lacking.Store(to, !info.Whole)
+	if p.rep.Load() != nil && p.Logins != nil {
+		p.Logins.HeardOfNotes(to, info.GetNotes())
+	}
 	info.Warning, info.Displaced, info.People, info.Trusts, info.Keepers = clip(info.Warning), clip(info.Displaced), clip(info.People), clip(info.Trusts), clip(info.Keepers)
 	return info, nil
 }

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -9,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -59,6 +61,8 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 			return nil, err
 		}
 		return nil, p.Repair(ctx, l)
+	case kindEndorse, kindPutNotes, kindListNotes, kindGetNotes:
+		return p.serveLogins(ctx, from, kind, req)
 	case kindInfo:
 		return wire.Marshal(p.info(rep)), nil
 	}
@@ -69,7 +73,7 @@ func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.N
 	m, err := decodeStage(req)
 	defer crypt.Wipe(m.Shards)
 	if err == nil {
-		err = awaitTokens(ctx, rep, m.Proof) // first: a PREPARE takes more memory once it is read
+		err = AwaitSettings(ctx, rep, m.Proof.GetRevision()) // first: a PREPARE takes more memory once it is read
 	}
 	if err != nil {
 		return nil, err
@@ -79,7 +83,7 @@ func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.N
 	if err != nil {
 		return nil, err
 	}
-	if q.Msg.GetCaller() != "token:"+m.Proof.GetToken() {
+	if !namesItsCaller(q.Msg, m.Proof) {
 		return nil, dsv.Invalid("caller", "is not who has signed")
 	}
 	for i, o := range q.Msg.GetOps() {
@@ -136,14 +140,14 @@ func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, req []byte
 	return encodeAnswer(a), nil
 }
 
-// awaitTokens waits until this node knows the tokens that the coordinator has authorized by.
-func awaitTokens(ctx context.Context, rep *replica.Replica, proof *wire.Proof) error {
-	if err := rep.Health().CanAuthenticate(); err != nil || rep.Tokens().Revision() >= proof.GetRevision() {
+// AwaitSettings waits until this node has a revision of the settings that another node has gone by.
+func AwaitSettings(ctx context.Context, rep *replica.Replica, revision uint64) error {
+	if err := rep.Health().CanAuthenticate(); err != nil || rep.Tokens().Revision() >= revision {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
 	defer cancel()
-	if err := rep.WaitApplied(ctx, dsv.Position{Partition: commitlog.Control, Offset: int64(proof.GetRevision()) - 1}); err != nil {
+	if err := rep.WaitApplied(ctx, dsv.Position{Partition: commitlog.Control, Offset: int64(min(revision, math.MaxInt64)) - 1}); err != nil {
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: string(rep.Node()) + " does not know the newest tokens yet: try again, or ask dsvctl status", Err: err}
 	}
 	return nil
@@ -157,12 +161,10 @@ func (p *Peers) authorize(
 	if verbs == 0 {
 		return auth.ErrDenied
 	}
-	if err := awaitTokens(ctx, rep, proof); err != nil {
+	if err := AwaitSettings(ctx, rep, proof.GetRevision()); err != nil {
 		return err
 	}
-	stores := rep.Identity().OwnStores(rep.PartitionOf(path.NS))
-	now := time.Now().UnixMicro()
-	caller, err := rep.Tokens().Judge(rep.ClusterID(), proof.GetToken(), proof.GetStatement(), now, stores...)
+	caller, err := p.judge(rep, proof, rep.PartitionOf(path.NS))
 	if err == auth.ErrOtherStore { // errors.Is would match every error with the same code.
 		return ErrOtherStore
 	}
@@ -172,9 +174,36 @@ func (p *Peers) authorize(
 	return caller.AllowNamespace(verbs, path.NS)
 }
 
+// judge returns the caller whom a proof shows to this node's store in a partition.
+func (p *Peers) judge(rep *replica.Replica, proof *wire.Proof, in dsv.Partition) (*auth.Caller, error) {
+	if len(proof.GetChain()) == 0 {
+		stores := rep.Identity().OwnStores(in)
+		return rep.Tokens().Judge(rep.ClusterID(), proof.GetToken(), proof.GetStatement(), time.Now().UnixMicro(), stores...)
+	}
+	if p.Logins == nil {
+		return nil, errSealed
+	}
+	return p.Logins.Judge(in, proof.GetChain(), proof.GetStatement())
+}
+
+// namesItsCaller reports whether a PREPARE has the id and the name of the caller whom a proof claims to show.
+func namesItsCaller(m *metapb.Prepare, proof *wire.Proof) bool {
+	if len(proof.GetChain()) == 0 {
+		return m.GetCaller() == "token:"+proof.GetToken() && m.GetCallerName() == ""
+	}
+	chain, err := auth.ParseChain(proof.GetChain())
+	if err != nil || m.GetCaller() != chain.CallerID() {
+		return false
+	}
+	return m.GetCallerName() == "" || m.GetCallerName() == chain.LoginName()
+}
+
 // info returns what this node reports about itself.
 func (p *Peers) info(rep *replica.Replica) *wire.Info {
 	info := rep.Info()
+	if p.Logins != nil {
+		info.Notes = p.Logins.NewestNote()
+	}
 	if p.Describe != nil {
 		p.Describe(info)
 	}

@@ -162,6 +162,7 @@ type Proof struct {
 	Verbs         uint32                 `protobuf:"varint,2,opt,name=verbs,proto3" json:"verbs,omitempty"`        // auth.Verb
 	Revision      uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`  // of the settings that the coordinator judged by
 	Statement     []byte                 `protobuf:"bytes,4,opt,name=statement,proto3" json:"statement,omitempty"` // signed with the token's key for the store of the receiver
+	Chain         []byte                 `protobuf:"bytes,5,opt,name=chain,proto3" json:"chain,omitempty"`         // an auth.Chain, if the token is a pass or a child
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -220,6 +221,13 @@ func (x *Proof) GetRevision() uint64 {
 func (x *Proof) GetStatement() []byte {
 	if x != nil {
 		return x.Statement
+	}
+	return nil
+}
+
+func (x *Proof) GetChain() []byte {
+	if x != nil {
+		return x.Chain
 	}
 	return nil
 }
@@ -821,6 +829,7 @@ type Info struct {
 	Refusing        bool                   `protobuf:"varint,26,opt,name=refusing,proto3" json:"refusing,omitempty"`                                      // it judges no caller, and so gives no shards
 	Epoch           uint64                 `protobuf:"varint,27,opt,name=epoch,proto3" json:"epoch,omitempty"`                                            // of the newest CONFIG that it had read when it set whole; earlier versions do not tell
 	Clock           int64                  `protobuf:"varint,28,opt,name=clock,proto3" json:"clock,omitempty"`                                            // its time, in seconds since 1970; earlier versions do not tell
+	Notes           *NoteCursor            `protobuf:"bytes,40,opt,name=notes,proto3" json:"notes,omitempty"`                                             // its newest revocation note, if it has one
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1049,6 +1058,13 @@ func (x *Info) GetClock() int64 {
 		return x.Clock
 	}
 	return 0
+}
+
+func (x *Info) GetNotes() *NoteCursor {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
 }
 
 // Position is how far a node has applied a partition, and the digest of its
@@ -1291,6 +1307,331 @@ func (x *Owners) GetKnown() int64 {
 	return 0
 }
 
+// Endorse asks a member to sign a pass. This and the messages about notes are sent from level 4 on.
+type Endorse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pass          []byte                 `protobuf:"bytes,1,opt,name=pass,proto3" json:"pass,omitempty"`                                  // its public part, an auth.Pass
+	UnsignedJwt   []byte                 `protobuf:"bytes,2,opt,name=unsigned_jwt,json=unsignedJwt,proto3" json:"unsigned_jwt,omitempty"` // header.payload
+	Key           []byte                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`                                    // the fingerprint of the issuer's key
+	Proof         []byte                 `protobuf:"bytes,4,opt,name=proof,proto3" json:"proof,omitempty"`                                // of the JWT's signature, see package jwt
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Endorse) Reset() {
+	*x = Endorse{}
+	mi := &file_wire_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Endorse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Endorse) ProtoMessage() {}
+
+func (x *Endorse) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Endorse.ProtoReflect.Descriptor instead.
+func (*Endorse) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Endorse) GetPass() []byte {
+	if x != nil {
+		return x.Pass
+	}
+	return nil
+}
+
+func (x *Endorse) GetUnsignedJwt() []byte {
+	if x != nil {
+		return x.UnsignedJwt
+	}
+	return nil
+}
+
+func (x *Endorse) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *Endorse) GetProof() []byte {
+	if x != nil {
+		return x.Proof
+	}
+	return nil
+}
+
+type Endorsement struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Signature     []byte                 `protobuf:"bytes,1,opt,name=signature,proto3" json:"signature,omitempty"` // see package proof, label pass
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Endorsement) Reset() {
+	*x = Endorsement{}
+	mi := &file_wire_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Endorsement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Endorsement) ProtoMessage() {}
+
+func (x *Endorsement) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Endorsement.ProtoReflect.Descriptor instead.
+func (*Endorsement) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Endorsement) GetSignature() []byte {
+	if x != nil {
+		return x.Signature
+	}
+	return nil
+}
+
+// Note revokes a pass or a child.
+type Note struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Chain         []byte                 `protobuf:"bytes,1,opt,name=chain,proto3" json:"chain,omitempty"`
+	Signature     []byte                 `protobuf:"bytes,2,opt,name=signature,proto3" json:"signature,omitempty"` // see package proof, label revoke
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Note) Reset() {
+	*x = Note{}
+	mi := &file_wire_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Note) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Note) ProtoMessage() {}
+
+func (x *Note) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Note.ProtoReflect.Descriptor instead.
+func (*Note) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Note) GetChain() []byte {
+	if x != nil {
+		return x.Chain
+	}
+	return nil
+}
+
+func (x *Note) GetSignature() []byte {
+	if x != nil {
+		return x.Signature
+	}
+	return nil
+}
+
+// Notes asks a member to store notes, which answers with its NoteCursor. It also answers a NoteList.
+type Notes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Settings      uint64                 `protobuf:"varint,1,opt,name=settings,proto3" json:"settings,omitempty"` // the sender's revision
+	Notes         []*Note                `protobuf:"bytes,2,rep,name=notes,proto3" json:"notes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Notes) Reset() {
+	*x = Notes{}
+	mi := &file_wire_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Notes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Notes) ProtoMessage() {}
+
+func (x *Notes) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Notes.ProtoReflect.Descriptor instead.
+func (*Notes) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Notes) GetSettings() uint64 {
+	if x != nil {
+		return x.Settings
+	}
+	return 0
+}
+
+func (x *Notes) GetNotes() []*Note {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+// NoteCursor is a place in the order in which one process has got its notes. As a request it asks for a NoteList.
+type NoteCursor struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Process       uint64                 `protobuf:"varint,1,opt,name=process,proto3" json:"process,omitempty"`
+	Number        uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NoteCursor) Reset() {
+	*x = NoteCursor{}
+	mi := &file_wire_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NoteCursor) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NoteCursor) ProtoMessage() {}
+
+func (x *NoteCursor) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NoteCursor.ProtoReflect.Descriptor instead.
+func (*NoteCursor) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *NoteCursor) GetProcess() uint64 {
+	if x != nil {
+		return x.Process
+	}
+	return 0
+}
+
+func (x *NoteCursor) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+// NoteList names notes. As a request it asks for them.
+type NoteList struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Accessors     [][]byte               `protobuf:"bytes,1,rep,name=accessors,proto3" json:"accessors,omitempty"`
+	Next          *NoteCursor            `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NoteList) Reset() {
+	*x = NoteList{}
+	mi := &file_wire_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NoteList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NoteList) ProtoMessage() {}
+
+func (x *NoteList) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NoteList.ProtoReflect.Descriptor instead.
+func (*NoteList) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *NoteList) GetAccessors() [][]byte {
+	if x != nil {
+		return x.Accessors
+	}
+	return nil
+}
+
+func (x *NoteList) GetNext() *NoteCursor {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
 // Error has those fields of a dsv.Error that a holder sets.
 type Error struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1305,7 +1646,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_wire_proto_msgTypes[16]
+	mi := &file_wire_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1317,7 +1658,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[16]
+	mi := &file_wire_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1330,7 +1671,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{16}
+	return file_wire_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Error) GetKind() uint32 {
@@ -1385,7 +1726,7 @@ type State struct {
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_wire_proto_msgTypes[17]
+	mi := &file_wire_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1397,7 +1738,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[17]
+	mi := &file_wire_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1410,7 +1751,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{17}
+	return file_wire_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *State) GetNode() string {
@@ -1485,7 +1826,7 @@ type StagedRow struct {
 
 func (x *StagedRow) Reset() {
 	*x = StagedRow{}
-	mi := &file_wire_proto_msgTypes[18]
+	mi := &file_wire_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1497,7 +1838,7 @@ func (x *StagedRow) String() string {
 func (*StagedRow) ProtoMessage() {}
 
 func (x *StagedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[18]
+	mi := &file_wire_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1510,7 +1851,7 @@ func (x *StagedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedRow.ProtoReflect.Descriptor instead.
 func (*StagedRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{18}
+	return file_wire_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *StagedRow) GetCoordinator() string {
@@ -1572,7 +1913,7 @@ type StagedOp struct {
 
 func (x *StagedOp) Reset() {
 	*x = StagedOp{}
-	mi := &file_wire_proto_msgTypes[19]
+	mi := &file_wire_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1584,7 +1925,7 @@ func (x *StagedOp) String() string {
 func (*StagedOp) ProtoMessage() {}
 
 func (x *StagedOp) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[19]
+	mi := &file_wire_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1597,7 +1938,7 @@ func (x *StagedOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedOp.ProtoReflect.Descriptor instead.
 func (*StagedOp) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{19}
+	return file_wire_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *StagedOp) GetKey() string {
@@ -1629,7 +1970,7 @@ type HoleRow struct {
 
 func (x *HoleRow) Reset() {
 	*x = HoleRow{}
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1641,7 +1982,7 @@ func (x *HoleRow) String() string {
 func (*HoleRow) ProtoMessage() {}
 
 func (x *HoleRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1654,7 +1995,7 @@ func (x *HoleRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoleRow.ProtoReflect.Descriptor instead.
 func (*HoleRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{20}
+	return file_wire_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *HoleRow) GetPath() []byte {
@@ -1714,12 +2055,13 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"StoreProof\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\fR\astoreId\x12\x1c\n" +
-	"\tsignature\x18\x02 \x01(\fR\tsignature\"m\n" +
+	"\tsignature\x18\x02 \x01(\fR\tsignature\"\x83\x01\n" +
 	"\x05Proof\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x14\n" +
 	"\x05verbs\x18\x02 \x01(\rR\x05verbs\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x1c\n" +
-	"\tstatement\x18\x04 \x01(\fR\tstatement\"c\n" +
+	"\tstatement\x18\x04 \x01(\fR\tstatement\x12\x14\n" +
+	"\x05chain\x18\x05 \x01(\fR\x05chain\"c\n" +
 	"\x05Stage\x12(\n" +
 	"\x05proof\x18\x01 \x01(\v2\x12.dsv.wire.v1.ProofR\x05proof\x12\x18\n" +
 	"\aprepare\x18\x02 \x01(\fR\aprepare\x12\x16\n" +
@@ -1757,7 +2099,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05parts\x18\x01 \x03(\v2\x11.dsv.wire.v1.PartR\x05parts\"0\n" +
 	"\x04Part\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\fR\x04part\"\xcc\x06\n" +
+	"\x04part\x18\x02 \x01(\fR\x04part\"\xfb\x06\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\x03R\x06shards\x12\x14\n" +
 	"\x05holes\x18\x02 \x01(\x03R\x05holes\x12\x16\n" +
@@ -1790,7 +2132,8 @@ const file_wire_proto_rawDesc = "" +
 	"unreadable\x12\x1a\n" +
 	"\brefusing\x18\x1a \x01(\bR\brefusing\x12\x14\n" +
 	"\x05epoch\x18\x1b \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05clock\x18\x1c \x01(\x03R\x05clock\"\xb8\x01\n" +
+	"\x05clock\x18\x1c \x01(\x03R\x05clock\x12-\n" +
+	"\x05notes\x18( \x01(\v2\x17.dsv.wire.v1.NoteCursorR\x05notes\"\xb8\x01\n" +
 	"\bPosition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12#\n" +
@@ -1810,7 +2153,27 @@ const file_wire_proto_rawDesc = "" +
 	"\x06Owners\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x03R\aapplied\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x14\n" +
-	"\x05known\x18\x03 \x01(\x03R\x05known\"\x90\x01\n" +
+	"\x05known\x18\x03 \x01(\x03R\x05known\"h\n" +
+	"\aEndorse\x12\x12\n" +
+	"\x04pass\x18\x01 \x01(\fR\x04pass\x12!\n" +
+	"\funsigned_jwt\x18\x02 \x01(\fR\vunsignedJwt\x12\x10\n" +
+	"\x03key\x18\x03 \x01(\fR\x03key\x12\x14\n" +
+	"\x05proof\x18\x04 \x01(\fR\x05proof\"+\n" +
+	"\vEndorsement\x12\x1c\n" +
+	"\tsignature\x18\x01 \x01(\fR\tsignature\":\n" +
+	"\x04Note\x12\x14\n" +
+	"\x05chain\x18\x01 \x01(\fR\x05chain\x12\x1c\n" +
+	"\tsignature\x18\x02 \x01(\fR\tsignature\"L\n" +
+	"\x05Notes\x12\x1a\n" +
+	"\bsettings\x18\x01 \x01(\x04R\bsettings\x12'\n" +
+	"\x05notes\x18\x02 \x03(\v2\x11.dsv.wire.v1.NoteR\x05notes\">\n" +
+	"\n" +
+	"NoteCursor\x12\x18\n" +
+	"\aprocess\x18\x01 \x01(\x04R\aprocess\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\"U\n" +
+	"\bNoteList\x12\x1c\n" +
+	"\taccessors\x18\x01 \x03(\fR\taccessors\x12+\n" +
+	"\x04next\x18\x02 \x01(\v2\x17.dsv.wire.v1.NoteCursorR\x04next\"\x90\x01\n" +
 	"\x05Error\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x14\n" +
@@ -1858,29 +2221,35 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_wire_proto_goTypes = []any{
-	(*Hello)(nil),      // 0: dsv.wire.v1.Hello
-	(*StoreProof)(nil), // 1: dsv.wire.v1.StoreProof
-	(*Proof)(nil),      // 2: dsv.wire.v1.Proof
-	(*Stage)(nil),      // 3: dsv.wire.v1.Stage
-	(*Revoke)(nil),     // 4: dsv.wire.v1.Revoke
-	(*Fetch)(nil),      // 5: dsv.wire.v1.Fetch
-	(*Answer)(nil),     // 6: dsv.wire.v1.Answer
-	(*Lost)(nil),       // 7: dsv.wire.v1.Lost
-	(*Help)(nil),       // 8: dsv.wire.v1.Help
-	(*Helper)(nil),     // 9: dsv.wire.v1.Helper
-	(*Parts)(nil),      // 10: dsv.wire.v1.Parts
-	(*Part)(nil),       // 11: dsv.wire.v1.Part
-	(*Info)(nil),       // 12: dsv.wire.v1.Info
-	(*Position)(nil),   // 13: dsv.wire.v1.Position
-	(*Change)(nil),     // 14: dsv.wire.v1.Change
-	(*Owners)(nil),     // 15: dsv.wire.v1.Owners
-	(*Error)(nil),      // 16: dsv.wire.v1.Error
-	(*State)(nil),      // 17: dsv.wire.v1.State
-	(*StagedRow)(nil),  // 18: dsv.wire.v1.StagedRow
-	(*StagedOp)(nil),   // 19: dsv.wire.v1.StagedOp
-	(*HoleRow)(nil),    // 20: dsv.wire.v1.HoleRow
+	(*Hello)(nil),       // 0: dsv.wire.v1.Hello
+	(*StoreProof)(nil),  // 1: dsv.wire.v1.StoreProof
+	(*Proof)(nil),       // 2: dsv.wire.v1.Proof
+	(*Stage)(nil),       // 3: dsv.wire.v1.Stage
+	(*Revoke)(nil),      // 4: dsv.wire.v1.Revoke
+	(*Fetch)(nil),       // 5: dsv.wire.v1.Fetch
+	(*Answer)(nil),      // 6: dsv.wire.v1.Answer
+	(*Lost)(nil),        // 7: dsv.wire.v1.Lost
+	(*Help)(nil),        // 8: dsv.wire.v1.Help
+	(*Helper)(nil),      // 9: dsv.wire.v1.Helper
+	(*Parts)(nil),       // 10: dsv.wire.v1.Parts
+	(*Part)(nil),        // 11: dsv.wire.v1.Part
+	(*Info)(nil),        // 12: dsv.wire.v1.Info
+	(*Position)(nil),    // 13: dsv.wire.v1.Position
+	(*Change)(nil),      // 14: dsv.wire.v1.Change
+	(*Owners)(nil),      // 15: dsv.wire.v1.Owners
+	(*Endorse)(nil),     // 16: dsv.wire.v1.Endorse
+	(*Endorsement)(nil), // 17: dsv.wire.v1.Endorsement
+	(*Note)(nil),        // 18: dsv.wire.v1.Note
+	(*Notes)(nil),       // 19: dsv.wire.v1.Notes
+	(*NoteCursor)(nil),  // 20: dsv.wire.v1.NoteCursor
+	(*NoteList)(nil),    // 21: dsv.wire.v1.NoteList
+	(*Error)(nil),       // 22: dsv.wire.v1.Error
+	(*State)(nil),       // 23: dsv.wire.v1.State
+	(*StagedRow)(nil),   // 24: dsv.wire.v1.StagedRow
+	(*StagedOp)(nil),    // 25: dsv.wire.v1.StagedOp
+	(*HoleRow)(nil),     // 26: dsv.wire.v1.HoleRow
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: dsv.wire.v1.Hello.stores:type_name -> dsv.wire.v1.StoreProof
@@ -1892,12 +2261,15 @@ var file_wire_proto_depIdxs = []int32{
 	15, // 6: dsv.wire.v1.Info.owners:type_name -> dsv.wire.v1.Owners
 	13, // 7: dsv.wire.v1.Info.positions:type_name -> dsv.wire.v1.Position
 	14, // 8: dsv.wire.v1.Info.changes:type_name -> dsv.wire.v1.Change
-	19, // 9: dsv.wire.v1.StagedRow.ops:type_name -> dsv.wire.v1.StagedOp
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	20, // 9: dsv.wire.v1.Info.notes:type_name -> dsv.wire.v1.NoteCursor
+	18, // 10: dsv.wire.v1.Notes.notes:type_name -> dsv.wire.v1.Note
+	20, // 11: dsv.wire.v1.NoteList.next:type_name -> dsv.wire.v1.NoteCursor
+	25, // 12: dsv.wire.v1.StagedRow.ops:type_name -> dsv.wire.v1.StagedOp
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -1911,7 +2283,7 @@ func file_wire_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/health"
+	"github.com/dsvault/dsv/internal/login"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/peer"
@@ -42,6 +43,7 @@ type Node struct {
 	Pool   *peer.Pool
 	Peers  *peer.Peers
 	Rep    *replica.Replica
+	Logins *login.Service
 	Runner *txn.Runner
 	Repair *repair.Repairer
 	Coord  *coordinator.Coordinator
@@ -129,13 +131,15 @@ func (n *Node) Open(rc replica.Config) error {
 		Dial: c.Net.DialFrom(n.Host)})
 	n.Peers.Use(n.Pool)
 	n.Peers.Connect(n.Rep)
+	n.Logins, err = login.New(login.Config{Replica: n.Rep, Peers: n.Peers, Dial: c.Net.DialFrom(n.Host), Logger: c.log})
+	c.Must(err)
 	n.Runner = txn.New(n.Rep, n.Peers)
 	buffer := c.opt.TriggerBuffer
 	if buffer == 0 {
 		buffer = 1
 	}
 	n.Repair = repair.New(repair.Config{Replica: n.Rep, Peers: n.Peers, TriggerBuffer: buffer, Logger: c.log})
-	n.Coord = coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Repair: n.Repair, Probe: noProbe{}, Timeout: c.opt.Timeout, Logger: c.log})
+	n.Coord = coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Repair: n.Repair, Logins: n.Logins, Probe: noProbe{}, Timeout: c.opt.Timeout, Logger: c.log})
 	n.Pool.Start(context.Background())
 	n.endHearing = n.keepHearing()
 	from, err := n.Rep.Cursors()
@@ -217,6 +221,7 @@ func (n *Node) closeAbove() {
 	n.endHearing()
 	n.Repair.Close()
 	n.Runner.Close()
+	n.Logins.Close()
 	n.Rep.Close()
 	if err := n.Log.Close(); err != nil {
 		n.c.T.Errorf("close %s: %v", n.ID, err)

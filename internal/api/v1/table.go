@@ -54,6 +54,12 @@ func (Protocol) Routes() []api.Route {
 		retiredTokenRoute(post, "/v1/tokens", "create", get),
 		retiredTokenRoute(del, "/v1/tokens/{id}", "revoke", ""),
 
+		// Logins.
+		{Method: post, Pattern: "/v1/login", Guard: api.Signed, Handle: handler(call.login)},
+		{Method: post, Pattern: "/v1/login/approle", Guard: api.Signed, Handle: handler(call.loginAppRole)},
+		{Method: post, Pattern: "/v1/token/children", Guard: api.Authenticated, Handle: handler(call.createChild)},
+		{Method: post, Pattern: "/v1/token/revoke", Guard: api.Authenticated, Write: true, Handle: handler(call.revokeSelf)},
+
 		// Namespaces.
 		{
 			Method: get, Pattern: "/v1/ns", Guard: api.Authenticated,

@@ -1,0 +1,82 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"math"
+	"net/http"
+	"time"
+
+	"github.com/dsvault/dsv"
+)
+
+// Login exchanges a JWT for a short-lived token. It neither sends nor changes the client's own token.
+// A refusal has the code [dsv.CodeLoginRefused], and its reasons in the error's Faults.
+func (c *Client) Login(ctx context.Context, r dsv.LoginRequest) (dsv.Login, error) {
+	if r.JWT.Len() > dsv.MaxJWT {
+		return dsv.Login{}, dsv.Invalid("jwt", "is longer than 16 KiB")
+	}
+	return c.postCredential(ctx, "/v1/login", map[string]string{
+		"issuer":  r.Issuer,
+		"binding": r.Binding,
+		"jwt":     string(r.JWT.Reveal()),
+	})
+}
+
+// LoginAppRole is Login with the two halves of a static token dsv.ROLE_ID.SECRET_ID. It returns a child of that token.
+func (c *Client) LoginAppRole(ctx context.Context, roleID string, secretID dsv.Secret) (dsv.Login, error) {
+	return c.postCredential(ctx, "/v1/login/approle", map[string]string{
+		"role_id":   roleID,
+		"secret_id": string(secretID.Reveal()),
+	})
+}
+
+// CreateChildToken returns a token with the client's identity and rights, which ends when the client's token does.
+// It lasts for life, or an hour if that is 0, and for 24 hours at most.
+func (c *Client) CreateChildToken(ctx context.Context, life time.Duration) (dsv.Login, error) {
+	if life < 0 {
+		return dsv.Login{}, dsv.Invalid("life", "is negative")
+	}
+	q := reading("token child", http.MethodPost, "", "/v1/token/children")
+	if life > 0 {
+		q.json(map[string]int64{"ttl_seconds": int64(math.Ceil(life.Seconds()))})
+	}
+	return q.newToken(c.do(ctx, q))
+}
+
+// RevokeSelf ends the client's token and its children. That token must come from a login, or be a child.
+func (c *Client) RevokeSelf(ctx context.Context) error {
+	_, err := c.do(ctx, &call{op: "token revoke", method: http.MethodPost, url: "/v1/token/revoke", header: make(http.Header, 4)})
+	return err
+}
+
+// postCredential sends a login. That stores nothing, so it can be repeated like a read.
+func (c *Client) postCredential(ctx context.Context, url string, body map[string]string) (dsv.Login, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
+	defer cancel()
+	q := reading("login", http.MethodPost, "", url)
+	q.json(body)
+	defer clear(q.body)
+	return q.newToken(c.doAs(ctx, q, ""))
+}
+
+// newToken reads the answer to a call that makes a token, or returns err.
+func (q *call) newToken(a *answer, err error) (dsv.Login, error) {
+	if err != nil {
+		return dsv.Login{}, err
+	}
+	defer clear(a.body)
+	var body struct {
+		dsv.Login
+		Text string `json:"token"`
+	}
+	if err := json.Unmarshal(a.body, &body); err != nil {
+		return dsv.Login{}, q.malformed(err)
+	}
+	if body.Text == "" || tokenFault(body.Text) != "" {
+		return dsv.Login{}, q.malformed(errors.New("it has no token"))
+	}
+	body.Token = dsv.SecretOf([]byte(body.Text))
+	return body.Login, nil
+}

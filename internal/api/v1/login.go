@@ -1,0 +1,84 @@
+package v1
+
+import (
+	"encoding/json"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+)
+
+// login is POST /v1/login.
+func (c call) login() error {
+	var q dsv.LoginRequest
+	defer func() { q.JWT.Wipe() }()
+	if err := c.credentialBody("jwt", &q.JWT, map[string]any{"issuer": &q.Issuer, "binding": &q.Binding}); err != nil {
+		return err
+	}
+	return c.replyToken(c.Coord.Login(c.Context(), q))
+}
+
+// loginAppRole is POST /v1/login/approle.
+func (c call) loginAppRole() error {
+	var roleID string
+	var secretID dsv.Secret
+	defer func() { secretID.Wipe() }()
+	if err := c.credentialBody("secret_id", &secretID, map[string]any{"role_id": &roleID}); err != nil {
+		return err
+	}
+	return c.replyToken(c.Coord.LoginAppRole(c.Context(), roleID, secretID))
+}
+
+// createChild is POST /v1/token/children.
+func (c call) createChild() error {
+	var seconds uint64
+	if c.R.ContentLength != 0 {
+		if err := c.jsonBody(0, into(map[string]any{"ttl_seconds": &seconds})); err != nil {
+			return err
+		}
+	}
+	life := min(time.Duration(seconds), auth.MaxTTL/time.Second) * time.Second
+	return c.replyToken(c.Coord.CreateChild(c.Context(), c.Session, life))
+}
+
+// revokeSelf is POST /v1/token/revoke.
+func (c call) revokeSelf() error {
+	if err := c.Coord.RevokeSelf(c.Context(), c.Session); err != nil {
+		return err
+	}
+	return c.SendEmpty(http.StatusNoContent)
+}
+
+// credentialBody reads a JSON body that must have one secret field, which the caller wipes. others is as in into.
+func (c call) credentialBody(field string, credential *dsv.Secret, others map[string]any) error {
+	err := c.jsonBody(0, func(d *decoder, name string) (err error) {
+		if name != field {
+			return into(others)(d, name)
+		}
+		*credential, err = d.secretText(name, dsv.MaxJWT)
+		return err
+	})
+	if err == nil && credential.Len() == 0 {
+		return dsv.Invalid(field, "is missing")
+	}
+	return err
+}
+
+// replyToken answers with a new token, or returns err. The token's text needs no escapes, and bypasses the JSON
+// encoder, whose buffers cannot be wiped.
+func (c call) replyToken(l dsv.Login, err error) error {
+	if err != nil {
+		return err
+	}
+	defer l.Token.Wipe()
+	c.LoggedIn()
+	described, err := json.Marshal(l)
+	if err != nil {
+		return err
+	}
+	body := slices.Concat([]byte(`{"token":"`), l.Token.Reveal(), []byte(`",`), described[1:])
+	defer clear(body)
+	return c.Send(http.StatusOK, mediaJSON, body)
+}

@@ -1,0 +1,238 @@
+package auth
+
+import (
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"slices"
+
+	"golang.org/x/crypto/cryptobyte"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/proof"
+)
+
+// MaxLinks is how many generations of children a token can have.
+const MaxLinks = 3
+
+// The first byte of an encoded chain says what its root is.
+const (
+	rootStatic = 1
+	rootPass   = 2
+)
+
+// Chain is the public part of a token that is not in the log: a pass, or a child of a pass or of a static token.
+// It is immutable and well-formed. Whether it counts is for [TokenSet.VerifyLinks], [TokenSet.CallerOf] and
+// whoever knows the members' stores to say.
+type Chain struct {
+	Static       string // the id of the static token at the root, if there is no Pass
+	Pass         *Pass
+	Endorsements []Endorsement
+	Links        []Link
+
+	encoded  string
+	callerID string
+	lineage  []Accessor // of the root, and then of each link
+}
+
+// Link makes a key the child of the key before it in a chain.
+type Link struct {
+	Key       [ed25519.PublicKeySize]byte
+	EndMicros int64
+	Signature [ed25519.SignatureSize]byte // by the parent, of the child's Accessor
+}
+
+// Accessor identifies a pass or a child with all its ancestors. It leaves out the signatures, so the bearer cannot
+// escape a revocation by dropping or reordering them.
+type Accessor [sha256.Size]byte
+
+// String returns enough of the accessor to tell tokens apart.
+func (a Accessor) String() string { return hex.EncodeToString(a[:12]) }
+
+func (l Link) accessor(parent Accessor) Accessor {
+	const tag = 3 // It differs from those of the roots.
+	return sha256.Sum256(binary.BigEndian.AppendUint64(slices.Concat([]byte{tag}, parent[:], l.Key[:]), uint64(l.EndMicros)))
+}
+
+// NewChain completes a chain of which the exported fields are set.
+func NewChain(c Chain) *Chain {
+	var b cryptobyte.Builder
+	if c.Pass != nil {
+		b.AddUint8(rootPass)
+		b.AddBytes(c.Pass.Bytes())
+		c.callerID = c.Pass.CallerID()
+	} else {
+		b.AddUint8(rootStatic)
+		addID(&b, c.Static)
+		c.callerID = "token:" + c.Static
+	}
+	c.lineage = []Accessor{sha256.Sum256(b.BytesOrPanic())}
+	b.AddUint8(uint8(len(c.Endorsements)))
+	for _, e := range c.Endorsements {
+		b.AddBytes(e.Hint[:])
+		b.AddBytes(e.Signature[:])
+	}
+	for _, l := range c.Links {
+		b.AddBytes(l.Key[:])
+		b.AddUint64(uint64(l.EndMicros))
+		b.AddBytes(l.Signature[:])
+		c.lineage = append(c.lineage, l.accessor(c.Accessor()))
+	}
+	c.encoded = string(b.BytesOrPanic())
+	return &c
+}
+
+// ParseChain accepts exactly what [Chain.Encoded] returns, and does not keep b. The error is KindUnauthenticated.
+func ParseChain(b []byte) (*Chain, error) {
+	s := cryptobyte.String(b)
+	var c Chain
+	if !c.readRoot(&s) || !c.readEndorsements(&s) || !c.readLinks(&s) {
+		return nil, errRefused
+	}
+	if c.Pass == nil && (len(c.Links) == 0 || len(c.Endorsements) > 0) {
+		return nil, errRefused
+	}
+	return NewChain(c), nil
+}
+
+func (c *Chain) readRoot(s *cryptobyte.String) bool {
+	var kind uint8
+	if s.ReadUint8(&kind) && kind == rootPass {
+		c.Pass = new(Pass)
+		return c.Pass.read(s)
+	}
+	return kind == rootStatic && readID(s, &c.Static)
+}
+
+func (c *Chain) readEndorsements(s *cryptobyte.String) bool {
+	var count uint8
+	if !s.ReadUint8(&count) {
+		return false
+	}
+	for range count {
+		var e Endorsement
+		if !s.CopyBytes(e.Hint[:]) || !s.CopyBytes(e.Signature[:]) {
+			return false
+		}
+		c.Endorsements = append(c.Endorsements, e)
+	}
+	return true
+}
+
+func (c *Chain) readLinks(s *cryptobyte.String) bool {
+	for !s.Empty() && len(c.Links) < MaxLinks {
+		var l Link
+		if !s.CopyBytes(l.Key[:]) || !readEnd(s, &l.EndMicros) || !s.CopyBytes(l.Signature[:]) {
+			return false
+		}
+		c.Links = append(c.Links, l)
+	}
+	return s.Empty()
+}
+
+// Encoded returns the chain as it travels to other nodes.
+func (c *Chain) Encoded() string { return c.encoded }
+
+// CallerID returns the [Caller.ID] of the root, which all its children share.
+func (c *Chain) CallerID() string { return c.callerID }
+
+// LoginName returns the name of a caller who has logged in, and "" for a nil Chain or a child of a static token.
+func (c *Chain) LoginName() string {
+	if c == nil || c.Pass == nil {
+		return ""
+	}
+	return c.Pass.Name
+}
+
+// RootID returns the id of the setting that the chain rests on: a binding, or a static token.
+func (c *Chain) RootID() string {
+	if c.Pass != nil {
+		return c.Pass.BindingID
+	}
+	return c.Static
+}
+
+// Accessor returns the accessor of the token at the chain's end.
+func (c *Chain) Accessor() Accessor { return c.lineage[len(c.lineage)-1] }
+
+// Lineage returns the accessors of the token and of all its ancestors. The caller must not change them.
+func (c *Chain) Lineage() []Accessor { return c.lineage }
+
+// EndMicros returns the first microsecond in which the token no longer counts.
+func (c *Chain) EndMicros() int64 { return c.last().EndMicros }
+
+// last returns the key and the end of the token itself.
+func (c *Chain) last() Link {
+	if len(c.Links) == 0 {
+		return Link{Key: c.Pass.Key, EndMicros: c.Pass.EndMicros}
+	}
+	return c.Links[len(c.Links)-1]
+}
+
+// VerifyStatement reports whether statement is the [Signer.Statement] of the token for a store.
+func (c *Chain) VerifyStatement(cluster string, statement []byte, store dsv.StoreID) bool {
+	key := c.last().Key
+	return proof.Verify(key[:], statement, proof.Caller, cluster, []byte(c.RootID()), store[:])
+}
+
+// VerifyRevocation reports whether signature is the [Signer.Revocation] of the token.
+func (c *Chain) VerifyRevocation(cluster string, signature []byte) bool {
+	key, accessor := c.last().Key, c.Accessor()
+	return proof.Verify(key[:], signature, proof.Revoke, cluster, accessor[:])
+}
+
+// VerifyLinks returns nil if each child in the chain was signed by its parent, and ends no later. That stays true,
+// since no token ever changes its key.
+func (s *TokenSet) VerifyLinks(cluster string, c *Chain, nowMicros int64) error {
+	var parent Link
+	if c.Pass != nil {
+		parent = Link{Key: c.Pass.Key, EndMicros: c.Pass.EndMicros}
+	} else {
+		g, err := s.active(c.Static, nowMicros)
+		if err != nil || g.Verbs == Admin {
+			return errRefused
+		}
+		parent = Link{Key: g.Key, EndMicros: g.ExpiresMicros}
+	}
+	for i, l := range c.Links {
+		outlives := parent.EndMicros != 0 && l.EndMicros > parent.EndMicros
+		if outlives || !proof.Verify(parent.Key[:], l.Signature[:], proof.Child, cluster, c.lineage[i+1][:]) {
+			return errRefused
+		}
+		parent = l
+	}
+	return nil
+}
+
+// CallerOf returns the caller of a chain whose signatures are verified, with the rights that its root has now.
+// The error is KindUnauthenticated: the token has expired, or the settings have ended it.
+func (s *TokenSet) CallerOf(c *Chain, nowMicros int64) (*Caller, error) {
+	if nowMicros >= c.EndMicros() {
+		return nil, errRefused
+	}
+	if c.Pass == nil {
+		g, err := s.active(c.Static, nowMicros)
+		if err != nil {
+			return nil, err
+		}
+		caller := *s.caller(g)
+		caller.ExpiresMicros = c.EndMicros()
+		return &caller, nil
+	}
+	terms, ok := s.TermsOf(c.Pass)
+	if !ok {
+		return nil, errRefused
+	}
+	return &Caller{
+		ID:            c.callerID,
+		Account:       "binding:" + c.Pass.BindingID,
+		Name:          c.Pass.Name,
+		Revision:      s.revision,
+		Role:          terms.Role.Name,
+		Issuer:        terms.Issuer.Name,
+		Binding:       terms.Binding.Name,
+		ExpiresMicros: c.EndMicros(),
+		Rules:         terms.Role.Rules,
+	}, nil
+}

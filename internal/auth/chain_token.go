@@ -1,0 +1,98 @@
+package auth
+
+import (
+	"bytes"
+	"encoding/base64"
+	"fmt"
+	"runtime"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/proof"
+)
+
+const (
+	// chainScheme begins the text of a pass or a child. The secret and the chain follow, in unpadded base64url.
+	chainScheme = scheme + "p."
+	// shortText is the length that a text keeps to, unless k endorsements alone make it longer.
+	shortText = 1024
+)
+
+// ParseSigner returns the signer of any token: a static one, a pass or a child. It does not keep text, and verifies
+// only that secret and chain belong together. The error is KindUnauthenticated.
+func ParseSigner(cluster string, text []byte) (*Signer, error) {
+	encoded, chained := bytes.CutPrefix(text, []byte(chainScheme))
+	if !chained {
+		t, err := ParseToken(text)
+		if err != nil {
+			return nil, err
+		}
+		defer t.Secret.Wipe()
+		return NewSigner(cluster, t), nil
+	}
+	raw, err := base64.RawURLEncoding.Strict().AppendDecode(nil, encoded)
+	defer clear(raw)
+	if err != nil || len(raw) < secretSize || base64.RawURLEncoding.EncodedLen(len(raw)) != len(encoded) {
+		return nil, errRefused
+	}
+	chain, err := ParseChain(raw[secretSize:])
+	if err != nil {
+		return nil, err
+	}
+	s := NewSigner(cluster, Token{ID: chain.RootID(), Secret: dsv.SecretOf(raw[:secretSize])})
+	if s.public != chain.last().Key {
+		return nil, errRefused
+	}
+	s.Chain = chain
+	return s, nil
+}
+
+// Text returns the token of the chain, whose key follows from secret. The caller wipes it. Endorsements beyond the
+// first k are left out where they would make it longer than 1,024 characters.
+func (c *Chain) Text(secret dsv.Secret, k int) dsv.Secret {
+	size := len(chainScheme) + base64.RawURLEncoding.EncodedLen(secretSize+len(c.encoded))
+	if size > shortText && len(c.Endorsements) > k {
+		shorter := *c
+		shorter.Endorsements = c.Endorsements[:len(c.Endorsements)-1]
+		return NewChain(shorter).Text(secret, k)
+	}
+	raw := slices.Concat(secret.Reveal(), []byte(c.encoded))
+	defer clear(raw)
+	text := append(make([]byte, 0, size), chainScheme...)
+	return dsv.SecretOf(base64.RawURLEncoding.AppendEncode(text, raw))
+}
+
+// Child returns the chain of a new child of the signer's token, and its secret, which the caller wipes.
+func (s *Signer) Child(endMicros int64) (*Chain, dsv.Secret, error) {
+	parent := s.Chain
+	if parent == nil {
+		parent = NewChain(Chain{Static: s.ID})
+	}
+	if len(parent.Links) == MaxLinks {
+		return nil, dsv.Secret{}, dsv.Invalid("token",
+			fmt.Sprintf("is a child in generation %d, which can have no children: use one of its ancestors", MaxLinks))
+	}
+	fresh := NewToken()
+	link := Link{Key: fresh.Public(), EndMicros: endMicros}
+	accessor := link.accessor(parent.Accessor())
+	copy(link.Signature[:], s.sign(proof.Child, accessor))
+	child := *parent
+	child.Links = append(slices.Clip(parent.Links), link)
+	return NewChain(child), fresh.Secret, nil
+}
+
+// Revocation returns the signature that ends the signer's token, which must have a Chain.
+func (s *Signer) Revocation() []byte { return s.sign(proof.Revoke, s.Chain.Accessor()) }
+
+func (s *Signer) sign(label proof.Label, accessor Accessor) []byte {
+	defer runtime.KeepAlive(s) // Its key is wiped once it is unreachable.
+	return proof.Sign(s.key, label, s.cluster, accessor[:])
+}
+
+// JoinAppRole returns the text of the static token dsv.ROLE_ID.SECRET_ID. The caller wipes it.
+func JoinAppRole(roleID string, secretID dsv.Secret) (dsv.Secret, error) {
+	if !IsID(roleID) {
+		return dsv.Secret{}, errRefused
+	}
+	return dsv.SecretOf(slices.Concat([]byte(scheme+roleID+"."), bytes.TrimSpace(secretID.Reveal()))), nil
+}

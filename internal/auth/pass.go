@@ -1,0 +1,128 @@
+package auth
+
+import (
+	"crypto/ed25519"
+	"encoding/base32"
+	"encoding/hex"
+	"strings"
+
+	"golang.org/x/crypto/cryptobyte"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/proof"
+)
+
+// LoginPrefix begins the id of a caller who has logged in.
+const LoginPrefix = "login:"
+
+// Pass is the public part of the token that a login gives. It counts once k members have signed it for the cluster.
+type Pass struct {
+	BindingID, RoleID               string
+	BindingRevision, IssuerRevision uint64
+
+	Settings  uint64 // a revision of the settings that has all of the above; a node that lacks it lags
+	Name      string // of the caller
+	Key       [ed25519.PublicKeySize]byte
+	EndMicros int64 // the first microsecond in which it no longer counts
+}
+
+// Bytes returns what members sign.
+func (p *Pass) Bytes() []byte {
+	var b cryptobyte.Builder
+	addID(&b, p.BindingID)
+	addID(&b, p.RoleID)
+	b.AddUint64(p.BindingRevision)
+	b.AddUint64(p.IssuerRevision)
+	b.AddUint64(p.Settings)
+	b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(p.Name)) })
+	b.AddBytes(p.Key[:])
+	b.AddUint64(uint64(p.EndMicros))
+	return b.BytesOrPanic()
+}
+
+// ParsePass accepts exactly what [Pass.Bytes] writes.
+func ParsePass(b []byte) (*Pass, error) {
+	s := cryptobyte.String(b)
+	p := new(Pass)
+	if !p.read(&s) || !s.Empty() {
+		return nil, errRefused
+	}
+	return p, nil
+}
+
+func (p *Pass) read(s *cryptobyte.String) bool {
+	var name cryptobyte.String
+	whole := readID(s, &p.BindingID) &&
+		readID(s, &p.RoleID) &&
+		s.ReadUint64(&p.BindingRevision) &&
+		s.ReadUint64(&p.IssuerRevision) &&
+		s.ReadUint64(&p.Settings) &&
+		s.ReadUint8LengthPrefixed(&name) &&
+		s.CopyBytes(p.Key[:]) &&
+		readEnd(s, &p.EndMicros)
+	p.Name = string(name)
+	return whole && p.Name != "" && printable(p.Name)
+}
+
+// CallerID returns the caller, who is the same for all logins of one name through one binding.
+func (p *Pass) CallerID() string {
+	const characters = 26 // With the prefix, this is the longest author that history keeps.
+	sum := crypt.Sum([]byte(p.BindingID + p.Name))
+	return LoginPrefix + strings.ToLower(base32.StdEncoding.EncodeToString(sum)[:characters])
+}
+
+// Terms are the settings that a pass rests on.
+type Terms struct {
+	Issuer  *Issuer
+	Binding *Binding
+	Role    *Role
+}
+
+// TermsOf returns the settings of a pass. It returns false if one is deleted, or if binding or issuer have changed.
+func (s *TokenSet) TermsOf(p *Pass) (Terms, bool) {
+	policy := s.Policy()
+	binding := policy.Binding(p.BindingID)
+	if binding == nil || binding.Revision != p.BindingRevision || binding.RoleID != p.RoleID {
+		return Terms{}, false
+	}
+	t := Terms{Issuer: policy.Issuer(binding.IssuerID), Binding: binding, Role: policy.Role(p.RoleID)}
+	return t, t.Role != nil && t.Issuer != nil && t.Issuer.Revision == p.IssuerRevision
+}
+
+// Endorsement is the signature of a member's store on a pass.
+type Endorsement struct {
+	Hint      [2]byte // the beginning of the store's id, which spares a verifier the other stores
+	Signature [ed25519.SignatureSize]byte
+}
+
+// NewEndorsement pairs a signature with the store that is said to have made it.
+func NewEndorsement(store dsv.StoreID, signature []byte) Endorsement {
+	e := Endorsement{Hint: [2]byte(store[:])}
+	copy(e.Signature[:], signature)
+	return e
+}
+
+// By reports whether a store has made the endorsement for the [Pass.Bytes] of a pass.
+func (e Endorsement) By(store dsv.StoreID, cluster string, pass []byte) bool {
+	if store == (dsv.StoreID{}) { // This stands for no store, and anybody can sign for it.
+		return false
+	}
+	return e.Hint == [2]byte(store[:]) && proof.Verify(store[:], e.Signature[:], proof.Pass, cluster, pass)
+}
+
+func addID(b *cryptobyte.Builder, id string) { b.AddBytes(crypt.Must(hex.DecodeString(id))) }
+
+func readID(s *cryptobyte.String, id *string) bool {
+	var raw []byte
+	ok := s.ReadBytes(&raw, idBytes)
+	*id = hex.EncodeToString(raw)
+	return ok
+}
+
+func readEnd(s *cryptobyte.String, endMicros *int64) bool {
+	var raw uint64
+	ok := s.ReadUint64(&raw)
+	*endMicros = int64(raw)
+	return ok && *endMicros > 0
+}

@@ -1,0 +1,37 @@
+package login
+
+import (
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+)
+
+// Child returns the text and the accessor of a new child of an authenticated token. It asks no other node.
+func (s *Service) Child(parent *auth.Signer, endMicros int64) (dsv.Secret, auth.Accessor, error) {
+	chain, secret, err := parent.Child(endMicros)
+	if err != nil {
+		return dsv.Secret{}, auth.Accessor{}, err
+	}
+	defer secret.Wipe()
+	if chain.Pass != nil {
+		chain = s.withoutDeadEndorsements(*chain)
+	}
+	return chain.Text(secret, s.rep.Quorum().K), chain.Accessor(), nil
+}
+
+// withoutDeadEndorsements drops the signatures of replaced stores. A text that has room for only some signatures
+// could otherwise keep those, and lose the ones that count.
+func (s *Service) withoutDeadEndorsements(chain auth.Chain) *auth.Chain {
+	stores := s.rep.SettledStores()
+	pass := chain.Pass.Bytes()
+	chain.Endorsements = slices.DeleteFunc(slices.Clone(chain.Endorsements), func(e auth.Endorsement) bool {
+		for _, store := range stores {
+			if e.By(store, s.rep.ClusterID(), pass) {
+				return false
+			}
+		}
+		return true
+	})
+	return auth.NewChain(chain)
+}

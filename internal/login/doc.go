@@ -1,0 +1,13 @@
+// Package login turns JWTs into passes, and decides which passes and children count. It writes nothing to the log,
+// and takes no other node's word: docs/design/logins.md has the protocol.
+//
+// One [Service] plays all parts of a node:
+//
+//	gateway of a login     Login          admit.go picks the binding; issue.go collects k endorsements
+//	member in a login      Endorse        endorse.go
+//	gateway of a request   Authenticate   verify.go
+//	holder                 Judge          verify.go
+//	revocation             Revoke         revoke.go sends a note; notes.go keeps them; notes_sync.go fetches missed ones
+//
+// keyring.go keeps the keys of issuers, which fetch.go gets.
+package login

@@ -1,0 +1,37 @@
+package login
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/dsvault/dsv"
+)
+
+var (
+	errEnded = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "the token is wrong, revoked or expired: log in again")
+
+	// errUnendorsed is no refusal, because this node may not have read the JOIN of a signer yet.
+	errUnendorsed = unavailable("too few members have signed the token, as far as this node has read the log")
+
+	errBusy = &dsv.Error{
+		Kind:       dsv.KindTooMany,
+		Code:       dsv.CodeTooMany,
+		Detail:     "too many logins are under way at this node: try again",
+		RetryAfter: time.Second,
+	}
+)
+
+// refusal returns the error of a login that would be refused again.
+func refusal(reason dsv.Code, format string, args ...any) error {
+	return dsv.LoginRefused(dsv.Fault{Code: reason, Detail: fmt.Sprintf(format, args...)})
+}
+
+// unavailable returns the error of a request that another node, or this one in a moment, may serve.
+func unavailable(format string, args ...any) *dsv.Error {
+	return &dsv.Error{
+		Kind:       dsv.KindUnavailable,
+		Code:       dsv.CodeNotReady,
+		Detail:     fmt.Sprintf(format, args...),
+		RetryAfter: time.Second,
+	}
+}

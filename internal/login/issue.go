@@ -1,0 +1,106 @@
+package login
+
+import (
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/jwt"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+const (
+	// spareEndorsements is how many signers of a pass may crash, which gives them new stores, without ending it.
+	spareEndorsements = 2
+	// maxIssuing is how many logins of one binding a gateway works on at a time.
+	maxIssuing = 16
+)
+
+// Login verifies a JWT, and returns a pass that at least k members have signed. The JWT's signature stays on this
+// node. With an error, the result still names issuer, binding and caller, as far as they are known.
+func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, error) {
+	settings := s.rep.Tokens()
+	named := settings.Policy().IssuerNamed(q.Issuer)
+	if named == nil && q.Issuer != "" {
+		return dsv.Login{}, refusal(dsv.ReasonUnknownIssuer, "the cluster has no issuer %.64q: see dsvctl issuer list", q.Issuer)
+	}
+	t, signature, err := jwt.Parse(q.JWT.Reveal())
+	if err != nil {
+		return candidate{Terms: auth.Terms{Issuer: named}}.describe(), err
+	}
+	defer signature.Wipe()
+	c, err := s.admit(ctx, settings.Policy(), named, q.Binding, t, signature)
+	if err != nil {
+		return c.describe(), err
+	}
+	release, err := s.issuing.Acquire(ctx, c.Binding.ID, 1, maxIssuing)
+	if err != nil {
+		return c.describe(), errBusy
+	}
+	defer release()
+
+	fresh := auth.NewToken()
+	defer fresh.Secret.Wipe()
+	pass := &auth.Pass{
+		BindingID:       c.Binding.ID,
+		RoleID:          c.Role.ID,
+		BindingRevision: c.Binding.Revision,
+		IssuerRevision:  c.Issuer.Revision,
+		Settings:        settings.Revision(),
+		Name:            c.name,
+		Key:             fresh.Public(),
+		EndMicros:       time.Now().Add(c.Binding.TTL).UnixMicro(),
+	}
+	request := &wire.Endorse{Pass: pass.Bytes(), UnsignedJwt: t.Unsigned, Key: c.key.Fingerprint[:]}
+	request.Proof = c.key.Prove(t, signature, jwt.Context{Cluster: s.rep.ClusterID(), Pass: request.Pass})
+	endorsements, err := s.collectEndorsements(ctx, request)
+	if err != nil {
+		return c.describe(), err
+	}
+
+	chain := auth.NewChain(auth.Chain{Pass: pass, Endorsements: endorsements})
+	l := c.describe()
+	l.Token = chain.Text(fresh.Secret, s.rep.Quorum().K)
+	l.Accessor = chain.Accessor().String()
+	l.Caller = chain.CallerID()
+	l.Metadata = metadataOf(c.Issuer, t)
+	l.Expires, l.TTL = Lifetime(pass.EndMicros)
+	return l, nil
+}
+
+// collectEndorsements returns k to k+2 verified signatures of distinct members on a pass.
+func (s *Service) collectEndorsements(ctx context.Context, request *wire.Endorse) ([]auth.Endorsement, error) {
+	stores := s.rep.SettledStores()
+	k := s.rep.Quorum().K
+	q := quorum{need: k, want: k + spareEndorsements, verb: "confirm the login"}
+	return askAll(ctx, s.rep.Config().Members, q, func(ctx context.Context, member dsv.NodeID) (auth.Endorsement, error) {
+		signature, err := s.signatureOf(ctx, member, request)
+		if err != nil {
+			return auth.Endorsement{}, err
+		}
+		e := auth.NewEndorsement(stores[member], signature)
+		if !e.By(stores[member], s.rep.ClusterID(), request.Pass) {
+			return auth.Endorsement{}, unavailable("its signature is not one of its active store")
+		}
+		return e, nil
+	})
+}
+
+func (s *Service) signatureOf(ctx context.Context, member dsv.NodeID, request *wire.Endorse) ([]byte, error) {
+	if member == s.rep.Node() { // This node has verified the JWT itself, and needs no proof.
+		return s.rep.Identity().Endorse(request.Pass), nil
+	}
+	answer, err := s.peers.Endorse(ctx, member, request)
+	return answer.GetSignature(), err
+}
+
+// Lifetime returns Expires and TTL of a [dsv.Login]. A token that ends has at least a second left, since clients
+// take 0 for no end, or log in again without a pause.
+func Lifetime(endMicros int64) (expires dsv.Time, ttl int64) {
+	if endMicros == 0 {
+		return dsv.Time{}, 0
+	}
+	left := time.Until(time.UnixMicro(endMicros)).Round(time.Second)
+	return dsv.TimeOf(endMicros), max(1, int64(left/time.Second))
+}

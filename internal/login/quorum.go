@@ -1,0 +1,79 @@
+package login
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dsvault/dsv"
+)
+
+// graceTime is how long answers beyond the needed ones are waited for at least.
+const graceTime = 100 * time.Millisecond
+
+// quorum says how many members have to succeed, and how many are worth a short wait.
+type quorum struct {
+	need, want int
+	verb       string // what they do, for the error
+}
+
+// askAll calls ask for all members at once, and returns between q.need and q.want results. Once it has those that it
+// needs, it waits as long again for more. ask must return when its context ends.
+func askAll[T any](
+	ctx context.Context, members []dsv.NodeID, q quorum, ask func(context.Context, dsv.NodeID) (T, error),
+) ([]T, error) {
+	type reply struct {
+		from   dsv.NodeID
+		result T
+		err    error
+	}
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	began := time.Now()
+	replies := make(chan reply, len(members))
+	for _, member := range members {
+		wg.Go(func() {
+			result, err := ask(ctx, member)
+			replies <- reply{member, result, err}
+		})
+	}
+
+	var results []T
+	failures := map[dsv.NodeID]error{}
+	for len(results) < q.want && len(results)+len(failures) < len(members) {
+		r := <-replies
+		if r.err != nil {
+			failures[r.from] = r.err
+			continue
+		}
+		results = append(results, r.result)
+		if len(results) == q.need {
+			defer time.AfterFunc(max(graceTime, time.Since(began)), cancel).Stop()
+		}
+	}
+	if len(results) < q.need {
+		return nil, q.missed(len(results), failures)
+	}
+	return results, nil
+}
+
+// missed returns the error for too few results, with the causes at the first few members.
+func (q quorum) missed(have int, failures map[dsv.NodeID]error) error {
+	const maxCauses = 4
+	e := unavailable("only %d of the %d members that are needed could %s", have, q.need, q.verb)
+	e.Have = have
+	e.Need = q.need
+	for i, member := range slices.Sorted(maps.Keys(failures)) {
+		e.Silent = append(e.Silent, string(member))
+		if i < maxCauses {
+			e.Detail += fmt.Sprintf("; %s: %s", member, cmp.Or(dsv.AsError(failures[member]).Detail, "no answer"))
+		}
+	}
+	return e
+}

@@ -1,0 +1,94 @@
+package peer
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// How many notes, and how many accessors of notes, one message may have.
+const (
+	MaxNotes     = 128
+	MaxAccessors = 4096
+)
+
+// Logins is the part of a node that knows passes and children. *login.Service implements it.
+type Logins interface {
+	// Judge is [auth.TokenSet.Judge] for a token that has a chain.
+	Judge(p dsv.Partition, chain, statement []byte) (*auth.Caller, error)
+
+	// These answer the requests that the methods of Peers with the same names send.
+	Endorse(context.Context, dsv.NodeID, *wire.Endorse) (*wire.Endorsement, error)
+	PutNotes(context.Context, dsv.NodeID, *wire.Notes) (*wire.NoteCursor, error)
+	ListNotes(context.Context, dsv.NodeID, *wire.NoteCursor) (*wire.NoteList, error)
+	GetNotes(context.Context, dsv.NodeID, *wire.NoteList) (*wire.Notes, error)
+
+	// NewestNote returns what this node tells others in an Info, and HeardOfNotes gets what they tell.
+	// Neither blocks.
+	NewestNote() *wire.NoteCursor
+	HeardOfNotes(from dsv.NodeID, newest *wire.NoteCursor)
+}
+
+// Endorse asks a member to sign a pass.
+func (p *Peers) Endorse(ctx context.Context, to dsv.NodeID, q *wire.Endorse) (*wire.Endorsement, error) {
+	answer := new(wire.Endorsement)
+	return answer, p.exchange(ctx, to, kindEndorse, q, answer, 1)
+}
+
+// PutNotes asks a member to store revocation notes, and returns when they are durable there.
+func (p *Peers) PutNotes(ctx context.Context, to dsv.NodeID, notes *wire.Notes) error {
+	return p.exchange(ctx, to, kindPutNotes, notes, new(wire.NoteCursor), 1)
+}
+
+// ListNotes asks a member which notes it has got after a cursor.
+func (p *Peers) ListNotes(ctx context.Context, to dsv.NodeID, after *wire.NoteCursor) (*wire.NoteList, error) {
+	answer := new(wire.NoteList)
+	return answer, p.exchange(ctx, to, kindListNotes, after, answer, MaxAccessors)
+}
+
+// GetNotes asks a member for up to MaxNotes of the notes that it has listed.
+func (p *Peers) GetNotes(ctx context.Context, to dsv.NodeID, q *wire.NoteList) (*wire.Notes, error) {
+	answer := new(wire.Notes)
+	return answer, p.exchange(ctx, to, kindGetNotes, q, answer, MaxNotes)
+}
+
+// exchange sends a request, and decodes an answer that has at most so many elements in its lists.
+func (p *Peers) exchange(ctx context.Context, to dsv.NodeID, kind byte, q, answer proto.Message, elements int) error {
+	resp, err := p.pool.Call(ctx, to, kind, wire.Marshal(q))
+	if err == nil && wire.Unmarshal(resp, answer, elements) != nil {
+		return errMessage
+	}
+	return err
+}
+
+// serveLogins answers a request of one of the kinds that Logins has a method for.
+func (p *Peers) serveLogins(ctx context.Context, from dsv.NodeID, kind byte, req []byte) ([]byte, error) {
+	switch {
+	case p.Logins == nil:
+		return nil, errSealed
+	case kind == kindEndorse:
+		return serveWith(ctx, from, req, new(wire.Endorse), p.Logins.Endorse)
+	case kind == kindPutNotes:
+		return serveWith(ctx, from, req, new(wire.Notes), p.Logins.PutNotes)
+	case kind == kindListNotes:
+		return serveWith(ctx, from, req, new(wire.NoteCursor), p.Logins.ListNotes)
+	}
+	return serveWith(ctx, from, req, new(wire.NoteList), p.Logins.GetNotes)
+}
+
+func serveWith[Q, A proto.Message](
+	ctx context.Context, from dsv.NodeID, req []byte, q Q, handle func(context.Context, dsv.NodeID, Q) (A, error),
+) ([]byte, error) {
+	if wire.Unmarshal(req, q, MaxNotes) != nil {
+		return nil, errMessage
+	}
+	answer, err := handle(ctx, from, q)
+	if err != nil {
+		return nil, err
+	}
+	return wire.Marshal(answer), nil
+}

@@ -1,0 +1,57 @@
+package replica
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Endorse signs the public part of a pass with the key of this store.
+func (id *StoreIdentity) Endorse(pass []byte) []byte {
+	return proof.Sign(id.keys.Sign, proof.Pass, id.clusterID, pass)
+}
+
+// SettledStores returns the store of each member that has the same current store in all partitions. Partitions that
+// have stopped learn of no new store, and are left out unless all have stopped.
+func (ps *partitions) SettledStores() map[dsv.NodeID]dsv.StoreID {
+	running := slices.DeleteFunc(slices.Clone(ps.data), (*part).stopped)
+	if len(running) == 0 {
+		running = ps.data
+	}
+	settled := map[dsv.NodeID]dsv.StoreID{}
+	for _, member := range ps.Config().Members {
+		id := ps.StoreOf(running[0].id, member).ID
+		differs := func(p *part) bool { return !ps.CurrentStore(p.id, member, id) }
+		if !slices.ContainsFunc(running, differs) {
+			settled[member] = id
+		}
+	}
+	return settled
+}
+
+// PutOwn durably writes rows that are this node's own, and follow from no record.
+func (db *database) PutOwn(ctx context.Context, rows ...store.Row) error {
+	return db.update(ctx, store.ReadWrite, func(tx store.Txn) error {
+		for _, row := range rows {
+			if err := tx.Put(row.Key, row.Value); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// DeleteOwn removes rows of PutOwn, also on a full disk. A power cut may bring them back.
+func (db *database) DeleteOwn(ctx context.Context, keys ...[]byte) error {
+	return db.transact(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn) error {
+		for _, key := range keys {
+			if _, err := tx.Delete(key); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}

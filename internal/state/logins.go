@@ -1,0 +1,13 @@
+package state
+
+// The prefixes of the rows that a node keeps for logins. The package comment describes them.
+const (
+	IssuerKeyRows  = "rjk"
+	RevocationRows = "rjr"
+)
+
+// IssuerKeysKey holds the key set that this node last fetched from a source, which a hash identifies.
+func IssuerKeysKey(source [32]byte) []byte { return append([]byte(IssuerKeyRows), source[:]...) }
+
+// RevocationKey holds the note that revokes the pass or child with an accessor.
+func RevocationKey(accessor [32]byte) []byte { return append([]byte(RevocationRows), accessor[:]...) }

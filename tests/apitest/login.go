@@ -1,0 +1,53 @@
+package apitest
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/login"
+)
+
+// Credential is the only JWT, and the only secret id, that logs in here. A login gives a static token that may do
+// everything: real passes need the nodes of package core or dev.
+const Credential = "header.payload.signature"
+
+func (c *Coordinator) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, error) {
+	l, err := c.logIn(ctx, q.JWT, dsv.ReasonSignature)
+	l.Issuer = q.Issuer
+	l.Binding = q.Binding
+	return l, err
+}
+
+func (c *Coordinator) LoginAppRole(ctx context.Context, _ string, secretID dsv.Secret) (dsv.Login, error) {
+	return c.logIn(ctx, secretID, dsv.ReasonCredentials)
+}
+
+func (c *Coordinator) logIn(ctx context.Context, credential dsv.Secret, otherwise dsv.Code) (dsv.Login, error) {
+	if string(credential.Reveal()) != Credential {
+		return dsv.Login{}, dsv.LoginRefused(dsv.Fault{Code: otherwise, Detail: "the credential is wrong"})
+	}
+	return c.CreateChild(ctx, nil, 0)
+}
+
+func (c *Coordinator) CreateChild(ctx context.Context, _ *coordinator.Session, life time.Duration) (dsv.Login, error) {
+	token := dsv.SecretOf([]byte(c.Token(auth.AllVerbs, "")))
+	s, err := c.Authenticate(ctx, token)
+	if err != nil {
+		return dsv.Login{}, err
+	}
+	l := s.Describe()
+	l.Token = token
+	l.Expires, l.TTL = login.Lifetime(time.Now().Add(cmp.Or(life, auth.DefaultTTL)).UnixMicro())
+	return l, nil
+}
+
+// RevokeSelf only counts the call.
+func (c *Coordinator) RevokeSelf(context.Context, *coordinator.Session) error {
+	err := c.enter("revoke-self")
+	defer c.mu.Unlock()
+	return err
+}
