@@ -120,7 +120,7 @@ func TestPrefixesCountInWholeSegments(t *testing.T) {
 			t.Errorf("prefix %q on %q: %v", tt.prefix, tt.ns, err)
 		}
 	}
-	for _, s := range []string{"/", "a/", "/a", "a//b", "..", "a/../b", "a*", strings.Repeat("a/", 8) + "a"} {
+	for _, s := range []string{"/", "a/", "/a", "a//b", "..", "a/../b", "a*", strings.Repeat("a/", dsv.MaxDepth) + "a"} {
 		if _, err := ParsePrefix(s); dsv.KindOf(err) != dsv.KindInvalid {
 			t.Errorf("prefix %q: %v", s, err)
 		}
