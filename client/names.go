@@ -32,6 +32,10 @@ func listing(name, url, prefix string, o *dsv.ListOptions) *call {
 		q.param("limit", strconv.Itoa(o.Limit))
 	}
 	q.flag("deleted", o.Deleted)
+	q.param("expires_by", dsv.Time{Time: o.ExpiresBy}.String())
+	for name, value := range o.Labels.All() {
+		q.param("label", name+"="+value)
+	}
 	q.freshness(o.Consistency, o.MinPosition)
 	return q
 }
@@ -39,11 +43,23 @@ func listing(name, url, prefix string, o *dsv.ListOptions) *call {
 // Changes waits some seconds for secrets of a namespace to change after from, and returns their names.
 // Call it in a loop, each time with the Position of the answer before. Begin with nil, which returns at
 // once, and read the secrets after that. KindGone means: begin again. The token needs the verb watch.
-func (c *Client) Changes(ctx context.Context, ns dsv.Namespace, prefix string, from *dsv.Position) (got dsv.Changes, err error) {
+//
+// It misses a secret that expires between two calls, which [Client.Watch] does not.
+func (c *Client) Changes(ctx context.Context, ns dsv.Namespace, prefix string, from *dsv.Position) (dsv.Changes, error) {
+	if from == nil {
+		return c.Watch(ctx, ns, prefix, nil)
+	}
+	return c.Watch(ctx, ns, prefix, &dsv.Changes{Position: *from})
+}
+
+// Watch is Changes for a caller who passes the whole answer before, or nil at first. It reports every expiry.
+func (c *Client) Watch(ctx context.Context, ns dsv.Namespace, prefix string, before *dsv.Changes) (got dsv.Changes, err error) {
 	q := reading("watch", http.MethodGet, ns.String(), nsURL(ns)+"/watch")
 	q.header["Accept"] = []string{"application/json"}
-	if q.param("prefix", prefix); from != nil {
-		q.param("from", from.String())
+	q.param("prefix", prefix)
+	if before != nil {
+		q.param("from", before.Position.String())
+		q.header["Dsv-As-Of"] = []string{before.AsOf.String()}
 	}
 	a, err := c.fetch(ctx, q, &got)
 	got.Position = a.position

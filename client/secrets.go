@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
@@ -25,6 +26,36 @@ type WriteOptions struct {
 	// Never use one for another request: it may get the first one's answer, and
 	// take no effect. "" = one is drawn, unless Config.Once.
 	IdempotencyKey string
+
+	// These are as in dsv.Op, where a batch has them.
+	IfLastVersion *uint64
+	JSON          bool
+	Force         bool
+	Expires       time.Time
+	TTL           time.Duration // is rounded up to seconds
+	Metadata      *dsv.MetadataChange
+}
+
+// givesOptions reports whether o has fields that only a JSON body can carry.
+func (o *WriteOptions) givesOptions() bool {
+	return o != nil && *o != WriteOptions{IfVersion: o.IfVersion, RequestedAt: o.RequestedAt, IdempotencyKey: o.IdempotencyKey}
+}
+
+// addTo returns op with those fields.
+func (o *WriteOptions) addTo(op dsv.Op) dsv.Op {
+	if o == nil {
+		return op
+	}
+	op.IfLastVersion = o.IfLastVersion
+	op.JSON = o.JSON
+	op.Force = o.Force
+	op.Expires = dsv.Time{Time: o.Expires}
+	op.TTLSeconds = int64(math.Ceil(o.TTL.Seconds()))
+	if o.TTL < 0 {
+		op.TTLSeconds = -1 // The node refuses it. Rounding could make it 0, which never expires.
+	}
+	op.Metadata = o.Metadata
+	return op
 }
 
 // Create makes a secret that is not live. The value stays the caller's.
@@ -44,8 +75,19 @@ func (c *Client) Put(ctx context.Context, p dsv.Path, value dsv.Secret, o *Write
 
 func (c *Client) write(ctx context.Context, op, method string, p dsv.Path, query string, value dsv.Secret, o *WriteOptions) (dsv.Written, error) {
 	q := c.change(op, method, p, query, o)
+	if o.givesOptions() {
+		return c.writeJSON(ctx, q, o.addTo(dsv.Op{}), valueOf(dsv.Op{Kind: dsv.OpPut, Value: value}))
+	}
 	q.header["Content-Type"] = []string{"application/octet-stream"}
 	q.body = value.Reveal()
+	return c.written(ctx, q)
+}
+
+// writeJSON sends a write whose body has op and a value.
+func (c *Client) writeJSON(ctx context.Context, q *call, op dsv.Op, value dsv.Secret) (dsv.Written, error) {
+	q.header["Content-Type"] = []string{"application/json"}
+	q.body = dsv.AppendWithValue(nil, op, value)
+	defer clear(q.body)
 	return c.written(ctx, q)
 }
 
@@ -74,7 +116,7 @@ func (c *Client) DestroyAll(ctx context.Context, p dsv.Path, o *WriteOptions) (d
 
 func (c *Client) destroy(ctx context.Context, p dsv.Path, which dsv.Op, o *WriteOptions) (dsv.Written, error) {
 	q := c.change("destroy", http.MethodPost, p, "/destroy", o)
-	q.json(which)
+	q.json(o.addTo(which))
 	return c.written(ctx, q)
 }
 
@@ -83,11 +125,14 @@ func ascending(versions []uint64) []uint64 {
 	return slices.Compact(slices.Sorted(slices.Values(versions)))
 }
 
-// change is a write on one secret without a body.
+// change is a write on one secret. It has a body only if o needs one.
 func (c *Client) change(op, method string, p dsv.Path, rest string, o *WriteOptions) *call {
 	q := &call{op: op, name: p.String(), method: method, url: secretURL(p) + rest, header: make(http.Header, 8)}
 	if o != nil && o.IfVersion != nil {
 		q.header["If-Match"] = []string{`"` + strconv.FormatUint(*o.IfVersion, 10) + `"`}
+	}
+	if o.givesOptions() {
+		q.json(o.addTo(dsv.Op{}))
 	}
 	c.meta(q, o)
 	return q
@@ -201,6 +246,7 @@ func (c *Client) Head(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (dsv.
 		Namespace: p.NS.String(), Key: p.Key.String(), State: h.Get("DSV-State"), Author: h.Get("DSV-Author"),
 		ValidFrom: headerTime(h, "DSV-Valid-From"), ValidTo: headerTime(h, "DSV-Valid-To"), RequestedAt: headerTime(h, "DSV-Requested-At"),
 		NotFinal: h.Get("DSV-Not-Final") != "", FromHint: h.Get("DSV-From-Hint") != "",
+		JSON: h.Get("DSV-JSON") != "", Expires: headerTime(h, "DSV-Expires"),
 		Position: a.position, Lag: a.lag,
 	}
 	f.Version, _ = strconv.ParseUint(h.Get("DSV-Version"), 10, 64)

@@ -108,7 +108,7 @@ func (m *machine) importedRow(t *transaction, i int, intervals []*metapb.Interva
 	v := m.newVersion(t, i)
 	v.Imported = &metapb.Stamp{By: t.Msg.GetCaller(), AtUs: m.head.GetTUs()}
 	v.Author = in.GetWritten().GetBy()
-	v.RequestedAtUs = m.past(cmp.Or(in.GetWritten().GetAtUs(), began))
+	v.RequestedAtUs = m.past(cmp.Or(in.GetWritten().GetAtUs(), in.GetIntervals()[0].GetFromUs()))
 	v.Earlier = uint32(len(intervals) - 1)
 	v.Interval = intervals[v.GetEarlier()]
 	if expires := op.GetOptions().GetExpiresUs(); expires != 0 {

@@ -53,7 +53,7 @@ func TestPrepareIsVoidForItsContent(t *testing.T) {
 		"key":               {VoidMalformed, op(create, func(o *metapb.Op) { o.Key = ".A" })},
 		"key with a NUL":    {VoidMalformed, op(create, func(o *metapb.Op) { o.Key = "A\x00B" })},
 		"no kind":           {VoidMalformed, op(0)},
-		"unknown kind":      {VoidMalformed, op(9)},
+		"unknown kind":      {VoidMalformed, op(99)},
 		"keep of a delete":  {VoidMalformed, op(keep, keeping(1), func(o *metapb.Op) { o.Asked = del })},
 		"create kept":       {VoidMalformed, op(create, keeping(1))},
 		"digest missing":    {VoidDigests, op(create, digests(4, 32))},

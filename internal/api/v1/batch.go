@@ -88,7 +88,6 @@ func (r *opReader) batchField(d *decoder, name string) error {
 
 // field reads a field of an operation. check tells afterwards whether the operation takes it.
 func (r *opReader) field(d *decoder, name string) (err error) {
-	r.given = append(r.given, name)
 	switch name {
 	case "value", "text":
 		switch {
@@ -113,15 +112,16 @@ func (r *opReader) field(d *decoder, name string) (err error) {
 		r.IfVersion = new(uint64)
 		*r.IfVersion, err = d.uint(name, 0)
 	default:
-		return errUnknown
+		return r.option(d, name)
 	}
+	r.given = append(r.given, name)
 	return err
 }
 
 // maxDestroy bounds the versions that one destroy names.
 const maxDestroy = 1000
 
-// opFields are the fields that an operation takes.
+// opFields are the fields that an operation takes. The coordinator checks the options.
 var opFields = map[dsv.OpKind][]string{
 	dsv.OpGet:      {"version"},
 	dsv.OpCreate:   {"value", "text", "if_version"},
@@ -130,10 +130,19 @@ var opFields = map[dsv.OpKind][]string{
 	dsv.OpDelete:   {"if_version"},
 	dsv.OpUndelete: {"if_version"},
 	dsv.OpDestroy:  {"versions", "all", "if_version"},
+
+	dsv.OpDeleteVersions:   {"versions", "if_version"},
+	dsv.OpUndeleteVersions: {"versions", "if_version"},
+	dsv.OpSetMetadata:      {"if_version"},
+	dsv.OpPurge:            {"if_version"},
+	dsv.OpImport:           {"value", "text"},
 }
 
 // check refuses a field that does not go with the operation.
 func (r *opReader) check() error {
+	if slices.Contains(r.given, "versions") && len(r.Versions) == 0 && r.Kind != dsv.OpDestroy {
+		return dsv.Invalid("versions", "is empty") // It must not be taken for the last version.
+	}
 	takes, known := opFields[r.Kind]
 	for _, name := range r.given {
 		if known && !slices.Contains(takes, name) {

@@ -39,7 +39,7 @@ func decodeObject(b []byte, field func(d *decoder, name string) error) error {
 }
 
 // into is the field callback for an object without secrets. It reads each field into the variable that
-// has its name: a text, a number from 1, or base64.
+// has its name: a text, a number from 1, base64, or what decoder.variable reads.
 func into(variables map[string]any) func(*decoder, string) error {
 	return func(d *decoder, name string) (err error) {
 		switch v := variables[name].(type) {
@@ -52,7 +52,7 @@ func into(variables map[string]any) func(*decoder, string) error {
 			s, err = d.secretBase64(name, jsonSlack)
 			*v = s.Reveal()
 		default:
-			err = errUnknown
+			err = d.variable(name, v)
 		}
 		return err
 	}

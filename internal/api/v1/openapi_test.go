@@ -288,6 +288,7 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		checkReply(t, d, s.pattern, r)
 		got[s.method+" "+s.pattern] = true
 	}
+	playMetadata(t, d, got)
 	for _, rt := range n.Routes() {
 		if name := rt.Method + " " + rt.Pattern; !got[name] {
 			t.Errorf("no answer of %s was held against the document", name)

@@ -13,7 +13,7 @@ import (
 )
 
 // repeatable lists the parameters that a query may have more than once.
-var repeatable = []string{"where"}
+var repeatable = []string{"label", "where"}
 
 // parseQuery parses a request's query strictly: it may have only the allowed parameters, each once unless it is
 // repeatable.

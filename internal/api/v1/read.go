@@ -78,6 +78,9 @@ func (c call) list() error {
 	if err != nil {
 		return err
 	}
+	if err := c.listFilters(&o); err != nil {
+		return err
+	}
 	names, err := c.Coord.List(c.Context(), c.Session, c.Path.NS, o)
 	return c.replyAt(names, err, names.Position, names.Lag, o.Consistency == dsv.Local || o.MinPosition != nil)
 }
@@ -108,6 +111,10 @@ func setFound(h http.Header, f dsv.Found) {
 	setHeader(h, "Dsv-Author", f.Author)
 	h["Dsv-Padded-Size"] = []string{strconv.Itoa(f.PaddedSize)}
 	h["Dsv-State"] = []string{f.State}
+	setHeader(h, "Dsv-Expires", f.Expires.String())
+	if f.JSON {
+		h["Dsv-Json"] = []string{"true"}
+	}
 	if f.NotFinal {
 		h["Dsv-Not-Final"] = []string{"true"}
 	}

@@ -12,7 +12,7 @@ import (
 
 // batchVerbs are the verbs that a batch may need. Any of them passes the guard, and each operation is then
 // authorized by itself.
-const batchVerbs = auth.Create | auth.Update | auth.Read | auth.Delete | auth.Undelete | auth.Destroy
+const batchVerbs = auth.Create | auth.Update | auth.Read | auth.Delete | auth.Undelete | auth.Destroy | auth.Import
 
 // Routes returns every route with its guard. A test keeps openapi.json in step with this table.
 func (Protocol) Routes() []api.Route {
@@ -75,11 +75,19 @@ func (Protocol) Routes() []api.Route {
 		},
 		{
 			Method: get, Pattern: space + "/secrets", Guard: api.Namespace, Verbs: auth.List,
-			Handle: handler(call.list, "prefix", "after", "limit", "deleted", "consistency"),
+			Handle: handler(call.list, "prefix", "after", "limit", "deleted", "consistency", "label", "expires_by"),
 		},
 		{
 			Method: post, Pattern: space + "/batch", Guard: api.Namespace, Verbs: batchVerbs, Write: true,
 			Handle: handler(call.batch),
+		},
+		{
+			Method: get, Pattern: space + "/limits", Guard: api.Namespace, Verbs: auth.List | auth.Read,
+			Handle: handler(call.limits, "consistency"),
+		},
+		{
+			Method: http.MethodPatch, Pattern: space + "/limits", Guard: api.Namespace, Verbs: auth.Update, Write: true,
+			Handle: handler(call.setLimits),
 		},
 
 		// Reads of one secret.
@@ -99,6 +107,10 @@ func (Protocol) Routes() []api.Route {
 			Method: get, Pattern: secret + "/shards", Guard: api.Secret, Verbs: auth.History,
 			Handle: handler(call.shards),
 		},
+		{
+			Method: get, Pattern: secret + "/metadata", Guard: api.Secret, Verbs: auth.History,
+			Handle: handler(call.metadata, "consistency"),
+		},
 
 		// Writes of one secret.
 		{
@@ -109,6 +121,11 @@ func (Protocol) Routes() []api.Route {
 		writeRoute(del, secret, dsv.OpDelete, http.StatusNoContent),
 		writeRoute(post, secret+"/undelete", dsv.OpUndelete, http.StatusOK),
 		writeRoute(post, secret+"/destroy", dsv.OpDestroy, http.StatusNoContent),
+		writeRoute(post, secret+"/delete-versions", dsv.OpDeleteVersions, http.StatusOK),
+		writeRoute(post, secret+"/undelete-versions", dsv.OpUndeleteVersions, http.StatusOK),
+		writeRoute(post, secret+"/purge", dsv.OpPurge, http.StatusOK),
+		writeRoute(post, secret+"/import", dsv.OpImport, http.StatusOK),
+		writeRoute(http.MethodPatch, secret+"/metadata", dsv.OpSetMetadata, http.StatusOK),
 	}
 }
 

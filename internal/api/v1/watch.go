@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/dsvault/dsv"
 )
@@ -20,8 +21,12 @@ func (c call) watch() error {
 	if err != nil {
 		return err
 	}
+	asOf, err := c.watchAsOf(from)
+	if err != nil {
+		return err
+	}
 	for {
-		got, err := c.Coord.Changes(c.Context(), c.Session, c.Path.NS, o.Prefix, from)
+		got, err := c.Coord.Watch(c.Context(), c.Session, c.Path.NS, o.Prefix, from, asOf)
 		// During the wait the client may have left, the node been sealed, or the token expired.
 		if err := cmp.Or(err, c.R.Context().Err(), c.CheckSeal(), c.Authenticate()); err != nil {
 			return err
@@ -40,6 +45,7 @@ func (c call) watch() error {
 			return nil
 		}
 		from = &got.Position
+		asOf = got.AsOf.Time
 	}
 }
 
@@ -54,4 +60,16 @@ func (c call) watchFrom() (*dsv.Position, error) {
 		return nil, dsv.Invalid("from", "is not PARTITION:OFFSET")
 	}
 	return &from, nil
+}
+
+// watchAsOf returns the instant after which expiries are wanted, or zero for "from now on". It is a header because
+// older nodes refuse unknown parameters. A stream that resumes cannot tell it, and gets all expired secrets once more.
+func (c call) watchAsOf(from *dsv.Position) (time.Time, error) {
+	if text := c.Header("Dsv-As-Of"); text != "" {
+		return parseTime("DSV-As-Of", text)
+	}
+	if from != nil && c.R.Header.Get("Accept") != mediaJSON {
+		return time.Unix(0, 0), nil
+	}
+	return time.Time{}, nil
 }

@@ -77,6 +77,11 @@ func (c call) write(kind dsv.OpKind, success int) error {
 // opBody reads the body of a write: JSON, or the value itself. A delete or undelete needs none.
 func (c call) opBody(r *opReader) (err error) {
 	switch {
+	case r.Kind == dsv.OpSetMetadata:
+		r.Metadata = new(dsv.MetadataChange)
+		err = c.jsonBody(metadataSize, into(metadataFields(r.Metadata)))
+	case r.Kind == dsv.OpImport:
+		err = c.jsonBody(r.maxValue+metadataSize, r.field)
 	case r.HasValue() && c.hasRawBody():
 		r.Value, err = c.ReadBody(r.maxValue, "value")
 	case r.HasValue():
@@ -100,7 +105,7 @@ func (c call) written(status int, w dsv.Written) error {
 		return c.SendEmpty(status)
 	}
 	if status == http.StatusCreated {
-		h["Location"] = []string{"/v1/ns/" + url.PathEscape(w.Namespace) + "/secrets/" + w.Key}
+		h["Location"] = []string{"/v1/ns/" + url.PathEscape(w.Namespace) + "/secrets/" + url.PathEscape(w.Key)}
 	}
 	h["Etag"] = etag(w.Version)
 	return c.json(status, w)

@@ -1,0 +1,137 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+)
+
+// maxSkipped bounds the versions that ImportHistory makes up for one secret, because each takes a row at every node.
+const maxSkipped = 100_000
+
+// Import adds one version that was written elsewhere. Of op, Import, Value, JSON, Expires and Metadata count.
+// [Client.ImportHistory] is easier to use.
+func (c *Client) Import(ctx context.Context, p dsv.Path, op dsv.Op, o *WriteOptions) (dsv.Written, error) {
+	op.Kind = dsv.OpImport
+	body := dsv.Op{Import: op.Import, JSON: op.JSON, Expires: op.Expires, Metadata: op.Metadata}
+	return c.writeJSON(ctx, c.change("import", http.MethodPost, p, "/import", o), body, valueOf(op))
+}
+
+// ImportHistory brings the versions of a secret from elsewhere into a name that has none, and returns how many of
+// them it has added. ops are as for [Client.Import], in the order of their versions, without Skipped and Last.
+// Versions that are left out come as destroyed. An open interval ends where the version was deleted or destroyed,
+// or where the next one begins.
+//
+// The secret is not live before its last version is in. After an error, the same call goes on where this one has
+// stopped. If the import is complete already, it adds nothing. Any other secret of that name gives CodeExists.
+// The token needs the verbs import and history.
+func (c *Client) ImportHistory(ctx context.Context, p dsv.Path, ops []dsv.Op) (imported int, _ error) {
+	ops, err := closedHistory(ops)
+	if err != nil {
+		return 0, err
+	}
+	have, err := c.importedSoFar(ctx, p, ops)
+	if err != nil {
+		return 0, err
+	}
+	for _, op := range ops {
+		if op.Import.Version <= have {
+			continue
+		}
+		for have < op.Import.Version {
+			step := importStep(op, have)
+			if _, err := c.Import(ctx, p, step, nil); err != nil {
+				return imported, err
+			}
+			have = step.Import.Version
+		}
+		imported++
+	}
+	return imported, nil
+}
+
+// importStep returns the import that follows the version have on the way to op. That is op itself, unless more
+// versions lie between than one request may skip.
+func importStep(op dsv.Op, have uint64) dsv.Op {
+	gap := op.Import.Version - have - 1
+	if gap+uint64(len(op.Import.Intervals)) <= dsv.MaxImportedIntervals {
+		op.Import.Skipped = gap
+		return op
+	}
+	n := min(gap, dsv.MaxImportedIntervals)
+	at := op.Import.Intervals[0].From
+	return dsv.Op{Import: &dsv.ImportedVersion{
+		Version:   have + n,
+		Skipped:   n - 1,
+		Destroyed: true,
+		Intervals: []dsv.Interval{{From: at, To: at}},
+	}}
+}
+
+// closedHistory checks ops, and returns a copy in which only a live last version has an open interval.
+func closedHistory(ops []dsv.Op) ([]dsv.Op, error) {
+	last := uint64(0)
+	for _, op := range ops {
+		switch {
+		case op.Import == nil || op.Import.Version <= last:
+			return nil, dsv.Invalid("versions", "must be numbers from 1 on, ascending and distinct")
+		case len(op.Import.Intervals) == 0 || len(op.Import.Intervals) > dsv.MaxImportedIntervals:
+			return nil, dsv.Invalid("intervals", "must be 1 to 1000 for each version")
+		}
+		last = op.Import.Version
+	}
+	if last == 0 || last-uint64(len(ops)) > maxSkipped {
+		return nil, dsv.Invalid("versions", "must be at least one, and leave out at most 100,000")
+	}
+	ops = slices.Clone(ops)
+	for i := range ops {
+		v := *ops[i].Import
+		v.Intervals = slices.Clone(v.Intervals)
+		v.Last = v.Version == last
+		ends := []dsv.Time{v.DeletedAt, v.DestroyedAt}
+		if !v.Last {
+			ends = append(ends, ops[i+1].Import.Intervals[0].From, ops[i].Expires)
+		}
+		ends = slices.DeleteFunc(ends, dsv.Time.IsZero)
+		newest := &v.Intervals[len(v.Intervals)-1]
+		switch {
+		case !newest.To.IsZero():
+		case len(ends) > 0:
+			newest.To = slices.MinFunc(ends, func(a, b dsv.Time) int { return a.Compare(b.Time) })
+		case v.Destroyed: // Nobody knows when, but it was before now.
+			newest.To = dsv.Time{Time: time.Now()}
+		}
+		ops[i].Import = &v
+	}
+	return ops, nil
+}
+
+// importedSoFar returns the last version of a secret, if its versions come from an import of ops.
+func (c *Client) importedSoFar(ctx context.Context, p dsv.Path, ops []dsv.Op) (uint64, error) {
+	h, err := c.History(ctx, p, nil)
+	if dsv.KindOf(err) == dsv.KindNotFound {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	have := uint64(len(h.Versions))
+	for _, op := range ops {
+		if n := op.Import.Version; n <= have && !sameOrigin(h.Versions[n-1], op.Import) {
+			return 0, &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeExists, Op: "import", Path: p.String(),
+				Detail: "the secret exists with another history"}
+		}
+	}
+	return have, nil
+}
+
+// sameOrigin reports whether a version can be the import of in. Its time is the one given, unless that lay ahead.
+func sameOrigin(v dsv.Version, in *dsv.ImportedVersion) bool {
+	given := cmp.Or(in.RequestedAt, in.Intervals[0].From)
+	want := min(max(given.UnixMicro(), 1), v.ImportedAt.UnixMicro())
+	return !v.ImportedAt.IsZero() && v.Author == in.Author && v.RequestedAt.UnixMicro() == want
+}

@@ -1,0 +1,75 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+
+	"github.com/dsvault/dsv"
+)
+
+// Metadata returns the labels and limits of a secret. Only the consistency and the position of the options count.
+// The token needs the verb history.
+func (c *Client) Metadata(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (m dsv.Metadata, err error) {
+	a, err := c.fetch(ctx, read("metadata", http.MethodGet, p, "/metadata", o), &m)
+	m.Position = a.position
+	return m, err
+}
+
+// SetMetadata changes the labels and limits of a secret, which need not have a version yet. It makes no version.
+func (c *Client) SetMetadata(ctx context.Context, p dsv.Path, change dsv.MetadataChange, o *WriteOptions) (dsv.Written, error) {
+	if o.givesOptions() {
+		return dsv.Written{}, dsv.Invalid("options", "has fields that do not go with a change of metadata")
+	}
+	q := c.change("set metadata", http.MethodPatch, p, "/metadata", o)
+	q.json(change)
+	return c.written(ctx, q)
+}
+
+// DeleteVersions hides the values of versions until they are undeleted. If the live version is among them, the secret
+// is deleted. An empty list is an error.
+func (c *Client) DeleteVersions(ctx context.Context, p dsv.Path, versions []uint64, o *WriteOptions) (dsv.Written, error) {
+	return c.flagVersions(ctx, "delete", p, versions, o)
+}
+
+// UndeleteVersions undoes DeleteVersions or an expiry. On the live version, it can set another expiry.
+func (c *Client) UndeleteVersions(ctx context.Context, p dsv.Path, versions []uint64, o *WriteOptions) (dsv.Written, error) {
+	return c.flagVersions(ctx, "undelete", p, versions, o)
+}
+
+func (c *Client) flagVersions(ctx context.Context, op string, p dsv.Path, versions []uint64, o *WriteOptions) (dsv.Written, error) {
+	if len(versions) == 0 {
+		return dsv.Written{}, dsv.Invalid("versions", "is empty: name the versions")
+	}
+	q := c.change(op, http.MethodPost, p, "/"+op+"-versions", o)
+	q.json(o.addTo(dsv.Op{Versions: ascending(versions)}))
+	return c.written(ctx, q)
+}
+
+// Purge destroys all versions of a secret, and removes its history, labels and limits. Its next version is 1.
+func (c *Client) Purge(ctx context.Context, p dsv.Path, o *WriteOptions) (dsv.Written, error) {
+	return c.written(ctx, c.change("purge", http.MethodPost, p, "/purge", o))
+}
+
+// Limits returns the limits of a namespace. Only the consistency and the position of the options count.
+func (c *Client) Limits(ctx context.Context, ns dsv.Namespace, o *dsv.ReadOptions) (l dsv.NamespaceLimits, err error) {
+	q := reading("limits", http.MethodGet, ns.String(), nsURL(ns)+"/limits")
+	o = cmp.Or(o, &dsv.ReadOptions{})
+	q.freshness(o.Consistency, o.MinPosition)
+	a, err := c.fetch(ctx, q, &l)
+	l.Position = a.position
+	return l, err
+}
+
+// SetLimits changes the limits of a namespace. They hold for later writes in and below it.
+// Only the idempotency key of the options counts.
+func (c *Client) SetLimits(
+	ctx context.Context, ns dsv.Namespace, change dsv.LimitsChange, o *WriteOptions,
+) (l dsv.NamespaceLimits, err error) {
+	q := &call{op: "set limits", name: ns.String(), method: http.MethodPatch, url: nsURL(ns) + "/limits", header: http.Header{}}
+	c.meta(q, o)
+	q.json(change)
+	a, err := c.fetch(ctx, q, &l)
+	l.Position = a.position
+	return l, err
+}
