@@ -127,10 +127,7 @@ func explainUnreadable(name string, text []byte, parseErr error) error {
 }
 
 func (e *encryption) refusal(name string) error {
-	if name == "-" {
-		name = "standard input"
-	}
-	return usage(name + " is encrypted by " + e.tool + ", so nothing was stored. Decrypt it first: " + e.decrypt)
+	return usage(inputName(name) + " is encrypted by " + e.tool + ", so nothing was stored. Decrypt it first: " + e.decrypt)
 }
 
 // ciphertextFault returns why a value of a file must not be stored, or "" if it may be.
@@ -147,8 +144,8 @@ func (a *app) ciphertextFault(name string, value []byte) string {
 }
 
 // blameCiphertext names the encryption as the cause of each fault that is about an encrypted value.
-func (a *app) blameCiphertext(e *envFile, faults []dsv.Fault) []dsv.Fault {
-	values := e.file.PlainValues()
+func (a *app) blameCiphertext(file *dotenv.File, faults []dsv.Fault) []dsv.Fault {
+	values := file.PlainValues()
 	for i, f := range faults {
 		faults[i].Detail = cmp.Or(a.ciphertextFault(f.Name, values[f.Name]), f.Detail)
 	}

@@ -230,7 +230,7 @@ output, or YAML with -o yaml. JSON can hold only text.
 An export is no backup: it has no history and is not encrypted. For a .env file,
 use dsvctl env render.`,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		to, ext := list[0], filepath.Ext(list[0])
+		to, ext := list[0], strings.ToLower(filepath.Ext(list[0]))
 		asYAML := ext == ".yaml" || ext == ".yml" || to == "-" && a.set.Output == "yaml"
 		if _, err := os.Lstat(filepath.Clean(to)); to != "-" && (err == nil || !asYAML && ext != ".json" && !strings.HasSuffix(to, "/")) {
 			return usage("name a file or folder that is not there yet, and ends with .json, .yaml or /")
@@ -273,6 +273,14 @@ use dsvctl env render.`,
 
 // exportFolder makes dir whole or not at all.
 func (a *app) exportFolder(dir string, all secrets) error {
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		path := strings.Split(strings.Replace(name, ":", "/", 1), "/")
+		for i := 1; i < len(path); i++ {
+			if _, clash := all[fieldName(path[:i])]; clash {
+				return usage(fieldName(path[:i]) + " is a secret and a namespace, and a folder can hold only one of that name: export to a file")
+			}
+		}
+	}
 	temp, err := os.MkdirTemp(filepath.Dir(dir), ".dsv-export-")
 	if err != nil {
 		return cannotWrite(dir, err)

@@ -99,7 +99,7 @@ func (a *app) marked(ctx context.Context, name string, s *storing, all bool, nam
 		faults = e.notStored(names, found, m.Left)
 	}
 	if len(faults) > 0 {
-		return nil, nil, dotenv.Refusal(name, a.blameCiphertext(e, faults))
+		return nil, nil, dotenv.Refusal(name, a.blameCiphertext(e.file, faults))
 	}
 	a.tellLines("left as it is", m.Left)
 	a.tellLines("note", m.Settled)

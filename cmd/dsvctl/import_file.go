@@ -1,0 +1,165 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/secretfile"
+	"github.com/dsvault/dsv/internal/textfile"
+)
+
+// maxImportFile bounds a file of names and values.
+const maxImportFile = 1 << 30
+
+// importFormats are the values of --format. Those with a colon name the program that reads a .env file.
+var importFormats = []string{"json", "yaml", "toml", "ini", "env", "env:python", "env:dotenv", "env:docker", "env:compose"}
+
+// readFile reads a file of names and values, in the format of --format or else of its content.
+func (in *importer) readFile(ctx context.Context, name string) error {
+	if in.format != "" && !slices.Contains(importFormats, in.format) {
+		return usage("--format must be one of " + strings.Join(importFormats, ", "))
+	}
+	saved, err := in.inputText(ctx, name, "a file of names and values", maxImportFile)
+	if err != nil {
+		return err
+	}
+	defer saved.Wipe()
+	text := saved.Reveal()
+	if err := in.refuseEncryptedFile(name, text); err != nil {
+		return err
+	}
+	if dialect, ok := strings.CutPrefix(in.format, "env:"); ok {
+		return in.readDialect(text, dialect)
+	}
+	format := secretfile.Format(in.format)
+	if format == "" {
+		if format, err = secretfile.Detect(name, text); err != nil {
+			return usage(inputName(name) + " " + err.Error())
+		}
+		if format != secretfile.Hint(name) && format != secretfile.JSON {
+			in.note("note: %s is read as %s; --format names another format", inputName(name), format)
+		}
+	}
+	if format == secretfile.Env {
+		return in.readDotenv(name, text)
+	}
+	content, err := secretfile.Read(text, format)
+	if err != nil {
+		return explainUnreadable(name, text, usage(fmt.Sprintf("%s, read as %s: %v", inputName(name), format, err)))
+	}
+	for _, note := range content.Notes {
+		in.note("note: %s", note)
+	}
+	in.hidesNames = format == secretfile.YAML || format == secretfile.INI
+	for _, f := range content.Fields {
+		in.addField(f)
+	}
+	return nil
+}
+
+// fieldName returns the name of the secret at a path of objects. A colon in a name separates two levels, as in .NET.
+func fieldName(path []string) string {
+	name := strings.Join(path, ":")
+	return strings.Replace(name, ":", "/", strings.Count(name, ":")-1)
+}
+
+func (in *importer) addField(f secretfile.Field) {
+	skip := in.skips(strings.Join(f.Path, ":"))
+	for i := range f.Path { // --except may name an object around it.
+		skip = in.skips(fieldName(f.Path[:i+1])) || skip
+	}
+	name := fieldName(f.Path)
+	switch {
+	case skip, in.refusesCiphertext(f.Line, name, []byte(f.Value)):
+	case f.Fault != "":
+		in.fault(f.Line, name, f.Fault)
+	case f.Doubt != "" && !in.literal:
+		in.fault(f.Line, name, f.Doubt+"; if it is meant as it is written, give --literal")
+	default:
+		if f.Doubt != "" {
+			in.note("note: line %d: %s %s. --literal takes the first reading", f.Line, in.shownName(name), f.Doubt)
+		}
+		if f.Note != "" {
+			in.note("note: line %d: %s %s", f.Line, in.shownName(name), f.Note)
+		}
+		in.add(f.Line, name, []byte(f.Value))
+	}
+}
+
+// readDotenv takes the values of a .env file that all programs read alike.
+func (in *importer) readDotenv(name string, text []byte) error {
+	const advice = "note: --format env:python, env:dotenv (Node), env:docker or env:compose reads a .env file as that program does"
+	if len(text) > maxEnvFile {
+		return usage(inputName(name) + " is larger than 16 MiB, the limit for a .env file: split it")
+	}
+	file, faults := dotenv.Parse(text)
+	if len(faults) > 0 {
+		if encrypted := explainUnreadable(name, text, nil); encrypted != nil {
+			return encrypted
+		}
+		in.note(advice)
+		return dotenv.Refusal(name, faults)
+	}
+	if len(file.References()) > 0 {
+		return usage(name + " has secret() or enc(), so it is a template: store its values with dsvctl env encrypt")
+	}
+	values := file.PlainValues()
+	except := lists.Pick(file.Assignments(), func(x dotenv.Assignment) (string, bool) { return x.Name, in.skips(x.Name) })
+	m, faults := file.Mark(nil, in.literal, except...)
+	if len(faults) > 0 {
+		in.note(advice)
+		in.faults = in.blameCiphertext(file, faults)
+		return nil
+	}
+	for _, x := range file.Assignments() {
+		if x.Alone { // It may be a part of a value, so it is not shown.
+			in.note("left out: line %d has no =; if it begins a section, give --format ini", x.Line)
+		}
+	}
+	in.all = m.Values
+	for _, left := range m.Left {
+		empty := len(values[left.Name]) == 0
+		switch {
+		case empty && in.all[left.Name].Len() > 0:
+			in.fault(left.Line, left.Name, "is assigned before with another value: remove one of them")
+		case empty && in.allowEmpty:
+			in.add(left.Line, left.Name, nil)
+		case empty:
+			in.note("left out: line %d: %s is empty; --allow-empty stores it", left.Line, left.Name)
+		default:
+			in.tellLines("left out", []dsv.Fault{left})
+		}
+	}
+	in.tellLines("note", m.Settled)
+	in.tellCutOff(m.Text)
+	for _, name := range slices.Sorted(maps.Keys(in.all)) {
+		value := in.all[name].Reveal()
+		if !in.refusesCiphertext(0, name, value) && !utf8.Valid(value) {
+			in.note("WARNING: the value of %s is not UTF-8, and is stored byte for byte: if it is text, save the file as UTF-8", name)
+		}
+	}
+	return nil
+}
+
+// readDialect takes the values of a .env file as one program reads them.
+func (in *importer) readDialect(text []byte, name string) error {
+	dialect, err := dotenv.ParseDialect(name)
+	if err != nil {
+		return err
+	}
+	variables, faults := dialect.Read(textfile.Decode(text))
+	in.faults = slices.DeleteFunc(faults, func(f dsv.Fault) bool { return f.Name != "" && in.skips(f.Name) })
+	for _, v := range variables {
+		if !in.skips(v.Name) && !in.refusesCiphertext(0, v.Name, v.Value.Reveal()) {
+			in.add(0, v.Name, v.Value.Reveal())
+		}
+	}
+	return nil
+}

@@ -1,0 +1,80 @@
+package secretfile
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	iniSection    = regexp.MustCompile(`^\[([^\[\]]+)\]\s*(?:[#;].*)?$`)
+	iniAssignment = regexp.MustCompile(`^(.+?)\s*(?:=|:(?:\s|$))\s*(.*)$`)
+	iniQuoted     = regexp.MustCompile(`^(?:"([^"]*)"|'([^']*)')\s*(?:[#;].*)?$`)
+	iniVariable   = regexp.MustCompile(`%\(\w+\)s|%%|\$\{.+\}`)
+)
+
+// readINI reads what Python, PHP, MySQL, git and .NET agree on. INI has no standard, and a library would
+// choose one dialect silently. Here a value that they differ about has a Doubt.
+func readINI(text []byte) (c Content, _ error) {
+	var path []string
+	indentAbove := -1 // of the last assignment in this section
+	for i, written := range strings.Split(string(text), "\n") {
+		number := i + 1
+		line := strings.Trim(written, " \t")
+		if line == "" || line[0] == '#' || line[0] == ';' {
+			continue
+		}
+		if header := iniSection.FindStringSubmatch(line); header != nil {
+			path = strings.Fields(strings.ReplaceAll(header[1], `"`, "")) // like [profile dev] or [remote "origin"]
+			indentAbove = -1
+			if header[1] == "DEFAULT" {
+				c.Notes = append(c.Notes, fmt.Sprintf("line %d: DEFAULT is a section like the others, which do not inherit its values", number))
+			}
+			continue
+		}
+		indent := strings.Index(written, line)
+		assignment := iniAssignment.FindStringSubmatch(line)
+		switch {
+		case indentAbove >= 0 && indent > indentAbove:
+			return Content{}, &Error{number, "the line is indented, so some programs take it for more of the value above: " +
+				"remove the blanks, or store that value with dsvctl secret put"}
+		case assignment == nil:
+			return Content{}, &Error{number, "the line is not like name = value or [section]"}
+		case len(path) > maxDepth:
+			return Content{}, &Error{number, tooDeep}
+		}
+		indentAbove = indent
+		f := iniValue(assignment[2])
+		f.Line = number
+		f.Path = append(slices.Clip(path), assignment[1])
+		c.Fields = append(c.Fields, f)
+	}
+	return c, nil
+}
+
+func iniValue(written string) Field {
+	f := Field{Value: written}
+	var doubts []string
+	if quoted := iniQuoted.FindStringSubmatch(written); quoted != nil {
+		f.Value = quoted[1] + quoted[2]
+		f.Note = "is stored without its quotes, which Python's configparser would keep"
+	} else {
+		if strings.IndexAny(written, `"'`) == 0 {
+			doubts = append(doubts, "with its quotes, or without them")
+		}
+		if strings.ContainsAny(written, "#;") {
+			doubts = append(doubts, "whole, or only up to the # or ;")
+		}
+	}
+	if strings.Contains(f.Value, `\`) {
+		doubts = append(doubts, "with a back-slash as text, or as an escape")
+	}
+	if iniVariable.MatchString(f.Value) {
+		doubts = append(doubts, "literally, or with variables expanded")
+	}
+	if doubts != nil {
+		f.Doubt = "is read in two ways: " + strings.Join(doubts, "; also ")
+	}
+	return f
+}

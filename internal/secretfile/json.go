@@ -1,0 +1,89 @@
+package secretfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/go-json-experiment/json/jsontext"
+	"github.com/tailscale/hujson"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/dsvault/dsv/internal/textfile"
+)
+
+// maxCommented bounds JSON with comments, whose parser does not limit its recursion.
+const maxCommented = 256 << 10
+
+// readJSON also takes comments and trailing commas, as .NET does.
+func readJSON(text []byte) (Content, error) {
+	if len(text) <= maxCommented {
+		standard, err := hujson.Standardize(append(text, '\n')) // It keeps all offsets.
+		if err != nil {
+			line := 1
+			_, _ = fmt.Sscanf(err.Error(), "hujson: line %d", &line) // Each of its errors begins so.
+			return Content{}, jsonError(text, line, err)
+		}
+		text = standard
+	}
+	d := jsontext.NewDecoder(bytes.NewBuffer(text))
+	root, err := jsonNode(d, &lineCounter{text: text})
+	if err == nil {
+		if _, err = d.ReadToken(); err == io.EOF {
+			return readDocuments([]*yaml.Node{root}, len(text))
+		}
+		err = errors.New(afterTheEnd)
+	}
+	offset := d.InputOffset()
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		offset = syntax.ByteOffset
+	}
+	return Content{}, jsonError(text, textfile.Line(text, min(int(offset), len(text))), err)
+}
+
+const afterTheEnd = "after top-level value"
+
+func jsonError(text []byte, line int, err error) error {
+	last := textfile.Line(text, len(bytes.TrimRight(text, " \t\n")))
+	return &Error{min(line, last), explain(err.Error(), [][2]string{
+		{`invalid literal: "`, `a string lacks its closing quote, or has a line end, a tab or a lone \ in it`},
+		{"duplicate object member", nameTwice},
+		{"after object value", "a comma or } is missing here or in the line above"},
+		{"after array", "a comma or ] is missing here or in the line above"},
+		{"after object name", "a colon is missing after a name"},
+		{afterTheEnd, "text follows the end of the object"},
+		{"surrogate", `a \u escape is only half of a character`},
+		{"max depth", tooDeep},
+		{"EOF", "the file ends before a quote or bracket is closed"},
+	}, "a name or value is missing, or lacks its double quotes")}
+}
+
+// jsonNode reads the next value into the tree that YAML has too. The YAML parser does not take all of JSON.
+func jsonNode(d *jsontext.Decoder, lines *lineCounter) (*yaml.Node, error) {
+	token, err := d.ReadToken()
+	if err != nil {
+		return nil, err
+	}
+	n := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: token.String(), Line: lines.at(int(d.InputOffset()))}
+	switch token.Kind() {
+	case '{':
+		n.Kind = yaml.MappingNode
+	case '[':
+		n.Kind = yaml.SequenceNode
+	case 'n':
+		n.Tag = "!!null"
+	}
+	if n.Kind == yaml.ScalarNode {
+		return n, nil
+	}
+	for d.PeekKind() != '}' && d.PeekKind() != ']' {
+		child, err := jsonNode(d, lines)
+		if err != nil {
+			return nil, err
+		}
+		n.Content = append(n.Content, child)
+	}
+	_, err = d.ReadToken()
+	return n, err
+}
