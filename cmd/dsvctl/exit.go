@@ -85,6 +85,12 @@ func hint(e *dsv.Error) string {
 		return "what became of it: dsvctl operation " + e.Operation
 	case e.Kind == dsv.KindUnknownOutcome:
 		return "it may have been done: look before you run it again"
+	case e.Code == dsv.CodeExpired:
+		return "to give it a new value: dsvctl secret put; to use the old one longer: dsvctl secret undelete --expires"
+	case e.Code == dsv.CodeDeleted:
+		return "to read it again: dsvctl secret undelete --versions"
+	case e.Code == dsv.CodeCASRequired:
+		return "give --if-version to dsvctl secret put, with the version that dsvctl secret list shows"
 	case e.Code == dsv.CodeTooManyUndeletes:
 		return "its values can still be read: dsvctl secret get KEY --version N, then dsvctl secret create KEY --exact with what that gave"
 	case e.Code == dsv.CodeExists && len(e.Faults) == 0 && strings.Contains(e.Path, ":"):

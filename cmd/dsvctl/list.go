@@ -38,7 +38,7 @@ func nsCommand(a *app) *cobra.Command {
 	})
 	cmd.Flags().BoolVar(&o.Deleted, "deleted", false, "also those that have only deleted secrets")
 	a.consistencyFlag(cmd)
-	return group("ns", "Find namespaces", cmd)
+	return group("ns", "Find namespaces, and set their limits", cmd, nsLimits(a))
 }
 
 // errBadName keeps a hostile node from choosing the name of a file, or what a shell runs when it completes a word.
@@ -63,7 +63,8 @@ func (a *app) names(ctx context.Context, c *client.Client, ns string, below bool
 	o.Limit, o.Consistency = dsv.MaxList, a.how
 	spaces := []string{ns}
 	if below {
-		spaces, err = namespaces(ctx, c, dsv.ListOptions{Prefix: strings.Trim(ns, "/"), Deleted: o.Deleted, Consistency: a.how})
+		notLive := o.Deleted || !o.ExpiresBy.IsZero()
+		spaces, err = namespaces(ctx, c, dsv.ListOptions{Prefix: strings.Trim(ns, "/"), Deleted: notLive, Consistency: a.how})
 		top, _ := dsv.ParseNamespace(cmp.Or(strings.Trim(ns, "/"), "no-such-namespace")) // only a token for all may list that
 		if _, denied := c.List(ctx, top, &dsv.ListOptions{Limit: 1, Consistency: dsv.Local}); err == nil && dsv.KindOf(denied) == dsv.KindDenied {
 			a.note("WARNING: this token may list only a part of %s, and the rest is left out", cmp.Or(ns, "/"))
@@ -93,7 +94,9 @@ func (a *app) names(ctx context.Context, c *client.Client, ns string, below bool
 
 func secretList(a *app) *cobra.Command {
 	var o dsv.ListOptions
-	var stolen, below bool
+	var stolen, below, showLabels bool
+	var labels []string
+	var expiring expiry
 	cmd := a.remote(&cobra.Command{
 		Use: "list [TEXT]", Short: "List or search the names in a namespace", Args: args(0, 1),
 		Long: `List the keys in a namespace. With TEXT, list only keys that contain it,
@@ -103,12 +106,19 @@ search all namespaces that the token may list.
 --stolen looks at the last version of each secret, also of deleted ones. Change
 the value itself: if you store the same value again, the secret may leave the
 list although it is still exposed.`,
-		Example: "  dsvctl secret list -n team-a/app\n  dsvctl secret list -r -n / stripe",
+		Example: "  dsvctl secret list -n team-a/app\n  dsvctl secret list -r -n / stripe\n" +
+			"  dsvctl secret list -r -n / --expiring 30d --label owner=billing",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		text := cmp.Or(list...)
 		if strings.ContainsAny(text, `/:[\`) {
 			return usage("TEXT is looked for in keys, which have no / or colon: name a namespace with -n")
 		}
+		selector, err := parseLabels(labels, "")
+		if err != nil {
+			return err
+		}
+		o.Labels = selector
+		o.ExpiresBy = expiring.time()
 		o.Deleted = o.Deleted || stolen
 		names, err := a.names(cmd.Context(), c, a.set.Namespace, below, o)
 		if err != nil {
@@ -118,31 +128,61 @@ list although it is still exposed.`,
 			match, _ := path.Match("*"+strings.ToUpper(text)+"*", strings.ToUpper(n.Key)) // it has no [
 			return !match || stolen && !n.Stolen
 		})
-		if len(names) == 0 && text != "" && !stolen {
+		filtered := !o.Labels.IsZero() || !o.ExpiresBy.IsZero()
+		if len(names) == 0 && filtered {
+			a.note("no secret matches")
+		} else if len(names) == 0 && text != "" && !stolen {
 			a.note("no key has %q in it; --recursive also looks below the namespace, --deleted among deleted secrets", text)
 		} else if len(names) == 0 && !stolen {
 			a.tellEmpty(cmd.Context(), c, below)
 		}
 		return a.print(dsv.Names{Namespace: a.set.Namespace, Names: append([]dsv.Name{}, names...)}, func(w io.Writer) {
-			row(w, "KEY", "VERSION", "STATE")
-			for _, n := range names {
-				if below {
-					n.Key = n.Namespace + ":" + n.Key
-				}
-				state := "live"
-				if n.Deleted {
-					state = "deleted"
-				}
-				row(w, n.Key, strconv.FormatUint(n.Version, 10), state)
-			}
+			nameRows(w, names, below, showLabels)
 		})
 	})
 	cmd.Flags().StringVar(&o.Prefix, "prefix", "", "only keys that begin with this text")
 	cmd.Flags().BoolVarP(&below, "recursive", "r", false, "also in the namespaces below")
-	cmd.Flags().BoolVar(&o.Deleted, "deleted", false, "also deleted secrets")
+	cmd.Flags().BoolVar(&o.Deleted, "deleted", false, "also deleted and expired secrets")
+	cmd.Flags().StringArrayVar(&labels, "label", nil, "only secrets with this label, as NAME=VALUE or NAME; may be repeated")
+	cmd.Flags().BoolVar(&showLabels, "show-labels", false, "add a column with the labels")
+	cmd.Flags().Var(&expiring, "expiring", "only secrets that have expired, or will by then: "+expiryForms)
 	cmd.Flags().BoolVar(&stolen, "stolen", false, "only secrets that need a new value, because stolen nodes held k-1 or more of their shards")
 	a.consistencyFlag(cmd)
 	return cmd
+}
+
+// nameRows writes the table of secret list. It has a column for expiries only if there are any.
+func nameRows(w io.Writer, names []dsv.Name, withNamespace, withLabels bool) {
+	withExpiry := slices.ContainsFunc(names, func(n dsv.Name) bool { return !n.Expires.IsZero() })
+	line := func(key, version, state, expires, labels string) {
+		cells := []string{key, version, state}
+		if withExpiry {
+			cells = append(cells, expires)
+		}
+		if withLabels {
+			cells = append(cells, labels)
+		}
+		row(w, cells...)
+	}
+	line("KEY", "VERSION", "STATE", "EXPIRES", "LABELS")
+	for _, n := range names {
+		if withNamespace {
+			n.Key = n.Namespace + ":" + n.Key
+		}
+		line(n.Key, strconv.FormatUint(n.Version, 10), stateOfName(n), when(n.Expires), n.Labels.String())
+	}
+}
+
+func stateOfName(n dsv.Name) string {
+	switch {
+	case !n.Deleted:
+		return "live"
+	case !n.Expires.IsZero():
+		return "expired"
+	case n.Version == 0:
+		return "empty"
+	}
+	return "deleted"
 }
 
 // tellEmpty says that nothing is found in the namespace, and whether something lies below it.

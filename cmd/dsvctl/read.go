@@ -52,6 +52,15 @@ func secretHistory(a *app) *cobra.Command {
 						row(w, "", "", "", v.DestroyedAt.String(), "", by("destroyed by ", v.DestroyedBy))
 					}
 				}
+				if !v.Expires.IsZero() {
+					row(w, "", "", "", v.Expires.String(), "", expiryWord(v.Expires))
+				}
+				if !v.DeletedAt.IsZero() {
+					row(w, "", "", "", v.DeletedAt.String(), "", "version deleted"+by(" by ", v.DeletedBy))
+				}
+				if !v.ImportedAt.IsZero() {
+					row(w, "", "", "", v.ImportedAt.String(), "", by("imported by ", v.ImportedBy))
+				}
 			}
 			if terminal(a.stdout) {
 				draw(w, h, time.Now())
@@ -60,6 +69,13 @@ func secretHistory(a *app) *cobra.Command {
 	})
 	a.consistencyFlag(cmd)
 	return cmd
+}
+
+func expiryWord(expires dsv.Time) string {
+	if expires.After(time.Now()) {
+		return "expires"
+	}
+	return "expired"
 }
 
 // draw shows each version as a bar over the time since the first one began. No interval is too short to see.

@@ -1,19 +1,17 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"io"
 	"math/big"
-	"slices"
 	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/lists"
 )
 
 func secretCommand(a *app) *cobra.Command {
@@ -22,8 +20,7 @@ func secretCommand(a *app) *cobra.Command {
 		secretWrite(a, "update", "Make a new version of a secret that exists", (*client.Client).Update),
 		secretWrite(a, "put", "Create or update a secret", (*client.Client).Put),
 		secretGet(a),
-		secretChange(a, "delete", "Delete a secret; its history stays and undelete brings it back", (*client.Client).Delete),
-		secretChange(a, "undelete", "Bring the last version of a deleted secret back", (*client.Client).Undelete),
+		secretDelete(a), secretUndelete(a), secretPurge(a), secretLabel(a), secretLimits(a), secretMetadata(a),
 		secretDestroy(a), secretList(a), secretHistory(a), secretRollback(a), secretGenerate(a), secretCopy(a), secretImport(a), secretExport(a))
 }
 
@@ -42,15 +39,24 @@ func (a *app) onSecret(cmd *cobra.Command, run func(*cobra.Command, *client.Clie
 // writing is onSecret for a command that makes one write. It adds the flags that all of these share, and prints the result.
 func (a *app) writing(cmd *cobra.Command, write func(*cobra.Command, *client.Client, dsv.Path, *client.WriteOptions) (dsv.Written, error)) *cobra.Command {
 	var o client.WriteOptions
-	ifVersion := cmd.Flags().Uint64("if-version", 0, "only if the live version is this; 0 = only if there is none")
+	ifVersion := ifVersionFlag(cmd)
 	cmd.Flags().StringVar(&o.IdempotencyKey, "idempotency-key", "", "a repeat of this command with the same key gets the first result, for 24 hours; use a new key for each command (default: random)")
 	return a.onSecret(cmd, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
-		if cmd.Flags().Changed("if-version") {
-			o.IfVersion = ifVersion
-		}
+		o.IfVersion = ifVersion()
 		w, err := write(cmd, c, p, &o)
 		return a.printWritten(p, w, err)
 	})
+}
+
+// ifVersionFlag adds --if-version. The function that it returns gives nil if the flag is absent.
+func ifVersionFlag(cmd *cobra.Command) func() *uint64 {
+	version := cmd.Flags().Uint64("if-version", 0, "only if the live version is this; 0 = only if there is none")
+	return func() *uint64 {
+		if !cmd.Flags().Changed("if-version") {
+			return nil
+		}
+		return version
+	}
 }
 
 // writeFunc is Client.Create, Update or Put.
@@ -58,10 +64,16 @@ type writeFunc func(c *client.Client, ctx context.Context, p dsv.Path, value dsv
 
 // secretWrite is a command that stores a value.
 func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
+	var isJSON bool
+	var addFlags func(*client.WriteOptions) error
 	cmd := a.writing(&cobra.Command{
 		Use: verb + " [NS:]KEY [-|@FILE]", Short: short, Args: args(1, 2),
 		Long: short + ".\n\nThe value comes from standard input (-), from a file (@FILE), or from a prompt on\na terminal. A single line loses its line end, as in $(…); a value of several lines\nkeeps every byte, and so does any value with --exact. An empty input is an\nerror without --allow-empty.",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
+		o.JSON = isJSON
+		if err := addFlags(o); err != nil {
+			return dsv.Written{}, err
+		}
 		value, err := a.value(cmd.Context(), cmd.Flags().Arg(1), p.String())
 		if err != nil {
 			return dsv.Written{}, err
@@ -69,6 +81,8 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 		defer value.Wipe()
 		return write(c, cmd.Context(), p, value, o)
 	})
+	addFlags = versionFlags(cmd)
+	cmd.Flags().BoolVar(&isJSON, "json", false, "the value is a JSON object, whose members Vault's clients see as fields")
 	a.allowEmptyFlag(cmd)
 	a.exactFlag(cmd)
 	a.trimFlag(cmd)
@@ -89,54 +103,16 @@ func (a *app) printWritten(p dsv.Path, w dsv.Written, err error) error {
 		if w.Unchanged {
 			text += " unchanged"
 		}
+		if !w.Expires.IsZero() {
+			text += ", expires " + when(w.Expires)
+		}
 		row(out, text)
 	})
 }
 
-// changeFunc is Client.Delete or Undelete.
-type changeFunc func(c *client.Client, ctx context.Context, p dsv.Path, o *client.WriteOptions) (dsv.Written, error)
-
-// secretChange is a command that changes a secret without a value.
-func secretChange(a *app, verb, short string, change changeFunc) *cobra.Command {
-	return a.writing(&cobra.Command{
-		Use: verb + " [NS:]KEY", Short: short, Args: args(1, 1),
-	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
-		return change(c, cmd.Context(), p, o)
-	})
-}
-
-func secretDestroy(a *app) *cobra.Command {
-	var versions []uint
-	var all, yes bool
-	cmd := a.writing(&cobra.Command{
-		Use: "destroy [NS:]KEY (--versions N,… | --all)", Short: "Destroy versions of a secret permanently", Args: args(1, 1),
-	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
-		if all == (len(versions) > 0) {
-			return dsv.Written{}, usage("name the versions with --versions, or give --all")
-		}
-		slices.Sort(versions)
-		numbers := lists.Map(slices.Compact(versions), func(v uint) uint64 { return uint64(v) })
-		if !yes {
-			if !terminal(a.stdin) {
-				return dsv.Written{}, usage("destroy cannot be undone: give --yes")
-			}
-			if answer, err := a.line(cmd.Context(), "destroy cannot be undone. Type "+p.String()+" to go on: "); err != nil || answer != p.String() {
-				return dsv.Written{}, cmp.Or(err, usage("not confirmed"))
-			}
-		}
-		if all {
-			return c.DestroyAll(cmd.Context(), p, o)
-		}
-		return c.Destroy(cmd.Context(), p, numbers, o)
-	})
-	cmd.Flags().UintSliceVar(&versions, "versions", nil, "versions to destroy")
-	cmd.Flags().BoolVar(&all, "all", false, "all versions")
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
-	return cmd
-}
-
 func secretRollback(a *app) *cobra.Command {
 	var version uint64
+	var ifVersion func() *uint64
 	cmd := a.onSecret(&cobra.Command{
 		Use: "rollback [NS:]KEY (--version N | --at TIME)", Short: "Make an earlier value the newest version", Args: args(1, 1),
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
@@ -149,26 +125,39 @@ func secretRollback(a *app) *cobra.Command {
 		}
 		defer old.Value.Wipe()
 		a.note("taking the value of version %d, of %s", old.Version, when(old.ValidFrom))
-		w, err := c.Update(cmd.Context(), p, old.Value, nil)
+		o := &client.WriteOptions{IfVersion: ifVersion(), JSON: old.JSON}
+		if old.Expires.After(time.Now()) {
+			o.Expires = old.Expires.Time
+		} else if !old.Expires.IsZero() {
+			a.note("WARNING: that version has expired at %s, and the new one does not take over that expiry", when(old.Expires))
+		}
+		w, err := c.Update(cmd.Context(), p, old.Value, o)
 		if dsv.KindOf(err) == dsv.KindNotFound { // it is deleted
-			w, err = c.Create(cmd.Context(), p, old.Value, nil)
+			w, err = c.Create(cmd.Context(), p, old.Value, o)
 		}
 		return a.printWritten(p, w, err)
 	})
 	cmd.Flags().Uint64Var(&version, "version", 0, "the value of this version")
 	a.atFlag(cmd, "the value of that time")
+	ifVersion = ifVersionFlag(cmd)
 	return cmd
 }
 
 func secretGenerate(a *app) *cobra.Command {
 	var length int
 	var alphabet string
+	var ifVersion func() *uint64
+	var addFlags func(*client.WriteOptions) error
 	cmd := a.onSecret(&cobra.Command{
 		Use: "generate [NS:]KEY", Short: "Create a secret with a random value, which is not shown", Args: args(1, 1),
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		letters := map[string]string{"hex": "0123456789abcdef", "digits": "0123456789", "alnum": "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"}[alphabet]
 		if letters == "" || length < 4 || length > 4096 {
 			return usage("--alphabet must be alnum, hex or digits, and --length from 4 to 4096")
+		}
+		o := &client.WriteOptions{IfVersion: ifVersion()}
+		if err := addFlags(o); err != nil {
+			return err
 		}
 		value, write := make([]byte, length), c.Create
 		defer clear(value)
@@ -179,7 +168,7 @@ func secretGenerate(a *app) *cobra.Command {
 		if a.update {
 			write = c.Update
 		}
-		w, err := write(cmd.Context(), p, dsv.SecretOf(value), nil)
+		w, err := write(cmd.Context(), p, dsv.SecretOf(value), o)
 		if dsv.CodeOf(err) == dsv.CodeExists {
 			return dsv.E(dsv.KindConflict, dsv.CodeExists, p.String()+" exists: --update gives it a new value")
 		}
@@ -189,5 +178,7 @@ func secretGenerate(a *app) *cobra.Command {
 	cmd.Flags().StringVar(&alphabet, "alphabet", "alnum", "alnum (letters and digits), hex or digits")
 	completes(cmd, "alphabet", "alnum", "hex", "digits")
 	a.updateFlag(cmd)
+	ifVersion = ifVersionFlag(cmd)
+	addFlags = versionFlags(cmd)
 	return cmd
 }

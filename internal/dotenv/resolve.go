@@ -126,7 +126,7 @@ func Refusal(name string, faults []dsv.Fault) *dsv.Error {
 	}{
 		{dsv.KindInvalid, []dsv.Code{dsv.CodeInvalid, dsv.CodeUnprocessable, dsv.CodeTooLarge}},
 		{dsv.KindDenied, []dsv.Code{dsv.CodeDenied}},
-		{dsv.KindNotFound, []dsv.Code{dsv.CodeNotFound, dsv.CodeDestroyed}},
+		{dsv.KindNotFound, []dsv.Code{dsv.CodeNotFound, dsv.CodeDestroyed, dsv.CodeExpired, dsv.CodeDeleted}},
 		{dsv.KindConflict, []dsv.Code{dsv.CodeExists, dsv.CodeVersionMismatch}},
 	} {
 		if i := slices.IndexFunc(faults, func(f dsv.Fault) bool { return slices.Contains(grave.codes, f.Code) }); i >= 0 {

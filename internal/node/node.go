@@ -57,6 +57,8 @@ type Node struct {
 	setCause  context.CancelCauseFunc
 	failOnce  sync.Once
 	closeOnce sync.Once
+
+	expiries expiryMetrics
 }
 
 // Start opens the node's ports and returns. In the background the node collects its root key and opens its store,

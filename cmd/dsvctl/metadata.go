@@ -1,0 +1,249 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+)
+
+func secretMetadata(a *app) *cobra.Command {
+	cmd := a.onSecret(&cobra.Command{
+		Use: "metadata [NS:]KEY", Short: "Show the labels and limits of a secret", Args: args(1, 1),
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
+		m, err := c.Metadata(cmd.Context(), p, &dsv.ReadOptions{Consistency: a.how})
+		if err != nil {
+			return err
+		}
+		if m.Importing {
+			a.note("the import of this secret is not complete: run it again")
+		}
+		return a.print(m, func(w io.Writer) {
+			row(w, "last version", strconv.FormatUint(m.LastVersion, 10))
+			row(w, "created", when(m.Created))
+			row(w, "updated", when(m.Updated))
+			for name, value := range m.Labels.All() {
+				row(w, "label", name+"="+value)
+			}
+			row(w)
+			limitRows(w, m.Limits, m.Effective)
+		})
+	})
+	a.consistencyFlag(cmd)
+	return cmd
+}
+
+func secretLabel(a *app) *cobra.Command {
+	change := dsv.MetadataChange{IfExists: true}
+	cmd := a.onSecret(&cobra.Command{
+		Use: "label [NS:]KEY NAME=VALUE… NAME-…", Short: "Set or remove labels of a secret", Args: args(1, 1+dsv.MaxLabels),
+		Long: "Set labels with NAME=VALUE, and remove them with NAME-. This makes no version.\n" +
+			"Labels are not secret: whoever may list, read or write the secret sees them.",
+		Example: "  dsvctl secret label team-a/app:DB_PASSWORD owner=billing ticket-",
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) (err error) {
+		words := cmd.Flags().Args()[1:]
+		if len(words) == 0 && !change.ReplaceLabels {
+			return usage("give NAME=VALUE or NAME-; dsvctl secret metadata shows the labels")
+		}
+		change.Labels, err = parseLabels(words, "-")
+		if err != nil {
+			return err
+		}
+		w, err := c.SetMetadata(cmd.Context(), p, change, nil)
+		if err != nil {
+			return err
+		}
+		return a.print(w, func(out io.Writer) { row(out, p.String()+" "+cmp.Or(w.Labels.String(), "has no labels")) })
+	})
+	cmd.Flags().BoolVar(&change.ReplaceLabels, "replace", false, "remove all other labels")
+	return cmd
+}
+
+// parseLabels reads words of the form NAME=VALUE. NAME followed by bare gives the empty value.
+func parseLabels(words []string, bare string) (dsv.Labels, error) {
+	byName := map[string]string{}
+	for _, word := range words {
+		name, value, hasValue := strings.Cut(word, "=")
+		ok := value != ""
+		if !hasValue {
+			name, ok = strings.CutSuffix(word, bare)
+		}
+		if !ok {
+			return dsv.Labels{}, usage("write a label as NAME=VALUE with a value that is not empty, or as NAME" + bare)
+		}
+		if _, twice := byName[name]; twice {
+			return dsv.Labels{}, usage("the label " + name + " is given twice")
+		}
+		byName[name] = value
+	}
+	return dsv.LabelsOf(byName)
+}
+
+const limitsHelp = `Limits hold from the next write on. Where a secret and its namespaces each have
+one, the greatest --max-versions and the shortest --ttl count. Changing
+--max-versions needs the verb destroy.`
+
+func secretLimits(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "limits [NS:]KEY", Short: "Show or set how many versions a secret keeps, and for how long", Args: args(1, 1),
+		Long:    "Show the limits of a secret, or set those that are given.\n\n" + limitsHelp,
+		Example: "  dsvctl secret limits team-a/app:DB_PASSWORD --max-versions 10 --ttl 90d",
+	}
+	given := limitFlags(cmd)
+	return a.onSecret(cmd, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
+		change, err := given()
+		if err != nil {
+			return err
+		}
+		changes := change != dsv.LimitsChange{}
+		if changes {
+			if _, err := c.SetMetadata(cmd.Context(), p, dsv.MetadataChange{LimitsChange: change, IfExists: true}, nil); err != nil {
+				return err
+			}
+		}
+		m, err := c.Metadata(cmd.Context(), p, nil)
+		if err != nil && changes { // The token may lack the verb history.
+			a.note("the limits of %s are set", p)
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		return a.print(m, func(w io.Writer) { limitRows(w, m.Limits, m.Effective) })
+	})
+}
+
+func nsLimits(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "limits NS", Short: "Show or set the limits of all secrets in and below a namespace", Args: args(1, 1),
+		Long:              "Show the limits of a namespace, or set those that are given.\n\n" + limitsHelp,
+		Example:           "  dsvctl ns limits team-a --max-versions 10",
+		ValidArgsFunction: a.completeNamespaces,
+	}
+	given := limitFlags(cmd)
+	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		ns, err := dsv.ParseNamespace(strings.Trim(list[0], "/"))
+		if err != nil {
+			return err
+		}
+		change, err := given()
+		if err != nil {
+			return err
+		}
+		var l dsv.NamespaceLimits
+		if change == (dsv.LimitsChange{}) {
+			l, err = c.Limits(cmd.Context(), ns, nil)
+		} else {
+			l, err = c.SetLimits(cmd.Context(), ns, change, nil)
+		}
+		if err != nil {
+			return err
+		}
+		return a.print(l, func(w io.Writer) { limitRows(w, l.Limits, l.Effective) })
+	})
+}
+
+// limitFlags adds the flags that set limits. The function that it returns tells which were given.
+func limitFlags(cmd *cobra.Command) func() (dsv.LimitsChange, error) {
+	var ttl days
+	flags := cmd.Flags()
+	maxVersions := flags.Uint32("max-versions", 0, "a write destroys all but the newest so many versions; 0 removes the limit")
+	flags.Var(&ttl, "ttl", "new versions expire after this time at the latest, such as 90d; 0 removes the limit")
+	casRequired := flags.Bool("cas-required", false, "an update or put must give --if-version; --cas-required=false ends that")
+	return func() (c dsv.LimitsChange, _ error) {
+		if ttl < 0 || time.Duration(ttl)%time.Second != 0 {
+			return c, usage("--ttl must be whole seconds, and not negative")
+		}
+		if flags.Changed("max-versions") {
+			c.MaxVersions = new(int64(*maxVersions))
+		}
+		if flags.Changed("ttl") {
+			c.TTLSeconds = new(int64(time.Duration(ttl) / time.Second))
+		}
+		if flags.Changed("cas-required") {
+			c.CASRequired = casRequired
+		}
+		return c, nil
+	}
+}
+
+func limitRows(w io.Writer, own, effective dsv.Limits) {
+	versions := func(n int64) string {
+		if n == 0 {
+			return "-"
+		}
+		return count(n)
+	}
+	row(w, "LIMIT", "SET HERE", "IN EFFECT")
+	row(w, "max-versions", versions(own.MaxVersions), versions(effective.MaxVersions))
+	row(w, "ttl", ttlText(own.TTLSeconds), ttlText(effective.TTLSeconds))
+	row(w, "cas-required", yesNo(own.CASRequired), yesNo(effective.CASRequired))
+}
+
+func ttlText(seconds int64) string {
+	const day = 24 * 3600
+	switch {
+	case seconds == 0:
+		return "-"
+	case seconds%day == 0:
+		return count(seconds/day) + "d"
+	}
+	return (time.Duration(seconds) * time.Second).String()
+}
+
+// expiry is a flag for a time that lies ahead: a duration from now, or a date.
+type expiry struct {
+	after time.Duration
+	at    time.Time
+}
+
+const expiryForms = "90d, 12h, 2030-12-15 or 2030-12-15T14:30:00Z"
+
+func (*expiry) Type() string   { return "when" }
+func (*expiry) String() string { return "" }
+
+func (e *expiry) Set(s string) error {
+	var after days
+	if after.Set(s) == nil && after > 0 {
+		*e = expiry{after: time.Duration(after)}
+		return nil
+	}
+	now := time.Now()
+	at, err := parseInstant(s, now)
+	if err != nil || !at.After(now) {
+		return errors.New("write a time that lies ahead, like " + expiryForms)
+	}
+	*e = expiry{at: at}
+	return nil
+}
+
+// time returns the instant by this machine's clock, or zero if the flag was not given.
+func (e *expiry) time() time.Time {
+	if e.after > 0 {
+		return time.Now().Add(e.after)
+	}
+	return e.at
+}
+
+// versionFlags adds the flags of a command that makes a version. The function that it returns puts them into options.
+func versionFlags(cmd *cobra.Command) func(*client.WriteOptions) error {
+	var expires expiry
+	cmd.Flags().Var(&expires, "expires", "when the version expires: "+expiryForms)
+	words := cmd.Flags().StringArray("label", nil, "also set a label of the secret, as NAME=VALUE; may be repeated")
+	return func(o *client.WriteOptions) error {
+		o.TTL = expires.after
+		o.Expires = expires.at
+		labels, err := parseLabels(*words, "-")
+		if !labels.IsZero() {
+			o.Metadata = &dsv.MetadataChange{Labels: labels}
+		}
+		return err
+	}
+}

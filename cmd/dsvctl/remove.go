@@ -1,0 +1,105 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/lists"
+)
+
+func secretDelete(a *app) *cobra.Command {
+	var versions []uint
+	cmd := a.writing(&cobra.Command{
+		Use: "delete [NS:]KEY", Short: "Delete a secret; its history stays and undelete brings it back", Args: args(1, 1),
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
+		if len(versions) > 0 {
+			return c.DeleteVersions(cmd.Context(), p, versionNumbers(versions), o)
+		}
+		return c.Delete(cmd.Context(), p, o)
+	})
+	cmd.Flags().UintSliceVar(&versions, "versions", nil, "only these versions, which nobody can read until they are undeleted")
+	return cmd
+}
+
+func secretUndelete(a *app) *cobra.Command {
+	var versions []uint
+	var expires expiry
+	cmd := a.writing(&cobra.Command{
+		Use: "undelete [NS:]KEY", Short: "Bring the last version of a deleted or expired secret back", Args: args(1, 1),
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
+		o.TTL = expires.after
+		o.Expires = expires.at
+		if len(versions) > 0 {
+			return c.UndeleteVersions(cmd.Context(), p, versionNumbers(versions), o)
+		}
+		return c.Undelete(cmd.Context(), p, o)
+	})
+	cmd.Flags().UintSliceVar(&versions, "versions", nil, "these versions instead; name the live one to move its expiry")
+	cmd.Flags().Var(&expires, "expires", "when it expires afterwards: "+expiryForms)
+	return cmd
+}
+
+func secretDestroy(a *app) *cobra.Command {
+	var versions []uint
+	var all, yes bool
+	cmd := a.writing(&cobra.Command{
+		Use: "destroy [NS:]KEY (--versions N,… | --all)", Short: "Destroy versions of a secret permanently", Args: args(1, 1),
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
+		if all == (len(versions) > 0) {
+			return dsv.Written{}, usage("name the versions with --versions, or give --all")
+		}
+		if err := a.confirmLoss(cmd.Context(), "destroy", p, yes); err != nil {
+			return dsv.Written{}, err
+		}
+		if all {
+			return c.DestroyAll(cmd.Context(), p, o)
+		}
+		return c.Destroy(cmd.Context(), p, versionNumbers(versions), o)
+	})
+	cmd.Flags().UintSliceVar(&versions, "versions", nil, "versions to destroy")
+	cmd.Flags().BoolVar(&all, "all", false, "all versions")
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	return cmd
+}
+
+func secretPurge(a *app) *cobra.Command {
+	var yes bool
+	cmd := a.onSecret(&cobra.Command{
+		Use: "purge [NS:]KEY", Short: "Destroy all versions, and remove the history, labels and limits", Args: args(1, 1),
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
+		if err := a.confirmLoss(cmd.Context(), "purge", p, yes); err != nil {
+			return err
+		}
+		w, err := c.Purge(cmd.Context(), p, nil)
+		if err != nil {
+			return err
+		}
+		return a.print(w, func(out io.Writer) { row(out, p.String()+" is purged") })
+	})
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	return cmd
+}
+
+// confirmLoss asks before a command that cannot be undone, unless yes was given.
+func (a *app) confirmLoss(ctx context.Context, command string, p dsv.Path, yes bool) error {
+	if yes {
+		return nil
+	}
+	if !terminal(a.stdin) {
+		return usage(command + " cannot be undone: give --yes")
+	}
+	answer, err := a.line(ctx, command+" cannot be undone. Type "+p.String()+" to go on: ")
+	if err != nil || answer != p.String() {
+		return cmp.Or(err, usage("not confirmed"))
+	}
+	return nil
+}
+
+func versionNumbers(versions []uint) []uint64 {
+	return lists.Map(versions, func(v uint) uint64 { return uint64(v) })
+}
