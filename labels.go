@@ -91,6 +91,9 @@ func (l Labels) Match(selector Labels) bool {
 	return true
 }
 
+// Equal is ==, for libraries that compare structs field by field.
+func (l Labels) Equal(other Labels) bool { return l == other }
+
 // IsZero reports whether there are no labels.
 func (l Labels) IsZero() bool { return l.s == "" }
 

@@ -180,3 +180,10 @@ groups:
         annotations:
           summary: 'At the pace of the last hours, {{ $labels.instance }} has no room for writes within a day.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/reference/alerts.md#dsvdiskfillsup
+      - alert: DSVSecretsExpireSoon
+        expr: max by (job, cluster) (dsv_secrets_expiring{within="7d"} > 0)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Secrets expire within a week: {{ $value }}.'
+          runbook_url: https://github.com/dsvault/dsv/blob/main/docs/reference/alerts.md#dsvsecretsexpiresoon

@@ -14,7 +14,7 @@ import (
 )
 
 var names = cmp.Options{cmp.AllowUnexported(dsv.Namespace{}, dsv.Key{}), cmpopts.EquateEmpty(), cmpopts.IgnoreUnexported(Version{}),
-	cmp.AllowUnexported(dsv.Labels{}), cmpopts.IgnoreFields(Version{}, "Last"),
+	cmpopts.IgnoreFields(Version{}, "Last"),
 	cmp.Comparer(func(a, b *metapb.Destruction) bool { return a.GetBy() == b.GetBy() && a.GetAtUs() == b.GetAtUs() })}
 
 func (r *run) compare(in Input, eff Effects, void bool, x *twinTx) {
