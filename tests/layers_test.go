@@ -76,6 +76,7 @@ var house = []row{
 	{pkg: "internal/gossip", floor: leaf, outside: []string{"github.com/hashicorp/memberlist", "github.com/hashicorp/go-msgpack/v2"},
 		why: "hints between nodes: decides nothing, so it must know nothing"},
 	{pkg: "internal/secretfile", floor: backends, users: []string{"cmd/dsvctl"}, why: "the files of other tools, as names and values; no node links their parsers"},
+	{pkg: "internal/render", floor: backends, users: []string{"cmd/dsvctl"}, why: "fills secrets into any text; no node sees such a template"},
 	{pkg: "internal/textfile", floor: ground, why: "text as editors save it, in UTF-8; every reader of a user's file needs that"},
 	{pkg: "internal/dotenv", floor: leaf, outside: []string{"github.com/go-json-experiment/json"}, why: "text in, text out; dsvctl uses it without a node"},
 	{pkg: "internal/identity", floor: leaf, outside: []string{"github.com/spiffe/go-spiffe/v2", "github.com/google/renameio/v2"},
@@ -143,7 +144,7 @@ var house = []row{
 	{pkg: "internal/backup", floor: development, users: []string{"cmd/dsvctl"}, why: "where backups lie; apart from setup, so that no node links a client of S3"},
 	{pkg: "internal/dev", floor: development, why: "a whole cluster in one process for `dsvnode dev` and tests: sets up, then runs the same nodes"},
 
-	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "internal/dotenv", "internal/textfile", "internal/secretfile", "internal/setup", "internal/backup", "internal/people", "internal/auth", "internal/sleep", "internal/lists"},
+	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "internal/dotenv", "internal/textfile", "internal/secretfile", "internal/render", "internal/setup", "internal/backup", "internal/people", "internal/auth", "internal/sleep", "internal/lists"},
 		why: "what a user meets goes over the HTTP API; init is done before there is a cluster, unseal while it cannot open, and an administrator signs on his own machine"},
 	{pkg: "cmd/dsvnode", floor: commands, never: []string{"internal/store", "internal/shard", "internal/meta", "internal/coordinator", "internal/replica"},
 		why: "flags and environment -> a Config -> Run"},

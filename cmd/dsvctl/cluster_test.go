@@ -40,6 +40,7 @@ func TestScriptsOnACluster(t *testing.T) {
 					env.Setenv(name, strings.Trim(value, "'"))
 				}
 			}
+			env.Setenv("DSV_QUIET", "1") // A busy machine must not change the output.
 			env.Setenv("HOME", env.WorkDir)
 			env.Setenv("EXAMPLES", examples)
 			env.Setenv("OPERATOR_KEY", filepath.Join(dir, "operator-1.key"))

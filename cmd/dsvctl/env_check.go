@@ -2,7 +2,10 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"io"
+	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -14,11 +17,16 @@ import (
 )
 
 func envCheck(a *app) *cobra.Command {
+	var strict bool
+	var allow []string
 	cmd := a.remote(&cobra.Command{
 		Use: "check FILE|-", Short: "Tell whether every reference of a .env file would resolve", Args: args(1, 1),
 		Long: `Look up every reference without reading a value: each secret() must exist, and
-each enc() must be new. To check the values too, run dsvctl run --env-file FILE
--- true.
+each enc() must be new. Warn of what dsvctl run would refuse: NODE_OPTIONS and
+the like without --allow, an unset ${VARIABLE}, or an enc().
+
+--strict fails for these. It also reads the values, to check their fields, their
+sizes, and whether they fit beside the text around them.
 
 Exit codes: 0 all resolve; 1 the file has an error; 3 a secret is missing; 4
 access is denied; 5 a secret exists already.`,
@@ -31,7 +39,12 @@ access is denied; 5 a secret exists already.`,
 		if err != nil && got.References == nil {
 			return err
 		}
-		a.tellBeside(e.file)
+		if strict && err == nil {
+			err = withOutcome(a.tryRun(cmd.Context(), c, e, allow), "dsvctl run would refuse it")
+		} else {
+			a.tellLines("WARNING: dsvctl run would refuse", runFaults(e, allow))
+			a.tellUnchecked(e.file)
+		}
 		a.tellLines("WARNING", e.file.Glued())
 		return cmp.Or(a.print(map[string]any{"references": append([]dsv.Reference{}, got.References...)}, func(out io.Writer) {
 			row(out, "LINE", "REFERENCE", "STATE", "VERSION")
@@ -40,12 +53,44 @@ access is denied; 5 a secret exists already.`,
 			}
 		}), err)
 	})
+	cmd.Flags().BoolVar(&strict, "strict", false, "read the values too, and fail for all that dsvctl run would refuse")
+	cmd.Flags().StringSliceVar(&allow, "allow", nil, "names that dsvctl run will get with its --allow")
+	a.layersFlag(cmd)
 	a.allowEmptyFlag(cmd)
 	return cmd
 }
 
-// tellBeside names the lines that work only with some values of their secrets.
-func (a *app) tellBeside(f *dotenv.File) {
+// runFaults lists what run refuses in a file, whatever its secrets are.
+func runFaults(e *envFile, allow []string) []dsv.Fault {
+	anyValue := func(dotenv.Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte("x")), true }
+	faults := append(loaderFaults(e, allow), e.file.WithVariables(anyValue, inherited).Unfilled()...)
+	for _, r := range e.file.References() {
+		if r.Kind != dotenv.Secret {
+			faults = append(faults, dsv.Fault{Line: r.Line, Name: r.String(), Code: dsv.CodeInvalid, Detail: "is not stored yet: run dsvctl env encrypt"})
+		}
+	}
+	return faults
+}
+
+// tryRun does what run does before it starts a program, but writes no file.
+func (a *app) tryRun(ctx context.Context, c *client.Client, e *envFile, allow []string) error {
+	if faults := runFaults(e, allow); len(faults) > 0 {
+		return e.refuse(faults)
+	}
+	quiet := *a
+	quiet.stderr = io.Discard // The lookup has given its notes already.
+	s, err := quiet.supply(ctx, c, e, allow, "/")
+	if s.outgrows(os.Environ()) {
+		return usage("the values are " + tooLarge)
+	}
+	return err
+}
+
+// tellUnchecked names the lines that work only with some values of their secrets.
+func (a *app) tellUnchecked(f *dotenv.File) {
+	if slices.ContainsFunc(f.References(), func(r dotenv.Ref) bool { return r.Field != "" }) {
+		a.note("note: fields are not checked, since no value is read: --strict checks them")
+	}
 	full := f.WithVariables(func(dotenv.Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte("a+b/c=")), true }, func(string) (string, bool) { return "x", true })
 	_, faults := full.Variables()
 	for _, fault := range faults {

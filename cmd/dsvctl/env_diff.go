@@ -2,13 +2,16 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
+	"encoding/hex"
+	"errors"
 	"io"
+	"io/fs"
 	"maps"
+	"os"
 	"slices"
-	"time"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,39 +21,21 @@ import (
 )
 
 func envDiff(a *app) *cobra.Command {
+	var below bool
 	cmd := a.remote(&cobra.Command{
-		Use: "diff [OLD] FILE", Short: "Name the variables that differ; no value is shown", Args: args(1, 2),
+		Use: "diff [OLD] FILE|NS:", Short: "Name the variables that differ; no value is shown", Args: args(1, 2),
 		Long: `List the variables that FILE adds, changes or lacks, compared with OLD. Each
 secret() is resolved first. Without OLD, FILE is compared with the secrets of
 the namespace, or with itself at the time of --at. "removed" only means that
 FILE lacks the variable: env encrypt deletes no secret.
 
+In the place of either file, NS: with a colon stands for a whole namespace.
+
 Exit codes: 0 no difference; 5 some difference.`,
-		Example: "  dsvctl env diff -n team-a/app .env.dsv .env\n  dsvctl env diff -n team-a/app .env.dsv --at yesterday",
+		Example: "  dsvctl env diff team-a/staging: team-a/prod:\n  dsvctl env diff -n team-a/app .env.dsv .env\n  dsvctl env diff -n team-a/app .env.dsv --at yesterday",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		ctx := cmd.Context()
-		next, err := a.readEnv(ctx, list[len(list)-1])
-		var old *envFile
-		switch {
-		case err != nil:
-		case len(list) == 2:
-			old, err = a.readEnv(ctx, list[0])
-		case a.at.IsZero():
-			old, err = a.namespaceFile(ctx, c, nil)
-		case len(next.file.References()) == 0:
-			err = usage(next.name + " has no secret(), so it was the same at any time: name a template before it")
-		default:
-			old, err = a.parseEnv(next.name, next.was)
-		}
+		was, now, err := a.diffSides(cmd.Context(), c, list, below)
 		if err != nil {
-			return err
-		}
-		next.at = time.Time{}
-		was, missed, err1 := a.valuesOf(ctx, c, old, func(dsv.Fault) bool { return !a.at.IsZero() })
-		now, _, err2 := a.valuesOf(ctx, c, next, func(f dsv.Fault) bool { // it was deleted since; if it never existed, it is misspelt
-			return !a.at.IsZero() && len(list) == 1 && !slices.ContainsFunc(missed, func(m dsv.Fault) bool { return m.Name == f.Name })
-		})
-		if err := cmp.Or(err1, err2); err != nil {
 			return err
 		}
 		changes := map[string]string{}
@@ -74,12 +59,74 @@ Exit codes: 0 no difference; 5 some difference.`,
 		}
 		return err
 	})
+	cmd.Flags().BoolVarP(&below, "recursive", "r", false, "also compare the namespaces below an NS:")
 	a.atFlag(cmd, "read OLD for that time")
 	return cmd
 }
 
-// valuesOf returns the variables of a file. It leaves out those whose secret does not exist and may be missing, and returns their faults.
-func (a *app) valuesOf(ctx context.Context, c *client.Client, e *envFile, mayMiss func(dsv.Fault) bool) (map[string]dsv.Secret, []dsv.Fault, error) {
+// diffSide is a file or a namespace to compare.
+type diffSide struct {
+	file  *envFile // nil for a namespace
+	ns    string
+	below bool // with the namespaces below ns
+}
+
+func (a *app) diffSide(ctx context.Context, arg string) (diffSide, error) {
+	_, err := os.Stat(arg)
+	missing := arg != "-" && errors.Is(err, fs.ErrNotExist)
+	if ns, ok := strings.CutSuffix(arg, ":"); ok && missing {
+		_, err := dsv.ParseNamespace(ns)
+		return diffSide{ns: ns}, err
+	}
+	if missing {
+		return diffSide{}, usage(arg + ": no such file. For a namespace, write " + arg + ": with the colon")
+	}
+	file, err := a.readEnv(ctx, arg)
+	return diffSide{file: file}, err
+}
+
+// diffSides returns the old and the new values that the arguments stand for.
+func (a *app) diffSides(ctx context.Context, c *client.Client, list []string, below bool) (was, now secrets, err error) {
+	next, err := a.diffSide(ctx, list[len(list)-1])
+	old := next
+	earlier := !a.at.IsZero()
+	switch {
+	case err != nil:
+	case len(list) == 2:
+		old, err = a.diffSide(ctx, list[0])
+	case !earlier && next.file == nil:
+		old.ns = a.set.Namespace
+	case !earlier:
+		old.file, err = a.namespaceFile(ctx, c, nil)
+	case next.file == nil:
+	case len(next.file.file.References()) == 0:
+		err = usage(next.file.name + " has no secret(), so it was the same at any time: name a template before it")
+	default:
+		old.file, err = a.parseEnv(next.file.name, next.file.was)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	old.below, next.below = below, below
+	was, missed, err := a.valuesOf(ctx, c, old, func(dsv.Fault) bool { return earlier })
+	if err != nil {
+		return nil, nil, err
+	}
+	a.at = instant{}
+	now, _, err = a.valuesOf(ctx, c, next, func(f dsv.Fault) bool { // It was deleted since; if it never existed, it is misspelt.
+		return earlier && len(list) == 1 && !slices.ContainsFunc(missed, func(m dsv.Fault) bool { return m.Name == f.Name })
+	})
+	return was, now, err
+}
+
+// valuesOf returns the variables of a side, as of a.at. It leaves out those whose secret does not exist and may be missing, and returns their faults.
+func (a *app) valuesOf(ctx context.Context, c *client.Client, side diffSide, mayMiss func(dsv.Fault) bool) (map[string]dsv.Secret, []dsv.Fault, error) {
+	e := side.file
+	if e == nil {
+		all, err := a.readAll(ctx, c, side.ns, side.below)
+		return all, nil, err
+	}
+	e.at = a.at.Time
 	if e.stores() {
 		return nil, nil, e.encLeft()
 	}
@@ -90,6 +137,9 @@ func (a *app) valuesOf(ctx context.Context, c *client.Client, e *envFile, mayMis
 	absent := rand.Text() // stands for a secret that did not exist
 	file := e.file.WithVariables(func(r dotenv.Ref) (dsv.Secret, bool) {
 		if v, ok := e.lookup(r); ok {
+			if r.AsFile && bytes.IndexByte(v.Reveal(), 0) >= 0 { // A file may hold what no variable can.
+				v = dsv.SecretOf(hex.AppendEncode(nil, v.Reveal()))
+			}
 			return v, true
 		}
 		return dsv.SecretOf([]byte(absent)), true

@@ -46,11 +46,9 @@ editor may keep copies elsewhere: for vim, set EDITOR='vim -i NONE'.`,
 		if err != nil {
 			return err
 		}
-		if dir = cmp.Or(dir, memoryDir(a.getenv("XDG_RUNTIME_DIR"), "/dev/shm")); dir == "" {
-			return usage("this machine has no folder in memory for the values: make a RAM disk, and name it with --temp-dir")
-		}
+		a.waiting.end()
 		signal.Notify(make(chan os.Signal, 1), os.Interrupt, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGTERM) // the folder must go
-		if dir, err = os.MkdirTemp(dir, "dsv-"); err != nil {
+		if dir, err = a.privateDir(dir, "dsv-"); err != nil {
 			return err
 		}
 		defer os.RemoveAll(dir)

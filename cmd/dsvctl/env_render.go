@@ -69,6 +69,9 @@ GitHub, those rules come from their documentation only.`,
 			return err
 		}
 		e, values, err := a.marked(cmd.Context(), list[0], &s, false, nil, nil)
+		if err != nil && isOtherText(list[0]) {
+			a.note("note: env render reads .env files only. dsvctl render fills secret() into any other text")
+		}
 		if err != nil {
 			return err
 		}
@@ -85,6 +88,13 @@ GitHub, those rules come from their documentation only.`,
 	cmd.Flags().StringVar(&dialect, "dialect", "smart", strings.Join(dotenv.Dialects(), ", "))
 	completes(cmd, "dialect", dotenv.Dialects()...)
 	return cmd
+}
+
+// isOtherText reports a file in which most lines are no assignments.
+func isOtherText(name string) bool {
+	text := peekText(name)
+	_, faults := dotenv.Parse(text)
+	return len(faults) > bytes.Count(text, []byte("="))
 }
 
 func (a *app) render(cmd *cobra.Command, c *client.Client, e *envFile, s *storing, values map[string]dsv.Secret, to dotenv.Dialect, out *outFlags) error {

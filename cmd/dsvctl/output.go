@@ -52,8 +52,10 @@ func (a *app) print(v any, table func(w io.Writer)) error {
 		return a.data(b)
 	}
 	var b bytes.Buffer
-	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	table(w)
+	w := tabwriter.NewWriter(&b, 0, 0, columnGap, ' ', 0)
+	var rows strings.Builder
+	table(&rows)
+	_, _ = io.WriteString(w, fit(rows.String(), a.width()))
 	_ = w.Flush() // a bytes.Buffer takes everything
 	return a.data(padding.ReplaceAll(b.Bytes(), nil))
 }
@@ -66,6 +68,7 @@ var padding = regexp.MustCompile(`(?m) +$`)
 
 // data writes to standard output and reports what it cannot write.
 func (a *app) data(b []byte) error {
+	a.waiting.end()
 	if _, err := a.stdout.Write(b); err != nil {
 		return usage("standard output: " + err.Error())
 	}

@@ -30,7 +30,9 @@ type app struct {
 	how            dsv.Consistency // see consistencyFlag
 	update         bool            // see updateFlag
 	at             instant         // see atFlag
-	warned         *sync.Once      // see get
+	fallbacks      []dsv.Namespace // see layersFlag
+	waiting        *waitNotice
+	warned         *sync.Once // see get
 }
 
 func newRoot(a *app) *cobra.Command {
@@ -43,7 +45,13 @@ func newRoot(a *app) *cobra.Command {
   dsvctl status`,
 		Args: onlyVerbs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		SilenceUsage: true, SilenceErrors: true,
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return a.load(cmd) },
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			if err := a.load(cmd); err != nil {
+				return err
+			}
+			cmd.SetContext(a.startWaitNotice(cmd.Context()))
+			return nil
+		},
 	}
 	a.warned = new(sync.Once)
 	root.SetOut(a.stdout)
@@ -52,7 +60,7 @@ func newRoot(a *app) *cobra.Command {
 	completes(root, "output", "table", "json", "yaml")
 	_ = root.RegisterFlagCompletionFunc("namespace", a.completeNamespaces) // the flag exists
 	root.AddCommand(
-		secretCommand(a), nsCommand(a), runCommand(a),
+		secretCommand(a), nsCommand(a), runCommand(a), renderCommand(a), cleanupCommand(a),
 		initCommand(a), certsCommand(a), operatorCommand(a), unsealCommand(a), keepersCommand(a), keysCommand(a), statusCommand(a), memberCommand(a), logCommand(a), backupCommand(a), restoreCommand(a), shardsCommand(a), operationCommand(a), versionCommand(a),
 		group("env", "Store what a .env file holds, and render it back", envRender(a), envEncrypt(a), envCheck(a), envDiff(a), envEdit(a)),
 		group("token", "Create, list and revoke tokens", tokenCreate(a), tokenList(a), tokenRevoke(a)),
@@ -60,6 +68,7 @@ func newRoot(a *app) *cobra.Command {
 		storeCommand(a),
 		group("nodes", "Check or re-key a single node", nodesMayStop(a), nodesNewKey(a)),
 	)
+	wrapHelp(root)
 	return root
 }
 
@@ -115,6 +124,9 @@ func onlyVerbs(cmd *cobra.Command, list []string) error {
 	for _, g := range append([]*cobra.Command{cmd}, cmd.Commands()...) {
 		g.SuggestionsMinimumDistance = 2
 		for _, c := range g.Commands() {
+			if c.Hidden {
+				continue
+			}
 			if c.Name() == list[0] || c.Name() == otherWords[list[0]] || g == cmd && slices.Contains(g.SuggestionsFor(list[0]), c.Name()) && otherWords[list[0]] == "" {
 				meant = append(meant, c.CommandPath())
 			}

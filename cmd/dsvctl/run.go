@@ -7,20 +7,17 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/dotenv"
-	"github.com/dsvault/dsv/internal/lists"
-	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // Exit codes of `run` where the program did not start, as shells have them.
@@ -30,14 +27,18 @@ const (
 )
 
 func runCommand(a *app) *cobra.Command {
-	var files, only, allow []string
-	var w watcher
+	var r runner
 	cmd := a.remote(&cobra.Command{
 		Use: "run [--env-file FILE] [--only NAME,…] -- PROGRAM [ARGUMENT…]", Short: "Run a program with secrets in its environment", DisableFlagsInUseLine: true,
 		Long: `Run a program with secrets in its environment. With --env-file, the program gets
 that file's plain values and its secret()s. Without it, the program gets all
 secrets of the namespace. "${APP_NAME}" is expanded from an earlier line or from
-the environment; an unset variable is an error.
+the environment; an unset variable is an error. With several -n, each secret
+comes from the last namespace that has it.
+
+TLS_KEY=secret(KEY | file) gives the path of a file with the value. It lies in
+memory, and no other user can read it. dsvctl stays as the parent, and removes
+the file when the program ends.
 
 The new variables replace existing ones, and most programs prefer them to their
 own .env files. The program does not get dsvctl's own DSV_* variables. It
@@ -61,76 +62,135 @@ namespace, name the secrets with --env-file or --only.
 Exit codes before the program starts: those of dsvctl; 126 it cannot be run; 127
 it does not exist.`,
 		Example: `  dsvctl run -n team-a/app --env-file .env.dsv -- npm start
-  dsvctl run -n team-a/app --only DB_PASSWORD -- sh -c 'echo "$DB_PASSWORD" | wc -c'`,
+  dsvctl run -n team-a/base -n team-a/prod --watch --splay 30s -- ./server
+  dsvctl run -n team-a/app --only PGPASSWORD -- psql`,
 		Args: args(1, 1<<20),
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		switch {
-		case slices.Contains(files, ""):
-			return usage("--env-file is empty: is a variable not set? Leave it out if nothing is meant")
-		case !w.on && (cmd.Flags().Changed("signal") || cmd.Flags().Changed("grace")):
-			return usage("--signal and --grace need --watch")
-		case w.on && a.how == dsv.Local:
-			return usage("--watch could miss a change with --consistency local")
-		case len(files) > 1: // other programs read them all
-			return usage("--env-file takes one file: join them, in bash with --env-file <(awk 1 FIRST SECOND)")
-		}
-		program, err := exec.LookPath(list[0])
-		if err != nil && !slices.Contains(allow, "PATH") {
-			return a.notRun(list[0], err)
-		}
-		if only, err = trimNames("--only", only); err != nil {
+		if err := r.checkFlags(a, cmd); err != nil {
 			return err
 		}
-		e, err := a.runFile(cmd.Context(), c, cmp.Or(files...), only)
-		if err != nil {
-			return withOutcome(err, notStarted)
-		}
-		again := func(ctx context.Context, a *app) (_ []string, err error) {
-			now := e
-			if clear(e.known); e.made { // the namespace may have other secrets by now
-				if now, err = a.namespaceFile(ctx, c, only); err != nil {
-					return nil, err
-				}
-			}
-			return a.environment(ctx, c, now, allow)
-		}
-		env, err := a.environment(cmd.Context(), c, e, allow)
-		if err != nil {
-			return withOutcome(err, notStarted)
-		}
-		if err := cmd.Context().Err(); err != nil {
-			return err
-		}
-		if i := slices.IndexFunc(env, func(v string) bool { return strings.HasPrefix(v, "PATH=") }); i >= 0 && slices.Contains(allow, "PATH") {
-			_ = os.Setenv("PATH", env[i][len("PATH="):]) // as env(1) does
-			if program, err = exec.LookPath(list[0]); err != nil {
-				return a.notRun(list[0], err)
-			}
-		}
-		if w.on {
-			return w.run(cmd.Context(), a, c, e, exec.Cmd{Path: program, Args: list, Env: env}, again)
-		}
-		if err = syscall.Exec(program, list, env); err == syscall.ENOENT && program != "" {
-			err = errors.New("is there, but not what runs it: look at its first line, like #!/bin/sh")
-		}
-		return a.notRun(list[0], err)
+		return withOutcome(r.run(cmd.Context(), a, c, list), notStarted)
 	})
 	f := cmd.Flags()
 	f.SetInterspersed(false) // what follows the program is the program's
-	f.StringArrayVar(&files, "env-file", nil, "take the variables from this file, its secret()s filled in")
-	f.StringSliceVar(&only, "only", nil, "pass the variables of these names alone")
-	f.StringSliceVar(&allow, "allow", nil, "also pass these names, which can make programs run other code, like PATH or NODE_OPTIONS")
-	f.BoolVar(&w.on, "watch", false, "stay as the parent, and restart the program when a secret changes")
-	f.StringVar(&w.signal, "signal", "", "send this signal, like HUP, instead of restarting; the program must fetch the new values itself")
-	f.DurationVar(&w.grace, "grace", 10*time.Second, "time between SIGTERM and SIGKILL in a restart")
+	f.StringArrayVar(&r.files, "env-file", nil, "take the variables from this file, its secret()s filled in")
+	f.StringSliceVar(&r.only, "only", nil, "pass the variables of these names alone")
+	f.StringSliceVar(&r.allow, "allow", nil, "also pass these names, which can make programs run other code, like PATH or NODE_OPTIONS")
+	f.BoolVar(&r.watch, "watch", false, "stay as the parent, and restart the program when a secret changes")
+	f.StringVar(&r.signal, "signal", "", "send this signal, like HUP, instead of restarting; secret files are renewed first, but variables stay")
+	f.DurationVar(&r.grace, "grace", 10*time.Second, "time between SIGTERM and SIGKILL in a restart")
+	f.DurationVar(&r.splay, "splay", 0, splayUsage)
+	f.StringVar(&r.tempDir, "temp-dir", "", "folder for secret files, which should be in memory (default $RUNTIME_DIRECTORY, $XDG_RUNTIME_DIR or /dev/shm)")
+	a.layersFlag(cmd)
 	a.consistencyFlag(cmd)
 	a.allowEmptyFlag(cmd)
 	return cmd
 }
 
+// runner is dsvctl run.
+type runner struct {
+	files, only, allow []string
+	tempDir            string
+	watch              bool
+	signal             string
+	grace, splay       time.Duration
+}
+
+// reload returns the signal of --signal, or 0.
+func (r *runner) reload() syscall.Signal {
+	return unix.SignalNum("SIG" + strings.TrimPrefix(strings.ToUpper(r.signal), "SIG"))
+}
+
+func (r *runner) checkFlags(a *app, cmd *cobra.Command) (err error) {
+	switch {
+	case slices.Contains(r.files, ""):
+		return usage("--env-file is empty: is a variable not set? Leave it out if nothing is meant")
+	case !r.watch && (cmd.Flags().Changed("signal") || cmd.Flags().Changed("grace")):
+		return usage("--signal and --grace need --watch")
+	case r.signal != "" && r.reload() == 0:
+		return usage("--signal is none: write it like HUP or USR1")
+	case len(r.files) > 1: // other programs read them all
+		return usage("--env-file takes one file: join them, in bash with --env-file <(awk 1 FIRST SECOND)")
+	}
+	r.only, err = trimNames("--only", r.only)
+	return cmp.Or(err, a.checkWatch(r.watch, r.splay))
+}
+
+func (r *runner) run(ctx context.Context, a *app, c *client.Client, argv []string) error {
+	if _, err := exec.LookPath(argv[0]); err != nil && !slices.Contains(r.allow, "PATH") { // No secret is read in vain.
+		return a.notRun(argv[0], err)
+	}
+	e, err := a.runFile(ctx, c, cmp.Or(r.files...), r.only)
+	if err != nil {
+		return err
+	}
+	var dir string
+	if slices.ContainsFunc(e.file.References(), func(ref dotenv.Ref) bool { return ref.AsFile }) {
+		var remove func()
+		if dir, remove, err = a.runDir(r.tempDir); err != nil {
+			return err
+		}
+		defer remove()
+	}
+	first, err := a.supply(ctx, c, e, r.allow, dir)
+	if err := cmp.Or(err, ctx.Err()); err != nil {
+		return err
+	}
+	program, err := lookPath(argv[0], first.env)
+	if err != nil {
+		return a.notRun(argv[0], err)
+	}
+	if !r.watch && dir == "" {
+		if err = syscall.Exec(program, argv, first.env); err == syscall.ENOENT {
+			err = errors.New("is there, but not what runs it: look at its first line, like #!/bin/sh")
+		}
+		return a.notRun(argv[0], err)
+	}
+	s := supervisor{app: a, program: exec.Cmd{Path: program, Args: argv}, supply: first, reload: r.reload(), grace: r.grace}
+	if r.watch {
+		var stop func()
+		if s.changes, stop, err = r.follower(c, e, first, dir).start(ctx, a, c, e.namespaces(e.file.References())); err != nil {
+			return err
+		}
+		defer stop()
+	}
+	return s.run(ctx)
+}
+
+// follower keeps the supply of e current.
+func (r *runner) follower(c *client.Client, e *envFile, first supply, dir string) *follower[supply] {
+	read := func(ctx context.Context, a *app) (_ supply, err error) {
+		now := e
+		if e.made { // The namespace may have other secrets by now.
+			if now, err = a.namespaceFile(ctx, c, r.only); err != nil {
+				return supply{}, err
+			}
+		}
+		next, err := a.supply(ctx, c, now, r.allow, dir)
+		if next.outgrows(first.env) {
+			err = usage("the new values are " + tooLarge)
+		}
+		return next, withOutcome(err, notRestarted)
+	}
+	return &follower[supply]{current: first, read: read, equal: supply.equal, splay: r.splay, stale: keepsValues}
+}
+
+// lookPath finds a program by the PATH that it will get, as env(1) does.
+func lookPath(name string, env []string) (string, error) {
+	ours := os.Getenv("PATH")
+	for _, v := range env {
+		if path, ok := strings.CutPrefix(v, "PATH="); ok && path != ours {
+			_ = os.Setenv("PATH", path)   // It has no NUL.
+			defer os.Setenv("PATH", ours) // A template may have ${PATH}, and be filled again.
+		}
+	}
+	return exec.LookPath(name)
+}
+
 // Outcomes of run for a file that is refused.
 const (
 	notStarted   = "the program was not started"
+	keepsValues  = "the program goes on with the values that it has"
 	notRestarted = "the program was not restarted"
 )
 
@@ -152,189 +212,10 @@ func (a *app) notRun(program string, err error) error {
 			err = errors.New("there is no such program: for a line of the shell, write -- sh -c 'LINE'")
 		}
 	case errors.Is(err, syscall.E2BIG):
-		err = errors.New("the values are too large for an environment, which takes 128 KiB each: pass some with --only, and write large ones to files")
+		err = errors.New("the values are " + tooLarge)
 	case errors.Is(err, syscall.ENOEXEC):
 		err = errors.New("is no program: does a script lack its first line, like #!/bin/sh?")
 	}
 	a.note("dsvctl: %s: %v", program, err)
 	return exitError(code)
-}
-
-// runFile reads the .env file, or makes one that names all secrets of the
-// namespace, and keeps the names of only, if there are any.
-func (a *app) runFile(ctx context.Context, c *client.Client, name string, only []string) (*envFile, error) {
-	if name == "" {
-		return a.namespaceFile(ctx, c, only)
-	}
-	e, err := a.readEnv(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	if len(only) > 0 {
-		faults := lists.Pick(only, func(n string) (dsv.Fault, bool) {
-			missing := !slices.ContainsFunc(e.file.Assignments(), func(x dotenv.Assignment) bool { return x.Name == n && !x.Alone })
-			return dsv.Fault{Name: n, Code: dsv.CodeInvalid, Detail: "has no value in " + name + ": check how the name is written"}, missing
-		})
-		if len(faults) > 0 {
-			return nil, dotenv.Refusal(name, faults)
-		}
-		e.file, e.only = e.file.Only(e.file.Needs(only)), only
-	}
-	if e.stores() {
-		return nil, e.encLeft()
-	}
-	return e, nil
-}
-
-func (e *envFile) encLeft() error {
-	return usage(e.name + " has enc() left: store it first with dsvctl env encrypt " + e.name + " --in-place")
-}
-
-// namespaceFile is a .env file with a secret() for each of names; none is all.
-func (a *app) namespaceFile(ctx context.Context, c *client.Client, only []string) (*envFile, error) {
-	ns, err := a.namespace()
-	if err != nil {
-		return nil, err
-	}
-	names := only
-	if len(names) == 0 {
-		all, err := a.names(ctx, c, ns.String(), false, dsv.ListOptions{})
-		if dsv.KindOf(err) == dsv.KindDenied {
-			a.note("a whole namespace takes the verb list; with --only or --env-file, read is enough")
-		}
-		if err != nil {
-			return nil, err
-		}
-		names = lists.Map(all, func(n dsv.Name) string { return n.Key })
-	}
-	var text strings.Builder
-	for _, n := range names {
-		if _, err := dsv.ParseKey(n); err != nil {
-			return nil, err
-		}
-		text.WriteString(n + "=secret(" + n + ")\n")
-	}
-	e, err := a.parseEnv(ns.String(), []byte(text.String()))
-	if err != nil {
-		return nil, err
-	}
-	e.made, e.ns, e.only = true, ns, only
-	return e, nil
-}
-
-// environment returns the program's environment: ours without DSV_*, and the variables of e.
-func (a *app) environment(ctx context.Context, c *client.Client, e *envFile, allow []string) ([]string, error) {
-	if e.made && len(e.file.References()) == 0 {
-		return nil, &dsv.Error{Kind: dsv.KindNotFound, Code: dsv.CodeNotFound, Detail: "there is no secret in " + e.ns.String() + ": check the namespace"}
-	}
-	if faults := loaderFaults(e, allow); len(faults) > 0 {
-		return nil, e.refuse(faults)
-	}
-	if _, err := a.resolve(ctx, c, e, dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerValues}); err != nil {
-		return nil, err
-	}
-	file := e.file.WithVariables(e.lookup, func(name string) (string, bool) {
-		value, ok := os.LookupEnv(name)
-		return value, ok && !strings.HasPrefix(name, "DSV_")
-	})
-	if e.only != nil {
-		file = file.Only(e.only)
-	}
-	variables, faults := file.Variables()
-	if faults = append(faults, file.Unfilled()...); len(faults) > 0 {
-		return nil, e.refuse(faults)
-	}
-	plain, _ := dotenv.ParseDialect("json") // in which nothing is filled in either
-	a.tellLines("note", file.TwoWays(plain))
-	a.tellLines("WARNING", file.Glued())
-	a.tellReplaced(e, variables)
-	if names := spoiltByNext(e.name, variables); len(names) > 0 {
-		a.note("WARNING: Next.js reads %s too, and then puts something else in the place of the $ in %s: give the file a name that it does not read, like .env.dsv", e.name, strings.Join(names, ", "))
-	}
-	env := slices.DeleteFunc(os.Environ(), func(s string) bool {
-		name, _, _ := strings.Cut(s, "=")
-		return strings.HasPrefix(name, "DSV_") || slices.ContainsFunc(variables, func(v dotenv.Variable) bool { return v.Name == name })
-	})
-	return append(env, lists.Map(variables, func(v dotenv.Variable) string { return v.Name + "=" + string(v.Value.Reveal()) })...), nil
-}
-
-// tellReplaced names the variables that the program would else get from elsewhere, with another value: from
-// the environment, or from a file like .env.test, which frameworks let the environment override.
-func (a *app) tellReplaced(e *envFile, variables []dotenv.Variable) {
-	tell := func(where, todo string, get func(string) (string, bool)) {
-		names := lists.Pick(variables, func(v dotenv.Variable) (string, bool) {
-			old, ok := get(v.Name)
-			return v.Name, ok && old != string(v.Value.Reveal())
-		})
-		if len(names) > 0 {
-			a.note("note: the program gets %s from %s, not from %s%s", strings.Join(names, ", "), e.name, where, todo)
-		}
-	}
-	tell("the environment", "", os.LookupEnv)
-	others, _ := filepath.Glob(".env.*") // fails for a bad pattern only
-	for _, name := range others {
-		if f := peek(name); f != nil && readByNext.MatchString(name) && !sameFile(name, e.name) {
-			plain := f.PlainValues()
-			tell(name, ". To let that file decide, pass the secrets alone, with --only", func(n string) (string, bool) {
-				v, ok := plain[n]
-				return string(v), ok
-			})
-		}
-	}
-}
-
-// peekText reads a .env file beside the one at work. It returns nil for a pipe, or if it cannot.
-func peekText(name string) (text []byte) {
-	if st, err := os.Stat(name); err == nil && st.Mode().IsRegular() && st.Size() <= maxEnvFile {
-		text, _ = textfile.Read(name)
-	}
-	return text
-}
-
-// peek parses such a file. It returns nil if that has a fault.
-func peek(name string) *dotenv.File {
-	f, _ := dotenv.Parse(peekText(name))
-	return f
-}
-
-// readByNext are the files that Next.js and other frameworks look for. For each name in them Next.js fills variables
-// in the value that the environment has.
-var (
-	readByNext = regexp.MustCompile(`^\.env(\.(development|production|test))?(\.local)?$`)
-	nextFills  = regexp.MustCompile(`\$\{?\w|\\\$`)
-)
-
-// spoiltByNext lists the variables that Next.js changes, if it is there beside the file.
-func spoiltByNext(file string, variables []dotenv.Variable) []string {
-	if _, err := os.Stat(filepath.Join(filepath.Dir(file), "node_modules/@next/env")); err != nil || !readByNext.MatchString(filepath.Base(file)) {
-		return nil
-	}
-	return lists.Pick(variables, func(v dotenv.Variable) (string, bool) { return v.Name, nextFills.Match(v.Value.Reveal()) })
-}
-
-// loaders are the names that make a program, a shell or a language load or run code
-// of another's choice. Whoever may write a secret must not get a shell by that, nor, by DSV_ADDR, a token.
-const loaders = ` PATH GCONV_PATH GLIBC_TUNABLES LOCPATH OPENSSL_CONF OPENSSL_MODULES OPENSSL_ENGINES
- BASH_ENV SHELLOPTS BASHOPTS PROMPT_COMMAND PS4 ZDOTDIR FPATH
- NODE_OPTIONS NODE_PATH NODE_REPL_EXTERNAL_MODULE PYTHONPATH PYTHONHOME PYTHONSTARTUP PYTHONINSPECT PYTHONBREAKPOINT PYTHONWARNINGS
- PERL5OPT PERL5LIB PERLLIB PERL5DB RUBYOPT RUBYLIB GEM_PATH GEM_HOME BUNDLE_GEMFILE PHPRC PHP_INI_SCAN_DIR LUA_PATH LUA_CPATH
- JAVA_TOOL_OPTIONS _JAVA_OPTIONS JDK_JAVA_OPTIONS JAVA_OPTS CLASSPATH MAVEN_OPTS GRADLE_OPTS DOTNET_STARTUP_HOOKS DOTNET_ADDITIONAL_DEPS
- R_PROFILE R_PROFILE_USER R_ENVIRON ERL_FLAGS ERL_AFLAGS ERL_ZFLAGS GOFLAGS RUSTC_WRAPPER MAKEFLAGS
- GIT_SSH GIT_SSH_COMMAND GIT_EXEC_PATH GIT_EXTERNAL_DIFF GIT_PROXY_COMMAND GIT_TEMPLATE_DIR GTK_MODULES QT_PLUGIN_PATH
- PAGER MANPAGER GIT_PAGER PSQL_PAGER EDITOR VISUAL GIT_EDITOR GIT_SEQUENCE_EDITOR PSQL_EDITOR BROWSER LESS LESSOPEN LESSCLOSE
- GIT_ASKPASS SSH_ASKPASS SUDO_ASKPASS RSYNC_RSH SVN_SSH TAR_OPTIONS GNUMAKEFLAGS MAKEFILES HOME XDG_CONFIG_HOME PYTHONUSERBASE
- CC CXX SHELL BUN_OPTIONS YARN_YARN_PATH PYTEST_ADDOPTS PYTEST_PLUGINS PYTHONPLATLIBDIR GUNICORN_CMD_ARGS CATALINA_OPTS `
-
-func loader(name string) bool {
-	prefixes := []string{"DSV_", "LD_", "DYLD_", "BASH_FUNC_", "LUA_INIT", "CORECLR_", "COR_", "GIT_CONFIG", "NPM_CONFIG_"}
-	return slices.Contains(strings.Fields(loaders), name) ||
-		slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(strings.ToUpper(name), p) })
-}
-
-// loaderFaults lists the names of e that are passed only where allow names them.
-func loaderFaults(e *envFile, allow []string) []dsv.Fault {
-	return lists.Pick(e.file.Assignments(), func(x dotenv.Assignment) (dsv.Fault, bool) {
-		refused := !x.Alone && loader(x.Name) && !slices.Contains(allow, x.Name) && (e.only == nil || slices.Contains(e.only, x.Name))
-		return dsv.Fault{Line: x.Line, Name: x.Name, Code: dsv.CodeInvalid, Detail: "can make programs run other code, or give away their token: if it is meant, give --allow " + x.Name}, refused
-	})
 }

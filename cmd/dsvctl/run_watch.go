@@ -1,102 +1,145 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"os"
 	"os/exec"
 	"os/signal"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
-	"golang.org/x/term"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/client"
 )
 
-// watcher is run --watch.
-type watcher struct {
-	on     bool
-	signal string
-	grace  time.Duration
+const splayUsage = "with --watch: act on a change after a random part of this time, so that instances take turns"
+
+// checkWatch refuses flags that do not go with --watch, or that need it.
+func (a *app) checkWatch(watch bool, splay time.Duration) error {
+	switch {
+	case splay < 0, splay > 0 && !watch:
+		return usage("--splay takes a time like 30s, and needs --watch")
+	case watch && a.how == dsv.Local:
+		return usage("--watch could miss a change with --consistency local")
+	}
+	return nil
 }
 
-// run runs the program until it ends by itself or by a signal that was passed on. read returns its present environment.
-func (w *watcher) run(ctx context.Context, a *app, c *client.Client, e *envFile, program exec.Cmd, read func(context.Context, *app) ([]string, error)) error {
-	tell := unix.SignalNum("SIG" + strings.TrimPrefix(strings.ToUpper(w.signal), "SIG"))
-	if w.signal != "" && tell == 0 {
-		return usage("--signal is none: write it like HUP or USR1")
-	}
-	envs, err := a.follow(ctx, c, e, program.Env, read)
-	if err != nil {
-		return err
-	}
-	signals := make(chan os.Signal, 16)
-	for _, s := range []os.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGUSR1, unix.SIGUSR2, unix.SIGWINCH, unix.SIGALRM} {
-		if !signal.Ignored(s) {
-			signal.Notify(signals, s)
+// supervisor is dsvctl as the parent of a program: under --watch, or while the program has secret files.
+type supervisor struct {
+	*app
+	program exec.Cmd
+	supply  supply
+	changes <-chan supply  // nil without --watch
+	reload  syscall.Signal // that the program gets after a change; 0 restarts it
+	grace   time.Duration
+
+	signals chan os.Signal
+	tty     sharedTerminal
+}
+
+// run runs the program until it ends by itself or by a signal that was passed on.
+func (s *supervisor) run(ctx context.Context) error {
+	s.signals = make(chan os.Signal, 16)
+	for _, sig := range []os.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGUSR1, unix.SIGUSR2, unix.SIGWINCH, unix.SIGALRM} {
+		if !signal.Ignored(sig) {
+			signal.Notify(s.signals, sig)
 		}
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	tty, _ := os.Open("/dev/tty") // there may be none
-	mode, _ := term.GetState(int(tty.Fd()))
-	program.Stdin, program.Stdout, program.Stderr, program.SysProcAttr = a.stdin, a.stdout, a.stderr, asParent()
+	s.waiting.end()
+	s.tty = openSharedTerminal()
+	s.program.Stdin, s.program.Stdout, s.program.Stderr = s.stdin, s.stdout, s.stderr
+	s.program.SysProcAttr = asParent()
 	for {
-		child, ended := program, make(chan error, 1)
+		if err := writeFiles(s.supply.files); err != nil {
+			return err
+		}
+		child := s.program
+		child.Env = s.supply.env
 		if err := child.Start(); err != nil {
-			return a.notRun(program.Args[0], err)
+			return s.notRun(child.Args[0], err)
 		}
-		go func() { ended <- child.Wait() }()
-		var ending []int                  // during a restart: the program, and what it has started
-		var kill, resume <-chan time.Time // of a restart; of the pause after a signal
-		changes, restart := envs, false
-		for running := true; running; {
-			select {
-			case s := <-signals:
-				typed := s == unix.SIGINT || s == unix.SIGQUIT
-				if typed || s == unix.SIGTERM { // a program that is ending must not be started again
-					if changes, restart, resume = nil, false, nil; typed {
-						resume = time.After(w.grace)
-					}
-				}
-				if front, _ := unix.IoctlGetInt(int(tty.Fd()), unix.TIOCGPGRP); front != unix.Getpgrp() || !typed { // else the terminal has sent it to both
-					_ = child.Process.Signal(s)
-				}
-			case <-resume:
-				changes = envs
-			case program.Env = <-changes:
-				if tell != 0 {
-					a.note("dsvctl: a secret has changed; the program gets %s", unix.SignalName(tell))
-					_ = child.Process.Signal(tell)
-				} else if !restart {
-					a.note("dsvctl: a secret has changed; the program is restarted")
-					send([]int{child.Process.Pid}, unix.SIGSTOP) // else it could start something after we have looked
-					ending, restart, kill = send(send(family(child.Process.Pid), unix.SIGTERM), unix.SIGCONT), true, time.After(w.grace)
-				}
-			case <-kill:
-				send(append(ending, family(child.Process.Pid)...), unix.SIGKILL)
-			case <-ended:
-				running = false
-			}
+		ending, restart := s.attend(&child)
+		if len(ending) > 0 {
+			s.awaitEnd(ending)
+			s.tty.reclaim(ending)
 		}
-		for end := time.Now().Add(w.grace); len(ending) > 0 && time.Now().Before(end); ending = send(ending, 0) { // they may hold a port
-			time.Sleep(20 * time.Millisecond)
-		}
-		send(ending, unix.SIGKILL)
-		if status := child.ProcessState.Sys().(syscall.WaitStatus); !restart && status.Signaled() {
+		switch status := child.ProcessState.Sys().(syscall.WaitStatus); {
+		case restart:
+		case status.Signaled():
 			return exitError(128 + int(status.Signal()))
-		} else if !restart {
+		default:
 			return exitError(status.ExitStatus())
-		} else if front, _ := unix.IoctlGetInt(int(tty.Fd()), unix.TIOCGPGRP); front == unix.Getpgrp() {
-			_ = term.Restore(int(tty.Fd()), mode) // the program had no time for it
 		}
 	}
+}
+
+// attend passes signals and changes on until the child has ended. It returns the processes that a restart has told to end.
+func (s *supervisor) attend(child *exec.Cmd) (ending []int, restart bool) {
+	ended := make(chan error, 1)
+	go func() { ended <- child.Wait() }()
+	var kill, resume <-chan time.Time // of a restart; of the pause after a signal
+	for changes := s.changes; ; {
+		select {
+		case sig := <-s.signals:
+			typed := sig == unix.SIGINT || sig == unix.SIGQUIT
+			if typed || sig == unix.SIGTERM { // A program that is ending must not be started again.
+				changes, restart, resume = nil, false, nil
+			}
+			if typed {
+				resume = time.After(s.grace)
+			}
+			if !typed || !s.tty.isOurs() { // Otherwise the terminal has sent it to both.
+				_ = child.Process.Signal(sig)
+			}
+		case <-resume:
+			changes = s.changes
+		case s.supply = <-changes:
+			if s.reload != 0 {
+				s.tell(child.Process)
+			} else if !restart {
+				s.note("dsvctl: a secret has changed; the program is restarted")
+				ending = terminate(child.Process.Pid)
+				restart, kill = true, time.After(s.grace)
+			}
+		case <-kill:
+			send(append(family(child.Process.Pid), ending...), unix.SIGKILL)
+		case <-ended:
+			return ending, restart
+		}
+	}
+}
+
+// tell renews the program's files, and sends it the signal of --signal.
+func (s *supervisor) tell(program *os.Process) {
+	if err := writeFiles(s.supply.files); err != nil {
+		s.note("dsvctl: %s: %v", keepsValues, err)
+		return
+	}
+	s.note("dsvctl: a secret has changed; the program gets %s", unix.SignalName(s.reload))
+	_ = program.Signal(s.reload)
+}
+
+// terminate sends SIGTERM to a process and its descendants, and returns them.
+func terminate(pid int) []int {
+	send([]int{pid}, unix.SIGSTOP) // Otherwise it could start something after we have looked.
+	all := family(pid)
+	send(all, unix.SIGTERM)
+	send(all, unix.SIGCONT)
+	return all
+}
+
+// awaitEnd waits for processes, which may hold a port, and kills those that outlast --grace.
+func (s *supervisor) awaitEnd(pids []int) {
+	for end := time.Now().Add(s.grace); len(pids) > 0 && time.Now().Before(end); pids = send(pids, 0) {
+		time.Sleep(20 * time.Millisecond)
+	}
+	send(pids, unix.SIGKILL)
 }
 
 // family returns a process and all its descendants.
@@ -115,74 +158,5 @@ func family(pid int) []int {
 // send sends a signal to those processes that still run, and returns them.
 func send(pids []int, s syscall.Signal) []int {
 	running := parents()
-	return slices.DeleteFunc(pids, func(pid int) bool { _, runs := running[pid]; return !runs || unix.Kill(pid, s) != nil })
-}
-
-// follow sends each environment that differs from the one before, as long as the process runs.
-func (a *app) follow(ctx context.Context, c *client.Client, e *envFile, env []string, read func(context.Context, *app) ([]string, error)) (<-chan []string, error) {
-	spaces := map[dsv.Namespace]bool{}
-	for _, r := range e.file.References() {
-		spaces[cmp.Or(r.NS, e.ns)] = true
-	}
-	due, envs := make(chan error, 1), make(chan []string)
-	due <- nil // something may have changed since it was read
-	for ns := range spaces {
-		got, err := c.Changes(ctx, ns, "", nil)
-		if dsv.KindOf(err) == dsv.KindDenied {
-			a.note("--watch takes the verb watch")
-		}
-		if err != nil {
-			return nil, err
-		}
-		go func() {
-			for from := &got.Position; ; {
-				got, err := c.Changes(context.Background(), ns, "", from)
-				if err != nil || from == nil || len(got.Changes) > 0 {
-					due <- err
-				}
-				if from = &got.Position; err != nil {
-					from = nil
-					time.Sleep(time.Second)
-				}
-			}
-		}()
-	}
-	go func() {
-		var notes strings.Builder
-		most := max(1<<20, len(strings.Join(env, ""))+1<<16) // bytes; Linux takes 2 MiB
-		quiet, failed, told := *a, "", ""
-		quiet.stderr = &notes
-		for retry := time.Tick(5 * time.Second); ; {
-			var err error
-			select {
-			case err = <-due:
-			case <-retry:
-				if failed == "" {
-					continue
-				}
-			}
-			now := env
-			if err == nil || dsv.KindOf(err) == dsv.KindGone {
-				notes.Reset()
-				now, err = read(context.Background(), &quiet)
-			}
-			if len(strings.Join(now, "")) > most || slices.ContainsFunc(now, func(v string) bool { return len(v) >= 128<<10 && !slices.Contains(env, v) }) {
-				err = usage("the new values are too large for an environment")
-			}
-			for note := range strings.Lines(notes.String()) {
-				if !strings.Contains(told, note) && !slices.Equal(now, env) { // the others were given at the start
-					a.note("%s", strings.TrimSpace(note))
-				}
-			}
-			if told = notes.String(); err != nil && failed != string(dsv.CodeOf(err)) {
-				a.note("dsvctl: the program goes on with the values that it has:")
-				a.report(context.Background(), withOutcome(err, notRestarted))
-			}
-			if failed = string(dsv.CodeOf(err)); err == nil && !slices.Equal(now, env) {
-				env = now
-				envs <- now
-			}
-		}
-	}()
-	return envs, nil
+	return slices.DeleteFunc(slices.Clone(pids), func(pid int) bool { _, runs := running[pid]; return !runs || unix.Kill(pid, s) != nil })
 }

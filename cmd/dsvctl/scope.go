@@ -3,8 +3,12 @@ package main
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
@@ -26,11 +30,37 @@ type scope struct {
 
 // newScope returns the scope that the flags give to a template.
 func (a *app) newScope(name string, refs []dotenv.Ref) (s scope, err error) {
-	s = scope{name: name, at: a.at.Time, known: map[string]dsv.Secret{}}
+	s = scope{name: name, fallbacks: a.fallbacks, at: a.at.Time, known: map[string]dsv.Secret{}}
 	if slices.ContainsFunc(refs, func(r dotenv.Ref) bool { return r.NS.IsZero() }) {
 		s.ns, err = a.namespace()
 	}
 	return s, err
+}
+
+// layersFlag lets a command take several namespaces. The last is the command's own, and the others are fallbacks.
+func (a *app) layersFlag(cmd *cobra.Command) {
+	given := cmd.Flags().StringArrayP("namespace", "n", nil, "namespace; repeat or separate with commas for more, later ones winning (DSV_NAMESPACE)")
+	_ = cmd.RegisterFlagCompletionFunc("namespace", a.completeNamespaces) // The flag exists.
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if cmd.Flags().Changed("namespace") {
+			a.set.Namespace = strings.Join(*given, ",")
+		} else if a.set.Namespace == "" {
+			return nil
+		}
+		names := lists.Map(strings.Split(a.set.Namespace, ","), strings.TrimSpace)
+		if slices.Contains(names, "") {
+			return usage("--namespace is empty: is a variable not set? Leave it out if nothing is meant")
+		}
+		a.set.Namespace = names[len(names)-1]
+		for _, name := range names[:len(names)-1] {
+			ns, err := dsv.ParseNamespace(name)
+			if err != nil {
+				return err
+			}
+			a.fallbacks = append(a.fallbacks, ns)
+		}
+		return nil
+	}
 }
 
 // layers returns the namespaces of references that name none. Later ones win.
@@ -63,6 +93,9 @@ func (a *app) findHomes(ctx context.Context, c *client.Client, s *scope, refs []
 				s.homes[r.Key] = ns
 			}
 		}
+		if len(missing) == len(sought) && !s.made { // It may be misspelt.
+			a.note("note: no secret of %s comes from %s", s.name, ns)
+		}
 		sought = missing
 	}
 	return nil
@@ -79,6 +112,27 @@ func (s *scope) placed(r dotenv.Ref) dotenv.Ref {
 // lookup finds the value of a reference.
 func (s *scope) lookup(r dotenv.Ref) (dsv.Secret, bool) {
 	return dotenv.Lookup(s.ns, s.at, s.known)(s.placed(r))
+}
+
+// namespaces lists where a change can matter to refs.
+func (s *scope) namespaces(refs []dotenv.Ref) []dsv.Namespace {
+	spaces := map[dsv.Namespace]bool{}
+	for _, r := range refs {
+		spaces[r.NS] = true
+	}
+	for _, ns := range s.layers() {
+		spaces[ns] = spaces[ns] || spaces[dsv.Namespace{}]
+	}
+	maps.DeleteFunc(spaces, func(ns dsv.Namespace, used bool) bool { return ns.IsZero() || !used })
+	return slices.Collect(maps.Keys(spaces))
+}
+
+// forget wipes what was read.
+func (s *scope) forget() {
+	for _, value := range s.known {
+		value.Wipe()
+	}
+	clear(s.known)
 }
 
 // lacksField reports whether the secret of r was read, and does not have the field of r.

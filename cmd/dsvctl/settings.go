@@ -18,6 +18,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // options can be given as global flags, or in the configuration file, $XDG_CONFIG_HOME/dsv/config.yaml.
@@ -133,7 +134,7 @@ func (a *app) configFile() string {
 // readSettings reads the file. A missing file, or no path, gives empty settings.
 func readSettings(path string) (options, error) {
 	var s options
-	b, err := os.ReadFile(path)
+	b, err := textfile.Read(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return s, err
 	}
@@ -156,9 +157,12 @@ func (a *app) client() (*client.Client, error) {
 		Timeout: s.Timeout, Once: s.once, UserAgent: "dsvctl/" + version(),
 	}
 	a.warnIfReadable(s.TokenFile)
-	if terminal(a.stderr) {
+	if a.tellsOfWaiting() {
 		var told sync.Once
-		cfg.Waiting = func(err error) { told.Do(func() { a.note("%v\ntrying again; Ctrl-C ends it", err) }) }
+		cfg.Waiting = func(err error) {
+			a.waiting.end()
+			told.Do(func() { a.note("%v\ntrying again; Ctrl-C ends it", err) })
+		}
 	}
 	return client.New(cfg)
 }

@@ -1,6 +1,10 @@
 package main
 
-import "golang.org/x/sys/unix"
+import (
+	"os/signal"
+
+	"golang.org/x/sys/unix"
+)
 
 // The requests that read a terminal's state, set it, and set it after dropping
 // what was typed and not read.
@@ -28,3 +32,10 @@ func parents() map[int]int {
 
 // asParent can do nothing here.
 func asParent() *unix.SysProcAttr { return nil }
+
+// withoutSIGTTOU lets do change the terminal from the background, for which the process would be stopped.
+func withoutSIGTTOU(do func()) {
+	signal.Ignore(unix.SIGTTOU)
+	defer signal.Reset(unix.SIGTTOU)
+	do()
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 
 	"golang.org/x/sys/unix"
 )
@@ -57,4 +58,17 @@ func parents() map[int]int {
 func asParent() *unix.SysProcAttr {
 	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) // it fails for other values only
 	return &unix.SysProcAttr{Pdeathsig: unix.SIGTERM}
+}
+
+// withoutSIGTTOU lets do change the terminal from the background, for which the process would be stopped.
+// It blocks the signal in one thread: if it were ignored, children would inherit that.
+func withoutSIGTTOU(do func()) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	var blocked, before unix.Sigset_t
+	blocked.Val[0] = 1 << (unix.SIGTTOU - 1)
+	if unix.PthreadSigmask(unix.SIG_BLOCK, &blocked, &before) == nil {
+		do()
+		_ = unix.PthreadSigmask(unix.SIG_SETMASK, &before, nil)
+	}
 }

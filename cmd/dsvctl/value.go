@@ -161,6 +161,8 @@ func isUTF16(b []byte) bool {
 // await runs read, which waits for a file or a person. Where ctx ends first, it
 // leaves read behind and returns exitInterrupted.
 func await[T any](ctx context.Context, read func() (T, error)) (T, error) {
+	resume := pauseWaitNotice(ctx)
+	defer resume()
 	var value T
 	done := make(chan error, 1)
 	go func() {

@@ -1,0 +1,134 @@
+package main
+
+import (
+	"context"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/sleep"
+)
+
+// retryEvery is how often --watch repeats what has failed.
+const retryEvery = 5 * time.Second
+
+// follower keeps something current that is made of secrets: a program's environment, or a rendered file.
+type follower[T any] struct {
+	current T
+	read    func(context.Context, *app) (T, error)
+	equal   func(a, b T) bool
+	splay   time.Duration // a change is passed on after a random part of this time
+	stale   string        // what it means for the user that read fails
+
+	notes  string // of the last read, so that none is repeated
+	failed error  // of the last read
+}
+
+// start watches the namespaces, and sends each result of read that differs from the one before. It goes on until
+// stop is called, also after ctx has ended: a program may outlive Ctrl-C.
+func (f *follower[T]) start(ctx context.Context, a *app, c *client.Client, spaces []dsv.Namespace) (_ <-chan T, stop func(), _ error) {
+	positions := map[dsv.Namespace]*dsv.Position{}
+	for _, ns := range spaces {
+		got, err := c.Changes(ctx, ns, "", nil)
+		if dsv.KindOf(err) == dsv.KindDenied {
+			a.note("--watch takes the verb watch")
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		positions[ns] = &got.Position
+	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	due := make(chan error, 1)
+	due <- nil // Something may have changed since it was read.
+	changes := make(chan T)
+	var running sync.WaitGroup
+	for ns, from := range positions {
+		running.Go(func() { watchNamespace(ctx, c, ns, from, due) })
+	}
+	running.Go(func() { f.follow(ctx, a, due, changes) })
+	return changes, func() {
+		cancel()
+		running.Wait()
+	}, nil
+}
+
+// watchNamespace sends nil whenever the namespace may have changed, and each error of the watch.
+func watchNamespace(ctx context.Context, c *client.Client, ns dsv.Namespace, from *dsv.Position, due chan<- error) {
+	for ctx.Err() == nil {
+		got, err := c.Changes(ctx, ns, "", from)
+		if err != nil || from == nil || len(got.Changes) > 0 {
+			deliver(ctx, due, err)
+		}
+		from = &got.Position
+		if err != nil {
+			from = nil
+			sleep.For(ctx, time.Second)
+		}
+	}
+}
+
+func deliver[T any](ctx context.Context, to chan<- T, v T) {
+	select {
+	case to <- v:
+	case <-ctx.Done():
+	}
+}
+
+func (f *follower[T]) follow(ctx context.Context, a *app, due <-chan error, changes chan<- T) {
+	for retry := time.Tick(retryEvery); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-retry:
+			if f.failed == nil {
+				continue
+			}
+		case err := <-due:
+			if err != nil && dsv.KindOf(err) != dsv.KindGone {
+				f.setFailed(ctx, a, err)
+				continue
+			}
+		}
+		next, changed := f.reread(ctx, a)
+		if changed && f.splay > 0 {
+			delay := rand.N(f.splay)
+			a.note("dsvctl: a secret has changed; waiting %s (--splay)", delay.Round(100*time.Millisecond))
+			sleep.For(ctx, delay)
+			next, changed = f.reread(ctx, a) // Later changes come along, and a rollback makes it needless.
+		}
+		if changed {
+			f.current = next
+			deliver(ctx, changes, next)
+		}
+	}
+}
+
+// reread shows only the notes that come with a change, and that are new.
+func (f *follower[T]) reread(ctx context.Context, a *app) (_ T, changed bool) {
+	var notes strings.Builder
+	quiet := *a
+	quiet.stderr = &notes
+	next, err := f.read(ctx, &quiet)
+	changed = err == nil && !f.equal(next, f.current)
+	for note := range strings.Lines(notes.String()) {
+		if changed && !strings.Contains(f.notes, note) {
+			a.note("%s", strings.TrimSpace(note))
+		}
+	}
+	f.notes = notes.String()
+	f.setFailed(ctx, a, err)
+	return next, changed
+}
+
+// setFailed reports a failure, unless the one before was of the same kind.
+func (f *follower[T]) setFailed(ctx context.Context, a *app, err error) {
+	if err != nil && ctx.Err() == nil && dsv.CodeOf(err) != dsv.CodeOf(f.failed) {
+		a.note("dsvctl: %s:", f.stale)
+		a.report(ctx, err)
+	}
+	f.failed = err
+}

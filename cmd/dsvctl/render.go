@@ -1,0 +1,188 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"os/exec"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/render"
+	"github.com/dsvault/dsv/internal/textfile"
+)
+
+func renderCommand(a *app) *cobra.Command {
+	var r renderer
+	cmd := a.remote(&cobra.Command{
+		Use: "render TEMPLATE|-", Short: "Fill secrets into any text, such as a configuration file", Args: args(1, 1),
+		Long: `Replace each secret(NAME) of a text by its value, and write the result to
+standard output or atomically to --out FILE. The secrets of a namespace come
+from one snapshot. After an error nothing is written. For a .env file, use
+dsvctl env render.
+
+A value that could break out of its place is refused. A filter quotes it:
+  secret(NAME | json)       a JSON string, with its quotes
+  secret(NAME | yaml)       a YAML string, with its quotes
+  secret(NAME | sh)         one word of a shell, with its quotes
+  secret(NAME | xml)        the text of an element or attribute
+  secret(NAME | urlencode)  a part of a URL
+  secret(NAME | b64)        base64
+  secret(NAME | raw)        unchecked and as it is, like a certificate
+
+Write secret\( for the text "secret(" itself.
+
+With --watch, dsvctl keeps the file current until it is stopped, and the token
+needs the verb watch. While secrets cannot be read, the file stays as it is. A
+command of --exec that fails is repeated every 5 seconds.`,
+		Example: `  dsvctl render -n team-a/app config.yaml.dsv --out config.yaml
+  dsvctl render nginx.conf.dsv --out nginx.conf --watch --exec 'nginx -s reload'`,
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		if err := r.checkFlags(a, list[0]); err != nil {
+			return err
+		}
+		if err := r.load(cmd.Context(), a, list[0]); err != nil {
+			return err
+		}
+		return r.run(cmd.Context(), a, c)
+	})
+	f := cmd.Flags()
+	f.StringVar(&r.out.name, "out", "", "write to this file and not to standard output")
+	f.StringVar(&r.out.mode, "mode", "", "mode of that file, like 640 (0600 for a new one)")
+	f.BoolVar(&r.watch, "watch", false, "stay, and write the file again when a secret changes")
+	f.StringVar(&r.command, "exec", "", "run this line of the shell after the file is written")
+	f.DurationVar(&r.splay, "splay", 0, splayUsage)
+	a.atFlag(cmd, "fill in the values of that time")
+	a.consistencyFlag(cmd)
+	a.layersFlag(cmd)
+	return cmd
+}
+
+// renderer is dsvctl render.
+type renderer struct {
+	out     outFlags
+	watch   bool
+	command string
+	splay   time.Duration
+
+	template *render.Template
+	scope    scope
+}
+
+func (r *renderer) checkFlags(a *app, template string) error {
+	switch {
+	case a.flags.Output != "":
+		return usage("-o has no meaning here: --out FILE writes a file")
+	case r.out.name == "" && (r.watch || r.command != ""):
+		return usage("--watch and --exec need --out FILE")
+	case r.watch && !a.at.IsZero():
+		return usage("the values of --at never change: leave out --watch")
+	}
+	if err := a.checkWatch(r.watch, r.splay); err != nil {
+		return err
+	}
+	return r.out.check(template, "")
+}
+
+func (r *renderer) load(ctx context.Context, a *app, name string) error {
+	a.allowEmpty = true // That it has no secret() is the better error.
+	text, err := a.inputText(ctx, name, "a template", maxEnvFile)
+	if err != nil {
+		return err
+	}
+	template, faults := render.Parse(textfile.Decode(text.Reveal()), name, r.out.name)
+	if len(faults) > 0 {
+		return dotenv.Refusal(name, faults)
+	}
+	if len(template.References()) == 0 { // It may be the rendered file, and --out the template.
+		return usage(inputName(name) + " has no secret(NAME), so it is no template; nothing was written")
+	}
+	a.tellLines("WARNING", template.Glued())
+	r.template = template
+	r.scope, err = a.newScope(name, template.References())
+	return err
+}
+
+// fill reads the secrets, and returns the text with their values.
+func (r *renderer) fill(ctx context.Context, a *app, c *client.Client) ([]byte, error) {
+	defer r.scope.forget()
+	_, err := a.fetch(ctx, c, &r.scope, r.template.References(), dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerValues})
+	if err != nil {
+		return nil, err
+	}
+	text, faults := r.template.Render(r.scope.lookup)
+	if len(faults) > 0 {
+		return nil, r.scope.refuse(faults)
+	}
+	return text, nil
+}
+
+func (r *renderer) run(ctx context.Context, a *app, c *client.Client) error {
+	text, err := r.fill(ctx, a, c)
+	if err != nil {
+		return err
+	}
+	var changes <-chan []byte
+	if r.watch {
+		f := follower[[]byte]{
+			current: text, equal: bytes.Equal, splay: r.splay, stale: r.out.name + " keeps the values that it has",
+			read: func(ctx context.Context, a *app) ([]byte, error) { return r.fill(ctx, a, c) },
+		}
+		var stop func()
+		if changes, stop, err = f.start(ctx, a, c, r.scope.namespaces(r.template.References())); err != nil {
+			return err
+		}
+		defer stop()
+	}
+	if err := a.writeOut(ctx, &r.out, text); err != nil {
+		return err
+	}
+	a.waiting.end()
+	if !r.watch {
+		return r.notify(ctx, a)
+	}
+	a.note("dsvctl: %s is written; watching for changes", r.out.name)
+	r.keepCurrent(ctx, a, text, changes)
+	return nil
+}
+
+// keepCurrent runs the command for the text that is written, and then publishes each change until ctx ends.
+func (r *renderer) keepCurrent(ctx context.Context, a *app, text []byte, changes <-chan []byte) {
+	err := r.notify(ctx, a)
+	for {
+		var retry <-chan time.Time
+		if err != nil && ctx.Err() == nil {
+			a.note("dsvctl: %v; trying again in %s", err, retryEvery)
+			retry = time.After(retryEvery)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-retry:
+		case text = <-changes:
+			a.note("dsvctl: a secret has changed; writing %s", r.out.name)
+		}
+		if err = a.writeOut(ctx, &r.out, text); err == nil {
+			err = r.notify(ctx, a)
+		}
+	}
+}
+
+// notify runs the command of --exec, which gets neither the token nor standard input.
+func (r *renderer) notify(ctx context.Context, a *app) error {
+	if r.command == "" {
+		return nil
+	}
+	shell := exec.CommandContext(ctx, "sh", "-c", r.command)
+	shell.Env = withoutOurs(os.Environ())
+	shell.Stdout, shell.Stderr = a.stdout, a.stderr
+	shell.SysProcAttr = asParent()
+	if err := shell.Run(); err != nil {
+		return usage(r.out.name + " is written, but the command of --exec has failed: " + err.Error())
+	}
+	return nil
+}

@@ -1,0 +1,171 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/term"
+)
+
+const (
+	columnGap     = 2
+	standardWidth = 80
+	wrappedWidth  = 16 // below which no column is wrapped
+)
+
+// width returns the columns of the terminal, or of COLUMNS. It is 0 for a pipe or a file, in which a row
+// stays one line for grep and awk.
+func (a *app) width() int {
+	f, ok := a.stdout.(*os.File)
+	if !ok {
+		return 0
+	}
+	if n, err := strconv.Atoi(a.getenv("COLUMNS")); err == nil && n > 0 {
+		return n
+	}
+	n, _, err := term.GetSize(int(f.Fd()))
+	if err == nil && n == 0 {
+		return standardWidth
+	}
+	return max(n, 0)
+}
+
+// fit lays out the lines that row has written for a width; 0 leaves them as they are. No column is dropped, and
+// no word is broken, so that a name or a token can be copied.
+func fit(text string, width int) string {
+	if width == 0 {
+		return text
+	}
+	var out strings.Builder
+	var rows table
+	for line := range strings.Lines(text) {
+		line = strings.TrimSuffix(line, "\n")
+		if strings.Contains(line, "\t") {
+			rows = append(rows, strings.Split(line, "\t"))
+			continue
+		}
+		rows.fit(&out, width)
+		rows = nil
+		fmt.Fprintln(&out, wrapLine(line, width))
+	}
+	rows.fit(&out, width)
+	return out.String()
+}
+
+// table is rows of cells.
+type table [][]string
+
+// fit wraps the widest columns. Those that do not fit even then follow in a second table, beside the first column.
+func (t table) fit(out *strings.Builder, width int) {
+	full, least := t.widths()
+	n := len(full)
+	for n > 2 && lineWidth(least[:n]) > width {
+		n--
+	}
+	split := n < len(full)
+	for split && n > 2 && lineWidth(full[:n]) > width { // With two tables, a row can stay one line.
+		n--
+	}
+	widths := shrink(full[:n], least, width)
+	var rest table
+	for _, cells := range t {
+		writeWrapped(out, cells[:min(n, len(cells))], widths)
+		if len(cells) > n {
+			rest = append(rest, slices.Concat(cells[:1], cells[n:]))
+		}
+	}
+	if split {
+		out.WriteString("\n")
+		rest.fit(out, width)
+	}
+}
+
+// widths returns what each column takes as it is, and when it is wrapped.
+func (t table) widths() (full, least []int) {
+	for _, cells := range t {
+		for i, cell := range cells {
+			if i == len(full) {
+				full, least = append(full, 0), append(least, 0)
+			}
+			full[i] = max(full[i], utf8.RuneCountInString(cell))
+			for _, line := range wrap(cell, wrappedWidth) {
+				least[i] = max(least[i], utf8.RuneCountInString(line))
+			}
+		}
+	}
+	return full, least
+}
+
+func lineWidth(columns []int) int {
+	sum := -columnGap
+	for _, c := range columns {
+		sum += c + columnGap
+	}
+	return sum
+}
+
+// shrink narrows the widest columns until all fit, or until each is at its least.
+func shrink(widths, least []int, width int) []int {
+	for lineWidth(widths) > width {
+		widest := -1
+		for i, w := range widths {
+			if w > least[i] && (widest < 0 || w > widths[widest]) {
+				widest = i
+			}
+		}
+		if widest < 0 {
+			break
+		}
+		widths[widest]--
+	}
+	return widths
+}
+
+func writeWrapped(out *strings.Builder, cells []string, widths []int) {
+	var lines table
+	for column, cell := range cells {
+		for i, piece := range wrap(cell, widths[column]) {
+			if i == len(lines) {
+				lines = append(lines, make([]string, len(cells)))
+			}
+			lines[i][column] = piece
+		}
+	}
+	for _, line := range lines {
+		fmt.Fprintln(out, strings.Join(line, "\t"))
+	}
+}
+
+// word is text up to a place where a line may end: after blanks or a comma.
+var word = regexp.MustCompile(` *[^ ,]*,? *`)
+
+// wrap breaks text into lines of a width. A longer word gets a line of its own.
+func wrap(text string, width int) (lines []string) {
+	line := ""
+	for _, next := range word.FindAllString(text, -1) {
+		if line != "" && utf8.RuneCountInString(strings.TrimRight(line+next, " ")) > width {
+			lines = append(lines, strings.TrimRight(line, " "))
+			line = ""
+		}
+		line += next
+	}
+	if line = strings.TrimRight(line, " "); line != "" {
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+// lineHead is the indentation of a line, with the term of an indented list like "  name   meaning".
+var lineHead = regexp.MustCompile(`^(?: +\S.{0,30}?  +| *)`)
+
+// wrapLine breaks one line of prose, and indents the rest like its text.
+func wrapLine(line string, width int) string {
+	head := lineHead.FindString(line)
+	indent := utf8.RuneCountInString(head)
+	return head + strings.Join(wrap(line[len(head):], width-indent), "\n"+strings.Repeat(" ", indent))
+}
