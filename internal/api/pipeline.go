@@ -62,7 +62,7 @@ func (c *Call) run() (err error) {
 		if err := c.Authenticate(); err != nil {
 			return err
 		}
-		caller := c.Session.Caller.ID
+		caller := c.Session.Caller.Account
 		c.memory.caller = caller
 		requests, total := c.server.quotas.requests(c.Route)
 		if !requests.Take(caller, 1, total) {

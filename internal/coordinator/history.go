@@ -41,7 +41,7 @@ func (c *Coordinator) History(ctx context.Context, s *Session, path dsv.Path, o 
 		out.Versions[i] = describe(v.At(now))
 		noteAuthors(out.Authors, out.Versions[i])
 	}
-	return out, c.nameAuthors(out.Authors)
+	return out, c.nameAuthors(c.rep.PartitionOf(path.NS), out.Authors)
 }
 
 func describe(v meta.Version) dsv.Version {
@@ -88,18 +88,26 @@ func noteAuthors(authors map[string]string, v dsv.Version) {
 	delete(authors, "")
 }
 
-// nameAuthors sets the value of each author in the map to the name of the author's token.
-func (c *Coordinator) nameAuthors(authors map[string]string) error {
+// nameAuthors sets the value of each author in the map to the name of the author's token or login.
+func (c *Coordinator) nameAuthors(p dsv.Partition, authors map[string]string) error {
 	return c.rep.View(func(tx store.Txn) error {
 		for author := range authors {
-			t, err := control.Token(tx, strings.TrimPrefix(author, "token:"))
+			name, err := authorName(tx, p, author)
 			if err != nil {
 				return err
 			}
-			authors[author] = t.GetName()
+			authors[author] = name
 		}
 		return nil
 	})
+}
+
+func authorName(tx store.Txn, p dsv.Partition, author string) (string, error) {
+	if strings.HasPrefix(author, auth.LoginPrefix) {
+		return meta.CallerName(tx, p, author)
+	}
+	t, err := control.Token(tx, strings.TrimPrefix(author, "token:"))
+	return t.GetName(), err
 }
 
 // What a version and each of its intervals take in memory and in an answer, roughly.

@@ -27,7 +27,7 @@ var errBusy = &dsv.Error{
 
 // acquireTransit waits until the caller may have so many more bytes in transit in one direction.
 func acquireTransit(ctx context.Context, direction *limit.Queue, s *Session, bytes int64) (release func(), _ error) {
-	release, err := direction.Acquire(ctx, s.Caller.ID, bytes, maxTransit)
+	release, err := direction.Acquire(ctx, s.Caller.Account, bytes, maxTransit)
 	if err != nil {
 		return nil, errBusy
 	}
@@ -38,7 +38,7 @@ func acquireTransit(ctx context.Context, direction *limit.Queue, s *Session, byt
 // begins after a pause as long as this turn, in whole milliseconds and 2 s at most. So a token gets about
 // half a processor, and never more than one.
 func (c *Coordinator) Turn(ctx context.Context, s *Session) (end func(), _ error) {
-	return c.turn(ctx, s.Caller.ID)
+	return c.turn(ctx, s.Caller.Account)
 }
 
 // turn is Turn for a named queue. With an error, end does nothing.

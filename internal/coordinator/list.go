@@ -82,7 +82,7 @@ func (c *Coordinator) Namespaces(ctx context.Context, s *Session, o dsv.ListOpti
 		}
 		for _, root := range roots {
 			var found []string
-			err := c.view(ctx, s.Caller.ID, 0, func(tx store.Txn) (err error) {
+			err := c.view(ctx, s.Caller.Account, 0, func(tx store.Txn) (err error) {
 				found, err = namespacesOf(ctx, tx, p, root, o)
 				return err
 			})

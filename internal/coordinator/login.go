@@ -12,9 +12,6 @@ import (
 	"github.com/dsvault/dsv/internal/login"
 )
 
-// loginLevel is the level from which on all members know passes and children.
-const loginLevel = 4
-
 var (
 	errLoginLevel = dsv.E(dsv.KindInvalid, dsv.CodeInvalid,
 		"logins and child tokens need level 4: upgrade all nodes, then run dsvctl log upgrade")
@@ -93,7 +90,7 @@ func (c *Coordinator) RevokeSelf(ctx context.Context, s *Session) error {
 }
 
 func (c *Coordinator) checkLoginLevel() error {
-	if c.rep.Config().Level < loginLevel {
+	if c.rep.Config().Level < auth.PolicyLevel {
 		return errLoginLevel
 	}
 	return nil

@@ -158,7 +158,7 @@ func (r *quorumRead) close() {
 // look evaluates the query on a new snapshot.
 func (r *quorumRead) look(ctx context.Context) error {
 	r.applied = r.c.rep.Applied(r.partition)
-	queue := r.q.by.Caller.ID
+	queue := r.q.by.Caller.Account
 	freeScans := 0
 	switch {
 	case r.q.verb == auth.Watch:

@@ -120,6 +120,7 @@ func (c *Coordinator) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta
 		Ops:            list,
 		Checks:         checks,
 		Caller:         s.Caller.ID,
+		CallerName:     s.Signer.Chain.LoginName(),
 		Proof:          s.proof(0),
 		RequestID:      m.RequestID,
 		IdempotencyKey: m.IdempotencyKey,

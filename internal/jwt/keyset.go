@@ -63,7 +63,7 @@ func ParseKeySet(text []byte, use string) (KeySet, error) {
 	return set, nil
 }
 
-// readJWKS reads the keys one by one, and skips those of a type that the library does not know.
+// readJWKS reads the keys one by one, and keeps only the id of one that the library refuses.
 func readJWKS(text []byte) (all []jose.JSONWebKey, _ error) {
 	var document struct {
 		Keys []json.RawMessage `json:"keys"`
@@ -73,9 +73,12 @@ func readJWKS(text []byte) (all []jose.JSONWebKey, _ error) {
 	}
 	for _, raw := range document.Keys {
 		var jwk jose.JSONWebKey
-		if jwk.UnmarshalJSON(raw) == nil {
-			all = append(all, jwk)
+		if jwk.UnmarshalJSON(raw) != nil {
+			var named struct{ Kid string }
+			_ = json.Unmarshal(raw, &named)
+			jwk = jose.JSONWebKey{KeyID: named.Kid}
 		}
+		all = append(all, jwk)
 	}
 	return all, nil
 }
@@ -119,6 +122,8 @@ func newKey(jwk jose.JSONWebKey, use string) (_ *Key, err error) {
 		k.scheme, k.algorithms, err = newRSA(public)
 	case *ecdsa.PublicKey:
 		k.scheme, k.algorithms, err = newECDSA(public)
+	case nil:
+		err = errors.New("it is damaged, too large, or of an unknown type")
 	default:
 		err = errors.New("it is no public key of RSA or ECDSA")
 	}

@@ -28,14 +28,14 @@ func TestUnusableKeysAreLeftOut(t *testing.T) {
 	for key, says := range map[string]string{
 		rsa(2400, "Aw", ""):                    "exponent",
 		rsa(2040, "AQAB", ""):                  "2040 bits",
-		rsa(4104, "AQAB", ""):                  "4104 bits",
+		rsa(4104, "AQAB", ""):                  "too large",
 		rsa(2400, "AQAB", `,"use":"enc"`):      "enc",
 		rsa(2400, "AQAB", `,"use":"jwt-svid"`): "jwt-svid",
 		rsa(2400, "AQAB", `,"alg":"PS256"`):    "PS256",
 		`{"kty":"oct","k":"c2VjcmV0"}`:         "no public key",
 		jwk(&issuer.Key{Private: p521}):        "P-521",
 	} {
-		set, err := ParseKeySet([]byte(`{"keys":[{"kty":"future"},null,`+key+","+jwk(good)+"]}"), UseSignature)
+		set, err := ParseKeySet([]byte(`{"keys":[{"kty":"future","kid":"x"},`+key+","+jwk(good)+"]}"), UseSignature)
 		if err != nil || len(set.Keys) != 1 || set.Keys[0].ID != good.ID || !strings.Contains(fmt.Sprint(set.Unusable), says) {
 			t.Errorf("%s: %+v, %v", says, set, err)
 		}

@@ -38,7 +38,7 @@ func (m *machine) change(t *transaction, states []*opState, out *metapb.TxRow) e
 			return err
 		}
 	}
-	return nil
+	return m.nameCaller(t.Msg)
 }
 
 // changeVersions does to the versions of a secret what operation i asks for.

@@ -68,6 +68,7 @@
 //	i sha256(ns, caller, key)   idempotency key; value: the txid, 26 bytes
 //	s ns 00 key                 SecretRow
 //	v ns 00 key 00 number       VersionRow; number: 8 bytes, big endian
+//	u caller                    value: the name of a caller who has logged in, as text; from level 4 on
 //	k                           CheckpointRow: how far the state of the newest MARK is in the log
 //	n ns 00 key 00 number i     Interval: the i-th (4 bytes) of a version that has a later one
 //

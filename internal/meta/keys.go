@@ -20,6 +20,7 @@ const (
 	kindInterval = 'n'
 	kindLabels   = 'l'
 	kindLimits   = 'a'
+	kindCaller   = 'u'
 	kindExpiry   = 'x'
 
 	kindCheckpoint = 'k'

@@ -192,10 +192,7 @@ func namesItsCaller(m *metapb.Prepare, proof *wire.Proof) bool {
 		return m.GetCaller() == "token:"+proof.GetToken() && m.GetCallerName() == ""
 	}
 	chain, err := auth.ParseChain(proof.GetChain())
-	if err != nil || m.GetCaller() != chain.CallerID() {
-		return false
-	}
-	return m.GetCallerName() == "" || m.GetCallerName() == chain.LoginName()
+	return err == nil && m.GetCaller() == chain.CallerID() && m.GetCallerName() == chain.LoginName()
 }
 
 // info returns what this node reports about itself.
