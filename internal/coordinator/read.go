@@ -106,7 +106,7 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 		return result{}, txn.ErrLevel
 	}
 	// The token may have expired or been revoked while the request waited for a position.
-	if _, err := c.rep.Tokens().Authenticate(q.by.Signer, time.Now().UnixMicro()); err != nil {
+	if _, err := c.callerOf(ctx, q.by.Signer); err != nil {
 		return result{}, err
 	}
 	holders, err := c.rep.Holders(q.path.NS)
