@@ -47,6 +47,9 @@ type Config struct {
 	// While the file is missing or holds no token, the last token stays in use. A pipe is read once.
 	TokenFile string
 
+	// Login has the client get its tokens by logging in with a JWT. It excludes Token and TokenFile.
+	Login *AutoLogin
+
 	// HTTPClient replaces the built-in transport, and with it RootCAs, CAFile and CAPEM. Redirects are
 	// never followed. ReshareKeepers and RotateRootKey sign a connection of their own, which uses those fields.
 	//
@@ -65,7 +68,7 @@ type Client struct {
 	cfg       Config // with its defaults
 	endpoints []string
 	current   atomic.Uint32 // index of the endpoint that answered last
-	token     *tokenSource
+	token     credentials
 	trust     trust
 }
 
@@ -95,6 +98,15 @@ func newClient(cfg Config, token *tokenSource, tokenErr *dsv.Error) (*Client, er
 	}
 	if tokenErr != nil {
 		bad(tokenErr.Field, tokenErr.Detail)
+	}
+	switch {
+	case cfg.Login == nil:
+	case cfg.Token.Len() > 0 || cfg.TokenFile != "":
+		bad("login", "is given with a token: use one of Token, TokenFile and Login")
+	case cfg.Login.JWT == nil:
+		bad("login", "has no source of JWTs")
+	default:
+		c.token = newLoginSource(*cfg.Login, c.Login)
 	}
 	if cfg.Timeout < 0 || cfg.AttemptTimeout < 0 {
 		bad("timeout", "is negative")

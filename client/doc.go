@@ -14,7 +14,8 @@
 //   - 504 of a node (the outcome is not known) and everything else: never. The error
 //     then holds the operation's id, which [Client.Operation] settles on any node.
 //
-// A call whose token a node refuses is sent once more if [Config.TokenFile] has another token by then.
+// A call whose token a node refuses is sent once more if [Config.TokenFile] has another token by then,
+// or after a new login if [Config.Login] is set.
 //
 // [Client.Status] asks each node once, since it tells how things are now.
 //

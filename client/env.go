@@ -15,6 +15,7 @@ import (
 
 // FromEnv returns a client by the variables that dsvctl reads: DSV_ADDR, DSV_TOKEN or else DSV_TOKEN_FILE,
 // and DSV_CA_PEM or else DSV_CA. The client follows the token file; see [Config.TokenFile].
+// Without a token it logs in by [JWTFromEnv], with DSV_BINDING and DSV_AUDIENCE if they are set.
 // The error is KindInvalid.
 func FromEnv() (*Client, error) {
 	cfg := Config{Endpoints: strings.Split(os.Getenv("DSV_ADDR"), ","), CAPEM: []byte(os.Getenv("DSV_CA_PEM"))}
@@ -27,6 +28,11 @@ func FromEnv() (*Client, error) {
 	}
 	if cfg.Endpoints[0] == "" {
 		return nil, dsv.Invalid("DSV_ADDR", "is not set: name the nodes, like https://n1:8400,https://n2:8400")
+	}
+	hasToken := cfg.Token.Len() > 0 || cfg.TokenFile != ""
+	if jwt := JWTFromEnv(os.Getenv, os.Getenv("DSV_AUDIENCE")); jwt != nil && !hasToken {
+		cfg.Login = &AutoLogin{JWT: jwt, Binding: os.Getenv("DSV_BINDING")}
+		return New(cfg)
 	}
 	token, err := newTokenSource(cfg)
 	switch {

@@ -22,17 +22,23 @@ const (
 	longRest  = 2 * time.Second
 )
 
-// do sends q with the current token. If a node refuses that token and the token file has
+// do sends q with the current token. If a node refuses that token and the token file or a new login has
 // another one, do sends q again with the new token.
 func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
-	token := c.token.current()
+	token, err := c.token.get(ctx)
+	if err != nil {
+		return nil, err
+	}
 	a, err := c.doAs(ctx, q, token)
 	if dsv.KindOf(err) != dsv.KindUnauthenticated { // after a try that may have taken effect, the kind is another
 		return a, err
 	}
 	next, unusable := c.token.replace(ctx, token)
+	if unusable != nil && c.cfg.Login != nil { // Why the login failed says more than that the old token has ended.
+		return nil, unusable
+	}
 	if unusable != nil {
 		refusal := dsv.AsError(err)
 		refusal.Detail += "; " + unusable.Error()

@@ -25,6 +25,14 @@ const (
 
 var errEmptyTokenFile = errors.New("is empty")
 
+// credentials supply the token of each call. The contexts have deadlines.
+type credentials interface {
+	// get returns the token to send, or "" if the client has none.
+	get(ctx context.Context) (string, error)
+	// replace returns the token to send after a node has refused one. It may be that same token.
+	replace(ctx context.Context, refused string) (string, error)
+}
+
 // tokenSource holds the client's token, and follows the token file if there is one. It opens the file by
 // name each time, so it sees a rename, a rewrite in place and a swapped symbolic link alike.
 type tokenSource struct {
@@ -57,6 +65,8 @@ func newTokenSource(cfg Config) (*tokenSource, *dsv.Error) {
 	}
 	return s, nil
 }
+
+func (s *tokenSource) get(context.Context) (string, error) { return s.current(), nil }
 
 // current returns the token to send, or "" if the client has none.
 func (s *tokenSource) current() string {

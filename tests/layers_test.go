@@ -63,6 +63,9 @@ var house = []row{
 		why: "generated messages between nodes: data, so leaves may use it too"},
 
 	{pkg: "client", floor: leaf, why: "Go client of the HTTP API: what an outside program may import, so words only"},
+	{pkg: "client/spiffe", floor: backends, only: []string{"", "client"}, why: "JWT-SVIDs for the client; apart, so that only its users link gRPC"},
+	{pkg: "internal/oidc", floor: leaf, outside: []string{"golang.org/x/oauth2"}, why: "a person's login at a provider; knows no cluster"},
+	{pkg: "internal/policyfile", floor: installation, users: []string{"cmd/dsvctl"}, why: "what people write about roles, issuers and bindings, as settings; asks no server"},
 	{pkg: "internal/shard", floor: leaf, outside: []string{"github.com/hashicorp/vault/shamir", "github.com/klauspost/reedsolomon"},
 		why: "bytes in, n shards out: knows no names, no network, no disk"},
 	{pkg: "internal/proof", floor: leaf, why: "who signs what, over which bytes: one place for all signatures, so that none counts for two things"},
@@ -144,7 +147,7 @@ var house = []row{
 	{pkg: "internal/backup", floor: development, users: []string{"cmd/dsvctl"}, why: "where backups lie; apart from setup, so that no node links a client of S3"},
 	{pkg: "internal/dev", floor: development, why: "a whole cluster in one process for `dsvnode dev` and tests: sets up, then runs the same nodes"},
 
-	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "internal/dotenv", "internal/textfile", "internal/secretfile", "internal/render", "internal/setup", "internal/backup", "internal/people", "internal/auth", "internal/sleep", "internal/lists"},
+	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "client/spiffe", "internal/oidc", "internal/policyfile", "internal/disk", "internal/dotenv", "internal/textfile", "internal/secretfile", "internal/render", "internal/setup", "internal/backup", "internal/people", "internal/auth", "internal/sleep", "internal/lists"},
 		why: "what a user meets goes over the HTTP API; init is done before there is a cluster, unseal while it cannot open, and an administrator signs on his own machine"},
 	{pkg: "cmd/dsvnode", floor: commands, never: []string{"internal/store", "internal/shard", "internal/meta", "internal/coordinator", "internal/replica"},
 		why: "flags and environment -> a Config -> Run"},

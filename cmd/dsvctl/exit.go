@@ -66,6 +66,9 @@ func (a *app) report(ctx context.Context, err error) int {
 		a.reportJSON(e, code)
 		return code
 	}
+	if e.Code == dsv.CodeLoginRefused { // The error has the first reason, and --explain shows them all.
+		e.Faults = nil
+	}
 	for _, f := range e.Faults {
 		if f.Line > 0 {
 			fmt.Fprintf(a.stderr, "line %d: ", f.Line)
@@ -104,9 +107,13 @@ func hint(e *dsv.Error) string {
 	case len(e.Silent) > 0 && e.Kind == dsv.KindUnavailable: // a full disk answers
 		return fmt.Sprintf("%d of %d answered; silent: %s", e.Have, e.Need, strings.Join(e.Silent, ", "))
 	case e.Code == dsv.CodeDenied:
-		return "an administrator can make a token that may do this: dsvctl token create"
+		return "dsvctl whoami shows your rights; an administrator can make a token that may do this: dsvctl token create"
+	case e.Code == dsv.CodeLoginRefused:
+		return "the JWT's claims and all reasons: dsvctl login --explain"
+	case e.Code == client.CodeNoJWT:
+		return ""
 	case e.Kind == dsv.KindUnauthenticated:
-		return "set DSV_TOKEN or DSV_TOKEN_FILE, or give --token-file. If you have, the token has expired, is revoked or is of another cluster: ask for a new one"
+		return "set DSV_TOKEN or DSV_TOKEN_FILE, or give --token-file, or log in: see dsvctl login --help. If you have, the token has expired, is revoked or is of another cluster: ask for a new one"
 	}
 	_, stranger := errors.AsType[x509.UnknownAuthorityError](e)
 	invalid, ok := errors.AsType[x509.CertificateInvalidError](e)

@@ -24,8 +24,8 @@ func (a *app) note(format string, list ...any) {
 	fmt.Fprintln(a.stderr, shown(text))
 }
 
-// tokenText finds a token that was given in the place of a file name or the like.
-var tokenText = regexp.MustCompile(`(admin\.)?dsv\.[0-9a-f]{16}\.[\w-]+`)
+// tokenText finds a token or a JWT that was given in the place of a file name or the like.
+var tokenText = regexp.MustCompile(`(admin\.)?dsv\.[0-9a-f]{16}\.[\w-]+|dsv\.p\.[\w.-]{40,}|eyJ[\w-]+\.eyJ[\w-]+\.[\w-]+`)
 
 // shown replaces control characters, which a terminal would obey. Some text comes from nodes, and a
 // node may be hostile.

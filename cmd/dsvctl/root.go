@@ -20,6 +20,7 @@ type app struct {
 	getenv         func(string) string
 	flags          options // the global flags as they were given
 	set            settings
+	ordinary       *settings  // set as it was before signed took the token out
 	allowEmpty     bool       // see allowEmptyFlag
 	allowEncrypted bool       // see allowEncryptedFlag
 	exact          bool       // see exactFlag
@@ -64,6 +65,8 @@ func newRoot(a *app) *cobra.Command {
 		initCommand(a), certsCommand(a), operatorCommand(a), unsealCommand(a), keepersCommand(a), keysCommand(a), statusCommand(a), memberCommand(a), logCommand(a), backupCommand(a), restoreCommand(a), shardsCommand(a), operationCommand(a), versionCommand(a),
 		group("env", "Store what a .env file holds, and render it back", envRender(a), envEncrypt(a), envCheck(a), envDiff(a), envEdit(a)),
 		group("token", "Create, list and revoke tokens", tokenCreate(a), tokenList(a), tokenRevoke(a)),
+		roleNoun.command(a), issuerNoun.command(a), bindingNoun.command(a), accessCommand(a),
+		loginCommand(a), logoutCommand(a), whoamiCommand(a),
 		group("people", "Manage the key custodians, who unseal the nodes after a total outage", peopleSet(a), peopleKey(a)),
 		storeCommand(a),
 		group("nodes", "Check or re-key a single node", nodesMayStop(a), nodesNewKey(a)),

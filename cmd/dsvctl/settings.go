@@ -29,6 +29,7 @@ type options struct {
 	Namespace string        `yaml:"namespace"`
 	Output    string        `yaml:"output"`
 	Timeout   time.Duration `yaml:"timeout"`
+	Login     loginOptions  `yaml:"login"`
 }
 
 func (f *options) register(fs *pflag.FlagSet) {
@@ -58,6 +59,15 @@ type settings struct {
 	once  bool       // no address is asked twice
 	token dsv.Secret
 	caPEM string // one of CA and caPEM at most
+
+	autoLogin *client.AutoLogin // nil if there is a token, or no way to log in
+}
+
+// dropCredentials has later clients send no token.
+func (s *settings) dropCredentials() {
+	s.TokenFile = ""
+	s.token = dsv.Secret{}
+	s.autoLogin = nil
 }
 
 // load works the settings out. It opens no connection.
@@ -85,6 +95,9 @@ func (a *app) load(cmd *cobra.Command) error {
 	}
 	s.Namespace = cmp.Or(a.flags.Namespace, a.getenv("DSV_NAMESPACE"), file.Namespace)
 	s.Output = cmp.Or(a.flags.Output, file.Output, "table")
+	if a.namesJWT() { // The environment goes before the file.
+		file.TokenFile = ""
+	}
 	s.TokenFile = a.flags.TokenFile
 	if t := a.getenv("DSV_TOKEN"); s.TokenFile == "" && t != "" {
 		s.token = client.TokenOf([]byte(t))
@@ -94,6 +107,7 @@ func (a *app) load(cmd *cobra.Command) error {
 	} else {
 		s.TokenFile = cmp.Or(s.TokenFile, a.getenv("DSV_TOKEN_FILE"), file.TokenFile)
 	}
+	a.loadLogin(file.Login)
 	s.Timeout = cmp.Or(a.flags.Timeout, file.Timeout)
 	if s.Timeout < 0 || cmd.Flags().Changed("timeout") && a.flags.Timeout == 0 {
 		return usage("timeout must be more than 0")
@@ -154,7 +168,7 @@ func (a *app) client() (*client.Client, error) {
 	}
 	cfg := client.Config{
 		Endpoints: s.Addr, Node: s.node, Token: s.token, TokenFile: s.TokenFile, CAFile: s.CA, CAPEM: []byte(s.caPEM),
-		Timeout: s.Timeout, Once: s.once, UserAgent: "dsvctl/" + version(),
+		Timeout: s.Timeout, Once: s.once, Login: s.autoLogin, UserAgent: "dsvctl/" + version(),
 	}
 	a.warnIfReadable(s.TokenFile)
 	if a.tellsOfWaiting() {

@@ -24,7 +24,7 @@ func tokenCreate(a *app) *cobra.Command {
 	var r auth.Request
 	var out string
 	cmd := a.signed(&cobra.Command{
-		Use: "create --name NAME --prefix NS --verb VERB,…", Short: "Create a token, and show its text once", Args: args(0, 0),
+		Use: "create --name NAME {--role ROLE | --prefix NS --verb VERB,…}", Short: "Create a token, and show its text once", Args: args(0, 0),
 		Long: `Create a token. An administrator's token signs the change on this machine, and
 is never sent. Name it with --admin-token-file or DSV_ADMIN_TOKEN_FILE.
 
@@ -33,8 +33,8 @@ Only an operator key can create an administrator's token:
       --admin-token-file operator-1.key`,
 		Example: "  dsvctl token create --name ci --prefix team-a --verb read,list --ttl 30d --out ci.token",
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
-		if len(r.Prefixes) == 0 {
-			return usage("--prefix is missing: name a namespace, or / for all of them")
+		if len(r.Prefixes) == 0 && r.Role == "" {
+			return usage("--prefix is missing: name a namespace, or / for all of them. Or give --role")
 		}
 		for i, p := range r.Prefixes {
 			switch {
@@ -88,6 +88,7 @@ Only an operator key can create an administrator's token:
 	})
 	f := cmd.Flags()
 	f.StringVar(&r.Name, "name", "", "name of the token, shown in lists and histories")
+	f.StringVar(&r.Role, "role", "", "role whose rights the token follows, in place of --prefix and --verb")
 	f.StringArrayVar(&r.Prefixes, "prefix", nil, `namespace, with all below it; repeat for more; / for all`)
 	f.StringSliceVar(&r.Verbs, "verb", nil, auth.AllVerbs.String()+"; or admin alone")
 	completes(cmd, "verb", (auth.AllVerbs | auth.Admin).Names()...)
@@ -102,13 +103,23 @@ Only an operator key can create an administrator's token:
 func (a *app) signed(cmd *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
 	cmd.PreRun = func(*cobra.Command, []string) {
 		a.adoptAdminToken()
-		a.set.TokenFile, a.set.token = "", dsv.Secret{}
 		if text, _ := os.ReadFile(a.set.CA); len(text) > 0 { // it may be a pipe, and revoke makes several clients
 			a.set.CA, a.set.caPEM = "", string(text)
 		}
+		a.ordinary = new(a.set)
+		a.set.dropCredentials()
 	}
 	a.adminFlag(cmd)
 	return a.remote(cmd, run)
+}
+
+// observer returns a copy of the app that sends the ordinary token, with which a signed command looks names up.
+func (a *app) observer() *app {
+	observer := *a
+	if a.ordinary != nil {
+		observer.set = *a.ordinary
+	}
+	return &observer
 }
 
 // adminFlag adds the flag of commands that an administrator signs.
@@ -187,9 +198,10 @@ func (a *app) printNewToken(id string, r auth.Request, text dsv.Secret, file str
 		Name     string   `json:"name"`
 		Prefixes []string `json:"prefixes"`
 		Verbs    []string `json:"verbs"`
+		Role     string   `json:"role,omitempty"`
 		Text     string   `json:"token,omitempty"`
 		File     string   `json:"file,omitempty"`
-	}{ID: id, Name: r.Name, Prefixes: r.Prefixes, Verbs: r.Verbs, File: file}
+	}{ID: id, Name: r.Name, Prefixes: r.Prefixes, Verbs: r.Verbs, Role: r.Role, File: file}
 	if file == "" {
 		v.Text = string(text.Reveal())
 	}
@@ -204,22 +216,24 @@ func (a *app) printNewToken(id string, r auth.Request, text dsv.Secret, file str
 }
 
 func tokenRevoke(a *app) *cobra.Command {
-	return a.signed(&cobra.Command{Use: "revoke ID", Short: "Revoke a token",
+	return a.signed(&cobra.Command{Use: "revoke ID|NAME", Short: "Revoke a token",
 		Long: `Revoke a token. If --addr names several nodes, two must confirm the revocation,
 so that one compromised node cannot drop it. Name each node once, and no load
 balancer. The exit code is 6 if only one node confirms.
+
+A name must be unique. To look it up takes a token with the verb observe.
 
 A write that began with the token can still take effect for 20 seconds of log
 time. If a node is compromised, remove that node first: that stops such writes
 at once.`,
 		Args: args(1, 1)},
 		func(cmd *cobra.Command, _ *client.Client, list []string) error {
-			id := list[0]
-			if !auth.IsID(id) {
-				return usage("revoke takes a token's id, not its name: dsvctl token list shows them")
+			id, err := a.tokenID(cmd.Context(), list[0])
+			if err != nil {
+				return err
 			}
 			s := auth.Revocation(id)
-			if err := a.withSigner(func(sign signer) error { return a.revoke(cmd.Context(), s, sign) }); err != nil {
+			if err := a.withSigner(func(sign signer) error { return a.administerConfirmed(cmd.Context(), s, sign) }); err != nil {
 				return err
 			}
 			if s.GetAuthor() == id {
@@ -229,10 +243,11 @@ at once.`,
 		})
 }
 
-// revoke sends a revocation to one address after the other, until two say that the token is revoked, or two
-// that there is none: a node in foreign hands can say either, and drop it. A single address is believed.
-func (a *app) revoke(ctx context.Context, s *auth.Setting, sign signer) (failed error) {
-	todo, revoked, unknown := slices.Compact(slices.Sorted(slices.Values(a.set.Addr))), 0, 0
+// administerConfirmed sends a setting to one address after the other, until two say that it holds, or two that its
+// item does not exist: a node in foreign hands can say either, and drop it. A single address is believed.
+func (a *app) administerConfirmed(ctx context.Context, s *auth.Setting, sign signer) (failed error) {
+	defer func(before settings) { a.set = before }(a.set)
+	todo, holds, unknown := slices.Compact(slices.Sorted(slices.Values(a.set.Addr))), 0, 0
 	need, end := min(2, len(todo)), time.Now().Add(cmp.Or(a.set.Timeout, client.DefaultTimeout))
 	for ; len(todo) > 0; todo = todo[1:] {
 		a.set.Addr, a.set.once = todo[:1], need > 1
@@ -242,7 +257,7 @@ func (a *app) revoke(ctx context.Context, s *auth.Setting, sign signer) (failed 
 		}
 		switch kind := dsv.KindOf(err); {
 		case err == nil:
-			revoked++
+			holds++
 		case kind == dsv.KindNotFound:
 			unknown++
 		case need > 1 && kind == dsv.KindUnavailable && dsv.CodeOf(err) != client.CodeUnreachable && time.Now().Before(end) && sleep.For(ctx, 200*time.Millisecond):
@@ -250,13 +265,13 @@ func (a *app) revoke(ctx context.Context, s *auth.Setting, sign signer) (failed 
 		case failed == nil || dsv.CodeOf(err) != client.CodeUnreachable: // an answer says more
 			failed = err
 		}
-		if max(revoked, unknown) == need {
+		if max(holds, unknown) == need {
 			return err
 		}
 	}
-	if revoked+unknown == 0 {
+	if holds+unknown == 0 {
 		return failed
 	}
-	a.note("one node says that the token does not count, but no second node confirms that: %v\nRun this again, or with the --addr of one node that you trust.", cmp.Or(failed, errors.New("their answers differ")))
+	a.note("one node says that the change is made, but no second node confirms that: %v\nRun this again, or with the --addr of one node that you trust.", cmp.Or(failed, errors.New("their answers differ")))
 	return exitError(exitDegraded)
 }

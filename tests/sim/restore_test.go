@@ -16,7 +16,6 @@ import (
 	"github.com/dsvault/dsv/internal/backup"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/long"
 )
@@ -97,13 +96,7 @@ func (w *world) restoreAndLose(lose func()) (dsv.Secret, error) {
 	w.must(err)
 	w.administer(s)
 	time.Sleep(15 * time.Second)
-	var files []string
-	for i := range w.nodes {
-		var b bytes.Buffer
-		w.must(w.askAsAdmin(i).Backup(context.Background(), func(r *recovery.Reader) error { return r.Copy(&b, nil) }))
-		files = append(files, filepath.Join(w.dir, fmt.Sprint(i, ".dsvbackup")))
-		w.must(os.WriteFile(files[i], b.Bytes(), 0o600))
-	}
+	files := w.backUpAll()
 	w.administer(auth.Revocation(old.ID))
 	w.restore(files, func(*slot) {})
 	done := make(chan struct{})

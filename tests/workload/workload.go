@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"net"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
 	"github.com/spiffe/go-spiffe/v2/proto/spiffe/workload"
@@ -23,7 +24,8 @@ type SVID struct {
 // Agent is the API for one process.
 type Agent struct {
 	workload.UnimplementedSpiffeWorkloadAPIServer
-	says chan *workload.X509SVIDResponse
+	says    chan *workload.X509SVIDResponse
+	signJWT atomic.Pointer[func(audience []string) string]
 }
 
 // Start serves the API at the returned address until the test ends.

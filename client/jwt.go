@@ -1,0 +1,136 @@
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"sync"
+
+	"github.com/dsvault/dsv"
+)
+
+const (
+	// DefaultAudience is the audience that clients ask for, and that dsvctl gives a binding, unless another is named.
+	DefaultAudience = "dsv"
+	// PodTokenFile is where clients look for a projected service account token. They do not send a pod's default
+	// token unasked, since it also opens the Kubernetes API.
+	PodTokenFile = "/var/run/secrets/dsv/token"
+)
+
+// JWTSource returns a JWT that is valid now. The client calls it for each login, and wipes the result.
+type JWTSource func(ctx context.Context) (dsv.Secret, error)
+
+// JWTText is the source of a JWT that never changes, such as the ID token of a GitLab job.
+func JWTText(jwt string) JWTSource {
+	return func(context.Context) (dsv.Secret, error) { return TokenOf([]byte(jwt)), nil }
+}
+
+// JWTFile reads a file for each login, so its JWT can be rotated. A pipe is read once.
+func JWTFile(name string) JWTSource {
+	path := absolute(name)
+	read := func() (string, error) { return readTokenFile(path) }
+	if isStream(path) {
+		read = sync.OnceValues(read)
+	}
+	return func(context.Context) (dsv.Secret, error) {
+		text, err := read()
+		if err != nil {
+			return dsv.Secret{}, fmt.Errorf("the file %s %w", name, err)
+		}
+		return dsv.SecretOf([]byte(text)), nil
+	}
+}
+
+// GitHubActions asks the runner of a GitHub job for an ID token. The job needs the permission "id-token: write".
+func GitHubActions(audience string) JWTSource { return gitHubActions(os.Getenv, audience) }
+
+const (
+	gitHubURLVariable   = "ACTIONS_ID_TOKEN_REQUEST_URL"
+	gitHubTokenVariable = "ACTIONS_ID_TOKEN_REQUEST_TOKEN"
+)
+
+func gitHubActions(getenv func(string) string, audience string) JWTSource {
+	return func(ctx context.Context) (dsv.Secret, error) {
+		address, err := url.Parse(getenv(gitHubURLVariable))
+		if err != nil || address.Host == "" {
+			return dsv.Secret{}, errors.New(`GitHub offers this job no ID token: give it the permission "id-token: write"`)
+		}
+		query := address.Query()
+		query.Set("audience", cmp.Or(audience, DefaultAudience))
+		address.RawQuery = query.Encode()
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), nil)
+		if err != nil {
+			return dsv.Secret{}, err
+		}
+		req.Header.Set("Authorization", "Bearer "+getenv(gitHubTokenVariable))
+		resp, err := (&http.Client{CheckRedirect: noRedirect}).Do(req)
+		if err != nil {
+			return dsv.Secret{}, fmt.Errorf("asking GitHub for an ID token: %w", err)
+		}
+		defer resp.Body.Close()
+		var answer struct{ Value string }
+		err = json.NewDecoder(io.LimitReader(resp.Body, maxTokenFile)).Decode(&answer)
+		if resp.StatusCode != http.StatusOK || err != nil || answer.Value == "" {
+			return dsv.Secret{}, fmt.Errorf("GitHub answered with HTTP %d and no ID token", resp.StatusCode)
+		}
+		return dsv.SecretOf([]byte(answer.Value)), nil
+	}
+}
+
+// JWTFromEnv returns the first source that the environment offers, or nil. getenv is usually [os.Getenv].
+//
+//  1. DSV_JWT has a JWT. A GitLab job gets it through id_tokens.
+//  2. DSV_JWT_FILE names a file.
+//  3. In a GitHub job that may have one, an ID token for the audience.
+//  4. In a pod that has it, [PodTokenFile].
+//
+// Package client/spiffe has the source for the SPIFFE Workload API.
+func JWTFromEnv(getenv func(string) string, audience string) JWTSource {
+	switch {
+	case getenv("DSV_JWT") != "":
+		return JWTText(getenv("DSV_JWT"))
+	case getenv("DSV_JWT_FILE") != "":
+		return JWTFile(getenv("DSV_JWT_FILE"))
+	case getenv(gitHubURLVariable) != "":
+		return gitHubActions(getenv, audience)
+	case getenv("KUBERNETES_SERVICE_HOST") != "":
+		if _, err := os.Stat(PodTokenFile); err == nil {
+			return JWTFile(PodTokenFile)
+		}
+	}
+	return nil
+}
+
+// Fetch calls the source, and refuses a text that is no JWT: it may be a key, which no node must see.
+// The error is KindUnauthenticated with [CodeNoJWT].
+func (source JWTSource) Fetch(ctx context.Context) (dsv.Secret, error) {
+	jwt, err := source(ctx)
+	if err == nil && !isJWT(jwt.Reveal()) {
+		jwt.Wipe()
+		err = errors.New("the text is not a signed JWT of at most 16 KiB, and was not sent")
+	}
+	if err != nil {
+		return dsv.Secret{}, &dsv.Error{Kind: dsv.KindUnauthenticated, Code: CodeNoJWT, Op: "login", Detail: "no JWT", Err: err}
+	}
+	return jwt, nil
+}
+
+// CodeNoJWT is the code of a login that failed because its [JWTSource] did.
+const CodeNoJWT dsv.Code = "no_jwt"
+
+func isJWT(text []byte) bool {
+	if len(text) > dsv.MaxJWT || bytes.Count(text, []byte(".")) != 2 {
+		return false
+	}
+	encoded, _, _ := bytes.Cut(text, []byte("."))
+	header, err := base64.RawURLEncoding.AppendDecode(nil, encoded)
+	return err == nil && json.Valid(header)
+}

@@ -1,0 +1,71 @@
+package main
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/policyfile"
+)
+
+var bindingNoun = policyNoun{
+	name: auth.BindingType, one: "a binding", arg: "ISSUER/NAME",
+	short: "Manage bindings, which give a role to certain JWTs of an issuer",
+	long: `Create a binding. A JWT must satisfy every flag. Repeat a flag to accept any of
+several values. A * at the start or the end of a value stands for any text.
+For Vault's clients, NAME is the "role" of a login.
+
+A binding must say who the caller is. One with only an audience or a branch would
+admit every user of the issuer, and is refused.`,
+	example: `  dsvctl binding create github/deploy --role shop --repository acme/shop --branch main
+  dsvctl binding create gitlab/deploy --role shop --project acme/shop --branch main
+  dsvctl binding create kubernetes/web --role shop --service-account shop/web
+  dsvctl binding create spiffe/web --role shop --subject spiffe://example.org/shop/web
+  dsvctl binding create sso/developers --role shop-dev --group developers --ttl 8h`,
+	onUpdate: "Its logins end, and clients log in again.",
+	onDelete: "Its logins end at once.",
+	columns:  []string{"role", "ttl", "audience", "claim"},
+	flags:    newBindingFlags,
+}
+
+type bindingFlags struct {
+	spec   policyfile.BindingSpec
+	claims []string
+}
+
+func newBindingFlags(f *pflag.FlagSet) policyfile.Spec {
+	flags := new(bindingFlags)
+	s := &flags.spec
+	values := func(v *policyfile.Values, name, usage string) { f.StringArrayVar((*[]string)(v), name, nil, usage) }
+	f.StringVar(&s.Role, "role", "", "role that the logins get")
+	values(&s.Repository, "repository", "GitHub repository: OWNER/NAME, OWNER/* or its id")
+	values(&s.Project, "project", "GitLab project: GROUP/NAME, GROUP/* or its id")
+	values(&s.Branch, "branch", "branch of the repository or project")
+	values(&s.Tag, "tag", "tag of the repository or project")
+	values(&s.Environment, "environment", "deployment environment of the job")
+	values(&s.ServiceAccount, "service-account", "Kubernetes service account: NAMESPACE/NAME or NAMESPACE/*")
+	values(&s.Subject, "subject", "the claim sub, such as a SPIFFE ID")
+	values(&s.Email, "email", "a person's verified address, or *@DOMAIN")
+	values(&s.Group, "group", "an entry of the claim groups")
+	f.StringArrayVar(&flags.claims, "claim", nil, "any other claim, as NAME=VALUE or /JSON/POINTER=VALUE")
+	values(&s.Audience, "audience", "the claim aud; for people, the client ID (default "+client.DefaultAudience+")")
+	f.StringVar(&s.NameClaim, "name-claim", "", "claim that names the caller (default sub, or email with --email)")
+	f.DurationVar(&s.TTL, "ttl", auth.DefaultTTL, "how long a login lasts; 24h at most")
+	f.DurationVar(&s.MaxAge, "max-age", 0, "refuse a JWT that was issued longer ago (default 2h for Kubernetes)")
+	return flags
+}
+
+func (f *bindingFlags) Item(path string) (policyfile.Item, error) {
+	f.spec.Claims = map[string]policyfile.Values{}
+	for _, text := range f.claims {
+		claim, value, ok := strings.Cut(text, "=")
+		if !ok {
+			return policyfile.Item{}, errors.New("write a claim like --claim ref_protected=true")
+		}
+		f.spec.Claims[claim] = append(f.spec.Claims[claim], value)
+	}
+	return f.spec.Item(path)
+}

@@ -1,0 +1,246 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"os"
+	"os/exec"
+	"runtime"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/oidc"
+)
+
+// loginRun is one run of dsvctl login.
+type loginRun struct {
+	*app
+	way        savedLogin // from the flags, and completed by chooseWay
+	device     bool
+	port       uint16
+	explain    bool
+	printToken bool
+}
+
+func loginCommand(a *app) *cobra.Command {
+	l := &loginRun{app: a}
+	cmd := &cobra.Command{
+		Use: "login [ISSUER/BINDING]", Short: "Log in through your provider, or with a JWT", Args: args(0, 1),
+		Long: `Log in through your provider, or with a JWT. The login is saved for later commands
+in ~/.local/state/dsv, and renewed for as long as the provider or the file allows.
+The provider is remembered. Name the binding if more than one admits you.
+
+Programs need no dsvctl login. Without a token, every command logs in by itself,
+with the first of these:
+
+  DSV_JWT, DSV_JWT_FILE        a JWT, as from GitLab's id_tokens, or its file
+  the saved login
+  a GitHub job's ID token      needs the permission id-token: write
+  /var/run/secrets/dsv/token   a pod's projected service account token
+  SPIFFE_ENDPOINT_SOCKET       a JWT-SVID from the Workload API
+
+DSV_BINDING names the binding, and DSV_AUDIENCE the audience (default dsv).`,
+		Example: `  dsvctl login --provider https://login.example.com --client-id dsv
+  dsvctl login --device
+  dsvctl login github/deploy --explain`,
+		RunE: func(cmd *cobra.Command, list []string) error {
+			if len(list) > 0 {
+				l.way.Binding = list[0]
+			}
+			return l.run(cmd.Context())
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&l.way.Provider.URL, "provider", "", "URL of your OpenID provider")
+	f.StringVar(&l.way.Provider.ClientID, "client-id", "", "ID of DSV's application at the provider (default dsv)")
+	f.StringSliceVar(&l.way.Provider.Scopes, "scope", nil,
+		"scopes besides openid (default: email, profile, groups and offline_access, as far as offered)")
+	f.StringVar(&l.way.Provider.CAFile, "provider-ca", "", "file with the CA of the provider, PEM")
+	f.BoolVar(&l.device, "device", false, "enter a code on another device, in place of a browser on this one")
+	f.Uint16Var(&l.port, "port", 8250, "port of the redirect URI http://127.0.0.1:PORT/oidc/callback; 0 for any")
+	f.StringVar(&l.way.JWTFile, "jwt-file", "", "log in with the JWT in this file")
+	f.BoolVar(&l.explain, "explain", false, "show the JWT's claims and every reason for a refusal; save nothing")
+	f.BoolVar(&l.printToken, "print-token", false, "print the token, as for VAULT_TOKEN; save nothing")
+	cmd.MarkFlagsMutuallyExclusive("jwt-file", "provider")
+	cmd.MarkFlagsMutuallyExclusive("jwt-file", "device")
+	cmd.MarkFlagsMutuallyExclusive("explain", "print-token")
+	return cmd
+}
+
+func (l *loginRun) run(ctx context.Context) error {
+	overruled := l.set.hasToken() || l.namesJWT()
+	l.set.dropCredentials()
+	c, err := l.client()
+	if err != nil {
+		return err
+	}
+	l.chooseWay()
+	jwt, err := l.jwt(ctx)
+	if err != nil {
+		return err
+	}
+	defer jwt.Wipe()
+	login, err := c.Login(ctx, (&client.AutoLogin{Binding: l.way.Binding}).Request(jwt))
+	switch {
+	case l.explain:
+		return l.explainLogin(jwt, login, err)
+	case err != nil:
+		return err
+	case l.printToken:
+		return l.data(append(login.Token.Reveal(), '\n'))
+	}
+
+	// A job's login is not saved: the next job on the same machine would find it.
+	if l.way.JWTFile != "" || l.way.Provider.URL != "" {
+		if err := l.save(ctx, login); err != nil {
+			return err
+		}
+		if overruled {
+			l.note("note: other commands will use the token or JWT that is set, and not this login: " +
+				"unset DSV_TOKEN, DSV_TOKEN_FILE, DSV_JWT, DSV_JWT_FILE and token_file")
+		}
+	}
+	return l.print(login, func(w io.Writer) { row(w, "logged in "+describeLogin(login)) })
+}
+
+func describeLogin(l dsv.Login) string {
+	return "as " + l.Name + " through " + auth.BindingPath(l.Issuer, l.Binding) +
+		", with the role " + l.Role + " until " + when(l.Expires)
+}
+
+// chooseWay takes what the flags leave open from the configuration, and then from the last login. The provider never
+// comes from a node, which could send people to a false one, or have them fetch an ID token for another application.
+func (l *loginRun) chooseWay() {
+	way := &l.way
+	way.Binding = cmp.Or(way.Binding, l.set.Login.Binding)
+	forPerson := way.Provider.URL != "" || l.device
+	if way.JWTFile != "" || l.namesJWT() && !forPerson {
+		return
+	}
+	last, _ := l.savedLogins().load()
+	p := &way.Provider
+	p.URL = cmp.Or(p.URL, l.set.Login.Provider.URL, last.Provider.URL)
+	for _, known := range []oidc.Config{l.set.Login.Provider, last.Provider} {
+		if known.URL != p.URL {
+			continue
+		}
+		p.ClientID = cmp.Or(p.ClientID, known.ClientID)
+		p.ClientSecret = cmp.Or(p.ClientSecret, known.ClientSecret)
+		p.CAFile = cmp.Or(p.CAFile, known.CAFile)
+		if p.Scopes == nil {
+			p.Scopes = known.Scopes
+		}
+	}
+	if p.URL == last.Provider.URL {
+		way.Binding = cmp.Or(way.Binding, last.Binding)
+		way.JWTFile = last.JWTFile
+	}
+}
+
+// jwt gets the JWT in the chosen way.
+func (l *loginRun) jwt(ctx context.Context) (dsv.Secret, error) {
+	if l.way.Provider.URL != "" {
+		return client.JWTSource(l.askProvider).Fetch(ctx)
+	}
+	source := l.workloadJWT()
+	if l.way.JWTFile != "" {
+		source = client.JWTFile(l.way.JWTFile)
+	}
+	if source == nil || l.device {
+		return dsv.Secret{}, usage("there is nothing to log in with: give --provider or --jwt-file. " +
+			"For jobs and pods, see dsvctl login --help")
+	}
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(l.set.Timeout, client.DefaultTimeout))
+	defer cancel()
+	return source.Fetch(ctx)
+}
+
+// askProvider takes the person through the browser flow or the device flow.
+func (l *loginRun) askProvider(ctx context.Context) (dsv.Secret, error) {
+	l.way.Provider.ClientID = cmp.Or(l.way.Provider.ClientID, client.DefaultAudience)
+	provider, err := oidc.Discover(ctx, l.way.Provider)
+	if err != nil {
+		return dsv.Secret{}, err
+	}
+	var tokens oidc.Tokens
+	if l.device {
+		tokens, err = provider.Device(ctx, func(url, code string) {
+			l.note("On any device, open\n  %s\nand enter the code %s", url, code)
+		})
+	} else {
+		tokens, err = provider.Browser(ctx, l.port, l.openBrowser)
+	}
+	l.way.RefreshToken = tokens.Refresh
+	return dsv.SecretOf([]byte(tokens.ID)), err
+}
+
+func (a *app) openBrowser(url string) {
+	a.note("Log in at\n  %s\nIf this machine has no browser, use dsvctl login --device", url)
+	opener := "xdg-open"
+	if runtime.GOOS == "darwin" {
+		opener = "open"
+	}
+	browser := exec.Command(cmp.Or(a.getenv("BROWSER"), opener), url)
+	if browser.Start() == nil { // Otherwise the person opens the address.
+		_ = browser.Process.Release()
+	}
+}
+
+func (l *loginRun) save(ctx context.Context, login dsv.Login) error {
+	l.way.Addr = l.set.Addr
+	l.way.JWTFile = lastingPath(l.way.JWTFile)
+	l.way.Provider.CAFile = lastingPath(l.way.Provider.CAFile)
+	l.way.setLogin(login)
+	return l.savedLogins().update(ctx, func(saved *savedLogin) error {
+		*saved = l.way
+		return nil
+	})
+}
+
+// lastingPath returns the name by which a later command finds a file, or "" for a pipe, standard input and the like.
+func lastingPath(name string) string {
+	info, err := os.Stat(name)
+	if _, ofProcess, _ := follow(name); err != nil || !info.Mode().IsRegular() || ofProcess {
+		return ""
+	}
+	return disk.Abs(name)
+}
+
+func logoutCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "logout", Short: "Forget the saved login, and revoke its token", Args: args(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.logout(cmd.Context()) },
+	}
+}
+
+func (a *app) logout(ctx context.Context) error {
+	last, found := a.savedLogins().load()
+	a.set.dropCredentials()
+	a.set.token = dsv.SecretOf([]byte(last.Token))
+	c, err := a.client()
+	if err != nil {
+		return err
+	}
+	if !found {
+		a.note("no login is saved for %s", strings.Join(a.set.Addr, ","))
+		return nil
+	}
+	err = a.savedLogins().update(ctx, func(saved *savedLogin) error {
+		*saved = savedLogin{Addr: saved.Addr, Provider: saved.Provider}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if err := c.RevokeSelf(ctx); err != nil && dsv.KindOf(err) != dsv.KindUnauthenticated {
+		a.note("the login is forgotten here, but a copy of its token would work until %s", when(last.Login.Expires))
+		return err
+	}
+	return a.print(map[string]string{"logged_out": last.Login.Name}, func(w io.Writer) { row(w, "logged out "+last.Login.Name) })
+}

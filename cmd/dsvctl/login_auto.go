@@ -1,0 +1,52 @@
+package main
+
+import (
+	"cmp"
+
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/client/spiffe"
+	"github.com/dsvault/dsv/internal/oidc"
+)
+
+// loginOptions are the keys of the configuration file that say how to log in.
+type loginOptions struct {
+	Binding  string      `yaml:"binding"`
+	Audience string      `yaml:"audience"`
+	Provider oidc.Config `yaml:"provider"`
+}
+
+// loadLogin works out how a command without a token logs in: with a JWT that a variable names, as dsvctl login has
+// saved it, or with the JWT of the job, pod or SPIFFE workload that it runs in.
+func (a *app) loadLogin(file loginOptions) {
+	s := &a.set
+	s.Login = loginOptions{
+		Binding:  cmp.Or(a.getenv("DSV_BINDING"), file.Binding),
+		Audience: cmp.Or(a.getenv("DSV_AUDIENCE"), file.Audience),
+		Provider: file.Provider,
+	}
+	if s.hasToken() {
+		return
+	}
+	if saved := a.savedLogins(); !a.namesJWT() {
+		if login, found := saved.load(); found {
+			s.autoLogin = saved.autoLogin(login)
+			return
+		}
+	}
+	if jwt := a.workloadJWT(); jwt != nil {
+		s.autoLogin = &client.AutoLogin{JWT: jwt, Binding: s.Login.Binding}
+	}
+}
+
+func (s *settings) hasToken() bool { return s.token.Len() > 0 || s.TokenFile != "" }
+
+func (a *app) namesJWT() bool { return a.getenv("DSV_JWT") != "" || a.getenv("DSV_JWT_FILE") != "" }
+
+// workloadJWT returns the source of JWTs that the environment offers, or nil.
+func (a *app) workloadJWT() client.JWTSource {
+	source := client.JWTFromEnv(a.getenv, a.set.Login.Audience)
+	if agent := a.getenv("SPIFFE_ENDPOINT_SOCKET"); source == nil && agent != "" {
+		return spiffe.JWT(agent, a.set.Login.Audience)
+	}
+	return source
+}

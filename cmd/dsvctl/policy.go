@@ -1,0 +1,173 @@
+package main
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/policyfile"
+)
+
+// policyNoun is what differs between the commands role, issuer and binding.
+type policyNoun struct {
+	name               string // also the type of its settings
+	one                string // "a role"
+	arg                string // how one is named on the command line
+	short              string
+	long, example      string // of create
+	onUpdate, onDelete string // what these mean for callers
+
+	// flags registers the flags of create and update, which fill the returned spec.
+	flags func(*pflag.FlagSet) policyfile.Spec
+	// columns are the names of the fields that list shows.
+	columns []string
+}
+
+func (n policyNoun) command(a *app) *cobra.Command {
+	create := &cobra.Command{Use: "create " + n.arg, Short: "Create " + n.one, Long: n.long, Example: n.example}
+	update := &cobra.Command{
+		Use: "update " + n.arg, Short: "Replace " + n.one,
+		Long: "Replace " + n.one + ". Give all flags, as for create: nothing is kept.\n" + n.onUpdate,
+	}
+	return group(n.name, n.short, n.put(a, create), n.put(a, update), n.delete(a), n.list(a), n.show(a))
+}
+
+// put completes the command create or update.
+func (n policyNoun) put(a *app, cmd *cobra.Command) *cobra.Command {
+	cmd.Args = args(1, 1)
+	spec := n.flags(cmd.Flags())
+	return a.signed(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		item, err := spec.Item(list[0])
+		if err != nil {
+			return err
+		}
+		var last policyfile.Item
+		if cmd.Name() == "update" {
+			if last, _, err = n.find(cmd.Context(), a, list[0]); err != nil {
+				return err
+			}
+		}
+		change, err := policyfile.Put(item, last)
+		if err != nil {
+			return err
+		}
+		return a.applyChanges(cmd.Context(), c, change)
+	})
+}
+
+func (n policyNoun) delete(a *app) *cobra.Command {
+	return a.signed(&cobra.Command{
+		Use: "delete " + n.arg, Short: "Delete " + n.one, Long: "Delete " + n.one + ".\n" + n.onDelete, Args: args(1, 1),
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		item, all, err := n.find(cmd.Context(), a, list[0])
+		if err != nil {
+			return err
+		}
+		if err := a.applyChanges(cmd.Context(), c, policyfile.Remove(item)); err != nil {
+			return err
+		}
+		for _, other := range all {
+			if slices.Contains(other.Needs, item.Ref) {
+				a.note("the %v admits nobody now: update or delete it", other.Ref)
+			}
+		}
+		return nil
+	})
+}
+
+func (n policyNoun) list(a *app) *cobra.Command {
+	run := func(cmd *cobra.Command, _ []string) error {
+		items, err := a.policyItems(cmd.Context())
+		if err != nil {
+			return err
+		}
+		items = slices.DeleteFunc(items, func(i policyfile.Item) bool { return i.Type != n.name })
+		values := []any{}
+		for _, item := range items {
+			a.warnIfOrphan(item)
+			values = append(values, item.Value)
+		}
+		return a.print(map[string]any{n.name + "s": values}, func(w io.Writer) {
+			row(w, append([]string{"NAME"}, lists.Map(n.columns, strings.ToUpper)...)...)
+			for _, item := range items {
+				row(w, n.cells(item)...)
+			}
+		})
+	}
+	return &cobra.Command{Use: "list", Short: "List " + n.name + "s", Args: args(0, 0), RunE: run}
+}
+
+func (n policyNoun) show(a *app) *cobra.Command {
+	run := func(cmd *cobra.Command, list []string) error {
+		item, _, err := n.find(cmd.Context(), a, list[0])
+		if err != nil {
+			return err
+		}
+		a.warnIfOrphan(item)
+		return a.print(item.Value, func(w io.Writer) {
+			row(w, "name", item.Path)
+			for _, f := range item.Fields {
+				row(w, f.Name, f.Value)
+			}
+			row(w, "id", item.ID)
+			row(w, "revision", strconv.FormatUint(item.Revision, 10))
+			row(w, "updated", when(item.Updated)+" by "+item.UpdatedBy)
+		})
+	}
+	return &cobra.Command{Use: "show " + n.arg, Short: "Show " + n.one, Args: args(1, 1), RunE: run}
+}
+
+func (a *app) warnIfOrphan(item policyfile.Item) {
+	if item.Orphan {
+		a.note("warning: the %v admits nobody, because its role or its issuer was deleted: update or delete it", item.Ref)
+	}
+}
+
+// find returns the item with a path, and all items of the cluster.
+func (n policyNoun) find(ctx context.Context, a *app, path string) (item policyfile.Item, all []policyfile.Item, err error) {
+	if all, err = a.policyItems(ctx); err != nil {
+		return item, nil, err
+	}
+	ref := policyfile.Ref{Type: n.name, Path: path}
+	i := slices.IndexFunc(all, func(item policyfile.Item) bool { return item.Ref == ref })
+	if i < 0 {
+		return item, nil, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no "+ref.String()+": see dsvctl "+n.name+" list")
+	}
+	return all[i], all, nil
+}
+
+// policyItems lists the cluster's roles, issuers and bindings.
+func (a *app) policyItems(ctx context.Context) ([]policyfile.Item, error) {
+	c, err := a.observer().client()
+	if err != nil {
+		return nil, err
+	}
+	policy, err := c.Policy(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return policyfile.Items(policy)
+}
+
+// cells returns an item's line in a list.
+func (n policyNoun) cells(item policyfile.Item) []string {
+	cells := []string{item.Path}
+	for _, column := range n.columns {
+		var values []string
+		for _, f := range item.Fields {
+			if f.Name == column {
+				values = append(values, f.Value)
+			}
+		}
+		cells = append(cells, strings.Join(values, " "))
+	}
+	return cells
+}

@@ -1,0 +1,87 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+)
+
+// tokenID returns the id of the token that an id or a unique name stands for. Of several nodes two must agree, since
+// one in foreign hands could name another token, and so save the one that is to be revoked.
+func (a *app) tokenID(ctx context.Context, name string) (string, error) {
+	if auth.IsID(name) {
+		return name, nil
+	}
+	if tokenText.MatchString(name) {
+		return "", usage("revoke takes a token's id or name, not its text. The id is the 16 characters after dsv.")
+	}
+	observer := a.observer()
+	if observer.set.TokenFile != "" { // It may be a pipe, and each node gets a client of its own.
+		token, err := a.readToken(observer.set.TokenFile)
+		if err != nil {
+			return "", err
+		}
+		observer.set.TokenFile = ""
+		observer.set.token = token
+	}
+	nodes := slices.Compact(slices.Sorted(slices.Values(a.set.Addr)))
+	observer.set.once = len(nodes) > 1
+	var failed error
+	seen := map[string]bool{}
+	for _, node := range nodes {
+		observer.set.Addr = addrs{node}
+		ids, err := observer.tokensNamed(ctx, name)
+		if err != nil {
+			failed = cmp.Or(failed, err)
+			continue
+		}
+		answer := strings.Join(ids, ", ")
+		if seen[answer] || len(nodes) == 1 {
+			return onlyToken(name, ids)
+		}
+		seen[answer] = true
+	}
+	a.note("the name could not be looked up, so nothing was revoked. The token's id needs no look-up")
+	if failed == nil {
+		failed = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "no two nodes agree on the tokens of that name")
+	}
+	return "", failed
+}
+
+// tokensNamed returns the ids of the tokens with a name. Expired ones count only if there are no others.
+func (a *app) tokensNamed(ctx context.Context, name string) ([]string, error) {
+	c, err := a.client()
+	if err != nil {
+		return nil, err
+	}
+	tokens, err := c.FindTokens(ctx, "name="+name)
+	var active, expired []string
+	for _, t := range tokens {
+		switch {
+		case t.Name != name:
+		case t.Expires.IsZero() || t.Expires.After(time.Now()):
+			active = append(active, t.ID)
+		default:
+			expired = append(expired, t.ID)
+		}
+	}
+	if len(active) == 0 {
+		return expired, err
+	}
+	return active, err
+}
+
+func onlyToken(name string, ids []string) (string, error) {
+	switch len(ids) {
+	case 0:
+		return "", dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no token is named "+name+": see dsvctl token list")
+	case 1:
+		return ids[0], nil
+	}
+	return "", usage(some(len(ids), "token") + " are named " + name + ": revoke one by its id: " + strings.Join(ids, ", "))
+}

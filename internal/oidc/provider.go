@@ -1,0 +1,194 @@
+// Package oidc gets a person's ID token from an OpenID provider: in a browser on this machine (RFC 8252, with PKCE),
+// with a code on another device (RFC 8628), or by a refresh token. It does not verify the ID token; the nodes do.
+package oidc
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/oauth2"
+
+	"github.com/dsvault/dsv/internal/textfile"
+)
+
+const (
+	requestTimeout = 30 * time.Second
+	maxDocument    = 1 << 20
+)
+
+// Config names a provider, and the application that is registered there.
+type Config struct {
+	URL      string `json:"url" yaml:"url"` // the provider's issuer identifier
+	ClientID string `json:"client_id" yaml:"client_id"`
+	// ClientSecret is for providers that give one even to native applications, where it protects nothing.
+	ClientSecret string   `json:"client_secret,omitempty" yaml:"client_secret"`
+	Scopes       []string `json:"scopes,omitempty" yaml:"scopes"` // besides openid; nil for the usual ones
+	CAFile       string   `json:"ca_file,omitempty" yaml:"ca_file"`
+}
+
+// usualScopes are asked for if the provider lists them.
+var usualScopes = []string{"email", "profile", "groups", "offline_access"}
+
+// Tokens are the result of a flow.
+type Tokens struct {
+	ID      string
+	Refresh string // "" if the provider gives none
+}
+
+// Provider is a provider whose endpoints are known.
+type Provider struct {
+	oauth oauth2.Config
+	http  *http.Client
+}
+
+// DiscoveryURL returns the address of an issuer's configuration document.
+func DiscoveryURL(issuer string) string {
+	return strings.TrimSuffix(issuer, "/") + "/.well-known/openid-configuration"
+}
+
+type document struct {
+	Issuer        string   `json:"issuer"`
+	Authorization string   `json:"authorization_endpoint"`
+	Device        string   `json:"device_authorization_endpoint"`
+	Token         string   `json:"token_endpoint"`
+	Scopes        []string `json:"scopes_supported"`
+}
+
+// Discover reads the provider's configuration document.
+func Discover(ctx context.Context, cfg Config) (*Provider, error) {
+	if !isHTTPS(cfg.URL) {
+		return nil, errors.New("the provider's URL must begin with https://")
+	}
+	client, err := httpClient(cfg.CAFile)
+	if err != nil {
+		return nil, err
+	}
+	doc, err := fetchDocument(ctx, client, cfg.URL)
+	if err != nil {
+		return nil, fmt.Errorf("the provider %s: %w", cfg.URL, err)
+	}
+	scopes := cfg.Scopes
+	if scopes == nil {
+		scopes = slices.DeleteFunc(doc.Scopes, func(s string) bool { return !slices.Contains(usualScopes, s) })
+	}
+	endpoint := oauth2.Endpoint{AuthURL: doc.Authorization, DeviceAuthURL: doc.Device, TokenURL: doc.Token}
+	if cfg.ClientSecret == "" {
+		endpoint.AuthStyle = oauth2.AuthStyleInParams
+	}
+	return &Provider{http: client, oauth: oauth2.Config{
+		ClientID:     cfg.ClientID,
+		ClientSecret: cfg.ClientSecret,
+		Endpoint:     endpoint,
+		Scopes:       append([]string{"openid"}, scopes...),
+	}}, nil
+}
+
+func fetchDocument(ctx context.Context, client *http.Client, issuer string) (doc document, err error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, DiscoveryURL(issuer), nil)
+	if err != nil {
+		return doc, err
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		return doc, err
+	}
+	defer resp.Body.Close()
+	err = json.NewDecoder(io.LimitReader(resp.Body, maxDocument)).Decode(&doc)
+	switch {
+	case resp.StatusCode != http.StatusOK || err != nil:
+		return doc, fmt.Errorf("it answers with HTTP %d and no OpenID configuration", resp.StatusCode)
+	case DiscoveryURL(doc.Issuer) != DiscoveryURL(issuer):
+		return doc, fmt.Errorf("its configuration is that of %.200q", doc.Issuer)
+	case doc.Token == "":
+		return doc, errors.New("it has no token endpoint, so people cannot log in there")
+	}
+	for _, endpoint := range []string{doc.Authorization, doc.Device, doc.Token} {
+		if endpoint != "" && !isHTTPS(endpoint) {
+			return doc, fmt.Errorf("its endpoint %.200q is not https", endpoint)
+		}
+	}
+	return doc, nil
+}
+
+func isHTTPS(url string) bool { return strings.HasPrefix(url, "https://") }
+
+func httpClient(caFile string) (*http.Client, error) {
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
+	if caFile != "" {
+		text, err := os.ReadFile(caFile)
+		if err != nil {
+			return nil, fmt.Errorf("the provider's CA: %w", err)
+		}
+		roots := x509.NewCertPool()
+		if !roots.AppendCertsFromPEM(textfile.PEM(text)) {
+			return nil, fmt.Errorf("%s has no certificate in PEM form", caFile)
+		}
+		transport.TLSClientConfig = &tls.Config{RootCAs: roots}
+	}
+	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return &http.Client{Transport: transport, Timeout: requestTimeout, CheckRedirect: noRedirect}, nil
+}
+
+func (p *Provider) context(ctx context.Context) context.Context {
+	return context.WithValue(ctx, oauth2.HTTPClient, p.http)
+}
+
+// Device has the person enter a code on any device, and waits for that. show tells them where, and the code.
+func (p *Provider) Device(ctx context.Context, show func(url, code string)) (Tokens, error) {
+	if p.oauth.Endpoint.DeviceAuthURL == "" {
+		return Tokens{}, errors.New("the provider offers no login with a code on another device: use a browser")
+	}
+	ctx = p.context(ctx)
+	var options []oauth2.AuthCodeOption
+	if p.oauth.ClientSecret != "" {
+		options = append(options, oauth2.SetAuthURLParam("client_secret", p.oauth.ClientSecret))
+	}
+	grant, err := p.oauth.DeviceAuth(ctx, options...)
+	if err != nil {
+		return Tokens{}, explain(err)
+	}
+	show(cmp.Or(grant.VerificationURIComplete, grant.VerificationURI), grant.UserCode)
+	return tokensOf(p.oauth.DeviceAccessToken(ctx, grant))
+}
+
+// Refresh gets a new ID token without the person. The old refresh token may be used up afterwards.
+func (p *Provider) Refresh(ctx context.Context, refreshToken string) (Tokens, error) {
+	return tokensOf(p.oauth.TokenSource(p.context(ctx), &oauth2.Token{RefreshToken: refreshToken}).Token())
+}
+
+func tokensOf(t *oauth2.Token, err error) (Tokens, error) {
+	if err != nil {
+		return Tokens{}, explain(err)
+	}
+	id, _ := t.Extra("id_token").(string)
+	if id == "" {
+		return Tokens{}, errors.New("the provider gave no ID token: the application must be allowed the scope openid")
+	}
+	return Tokens{ID: id, Refresh: t.RefreshToken}, nil
+}
+
+// explain leaves the body of the provider's answer out of an error, as it may repeat a credential.
+func explain(err error) error {
+	if answer, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
+		return refusal(cmp.Or(answer.ErrorCode, answer.Response.Status), answer.ErrorDescription)
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return errors.New("the login at the provider was not finished in time")
+	}
+	return err
+}
+
+func refusal(code, description string) error {
+	return fmt.Errorf("the provider refused: %.300s", strings.TrimSpace(code+" "+description))
+}

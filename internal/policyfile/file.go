@@ -1,0 +1,153 @@
+package policyfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/dsvault/dsv/internal/auth"
+)
+
+const maxFile = 4 << 20
+
+// File is the whole policy that a cluster is to have.
+type File struct {
+	Items []Item // roles, issuers and then bindings, each sorted
+	// sections tells for each type whether the file has its section, be it empty.
+	sections map[string]bool
+}
+
+type document struct {
+	Roles    map[string]RoleSpec    `yaml:"roles"`
+	Issuers  map[string]IssuerSpec  `yaml:"issuers"`
+	Bindings map[string]BindingSpec `yaml:"bindings"`
+}
+
+// Values is one text or a list of them.
+type Values []string
+
+// UnmarshalYAML takes each scalar as it is written, so that true and 1.10 stay texts.
+func (v *Values) UnmarshalYAML(n *yaml.Node) error {
+	if n.Kind == yaml.ScalarNode {
+		*v = Values{n.Value}
+		return nil
+	}
+	return n.Decode((*[]string)(v))
+}
+
+// Read reads a file in YAML or JSON. The error names every item that is wrong.
+func Read(name string) (*File, error) {
+	text, err := readFile(name, maxFile)
+	if err != nil {
+		return nil, err
+	}
+	doc, err := decode(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	for issuer, spec := range doc.Issuers {
+		spec.dir = filepath.Dir(name)
+		doc.Issuers[issuer] = spec
+	}
+	f := &File{sections: map[string]bool{}}
+	err = errors.Join(
+		addSection(f, auth.RoleType, doc.Roles),
+		addSection(f, auth.IssuerType, doc.Issuers),
+		addSection(f, auth.BindingType, doc.Bindings),
+	)
+	if err == nil {
+		err = f.checkReferences()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return f, nil
+}
+
+// unknownField and goType find where the YAML library speaks of this package's types.
+var (
+	unknownField = regexp.MustCompile(`field (.*) not found in type \S+`)
+	goType       = regexp.MustCompile(`\S*policyfile\.\w+`)
+)
+
+func decode(text []byte) (doc document, err error) {
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	decoder.KnownFields(true)
+	err = decoder.Decode(&doc)
+	if errors.Is(err, io.EOF) {
+		return doc, errors.New("it is empty")
+	}
+	if err != nil {
+		message := unknownField.ReplaceAllString(err.Error(), "unknown key $1")
+		return doc, errors.New(goType.ReplaceAllString(message, "a mapping"))
+	}
+	if !errors.Is(decoder.Decode(new(yaml.Node)), io.EOF) {
+		return doc, errors.New("it has more than one YAML document")
+	}
+	var root yaml.Node
+	if err := yaml.Unmarshal(text, &root); err != nil {
+		return doc, err
+	}
+	return doc, checkNotBlank(&root)
+}
+
+// checkNotBlank refuses a key without a value, as a template leaves it. "branch:" would admit every branch.
+func checkNotBlank(n *yaml.Node) error {
+	blankScalar := n.Kind == yaml.ScalarNode && (n.Value == "" || n.ShortTag() == "!!null")
+	if blankScalar || n.Kind == yaml.SequenceNode && len(n.Content) == 0 {
+		return fmt.Errorf("line %d: a value is missing. Leave the key out, or write {} for an empty mapping", n.Line)
+	}
+	for _, child := range n.Content {
+		if err := checkNotBlank(child); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Spec is a RoleSpec, an IssuerSpec or a BindingSpec.
+type Spec interface {
+	Item(path string) (Item, error)
+}
+
+func addSection[S Spec](f *File, settingType string, specs map[string]S) error {
+	f.sections[settingType] = specs != nil
+	var faults []error
+	for _, path := range slices.Sorted(maps.Keys(specs)) {
+		item, err := specs[path].Item(path)
+		if err != nil {
+			// The cause is not wrapped, or dsvctl would print the first *dsv.Error alone.
+			faults = append(faults, fmt.Errorf("%s %.140s: %v", settingType, path, err))
+		}
+		f.Items = append(f.Items, item)
+	}
+	return errors.Join(faults...)
+}
+
+func (f *File) checkReferences() error {
+	declared := byRef(f.Items)
+	var faults []error
+	for _, item := range f.Items {
+		for _, needed := range item.Needs {
+			if _, ok := declared[needed]; !ok {
+				faults = append(faults, fmt.Errorf("%v: the file has no %v", item.Ref, needed))
+			}
+		}
+	}
+	return errors.Join(faults...)
+}
+
+func byRef(items []Item) map[Ref]Item {
+	index := make(map[Ref]Item, len(items))
+	for _, item := range items {
+		index[item.Ref] = item
+	}
+	return index
+}

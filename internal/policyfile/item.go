@@ -1,0 +1,154 @@
+package policyfile
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/lists"
+)
+
+// Item is a role, an issuer or a binding: as a cluster has it, or without an id as somebody wants it.
+type Item struct {
+	dsv.PolicyItem
+	Ref
+	Value  any     // a dsv.Role, dsv.Issuer or dsv.Binding
+	Fields []Field // the content, for people
+	Needs  []Ref   // the issuer and the role of a binding
+	// Orphan marks a binding of a cluster whose role or issuer was deleted, even if its name is in use again.
+	Orphan bool
+
+	setting func(dsv.PolicyItem) (*auth.Setting, error)
+}
+
+// Ref names an item.
+type Ref struct {
+	Type string `json:"type"`
+	Path string `json:"name"`
+}
+
+func (r Ref) String() string { return r.Type + " " + r.Path }
+
+// Field is one line of an item's description.
+type Field struct {
+	Name  string `json:"name"`
+	Value string `json:"value"`
+}
+
+// Setting returns the setting that puts the item in the place of last, or creates it if last is zero.
+func (i Item) Setting(last Item) (*auth.Setting, error) {
+	return i.setting(dsv.PolicyItem{ID: last.ID, Name: i.Name, Revision: last.Revision})
+}
+
+// checked returns the item, and an error if the log would refuse its content.
+func (i Item) checked() (Item, error) {
+	_, err := i.Setting(Item{})
+	return i, err
+}
+
+// Items returns the roles, the issuers and then the bindings that a node has listed.
+func Items(p dsv.Policy) ([]Item, error) {
+	items := append(lists.Map(p.Roles, roleItem), lists.Map(p.Issuers, issuerItem)...)
+	exists := map[string]bool{}
+	for _, i := range items {
+		exists[i.Type+i.ID] = true
+	}
+	for _, b := range p.Bindings {
+		i := bindingItem(b)
+		i.Orphan = !exists[auth.RoleType+b.RoleID] || !exists[auth.IssuerType+b.IssuerID]
+		items = append(items, i)
+	}
+	for _, i := range items {
+		if !strings.HasPrefix(i.ID, auth.IDPrefix(i.Path)) {
+			return nil, dsv.E(dsv.KindInternal, dsv.CodeInternal,
+				fmt.Sprintf("the node lists the %v under the id of another: ask another node", i.Ref))
+		}
+	}
+	return items, nil
+}
+
+func roleItem(r dsv.Role) Item {
+	return Item{
+		PolicyItem: r.PolicyItem,
+		Ref:        Ref{auth.RoleType, r.Name},
+		Value:      r,
+		Fields:     lists.Map(r.Rules, func(rule dsv.Rule) Field { return Field{"rule", FormatRule(rule)} }),
+		setting: func(at dsv.PolicyItem) (*auth.Setting, error) {
+			r.PolicyItem = at
+			return auth.RoleSetting(r)
+		},
+	}
+}
+
+// FormatRule writes a rule as dsvctl's flag --rule takes it.
+func FormatRule(rule dsv.Rule) string {
+	if verbs, err := auth.ParseVerbs(rule.Verbs); err == nil {
+		rule.Verbs = verbs.Names()
+	}
+	return cmp.Or(rule.Prefix, "/") + "=" + strings.Join(rule.Verbs, ",")
+}
+
+func issuerItem(i dsv.Issuer) Item {
+	return Item{
+		PolicyItem: i.PolicyItem,
+		Ref:        Ref{auth.IssuerType, i.Name},
+		Value:      i,
+		Fields: withValues([]Field{
+			{"kind", i.Kind},
+			{"issuer", i.Issuer},
+			{"keys", cmp.Or(i.DiscoveryURL, i.JWKSURL, fingerprint(i.Keys))},
+			{"ca", fingerprint(i.CA)},
+		}),
+		setting: func(at dsv.PolicyItem) (*auth.Setting, error) {
+			i.PolicyItem = at
+			return auth.IssuerSetting(i)
+		},
+	}
+}
+
+func bindingItem(b dsv.Binding) Item {
+	fields := []Field{{"role", b.Role}, {"audience", strings.Join(b.Audiences, ", ")}}
+	for _, claim := range slices.Sorted(maps.Keys(b.Claims)) {
+		fields = append(fields, Field{"claim", claim + "=" + strings.Join(b.Claims[claim], "|")})
+	}
+	fields = append(fields,
+		Field{"name claim", b.NameClaim},
+		Field{"ttl", duration(b.TTLSeconds)},
+		Field{"max age", duration(b.MaxAgeSeconds)},
+	)
+	return Item{
+		PolicyItem: b.PolicyItem,
+		Ref:        Ref{auth.BindingType, auth.BindingPath(b.Issuer, b.Name)},
+		Value:      b,
+		Fields:     withValues(fields),
+		Needs:      []Ref{{auth.IssuerType, b.Issuer}, {auth.RoleType, b.Role}},
+		setting: func(at dsv.PolicyItem) (*auth.Setting, error) {
+			b.PolicyItem = at
+			return auth.BindingSetting(b)
+		},
+	}
+}
+
+func withValues(fields []Field) []Field {
+	return slices.DeleteFunc(fields, func(f Field) bool { return f.Value == "" })
+}
+
+func fingerprint(text string) string {
+	if text == "" {
+		return ""
+	}
+	return fmt.Sprintf("%d bytes, sha256 %.8x", len(text), sha256.Sum256([]byte(text)))
+}
+
+func duration(seconds int64) string {
+	if seconds == 0 {
+		return ""
+	}
+	return (time.Duration(seconds) * time.Second).String()
+}

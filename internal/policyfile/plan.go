@@ -1,0 +1,88 @@
+package policyfile
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/dsvault/dsv/internal/auth"
+)
+
+// The actions of a Change.
+const (
+	Create = "create"
+	Update = "update"
+	Delete = "delete"
+)
+
+// Change is one step from what a cluster has to what is wanted.
+type Change struct {
+	Action string `json:"action"`
+	Ref
+	Removed []Field       `json:"removed,omitempty"`
+	Added   []Field       `json:"added,omitempty"`
+	Setting *auth.Setting `json:"-"` // not signed yet
+}
+
+// Put returns the change that replaces last by item, or creates item if last is zero. Of last, only the id and the
+// revision get into the setting: an administrator must not sign content that a node has supplied.
+func Put(item, last Item) (Change, error) {
+	setting, err := item.Setting(last)
+	change := Change{
+		Action:  Update,
+		Ref:     item.Ref,
+		Removed: without(last.Fields, item.Fields),
+		Added:   without(item.Fields, last.Fields),
+		Setting: setting,
+	}
+	if last.ID == "" {
+		change.Action = Create
+	}
+	return change, err
+}
+
+// Remove returns the change that deletes an item of a cluster.
+func Remove(last Item) Change {
+	return Change{Action: Delete, Ref: last.Ref, Removed: last.Fields, Setting: auth.Deletion(last.Type, last.ID)}
+}
+
+// Plan returns the changes that make a cluster with the items current match a file. Bindings are deleted first, so
+// that they never get the wider rights of a changed role. Roles and issuers are deleted last, when nothing needs them.
+func Plan(f *File, current []Item) ([]Change, error) {
+	wanted := byRef(f.Items)
+	var changes, last []Change
+	for _, item := range current {
+		switch _, keep := wanted[item.Ref]; {
+		case keep:
+		case !f.sections[item.Type]:
+			return nil, fmt.Errorf("the cluster has %[1]ss, and the file has no such section. "+
+				"To delete them all, write %[1]ss: {}", item.Type)
+		case item.Type == auth.BindingType:
+			changes = append(changes, Remove(item))
+		default:
+			last = append(last, Remove(item))
+		}
+	}
+	existing := byRef(current)
+	for _, item := range f.Items {
+		old, exists := existing[item.Ref]
+		change, err := Put(item, old)
+		if err != nil {
+			return nil, err
+		}
+		if !exists || old.Orphan || !old.hasValue(change.Setting.Value) {
+			changes = append(changes, change)
+		}
+	}
+	return append(changes, last...), nil
+}
+
+// hasValue reports whether the item's content is that of a setting.
+func (i Item) hasValue(value []byte) bool {
+	own, err := i.Setting(i)
+	return err == nil && bytes.Equal(own.Value, value)
+}
+
+func without(fields, others []Field) []Field {
+	return slices.DeleteFunc(slices.Clone(fields), func(f Field) bool { return slices.Contains(others, f) })
+}

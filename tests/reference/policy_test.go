@@ -1,0 +1,81 @@
+package reference
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// policySetting creates, updates or deletes an item with one of few names, whether or not that is possible now.
+func (a *author) policySetting(now *auth.Policy) (*auth.Setting, error) {
+	name := func() string { return pick(a, "a", "a", "b") }
+	settingType := pick(a, auth.RoleType, auth.IssuerType, auth.BindingType, auth.TokenType)
+	existing := map[string][]auth.Item{}
+	for _, r := range now.Roles() {
+		existing[auth.RoleType] = append(existing[auth.RoleType], r.Item)
+	}
+	for _, i := range now.Issuers() {
+		existing[auth.IssuerType] = append(existing[auth.IssuerType], i.PolicyItem)
+	}
+	for _, b := range now.Bindings() {
+		existing[auth.BindingType] = append(existing[auth.BindingType], b.Item)
+	}
+	item := pick(a, append(existing[settingType], auth.Item{Name: name()})...)
+	a.sometimes(6, func() { item.Name = name() })
+	switch {
+	case item.ID != "" && a.odds(3):
+		return auth.Deletion(settingType, item.ID), nil
+	case settingType == auth.RoleType:
+		return auth.RoleSetting(dsv.Role{PolicyItem: item, Rules: []dsv.Rule{{Prefix: name(), Verbs: []string{"read"}}}})
+	case settingType == auth.IssuerType:
+		return auth.IssuerSetting(dsv.Issuer{PolicyItem: item, Kind: dsv.IssuerJWT, Issuer: name(), Keys: "{}"})
+	case settingType == auth.BindingType:
+		claims := map[string][]string{"sub": {name()}}
+		return auth.BindingSetting(dsv.Binding{PolicyItem: item, Issuer: name(), Role: name(), Audiences: []string{"dsv"}, Claims: claims})
+	}
+	return auth.Issue(auth.NewToken(), auth.Request{Name: "t", Role: name()})
+}
+
+// A node has the digest of the reference after each change of the policy, also after wrong and replayed ones.
+func TestRandomPolicy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a := core.New(t, core.Options{}), &author{Rand: rand.New(rand.NewPCG(1, 0))}
+		node := c.Nodes[0]
+		var sent []*metapb.Record
+		digests := map[int64][32]byte{}
+		for range max(250, 100**seeds) {
+			s, err := a.policySetting(node.Rep.Tokens().Policy())
+			c.Must(err)
+			a.sometimes(8, func() { s.Revision++ }, func() { s.Type = auth.RoleType }, func() { s.Id = "0123456789abcdef" })
+			record := c.Signed(s)
+			sent = append(sent, record)
+			a.sometimes(5, func() { record = pick(a, sent...) }, func() { s.Signature[0]++ })
+			at := c.Append(commitlog.Control, record)
+			time.Sleep(10 * time.Millisecond)
+			node.Applied(commitlog.Control, at)
+			digests[at] = node.Rep.Head(commitlog.Control).Digest
+		}
+		m, seen := New(commitlog.Control, ""), map[string]int{}
+		for _, r := range c.Records(commitlog.Control) {
+			verdict, record := m.Apply(r), new(metapb.Record)
+			if want, ok := digests[r.Offset]; ok && read(r.Body, record) {
+				s := record.GetSetting()
+				if want != m.Digest() {
+					t.Fatalf("the node has another digest after %v; the reference says %+v", s, verdict)
+				}
+				seen[fmt.Sprint(s.Type, ", deletes ", len(s.Value) == 0, ", void ", verdict.Void)]++
+			}
+		}
+		if len(seen) != 14 {
+			t.Errorf("some kind of setting never came up: %v", seen)
+		}
+	})
+}

@@ -1,0 +1,60 @@
+package sim
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/setup"
+)
+
+func TestARestoreDeletesBindingsAndKeepsRoles(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		put := func(s *auth.Setting, err error) {
+			w.must(err)
+			w.administer(s)
+		}
+		item, kept := auth.Item{Name: "a"}, auth.NewToken()
+		binding := dsv.Binding{PolicyItem: item, Issuer: "a", Role: "a", Audiences: []string{"dsv"}, Claims: map[string][]string{"sub": {"a"}}}
+		put(auth.RoleSetting(dsv.Role{PolicyItem: item, Rules: []dsv.Rule{{Verbs: []string{"read"}}}}))
+		put(auth.IssuerSetting(dsv.Issuer{PolicyItem: item, Kind: dsv.IssuerJWT, Issuer: "a", Keys: "{}"}))
+		put(auth.BindingSetting(binding))
+		put(auth.Issue(kept, auth.Request{Name: "kept", Role: "a"}))
+		time.Sleep(15 * time.Second)
+		w.restore(w.backUpAll(), func(*slot) {})
+		var said strings.Builder
+		w.must(w.rebuildLog(&said, setup.Rebuilding{Keep: []string{kept.ID}}))
+		w.restartFor(30 * time.Second)
+
+		if !strings.Contains(said.String(), "dsvctl access apply") {
+			w.t.Errorf("the operator is not told:\n%s", &said)
+		}
+		for _, s := range w.nodes {
+			session, err := s.get().Coordinator().Authenticate(context.Background(), kept.Text())
+			w.must(err)
+			policy := s.replica().Tokens().Policy()
+			if len(policy.Bindings()) != 0 || len(policy.Issuers()) != 1 || len(session.Caller.Rules) != 1 {
+				w.t.Errorf("%s has the bindings %v and issuers %v, and the kept token may %v", s.id, policy.Bindings(), policy.Issuers(), session.Caller.Rules)
+			}
+		}
+	})
+}
+
+// backUpAll returns the files of one backup of each node.
+func (w *world) backUpAll() (files []string) {
+	for i := range w.nodes {
+		var b bytes.Buffer
+		w.must(w.askAsAdmin(i).Backup(context.Background(), func(r *recovery.Reader) error { return r.Copy(&b, nil) }))
+		files = append(files, filepath.Join(w.dir, fmt.Sprint(i, ".dsvbackup")))
+		w.must(os.WriteFile(files[i], b.Bytes(), 0o600))
+	}
+	return files
+}
