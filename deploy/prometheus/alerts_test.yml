@@ -355,3 +355,16 @@ tests:
     promql_expr_test:
       - {<<: *firing, eval_time: 6m, exp_samples: []}
       - {<<: *firing, eval_time: 10m, exp_samples: [{labels: '{alertname="DSVImpaired"}', value: 1}]}
+  - name: all nodes count the same expiring secrets
+    interval: 1m
+    input_series:
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
+      - {series: 'dsv_secrets_expiring{job="dsv", instance="n1", within="7d"}', values: 0x4 2x20}
+      - {series: 'dsv_secrets_expiring{job="dsv", instance="n2", within="7d"}', values: 0x4 2x20}
+      - {series: 'dsv_secrets_expiring{job="dsv", instance="n1", within="30d"}', values: 2x25}
+    promql_expr_test:
+      - {<<: *firing, eval_time: 18m, exp_samples: []}
+      - {<<: *firing, eval_time: 22m, exp_samples: [{labels: '{alertname="DSVSecretsExpireSoon"}', value: 1}]}

@@ -36,6 +36,8 @@
 //
 // Level 2 brought the checks of a PREPARE, the authors (of 32 bytes at most) of deletes, undeletes and destroys, the names of
 // revoked tokens, and the rule that only the operator makes administrators. Level 3 brought CodeOvertaken.
+// Level 4 brought labels, limits, expiry, flags on versions, purges, imports and extended names: see
+// docs/design/protocol-lifecycle.md.
 //
 // A node stops in front of a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and
 // goes on from there once a later version runs. Only the operator can stop a node in this way.
@@ -46,9 +48,9 @@
 // transaction commits or is rejected. These are checked in turn:
 //
 //  1. Its idempotency key has no kept outcome, which a refusal is too, but for CodeOvertaken. If it has, the code is CodeDuplicate,
-//     or idempotency_key_reused if the requests differ in keys, kinds, if_version
-//     or destroyed versions.
-//  2. The precondition and if_version of each operation hold.
+//     or idempotency_key_reused if the requests differ in keys, kinds, if_version,
+//     named versions or options.
+//  2. For each operation: the precondition of its kind, the version that it expects, and its change of metadata.
 //  3. Each secret that a check names has the version that the check says.
 //
 // Operations count from 0 in dsv.ShareSet, and from 1 in
@@ -71,6 +73,9 @@
 //	u caller                    value: the name of a caller who has logged in, as text; from level 4 on
 //	k                           CheckpointRow: how far the state of the newest MARK is in the log
 //	n ns 00 key 00 number i     Interval: the i-th (4 bytes) of a version that has a later one
+//	l ns 00 key                 LabelsRow, if the secret has labels
+//	a ns 00                     Limits of the namespace, if it has any
+//	x ns 00 time key            the index of SecretRow.expires_us; value: the byte 1
 //
 // The hash of an i row is over each part, preceded by its length (4 bytes).
 //

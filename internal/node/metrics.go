@@ -49,6 +49,8 @@ func (n *Node) metrics(add api.AddMetric) {
 		int64(logins.FailingIssuers))
 	count("dsv_login_revocations", "Revoked tokens of logins that have not expired yet.", int64(logins.Notes))
 
+	n.expiries.report(add, o.rep)
+
 	count("dsv_shards", "Shards that this node has.", stats.Shards)
 	count("dsv_missing_shards", "Versions whose shard this node should have and has not.", stats.Missing)
 	count("dsv_shard_repairs_total", "Attempts of this node to make a lost shard again.",

@@ -1,6 +1,7 @@
 package v1
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"slices"
@@ -149,7 +150,7 @@ func (c call) meta() (m coordinator.Meta, err error) {
 // Its value and that of "after" must be names that parse accepts.
 func listOptions[T any](c call, prefix string, parse func(string) (T, error)) (o dsv.ListOptions, err error) {
 	v := c.query
-	o = dsv.ListOptions{Prefix: v.Get(prefix), After: v.Get("after"), Limit: dsv.DefaultList}
+	o = dsv.ListOptions{Prefix: v.Get(prefix), After: v.Get("after")}
 	for _, name := range []string{prefix, "after"} {
 		if _, err := parse(v.Get(name)); err != nil && v.Get(name) != "" {
 			return o, dsv.Invalid(name, dsv.AsError(err).Detail)
@@ -159,6 +160,7 @@ func listOptions[T any](c call, prefix string, parse func(string) (T, error)) (o
 	if err != nil {
 		return o, err
 	}
+	o.Limit = cmp.Or(o.Limit, dsv.DefaultList)
 	o.Deleted, err = c.boolParam("deleted")
 	if err != nil {
 		return o, err
