@@ -59,7 +59,7 @@ const (
 // house is the table of design: floors, and a reason per row.
 var house = []row{
 	{pkg: "", floor: ground, why: "the words of the system; imports nothing of DSV, does no I/O"},
-	{pkg: "internal/wire", floor: ground, users: []string{"internal/audit", "internal/audit/query", "internal/gossip", "internal/state", "internal/replica", "internal/peer", "internal/status", "internal/node"},
+	{pkg: "internal/wire", floor: ground, users: []string{"internal/audit", "internal/audit/query", "internal/gossip", "internal/state", "internal/replica", "internal/peer", "internal/login", "internal/status", "internal/node"},
 		why: "generated messages between nodes: data, so leaves may use it too"},
 
 	{pkg: "client", floor: leaf, why: "Go client of the HTTP API: what an outside program may import, so words only"},
@@ -130,6 +130,10 @@ var house = []row{
 		why: "node to node; judges each caller again with auth, asks the replica for rows"},
 	{pkg: "internal/txn", floor: transactions, never: []string{"internal/gossip", "internal/keeper", "internal/dotenv", "internal/identity"},
 		why: "one transaction for the coordinator; names a store transaction, never opens a store"},
+	{pkg: "internal/jwt", floor: backends, only: []string{"", "internal/crypt", "internal/proof"},
+		why: "JWTs, key sets and proofs of signatures: no I/O and no clock"},
+	{pkg: "internal/login", floor: transactions, never: []string{"internal/gossip", "internal/keeper", "internal/commitlog", "internal/shard"},
+		why: "makes and checks passes; sees no shard and writes no record"},
 	{pkg: "internal/recovery", floor: peers, never: []string{"internal/gossip", "internal/keeper", "internal/dotenv"},
 		why: "the log made anew: both sides of the operator's question, and the change of a store to the new log"},
 	{pkg: "internal/repair", floor: repairs, never: []string{"internal/auth", "internal/gossip", "internal/keeper", "internal/dotenv", "internal/txn"},
@@ -158,6 +162,8 @@ var house = []row{
 
 // owners: one owner per outside library, and nobody else.
 var owners = map[string]string{
+	"filippo.io/bigmod":                "internal/jwt",
+	"filippo.io/nistec":                "internal/jwt",
 	"github.com/hashicorp/vault":       "internal/shard",
 	"github.com/klauspost/reedsolomon": "internal/shard",
 	"github.com/twmb/franz-go":         "internal/commitlog",

@@ -18,6 +18,11 @@
 // stored. The node that a caller shows the token to is the gateway. It proves to
 // the other nodes who is calling with a [Signer], so they never see the token.
 //
+// # Passes and children
+//
+// The token of a login, and the child of any token, is not in the log. Its text, dsv.p.<secret and chain>, carries
+// a [Chain] of signatures instead. [ParseSigner] reads all kinds, and package login decides whether a chain counts.
+//
 // # Grants
 //
 // What a token may do is a grant: verbs on namespace prefixes, with an expiry time. A prefix

@@ -1,0 +1,54 @@
+package auth
+
+import (
+	"bytes"
+	"testing"
+)
+
+// FuzzParseChain checks that a chain has only one encoding, on which the nodes' caches rely.
+func FuzzParseChain(f *testing.F) {
+	const id = "0123456789abcdef"
+	pass := &Pass{BindingID: id, RoleID: id, Name: "name", EndMicros: 1}
+	link := Link{EndMicros: 1}
+	for _, c := range []Chain{
+		{Static: id},
+		{Static: id, Links: []Link{link}},
+		{Static: id, Links: []Link{link, link, link, link}},
+		{Pass: pass, Endorsements: make([]Endorsement, 3), Links: []Link{link}},
+	} {
+		encoded := []byte(NewChain(c).Encoded())
+		f.Add(encoded)
+		f.Add(encoded[:len(encoded)-1])
+		f.Add(append(bytes.Clone(encoded), 0))
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		c, err := ParseChain(b)
+		if err == nil && (c.Encoded() != string(b) || len(c.Links) > MaxLinks || c.EndMicros() <= 0) {
+			t.Errorf("%x is read as %+v", b, c)
+		}
+	})
+}
+
+func TestNoCharacterOfAChildIsFree(t *testing.T) {
+	parent := NewToken()
+	set := NewTokenSet(1, []Grant{{ID: parent.ID, Key: parent.Public(), Prefixes: []Prefix{{all: true}}, Verbs: Read}})
+	counts := func(cluster string, text []byte) bool {
+		s, err := ParseSigner(cluster, text)
+		return err == nil && set.VerifyLinks(cluster, s.Chain, 0) == nil
+	}
+	chain, secret, err := NewSigner("cluster", parent).Child(1000)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := chain.Text(secret, 3).Reveal()
+	if !counts("cluster", text) || counts("another", text) {
+		t.Fatal("the child does not count in its cluster alone")
+	}
+	for i := range text {
+		changed := bytes.Clone(text)
+		changed[i] ^= 1
+		if counts("cluster", changed) || counts("cluster", text[:i]) {
+			t.Errorf("character %d does not matter", i)
+		}
+	}
+}
