@@ -52,7 +52,7 @@ func TokenOf(text []byte) dsv.Secret {
 
 // Env stores the enc()s of a .env file in a namespace and reads its secret()s, all or none. The error has
 // a Fault for each line that is wrong. A file has 1 MiB, 256 enc() and 2,000 secret() at most. Its refusals are not kept
-// under the idempotency key: after a try without an answer, one is KindUnknownOutcome.
+// under the idempotency key: after a try without an answer, one is KindUnknownOutcome. A value with JSON set is marked as an object.
 func (c *Client) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o *WriteOptions) (dsv.Env, error) {
 	q := &call{op: "env", name: ns.String(), method: http.MethodPost, url: nsURL(ns) + "/env", header: http.Header{"Content-Type": {"application/json"}}}
 	if q.read = r.DryRun || !bytes.Contains(r.Text, []byte("enc(")); !q.read {
@@ -72,7 +72,7 @@ func (c *Client) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o 
 	q.body = append(append(append(make([]byte, 0, size), `{"text":`...), text...), `,"values":{`...) // it never grows, which would leave a copy
 	for _, v := range r.Values {
 		q.body = append(q.body, `"`+v.Key.String()+`":`...)
-		q.body = append(dsv.AppendWithValue(q.body, dsv.Op{IfVersion: v.IfVersion}, valueOf(dsv.Op{Kind: dsv.OpPut, Value: v.Value})), ',')
+		q.body = append(dsv.AppendWithValue(q.body, dsv.Op{IfVersion: v.IfVersion, JSON: v.JSON}, valueOf(dsv.Op{Kind: dsv.OpPut, Value: v.Value})), ',')
 	}
 	q.body = append(bytes.TrimSuffix(q.body, []byte(",")), "}}"...)
 	defer clear(q.body)

@@ -27,6 +27,9 @@ import (
 // secrets are values on their way, by KEY, or by sub/namespace:KEY below some namespace.
 type secrets map[string]dsv.Secret
 
+// jsonMarks says which of them are marked as JSON objects, whose fields Vault's clients see.
+type jsonMarks map[string]bool
+
 // progress returns a function that counts work, and tells every two seconds how far it is.
 func (a *app) progress(verb string, total int) func(n int) {
 	done, told := 0, time.Now()
@@ -68,16 +71,18 @@ func under(ns, name string) (dsv.Path, error) {
 }
 
 // readAll reads the secrets of a namespace, as they are or were at a.at; with below also those below it.
-func (a *app) readAll(ctx context.Context, c *client.Client, ns string, below bool) (secrets, error) {
+func (a *app) readAll(ctx context.Context, c *client.Client, ns string, below bool) (_ secrets, objects jsonMarks, _ error) {
 	ns = strings.Trim(ns, "/")
 	list, err := a.names(ctx, c, ns, below, dsv.ListOptions{Deleted: !a.at.IsZero()})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	names := lists.Map(list, func(n dsv.Name) string { return strings.TrimLeft(strings.TrimPrefix(n.Namespace, ns)+":"+n.Key, "/:") })
 	if next, _ := firstBelow(ctx, c, ns, below); next != "" {
 		a.note("note: the namespaces below %s, like %s, are left out without --recursive", ns, next)
 	}
+	var mu sync.Mutex
+	objects = jsonMarks{}
 	all, err := a.gather(ctx, names, func(ctx context.Context, name string) (dsv.Secret, error) {
 		p, err := under(ns, name)
 		if err != nil {
@@ -87,17 +92,20 @@ func (a *app) readAll(ctx context.Context, c *client.Client, ns string, below bo
 		if dsv.KindOf(err) == dsv.KindNotFound { // not at that time, or not any more
 			err = nil
 		}
+		mu.Lock()
+		defer mu.Unlock()
+		objects[name] = found.JSON
 		return found.Value, err
 	})
 	if err == nil && len(all) == 0 {
 		err = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no secret in "+cmp.Or(ns, "/")+": check the namespace, and the time if you gave one")
 	}
-	return all, err
+	return all, objects, err
 }
 
 // storeAll stores secrets below ns. It first tries all without storing, so a fault leaves nothing half done. Then it
 // stores 256 at a time. A secret that has its value already is done, so a run that was cut off can be repeated.
-func (a *app) storeAll(ctx context.Context, c *client.Client, from, ns string, all secrets, dry bool) error {
+func (a *app) storeAll(ctx context.Context, c *client.Client, from, ns string, all secrets, objects jsonMarks, dry bool) error {
 	type part struct {
 		dsv.EnvRequest
 		ns   dsv.Namespace
@@ -116,7 +124,7 @@ func (a *app) storeAll(ctx context.Context, c *client.Client, from, ns string, a
 			open[p.NS], parts = q, append(parts, q)
 		}
 		q.Text, q.size = append(q.Text, "_=enc("+p.Key.String()+")\n"...), q.size+all[name].Len()
-		q.Values = append(q.Values, dsv.Op{Key: p.Key, Value: all[name]})
+		q.Values = append(q.Values, dsv.Op{Key: p.Key, Value: all[name], JSON: objects[name]})
 	}
 	var rows []dsv.Reference
 	var faults []dsv.Fault
@@ -190,11 +198,11 @@ repeated.`,
 			return usage(to + " lies below " + from + ", so each run would copy the copy: take another namespace")
 		}
 		if whole {
-			all, err := a.readAll(ctx, c, from, below)
+			all, objects, err := a.readAll(ctx, c, from, below)
 			if err != nil {
 				return err
 			}
-			return a.storeAll(ctx, c, from, to, all, dry)
+			return a.storeAll(ctx, c, from, to, all, objects, dry)
 		}
 		source, err := a.path(from)
 		if err != nil {
@@ -209,7 +217,8 @@ repeated.`,
 			return err
 		}
 		a.note("copying %s to %s", source, target)
-		return a.storeAll(ctx, c, from, target.NS.String(), secrets{target.Key.String(): found.Value}, dry)
+		key := target.Key.String()
+		return a.storeAll(ctx, c, from, target.NS.String(), secrets{key: found.Value}, jsonMarks{key: found.JSON}, dry)
 	})
 	cmd.Flags().BoolVarP(&below, "recursive", "r", false, "also the namespaces below")
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "store nothing, and list what would be new, changed or the same")
@@ -235,7 +244,7 @@ use dsvctl env render.`,
 		if _, err := os.Lstat(filepath.Clean(to)); to != "-" && (err == nil || !asYAML && ext != ".json" && !strings.HasSuffix(to, "/")) {
 			return usage("name a file or folder that is not there yet, and ends with .json, .yaml or /")
 		}
-		all, err := a.readAll(cmd.Context(), c, a.set.Namespace, below)
+		all, _, err := a.readAll(cmd.Context(), c, a.set.Namespace, below)
 		if err != nil {
 			return err
 		}

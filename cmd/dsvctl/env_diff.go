@@ -123,7 +123,7 @@ func (a *app) diffSides(ctx context.Context, c *client.Client, list []string, be
 func (a *app) valuesOf(ctx context.Context, c *client.Client, side diffSide, mayMiss func(dsv.Fault) bool) (map[string]dsv.Secret, []dsv.Fault, error) {
 	e := side.file
 	if e == nil {
-		all, err := a.readAll(ctx, c, side.ns, side.below)
+		all, _, err := a.readAll(ctx, c, side.ns, side.below)
 		return all, nil, err
 	}
 	e.at = a.at.Time

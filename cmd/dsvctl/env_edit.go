@@ -166,6 +166,16 @@ func (ed *edit) leaks(template []byte, secrets ...map[string]dsv.Secret) (faults
 	return faults
 }
 
+// keepsMark reports whether an update puts a JSON object in the place of one that is marked as such.
+func (ed *edit) keepsMark(ctx context.Context, update dsv.Op) (bool, error) {
+	if !dotenv.IsObject(update.Value) {
+		return false, nil
+	}
+	old, err := ed.c.Get(ctx, dsv.Path{NS: ed.old.ns, Key: update.Key}, nil)
+	old.Value.Wipe()
+	return old.JSON, err
+}
+
 // save stores what the editor's text has changed, and writes the template.
 func (ed *edit) save(ctx context.Context, text []byte) error {
 	a := ed.a
@@ -195,6 +205,9 @@ func (ed *edit) save(ctx context.Context, text []byte) error {
 			faults = append(faults, f)
 		case own != nil && own.Version > 0:
 			op.Kind, op.IfVersion = dsv.OpUpdate, &own.Version
+			if op.JSON, err = ed.keepsMark(ctx, op); err != nil {
+				return err
+			}
 		}
 		ops = append(ops, op)
 	}

@@ -30,16 +30,16 @@ type follower[T any] struct {
 // start watches the namespaces, and sends each result of read that differs from the one before. It goes on until
 // stop is called, also after ctx has ended: a program may outlive Ctrl-C.
 func (f *follower[T]) start(ctx context.Context, a *app, c *client.Client, spaces []dsv.Namespace) (_ <-chan T, stop func(), _ error) {
-	positions := map[dsv.Namespace]*dsv.Position{}
+	positions := map[dsv.Namespace]*dsv.Changes{}
 	for _, ns := range spaces {
-		got, err := c.Changes(ctx, ns, "", nil)
+		got, err := c.Watch(ctx, ns, "", nil)
 		if dsv.KindOf(err) == dsv.KindDenied {
 			a.note("--watch takes the verb watch")
 		}
 		if err != nil {
 			return nil, nil, err
 		}
-		positions[ns] = &got.Position
+		positions[ns] = &got
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	due := make(chan error, 1)
@@ -57,13 +57,13 @@ func (f *follower[T]) start(ctx context.Context, a *app, c *client.Client, space
 }
 
 // watchNamespace sends nil whenever the namespace may have changed, and each error of the watch.
-func watchNamespace(ctx context.Context, c *client.Client, ns dsv.Namespace, from *dsv.Position, due chan<- error) {
+func watchNamespace(ctx context.Context, c *client.Client, ns dsv.Namespace, from *dsv.Changes, due chan<- error) {
 	for ctx.Err() == nil {
-		got, err := c.Changes(ctx, ns, "", from)
+		got, err := c.Watch(ctx, ns, "", from)
 		if err != nil || from == nil || len(got.Changes) > 0 {
 			deliver(ctx, due, err)
 		}
-		from = &got.Position
+		from = &got
 		if err != nil {
 			from = nil
 			sleep.For(ctx, time.Second)

@@ -72,7 +72,7 @@ refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
 		case len(in.all) == 0:
 			return dsv.E(dsv.KindNotFound, dsv.CodeNotFound, from+" has no secret to import; a path in Vault is written as for vault kv get, without data/")
 		}
-		return a.storeAll(ctx, c, from, in.ns, in.all, dry)
+		return in.store(ctx, c, from, dry)
 	})
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "store nothing, and list what would be new, changed or the same")
 	cmd.Flags().StringSliceVar(&except, "except", nil, "leave out these names or patterns, like 'DB_*' or sub/namespace:KEY")
@@ -88,10 +88,11 @@ refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
 // importer collects what a source has.
 type importer struct {
 	*app
-	ns     string
-	all    secrets
-	except map[string]bool // patterns, and whether each has matched
-	faults []dsv.Fault
+	ns      string
+	all     secrets
+	objects jsonMarks
+	except  map[string]bool // patterns, and whether each has matched
+	faults  []dsv.Fault
 
 	format     string // --format
 	literal    bool   // --literal
@@ -118,6 +119,16 @@ func (in *importer) read(ctx context.Context, from string) error {
 	return in.readVault(ctx, vault, strings.Trim(mount, "/"))
 }
 
+// store stores what was read. A cluster below level 4 refuses the mark of a JSON object, and gets the values without it.
+func (in *importer) store(ctx context.Context, c *client.Client, from string, dry bool) error {
+	err := in.storeAll(ctx, c, from, in.ns, in.all, in.objects, dry)
+	if len(in.objects) == 0 || dsv.KindOf(err) != dsv.KindInvalid {
+		return err
+	}
+	in.note("note: %v\nTrying without the mark of a JSON object, which only Vault's clients need. To add it later, import again with --update", err)
+	return in.storeAll(ctx, c, from, in.ns, in.all, nil, dry)
+}
+
 // shownName is what a message calls a name of the file.
 func (in *importer) shownName(name string) string {
 	if in.hidesNames {
@@ -138,7 +149,7 @@ func (in *importer) fault(line int, name, detail string) {
 func (in *importer) skips(name string) (skip bool) {
 	whole, _ := under(in.ns, name)
 	for pattern := range in.except {
-		for _, s := range []string{name, name[strings.LastIndexByte(name, ':')+1:], whole.String()} {
+		for _, s := range []string{name, name[strings.LastIndexByte(name, ':')+1:], whole.String(), dsv.Unescape(name), dsv.Unescape(whole.Key.String())} {
 			if match, _ := path.Match(pattern, s); match {
 				in.except[pattern], skip = true, true
 			}

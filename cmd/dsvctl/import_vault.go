@@ -36,8 +36,10 @@ func (in *importer) readVault(ctx context.Context, vault *vaultClient, from stri
 	if err != nil {
 		return err
 	}
+	in.objects = jsonMarks{}
 	for _, name := range names {
 		if value, live := values[name]; live {
+			in.objects[name] = true
 			in.add(0, name, value.Reveal())
 		} else {
 			in.note("left out: the newest version of %s is deleted", name)
@@ -101,8 +103,7 @@ func (in *importer) findVaultEntries(ctx context.Context, kv *vaultKV, base stri
 	return nil
 }
 
-// vaultName returns the name of a key in a folder. A colon is escaped, which makes the name invalid:
-// left as it is, it would put the secret into another namespace.
+// vaultName returns the name of a key in a folder, spelt as DSV's own Vault API spells it.
 func vaultName(folder, key string) string {
-	return nameIn(strings.TrimSuffix(folder, "/"), strings.ReplaceAll(key, ":", "%3A"))
+	return nameIn(dsv.EscapeSegment(strings.TrimSuffix(folder, "/")), dsv.EscapeKey(key))
 }

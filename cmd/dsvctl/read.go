@@ -25,6 +25,7 @@ func (a *app) get(ctx context.Context, c *client.Client, p dsv.Path, version uin
 }
 
 func secretHistory(a *app) *cobra.Command {
+	var page historyPage
 	cmd := a.onSecret(&cobra.Command{
 		Use: "history [NS:]KEY", Short: "List the versions of a secret, with their times and authors", Args: args(1, 1),
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
@@ -32,6 +33,7 @@ func secretHistory(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		h.Versions = page.cut(a, cmd, h.Versions)
 		return a.print(h, func(w io.Writer) {
 			by := func(what, author string) string {
 				if author == "" {
@@ -67,6 +69,7 @@ func secretHistory(a *app) *cobra.Command {
 			}
 		})
 	})
+	page.register(cmd)
 	a.consistencyFlag(cmd)
 	return cmd
 }

@@ -138,6 +138,9 @@ func (a *app) adminToken() (from string, text dsv.Secret, err error) {
 	if a.adoptedAdmin.Len() > 0 {
 		return "the source of the token", dsv.SecretOf(bytes.Clone(a.adoptedAdmin.Reveal())), nil
 	}
+	if given := a.getenv("DSV_ADMIN_TOKEN"); given != "" {
+		return "DSV_ADMIN_TOKEN", client.TokenOf([]byte(given)), nil
+	}
 	return "", text, usage("this needs an administrator's token: give --admin-token-file, or set DSV_ADMIN_TOKEN_FILE")
 }
 

@@ -16,6 +16,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -73,8 +74,9 @@ func (a vaultAnswer) notFound() bool { return a.status == http.StatusNotFound }
 
 // vaultFromEnv returns a client by the variables of Vault's or OpenBao's own command line.
 func (a *app) vaultFromEnv() (*vaultClient, error) {
-	family := "VAULT_" // a token goes only to the address of its own family
-	if a.getenv("VAULT_ADDR") == "" {
+	family := "VAULT_"                                                                            // a token goes only to the address of its own family
+	ours := func(variable string) bool { return slices.Contains(a.set.Addr, a.getenv(variable)) } // dsvnode dev exports both families.
+	if a.getenv("VAULT_ADDR") == "" || ours("VAULT_ADDR") && a.getenv("BAO_ADDR") != "" && !ours("BAO_ADDR") {
 		family = "BAO_"
 	}
 	env := func(name string) string { return a.getenv(family + name) }
@@ -91,6 +93,9 @@ func (a *app) vaultFromEnv() (*vaultClient, error) {
 	if file := env("CACERT"); file != "" {
 		text, _ := os.ReadFile(file)
 		trust.RootCAs = x509.NewCertPool()
+		if file == a.set.CA && !ours(family+"ADDR") {
+			a.note("note: %sCACERT names the authority of DSV, as dsvnode dev exports it: unset it if Vault has another", family)
+		}
 		if !trust.RootCAs.AppendCertsFromPEM(textfile.PEM(text)) {
 			return nil, usage(family + "CACERT names no file with a certificate")
 		}

@@ -243,9 +243,10 @@ func (c *Cluster) Endpoints() []string {
 // also if the shell has the exports of another one. For a cluster in memory they contain the
 // token itself.
 func (c *Cluster) Exports() []string {
-	var caFile, caPEM, tokenFile, token, adminFile string
+	var caFile, caPEM, tokenFile, token, adminFile, admin string
 	if c.mem != nil {
 		caPEM, token = setup.ShellWord(string(c.mem.ca.PEM())), string(c.mem.token.Reveal())
+		admin = string(c.mem.admin.Reveal())
 	} else {
 		caFile, tokenFile, adminFile = setup.ShellWord(c.lay.CACert()), setup.ShellWord(c.lay.Token()), setup.ShellWord(c.lay.AdminToken())
 	}
@@ -256,6 +257,7 @@ func (c *Cluster) Exports() []string {
 		"export DSV_TOKEN_FILE=" + tokenFile,
 		"export DSV_TOKEN=" + token,
 		"export DSV_ADMIN_TOKEN_FILE=" + adminFile,
+		"export DSV_ADMIN_TOKEN=" + admin,
 		"export DSV_NAMESPACE=dev",
 	}
 	// Clients of Vault take one address, and no file with a token.

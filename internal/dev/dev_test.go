@@ -151,7 +151,7 @@ func wantNames(t *testing.T, c *dev.Cluster) {
 		names = append(names, name)
 	}
 	want := []string{
-		"DSV_ADDR", "DSV_CA", "DSV_CA_PEM", "DSV_TOKEN_FILE", "DSV_TOKEN", "DSV_ADMIN_TOKEN_FILE", "DSV_NAMESPACE",
+		"DSV_ADDR", "DSV_CA", "DSV_CA_PEM", "DSV_TOKEN_FILE", "DSV_TOKEN", "DSV_ADMIN_TOKEN_FILE", "DSV_ADMIN_TOKEN", "DSV_NAMESPACE",
 		"VAULT_ADDR", "VAULT_CACERT", "VAULT_CACERT_BYTES", "VAULT_TOKEN",
 		"BAO_ADDR", "BAO_CACERT", "BAO_CACERT_BYTES", "BAO_TOKEN",
 	}

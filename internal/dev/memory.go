@@ -17,6 +17,7 @@ type memory struct {
 	logKey, gossipKey dsv.Secret
 	keys              setup.Keys
 	token             dsv.Secret
+	admin             dsv.Secret // the administrator's token
 }
 
 // prepareMemory does what prepareDir does, without a directory.
@@ -44,7 +45,7 @@ func (c *Cluster) prepareMemory(ctx context.Context) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, setup.DefaultTimeout)
 	defer cancel()
-	m.token, err = setup.InitLog(ctx, setup.LogOptions{Topology: c.topo, Identity: operator, Key: m.logKey,
+	m.token, m.admin, err = setup.InitLog(ctx, setup.LogOptions{Topology: c.topo, Identity: operator, Key: m.logKey,
 		Operator: ed25519.NewKeyFromSeed(m.keys.Operators[0].Reveal()), Logger: c.opt.Logger})
 	return err
 }
@@ -67,4 +68,5 @@ func (m *memory) wipe() {
 	m.gossipKey.Wipe()
 	m.keys.Wipe()
 	m.token.Wipe()
+	m.admin.Wipe()
 }

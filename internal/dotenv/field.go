@@ -53,6 +53,12 @@ func Fields(value dsv.Secret, wanted func(name string) bool) (map[string]dsv.Sec
 	return fields, nil
 }
 
+// IsObject reports whether a value is a JSON object, with nothing before it but blanks.
+func IsObject(value dsv.Secret) bool {
+	text := jsontext.Value(value.Reveal())
+	return text.Kind() == '{' && text.IsValid(jsontext.AllowDuplicateNames(true))
+}
+
 // SelectFields adds the fields that refs name to known, where [Lookup] finds them. It parses each secret once.
 // It passes over secrets that known lacks, and missing fields that have a default.
 func SelectFields(refs []Ref, ns dsv.Namespace, at time.Time, known map[string]dsv.Secret) (faults []dsv.Fault) {

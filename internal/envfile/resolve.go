@@ -61,11 +61,14 @@ func (a *attempt) resolveEnc(r dotenv.Ref) string {
 	unreadable := old.Err == auth.ErrDenied
 	value, known := a.values[r.ID()]
 	missing := slices.ContainsFunc(a.plan.Missing, func(m dotenv.Ref) bool { return m.Key == r.Key })
-	if exists && known && !missing && old.Value.Equal(value) {
+	given := a.given(r.Key)
+	getsMark := a.Update && given.JSON && !old.JSON
+	if exists && known && !missing && !getsMark && old.Value.Equal(value) {
 		return dsv.RefSame
 	}
 
-	op := dsv.Op{Kind: dsv.OpCreate, Key: r.Key, Value: value, IfVersion: a.ifVersion(r.Key)}
+	op := dsv.Op{Kind: dsv.OpCreate, Key: r.Key, Value: value, IfVersion: given.IfVersion}
+	op.JSON = given.JSON || old.JSON && dotenv.IsObject(value) // Vault's clients go on seeing its fields.
 	switch {
 	case unreadable && a.Update:
 		op.Kind = dsv.OpPut
@@ -87,14 +90,14 @@ func (a *attempt) resolveEnc(r dotenv.Ref) string {
 	return dsv.RefChanged
 }
 
-// ifVersion returns the condition that the request gives with the value of a key, or nil.
-func (f *file) ifVersion(key dsv.Key) *uint64 {
+// given returns what the request says about a key beside its text, or the zero Op.
+func (f *file) given(key dsv.Key) dsv.Op {
 	for _, op := range f.Values {
 		if op.Key == key {
-			return op.IfVersion
+			return op
 		}
 	}
-	return nil
+	return dsv.Op{}
 }
 
 // explain returns the fault that a code means for a reference, and false if the code is no fault.

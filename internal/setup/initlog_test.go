@@ -49,7 +49,7 @@ func TestInitLogWithoutFiles(t *testing.T) {
 	if err := o.Topology.Found(keys); err != nil {
 		t.Fatal(err)
 	}
-	text, err := InitLog(t.Context(), o)
+	text, _, err := InitLog(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func TestInitLogWithoutFiles(t *testing.T) {
 	if len(found.configured) != o.Topology.Log.Partitions+1 || !found.made[made.ID] {
 		t.Errorf("%d partitions have CONFIG, the log has made %v; the text is of %s", len(found.configured), found.made, made.ID)
 	}
-	if _, err := InitLog(t.Context(), o); dsv.KindOf(err) != dsv.KindConflict {
+	if _, _, err := InitLog(t.Context(), o); dsv.KindOf(err) != dsv.KindConflict {
 		t.Errorf("a second first token: %v", err)
 	}
 }

@@ -34,27 +34,27 @@ type LogOptions struct {
 }
 
 // InitLog makes the topics and the first records of a new cluster, without any file. It
-// returns the text of the everyday token, which is stored nowhere; the caller wipes it. The
-// administrator's token is dropped, so nobody can change the tokens of such a cluster. A log that has
+// returns the texts of the everyday token and of the administrator's, which are stored nowhere;
+// the caller wipes them. A log that has
 // a first token already is KindConflict. Other errors are as in Run.
-func InitLog(ctx context.Context, o LogOptions) (dsv.Secret, error) {
+func InitLog(ctx context.Context, o LogOptions) (text, admin dsv.Secret, _ error) {
 	if err := o.Topology.Check(); err != nil {
-		return dsv.Secret{}, err
+		return dsv.Secret{}, dsv.Secret{}, err
 	}
-	var text dsv.Secret
 	w := logWork{LogOptions: o, say: func(string, ...any) {}, first: func(founder string) (firstTokens, bool, error) {
 		if founder != "" {
 			return firstTokens{}, false, conflict("the log", "already has its first token, "+founder)
 		}
 		f := firstTokens{auth.NewToken(), auth.NewToken()}
-		text = f.everyday.Text()
+		text, admin = f.everyday.Text(), f.admin.AdminText()
 		return f, true, nil
 	}}
 	if err := w.do(ctx); err != nil {
 		text.Wipe()
-		return dsv.Secret{}, err
+		admin.Wipe()
+		return dsv.Secret{}, dsv.Secret{}, err
 	}
-	return text, nil
+	return text, admin, nil
 }
 
 // log does the same with the files of a directory.
