@@ -60,6 +60,7 @@ type MemberStatus struct {
 	Keepers      string `json:"keepers"`       // in force, like "2 of k1=a:8410,k2=b:8410,k3=c:8410"; "" if it has not told
 	Trusts       string `json:"-"`             // its certificate authorities; Why tells if they differ
 	KeeperAlarm  bool   `json:"-"`             // Why tells
+	AuditFailing bool   `json:"-"`             // it cannot write its audit log, and so gives readers no shards; Why tells
 	Unreadable   int64  `json:"-"`             // holes that all holders which answer could not fill; Alarms tell
 	DiskFree     int64  `json:"disk_free_bytes"`
 	DiskFloor    int64  `json:"disk_floor_bytes"` // with less free space the node takes no new shards

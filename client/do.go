@@ -35,6 +35,8 @@ type call struct {
 	body   []byte
 	read   bool // it changes nothing
 	once   bool // what is asked for is how things are now: each address is asked once at most
+
+	extraTime time.Duration // is added to both timeouts
 }
 
 // again reports that trying anew is harmless even where the first try may have had
@@ -73,7 +75,7 @@ func (a *Answered) Error() string {
 
 // try sends q to one node.
 func (c *Client) try(ctx context.Context, endpoint string, q *call) (*answer, *dsv.Error) {
-	ctx, cancel := context.WithTimeout(ctx, c.cfg.AttemptTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.AttemptTimeout+q.extraTime)
 	defer cancel()
 	sent := false
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{

@@ -25,7 +25,7 @@ const (
 // do sends q with the current token. If a node refuses that token and the token file or a new login has
 // another one, do sends q again with the new token.
 func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout+q.extraTime)
 	defer cancel()
 	token, err := c.token.get(ctx)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/coordinator"
 )
 
@@ -31,7 +32,8 @@ type Call struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	memory   account
-	status   int // 0 until the answer has begun
+	trail    *audit.Trail // nil with the guards Public and Retired
+	status   int          // 0 until the answer has begun
 }
 
 // Context returns the context for requests to the coordinator. ReadBody and EndChunk replace it with one that

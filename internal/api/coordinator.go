@@ -19,6 +19,7 @@ type Coordinator interface {
 
 	Logins
 	envfile.Secrets
+	Auditor
 
 	Get(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error)
 	Head(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
 )
@@ -36,6 +37,7 @@ func (s *Server) serve(e *endpoint, w http.ResponseWriter, r *http.Request) {
 
 // record is the last step of every request that has a route, whatever its outcome.
 func (s *Server) record(c *Call, took time.Duration) {
+	c.finishTrail()
 	route := c.Route
 	s.duration.WithLabelValues(route.Pattern, route.Method, strconv.Itoa(c.status)).Observe(took.Seconds())
 	if s.cfg.Log.Enabled(c.R.Context(), slog.LevelDebug) {
@@ -52,6 +54,7 @@ func (c *Call) run() (err error) {
 	if err := c.CheckSeal(); err != nil {
 		return err
 	}
+	c.beginTrail()
 	c.renewDeadline()
 	defer func() { c.cancel() }()
 	c.memory.quotas = &c.server.quotas
@@ -118,6 +121,8 @@ func (c *Call) Authenticate() (err error) {
 		return err
 	}
 	c.Session.Hold = c.Hold
+	c.Session.Trail = c.trail
+	c.trail.Describe(audit.Entry{Caller: audit.CallerOf(c.Session.Caller)})
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/limit"
 )
 
@@ -38,6 +39,8 @@ type Config struct {
 	Metrics func(AddMetric)
 	// Log gets each request at level debug, and internal errors at level error.
 	Log *slog.Logger
+	// Audit gets the gateway's records. With nil there are none.
+	Audit *audit.Log
 
 	// Other has the handlers of protocols other than HTTP, by their ALPN names, which the TLS configuration
 	// of Serve must offer. Each owns its connection, which counts as unauthenticated until it calls known.

@@ -174,6 +174,3 @@ func (l *Log) Status() Status {
 func (l *Log) droppedEarly(oldest *chain.Segment) bool {
 	return oldest.First > 1 && time.Since(time.UnixMicro(oldest.Since)) < l.cfg.Keep
 }
-
-// Keep returns how long records are kept.
-func (l *Log) Keep() time.Duration { return l.cfg.Keep }

@@ -76,9 +76,15 @@ func (t *Trail) Record(e Entry) {
 	_ = t.log.Record(e)
 }
 
-// Finish ends a request with an outcome, which is empty for success. route describes a request of which nothing else
-// is known.
-func (t *Trail) Finish(route string, outcome dsv.Code) {
+// Route describes a request of which nothing else is known.
+type Route struct {
+	Method, Pattern string
+	Write           bool
+}
+
+// Finish ends a request with an outcome, which is empty for success. It leaves out a success that has changed nothing
+// and for which no operation was named, such as a look at the status.
+func (t *Trail) Finish(route Route, outcome dsv.Code) {
 	if t == nil {
 		return
 	}
@@ -86,14 +92,15 @@ func (t *Trail) Finish(route string, outcome dsv.Code) {
 	e := t.request
 	told := t.failed || t.recorded && outcome == ""
 	t.mu.Unlock()
-	if told {
+	routine := e.Operation == "" && outcome == "" && !route.Write
+	if told || routine {
 		return
 	}
 	e.Outcome = outcome
 	switch {
 	case e.Operation == "":
 		e.Operation = dsv.AuditRequest
-		e.Detail = route
+		e.Detail = route.Method + " " + route.Pattern
 	case e.Operation == dsv.AuditRead && outcome == "": // No shard was fetched.
 		e.Operation = dsv.AuditMetadata
 	}

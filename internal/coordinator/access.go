@@ -1,6 +1,8 @@
 package coordinator
 
 import (
+	"slices"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -15,7 +17,7 @@ import (
 type Access struct {
 	Scope Scope
 	Verbs auth.Verb
-	Path  dsv.Path    // has a key only with ScopeSecret; is zero with ScopeTree and ScopeCluster
+	Path  dsv.Path    // has a key only with ScopeSecret; is zero from ScopeTree on
 	Tree  auth.Prefix // only with ScopeTree
 }
 
@@ -29,6 +31,7 @@ const (
 	ScopeNamespaceAny                  // at least one of the verbs, on a namespace
 	ScopeTree                          // all of the verbs, on at least one namespace under a prefix
 	ScopeCluster                       // the verb observe
+	ScopeEverything                    // all of the verbs, on all namespaces
 )
 
 // OnSecret describes an access to one secret that needs all of the verbs.
@@ -51,11 +54,18 @@ func OnCluster() Access {
 	return Access{Scope: ScopeCluster, Verbs: auth.Observe}
 }
 
+// OnEverything describes an access that needs all of the verbs on all namespaces.
+func OnEverything(verbs auth.Verb) Access {
+	return Access{Scope: ScopeEverything, Verbs: verbs}
+}
+
 // Authorize returns nil if the caller may have the access, and a KindDenied error otherwise. The error is
 // the same whether the secret or namespace exists or not. Use Authorize wherever a denial refuses a request
 // or a part of it. One request may be authorized more than once.
 func (s *Session) Authorize(a Access) error {
-	return s.explain(a, s.decide(a))
+	err := s.decide(a)
+	s.recordAccess(a, err)
+	return s.explain(a, err)
 }
 
 // explain has a denial name the caller, the verbs and the namespace.
@@ -89,6 +99,11 @@ func (s *Session) decide(a Access) error {
 		}
 	case ScopeTree:
 		if len(s.Caller.Below(a.Verbs, a.Tree)) > 0 {
+			return nil
+		}
+	case ScopeEverything:
+		all, _ := auth.ParsePrefix("")
+		if slices.Contains(s.Caller.Below(a.Verbs, all), all) {
 			return nil
 		}
 	case ScopeCluster:

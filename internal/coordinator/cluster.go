@@ -8,7 +8,7 @@ import (
 
 // Reshare splits this node's root key again, for other keepers or another threshold.
 func (c *Coordinator) Reshare(ctx context.Context, m Command, k dsv.KeeperSet) error {
-	if err := c.authorizeCommand(m); err != nil {
+	if err := c.admitCommand(ctx, m, "keepers reshare"); err != nil {
 		return err
 	}
 	ctx, cancel := c.deadline(ctx)
@@ -18,7 +18,7 @@ func (c *Coordinator) Reshare(ctx context.Context, m Command, k dsv.KeeperSet) e
 
 // Rotate restarts this node with a new root key and an empty store, if the cluster can spare the node for now.
 func (c *Coordinator) Rotate(ctx context.Context, m Command) error {
-	if err := c.authorizeCommand(m); err != nil {
+	if err := c.admitCommand(ctx, m, "keys rotate"); err != nil {
 		return err
 	}
 	return c.cfg.Rotate(func() []string {

@@ -35,6 +35,8 @@ type Config struct {
 	Timeout time.Duration                              // of one request; 0 = 4 s
 	Logger  *slog.Logger
 
+	AuditKeep time.Duration // how long every node must keep its audit records
+
 	// Hint returns a key's live version as other nodes report it, and the offset of its newest change, or -1
 	// if they report none. Only local existence queries use it. It may be nil.
 	Hint func(dsv.Path) (f dsv.Found, offset int64)
@@ -48,6 +50,7 @@ type Coordinator struct {
 	cpu     limit.Queue // one CPU-heavy task per token at a time
 	reads   limit.Queue // bytes in transit from each holder, by token
 	writes  limit.Queue // bytes in transit to each holder, by token
+	audits  limit.Queue // queries of the audit log, by account
 	polling singleflight.Group
 	status  *status.Reporter
 	lines   limit.Lines

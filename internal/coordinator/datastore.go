@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/datastore"
@@ -19,6 +20,7 @@ import (
 
 // ListTokens returns one page of the tokens that are not revoked and match a query, without their text.
 func (c *Coordinator) ListTokens(ctx context.Context, s *Session, q dsv.TokenQuery) (dsv.TokenPage, error) {
+	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Detail: "tokens"})
 	if err := cmp.Or(s.Authorize(OnCluster()), c.rep.CheckIsolation()); err != nil {
 		return dsv.TokenPage{}, err
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/login"
@@ -25,13 +26,14 @@ var (
 
 // Login exchanges a JWT for a pass, which the caller wipes. A refusal is a [dsv.LoginRefused]. With an error, the
 // result still names issuer, binding and caller, as far as they are known.
-func (c *Coordinator) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, error) {
+func (c *Coordinator) Login(ctx context.Context, q dsv.LoginRequest) (l dsv.Login, err error) {
+	defer func() { describeLogin(ctx, "jwt", l, err) }()
 	if err := cmp.Or(c.rep.Health().CanAuthenticate(), c.checkLoginLevel()); err != nil {
 		return dsv.Login{}, err
 	}
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
-	l, err := c.cfg.Logins.Login(ctx, q)
+	l, err = c.cfg.Logins.Login(ctx, q)
 	if err != nil {
 		return l, cmp.Or(c.rep.Health().Refusal(health.TokensUnread), err)
 	}
@@ -39,7 +41,8 @@ func (c *Coordinator) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login,
 }
 
 // LoginAppRole returns a child of the static token dsv.ROLE_ID.SECRET_ID. Wrong guesses lock nobody out.
-func (c *Coordinator) LoginAppRole(ctx context.Context, roleID string, secretID dsv.Secret) (dsv.Login, error) {
+func (c *Coordinator) LoginAppRole(ctx context.Context, roleID string, secretID dsv.Secret) (l dsv.Login, err error) {
+	defer func() { describeLogin(ctx, "approle", l, err) }()
 	token, err := auth.JoinAppRole(strings.TrimSpace(roleID), secretID)
 	if err != nil {
 		return dsv.Login{}, errAppRole
@@ -58,6 +61,7 @@ func (c *Coordinator) LoginAppRole(ctx context.Context, roleID string, secretID 
 // CreateChild returns a new token with the caller's identity and rights, which the caller wipes. It lasts for life,
 // or an hour if that is 0, but never longer than 24 hours or its parent.
 func (c *Coordinator) CreateChild(_ context.Context, s *Session, life time.Duration) (dsv.Login, error) {
+	s.Trail.Describe(audit.Entry{Operation: dsv.AuditLogin, Detail: "child token"})
 	if life < 0 {
 		return dsv.Login{}, dsv.Invalid("ttl", "is negative")
 	}

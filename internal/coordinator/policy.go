@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
 )
 
@@ -14,6 +15,7 @@ const policyPageSize = 256 << 10
 
 // ListPolicy returns one page of the bindings, issuers and roles. next is the after of the next page, "" on the last.
 func (c *Coordinator) ListPolicy(_ context.Context, s *Session, after string) (_ dsv.Policy, next string, _ error) {
+	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Detail: "roles, issuers and bindings"})
 	if err := cmp.Or(s.Authorize(OnCluster()), c.rep.CheckIsolation(), s.Reserve(4*policyPageSize)); err != nil {
 		return dsv.Policy{}, "", err
 	}

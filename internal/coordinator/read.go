@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/peer"
+	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/txn"
@@ -26,6 +27,8 @@ type query struct {
 	hold       func(bytes int) error // charges the memory for shards and value; nil if that is done already
 	minTransit int                   // the least that the read counts against maxTransit, in bytes
 	onlySize   int                   // if positive, only a value of this padded size is combined
+
+	purpose dsv.AuditOp // of the value, if the caller does not get it
 }
 
 // lookupNothing is the lookup of a query that only wants this node's state to be confirmed.
@@ -70,6 +73,7 @@ type quorumRead struct {
 	applied int64 // offset applied here before match was looked up
 	held    int   // bytes of value that were charged to the caller
 
+	asked     replica.FetchRequest // of the holders, in this round
 	gathering *peer.Gathering
 	rounds    int   // how often the share set has changed under this read
 	failed    error // of a holder; a denial takes precedence
@@ -132,7 +136,9 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 		}
 		defer release()
 	}
-	return r.run(ctx)
+	res, err := r.run(ctx)
+	r.recordFetch(err)
+	return res, err
 }
 
 func (c *Coordinator) newQuorumRead(q *query, holders []dsv.NodeID) *quorumRead {

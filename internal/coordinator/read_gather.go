@@ -18,6 +18,7 @@ const hedgeAfter = 8 * time.Millisecond
 // ask starts asking the holders. It requests shards only if the version that was found has a value.
 func (r *quorumRead) ask(ctx context.Context) {
 	r.close() // the round before, if there was one
+	r.recordFetch(nil)
 	clear(r.shards.states)
 	r.ownersChangedAt = r.c.rep.Head(r.partition).OwnersChangedAt
 	req := replica.FetchRequest{Path: r.q.path, Local: r.confirmed}
@@ -25,6 +26,7 @@ func (r *quorumRead) ask(ctx context.Context) {
 		req.Set = r.match.shareSet()
 		req.Version = r.match.version.Number
 	}
+	r.asked = req
 	r.gathering = r.c.peers.Gather(ctx, r.holders, req, r.q.by.proof(r.q.verb))
 	r.gathering.ShardSize = r.shardSize()
 	// Holders that had not acknowledged their shard at the commit come first, so that reads find missing shards.
@@ -69,7 +71,8 @@ func (r *quorumRead) take(reply peer.Reply) {
 	if found != answer.State && r.c.lines.Allow(string(reply.Node)) {
 		r.c.cfg.Logger.Warn("a holder's shard does not match its digest", "holder", reply.Node, "path", r.q.path)
 	}
-	if found == state.ShardMissing || found == state.ShardDamaged {
+	withheld := found == state.ShardNotAsked && !r.asked.Set.IsZero() // The holder cannot write its audit log.
+	if found.Lost() || withheld {
 		r.gathering.More(1)
 	}
 }

@@ -89,13 +89,14 @@ func (c *Coordinator) checkSameValue(
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 	got, err := c.read(ctx, &query{
-		path:   path,
-		by:     s,
-		verb:   auth.Read,
-		lookup: c.stored(path, version),
-		value:  true,
-		fresh:  true,
-		hold:   s.Hold,
+		path:    path,
+		by:      s,
+		verb:    auth.Read,
+		lookup:  c.stored(path, version),
+		value:   true,
+		fresh:   true,
+		hold:    s.Hold,
+		purpose: dsv.AuditCompare,
 	})
 	defer got.value.Wipe()
 	switch {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/peer"
@@ -16,6 +17,7 @@ import (
 type Session struct {
 	Caller *auth.Caller
 	Signer *auth.Signer // proves the caller's identity to the holders
+	Trail  *audit.Trail // makes the gateway's audit records; it may be nil
 
 	// Hold charges bytes of memory to the caller before a large answer takes them, and may refuse.
 	// It may be nil.
@@ -33,7 +35,7 @@ func (s *Session) Reserve(bytes int) error {
 
 // proof returns what a holder needs to check the caller's right to verbs for itself.
 func (s *Session) proof(verbs auth.Verb) peer.Proof {
-	return peer.Proof{Caller: s.Signer, Verbs: verbs, Revision: s.Caller.Revision}
+	return peer.Proof{Caller: s.Signer, Verbs: verbs, Revision: s.Caller.Revision, Reader: audit.CallerOf(s.Caller)}
 }
 
 const (

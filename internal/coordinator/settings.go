@@ -34,6 +34,7 @@ func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 		Signature: q.Signature,
 	}
 	revision, stray, err := c.rep.PutSetting(ctx, set)
+	c.describeSetting(ctx, set, err)
 	if err != nil {
 		return dsv.SettingApplied{}, withOp(err, q.Type, "")
 	}

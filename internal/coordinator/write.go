@@ -136,7 +136,8 @@ func (c *Coordinator) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta
 // versions than that try did. It gets errReused, and its caller reads again.
 func (c *Coordinator) run(
 	ctx context.Context, s *Session, req *txn.Request, compare comparison,
-) ([]dsv.Written, dsv.Position, error) {
+) (written []dsv.Written, _ dsv.Position, err error) {
+	defer func() { s.recordWrites(req, written, err) }()
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
 	first, known, err := c.answered(req)
@@ -265,6 +266,7 @@ func (c *Coordinator) unchanged(
 		verb:     auth.Read,
 		lookup:   c.version(path, dsv.ReadOptions{}),
 		value:    true,
+		purpose:  dsv.AuditCompare,
 		onlySize: shard.PaddedSize(op.Value.Len()),
 	})
 	defer got.value.Wipe()

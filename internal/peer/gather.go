@@ -113,7 +113,7 @@ func (g *Gathering) More(n int) {
 func (g *Gathering) askLocal(rank int) {
 	r := Reply{Node: g.peers.self, Rank: rank}
 	if rep := g.peers.rep.Load(); rep != nil {
-		r.Answer, r.Err = rep.Shards().Fetch(g.ctx, g.req)
+		r.Answer, r.Err = g.peers.fetch(g.ctx, rep, g.req, g.proof.Reader, g.peers.self)
 	} else {
 		r.Err = errSealed
 	}

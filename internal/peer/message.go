@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/replica"
@@ -29,6 +30,8 @@ const (
 	kindPutNotes  = 8
 	kindListNotes = 9
 	kindGetNotes  = 10
+
+	kindAudit = 11
 )
 
 // MaxLost is how many lost shards one request may name.
@@ -45,6 +48,7 @@ type Proof struct {
 	Caller   *auth.Signer
 	Verbs    auth.Verb
 	Revision uint64
+	Reader   audit.Caller // for the record of this node's own shard; other holders find out for themselves
 }
 
 // to returns the proof for one store.
@@ -163,6 +167,7 @@ func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 	m.KeyAtRisk, m.StaleKeepers, m.DiskFree, m.DiskFloor = i.KeyAtRisk, i.StaleKeepers, i.DiskFree, i.DiskFloor
 	m.People, m.Trusts, m.Keepers = fmt.Sprintf("%.40s", i.People), fmt.Sprintf("%.40s", i.Trusts), fmt.Sprintf("%.1000s", i.Keepers)
 	m.KeeperAlarm, m.Unreadable = i.KeeperAlarm, i.Unreadable
+	m.AuditFailing = i.AuditFailing
 	for p, at := range i.Positions[:max(len(i.Positions)-1, 0)] { // the last is the control topic
 		noVote := at.Offset >= 0 && bytes.Equal(at.HeadDigest, make([]byte, 32)) // See replica.SyncMonitor.Positions.
 		if i.Refusing || at.Lost || noVote {

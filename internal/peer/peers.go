@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/limit"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
@@ -25,14 +26,17 @@ type Peers struct {
 	Repair func(context.Context, state.ShardRef) error
 	// Logins serves all that concerns passes and children. Set it before Open.
 	Logins Logins
+	// Audit records each shard that this node gives. Set it before Open; nil records nothing.
+	Audit *audit.Log
 
-	self    dsv.NodeID
-	pool    *Pool
-	owed    limit.Quota // bytes: see maxOwed
-	rep     atomic.Pointer[replica.Replica]
-	reading limit.Queue                     // by member: see readPrepare
-	lacking sync.Map                        // dsv.NodeID -> true while it says that it lacks shards
-	stores  atomic.Pointer[replica.Replica] // rep, and before that what is not served yet
+	self     dsv.NodeID
+	pool     *Pool
+	owed     limit.Quota // bytes: see maxOwed
+	rep      atomic.Pointer[replica.Replica]
+	reading  limit.Queue                     // by member: see readPrepare
+	auditing limit.Queue                     // by member: see serveAudit
+	lacking  sync.Map                        // dsv.NodeID -> true while it says that it lacks shards
+	stores   atomic.Pointer[replica.Replica] // rep, and before that what is not served yet
 }
 
 // NewPeers makes the Peers of a node. Its pool is set by Use, because the pool's

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/crypt"
@@ -26,7 +27,7 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 		return nil, errSealed
 	}
 	if kind == kindFetch { // only authorize may wait, and it has a limit of its own
-		return p.serveFetch(ctx, rep, req)
+		return p.serveFetch(ctx, rep, from, req)
 	}
 	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
 	defer cancel()
@@ -50,6 +51,7 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 		if err != nil {
 			return nil, err
 		}
+		p.recordHelp(from, parts)
 		return wire.Marshal(&wire.Parts{Parts: parts}), nil
 	case kindRepair:
 		m := new(wire.Lost)
@@ -63,6 +65,8 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 		return nil, p.Repair(ctx, l)
 	case kindEndorse, kindPutNotes, kindListNotes, kindGetNotes:
 		return p.serveLogins(ctx, from, kind, req)
+	case kindAudit:
+		return p.serveAudit(ctx, rep, from, req)
 	case kindInfo:
 		return wire.Marshal(p.info(rep)), nil
 	}
@@ -91,12 +95,12 @@ func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.N
 		if verb == 0 {
 			return nil, dsv.Invalid("kind", "is not one this node knows")
 		}
-		if err := p.authorize(ctx, rep, m.Proof, verb, q.Path(i)); err != nil {
+		if _, err := p.authorize(ctx, rep, m.Proof, verb, q.Path(i)); err != nil {
 			return nil, err
 		}
 	}
 	if len(q.Checks) > 0 {
-		if err := p.authorize(ctx, rep, m.Proof, auth.Read, dsv.Path{NS: q.NS}); err != nil {
+		if _, err := p.authorize(ctx, rep, m.Proof, auth.Read, dsv.Path{NS: q.NS}); err != nil {
 			return nil, err
 		}
 	}
@@ -120,7 +124,7 @@ func (p *Peers) readPrepare(ctx context.Context, rep *replica.Replica, from dsv.
 	return rep.Shards().ReadPrepare(b)
 }
 
-func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, req []byte) ([]byte, error) {
+func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) ([]byte, error) {
 	q, proof, err := decodeFetch(req)
 	if err != nil {
 		return nil, err
@@ -129,10 +133,11 @@ func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, req []byte
 	if !q.Set.IsZero() && !q.Probe {
 		verbs |= auth.Read
 	}
-	if err := p.authorize(ctx, rep, proof, verbs, q.Path); err != nil {
+	caller, err := p.authorize(ctx, rep, proof, verbs, q.Path)
+	if err != nil {
 		return nil, err
 	}
-	a, err := rep.Shards().Fetch(ctx, q)
+	a, err := p.fetch(ctx, rep, q, audit.CallerOf(caller), from)
 	defer clear(a.Shard)
 	if err != nil {
 		return nil, err
@@ -157,21 +162,29 @@ func AwaitSettings(ctx context.Context, rep *replica.Replica, revision uint64) e
 // the revision the coordinator authorized by or a newer one.
 func (p *Peers) authorize(
 	ctx context.Context, rep *replica.Replica, proof *wire.Proof, verbs auth.Verb, path dsv.Path,
-) error {
+) (*auth.Caller, error) {
 	if verbs == 0 {
-		return auth.ErrDenied
+		return nil, auth.ErrDenied
 	}
-	if err := AwaitSettings(ctx, rep, proof.GetRevision()); err != nil {
-		return err
-	}
-	caller, err := p.judge(rep, proof, rep.PartitionOf(path.NS))
-	if err == auth.ErrOtherStore { // errors.Is would match every error with the same code.
-		return ErrOtherStore
-	}
+	caller, err := p.authenticate(ctx, rep, proof, path.NS)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return caller.AllowNamespace(verbs, path.NS)
+	return caller, caller.AllowNamespace(verbs, path.NS)
+}
+
+// authenticate returns the caller whom a proof shows, for a request about a namespace.
+func (p *Peers) authenticate(
+	ctx context.Context, rep *replica.Replica, proof *wire.Proof, ns dsv.Namespace,
+) (*auth.Caller, error) {
+	if err := AwaitSettings(ctx, rep, proof.GetRevision()); err != nil {
+		return nil, err
+	}
+	caller, err := p.judge(rep, proof, rep.PartitionOf(ns))
+	if err == auth.ErrOtherStore { // errors.Is would match every error with the same code.
+		return nil, ErrOtherStore
+	}
+	return caller, err
 }
 
 // judge returns the caller whom a proof shows to this node's store in a partition.

@@ -829,6 +829,7 @@ type Info struct {
 	Refusing        bool                   `protobuf:"varint,26,opt,name=refusing,proto3" json:"refusing,omitempty"`                                      // it judges no caller, and so gives no shards
 	Epoch           uint64                 `protobuf:"varint,27,opt,name=epoch,proto3" json:"epoch,omitempty"`                                            // of the newest CONFIG that it had read when it set whole; earlier versions do not tell
 	Clock           int64                  `protobuf:"varint,28,opt,name=clock,proto3" json:"clock,omitempty"`                                            // its time, in seconds since 1970; earlier versions do not tell
+	AuditFailing    bool                   `protobuf:"varint,50,opt,name=audit_failing,json=auditFailing,proto3" json:"audit_failing,omitempty"`          // see dsv.MemberStatus
 	Notes           *NoteCursor            `protobuf:"bytes,40,opt,name=notes,proto3" json:"notes,omitempty"`                                             // its newest revocation note, if it has one
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -1058,6 +1059,13 @@ func (x *Info) GetClock() int64 {
 		return x.Clock
 	}
 	return 0
+}
+
+func (x *Info) GetAuditFailing() bool {
+	if x != nil {
+		return x.AuditFailing
+	}
+	return false
 }
 
 func (x *Info) GetNotes() *NoteCursor {
@@ -1632,6 +1640,59 @@ func (x *NoteList) GetNext() *NoteCursor {
 	return nil
 }
 
+// Audit asks a member about its audit log. The answer is an auditpb.Response.
+type Audit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Proof         *Proof                 `protobuf:"bytes,1,opt,name=proof,proto3" json:"proof,omitempty"`     // left out by a witness, which asks only for the head
+	Request       []byte                 `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"` // an auditpb.Request
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Audit) Reset() {
+	*x = Audit{}
+	mi := &file_wire_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Audit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Audit) ProtoMessage() {}
+
+func (x *Audit) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Audit.ProtoReflect.Descriptor instead.
+func (*Audit) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *Audit) GetProof() *Proof {
+	if x != nil {
+		return x.Proof
+	}
+	return nil
+}
+
+func (x *Audit) GetRequest() []byte {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
 // Error has those fields of a dsv.Error that a holder sets.
 type Error struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1646,7 +1707,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_wire_proto_msgTypes[22]
+	mi := &file_wire_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1658,7 +1719,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[22]
+	mi := &file_wire_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1671,7 +1732,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{22}
+	return file_wire_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Error) GetKind() uint32 {
@@ -1726,7 +1787,7 @@ type State struct {
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_wire_proto_msgTypes[23]
+	mi := &file_wire_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1738,7 +1799,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[23]
+	mi := &file_wire_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1751,7 +1812,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{23}
+	return file_wire_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *State) GetNode() string {
@@ -1826,7 +1887,7 @@ type StagedRow struct {
 
 func (x *StagedRow) Reset() {
 	*x = StagedRow{}
-	mi := &file_wire_proto_msgTypes[24]
+	mi := &file_wire_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1838,7 +1899,7 @@ func (x *StagedRow) String() string {
 func (*StagedRow) ProtoMessage() {}
 
 func (x *StagedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[24]
+	mi := &file_wire_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1851,7 +1912,7 @@ func (x *StagedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedRow.ProtoReflect.Descriptor instead.
 func (*StagedRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{24}
+	return file_wire_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *StagedRow) GetCoordinator() string {
@@ -1913,7 +1974,7 @@ type StagedOp struct {
 
 func (x *StagedOp) Reset() {
 	*x = StagedOp{}
-	mi := &file_wire_proto_msgTypes[25]
+	mi := &file_wire_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1925,7 +1986,7 @@ func (x *StagedOp) String() string {
 func (*StagedOp) ProtoMessage() {}
 
 func (x *StagedOp) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[25]
+	mi := &file_wire_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1938,7 +1999,7 @@ func (x *StagedOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedOp.ProtoReflect.Descriptor instead.
 func (*StagedOp) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{25}
+	return file_wire_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *StagedOp) GetKey() string {
@@ -1970,7 +2031,7 @@ type HoleRow struct {
 
 func (x *HoleRow) Reset() {
 	*x = HoleRow{}
-	mi := &file_wire_proto_msgTypes[26]
+	mi := &file_wire_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1982,7 +2043,7 @@ func (x *HoleRow) String() string {
 func (*HoleRow) ProtoMessage() {}
 
 func (x *HoleRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[26]
+	mi := &file_wire_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1995,7 +2056,7 @@ func (x *HoleRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoleRow.ProtoReflect.Descriptor instead.
 func (*HoleRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{26}
+	return file_wire_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *HoleRow) GetPath() []byte {
@@ -2099,7 +2160,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05parts\x18\x01 \x03(\v2\x11.dsv.wire.v1.PartR\x05parts\"0\n" +
 	"\x04Part\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\fR\x04part\"\xfb\x06\n" +
+	"\x04part\x18\x02 \x01(\fR\x04part\"\xa0\a\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\x03R\x06shards\x12\x14\n" +
 	"\x05holes\x18\x02 \x01(\x03R\x05holes\x12\x16\n" +
@@ -2132,7 +2193,8 @@ const file_wire_proto_rawDesc = "" +
 	"unreadable\x12\x1a\n" +
 	"\brefusing\x18\x1a \x01(\bR\brefusing\x12\x14\n" +
 	"\x05epoch\x18\x1b \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05clock\x18\x1c \x01(\x03R\x05clock\x12-\n" +
+	"\x05clock\x18\x1c \x01(\x03R\x05clock\x12#\n" +
+	"\raudit_failing\x182 \x01(\bR\fauditFailing\x12-\n" +
 	"\x05notes\x18( \x01(\v2\x17.dsv.wire.v1.NoteCursorR\x05notes\"\xb8\x01\n" +
 	"\bPosition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
@@ -2173,7 +2235,10 @@ const file_wire_proto_rawDesc = "" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\"U\n" +
 	"\bNoteList\x12\x1c\n" +
 	"\taccessors\x18\x01 \x03(\fR\taccessors\x12+\n" +
-	"\x04next\x18\x02 \x01(\v2\x17.dsv.wire.v1.NoteCursorR\x04next\"\x90\x01\n" +
+	"\x04next\x18\x02 \x01(\v2\x17.dsv.wire.v1.NoteCursorR\x04next\"K\n" +
+	"\x05Audit\x12(\n" +
+	"\x05proof\x18\x01 \x01(\v2\x12.dsv.wire.v1.ProofR\x05proof\x12\x18\n" +
+	"\arequest\x18\x02 \x01(\fR\arequest\"\x90\x01\n" +
 	"\x05Error\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x14\n" +
@@ -2221,7 +2286,7 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_wire_proto_goTypes = []any{
 	(*Hello)(nil),       // 0: dsv.wire.v1.Hello
 	(*StoreProof)(nil),  // 1: dsv.wire.v1.StoreProof
@@ -2245,11 +2310,12 @@ var file_wire_proto_goTypes = []any{
 	(*Notes)(nil),       // 19: dsv.wire.v1.Notes
 	(*NoteCursor)(nil),  // 20: dsv.wire.v1.NoteCursor
 	(*NoteList)(nil),    // 21: dsv.wire.v1.NoteList
-	(*Error)(nil),       // 22: dsv.wire.v1.Error
-	(*State)(nil),       // 23: dsv.wire.v1.State
-	(*StagedRow)(nil),   // 24: dsv.wire.v1.StagedRow
-	(*StagedOp)(nil),    // 25: dsv.wire.v1.StagedOp
-	(*HoleRow)(nil),     // 26: dsv.wire.v1.HoleRow
+	(*Audit)(nil),       // 22: dsv.wire.v1.Audit
+	(*Error)(nil),       // 23: dsv.wire.v1.Error
+	(*State)(nil),       // 24: dsv.wire.v1.State
+	(*StagedRow)(nil),   // 25: dsv.wire.v1.StagedRow
+	(*StagedOp)(nil),    // 26: dsv.wire.v1.StagedOp
+	(*HoleRow)(nil),     // 27: dsv.wire.v1.HoleRow
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: dsv.wire.v1.Hello.stores:type_name -> dsv.wire.v1.StoreProof
@@ -2264,12 +2330,13 @@ var file_wire_proto_depIdxs = []int32{
 	20, // 9: dsv.wire.v1.Info.notes:type_name -> dsv.wire.v1.NoteCursor
 	18, // 10: dsv.wire.v1.Notes.notes:type_name -> dsv.wire.v1.Note
 	20, // 11: dsv.wire.v1.NoteList.next:type_name -> dsv.wire.v1.NoteCursor
-	25, // 12: dsv.wire.v1.StagedRow.ops:type_name -> dsv.wire.v1.StagedOp
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	2,  // 12: dsv.wire.v1.Audit.proof:type_name -> dsv.wire.v1.Proof
+	26, // 13: dsv.wire.v1.StagedRow.ops:type_name -> dsv.wire.v1.StagedOp
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -2283,7 +2350,7 @@ func file_wire_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

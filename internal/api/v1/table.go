@@ -60,6 +60,12 @@ func (Protocol) Routes() []api.Route {
 		{Method: post, Pattern: "/v1/token/children", Guard: api.Authenticated, Handle: handler(call.createChild)},
 		{Method: post, Pattern: "/v1/token/revoke", Guard: api.Authenticated, Write: true, Handle: handler(call.revokeSelf)},
 
+		// The audit log.
+		auditRoute("events", call.auditEvents, auditPageParams...),
+		auditRoute("reads", call.auditReads, auditReadParams...),
+		auditRoute("records", call.auditRecords, auditPageParams...),
+		auditRoute("chains", call.auditChains),
+
 		// Namespaces.
 		{
 			Method: get, Pattern: "/v1/ns", Guard: api.Authenticated,

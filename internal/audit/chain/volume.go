@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/identity"
 )
 
 // Volume is a flat directory. It is safe for concurrent use.
@@ -92,19 +93,7 @@ func (d Dir) Load(name string) ([]byte, error) { return os.ReadFile(d.path(name)
 
 // Store implements Volume.
 func (d Dir) Store(name string, content []byte) error {
-	f, err := os.OpenFile(d.path(name+".part"), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		_ = os.Remove(f.Name())
-		return err
-	}
-	if err := os.Rename(f.Name(), d.path(name)); err != nil {
-		return err
-	}
-	return disk.SyncDir(string(d))
+	return identity.WriteWhole(d.path(name), content, 0o600)
 }
 
 type diskFile struct{ *os.File }

@@ -1,0 +1,46 @@
+// Package export writes audit records as lines for a collector, and remembers how far it has come.
+package export
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"unicode"
+
+	"github.com/dsvault/dsv"
+)
+
+// Format says what a line has.
+type Format string
+
+// The formats. Each line of both is one JSON object.
+const (
+	JSON Format = "json" // a dsv.AuditRecord
+	OCSF Format = "ocsf" // an event of the Open Cybersecurity Schema Framework
+)
+
+func (f Format) appendLine(b []byte, r dsv.AuditRecord) ([]byte, error) {
+	var v any = r
+	if f == OCSF {
+		v = ocsfOf(r)
+	}
+	line, err := json.Marshal(v)
+	for _, c := range string(line) {
+		if unicode.IsControl(c) { // Package json lets some through that terminals obey, or that end a line.
+			b = fmt.Appendf(b, `\u%04x`, c)
+		} else {
+			b = append(b, string(c)...)
+		}
+	}
+	return append(b, '\n'), err
+}
+
+// idOf returns the id of the record in a line of either format, or "".
+func idOf(line []byte) string {
+	var v struct {
+		ID       string
+		Metadata struct{ UID string }
+	}
+	_ = json.Unmarshal(line, &v) // Any other line has no id.
+	return cmp.Or(v.ID, v.Metadata.UID)
+}

@@ -1,0 +1,137 @@
+package coordinator
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	auditquery "github.com/dsvault/dsv/internal/audit/query"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// AuditTimeout is how long a query of the audit log may take, since it may read all records of all nodes.
+const AuditTimeout = auditquery.Timeout
+
+// auditsAtOnce bounds the queries of one account.
+const auditsAtOnce = 2
+
+// AuditEvents returns one page of events, the newest first.
+func (c *Coordinator) AuditEvents(
+	ctx context.Context, s *Session, f dsv.AuditFilter, after string, limit int,
+) (dsv.AuditEvents, error) {
+	return queryAudit(ctx, c, s, "list", f, func(q *auditquery.Query) (dsv.AuditEvents, error) {
+		return q.Events(ctx, f, after, limit)
+	})
+}
+
+// AuditReads sums up who has read which values.
+func (c *Coordinator) AuditReads(
+	ctx context.Context, s *Session, f dsv.AuditFilter, by dsv.AuditGrouping,
+) (dsv.AuditReads, error) {
+	return queryAudit(ctx, c, s, "reads", f, func(q *auditquery.Query) (dsv.AuditReads, error) {
+		return q.Reads(ctx, f, by)
+	})
+}
+
+// AuditRecords returns one page of an export.
+func (c *Coordinator) AuditRecords(
+	ctx context.Context, s *Session, f dsv.AuditFilter, after string, limit int,
+) (dsv.AuditRecords, error) {
+	return queryAudit(ctx, c, s, "export", f, func(q *auditquery.Query) (dsv.AuditRecords, error) {
+		return q.Export(ctx, f, after, limit)
+	})
+}
+
+// AuditVerify checks the chain of each node. It needs the verb audit for all namespaces.
+func (c *Coordinator) AuditVerify(ctx context.Context, s *Session) (dsv.AuditChains, error) {
+	if err := s.Authorize(OnEverything(auth.Audit)); err != nil {
+		return dsv.AuditChains{}, err
+	}
+	return queryAudit(ctx, c, s, "verify", dsv.AuditFilter{}, func(q *auditquery.Query) (dsv.AuditChains, error) {
+		return q.Verify(ctx)
+	})
+}
+
+// CheckAudit refuses a filter that is malformed, or of which the caller may see nothing.
+func (s *Session) CheckAudit(f dsv.AuditFilter) error {
+	if err := f.Check(); err != nil {
+		return err
+	}
+	if path, err := dsv.ParsePath(f.Namespace, f.Key); err == nil {
+		return s.Authorize(OnSecret(auth.Audit, path))
+	}
+	tree, err := auth.ParsePrefix(f.Namespace)
+	if err != nil {
+		return err
+	}
+	return s.Authorize(Access{Scope: ScopeTree, Verbs: auth.Audit, Tree: tree})
+}
+
+func queryAudit[T any](
+	ctx context.Context, c *Coordinator, s *Session, name string, f dsv.AuditFilter,
+	run func(*auditquery.Query) (T, error),
+) (none T, _ error) {
+	if err := s.CheckAudit(f); err != nil {
+		return none, err
+	}
+	s.Trail.Describe(audit.Entry{Detail: strings.TrimSpace(name + " " + f.Caller)})
+	if err := c.rep.CheckIsolation(); err != nil {
+		return none, err
+	}
+	release, err := c.audits.Acquire(ctx, s.Caller.Account, 1, auditsAtOnce)
+	if err != nil {
+		return none, err
+	}
+	defer release()
+	versions := versionFinder{c: c, known: map[dsv.ShareSet]foundVersion{}, scanned: map[dsv.Path]bool{}}
+	return run(auditquery.New(auditquery.Config{
+		Cluster:   c.peers.AuditCluster(s.proof(auth.Audit), audit.ScopeOf(s.Caller)),
+		ClusterID: c.rep.ClusterID(),
+		K:         c.rep.Quorum().K,
+		Keep:      c.cfg.AuditKeep,
+		Version:   versions.find,
+	}))
+}
+
+// versionFinder finds versions by their share sets, for one query.
+type versionFinder struct {
+	c       *Coordinator
+	known   map[dsv.ShareSet]foundVersion
+	scanned map[dsv.Path]bool
+}
+
+type foundVersion struct {
+	number uint64
+	state  string
+}
+
+// find reads a secret's whole history only if the hint is wrong. For a version that was purged, or that this node does
+// not know yet, it returns the hint and no state.
+func (f versionFinder) find(path dsv.Path, set dsv.ShareSet, hint uint64) (number uint64, state string) {
+	if _, ok := f.known[set]; !ok && !f.scanned[path] {
+		_ = f.c.rep.View(func(tx store.Txn) error { return f.lookUp(tx, path, set, hint) })
+	}
+	if v, ok := f.known[set]; ok {
+		return v.number, v.state
+	}
+	return hint, ""
+}
+
+func (f versionFinder) lookUp(tx store.Txn, path dsv.Path, set dsv.ShareSet, hint uint64) error {
+	remember := func(v meta.Version) error {
+		f.known[v.ShareSet] = foundVersion{v.Public(), stateOf(v.At(time.Now().UnixMicro()))}
+		return nil
+	}
+	p := f.c.rep.PartitionOf(path.NS)
+	v, ok, err := meta.LookupVersion(tx, p, path, hint)
+	if err == nil && ok && v.ShareSet == set {
+		return remember(v)
+	}
+	f.scanned[path] = true
+	_, err = meta.History(tx, p, path, remember)
+	return err
+}

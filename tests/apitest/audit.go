@@ -1,0 +1,35 @@
+package apitest
+
+import (
+	"context"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/coordinator"
+)
+
+// The audit log of this coordinator is empty and complete. Its queries are checked and authorized as real ones.
+
+var complete = dsv.AuditCoverage{
+	Silent:             []dsv.NodeID{},
+	Damaged:            []dsv.NodeID{},
+	CompleteSince:      dsv.Time{Time: Epoch},
+	ReadsCompleteSince: dsv.Time{Time: Epoch},
+}
+
+func (c *Coordinator) AuditEvents(_ context.Context, s *coordinator.Session, f dsv.AuditFilter, _ string, _ int) (dsv.AuditEvents, error) {
+	return dsv.AuditEvents{Events: []dsv.AuditEvent{}, AuditCoverage: complete}, s.CheckAudit(f)
+}
+
+func (c *Coordinator) AuditRecords(_ context.Context, s *coordinator.Session, f dsv.AuditFilter, after string, _ int) (dsv.AuditRecords, error) {
+	page := dsv.AuditRecords{Records: []dsv.AuditRecord{}, Cursor: after, Silent: []dsv.NodeID{}, Gaps: []dsv.AuditProblem{}}
+	return page, s.CheckAudit(f)
+}
+
+func (c *Coordinator) AuditReads(_ context.Context, s *coordinator.Session, f dsv.AuditFilter, _ dsv.AuditGrouping) (dsv.AuditReads, error) {
+	return dsv.AuditReads{Reads: []dsv.AuditUse{}, AuditCoverage: complete}, s.CheckAudit(f)
+}
+
+func (c *Coordinator) AuditVerify(_ context.Context, s *coordinator.Session) (dsv.AuditChains, error) {
+	return dsv.AuditChains{Chains: []dsv.AuditChain{}}, s.Authorize(coordinator.OnEverything(auth.Audit))
+}
