@@ -145,6 +145,8 @@ var house = []row{
 		why: "HTTP only: a handler that could reach a shard or a key would be a way around the guard"},
 	{pkg: "internal/api/v1", floor: protocols, never: []string{"internal/store", "internal/shard", "internal/keeper", "internal/commitlog", "internal/replica", "internal/peer", "internal/txn", "internal/meta", "internal/gossip"},
 		why: "the native wire format: routes, JSON and problem answers; the pipeline runs them"},
+	{pkg: "internal/api/vault", floor: protocols, never: []string{"internal/store", "internal/shard", "internal/keeper", "internal/commitlog", "internal/replica", "internal/peer", "internal/txn", "internal/meta", "internal/gossip"},
+		why: "Vault's wire format, over the same secrets and on the same pipeline"},
 	{pkg: "internal/node", floor: assembly, why: "builds the one node that main and the tests run; the only place that knows all parts"},
 	{pkg: "internal/setup", floor: installation, never: []string{"internal/node", "internal/api", "internal/coordinator", "internal/replica", "internal/peer", "internal/gossip"},
 		why: "the operator's side: writes what a node reads, and links no server"},

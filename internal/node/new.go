@@ -6,7 +6,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/api"
-	v1 "github.com/dsvault/dsv/internal/api/v1"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/health"
@@ -94,7 +93,7 @@ func (n *Node) newAPI() *api.Server {
 		MaxValue:       int(n.cfg.API.MaxValueBytes),
 		MaxInFlight:    n.cfg.API.MaxInFlight,
 		RequestTimeout: n.cfg.API.RequestTimeout,
-		Protocols:      []api.Protocol{v1.Protocol{}},
+		Protocols:      n.protocols(),
 		Other: map[string]func(*tls.Conn, func()){
 			people.Protocol: func(c *tls.Conn, authenticated func()) {
 				authenticated() // The gate has a limit of its own for unauthenticated clients.

@@ -1,0 +1,20 @@
+// Package vault speaks Vault's HTTP API, as far as its clients need it for secrets: the KV engine in version 2,
+// the routes that describe a server and a token, and logins. It is a [api.Protocol] on the same pipeline as the
+// native API, keeps no state, and decides nothing about who may do what. Start with table.go.
+//
+// # Names
+//
+// The header X-Vault-Namespace, the mount and the path are joined. The last segment is the key, and the rest is
+// the namespace: /v1/secret/data/a/b is the key b in secret/a. Bytes outside DSV's alphabet are stored as %XX,
+// which clients of this protocol never see (path.go).
+//
+// # Values
+//
+// An entry is a secret whose value is a JSON object, and is marked so. It is never decoded into Go values. So
+// numbers keep their digits, and every buffer that has held a value can be wiped (json.go, entry.go).
+//
+// # Compatibility
+//
+// Clients match status codes and texts of errors, so those are Vault's. tests/clients compares the answers with
+// a real OpenBao's, and docs/reference/vault-differences.md lists the differences.
+package vault

@@ -1,0 +1,66 @@
+package vault
+
+import (
+	"bytes"
+	"encoding/base64"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+// entryOf returns a secret's value as the JSON object that clients see, in a new buffer that the caller wipes.
+// JSON cannot hold arbitrary bytes. Those get a field of another name, so that no program takes base64 for the value.
+func entryOf(value []byte, marked bool) []byte {
+	if text := jsontext.Value(value); marked && text.Kind() == '{' && text.IsValid() {
+		return bytes.Clone(value)
+	}
+	if !utf8.Valid(value) {
+		encoded := base64.StdEncoding.AppendEncode(nil, value)
+		defer clear(encoded)
+		return slices.Concat([]byte(`{"value_base64":"`), encoded, []byte(`"}`))
+	}
+	quoted := quote(value)
+	defer clear(quoted)
+	return slices.Concat([]byte(`{"value":`), quoted, []byte("}"))
+}
+
+// mergePatch applies a JSON merge patch (RFC 7396). Members keep their order, and new ones follow.
+func mergePatch(old, patch node) node {
+	if !patch.isObject() {
+		return patch
+	}
+	merged := emptyObject
+	merged.members = slices.Clone(old.members)
+	index := make(map[string]int, len(old.members))
+	for i, m := range old.members {
+		index[m.name] = i
+	}
+	for _, change := range patch.members {
+		i, exists := index[change.name]
+		if !exists {
+			i = len(merged.members)
+			merged.members = append(merged.members, member{name: change.name})
+		}
+		if change.value.isNull() {
+			merged.members[i].value = node{}
+		} else {
+			merged.members[i].value = mergePatch(merged.members[i].value, change.value)
+		}
+	}
+	merged.members = slices.DeleteFunc(merged.members, func(m member) bool { return !m.value.given() })
+	return merged
+}
+
+// subkeys returns an object with null in place of each value, down to a depth. A depth of 0 is no limit.
+func subkeys(entry node, depth int) node {
+	keys := emptyObject
+	for _, m := range entry.members {
+		below := nullNode
+		if len(m.value.members) > 0 && depth != 1 {
+			below = subkeys(m.value, max(depth-1, 0))
+		}
+		keys.members = append(keys.members, member{m.name, below})
+	}
+	return keys
+}

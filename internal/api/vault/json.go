@@ -1,0 +1,132 @@
+package vault
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"slices"
+
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+// node is a parsed JSON value. Its bytes lie in the text that it was parsed from, so wiping that text wipes it.
+// Only objects are taken apart. The zero node is a value that was not given.
+type node struct {
+	kind    jsontext.Kind
+	raw     []byte   // of any other value, as it was written
+	members []member // of an object, in their order
+}
+
+type member struct {
+	name  string
+	value node
+}
+
+// memberBytes is roughly what a parsed member takes in memory.
+const memberBytes = 192
+
+var (
+	nullNode    = node{kind: 'n', raw: null}
+	emptyObject = node{kind: '{'}
+)
+
+func (n node) given() bool    { return n.kind != 0 }
+func (n node) isNull() bool   { return n.kind == 'n' }
+func (n node) isObject() bool { return n.kind == '{' }
+
+// get returns the value of a member, or the zero node.
+func (n node) get(name string) node {
+	for _, m := range n.members {
+		if m.name == name {
+			return m.value
+		}
+	}
+	return node{}
+}
+
+// parse is parseJSON, with the memory charged to the caller.
+func (c *call) parse(text []byte) (node, error) {
+	const shortestMember = len(`"a":1,`)
+	members := min(bytes.Count(text, []byte(":")), len(text)/shortestMember)
+	if err := c.Hold(members * memberBytes); err != nil {
+		return node{}, err
+	}
+	return parseJSON(text)
+}
+
+// parseJSON parses one JSON text. Its errors repeat nothing of the text.
+func parseJSON(text []byte) (node, error) {
+	const failed = "failed to decode JSON input: "
+	in := jsontext.NewDecoder(bytes.NewBuffer(text)) // It reads a bytes.Buffer in place.
+	n, err := parseNode(in, text)
+	switch {
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return node{}, invalid(failed + "unexpected EOF")
+	case errors.Is(err, jsontext.ErrDuplicateName):
+		return node{}, invalid(failed+"an object has a name twice, after byte %d", in.InputOffset())
+	case err != nil:
+		return node{}, invalid(failed+"invalid syntax or UTF-8 after byte %d", in.InputOffset())
+	}
+	if _, err := in.ReadToken(); err != io.EOF {
+		return node{}, invalid(failed + "there is more than one value")
+	}
+	return n, nil
+}
+
+func parseNode(in *jsontext.Decoder, text []byte) (node, error) {
+	n := node{kind: in.PeekKind()}
+	if !n.isObject() {
+		value, err := in.ReadValue()
+		end := int(in.InputOffset())
+		n.raw = text[end-len(value) : end]
+		return n, err
+	}
+	if _, err := in.ReadToken(); err != nil {
+		return node{}, err
+	}
+	for {
+		token, err := in.ReadToken()
+		if err != nil {
+			return node{}, err
+		}
+		if token.Kind() == '}' {
+			return n, nil
+		}
+		m := member{name: token.String()}
+		if m.value, err = parseNode(in, text); err != nil {
+			return node{}, err
+		}
+		n.members = append(n.members, m)
+	}
+}
+
+// marshal returns the node's text in a new buffer, which is the only copy.
+func (n node) marshal() []byte { return slices.Concat(n.appendPieces(nil)...) }
+
+func (n node) appendPieces(pieces [][]byte) [][]byte {
+	if !n.isObject() {
+		return append(pieces, n.raw)
+	}
+	pieces = append(pieces, []byte("{"))
+	for i, m := range n.members {
+		var head []byte
+		if i > 0 {
+			head = append(head, ',')
+		}
+		head, _ = jsontext.AppendQuote(head, m.name) // The parser has refused invalid UTF-8.
+		pieces = m.value.appendPieces(append(pieces, append(head, ':')))
+	}
+	return append(pieces, []byte("}"))
+}
+
+// quote returns valid UTF-8 as a JSON string, in a new buffer that is the only copy.
+func quote(text []byte) []byte {
+	size := len(text) + len(`""`)
+	for _, b := range text {
+		if b < ' ' || b == '"' || b == '\\' {
+			size += len(`u0000`)
+		}
+	}
+	quoted, _ := jsontext.AppendQuote(make([]byte, 0, size), text)
+	return quoted
+}

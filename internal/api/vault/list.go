@@ -1,0 +1,64 @@
+package vault
+
+import (
+	"strings"
+
+	"github.com/dsvault/dsv"
+)
+
+// listNames is LIST and SCAN {mount}/metadata/*.
+func (c *call) listNames() error {
+	names, err := c.listing()
+	if err != nil {
+		return err
+	}
+	return c.reply(object{"keys": names})
+}
+
+// listDetails is LIST and SCAN {mount}/detailed-metadata/*.
+func (c *call) listDetails() error {
+	names, err := c.listing()
+	if err != nil {
+		return err
+	}
+	details := object{}
+	for _, name := range names {
+		details[name] = object{}
+		if strings.HasSuffix(name, "/") {
+			continue
+		}
+		path, err := secretAt(dsv.Unescape(c.Path.NS.String()) + "/" + name)
+		if err != nil {
+			return err
+		}
+		metadata, err := c.metadataOf(path)
+		if err == nil {
+			details[name] = metadata
+		} else if !isAbsent(err) { // It may have been purged since the list.
+			return err
+		}
+	}
+	return c.reply(object{"keys": names, "key_info": details})
+}
+
+// listing returns the page of names that the request asks for. As in Vault, an empty one is a 404.
+func (c *call) listing() ([]string, error) {
+	query := c.query()
+	p := page{after: query.text("after"), limit: max(query.integer("limit"), 0)}
+	if query.err != nil {
+		return nil, query.err
+	}
+	t := &tree{call: c}
+	walk := t.list
+	if c.Route.Method == scan {
+		walk = t.scan
+	}
+	names, err := walk(c.Path.NS, p)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(names) == 0:
+		return nil, errMissing
+	}
+	return names, c.Authenticate() // The token may have expired during the wait for the log.
+}

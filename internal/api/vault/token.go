@@ -1,0 +1,176 @@
+package vault
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+)
+
+const defaultPolicy = "default"
+
+// policiesOf shows a token's role as a policy. Some clients fail on a token that has none.
+func policiesOf(token dsv.Login) []string {
+	policies := []string{defaultPolicy, cmp.Or(token.Role, defaultPolicy)}
+	slices.Sort(policies)
+	return slices.Compact(policies)
+}
+
+// tokenMetadata returns what a login has learned of its caller, or nil. Vault's "role" is DSV's binding.
+func tokenMetadata(token dsv.Login) map[string]string {
+	if token.Binding == "" {
+		return token.Metadata
+	}
+	metadata := map[string]string{"role": token.Binding}
+	maps.Copy(metadata, token.Metadata)
+	return metadata
+}
+
+// self describes the request's token. The caller wipes its field Token.
+func (c *call) self() dsv.Login {
+	self := c.Session.Describe()
+	text, _ := c.protocol.Token(c.R.Header)
+	self.Token = dsv.SecretOf([]byte(text))
+	return self
+}
+
+// withToken returns an object with a token as one more member. The caller wipes the result.
+func withToken(name string, token dsv.Secret, rest object) []byte {
+	quoted := quote(token.Reveal())
+	defer clear(quoted)
+	return withMember(name, quoted, rest)
+}
+
+// lookupSelf is GET auth/token/lookup-self. A token tells its end and not its beginning, so the answer counts
+// from now. Clients that add creation_ttl to creation_time then get the right end.
+func (c *call) lookupSelf() error {
+	self := c.self()
+	defer self.Token.Wipe()
+	path := "auth/token/create"
+	if self.Issuer != "" {
+		path = "auth/" + self.Issuer + "/login"
+	}
+	now := time.Now().UTC()
+	data := withToken("id", self.Token, object{
+		"accessor":         self.Accessor,
+		"display_name":     self.Name,
+		"entity_id":        "",
+		"path":             path,
+		"type":             "service",
+		"policies":         policiesOf(self),
+		"meta":             tokenMetadata(self),
+		"orphan":           true,
+		"num_uses":         0,
+		"renewable":        self.TTL > 0,
+		"ttl":              self.TTL,
+		"expire_time":      self.Expires,
+		"explicit_max_ttl": 0,
+		"issue_time":       now,
+		"creation_time":    now.Unix(),
+		"creation_ttl":     self.TTL,
+	})
+	defer clear(data)
+	return c.sendEnvelope(http.StatusOK, data, null)
+}
+
+// sendToken answers with a token, and wipes it. Each is called renewable, because some clients never replace a token
+// that is not.
+func (c *call) sendToken(token dsv.Login, orphan bool) error {
+	defer token.Token.Wipe()
+	auth := withToken("client_token", token.Token, object{
+		"accessor":        token.Accessor,
+		"policies":        policiesOf(token),
+		"token_policies":  policiesOf(token),
+		"metadata":        tokenMetadata(token),
+		"lease_duration":  token.TTL,
+		"renewable":       true,
+		"entity_id":       "",
+		"token_type":      "service",
+		"orphan":          orphan,
+		"mfa_requirement": nil,
+		"num_uses":        0,
+	})
+	defer clear(auth)
+	return c.sendEnvelope(http.StatusOK, null, auth)
+}
+
+// renewSelf is POST auth/token/renew-self. It answers with the time that is left, as Vault does at a token's maximum.
+// Clients then log in again in time.
+func (c *call) renewSelf() error {
+	body, err := c.readParams(maxParams)
+	if err != nil {
+		return err
+	}
+	increment := body.duration("increment")
+	self := c.self()
+	defer self.Token.Wipe()
+	switch {
+	case body.err != nil:
+		return body.err
+	case self.TTL == 0:
+		return invalid("lease is not renewable")
+	}
+	c.warnIfCapped(increment, self)
+	return c.sendToken(self, true)
+}
+
+func (c *call) warnIfCapped(asked time.Duration, token dsv.Login) {
+	if left := time.Duration(token.TTL) * time.Second; asked > left+time.Second { // TTL is rounded.
+		c.warn(fmt.Sprintf("TTL of %q exceeded the effective max_ttl of %q; TTL value is capped accordingly", asked, left))
+	}
+}
+
+// createChild is POST auth/token/create.
+func (c *call) createChild() error {
+	body, err := c.readParams(maxParams)
+	if err != nil {
+		return err
+	}
+	life := cmp.Or(body.duration("ttl"), body.duration("lease"))
+	if most := body.duration("explicit_max_ttl"); most != 0 && (life == 0 || most < life) {
+		life = most
+	}
+	if life < 0 {
+		return invalid("ttl must be positive")
+	}
+	if err := checkChild(body, c.Session.Describe()); err != nil {
+		return err
+	}
+	child, err := c.Coord.CreateChild(c.Context(), c.Session, life)
+	if err != nil {
+		return err
+	}
+	c.warnIfCapped(life, child)
+	return c.sendToken(child, false)
+}
+
+// checkChild refuses a request for a token that a child is not. Above all, nobody who asks for fewer rights may get
+// all of the parent's.
+func checkChild(body *params, parent dsv.Login) error {
+	asked := body.list("policies")
+	isOther := func(policy string) bool { return !slices.Contains(policiesOf(parent), policy) }
+	sameRights := parent.Role != "" && slices.Contains(asked, parent.Role) && !slices.ContainsFunc(asked, isOther)
+	switch {
+	case len(asked) > 0 && !sameRights:
+		return invalid("a child token of DSV has its parent's rights: leave policies out, or use dsvctl token create")
+	case body.integer("num_uses") != 0:
+		return invalid("DSV does not count the uses of a token: leave num_uses out, and give a short ttl")
+	case body.boolean("no_parent"), body.duration("period") != 0:
+		return invalid("a child token of DSV ends with its parent: leave no_parent and period out")
+	case body.text("id") != "", body.text("entity_alias") != "":
+		return invalid("DSV chooses a token's id, and has no entities: leave id and entity_alias out")
+	}
+	return body.err
+}
+
+// revokeSelf is POST auth/token/revoke-self.
+func (c *call) revokeSelf() error {
+	if err := c.Coord.RevokeSelf(c.Context(), c.Session); err != nil {
+		return err
+	}
+	return c.done()
+}

@@ -1,0 +1,185 @@
+package clients
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv/tests/issuer"
+)
+
+// loginSite is a cluster that trusts an issuer under the names jwt, kubernetes, github and gitlab.
+type loginSite struct {
+	site
+	issuer      *issuer.Issuer
+	credentials map[string]string
+}
+
+func runLogins(t *testing.T, s site, bao server) {
+	l := trustIssuer(t, s)
+	for name, test := range map[string]func(*testing.T){
+		"compared":         func(t *testing.T) { l.compareLogins(t, bao) },
+		"hvac":             l.hvac,
+		"agent":            l.agent,
+		"OpenTofu":         l.openTofu,
+		"External Secrets": l.externalSecrets,
+		"refused pods":     l.refusedPods,
+		"vault-action":     l.vaultAction,
+		"GitLab":           l.gitLab,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t)
+		})
+	}
+}
+
+func trustIssuer(t *testing.T, s site) loginSite {
+	l := loginSite{site: s, issuer: issuer.Start(t)}
+	ca := writeFile(t, t.TempDir(), "ca.pem", l.issuer.CA)
+	for _, name := range []string{"jwt", "kubernetes", "github", "gitlab"} {
+		s.dsvctl(t, "issuer", "create", name, "--url", l.issuer.URL, "--ca-file", ca)
+	}
+	s.dsvctl(t, "role", "create", "shop", "--rule", "secret/shop=read,list,history")
+	l.bind(t, "jwt/shop --subject job --claim team=shop")
+	l.bind(t, "kubernetes/web --service-account shop/web")
+	s.must(t, "PUT", "secret/data/shop/api", `{"data":{"key":"k1"}}`)
+
+	token := strings.Split(s.dsvctl(t, "token", "create", "shop", "--role", "shop"), ".")
+	job := func(changes issuer.Claims) string {
+		return l.issuer.Sign(issuer.Claims{"aud": "dsv", "sub": "job", "team": "shop"}.With(changes))
+	}
+	past := time.Now().Add(-time.Hour).Unix()
+	l.credentials = map[string]string{
+		"ROLE_ID":        token[1],
+		"SECRET_ID":      token[2],
+		"POD_JWT":        l.issuer.Sign(pod("shop", "web")),
+		"JWT":            job(nil),
+		"EXPIRED":        job(issuer.Claims{"iat": past - 60, "exp": past}),
+		"OTHER_AUDIENCE": job(issuer.Claims{"aud": "other"}),
+		"OTHER_ISSUER":   job(issuer.Claims{"iss": "other"}),
+		"OTHER_SUBJECT":  job(issuer.Claims{"sub": "other"}),
+		"OTHER_TEAM":     job(issuer.Claims{"team": "other"}),
+		"NO_TEAM":        job(issuer.Claims{"team": nil}),
+	}
+	return l
+}
+
+// bind creates a binding to the role shop.
+func (l loginSite) bind(t *testing.T, args string) {
+	l.dsvctl(t, strings.Fields("binding create --role shop --audience dsv "+args)...)
+}
+
+func pod(namespace, account string) issuer.Claims {
+	return issuer.Claims{
+		"aud": []string{"dsv"},
+		"sub": "system:serviceaccount:" + namespace + ":" + account,
+		"kubernetes.io": map[string]any{
+			"namespace":      namespace,
+			"serviceaccount": map[string]any{"name": account, "uid": "u1"},
+		},
+	}
+}
+
+func (l loginSite) compareLogins(t *testing.T, bao server) {
+	const grant = `"token_policies":["shop"],"token_ttl":"1h"`
+	bao.must(t, "PUT", "sys/policies/acl/shop", `{"policy":"path \"auth/token/create\" {capabilities=[\"update\"]}"}`)
+	bao.must(t, "POST", "sys/auth/jwt", `{"type":"jwt"}`)
+	bao.must(t, "POST", "auth/jwt/config",
+		fmt.Sprintf(`{"oidc_discovery_url":%q,"bound_issuer":%[1]q,"oidc_discovery_ca_pem":%q}`, l.issuer.URL, l.issuer.CA))
+	bao.must(t, "POST", "auth/jwt/role/shop", `{"role_type":"jwt","user_claim":"sub","bound_audiences":"dsv",`+
+		`"bound_subject":"job","bound_claims":{"team":"shop"},`+grant+`}`)
+	bao.must(t, "POST", "sys/auth/approle", `{"type":"approle"}`)
+	bao.must(t, "POST", "auth/approle/role/shop", "{"+grant+"}")
+
+	theirs := maps.Clone(l.credentials)
+	theirs["ROLE_ID"] = bao.must(t, "GET", "auth/approle/role/shop/role-id", "").text("data.role_id")
+	theirs["SECRET_ID"] = bao.must(t, "POST", "auth/approle/role/shop/secret-id", "").text("data.secret_id")
+	compare(t, "testdata/logins.calls", party{l.server, maps.Clone(l.credentials)}, party{bao, theirs})
+}
+
+func (l loginSite) hvac(t *testing.T) {
+	cmd := l.with("").command(t, "python3", "testdata/logins.py")
+	for name, value := range l.credentials {
+		cmd.Env = append(cmd.Env, name+"="+value)
+	}
+	output(t, cmd)
+}
+
+// agent runs the guide's configuration. The agent must render a value that is written after its first token has ended.
+func (l loginSite) agent(t *testing.T) {
+	l.bind(t, "jwt/agent --subject agent --ttl 6s")
+	l.must(t, "PUT", "secret/data/shop/db", `{"data":{"password":"before"}}`)
+	config := examples(t, "guide/vault-clients.md", "hcl")[0]
+	config = strings.Replace(config, "auto_auth {", "auto_auth {\n"+`sink "file" { config = { path = "token" } }`, 1)
+	config += `template_config { static_secret_render_interval = "1s" }`
+
+	dir := t.TempDir()
+	writeFile(t, dir, "jwt", l.issuer.Sign(issuer.Claims{"aud": "dsv", "sub": "agent"})+"\n")
+	cmd := l.with("").command(t, "bao", "agent", "-config", writeFile(t, dir, "agent.hcl", config))
+	cmd.Dir = dir
+	start := time.Now()
+	log := background(t, cmd)
+	awaitText(t, log, "rendered")
+	awaitText(t, filepath.Join(dir, "password.txt"), "before")
+
+	first := l.with(awaitText(t, filepath.Join(dir, "token"), "dsv."))
+	await(t, func() error {
+		if status := first.call(t, "GET", "auth/token/lookup-self", "")["status"]; status != "403" {
+			return fmt.Errorf("the first token still gets %s", status)
+		}
+		return nil
+	})
+	l.must(t, "PUT", "secret/data/shop/db", `{"data":{"password":"after"}}`)
+	awaitText(t, filepath.Join(dir, "password.txt"), "after")
+
+	const success = "authentication successful"
+	if logins := strings.Count(awaitText(t, log, success), success); logins > int(time.Since(start).Seconds()) {
+		t.Errorf("the agent logs in without pause: %d times", logins)
+	}
+}
+
+// openTofu applies the guide's examples, finds nothing more to change, and destroys them.
+func (l loginSite) openTofu(t *testing.T) {
+	const page = "guide/terraform.md"
+	for line := range strings.Lines(examples(t, page, "sh")[0]) {
+		l.dsvctl(t, strings.Fields(line)[1:]...)
+	}
+	l.must(t, "PUT", "secret/data/infra/api", `{"data":{"key":"k2"}}`)
+
+	dir := t.TempDir()
+	more, err := os.ReadFile("testdata/more.tf")
+	check(t, err)
+	writeFile(t, dir, "main.tf", strings.Join(examples(t, page, "hcl"), "\n")+string(more))
+	plugins, _ := filepath.Glob(filepath.Join(tools, "tofu/plugins/*/hashicorp/vault/*/*"))
+	if len(plugins) != 1 {
+		t.Fatalf("folders with the provider: %q", plugins)
+	}
+	// With dev_overrides, tofu needs no init and asks no registry.
+	settings := fmt.Sprintf(`provider_installation { dev_overrides { "hashicorp/vault" = %q } }`, plugins[0])
+	tofu := func(args ...string) {
+		cmd := l.with("").command(t, "tofu", append(args, "-no-color", "-input=false")...)
+		cmd.Dir = dir
+		cmd.Env = append(cmd.Env, "TF_CLI_CONFIG_FILE="+writeFile(t, dir, "tofurc", settings), "TF_VAR_password=hunter2",
+			"TERRAFORM_VAULT_AUTH_JWT="+l.issuer.Sign(issuer.Claims{"aud": "dsv", "sub": "pipeline"}))
+		output(t, cmd)
+	}
+
+	tofu("apply", "-auto-approve")
+	l.must(t, "GET", "secret/data/infra/db", "").
+		want(t, `data.data.password="hunter2"`, `data.metadata.custom_metadata.owner="infra"`)
+	for _, name := range []string{"copy", "in-state", "generic"} {
+		l.must(t, "GET", "secret/data/infra/"+name, "").want(t, `data.data.key="k2"`)
+	}
+	if state := awaitText(t, filepath.Join(dir, "terraform.tfstate"), "infra/db"); strings.Contains(state, "hunter2") {
+		t.Error("the state has the password")
+	}
+	tofu("plan", "-detailed-exitcode")
+	tofu("destroy", "-auto-approve")
+	l.call(t, "GET", "secret/metadata/infra/db", "").want(t, "status=404")
+	l.call(t, "GET", "secret/data/infra/copy", "").want(t, "status=404", "data.metadata.version=1")
+}
