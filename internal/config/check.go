@@ -44,6 +44,7 @@ func (c *Config) check(f *Faults) {
 		checkFiles(f, "api_identity", c.APIIdentity)
 	}
 	checkKeys(f, c.Keys)
+	c.checkStore(f)
 	checkCache(f, c.Cache)
 	// The range of the buffer follows from the quorum, so a wrong quorum must be fixed first.
 	if !f.Has("quorum.n") && !f.Has("quorum.k") {

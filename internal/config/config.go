@@ -26,6 +26,7 @@ type Config struct {
 	APIIdentity identity.Files  `yaml:"api_identity,omitempty"`
 	Keys        KeyFiles        `yaml:"keys"`
 	Cache       CacheConfig     `yaml:"cache,omitempty"`
+	Store       StoreConfig     `yaml:"store,omitempty"`
 	Repair      RepairConfig    `yaml:"repair,omitempty"`
 	Limits      LimitsConfig    `yaml:"limits,omitempty"`
 	Telemetry   TelemetryConfig `yaml:"telemetry,omitempty"`

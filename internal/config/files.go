@@ -29,6 +29,7 @@ func (c *Config) checkOnDisk(f *Faults) {
 		}
 	}
 	c.Log.Kafka.CheckFiles(f)
+	c.Store.checkOnDisk(f)
 	info, err := os.Stat(c.Node.DataDir)
 	if err == nil && !info.IsDir() {
 		f.Add("node.data_dir", "%s is not a folder", c.Node.DataDir)

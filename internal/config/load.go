@@ -82,6 +82,7 @@ func parse(f *Faults, text []byte, dir string, env Env) Config {
 	Resolve(dir, &c.Identity.CA, &c.Identity.Cert, &c.Identity.Key)
 	Resolve(dir, &c.APIIdentity.CA, &c.APIIdentity.Cert, &c.APIIdentity.Key)
 	Resolve(dir, c.Log.Kafka.Files()...)
+	Resolve(dir, &c.Store.PasswordFile, &c.Store.CA, &c.Store.Cert, &c.Store.Key)
 	if env != nil {
 		c.preferWorkloadAPI(f, env)
 	}

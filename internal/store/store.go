@@ -24,14 +24,18 @@ var (
 	ErrWrongKey  = errors.New("store: encryption key does not fit this directory")
 	ErrMissed    = errors.New("store: the watcher has missed changes, and must read its rows again")
 
+	// ErrAway ends a read-only transaction whose database does not answer. A later one may succeed.
+	ErrAway = errors.New("store: the database is away")
+
 	// ErrGone wraps ErrDiskFull, so that callers wait as they do for free space. Its text leaves that error out.
 	ErrGone = fmt.Errorf("store: its files were deleted or moved%.0w", ErrDiskFull)
 )
 
-// The longest key and the longest value, in bytes.
+// The longest key and the longest value, in bytes. Only keys up to MaxPortableKey fit into every store.
 const (
-	MaxKey   = 32 << 10
-	MaxValue = 1<<20 - 1
+	MaxKey         = 32 << 10
+	MaxPortableKey = 2600
+	MaxValue       = 1<<20 - 1
 )
 
 // Store is an ordered map of bytes to bytes with serializable transactions.

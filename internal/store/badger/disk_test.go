@@ -63,7 +63,7 @@ func TestCopyOfACleanStoreIsInDoubt(t *testing.T) {
 	f, err := os.Open(filepath.Join(dir, markName))
 	must(t, err)
 	defer f.Close()
-	if born(f) == "" {
+	if disk.Born(f) == "" {
 		t.Skip("this file system does not tell when a file was made")
 	}
 	copied, home := copyDir(t, dir), s.Home()

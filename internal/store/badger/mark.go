@@ -34,7 +34,7 @@ func takeMark(dir string) (newest uint64, clean bool, err error) {
 	}
 	mark, err := io.ReadAll(f)
 	_, _ = fmt.Sscanf(string(mark), markForm, &newest, new(string)) // A malformed mark fails the comparison below.
-	clean = string(mark) == fmt.Sprintf(markForm, newest, born(f))
+	clean = string(mark) == fmt.Sprintf(markForm, newest, disk.Born(f))
 	return newest, clean, errors.Join(err, f.Close(), os.Remove(path), disk.SyncDir(dir))
 }
 
@@ -45,7 +45,7 @@ func home(lock string) (string, error) {
 		return "", err
 	}
 	machine, _ := os.ReadFile("/etc/machine-id") // Some containers have none.
-	return fmt.Sprintf("%s on %s", born(f), bytes.TrimSpace(machine)), f.Close()
+	return fmt.Sprintf("%s on %s", disk.Born(f), bytes.TrimSpace(machine)), f.Close()
 }
 
 // Gone implements store.Backend. It is also true if a copy has taken the place of the files.
@@ -70,7 +70,7 @@ func writeMark(dir string, newest uint64) error {
 		return err
 	}
 	defer func() { _ = f.Cleanup() }()
-	_, err = fmt.Fprintf(f, markForm, newest, born(f.File))
+	_, err = fmt.Fprintf(f, markForm, newest, disk.Born(f.File))
 	if err == nil {
 		err = f.CloseAtomicallyReplace()
 	}

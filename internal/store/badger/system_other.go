@@ -10,8 +10,5 @@ const ownSync = false
 
 func fdatasync(f *os.File) error { return f.Sync() }
 
-// born returns "", which means that the creation time is unknown.
-func born(*os.File) string { return "" }
-
 // pin returns dir itself, since only Linux has paths that follow an open directory.
 func pin(dir string) (path string, unpin func()) { return dir, func() {} }

@@ -86,19 +86,6 @@ func (t *txn) drop(reason error) error {
 	return nil
 }
 
-func checkKey(key []byte) error {
-	switch {
-	case len(key) == 0, bytes.HasPrefix(key, badgerPrefix):
-		return store.ErrBadKey
-	case len(key) > store.MaxKey:
-		return fmt.Errorf("%w: the key has %d bytes, at most %d are allowed", store.ErrTooLarge, len(key), store.MaxKey)
-	}
-	return nil
-}
-
-// badgerPrefix is the prefix of Badger's own keys.
-var badgerPrefix = []byte("!badger!")
-
 func (t *txn) Get(key []byte) ([]byte, error) {
 	if err := t.enter(false); err != nil {
 		return nil, err
@@ -109,7 +96,7 @@ func (t *txn) Get(key []byte) ([]byte, error) {
 
 // get looks in the writes of the transaction, then in the cache, and then in Badger.
 func (t *txn) get(key []byte) ([]byte, error) {
-	if err := checkKey(key); err != nil {
+	if err := store.CheckKey(key, store.MaxKey); err != nil {
 		return nil, err
 	}
 	value, known := t.wrote[string(key)]
@@ -145,11 +132,8 @@ func (t *txn) load(key []byte) (value []byte, err error) {
 }
 
 func (t *txn) Put(key, value []byte) error {
-	if err := checkKey(key); err != nil {
+	if err := store.CheckRow(key, value, store.MaxKey); err != nil {
 		return err
-	}
-	if len(value) > store.MaxValue {
-		return fmt.Errorf("%w: the value has %d bytes, at most %d are allowed", store.ErrTooLarge, len(value), store.MaxValue)
 	}
 	if err := t.enter(true); err != nil {
 		return err
@@ -226,17 +210,10 @@ func (t *txn) iterate(prefix, from []byte, use func(*badgerdb.Iterator) error) e
 }
 
 func (t *txn) Scan(prefix []byte, page store.Page) (rows []store.Row, more bool, err error) {
-	from := prefix
-	if bytes.Compare(page.From, from) > 0 {
-		from = page.From
-	}
-	if page.After != nil && bytes.Compare(page.After, from) >= 0 {
-		from = append(bytes.Clone(page.After), 0)
-	}
-	err = t.iterate(prefix, from, func(it *badgerdb.Iterator) error {
+	err = t.iterate(prefix, page.Start(prefix), func(it *badgerdb.Iterator) error {
 		rows = nil
 		size := 0
-		for ; it.Valid() && !pageIsFull(page, len(rows), size); it.Next() {
+		for ; it.Valid() && !page.Full(len(rows), size); it.Next() {
 			value, err := it.Item().ValueCopy([]byte{})
 			if err != nil {
 				return err
@@ -248,13 +225,6 @@ func (t *txn) Scan(prefix []byte, page store.Page) (rows []store.Row, more bool,
 		return nil
 	})
 	return rows, more, err
-}
-
-// pageIsFull reports whether so many rows, whose values have size bytes, reach a limit of the page.
-func pageIsFull(page store.Page, rows, size int) bool {
-	enoughRows := page.Limit > 0 && rows >= page.Limit
-	enoughBytes := page.Bytes > 0 && size >= page.Bytes
-	return enoughRows || enoughBytes
 }
 
 func (t *txn) Commit() error {

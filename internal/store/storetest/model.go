@@ -1,4 +1,4 @@
-package badger
+package storetest
 
 import (
 	"fmt"
@@ -9,13 +9,15 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/tests/long"
 )
 
 // modelKeys collide, nest and carry.
 var modelKeys = []string{"a", "a:", "a:1", "a:2", "a\xff", "a\xff\xff", "b", "b\x00", "\x00", "\xff", "c:1", "c:2", "c:3"}
 
 var modelPrefixes = []string{"", "a", "a:", "a\xff", "c:", "\xff", "zz"}
+
+// largeValue is the size of a value that no store caches.
+const largeValue = 2 << 10
 
 // modelTxn is an open transaction and what it has to see.
 type modelTxn struct {
@@ -69,10 +71,10 @@ func (m *modelTxn) write(t *testing.T, rnd *rand.Rand) {
 	switch rnd.IntN(10) {
 	case 0:
 		prefix := modelPrefixes[rnd.IntN(len(modelPrefixes))]
-		n, err := deletePrefix(m.tx, []byte(prefix))
+		n, err := m.tx.DeletePrefix([]byte(prefix))
 		must(t, err)
 		keys := m.keys(prefix, store.Page{})
-		same(t, "deletePrefix", n, len(keys))
+		same(t, "DeletePrefix", n, len(keys))
 		for _, k := range keys {
 			delete(m.state, k)
 		}
@@ -83,32 +85,17 @@ func (m *modelTxn) write(t *testing.T, rnd *rand.Rand) {
 		same(t, "Delete", n == 1, ok)
 		delete(m.state, key)
 	default:
-		value := strings.Repeat("v", rnd.IntN(2)*2*cachedSize) + fmt.Sprint(rnd.IntN(1000))
+		value := strings.Repeat("v", rnd.IntN(2)*largeValue) + fmt.Sprint(rnd.IntN(1000))
 		must(t, m.tx.Put([]byte(key), []byte(value)))
 		m.state[key] = value
 	}
 }
 
-// The store against a plain map: readers of every age beside one writer, and a
-// store that is closed, or dies, and is opened again.
-func TestAgainstModel(t *testing.T) {
-	t.Run("memory", func(t *testing.T) { runModel(t, OpenMemory(), nil, long.Choose(500, 3000)) })
-	t.Run("badger", func(t *testing.T) {
-		dir, opt, clean := t.TempDir(), Options{memTable: 1 << 20}, false
-		runModel(t, openTest(t, dir, opt), func(s store.Store) store.Store {
-			if clean = !clean; clean {
-				must(t, s.Close())
-			} else { // it dies
-				copied := copyDir(t, dir)
-				must(t, s.Close())
-				dir = copied
-			}
-			return openTest(t, dir, opt)
-		}, long.Choose(300, 2000))
-	})
-}
-
-func runModel(t *testing.T, s store.Store, reopen func(store.Store) store.Store, steps int) {
+// testAgainstModel compares the store with a plain map: readers of every age beside one writer, and a store that is
+// opened again now and then.
+func (b Backend) testAgainstModel(t *testing.T) {
+	s, reopen := b.New(t)
+	steps := b.Steps
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 5))
@@ -119,7 +106,7 @@ func runModel(t *testing.T, s store.Store, reopen func(store.Store) store.Store,
 			for _, r := range readers {
 				must(t, r.tx.Abort())
 			}
-			readers, s = nil, reopen(s)
+			readers, s = nil, reopen()
 		}
 		w := &modelTxn{begin(t, s, store.ReadWrite), maps.Clone(committed)}
 		for range rnd.IntN(6) {

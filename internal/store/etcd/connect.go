@@ -1,0 +1,75 @@
+package etcd
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"sync/atomic"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/credentials"
+
+	"github.com/dsvault/dsv/internal/store/driver"
+)
+
+const connectWithin = 5 * time.Second
+
+// connect returns a client of the members at some addresses.
+func connect(cfg driver.Config, addresses ...string) (*clientv3.Client, error) {
+	password, err := cfg.ReadPassword()
+	if err != nil {
+		return nil, err
+	}
+	pauses := backoff.DefaultConfig
+	pauses.MaxDelay = 2 * time.Second // By default a node would stay away for up to two minutes longer than etcd.
+	options := []grpc.DialOption{
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: pauses, MinConnectTimeout: connectWithin}),
+	}
+	secure := &hostTLS{TransportCredentials: credentials.NewTLS(nil), config: cfg.TLS}
+	if cfg.TLS != nil {
+		options = append(options, grpc.WithTransportCredentials(secure))
+	}
+	client, err := clientv3.New(clientv3.Config{
+		Endpoints:            addresses,
+		Username:             cfg.User,
+		Password:             password,
+		DialTimeout:          connectWithin,
+		DialKeepAliveTime:    10 * time.Second,
+		DialKeepAliveTimeout: connectWithin,
+		DialOptions:          options,
+		MaxCallSendMsgSize:   minRequestBytes,
+		Logger:               zap.NewNop(),
+	})
+	if refusal := secure.refusal.Load(); err != nil && refusal != nil {
+		return nil, errors.Join(*refusal, err)
+	}
+	return client, err
+}
+
+// hostTLS gives each member a TLS configuration for its own host name.
+type hostTLS struct {
+	credentials.TransportCredentials
+	config  func(host string) *tls.Config
+	refusal atomic.Pointer[error] // of the last failed handshake, which the client reports as a timeout
+}
+
+func (h *hostTLS) Clone() credentials.TransportCredentials { return h }
+
+func (h *hostTLS) ClientHandshake(
+	ctx context.Context, authority string, raw net.Conn,
+) (net.Conn, credentials.AuthInfo, error) {
+	host, _, err := net.SplitHostPort(authority)
+	if err != nil {
+		host = authority
+	}
+	conn, info, err := credentials.NewTLS(h.config(host)).ClientHandshake(ctx, authority, raw)
+	if err != nil {
+		h.refusal.Store(&err)
+	}
+	return conn, info, err
+}

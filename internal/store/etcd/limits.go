@@ -1,0 +1,82 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/store/driver"
+)
+
+const (
+	// The settings that operators are told to use: round numbers above what the largest commit needs.
+	minTxnOps       = 50_000
+	minRequestBytes = 10 << 20
+
+	// opOverhead is what the encoding adds to a row in a request, in bytes.
+	opOverhead = 16
+)
+
+// checkMembers checks the limits of each member that answers, and returns the id of their cluster.
+func checkMembers(ctx context.Context, cfg driver.Config, key string) (cluster string, err error) {
+	clusters := make([]string, len(cfg.Addresses))
+	errs := make([]error, len(cfg.Addresses))
+	lists.AtOnce(cfg.Addresses, func(i int, address string) {
+		var err error
+		clusters[i], err = checkMember(ctx, cfg, address, key)
+		if err != nil {
+			errs[i] = fmt.Errorf("etcd at %s: %w", address, markFull(err))
+		}
+	})
+	err = errors.Join(errs...)
+	clusters = slices.Compact(slices.DeleteFunc(clusters, func(id string) bool { return id == "" }))
+	switch {
+	case len(clusters) == 0 || errors.Is(err, driver.ErrUnfit):
+		return "", err
+	case len(clusters) > 1:
+		return "", fmt.Errorf("%w: store.addresses names members of different etcd clusters", driver.ErrUnfit)
+	}
+	return clusters[0], nil
+}
+
+// checkMember sends a request as large as the largest commit, since etcd does not tell its limits. The operations are
+// in a branch that is never taken.
+func checkMember(ctx context.Context, cfg driver.Config, address, key string) (cluster string, err error) {
+	client, err := connect(cfg, address)
+	if err != nil {
+		return "", err
+	}
+	defer client.Close()
+	soon, cancel := context.WithTimeout(ctx, connectWithin)
+	defer cancel()
+	response, err := client.Get(soon, key)
+	if err != nil {
+		return "", err
+	}
+
+	manyOps := slices.Repeat([]clientv3.Op{clientv3.OpGet(key)}, driver.MaxRows+1)
+	_, err = client.Txn(ctx).Else(manyOps...).Commit()
+	if err == nil {
+		size := driver.MaxBytes + driver.MaxRows*(len(key)+opOverhead)
+		_, err = client.Txn(ctx).Else(clientv3.OpPut(key, strings.Repeat("x", size))).Commit()
+	}
+	// The errors of etcd itself, such as a full quota, are no gRPC statuses.
+	tooLarge := errors.Is(err, rpctypes.ErrRequestTooLarge) || status.Code(err) == codes.ResourceExhausted
+	if tooLarge || errors.Is(err, rpctypes.ErrTooManyOps) {
+		return "", fmt.Errorf("%w: it refuses the largest commit (%w). "+
+			"Start every member with --max-txn-ops=%d and --max-request-bytes=%d",
+			driver.ErrUnfit, err, minTxnOps, minRequestBytes)
+	}
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("%x", response.Header.ClusterId), nil
+}

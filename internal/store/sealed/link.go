@@ -1,0 +1,119 @@
+package sealed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/driver"
+)
+
+const (
+	pollEvery  = time.Second
+	retryEvery = 100 * time.Millisecond
+	// awayAfter is how long a database may fail to answer before it counts as away. An election of etcd is shorter.
+	awayAfter = 3 * time.Second
+	// readWithin and commitWithin bound one request.
+	readWithin   = 10 * time.Second
+	commitWithin = 30 * time.Second
+)
+
+// Away returns store.ErrAway with its cause while the database does not answer, and otherwise nil.
+func (s *Store) Away() error {
+	if err := s.away.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// errAway does not wrap its cause: callers would take a timeout in it for the end of their own context.
+func errAway(cause error) error { return fmt.Errorf("%w: %v", store.ErrAway, cause) }
+
+// snapshot makes one attempt to get a snapshot. If its head is not a good one, the store fails.
+func (s *Store) snapshot() (driver.Snapshot, *head, error) {
+	ctx, cancel := context.WithTimeout(s.life, awayAfter)
+	defer cancel()
+	acknowledged := s.head.Load()
+	asked := time.Now()
+	snapshot, err := s.db.Snapshot(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	found, err := acknowledged.check(snapshot.Head())
+	if err != nil {
+		snapshot.Close()
+		return nil, nil, s.fail(err)
+	}
+	s.heard.Store(&asked)
+	return snapshot, found, nil
+}
+
+// readHead is snapshot for a caller that needs only the head.
+func (s *Store) readHead() (*head, error) {
+	snapshot, found, err := s.snapshot()
+	if err == nil {
+		snapshot.Close()
+	}
+	return found, err
+}
+
+// retry repeats an attempt until it succeeds. It returns store.ErrAway if the attempts have failed for the given
+// time, and the store's error if the store has ended.
+func (s *Store) retry(within time.Duration, attempt func() error) error {
+	began := time.Now()
+	for {
+		err := attempt()
+		switch {
+		case err == nil:
+			return nil
+		case s.Err() != nil:
+			return s.Err()
+		case time.Since(began) >= within || s.patience.Err() != nil:
+			return errAway(err)
+		}
+		sleep.For(s.life, retryEvery)
+	}
+}
+
+// poll checks the head also while there are no transactions, and decides whether the database is away.
+func (s *Store) poll() {
+	for sleep.For(s.life, pollEvery) {
+		err := s.retry(awayAfter, func() error {
+			_, err := s.readHead()
+			return err
+		})
+		switch {
+		case s.Err() != nil:
+			return
+		case err == nil:
+			if s.away.Swap(nil) != nil {
+				s.opt.Logger.Info("the database answers again")
+			}
+		case s.feed.Silence() < awayAfter:
+			// Others have got answers, so only one connection or one member is at fault.
+		case s.away.Swap(&err) == nil:
+			s.opt.Logger.Error("this node waits for its database. See docs/runbooks/database-away.md", "err", err)
+		}
+	}
+}
+
+// watchOthers tells the watchers when the database reports a foreign write, or could not report one for a while.
+func (s *Store) watchOthers() {
+	started := false
+	for {
+		err := s.db.Watch(s.life, func() {
+			s.gone.Store(false)
+			if started {
+				s.feed.Miss()
+			}
+			started = true
+		})
+		s.gone.Store(errors.Is(err, store.ErrGone))
+		if errors.Is(err, errors.ErrUnsupported) || !sleep.For(s.life, pollEvery) {
+			return
+		}
+	}
+}

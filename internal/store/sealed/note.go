@@ -1,0 +1,50 @@
+package sealed
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/dsvault/dsv/internal/disk"
+)
+
+// noteText is what a note says after a clean close. It names its own file, so that a note that was restored together
+// with its database does not fit.
+func (s *Store) noteText(f *os.File, h *head) []byte {
+	return fmt.Appendf(nil, "%s\nrows under %s, note made at %s\n", h.raw, s.sealer.prefix, disk.Born(f))
+}
+
+// writeNote need not be atomic, since a part of a note does not fit.
+func (s *Store) writeNote(h *head) error {
+	f, err := os.OpenFile(s.opt.Note, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(s.noteText(f, h))
+	return errors.Join(err, f.Sync(), f.Close(), disk.SyncDir(filepath.Dir(s.opt.Note)))
+}
+
+// noteFits reports whether the store was closed cleanly at h.
+func (s *Store) noteFits(h *head) bool {
+	f, err := os.Open(s.opt.Note)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	want := s.noteText(f, h)
+	text, err := io.ReadAll(io.LimitReader(f, int64(len(want))+1))
+	return err == nil && bytes.Equal(text, want)
+}
+
+// RemoveNote durably removes the note at path, if there is one. Call it when the node goes on in another store.
+func RemoveNote(path string) error {
+	err := os.Remove(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return errors.Join(err, disk.SyncDir(filepath.Dir(path)))
+}

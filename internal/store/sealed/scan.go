@@ -1,0 +1,170 @@
+package sealed
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/driver"
+)
+
+// A database limits a scan by rows, so the bytes of one request are estimated from the rows before.
+const (
+	fetchRows    = 2048
+	fetchBytes   = 8 << 20
+	firstRowSize = 16 << 10
+)
+
+// unwrittenRows returns what unwritten knows of the keys with a prefix, from a key on and in key order.
+func (t *txn) unwrittenRows(prefix, from string) []store.Row {
+	newest := map[string][]byte{}
+	collect := func(wrote map[string][]byte) {
+		for key, value := range wrote {
+			if strings.HasPrefix(key, prefix) && key >= from {
+				newest[key] = value
+			}
+		}
+	}
+	for _, c := range t.queued {
+		collect(c.wrote)
+	}
+	collect(t.wrote)
+	var rows []store.Row
+	for key, value := range newest {
+		rows = append(rows, store.Row{Key: []byte(key), Value: value})
+	}
+	slices.SortFunc(rows, compareKeys)
+	return rows
+}
+
+// cursor merges the rows of a snapshot with the unwritten ones.
+type cursor struct {
+	t         *txn
+	page      store.Page
+	from, to  []byte      // the range of the database that is not fetched yet
+	fetched   []store.Row // sealed
+	unwritten []store.Row
+}
+
+// fetch reads on in the snapshot, if all fetched rows are used and more can follow.
+func (c *cursor) fetch() error {
+	if len(c.fetched) > 0 || bytes.Compare(c.from, c.to) >= 0 {
+		return nil
+	}
+	limit := min(fetchRows, cmp.Or(max(c.page.Bytes, 0), fetchBytes)/c.t.rowSize+2)
+	if c.page.Limit > 0 && c.page.Limit < limit {
+		// Each unwritten row may hide one, and one more tells whether the page is the last.
+		limit = min(limit, c.page.Limit+len(c.unwritten)+1)
+	}
+	err := c.t.ask(func(ctx context.Context, snapshot driver.Snapshot) (err error) {
+		c.fetched, err = snapshot.Scan(ctx, c.from, c.to, limit)
+		return err
+	})
+	if err != nil || len(c.fetched) < limit {
+		c.from = c.to
+		return err
+	}
+	c.from = slices.Concat(c.fetched[len(c.fetched)-1].Key, []byte{0})
+	size := 0
+	for _, row := range c.fetched {
+		size += len(row.Value)
+	}
+	c.t.rowSize = size/len(c.fetched) + 1
+	return nil
+}
+
+// next returns the next row, or one without a key at the end.
+func (c *cursor) next() (store.Row, error) {
+	for {
+		if err := c.fetch(); err != nil {
+			return store.Row{}, err
+		}
+		var order int // of the first fetched row to the first unwritten one
+		switch {
+		case len(c.fetched) == 0 && len(c.unwritten) == 0:
+			return store.Row{}, nil
+		case len(c.fetched) == 0:
+			order = 1
+		case len(c.unwritten) == 0:
+			order = -1
+		default:
+			order = bytes.Compare(c.fetched[0].Key, c.t.s.sealer.key(c.unwritten[0].Key))
+		}
+		if order < 0 {
+			row, err := c.t.s.sealer.open(c.fetched[0])
+			c.fetched = c.fetched[1:]
+			c.t.noteExistence(row.Key, true)
+			return row, err
+		}
+		if order == 0 {
+			c.fetched = c.fetched[1:]
+		}
+		row := c.unwritten[0]
+		c.unwritten = c.unwritten[1:]
+		if row.Value != nil {
+			return store.Row{Key: row.Key, Value: bytes.Clone(row.Value)}, nil
+		}
+	}
+}
+
+func (t *txn) Scan(prefix []byte, page store.Page) (rows []store.Row, more bool, err error) {
+	if err := t.enter(false); err != nil {
+		return nil, false, err
+	}
+	defer t.leave()
+	from := page.Start(prefix)
+	c := cursor{
+		t:         t,
+		page:      page,
+		from:      t.s.sealer.key(from),
+		to:        prefixEnd(t.s.sealer.key(prefix)),
+		unwritten: t.unwrittenRows(string(prefix), string(from)),
+	}
+	size := 0
+	for {
+		row, err := c.next()
+		switch {
+		case err != nil:
+			return nil, false, err
+		case row.Key == nil:
+			return rows, false, nil
+		case page.Full(len(rows), size):
+			return rows, true, nil
+		}
+		rows = append(rows, row)
+		size += len(row.Value)
+	}
+}
+
+func (t *txn) Count(prefix []byte) (n int, err error) {
+	if err := t.enter(false); err != nil {
+		return 0, err
+	}
+	defer t.leave()
+	from := t.s.sealer.key(prefix)
+	unwritten := t.unwrittenRows(string(prefix), "")
+	// This is one request, since a second snapshot could have more of the queued rows than the first.
+	err = t.ask(func(ctx context.Context, snapshot driver.Snapshot) (err error) {
+		n, err = snapshot.Count(ctx, from, prefixEnd(from))
+		if err != nil {
+			return err
+		}
+		for _, row := range unwritten {
+			hidden, err := snapshot.Get(ctx, t.s.sealer.key(row.Key))
+			if err != nil {
+				return err
+			}
+			if hidden != nil {
+				n--
+			}
+			if row.Value != nil {
+				n++
+			}
+		}
+		return nil
+	})
+	return n, err
+}

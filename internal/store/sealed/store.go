@@ -1,0 +1,170 @@
+package sealed
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/driver"
+)
+
+// Options are the options of Open.
+type Options struct {
+	// Owner names the cluster and the node. A namespace keeps its first owner.
+	Owner string
+	// EncryptionKey has 32 bytes. The caller may wipe it after Open.
+	EncryptionKey dsv.Secret
+	// Note is the path of the local file that records a clean close.
+	Note string
+	// Repairable, if set, is the prefix of rows that the caller checks and repairs itself. Such a row reads as empty
+	// if it fails its seal. Any other gives store.ErrCorrupt.
+	Repairable string
+	// Room, if set, reports whether there is room for new work. Without room, store.ReadWrite can only delete.
+	Room func() bool
+	// Logger gets warnings and errors. If it is nil, they are dropped.
+	Logger *slog.Logger
+}
+
+// Store implements store.Backend.
+type Store struct {
+	db      driver.DB
+	opt     Options
+	sealer  sealer
+	feed    store.Feed
+	queue   queue
+	writer  chan struct{} // holds an element while a writable transaction is open
+	readers chan struct{} // holds an element for each young read-only transaction; see admitReader
+
+	head  atomic.Pointer[head]      // the newest that the database has acknowledged
+	heard atomic.Pointer[time.Time] // when the database last showed a good head
+	away  atomic.Pointer[error]     // why the last poll failed
+	gone  atomic.Bool
+	whole atomic.Bool
+
+	patience  context.Context // once it ends, nothing is tried again
+	life      context.Context // ends with store.ErrClosed, or with the cause of a failure
+	end       context.CancelCauseFunc
+	tasks     sync.WaitGroup
+	closeOnce sync.Once
+}
+
+// Open claims the namespace of db, which fences off any process that has it open. The store owns db, and an error
+// closes that. Once ctx has ended, the store still works, but no longer waits for a database that is away.
+func Open(ctx context.Context, db driver.DB, opt Options) (*Store, error) {
+	if opt.EncryptionKey.Len() != 32 {
+		return nil, errors.Join(errors.New("store: the encryption key must have 32 bytes"), db.Close())
+	}
+	opt.Logger = cmp.Or(opt.Logger, slog.New(slog.DiscardHandler))
+	s := &Store{
+		db:       db,
+		opt:      opt,
+		sealer:   newSealer(opt.EncryptionKey, opt.Repairable),
+		writer:   make(chan struct{}, 1),
+		readers:  make(chan struct{}, maxReaders),
+		patience: ctx,
+	}
+	claiming, cancel := context.WithTimeout(ctx, commitWithin)
+	defer cancel()
+	err := driver.ErrConflict
+	for errors.Is(err, driver.ErrConflict) {
+		err = s.claim(claiming)
+	}
+	if err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+
+	s.life, s.end = context.WithCancelCause(context.Background())
+	s.queue.wake = make(chan struct{}, 1)
+	s.queue.written = s.head.Load().Commit
+	s.heard.Store(new(time.Now()))
+	s.feed.Silence = func() time.Duration { return time.Since(*s.heard.Load()) }
+	s.tasks.Go(s.writeQueue)
+	s.tasks.Go(s.poll)
+	s.tasks.Go(s.watchOthers)
+	return s, nil
+}
+
+// claim makes one attempt to take the namespace over, and finds out whether the store is whole.
+func (s *Store) claim(ctx context.Context) error {
+	snapshot, err := s.db.Snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	defer snapshot.Close()
+	found, err := parseHead(snapshot.Head(), s.opt.Owner)
+	if err != nil {
+		return err
+	}
+	rows, err := snapshot.Scan(ctx, s.sealer.prefix, prefixEnd(s.sealer.prefix), 1)
+	if err != nil {
+		return err
+	}
+	own := found.claimed()
+	if err := s.db.Commit(ctx, found.raw, own.raw, nil); err != nil {
+		return err
+	}
+	s.head.Store(own)
+	s.whole.Store(len(rows) == 0 || s.noteFits(found))
+	return RemoveNote(s.opt.Note)
+}
+
+// Whole implements store.Backend.
+func (s *Store) Whole() bool { return s.whole.Load() }
+
+// Checked implements store.Backend.
+func (s *Store) Checked() { s.whole.Store(true) }
+
+// Home implements store.Backend. It differs after each Open, since nothing tells a database from a copy of it.
+func (s *Store) Home() string { return s.head.Load().Process }
+
+// Hangs implements store.Backend.
+func (s *Store) Hangs() bool { return s.Away() == nil && s.queue.longestWait() >= awayAfter }
+
+// Gone implements store.Backend.
+func (s *Store) Gone() bool { return s.gone.Load() }
+
+// Server returns driver.DB.Server.
+func (s *Store) Server() string { return s.db.Server() }
+
+// Watch implements store.Store.
+func (s *Store) Watch(ctx context.Context, prefixes ...[]byte) (*store.Watcher, error) {
+	return s.feed.Watch(ctx, prefixes...)
+}
+
+// Done is closed when the store has failed or is closed.
+func (s *Store) Done() <-chan struct{} { return s.life.Done() }
+
+// Err returns why Done was closed, and nil before.
+func (s *Store) Err() error { return context.Cause(s.life) }
+
+// failure makes an error a store.ErrFailed, without that error's words about a disk.
+func failure(cause error) error { return fmt.Errorf("%w%.0w", cause, store.ErrFailed) }
+
+// fail ends the store, and returns the first cause that was given.
+func (s *Store) fail(cause error) error {
+	s.end(failure(cause))
+	s.feed.End(s.Err())
+	return s.Err()
+}
+
+// Close implements store.Store. It does not need the database. A commit that is under way gets store.ErrFailed.
+func (s *Store) Close() (err error) {
+	s.closeOnce.Do(func() {
+		s.end(store.ErrClosed)
+		s.feed.End(s.Err())
+		s.tasks.Wait()
+		err = s.db.Close()
+		intact := s.Whole() && !s.Gone() && !errors.Is(s.Err(), store.ErrFailed)
+		if intact {
+			err = errors.Join(err, s.writeNote(s.head.Load()))
+		}
+	})
+	return err
+}

@@ -1,0 +1,56 @@
+package storetest
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// The largest record of the log stays within these bounds: see TestLargestRecordsFitATransaction of package meta.
+const (
+	recordRows  = 39_000
+	recordBytes = 3_600_000
+)
+
+// testLargestTransactions fills a transaction until it refuses a row. All that it has taken must commit.
+func (b Backend) testLargestTransactions(t *testing.T) {
+	for _, c := range []struct{ valueSize, atLeast int }{{64, recordRows}, {recordBytes / 4, 4}} {
+		s := b.open(t)
+		tx := begin(t, s, store.ReadWrite)
+		value := make([]byte, c.valueSize)
+		rows := 0
+		for ; ; rows++ {
+			err := tx.Put(fmt.Appendf(nil, "row%06d", rows), value)
+			if errors.Is(err, store.ErrTxnTooBig) {
+				break
+			}
+			must(t, err)
+		}
+		if rows < c.atLeast {
+			t.Fatalf("a transaction takes %d values of %d bytes, want %d", rows, c.valueSize, c.atLeast)
+		}
+		must(t, tx.Commit())
+
+		tx = begin(t, s, store.ReadWrite)
+		deleted, err := tx.DeletePrefix([]byte("row"))
+		must(t, err)
+		same(t, "rows", deleted, rows)
+		must(t, tx.Commit())
+		same(t, "rows left", len(readAll(t, begin(t, s, store.ReadOnly))), 0)
+	}
+}
+
+func (b Backend) testPagesByBytes(t *testing.T) {
+	s := b.open(t)
+	value := strings.Repeat("v", 100)
+	put(t, s, "a", value, "b", value, "c", value, "d", value)
+	tx := begin(t, s, store.ReadOnly)
+	for size, want := range map[int]int{1: 1, 100: 1, 101: 2, 300: 3, 400: 4, 401: 4} {
+		keys, more := keysIn(t, tx, "", store.Page{Bytes: size})
+		same(t, fmt.Sprint("rows in ", size), len(keys), want)
+		same(t, "more", more, want < 4)
+	}
+}

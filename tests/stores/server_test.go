@@ -1,0 +1,186 @@
+package stores
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/driver"
+	"github.com/dsvault/dsv/internal/store/drivers"
+	"github.com/dsvault/dsv/tests/disk"
+	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/stores/servers"
+)
+
+// etcdctl returns a client for what an administrator of etcd does.
+func (s *site) etcdctl(t *testing.T) *clientv3.Client {
+	client, err := clientv3.New(clientv3.Config{Endpoints: s.client.Addresses, TLS: s.client.TLS("127.0.0.1"), Logger: zap.NewNop()})
+	must(t, err)
+	t.Cleanup(func() { _ = client.Close() })
+	return client
+}
+
+func (s *site) psql(t *testing.T, statement string) error {
+	password, err := s.client.ReadPassword()
+	must(t, err)
+	conn, err := pgx.Connect(t.Context(), fmt.Sprintf("postgres://dsv:%s@%s/dsv", password, s.client.Addresses[0]))
+	must(t, err)
+	_, err = conn.Exec(t.Context(), statement)
+	return errors.Join(err, conn.Close(t.Context()))
+}
+
+func (s *site) restartServer(t *testing.T, flags ...string) {
+	s.server.Kill()
+	s.server.Flags = flags
+	must(t, s.server.Resume(t.Context()))
+}
+
+func testForeignWrite(t *testing.T, at *site) {
+	st := at.open(t)
+	w, err := st.Watch(t.Context())
+	must(t, err)
+	await(t, store.ErrMissed, func() error {
+		must(t, put(st, "k", "v"))
+		switch at.server.Config.Driver {
+		case "etcd":
+			_, err = at.etcdctl(t).Delete(t.Context(), "/"+at.client.Namespace+"/row/", clientv3.WithPrefix())
+		case "postgres":
+			err = at.psql(t, "DELETE FROM "+at.client.Namespace+".kv WHERE k > 'row'")
+		default:
+			t.Skip("this server reports no writes")
+		}
+		must(t, err)
+		_, err = w.Take()
+		return err
+	})
+}
+
+func testWrongCredentials(t *testing.T, at *site) {
+	if at.server.Config.Driver == "etcd" {
+		long.Only(t) // Its client tries for seconds.
+	}
+	refused := func(s site, word string) {
+		t.Helper()
+		if _, err := s.tryConnect(t); err == nil || !strings.Contains(err.Error(), word) {
+			t.Errorf("error %v, want one about the %s", err, word)
+		}
+	}
+	otherHost := *at
+	otherHost.client.TLS = func(string) *tls.Config { return at.client.TLS("another.example") }
+	refused(otherHost, "certificate")
+	if at.client.User != "" {
+		at.client.Password = password("wrong")
+		refused(*at, "password")
+	}
+}
+
+func password(text string) func() (dsv.Secret, error) {
+	return func() (dsv.Secret, error) { return dsv.SecretOf([]byte(text)), nil }
+}
+
+func testUnfitSettings(t *testing.T, at *site) {
+	flags := map[string][]string{
+		"etcd":     {"--max-txn-ops=128", "--max-request-bytes=1572864", "--max-request-bytes=9500000"},
+		"postgres": {"--synchronous_commit=off", "--fsync=off"},
+		"mysql":    {"--max_allowed_packet=1M", "--innodb_flush_log_at_trx_commit=2"},
+	}[at.server.Config.Driver]
+	// The conformance suite then runs with the lowest limit that the driver accepts.
+	lowest := map[string][]string{"mysql": {"--max_allowed_packet=4M"}}
+	defer at.restartServer(t, lowest[at.server.Config.Driver]...)
+	for _, flag := range long.Choose(flags[:1], flags) {
+		at.restartServer(t, flag)
+		_, err := at.tryConnect(t)
+		wantErr(t, err, driver.ErrUnfit)
+		if name, _, _ := strings.Cut(flag[2:], "="); !strings.Contains(err.Error(), name) {
+			t.Errorf("%q does not name %s", err, name)
+		}
+	}
+}
+
+// A user with rights on the namespace alone is enough, and the driver logs in again after a restart.
+func TestEtcdUser(t *testing.T) {
+	long.Only(t)
+	t.Parallel()
+	at := newSite(t, servers.New(t, "etcd", ""))
+	ctx, admin := t.Context(), at.etcdctl(t)
+	do := func(_ any, err error) { must(t, err) }
+	for _, name := range []string{"root", "n1"} {
+		do(admin.RoleAdd(ctx, name))
+		do(admin.UserAdd(ctx, name, "secret"))
+		do(admin.UserGrantRole(ctx, name, name))
+	}
+	prefix := "/" + at.client.Namespace + "/"
+	do(admin.RoleGrantPermission(ctx, "n1", prefix, clientv3.GetPrefixRangeEnd(prefix), clientv3.PermissionType(clientv3.PermReadWrite)))
+	do(admin.AuthEnable(ctx))
+	at.server.Config.User = "root"
+	at.server.Config.PasswordFile = filepath.Join(t.TempDir(), "password")
+	must(t, os.WriteFile(at.server.Config.PasswordFile, []byte("secret"), 0o600))
+	at.client.User = "n1"
+	at.client.Password = password("secret")
+	underLoad(t, at.open(t), func() { at.restartServer(t) })
+}
+
+func TestFull(t *testing.T) {
+	for name := range drivers.All() {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			prepare := onSmallDisk
+			if name == "etcd" {
+				prepare = withSmallQuota
+			}
+			at, fill, makeRoom := prepare(t, name)
+			st := at.open(t)
+			fill()
+			value := strings.Repeat("v", 256<<10)
+			stored := 0
+			err := put(st, "0", value)
+			for err == nil && stored < 1000 {
+				stored++
+				err = put(st, fmt.Sprint(stored), value)
+			}
+			wantErr(t, err, store.ErrDiskFull)
+			must(t, has(st, "0", value))
+
+			makeRoom()
+			await(t, nil, func() error { return put(st, "after", value) })
+			wantErr(t, has(st, fmt.Sprint(stored), value), store.ErrNotFound)
+			for i := range stored {
+				must(t, has(st, fmt.Sprint(i), value))
+			}
+		})
+	}
+}
+
+func onSmallDisk(t *testing.T, name string) (at *site, fill, makeRoom func()) {
+	dir := disk.Small(t, "size=200m")
+	must(t, os.Chmod(filepath.Dir(dir), 0o755))
+	filler := filepath.Join(dir, "filler")
+	fill = func() {
+		var fs syscall.Statfs_t
+		must(t, syscall.Statfs(dir, &fs))
+		must(t, os.WriteFile(filler, make([]byte, int64(fs.Bavail)*fs.Bsize-2<<20), 0o600))
+	}
+	return newSite(t, servers.New(t, name, dir)), fill, func() { must(t, os.Remove(filler)) }
+}
+
+func withSmallQuota(t *testing.T, name string) (at *site, fill, makeRoom func()) {
+	at = newSite(t, servers.New(t, name, ""))
+	fill = func() { at.restartServer(t, "--quota-backend-bytes=12000000") }
+	makeRoom = func() {
+		at.restartServer(t)
+		_, err := at.etcdctl(t).AlarmDisarm(t.Context(), &clientv3.AlarmMember{})
+		must(t, err)
+	}
+	return at, fill, makeRoom
+}

@@ -1,0 +1,61 @@
+package servers
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
+	"github.com/dsvault/dsv/internal/store/sealed"
+)
+
+// Drivers are the names of all backends.
+var Drivers = config.StoreDrivers
+
+// New is Start for a test, which owns the server. Without DSV_TEST_STORES it skips a test that needs a process.
+func New(tb testing.TB, name, parent string) *Server {
+	tb.Helper()
+	if (config.StoreConfig{Driver: name}).OnServer() && os.Getenv("DSV_TEST_STORES") == "" {
+		tb.Skip("this needs a database server: run make test-stores, or set DSV_TEST_STORES=1")
+	}
+	s, err := Start(tb.Context(), name, parent)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	tb.Cleanup(func() {
+		if err := s.Close(); err != nil {
+			tb.Error(err)
+		}
+	})
+	return s
+}
+
+// Open returns an empty store as a node would have it, on a server of its own. Both end with the test.
+func Open(tb testing.TB, name string) store.Backend {
+	tb.Helper()
+	st, err := open(tb, name)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	tb.Cleanup(func() { _ = st.Close() })
+	return st
+}
+
+func open(tb testing.TB, name string) (store.Backend, error) {
+	switch name {
+	case config.Memory:
+		return badger.OpenMemory(), nil
+	case config.Badger:
+		return badger.Open(badger.Options{Dir: tb.TempDir(), EncryptionKey: identity.NewKey()})
+	}
+	db, err := New(tb, name, "").Connect(tb.Context(), "test")
+	if err != nil {
+		return nil, err
+	}
+	opt := sealed.Options{Owner: "test", EncryptionKey: identity.NewKey(), Note: filepath.Join(tb.TempDir(), "note")}
+	return sealed.Open(context.Background(), db, opt)
+}
