@@ -12,7 +12,7 @@ func (s *Session) CheckWrite(ns dsv.Namespace, op dsv.Op, m Meta) error {
 	if err := s.checkOp(ns, op); err != nil {
 		return err
 	}
-	return checkTotals(op)
+	return s.checkTotals(ns, op)
 }
 
 // CheckBatch is CheckWrite for operations that are done together. Its errors name the operation by its
@@ -43,7 +43,7 @@ func (s *Session) CheckBatch(ns dsv.Namespace, ops []dsv.Op, m Meta) error {
 		}
 		seen[op.Key] = true
 	}
-	return checkTotals(ops...)
+	return s.checkTotals(ns, ops...)
 }
 
 func (s *Session) checkOp(ns dsv.Namespace, op dsv.Op) error {

@@ -117,7 +117,7 @@ func checkImport(op dsv.Op) error {
 }
 
 // checkTotals refuses operations that together write more rows than one transaction may.
-func checkTotals(ops ...dsv.Op) error {
+func (s *Session) checkTotals(ns dsv.Namespace, ops ...dsv.Op) error {
 	rows, labeled := 0, 0
 	for _, op := range ops {
 		rows += len(op.Versions)
@@ -128,7 +128,12 @@ func checkTotals(ops ...dsv.Op) error {
 			labeled++
 		}
 	}
+	isNew := func(op dsv.Op) bool {
+		return logKind(op) > metapb.OpKind_KEEP || op.Key.Extended() || s.logOptions(ns, op) != nil
+	}
 	switch {
+	case len(ops) > 1 && rows > meta.MaxNamedInBatch && slices.ContainsFunc(ops, isNew):
+		return batchTooLarge(fmt.Sprintf("name more than %d versions and intervals: send several batches", meta.MaxNamedInBatch))
 	case rows > meta.MaxDestroyed:
 		return dsv.Invalid("versions", fmt.Sprintf("and intervals are more than %d in all: send several requests", meta.MaxDestroyed))
 	case labeled > meta.MaxLabeledOps:

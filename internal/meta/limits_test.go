@@ -67,7 +67,7 @@ func (t *weighed) add(size int) { t.rows, t.bytes = t.rows+1, t.bytes+size+12 }
 // staged and the shards that are gone, each with a hole, and notes a hole for
 // each shard that it did not get.
 func (t *weighed) holder(d Decision) {
-	const shardKey, hole = 30, 4 + 519 + 1 + 128 + 1 + 8 + 37
+	const shardKey, hole = 30, 4 + dsv.MaxNamespace + 1 + dsv.MaxName + 1 + 8 + 37
 	left := uint64(MaxDestroyed)
 	t.add(256<<10 + 7) // the record itself, in the tail
 	t.add(shardKey)
@@ -78,13 +78,13 @@ func (t *weighed) holder(d Decision) {
 		}
 		all := uint64(0)
 		if o.AllGone {
-			all = min(o.Version-o.GoneAfter, left)
+			all = min(o.GoneThrough-o.GoneAfter, left)
 			left -= all
 			t.add(hole) // how to go on
 		}
 		for range uint64(len(o.Gone)) + all {
 			t.add(shardKey)
-			t.add(hole)
+			t.add(shardKey) // Removing a hole writes only its key.
 		}
 	}
 }
@@ -135,7 +135,8 @@ func TestLargestRecordsFitATransaction(t *testing.T) {
 		p.Namespace = space
 		p.Caller, p.RequestId = strings.Repeat("c", MaxCaller), strings.Repeat("r", MaxRequestID)
 	}
-	key := func(i int) string { return fmt.Sprintf("K%0*d", dsv.MaxKey-1, i) }
+	keyLength := dsv.MaxKey
+	key := func(i int) string { return fmt.Sprintf("K%0*d", keyLength-1, i) }
 	var ranks []int
 	for r := range 16 {
 		ranks = append(ranks, r)
@@ -201,4 +202,48 @@ func TestLargestRecordsFitATransaction(t *testing.T) {
 		w.do(commit(w.begin(batch(dsv.MaxBatchOps, put)[1:], long)))
 	}
 	largest("destroy some of one, and all of others", append(batch(1, destroy, named(numbers...)), batch(dsv.MaxBatchOps, destroy, all)[1:]...))
+
+	// Imported versions have the largest rows. Each put on them also moves an expiry, and trims versions.
+	author := strings.Repeat("a", dsv.MaxImportedAuthor)
+	imported := func(n, last int) func(*metapb.Op) {
+		return func(op *metapb.Op) {
+			iv := &metapb.Interval{FromUs: w.now, UndeletedBy: author, DeletedBy: author}
+			in := &metapb.Imported{Version: uint64(n), Last: n == last, Intervals: []*metapb.Interval{iv}, Written: &metapb.Stamp{By: author}}
+			if n < last {
+				iv.ToUs, in.Deleted = w.now, in.Written
+			}
+			limits := &metapb.MetadataChange{MaxVersions: new(uint32(1)), TtlS: new(uint32(dsv.MaxTTLSeconds)), MayDestroy: true}
+			op.Kind, op.Options = metapb.OpKind_IMPORT, &metapb.OpOptions{Imported: in, ExpiresUs: maxAppend, Metadata: limits}
+		}
+	}
+	importAll := func() {
+		numbers = nil
+		for n := range MaxDestroyed {
+			w.do(commit(w.begin(batch(1, put, imported(n+1, MaxDestroyed)), long)))
+			numbers = append(numbers, uint64(n+1))
+		}
+		for n := range 5 {
+			w.do(commit(w.begin(batch(dsv.MaxBatchOps, put, imported(n+1, 5))[1:], long)))
+		}
+	}
+	space = strings.ReplaceAll(space, "s", "t")
+	importAll()
+	largest("destroy some of one, and put the others", append(batch(1, destroy, named(numbers...)), batch(dsv.MaxBatchOps, put)[1:]...))
+
+	keyLength = dsv.MaxName
+	importAll()
+	labels := new(metapb.MetadataChange)
+	for i := range dsv.MaxLabels {
+		labels.Labels = append(labels.Labels, &metapb.Label{Name: fmt.Sprintf("%0*d", dsv.MaxLabelName, i), Value: strings.Repeat("v", dsv.MaxLabelValue)})
+	}
+	puts := batch(dsv.MaxBatchOps, put, func(op *metapb.Op) { op.Options = &metapb.OpOptions{Json: true} })[1:]
+	for _, op := range puts[:MaxLabeledOps] {
+		op.Options.Metadata = labels
+	}
+	const show = metapb.OpKind_UNDELETE_VERSIONS
+	largest("undelete some of one, and put the others", append(batch(1, show, named(numbers[:MaxNamedInBatch]...)), puts...))
+	largest("undelete versions", batch(1, show, named(numbers...)))
+	if eff := w.do(commit(w.begin(append(batch(1, show, named(numbers[:MaxNamedInBatch+1]...)), puts...), long))); eff.Void != VoidMalformed {
+		t.Errorf("a batch with one more version: void %q", eff.Void)
+	}
 }

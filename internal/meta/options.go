@@ -14,12 +14,20 @@ const OptionsLevel = 4
 // MaxLabeledOps is how many operations of one transaction may have labels. Each may write 41 KB.
 const MaxLabeledOps = 8
 
+// MaxNamedInBatch takes the place of MaxDestroyed where there are several operations, and one has a kind, options or
+// a key of OptionsLevel. These write more, and all must fit one transaction of the store.
+const MaxNamedInBatch = 256
+
 // NeedsOptionsLevel reports whether the PREPARE is void below OptionsLevel.
 func (p *Prepare) NeedsOptionsLevel() bool {
+	newFields := p.Msg.GetInherited() != nil || p.Msg.GetCallerName() != ""
+	newNames := p.NS.Extended() || slices.ContainsFunc(p.Checks, dsv.Key.Extended)
+	return newFields || newNames || p.hasNewOp()
+}
+
+func (p *Prepare) hasNewOp() bool {
 	isNew := func(op *metapb.Op) bool { return op.GetKind() > metapb.OpKind_KEEP || op.GetOptions() != nil }
-	newFields := p.Msg.GetInherited() != nil || p.Msg.GetCallerName() != "" || slices.ContainsFunc(p.Msg.GetOps(), isNew)
-	newKeys := slices.ContainsFunc(p.Keys, dsv.Key.Extended) || slices.ContainsFunc(p.Checks, dsv.Key.Extended)
-	return newFields || newKeys || p.NS.Extended()
+	return slices.ContainsFunc(p.Msg.GetOps(), isNew) || slices.ContainsFunc(p.Keys, dsv.Key.Extended)
 }
 
 // isPut reports whether operations of this kind make a new version now, as opposed to importing one.

@@ -113,7 +113,8 @@ func (p *Prepare) readOps() (void string) {
 		}
 		seen[p.Keys[i]] = true
 	}
-	if named > MaxDestroyed || labeled > MaxLabeledOps {
+	largeBatch := len(ops) > 1 && named > MaxNamedInBatch && p.hasNewOp()
+	if named > MaxDestroyed || largeBatch || labeled > MaxLabeledOps {
 		return VoidMalformed
 	}
 	if len(seen) < len(ops) {

@@ -40,6 +40,7 @@ type Hand struct {
 	NS       dsv.Namespace
 	Caller   string
 	Idem     string
+	Limits   *metapb.Limits // that it claims to inherit
 	from     dsv.NodeID
 	ops      []Op
 	sealed   []shard.Sealed
@@ -121,6 +122,7 @@ func (h *Hand) Alter(op int, f func(rank int, shard []byte)) {
 // Prepare is what a coordinator would send.
 func (h *Hand) Prepare() *meta.Prepare {
 	p := &metapb.Prepare{Txid: h.Tx.Bytes(), Coordinator: string(h.from), Namespace: h.NS.String(), Caller: h.Caller, IdempotencyKey: h.Idem, Epoch: h.c.conf.Epoch}
+	p.Inherited = h.Limits
 	for i, o := range h.ops {
 		op := &metapb.Op{Key: o.Key, Kind: o.Kind, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions}
 		op.KeptVersion, op.Asked, op.KnownVersion = o.Version, o.Asked, o.known

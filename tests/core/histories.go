@@ -27,12 +27,17 @@ func CheckHistories(tx store.Txn, p dsv.Partition) error {
 			return err
 		}
 		for _, v := range page {
-			if v.Number != last[v.Path]+1 || sets[v.ShareSet] || len(v.Intervals) == 0 {
+			imported := v.Imported != nil // Its intervals may be empty, and may lie before those of purged versions.
+			if imported && v.Public() <= 1 {
+				ends[v.Path] = min(ends[v.Path], 0)
+			}
+			skipped := imported && v.Destroyed && v.ShareSet.Op >= dsv.MaxBatchOps
+			if v.Number != last[v.Path]+1 || sets[v.ShareSet] && !skipped || len(v.Intervals) == 0 {
 				return fmt.Errorf("%s: version %d follows %d; intervals %v, share set %v", v.Path, v.Number, last[v.Path], v.Intervals, v.ShareSet)
 			}
 			last[v.Path], sets[v.ShareSet] = v.Number, true
 			for _, iv := range v.Intervals {
-				if end := ends[v.Path]; end < 0 || iv.From < max(end, 1) || iv.To != 0 && iv.To <= iv.From {
+				if end := ends[v.Path]; end < 0 || iv.From < max(end, 1) || iv.To != 0 && iv.To < iv.From || iv.To == iv.From && !imported {
 					return fmt.Errorf("%s version %d: interval %v after %d", v.Path, v.Number, iv, end)
 				}
 				if ends[v.Path] = iv.To; iv.To == 0 {

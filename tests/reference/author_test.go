@@ -29,6 +29,8 @@ type author struct {
 	keys   map[string]ed25519.PrivateKey // by the public key
 	stores map[string][]proof.Store      // of each node, the one in force last
 	again  *metapb.Prepare               // a request that its caller may repeat
+
+	options bool // requests use what level 4 has brought
 }
 
 // Of three partitions, these namespaces lie in the same.
@@ -49,12 +51,14 @@ func (a *author) sometimes(n int, things ...func()) {
 func (a *author) random() []byte { return sum(eight(a.Int64())) }
 
 // newAuthor begins with CONFIG and a JOIN of each member.
-func newAuthor(seed uint64) *author {
+func newAuthor(seed uint64) *author { return newAuthorAt(seed, uint32(1+seed%3)) }
+
+func newAuthorAt(seed uint64, level uint32) *author {
 	a := &author{Rand: rand.New(rand.NewPCG(seed, 0)), now: 1_700_000_000 * second, keys: map[string]ed25519.PrivateKey{}, stores: map[string][]proof.Store{}}
 	ns, _ := dsv.ParseNamespace(namespaces[0])
 	a.m = New(meta.PartitionOf(ns, 3), "")
 	a.add(&metapb.Record{Body: &metapb.Record_Tick{Tick: new(metapb.Tick)}})
-	first := meta.Config{Cluster: "test", Partitions: 3, Level: uint32(1 + seed%3), Operators: [][]byte{a.newKey(), a.newKey()},
+	first := meta.Config{Cluster: "test", Partitions: 3, Level: level, Operators: [][]byte{a.newKey(), a.newKey()},
 		Q: pick(a, dsv.Quorum{K: 2, N: 4, W: 3}, dsv.Quorum{K: 2, N: 4, W: 3}, dsv.Quorum{K: 3, N: 5, W: 4})}
 	for i := range first.Q.N + 1 {
 		first.Members, first.MemberKeys = append(first.Members, dsv.NodeID(fmt.Sprint("n", i))), append(first.MemberKeys, a.newKey())
@@ -137,6 +141,9 @@ func (a *author) prepare() *metapb.Prepare {
 		key := pick(a, keys...)
 		p.Checks = append(p.Checks, &metapb.Check{Key: key, Version: a.m.secret(p.Namespace, key).live() + pick[uint64](a, 0, 0, 1)})
 	}
+	if a.options {
+		a.addOptions(p)
+	}
 	if a.odds(4) {
 		p.IdempotencyKey = fmt.Sprint(a.IntN(20))
 		a.again = proto.CloneOf(p)
@@ -153,9 +160,9 @@ func (a *author) operation(namespace, key string) *metapb.Op {
 		op.Kind = pick(a, create, put, undelete, undelete, destroy)
 	}
 	if a.odds(4) {
-		op.IfVersion = new(pick(a, s.live(), s.live(), s.live(), 0, s.last(), s.last()+1))
+		op.IfVersion = new(pick(a, s.current(0), s.current(0), s.live(), 0, s.last(), s.last()+1))
 	}
-	some := func() uint64 { return pick(a, s.last(), s.last(), a.Uint64N(s.last()+1), a.Uint64N(s.last()+2)) }
+	some := func() uint64 { return pick(a, s.last(), s.count(), a.Uint64N(s.count()+1), a.Uint64N(s.last()+2)) }
 	switch {
 	case writesValue(op.Kind):
 		op.PaddedSize = a.Uint32N(1000)

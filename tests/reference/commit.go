@@ -18,12 +18,12 @@ const (
 	destroy, keep       = metapb.OpKind_DESTROY, metapb.OpKind_KEEP
 )
 
-func writesValue(k metapb.OpKind) bool { return k == create || k == update || k == put }
+func writesValue(k metapb.OpKind) bool { return k == create || k == update || k == put || k == bring }
 
 // commit decides a transaction. It returns nil if the record is void.
 func (m *Machine) commit(c *metapb.Commit) *metapb.TxRow {
 	p := new(metapb.Prepare)
-	if !read(c.Prepare, p) || !m.wellFormed(p) || len(p.Checks) > 0 && m.config.Level < 2 {
+	if !read(c.Prepare, p) || !m.wellFormed(p) || len(p.Checks) > 0 && m.config.Level < 2 || usesLevel4(p) && m.config.Level < 4 {
 		return nil
 	}
 	id, err := dsv.TxIDFromBytes(p.Txid)
@@ -54,8 +54,11 @@ func (m *Machine) commit(c *metapb.Commit) *metapb.TxRow {
 	if q.key != "" {
 		m.answers[q], o.IdempotencyKey, o.Shapes = id, q.key, shapes(p)
 	}
+	if is(p.Ops[0], setLimits) {
+		return m.setLimits(p, o)
+	}
 	for i, op := range p.Ops {
-		if code := m.secret(p.Namespace, op.Key).refuses(op); code != "" {
+		if code := m.secret(p.Namespace, op.Key).refuses(p, op, m.head.TUs); code != "" {
 			o.Code, o.FailedOp = string(code), uint32(i+1)
 			if code == "overtaken" { // it is no answer
 				o.IdempotencyKey, o.Shapes = "", nil
@@ -67,12 +70,15 @@ func (m *Machine) commit(c *metapb.Commit) *metapb.TxRow {
 		}
 	}
 	for _, check := range p.Checks {
-		if m.secret(p.Namespace, check.Key).live() != check.Version {
+		if m.secret(p.Namespace, check.Key).current(m.head.TUs) != check.Version {
 			o.Code = string(dsv.CodeVersionMismatch)
 			return o
 		}
 	}
 	o.State = metapb.TxState_COMMITTED
+	if p.CallerName != "" && m.callers[p.Caller] == "" {
+		m.callers[p.Caller] = p.CallerName
+	}
 	for i := range p.Ops {
 		o.Results = append(o.Results, m.change(p, i, holders))
 	}
@@ -86,10 +92,17 @@ func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 	home.Mod(home, big.NewInt(int64(m.config.Partitions)))
 	ok := badNamespace == nil && badCoordinator == nil && home.Int64() == int64(m.partition) &&
 		len(p.Ops) >= 1 && len(p.Ops) <= 256 && len(p.Ops)*int(m.config.N) <= 4096 && len(p.Checks) <= 2256 &&
-		len(p.Caller) <= 128 && len(p.RequestId) <= 256 && len(p.IdempotencyKey) <= 128
-	seen, named := map[string]bool{}, 0
+		len(p.Caller) <= 128 && len(p.CallerName) <= 128 && len(p.RequestId) <= 256 && len(p.IdempotencyKey) <= 128
+	seen, named, labeled := map[string]bool{}, 0, 0
 	for _, op := range p.Ops {
-		ok = ok && isKey(op.Key) && !seen[op.Key] && op.Kind >= create && op.Kind <= keep
+		ok = ok && !seen[op.Key] && op.Kind >= create && op.Kind <= bringDestroyed && optionsFit(op)
+		if is(op, setLimits) {
+			ok = ok && op.Key == "" && len(p.Ops) == 1 && len(p.Checks) == 0
+		} else {
+			ok = ok && isKey(op.Key)
+		}
+		named += len(options(op).Imported.GetIntervals()) + int(options(op).Imported.GetSkipped())
+		labeled += min(len(options(op).Metadata.GetLabels()), 1)
 		seen[op.Key], named = true, named+len(op.Versions)
 		if writesValue(op.Kind) {
 			ok = ok && len(op.Digests) == int(m.config.N) && allOf32(op.Digests)
@@ -99,7 +112,7 @@ func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 		if op.Kind == destroy {
 			ok = ok && op.All == (len(op.Versions) == 0) && rises(op.Versions) && (op.KnownVersion == nil || m.config.Level >= 3)
 		} else {
-			ok = ok && !op.All && len(op.Versions) == 0 && op.KnownVersion == nil
+			ok = ok && !op.All && (len(op.Versions) == 0 || is(op, hide, show) && rises(op.Versions)) && (op.KnownVersion != nil) == is(op, purge)
 		}
 		if op.Kind == keep {
 			ok = ok && (op.Asked == update || op.Asked == put)
@@ -110,7 +123,7 @@ func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 	for _, check := range p.Checks {
 		ok = ok && isKey(check.Key)
 	}
-	return ok && named <= 1000
+	return ok && named <= 1000 && labeled <= 8 && (named <= 256 || len(p.Ops) == 1 || !slices.ContainsFunc(p.Ops, ofLevel4))
 }
 
 func isKey(s string) bool {
@@ -140,6 +153,9 @@ func shapes(p *metapb.Prepare) (all []*metapb.OpShape) {
 		s := &metapb.OpShape{Key: op.Key, Kind: op.Kind, IfVersion: op.IfVersion, All: op.All, Versions: op.Versions}
 		if op.Kind == keep {
 			s.Kind = op.Asked
+		}
+		if op.Options != nil {
+			s.Options = sum(marshal(op.Options))
 		}
 		all = append(all, s)
 	}

@@ -1,7 +1,7 @@
 // Package reference is a second machine for the records of a partition. It follows docs/design/protocol.md, the
 // package comment of internal/meta and meta.proto, keeps all in maps, and has no thought of cost.
 // Only compare.go imports internal/meta: start with Compare, or with Replay for the control topic and
-// for a log that is trimmed or made anew. It knows the levels up to 3.
+// for a log that is trimmed or made anew. It knows the levels up to 4.
 package reference
 
 import (
@@ -49,6 +49,8 @@ type Machine struct {
 	outcomes map[dsv.TxID]*metapb.TxRow
 	answers  map[request]dsv.TxID
 	secrets  map[name]*secret
+	limits   map[string]*metapb.Limits // by namespace
+	callers  map[string]string         // their names
 
 	settings
 }
@@ -62,6 +64,7 @@ type name struct{ namespace, key string }
 func New(p dsv.Partition, logScope string) *Machine {
 	return &Machine{partition: p, logScope: logScope, head: &metapb.HeadRow{ClearedUs: -life}, stores: map[string]*metapb.StoreEntry{},
 		outcomes: map[dsv.TxID]*metapb.TxRow{}, answers: map[request]dsv.TxID{}, secrets: map[name]*secret{},
+		limits: map[string]*metapb.Limits{}, callers: map[string]string{},
 		settings: settings{tokens: map[string]*metapb.Token{}, revoked: map[string]*metapb.Token{},
 			items: map[string]*metapb.PolicyItem{}, deletedItems: map[string]bool{}}}
 }

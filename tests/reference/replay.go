@@ -61,6 +61,7 @@ func (m *Machine) begin(records []commitlog.Record) error {
 // Load gives a new Machine the rows of a state, in the order of their keys.
 func (m *Machine) Load(rows []*metapb.Row) (err error) {
 	var answers []dsv.TxID
+	labels := map[string]map[string]string{}
 	earlier := map[string][]*metapb.Interval{}
 	for _, r := range rows {
 		key, ours := bytes.CutPrefix(r.Key, []byte(m.key(0))[:3])
@@ -92,7 +93,15 @@ func (m *Machine) Load(rows []*metapb.Row) (err error) {
 			earlier[of] = append(earlier[of], parse[metapb.Interval](r.Value, &err))
 		case 's':
 			s := parse[metapb.SecretRow](r.Value, &err)
-			m.secrets[name{path[0], path[1]}] = &secret{boundary: s.BoundaryUs, changed: s.ChangedOffset, destroyedTo: s.DestroyedTo}
+			m.secrets[name{path[0], path[1]}] = &secret{boundary: s.BoundaryUs, changed: s.ChangedOffset, destroyedTo: s.DestroyedTo,
+				purgedTo: s.PurgedTo, lastSet: s.LastSetUs, metadata: metadata{labels: labels[string(rest)], limits: s.Limits,
+					revision: s.Revision, firstSet: s.FirstSetUs, trimmedTo: s.TrimmedTo, importing: s.Importing}}
+		case 'l':
+			labels[string(rest)] = metadata{}.labelsAfter(&metapb.MetadataChange{Labels: parse[metapb.LabelsRow](r.Value, &err).Labels})
+		case 'a':
+			m.limits[path[0]] = parse[metapb.Limits](r.Value, &err)
+		case 'u':
+			m.callers[string(rest)] = string(r.Value)
 		case 'v':
 			s, v := m.secret(path[0], path[1]), parse[metapb.VersionRow](r.Value, &err)
 			s.versions = append(s.versions, &version{v, append(slices.Clone(earlier[string(rest)]), v.Interval)})

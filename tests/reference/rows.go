@@ -40,9 +40,29 @@ func (m *Machine) Rows() map[string][]byte {
 	for q, id := range m.answers {
 		rows[m.key('i', sum(sized([]byte(q.namespace)), sized([]byte(q.caller)), sized([]byte(q.key))))] = id.Bytes()
 	}
+	for namespace, limits := range m.limits {
+		if limits != nil {
+			add(m.key('a', []byte(namespace+"\x00")), limits)
+		}
+	}
+	for caller, name := range m.callers {
+		rows[m.key('u', []byte(caller))] = []byte(name)
+	}
 	for n, s := range m.secrets {
 		path := []byte(n.namespace + "\x00" + n.key)
-		add(m.key('s', path), &metapb.SecretRow{LastVersion: s.last(), Live: s.live() != 0, BoundaryUs: s.boundary, ChangedOffset: s.changed, DestroyedTo: s.destroyedTo})
+		add(m.key('s', path), &metapb.SecretRow{LastVersion: s.last(), Live: s.live() != 0, BoundaryUs: s.boundary, ChangedOffset: s.changed, DestroyedTo: s.destroyedTo,
+			PurgedTo: s.purgedTo, TrimmedTo: s.trimmedTo, ExpiresUs: s.expires(), Limits: s.limits, Labeled: len(s.labels) > 0,
+			Revision: s.revision, FirstSetUs: s.firstSet, LastSetUs: s.lastSet, Importing: s.importing})
+		if s.expires() != 0 {
+			rows[m.key('x', []byte(n.namespace+"\x00"), eight(s.expires()^math.MinInt64), []byte(n.key))] = []byte{1}
+		}
+		if len(s.labels) > 0 {
+			row := new(metapb.LabelsRow)
+			for _, label := range slices.Sorted(maps.Keys(s.labels)) {
+				row.Labels = append(row.Labels, &metapb.Label{Name: label, Value: s.labels[label]})
+			}
+			add(m.key('l', path), row)
+		}
 		for i, v := range s.versions {
 			number, earlier := append([]byte{0}, eight(int64(i+1))...), v.intervals[:len(v.intervals)-1]
 			v.Interval, v.Earlier = v.interval(), uint32(len(earlier))

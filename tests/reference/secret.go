@@ -1,6 +1,7 @@
 package reference
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dsvault/dsv"
@@ -11,7 +12,10 @@ type secret struct {
 	versions    []*version // number 1 first
 	boundary    int64      // the latest beginning or end of an interval
 	changed     int64      // place of the newest change
-	destroyedTo uint64     // by a DESTROY of all
+	destroyedTo uint64     // by a DESTROY of all, or a limit
+	purgedTo    uint64
+	lastSet     int64
+	metadata
 }
 
 type version struct {
@@ -43,23 +47,74 @@ func (s *secret) live() uint64 {
 
 func (s *secret) destroyed(n uint64) bool { return n <= s.destroyedTo || s.versions[n-1].Destroyed }
 
-// refuses returns why an operation cannot be done now, "" if it can.
-func (s *secret) refuses(op *metapb.Op) dsv.Code {
-	live := s.live() != 0
-	switch k := op.Kind; {
-	case live && (k == create || k == undelete):
+// count is how many versions callers see.
+func (s *secret) count() uint64 { return s.last() - s.purgedTo }
+
+// expires is the expiry of the version whose interval is open.
+func (s *secret) expires() int64 {
+	if s.live() == 0 {
+		return 0
+	}
+	return s.newest().ExpiresUs
+}
+
+// current is the number by which callers know the version that is live at t, 0 if none is.
+func (s *secret) current(t int64) uint64 {
+	if s.live() == 0 || s.expires() != 0 && s.expires() <= t {
+		return 0
+	}
+	return s.count()
+}
+
+// named returns the stored numbers of the versions that an operation names, or else of the last one.
+func (s *secret) named(op *metapb.Op) (numbers []uint64, highest uint64) {
+	if len(op.Versions) == 0 {
+		return []uint64{s.last()}, s.last()
+	}
+	for _, n := range op.Versions {
+		if n >= 1 && n <= s.count() {
+			highest = s.purgedTo + n
+			numbers = append(numbers, highest)
+		}
+	}
+	return numbers, highest
+}
+
+// refuses returns why an operation cannot be done at t, "" if it can.
+func (s *secret) refuses(p *metapb.Prepare, op *metapb.Op, t int64) dsv.Code {
+	o, live, exists := options(op), s.current(t) != 0, s.count() > 0 || s.revision > 0
+	named, highest := s.named(op)
+	switch c := o.Metadata; {
+	case s.importing && !is(op, bring, bringDestroyed, purge, setMetadata):
+		return dsv.CodeImporting
+	case live && is(op, create, undelete), o.Imported != nil && s.count() > 0 && !s.importing:
 		return dsv.CodeExists
-	case !live && (k == update || k == remove), s.last() == 0 && (k == undelete || k == destroy),
-		slices.ContainsFunc(op.Versions, func(n uint64) bool { return n == 0 || n > s.last() }):
+	case s.live() == 0 && is(op, update, remove), s.count() == 0 && is(op, undelete, destroy, hide, show),
+		!exists && is(op, purge), len(named) < len(op.Versions) && !o.IgnoreMissing:
 		return dsv.CodeNotFound
-	case op.KnownVersion != nil && (op.All && s.last() > *op.KnownVersion || !op.All && slices.Max(op.Versions) > *op.KnownVersion):
+	case !live && is(op, update):
+		return dsv.CodeExpired
+	case op.KnownVersion != nil && highest > *op.KnownVersion:
 		return "overtaken"
-	case k == undelete && s.destroyed(s.last()):
+	case is(op, undelete, hide, show) && !o.IgnoreMissing && slices.ContainsFunc(named, s.destroyed):
 		return dsv.CodeDestroyed
-	case k == undelete && len(s.newest().intervals) == 1000:
+	case is(op, undelete, show) && !live && highest == s.last() && !s.destroyed(highest) && len(s.newest().intervals) == 1000:
 		return dsv.CodeTooManyUndeletes
-	case op.IfVersion != nil && *op.IfVersion != s.live(), k == keep && (op.KeptVersion == 0 || op.KeptVersion > s.last()):
+	case op.IfVersion != nil && *op.IfVersion != s.current(t), o.IfLastVersion != nil && *o.IfLastVersion != s.count(),
+		is(op, keep) && (op.KeptVersion <= s.purgedTo || op.KeptVersion > s.last()),
+		o.Imported != nil && o.Imported.Version != s.count()+uint64(o.Imported.Skipped)+1:
 		return dsv.CodeVersionMismatch
+	case is(op, update, put) && op.IfVersion == nil && o.IfLastVersion == nil && (s.limits.GetCasRequired() || p.Inherited.GetCasRequired()):
+		return dsv.CodeCASRequired
+	case c == nil:
+	case c.IfExists && !exists:
+		return dsv.CodeNotFound
+	case c.IfRevision != nil && *c.IfRevision != s.revision:
+		return dsv.CodeRevisionMismatch
+	case denied(s.limits, c):
+		return dsv.CodeDenied
+	case len(s.labelsAfter(c)) > 64:
+		return dsv.CodeTooManyLabels
 	}
 	return ""
 }
@@ -68,7 +123,8 @@ func (s *secret) refuses(op *metapb.Op) dsv.Code {
 func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpResult {
 	op := p.Ops[i]
 	s := m.secret(p.Namespace, op.Key)
-	r := &metapb.OpResult{Key: op.Key, Kind: op.Kind, Version: s.last()}
+	named, highest := s.named(op)
+	r := &metapb.OpResult{Key: op.Key, Kind: op.Kind, Version: highest, PurgedTo: s.purgedTo}
 	if op.Kind == keep {
 		r.Kind, r.Version, r.Unchanged = op.Asked, op.KeptVersion, true
 		return r
@@ -78,48 +134,90 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 	if m.config.Level >= 2 && len(p.Caller) <= 32 {
 		by = p.Caller
 	}
-	end := func(by string) {
-		if s.live() != 0 {
-			iv := s.newest().interval()
-			iv.ToUs, iv.DeletedBy, s.boundary, r.ValidToUs = now, by, now, now
-		}
+	c := options(op).Metadata
+	if c != nil || is(op, hide, show, purge) {
+		s.lastSet = max(s.lastSet+1, m.head.TUs)
 	}
-	begin := func(by string) {
-		v := s.newest()
+	if c != nil {
+		s.labels, s.limits, s.firstSet = s.labelsAfter(c), changed(s.limits, c), cmp.Or(s.firstSet, s.lastSet)
+		s.revision++
+	}
+	end := func(by string) {
+		if s.live() == 0 {
+			return
+		}
+		to := now
+		if s.current(now) == 0 {
+			to, by = s.expires(), ""
+		}
+		iv := s.newest().interval()
+		iv.ToUs, iv.DeletedBy, s.boundary, r.ValidToUs = to, by, now, to
+	}
+	begin := func(v *version, by string) {
+		end("")
 		v.intervals = append(v.intervals, &metapb.Interval{FromUs: now, UndeletedBy: by})
-		s.boundary, r.ValidFromUs, r.Version = now, now, s.last()
+		v.Deleted, v.ExpiresUs = nil, s.expiry(p, op, now, v.ExpiresUs)
+		s.boundary, r.ValidFromUs, r.ExpiresUs = now, now, v.ExpiresUs
+		r.ValidToUs = 0 // only a DELETE or DESTROY tells it
 	}
 	var destruction *metapb.Destruction
 	if by != "" {
 		destruction = &metapb.Destruction{By: by, AtUs: now, After: s.destroyedTo}
 	}
+	added := &version{VersionRow: &metapb.VersionRow{
+		ShareSet: slices.Concat(p.Txid, two(i)), RequestedAtUs: p.RequestedAtUs, Author: p.Caller, PaddedSize: op.PaddedSize,
+		Digests: op.Digests, CommittedOffset: m.head.Offset, ShareSetEUs: m.head.EUs, Holders: holders, Json: options(op).Json}}
 	switch {
-	case writesValue(op.Kind):
-		end("")
-		s.versions = append(s.versions, &version{VersionRow: &metapb.VersionRow{
-			ShareSet: slices.Concat(p.Txid, two(i)), RequestedAtUs: p.RequestedAtUs, Author: p.Caller, PaddedSize: op.PaddedSize,
-			Digests: op.Digests, CommittedOffset: m.head.Offset, ShareSetEUs: m.head.EUs, Holders: holders}})
-		begin("")
-		r.ValidToUs = 0 // only a DELETE or DESTROY tells it
-	case op.Kind == remove:
+	case is(op, create, update, put):
+		begin(added, "")
+		s.versions = append(s.versions, added)
+		r.Version = s.last()
+		if most := uint64(max(s.limits.GetMaxVersions(), p.Inherited.GetMaxVersions())); most > 0 && s.count() > most {
+			s.trimmedTo, s.destroyedTo = max(s.trimmedTo, s.last()-most), max(s.destroyedTo, s.last()-most)
+		}
+	case is(op, bring, bringDestroyed):
+		s.bring(p, op, added, m.head.TUs)
+		r.Version = s.last()
+		if s.live() != 0 {
+			r.ValidFromUs, r.ExpiresUs = s.boundary, s.expires()
+		}
+	case is(op, remove):
 		end(by)
-	case op.Kind == undelete:
-		begin(by)
-	case op.All:
+	case is(op, purge) && s.count() == 0:
+		r.Version = 0
+	case op.All, is(op, purge):
 		end(by)
 		if s.destroyedTo < s.last() {
 			s.newest().DestructionOfAll = destruction
 		}
 		s.destroyedTo = s.last()
-	default:
-		for _, n := range op.Versions {
-			if r.Version = n; n == s.live() {
+	case is(op, destroy, hide):
+		for _, n := range slices.DeleteFunc(named, s.destroyed) {
+			if n == s.live() {
 				end(by)
 			}
-			if v := s.versions[n-1]; !s.destroyed(n) {
+			if v := s.versions[n-1]; is(op, destroy) {
 				v.Destroyed, v.Destruction, v.Digests, v.Holders = true, destruction, nil, nil
+			} else if v.Deleted == nil {
+				v.Deleted = &metapb.Stamp{By: by, AtUs: now}
+			}
+		}
+	case is(op, undelete, show):
+		for _, n := range slices.DeleteFunc(named, s.destroyed) {
+			v := s.versions[n-1]
+			if n == s.last() && s.current(m.head.TUs) == 0 {
+				begin(v, by)
+				continue
+			}
+			v.Deleted, v.ExpiresUs = nil, s.expiry(p, op, now, v.ExpiresUs)
+			if n == s.last() {
+				r.ExpiresUs = v.ExpiresUs
 			}
 		}
 	}
+	if is(op, purge) {
+		s.purgedTo, s.metadata = s.last(), metadata{}
+	}
+	r.Labeled = len(s.labels) > 0
 	return r
 }

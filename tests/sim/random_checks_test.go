@@ -142,6 +142,9 @@ func (r *run) checkEnd() {
 		}
 		for i, v := range r.versions(r.nodes[0].replica(), p) {
 			r.checkShards(v)
+			if v.Path == lifecyclePath {
+				continue
+			}
 			at := r.nodes[i%len(r.nodes)]
 			if err := r.read(at, history.Request{NS: v.Path.NS, Ops: []dsv.Op{{Kind: dsv.OpGet, Key: v.Path.Key, Version: v.Number}}}, time.Minute).err; err != nil {
 				r.t.Fatalf("%s does not read version %d of %s: %v", at.id, v.Number, v.Path, err)

@@ -203,10 +203,12 @@ func TestRollingUpgrade(t *testing.T) {
 // rollingUpgrade takes the folders of the programs of a release, of this tree, and of this tree at the next level.
 func rollingUpgrade(t *testing.T, before, this, after string) {
 	w := start(t, before)
+	w.writeForLevel4()
 	for i := range w.Nodes() {
 		w.restart(i, after)
 	}
 	w.restart(0, before) // the way back
+	w.level4IsRefused()
 	if out, err := w.upgrade(after); err == nil || !strings.Contains(out, "\n  n1 ") || strings.Contains(out, "n2 ") {
 		t.Fatalf("n1 is too old: %v\n%s", err, out)
 	}
@@ -224,12 +226,14 @@ func rollingUpgrade(t *testing.T, before, this, after string) {
 		}
 		return err
 	})
+	w.useLevel4()
 	w.tooOld(this)
 	if err := errors.Join(w.Node(0).Stop(), os.RemoveAll(w.DataDir(0))); err != nil { // now it reads the log up to there
 		t.Fatal(err)
 	}
 	w.tooOld(this)
 	w.restart(0, after)
+	w.checkLevel4()
 	w.end()
 }
 

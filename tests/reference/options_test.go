@@ -1,0 +1,151 @@
+package reference
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/tests/long"
+)
+
+func TestRandomLogsOfLevel4(t *testing.T) {
+	seen := map[string]int{}
+	for seed := range long.Choose(1, *seeds) {
+		a := newAuthorAt(seed, 4)
+		a.options = true
+		a.write(long.Choose(300, 2000))
+		for what, n := range agree(t, a.log).Seen {
+			seen[what] += n
+		}
+	}
+	mustHaveSeen(t, seen, long.Choose([]any{put, setMetadata}, []any{
+		hide, show, setMetadata, setLimits, purge, bring, bringDestroyed, meta.CodeOvertaken,
+		dsv.CodeExpired, dsv.CodeCASRequired, dsv.CodeRevisionMismatch, dsv.CodeTooManyLabels, dsv.CodeImporting, dsv.CodeDenied,
+	})...)
+}
+
+// Older nodes cannot read these records, so they must do nothing.
+func TestLevel4IsVoidBefore(t *testing.T) {
+	a := newAuthorAt(1, 3)
+	a.options = true
+	for range 150 {
+		if p := a.prepare(); usesLevel4(p) {
+			a.commit(p)
+		}
+	}
+	mustHaveSeen(t, agree(t, a.log).Seen, meta.VoidMalformed)
+	for _, s := range a.m.secrets {
+		if s.lastSet != 0 || s.expires() != 0 {
+			t.Errorf("a secret has %+v", s)
+		}
+	}
+}
+
+// addOptions turns a request into one of level 4.
+func (a *author) addOptions(p *metapb.Prepare) {
+	for i, op := range p.Ops {
+		s := a.m.secret(p.Namespace, op.Key)
+		if a.odds(2) || s.importing && !a.odds(4) {
+			op = a.newOperation(op.Key, s)
+			p.Ops[i] = op
+		}
+		for range 2 {
+			a.tryOption(op, s)
+		}
+	}
+	a.sometimes(3,
+		func() { p.Inherited = changed(nil, a.metadataChange()) },
+		func() { p.CallerName = pick(a, "ci", "app", "app", strings.Repeat("n", 129)) })
+	a.sometimes(15,
+		func() { p.Ops[0].Key = pick(a, "A%20B", strings.Repeat("k", 129)) },
+		func() {
+			p.Ops[0] = &metapb.Op{Kind: setLimits, Options: &metapb.OpOptions{Metadata: a.metadataChange()}}
+		})
+}
+
+func (a *author) newOperation(key string, s *secret) *metapb.Op {
+	op := &metapb.Op{Key: key, Kind: pick(a, hide, hide, show, show, setMetadata, setMetadata, purge, bring)}
+	if (s.importing || s.count() == 0) && !a.odds(4) {
+		op.Kind = pick(a, bring, bring, bringDestroyed)
+	}
+	switch op.Kind {
+	case hide, show:
+		for range a.IntN(3) {
+			op.Versions = append(op.Versions, pick(a, s.count(), 1+a.Uint64N(s.count()+1)))
+		}
+		op.Versions = slices.Compact(slices.Sorted(slices.Values(op.Versions)))
+	case setMetadata:
+		op.Options = &metapb.OpOptions{Metadata: a.metadataChange()}
+	case purge:
+		op.KnownVersion = new(pick(a, s.last(), s.last(), s.count()))
+	default:
+		op.Options = &metapb.OpOptions{Imported: a.imported(s, op.Kind == bring)}
+	}
+	for len(op.Digests) < a.config.Q.N && op.Kind == bring {
+		op.Digests = append(op.Digests, a.random())
+	}
+	return op
+}
+
+// around returns a time before or after the log's.
+func (a *author) around() int64 {
+	return a.m.head.TUs + pick[int64](a, -day, -second, 0, 1, 1000, second, 20*second, 100*day)
+}
+
+func (a *author) imported(s *secret, hasValue bool) *metapb.Imported {
+	in := &metapb.Imported{Skipped: pick[uint32](a, 0, 0, 2), Last: a.odds(2)}
+	in.Version = s.count() + uint64(in.Skipped) + pick[uint64](a, 1, 1, 1, 1, 1, 0, 2)
+	for range 1 + a.IntN(3) {
+		in.Intervals = append(in.Intervals, &metapb.Interval{FromUs: a.around(), ToUs: a.around(), DeletedBy: "d", UndeletedBy: "u"})
+	}
+	if in.Last && hasValue && !a.odds(3) || a.odds(20) {
+		in.Intervals[len(in.Intervals)-1].ToUs = 0
+	}
+	if a.odds(2) {
+		*pick(a, &in.Written, &in.Written, &in.Deleted, &in.Destroyed) = &metapb.Stamp{By: "old", AtUs: a.around()}
+	}
+	return in
+}
+
+// tryOption gives an operation one more option. As a rule, it takes back one that does not fit.
+func (a *author) tryOption(op *metapb.Op, s *secret) {
+	before := op.Options
+	o := parse[metapb.OpOptions](marshal(options(op)), new(error))
+	op.Options = o
+	pick(a,
+		func() { op.Options = before },
+		func() { o.IfLastVersion = new(pick(a, s.count(), s.count(), s.count(), s.last(), 0)) },
+		func() { o.IgnoreMissing = true },
+		func() { o.Json = true },
+		func() { o.ExpiresUs = a.around() },
+		func() { o.TtlS = pick[uint32](a, 1, 1000) },
+		func() { o.Metadata = a.metadataChange() })()
+	if !optionsFit(op) && !a.odds(20) {
+		op.Options = before
+	}
+}
+
+func (a *author) metadataChange() *metapb.MetadataChange {
+	c := &metapb.MetadataChange{MayDestroy: !a.odds(4)}
+	labels := func() {
+		c.Labels = nil
+		first := a.IntN(3) * 30
+		for i := range pick(a, 1, 3, 64, 64, 65) {
+			c.Labels = append(c.Labels, &metapb.Label{Name: fmt.Sprint(100 + first + i), Value: pick(a, "x", "y", "x", "y", "")})
+		}
+	}
+	for range 2 {
+		pick(a, labels, labels,
+			func() { c.MaxVersions = new(a.Uint32N(4)) },
+			func() { c.MaxVersions = new(a.Uint32N(4)) },
+			func() { c.TtlS = new(pick[uint32](a, 0, 1, 1000)) },
+			func() { c.CasRequired = new(a.odds(2)) },
+			func() { *pick(a, &c.ReplaceLabels, &c.IfExists) = true },
+			func() { c.IfRevision = new(a.Uint64N(2)) })()
+	}
+	return c
+}

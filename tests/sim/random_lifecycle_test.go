@@ -1,0 +1,139 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/coordinator"
+)
+
+// lifecyclePath is the one secret of a lifecycle. No other client uses it, so it is not in the history.
+var lifecyclePath = pathOf("life/cycle", "K")
+
+// lifecycle is a client that uses labels, limits, expiry, flags, purges and imports, one request after the other.
+// It knows what its secret must be, and reads it at a random node after each write.
+type lifecycle struct {
+	*run
+	rnd      *rand.Rand
+	versions []lifecycleVersion
+	labels   dsv.Labels
+	keep     int // the limit of the namespace above
+	trimmed  int
+}
+
+type lifecycleVersion struct {
+	value   string // "" if it is destroyed
+	deleted bool
+	expires dsv.Time
+}
+
+func (r *run) lifecycleClient(ctx context.Context) {
+	l := &lifecycle{run: r, rnd: r.random(99)}
+	for i := 0; ctx.Err() == nil; i++ {
+		time.Sleep(time.Duration(l.rnd.IntN(400)) * time.Millisecond)
+		l.step(coordinator.Meta{IdempotencyKey: fmt.Sprint("life-", i)})
+		l.check()
+	}
+}
+
+// insist sends a request to random nodes until one answers it, or the run ends.
+func (l *lifecycle) insist(ask func(*coordinator.Coordinator, *coordinator.Session) error) {
+	var err error
+	for end := time.Now().Add(*length + 15*time.Minute); l.ctx.Err() == nil; time.Sleep(300 * time.Millisecond) {
+		if time.Now().After(end) {
+			l.t.Errorf("no node answers the lifecycle: %v", err)
+			return
+		}
+		at := pick(l.rnd, *l.asked.Load())
+		leave := at.enter()
+		c, s, ok := l.sessionAt(at)
+		if ok {
+			err = ask(c, s)
+		}
+		leave()
+		if ok && err == nil {
+			return
+		}
+	}
+}
+
+func (l *lifecycle) write(op dsv.Op, m coordinator.Meta) (w dsv.Written) {
+	op.Key = lifecyclePath.Key
+	op.IfLastVersion = new(uint64(len(l.versions)))
+	l.insist(func(c *coordinator.Coordinator, s *coordinator.Session) (err error) {
+		w, err = c.Write(l.ctx, s, lifecyclePath.NS, op, m)
+		return err
+	})
+	l.done.add("(lifecycle: " + string(op.Kind) + ")")
+	return w
+}
+
+func (l *lifecycle) step(m coordinator.Meta) {
+	text := fmt.Sprintf("c9-%dK is secret", l.rnd.Uint32())
+	value := dsv.SecretOf([]byte(text))
+	switch choice := l.rnd.IntN(12); {
+	case len(l.versions) == 0:
+		past := &dsv.ImportedVersion{Version: 2, Skipped: 1, Last: true, Intervals: []dsv.Interval{{From: dsv.TimeOf(1)}}}
+		l.write(dsv.Op{Kind: dsv.OpImport, Value: value, Import: past}, m)
+		l.versions = []lifecycleVersion{{}, {value: text}}
+	case choice == 0:
+		l.write(dsv.Op{Kind: dsv.OpPurge}, m)
+		l.versions, l.labels, l.trimmed = nil, dsv.Labels{}, 0
+	case choice == 1:
+		l.labels, _ = dsv.LabelsOf(map[string]string{"step": m.IdempotencyKey})
+		l.write(dsv.Op{Kind: dsv.OpSetMetadata, Metadata: &dsv.MetadataChange{Labels: l.labels}}, m)
+	case choice < 4:
+		l.keep = 1 + l.rnd.IntN(4)
+		l.insist(func(c *coordinator.Coordinator, s *coordinator.Session) error {
+			_, err := c.SetLimits(l.ctx, s, pathOf("life", "K").NS, dsv.LimitsChange{MaxVersions: new(int64(l.keep))}, m)
+			return err
+		})
+		l.done.add("(lifecycle: limits)")
+	case choice < 7:
+		n := l.rnd.IntN(len(l.versions))
+		v, kind := &l.versions[n], dsv.OpDeleteVersions
+		if v.deleted {
+			kind = dsv.OpUndeleteVersions
+		}
+		l.write(dsv.Op{Kind: kind, Versions: []uint64{uint64(n + 1)}, IgnoreMissing: true}, m)
+		v.deleted, v.expires = !v.deleted, dsv.Time{}
+	default:
+		w := l.write(dsv.Op{Kind: dsv.OpPut, Value: value, TTLSeconds: l.rnd.Int64N(3)}, m)
+		l.versions = append(l.versions, lifecycleVersion{value: text, expires: w.Expires})
+		if l.keep > 0 {
+			l.trimmed = max(l.trimmed, len(l.versions)-l.keep)
+		}
+	}
+}
+
+// check reads one version, which may be the one after the last.
+func (l *lifecycle) check() {
+	n := l.rnd.IntN(len(l.versions) + 1)
+	l.insist(func(c *coordinator.Coordinator, s *coordinator.Session) error {
+		asked := time.Now() // by the node's clock
+		e, err := c.Entry(l.ctx, s, lifecyclePath, uint64(n+1))
+		if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
+			return err
+		}
+		if exists := n >= l.trimmed && n < len(l.versions); exists != (err == nil) {
+			l.t.Errorf("lifecycle: version %d of %d, of which %d are trimmed: %v", n+1, len(l.versions), l.trimmed, err)
+		} else if exists && (e.Labels != l.labels || !l.versions[n].fits(e, asked)) {
+			l.t.Errorf("lifecycle: version %d is %+v, want %+v with %v", n+1, e, l.versions[n], l.labels)
+		}
+		return nil
+	})
+}
+
+func (v lifecycleVersion) fits(e coordinator.Entry, asked time.Time) bool {
+	expired := func(at time.Time) bool { return !e.Expires.IsZero() && !at.Before(e.Expires.Time) }
+	switch {
+	case !v.expires.IsZero() && e.Expires != v.expires:
+		return false
+	case v.value == "" || v.deleted || expired(asked):
+		return !e.Readable
+	}
+	return string(e.Value.Reveal()) == v.value || !e.Readable && expired(time.Now())
+}
