@@ -166,6 +166,9 @@ func TestGuide(t *testing.T) {
 	t.Run("tokens", func(t *testing.T) {
 		typePage(t, exports, guide+"tokens.md", "\nDB_PASSWORD", "revoked")
 	})
+	t.Run("roles", func(t *testing.T) {
+		typePage(t, exports, guide+"roles.md", "shop/staging=read", "deleted role shop-dev", "would create binding github/deploy")
+	})
 	t.Run("http", func(t *testing.T) {
 		const page = guide + "http.md"
 		needProgram(t, "curl")

@@ -37,7 +37,7 @@
 // Level 2 brought the checks of a PREPARE, the authors (of 32 bytes at most) of deletes, undeletes and destroys, the names of
 // revoked tokens, and the rule that only the operator makes administrators. Level 3 brought CodeOvertaken.
 // Level 4 brought labels, limits, expiry, flags on versions, purges, imports and extended names: see
-// docs/design/protocol-lifecycle.md.
+// docs/design/protocol-lifecycle.md. In package control it brought roles, issuers, bindings and two verbs.
 //
 // A node stops in front of a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and
 // goes on from there once a later version runs. Only the operator can stop a node in this way.

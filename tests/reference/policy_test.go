@@ -51,10 +51,10 @@ func TestRandomPolicy(t *testing.T) {
 		node := c.Nodes[0]
 		var sent []*metapb.Record
 		digests := map[int64][32]byte{}
-		for range max(250, 100**seeds) {
+		for range max(500, 100**seeds) {
 			s, err := a.policySetting(node.Rep.Tokens().Policy())
 			c.Must(err)
-			a.sometimes(8, func() { s.Revision++ }, func() { s.Type = auth.RoleType }, func() { s.Id = "0123456789abcdef" })
+			a.sometimes(4, func() { s.Revision++ }, func() { s.Type = auth.RoleType }, func() { s.Id = "0123456789abcdef" })
 			record := c.Signed(s)
 			sent = append(sent, record)
 			a.sometimes(5, func() { record = pick(a, sent...) }, func() { s.Signature[0]++ })
