@@ -87,15 +87,17 @@ func (l *Log) foldOrWrite(e Entry) (uint64, error) {
 	if sequence, ok := l.folds.repeat(key, e.Count, now); ok {
 		return sequence, nil
 	}
+	first := e // Only this copy escapes, so a repetition allocates nothing.
+	return l.writer.do(func() (uint64, error) { return l.charge(first, now) })
+}
 
-	r := e.record(now)
-	if err := l.writer.lock(); err != nil {
-		return 0, err
-	}
-	defer l.writer.unlock()
+// charge writes an entry if its caller's budget allows. It must be called with the writer's lock.
+func (l *Log) charge(e Entry, now int64) (uint64, error) {
+	key := &foldKey{Entry: e.identity(), minute: MinuteOf(now)}
 	if sequence, ok := l.folds.repeat(key, e.Count, now); ok { // Another request came first.
 		return sequence, nil
 	}
+	r := e.record(now)
 	account := l.budgets.of(&e)
 	if account.spend(costOf(r)) {
 		return l.write(key, r)

@@ -27,7 +27,7 @@ type writer struct {
 	turn    chan struct{} // the lock for appending
 	chain   atomic.Pointer[chain.Chain]
 	failure atomic.Pointer[error] // stays until the chain is opened again
-	stuck   atomic.Bool           // a wait for the lock has failed, and its holder still has it
+	stuck   atomic.Bool           // a wait has failed, and the holder of the lock still has it
 	behind  atomic.Bool           // a wait for a sync has failed, and no sync has ended since
 
 	dirty  chan struct{}                 // asks for a sync soon
@@ -93,6 +93,31 @@ func (w *writer) lock() error {
 func (w *writer) unlock() {
 	w.stuck.Store(false)
 	<-w.turn
+}
+
+// do calls write with the lock. A system call cannot be interrupted, so write runs in a goroutine that the caller can
+// leave behind. That goroutine keeps the lock, so there is never a second one.
+func (w *writer) do(write func() (uint64, error)) (uint64, error) {
+	if err := w.lock(); err != nil {
+		return 0, err
+	}
+	var sequence uint64
+	var err error
+	done := make(chan struct{})
+	go func() {
+		sequence, err = write()
+		w.unlock()
+		close(done)
+	}()
+	timeout := time.NewTimer(patience)
+	defer timeout.Stop()
+	select {
+	case <-done:
+		return sequence, err
+	case <-timeout.C:
+		w.stuck.Store(true)
+		return 0, errHangs
+	}
 }
 
 // append must be called with the lock.

@@ -46,6 +46,7 @@ func (c *Config) check(f *Faults) {
 	checkKeys(f, c.Keys)
 	c.checkStore(f)
 	checkCache(f, c.Cache)
+	checkAudit(f, c.Audit)
 	// The range of the buffer follows from the quorum, so a wrong quorum must be fixed first.
 	if !f.Has("quorum.n") && !f.Has("quorum.k") {
 		between(f, "repair.trigger_buffer", c.Repair.TriggerBuffer, 0, max(c.Quorum.N-c.Quorum.K, 0))

@@ -29,6 +29,7 @@ type Config struct {
 	Store       StoreConfig     `yaml:"store,omitempty"`
 	Repair      RepairConfig    `yaml:"repair,omitempty"`
 	Limits      LimitsConfig    `yaml:"limits,omitempty"`
+	Audit       AuditConfig     `yaml:"audit,omitempty"`
 	Telemetry   TelemetryConfig `yaml:"telemetry,omitempty"`
 
 	// Warnings has one message for each deprecated setting that Load or Parse accepted. The caller shows them.
@@ -206,6 +207,7 @@ func Default() Config {
 		Keepers:   dsv.KeeperSet{Threshold: 2},
 		Repair:    RepairConfig{TriggerBuffer: 1},
 		Limits:    LimitsConfig{StagedBytes: 256 << 20, FreeFloorBytes: 512 << 20, BallastBytes: 64 << 20},
+		Audit:     defaultAudit(),
 		Telemetry: TelemetryConfig{LogLevel: "info", LogFormat: "json"},
 	}
 }

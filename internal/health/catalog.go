@@ -122,6 +122,8 @@ var (
 	FileRefused = define("file-refused", Warning, "runbooks/file-refused", noEffect)
 	// NoRoomToReopen means that the disk is too full to open the store again.
 	NoRoomToReopen = define("no-room-to-reopen", Warning, "runbooks/disk-full", noEffect)
+	// AuditDropping means that audit records are gone before their time.
+	AuditDropping = define("audit-dropping", Warning, "runbooks/audit-dropping", noEffect)
 	// BadgerUnpatched means that the program was built without the patch for Badger.
 	BadgerUnpatched = define("badger-unpatched", Warning, "runbooks/badger-unpatched", noEffect)
 )
@@ -166,6 +168,8 @@ var (
 	ShardsDamaged = define("shards-damaged", Degraded, "runbooks/disk-damaged", noEffect)
 	// DiskFillsUp means that a member's free space is below twice its floor.
 	DiskFillsUp = define("disk-fills-up", Degraded, "runbooks/disk-full", noEffect)
+	// AuditFailing means that a member cannot write its audit log, and so gives readers no shards.
+	AuditFailing = define("audit-failing", Degraded, "runbooks/audit-failing", noEffect)
 	// ClockSkew means that the clock of a member differs from that of this node.
 	ClockSkew = define("clock-skew", Warning, "runbooks/clock-skew", noEffect)
 	// KeeperDown means that a keeper does not answer, or holds no share.

@@ -139,6 +139,9 @@ func (n *Node) findings() []*health.Finding {
 	if f := n.cacheDrift(); f != nil {
 		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
 	}
+	if f := auditDropping(n.audit.Status()); f != nil {
+		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
+	}
 	if n.hasUnpatchedStore() {
 		found = append(found, health.BadgerUnpatched.Newf("%s %w", n.cfg.Node.ID, errUnpatched))
 	}

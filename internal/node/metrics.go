@@ -64,6 +64,8 @@ func (n *Node) metrics(add api.AddMetric) {
 		"Free space where the store lies; -1 if it cannot be read, 0 if the store was deleted.", free)
 	count("dsv_disk_floor_bytes", "Free space below which the node takes no new writes.", floor)
 
+	n.auditMetrics(add)
+
 	firstEnd := math.Inf(1)
 	for _, end := range n.certificateEnds() {
 		firstEnd = min(firstEnd, float64(end.At.Unix()))

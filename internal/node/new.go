@@ -53,6 +53,9 @@ func New(cfg config.Config, world World) (*Node, error) {
 		return nil, err
 	}
 	n.custodians = newCustodians(cfg, n.dir, n.key.keepers, n.log)
+	n.custodians.gate.Taken = n.recordUnseal
+	n.audit = n.newAudit()
+	n.peers.Audit = n.audit
 	n.members = &membership{self: cfg.Node.ID, initial: cfg.Members, changed: n.useMembers}
 	n.monitor = &peerMonitor{members: n.members, peers: n.peers, alarms: &n.alarms}
 	n.follower = &logFollower{
@@ -90,6 +93,7 @@ func (n *Node) newAPI() *api.Server {
 		Checks:         n.checks,
 		Metrics:        n.metrics,
 		Log:            n.log,
+		Audit:          n.audit,
 		MaxValue:       int(n.cfg.API.MaxValueBytes),
 		MaxInFlight:    n.cfg.API.MaxInFlight,
 		RequestTimeout: n.cfg.API.RequestTimeout,

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/api"
+	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/gossip"
 	"github.com/dsvault/dsv/internal/health"
@@ -38,6 +39,7 @@ type Node struct {
 	files      *fileWatcher
 	api        *api.Server
 	peers      *peer.Peers
+	audit      *audit.Log
 
 	// The parts that are nil until the start has got far enough.
 	pool   *peer.Pool
@@ -166,6 +168,7 @@ func (n *Node) Close() (err error) {
 			n.cancel()
 		}
 		n.wg.Wait()
+		n.audit.Close()
 		n.key.keepers.Close()
 		o := n.opened.Load()
 		if o != nil {

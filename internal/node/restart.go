@@ -23,7 +23,7 @@ func (n *Node) rotate(mustRun func() []string) error {
 		}
 		return why
 	}
-	if err := n.key.beginRotation(needsStore, n.Reload); err != nil {
+	if err := n.key.beginRotation(needsStore, n.Reload, n.audit); err != nil {
 		return err
 	}
 	n.wg.Go(func() {

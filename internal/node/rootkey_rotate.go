@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/replica"
@@ -33,7 +34,7 @@ var errNewKey = errors.New("an administrator has asked for a new root key: this 
 //
 // mustRun returns why the cluster cannot do without the node's store now. checkRestart returns why the node could
 // not start again.
-func (k *rootKey) beginRotation(mustRun func() []string, checkRestart func() error) error {
+func (k *rootKey) beginRotation(mustRun func() []string, checkRestart func() error, records *audit.Log) error {
 	// From here on the node tells its peers that it is not in sync. Of two nodes that are asked at once, at least
 	// one therefore sees the other in mustRun.
 	if exists(k.dir.retiredDir()) || k.rotating.Swap(true) {
@@ -43,6 +44,7 @@ func (k *rootKey) beginRotation(mustRun func() []string, checkRestart func() err
 	defer func() { // This also runs after a panic, which ends only the request.
 		if !begun {
 			_ = os.Remove(k.dir.movingDir())
+			_ = records.CancelHandover()
 			k.rotating.Store(false)
 		}
 	}()
@@ -54,6 +56,10 @@ func (k *rootKey) beginRotation(mustRun func() []string, checkRestart func() err
 	}
 	if len(obstacles) > 0 {
 		return k.refuseRotation(obstacles...)
+	}
+
+	if err := records.Handover(); err != nil {
+		return k.refuseRotation("its audit log would be lost: " + err.Error())
 	}
 
 	// The check file may be lost or damaged by now. Without it the next start would take the old key back from the

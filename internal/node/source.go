@@ -18,6 +18,7 @@ func (n *Node) storeSource(o *opened) recovery.Source {
 		ClusterID:  n.cfg.Cluster.ID,
 		Partitions: n.cfg.Log.Partitions,
 		Host:       sourceHost{n: n},
+		Audit:      n.audit,
 		Backups:    make(chan struct{}, maxBackups),
 		Backup: recovery.Backup{
 			Cluster: n.cfg.Cluster.Name,

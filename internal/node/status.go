@@ -27,6 +27,7 @@ func (n *Node) describe(info *wire.Info) {
 	if f := n.startObstacle(); f != nil {
 		info.Warning = f.Error()
 	}
+	n.describeAudit(info)
 	if n.hasUnpatchedStore() {
 		addUnpatchedWarning(info)
 	}

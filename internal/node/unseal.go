@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/login"
+	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/state"
@@ -86,6 +87,7 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (_ *opened, generati
 	if err := n.dir.restoreBackup(ctx, o.store, o.backupKey); err != nil {
 		return nil, generation, n.dir.withAdvice(err)
 	}
+	n.openAudit(root)
 	// The recovery protocol is answered from here on, since a rebuild of the log needs the stores of waiting nodes.
 	source := n.storeSource(o)
 	n.source.Store(&source)
@@ -162,17 +164,18 @@ func (n *Node) openCoordinator(o *opened) {
 		Logger:        n.log,
 	})
 	o.coord = coordinator.New(coordinator.Config{
-		Replica: o.rep,
-		Peers:   n.peers,
-		Runner:  o.runner,
-		Repair:  o.repair,
-		Logins:  o.logins,
-		Hint:    n.monitor.hint,
-		Probe:   probe{n},
-		Reshare: n.key.reshare,
-		Rotate:  n.rotate,
-		Timeout: n.cfg.API.RequestTimeout,
-		Logger:  n.log,
+		Replica:   o.rep,
+		Peers:     n.peers,
+		Runner:    o.runner,
+		Repair:    o.repair,
+		Logins:    o.logins,
+		Hint:      n.monitor.hint,
+		Probe:     probe{n},
+		Reshare:   n.key.reshare,
+		AuditKeep: n.cfg.Audit.Keep,
+		Rotate:    n.rotate,
+		Timeout:   n.cfg.API.RequestTimeout,
+		Logger:    n.log,
 	})
 }
 
@@ -255,6 +258,7 @@ func (n *Node) beginServing(ctx context.Context, o *opened) error {
 	}
 
 	o.repair.Start()
+	n.wg.Go(func() { n.audit.Witness(ctx, n.peers.AuditCluster(peer.Proof{}, nil)) })
 	n.wg.Go(func() {
 		if err := n.key.dropRetired(ctx, o.rep); err != nil {
 			n.alarms.Raise(health.RetiredStoreRemains.Newf("the store under the old root key is still there (%w): "+

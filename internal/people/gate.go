@@ -43,6 +43,7 @@ type Gate struct {
 	Cluster string // id
 	Keepers *keeper.Client
 	Log     *slog.Logger
+	Taken   func(custodian string) // if set, hears of each right share once
 
 	mu    sync.Mutex
 	known *keeper.Check     // of the root key that the store is under; nil if the node does not remember it
@@ -127,6 +128,9 @@ func (g *Gate) take(a *Answer, list []Share, share []byte) {
 	}
 	if g.given[string(a.Share.Digest)] == nil {
 		g.given[string(a.Share.Digest)] = bytes.Clone(share)
+		if g.Taken != nil {
+			g.Taken(a.Share.Name)
+		}
 	}
 	have := g.of(list)
 	g.Log.Warn("a person gave a share of the root key", "person", a.Share.Name, "have", len(have), "need", a.Share.Need)

@@ -43,7 +43,9 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 		}
 	}
 	authorize := func() error { return from.authorize(q, fields) }
-	if err := authorize(); err != nil {
+	err = authorize()
+	from.record(conn, q, err)
+	if err != nil {
 		_ = writeReport(conn, Report{}, err)
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
@@ -19,6 +20,7 @@ type Source struct {
 	ClusterID  string
 	Partitions int
 	Backup     Backup
+	Audit      *audit.Log // may be nil
 	// Backups is a semaphore that bounds the backups under way, since each keeps a transaction of the store open.
 	Backups chan struct{}
 

@@ -58,9 +58,9 @@ func (r *report) margin() int {
 	repairable := r.fewest(r.answers) > k
 	usable := r.fewest(func(m dsv.MemberStatus) bool {
 		hasShards := !mostlyEmpty(m) && m.Unreadable <= 0 && (repairable || m.Holes <= 0)
-		return r.answers(m) && hasShards
+		return r.servesReaders(m) && hasShards
 	})
-	whole := r.fewest(func(m dsv.MemberStatus) bool { return r.answers(m) && m.Whole })
+	whole := r.fewest(func(m dsv.MemberStatus) bool { return r.servesReaders(m) && m.Whole })
 	return max(whole-k, min(0, usable-k))
 }
 
@@ -140,6 +140,9 @@ func (r *report) fewest(passes func(dsv.MemberStatus) bool) int {
 func (r *report) answers(m dsv.MemberStatus) bool {
 	return m.Node == r.st.Node || !m.Sealed && r.Peers.Reachable(m.Node)
 }
+
+// servesReaders reports whether a member gives readers the shards that it has.
+func (r *report) servesReaders(m dsv.MemberStatus) bool { return r.answers(m) && !m.AuditFailing }
 
 // stalled reports whether a member takes no writes for a reason of its own. A log that is down is reported once.
 func (r *report) stalled(m dsv.MemberStatus) bool { return m.Stalled && r.st.Log.Available }

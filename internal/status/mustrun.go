@@ -19,6 +19,10 @@ func (r *report) setMustRun() {
 	for i := range r.st.Members {
 		m := &r.st.Members[i]
 		reasons := r.neededForQuorum(m.Node, unfit)
+		if r.neededForReads(*m) {
+			needed := health.AuditFailing.Newf("reads need it while other nodes cannot write their audit logs")
+			reasons = append(reasons, needed.Cause.Error())
+		}
 		reasons = append(reasons, m.MustRun...) // These are what the member says of itself.
 		if m.KeyAtRisk {
 			atRisk := health.RootKeyAtRisk.Newf(
@@ -70,6 +74,15 @@ func (r *report) neededForQuorum(node dsv.NodeID, unfit map[dsv.NodeID]*health.F
 		return []string{health.NoSpareHolder.Newf("writes need %d of %d holders", r.st.W, r.st.N).Error()}
 	}
 	return causes(reasons)
+}
+
+// neededForReads reports whether too few holders would be left that can record the shards which they give.
+func (r *report) neededForReads(m dsv.MemberStatus) bool {
+	anyFailing := slices.ContainsFunc(r.st.Members, func(other dsv.MemberStatus) bool { return other.AuditFailing })
+	if !anyFailing || !r.servesReaders(m) {
+		return false
+	}
+	return r.fewest(func(other dsv.MemberStatus) bool { return other.Node != m.Node && r.servesReaders(other) }) < r.st.K
 }
 
 // startHazards returns what could keep any node that starts now from catching up.

@@ -37,6 +37,10 @@ func (r *report) memberFindings(m dsv.MemberStatus) []*health.Finding {
 	if f := r.memberCondition(m); f != nil {
 		found = append(found, f)
 	}
+	if m.AuditFailing {
+		found = append(found, health.AuditFailing.Newf(
+			"%s cannot write its audit log, and gives readers no shards: its log says why", m.Node))
+	}
 	if m.StaleKeepers {
 		found = append(found, health.KeepersStale.Newf("the configuration file of %s names other keepers or another "+
 			"threshold than the active ones. If you changed them, copy keepers.yaml into that file", m.Node))

@@ -93,6 +93,7 @@ func (w *world) tryBoot(s *slot, newLog bool) error {
 		cfg, err := config.Load(w.lay.NodeConfig(s.id), nil)
 		cfg.API.Listen, cfg.Peer.Listen, cfg.Gossip.Listen = host+":8400", host+":8401", host+":8402"
 		cfg.Limits.FreeFloorBytes, cfg.Limits.BallastBytes, cfg.Node.DataDir = 0, 0, data
+		cfg.Audit.ReserveBytes = 0
 		if exact {
 			cfg.Limits.FreeFloorBytes = 16 << 20
 		}

@@ -2,7 +2,6 @@ package query_test
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/dsvault/dsv/internal/crypt"
@@ -62,12 +61,10 @@ func TestAFailingDiskRefusesUntilItWorks(t *testing.T) {
 	})
 }
 
-func TestAHangingWriteHoldsUpNoOtherRequest(t *testing.T) {
+func TestAHangingWriteDelaysOnlyOnce(t *testing.T) {
 	bubble(t, nil, func(t *testing.T, c *cluster) {
 		n := c.nodes["n1"]
 		n.volume.writeHangs.Store(true)
-		go func() { _ = n.Record(readOf("app", "a", "K")) }()
-		synctest.Wait()
 		began := time.Now()
 		for range 10 {
 			same(t, "refused", n.Record(readOf("app", "a", "K")) != nil, true)
