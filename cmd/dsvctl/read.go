@@ -28,13 +28,20 @@ func secretHistory(a *app) *cobra.Command {
 	var page historyPage
 	cmd := a.onSecret(&cobra.Command{
 		Use: "history [NS:]KEY", Short: "List the versions of a secret, with their times and authors", Args: args(1, 1),
+		Long: `List the versions of a secret. If the token has the verb audit, also show who has
+read them: on standard error, or as "reads" with -o json or yaml.`,
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		h, err := c.History(cmd.Context(), p, &dsv.ReadOptions{Consistency: a.how})
 		if err != nil {
 			return err
 		}
 		h.Versions = page.cut(a, cmd, h.Versions)
-		return a.print(h, func(w io.Writer) {
+		answer := struct {
+			dsv.History
+			Reads []dsv.AuditUse `json:"reads,omitempty"`
+		}{h, a.readersFor(cmd.Context(), c, p)}
+		defer a.noteReaders(answer.Reads)
+		return a.print(answer, func(w io.Writer) {
 			by := func(what, author string) string {
 				if author == "" {
 					return ""

@@ -61,7 +61,7 @@ func newRoot(a *app) *cobra.Command {
 	completes(root, "output", "table", "json", "yaml")
 	_ = root.RegisterFlagCompletionFunc("namespace", a.completeNamespaces) // the flag exists
 	root.AddCommand(
-		secretCommand(a), nsCommand(a), runCommand(a), renderCommand(a), cleanupCommand(a),
+		secretCommand(a), nsCommand(a), auditCommand(a), runCommand(a), renderCommand(a), cleanupCommand(a),
 		initCommand(a), certsCommand(a), operatorCommand(a), unsealCommand(a), keepersCommand(a), keysCommand(a), statusCommand(a), memberCommand(a), logCommand(a), backupCommand(a), restoreCommand(a), shardsCommand(a), operationCommand(a), versionCommand(a),
 		group("env", "Store what a .env file holds, and render it back", envRender(a), envEncrypt(a), envCheck(a), envDiff(a), envEdit(a)),
 		group("token", "Create, list and revoke tokens", tokenCreate(a), tokenList(a), tokenRevoke(a)),

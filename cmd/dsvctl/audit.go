@@ -1,0 +1,201 @@
+package main
+
+import (
+	"cmp"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/lists"
+)
+
+func auditCommand(a *app) *cobra.Command {
+	return group("audit", "Find out who has read or changed what",
+		auditList(a), auditReaders(a), auditExposed(a), auditUnused(a), auditExport(a), auditVerify(a))
+}
+
+// auditFlags select events.
+type auditFlags struct {
+	caller, operation, outcome string
+	since, until               instant
+}
+
+func (f *auditFlags) registerTimes(cmd *cobra.Command) {
+	cmd.Flags().Var(&f.since, "since", "only from this time on: "+instants)
+	cmd.Flags().Var(&f.until, "until", "only before this time")
+}
+
+func (f *auditFlags) register(cmd *cobra.Command) {
+	operations := lists.Map(dsv.AuditOps(), func(op dsv.AuditOp) string { return string(op) })
+	f.registerTimes(cmd)
+	cmd.Flags().StringVar(&f.caller, "caller", "", "only this token or login, by its id or name")
+	cmd.Flags().StringVar(&f.operation, "operation", "", "only one of "+strings.Join(operations, ", "))
+	cmd.Flags().StringVar(&f.outcome, "outcome", "", "only ok, failed, or an error code such as denied")
+	completes(cmd, "operation", operations...)
+	completes(cmd, "outcome", dsv.AuditOK, dsv.AuditFailed, string(dsv.CodeDenied), string(dsv.CodeUnauthenticated))
+}
+
+// auditFilter returns the filter for the flags, and for a secret if one is named. Only -n narrows it to a namespace:
+// a default namespace must not hide a part of the answer unnoticed.
+func (a *app) auditFilter(flags auditFlags, secret string) (dsv.AuditFilter, error) {
+	caller, err := auditCaller(flags.caller)
+	if err != nil {
+		return dsv.AuditFilter{}, err
+	}
+	f := dsv.AuditFilter{
+		Namespace: strings.Trim(a.flags.Namespace, "/"),
+		Caller:    caller,
+		Operation: dsv.AuditOp(flags.operation),
+		Outcome:   flags.outcome,
+		Since:     flags.since.Time,
+		Until:     flags.until.Time,
+	}
+	if secret != "" {
+		p, err := a.path(secret)
+		if err != nil {
+			return f, err
+		}
+		f.Namespace, f.Key = p.NS.String(), p.Key.String()
+	}
+	return f, f.Check()
+}
+
+// auditCaller also accepts the bare id of a token, and the text of one that has leaked. That text is never sent.
+func auditCaller(given string) (string, error) {
+	if auth.IsID(given) {
+		return "token:" + given, nil
+	}
+	rest, isToken := strings.CutPrefix(strings.TrimPrefix(strings.TrimSpace(given), dsv.AdminPrefix), "dsv.")
+	id, _, _ := strings.Cut(rest, ".")
+	switch {
+	case isToken && auth.IsID(id):
+		return "token:" + id, nil
+	case isToken && id == "p":
+		return "", usage("this is the token of a login: give the caller's id or name, which dsvctl whoami shows")
+	}
+	return given, nil
+}
+
+func auditList(a *app) *cobra.Command {
+	var flags auditFlags
+	var after string
+	var limit int
+	cmd := a.remote(&cobra.Command{
+		Use: "list [[NS:]KEY]", Short: "List events, the newest first", Args: args(0, 1),
+		Long: `List the events of one secret, of the namespace -n and those below it, or all
+that the token may see. Repetitions within a minute are one event with a count.
+The token needs the verb audit.`,
+		Example: `  dsvctl audit list team-a/app:DB_PASSWORD
+  dsvctl audit list --outcome denied --since 24h
+  dsvctl audit list -n team-a --caller ci -o json`,
+		ValidArgsFunction: a.completeKeys,
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		f, err := a.auditFilter(flags, cmp.Or(list...))
+		if err != nil {
+			return err
+		}
+		if limit < 1 {
+			return usage("--limit must be a whole number from 1")
+		}
+		all := dsv.AuditEvents{Events: []dsv.AuditEvent{}, Next: after}
+		for first := true; first || all.Next != "" && len(all.Events) < limit; first = false {
+			page, err := c.AuditEvents(cmd.Context(), f, all.Next, min(limit-len(all.Events), dsv.MaxList))
+			if err != nil {
+				return err
+			}
+			all.Events = append(all.Events, page.Events...)
+			all.Next = page.Next
+			if lacking(page.AuditCoverage) >= lacking(all.AuditCoverage) {
+				all.AuditCoverage = page.AuditCoverage
+			}
+		}
+		err = a.print(all, func(w io.Writer) { eventTable(w, all.Events) })
+		a.tellCoverage(all.AuditCoverage, f.Since)
+		if all.Next != "" {
+			a.note("for older events, raise --limit or add --after %s", all.Next)
+		}
+		return err
+	})
+	flags.register(cmd)
+	cmd.Flags().IntVar(&limit, "limit", 50, "at most so many events")
+	cmd.Flags().StringVar(&after, "after", "", "go on where an earlier list has ended")
+	return cmd
+}
+
+func eventTable(w io.Writer, events []dsv.AuditEvent) {
+	row(w, "TIME", "CALLER", "OPERATION", "SECRET", "VERSION", "OUTCOME", "COUNT", "FROM", "GATEWAY", "NOTE")
+	for _, e := range events {
+		row(w, when(e.Time), callerText(e.Caller, e.CallerName), string(e.Operation),
+			secretText(e.Namespace, e.Key, e.Summed), versionText(e.Version), e.Outcome, strconv.FormatUint(e.Count, 10),
+			cmp.Or(e.Address, "-"), string(e.Gateway), cmp.Or(markText(e.Mark, e.Summed), e.Detail))
+	}
+}
+
+func callerText(id, name string) string {
+	if id == "" || name == "" {
+		return cmp.Or(id, name, "-")
+	}
+	return id + " (" + name + ")"
+}
+
+func secretText(namespace, key string, summed bool) string {
+	switch {
+	case summed:
+		return cmp.Or(namespace, "*") + ":*"
+	case key == "":
+		return cmp.Or(namespace, "-")
+	}
+	return namespace + ":" + key
+}
+
+func versionText(version uint64) string {
+	if version == 0 {
+		return "-"
+	}
+	return strconv.FormatUint(version, 10)
+}
+
+func markText(mark string, summed bool) string {
+	switch {
+	case summed:
+		return "over its budget, so only counted"
+	case mark == dsv.AuditUnreported:
+		return "UNREPORTED: holders gave shards, and the gateway has no record"
+	case mark == dsv.AuditGatewaySilent:
+		return "known from the holders; the gateway did not answer"
+	}
+	return mark
+}
+
+func lacking(c dsv.AuditCoverage) int { return len(c.Silent) + len(c.Damaged) }
+
+func nodesText(nodes []dsv.NodeID) string {
+	return strings.Join(lists.Map(nodes, func(n dsv.NodeID) string { return string(n) }), ", ")
+}
+
+// tellCoverage says what an answer about the time from since on may lack.
+func (a *app) tellCoverage(c dsv.AuditCoverage, since time.Time) {
+	if len(c.Silent) > 0 {
+		a.note("WARNING: no answer from %s", nodesText(c.Silent))
+	}
+	if len(c.Damaged) > 0 {
+		a.note("WARNING: some records of %s cannot be read: run dsvctl audit verify", nodesText(c.Damaged))
+	}
+	switch {
+	case c.ReadsCompleteSince.IsZero():
+		a.note("WARNING: the records of too many nodes are missing, so reads may be missing too")
+	case c.CompleteSince.IsZero():
+		a.note("reads of values are complete since %s; other events may be missing", when(c.ReadsCompleteSince))
+	case !c.CompleteSince.After(since):
+	case c.CompleteSince.Sub(c.ReadsCompleteSince.Time) > time.Minute:
+		a.note("complete since %s, and for reads of values since %s", when(c.CompleteSince), when(c.ReadsCompleteSince))
+	default:
+		a.note("complete since %s", when(c.CompleteSince))
+	}
+}

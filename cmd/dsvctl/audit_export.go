@@ -1,0 +1,135 @@
+package main
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/audit/export"
+	"github.com/dsvault/dsv/internal/sleep"
+)
+
+// exportEvery is how often an export that has caught up asks for new records.
+const exportEvery = time.Second
+
+func auditExport(a *app) *cobra.Command {
+	var flags auditFlags
+	var follow bool
+	var cfg export.Config
+	cmd := a.remote(&cobra.Command{
+		Use: "export", Short: "Write the records of all nodes as JSON lines or OCSF", Args: args(0, 0),
+		Long: `Write one line for each record of each node. A read has a record of its gateway,
+and one of each holder that gave a shard.
+
+With --cursor, the next run goes on where this one has ended. A file given with
+--out then has no gap and no duplicate, even after a crash, and may be rotated by
+renaming it. On standard output a crash can repeat lines, which have the same id.
+
+Without --follow, the exit code is 6 if a node did not answer or has lost records.`,
+		Example: `  dsvctl audit export --since 7d > week.jsonl
+  dsvctl audit export --follow --format ocsf --cursor cursor.json --out audit.jsonl`,
+	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
+		if cfg.File == "-" {
+			cfg.File = ""
+		}
+		f, err := a.auditFilter(flags, "")
+		switch {
+		case err != nil:
+			return err
+		case cfg.Format != export.JSON && cfg.Format != export.OCSF:
+			return usage("--format must be json or ocsf")
+		case cfg.File != "" && cfg.CursorFile != "" && sameFile(cfg.File, cfg.CursorFile):
+			return usage("--out and --cursor name the same file")
+		case !f.Until.IsZero() && (follow || cfg.CursorFile != ""):
+			return usage("--until would skip later records for good, so it does not go with --follow or --cursor")
+		}
+		cfg.Stream = a.stdout
+		sink, err := export.Open(cfg)
+		if err != nil {
+			return err
+		}
+		defer sink.Close()
+		if sink.After() != "" { // A time like 7d moves on, and would leave a gap after a long pause.
+			f.Since = time.Time{}
+		}
+		e := &exporter{app: a, client: c, filter: f, sink: sink}
+		if follow {
+			return e.follow(cmd.Context())
+		}
+		if err := e.catchUp(cmd.Context()); err != nil || !e.lost && e.trouble == "" {
+			return err
+		}
+		return exitError(exitDegraded)
+	})
+	flags.register(cmd)
+	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "keep running, and write new records as they come")
+	cmd.Flags().StringVar((*string)(&cfg.Format), "format", string(export.JSON), "json or ocsf")
+	cmd.Flags().StringVar(&cfg.File, "out", "", "append to this file instead of standard output")
+	cmd.Flags().StringVar(&cfg.CursorFile, "cursor", "", "keep the progress in this file; --since counts only for its first run")
+	completes(cmd, "format", string(export.JSON), string(export.OCSF))
+	return cmd
+}
+
+type exporter struct {
+	app    *app
+	client *client.Client
+	filter dsv.AuditFilter
+	sink   *export.Sink
+
+	lost    bool   // a node had lost records
+	trouble string // why records are held up now
+}
+
+// catchUp writes all records that the nodes have.
+func (e *exporter) catchUp(ctx context.Context) error {
+	for {
+		page, err := e.client.AuditRecords(ctx, e.filter, e.sink.After(), dsv.MaxList)
+		if err != nil {
+			return err
+		}
+		for _, gap := range page.Gaps {
+			e.lost = true
+			e.app.note("WARNING: the export may lack records of %s. %s", gap.Node, problemText(gap))
+		}
+		if len(page.Silent) > 0 {
+			e.setTrouble("no answer from " + nodesText(page.Silent))
+		} else {
+			e.setTrouble("")
+		}
+		if err := e.sink.Write(page); err != nil || !page.More {
+			return err
+		}
+	}
+}
+
+// follow outlasts an outage of the cluster. It ends without an error when ctx does.
+func (e *exporter) follow(ctx context.Context) error {
+	for {
+		err := e.catchUp(ctx)
+		switch kind := dsv.KindOf(err); {
+		case err == nil, ctx.Err() != nil:
+		case kind == dsv.KindUnavailable, kind == dsv.KindTooMany:
+			e.setTrouble("the cluster does not answer (" + string(dsv.CodeOf(err)) + ")")
+		default:
+			return err
+		}
+		if !sleep.For(ctx, exportEvery) {
+			return nil
+		}
+	}
+}
+
+// setTrouble tells of each change once.
+func (e *exporter) setTrouble(trouble string) {
+	switch {
+	case trouble == e.trouble:
+	case trouble == "":
+		e.app.note("all nodes answer again")
+	default:
+		e.app.note("WARNING: %s; those records are not exported yet", trouble)
+	}
+	e.trouble = trouble
+}

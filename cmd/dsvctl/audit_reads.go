@@ -1,0 +1,250 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/lists"
+)
+
+func auditReaders(a *app) *cobra.Command {
+	var flags auditFlags
+	cmd := a.onSecret(&cobra.Command{
+		Use: "readers [NS:]KEY", Short: "Show who has read a secret, and when last", Args: args(1, 1),
+		Example: "  dsvctl audit readers team-a/app:DB_PASSWORD --since 30d",
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
+		f, err := a.auditFilter(flags, p.String())
+		if err != nil {
+			return err
+		}
+		found, err := c.AuditReads(cmd.Context(), f, dsv.AuditByCaller)
+		if err != nil {
+			return err
+		}
+		err = a.print(found, func(w io.Writer) { readersTable(w, found.Reads) })
+		if len(found.Reads) == 0 {
+			a.note("no read of %s is recorded", p)
+		}
+		a.tellCoverage(found.AuditCoverage, f.Since)
+		return err
+	})
+	flags.registerTimes(cmd)
+	return cmd
+}
+
+func readersTable(w io.Writer, reads []dsv.AuditUse) {
+	slices.SortStableFunc(reads, func(x, y dsv.AuditUse) int { return y.Last.Compare(x.Last.Time) })
+	row(w, "READ BY", "VERSION", "READS", "FIRST", "LAST", "NOTE")
+	for _, r := range reads {
+		row(w, callerText(r.Caller, r.CallerName), versionText(r.Version), strconv.FormatUint(r.Count, 10),
+			when(r.First), when(r.Last), markText(r.Mark, r.Summed))
+	}
+}
+
+// historyPatience is how long a history waits for its readers. It is enough if a member hangs.
+const historyPatience = 6 * time.Second
+
+// readersFor returns the reads that the history of a secret shows. Without the verb audit it does not ask, since the
+// refusal would be an event itself.
+func (a *app) readersFor(ctx context.Context, c *client.Client, p dsv.Path) []dsv.AuditUse {
+	if a.how == dsv.Local {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, historyPatience)
+	defer cancel()
+	if mayAudit, err := auditRights(ctx, c); err != nil || !mayAudit(p.NS.String()) {
+		return nil
+	}
+	found, err := c.AuditReads(ctx, dsv.AuditFilter{Namespace: p.NS.String(), Key: p.Key.String()}, dsv.AuditByCaller)
+	if err != nil || found.ReadsCompleteSince.IsZero() {
+		a.note("readers may be missing: dsvctl audit readers %s says why", p)
+	}
+	return found.Reads
+}
+
+// noteReaders puts the readers below a table, but on standard error: scripts read the last line of a history.
+func (a *app) noteReaders(reads []dsv.AuditUse) {
+	if len(reads) == 0 || a.set.Output != "table" {
+		return
+	}
+	beside := *a
+	beside.stdout = a.stderr
+	_ = beside.print(nil, func(w io.Writer) {
+		row(w)
+		readersTable(w, reads)
+	})
+}
+
+// auditRights returns a function that reports whether the client has the verb audit in a namespace and all below it.
+// "" stands for all namespaces.
+func auditRights(ctx context.Context, c *client.Client) (func(namespace string) bool, error) {
+	me, err := c.WhoAmI(ctx)
+	return func(namespace string) bool {
+		return slices.ContainsFunc(me.Rules, func(r dsv.Rule) bool {
+			covers := r.Prefix == "" || strings.HasPrefix(namespace+"/", r.Prefix+"/")
+			return covers && slices.Contains(r.Verbs, auth.Audit.String())
+		})
+	}, err
+}
+
+// warnOfPart is auditRights for a question whose answer misleads if it covers only a part of a namespace.
+func (a *app) warnOfPart(ctx context.Context, c *client.Client, namespace string) (func(string) bool, error) {
+	mayAudit, err := auditRights(ctx, c)
+	if err == nil && !mayAudit(namespace) {
+		a.note("WARNING: this token may audit only a part of %s, and the rest is left out", cmp.Or(namespace, "/"))
+	}
+	return mayAudit, err
+}
+
+func auditExposed(a *app) *cobra.Command {
+	var flags auditFlags
+	var current bool
+	cmd := a.remote(&cobra.Command{
+		Use: "exposed CALLER", Short: "Show what a token or login has read, and what needs a new value", Args: args(1, 1),
+		Long: `Show each version that a token or login has read, and whether it is still
+current. After a leak, those need new values. CALLER is an id or a name.
+
+A past version is harmless only if its value no longer works: a rollback or a
+copy stores the same value again.`,
+		Example: "  dsvctl audit exposed ci --current\n  dsvctl audit exposed token:3f9c1a7be02d4c55 --since 2026-12-01",
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		flags.caller = list[0]
+		if flags.caller == "" {
+			return usage("CALLER is empty: give the id or the name of a token or login")
+		}
+		f, err := a.auditFilter(flags, "")
+		if err != nil {
+			return err
+		}
+		found, err := c.AuditReads(cmd.Context(), f, dsv.AuditByCaller)
+		if err != nil {
+			return err
+		}
+		if _, err := a.warnOfPart(cmd.Context(), c, f.Namespace); err != nil {
+			return err
+		}
+		if len(found.Reads) == 0 {
+			a.note("no read by %s is recorded: check how it is written, as dsvctl audit list shows it", f.Caller)
+		}
+		if current {
+			found.Reads = slices.DeleteFunc(found.Reads, func(r dsv.AuditUse) bool { return !mayBeCurrent(r) })
+		}
+		err = a.print(found, func(w io.Writer) { exposedTable(w, found.Reads) })
+		if lists.Count(found.Reads, mayBeCurrent) > 0 {
+			a.note("if this caller has leaked, revoke it first, and then replace the values that are marked")
+		}
+		a.tellCoverage(found.AuditCoverage, f.Since)
+		return err
+	})
+	flags.registerTimes(cmd)
+	cmd.Flags().BoolVar(&current, "current", false, "only versions that are still current, or may be")
+	return cmd
+}
+
+func mayBeCurrent(r dsv.AuditUse) bool { return r.State == dsv.VersionCurrent || r.State == "" }
+
+func exposedTable(w io.Writer, reads []dsv.AuditUse) {
+	row(w, "SECRET", "VERSION", "STATE", "REPLACE", "READS", "LAST", "CALLER", "NOTE")
+	for _, r := range reads {
+		row(w, secretText(r.Namespace, r.Key, r.Summed), versionText(r.Version), cmp.Or(r.State, "unknown"),
+			yesNo(mayBeCurrent(r)), strconv.FormatUint(r.Count, 10), when(r.Last), r.Caller, markText(r.Mark, r.Summed))
+	}
+}
+
+// unusedSecret is a row of dsvctl audit unused.
+type unusedSecret struct {
+	Namespace string   `json:"namespace"`
+	Key       string   `json:"key"`
+	Version   uint64   `json:"version"`
+	LastRead  dsv.Time `json:"last_read"`
+}
+
+func auditUnused(a *app) *cobra.Command {
+	span := days(90 * 24 * time.Hour)
+	cmd := a.remote(&cobra.Command{
+		Use: "unused", Short: "List the secrets that nobody has read for 90 days", Args: args(0, 0),
+		Long: `List the live secrets of which nobody has read any version, in the namespace -n
+and below it, or everywhere. The token needs the verbs audit and list.
+
+A program that has run for longer may still use a value that it read at its
+start, and a new secret is listed until its first read.`,
+		Example: "  dsvctl audit unused\n  dsvctl audit unused -n team-a --for 30d",
+	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
+		if span <= 0 {
+			return usage("--for must be a positive time, like 90d")
+		}
+		since := time.Now().Add(-time.Duration(span))
+		unused, coverage, err := a.findUnused(cmd.Context(), c, since)
+		if err != nil {
+			return err
+		}
+		answer := struct {
+			Secrets []unusedSecret `json:"secrets"`
+			dsv.AuditCoverage
+		}{unused, coverage}
+		err = a.print(answer, func(w io.Writer) {
+			row(w, "SECRET", "VERSION", "LAST READ")
+			for _, s := range unused {
+				row(w, s.Namespace+":"+s.Key, versionText(s.Version), when(s.LastRead))
+			}
+		})
+		if coverage.ReadsCompleteSince.After(since) {
+			a.note("WARNING: reads are known only since %s, so these may have been read before", when(coverage.ReadsCompleteSince))
+		}
+		return err
+	})
+	cmd.Flags().Var(&span, "for", "how long nobody has read them")
+	return cmd
+}
+
+// findUnused refuses to answer if reads may be missing, since its answer leads to deletions.
+func (a *app) findUnused(
+	ctx context.Context, c *client.Client, since time.Time,
+) (_ []unusedSecret, none dsv.AuditCoverage, _ error) {
+	f, err := a.auditFilter(auditFlags{}, "")
+	if err != nil {
+		return nil, none, err
+	}
+	found, err := c.AuditReads(ctx, f, dsv.AuditBySecret)
+	if err != nil {
+		return nil, none, err
+	}
+	if found.ReadsCompleteSince.IsZero() {
+		missing := nodesText(slices.Concat(found.Silent, found.Damaged))
+		return nil, none, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
+			"without all records of "+missing+", nobody can tell what is unused: see dsvctl audit verify")
+	}
+	mayAudit, err := a.warnOfPart(ctx, c, f.Namespace)
+	if err != nil {
+		return nil, none, err
+	}
+	names, err := a.names(ctx, c, f.Namespace, true, dsv.ListOptions{})
+	names = slices.DeleteFunc(names, func(n dsv.Name) bool { return !mayAudit(n.Namespace) })
+	return unreadSince(since, names, found.Reads), found.AuditCoverage, err
+}
+
+// unreadSince takes a sum for a namespace as a read of all its secrets, and one without a namespace as a read of all.
+func unreadSince(since time.Time, names []dsv.Name, reads []dsv.AuditUse) []unusedSecret {
+	last := map[string]time.Time{}
+	for _, r := range reads {
+		last[r.Namespace+":"+r.Key] = r.Last.Time
+	}
+	unused := []unusedSecret{}
+	for _, n := range names {
+		times := []time.Time{last[n.Namespace+":"+n.Key], last[n.Namespace+":"], last[":"]}
+		if newest := slices.MaxFunc(times, time.Time.Compare); newest.Before(since) {
+			unused = append(unused, unusedSecret{n.Namespace, n.Key, n.Version, dsv.Time{Time: newest}})
+		}
+	}
+	return unused
+}

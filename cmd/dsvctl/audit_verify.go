@@ -1,0 +1,67 @@
+package main
+
+import (
+	"cmp"
+	"io"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+)
+
+func auditVerify(a *app) *cobra.Command {
+	var since instant
+	cmd := a.remote(&cobra.Command{
+		Use: "verify", Short: "Check that no node's records were changed or dropped", Args: args(0, 0),
+		Long: `Have each node read all its records, and compare their hash chain with the signed
+heads that the other nodes keep. The exit code is 6 if a chain was changed, has
+ended, has lost records before their time, or could not be checked.
+The token needs the verb audit for all namespaces.`,
+	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
+		result, err := c.AuditVerify(cmd.Context())
+		if err != nil {
+			return err
+		}
+		problems := 0
+		for i := range result.Chains {
+			chain := &result.Chains[i]
+			chain.Problems = slices.DeleteFunc(chain.Problems, func(p dsv.AuditProblem) bool {
+				return !p.Time.IsZero() && p.Time.Before(since.Time)
+			})
+			problems += len(chain.Problems)
+		}
+		if err := a.print(result, func(w io.Writer) { chainTable(w, result.Chains) }); err != nil || problems == 0 {
+			return err
+		}
+		a.note("%s: see docs/runbooks/audit-chain-broken.md", some(problems, "problem"))
+		return exitError(exitDegraded)
+	})
+	cmd.Flags().Var(&since, "since", "ignore problems of older records, such as those of a disk that was replaced")
+	return cmd
+}
+
+func chainTable(w io.Writer, chains []dsv.AuditChain) {
+	row(w, "NODE", "RECORDS", "SINCE", "WITNESSES", "RESULT")
+	for _, c := range chains {
+		line := func(result string) {
+			row(w, string(c.Node), strconv.FormatUint(c.Records, 10), when(c.Since), cmp.Or(nodesText(c.Witnesses), "-"), result)
+		}
+		if len(c.Problems) == 0 {
+			line("ok")
+		}
+		for _, p := range c.Problems {
+			line(problemText(p))
+		}
+	}
+}
+
+func problemText(p dsv.AuditProblem) string {
+	text := p.Kind + ": " + p.Detail
+	if p.Time.IsZero() {
+		return text
+	}
+	return text + " (up to " + when(p.Time) + ")"
+}
