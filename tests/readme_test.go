@@ -160,6 +160,15 @@ func TestGuide(t *testing.T) {
 	t.Run("running-programs", func(t *testing.T) {
 		typePage(t, exports, guide+"running-programs.md", "web has hunter2\n", "only hunter2\n")
 	})
+	t.Run("files", func(t *testing.T) {
+		if runtime.GOOS != "linux" {
+			t.Skip("secret files need a directory in memory")
+		}
+		typePage(t, exports, guide+"files.md", "first line\nsecond line\n", `password: "it: is #1"`)
+	})
+	t.Run("rotation", func(t *testing.T) {
+		typePage(t, exports, guide+"rotation.md", "accepts [first] []", "accepts [second] [first]", "accepts [second] []")
+	})
 	t.Run("import-export", func(t *testing.T) {
 		typePage(t, exports, guide+"import-export.md", "store/staging:STRIPE_KEY", "exporting 5 secrets")
 	})

@@ -67,10 +67,6 @@ func (t table) fit(out *strings.Builder, width int) {
 	for n > 2 && lineWidth(least[:n]) > width {
 		n--
 	}
-	split := n < len(full)
-	for split && n > 2 && lineWidth(full[:n]) > width { // With two tables, a row can stay one line.
-		n--
-	}
 	widths := shrink(full[:n], least, width)
 	var rest table
 	for _, cells := range t {
@@ -79,7 +75,7 @@ func (t table) fit(out *strings.Builder, width int) {
 			rest = append(rest, slices.Concat(cells[:1], cells[n:]))
 		}
 	}
-	if split {
+	if n < len(full) {
 		out.WriteString("\n")
 		rest.fit(out, width)
 	}

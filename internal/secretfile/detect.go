@@ -44,6 +44,8 @@ func Detect(name string, text []byte) (Format, error) {
 	hint := Hint(name)
 	start := text[len(comments.Find(text)):]
 	switch {
+	case bytes.HasPrefix(start, []byte("```")):
+		return "", errors.New("begins with the ``` of Markdown: remove those lines")
 	case bytes.HasPrefix(start, []byte("-----BEGIN ")):
 		return "", errors.New("is a key or certificate, and has no names: store it with dsvctl secret put KEY @FILE")
 	case bytes.HasPrefix(start, []byte("<")) && !bytes.HasPrefix(start, []byte("<<")):
@@ -64,10 +66,11 @@ func Detect(name string, text []byte) (Format, error) {
 
 // detectAssignments chooses among the formats whose lines are like NAME=value.
 func detectAssignments(text, start []byte, hint Format) Format {
+	first, _, _ := bytes.Cut(start, []byte("\n"))
 	switch {
 	case hint == TOML, hint == INI:
 		return hint
-	case (hint == JSON || hint == YAML) && !bytes.Contains(start, []byte("=")) && !section.Match(text):
+	case (hint == JSON || hint == YAML) && !bytes.Contains(first, []byte("=")) && !section.Match(first):
 		return hint // Its parser says best what is wrong.
 	case parses(text, Env), hint == Env && !bytes.HasPrefix(start, []byte("[")):
 		return Env

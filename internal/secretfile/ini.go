@@ -63,6 +63,9 @@ func iniValue(written string) Field {
 		if strings.IndexAny(written, `"'`) == 0 {
 			doubts = append(doubts, "with its quotes, or without them")
 		}
+		if strings.TrimSpace(written) != written {
+			doubts = append(doubts, "with an invisible blank at its beginning or end, like a no-break space, or without it")
+		}
 		if strings.ContainsAny(written, "#;") {
 			doubts = append(doubts, "whole, or only up to the # or ;")
 		}

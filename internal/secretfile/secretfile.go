@@ -6,6 +6,7 @@ package secretfile
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -67,6 +68,16 @@ func Read(text []byte, format Format) (Content, error) {
 			return Content{}, &Error{line, "this is not text in UTF-8 or UTF-16: save the file as UTF-8"}
 		}
 	}
+	content, err := parse(text, format)
+	if e, ok := errors.AsType[*Error](err); ok {
+		if i := bytes.IndexRune(text, '\u00a0'); i >= 0 {
+			e.Cause += fmt.Sprintf(". Line %d has a no-break space, which only looks like a blank", textfile.Line(text, i))
+		}
+	}
+	return content, err
+}
+
+func parse(text []byte, format Format) (Content, error) {
 	switch format {
 	case JSON:
 		return readJSON(text)

@@ -26,7 +26,7 @@ var samples = []struct {
 		"v=1.10 db/main/pw=a\tb db/main/o/k/l=c:\\d db/main/o/t=true db/main/m=x\ny db/main/l!"},
 	{INI, "; c\n[profile dev]\nkey = a+b/c==\nurl: h://x?a=b\nq = \"a;b\" ; c\n[s]\n  a = x;y\n  b = c:\\n\n  c = %(a)s\n",
 		"profile/dev/key=a+b/c== profile/dev/url=h://x?a=b profile/dev/q=a;b s/a? s/b? s/c?"},
-	{INI, "K = v\nA:B:C = x y\n", "K=v A:B:C=x y"},
+	{INI, "K = v\nA:B:C = x y\nD =\u00a0z\n", "K=v A:B:C=x y D?"},
 }
 
 func TestDetectAndRead(t *testing.T) {
@@ -98,6 +98,7 @@ func TestErrorsHaveLineAndCauseButNoValue(t *testing.T) {
 		{TOML, "a = 1\nb = \"hush\n", "line 2: a string"},
 		{TOML, "a = 1\na = 'hush'\n", "line 2: a name is there twice"},
 		{INI, "[s]\na = 1\n  hush=\n", "line 3: the line is indented"},
+		{YAML, "a: 1\nb:\u00a0hush\n", "Line 2 has a no-break space"},
 		{INI, "[s]\nhush\n", "line 2: the line is not like"},
 	} {
 		_, err := Read([]byte(c.text), c.format)

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"os"
+	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -80,9 +81,9 @@ func Read(name string) ([]byte, error) {
 }
 
 // PEM is Decode for certificates. It also removes the marks inside a bundle that was joined from several
-// files, which would hide the certificates behind them.
+// files, which would hide the certificates behind them, and makes each line end an LF.
 func PEM(text []byte) []byte {
-	return bytes.ReplaceAll(Decode(text), []byte(byteOrderMark), nil)
+	return []byte(strings.NewReplacer(byteOrderMark, "", "\r\n", "\n", "\r", "\n").Replace(string(Decode(text))))
 }
 
 // Line returns the number of the line that has the byte at offset, from 1.
