@@ -68,6 +68,8 @@ type APIConfig struct {
 	// How long a stopping node reports "not ready" and still serves, so that load balancers remove it
 	// first: 0s to 1m.
 	Drain time.Duration `yaml:"drain,omitempty"`
+	// Serve only the native API, and not Vault's.
+	DisableVault bool `yaml:"disable_vault,omitempty"`
 	// It must equal `api` in this node's row in `members`, which replaces it.
 	Advertise string `yaml:"advertise,omitempty" deprecated:"true"`
 }

@@ -10,6 +10,9 @@ import (
 
 // protocols returns the HTTP protocols of the API port.
 func (n *Node) protocols() []api.Protocol {
+	if n.cfg.API.DisableVault {
+		return []api.Protocol{v1.Protocol{}}
+	}
 	return []api.Protocol{v1.Protocol{}, vault.New(n.publicFacts)}
 }
 

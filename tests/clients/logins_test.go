@@ -49,7 +49,7 @@ func trustIssuer(t *testing.T, s site) loginSite {
 	l.bind(t, "kubernetes/web --service-account shop/web")
 	s.must(t, "PUT", "secret/data/shop/api", `{"data":{"key":"k1"}}`)
 
-	token := strings.Split(s.dsvctl(t, "token", "create", "shop", "--role", "shop"), ".")
+	token := strings.Split(s.dsvctl(t, "token", "create", "--name", "shop", "--role", "shop"), ".")
 	job := func(changes issuer.Claims) string {
 		return l.issuer.Sign(issuer.Claims{"aud": "dsv", "sub": "job", "team": "shop"}.With(changes))
 	}

@@ -41,7 +41,7 @@ func (*Protocol) WriteError(c *api.Call, e *dsv.Error) {
 
 // translate returns the status and the texts of an error. If Vault has a text for it, that comes first.
 func translate(c *api.Call, e *dsv.Error) (status int, texts []string) {
-	own := strings.TrimSpace(e.Field + " " + e.Detail)
+	own := strings.TrimPrefix(e.Field+" "+e.Detail, " ")
 	switch {
 	case e.Code == dsv.CodeSealed:
 		return http.StatusServiceUnavailable, []string{"Vault is sealed", own}

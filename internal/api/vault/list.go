@@ -12,7 +12,7 @@ func (c *call) listNames() error {
 	if err != nil {
 		return err
 	}
-	return c.reply(object{"keys": names})
+	return c.replyListing(names, object{"keys": names})
 }
 
 // listDetails is LIST and SCAN {mount}/detailed-metadata/*.
@@ -38,10 +38,21 @@ func (c *call) listDetails() error {
 			return err
 		}
 	}
-	return c.reply(object{"keys": names, "key_info": details})
+	return c.replyListing(names, object{"keys": names, "key_info": details})
 }
 
-// listing returns the page of names that the request asks for. As in Vault, an empty one is a 404.
+// replyListing answers with data. As in OpenBao, an empty list is a 404, and an empty scan an empty object.
+func (c *call) replyListing(names []string, data object) error {
+	switch {
+	case len(names) > 0:
+		return c.reply(data)
+	case c.Route.Method == scan:
+		return c.reply(object{})
+	}
+	return errMissing
+}
+
+// listing returns the page of names that the request asks for.
 func (c *call) listing() ([]string, error) {
 	query := c.query()
 	p := page{after: query.text("after"), limit: max(query.integer("limit"), 0)}
@@ -54,11 +65,8 @@ func (c *call) listing() ([]string, error) {
 		walk = t.scan
 	}
 	names, err := walk(c.Path.NS, p)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case len(names) == 0:
-		return nil, errMissing
 	}
 	return names, c.Authenticate() // The token may have expired during the wait for the log.
 }

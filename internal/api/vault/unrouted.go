@@ -17,7 +17,7 @@ var lacking = []struct{ prefix, reason string }{
 	{"sys/polic", "DSV has roles in place of policies: see dsvctl role"},
 	{"sys/wrapping/", "DSV has no response wrapping"},
 	{"sys/leases/", "DSV has no leases"},
-	{"sys/namespaces", "namespaces need no creating in DSV: dsvctl secret list shows them"},
+	{"sys/namespaces", "namespaces need no creating in DSV: write a secret into one"},
 	{"sys/mounts/", "a mount of DSV is a part of the names of its secrets: delete those"},
 	{"sys/auth", "logins are configured with dsvctl issuer and dsvctl binding"},
 	{"sys/", "DSV is operated with dsvctl"},
@@ -75,5 +75,5 @@ func (c *call) redirect() error {
 	clean := *c.R.URL
 	clean.Path = slashes.ReplaceAllString(clean.Path, "/")
 	c.W.Header().Set("Location", clean.RequestURI())
-	return send(c.Call, http.StatusTemporaryRedirect, nil)
+	return c.SendEmpty(http.StatusTemporaryRedirect)
 }

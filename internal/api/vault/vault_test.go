@@ -210,7 +210,11 @@ func testPaging(t *testing.T, u user) {
 				}
 				request = first + url.QueryEscape(want[len(want)-1])
 			}
-			u.want(t, request, 404, `{"errors":[]}`)
+			if method == "LIST" {
+				u.want(t, request, 404, `{"errors":[]}`)
+			} else {
+				u.want(t, request, 200, `"data":{}`)
+			}
 		}
 	}
 }
