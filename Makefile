@@ -51,6 +51,7 @@ demo: ## the main job: nine processes, secrets in and out, nodes killed and heal
 
 .PHONY: drill
 drill: ## an operator's bad days, mended by the book; DRILL=power plays one
+	$(if $(filter stores databases,$(or $(DRILL),stores)),tests/stores/install.sh)
 	go run ./tests/drill $(DRILL)
 
 .PHONY: attacks
@@ -140,6 +141,12 @@ test-kafka: ## the integration suite on a real Apache Kafka (JDK 17, Maven); BRO
 	env=$$($(KAFKACTL) up --brokers $(BROKERS) --dir "$$dir"); eval "$$env"; \
 	echo "on Apache Kafka at $$DSV_TEST_KAFKA"; \
 	go test -vet=off -count=1 -timeout 60m $(KAFKASUITE)
+
+.PHONY: test-stores
+test-stores: ## every store.driver on real servers, also killed, cut off and full (root on Debian installs them); LONG=1 for the long form
+	tests/stores/install.sh
+	DSV_TEST_STORES=1 $(if $(LONG),DSV_TEST_LONG=1) $(GOTEST) -count=1 $(TESTFLAGS) -parallel 10 ./tests/stores
+	$(if $(LONG),DSV_TEST_LONG=1) $(GOTEST) -count=1 -run Conformance ./internal/store/badger
 
 .PHONY: test-s3
 test-s3: ## backups on a real S3 service; builds versitygw, unless VERSITYGW names it

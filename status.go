@@ -65,6 +65,10 @@ type MemberStatus struct {
 	DiskFree     int64  `json:"disk_free_bytes"`
 	DiskFloor    int64  `json:"disk_floor_bytes"` // with less free space the node takes no new shards
 
+	Store       string `json:"store,omitempty"` // its store.driver; "" if it has not told
+	StoreServer string `json:"-"`               // identifies its database server, if it has one; Warnings tell if many share it
+	StoreAway   bool   `json:"-"`               // its database does not answer; Why tells
+
 	Stopped []Partition `json:"-"`        // of which it gives no shards: it reads them no more, or judges no caller; Why tells
 	MustRun []string    `json:"must_run"` // why this node may not be stopped now, nor its machine replaced; empty if it may
 }

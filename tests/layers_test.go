@@ -35,6 +35,9 @@ const (
 	ground = iota
 	leaf
 	backends
+	storeLayers
+	storeDrivers
+	driverList
 	judges // auth, keeper: decisions and keys over leaves
 	items
 	machine
@@ -74,6 +77,15 @@ var house = []row{
 	{pkg: "internal/store/badger", floor: backends, only: []string{"", "internal/store", "internal/crypt", "internal/disk", "internal/lists", "internal/sleep"},
 		users: []string{"internal/node", "internal/setup"},
 		why:   "the store on a local disk; all others use it through the interfaces"},
+	{pkg: "internal/store/driver", floor: backends, only: []string{"", "internal/store"}, why: "what a database must offer; links no client library"},
+	{pkg: "internal/store/sealed", floor: storeLayers, users: []string{"internal/node"}, why: "the store on any database: seals, claims and retries"},
+	{pkg: "internal/store/sqltable", floor: storeLayers, only: []string{"internal/store", "internal/store/driver"}, why: "the one table of the SQL drivers"},
+	{pkg: "internal/store/etcd", floor: storeDrivers, users: []string{"internal/store/drivers"}, why: "a driver: sees no plain value"},
+	{pkg: "internal/store/mysql", floor: storeDrivers, users: []string{"internal/store/drivers"}, why: "a driver: sees no plain value"},
+	{pkg: "internal/store/postgres", floor: storeDrivers, users: []string{"internal/store/drivers"}, why: "a driver: sees no plain value"},
+	{pkg: "internal/store/sqlite", floor: storeDrivers, users: []string{"internal/store/drivers"}, why: "a driver: sees no plain value"},
+	{pkg: "internal/store/drivers", floor: driverList, users: []string{"cmd/dsvnode"}, why: "links the client libraries, which no other program should pay for"},
+	{pkg: "internal/store/storetest", floor: plays, why: "the tests that every store passes"},
 	{pkg: "internal/store", floor: leaf,
 		why: "keys and values with transactions: knows no type of ours"},
 	{pkg: "internal/gossip", floor: leaf, outside: []string{"github.com/hashicorp/memberlist", "github.com/hashicorp/go-msgpack/v2"},
@@ -171,6 +183,10 @@ var owners = map[string]string{
 	"github.com/klauspost/reedsolomon": "internal/shard",
 	"github.com/twmb/franz-go":         "internal/commitlog",
 	"github.com/dgraph-io/badger":      "internal/store/badger",
+	"go.etcd.io/etcd":                  "internal/store/etcd",
+	"github.com/go-sql-driver/mysql":   "internal/store/mysql",
+	"github.com/jackc/pgx":             "internal/store/postgres",
+	"modernc.org/sqlite":               "internal/store/sqlite",
 	"github.com/hashicorp/memberlist":  "internal/gossip",
 	"github.com/go-chi/chi":            "internal/api",
 	"github.com/minio/minio-go":        "internal/backup",

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/store/drivers"
 )
 
 func serveCommand(h hangups) *cobra.Command {
@@ -62,7 +63,7 @@ func onNode(c *cobra.Command, run func(cmd *cobra.Command, file string, cfg conf
 		if err := errors.Join(err1, err2); err != nil {
 			return err
 		}
-		return run(cmd, *file, cfg, node.World{Bootstrap: limits})
+		return run(cmd, *file, cfg, node.World{Bootstrap: limits, Drivers: drivers.All()})
 	}
 	return c
 }

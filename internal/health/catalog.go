@@ -94,6 +94,20 @@ var (
 	WriteUndecided = define("write-undecided", Warning, "runbooks/write-undecided", noEffect)
 )
 
+// The store of a node is not on its own disk.
+var (
+	// DatabaseAway means that the node's database does not answer. The node waits, and goes on by itself.
+	DatabaseAway = define("database-away", Degraded, "runbooks/database-away", ClosesAuthenticate|ClosesRead|StopsApplying)
+	// DatabaseRolledBack means that the database has lost commits. The node starts again, as after a crash.
+	DatabaseRolledBack = define("database-rolled-back", Degraded, "runbooks/database-changed", noEffect)
+	// StoreFenced means that another process has claimed the node's namespace. The node ends.
+	StoreFenced = define("store-fenced", Degraded, "runbooks/database-changed", noEffect)
+	// DatabaseShared means that one database server has the stores of too many members.
+	DatabaseShared = define("database-shared", Warning, "runbooks/database-shared", noEffect)
+	// StoreInMemory means that a member loses its shards when it stops.
+	StoreInMemory = define("store-in-memory", Warning, "runbooks/database-shared", noEffect)
+)
+
 // The process of a node has a problem outside its replica.
 var (
 	// LogUnreached means that Kafka has not answered since the start.
@@ -112,7 +126,7 @@ var (
 	OtherDisk = define("other-disk", Degraded, "runbooks/disk-not-mounted", noEffect)
 	// StoreDeleted means that the directory of a running node's store was deleted, moved or mounted over.
 	StoreDeleted = define("store-deleted", Degraded, "runbooks/store-deleted", noEffect)
-	// RetiredStoreRemains means that the store of the previous root key could not be deleted.
+	// RetiredStoreRemains means that the store of the previous root key or driver could not be deleted.
 	RetiredStoreRemains = define("retired-store-remains", Degraded, "runbooks/key-rotation-failed", noEffect)
 	// KeeperAlarm means that a keeper held a share that the node never gave it.
 	KeeperAlarm = define("keeper-alarm", Degraded, "runbooks/keeper-alarm", noEffect)

@@ -13,11 +13,11 @@ import (
 // existingKeyTimeout is how long Bootstrap asks the keepers for a root key that exists already.
 const existingKeyTimeout = 5 * time.Second
 
-// Bootstrap makes the root key of a new node, gives every keeper its share, and returns. It writes no file. It changes
-// nothing if the node has a root key, so it may run before each start of `dsvnode serve`. It fails with
-// dsv.ErrBootstrapKeeperUnreachable if it does not reach every keeper.
+// Bootstrap makes the root key of a new node, gives every keeper its share, and returns. It writes no file, but for
+// those that it restores from a database. It changes nothing if the node has a root key, so it may run before each
+// start of `dsvnode serve`. It fails with dsv.ErrBootstrapKeeperUnreachable if it does not reach every keeper.
 func Bootstrap(ctx context.Context, cfg config.Config, world World) error {
-	n, err := newWithIdentity(ctx, cfg, world)
+	n, err := newWithFiles(ctx, cfg, world)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/store/driver"
 )
 
 // credentials are the certificates and keys with which a node proves who it is. The fields never change; an
@@ -18,7 +19,9 @@ import (
 type credentials struct {
 	id    *identity.Identity   // toward nodes and keepers; nil with World.Insecure
 	apiID *identity.Identity   // toward clients; often the same as id
-	ids   []*identity.Identity // id, apiID and the identity for an external Kafka, without duplicates or nil
+	ids   []*identity.Identity // id, apiID and those for an external Kafka and a database, without duplicates or nil
+
+	database driver.Config
 
 	logKey    dsv.Secret
 	gossipKey dsv.Secret
@@ -51,11 +54,13 @@ func loadCredentials(cfg config.Config, world World) (*credentials, commitlog.Co
 		foreignErr = dsv.Invalid("identity.cert", cfg.Foreign(c.id.ID()))
 	}
 	kafka, kafkaID, kafkaErr := cfg.LogClient(c.id)
-	if err := errors.Join(idErr, apiErr, logErr, gossipErr, foreignErr, kafkaErr, memberErr); err != nil {
+	database, databaseID, databaseErr := cfg.StoreClient()
+	c.database = database
+	if err := errors.Join(idErr, apiErr, logErr, gossipErr, foreignErr, kafkaErr, memberErr, databaseErr); err != nil {
 		return nil, commitlog.Config{}, err
 	}
 
-	c.ids = slices.Compact([]*identity.Identity{c.id, c.apiID, kafkaID})
+	c.ids = slices.Compact([]*identity.Identity{c.id, c.apiID, kafkaID, databaseID})
 	c.ids = slices.DeleteFunc(c.ids, func(id *identity.Identity) bool { return id == nil })
 	return c, kafka, nil
 }

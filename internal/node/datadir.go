@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/people"
@@ -15,7 +16,9 @@ import (
 
 // The entries of a data directory.
 const (
-	storeName   = "store"
+	storeName   = "store"         // of the driver badger
+	sqliteName  = "sqlite"        // of the driver sqlite
+	noteName    = "store.note"    // records a clean stop on a database
 	checkName   = "root.check"    // identifies the root key, and reveals nothing of it
 	sharesName  = "people.shares" // the custodians' encrypted shares of the root key
 	keepersName = "keepers.yaml"  // the keepers of the last `dsvctl keepers reshare`
@@ -27,6 +30,7 @@ const (
 // disk that is mounted in its place.
 type dataDir struct {
 	path    string
+	store   config.StoreConfig
 	memory  bool  // the node has no directory, see World.Memory
 	floor   int64 // free bytes below which the node takes no new writes
 	ballast int64 // bytes that the store reserves for a full disk
@@ -37,6 +41,8 @@ type dataDir struct {
 }
 
 func (d *dataDir) storeDir() string    { return filepath.Join(d.path, storeName) }
+func (d *dataDir) sqliteDir() string   { return filepath.Join(d.path, sqliteName) }
+func (d *dataDir) noteFile() string    { return filepath.Join(d.path, noteName) }
 func (d *dataDir) checkFile() string   { return filepath.Join(d.path, checkName) }
 func (d *dataDir) sharesFile() string  { return filepath.Join(d.path, sharesName) }
 func (d *dataDir) keepersFile() string { return filepath.Join(d.path, keepersName) }
@@ -72,7 +78,7 @@ func (d *dataDir) obtainOptions() (keeper.ObtainOptions, error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return opt, fmt.Errorf("node.data_dir: %w", err)
 	}
-	opt.NewDirectory = len(entries) == 0 && !exists(d.backupFile())
+	opt.NewDirectory = len(entries) == 0 && !exists(d.backupFile()) && !d.hasSQLiteRows()
 	if opt.Known == nil && !opt.NewDirectory {
 		// The custodians' shares identify the key, too. Without them the node could take another key from the
 		// keepers, and overwrite the only shares that open its store.

@@ -11,10 +11,10 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// space returns the free space and the floor, in bytes. Both are 0 for a node in memory, and free is -1 if it
-// cannot be read.
+// space returns the free space and the floor, in bytes. Both are 0 if the store is not on this disk, and free is -1
+// if it cannot be read.
 func (d *dataDir) space() (free, floor int64) {
-	if d.memory {
+	if d.localStore() == "" {
 		return 0, 0
 	}
 	free, err := disk.Free(d.path)

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/state"
@@ -15,9 +16,37 @@ import (
 	"github.com/dsvault/dsv/internal/store/badger"
 )
 
-// openStore opens the store with a key that is derived from root. If the disk is full, it waits for room.
+// localStore returns the directory of the store in use, or "" if that is not on this disk.
+func (d *dataDir) localStore() string {
+	switch {
+	case d.hasBadger():
+		return d.storeDir()
+	case d.store.Driver == config.SQLite:
+		return d.sqliteDir()
+	}
+	return ""
+}
+
+func (d *dataDir) hasBadger() bool { return !d.memory && d.store.Name() == config.Badger }
+
+func (d *dataDir) storeInMemory() bool { return d.memory || d.store.Driver == config.Memory }
+
+// hasSQLiteRows reports whether an SQLite store needs the node's root key. A rotation leaves that store in its place.
+func (d *dataDir) hasSQLiteRows() bool { return exists(d.sqliteDir()) && !exists(d.retiredDir()) }
+
+// earlierStores returns the directories of other drivers, unless the store in use does not last.
+func (d *dataDir) earlierStores() (dirs []string) {
+	for _, dir := range []string{d.storeDir(), d.sqliteDir()} {
+		if !d.storeInMemory() && dir != d.localStore() && exists(dir) {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
+
+// openStore opens Badger with a key that is derived from root. If the disk is full, it waits for room.
 func (d *dataDir) openStore(ctx context.Context, root *keeper.Root) (store.Backend, error) {
-	if d.memory {
+	if d.storeInMemory() {
 		return badger.OpenMemory(), nil
 	}
 	opt := badger.Options{
@@ -57,6 +86,8 @@ func (d *dataDir) restoreBackup(ctx context.Context, st store.Store, backupKey d
 // copy of the data exists.
 func (d *dataDir) withAdvice(err error) error {
 	switch {
+	case !d.hasBadger() && !d.storeInMemory():
+		return withDatabaseAdvice(err)
 	case errors.Is(err, store.ErrVersion):
 		return fmt.Errorf("%w: nothing was changed; keep the directory and its programs, such as revision 4b0478b. "+
 			"See docs/runbooks/old-data-directory.md, or docs/runbooks/disk-damaged.md if DSV was not upgraded", err)

@@ -112,7 +112,7 @@ func (n *Node) startObstacle() *health.Finding {
 	case n.key.fileDiffers() && !n.key.reshared():
 		return health.FileRefused.Newf("would ask other keepers at its next start than those that it has now: " +
 			"end dsvctl keepers reshare first, or undo the change of its configuration")
-	case floor > 0 && free >= 0 && !badger.CouldOpen(n.dir.storeDir(), free):
+	case n.dir.hasBadger() && floor > 0 && free >= 0 && !badger.CouldOpen(n.dir.storeDir(), free):
 		return health.NoRoomToReopen.Newf(
 			"has no room to open its store again: free bytes or inodes on its disk before it restarts")
 	}
@@ -161,7 +161,7 @@ func (n *Node) cacheDrift() *health.Finding {
 // about to stop, or to give up its store.
 func (n *Node) settled() bool {
 	leaving := n.key.rotating.Load() || n.stopping.Load() || n.diskless()
-	return !n.seal.isSet() && !leaving
+	return !n.seal.isSet() && !leaving && !n.parts().databaseAway()
 }
 
 // diskless reports whether the store was deleted or moved. Its open files serve on, until the process ends.

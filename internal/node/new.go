@@ -43,10 +43,15 @@ func New(cfg config.Config, world World) (*Node, error) {
 	n.dir = &dataDir{
 		path:    cfg.Node.DataDir,
 		memory:  world.Memory,
+		store:   cfg.Store,
 		floor:   int64(cfg.Limits.FreeFloorBytes),
 		ballast: int64(cfg.Limits.BallastBytes),
 		seal:    &n.seal,
 		log:     n.log,
+	}
+	n.backend, err = n.newBackend()
+	if err != nil {
+		return nil, err
 	}
 	n.key, err = newRootKey(n.dir, cfg.Keepers, n.keeperClient())
 	if err != nil {

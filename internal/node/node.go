@@ -31,6 +31,7 @@ type Node struct {
 	// The parts that New makes. The package comment describes them.
 	creds      *credentials
 	dir        *dataDir
+	backend    *backend
 	key        *rootKey
 	custodians *custodians
 	members    *membership

@@ -12,12 +12,16 @@ import (
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/sealed"
 	"github.com/dsvault/dsv/internal/txn"
 )
 
 // opened has the parts of a node that need its root key.
 type opened struct {
 	rowKey, backupKey dsv.Secret
+
+	database   *sealed.Store // the same as store, or nil if that is not in a database
+	savedFiles fileCopies    // what the database has of copiedFiles
 
 	store  store.Backend
 	log    *commitlog.Log

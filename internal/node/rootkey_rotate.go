@@ -6,6 +6,8 @@ package node
 //  2. retireStore moves the store and the files that open it there, and renames the directory to retired.
 //  3. The node makes a new key, and repairs all its shards into an empty store.
 //  4. dropRetired deletes the old store.
+//
+// A database keeps the rows of each key apart, so they need no move. backend.dropEarlier deletes the old ones.
 
 import (
 	"context"
@@ -16,14 +18,12 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // errNewKey ends a node that has to start again to get a new root key.
@@ -80,11 +80,11 @@ func (k *rootKey) rotationObstacles() (obstacles []string) {
 		obstacles = append(obstacles, "a new key needs all keepers, and not all of them answer")
 	}
 	free, floor := k.dir.space()
-	if free < floor+disk.Used(k.dir.storeDir()) {
+	if free < floor+disk.Used(k.dir.localStore()) {
 		obstacles = append(obstacles, "its disk has no room for a second store")
 	}
 	// A plain directory answers "not empty" and stays. A link or a mount point gives another error.
-	if err := syscall.Rmdir(k.dir.storeDir()); !errors.Is(err, fs.ErrExist) {
+	if k.dir.hasBadger() && !errors.Is(syscall.Rmdir(k.dir.storeDir()), fs.ErrExist) {
 		obstacles = append(obstacles,
 			"it could not move its store away: that must be a plain directory, and no link or mount point")
 	}
@@ -122,10 +122,8 @@ func (k *rootKey) dropRetired(ctx context.Context, rep *replica.Replica) error {
 	if k.dir.memory || !exists(k.dir.retiredDir()) {
 		return nil
 	}
-	for !isRepaired(rep) {
-		if !sleep.For(ctx, 100*time.Millisecond) {
-			return nil
-		}
+	if !awaitRepair(ctx, rep) {
+		return nil
 	}
 	if err := os.RemoveAll(k.dir.retiredDir()); err != nil {
 		return err

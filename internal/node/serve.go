@@ -15,11 +15,15 @@ import (
 // table, and systemd kills the process after a minute.
 const closeTimeout = 45 * time.Second
 
-// Serve runs a node until ctx ends or the node cannot go on. It restarts the node for a new log or a new root key.
+// Serve runs a node until ctx ends or the node cannot go on. It restarts the node for a new log or a new root key,
+// and when its database has gone back in time.
 func Serve(ctx context.Context, cfg config.Config, world World) error {
 	for {
 		err := serveOnce(ctx, cfg, world)
-		if !errors.Is(err, errNewLog) && !errors.Is(err, errNewKey) {
+		if reopensStore(err) && ctx.Err() != nil {
+			return nil
+		}
+		if !errors.Is(err, errNewLog) && !errors.Is(err, errNewKey) && !reopensStore(err) {
 			return err
 		}
 		cfg = configForRestart(cfg, world)
@@ -27,8 +31,8 @@ func Serve(ctx context.Context, cfg config.Config, world World) error {
 	}
 }
 
-// configForRestart rereads the configuration, since a new log may be on another Kafka. The node keeps its name and its
-// data directory. If the file has a fault, it returns cfg.
+// configForRestart rereads the configuration, since a new log may be on another Kafka. The node keeps its name, its
+// data directory and its store. If the file has a fault, it returns cfg.
 func configForRestart(cfg config.Config, world World) config.Config {
 	if world.Config == nil {
 		return cfg
@@ -38,12 +42,13 @@ func configForRestart(cfg config.Config, world World) config.Config {
 		return cfg
 	}
 	file.Node = cfg.Node
+	file.Store = cfg.Store
 	return file
 }
 
 // serveOnce runs one Node from its start to its end, and returns why it failed.
 func serveOnce(ctx context.Context, cfg config.Config, world World) error {
-	n, err := newWithIdentity(ctx, cfg, world)
+	n, err := newWithFiles(ctx, cfg, world)
 	if err != nil {
 		return err
 	}
@@ -68,6 +73,9 @@ func serveOnce(ctx context.Context, cfg config.Config, world World) error {
 		n.log.Info("stopping", "drain", n.cfg.API.Drain)
 		n.Drain()
 	case <-n.Failed():
+		if reopensStore(n.Err()) {
+			n.awaitKeepers(ctx)
+		}
 	}
 	stopTuning()
 
@@ -82,6 +90,23 @@ func serveOnce(ctx context.Context, cfg config.Config, world World) error {
 			"see docs/runbooks/disk-damaged.md. The node has stopped because of this: %v",
 			cmp.Or(n.Err(), context.Cause(ctx)))
 	}
+}
+
+// newWithFiles is newWithIdentity, but a node without a volume first gets its files back from its database.
+func newWithFiles(ctx context.Context, cfg config.Config, world World) (*Node, error) {
+	n, err := newWithIdentity(ctx, cfg, world)
+	if err != nil {
+		return nil, err
+	}
+	restored, err := n.backend.restoreFiles(ctx)
+	if err != nil {
+		return nil, n.dir.withAdvice(fmt.Errorf("open the store in %s: %w", n.backend, err))
+	}
+	if !restored {
+		return n, nil
+	}
+	n.key.keepers.Close()
+	return New(cfg, n.world) // The files may name other keepers.
 }
 
 // newWithIdentity is New, but first fetches the node's identity if it comes from the SPIFFE Workload API.

@@ -21,6 +21,7 @@ func (n *Node) describe(info *wire.Info) {
 	info.DiskFree, info.DiskFloor = n.dir.space()
 	info.Stopping = n.stopping.Load()
 	info.Diskless = n.diskless()
+	n.describeStore(info)
 	if n.creds.id != nil {
 		info.Trusts = n.creds.id.Trusts()
 	}

@@ -80,9 +80,11 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (_ *opened, generati
 	}()
 
 	n.seal.set("opening the store")
-	o.store, err = n.dir.openStore(ctx, root)
-	if err != nil {
-		return nil, generation, n.dir.withAdvice(fmt.Errorf("open the store in %s: %w", n.dir.storeDir(), err))
+	if err := n.backend.open(ctx, root, o); err != nil {
+		return nil, generation, n.dir.withAdvice(fmt.Errorf("open the store in %s: %w", n.backend, err))
+	}
+	if o.database != nil {
+		n.wg.Go(func() { n.watchDatabase(ctx, o) })
 	}
 	if err := n.dir.restoreBackup(ctx, o.store, o.backupKey); err != nil {
 		return nil, generation, n.dir.withAdvice(err)
@@ -101,12 +103,13 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (_ *opened, generati
 		return nil, generation, err
 	}
 	if err := n.openReplica(ctx, o); err != nil {
-		return nil, generation, n.dir.withAdvice(fmt.Errorf("read the store in %s: %w", n.dir.storeDir(), err))
+		return nil, generation, n.dir.withAdvice(fmt.Errorf("read the store in %s: %w", n.backend, err))
 	}
 	o.logins, err = login.New(login.Config{Replica: o.rep, Peers: n.peers, Dial: n.world.Dial, Logger: n.log})
 	if err != nil {
 		return nil, generation, n.dir.withAdvice(fmt.Errorf("read the logins in the store: %w", err))
 	}
+	o.rep.Health().Register(o.detectDatabaseAway, health.DatabaseAway)
 	n.source.Store(n.replicaSource(source, o.rep))
 	n.peers.Connect(o.rep)
 	n.openCoordinator(o)
@@ -223,7 +226,7 @@ func (n *Node) awaitLog(ctx context.Context, o *opened, followed <-chan struct{}
 		}
 		logDown := o.log.Down() || o.rep.Health().Has(health.LogClosed)
 		progressing := !o.rep.Health().Has(health.StopsApplying) && (!logDown || o.rep.ReadingBacklog())
-		if progressing || o.store.Hangs() { // A disk that hangs may answer in a moment.
+		if progressing || o.store.Hangs() || o.databaseAway() { // A disk that hangs may answer in a moment.
 			continue
 		}
 
@@ -260,8 +263,8 @@ func (n *Node) beginServing(ctx context.Context, o *opened) error {
 	o.repair.Start()
 	n.wg.Go(func() { n.audit.Witness(ctx, n.peers.AuditCluster(peer.Proof{}, nil)) })
 	n.wg.Go(func() {
-		if err := n.key.dropRetired(ctx, o.rep); err != nil {
-			n.alarms.Raise(health.RetiredStoreRemains.Newf("the store under the old root key is still there (%w): "+
+		if err := errors.Join(n.backend.dropEarlier(ctx, o), n.key.dropRetired(ctx, o.rep)); err != nil {
+			n.alarms.Raise(health.RetiredStoreRemains.Newf("the store of the old root key or driver is still there (%w): "+
 				"delete it, and restart this node to end this alarm", err))
 		}
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/gossip"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/store/driver"
 )
 
 // World has the network, the keys and the logger that a node uses. The zero World is the one
@@ -39,6 +40,8 @@ type World struct {
 	Identity *identity.Identity
 	// Memory replaces the data directory: the node writes no file, and all it has ends with Close.
 	Memory bool
+	// Drivers has the drivers for databases, by their names in store.driver. Only dsvnode links them.
+	Drivers map[string]driver.Open
 	// UnpatchedBadger makes a node with a data directory warn, in its log and in status, that its Badger lacks
 	// DSV's patch. `dsvnode serve` sets it from Badger.
 	UnpatchedBadger bool

@@ -168,6 +168,9 @@ func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 	m.People, m.Trusts, m.Keepers = fmt.Sprintf("%.40s", i.People), fmt.Sprintf("%.40s", i.Trusts), fmt.Sprintf("%.1000s", i.Keepers)
 	m.KeeperAlarm, m.Unreadable = i.KeeperAlarm, i.Unreadable
 	m.AuditFailing = i.AuditFailing
+	m.Store = fmt.Sprintf("%.20s", cmp.Or(i.Store, "badger"))
+	m.StoreServer = fmt.Sprintf("%.100s", i.StoreServer)
+	m.StoreAway = i.StoreAway
 	for p, at := range i.Positions[:max(len(i.Positions)-1, 0)] { // the last is the control topic
 		noVote := at.Offset >= 0 && bytes.Equal(at.HeadDigest, make([]byte, 32)) // See replica.SyncMonitor.Positions.
 		if i.Refusing || at.Lost || noVote {

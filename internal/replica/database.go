@@ -66,6 +66,10 @@ func (db *database) clientError(err error) error {
 	case errors.Is(err, store.ErrFailed):
 		db.onFailure(err)
 		return errStoppedBy(err)
+	case errors.Is(err, store.ErrAway):
+		refusal := retryLater("the database of a node does not answer; use another node")
+		refusal.Err = err
+		return refusal
 	case errors.Is(err, store.ErrDiskFull):
 		return &dsv.Error{
 			Kind:   dsv.KindDiskFull,

@@ -45,6 +45,9 @@ func VerifySettings(tx store.Txn) error {
 // VerifyPartition returns ErrDamaged unless the rows of a partition match the digest in its head.
 func VerifyPartition(tx store.Txn, p dsv.Partition) error {
 	head, err := meta.ReadHead(tx, p)
+	if errors.Is(err, store.ErrAway) {
+		return err
+	}
 	if err != nil {
 		return fmt.Errorf("%w: partition %d: %w", ErrDamaged, p, err)
 	}

@@ -47,6 +47,7 @@ func (r *report) addMembers(ctx context.Context, self dsv.MemberStatus) {
 		}
 	}
 	r.st.Margin = r.margin()
+	r.add(storeWarnings(r.st)...)
 }
 
 // margin returns how many more holders of some secret may fail before it cannot be read.

@@ -73,6 +73,8 @@ func (r *report) memberCondition(m dsv.MemberStatus) *health.Finding {
 	case m.State == stateDiskless:
 		return health.StoreDeleted.Newf(
 			"%s says that its store was deleted, moved or mounted over. Do not restart it yet", m.Node)
+	case m.StoreAway:
+		return health.DatabaseAway.Newf("%s waits for its database: its own log lines say why", m.Node)
 	case other && m.Stopped != nil:
 		return health.MemberDiverged.Newf("%s gives no shards of some or all secrets, since it cannot follow the log: "+
 			"its own log lines say why, or https://%s/readyz?verbose", m.Node, m.Addr)

@@ -829,6 +829,9 @@ type Info struct {
 	Refusing        bool                   `protobuf:"varint,26,opt,name=refusing,proto3" json:"refusing,omitempty"`                                      // it judges no caller, and so gives no shards
 	Epoch           uint64                 `protobuf:"varint,27,opt,name=epoch,proto3" json:"epoch,omitempty"`                                            // of the newest CONFIG that it had read when it set whole; earlier versions do not tell
 	Clock           int64                  `protobuf:"varint,28,opt,name=clock,proto3" json:"clock,omitempty"`                                            // its time, in seconds since 1970; earlier versions do not tell
+	Store           string                 `protobuf:"bytes,29,opt,name=store,proto3" json:"store,omitempty"`                                             // its store.driver; empty for badger
+	StoreServer     string                 `protobuf:"bytes,30,opt,name=store_server,json=storeServer,proto3" json:"store_server,omitempty"`              // see dsv.MemberStatus
+	StoreAway       bool                   `protobuf:"varint,31,opt,name=store_away,json=storeAway,proto3" json:"store_away,omitempty"`                   // see dsv.MemberStatus
 	AuditFailing    bool                   `protobuf:"varint,50,opt,name=audit_failing,json=auditFailing,proto3" json:"audit_failing,omitempty"`          // see dsv.MemberStatus
 	Notes           *NoteCursor            `protobuf:"bytes,40,opt,name=notes,proto3" json:"notes,omitempty"`                                             // its newest revocation note, if it has one
 	unknownFields   protoimpl.UnknownFields
@@ -1059,6 +1062,27 @@ func (x *Info) GetClock() int64 {
 		return x.Clock
 	}
 	return 0
+}
+
+func (x *Info) GetStore() string {
+	if x != nil {
+		return x.Store
+	}
+	return ""
+}
+
+func (x *Info) GetStoreServer() string {
+	if x != nil {
+		return x.StoreServer
+	}
+	return ""
+}
+
+func (x *Info) GetStoreAway() bool {
+	if x != nil {
+		return x.StoreAway
+	}
+	return false
 }
 
 func (x *Info) GetAuditFailing() bool {
@@ -2160,7 +2184,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05parts\x18\x01 \x03(\v2\x11.dsv.wire.v1.PartR\x05parts\"0\n" +
 	"\x04Part\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\fR\x04part\"\xa0\a\n" +
+	"\x04part\x18\x02 \x01(\fR\x04part\"\xf8\a\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\x03R\x06shards\x12\x14\n" +
 	"\x05holes\x18\x02 \x01(\x03R\x05holes\x12\x16\n" +
@@ -2193,7 +2217,11 @@ const file_wire_proto_rawDesc = "" +
 	"unreadable\x12\x1a\n" +
 	"\brefusing\x18\x1a \x01(\bR\brefusing\x12\x14\n" +
 	"\x05epoch\x18\x1b \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05clock\x18\x1c \x01(\x03R\x05clock\x12#\n" +
+	"\x05clock\x18\x1c \x01(\x03R\x05clock\x12\x14\n" +
+	"\x05store\x18\x1d \x01(\tR\x05store\x12!\n" +
+	"\fstore_server\x18\x1e \x01(\tR\vstoreServer\x12\x1d\n" +
+	"\n" +
+	"store_away\x18\x1f \x01(\bR\tstoreAway\x12#\n" +
 	"\raudit_failing\x182 \x01(\bR\fauditFailing\x12-\n" +
 	"\x05notes\x18( \x01(\v2\x17.dsv.wire.v1.NoteCursorR\x05notes\"\xb8\x01\n" +
 	"\bPosition\x12\x1c\n" +

@@ -25,6 +25,7 @@ import (
 	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/disk"
 	"github.com/dsvault/dsv/tests/programs"
+	"github.com/dsvault/dsv/tests/stores/servers"
 )
 
 // drill is one of them, as it is played.
@@ -33,6 +34,7 @@ type drill struct {
 	dir     string // for all that it makes
 	options cluster.Options
 	disks   []*disk.Volume
+	servers map[string]*servers.Server // by store.driver
 	c       *cluster.Cluster
 	clients []*client.Client // each asks another node first, and then the others
 	nodes   []*client.Client // each asks one node alone
@@ -54,6 +56,8 @@ var drills = []struct {
 	{"kafka-away", "Kafka is away for a while, and nodes restart meanwhile", (*drill).kafkaAway},
 	{"replace", "three of five machines are replaced, one after the other, under writes", (*drill).replace},
 	{"rotate", "three of five nodes get new root keys under writes, and one of them is killed at it", (*drill).rotate},
+	{"stores", "under load all nodes move from Badger to other stores and back, and one is killed at it", (*drill).stores},
+	{"databases", "databases are away, restored and damaged, and nodes without volumes lose power", (*drill).databases},
 	{"member", "under writes a node is replaced, two come, two are removed, and one is stolen", (*drill).member},
 	{"topic", "the topics in Kafka are deleted under writes, and made anew", (*drill).topic},
 	{"damage", "one partition of the log is damaged, and all others go on", (*drill).damage},
@@ -145,6 +149,9 @@ func (d *drill) close() error {
 	}
 	if d.c != nil {
 		errs = append(errs, d.c.Close())
+	}
+	for _, server := range d.servers {
+		errs = append(errs, server.Close())
 	}
 	for _, k := range d.disks {
 		errs = append(errs, k.Unmount())

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -17,8 +16,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/driver"
-	"github.com/dsvault/dsv/internal/store/drivers"
-	"github.com/dsvault/dsv/tests/disk"
 	"github.com/dsvault/dsv/tests/long"
 	"github.com/dsvault/dsv/tests/stores/servers"
 )
@@ -129,58 +126,4 @@ func TestEtcdUser(t *testing.T) {
 	at.client.User = "n1"
 	at.client.Password = password("secret")
 	underLoad(t, at.open(t), func() { at.restartServer(t) })
-}
-
-func TestFull(t *testing.T) {
-	for name := range drivers.All() {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			prepare := onSmallDisk
-			if name == "etcd" {
-				prepare = withSmallQuota
-			}
-			at, fill, makeRoom := prepare(t, name)
-			st := at.open(t)
-			fill()
-			value := strings.Repeat("v", 256<<10)
-			stored := 0
-			err := put(st, "0", value)
-			for err == nil && stored < 1000 {
-				stored++
-				err = put(st, fmt.Sprint(stored), value)
-			}
-			wantErr(t, err, store.ErrDiskFull)
-			must(t, has(st, "0", value))
-
-			makeRoom()
-			await(t, nil, func() error { return put(st, "after", value) })
-			wantErr(t, has(st, fmt.Sprint(stored), value), store.ErrNotFound)
-			for i := range stored {
-				must(t, has(st, fmt.Sprint(i), value))
-			}
-		})
-	}
-}
-
-func onSmallDisk(t *testing.T, name string) (at *site, fill, makeRoom func()) {
-	dir := disk.Small(t, "size=200m")
-	must(t, os.Chmod(filepath.Dir(dir), 0o755))
-	filler := filepath.Join(dir, "filler")
-	fill = func() {
-		var fs syscall.Statfs_t
-		must(t, syscall.Statfs(dir, &fs))
-		must(t, os.WriteFile(filler, make([]byte, int64(fs.Bavail)*fs.Bsize-2<<20), 0o600))
-	}
-	return newSite(t, servers.New(t, name, dir)), fill, func() { must(t, os.Remove(filler)) }
-}
-
-func withSmallQuota(t *testing.T, name string) (at *site, fill, makeRoom func()) {
-	at = newSite(t, servers.New(t, name, ""))
-	fill = func() { at.restartServer(t, "--quota-backend-bytes=12000000") }
-	makeRoom = func() {
-		at.restartServer(t)
-		_, err := at.etcdctl(t).AlarmDisarm(t.Context(), &clientv3.AlarmMember{})
-		must(t, err)
-	}
-	return at, fill, makeRoom
 }

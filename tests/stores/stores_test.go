@@ -23,6 +23,7 @@ import (
 )
 
 func TestDrivers(t *testing.T) {
+	t.Parallel()
 	for name := range drivers.All() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
