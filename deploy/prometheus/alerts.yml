@@ -187,3 +187,10 @@ groups:
         annotations:
           summary: 'Secrets expire within a week: {{ $value }}.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/reference/alerts.md#dsvsecretsexpiresoon
+      - alert: DSVAuditDropping
+        expr: max by (job, cluster, instance) (dsv_audit_dropping == 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has dropped audit records before their time.'
+          runbook_url: https://github.com/dsvault/dsv/blob/main/docs/reference/alerts.md#dsvauditdropping

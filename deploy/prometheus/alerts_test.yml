@@ -368,3 +368,14 @@ tests:
     promql_expr_test:
       - {<<: *firing, eval_time: 18m, exp_samples: []}
       - {<<: *firing, eval_time: 22m, exp_samples: [{labels: '{alertname="DSVSecretsExpireSoon"}', value: 1}]}
+  - name: the audit log of one node is full
+    interval: 1m
+    input_series:
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
+      - {series: 'dsv_audit_dropping{job="dsv", instance="n1"}', values: 0x4 1x20}
+    promql_expr_test:
+      - {<<: *firing, eval_time: 8m, exp_samples: []}
+      - {<<: *firing, eval_time: 12m, exp_samples: [{labels: '{alertname="DSVAuditDropping"}', value: 1}]}

@@ -99,7 +99,7 @@ func TestRules(t *testing.T) {
 // systemd rates the exposure of a unit from 0 to 100.
 func TestUnitsAreHardened(t *testing.T) {
 	needTools(t)
-	for _, unit := range []string{"dsvnode", "dsvkeeper"} {
+	for _, unit := range []string{"dsvnode", "dsvkeeper", "dsv-audit-export"} {
 		out := run(t, exec.Command("systemd-analyze", "security", "--offline=true", "--threshold=20", "../../deploy/systemd/"+unit+".service"))
 		if strings.Contains(out, "ignoring") {
 			t.Errorf("systemd does not understand a line:\n%s", out)
@@ -125,6 +125,8 @@ func TestChart(t *testing.T) {
 	}
 	for _, c := range []struct{ args, want []string }{
 		{[]string{three, image}, []string{"minAvailable: 6", "{name: api, port: 9400}", `":9410"`, `node-restriction.kubernetes.io/dsv-prod: "k3"`, "- port: 9400"}},
+		{[]string{three, image, "--set=auditExport.secret=prod-audit,auditExport.format=ocsf"},
+			[]string{"minAvailable: 6", "--format, ocsf", `secretName: "prod-audit"`, `,https://prod-n3.dsv.svc:9400"`}},
 		{[]string{four, image, "--set=keepers.threshold=3"}, []string{"minAvailable: 7"}},
 		{[]string{four, image, "--set=spiffe.volume.csi.driver=csi.spiffe.io,node.storageClass=fast,tolerations[0].key=vault,imagePullSecrets[0].name=x"},
 			[]string{"minAvailable: 6", "unix:///run/spiffe/spire-agent.sock", `storageClassName: "fast"`, `{"key":"vault"}`}},

@@ -17,6 +17,15 @@ keeper:
   resources:
     requests: {cpu: 10m, memory: 64Mi}
 
+# A pod that writes the audit log to its standard output: see docs/operate/audit.md.
+auditExport:
+  # The name of a Secret with the files token and ca.crt. Empty is off.
+  secret: ""
+  format: json # or ocsf
+  storageClass: "" # of the volume for its cursor
+  resources:
+    requests: {cpu: 10m, memory: 64Mi}
+
 # Of all pods.
 priorityClassName: ""
 tolerations: []
