@@ -172,6 +172,10 @@ test-kubernetes: build ## the Kubernetes pages of docs/ on a real Kubernetes of 
 bench: ## five processes and a real Kafka broker: the table of docs/design/performance.md
 	go run ./tests/bench
 
+.PHONY: bench-audit
+bench-audit: ## reads in turn with the revision before the audit log, and queries of 10,000,000 records
+	tests/audit/bench.sh
+
 .PHONY: kafka-up
 kafka-up: ## start Apache Kafka here; BROKERS=1 or 3
 	$(KAFKACTL) up --brokers $(BROKERS)

@@ -172,6 +172,9 @@ type AuditUse struct {
 	Count      uint64 `json:"count"`
 	Summed     bool   `json:"summed,omitempty"` // see AuditFacts
 	Mark       string `json:"mark,omitempty"`   // see AuditEvent
+	// Other counts the fetches that gateways call comparisons or failures. Only they can know that the caller got no
+	// value. If Count is 0, First and Last are of these. AuditBySecret leaves them out.
+	Other uint64 `json:"other_fetches,omitempty"`
 }
 
 // AuditReads says who has read what, sorted by secret, version and caller.

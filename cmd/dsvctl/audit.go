@@ -23,7 +23,15 @@ func auditCommand(a *app) *cobra.Command {
 // auditFlags select events.
 type auditFlags struct {
 	caller, operation, outcome string
-	since, until               instant
+	since, until               bound
+}
+
+// bound is an instant that may lie ahead, as the end of a period does.
+type bound struct{ instant }
+
+func (b *bound) Set(s string) (err error) {
+	b.Time, err = parseInstant(s, time.Now())
+	return err
 }
 
 func (f *auditFlags) registerTimes(cmd *cobra.Command) {
@@ -116,6 +124,9 @@ The token needs the verb audit.`,
 			}
 		}
 		err = a.print(all, func(w io.Writer) { eventTable(w, all.Events) })
+		if len(all.Events) == 0 {
+			a.note("no event matches")
+		}
 		a.tellCoverage(all.AuditCoverage, f.Since)
 		if all.Next != "" {
 			a.note("for older events, raise --limit or add --after %s", all.Next)

@@ -47,8 +47,17 @@ func readersTable(w io.Writer, reads []dsv.AuditUse) {
 	row(w, "READ BY", "VERSION", "READS", "FIRST", "LAST", "NOTE")
 	for _, r := range reads {
 		row(w, callerText(r.Caller, r.CallerName), versionText(r.Version), strconv.FormatUint(r.Count, 10),
-			when(r.First), when(r.Last), markText(r.Mark, r.Summed))
+			when(r.First), when(r.Last), useNote(r))
 	}
+}
+
+func onlyFetched(r dsv.AuditUse) bool { return r.Count == 0 }
+
+func useNote(r dsv.AuditUse) string {
+	if onlyFetched(r) {
+		return "fetched for a comparison or a read that failed, says the gateway"
+	}
+	return markText(r.Mark, r.Summed)
 }
 
 // historyPatience is how long a history waits for its readers. It is enough if a member hangs.
@@ -69,7 +78,7 @@ func (a *app) readersFor(ctx context.Context, c *client.Client, p dsv.Path) []ds
 	if err != nil || found.ReadsCompleteSince.IsZero() {
 		a.note("readers may be missing: dsvctl audit readers %s says why", p)
 	}
-	return found.Reads
+	return slices.DeleteFunc(found.Reads, onlyFetched)
 }
 
 // noteReaders puts the readers below a table, but on standard error: scripts read the last line of a history.
@@ -157,7 +166,7 @@ func exposedTable(w io.Writer, reads []dsv.AuditUse) {
 	row(w, "SECRET", "VERSION", "STATE", "REPLACE", "READS", "LAST", "CALLER", "NOTE")
 	for _, r := range reads {
 		row(w, secretText(r.Namespace, r.Key, r.Summed), versionText(r.Version), cmp.Or(r.State, "unknown"),
-			yesNo(mayBeCurrent(r)), strconv.FormatUint(r.Count, 10), when(r.Last), r.Caller, markText(r.Mark, r.Summed))
+			yesNo(mayBeCurrent(r)), strconv.FormatUint(r.Count, 10), when(r.Last), r.Caller, useNote(r))
 	}
 }
 

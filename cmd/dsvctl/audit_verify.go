@@ -13,7 +13,7 @@ import (
 )
 
 func auditVerify(a *app) *cobra.Command {
-	var since instant
+	var since bound
 	cmd := a.remote(&cobra.Command{
 		Use: "verify", Short: "Check that no node's records were changed or dropped", Args: args(0, 0),
 		Long: `Have each node read all its records, and compare their hash chain with the signed

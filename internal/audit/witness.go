@@ -75,7 +75,8 @@ func (l *Log) collectHeads(ctx context.Context, cluster Cluster) ([]*auditpb.Hea
 	}
 	oldest := time.Now().Add(-l.cfg.Keep).UnixMicro()
 	w.heads = slices.DeleteFunc(w.heads, func(h *auditpb.Head) bool { return h.Seen < oldest })
-	if hasFiles && w.unsaved { // On a full disk, the heads stay in memory until there is room.
+	// On a full disk, the heads stay in memory until there is room.
+	if hasFiles && w.unsaved && !l.cfg.Detached() {
 		w.unsaved = l.storeSealed(headsFile, l.keys.all()[0], wire.Marshal(&auditpb.Heads{Heads: w.heads})) != nil
 	}
 	return slices.Clone(w.heads), nil

@@ -83,6 +83,7 @@ func TestAComparisonIsNoRead(t *testing.T) {
 		c.fetch(e)
 		same(t, "events", brief(c.events(reads, 10)), "")
 		same(t, "reads", c.uses(dsv.AuditFilter{}, dsv.AuditBySecret), "")
+		same(t, "by caller, no word of a gateway hides it", c.uses(dsv.AuditFilter{}, dsv.AuditByCaller), "a:K/writer*0")
 		c.give(e, "n2", "n3")
 		same(t, "a fetch beyond those that are told", c.uses(dsv.AuditFilter{}, dsv.AuditBySecret), "a:K/*1")
 	})

@@ -48,12 +48,17 @@ func (q *Query) Reads(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGroupi
 	type row struct {
 		sample *auditpb.Record
 		reads  tally
+		other  tally
 		mark   string
 	}
 	rows := map[audit.Subject]row{}
 	for subject, fetched := range subjects {
 		reads, reported := fetched.reads()
-		if reads.count == 0 {
+		other := fetched.other
+		if by == dsv.AuditBySecret {
+			other = tally{}
+		}
+		if reads.count+other.count == 0 {
 			continue
 		}
 		mark := ""
@@ -66,20 +71,22 @@ func (q *Query) Reads(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGroupi
 		if mark == "" || before.mark == dsv.AuditUnreported {
 			mark = before.mark
 		}
-		rows[subject] = row{fetched.sample, before.reads.plus(reads), mark}
+		rows[subject] = row{fetched.sample, before.reads.plus(reads), before.other.plus(other), mark}
 	}
 
 	out := dsv.AuditReads{Reads: make([]dsv.AuditUse, 0, len(rows)), AuditCoverage: q.coverage()}
 	for subject, r := range rows {
+		times := cmp.Or(r.reads, r.other)
 		use := dsv.AuditUse{
 			Namespace:  subject.Namespace,
 			Key:        subject.Key,
 			Caller:     subject.Caller,
 			CallerName: r.sample.CallerName,
-			First:      timeOf(r.reads.first),
-			Last:       timeOf(r.reads.last),
+			First:      timeOf(times.first),
+			Last:       timeOf(times.last),
 			Count:      r.reads.count,
 			Summed:     subject.Key == "",
+			Other:      r.other.count,
 			Mark:       r.mark,
 		}
 		use.Version, use.State = q.version(r.sample)

@@ -46,13 +46,13 @@ spec:
           env:
             - {name: DSV_ADDR, value: {{ join "," $addresses | toJson }}}
             - {name: DSV_CA, value: /etc/dsv/ca.crt}
-            - {name: DSV_TOKEN_FILE, value: /etc/dsv/token}
+            - {name: DSV_TOKEN, valueFrom: {secretKeyRef: {name: {{ toJson $v.auditExport.secret }}, key: token}}}
           volumeMounts:
             - {name: credentials, mountPath: /etc/dsv, readOnly: true}
             - {name: cursor, mountPath: /var/lib/dsv}
       volumes:
         - name: credentials
-          secret: {secretName: {{ toJson $v.auditExport.secret }}, defaultMode: 288} # 0440
+          secret: {secretName: {{ toJson $v.auditExport.secret }}, items: [{key: ca.crt, path: ca.crt}]}
   volumeClaimTemplates:
     - metadata: {name: cursor}
       spec:
