@@ -7,10 +7,11 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// wrapHelp makes the help of all commands fit 80 columns. Examples stay as they are, so that they can be pasted.
-func wrapHelp(root *cobra.Command) {
+// wrapHelp makes the help of all commands fit the terminal. Examples stay as they are, so that they can be pasted.
+func (a *app) wrapHelp(root *cobra.Command) {
 	write := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, list []string) {
+		width := a.width()
 		out := cmd.OutOrStdout()
 		var help strings.Builder
 		cmd.SetOut(&help)
@@ -18,8 +19,8 @@ func wrapHelp(root *cobra.Command) {
 		cmd.SetOut(out)
 		for line := range strings.Lines(help.String()) {
 			line = strings.TrimSuffix(line, "\n")
-			if !strings.Contains(cmd.Example, line) {
-				line = wrapLine(line, standardWidth)
+			if width > 0 && !strings.Contains(cmd.Example, line) {
+				line = wrapLine(line, width)
 			}
 			fmt.Fprintln(out, line)
 		}

@@ -71,7 +71,7 @@ func newRoot(a *app) *cobra.Command {
 		storeCommand(a),
 		group("nodes", "Check or re-key a single node", nodesMayStop(a), nodesNewKey(a)),
 	)
-	wrapHelp(root)
+	a.wrapHelp(root)
 	return root
 }
 
