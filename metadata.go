@@ -23,7 +23,7 @@ type Metadata struct {
 	OldestVersion uint64 `json:"oldest_version"`      // the first that MaxVersions has left; 0 before it has taken any
 	Importing     bool   `json:"importing,omitempty"` // an import has begun, and its last version is not in
 	Created       Time   `json:"created"`
-	Updated       Time   `json:"updated"` // when it last got a version, labels or limits
+	Updated       Time   `json:"updated"` // when it was last written, deleted, undeleted, labeled or limited
 
 	Position Position `json:"-"`
 }

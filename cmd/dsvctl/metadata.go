@@ -206,8 +206,9 @@ type expiry struct {
 
 const expiryForms = "90d, 12h, 2030-12-15 or 2030-12-15T14:30:00Z"
 
-func (*expiry) Type() string   { return "when" }
-func (*expiry) String() string { return "" }
+func (*expiry) Type() string { return "when" }
+
+func (e *expiry) String() string { return dsv.Time{Time: e.time()}.String() }
 
 func (e *expiry) Set(s string) error {
 	var after days

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -16,7 +17,8 @@ func TestChanges(t *testing.T) {
 		next := func(n *core.Node, want string) {
 			t.Helper()
 			got, err := n.Coord.Changes(ctx, n.Session(), path("K").NS, "", from)
-			if from = &got.Position; err != nil || fmt.Sprint(got.Changes) != want {
+			changes := lists.Map(got.Changes, func(n dsv.Name) []any { return []any{n.Key, n.Version, n.Deleted} })
+			if from = &got.Position; err != nil || fmt.Sprint(changes) != want {
 				t.Fatalf("%v, %v; want %s", got.Changes, err, want)
 			}
 		}
@@ -34,7 +36,7 @@ func TestChanges(t *testing.T) {
 		c.Nodes[1].Stop()
 		c.Nodes[1].Start()
 		c.Nodes[1].Ready()
-		next(c.Nodes[1], "[{ B 1 false false} { A 2 false false} { OLD 1 true false}]")
+		next(c.Nodes[1], "[[B 1 false] [A 2 false] [OLD 1 true]]")
 		next(c.Nodes[2], "[]")
 
 		c.CutLog(2)
@@ -43,6 +45,6 @@ func TestChanges(t *testing.T) {
 		_, err = c.Nodes[2].Coord.Changes(ctx, c.Nodes[2].Session(), path("K").NS, "", from)
 		kind(t, "a node that cannot read the log", err, dsv.KindUnavailable)
 		c.HealLog(2)
-		next(n, "[{ C 1 false false}]")
+		next(n, "[[C 1 false]]")
 	})
 }

@@ -134,7 +134,7 @@ func (m *machine) setMetadata(s *opState) error {
 	return m.setLabels(s, s.labels)
 }
 
-// touch notes a change that no interval shows. The time only rises, so a Diff can tell that a state lacks one.
+// touch notes a change of metadata or flags, or a purge. The time only rises, so a Diff can tell that a state lacks one.
 func (m *machine) touch(s *opState) {
 	s.secret.row.LastSetUs = max(s.secret.row.GetLastSetUs()+1, m.head.GetTUs())
 }
