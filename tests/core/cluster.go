@@ -33,7 +33,8 @@ type Options struct {
 	Strangers   int // of these nodes the last so many are no members yet, and not started
 	Quorum      dsv.Quorum
 	Partitions  int
-	Disk        bool // Badger in directories of the test, and the log too: see CutShort
+	Disk        bool   // Badger in directories of the test, and the log too: see CutShort
+	Level       uint32 // of records; 0 is the newest
 	StagedBytes int64
 	KeepLog     time.Duration
 	// Stopped leaves the nodes unstarted: a test starts those it wants.
@@ -112,6 +113,7 @@ func (c *Cluster) setUp() {
 	c.Must(err)
 	c.Operator = operator
 	c.conf = meta.Config{Cluster: "test", Members: c.Members()[:c.opt.Nodes-c.opt.Strangers], Operators: [][]byte{public}, Q: c.opt.Quorum, Partitions: c.opt.Partitions}
+	c.conf.Level = c.opt.Level
 	c.conf.MemberKeys = c.memberKeys()[:c.opt.Nodes-c.opt.Strangers]
 	config, err := c.conf.Sign(operator, meta.Config{})
 	c.Must(err)
