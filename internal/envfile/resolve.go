@@ -28,7 +28,7 @@ func (a *attempt) resolve() {
 			Version:   answer.Version,
 			NotFinal:  answer.NotFinal,
 		})
-		if fault, ok := explain(r, dsv.Code(state)); ok {
+		if fault, ok := a.explain(r, dsv.Code(state)); ok {
 			a.out.Faults = append(a.out.Faults, fault)
 		}
 	}
@@ -101,7 +101,7 @@ func (f *file) given(key dsv.Key) dsv.Op {
 }
 
 // explain returns the fault that a code means for a reference, and false if the code is no fault.
-func explain(r dotenv.Ref, code dsv.Code) (dsv.Fault, bool) {
+func (a *attempt) explain(r dotenv.Ref, code dsv.Code) (dsv.Fault, bool) {
 	var detail string
 	switch code {
 	case dsv.CodeNotFound:
@@ -127,7 +127,7 @@ func explain(r dotenv.Ref, code dsv.Code) (dsv.Fault, bool) {
 		if r.Kind == dotenv.Secret {
 			verb = "read"
 		}
-		detail = "may not be " + verb + " in " + r.NS.String() + " by this caller"
+		detail = "may not be " + verb + " in " + r.NS.String() + " by " + a.session.Caller.String()
 	default:
 		return dsv.Fault{}, false
 	}

@@ -120,7 +120,7 @@ func (a *attempt) writeError(err error) error {
 	}
 	key := a.ops[max(dsv.AsError(err).Index, 1)-1].Key
 	i := slices.IndexFunc(a.refs, func(r dotenv.Ref) bool { return r.Kind != dotenv.Secret && r.Key == key })
-	fault, _ := explain(a.refs[i], code)
+	fault, _ := a.explain(a.refs[i], code)
 	return refusal([]dsv.Fault{fault})
 }
 

@@ -36,7 +36,11 @@ func (p *Provider) Browser(ctx context.Context, port uint16, open func(url strin
 	oauth.RedirectURL = "http://" + listener.Addr().String() + callbackPath
 	state := rand.Text()
 	verifier := oauth2.GenerateVerifier()
-	open(oauth.AuthCodeURL(state, oauth2.S256ChallengeOption(verifier)))
+	options := []oauth2.AuthCodeOption{oauth2.S256ChallengeOption(verifier)}
+	if p.consent {
+		options = append(options, oauth2.ApprovalForce)
+	}
+	open(oauth.AuthCodeURL(state, options...))
 
 	answer, err := awaitCallback(ctx, listener, state)
 	if err != nil {

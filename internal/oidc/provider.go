@@ -50,6 +50,9 @@ type Tokens struct {
 type Provider struct {
 	oauth oauth2.Config
 	http  *http.Client
+	// consent asks for the consent page, without which strict providers give no refresh token. Others turn away users
+	// who may not consent, so it is set only if the configuration names the scope offline_access.
+	consent bool
 }
 
 // DiscoveryURL returns the address of an issuer's configuration document.
@@ -86,7 +89,8 @@ func Discover(ctx context.Context, cfg Config) (*Provider, error) {
 	if cfg.ClientSecret == "" {
 		endpoint.AuthStyle = oauth2.AuthStyleInParams
 	}
-	return &Provider{http: client, oauth: oauth2.Config{
+	consent := slices.Contains(cfg.Scopes, "offline_access")
+	return &Provider{http: client, consent: consent, oauth: oauth2.Config{
 		ClientID:     cfg.ClientID,
 		ClientSecret: cfg.ClientSecret,
 		Endpoint:     endpoint,
