@@ -195,6 +195,7 @@ lint: ## gofmt, go vet, staticcheck
 .PHONY: generate
 generate: ## Go code of the .proto files, and the generated pages in docs/reference
 	$(PLAIN) go -C tools run ./protogen ../internal/meta/metapb meta.proto
+	$(PLAIN) go -C tools run ./protogen ../internal/meta/metapb policy.proto
 	$(PLAIN) go -C tools run ./protogen ../internal/wire wire.proto
 	$(PLAIN) go -C tools run ./protogen ../internal/audit/auditpb audit.proto
 	go test -count=1 -run TestReference ./internal/config ./internal/api/v1 ./cmd/dsvctl -update

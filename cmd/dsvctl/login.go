@@ -168,6 +168,7 @@ func (l *loginRun) askProvider(ctx context.Context) (dsv.Secret, error) {
 	if err != nil {
 		return dsv.Secret{}, err
 	}
+	l.waiting.end() // From here on, the command waits for the person.
 	var tokens oidc.Tokens
 	if l.device {
 		tokens, err = provider.Device(ctx, func(url, code string) {
