@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -100,7 +101,7 @@ func (w *records) before(tx store.Txn, logScope string, rec commitlog.Record) {
 
 func (w *records) after(tx store.Txn, rec commitlog.Record, got meta.Effects) {
 	at := dsv.Position{Partition: rec.Partition, Offset: rec.Offset}
-	if rows, most := tx.(*counted).rows, mostRows(got.Decided); rows > most {
+	if rows, most := tx.(*counted).rows, mostRows(got.Decided)+indexRows(rec); rows > most {
 		w.broken("I15: %s touches %d rows for the record at %v, and may touch %d", thisNode(), rows, at, most)
 	}
 	if want, seen := w.digests[at]; seen {
@@ -144,6 +145,15 @@ func mostRows(d *meta.Decision) int {
 		}
 	}
 	return most
+}
+
+// indexRows is what a setting may touch besides: the index rows of one token, which has five fields with one value, and
+// two more reads of that token.
+func indexRows(rec commitlog.Record) int {
+	if rec.Partition != commitlog.Control || meta.Decode(rec.Body).GetSetting() == nil {
+		return 0
+	}
+	return auth.MaxPrefixes + len(auth.AllVerbs.Names()) + 5 + 2
 }
 
 // counted is a transaction that counts the rows that are read, written and deleted.
