@@ -176,6 +176,11 @@ bench: ## five processes and a real Kafka broker: the table of docs/design/perfo
 bench-audit: ## reads in turn with the revision before the audit log, and queries of 10,000,000 records
 	tests/audit/bench.sh
 
+.PHONY: bench-datastore
+bench-datastore: ## up to a million identities, on every backend and in memory: docs/design/datastore-performance.md
+	tests/stores/install.sh
+	DSV_TEST_STORES=1 go test ./tests/scale -timeout 0 -bench '$(or $(BENCH),.)' $(TESTFLAGS)
+
 .PHONY: kafka-up
 kafka-up: ## start Apache Kafka here; BROKERS=1 or 3
 	$(KAFKACTL) up --brokers $(BROKERS)
