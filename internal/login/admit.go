@@ -105,8 +105,9 @@ func choose(candidates []candidate, t *jwt.Token) (candidate, error) {
 			"%d bindings admit the JWT, so name one of them: %.1000s", len(paths), strings.Join(paths, ", "))
 	}
 
-	fewest := slices.Min(lists.Map(candidates, func(c candidate) int { return c.unmet(t) }))
-	closest := slices.DeleteFunc(candidates, func(c candidate) bool { return c.unmet(t) > fewest })
+	distance := func(c candidate) int { return len(unmetConditions(c.Binding, t)) }
+	fewest := slices.Min(lists.Map(candidates, distance))
+	closest := slices.DeleteFunc(candidates, func(c candidate) bool { return distance(c) > fewest })
 	var faults []dsv.Fault
 	for _, c := range closest[:min(len(closest), maxExplained)] {
 		for _, fault := range c.faults {
@@ -116,13 +117,6 @@ func choose(candidates []candidate, t *jwt.Token) (candidate, error) {
 		}
 	}
 	return closest[0], dsv.LoginRefused(faults[0], faults[1:]...)
-}
-
-// unmet counts the conditions of the binding that a JWT does not meet.
-func (c candidate) unmet(t *jwt.Token) int {
-	return lists.Count(c.Binding.Conditions, func(condition auth.Condition) bool {
-		return !slices.ContainsFunc(auth.ClaimValues(t.Claims, condition.Claim), condition.Accepts)
-	})
 }
 
 // describe returns what is known of the caller.

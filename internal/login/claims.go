@@ -3,6 +3,7 @@ package login
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spiffe/go-spiffe/v2/spiffeid"
@@ -36,7 +37,13 @@ func checkClaims(terms auth.Terms, t *jwt.Token, now time.Time) (name string, fa
 	faults = t.CheckTimes(now, terms.Binding.AgeLimit(terms.Issuer))
 	name, err := terms.Binding.Match(t.Claims)
 	if err != nil {
-		faults = append(faults, mismatch(terms.Binding, err))
+		first := mismatch(terms.Binding, err)
+		faults = append(faults, first)
+		for _, e := range unmetConditions(terms.Binding, t) {
+			if e.Claim != first.Name {
+				faults = append(faults, mismatch(terms.Binding, e))
+			}
+		}
 	}
 	if terms.Role == nil {
 		faults = append(faults, dsv.Fault{
@@ -45,6 +52,17 @@ func checkClaims(terms auth.Terms, t *jwt.Token, now time.Time) (name string, fa
 		})
 	}
 	return name, faults
+}
+
+// unmetConditions returns all bound claims that a JWT does not satisfy. [auth.Binding.Match] stops at the first.
+func unmetConditions(binding *auth.Binding, t *jwt.Token) (unmet []*auth.ClaimError) {
+	for _, condition := range binding.Conditions {
+		values := auth.ClaimValues(t.Claims, condition.Claim)
+		if !slices.ContainsFunc(values, condition.Accepts) {
+			unmet = append(unmet, &auth.ClaimError{Claim: condition.Claim, Got: values})
+		}
+	}
+	return unmet
 }
 
 // mismatch returns the reason for an error of [auth.Binding.Match].

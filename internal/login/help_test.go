@@ -34,9 +34,11 @@ type world struct {
 	issuer *issuer.Issuer
 }
 
-func play(t *testing.T, f func(*testing.T, *world)) {
+func play(t *testing.T, f func(*testing.T, *world)) { playWith(t, core.Options{Partitions: 2}, f) }
+
+func playWith(t *testing.T, opt core.Options, f func(*testing.T, *world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{Cluster: core.New(t, core.Options{Partitions: 2}), t: t}
+		w := &world{Cluster: core.New(t, opt), t: t}
 		l, err := w.Net.Listen("tcp", issuerHost+":443")
 		w.Must(err)
 		w.issuer = issuer.Serve(l)

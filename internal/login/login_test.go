@@ -115,9 +115,9 @@ func TestClaims(t *testing.T) {
 		_, err := w.tryAs(0, "ci", "exact", w.issuer.Sign(tag))
 		w.wantReason("a tag with a branch's name", err, dsv.ReasonClaim)
 
-		err = w.try(w.issuer.Sign(job.With(issuer.Claims{"exp": 1, "aud": "vault"})))
-		if faults := dsv.AsError(err).Faults; len(faults) != 2 || !strings.Contains(faults[1].Detail, `ci/shop: claim "aud" is "vault"`) {
-			t.Errorf("want both reasons of the closest binding: %+v", faults)
+		err = w.try(w.issuer.Sign(job.With(issuer.Claims{"exp": 1, "aud": "vault", "sub": "stranger"})))
+		if faults := dsv.AsError(err).Faults; len(faults) != 3 || !strings.Contains(faults[1].Detail, `ci/shop: claim "aud" is "vault"`) {
+			t.Errorf("want all reasons of the closest binding: %+v", faults)
 		}
 	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/jwt"
 	"github.com/dsvault/dsv/internal/wire"
@@ -115,6 +116,41 @@ func TestFewerThanKMembersMakeNoToken(t *testing.T) {
 			w.wantKind(w.Nodes[0].Logins.Revoke(t.Context(), w.signer(made)), dsv.KindUnavailable)
 		}
 		w.works(token(by(0), by(1), by(2)))
+	})
+}
+
+func TestARemovedMemberNoLongerCounts(t *testing.T) {
+	playWith(t, core.Options{Nodes: 6}, func(t *testing.T, w *world) {
+		spare := slices.IndexFunc(w.Nodes, func(n *core.Node) bool { return n.Rank(secret.NS) < 0 })
+		w.Cut(spare, (spare+1)%6)
+		w.Cut(spare, (spare+2)%6)
+		w.Cut(spare, (spare+3)%6)
+		l := w.login(spare)
+		removed := w.Nodes[spare]
+		removed.Stop()
+		w.works(l.Token)
+
+		w.Enforce(w.Config().Retire(removed.ID), 0, commitlog.Control)
+		time.Sleep(time.Second)
+		holder := (spare + 1) % 6
+		w.wantKind(w.read(w.Nodes[holder], l.Token), dsv.KindUnauthenticated)
+		w.wantKind(w.askHolder(holder, w.signer(l.Token)), dsv.KindUnavailable)
+	})
+}
+
+func TestLoginsNeedTheirLevel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Level: auth.PolicyLevel - 1})
+		token, _ := c.Grant("reader", auth.Read, "")
+		time.Sleep(time.Second)
+		n := c.Nodes[0]
+		_, loginErr := n.Coord.Login(t.Context(), dsv.LoginRequest{})
+		_, childErr := n.Coord.CreateChild(t.Context(), n.As(token), 0)
+		for _, err := range []error{loginErr, childErr} {
+			if err == nil || !strings.Contains(err.Error(), "dsvctl log upgrade") {
+				t.Errorf("got %v", err)
+			}
+		}
 	})
 }
 
