@@ -1,0 +1,2 @@
+// Package login tests logins, passes and revocations on clusters of package core, under simulated time.
+package login
