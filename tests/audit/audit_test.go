@@ -180,8 +180,13 @@ func TestRecordsOutliveARotationAndAPowerCut(t *testing.T) {
 	must(t, errors.Join(w.Off(), w.On(ctx)))
 	keys := crypt.Must(filepath.Glob(w.Layout().PersonKey("*")))
 	eventually(t, func() error {
-		_ = w.Ctl(ctx, "unseal", keys[0]).Run()
-		return w.Ctl(ctx, "unseal", keys[1]).Run()
+		err := errors.Join(w.Ctl(ctx, "unseal", keys[0]).Run(), w.Ctl(ctx, "unseal", keys[1]).Run())
+		for node := range 5 {
+			if status, _ := w.call(node, "", "GET /readyz"); status != 200 {
+				return fmt.Errorf("node %d is sealed; unseal: %v", node+1, err)
+			}
+		}
+		return nil
 	})
 	w.healthy(t)
 	has(t, w.ctl(t, 0, "audit", "list", "--limit", "200"), "read shop:K0 1 ok 1 127.0.0.1 n1$", "admin .* n1 keys rotate",

@@ -36,7 +36,8 @@ func TestReadsAreRecordedOnFullDisks(t *testing.T) {
 		gets = append(gets, fmt.Sprintf(`{"op":"get","key":"K%d"}`, i))
 	}
 	must(t, volume.Fill(ctx))
-	w.expect(t, 507, 0, w.token, `POST /v1/ns/a/secrets/NEW {"text":"x"}`)
+	_, refusal := w.call(0, w.token, `POST /v1/ns/a/secrets/NEW {"text":"x"}`)
+	has(t, refusal, "disk_full")
 
 	for i, token := range tokens {
 		for gateway := range 5 {
