@@ -5,6 +5,7 @@
 //
 //	go run ./tests/bench            # make bench
 //	go run ./tests/bench -short -embedded
+//	go run ./tests/bench -stores badger,postgres
 package main
 
 import (
@@ -29,7 +30,8 @@ type options struct {
 	warm     time.Duration
 	clients  []int
 	bin      string
-	only     string // the one measurement to make
+	stores   []string // the drivers to compare instead
+	only     string   // the one measurement to make
 }
 
 func main() {
@@ -51,6 +53,10 @@ func main() {
 	flag.Func("clients", "numbers of clients, by comma (default 1,16,64)", func(s string) (err error) {
 		o.clients, err = numbers(s)
 		return err
+	})
+	flag.Func("stores", "compare only creates and strict reads, on these values of store.driver, by comma", func(s string) error {
+		o.stores = strings.Split(s, ",")
+		return nil
 	})
 	flag.Parse()
 	if *short {
@@ -82,6 +88,9 @@ func run(ctx context.Context, o options) (err error) {
 			return err
 		}
 		defer func() { _ = os.RemoveAll(o.dir) }()
+	}
+	if o.stores != nil {
+		return compareStores(ctx, o)
 	}
 	brokers := 1
 	if o.embedded {

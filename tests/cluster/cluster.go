@@ -51,6 +51,8 @@ type Options struct {
 	Java       []string      // more flags for the JVMs of the brokers
 	Env        []string      // of the nodes
 	Drain      time.Duration // api.drain of the nodes
+	// Configure, where set, may change the configuration file of node i before its first start.
+	Configure func(c *Cluster, i int) error
 	// Front, where set, is told of each port that processes use among
 	// themselves ("n1 peer", "n1 gossip" with UDP as well, "k1 keeper", and
 	// "broker" for each of them): the address that the others dial, and the
@@ -133,8 +135,12 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err := c.init(ctx, verb, slices.Concat(args, []string{"--file", file}, c.opt.Init)...); err != nil {
 		return err
 	}
-	for _, n := range c.topo.Nodes {
-		if err := c.setDrain(n.ID); err != nil {
+	for i, n := range c.topo.Nodes {
+		err := c.setDrain(n.ID)
+		if err == nil && c.opt.Configure != nil {
+			err = c.opt.Configure(c, i)
+		}
+		if err != nil {
 			return err
 		}
 	}

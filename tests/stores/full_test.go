@@ -93,7 +93,7 @@ func onSmallDisk(t *testing.T, name string) (at *site, fill, makeRoom func()) {
 
 func withSmallQuota(t *testing.T, name string) (at *site, fill, makeRoom func()) {
 	at = newSite(t, servers.New(t, name, ""))
-	fill = func() { at.restartServer(t, "--quota-backend-bytes=12000000") }
+	fill = func() { at.restartServer(t, "--quota-backend-bytes=2000000") }
 	makeRoom = func() {
 		at.restartServer(t)
 		_, err := at.etcdctl(t).AlarmDisarm(t.Context(), &clientv3.AlarmMember{})

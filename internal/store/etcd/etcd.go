@@ -61,11 +61,6 @@ func (db *database) Commit(ctx context.Context, old, head []byte, rows []store.R
 	if err == nil && !response.Succeeded {
 		return driver.ErrConflict
 	}
-	return markFull(err)
-}
-
-// markFull makes the error of an exhausted quota a store.ErrDiskFull.
-func markFull(err error) error {
 	if errors.Is(err, rpctypes.ErrNoSpace) {
 		return fmt.Errorf("%w: %w", store.ErrDiskFull, err)
 	}

@@ -23,6 +23,8 @@ const (
 
 	// opOverhead is what the encoding adds to a row in a request, in bytes.
 	opOverhead = 16
+	// grpcAllowance is by how many bytes etcd lets a message exceed --max-request-bytes, unless it is a write.
+	grpcAllowance = 512 << 10
 )
 
 // checkMembers checks the limits of each member that answers, and returns the id of their cluster.
@@ -33,7 +35,7 @@ func checkMembers(ctx context.Context, cfg driver.Config, key string) (cluster s
 		var err error
 		clusters[i], err = checkMember(ctx, cfg, address, key)
 		if err != nil {
-			errs[i] = fmt.Errorf("etcd at %s: %w", address, markFull(err))
+			errs[i] = fmt.Errorf("etcd at %s: %w", address, err)
 		}
 	})
 	err = errors.Join(errs...)
@@ -47,8 +49,8 @@ func checkMembers(ctx context.Context, cfg driver.Config, key string) (cluster s
 	return clusters[0], nil
 }
 
-// checkMember sends a request as large as the largest commit, since etcd does not tell its limits. The operations are
-// in a branch that is never taken.
+// checkMember sends requests as large as the largest commit, since etcd does not tell its limits. They are reads
+// without a key, which etcd refuses for that fault once they have passed the limits. So they cost it no log or quota.
 func checkMember(ctx context.Context, cfg driver.Config, address, key string) (cluster string, err error) {
 	client, err := connect(cfg, address)
 	if err != nil {
@@ -62,20 +64,18 @@ func checkMember(ctx context.Context, cfg driver.Config, address, key string) (c
 		return "", err
 	}
 
-	manyOps := slices.Repeat([]clientv3.Op{clientv3.OpGet(key)}, driver.MaxRows+1)
+	manyOps := slices.Repeat([]clientv3.Op{clientv3.OpGet("")}, driver.MaxRows+1)
 	_, err = client.Txn(ctx).Else(manyOps...).Commit()
-	if err == nil {
-		size := driver.MaxBytes + driver.MaxRows*(len(key)+opOverhead)
-		_, err = client.Txn(ctx).Else(clientv3.OpPut(key, strings.Repeat("x", size))).Commit()
+	if errors.Is(err, rpctypes.ErrEmptyKey) {
+		size := driver.MaxBytes + driver.MaxRows*(len(key)+opOverhead) + grpcAllowance
+		_, err = client.Get(ctx, "", clientv3.WithRange(strings.Repeat("x", size)))
 	}
-	// The errors of etcd itself, such as a full quota, are no gRPC statuses.
-	tooLarge := errors.Is(err, rpctypes.ErrRequestTooLarge) || status.Code(err) == codes.ResourceExhausted
-	if tooLarge || errors.Is(err, rpctypes.ErrTooManyOps) {
+	if status.Code(err) == codes.ResourceExhausted || errors.Is(err, rpctypes.ErrTooManyOps) {
 		return "", fmt.Errorf("%w: it refuses the largest commit (%w). "+
 			"Start every member with --max-txn-ops=%d and --max-request-bytes=%d",
 			driver.ErrUnfit, err, minTxnOps, minRequestBytes)
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, rpctypes.ErrEmptyKey) {
 		return "", err
 	}
 	return fmt.Sprintf("%x", response.Header.ClusterId), nil

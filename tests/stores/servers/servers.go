@@ -14,7 +14,6 @@ import (
 
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/driver"
 	"github.com/dsvault/dsv/internal/store/drivers"
 	"github.com/dsvault/dsv/tests/cluster"
@@ -101,7 +100,7 @@ func (s *Server) Connect(ctx context.Context, namespace string) (driver.DB, erro
 	return drivers.All()[s.Config.Driver](ctx, client)
 }
 
-// Resume starts the members that do not run, and waits until the server answers, if only that it is unfit or full.
+// Resume starts the members that do not run, and waits until the server answers, if only that it is unfit.
 func (s *Server) Resume(ctx context.Context) error {
 	return cluster.Within(ctx, time.Minute, func() error {
 		for _, m := range s.members {
@@ -113,7 +112,7 @@ func (s *Server) Resume(ctx context.Context) error {
 		switch {
 		case err == nil:
 			return db.Close()
-		case errors.Is(err, driver.ErrUnfit), errors.Is(err, store.ErrDiskFull):
+		case errors.Is(err, driver.ErrUnfit):
 			return nil
 		}
 		said, _ := os.ReadFile(s.path("log"))
