@@ -90,6 +90,7 @@ func (e *exporter) catchUp(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		e.app.waiting.end()
 		for _, gap := range page.Gaps {
 			e.lost = true
 			e.app.note("WARNING: the export may lack records of %s. %s", gap.Node, problemText(gap))

@@ -87,7 +87,7 @@ func queryAudit[T any](
 		return none, err
 	}
 	defer release()
-	versions := versionFinder{c: c, known: map[dsv.ShareSet]foundVersion{}, scanned: map[dsv.Path]bool{}}
+	versions := versionFinder{c: c, known: map[dsv.ShareSet]foundVersion{}, scanned: map[dsv.Path]uint64{}}
 	return run(auditquery.New(auditquery.Config{
 		Cluster:   c.peers.AuditCluster(s.proof(auth.Audit), audit.ScopeOf(s.Caller)),
 		ClusterID: c.rep.ClusterID(),
@@ -101,7 +101,7 @@ func queryAudit[T any](
 type versionFinder struct {
 	c       *Coordinator
 	known   map[dsv.ShareSet]foundVersion
-	scanned map[dsv.Path]bool
+	scanned map[dsv.Path]uint64 // secrets whose versions are all known, each with the last one that was purged
 }
 
 type foundVersion struct {
@@ -109,14 +109,19 @@ type foundVersion struct {
 	state  string
 }
 
-// find reads a secret's whole history only if the hint is wrong. For a version that was purged, or that this node does
-// not know yet, it returns the hint and no state.
+// find reads a secret's whole history only if the hint is wrong. For a version that this node does not know yet, it
+// returns the hint and no state.
 func (f versionFinder) find(path dsv.Path, set dsv.ShareSet, hint uint64) (number uint64, state string) {
-	if _, ok := f.known[set]; !ok && !f.scanned[path] {
+	_, known := f.known[set]
+	_, scanned := f.scanned[path]
+	if !known && !scanned {
 		_ = f.c.rep.View(func(tx store.Txn) error { return f.lookUp(tx, path, set, hint) })
 	}
 	if v, ok := f.known[set]; ok {
 		return v.number, v.state
+	}
+	if 0 < hint && hint <= f.scanned[path] {
+		return 0, dsv.VersionDestroyed // Its number may be that of another version by now.
 	}
 	return hint, ""
 }
@@ -131,7 +136,10 @@ func (f versionFinder) lookUp(tx store.Txn, path dsv.Path, set dsv.ShareSet, hin
 	if err == nil && ok && v.ShareSet == set {
 		return remember(v)
 	}
-	f.scanned[path] = true
-	_, err = meta.History(tx, p, path, remember)
+	if _, err := meta.History(tx, p, path, remember); err != nil {
+		return err
+	}
+	secret, _, err := meta.LookupSecret(tx, p, path)
+	f.scanned[path] = secret.GetPurgedTo()
 	return err
 }
