@@ -16,5 +16,6 @@
 // # Compatibility
 //
 // Clients match status codes and texts of errors, so those are Vault's. tests/clients compares the answers with
-// a real OpenBao's, and docs/reference/vault-differences.md lists the differences.
+// a real OpenBao's, and docs/reference/vault-differences.md lists the differences. tests/vault checks what is
+// DSV's own.
 package vault
