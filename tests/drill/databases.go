@@ -19,6 +19,7 @@ import (
 
 // databases: what can happen to the database of a node, and to nodes without volumes.
 func (d *drill) databases() {
+	d.writers = 4 // All servers share this machine, and more writers would leave the slowest node behind.
 	d.Step("etcd, PostgreSQL and MariaDB are up", d.startDatabases)
 	d.Step("nine processes are up", d.start)
 	for i, driver := range []string{config.MySQL, config.Etcd, config.Postgres, config.Postgres, config.Postgres} {

@@ -38,6 +38,7 @@ type drill struct {
 	c       *cluster.Cluster
 	clients []*client.Client // each asks another node first, and then the others
 	nodes   []*client.Client // each asks one node alone
+	writers int              // if it is not the usual number
 	acked   ledger
 	took    map[string][]time.Duration // by timed reads of each kind
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -100,9 +101,9 @@ func (d *drill) create(ctx context.Context, cl *client.Client) error {
 // ends at the first refusal.
 func (d *drill) write(ctx context.Context, more int) error {
 	until := d.acked.count() + more
-	errs := make([]error, writers)
+	errs := make([]error, cmp.Or(d.writers, writers))
 	var wg sync.WaitGroup
-	for w := range writers {
+	for w := range errs {
 		wg.Go(func() {
 			for errs[w] == nil && d.acked.count() < until {
 				errs[w] = d.create(ctx, d.clients[w%len(d.clients)])

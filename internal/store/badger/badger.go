@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/rowcache"
 )
 
 // Store implements store.Backend, on disk or in memory.
@@ -26,7 +27,7 @@ type Store struct {
 	key       []byte // Badger reads the encryption key until it is closed.
 	floor     floor
 	snapshots snapshots
-	cache     *cache
+	cache     *rowcache.Cache
 	feed      store.Feed
 	writer    chan struct{} // holds an element while a writable transaction is open
 
@@ -174,7 +175,7 @@ func newStore(db *badgerdb.DB, opt Options) *Store {
 		db:        db,
 		opt:       opt,
 		floor:     floor{opt: opt},
-		cache:     newCache(newest),
+		cache:     rowcache.New(newest),
 		durable:   newest,
 		snapshots: snapshots{newest: newest, open: map[uint64]int{}},
 		writer:    make(chan struct{}, 1),

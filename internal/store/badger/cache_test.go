@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/rowcache"
 	"github.com/dsvault/dsv/tests/long"
 )
 
@@ -42,7 +43,7 @@ func TestCacheWhileWriting(t *testing.T) {
 		tx := begin(t, s, store.ReadWrite)
 		size := 8
 		if i%5 == 0 { // too large to keep
-			size += cachedSize
+			size += rowcache.MaxValue
 		}
 		value := make([]byte, size)
 		binary.BigEndian.PutUint64(value, i)

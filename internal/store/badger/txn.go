@@ -101,7 +101,7 @@ func (t *txn) get(key []byte) ([]byte, error) {
 	}
 	value, known := t.wrote[string(key)]
 	if !known {
-		value, known = t.s.cache.get(key, t.at)
+		value, known = t.s.cache.Get(key, t.at)
 	}
 	if !known {
 		var err error
@@ -109,7 +109,7 @@ func (t *txn) get(key []byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		t.s.cache.add(key, value, t.at)
+		t.s.cache.Add(key, value, t.at)
 	}
 	if value == nil {
 		return nil, store.ErrNotFound
@@ -276,7 +276,7 @@ func (t *txn) commit() (uint64, error) {
 	if err != nil {
 		return 0, t.s.fail(err)
 	}
-	t.s.cache.commit(t.wrote, at)
+	t.s.cache.Commit(t.wrote, at)
 	t.s.snapshots.show(at, t.s.db)
 	t.s.feed.Publish(at, t.wrote)
 	return at, nil

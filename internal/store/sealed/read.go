@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/driver"
+	"github.com/dsvault/dsv/internal/store/rowcache"
 )
 
 var errSnapshotLost = errors.New("it has lost the snapshot of this transaction")
@@ -55,6 +56,11 @@ func (t *txn) ask(request func(context.Context, driver.Snapshot) error) error {
 	return err
 }
 
+// checkHead makes sure that the transaction has checked the head, also if it has read nothing from the database.
+func (t *txn) checkHead() error {
+	return t.ask(func(context.Context, driver.Snapshot) error { return nil })
+}
+
 // unwritten returns the value of a key if the transaction or a queued commit has set or deleted it.
 func (t *txn) unwritten(key []byte) (value []byte, ok bool) {
 	if value, ok := t.wrote[string(key)]; ok {
@@ -66,6 +72,25 @@ func (t *txn) unwritten(key []byte) (value []byte, ok bool) {
 		}
 	}
 	return nil, false
+}
+
+// known is unwritten, but for a writer it also looks among the recently used rows.
+func (t *txn) known(key []byte) (value []byte, ok bool) {
+	if value, ok := t.unwritten(key); ok || t.mode == store.ReadOnly {
+		return value, ok
+	}
+	return t.s.recent.Get(key, t.revision)
+}
+
+// remember adds what the snapshot has to the recently used rows.
+func (t *txn) remember(key, value []byte) {
+	at := t.revision
+	if t.mode != store.ReadOnly {
+		at = t.s.head.Load().Commit // No queued commit has the key, so the value holds however many are written.
+	}
+	if len(value) <= rowcache.MaxValue {
+		t.s.recent.Add(key, bytes.Clone(value), at)
+	}
 }
 
 // load returns the sealed row of a key in the snapshot. Its value is nil if there is none.
@@ -86,7 +111,7 @@ func (t *txn) noteExistence(key []byte, exists bool) {
 }
 
 func (t *txn) exists(key []byte) (bool, error) {
-	if value, ok := t.unwritten(key); ok {
+	if value, ok := t.known(key); ok {
 		return value != nil, nil
 	}
 	if exists, ok := t.existed[string(key)]; ok {
@@ -104,7 +129,7 @@ func (t *txn) Get(key []byte) ([]byte, error) {
 		return nil, err
 	}
 	defer t.leave()
-	if value, ok := t.unwritten(key); ok {
+	if value, ok := t.known(key); ok {
 		if value == nil {
 			return nil, store.ErrNotFound
 		}
@@ -115,9 +140,13 @@ func (t *txn) Get(key []byte) ([]byte, error) {
 		return nil, err
 	}
 	if row.Value == nil {
+		t.remember(key, nil)
 		return nil, store.ErrNotFound
 	}
 	row, err = t.s.sealer.open(row)
+	if err == nil {
+		t.remember(key, row.Value)
+	}
 	return row.Value, err
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/driver"
+	"github.com/dsvault/dsv/internal/store/rowcache"
 )
 
 // Options are the options of Open.
@@ -39,8 +40,9 @@ type Store struct {
 	sealer  sealer
 	feed    store.Feed
 	queue   queue
-	writer  chan struct{} // holds an element while a writable transaction is open
-	readers chan struct{} // holds an element for each young read-only transaction; see admitReader
+	recent  *rowcache.Cache // serves only writers, whose round trips delay all other writers
+	writer  chan struct{}   // holds an element while a writable transaction is open
+	readers chan struct{}   // holds an element for each young read-only transaction; see admitReader
 
 	head  atomic.Pointer[head]      // the newest that the database has acknowledged
 	heard atomic.Pointer[time.Time] // when the database last showed a good head
@@ -83,6 +85,7 @@ func Open(ctx context.Context, db driver.DB, opt Options) (*Store, error) {
 	s.life, s.end = context.WithCancelCause(context.Background())
 	s.queue.wake = make(chan struct{}, 1)
 	s.queue.written = s.head.Load().Commit
+	s.recent = rowcache.New(s.queue.written)
 	s.heard.Store(new(time.Now()))
 	s.feed.Silence = func() time.Duration { return time.Since(*s.heard.Load()) }
 	s.tasks.Go(s.writeQueue)

@@ -164,7 +164,7 @@ func (t *txn) enqueue(rows []store.Row) (*commit, error) {
 	needsRoom := t.mode == store.ReadWrite && t.puts && t.s.opt.Room != nil
 	switch {
 	case len(rows) == 0 && len(t.queued) == 0:
-		return nil, nil
+		return nil, t.checkHead()
 	case len(rows) == 0:
 		return t.queued[len(t.queued)-1], nil
 	case t.s.Gone():

@@ -33,6 +33,7 @@ func (s *Store) writeQueue() {
 		switch {
 		case err == nil:
 			for _, c := range batch {
+				s.recent.Commit(c.wrote, c.revision)
 				s.feed.Publish(c.revision, c.wrote)
 			}
 			s.queue.acknowledge(len(batch))
