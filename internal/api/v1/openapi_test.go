@@ -251,6 +251,8 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{"POST", "/v1/keys/rotate", "", "", 204, []string{"DSV-Signature: 0123456789abcdef.AAAA"}},
 		{"PUT", "/v1/keepers", "", `{"threshold":2,"keepers":[{"keeper":"k1","addr":"a:1"},{"keeper":"k2","addr":"b:1"}]}`, 204, []string{"DSV-Signature: 0123456789abcdef.AAAA"}},
 		{"POST", "/v1/settings", "", `{"type":"token","id":"0123456789abcdef","revision":2,"author":"0123456789abcdef","signature":"AAAA"}`, 403, nil},
+		{"GET", "/v1/policy", "", "", 200, nil},
+		{"GET", "/v1/whoami", "", "", 200, nil},
 		{"GET", "/v1/tokens", "", "", 200, nil},
 		{"GET", "/v1/tokens", "?where=name=a&where=verb=read&limit=201", "", 400, nil},
 		{"POST", "/v1/store/verify", "", "", 200, nil},
