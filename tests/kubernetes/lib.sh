@@ -39,7 +39,8 @@ image() {
 	tar -C "$dir" -cf "$work/$1.image" manifest.json config.json layer.tar
 }
 
-# images makes that of DSV by the last lines of the Dockerfile, and one with a shell, which also holds each pod open.
+# images makes that of DSV by the last lines of the Dockerfile, one with a shell, which also holds each pod open,
+# and that of an application.
 images() {
 	install -D -t "$work/out/usr/local/bin" "$repo/bin/dsvnode" "$repo/bin/dsvctl"
 	sed ':a; /\\$/ { N; s/\\\n//; ta }' "$repo/Dockerfile" | sed -n "s#/out#$work/out#g; s/^RUN install/install/p" | sh -e
@@ -47,6 +48,10 @@ images() {
 	(cd "$work" && apt-get -qq -o APT::Sandbox::User=root download busybox-static && dpkg -x busybox-static*.deb deb)
 	for program in sh sleep tar; do install -D "$(find "$work/deb" -type f -path '*bin/busybox')" "$work/busybox/usr/local/bin/$program"; done
 	image busybox '["sleep", "86400"]' "$work/busybox"
+	cp -r "$work/busybox" "$work/shop"
+	install "$repo/bin/dsvctl" "$work/shop/usr/local/bin"
+	printf '#!/usr/local/bin/sh\necho "the server has $GREETING"\nexec sleep 86400\n' | install -D /dev/stdin "$work/shop/app/server"
+	image shop '["/app/server"]' "$work/shop"
 }
 
 # volumes gives the machine some empty disks.

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Follows docs/install/kubernetes.md and docs/operate/kubernetes.md on a real Kubernetes of one machine (machine.sh),
-# as root on Debian. Kubernetes comes from conda-forge, by micromamba; K8S names a folder that has it already.
-# DSV's own broker stands in for Kafka.
+# Follows docs/install/kubernetes.md, docs/operate/kubernetes.md and docs/guide/login-kubernetes.md on a real Kubernetes
+# of one machine (machine.sh), as root on Debian. Kubernetes comes from conda-forge, by micromamba;
+# K8S names a folder that has it already. DSV's own broker stands in for Kafka.
 set -Eeuo pipefail
 repo=$(cd "$(dirname "$0")/../.." && pwd)
 work=$(mktemp -d) machine=
@@ -24,8 +24,8 @@ export DSV_ADDR=https://prod.dsv.svc:8400 DSV_CA=prod/ca/ca.crt DSV_TOKEN_FILE=p
 images
 power_on
 
-# Prints the code block of the two pages that begins with the comment $1.
-page() { awk -v name="# $1" '/^```/ { on = 0 } $0 == name { on = 1 } on' "$repo"/docs/{install,operate}/kubernetes.md | grep .; }
+# Prints the code block of these pages that begins with the comment $1.
+page() { awk -v name="# $1" '/^```/ { on = 0 } $0 == name { on = 1 } on' "$repo"/docs/{install/,operate/,guide/login-}kubernetes.md | grep .; }
 as_the_page_says() { page "$1" >/dev/null && inside env PATH="$repo/bin:$PATH" bash -euc "$(page "$1")"; }
 chart() { helm upgrade --install prod "$repo/deploy/helm/dsv" -f prod/cluster.yaml --set image=example.com/dsv:1,node.resources=null "$@" >/dev/null; }
 pods() { kubectl get pods -o 'jsonpath={range .items[*]}{.metadata.uid} {.status.containerStatuses[0].restartCount}{"\n"}{end}'; }
@@ -60,6 +60,20 @@ helm uninstall prod --wait --cascade foreground
 chart --set insecureOneMachine=true
 ready
 printf s3cret | dsvctl secret create DB_PASSWORD -
+
+step "a pod logs in with a projected token"
+printf from-dsv | dsvctl secret create shop/prod:GREETING -
+DSV_ADMIN_TOKEN_FILE=prod/admin.token as_the_page_says "trust the cluster"
+as_the_page_says "prepare the namespace"
+page pod.yaml | kubectl create -f -
+within 90 eval 'kubectl -n shop logs web | grep "the server has from-dsv"'
+kubectl -n shop delete pod web --now
+step "another service account does not, nor a token for the API server"
+refused_for() { { dsvctl login kubernetes/web --jwt-file pod.jwt --explain -o json || true; } | grep "$1"; }
+kubectl -n shop create token default --audience dsv >pod.jwt
+refused_for claim_mismatch
+kubectl -n shop create token web >pod.jwt
+refused_for wrong_audience
 
 step "helm upgrade restarts nothing"
 before=$(pods)
