@@ -61,6 +61,9 @@ func Rejection(s meta.TxStatus, req *Request) error {
 		e.Kind, e.Detail = dsv.KindConflict, "this version was deleted and undeleted 1000 times: write the value again: read it with ?version=N and create the secret with it"
 	case dsv.CodeNotFound:
 		e.Kind, e.Detail = dsv.KindNotFound, "the secret does not exist"
+		if s.FailedOp > 0 && s.FailedOp <= len(req.Ops) && len(req.Ops[s.FailedOp-1].Versions) > 0 {
+			e.Detail += ", or lacks one of these versions"
+		}
 	case dsv.CodeDestroyed:
 		e.Kind, e.Detail = dsv.KindGone, "the version was destroyed"
 	case dsv.CodeVersionMismatch:
