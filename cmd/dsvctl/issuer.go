@@ -19,7 +19,8 @@ Each node fetches the issuer's public keys by itself, through OpenID discovery o
 from --jwks-url. If the nodes cannot reach the issuer, give --keys-file.`,
 	example: `  dsvctl issuer create github
   dsvctl issuer create gitlab --url https://gitlab.example.com
-  dsvctl issuer create kubernetes --keys-file <(kubectl get --raw /openid/v1/jwks)
+  kubectl get --raw /openid/v1/jwks >keys.json
+  dsvctl issuer create kubernetes --keys-file keys.json
   dsvctl issuer create spiffe --trust-domain example.org --jwks-url https://spire.example.org:8443
   dsvctl issuer create sso --url https://login.example.com`,
 	onUpdate: "All its logins end, and clients log in again.",
