@@ -55,11 +55,12 @@ func documents(t *testing.T) map[string]string {
 // its binary, with every flag.
 func TestDocumentedCommands(t *testing.T) {
 	shown := regexp.MustCompile("(?m)(?:^[^|`\\n]*\\| *|^#? *|`)(?:bin/)?(dsv(?:ctl|node) [a-z][^`\\n#|>]*)")
+	quoted := regexp.MustCompile(`'[^']*'`) // It may be the command line of another program.
 	found := 0
 	for file, text := range documents(t) {
 		for _, m := range shown.FindAllStringSubmatch(text, -1) {
 			found++
-			checkKnown(t, file, strings.Fields(m[1]))
+			checkKnown(t, file, strings.Fields(quoted.ReplaceAllString(m[1], "TEXT")))
 		}
 	}
 	if found < 8 {

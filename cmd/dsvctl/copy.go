@@ -41,24 +41,43 @@ func (a *app) progress(verb string, total int) func(n int) {
 	}
 }
 
-// gather gets the value of each name, a few at a time.
-func (a *app) gather(ctx context.Context, names []string, get func(ctx context.Context, name string) (dsv.Secret, error)) (secrets, error) {
+// forEach calls do for 0 to n-1, a few at a time, and shows the progress. It stops at the first error.
+func (a *app) forEach(ctx context.Context, verb string, n int, do func(ctx context.Context, i int) error) error {
 	var mu sync.Mutex
-	all, count := secrets{}, a.progress("read", len(names))
+	count := a.progress(verb, n)
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(8)
-	for _, name := range names {
+	for i := range n {
 		group.Go(func() error {
-			v, err := get(ctx, name)
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			if err := do(ctx, i); err != nil {
+				return err
+			}
 			mu.Lock()
 			defer mu.Unlock()
-			if count(1); v.Reveal() != nil {
-				all[name] = v
-			}
-			return err
+			count(1)
+			return nil
 		})
 	}
-	return all, group.Wait()
+	return group.Wait()
+}
+
+// gather gets the value of each name.
+func (a *app) gather(ctx context.Context, names []string, get func(ctx context.Context, name string) (dsv.Secret, error)) (secrets, error) {
+	values := make([]dsv.Secret, len(names))
+	err := a.forEach(ctx, "read", len(names), func(ctx context.Context, i int) (err error) {
+		values[i], err = get(ctx, names[i])
+		return err
+	})
+	all := secrets{}
+	for i, v := range values {
+		if v.Reveal() != nil {
+			all[names[i]] = v
+		}
+	}
+	return all, err
 }
 
 // under returns the secret that a name of secrets means below ns.

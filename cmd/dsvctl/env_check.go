@@ -55,7 +55,7 @@ access is denied; 5 a secret exists already.`,
 	})
 	cmd.Flags().BoolVar(&strict, "strict", false, "read the values too, and fail for all that dsvctl run would refuse")
 	cmd.Flags().StringSliceVar(&allow, "allow", nil, "names that dsvctl run will get with its --allow")
-	a.layersFlag(cmd)
+	a.takesLayers(cmd)
 	a.allowEmptyFlag(cmd)
 	return cmd
 }

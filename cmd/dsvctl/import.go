@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"os"
 	"path"
@@ -14,11 +15,12 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/migrate"
 )
 
 func secretImport(a *app) *cobra.Command {
-	var dry, literal bool
-	var format string
+	in := &importer{app: a, all: secrets{}, except: map[string]bool{}}
+	var dry bool
 	var except []string
 	cmd := a.remote(&cobra.Command{
 		Use: "import FILE|FOLDER|vault:MOUNT[/PATH]|-", Short: "Store the secrets of a file, a folder, Vault or OpenBao", Args: args(1, 1),
@@ -37,6 +39,13 @@ Sources:
   vault:          The newest version of each entry of a KV engine (version 1
                   or 2) is one secret: a JSON object of its fields.
 
+With --history, all versions come, into names that have none here. The source is
+vault:, or the directory of a running cluster of release 4b0478b, whose
+namespaces stay as they are unless -n is given. The token needs the verbs
+import, history and read. The names are checked first; then the secrets come one
+by one, and an interrupted run can be repeated. At the end both sides are
+compared, and exit code 5 means that they differ.
+
 Vault is reached with VAULT_ADDR, VAULT_TOKEN (or ~/.vault-token), VAULT_CACERT
 and VAULT_NAMESPACE, or the same variables with BAO_. If Vault is unavailable,
 requests are retried for 30 s (90 s under a rate limit); --timeout changes that.
@@ -44,44 +53,44 @@ requests are retried for 30 s (90 s under a rate limit); --timeout changes that.
 Files that sops, dotenvx, Ansible Vault, git-crypt, age or PGP has encrypted are
 refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
 		Example: "  dsvctl secret import -n team-a vault:secret/team-a --dry-run\n  dsvctl secret import -n team-a/app secrets.json\n" +
+			"  dsvctl secret import -n secret vault:secret --history\n" +
 			"  sops -d --output-type json secrets.yaml | dsvctl secret import -n team-a/app -",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) (err error) {
 		ctx, from := cmd.Context(), list[0]
-		if a.set.Namespace != "/" {
-			if _, err := a.namespace(); err != nil {
-				return err
-			}
+		if err := in.chooseNamespace(from); err != nil {
+			return err
 		}
-		in := &importer{app: a, ns: strings.Trim(a.set.Namespace, "/"), all: secrets{}, except: map[string]bool{}, format: format, literal: literal}
 		for _, pattern := range except {
 			in.except[pattern] = false
 		}
-		err = in.read(ctx, from)
-		for pattern, matched := range in.except {
-			if !matched {
-				in.fault(0, pattern, "of --except matches nothing: check how it is written")
-			}
+		if in.history {
+			return in.importHistory(ctx, c, from, dry)
 		}
+		err = in.read(ctx, from)
+		in.checkExcept()
 		switch {
 		case err != nil:
 			return err
 		case len(in.faults) > 0:
 			return dotenv.Refusal(from, in.faults)
-		case len(in.all) == 0 && !strings.HasPrefix(from, "vault:"):
-			return dsv.E(dsv.KindNotFound, dsv.CodeNotFound, inputName(from)+" has no secret to import")
 		case len(in.all) == 0:
-			return dsv.E(dsv.KindNotFound, dsv.CodeNotFound, from+" has no secret to import; a path in Vault is written as for vault kv get, without data/")
+			return nothingToImport(from)
 		}
 		return in.store(ctx, c, from, dry)
 	})
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "store nothing, and list what would be new, changed or the same")
 	cmd.Flags().StringSliceVar(&except, "except", nil, "leave out these names or patterns, like 'DB_*' or sub/namespace:KEY")
-	cmd.Flags().BoolVar(&literal, "literal", false, "store ambiguous values of a .env or INI file as they are written, and name each")
-	cmd.Flags().StringVar(&format, "format", "", "format of the file: "+strings.Join(importFormats, ", ")+" (default: by its content)")
+	cmd.Flags().BoolVar(&in.literal, "literal", false, "store ambiguous values of a .env or INI file as they are written, and name each")
+	cmd.Flags().StringVar(&in.format, "format", "", "format of the file: "+strings.Join(importFormats, ", ")+" (default: by its content)")
 	completes(cmd, "format", importFormats...)
 	a.updateFlag(cmd)
 	a.allowEmptyFlag(cmd)
 	a.allowEncryptedFlag(cmd)
+	cmd.Flags().BoolVar(&in.history, "history", false, "bring all versions with their numbers, times, deletions and authors")
+	cmd.Flags().StringVar(&in.sourceToken, "source-token-file", "", "token for a cluster of release 4b0478b (default: operator.token in its directory)")
+	for _, other := range []string{"update", "format", "literal"} {
+		cmd.MarkFlagsMutuallyExclusive("history", other)
+	}
 	return cmd
 }
 
@@ -94,9 +103,45 @@ type importer struct {
 	except  map[string]bool // patterns, and whether each has matched
 	faults  []dsv.Fault
 
-	format     string // --format
-	literal    bool   // --literal
-	hidesNames bool   // the file's syntax can make a name of a part of a value, so messages have only lines
+	format      string // --format
+	literal     bool   // --literal
+	history     bool   // --history
+	sourceToken string // --source-token-file
+	hidesNames  bool   // the file's syntax can make a name of a part of a value, so messages have only lines
+}
+
+// chooseNamespace sets where the secrets go, and refuses flags that do not fit the source.
+func (in *importer) chooseNamespace(from string) (err error) {
+	switch legacy := migrate.IsLegacy(from); {
+	case legacy && !in.history: // As a folder it would give keys and stores.
+		return usage(from + " is a directory of release 4b0478b: give --history to import its secrets")
+	case legacy: // DSV_NAMESPACE must not move a whole cluster below one namespace.
+		in.set.Namespace = cmp.Or(in.flags.Namespace, "/")
+	case in.sourceToken != "":
+		return usage("--source-token-file is for the directory of a cluster of release 4b0478b")
+	}
+	if in.set.Namespace != "/" {
+		_, err = in.namespace()
+	}
+	in.ns = strings.Trim(in.set.Namespace, "/")
+	return err
+}
+
+// checkExcept notes a fault for each pattern of --except that has matched no name.
+func (in *importer) checkExcept() {
+	for pattern, matched := range in.except {
+		if !matched {
+			in.fault(0, pattern, "of --except matches nothing: check how it is written")
+		}
+	}
+}
+
+func nothingToImport(from string) error {
+	detail := inputName(from) + " has no secret to import"
+	if strings.HasPrefix(from, "vault:") {
+		detail += "; a path in Vault is written as for vault kv get, without data/"
+	}
+	return dsv.E(dsv.KindNotFound, dsv.CodeNotFound, detail)
 }
 
 // read collects the secrets of a folder, of Vault or of a file.

@@ -20,12 +20,8 @@ func (in *importer) readVault(ctx context.Context, vault *vaultClient, from stri
 	if err != nil {
 		return err
 	}
-	base := strings.TrimPrefix(from+"/", kv.mount)
-	entries, err := in.vaultEntryAt(ctx, kv, strings.TrimSuffix(base, "/"))
+	entries, err := in.listVault(ctx, kv, from)
 	if err != nil {
-		return err
-	}
-	if err := in.findVaultEntries(ctx, kv, base, entries); err != nil {
 		return err
 	}
 	names := slices.Sorted(maps.Keys(entries))
@@ -51,20 +47,40 @@ func (in *importer) readVault(ctx context.Context, vault *vaultClient, from stri
 // vaultEntries maps the names of secrets to the paths of their entries.
 type vaultEntries map[string]string
 
+// listVault finds the entries at and below a path.
+func (in *importer) listVault(ctx context.Context, kv *vaultKV, from string) (vaultEntries, error) {
+	base := strings.TrimPrefix(from+"/", kv.mount)
+	entries, err := in.vaultEntryAt(ctx, kv, strings.TrimSuffix(base, "/"))
+	if err != nil {
+		return nil, err
+	}
+	return entries, in.findVaultEntries(ctx, kv, base, entries)
+}
+
+// vaultHas reports whether there is something to import at a path. With --history it need not be live.
+func (in *importer) vaultHas(ctx context.Context, kv *vaultKV, path string) (bool, error) {
+	if in.history && kv.versioned {
+		h, err := kv.history(ctx, path)
+		return len(h.Versions) > 0, err
+	}
+	fields, err := kv.read(ctx, path)
+	return fields != nil, err
+}
+
 // vaultEntryAt returns the entry at a path, if there is one: a path can be an entry and a folder at once.
 func (in *importer) vaultEntryAt(ctx context.Context, kv *vaultKV, at string) (vaultEntries, error) {
 	entries := vaultEntries{}
 	if at == "" {
 		return entries, nil
 	}
-	fields, err := kv.read(ctx, at)
+	exists, err := in.vaultHas(ctx, kv, at)
 	name := vaultName("", path.Base(at))
 	switch {
 	case dsv.KindOf(err) == dsv.KindDenied:
 		in.note("note: an entry %s itself, if there is one, is left out: %v", kv.mount+at, err)
 	case err != nil:
 		return nil, err
-	case fields != nil && !in.skips(name):
+	case exists && !in.skips(name):
 		entries[name] = at
 	}
 	return entries, nil

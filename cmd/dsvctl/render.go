@@ -58,7 +58,7 @@ command of --exec that fails is repeated every 5 seconds.`,
 	f.DurationVar(&r.splay, "splay", 0, splayUsage)
 	a.atFlag(cmd, "fill in the values of that time")
 	a.consistencyFlag(cmd)
-	a.layersFlag(cmd)
+	a.takesLayers(cmd)
 	return cmd
 }
 

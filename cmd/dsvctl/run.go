@@ -33,7 +33,7 @@ func runCommand(a *app) *cobra.Command {
 		Long: `Run a program with secrets in its environment. With --env-file, the program gets
 that file's plain values and its secret()s. Without it, the program gets all
 secrets of the namespace. "${APP_NAME}" is expanded from an earlier line or from
-the environment; an unset variable is an error. With several -n, each secret
+the environment; an unset variable is an error. With -n A,B each secret
 comes from the last namespace that has it.
 
 TLS_KEY=secret(KEY | file) gives the path of a file with the value. It lies in
@@ -62,7 +62,7 @@ namespace, name the secrets with --env-file or --only.
 Exit codes before the program starts: those of dsvctl; 126 it cannot be run; 127
 it does not exist.`,
 		Example: `  dsvctl run -n team-a/app --env-file .env.dsv -- npm start
-  dsvctl run -n team-a/base -n team-a/prod --watch --splay 30s -- ./server
+  dsvctl run -n team-a/base,team-a/prod --watch --splay 30s -- ./server
   dsvctl run -n team-a/app --only PGPASSWORD -- psql`,
 		Args: args(1, 1<<20),
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -81,7 +81,7 @@ it does not exist.`,
 	f.DurationVar(&r.grace, "grace", 10*time.Second, "time between SIGTERM and SIGKILL in a restart")
 	f.DurationVar(&r.splay, "splay", 0, splayUsage)
 	f.StringVar(&r.tempDir, "temp-dir", "", "folder for secret files, which should be in memory (default $RUNTIME_DIRECTORY, $XDG_RUNTIME_DIR or /dev/shm)")
-	a.layersFlag(cmd)
+	a.takesLayers(cmd)
 	a.consistencyFlag(cmd)
 	a.allowEmptyFlag(cmd)
 	return cmd

@@ -37,19 +37,16 @@ func (a *app) newScope(name string, refs []dotenv.Ref) (s scope, err error) {
 	return s, err
 }
 
-// layersFlag lets a command take several namespaces. The last is the command's own, and the others are fallbacks.
-func (a *app) layersFlag(cmd *cobra.Command) {
-	given := cmd.Flags().StringArrayP("namespace", "n", nil, "namespace; repeat or separate with commas for more, later ones winning (DSV_NAMESPACE)")
-	_ = cmd.RegisterFlagCompletionFunc("namespace", a.completeNamespaces) // The flag exists.
+// takesLayers lets a command take several namespaces, separated by commas. The last is the command's own, and the
+// others are fallbacks. A repeated -n is no list: it overrides the one before, such as that of an alias.
+func (a *app) takesLayers(cmd *cobra.Command) {
 	cmd.PreRunE = func(*cobra.Command, []string) error {
-		if cmd.Flags().Changed("namespace") {
-			a.set.Namespace = strings.Join(*given, ",")
-		} else if a.set.Namespace == "" {
+		if !strings.Contains(a.set.Namespace, ",") {
 			return nil
 		}
 		names := lists.Map(strings.Split(a.set.Namespace, ","), strings.TrimSpace)
 		if slices.Contains(names, "") {
-			return usage("--namespace is empty: is a variable not set? Leave it out if nothing is meant")
+			return usage("a namespace of the list is empty: is a variable not set? Leave it out if nothing is meant")
 		}
 		a.set.Namespace = names[len(names)-1]
 		for _, name := range names[:len(names)-1] {

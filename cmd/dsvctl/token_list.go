@@ -39,7 +39,7 @@ prefix=/ finds the tokens for all namespaces. A token with a role has neither.`,
 		if err != nil {
 			return err
 		}
-		return a.print(map[string]any{"tokens": list}, func(w io.Writer) { tokenTable(w, list) })
+		return a.print(map[string]any{"tokens": list}, func(w io.Writer) { a.tokenTable(w, list) })
 	})
 	cmd.Flags().StringArrayVar(&where, "where", nil, "condition that a token must meet; repeat for more")
 	cmd.Flags().BoolVar(&count, "count", false, "print only how many tokens there are")
@@ -57,7 +57,13 @@ func (a *app) countTokens(ctx context.Context, c *client.Client, where []string)
 	return a.print(map[string]int{"total": *page.Total}, func(w io.Writer) { row(w, strconv.Itoa(*page.Total)) })
 }
 
-func tokenTable(w io.Writer, list []dsv.Token) {
+func (a *app) tokenTable(w io.Writer, list []dsv.Token) {
+	date := func(t dsv.Time) string {
+		if a.width() == 0 || t.IsZero() {
+			return when(t)
+		}
+		return t.UTC().Format("2006-01-02T15:04Z") // With seconds, 80 columns would take a third table.
+	}
 	row(w, "ID", "NAME", "PREFIXES", "VERBS", "CREATED", "BY", "EXPIRES")
 	for _, t := range list {
 		prefixes := strings.Join(lists.Map(t.Prefixes, func(p string) string { return cmp.Or(p, "(all)") }), ",")
@@ -65,6 +71,6 @@ func tokenTable(w io.Writer, list []dsv.Token) {
 		if len(t.Verbs) == 0 {
 			prefixes, verbs = "-", "role:"+t.Role
 		}
-		row(w, t.ID, t.Name, prefixes, verbs, when(t.Created), t.CreatedBy, when(t.Expires))
+		row(w, t.ID, t.Name, prefixes, verbs, date(t.Created), t.CreatedBy, date(t.Expires))
 	}
 }

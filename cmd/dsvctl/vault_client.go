@@ -74,8 +74,9 @@ func (a vaultAnswer) notFound() bool { return a.status == http.StatusNotFound }
 
 // vaultFromEnv returns a client by the variables of Vault's or OpenBao's own command line.
 func (a *app) vaultFromEnv() (*vaultClient, error) {
-	family := "VAULT_"                                                                            // a token goes only to the address of its own family
-	ours := func(variable string) bool { return slices.Contains(a.set.Addr, a.getenv(variable)) } // dsvnode dev exports both families.
+	// A token goes only to the address of its own family. dsvnode dev exports both, with its own address.
+	family := "VAULT_"
+	ours := func(variable string) bool { return slices.Contains(a.set.Addr, a.getenv(variable)) }
 	if a.getenv("VAULT_ADDR") == "" || ours("VAULT_ADDR") && a.getenv("BAO_ADDR") != "" && !ours("BAO_ADDR") {
 		family = "BAO_"
 	}

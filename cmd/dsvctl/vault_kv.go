@@ -58,8 +58,17 @@ func mountIn(path, named string) string {
 // read returns the fields of an entry's newest version as a JSON object. It returns nil if there is no
 // such entry, or if that version is deleted.
 func (kv *vaultKV) read(ctx context.Context, path string) (json.RawMessage, error) {
+	return kv.readVersion(ctx, path, 0)
+}
+
+// readVersion is read for a version by its number; 0 is the newest.
+func (kv *vaultKV) readVersion(ctx context.Context, path string, number uint64) (json.RawMessage, error) {
+	var query url.Values
+	if kv.versioned && number > 0 {
+		query = url.Values{"version": {strconv.FormatUint(number, 10)}}
+	}
 	route := kv.route("data/", path)
-	answer, err := kv.vault.get(ctx, route, nil)
+	answer, err := kv.vault.get(ctx, route, query)
 	if err != nil || answer.notFound() {
 		return nil, err
 	}

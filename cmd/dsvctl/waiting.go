@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"io/fs"
 	"os"
 	"sync"
 	"time"
@@ -41,7 +40,7 @@ func (a *app) startWaitNotice(ctx context.Context) context.Context {
 }
 
 // tellsOfWaiting reports whether notes that depend on timing are welcome. They are not where a program parses
-// standard error: with -o json, or if it shares a pipe with standard output, as in $(dsvctl … 2>&1).
+// standard error: with -o json, or if it shares a pipe or file with standard output, as in $(dsvctl … 2>&1).
 func (a *app) tellsOfWaiting() bool {
 	stdout, _ := a.stdout.(*os.File)
 	stderr, _ := a.stderr.(*os.File)
@@ -50,8 +49,7 @@ func (a *app) tellsOfWaiting() bool {
 	if err1 != nil || err2 != nil || a.getenv("DSV_QUIET") != "" {
 		return false
 	}
-	onePipe := os.SameFile(out, errs) && out.Mode()&fs.ModeNamedPipe != 0
-	return terminal(stderr) || a.set.Output != "json" && !onePipe
+	return terminal(stderr) || a.set.Output != "json" && !os.SameFile(out, errs)
 }
 
 // end keeps the notice from coming: the command has its result, or hands over to a program.

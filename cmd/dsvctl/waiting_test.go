@@ -26,7 +26,7 @@ func TestACommandSaysThatItWaits(t *testing.T) {
 		slowInput := func(ctx context.Context) {
 			_, _ = await(ctx, func() (time.Time, error) { return <-time.After(time.Minute), nil })
 		}
-		a := &app{stdout: log, stderr: log, getenv: func(string) string { return "" }}
+		a := &app{stdout: os.Stdout, stderr: log, getenv: func(string) string { return "" }}
 		ctx := a.startWaitNotice(t.Context())
 		slowInput(ctx)
 		expect("at a prompt", 0)

@@ -1,0 +1,104 @@
+package migrate
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/dsvault/dsv"
+)
+
+// Compare reads both sides anew, with every value. It returns the first difference, or "" if there is none.
+func (s *Secret) Compare(ctx context.Context) (difference string, _ error) {
+	there, err := s.Source.History(ctx, s.Name)
+	if err != nil {
+		return "", err
+	}
+	if len(there.Versions) == 0 {
+		return "is gone at the source", nil
+	}
+	here, err := s.Target.History(ctx, s.Path, nil)
+	if err != nil {
+		return "", err
+	}
+	if last := there.Versions[len(there.Versions)-1].Version; last != uint64(len(here.Versions)) {
+		return fmt.Sprintf("ends with version %d at the source, and with %d here", last, len(here.Versions)), nil
+	}
+	var clock timeline
+	for _, want := range there.Versions {
+		got := here.Versions[want.Version-1]
+		what := differsIn(want, got)
+		if what == "" && !there.Undated && !clock.matches(want, got) {
+			what = "its times"
+		}
+		if what == "" && !want.Destroyed {
+			if what, err = s.compareValue(ctx, want.Version); err != nil {
+				return "", err
+			}
+		}
+		if what != "" {
+			return fmt.Sprintf("version %d differs in %s", want.Version, what), nil
+		}
+	}
+	metadata, err := s.Target.Metadata(ctx, s.Path, nil)
+	if err == nil && (metadata.Labels != there.Labels || metadata.Limits != there.Limits) {
+		return "differs in its labels or limits", nil
+	}
+	return "", err
+}
+
+func (s *Secret) compareValue(ctx context.Context, version uint64) (what string, _ error) {
+	want, err := s.Source.Value(ctx, s.Name, version)
+	if err != nil {
+		return "", err
+	}
+	defer want.Wipe()
+	got, err := s.Target.Get(ctx, s.Path, &dsv.ReadOptions{Version: version})
+	defer got.Value.Wipe()
+	if err == nil && !got.Value.Equal(want) {
+		return "its value", nil
+	}
+	return "", err
+}
+
+// differsIn compares all of a version but its intervals and its value.
+func differsIn(want Version, got dsv.Version) string {
+	expiredSince := want.Recoverable && sameInstant(want.DeletedAt, got.Expires) // on both sides, after the import
+	switch {
+	case want.Author != got.Author:
+		return "its author"
+	case expiredSince:
+	case want.Destroyed != (got.State == dsv.VersionDestroyed), want.DeletedAt.IsZero() != got.DeletedAt.IsZero():
+		return "whether it is deleted or destroyed"
+	case !sameInstant(want.Expires, got.Expires):
+		return "its expiry"
+	}
+	return ""
+}
+
+func sameInstant(a, b dsv.Time) bool { return a.UnixMicro() == b.UnixMicro() }
+
+// timeline follows the times of one secret in their order. The cluster moves a time that is out of order, or
+// that lay ahead of the import, and no other.
+type timeline struct{ reached int64 }
+
+func (t *timeline) matches(want Version, got dsv.Version) bool {
+	next := func(given, stored dsv.Time) bool {
+		t.reached = max(t.reached, min(given.UnixMicro(), got.ImportedAt.UnixMicro()), 1)
+		return stored.UnixMicro() == t.reached || sameInstant(given, stored)
+	}
+	if len(want.Intervals) != len(got.Intervals) {
+		return false
+	}
+	for i, given := range want.Intervals {
+		stored := got.Intervals[i]
+		switch open := stored.To.IsZero() || sameInstant(stored.To, got.Expires); {
+		case !next(given.From, stored.From):
+			return false
+		case !given.To.IsZero() && !next(given.To, stored.To):
+			return false
+		case given.To.IsZero() && !open && !want.Destroyed: // Vault does not say when it destroyed a version.
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,128 @@
+// Package migrate brings a secret into a cluster with all its versions, and compares both sides afterwards.
+// It keeps no state of its own: the cluster knows how far each import has come. It never writes to a source.
+package migrate
+
+import (
+	"context"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/lists"
+)
+
+// Source is a vault to import from. History and Value may be called concurrently, but not during Names.
+type Source interface {
+	// Names lists all secrets, also deleted ones, as KEY or sub/namespace:KEY.
+	Names(ctx context.Context) ([]string, error)
+	History(ctx context.Context, name string) (History, error)
+	// Value returns the value of a version that is not destroyed. The caller wipes it.
+	Value(ctx context.Context, name string, version uint64) (dsv.Secret, error)
+}
+
+// History is what a source knows of a secret, without its values.
+type History struct {
+	Versions []Version // ascending; those that the source has forgotten are left out
+	Labels   dsv.Labels
+	Limits   dsv.Limits
+	JSON     bool // the values are JSON objects
+	Undated  bool // the source keeps no times, so those of Versions are the present
+}
+
+// Version is one version at a source. If it has DeletedAt, the source hides its value, so it is Destroyed too.
+type Version struct {
+	dsv.ImportedVersion
+	Expires     dsv.Time
+	Recoverable bool // it comes as destroyed, although the source could undelete it
+}
+
+// State says how far the import of a secret has come.
+type State string
+
+// The states.
+const (
+	New      State = "new"
+	Begun    State = "begun"
+	Imported State = "imported"
+	Taken    State = "taken" // the name has versions that were written here
+)
+
+// Secret is one secret on its way.
+type Secret struct {
+	Source Source
+	Name   string // at the source
+	Target *client.Client
+	Path   dsv.Path // at the target
+
+	// Inspect sets these.
+	History History
+	State   State
+}
+
+// Inspect looks at both sides. It reads no value, and writes nothing.
+func (s *Secret) Inspect(ctx context.Context) (err error) {
+	if s.History, err = s.Source.History(ctx, s.Name); err != nil {
+		return err
+	}
+	here, err := s.Target.History(ctx, s.Path, nil)
+	switch {
+	case err != nil && dsv.KindOf(err) != dsv.KindNotFound:
+		return err
+	case len(here.Versions) == 0:
+		s.State = New
+		return nil
+	case here.Versions[0].ImportedAt.IsZero():
+		s.State = Taken
+		return nil
+	}
+	metadata, err := s.Target.Metadata(ctx, s.Path, nil)
+	s.State = Imported
+	if metadata.Importing {
+		s.State = Begun
+	}
+	return err
+}
+
+// Copy imports the versions that the target lacks, and returns their number. History must have a version.
+func (s *Secret) Copy(ctx context.Context) (int, error) {
+	if s.State == Imported {
+		return 0, nil
+	}
+	var ops []dsv.Op
+	for _, v := range s.History.Versions {
+		op := dsv.Op{Import: &v.ImportedVersion, JSON: s.History.JSON, Expires: v.Expires}
+		if !v.Destroyed {
+			value, err := s.Source.Value(ctx, s.Name, v.Version)
+			if err != nil {
+				return 0, err
+			}
+			defer value.Wipe()
+			if value.Len() > dsv.MaxValue {
+				return 0, dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge,
+					s.Name+" has a version of more than 1 MiB, the limit for a secret: leave it out with --except")
+			}
+			op.Value = value
+		}
+		ops = append(ops, op)
+	}
+	ops[len(ops)-1].Metadata = s.History.metadata()
+	return s.Target.ImportHistory(ctx, s.Path, ops)
+}
+
+// metadata returns the change that sets the labels and limits, or nil if there are none.
+func (h History) metadata() *dsv.MetadataChange {
+	if h.Labels.IsZero() && h.Limits == (dsv.Limits{}) {
+		return nil
+	}
+	change := &dsv.MetadataChange{Labels: h.Labels}
+	change.TTLSeconds = &h.Limits.TTLSeconds
+	change.CASRequired = &h.Limits.CASRequired
+	if h.Limits.MaxVersions != 0 { // It takes the verb destroy.
+		change.MaxVersions = &h.Limits.MaxVersions
+	}
+	return change
+}
+
+// Recoverable lists the versions whose values the import leaves behind, although the source still has them.
+func (h History) Recoverable() []uint64 {
+	return lists.Pick(h.Versions, func(v Version) (uint64, bool) { return v.Version, v.Recoverable })
+}
