@@ -33,6 +33,23 @@ type Status struct {
 	Partitions []PartitionStatus `json:"partitions"`
 	Alarms     []string          `json:"alarms"`   // divergence, clock, damaged rows
 	Warnings   []string          `json:"warnings"` // what will hurt later: certificates that end, files that a node refuses
+
+	Findings     []Finding     `json:"findings,omitempty"`     // Why and Warnings, for programs; the worst first
+	Certificates []Certificate `json:"certificates,omitempty"` // of this node, and of those that it has lately spoken to
+}
+
+// Finding is one thing that is wrong with the cluster.
+type Finding struct {
+	ID       string `json:"id"`       // of its kind, such as "member-down"; the same in every release
+	Severity string `json:"severity"` // "notice", "warning", or the state that it causes
+	Text     string `json:"text"`
+	Runbook  string `json:"runbook"` // the page that says what to do, such as "docs/runbooks/node-down.md"
+}
+
+// Certificate says when a certificate expires.
+type Certificate struct {
+	Subject string `json:"subject"` // such as "node n1"
+	Expires Time   `json:"expires"`
 }
 
 // MemberStatus is one node.

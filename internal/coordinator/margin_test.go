@@ -18,10 +18,11 @@ import (
 // memberList is a Probe that knows the members and nothing else.
 type memberList []dsv.MemberStatus
 
-func (m memberList) Members() []dsv.MemberStatus { return append(memberList(nil), m...) }
-func (memberList) Keepers() []dsv.KeeperStatus   { return nil }
-func (memberList) Findings() []*health.Finding   { return nil }
-func (memberList) Self() dsv.MemberStatus        { return dsv.MemberStatus{} }
+func (m memberList) Members() []dsv.MemberStatus   { return append(memberList(nil), m...) }
+func (memberList) Keepers() []dsv.KeeperStatus     { return nil }
+func (memberList) Certificates() []dsv.Certificate { return nil }
+func (memberList) Findings() []*health.Finding     { return nil }
+func (memberList) Self() dsv.MemberStatus          { return dsv.MemberStatus{} }
 
 // firstOfFive returns a coordinator of n1 that knows of n2 to n5.
 func firstOfFive(n *core.Node) *coordinator.Coordinator {

@@ -67,6 +67,14 @@ type probe struct{ n *Node }
 func (p probe) Findings() []*health.Finding { return p.n.findings() }
 func (p probe) Keepers() []dsv.KeeperStatus { return p.n.key.keepers.Status() }
 
+func (p probe) Certificates() []dsv.Certificate {
+	var all []dsv.Certificate
+	for _, end := range p.n.certificateEnds() {
+		all = append(all, dsv.Certificate{Subject: end.Who, Expires: dsv.Time{Time: end.At}})
+	}
+	return all
+}
+
 func (p probe) Self() dsv.MemberStatus {
 	var info wire.Info
 	p.n.describe(&info)

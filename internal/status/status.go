@@ -30,6 +30,8 @@ type Probe interface {
 	Keepers() []dsv.KeeperStatus
 	// Findings returns what is wrong with this node, besides what its replica finds.
 	Findings() []*health.Finding
+	// Certificates returns the certificates that this node knows of.
+	Certificates() []dsv.Certificate
 }
 
 // Reporter describes the cluster as this node sees it. It is safe for concurrent use.
@@ -80,6 +82,8 @@ func (rp *Reporter) Report(ctx context.Context) (dsv.Status, error) {
 
 	r.st.Alarms = health.Messages(r.alarms)
 	r.st.Warnings = health.Messages(r.warnings)
+	r.st.Findings = health.Describe(slices.Concat(r.reasons, r.alarms, r.warnings))
+	r.st.Certificates = rp.cfg.Probe.Certificates()
 	return r.st, ctx.Err()
 }
 
@@ -87,6 +91,7 @@ func (rp *Reporter) Report(ctx context.Context) (dsv.Status, error) {
 type report struct {
 	Config
 	st       dsv.Status
+	reasons  []*health.Finding // They explain the state, together with the alarms.
 	alarms   []*health.Finding // They count for the state.
 	warnings []*health.Finding // They do not.
 }

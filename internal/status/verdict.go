@@ -21,7 +21,8 @@ func (r *report) setState() {
 	}
 	r.add(r.unreadable())
 	reasons = slices.Concat(reasons, r.keeperFindings(), r.disagreements(), r.upgradeFindings())
-	reasons = slices.Concat(reasons, r.quorumFindings(), r.alarms)
+	r.reasons = slices.Concat(reasons, r.quorumFindings())
+	reasons = slices.Concat(r.reasons, r.alarms)
 
 	worst := health.Notice
 	for _, f := range reasons {

@@ -311,7 +311,8 @@ func (n *Node) View(f func(store.Txn) error) {
 // noProbe is a coordinator.Probe that knows nothing: these nodes have neither gossip nor keepers.
 type noProbe struct{}
 
-func (noProbe) Members() []dsv.MemberStatus { return nil }
-func (noProbe) Keepers() []dsv.KeeperStatus { return nil }
-func (noProbe) Findings() []*health.Finding { return nil }
-func (noProbe) Self() dsv.MemberStatus      { return dsv.MemberStatus{} }
+func (noProbe) Members() []dsv.MemberStatus     { return nil }
+func (noProbe) Keepers() []dsv.KeeperStatus     { return nil }
+func (noProbe) Certificates() []dsv.Certificate { return nil }
+func (noProbe) Findings() []*health.Finding     { return nil }
+func (noProbe) Self() dsv.MemberStatus          { return dsv.MemberStatus{} }
