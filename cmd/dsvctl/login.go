@@ -183,6 +183,11 @@ func (l *loginRun) askProvider(ctx context.Context) (dsv.Secret, error) {
 
 func (a *app) openBrowser(url string) {
 	a.note("Log in at\n  %s\nIf this machine has no browser, use dsvctl login --device", url)
+	a.startBrowser(url)
+}
+
+// startBrowser shows a URL or a file, if this machine has a browser.
+func (a *app) startBrowser(url string) {
 	opener := "xdg-open"
 	if runtime.GOOS == "darwin" {
 		opener = "open"

@@ -66,7 +66,7 @@ func newRoot(a *app) *cobra.Command {
 		group("env", "Store what a .env file holds, and render it back", envRender(a), envEncrypt(a), envCheck(a), envDiff(a), envEdit(a)),
 		group("token", "Create, list and revoke tokens", tokenCreate(a), tokenList(a), tokenRevoke(a)),
 		roleNoun.command(a), issuerNoun.command(a), bindingNoun.command(a), accessCommand(a),
-		loginCommand(a), logoutCommand(a), whoamiCommand(a),
+		loginCommand(a), logoutCommand(a), whoamiCommand(a), uiCommand(a),
 		group("people", "Manage the key custodians, who unseal the nodes after a total outage", peopleSet(a), peopleKey(a)),
 		storeCommand(a),
 		group("nodes", "Check or re-key a single node", nodesMayStop(a), nodesNewKey(a)),

@@ -88,6 +88,7 @@ func runDev(cmd *cobra.Command, opt dev.Options, t config.TelemetryConfig, h han
 	}
 	fmt.Fprintln(out, "# five nodes, three keepers and a broker are up; paste into another shell:")
 	fmt.Fprintln(out, strings.Join(c.Exports(), "\n"))
+	fmt.Fprintf(out, "# the console is at %s/ui/; dsvctl ui opens it signed in\n", c.Endpoints()[0])
 	fmt.Fprintln(out, "# dsvctl status; Ctrl-C ends the cluster")
 	node.OnHangup(ctx, h, opt.Logger, func() error { return nil }) // its nodes look at their files themselves
 	fmt.Fprintln(cmd.ErrOrStderr(), "stopping")

@@ -47,6 +47,7 @@ func (c *Config) check(f *Faults) {
 	c.checkStore(f)
 	checkCache(f, c.Cache)
 	checkAudit(f, c.Audit)
+	checkConsole(f, c.Console)
 	// The range of the buffer follows from the quorum, so a wrong quorum must be fixed first.
 	if !f.Has("quorum.n") && !f.Has("quorum.k") {
 		between(f, "repair.trigger_buffer", c.Repair.TriggerBuffer, 0, max(c.Quorum.N-c.Quorum.K, 0))

@@ -30,6 +30,7 @@ type Config struct {
 	Repair      RepairConfig    `yaml:"repair,omitempty"`
 	Limits      LimitsConfig    `yaml:"limits,omitempty"`
 	Audit       AuditConfig     `yaml:"audit,omitempty"`
+	Console     ConsoleConfig   `yaml:"console,omitempty"`
 	Telemetry   TelemetryConfig `yaml:"telemetry,omitempty"`
 
 	// Warnings has one message for each deprecated setting that Load or Parse accepted. The caller shows them.

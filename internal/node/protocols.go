@@ -2,18 +2,26 @@ package node
 
 import (
 	"github.com/dsvault/dsv/internal/api"
+	"github.com/dsvault/dsv/internal/api/ui"
 	v1 "github.com/dsvault/dsv/internal/api/v1"
 	"github.com/dsvault/dsv/internal/api/vault"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/console"
 	"github.com/dsvault/dsv/internal/lists"
 )
 
 // protocols returns the HTTP protocols of the API port.
 func (n *Node) protocols() []api.Protocol {
-	if n.cfg.API.DisableVault {
-		return []api.Protocol{v1.Protocol{}}
+	protocols := []api.Protocol{v1.Protocol{}}
+	if !n.cfg.API.DisableVault {
+		protocols = append(protocols, vault.New(n.publicFacts))
 	}
-	return []api.Protocol{v1.Protocol{}, vault.New(n.publicFacts)}
+	if c := n.cfg.Console; !c.Disable {
+		provider := console.Provider{AuthorizationURL: c.AuthorizationURL, TokenURL: c.TokenURL, ClientID: c.ClientID, Scopes: c.Scopes}
+		site := console.New(console.Settings{Cluster: n.cfg.Cluster.Name, Provider: provider})
+		protocols = append(protocols, ui.Protocol{Site: site})
+	}
+	return protocols
 }
 
 // publicFacts describes the cluster to callers without a token. It works on a sealed node too.

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"html"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/console/relay"
+)
+
+// uiRun is one run of dsvctl ui.
+type uiRun struct {
+	*app
+	port      uint16
+	noBrowser bool
+}
+
+func uiCommand(a *app) *cobra.Command {
+	u := &uiRun{app: a}
+	cmd := a.remote(&cobra.Command{
+		Use: "ui", Short: "Open the web console, signed in", Args: args(0, 0),
+		Long: `Serve the web console on 127.0.0.1 until Ctrl-C, and open it in the browser, or
+in the program that BROWSER names. dsvctl passes the console's requests on to
+any node that answers. So the browser needs neither your token nor the
+cluster's CA.
+
+The printed link signs one tab in, within two minutes. Enter prints another.`,
+		Example: `  dsvctl ui
+  dsvctl ui --no-browser --port 8480   # behind ssh -L 8480:127.0.0.1:8480`,
+	}, func(cmd *cobra.Command, c *client.Client, _ []string) error { return u.run(cmd.Context(), c) })
+	cmd.Flags().Uint16Var(&u.port, "port", 0, "port on 127.0.0.1 (default: a free one)")
+	cmd.Flags().BoolVar(&u.noBrowser, "no-browser", false, "only print the link")
+	return cmd
+}
+
+func (u *uiRun) run(ctx context.Context, c *client.Client) error {
+	me, err := c.WhoAmI(ctx)
+	if err != nil {
+		return err
+	}
+	listener, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(int(u.port))))
+	if err != nil {
+		return fmt.Errorf("cannot serve the console; choose another --port: %w", err)
+	}
+	defer listener.Close()
+	console := relay.New(listener.Addr().String(), c)
+	link := console.NewLink()
+	u.waiting.end()
+	u.note("The console acts as %s. A link works once: Enter prints another, and Ctrl-C ends the console.", me.Name)
+	fmt.Fprintln(u.stdout, link)
+	if !u.noBrowser {
+		remove := u.openPrivately(link)
+		defer remove()
+	}
+	signal.Ignore(syscall.SIGTTIN) // In the background, a read of the terminal would stop the process.
+	go func() {                    // A read of standard input cannot be interrupted, so this ends with the process.
+		for lines := bufio.NewScanner(u.stdin); lines.Scan(); {
+			fmt.Fprintln(u.stdout, console.NewLink())
+		}
+	}()
+
+	server := &http.Server{Handler: console, ReadHeaderTimeout: 10 * time.Second}
+	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
+	defer stop()
+	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}
+
+// openPrivately takes the browser to link through a private file, because other users can read a command line.
+// If that fails, the person opens the link.
+func (u *uiRun) openPrivately(link string) (remove func()) {
+	dir, err := os.MkdirTemp("", "dsv-ui-")
+	if err != nil {
+		return func() {}
+	}
+	file := filepath.Join(dir, "console.html")
+	page := `<!doctype html><meta http-equiv="refresh" content="0;url=` + html.EscapeString(link) + `">`
+	if os.WriteFile(file, []byte(page), 0o600) == nil {
+		u.startBrowser(file)
+	}
+	return func() { _ = os.RemoveAll(dir) }
+}

@@ -1,0 +1,136 @@
+// Package relay serves the web console on loopback, and passes its requests on to a cluster.
+//
+// The browser never gets the token. It exchanges a ticket, which works once, for a session key, which only this process
+// knows. There is no cookie, because browsers send those to every port of a host.
+package relay
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/console"
+)
+
+// maxBody has room for the largest batch in base64.
+const maxBody = 2 * dsv.MaxBatchBytes
+
+// forwarded are the routes that the pages use. None of them makes a token, which would outlive the relay.
+var forwarded = []string{"GET /v1/", "POST /v1/ns/{ns}/batch"}
+
+var (
+	errNoSession = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "this tab is not signed in")
+	errNoTicket  = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "this link was used already, or has expired")
+	errTooLarge  = dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, "the request is incomplete, or larger than 8 MiB")
+)
+
+// Relay is an http.Handler. It is safe for concurrent use.
+type Relay struct {
+	host     string
+	cluster  *client.Client
+	site     *console.Site
+	mux      *http.ServeMux
+	sessions *sessions
+}
+
+// New returns a Relay that browsers reach at host, such as "127.0.0.1:8080".
+func New(host string, cluster *client.Client) *Relay {
+	rl := &Relay{
+		host:     host,
+		cluster:  cluster,
+		site:     console.New(console.Settings{Relay: true}),
+		mux:      http.NewServeMux(),
+		sessions: newSessions(),
+	}
+	rl.mux.Handle("GET /{$}", http.RedirectHandler(console.Path, http.StatusFound))
+	rl.mux.HandleFunc("GET "+console.Path, rl.sendFile)
+	rl.mux.HandleFunc("POST /session", rl.signIn)
+	rl.mux.HandleFunc("DELETE /session", rl.signOut)
+	for _, pattern := range forwarded {
+		rl.mux.HandleFunc(pattern, rl.forward)
+	}
+	return rl
+}
+
+// NewLink returns an address that signs one tab in. It replaces the link before it.
+func (rl *Relay) NewLink() string {
+	return "http://" + rl.host + console.Path + "#/sign-in?ticket=" + rl.sessions.newTicket()
+}
+
+func (rl *Relay) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.Host != rl.host { // Any web site can point its own name at loopback.
+		http.Error(w, "The console is at http://"+rl.host+console.Path, http.StatusMisdirectedRequest)
+		return
+	}
+	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	rl.mux.ServeHTTP(w, r)
+}
+
+func (rl *Relay) sendFile(w http.ResponseWriter, r *http.Request) {
+	body, found := rl.site.File(w.Header(), r)
+	if !found {
+		http.NotFound(w, r)
+		return
+	}
+	_, _ = w.Write(body) // The browser may have left.
+}
+
+func (rl *Relay) signIn(w http.ResponseWriter, r *http.Request) {
+	key, ok := rl.sessions.redeem(bearer(r))
+	if !ok {
+		sendError(w, errNoTicket)
+		return
+	}
+	body, _ := json.Marshal(map[string]string{"token": key}) // Strings always encode.
+	send(w, http.StatusOK, body)
+}
+
+func (rl *Relay) signOut(w http.ResponseWriter, r *http.Request) {
+	rl.sessions.end(bearer(r))
+	w.WriteHeader(http.StatusNoContent)
+}
+
+func (rl *Relay) forward(w http.ResponseWriter, r *http.Request) {
+	if !rl.sessions.has(bearer(r)) {
+		sendError(w, errNoSession)
+		return
+	}
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+	defer clear(body)
+	if err != nil {
+		sendError(w, errTooLarge)
+		return
+	}
+	status, answer, err := rl.cluster.Raw(r.Context(), client.RawRequest{
+		Method:         r.Method,
+		Path:           r.URL.RequestURI(),
+		Body:           body,
+		IdempotencyKey: r.Header.Get("Idempotency-Key"),
+	})
+	if err != nil {
+		sendError(w, dsv.AsError(err))
+		return
+	}
+	defer clear(answer)
+	send(w, status, answer)
+}
+
+func bearer(r *http.Request) string {
+	return strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
+}
+
+// send labels every body as JSON, so that no node can have the browser run a page or a script of its own.
+func send(w http.ResponseWriter, status int, body []byte) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_, _ = w.Write(body) // The browser may have left.
+}
+
+func sendError(w http.ResponseWriter, e *dsv.Error) {
+	body, _ := json.Marshal(e.Problem("")) // Plain fields always encode.
+	send(w, e.Kind.Status(), body)
+}

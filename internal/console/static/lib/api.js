@@ -1,0 +1,71 @@
+// Sends requests to the API.
+
+/** @typedef {Record<string, string | number | boolean | undefined>} Query */
+/**
+ * @typedef {{method?: string, query?: Query, body?: object, token?: string, idempotencyKey?: string,
+ *   signal?: AbortSignal, timeoutMs?: number}} Options
+ */
+
+/** The token of all requests, and what happens when it is refused. */
+export const credentials = { token: "", onRefused: () => {} };
+
+/** An error of the API. Its status is 0 if nothing has answered. */
+export class Problem extends Error {
+  /** @param {number} status @param {{code?: string, detail?: string, index?: number}} problem */
+  constructor(status, { code = "", detail = `The server answered with status ${status}.`, index = 0 }) {
+    super(detail.charAt(0).toUpperCase() + detail.slice(1));
+    this.status = status;
+    this.code = code;
+    this.index = index;
+  }
+}
+
+/** @param {unknown} error @param {...number} statuses @returns {error is Problem} */
+export const hasStatus = (error, ...statuses) => error instanceof Problem && statuses.includes(error.status);
+
+/** Returns "?a=b", without the parameters that are empty, 0 or false. @param {Query} query */
+export function queryString(query) {
+  const pairs = Object.entries(query).flatMap(([name, value]) => (value ? [[name, String(value)]] : []));
+  return pairs.length > 0 ? "?" + new URLSearchParams(pairs) : "";
+}
+
+/** Returns the JSON of the answer, or throws a Problem. @param {string} path @param {Options} options */
+export async function request(path, options = {}) {
+  const { body, method = body ? "POST" : "GET", query = {}, token = credentials.token, signal } = options;
+  const headers = new Headers({ Accept: "application/json" });
+  if (token) headers.set("Authorization", "Bearer " + token);
+  if (body) headers.set("Content-Type", "application/json");
+  if (options.idempotencyKey) headers.set("Idempotency-Key", options.idempotencyKey);
+  if (path.startsWith("/v1/ns/-/")) headers.set("X-DSV-Namespace", "-"); // In a path, "-" stands for this header.
+  const timeout = AbortSignal.timeout(options.timeoutMs ?? 60_000);
+
+  let response, answer;
+  try {
+    response = await fetch(path + queryString(query), {
+      method,
+      headers,
+      body: JSON.stringify(body),
+      cache: "no-store",
+      redirect: "error",
+      signal: signal ? AbortSignal.any([signal, timeout]) : timeout,
+    });
+    if (response.status === 204) return null;
+    answer = await response.json();
+  } catch {
+    signal?.throwIfAborted();
+    throw new Problem(0, { detail: `No answer from DSV at ${location.host}.` });
+  }
+  if (response.ok) return answer;
+  if (response.status === 401 && token && token === credentials.token) credentials.onRefused();
+  throw new Problem(response.status, answer);
+}
+
+/** Yields each page of a list. @param {string} path @param {Query} query @param {AbortSignal} [signal] */
+export async function* pages(path, query, signal) {
+  let after = query.after;
+  do {
+    const page = await request(path, { query: { ...query, after }, signal });
+    yield page;
+    after = page.next;
+  } while (after);
+}

@@ -1,0 +1,81 @@
+// Knows who is signed in. Only a short-lived token is kept across a reload, in the storage of this tab.
+
+/** @import {Identity, Settings} from "./types.js" */
+import { credentials, hasStatus, request } from "./api.js";
+
+const STORED = "dsv.session";
+
+/** @type {{settings: Settings, me: ?Identity}} */
+export const session = { settings: {}, me: null };
+
+/**
+ * Reports whether the caller has a verb in a namespace, or without one anywhere. This only decides what the pages
+ * offer: the nodes authorize each request.
+ * @param {string} verb @param {string} [namespace]
+ */
+export function may(verb, namespace) {
+  const covers = (/** @type {string} */ prefix) =>
+    namespace === undefined || prefix === "" || `${namespace}/`.startsWith(`${prefix}/`);
+  return session.me?.rules?.some((rule) => rule.verbs.includes(verb) && covers(rule.prefix)) ?? false;
+}
+
+/** @param {string} token */
+async function use(token) {
+  session.me = await request("/v1/whoami", { token });
+  credentials.token = token;
+}
+
+/** Signs in with a token that was made for this tab. @param {string} token */
+export async function begin(token) {
+  sessionStorage.setItem(STORED, token);
+  await use(token);
+}
+
+/** Signs in again after a reload. */
+export async function resume() {
+  const token = sessionStorage.getItem(STORED);
+  try {
+    if (token) await use(token);
+  } catch (error) {
+    if (!hasStatus(error, 401)) throw error;
+    forget();
+  }
+}
+
+/** Signs in with the ticket of a link from dsvctl ui. @param {string} ticket */
+export async function redeem(ticket) {
+  const { token } = await request("/session", { method: "POST", token: ticket });
+  await begin(token);
+}
+
+/** Signs in with a child of a pasted token, so that the token itself is never stored. @param {string} token */
+export async function signInWithToken(token) {
+  if (token.includes("admin."))
+    throw new Error("This is an admin token, which only signs changes. It was not sent. Use an everyday token.");
+  if (!/^dsv[\x21-\x7e]+$/.test(token))
+    throw new Error("This is not a token. A token is one word that begins with dsv.");
+  let child;
+  try {
+    child = await request("/v1/token/children", { method: "POST", token });
+  } catch (error) {
+    if (hasStatus(error, 401)) throw new Error("This token is wrong, has expired or was revoked.");
+    forget();
+    return use(token); // Not every cluster and token can have children. This sign-in ends with a reload.
+  }
+  await begin(child.token);
+}
+
+export function forget() {
+  sessionStorage.removeItem(STORED);
+  credentials.token = "";
+  session.me = null;
+}
+
+/** Forgets the token at once, and then revokes it if it was made for this tab. */
+export async function signOut() {
+  const token = sessionStorage.getItem(STORED);
+  forget();
+  if (!token) return;
+  if (session.settings.relay) await request("/session", { method: "DELETE", token });
+  else await request("/v1/token/revoke", { method: "POST", token });
+}

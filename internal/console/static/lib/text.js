@@ -1,0 +1,83 @@
+// Converts names, values and numbers between the API's form and what people read and type.
+
+const relative = new Intl.RelativeTimeFormat("en");
+const absolute = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
+
+/** @type {[Intl.RelativeTimeFormatUnit, number][]} */
+const UNITS = [
+  ["year", 365 * 86400],
+  ["day", 86400],
+  ["hour", 3600],
+  ["minute", 60],
+];
+
+/** @param {string | number} time */
+export const dateTime = (time) => absolute.format(new Date(time));
+
+/** @param {string} time */
+export const daysUntil = (time) => (Date.parse(time) - Date.now()) / 86_400_000;
+
+/** Returns a text like "in 3 days". @param {string} time */
+export function fromNow(time) {
+  const seconds = (Date.parse(time) - Date.now()) / 1000;
+  const [unit, size] = UNITS.find(([, size]) => Math.abs(seconds) >= 1.5 * size) ?? ["second", 1];
+  return Math.abs(seconds) < 2 ? "just now" : relative.format(Math.round(seconds / size), unit);
+}
+
+/** Returns the value of a datetime-local input, or "" for anything but a time. @param {string} time */
+export function localTime(time = "") {
+  const date = new Date(time);
+  if (Number.isNaN(date.getTime())) return "";
+  return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
+}
+
+/** A negative count is unknown. @param {number} count */
+export const number = (count) => (count < 0 ? "–" : count.toLocaleString("en"));
+
+/** @param {number} count @param {string} noun */
+export const plural = (count, noun) => `${number(count)} ${noun}${count === 1 ? "" : "s"}`;
+
+/** Returns a stored name for people. Invisible characters and % itself stay escaped. @param {string} name */
+export function showName(name) {
+  try {
+    return decodeURIComponent(name).replace(
+      /^ | $|(?! )[%\p{C}\p{Z}\p{Default_Ignorable_Code_Point}]/gu,
+      encodeURIComponent,
+    );
+  } catch {
+    return name; // It is not UTF-8.
+  }
+}
+
+/** Is the inverse of showName. @param {string} text */
+export function spellNamespace(text) {
+  const escapeByte = (/** @type {number} */ byte) => "%" + byte.toString(16).toUpperCase().padStart(2, "0");
+  return text
+    .trim()
+    .replace(/%(?![0-9A-F]{2})|[^\w./%-]/gu, (c) => Array.from(new TextEncoder().encode(c), escapeByte).join(""));
+}
+
+/** @param {string} text */
+export const spellKey = (text) => spellNamespace(text).replace(/^\./, "%2E");
+
+/** Quotes text as one word of a POSIX shell. @param {string} text */
+export const shellWord = (text) => (/^[\w./:@%=,-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`);
+
+/** @param {Uint8Array} bytes */
+export const toBase64 = (bytes) => btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
+
+/** @param {string} value */
+export const fromBase64 = (value) => Uint8Array.from(atob(value), (c) => c.charCodeAt(0));
+
+/** @param {string} text */
+export const encodeValue = (text) => toBase64(new TextEncoder().encode(text));
+
+/** Returns the text of a value, or null if it is binary. @param {string} value */
+export function decodeValue(value) {
+  try {
+    const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(fromBase64(value));
+    return text.includes("\0") ? null : text;
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,45 @@
+// The answers of the API, as far as the pages use them. Times are RFC 3339, and names have their stored spelling.
+
+/**
+ * @typedef {{authorization_url: string, token_url: string, client_id: string, scopes?: string[]}} Provider
+ * @typedef {{cluster?: string, relay?: boolean, provider?: Provider}} Settings
+ * @typedef {{prefix: string, verbs: string[]}} Rule
+ * @typedef {{caller: string, name: string, role?: string, issuer?: string, binding?: string, rules: Rule[],
+ *   expires: ?string}} Identity
+ * @typedef {{id: string, name: string, role?: string, prefixes: string[], verbs: string[], expires: ?string}} Token
+ * @typedef {{name: string, rules: Rule[]}} Role
+ * @typedef {{name: string, kind: string, issuer: string}} Issuer
+ * @typedef {{name: string, issuer: string, role: string, audiences: string[], claims: Record<string, string[]>}} Binding
+ *
+ * @typedef {{node: string, addr: string, state: string, sealed: boolean, whole: boolean, stalled: boolean,
+ *   shards: number, holes: number, lag: number, disk_free_bytes: number, software: string, must_run: ?string[]}} Member
+ * @typedef {{keeper: string, reachable: boolean, holds: boolean}} Keeper
+ * @typedef {{id: string, severity: string, text: string, runbook: string}} Finding
+ * @typedef {{node: string, state: string, n: number, k: number, w: number, reachable: number, margin: number,
+ *   members: Member[], keepers: Keeper[], log: {available: boolean, brokers: string[]}, partitions: object[],
+ *   why: string[], warnings: string[], findings?: Finding[], certificates?: {subject: string, expires: string}[]}} Status
+ *
+ * @typedef {Record<string, string>} Labels
+ * @typedef {{namespace: string, key: string}} Path
+ * @typedef {Path & {version: number, deleted?: boolean, stolen?: boolean, expires?: string, labels?: Labels}} Name
+ * @typedef {Path & {version: number, value: string, json?: boolean, expires?: string, labels?: Labels}} Found
+ * @typedef {{valid_from: string, valid_to: ?string}} Interval
+ * @typedef {{version: number, state: string, intervals: Interval[], author: string, expires?: string,
+ *   deleted_at?: string}} Version
+ * @typedef {{versions: Version[], authors?: Record<string, string>}} History
+ * @typedef {{op: string, key: string, value?: string, json?: boolean, expires?: string, if_version?: number,
+ *   if_last_version?: number, metadata?: {labels: Labels}}} Operation
+ *
+ * @typedef {{last: string, count: number, caller?: string, caller_name?: string, version?: number, mark?: string,
+ *   summed?: boolean}} AuditUse
+ * @typedef {AuditUse & Partial<Path> & {time: string, operation: string, outcome: string, gateway: string,
+ *   address?: string, detail?: string, holders?: string[]}} AuditEvent
+ * @typedef {{silent: ?string[], damaged: ?string[], reads_complete_since: ?string}} Coverage
+ */
+
+/**
+ * One visit of a page. The signal ends when the person leaves it.
+ * @typedef {{query: Record<string, string>, signal: AbortSignal}} Visit
+ */
+
+export {};

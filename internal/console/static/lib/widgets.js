@@ -1,0 +1,167 @@
+// The parts that all pages display.
+
+/** @import {Content} from "./dom.js" */
+/** @import {Query} from "./api.js" */
+/** @import {Labels, Path} from "./types.js" */
+/** @typedef {"good" | "warn" | "bad" | "accent" | "plain"} Tone */
+import { div, fill, h } from "./dom.js";
+import { address } from "./routes.js";
+import { dateTime, daysUntil, fromNow, number, showName } from "./text.js";
+
+const ROWS_AT_ONCE = 100;
+
+/** @param {...Content} content */
+export const muted = (...content) => h("span", { class: "muted" }, content);
+
+/** @param {Content} text @param {Tone} tone */
+export const badge = (text, tone = "plain") => h("span", { class: `badge ${tone}` }, text);
+
+/** @param {Tone} tone @param {...Content} content */
+export const notice = (tone, ...content) => h("div", { class: `notice ${tone}`, role: "alert" }, content);
+
+/** @param {unknown} error */
+export const messageOf = (error) => (error instanceof Error ? error.message : String(error));
+
+/** @param {unknown} error */
+export const failure = (error) => notice("bad", messageOf(error));
+
+/** @param {string} verb */
+export const needs = (verb) =>
+  h("p", { class: "muted" }, "This needs the verb ", h("code", {}, verb), ", which you do not have here.");
+
+/** @param {Content} text @param {string} page @param {Query} query @param {string} [classes] */
+export const link = (text, page, query = {}, classes) => h("a", { href: address(page, query), class: classes }, text);
+
+/** @param {Path} path @param {string} text */
+export const secretLink = ({ namespace, key }, text = showName(key)) =>
+  link(text, "secret", { namespace, key }, "name");
+
+/** @param {string} time */
+export const when = (time) => h("time", { datetime: time, title: dateTime(time) }, fromNow(time));
+
+/** @param {?string} [time] */
+export function expiry(time) {
+  if (!time) return muted("never");
+  const days = daysUntil(time);
+  return days < 14 ? badge(when(time), days < 0 ? "bad" : "warn") : when(time);
+}
+
+/** @param {Labels} labels */
+export function labelList(labels = {}) {
+  return div(
+    "chips",
+    Object.entries(labels).map(([name, value]) => badge(`${name}=${value}`)),
+  );
+}
+
+/** @param {string} title @param {Content} subtitle @param {...Content} actions */
+export function heading(title, subtitle, ...actions) {
+  return div("heading", div("titles", h("h1", {}, title), muted(subtitle)), div("actions", actions));
+}
+
+/** @param {string} title @param {...Content} content */
+export const card = (title, ...content) =>
+  h("section", { class: "card", "aria-label": title }, h("h2", {}, title), content);
+
+/** @param {string} title @param {Content} advice @param {...Content} steps */
+export const emptyState = (title, advice, ...steps) => div("empty", h("h2", {}, title), muted(advice), steps);
+
+/** @param {[string, Content][]} pairs */
+export const facts = (pairs) =>
+  h(
+    "dl",
+    {},
+    pairs.map(([name, value]) => [h("dt", {}, name), h("dd", {}, value)]),
+  );
+
+/** @param {string} text @param {Tone} tone */
+export function toast(text, tone = "good") {
+  const element = div(`notice ${tone}`, text);
+  document.getElementById("toasts")?.replaceChildren(element);
+  setTimeout(() => element.remove(), tone === "bad" ? 15_000 : 4000);
+}
+
+/**
+ * Runs an action, unless the element still runs one. The element stays enabled, so it keeps the focus.
+ * @param {Element} element @param {() => unknown} action @param {(error: unknown) => void} report
+ */
+export async function whileBusy(element, action, report) {
+  if (element.ariaBusy) return;
+  element.ariaBusy = "true";
+  try {
+    await action();
+  } catch (error) {
+    const leftPage = error instanceof DOMException && error.name === "AbortError";
+    if (!leftPage) report(error);
+  } finally {
+    element.ariaBusy = null;
+  }
+}
+
+/** @param {string} text @param {() => unknown} action @param {string} classes */
+export function button(text, action, classes = "") {
+  const element = h("button", { type: "button", class: classes }, text);
+  element.onclick = () => whileBusy(element, action, (error) => toast(messageOf(error), "bad"));
+  return element;
+}
+
+/** @param {string} text */
+export async function copy(text) {
+  await navigator.clipboard.writeText(text);
+  toast("Copied.");
+}
+
+/** @param {string} line */
+export const command = (line) =>
+  div(
+    "command",
+    h("code", {}, line),
+    button("Copy", () => copy(line), "small"),
+  );
+
+/** Returns an element that shows the content once it is loaded, or else the error. @param {() => Promise<Content>} load */
+export function deferred(load) {
+  const element = div("stack");
+  const report = (/** @type {unknown} */ error) =>
+    fill(element, failure(error), div("actions", button("Try again", start)));
+  function start() {
+    fill(element, muted("Loading…"));
+    whileBusy(element, async () => fill(element, await load()), report);
+  }
+  start();
+  return element;
+}
+
+/**
+ * Returns a table that builds its rows only when they are to be seen.
+ * @template Item
+ * @param {string[]} columns @param {Item[]} items @param {(item: Item) => Content[]} cells @param {number} step
+ */
+export function table(columns, items, cells, step = ROWS_AT_ONCE) {
+  const body = h("tbody");
+  const more = button("", extend, "more");
+  function extend() {
+    for (const item of items.slice(body.rows.length, body.rows.length + step)) {
+      body.append(
+        h(
+          "tr",
+          {},
+          cells(item).map((cell, i) => h("td", { "data-column": columns[i] }, cell)),
+        ),
+      );
+    }
+    more.textContent = `Show more (${number(items.length - body.rows.length)} left)`;
+    more.hidden = body.rows.length === items.length;
+  }
+  extend();
+  const head = h(
+    "thead",
+    {},
+    h(
+      "tr",
+      {},
+      columns.map((name) => h("th", { scope: "col" }, name)),
+    ),
+  );
+  return div("table", h("table", {}, head, body), more);
+}

@@ -1,0 +1,109 @@
+// Signs in, and shows the page that the address names.
+
+/** @import {Content} from "./lib/dom.js" */
+/** @import {Visit} from "./lib/types.js" */
+import { credentials, hasStatus, request } from "./lib/api.js";
+import { div, fill, h } from "./lib/dom.js";
+import { returnFromProvider } from "./lib/oidc.js";
+import { address, currentRoute } from "./lib/routes.js";
+import { forget, may, redeem, resume, session, signOut } from "./lib/session.js";
+import { badge, button, failure, link, notice, toast } from "./lib/widgets.js";
+import { accessPage } from "./pages/access.js";
+import { auditPage } from "./pages/audit.js";
+import { clusterPage } from "./pages/cluster.js";
+import { comparePage } from "./pages/compare.js";
+import { importPage } from "./pages/import.js";
+import { secretPage } from "./pages/secret.js";
+import { secretsPage } from "./pages/secrets.js";
+import { signInPage } from "./pages/sign-in.js";
+
+/** @type {Record<string, {title: string, render: (visit: Visit) => Content, parent?: string}>} */
+const PAGES = {
+  cluster: { title: "Cluster", render: clusterPage },
+  secrets: { title: "Secrets", render: secretsPage },
+  secret: { title: "Secret", render: secretPage, parent: "secrets" },
+  import: { title: "Import", render: importPage, parent: "secrets" },
+  compare: { title: "Compare", render: comparePage },
+  audit: { title: "Audit", render: auditPage },
+  access: { title: "Access", render: accessPage },
+};
+
+const app = /** @type {HTMLElement} */ (document.getElementById("app"));
+let visit = new AbortController();
+
+/** @param {Content} [reason] why the person must sign in */
+function show(reason) {
+  visit.abort();
+  visit = new AbortController();
+  if (!session.me) {
+    document.title = "Sign in · DSV";
+    fill(app, signInPage(reason));
+    return;
+  }
+  const route = currentRoute();
+  const home = may("observe") ? "cluster" : "secrets";
+  const name = Object.hasOwn(PAGES, route.page) ? route.page : home;
+  const page = PAGES[name];
+  const main = h("main", { class: "stack", tabindex: -1 }, page.render({ query: route.query, signal: visit.signal }));
+  document.title = `${page.title} · DSV`;
+  fill(app, topBar(page.parent ?? name), main);
+  main.focus();
+  scrollTo(0, 0);
+}
+
+/** @param {string} current */
+function topBar(current) {
+  const tabs = Object.entries(PAGES)
+    .filter(([, page]) => !page.parent)
+    .map(([name, page]) => h("a", { href: address(name), "aria-current": name === current && "page" }, page.title));
+  const { cluster } = session.settings;
+  return h(
+    "header",
+    { class: "top" },
+    div("brand", h("img", { src: "logo.svg", alt: "" }), "DSV", cluster && badge(cluster)),
+    h("nav", { "aria-label": "Pages" }, tabs),
+    div("account", link(session.me?.name, "access"), button("Sign out", leave, "small")),
+  );
+}
+
+function leave() {
+  signOut().then(
+    () => toast("Signed out."),
+    (error) => {
+      if (!hasStatus(error, 401)) toast("This tab has forgotten its token, but could not revoke it.", "bad");
+    },
+  );
+  show();
+}
+
+async function start() {
+  const { ticket } = currentRoute().query;
+  if (ticket) history.replaceState(null, "", location.pathname);
+  try {
+    session.settings = await request("settings.json");
+    const { relay, provider } = session.settings;
+    if (relay && ticket) await redeem(ticket);
+    else if (provider && new URLSearchParams(location.search).has("state")) await returnFromProvider(provider);
+    else await resume();
+    show();
+  } catch (error) {
+    show(failure(error));
+  }
+}
+
+/** @param {KeyboardEvent} event */
+function focusSearch(event) {
+  const typing = event.target instanceof Element && event.target.closest("input, textarea, select, dialog");
+  const search = [...document.querySelectorAll("input")].findLast((input) => input.type === "search");
+  if (event.key !== "/" || typing || !search) return;
+  event.preventDefault();
+  search.focus();
+}
+
+credentials.onRefused = () => {
+  forget();
+  show(notice("warn", "Your session has ended. Sign in again."));
+};
+addEventListener("hashchange", () => (currentRoute().query.ticket ? start() : show()));
+addEventListener("keydown", focusSearch);
+start();

@@ -1,0 +1,158 @@
+// Who the caller is, and who else has access. An administrator signs each change, so the page only shows commands.
+
+/** @import {Binding, Identity, Issuer, Role, Rule, Token, Visit} from "../lib/types.js" */
+import { pages, request } from "../lib/api.js";
+import { div, h } from "../lib/dom.js";
+import { dialogActions, form, input, openDialog } from "../lib/forms.js";
+import { go } from "../lib/routes.js";
+import { may, session } from "../lib/session.js";
+import { shellWord, showName } from "../lib/text.js";
+import {
+  badge,
+  button,
+  card,
+  command,
+  deferred,
+  expiry,
+  facts,
+  heading,
+  link,
+  muted,
+  needs,
+  table,
+} from "../lib/widgets.js";
+
+/** @param {Visit} visit */
+export function accessPage({ query, signal }) {
+  return [
+    heading("Access", "An administrator signs each change with dsvctl, so the admin token never enters a browser."),
+    session.me && card("You", identity(session.me)),
+    may("observe")
+      ? [
+          card(
+            "Tokens",
+            deferred(() => tokens(query, signal)),
+          ),
+          deferred(() => policy(signal)),
+        ]
+      : card("Tokens, roles and bindings", needs("observe")),
+  ];
+}
+
+/** @param {Identity} me */
+function identity(me) {
+  const login = me.binding && muted(`through ${me.issuer}/${me.binding}`);
+  return facts([
+    ["Name", div("chips", h("strong", {}, me.name), muted(h("code", {}, me.caller)), login)],
+    ["Role", me.role ?? muted("none")],
+    ["Expires", expiry(me.expires)],
+    ["Rights", rights(me.rules ?? [])],
+  ]);
+}
+
+/** @param {Rule[]} rules */
+function rights(rules) {
+  return div(
+    "pairs",
+    rules.map(({ prefix, verbs }) =>
+      div("chips", badge(showName(prefix) || "all namespaces", "accent"), muted(verbs.join(", "))),
+    ),
+  );
+}
+
+/** Returns a button that shows commands, each given as the arguments of dsvctl. @param {string} text @param {...string[]} commands */
+function change(text, ...commands) {
+  const show = () =>
+    openDialog(
+      "Run this as an administrator",
+      commands.map((words) => command(["dsvctl", ...words].map(shellWord).join(" "))),
+      dialogActions("Close"),
+    );
+  return div("actions end", button(text, show, "small"));
+}
+
+/** @param {Record<string, string>} query @param {AbortSignal} signal */
+async function tokens({ name, after }, signal) {
+  /** @type {{tokens: ?Token[], next: string}} */
+  const { tokens, next } = await request("/v1/tokens", {
+    query: { where: name && `name^=${name}`, after, limit: 50 },
+    signal,
+  });
+  const search = input({
+    type: "search",
+    value: name,
+    placeholder: "Name begins with…",
+    "aria-label": "Name begins with",
+  });
+  return [
+    form(() => go("access", { name: search.value }), search),
+    tokens?.length ? table(["Name", "Rights", "Expires", ""], tokens, tokenCells) : muted("No token matches."),
+    next && div("actions end", link("Next tokens", "access", { name, after: next }, "button")),
+    command("dsvctl token create --name NAME --prefix NAMESPACE --verb read,list --ttl 30d --out FILE"),
+  ];
+}
+
+/** @param {Token} token */
+function tokenCells({ id, name, role, prefixes, verbs, expires }) {
+  return [
+    div("titles", h("strong", {}, name), muted(h("code", {}, id))),
+    role ? `role ${role}` : rights(prefixes.map((prefix) => ({ prefix, verbs }))),
+    expiry(expires),
+    change("Revoke…", ["token", "revoke", id]),
+  ];
+}
+
+/** @param {AbortSignal} signal */
+async function policy(signal) {
+  const all = await Array.fromAsync(pages("/v1/policy", {}, signal));
+  const [roles, issuers, bindings] = ["roles", "issuers", "bindings"].map((kind) =>
+    all.flatMap((page) => page[kind] ?? []),
+  );
+  return [
+    card(
+      "Roles",
+      roles.length > 0
+        ? table(["Name", "Rights", ""], roles, roleCells)
+        : muted("None yet. A role names rights that tokens and logins share."),
+      command("dsvctl role create NAME --rule NAMESPACE=read,list"),
+    ),
+    card(
+      "Issuers",
+      issuers.length > 0
+        ? table(["Name", "Kind", "Issuer", ""], issuers, issuerCells)
+        : muted("None yet. An issuer lets people, pods or CI jobs log in without a stored token."),
+      command("dsvctl issuer create NAME --url URL"),
+    ),
+    card(
+      "Bindings",
+      bindings.length > 0
+        ? table(["Name", "Role", "Admits", ""], bindings, bindingCells)
+        : muted("None yet. A binding gives a role to certain logins of an issuer."),
+      command("dsvctl binding create ISSUER/NAME --role ROLE --audience CLIENT_ID --group GROUP"),
+    ),
+  ];
+}
+
+/** @param {Role} role */
+function roleCells({ name, rules }) {
+  const flags = rules.flatMap(({ prefix, verbs }) => ["--rule", `${prefix || "/"}=${verbs.join(",")}`]);
+  return [
+    h("strong", {}, name),
+    rights(rules),
+    change("Change…", ["role", "update", name, ...flags], ["role", "delete", name]),
+  ];
+}
+
+/** @param {Issuer} issuer */
+function issuerCells({ name, kind, issuer }) {
+  return [h("strong", {}, name), kind, h("code", {}, issuer), change("Delete…", ["issuer", "delete", name])];
+}
+
+/** @param {Binding} binding */
+function bindingCells({ name, issuer, role, audiences, claims }) {
+  const path = `${issuer}/${name}`;
+  const conditions = Object.entries({ aud: audiences, ...claims }).map(([claim, values]) =>
+    badge(`${claim}: ${values.join(" or ")}`),
+  );
+  return [h("strong", {}, path), role, div("chips", conditions), change("Delete…", ["binding", "delete", path])];
+}

@@ -1,0 +1,197 @@
+// The state of the cluster, which the page asks for again and again.
+
+/** @import {AuditEvent, Finding, Member, Status, Visit} from "../lib/types.js" */
+/** @import {Tone} from "../lib/widgets.js" */
+import { pages, request } from "../lib/api.js";
+import { div, h, refill } from "../lib/dom.js";
+import { may, session } from "../lib/session.js";
+import { dateTime, number } from "../lib/text.js";
+import {
+  badge,
+  card,
+  command,
+  deferred,
+  expiry,
+  heading,
+  messageOf,
+  muted,
+  needs,
+  notice,
+  table,
+  when,
+} from "../lib/widgets.js";
+import { coverageNotice } from "./audit.js";
+import { condition, quorumPicture } from "./quorum.js";
+
+const POLL_MS = 2000;
+const PATIENCE_MS = 6000;
+const BACKUP_DAYS = 30;
+
+/** The states of a cluster and the severities of findings. @type {Record<string, [string, Tone]>} */
+const STATES = {
+  healthy: ["Healthy", "good"],
+  notice: ["Notice", "plain"],
+  warning: ["Warning", "warn"],
+  degraded: ["Degraded", "warn"],
+  "read-only": ["Read-only", "bad"],
+  "key-at-risk": ["Key at risk", "bad"],
+  unavailable: ["Unavailable", "bad"],
+};
+
+/** The first step for findings whose text does not name one. @type {Record<string, string>} */
+const NEXT_STEPS = {
+  "member-down": "Start the node, or check its network. Stop no other node meanwhile.",
+  "member-sealed": "This is normal during a start. Act if the reason stays the same for a minute.",
+  "missing-shards": "The node repairs them by itself. Replace no other disk meanwhile.",
+  "keeper-down": "Start the keeper if it is down. Restart no keeper that runs.",
+  "root-key-at-risk": "Start the keepers that are down. Restart nothing that runs.",
+  "log-down": "Check the brokers: processes, disks and in-sync replicas.",
+  "no-write-quorum": "Start the nodes that are down.",
+  "no-read-quorum": "Start the nodes that are down, and keep all disks.",
+};
+
+/** @param {string} state @returns {[string, Tone]} */
+const describe = (state) => STATES[state] ?? [state, "warn"];
+
+/** @param {Visit} visit */
+export function clusterPage({ signal }) {
+  if (!may("observe")) return [heading("Cluster", ""), div("card", needs("observe"))];
+  const [contact, findings, picture, nodes, certificates] = Array.from({ length: 5 }, () => div("stack"));
+  const summary = h("div", { "aria-live": "polite" }, heading("Cluster", "Loading…"));
+  const backups = card("Backups", may("audit", "") ? deferred(() => lastBackups(signal)) : needs("audit"));
+  const body = div("stack", summary, findings, picture, nodes, div("columns", certificates, backups));
+  /** @type {LastContact | undefined} */
+  let last;
+
+  /** @param {Status} status */
+  function show(status) {
+    status.members.sort((a, b) => a.node.localeCompare(b.node, "en", { numeric: true }));
+    last = { status, time: Date.now() };
+    body.classList.remove("stale");
+    const [state, tone] = describe(status.state);
+    const answering = `${status.reachable} of ${status.members.length} nodes answer, as ${status.node} sees it.`;
+    refill(contact, null);
+    refill(summary, heading("Cluster", answering, div(`state dot ${tone}`, state)));
+    refill(findings, findingsCard(status));
+    refill(picture, div("card", quorumPicture(status)));
+    refill(nodes, card("Nodes", nodeTable(status.members)));
+    refill(certificates, card("Certificates", certificateTable(status)));
+  }
+
+  /** @param {unknown} error */
+  function showLost(error) {
+    body.classList.add("stale");
+    refill(contact, lostContact(error, last));
+  }
+
+  async function poll() {
+    if (signal.aborted) return;
+    if (!document.hidden) {
+      // The request goes on after this, because dsvctl may be about to try another node.
+      const overdue = setTimeout(() => showLost("The answer is overdue."), PATIENCE_MS);
+      await request("/v1/cluster", { signal, timeoutMs: 30_000 }).then(show).catch(showLost);
+      clearTimeout(overdue);
+    }
+    setTimeout(poll, POLL_MS);
+  }
+  poll();
+  return [contact, body];
+}
+
+/** @typedef {{status: Status, time: number}} LastContact */
+
+/** @param {unknown} error @param {LastContact} [last] */
+function lostContact(error, last) {
+  const others = session.settings.relay ? [] : (last?.status.members.filter((m) => m.node !== last.status.node) ?? []);
+  return notice(
+    "bad",
+    h("strong", {}, "Lost contact. "),
+    messageOf(error),
+    last && h("p", {}, `This is the state of ${dateTime(last.time)}. The page keeps trying.`),
+    others.length > 0 &&
+      div(
+        "actions",
+        "Other nodes:",
+        others.map((m) => h("a", { href: `https://${m.addr}/ui/` }, m.node)),
+      ),
+  );
+}
+
+/** @param {Status} status */
+function findingsCard(status) {
+  // Nodes of earlier releases send only texts.
+  const rows = status.findings?.map(findingRow) ?? [...status.why, ...status.warnings].map((text) => h("p", {}, text));
+  return rows.length > 0 && card("Findings", rows);
+}
+
+/** @param {Finding} finding */
+function findingRow({ id, severity, text, runbook }) {
+  return div(
+    "finding",
+    badge(...describe(severity)),
+    div("titles", h("strong", {}, text), muted(NEXT_STEPS[id], " See ", h("code", {}, runbook))),
+  );
+}
+
+/** @param {Member[]} members */
+function nodeTable(members) {
+  return table(
+    ["Node", "State", "Address", "Lag", "Free disk", "Software", "May be stopped"],
+    members,
+    (m) => [
+      h("strong", {}, m.node),
+      badge(...condition(m)),
+      h("code", {}, m.addr),
+      number(m.lag),
+      m.disk_free_bytes < 0 ? "–" : `${(m.disk_free_bytes / 2 ** 30).toFixed(1)} GiB`,
+      m.software,
+      m.must_run?.length ? h("abbr", { title: m.must_run.join("\n") }, "no") : "yes",
+    ],
+    Infinity,
+  );
+}
+
+/** Has one row for the certificates that expire on the same day. @param {Status} status */
+function certificateTable({ certificates = [] }) {
+  if (certificates.length === 0) return muted("This node reports none.");
+  const sorted = certificates.toSorted((a, b) => a.expires.localeCompare(b.expires));
+  const days = [...Map.groupBy(sorted, (c) => c.expires.slice(0, 10)).values()];
+  return [
+    table(
+      ["Of", "Expires"],
+      days,
+      (group) => [
+        div(
+          "chips",
+          group
+            .map((c) => c.subject)
+            .sort()
+            .map((name) => badge(name)),
+        ),
+        expiry(group[0].expires),
+      ],
+      Infinity,
+    ),
+    command("dsvctl certs renew --dir DIR"),
+  ];
+}
+
+/** @param {AbortSignal} signal */
+async function lastBackups(signal) {
+  const since = new Date(Date.now() - BACKUP_DAYS * 86_400_000).toISOString();
+  const all = await Array.fromAsync(
+    pages("/v1/audit/events", { operation: "backup", outcome: "ok", since, limit: 1000 }, signal),
+  );
+  /** @type {AuditEvent[]} */
+  const events = all.flatMap((page) => page.events ?? []);
+  const byNode = [...Map.groupBy(events, (event) => event.gateway)];
+  return [
+    coverageNotice(all[0]),
+    byNode.length > 0
+      ? table(["Node", "Last gave a backup"], byNode, ([node, [newest]]) => [node, when(newest.last)])
+      : muted(
+          `The audit log has no backup in the last ${BACKUP_DAYS} days. A restore needs the backups of as many nodes as a read does.`,
+        ),
+    command("dsvctl backup NODE --out DIR --cluster cluster.yaml"),
+  ];
+}

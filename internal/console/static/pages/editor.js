@@ -1,0 +1,131 @@
+// The dialogs that create and edit a secret.
+
+/** @import {Found, Labels, Name, Operation, Path} from "../lib/types.js" */
+import { hasStatus } from "../lib/api.js";
+import { div, fill, h } from "../lib/dom.js";
+import { dialogActions, field, form, input, namespaceInput, openDialog, submit } from "../lib/forms.js";
+import { go } from "../lib/routes.js";
+import { Conflict, read, write } from "../lib/secrets.js";
+import { may } from "../lib/session.js";
+import { daysUntil, localTime, showName, spellKey, spellNamespace } from "../lib/text.js";
+import { notice, toast } from "../lib/widgets.js";
+import { pairsInput, valueInput } from "./value-input.js";
+import { valueViewer } from "./value.js";
+
+/** @param {string} namespace @param {string} key */
+export function openCreator(namespace, key = "") {
+  const namespaceBox = namespaceInput(namespace);
+  const keyBox = input({
+    value: showName(key),
+    required: true,
+    placeholder: "DB_PASSWORD",
+    autofocus: namespace !== "",
+  });
+  const content = contentInputs({});
+  const create = async () =>
+    store(spellNamespace(namespaceBox.value), { op: "create", key: spellKey(keyBox.value), ...(await content.read()) });
+  openDialog(
+    "New secret",
+    form(
+      create,
+      div("fields", field("Namespace", namespaceBox), field("Key", keyBox)),
+      content.element,
+      dialogActions("Cancel", submit("Create")),
+    ),
+  );
+}
+
+/**
+ * The write names the version that was edited. After a conflict the input stays, and the person can look at the other
+ * version and replace exactly that one.
+ * @param {Name} name @param {AbortSignal} signal
+ */
+export async function openEditor(name, signal) {
+  const readable = may("read", name.namespace);
+  const secret = readable ? await read(name) : name;
+  signal.throwIfAborted();
+  const content = contentInputs(secret);
+  const conflict = div("stack");
+  const saver = submit("Save");
+  let expected = secret.version;
+
+  async function save() {
+    try {
+      await store(name.namespace, {
+        op: expected ? "update" : "create",
+        key: name.key,
+        if_version: expected,
+        ...(await content.read()),
+      });
+    } catch (error) {
+      if (!(error instanceof Conflict) || !readable) throw error;
+      expected = await liveVersion(name);
+      const now = expected ? ` It is now at version ${expected}:` : " It is now deleted.";
+      fill(conflict, notice("warn", error.message, now), expected > 0 && valueViewer(name, expected, signal).element);
+      fill(saver, expected ? `Replace version ${expected}` : "Create it again");
+      conflict.tabIndex = -1;
+      conflict.focus(); // A second Enter must not overwrite the other version.
+    }
+  }
+  openDialog(`Edit ${showName(name.key)}`, form(save, content.element, conflict, dialogActions("Cancel", saver)));
+}
+
+/** Returns 0 if no version is live. @param {Path} path */
+async function liveVersion(path) {
+  try {
+    return (await read(path)).version;
+  } catch (error) {
+    if (hasStatus(error, 404, 410)) return 0;
+    throw error;
+  }
+}
+
+/** Writes a value, and shows its secret. @param {string} namespace @param {Operation} operation */
+export async function store(namespace, operation) {
+  const [{ version, unchanged }] = await write(namespace, [operation]);
+  toast(unchanged ? `Saved. The value is still version ${version}.` : `Stored version ${version}.`);
+  go("secret", { namespace, key: operation.key });
+}
+
+/** @param {Partial<Found>} secret */
+function contentInputs(secret) {
+  const value = valueInput(secret);
+  const labels = pairsInput(
+    "Label",
+    Object.entries(secret.labels ?? {}).map(([name, text]) => ({ name, text })),
+  );
+  const expires = input({ type: "datetime-local", value: localTime(secret.expires) });
+
+  function readExpiry() {
+    if (!expires.value) return undefined;
+    const time = expires.value === expires.defaultValue ? secret.expires : new Date(expires.value).toISOString();
+    if (time && daysUntil(time) <= 0) throw new Error("The expiry is in the past.");
+    return time;
+  }
+
+  async function read() {
+    const entered = await value.read();
+    if (!entered.value && secret.value !== "") throw new Error("The value is empty.");
+    const pairs = labels.read();
+    if (pairs.some((pair) => !pair.text)) throw new Error("Each label needs a value.");
+    const metadata = labelChange(secret.labels ?? {}, Object.fromEntries(pairs.map((pair) => [pair.name, pair.text])));
+    return { value: entered.value, json: entered.json || undefined, expires: readExpiry(), metadata };
+  }
+  return {
+    element: [
+      value.element,
+      div("pairs", h("h3", {}, "Labels (not secret)"), labels.element),
+      field("Expires (optional)", expires),
+    ],
+    read,
+  };
+}
+
+/** Names only the labels that differ, so that those which others set meanwhile stay. @param {Labels} before @param {Labels} after */
+function labelChange(before, after) {
+  const removed = Object.keys(before)
+    .filter((name) => !Object.hasOwn(after, name))
+    .map((name) => [name, ""]);
+  const changes = [...removed, ...Object.entries(after).filter(([name, value]) => before[name] !== value)];
+  return changes.length > 0 ? { labels: Object.fromEntries(changes) } : undefined;
+}

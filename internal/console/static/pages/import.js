@@ -1,0 +1,103 @@
+// Stores a pasted .env file in one transaction, after a preview.
+
+/** @import {Operation, Visit} from "../lib/types.js" */
+/** @import {Tone} from "../lib/widgets.js" */
+/** @typedef {{key: string, effect: string, tone: Tone, note?: string, operation?: Operation}} Step */
+import { div, fill, h } from "../lib/dom.js";
+import { parseDotenv } from "../lib/dotenv.js";
+import { field, form, namespaceChoices, namespaceInput, submit, textarea } from "../lib/forms.js";
+import { go } from "../lib/routes.js";
+import { Conflict, MAX_BATCH, liveSecrets, readMany, write } from "../lib/secrets.js";
+import { may } from "../lib/session.js";
+import { encodeValue, plural, spellNamespace } from "../lib/text.js";
+import { badge, card, emptyState, heading, muted, table, toast } from "../lib/widgets.js";
+
+/** @param {Visit} visit */
+export function importPage({ query, signal }) {
+  const target = namespaceInput(query.namespace);
+  const file = textarea({
+    rows: 12,
+    required: true,
+    class: "secret",
+    placeholder: "DB_PASSWORD='correct horse'\nAPI_KEY=…",
+  });
+  const result = div("stack");
+  let edits = 0;
+
+  function discardPreview() {
+    edits++;
+    fill(result, emptyState("Nothing is stored yet", "Paste a file, and preview what it would change."));
+  }
+
+  async function preview() {
+    const editsBefore = edits;
+    const namespace = spellNamespace(target.value);
+    const steps = await plan(namespace, parseDotenv(file.value), signal);
+    if (edits === editsBefore) fill(result, confirmation(namespace, steps));
+  }
+
+  const source = form(
+    preview,
+    field("Namespace", target),
+    field("Content", file),
+    div("actions", submit("Preview", "")),
+  );
+  source.oninput = discardPreview;
+  discardPreview();
+  return [
+    heading("Import a .env file", "Each variable becomes a secret. All of them are stored, or none."),
+    div("columns", card("File", source, namespaceChoices(signal)), card("Changes", result)),
+  ];
+}
+
+/** @param {string} namespace @param {Map<string, string>} values @param {AbortSignal} signal @returns {Promise<Step[]>} */
+async function plan(namespace, values, signal) {
+  if (values.size === 0) throw new Error("The file has no variables.");
+  if (values.size > MAX_BATCH)
+    throw new Error(
+      `One transaction stores up to ${MAX_BATCH} variables. Split the file, or use dsvctl secret import.`,
+    );
+  const live = await liveSecrets(namespace, signal);
+  const comparable = may("read", namespace) ? [...values.keys()].filter((key) => values.get(key) && live.has(key)) : [];
+  const found = new Map((await readMany(namespace, comparable, signal)).map((secret, i) => [comparable[i], secret]));
+
+  return [...values].map(([key, text]) => {
+    const value = encodeValue(text);
+    const current = found.get(key) ?? live.get(key);
+    if (!text) return { key, effect: "left out", tone: "plain", note: "It is empty." };
+    if (!current) return { key, effect: "new", tone: "good", operation: { op: "create", key, value } };
+    if (found.get(key)?.value === value) return { key, effect: "same", tone: "plain" };
+    return {
+      key,
+      effect: found.has(key) ? "changed" : "overwritten",
+      tone: "warn",
+      note: `Replaces version ${current.version}${current.expires ? " and its expiry" : ""}.`,
+      operation: { op: "update", key, value, if_version: current.version },
+    };
+  });
+}
+
+/** @param {string} namespace @param {Step[]} steps */
+function confirmation(namespace, steps) {
+  const operations = steps.flatMap((step) => step.operation ?? []);
+  const changes = plural(operations.length, "change");
+  async function store() {
+    try {
+      await write(namespace, operations);
+    } catch (error) {
+      throw error instanceof Conflict ? new Error(`${error.message} Preview again.`) : error;
+    }
+    toast(`Stored ${changes}.`);
+    go("secrets", { namespace });
+  }
+  return form(
+    store,
+    table(
+      ["Key", "Effect"],
+      steps,
+      (step) => [h("code", {}, step.key), div("chips", badge(step.effect, step.tone), muted(step.note))],
+      Infinity,
+    ),
+    div("actions end", operations.length > 0 ? submit(`Store ${changes}`) : muted("There is nothing to store.")),
+  );
+}

@@ -1,0 +1,236 @@
+// One secret: its value, its versions, its holders and its readers.
+
+/** @import {AuditUse, History, Name, Path, Version, Visit} from "../lib/types.js" */
+/** @import {Tone} from "../lib/widgets.js" */
+import { hasStatus, request } from "../lib/api.js";
+import { div, h } from "../lib/dom.js";
+import { dialogActions, form, openDialog, submit } from "../lib/forms.js";
+import { reload } from "../lib/routes.js";
+import { findName, read, secretURL, write } from "../lib/secrets.js";
+import { may } from "../lib/session.js";
+import { daysUntil, number, shellWord, showName } from "../lib/text.js";
+import {
+  button,
+  card,
+  command,
+  deferred,
+  emptyState,
+  expiry,
+  facts,
+  heading,
+  labelList,
+  link,
+  muted,
+  needs,
+  notice,
+  table,
+  toast,
+  when,
+} from "../lib/widgets.js";
+import { callerOf, coverageNotice } from "./audit.js";
+import { openCreator, openEditor, store } from "./editor.js";
+import { machine } from "./quorum.js";
+import { timeline } from "./timeline.js";
+import { valueViewer } from "./value.js";
+
+const READER_DAYS = 30;
+
+/** @type {Record<string, Tone>} */
+const SHARD_TONES = { good: "good", missing: "warn", damaged: "bad", silent: "bad" };
+
+/** @param {Visit} visit */
+export function secretPage({ query: { namespace = "", key = "" }, signal }) {
+  const path = { namespace, key };
+  const parent = ["in ", link(showName(namespace), "secrets", { namespace })];
+  return deferred(async () => {
+    const { name, history } = await describe(path, signal);
+    if (!name) {
+      const create = may("create", namespace) && button("Create it", () => openCreator(namespace, key), "primary");
+      return [
+        heading(showName(key), parent),
+        div("card", emptyState("No such secret", "It was never stored, or was purged.", create)),
+      ];
+    }
+    return [
+      heading(showName(key), parent, actions(name, signal)),
+      div("columns", card("Value", currentValue(name, signal)), card("Details", details(name))),
+      card(
+        "Versions",
+        history ? timeline(history, (version) => versionActions(name, version, signal)) : needs("history"),
+      ),
+      div(
+        "columns",
+        card("Holders", history ? deferred(() => holders(path, signal)) : needs("history")),
+        card("Readers", may("audit", namespace) ? deferred(() => readers(path, signal)) : needs("audit")),
+      ),
+    ];
+  });
+}
+
+/**
+ * Finds out what the caller may know without reading the value. The version is 0 if that is nothing.
+ * @param {Path} path @param {AbortSignal} signal @returns {Promise<{name?: Name, history?: History}>}
+ */
+async function describe(path, signal) {
+  if (!may("history", path.namespace)) {
+    return { name: may("list", path.namespace) ? await findName(path) : { ...path, version: 0 } };
+  }
+  const ask = (/** @type {string} */ part) =>
+    request(secretURL(path) + part, { signal }).catch((error) => {
+      if (!hasStatus(error, 404)) throw error;
+    });
+  const [history, metadata] = await Promise.all([ask("/versions"), ask("/metadata")]);
+  const last = history?.versions?.at(-1);
+  if (!last) return {};
+  return {
+    history,
+    name: {
+      ...path,
+      version: last.version,
+      expires: last.expires,
+      deleted: last.state !== "current",
+      labels: metadata?.labels,
+    },
+  };
+}
+
+/** @param {Name} name @param {AbortSignal} signal */
+function currentValue(name, signal) {
+  const expired = name.expires && daysUntil(name.expires) <= 0;
+  if (name.deleted)
+    return notice(
+      "warn",
+      `This secret ${expired ? "has expired" : "is deleted"}. Programs that ask for it get an error.`,
+    );
+  return may("read", name.namespace) ? valueViewer(name, 0, signal).element : needs("read");
+}
+
+/** @param {Name} name */
+function details({ namespace, key, version, expires, labels }) {
+  const labeled = Object.keys(labels ?? {}).length > 0;
+  return [
+    version > 0 &&
+      facts([
+        ["Version", version],
+        ["Expires", expiry(expires)],
+        ["Labels", labeled ? labelList(labels) : muted("none")],
+      ]),
+    command(`dsvctl secret get ${namespace.startsWith("-") ? "-- " : ""}${shellWord(`${namespace}:${key}`)}`),
+  ];
+}
+
+/** @param {Name} name @param {AbortSignal} signal */
+function actions(name, signal) {
+  const { namespace, key, version } = name;
+  async function undelete() {
+    await write(namespace, [{ op: "undelete", key }]);
+    toast("Undeleted.");
+    reload();
+  }
+  if (name.deleted) {
+    return [
+      may("create", namespace) && button("New value", () => openCreator(namespace, key)),
+      may("undelete", namespace) && button("Undelete", undelete, "primary"),
+    ];
+  }
+  const versionKnown = version > 0 || may("read", namespace);
+  return [
+    may("delete", namespace) && button("Delete", () => confirmDelete(name), "danger"),
+    may("update", namespace) && versionKnown && button("Edit", () => openEditor(name, signal), "primary"),
+  ];
+}
+
+/** @param {Name} name */
+function confirmDelete({ namespace, key, version }) {
+  async function remove() {
+    await write(namespace, [{ op: "delete", key, if_version: version || undefined }]);
+    toast("Deleted.");
+    reload();
+  }
+  openDialog(
+    `Delete ${showName(key)}?`,
+    form(
+      remove,
+      h("p", {}, "Programs that ask for it will get an error. Its versions stay, and it can be undeleted."),
+      dialogActions("Cancel", submit("Delete", "danger")),
+    ),
+  );
+}
+
+/** @param {Name} name @param {Version} version @param {AbortSignal} signal */
+function versionActions(name, { version, state }, signal) {
+  if (!may("read", name.namespace)) return null;
+  async function view() {
+    const viewer = valueViewer(name, version, signal);
+    await viewer.reveal();
+    signal.throwIfAborted();
+    openDialog(`Version ${version}`, viewer.element, dialogActions("Close"));
+  }
+  const restorable = state !== "current" && may(name.deleted ? "create" : "update", name.namespace);
+  return [
+    restorable && button("Roll back", () => confirmRollback(name, version), "small"),
+    button("View", view, "small"),
+  ];
+}
+
+/** @param {Name} name @param {number} version */
+function confirmRollback(name, version) {
+  async function rollBack() {
+    const { value, json, expires } = await read(name, version);
+    const condition = name.deleted ? { op: "create" } : { op: "update", if_version: name.version };
+    await store(name.namespace, {
+      ...condition,
+      key: name.key,
+      value,
+      json,
+      expires: expires && daysUntil(expires) > 0 ? expires : undefined,
+    });
+  }
+  openDialog(
+    `Roll back to version ${version}?`,
+    form(
+      rollBack,
+      h("p", {}, "Its value becomes a new version. It keeps an expiry that still lies ahead."),
+      dialogActions("Cancel", submit("Roll back")),
+    ),
+  );
+}
+
+/** @param {Path} path @param {AbortSignal} signal */
+async function holders(path, signal) {
+  /** @type {{versions: ?{version: number, holders: {node: string, state: string}[]}[]}} */
+  const { versions } = await request(secretURL(path) + "/shards", { signal });
+  const newest = versions?.at(-1);
+  if (!newest) return muted("All versions are destroyed, so no node has a shard.");
+  const sorted = newest.holders.toSorted((a, b) => a.node.localeCompare(b.node));
+  return [
+    div(
+      "machines",
+      sorted.map(({ node, state }) => machine(node, state, SHARD_TONES[state] ?? "plain")),
+    ),
+    muted(`The shards of version ${newest.version}. One shard alone reveals nothing.`),
+  ];
+}
+
+/** @param {Path} path @param {AbortSignal} signal */
+async function readers(path, signal) {
+  const since = new Date(Date.now() - READER_DAYS * 86_400_000).toISOString();
+  const answer = await request("/v1/audit/reads", { query: { ...path, since }, signal });
+  /** @type {AuditUse[]} */
+  const uses = answer.reads ?? [];
+  const reads = uses.filter((use) => use.count > 0).sort((a, b) => b.last.localeCompare(a.last));
+  return [
+    coverageNotice(answer),
+    reads.length > 0 &&
+      table(
+        ["Caller", "Version", "Reads", "Last"],
+        reads,
+        (use) => [callerOf(use), use.version, number(use.count), when(use.last)],
+        10,
+      ),
+    muted(
+      `${reads.length > 0 ? "Reads" : "No reads"} on record in the last ${READER_DAYS} days. `,
+      link("All events", "audit", path),
+    ),
+  ];
+}

@@ -1,0 +1,133 @@
+// The inputs of the editor: a value as text, fields or a file, and lists of names with values.
+
+/** @import {Field} from "../lib/fields.js" */
+import { div, fill, h } from "../lib/dom.js";
+import { joinFields, splitFields } from "../lib/fields.js";
+import { input, textarea } from "../lib/forms.js";
+import { decodeValue, encodeValue, toBase64 } from "../lib/text.js";
+import { badge, button, failure, muted } from "../lib/widgets.js";
+
+const MAX_VALUE = 1 << 20;
+
+/**
+ * A browser changes the line ends in a control. The returned function undoes that for text that was left alone.
+ * @param {HTMLInputElement | HTMLTextAreaElement} control @param {string} text
+ */
+function preset(control, text) {
+  control.value = text;
+  const normalized = control.value;
+  return () => (control.value === normalized ? text : control.value);
+}
+
+/** @param {"Field" | "Label"} noun @param {Field[]} initial */
+export function pairsInput(noun, initial) {
+  /** @type {Set<() => Field>} */
+  const readers = new Set();
+  const rows = div("pairs");
+  const adder = button(`Add ${noun.toLowerCase()}`, () => add({ name: "", text: "" }).focus(), "small");
+
+  /** @param {Field} pair */
+  function add({ name, text, raw }) {
+    const nameInput = input({ "aria-label": `${noun} name`, placeholder: "name" });
+    const textInput = textarea({
+      "aria-label": `${noun} value`,
+      placeholder: "value",
+      rows: 1,
+      class: noun === "Field" && "secret",
+    });
+    const readName = preset(nameInput, name);
+    const readText = preset(textInput, text);
+    const reader = () => ({ name: readName(), text: readText(), raw });
+    const row = div("pair", nameInput, textInput, raw && badge("JSON"), button("Remove", remove, "small"));
+    function remove() {
+      readers.delete(reader);
+      row.remove();
+      adder.focus();
+    }
+    readers.add(reader);
+    rows.append(row);
+    return nameInput;
+  }
+
+  function read() {
+    const pairs = [...readers].map((reader) => reader()).filter((pair) => pair.name || pair.text);
+    const names = new Set(pairs.map((pair) => pair.name));
+    if (names.has("") || names.size < pairs.length)
+      throw new Error(`Each ${noun.toLowerCase()} needs a name of its own.`);
+    return pairs;
+  }
+
+  initial.forEach(add);
+  return { element: div("pairs", rows, div("actions", adder)), read };
+}
+
+/** One way to enter a value. Its value is base64. @typedef {{element: Node, text: () => string, value?: () => Promise<string>}} Mode */
+
+/** @param {string} text @returns {Mode} */
+function textMode(text) {
+  const element = textarea({ "aria-label": "Value", rows: 4, class: "secret" });
+  return { element, text: preset(element, text) };
+}
+
+/** @param {string} text @returns {Mode} */
+function fieldsMode(text) {
+  const initial = text ? splitFields(text) : [{ name: "", text: "" }];
+  if (!initial) throw new Error("Only a JSON object can be edited by fields. Clear the text to begin a new one.");
+  const { element, read } = pairsInput("Field", initial);
+  const untouched = joinFields(text ? initial : []);
+  const current = () => {
+    const joined = joinFields(read());
+    return joined === untouched ? text : joined;
+  };
+  return { element, text: current };
+}
+
+/** @param {string} text is kept for the next mode @param {string} binary is the value unless a file is chosen @returns {Mode} */
+function fileMode(text, binary) {
+  const chooser = input({ type: "file", "aria-label": "File", required: !binary });
+  async function value() {
+    const file = chooser.files?.[0];
+    if (!file) return binary;
+    if (file.size > MAX_VALUE) throw new Error("The file is larger than 1 MiB, the limit of a value.");
+    return toBase64(new Uint8Array(await file.arrayBuffer()));
+  }
+  return {
+    element: div("pairs", chooser, binary && muted("The value is binary. It stays unless you choose a file.")),
+    text: () => text,
+    value,
+  };
+}
+
+/** @param {{value?: string, json?: boolean}} secret */
+export function valueInput({ value = "", json = false }) {
+  const text = decodeValue(value);
+  /** @type {Record<string, (text: string) => Mode>} */
+  const modes = { Text: textMode, Fields: fieldsMode, File: (kept) => fileMode(kept, text === null ? value : "") };
+  const tabs = Object.keys(modes).map((name) => button(name, () => choose(name), "small"));
+  const body = div("pairs");
+  let mode = textMode(text ?? "");
+  let chosen = "Text";
+
+  /** @param {string} name */
+  function choose(name) {
+    try {
+      mode = modes[name](mode.text());
+      chosen = name;
+      fill(body, mode.element);
+    } catch (error) {
+      fill(body, mode.element, failure(error));
+    }
+    for (const tab of tabs) tab.ariaPressed = String(tab.textContent === chosen);
+  }
+
+  async function read() {
+    if (mode.value) return { value: await mode.value(), json: false };
+    const entered = mode.text();
+    const staysObject = json && splitFields(entered) !== null;
+    return { value: encodeValue(entered), json: chosen === "Fields" || staysObject };
+  }
+
+  if (text === null) choose("File");
+  else choose(json ? "Fields" : "Text");
+  return { element: div("pairs", div("heading", h("h3", {}, "Value"), div("segments", tabs)), body), read };
+}
