@@ -13,7 +13,7 @@ import (
 
 // A database limits a scan by rows, so the bytes of one request are estimated from the rows before.
 const (
-	fetchRows    = 2048
+	fetchRows    = 4096
 	fetchBytes   = 8 << 20
 	firstRowSize = 16 << 10
 )
@@ -54,25 +54,58 @@ func (c *cursor) fetch() error {
 	if len(c.fetched) > 0 || bytes.Compare(c.from, c.to) >= 0 {
 		return nil
 	}
-	limit := min(fetchRows, cmp.Or(max(c.page.Bytes, 0), fetchBytes)/c.t.rowSize+2)
-	if c.page.Limit > 0 && c.page.Limit < limit {
-		// Each unwritten row may hide one, and one more tells whether the page is the last.
-		limit = min(limit, c.page.Limit+len(c.unwritten)+1)
+	w := &c.t.window
+	covered := bytes.Equal(w.to, c.to) && bytes.Compare(w.from, c.from) <= 0 && bytes.Compare(c.from, w.next) < 0
+	if !covered {
+		if err := c.t.fillWindow(c.from, c.to, c.limit()); err != nil {
+			return err
+		}
 	}
-	err := c.t.ask(func(ctx context.Context, snapshot driver.Snapshot) (err error) {
-		c.fetched, err = snapshot.Scan(ctx, c.from, c.to, limit)
+	first, _ := slices.BinarySearchFunc(w.rows, store.Row{Key: c.from}, compareKeys)
+	c.fetched = w.rows[first:]
+	c.from = w.next
+	return nil
+}
+
+// limit returns how many rows to ask for. It grows while a transaction keeps reading on, because etcd walks the whole
+// rest of a range for each request.
+func (c *cursor) limit() int {
+	rows := cmp.Or(max(c.page.Bytes, 0), fetchBytes)/c.t.rowSize + 2
+	if c.page.Limit > 0 && c.page.Limit < rows {
+		// Each unwritten row may hide one, and one more tells whether the page is the last.
+		rows = c.page.Limit + len(c.unwritten) + 1
+	}
+	if w := c.t.window; bytes.Equal(c.from, w.next) {
+		rows = max(rows, 2*len(w.rows))
+	}
+	return min(rows, fetchRows, fetchBytes/c.t.rowSize+2)
+}
+
+// window is the first part of a range of the database.
+type window struct {
+	from, to []byte
+	next     []byte      // where the part ends
+	rows     []store.Row // sealed
+}
+
+func (t *txn) fillWindow(from, to []byte, limit int) error {
+	w := window{from: from, to: to, next: to}
+	err := t.ask(func(ctx context.Context, snapshot driver.Snapshot) (err error) {
+		w.rows, err = snapshot.Scan(ctx, from, to, limit)
 		return err
 	})
-	if err != nil || len(c.fetched) < limit {
-		c.from = c.to
+	if err != nil {
 		return err
 	}
-	c.from = slices.Concat(c.fetched[len(c.fetched)-1].Key, []byte{0})
-	size := 0
-	for _, row := range c.fetched {
-		size += len(row.Value)
+	if len(w.rows) == limit {
+		w.next = slices.Concat(w.rows[limit-1].Key, []byte{0})
+		size := 0
+		for _, row := range w.rows {
+			size += len(row.Value)
+		}
+		t.rowSize = size/limit + 1
 	}
-	c.t.rowSize = size/len(c.fetched) + 1
+	t.window = w
 	return nil
 }
 
@@ -97,7 +130,7 @@ func (c *cursor) next() (store.Row, error) {
 			row, err := c.t.s.sealer.open(c.fetched[0])
 			c.fetched = c.fetched[1:]
 			c.t.noteExistence(row.Key, true)
-			return row, err
+			return store.Row{Key: bytes.Clone(row.Key), Value: row.Value}, err
 		}
 		if order == 0 {
 			c.fetched = c.fetched[1:]

@@ -20,6 +20,7 @@ type txn struct {
 	mu       sync.Mutex // needed because other goroutines can end the transaction
 	ended    error
 	snapshot driver.Snapshot // nil while there is none
+	window   window          // the rows that were fetched last
 	rowSize  int             // the mean size of the rows that were scanned last
 
 	// Only a writable transaction has these.

@@ -54,3 +54,31 @@ func (b Backend) testPagesByBytes(t *testing.T) {
 		same(t, "more", more, want < 4)
 	}
 }
+
+func (b Backend) testWalkInPagesOfAnySize(t *testing.T) {
+	s := b.open(t)
+	var pairs, want []string
+	for i := range 200 {
+		pairs = append(pairs, fmt.Sprintf("k%03d", i), "v")
+	}
+	put(t, s, pairs...)
+	tx := begin(t, s, store.ReadWrite)
+	for i := range 200 {
+		key := fmt.Sprintf("k%03d", i)
+		if i%50 == 0 {
+			_, err := tx.Delete([]byte(key))
+			must(t, err)
+			key += "+"
+			must(t, tx.Put([]byte(key), nil))
+		}
+		want = append(want, key)
+	}
+	for _, limit := range []int{1, 2, 7, 199, 200} {
+		var got []string
+		must(t, store.Walk(tx, []byte("k"), store.Page{Limit: limit}, func(row store.Row) (bool, error) {
+			got = append(got, string(row.Key))
+			return true, nil
+		}))
+		same(t, fmt.Sprint("keys in pages of ", limit), got, want)
+	}
+}

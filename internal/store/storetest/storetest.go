@@ -26,6 +26,7 @@ func (b Backend) Run(t *testing.T) {
 	t.Run("BinarySafe", b.testBinarySafe)
 	t.Run("PrefixOrderAndPages", b.testPrefixOrderAndPages)
 	t.Run("PagesByBytes", b.testPagesByBytes)
+	t.Run("WalkInPagesOfAnySize", b.testWalkInPagesOfAnySize)
 	t.Run("Delete", b.testDelete)
 	t.Run("Count", b.testCount)
 	t.Run("BuffersAreCopied", b.testBuffersAreCopied)
