@@ -31,7 +31,7 @@ type app struct {
 	how            dsv.Consistency // see consistencyFlag
 	update         bool            // see updateFlag
 	at             instant         // see atFlag
-	fallbacks      []dsv.Namespace // see layersFlag
+	fallbacks      []dsv.Namespace // see takesLayers
 	waiting        *waitNotice
 	warned         *sync.Once // see get
 }

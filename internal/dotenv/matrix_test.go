@@ -42,6 +42,7 @@ func TestRealReaders(t *testing.T) {
 		t.Setenv("PATH", filepath.Join(readers, "bin")+":"+os.Getenv("PATH"))
 		t.Setenv("NODE_PATH", filepath.Join(readers, "node_modules"))
 	}
+	ours := regexp.MustCompile(`^V\d`) // not VAULT_ADDR, which dsvnode dev exports
 	const file = "require('fs').readFileSync(process.argv[1],'utf8')"
 	for _, c := range []struct {
 		dialect string
@@ -73,7 +74,7 @@ func TestRealReaders(t *testing.T) {
 			if err := json.Unmarshal(raw, &got); err != nil {
 				t.Fatal(err)
 			}
-			maps.DeleteFunc(got, func(name, _ string) bool { return !strings.HasPrefix(name, "V") }) // the environment there was
+			maps.DeleteFunc(got, func(name, _ string) bool { return !ours.MatchString(name) }) // the environment there was
 			return got
 		}
 		t.Run(c.dialect, func(t *testing.T) { matrix(t, c.dialect, shapes, c.least, read) })
