@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/state"
@@ -86,6 +87,8 @@ func (d *dataDir) restoreBackup(ctx context.Context, st store.Store, backupKey d
 // copy of the data exists.
 func (d *dataDir) withAdvice(err error) error {
 	switch {
+	case errors.Is(err, control.ErrDigest):
+		return fmt.Errorf("%w: start the node again, and it reads them from the log. See docs/runbooks/cache-drift.md", err)
 	case !d.hasBadger() && !d.storeInMemory():
 		return withDatabaseAdvice(err)
 	case errors.Is(err, store.ErrVersion):
