@@ -131,9 +131,10 @@ func TestLargestRecordsFitATransaction(t *testing.T) {
 		w.do(w.join(m, 1, i+1))
 	}
 	space := strings.Repeat(strings.Repeat("s", dsv.MaxSegment)+"/", dsv.MaxSegments-1) + strings.Repeat("s", dsv.MaxSegment)
+	callerLength := MaxCaller
 	long := func(p *metapb.Prepare) {
 		p.Namespace = space
-		p.Caller, p.RequestId = strings.Repeat("c", MaxCaller), strings.Repeat("r", MaxRequestID)
+		p.Caller, p.RequestId = strings.Repeat("c", callerLength), strings.Repeat("r", MaxRequestID)
 	}
 	keyLength := dsv.MaxKey
 	key := func(i int) string { return fmt.Sprintf("K%0*d", keyLength-1, i) }
@@ -228,7 +229,10 @@ func TestLargestRecordsFitATransaction(t *testing.T) {
 	}
 	space = strings.ReplaceAll(space, "s", "t")
 	importAll()
-	largest("destroy some of one, and put the others", append(batch(1, destroy, named(numbers...)), batch(dsv.MaxBatchOps, put)[1:]...))
+	callerLength = maxAuthor // Only so short a name is kept in each destroyed version.
+	ifFifth := func(op *metapb.Op) { op.IfVersion = new(uint64(5)) }
+	largest("destroy some of one, and put the others", append(batch(1, destroy, named(numbers...)), batch(dsv.MaxBatchOps, put, ifFifth)[1:]...))
+	callerLength = MaxCaller
 
 	keyLength = dsv.MaxName
 	importAll()
@@ -245,5 +249,43 @@ func TestLargestRecordsFitATransaction(t *testing.T) {
 	largest("undelete versions", batch(1, show, named(numbers...)))
 	if eff := w.do(commit(w.begin(append(batch(1, show, named(numbers[:MaxNamedInBatch+1]...)), puts...), long))); eff.Void != VoidMalformed {
 		t.Errorf("a batch with one more version: void %q", eff.Void)
+	}
+}
+
+// A flag writes the whole row of its version again, and that grows with n.
+func TestFlagsFitATransactionWithManyHolders(t *testing.T) {
+	long.Only(t)
+	const n = maxMembers
+	w := bareWorld(t)
+	w.quick = true
+	w.cfg = Config{Q: dsv.Quorum{K: n / 2, N: n, W: n}, Partitions: 1}
+	var ranks []int
+	for i := range n {
+		w.cfg.Members = append(w.cfg.Members, dsv.NodeID(fmt.Sprintf("n%03d", i)))
+		ranks = append(ranks, i)
+	}
+	w.do(first(&w.cfg))
+	for i, m := range w.cfg.Members {
+		w.do(w.join(m, 1, i+1))
+	}
+	commit := func(op *metapb.Op) (Effects, *weighed) {
+		c := w.commitOf(w.begin([]*metapb.Op{op}))
+		c.Acks = w.acksIn(path("A").NS.String(), ranks...)
+		return w.weigh(signed(w.cfg.ClusterID, c))
+	}
+	var numbers []uint64
+	for i := range uint64(maxFlaggedShards/n + 1) {
+		commit(w.op(put, "A"))
+		numbers = append(numbers, i+1)
+	}
+	for _, kind := range []metapb.OpKind{metapb.OpKind_DELETE_VERSIONS, metapb.OpKind_UNDELETE_VERSIONS} {
+		if eff, _ := commit(w.op(kind, "A", named(numbers...))); eff.Void != VoidFlagged {
+			t.Errorf("%v of one version too many: void %q", kind, eff.Void)
+		}
+		eff, tx := commit(w.op(kind, "A", named(numbers[1:]...)))
+		t.Logf("%v of %d: %d bytes", kind, len(numbers)-1, tx.bytes)
+		if eff.Decided == nil || eff.Decided.Status.State != TxCommitted || tx.bytes >= txnBytes {
+			t.Errorf("%v: void %q, %d bytes", kind, eff.Void, tx.bytes)
+		}
 	}
 }

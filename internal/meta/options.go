@@ -18,6 +18,22 @@ const MaxLabeledOps = 8
 // a key of OptionsLevel. These write more, and all must fit one transaction of the store.
 const MaxNamedInBatch = 256
 
+// maxFlaggedShards bounds the versions that one transaction deletes or undeletes by name, times n. Their rows are
+// written again, each with n digests.
+const maxFlaggedShards = 16 * MaxDestroyed
+
+// VoidFlagged is why a COMMIT beyond maxFlaggedShards is void.
+const VoidFlagged = "more than 16000 / n versions to delete or undelete"
+
+func (p *Prepare) flaggedVersions() (count int) {
+	for _, op := range p.Msg.GetOps() {
+		if k := op.GetKind(); k == metapb.OpKind_DELETE_VERSIONS || k == metapb.OpKind_UNDELETE_VERSIONS {
+			count += len(op.GetVersions())
+		}
+	}
+	return count
+}
+
 // NeedsOptionsLevel reports whether the PREPARE is void below OptionsLevel.
 func (p *Prepare) NeedsOptionsLevel() bool {
 	newFields := p.Msg.GetInherited() != nil || p.Msg.GetCallerName() != ""

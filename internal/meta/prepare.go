@@ -69,6 +69,8 @@ func (p *Prepare) Void(c Config) string {
 		return VoidOps
 	case c.Level < OptionsLevel && p.NeedsOptionsLevel():
 		return VoidMalformed
+	case p.flaggedVersions()*c.Q.N > maxFlaggedShards:
+		return VoidFlagged
 	}
 	for _, op := range p.Msg.GetOps() {
 		if HasShards(op.GetKind()) && len(op.GetDigests()) != c.Q.N {

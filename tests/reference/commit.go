@@ -93,7 +93,7 @@ func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 	ok := badNamespace == nil && badCoordinator == nil && home.Int64() == int64(m.partition) &&
 		len(p.Ops) >= 1 && len(p.Ops) <= 256 && len(p.Ops)*int(m.config.N) <= 4096 && len(p.Checks) <= 2256 &&
 		len(p.Caller) <= 128 && len(p.CallerName) <= 128 && len(p.RequestId) <= 256 && len(p.IdempotencyKey) <= 128
-	seen, named, labeled := map[string]bool{}, 0, 0
+	seen, named, labeled, flagged := map[string]bool{}, 0, 0, 0
 	for _, op := range p.Ops {
 		ok = ok && !seen[op.Key] && op.Kind >= create && op.Kind <= bringDestroyed && optionsFit(op)
 		if is(op, setLimits) {
@@ -102,6 +102,9 @@ func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 			ok = ok && isKey(op.Key)
 		}
 		named += len(options(op).Imported.GetIntervals()) + int(options(op).Imported.GetSkipped())
+		if is(op, hide, show) {
+			flagged += len(op.Versions)
+		}
 		labeled += min(len(options(op).Metadata.GetLabels()), 1)
 		seen[op.Key], named = true, named+len(op.Versions)
 		if writesValue(op.Kind) {
@@ -123,6 +126,7 @@ func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 	for _, check := range p.Checks {
 		ok = ok && isKey(check.Key)
 	}
+	ok = ok && flagged*int(m.config.N) <= 16000
 	return ok && named <= 1000 && labeled <= 8 && (named <= 256 || len(p.Ops) == 1 || !slices.ContainsFunc(p.Ops, ofLevel4))
 }
 
