@@ -281,6 +281,8 @@ func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, now Conf
 	case bytes.HasPrefix(r.GetKey(), rowKey(p, kindSecret, 0)):
 		if row := new(metapb.SecretRow); proto.Unmarshal(r.GetValue(), row) != nil || row.GetDestroyedTo() > row.GetLastVersion() || row.GetLastVersion() > 1<<62 {
 			return errors.New("it has a secret whose next versions would count as destroyed")
+		} else if max(row.GetPurgedTo(), row.GetTrimmedTo()) > row.GetDestroyedTo() {
+			return errors.New("it has a secret with purged or trimmed versions that are not destroyed")
 		}
 	case bytes.Equal(r.GetKey(), storesKey(p)):
 		row := new(metapb.StoresRow)

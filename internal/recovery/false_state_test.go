@@ -263,7 +263,13 @@ func TestTheftsInAState(t *testing.T) {
 // A state must not destroy versions that are written after it.
 func TestStateDestroysNothingLater(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
-		for i, row := range []*metapb.SecretRow{{LastVersion: 1, DestroyedTo: 1}, {LastVersion: 1, DestroyedTo: 2}, {LastVersion: 1<<64 - 1}} {
+		for i, row := range []*metapb.SecretRow{
+			{LastVersion: 1, DestroyedTo: 1, PurgedTo: 1},
+			{LastVersion: 1, DestroyedTo: 2},
+			{LastVersion: 1<<64 - 1},
+			{LastVersion: 1, PurgedTo: 2},
+			{LastVersion: 1, TrimmedTo: 2},
+		} {
 			value, _ := proto.Marshal(row)
 			if err := meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), "sapp\x00K"...), Value: value}, nil, c.Config(), 1); (err == nil) != (i == 0) {
 				t.Errorf("%v: %v", row, err)
