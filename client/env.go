@@ -52,7 +52,8 @@ func TokenOf(text []byte) dsv.Secret {
 
 // Env stores the enc()s of a .env file in a namespace and reads its secret()s, all or none. The error has
 // a Fault for each line that is wrong. A file has 1 MiB, 256 enc() and 2,000 secret() at most. Its refusals are not kept
-// under the idempotency key: after a try without an answer, one is KindUnknownOutcome. A value with JSON set is marked as an object.
+// under the idempotency key: after a try without an answer, one is KindUnknownOutcome.
+// JSON, Expires and Metadata of a value go with the version that it makes.
 func (c *Client) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o *WriteOptions) (dsv.Env, error) {
 	q := &call{op: "env", name: ns.String(), method: http.MethodPost, url: nsURL(ns) + "/env", header: http.Header{"Content-Type": {"application/json"}}}
 	if q.read = r.DryRun || !bytes.Contains(r.Text, []byte("enc(")); !q.read {
@@ -67,12 +68,13 @@ func (c *Client) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o 
 	text, _ := json.Marshal(string(r.Text)) // a string always encodes
 	size := len(text) + 64
 	for _, v := range r.Values {
-		size += 2*v.Value.Len() + 2*dsv.MaxKey
+		options, _ := json.Marshal(envOptions(v)) // They always encode.
+		size += 2*v.Value.Len() + 2*dsv.MaxName + len(options)
 	}
 	q.body = append(append(append(make([]byte, 0, size), `{"text":`...), text...), `,"values":{`...) // it never grows, which would leave a copy
 	for _, v := range r.Values {
 		q.body = append(q.body, `"`+v.Key.String()+`":`...)
-		q.body = append(dsv.AppendWithValue(q.body, dsv.Op{IfVersion: v.IfVersion, JSON: v.JSON}, valueOf(dsv.Op{Kind: dsv.OpPut, Value: v.Value})), ',')
+		q.body = append(dsv.AppendWithValue(q.body, envOptions(v), valueOf(dsv.Op{Kind: dsv.OpPut, Value: v.Value})), ',')
 	}
 	q.body = append(bytes.TrimSuffix(q.body, []byte(",")), "}}"...)
 	defer clear(q.body)
@@ -89,4 +91,9 @@ func (c *Client) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o 
 		got.Env.References = append(got.Env.References, ref.Reference)
 	}
 	return got.Env, err
+}
+
+// envOptions returns what counts of a value of an enc(), beside its key and bytes.
+func envOptions(v dsv.Op) dsv.Op {
+	return dsv.Op{IfVersion: v.IfVersion, JSON: v.JSON, Expires: v.Expires, Metadata: v.Metadata}
 }

@@ -27,8 +27,30 @@ import (
 // secrets are values on their way, by KEY, or by sub/namespace:KEY below some namespace.
 type secrets map[string]dsv.Secret
 
-// jsonMarks says which of them are marked as JSON objects, whose fields Vault's clients see.
-type jsonMarks map[string]bool
+// attributes are what a secret has beside its value, and passes on to a copy.
+type attributes struct {
+	json    bool // Vault's clients see its fields
+	expires dsv.Time
+	labels  dsv.Labels
+}
+
+func attributesOf(f dsv.Found) attributes {
+	return attributes{json: f.JSON, expires: f.Expires, labels: f.Labels}
+}
+
+// storeOp returns the operation that stores a value with its attributes. Like a rollback, it drops a past expiry.
+func (a *app) storeOp(p dsv.Path, value dsv.Secret, with attributes) dsv.Op {
+	op := dsv.Op{Key: p.Key, Value: value, JSON: with.json}
+	if with.expires.After(time.Now()) {
+		op.Expires = with.expires
+	} else if !with.expires.IsZero() {
+		a.note("WARNING: the value for %s has expired at %s, and the copy does not take over that expiry", p, when(with.expires))
+	}
+	if !with.labels.IsZero() {
+		op.Metadata = &dsv.MetadataChange{Labels: with.labels}
+	}
+	return op
+}
 
 // progress returns a function that counts work, and tells every two seconds how far it is.
 func (a *app) progress(verb string, total int) func(n int) {
@@ -90,45 +112,55 @@ func under(ns, name string) (dsv.Path, error) {
 }
 
 // readAll reads the secrets of a namespace, as they are or were at a.at; with below also those below it.
-func (a *app) readAll(ctx context.Context, c *client.Client, ns string, below bool) (_ secrets, objects jsonMarks, _ error) {
+func (a *app) readAll(ctx context.Context, c *client.Client, ns string, below bool) (_ secrets, attrs map[string]attributes, _ error) {
 	ns = strings.Trim(ns, "/")
-	list, err := a.names(ctx, c, ns, below, dsv.ListOptions{Deleted: !a.at.IsZero()})
+	list, err := a.names(ctx, c, ns, below, dsv.ListOptions{Deleted: true})
 	if err != nil {
 		return nil, nil, err
+	}
+	if a.at.IsZero() {
+		list = a.onlyLive(list)
 	}
 	names := lists.Map(list, func(n dsv.Name) string { return strings.TrimLeft(strings.TrimPrefix(n.Namespace, ns)+":"+n.Key, "/:") })
 	if next, _ := firstBelow(ctx, c, ns, below); next != "" {
 		a.note("note: the namespaces below %s, like %s, are left out without --recursive", ns, next)
 	}
 	var mu sync.Mutex
-	objects = jsonMarks{}
+	attrs = map[string]attributes{}
 	all, err := a.gather(ctx, names, func(ctx context.Context, name string) (dsv.Secret, error) {
 		p, err := under(ns, name)
 		if err != nil {
 			return dsv.Secret{}, err
 		}
 		found, err := a.get(ctx, c, p, 0)
+		mu.Lock()
+		defer mu.Unlock()
+		if dsv.CodeOf(err) == dsv.CodeDeleted {
+			a.note("WARNING: %s is left out: its version of that time was deleted", p)
+		}
 		if dsv.KindOf(err) == dsv.KindNotFound { // not at that time, or not any more
 			err = nil
 		}
-		mu.Lock()
-		defer mu.Unlock()
-		objects[name] = found.JSON
+		attrs[name] = attributesOf(found)
 		return found.Value, err
 	})
 	if err == nil && len(all) == 0 {
 		err = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no secret in "+cmp.Or(ns, "/")+": check the namespace, and the time if you gave one")
 	}
-	return all, objects, err
+	return all, attrs, err
 }
+
+// maxLabeled is how many secrets one request may set the labels of.
+const maxLabeled = 8
 
 // storeAll stores secrets below ns. It first tries all without storing, so a fault leaves nothing half done. Then it
 // stores 256 at a time. A secret that has its value already is done, so a run that was cut off can be repeated.
-func (a *app) storeAll(ctx context.Context, c *client.Client, from, ns string, all secrets, objects jsonMarks, dry bool) error {
+func (a *app) storeAll(ctx context.Context, c *client.Client, from, ns string, all secrets, attrs map[string]attributes, dry bool) error {
 	type part struct {
 		dsv.EnvRequest
-		ns   dsv.Namespace
-		size int
+		ns      dsv.Namespace
+		size    int
+		labeled int
 	}
 	var parts []*part
 	open := map[dsv.Namespace]*part{}
@@ -138,12 +170,18 @@ func (a *app) storeAll(ctx context.Context, c *client.Client, from, ns string, a
 			return err
 		}
 		q := open[p.NS]
-		if q == nil || len(q.Values) == dsv.MaxBatchOps || q.size+all[name].Len() > dsv.MaxBatchBytes {
+		op := a.storeOp(p, all[name], attrs[name])
+		hasRoom := q != nil && len(q.Values) < dsv.MaxBatchOps && q.labeled < maxLabeled &&
+			q.size+op.Value.Len() <= dsv.MaxBatchBytes
+		if !hasRoom {
 			q = &part{EnvRequest: dsv.EnvRequest{Update: a.update, Answer: dsv.AnswerNothing}, ns: p.NS}
 			open[p.NS], parts = q, append(parts, q)
 		}
 		q.Text, q.size = append(q.Text, "_=enc("+p.Key.String()+")\n"...), q.size+all[name].Len()
-		q.Values = append(q.Values, dsv.Op{Key: p.Key, Value: all[name], JSON: objects[name]})
+		q.Values = append(q.Values, op)
+		if op.Metadata != nil {
+			q.labeled++
+		}
 	}
 	var rows []dsv.Reference
 	var faults []dsv.Fault
@@ -217,11 +255,11 @@ repeated.`,
 			return usage(to + " lies below " + from + ", so each run would copy the copy: take another namespace")
 		}
 		if whole {
-			all, objects, err := a.readAll(ctx, c, from, below)
+			all, attrs, err := a.readAll(ctx, c, from, below)
 			if err != nil {
 				return err
 			}
-			return a.storeAll(ctx, c, from, to, all, objects, dry)
+			return a.storeAll(ctx, c, from, to, all, attrs, dry)
 		}
 		source, err := a.path(from)
 		if err != nil {
@@ -237,7 +275,7 @@ repeated.`,
 		}
 		a.note("copying %s to %s", source, target)
 		key := target.Key.String()
-		return a.storeAll(ctx, c, from, target.NS.String(), secrets{key: found.Value}, jsonMarks{key: found.JSON}, dry)
+		return a.storeAll(ctx, c, from, target.NS.String(), secrets{key: found.Value}, map[string]attributes{key: attributesOf(found)}, dry)
 	})
 	cmd.Flags().BoolVarP(&below, "recursive", "r", false, "also the namespaces below")
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "store nothing, and list what would be new, changed or the same")

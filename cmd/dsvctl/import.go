@@ -99,8 +99,8 @@ type importer struct {
 	*app
 	ns      string
 	all     secrets
-	objects jsonMarks
-	except  map[string]bool // patterns, and whether each has matched
+	objects map[string]attributes // of those that are marked as JSON
+	except  map[string]bool       // patterns, and whether each has matched
 	faults  []dsv.Fault
 
 	format      string // --format

@@ -32,10 +32,10 @@ func (in *importer) readVault(ctx context.Context, vault *vaultClient, from stri
 	if err != nil {
 		return err
 	}
-	in.objects = jsonMarks{}
+	in.objects = map[string]attributes{}
 	for _, name := range names {
 		if value, live := values[name]; live {
-			in.objects[name] = true
+			in.objects[name] = attributes{json: true}
 			in.add(0, name, value.Reveal())
 		} else {
 			in.note("left out: the newest version of %s is deleted", name)

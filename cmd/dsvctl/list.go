@@ -92,6 +92,16 @@ func (a *app) names(ctx context.Context, c *client.Client, ns string, below bool
 	return all, err
 }
 
+// onlyLive drops the secrets that are not live. It names the expired ones, because nobody has removed them.
+func (a *app) onlyLive(names []dsv.Name) []dsv.Name {
+	return slices.DeleteFunc(names, func(n dsv.Name) bool {
+		if n.Deleted && !n.Expires.IsZero() {
+			a.note("WARNING: %s:%s is left out: it has expired at %s", n.Namespace, n.Key, when(n.Expires))
+		}
+		return n.Deleted
+	})
+}
+
 func secretList(a *app) *cobra.Command {
 	var o dsv.ListOptions
 	var stolen, below, showLabels bool

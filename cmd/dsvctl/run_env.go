@@ -68,6 +68,9 @@ func (a *app) namespaceFile(ctx context.Context, c *client.Client, only []string
 		if _, err := dsv.ParseKey(n); err != nil {
 			return nil, err
 		}
+		if strings.Contains(n, "%") {
+			return nil, usage(noVariable(n))
+		}
 		text.WriteString(n + "=secret(" + n + ")\n")
 	}
 	e, err := a.parseEnv(ns.String(), []byte(text.String()))
@@ -78,23 +81,28 @@ func (a *app) namespaceFile(ctx context.Context, c *client.Client, only []string
 	return e, nil
 }
 
+func noVariable(key string) string {
+	return fmt.Sprintf("no variable can be named %s; in a .env file, write NAME=secret(%[1]s)", key)
+}
+
 // variableNames lists the keys of the namespaces that can name a variable.
 func (a *app) variableNames(ctx context.Context, c *client.Client, spaces []dsv.Namespace) ([]string, error) {
 	var names []string
 	for _, ns := range spaces {
-		all, err := a.names(ctx, c, ns.String(), false, dsv.ListOptions{})
+		all, err := a.names(ctx, c, ns.String(), false, dsv.ListOptions{Deleted: true})
 		if dsv.KindOf(err) == dsv.KindDenied {
 			a.note("a whole namespace takes the verb list; with --only or --env-file, read is enough")
 		}
 		if err != nil {
 			return nil, err
 		}
+		all = a.onlyLive(all)
 		if len(all) == 0 && len(spaces) > 1 {
 			a.note("WARNING: there is no secret in %s: check the namespace", ns)
 		}
 		for _, n := range all {
 			if strings.Contains(n.Key, "%") {
-				a.note("left out: no variable can be named %s; in a .env file, write NAME=secret(%[1]s)", n.Key)
+				a.note("left out: %s", noVariable(n.Key))
 				continue
 			}
 			names = append(names, n.Key)

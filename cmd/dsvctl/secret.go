@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/dotenv"
 )
 
 func secretCommand(a *app) *cobra.Command {
@@ -79,6 +80,10 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 			return dsv.Written{}, err
 		}
 		defer value.Wipe()
+		mayKeepMark := verb != "create" && !cmd.Flags().Changed("json") && dotenv.IsObject(value)
+		if mayKeepMark {
+			o.JSON = a.markedJSON(cmd.Context(), c, p)
+		}
 		return write(c, cmd.Context(), p, value, o)
 	})
 	addFlags = versionFlags(cmd)
@@ -87,6 +92,15 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 	a.exactFlag(cmd)
 	a.trimFlag(cmd)
 	return cmd
+}
+
+// markedJSON reports whether Vault's clients see fields in the last version of a secret. It reads no value.
+func (a *app) markedJSON(ctx context.Context, c *client.Client, p dsv.Path) bool {
+	history, err := c.History(ctx, p, nil)
+	if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
+		a.note("note: Vault's clients see the fields of this value only with --json")
+	}
+	return len(history.Versions) > 0 && history.Versions[len(history.Versions)-1].JSON
 }
 
 // printWritten shows what a write did, unless it failed.

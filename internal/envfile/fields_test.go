@@ -28,3 +28,14 @@ func TestANodeRendersFieldsAndEarlierVersions(t *testing.T) {
 		}
 	})
 }
+
+func TestAnOptionOfAValueIsNotIgnored(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		key, _ := dsv.ParseKey("A")
+		q := plain("A=enc(A)\n")
+		q.Values = []dsv.Op{{Key: key, Value: dsv.SecretOf([]byte("a")), TTLSeconds: 60}}
+		_, err := envfile.Process(ctx, n.Coord, n.Session(), q)
+		kind(t, "ttl_seconds", err, dsv.KindInvalid)
+	})
+}

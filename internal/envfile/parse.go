@@ -30,6 +30,10 @@ type file struct {
 func (f *file) parse(ctx context.Context) error {
 	values := map[string]dsv.Secret{}
 	for _, op := range f.Values {
+		unusable := op.IfLastVersion != nil || op.IgnoreMissing || op.Force || op.TTLSeconds != 0 || op.Import != nil
+		if unusable {
+			return dsv.Invalid("values", "takes no other options than if_version, json, expires and metadata")
+		}
 		values[op.Key.String()] = op.Value
 	}
 	var faults []dsv.Fault

@@ -62,12 +62,14 @@ func (a *attempt) resolveEnc(r dotenv.Ref) string {
 	value, known := a.values[r.ID()]
 	missing := slices.ContainsFunc(a.plan.Missing, func(m dotenv.Ref) bool { return m.Key == r.Key })
 	given := a.given(r.Key)
-	getsMark := a.Update && given.JSON && !old.JSON
-	if exists && known && !missing && !getsMark && old.Value.Equal(value) {
+	getsOptions := a.Update && lacksOptions(old.Found, given)
+	if exists && known && !missing && !getsOptions && old.Value.Equal(value) {
 		return dsv.RefSame
 	}
 
 	op := dsv.Op{Kind: dsv.OpCreate, Key: r.Key, Value: value, IfVersion: given.IfVersion}
+	op.Expires = given.Expires
+	op.Metadata = given.Metadata
 	op.JSON = given.JSON || old.JSON && dotenv.IsObject(value) // Vault's clients go on seeing its fields.
 	switch {
 	case unreadable && a.Update:
@@ -88,6 +90,12 @@ func (a *attempt) resolveEnc(r dotenv.Ref) string {
 		return dsv.RefNew
 	}
 	return dsv.RefChanged
+}
+
+// lacksOptions reports whether a version lacks the mark that comes with a value, or outlives its expiry.
+func lacksOptions(old dsv.Found, given dsv.Op) bool {
+	outlives := !given.Expires.IsZero() && (old.Expires.IsZero() || old.Expires.After(given.Expires.Time))
+	return given.JSON && !old.JSON || outlives
 }
 
 // given returns what the request says about a key beside its text, or the zero Op.
