@@ -107,8 +107,8 @@ func TestAccessDecisionsAreFound(t *testing.T) {
 	}
 }
 
-// accessDecisions returns the uses of VerifyAdmin and of any method of auth.Caller. It goes by name, and
-// knows the Allow methods of package limit by their single argument.
+// accessDecisions returns the uses of VerifyAdmin and of any method of auth.Caller but the two that describe it.
+// It goes by name, and knows the Allow methods of package limit by their single argument.
 func accessDecisions(file *ast.File) (uses []*ast.Ident) {
 	ofLimit := map[*ast.SelectorExpr]bool{}
 	ast.Inspect(file, func(n ast.Node) bool {
@@ -119,7 +119,9 @@ func accessDecisions(file *ast.File) (uses []*ast.Ident) {
 			}
 		case *ast.SelectorExpr:
 			_, ofCaller := reflect.TypeFor[*auth.Caller]().MethodByName(n.Sel.Name)
-			if ofCaller && !ofLimit[n] || n.Sel.Name == "VerifyAdmin" {
+			describes := n.Sel.Name == "String" || n.Sel.Name == "Describe"
+			decides := ofCaller && !describes && !ofLimit[n]
+			if decides || n.Sel.Name == "VerifyAdmin" {
 				uses = append(uses, n.Sel)
 			}
 		}
