@@ -138,6 +138,8 @@ var (
 	NoRoomToReopen = define("no-room-to-reopen", Warning, "runbooks/disk-full", noEffect)
 	// AuditDropping means that audit records are gone before their time.
 	AuditDropping = define("audit-dropping", Warning, "runbooks/audit-dropping", noEffect)
+	// IssuerKeys means that the node could not get the keys of an issuer at its last try.
+	IssuerKeys = define("issuer-keys", Warning, "runbooks/issuer-keys", noEffect)
 	// BadgerUnpatched means that the program was built without the patch for Badger.
 	BadgerUnpatched = define("badger-unpatched", Warning, "runbooks/badger-unpatched", noEffect)
 )

@@ -243,13 +243,22 @@ func (r *keyring) prune() (inUse map[*auth.Issuer]*keySource, dropped [][]byte) 
 	return inUse, dropped
 }
 
-func (r *keyring) failing() (count int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, source := range r.sources {
-		if source.err != nil {
-			count++
+// keyFailure is a failed try to get the keys of an issuer.
+type keyFailure struct {
+	issuer  string
+	err     error
+	hasKeys bool // from an earlier try
+}
+
+// failures returns the current issuers whose keys could not be got at the last try.
+func (r *keyring) failures() (failures []keyFailure) {
+	for _, issuer := range r.rep.Tokens().Policy().Issuers() {
+		id := sourceOf(issuer)
+		r.mu.Lock()
+		if source := r.sources[id]; source != nil && source.err != nil {
+			failures = append(failures, keyFailure{issuer.Name, source.err, source.set != nil || source.stored != nil})
 		}
+		r.mu.Unlock()
 	}
-	return count
+	return failures
 }

@@ -88,5 +88,5 @@ type Stats struct {
 
 // Stats returns what the service holds now.
 func (s *Service) Stats() Stats {
-	return Stats{Verified: s.verified.Len(), Notes: s.notes.count(), FailingIssuers: s.keys.failing()}
+	return Stats{Verified: s.verified.Len(), Notes: s.notes.count(), FailingIssuers: len(s.keys.failures())}
 }

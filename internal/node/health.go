@@ -139,6 +139,9 @@ func (n *Node) findings() []*health.Finding {
 	if f := n.cacheDrift(); f != nil {
 		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
 	}
+	if f := n.failingIssuers(); f != nil {
+		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
+	}
 	if f := auditDropping(n.audit.Status()); f != nil {
 		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
 	}
@@ -155,6 +158,15 @@ func (n *Node) cacheDrift() *health.Finding {
 		return nil
 	}
 	return o.rep.Health().Find(health.CacheDrift)
+}
+
+// failingIssuers returns the finding about issuers whose keys this node cannot get, or nil.
+func (n *Node) failingIssuers() *health.Finding {
+	o := n.opened.Load()
+	if o == nil {
+		return nil
+	}
+	return o.logins.Finding()
 }
 
 // settled reports whether this node may call itself whole: it has compared its state with the others, and is not
