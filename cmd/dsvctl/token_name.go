@@ -78,8 +78,8 @@ func (a *app) tokensNamed(ctx context.Context, name string) ([]string, error) {
 
 func onlyToken(name string, ids []string) (string, error) {
 	switch len(ids) {
-	case 0:
-		return "", dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no token is named "+name+": see dsvctl token list")
+	case 0: // Scripts take the exit code for "not found" to mean that the token is gone, and this may be a garbled id.
+		return "", usage("no token has the id or the name " + name + ": dsvctl token list shows them")
 	case 1:
 		return ids[0], nil
 	}
