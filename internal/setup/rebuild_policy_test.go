@@ -1,0 +1,62 @@
+package setup
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/lists"
+)
+
+func TestARestoreKeepsThePolicyThatKBackupsHave(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newApart(t)
+		put := func(s *auth.Setting, err error) string {
+			a.Must(err)
+			a.Append(commitlog.Control, a.Signed(s))
+			time.Sleep(time.Second)
+			return s.GetId()
+		}
+		role := func(item auth.Item, prefix string) string {
+			return put(auth.RoleSetting(dsv.Role{PolicyItem: item, Rules: []dsv.Rule{{Prefix: prefix, Verbs: []string{"read"}}}}))
+		}
+		issuer := func(name string) string {
+			return put(auth.IssuerSetting(dsv.Issuer{PolicyItem: auth.Item{Name: name}, Kind: dsv.IssuerJWT, Issuer: name, Keys: "{}"}))
+		}
+		role(auth.Item{Name: "old"}, "shop")
+		issuer("old")
+		widened := role(auth.Item{Name: "widened"}, "shop")
+		binding := put(auth.BindingSetting(dsv.Binding{
+			PolicyItem: auth.Item{Name: "b"}, Issuer: "old", Role: "old", Audiences: []string{"dsv"}, Claims: map[string][]string{"sub": {"a"}},
+		}))
+		a.snap(0)
+		a.snap(1)
+		role(auth.Item{Name: "widened", ID: widened, Revision: 1}, "")
+		late := issuer("late")
+		a.snap(2)
+		a.snap(3)
+		a.snap(4)
+
+		deletes := func(backups []*reported, want ...string) {
+			t.Helper()
+			deletions, err := a.tool.policyDeletions(t.Context(), a.tool.answered(backups), backups[4])
+			a.Must(err)
+			if got := lists.Map(deletions, (*auth.Setting).GetId); !slices.Equal(sortedSet(got), sortedSet(want)) {
+				t.Errorf("deleted %v, want %v; it says:\n%s", got, want, a.said)
+			}
+		}
+		deletes(a.honest(0, 1, 2, 3, 4), binding)
+		deletes(a.honest(0, 1, 3, 4), binding, widened, late)
+		for _, item := range []string{`role "widened"`, `issuer "late"`} {
+			if !strings.Contains(a.said.String(), fmt.Sprintf("The %s is deleted: only 2 backups", item)) {
+				t.Errorf("the operator is not told of the %s:\n%s", item, a.said)
+			}
+		}
+	})
+}
