@@ -3,8 +3,10 @@ package main
 import (
 	"cmp"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/client/spiffe"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/oidc"
 )
 
@@ -29,13 +31,27 @@ func (a *app) loadLogin(file loginOptions) {
 	}
 	if saved := a.savedLogins(); !a.namesJWT() {
 		if login, found := saved.load(); found {
-			s.autoLogin = saved.autoLogin(login)
+			s.autoLogin = saved.autoLogin(login.through(a.getenv("DSV_BINDING")))
 			return
 		}
 	}
 	if jwt := a.workloadJWT(); jwt != nil {
 		s.autoLogin = &client.AutoLogin{JWT: jwt, Binding: s.Login.Binding}
 	}
+}
+
+// through returns the saved login for a command that may ask for a binding, as ISSUER/NAME or ISSUER. The saved token
+// is left out if it has the rights of another binding.
+func (s savedLogin) through(binding string) savedLogin {
+	switch binding {
+	case "", s.Login.Issuer:
+		return s
+	case auth.BindingPath(s.Login.Issuer, s.Login.Binding):
+	default:
+		s.setLogin(dsv.Login{})
+	}
+	s.Binding = binding
+	return s
 }
 
 func (s *settings) hasToken() bool { return s.token.Len() > 0 || s.TokenFile != "" }

@@ -45,6 +45,9 @@ func (n policyNoun) put(a *app, cmd *cobra.Command) *cobra.Command {
 	cmd.Args = args(1, 1)
 	spec := n.flags(cmd.Flags())
 	return a.signed(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		if url := cmd.Flag("url"); url != nil && url.Changed && url.Value.String() == "" {
+			return usage("--url is empty: give the claim iss of the issuer's JWTs") // The default may be a public issuer.
+		}
 		item, err := spec.Item(list[0])
 		if err != nil {
 			return err

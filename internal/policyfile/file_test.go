@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/crypt"
 )
 
 func read(t *testing.T, text string) (*File, error) {
@@ -77,5 +78,25 @@ func TestANodeCannotPassOneItemOffAsAnother(t *testing.T) {
 	listed := dsv.Role{PolicyItem: dsv.PolicyItem{Name: "leaked", ID: auth.IDPrefix("harmless") + "00000000"}}
 	if _, err := Items(dsv.Policy{Roles: []dsv.Role{listed}}); err == nil {
 		t.Error("the list is believed")
+	}
+}
+
+func TestADefaultNeverChangesAnIssuer(t *testing.T) {
+	const own = "https://127.0.0.1:1"
+	for _, tt := range []struct {
+		name       string
+		last, next IssuerSpec
+		want       string
+	}{
+		{"gitlab", IssuerSpec{URL: own}, IssuerSpec{}, "give the URL"},
+		{"prod", IssuerSpec{Type: "kubernetes", URL: own}, IssuerSpec{URL: own}, "give the type"},
+		{"prod", IssuerSpec{Type: "kubernetes", URL: own}, IssuerSpec{Type: "oidc", URL: own}, "<nil>"},
+		{"gitlab", IssuerSpec{}, IssuerSpec{}, "<nil>"},
+		{"gitlab", IssuerSpec{}, IssuerSpec{URL: own}, "<nil>"},
+	} {
+		_, err := Put(crypt.Must(tt.next.Item(tt.name)), crypt.Must(tt.last.Item(tt.name)))
+		if !strings.Contains(fmt.Sprint(err), tt.want) {
+			t.Errorf("%+v: %v", tt, err)
+		}
 	}
 }

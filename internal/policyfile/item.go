@@ -25,6 +25,8 @@ type Item struct {
 	Orphan bool
 
 	setting func(dsv.PolicyItem) (*auth.Setting, error)
+	// mayReplace, if set, refuses to take the place of an item by mistake.
+	mayReplace func(last Item) error
 }
 
 // Ref names an item.

@@ -27,6 +27,11 @@ type Change struct {
 // Put returns the change that replaces last by item, or creates item if last is zero. Of last, only the id and the
 // revision get into the setting: an administrator must not sign content that a node has supplied.
 func Put(item, last Item) (Change, error) {
+	if item.mayReplace != nil {
+		if err := item.mayReplace(last); err != nil {
+			return Change{}, err
+		}
+	}
 	setting, err := item.Setting(last)
 	change := Change{
 		Action:  Update,

@@ -108,7 +108,25 @@ func (s IssuerSpec) Item(name string) (Item, error) {
 	if issuer.CA, err = s.readPublic(s.CAFile, checkCA); err != nil {
 		return Item{}, err
 	}
-	return issuerItem(issuer).checked()
+	item := issuerItem(issuer)
+	item.mayReplace = func(last Item) error { return s.checkDefaults(issuer, last) }
+	return item.checked()
+}
+
+// checkDefaults refuses an update in which a default would change whose JWTs count. With a forgotten URL, the bindings
+// of a private GitLab would admit whoever owns the same project path on the public one.
+func (s IssuerSpec) checkDefaults(next dsv.Issuer, last Item) error {
+	old, exists := last.Value.(dsv.Issuer)
+	switch {
+	case !exists:
+	case s.URL == "" && s.TrustDomain == "" && next.Issuer != old.Issuer:
+		return fmt.Errorf("the %v has the URL %.200q, and would get the default %s: give the URL that it is to have",
+			last.Ref, old.Issuer, next.Issuer)
+	case s.Type == "" && next.Kind != old.Kind:
+		return fmt.Errorf("the %v is of the kind %.20q, and would get the default %s: give the type that it is to have",
+			last.Ref, old.Kind, next.Kind)
+	}
+	return nil
 }
 
 // maxPublicFile leaves room for the rest of a setting.
