@@ -79,6 +79,7 @@ func (b *backend) open(ctx context.Context, root *keeper.Root, o *opened) (err e
 	opt := sealed.Options{
 		Owner:         b.owner,
 		EncryptionKey: root.Derive("sealed store"),
+		Rotating:      exists(b.dir.retiredDir()),
 		Note:          b.dir.noteFile(),
 		Repairable:    state.ShardRows,
 		Room:          b.dir.hasRoom,
@@ -130,7 +131,8 @@ func (b *backend) withDatabase(ctx context.Context, use func(driver.DB) error) e
 // needsOperator reports whether a node should refuse to start after an error of its database.
 func needsOperator(err error) bool {
 	unreadable := errors.Is(err, store.ErrVersion) || errors.Is(err, store.ErrCorrupt)
-	return unreadable || errors.Is(err, driver.ErrUnfit) || errors.Is(err, sealed.ErrOtherOwner)
+	foreign := errors.Is(err, sealed.ErrOtherOwner) || errors.Is(err, sealed.ErrOtherKey)
+	return unreadable || foreign || errors.Is(err, driver.ErrUnfit)
 }
 
 // dropEarlier waits until the replica has all its shards. Then it deletes the stores of other drivers in the data

@@ -55,11 +55,11 @@ func (b *backend) saveFiles(ctx context.Context, db *sealed.Store, saved fileCop
 	return files, nil
 }
 
-// restoreFiles fills a data directory that knows nothing of a root key from the database, for which it waits.
+// restoreFiles fills a data directory that remembers no root key from the database, for which it waits.
 // It reports whether it has written a file.
 func (b *backend) restoreFiles(ctx context.Context) (restored bool, err error) {
 	d := b.dir
-	traces := []string{d.checkFile(), d.sharesFile(), d.retiredDir(), d.movingDir(), d.backupFile()}
+	traces := []string{d.checkFile(), d.retiredDir(), d.movingDir(), d.backupFile()}
 	if !d.store.OnServer() || slices.ContainsFunc(traces, exists) {
 		return false, nil
 	}
@@ -71,6 +71,9 @@ func (b *backend) restoreFiles(ctx context.Context) (restored bool, err error) {
 	})
 	if err != nil {
 		return false, err
+	}
+	if shares, err := os.ReadFile(d.sharesFile()); err == nil && !bytes.Equal(shares, files[sharesName]) {
+		return false, nil // They may be the only shares of another key.
 	}
 	for _, name := range copiedFiles {
 		path := filepath.Join(d.path, name)

@@ -93,6 +93,9 @@ func withDatabaseAdvice(err error) error {
 		return health.DatabaseAway.Newf("%w. This node starts again, and waits for it", err)
 	case errors.Is(err, driver.ErrUnfit), errors.Is(err, sealed.ErrOtherOwner):
 		return fmt.Errorf("%w. See docs/install/stores.md", err)
+	case errors.Is(err, sealed.ErrOtherKey):
+		return fmt.Errorf("%w than that of node.data_dir. They are unchanged: keep them, "+
+			"and see docs/runbooks/database-changed.md", err)
 	case errors.Is(err, store.ErrCorrupt), errors.Is(err, state.ErrDamaged):
 		return fmt.Errorf("%w: only if `dsvctl nodes may-stop` says yes to this node, give it an empty store, "+
 			"one node at a time. See docs/runbooks/database-changed.md", err)

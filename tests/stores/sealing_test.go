@@ -53,7 +53,14 @@ func testMovedValueIsDamage(t *testing.T, at *site) {
 
 func testAnotherKey(t *testing.T, at *site) {
 	first := *at
-	must(t, put(first.open(t), "k", "first"))
+	running := first.open(t)
+	must(t, put(running, "k", "first"))
+	at.opt.EncryptionKey = identity.NewKey()
+	_, err := sealed.Open(t.Context(), at.connect(t), at.opt)
+	wantErr(t, err, sealed.ErrOtherKey)
+	must(t, has(running, "k", "first"))
+
+	at.opt.Rotating = true
 	for range 2 {
 		at.opt.EncryptionKey = identity.NewKey()
 		st := at.open(t)

@@ -2,10 +2,33 @@ package sealed
 
 import (
 	"context"
+	"errors"
 
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/driver"
 )
+
+// ErrOtherKey means that the namespace has rows, but none under the given encryption key.
+var ErrOtherKey = errors.New("store: the rows in the database are under another root key")
+
+// checkKey reports whether there is no row under the store's key. It refuses a store that would take the place of
+// another by accident: its node would replace the files that open the other's rows, and later drop those.
+func (s *Store) checkKey(ctx context.Context, snapshot driver.Snapshot) (empty bool, err error) {
+	own, err := hasRows(ctx, snapshot, s.sealer.prefix)
+	if err != nil || own || s.opt.Rotating {
+		return !own, err
+	}
+	others, err := hasRows(ctx, snapshot, []byte(rowsPrefix))
+	if others {
+		return true, ErrOtherKey
+	}
+	return true, err
+}
+
+func hasRows(ctx context.Context, snapshot driver.Snapshot, prefix []byte) (bool, error) {
+	rows, err := snapshot.Scan(ctx, prefix, prefixEnd(prefix), 1)
+	return len(rows) > 0, err
+}
 
 // DropOtherKeys deletes the rows that are sealed under other encryption keys, in many small commits.
 func (s *Store) DropOtherKeys(ctx context.Context) error {

@@ -22,6 +22,8 @@ type Options struct {
 	Owner string
 	// EncryptionKey has 32 bytes. The caller may wipe it after Open.
 	EncryptionKey dsv.Secret
+	// Rotating lets an empty store begin beside the rows of another key. Otherwise Open returns ErrOtherKey.
+	Rotating bool
 	// Note is the path of the local file that records a clean close.
 	Note string
 	// Repairable, if set, is the prefix of rows that the caller checks and repairs itself. Such a row reads as empty
@@ -105,7 +107,7 @@ func (s *Store) claim(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	rows, err := snapshot.Scan(ctx, s.sealer.prefix, prefixEnd(s.sealer.prefix), 1)
+	empty, err := s.checkKey(ctx, snapshot)
 	if err != nil {
 		return err
 	}
@@ -114,7 +116,7 @@ func (s *Store) claim(ctx context.Context) error {
 		return err
 	}
 	s.head.Store(own)
-	s.whole.Store(len(rows) == 0 || s.noteFits(found))
+	s.whole.Store(empty || s.noteFits(found))
 	return RemoveNote(s.opt.Note)
 }
 
