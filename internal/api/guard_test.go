@@ -136,6 +136,22 @@ func TestRoutesTimesRoles(t *testing.T) {
 		case api.Namespace:
 			denied["verbs missing"] = v.Token(everything&^rt.Verbs, "team-a")
 		}
+		allowed := right[rt.Guard]
+		if strings.HasPrefix(rt.Pattern, "/v1/audit/") { // Their handlers ask for the right.
+			denied["no audit"] = v.Token(everything&^auth.Audit, "")
+			denied["other namespace"] = v.Token(everything, "team-ab", "team-b", "team-a/sub")
+			if rt.Pattern == "/v1/audit/chains" {
+				denied["not all namespaces"] = owner
+				allowed = v.Token(auth.Audit, "")
+			} else {
+				there += "?namespace=team-a&key=THERE"
+				absent += "?namespace=team-a&key=ABSENT"
+				allowed = v.Token(auth.Audit, "team-a")
+			}
+			if got := send(h, rt, rt.Pattern, denied["no audit"], nil); got.status != 403 {
+				t.Errorf("%s without the verb and without a filter: %+v", name, got)
+			}
+		}
 		for role, token := range denied {
 			a, b := send(h, rt, there, token, nil), send(h, rt, absent, token, nil)
 			if a.status != 403 || a != b || a.read {
@@ -145,7 +161,7 @@ func TestRoutesTimesRoles(t *testing.T) {
 		if after := v.Count(""); after != before {
 			t.Errorf("%s: refused callers reached the vault", name)
 		}
-		if got := send(h, rt, there, right[rt.Guard], nil); got.status == 401 || got.status == 403 {
+		if got := send(h, rt, there, allowed, nil); got.status == 401 || got.status == 403 {
 			t.Errorf("%s: the right caller gets %d %s", name, got.status, got.body)
 		}
 	}
@@ -235,15 +251,17 @@ func TestSealedAnswersProbesAlone(t *testing.T) {
 }
 
 // TestRoutesTimesRoles believes the table of routes. So these are named here: all others ask for a right.
+// The routes of the audit log do so in their handlers, which TestRoutesTimesRoles checks too.
 func TestRoutesThatAskForNoRight(t *testing.T) {
 	got := map[api.Guard]string{}
 	for _, rt := range apitest.Serve(t, apitest.New(), nil).Routes() {
 		got[rt.Guard] += " " + rt.Pattern
 	}
 	for guard, want := range map[api.Guard]string{
-		api.Public:        " /livez /livez /readyz /readyz /v1/openapi.json",
-		api.Authenticated: " /v1/operations/{id} /v1/ns /v1/ns/{ns}/env",
-		api.Retired:       " /v1/tokens /v1/tokens/{id}",
+		api.Public: " /livez /livez /readyz /readyz /v1/openapi.json",
+		api.Authenticated: " /v1/operations/{id} /v1/whoami /v1/token/children /v1/token/revoke" +
+			" /v1/audit/events /v1/audit/reads /v1/audit/records /v1/audit/chains /v1/ns /v1/ns/{ns}/env",
+		api.Retired: " /v1/tokens /v1/tokens/{id}",
 	} {
 		if got[guard] != want {
 			t.Errorf("%q, want %q", got[guard], want)
