@@ -33,7 +33,7 @@ func auditReaders(a *app) *cobra.Command {
 		}
 		err = a.print(found, func(w io.Writer) { readersTable(w, found.Reads) })
 		if len(found.Reads) == 0 {
-			a.note("no read of %s is recorded", p)
+			a.note("no read of %s is recorded: check the name, since a secret that does not exist has none either", p)
 		}
 		a.tellCoverage(found.AuditCoverage, f.Since)
 		return err
@@ -145,12 +145,17 @@ copy stores the same value again.`,
 		if len(found.Reads) == 0 {
 			a.note("no read by %s is recorded: check how it is written, as dsvctl audit list shows it", f.Caller)
 		}
+		unmarked := len(found.Reads) - lists.Count(found.Reads, mayBeCurrent)
 		if current {
 			found.Reads = slices.DeleteFunc(found.Reads, func(r dsv.AuditUse) bool { return !mayBeCurrent(r) })
 		}
 		err = a.print(found, func(w io.Writer) { exposedTable(w, found.Reads) })
 		if lists.Count(found.Reads, mayBeCurrent) > 0 {
 			a.note("if this caller has leaked, revoke it first, and then replace the values that are marked")
+		}
+		if unmarked > 0 {
+			a.note("past or destroyed versions were read too (%d): they are harmless only if their values no longer work, "+
+				"and a rollback, copy or import stores the same value again", unmarked)
 		}
 		a.tellCoverage(found.AuditCoverage, f.Since)
 		return err
@@ -160,13 +165,16 @@ copy stores the same value again.`,
 	return cmd
 }
 
-func mayBeCurrent(r dsv.AuditUse) bool { return r.State == dsv.VersionCurrent || r.State == "" }
+// mayBeCurrent is also true for a version that an undelete would make current, and for one of unknown state.
+func mayBeCurrent(r dsv.AuditUse) bool {
+	return r.State != dsv.VersionPast && r.State != dsv.VersionDestroyed
+}
 
 func exposedTable(w io.Writer, reads []dsv.AuditUse) {
 	row(w, "SECRET", "VERSION", "STATE", "REPLACE", "READS", "LAST", "CALLER", "NOTE")
 	for _, r := range reads {
 		row(w, secretText(r.Namespace, r.Key, r.Summed), versionText(r.Version), cmp.Or(r.State, "unknown"),
-			yesNo(mayBeCurrent(r)), strconv.FormatUint(r.Count, 10), when(r.Last), r.Caller, useNote(r))
+			yesNo(mayBeCurrent(r)), strconv.FormatUint(r.Count, 10), when(r.Last), cmp.Or(r.Caller, "-"), useNote(r))
 	}
 }
 
@@ -207,6 +215,9 @@ start, and a new secret is listed until its first read.`,
 				row(w, s.Namespace+":"+s.Key, versionText(s.Version), when(s.LastRead))
 			}
 		})
+		if len(unused) > 0 {
+			a.note("before you delete one: it may be new or just imported, or a program may have read it once and still run")
+		}
 		if coverage.ReadsCompleteSince.After(since) {
 			a.note("WARNING: reads are known only since %s, so these may have been read before", when(coverage.ReadsCompleteSince))
 		}
@@ -239,6 +250,14 @@ func (a *app) findUnused(
 	}
 	names, err := a.names(ctx, c, f.Namespace, true, dsv.ListOptions{})
 	names = slices.DeleteFunc(names, func(n dsv.Name) bool { return !mayAudit(n.Namespace) })
+	if err == nil && len(names) == 0 {
+		a.note("no live secret was found in %s", cmp.Or(f.Namespace, "/"))
+	}
+	for _, r := range found.Reads {
+		if r.Summed && !r.Last.Before(since) {
+			a.note("WARNING: a caller was over its budget, so all of %s counts as read", secretText(r.Namespace, "", true))
+		}
+	}
 	return unreadSince(since, names, found.Reads), found.AuditCoverage, err
 }
 

@@ -88,8 +88,10 @@ func queryAudit[T any](
 	}
 	defer release()
 	versions := versionFinder{c: c, known: map[dsv.ShareSet]foundVersion{}, scanned: map[dsv.Path]uint64{}}
+	scope := audit.ScopeOf(s.Caller)
 	return run(auditquery.New(auditquery.Config{
-		Cluster:   c.peers.AuditCluster(s.proof(auth.Audit), audit.ScopeOf(s.Caller)),
+		Cluster:   c.peers.AuditCluster(s.proof(auth.Audit), scope),
+		Scope:     scope,
 		ClusterID: c.rep.ClusterID(),
 		K:         c.rep.Quorum().K,
 		Keep:      c.cfg.AuditKeep,
@@ -126,12 +128,30 @@ func (f versionFinder) find(path dsv.Path, set dsv.ShareSet, hint uint64) (numbe
 	return hint, ""
 }
 
+// auditState is stateOf, but only a version that was replaced is past. The last one is deleted or expired: an undelete
+// brings its value back, and a thief must not get it off the list by deleting it.
+func auditState(v meta.Version, last uint64) string {
+	now := time.Now().UnixMicro()
+	state := stateOf(v.At(now))
+	switch {
+	case state != dsv.VersionPast || v.Number < last:
+		return state
+	case meta.Expired(v.Expires, now):
+		return string(dsv.CodeExpired)
+	}
+	return string(dsv.CodeDeleted)
+}
+
 func (f versionFinder) lookUp(tx store.Txn, path dsv.Path, set dsv.ShareSet, hint uint64) error {
+	p := f.c.rep.PartitionOf(path.NS)
+	last, _, err := meta.LookupPublic(tx, p, path, 0)
+	if err != nil {
+		return err
+	}
 	remember := func(v meta.Version) error {
-		f.known[v.ShareSet] = foundVersion{v.Public(), stateOf(v.At(time.Now().UnixMicro()))}
+		f.known[v.ShareSet] = foundVersion{v.Public(), auditState(v, last.Number)}
 		return nil
 	}
-	p := f.c.rep.PartitionOf(path.NS)
 	v, ok, err := meta.LookupVersion(tx, p, path, hint)
 	if err == nil && ok && v.ShareSet == set {
 		return remember(v)

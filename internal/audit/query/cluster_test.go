@@ -144,7 +144,7 @@ func (c *cluster) query() *query.Query {
 	version := func(_ dsv.Path, set dsv.ShareSet, _ uint64) (uint64, string) {
 		return uint64(set.Op), dsv.VersionCurrent
 	}
-	return query.New(query.Config{Cluster: c, ClusterID: "c", K: 3, Keep: keep, Version: version})
+	return query.New(query.Config{Cluster: c, Scope: c.scope, ClusterID: "c", K: 3, Keep: keep, Version: version})
 }
 
 func readOf(caller, namespace, key string) audit.Entry {

@@ -185,6 +185,28 @@ func TestAFloodPushesNothingOut(t *testing.T) {
 	})
 }
 
+func TestASumOfEverythingNamesNobodyToATeam(t *testing.T) {
+	bubble(t, func(n *node) { n.cfg.MaxBytes = 4 << 20 }, func(t *testing.T, c *cluster) {
+		for i := range 3000 {
+			c.fetch(readOf("stranger", fmt.Sprint("foreign", i), "K"))
+		}
+		f := dsv.AuditFilter{Namespace: "team"}
+		for scope, named := range map[string]bool{"": true, "team": false} {
+			c.scope = audit.Scope{scope}
+			for what, answer := range map[string]any{
+				"events":  c.events(f, 100),
+				"reads":   crypt.Must(c.query().Reads(ctx, f, dsv.AuditByCaller)),
+				"records": crypt.Must(c.query().Export(ctx, f, "", 100)),
+			} {
+				text := fmt.Sprintf("%+v", answer)
+				same(t, what+" have the sum", strings.Contains(text, "Summed:true"), true)
+				same(t, what+" name its caller in /"+scope, strings.Contains(text, "stranger"), named)
+				same(t, what+" name another namespace", strings.Contains(text, "foreign"), false)
+			}
+		}
+	})
+}
+
 func TestTextsAreCleaned(t *testing.T) {
 	bubble(t, nil, func(t *testing.T, c *cluster) {
 		const token = "dsv.0123456789abcdef.AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"

@@ -33,6 +33,7 @@ const (
 // Config configures a Query. All fields are required.
 type Config struct {
 	Cluster   audit.Cluster // asks in the name of the caller
+	Scope     audit.Scope   // of the caller
 	ClusterID string
 	K         int
 	Keep      time.Duration
@@ -172,16 +173,26 @@ func (q *Query) version(r *auditpb.Record) (number uint64, state string) {
 	return q.cfg.Version(path, set, r.Version)
 }
 
+// caller returns whom a record is about. A sum without a namespace shows in every scope, since it may concern any
+// secret. Its caller may belong to another team, so only the scope of all namespaces learns who it is.
+func (q *Query) caller(r *auditpb.Record) (id, name string) {
+	if r.Namespace == "" && !q.cfg.Scope.All() {
+		return "", ""
+	}
+	return r.Caller, r.CallerName
+}
+
 func (q *Query) facts(r record) dsv.AuditFacts {
 	version, _ := q.version(r.Record)
+	caller, name := q.caller(r.Record)
 	return dsv.AuditFacts{
 		Time:       timeOf(r.Time),
 		Last:       timeOf(r.Time + r.Span),
 		Count:      r.Count,
 		Operation:  dsv.AuditOp(r.Operation),
 		Outcome:    cmp.Or(r.Outcome, dsv.AuditOK),
-		Caller:     r.Caller,
-		CallerName: r.CallerName,
+		Caller:     caller,
+		CallerName: name,
 		Namespace:  r.Namespace,
 		Key:        r.Key,
 		Version:    version,

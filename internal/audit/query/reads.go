@@ -78,17 +78,16 @@ func (q *Query) Reads(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGroupi
 	for subject, r := range rows {
 		times := cmp.Or(r.reads, r.other)
 		use := dsv.AuditUse{
-			Namespace:  subject.Namespace,
-			Key:        subject.Key,
-			Caller:     subject.Caller,
-			CallerName: r.sample.CallerName,
-			First:      timeOf(times.first),
-			Last:       timeOf(times.last),
-			Count:      r.reads.count,
-			Summed:     subject.Key == "",
-			Other:      r.other.count,
-			Mark:       r.mark,
+			Namespace: subject.Namespace,
+			Key:       subject.Key,
+			First:     timeOf(times.first),
+			Last:      timeOf(times.last),
+			Count:     r.reads.count,
+			Summed:    subject.Key == "",
+			Other:     r.other.count,
+			Mark:      r.mark,
 		}
+		use.Caller, use.CallerName = q.caller(r.sample)
 		use.Version, use.State = q.version(r.sample)
 		out.Reads = append(out.Reads, use)
 	}
