@@ -12,7 +12,8 @@
  * @typedef {{name: string, issuer: string, role: string, audiences: string[], claims: Record<string, string[]>}} Binding
  *
  * @typedef {{node: string, addr: string, state: string, sealed: boolean, whole: boolean, stalled: boolean,
- *   shards: number, holes: number, lag: number, disk_free_bytes: number, software: string, must_run: ?string[]}} Member
+ *   shards: number, holes: number, lag: number, disk_free_bytes: number, disk_floor_bytes: number, software: string,
+ *   must_run: ?string[]}} Member
  * @typedef {{keeper: string, reachable: boolean, holds: boolean}} Keeper
  * @typedef {{id: string, severity: string, text: string, runbook: string}} Finding
  * @typedef {{node: string, state: string, n: number, k: number, w: number, reachable: number, margin: number,

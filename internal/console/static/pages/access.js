@@ -45,7 +45,7 @@ function identity(me) {
   return facts([
     ["Name", div("chips", h("strong", {}, me.name), muted(h("code", {}, me.caller)), login)],
     ["Role", me.role ?? muted("none")],
-    ["Expires", expiry(me.expires)],
+    ["Sign-in ends", session.settings.relay ? "with dsvctl ui" : expiry(me.expires)],
     ["Rights", rights(me.rules ?? [])],
   ]);
 }

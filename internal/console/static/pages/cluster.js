@@ -143,12 +143,18 @@ function nodeTable(members) {
       badge(...condition(m)),
       h("code", {}, m.addr),
       number(m.lag),
-      m.disk_free_bytes < 0 ? "–" : `${(m.disk_free_bytes / 2 ** 30).toFixed(1)} GiB`,
+      freeDisk(m),
       m.software,
       m.must_run?.length ? h("abbr", { title: m.must_run.join("\n") }, "no") : "yes",
     ],
     Infinity,
   );
+}
+
+/** @param {Member} member */
+function freeDisk({ disk_free_bytes: free, disk_floor_bytes: floor }) {
+  const inMemory = free === 0 && floor === 0;
+  return free < 0 || inMemory ? "–" : `${(free / 2 ** 30).toFixed(1)} GiB`;
 }
 
 /** Has one row for the certificates that expire on the same day. @param {Status} status */
@@ -158,7 +164,7 @@ function certificateTable({ certificates = [] }) {
   const days = [...Map.groupBy(sorted, (c) => c.expires.slice(0, 10)).values()];
   return [
     table(
-      ["Of", "Expires"],
+      ["Subject", "Expires"],
       days,
       (group) => [
         div(

@@ -98,5 +98,5 @@ function nodeBox(member) {
 /** @param {Keeper} keeper */
 function keeperBox({ keeper, reachable, holds }) {
   if (!reachable) return machine(keeper, "no answer", "bad");
-  return holds ? machine(keeper, "has a share", "good") : machine(keeper, "no share", "warn");
+  return holds ? machine(keeper, "ready", "good") : machine(keeper, "no share", "warn");
 }

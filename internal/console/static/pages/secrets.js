@@ -92,6 +92,7 @@ function sidebar(namespaces, current) {
     (all) => {
       search.oninput = () => show(all);
       show(all);
+      scrollToCurrent(tree);
     },
     (error) => fill(tree, failure(error)),
   );
@@ -101,6 +102,12 @@ function sidebar(namespaces, current) {
     form(() => go("secrets", { search: search.value }), search),
     tree,
   );
+}
+
+/** Scrolls only the tree, and not the page around it. @param {HTMLElement} tree */
+function scrollToCurrent(tree) {
+  const current = tree.querySelector("[aria-current]");
+  if (current) tree.scrollTop = current.getBoundingClientRect().bottom - tree.getBoundingClientRect().bottom;
 }
 
 /**

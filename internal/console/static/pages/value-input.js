@@ -32,7 +32,7 @@ export function pairsInput(noun, initial) {
     const textInput = textarea({
       "aria-label": `${noun} value`,
       placeholder: "value",
-      rows: 1,
+      rows: text.split("\n", 5).length,
       class: noun === "Field" && "secret",
     });
     const readName = preset(nameInput, name);

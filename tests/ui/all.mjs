@@ -1,0 +1,7 @@
+// The tests share one browser and one cluster, and run in this order.
+import "./first-steps.mjs";
+import "./sign-in.mjs";
+import "./secrets.mjs";
+import "./parsers.mjs";
+import "./pages.mjs";
+import "./outage.mjs";

@@ -1,0 +1,120 @@
+// Gives the tests a browser, dsvctl and the API. main.go describes the cluster in the environment.
+import assert from "node:assert/strict";
+import { execFileSync, spawn } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { createInterface } from "node:readline";
+import { after } from "node:test";
+import { fileURLToPath } from "node:url";
+
+export const { env } = process;
+export const nodes = env.DSV_ADDR.split(",");
+export const token = env.DSV_TOKEN || readFileSync(env.DSV_TOKEN_FILE, "utf8").trim();
+
+const tools = fileURLToPath(new URL("../../.build/ui/", import.meta.url));
+const { chromium, request } = createRequire(tools)("playwright-core");
+const dsvctl = `${env.DSV_TEST_BIN}/dsvctl`;
+const browser = await chromium.launch({
+  executablePath: env.CHROMIUM,
+  args: [
+    "--disable-gpu",
+    "--disable-quic",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-sync",
+  ],
+});
+export const api = await request.newContext({
+  ignoreHTTPSErrors: true,
+  extraHTTPHeaders: { Authorization: `Bearer ${token}` },
+});
+after(() => Promise.all([browser.close(), api.dispose()]));
+
+export const ctl = (line, ...more) =>
+  execFileSync(dsvctl, [...line.split(" "), ...more], { encoding: "utf8", stdio: "pipe" }).trim();
+
+const namespaceURL = (namespace) => `${nodes[1]}/v1/ns/${encodeURIComponent(namespace)}`;
+
+export async function put(namespace, values, options = {}) {
+  const operations = Object.entries(values).map(([key, value]) => ({
+    op: "put",
+    key,
+    value: Buffer.from(value).toString("base64"),
+    ...options,
+  }));
+  const response = await api.post(`${namespaceURL(namespace)}/batch`, { data: { operations } });
+  assert.ok(response.ok(), await response.text());
+}
+
+export async function get(namespace, key) {
+  const response = await api.get(`${namespaceURL(namespace)}/secrets/${encodeURIComponent(key)}`);
+  if (response.status() === 404) return null;
+  const found = await response.json();
+  return { ...found, text: Buffer.from(found.value, "base64").toString() };
+}
+
+/** Opens a tab. Its test fails on a script error, a breach of the security policy, or a token in an address. */
+export async function open(t, url) {
+  const context = await browser.newContext({
+    ignoreHTTPSErrors: true,
+    viewport: { width: 1240, height: 800 },
+    permissions: ["clipboard-read", "clipboard-write"],
+  });
+  context.setDefaultTimeout(Number(env.DSV_TEST_PATIENCE_MS ?? 60_000));
+  const page = await context.newPage();
+  const faults = [];
+  page.on("pageerror", (error) => faults.push(error.stack));
+  page.on("console", (line) => /Content.Security.Policy/.test(line.text()) && faults.push(line.text()));
+  page.on("request", (r) => r.url().includes("dsv.") && faults.push(r.url()));
+  t.after(async () => {
+    await context.close();
+    assert.deepEqual(faults, []);
+  });
+  await page.goto(url);
+  return page;
+}
+
+export async function signedIn(t, route, as = token, node = nodes[0]) {
+  const page = await open(t, `${node}/ui/#/${route}`);
+  await type(page, "Token", as);
+  await page.keyboard.press("Enter");
+  await see(page, "Sign out");
+  return page;
+}
+
+/** Starts dsvctl ui. Its "browser" is cat, and so opens nothing. */
+export function startRelay(t, more = {}) {
+  const child = spawn(dsvctl, ["ui"], { env: { ...env, BROWSER: "cat", ...more } });
+  t.after(() => child.kill());
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
+  return { child, nextLink: async () => (await lines.next()).value };
+}
+
+export const visit = (page, route) =>
+  page.evaluate(
+    (route) =>
+      new Promise((done) => {
+        addEventListener("hashchange", () => done(), { once: true });
+        location.hash = `#/${route}`;
+      }),
+    route,
+  );
+export const button = (scope, name) => scope.getByRole("button", { name, exact: true });
+export const click = (scope, name) => button(scope, name).click();
+export const type = (scope, label, text) => scope.getByLabel(label, { exact: true }).last().fill(text);
+export const row = (scope, hasText) => scope.locator("tbody tr").filter({ hasText });
+export const card = (page, name) => page.getByRole("region", { name, exact: true });
+export const settled = (page) => page.locator("[aria-busy]").first().waitFor({ state: "detached" });
+
+export async function see(scope, text) {
+  try {
+    await scope.getByText(text).first().waitFor();
+  } catch {
+    assert.fail(`${text} is not shown. The page says:\n${await (scope.page?.() ?? scope).innerText("body")}`);
+  }
+}
+
+export async function screenshot(page, name, fullPage = true) {
+  await settled(page);
+  await page.screenshot({ path: `${tools}screenshots/${name}.png`, fullPage, caret: "initial" });
+}
