@@ -171,7 +171,7 @@ var house = []row{
 	{pkg: "internal/backup", floor: development, users: []string{"cmd/dsvctl"}, why: "where backups lie; apart from setup, so that no node links a client of S3"},
 	{pkg: "internal/dev", floor: development, why: "a whole cluster in one process for `dsvnode dev` and tests: sets up, then runs the same nodes"},
 
-	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "client/spiffe", "internal/oidc", "internal/audit/export", "internal/policyfile", "internal/disk", "internal/dotenv", "internal/textfile", "internal/secretfile", "internal/render", "internal/migrate", "internal/setup", "internal/backup", "internal/people", "internal/auth", "internal/sleep", "internal/lists"},
+	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "client/spiffe", "internal/oidc", "internal/console/relay", "internal/audit/export", "internal/policyfile", "internal/disk", "internal/dotenv", "internal/textfile", "internal/secretfile", "internal/render", "internal/migrate", "internal/setup", "internal/backup", "internal/people", "internal/auth", "internal/sleep", "internal/lists"},
 		why: "what a user meets goes over the HTTP API; init is done before there is a cluster, unseal while it cannot open, and an administrator signs on his own machine"},
 	{pkg: "cmd/dsvnode", floor: commands, never: []string{"internal/store", "internal/shard", "internal/meta", "internal/coordinator", "internal/replica"},
 		why: "flags and environment -> a Config -> Run"},
