@@ -59,10 +59,14 @@ func jsonOutline(text []byte) (string, bool) {
 	}
 }
 
+// yamlNumber matches the numbers of YAML 1.1 and 1.2 in any size. Go's parser takes one that overflows for
+// text, but those of Python and Node do not.
+const yamlNumber = `[-+]?(0x[0-9a-f_]+|0o[0-7_]+|0b[01_]+|[0-9_]+(:[0-5]?[0-9])*(\.[0-9_]*)?(e[-+]?[0-9]+)?)`
+
 // Without quotes YAML converts what matches yamlTyped, as 0123 to 83 or "no" to false. What matches yamlKept
 // is converted too, but keeps its spelling.
 var (
-	yamlTyped = regexp.MustCompile(`^(?i:y|n|yes|no|on|off|[0-9_]+(:[0-5]?[0-9])*)$`)
+	yamlTyped = regexp.MustCompile(`^(?i:y|n|yes|no|on|off|` + yamlNumber + `)$`)
 	yamlKept  = regexp.MustCompile(`^(true|false|0|[1-9][0-9]{0,17}|(0|[1-9][0-9]{0,6})\.[0-9]{0,6}[1-9])$`)
 )
 

@@ -140,6 +140,6 @@ func (p place) misfit(value []byte) string {
 	case len(value) == 0:
 		return "is empty: put it in quotes, or quote it with a filter"
 	}
-	return "has a value that could break out of its place: quote it with | json, | yaml, | xml, | sh or | urlencode. " +
-		"To write it unchecked, like a certificate, use | raw"
+	return "has a value that could break out of its place: quote it with the filter of the file's language, " +
+		"| json, | yaml, | xml, | sh or | urlencode. In another language, or for a certificate, | raw writes it unchecked"
 }

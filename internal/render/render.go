@@ -77,6 +77,8 @@ func (t *Template) Render(lookup func(dotenv.Ref) (dsv.Secret, bool)) ([]byte, [
 			faults = append(faults, p.fault("has bytes that "+string(p.Filter)+" cannot hold: use | b64"))
 		case !p.takes(value.Reveal()):
 			faults = append(faults, p.fault(p.misfit(value.Reveal())))
+		case p.addsQuotes() && t.hasOwnEscapes() && !f.onlyQuoted():
+			faults = append(faults, p.fault(foreignEscapes))
 		}
 	}
 	for _, l := range languages {
