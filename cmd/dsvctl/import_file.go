@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -65,8 +66,11 @@ func (in *importer) readFile(ctx context.Context, name string) error {
 }
 
 // fieldName returns the name of the secret at a path of objects. A colon in a name separates two levels, as in .NET.
-func fieldName(path []string) string {
-	name := strings.Join(path, ":")
+// The name of an object may have a slash at either end, as that of a folder.
+func fieldName(names []string) string {
+	last := len(names) - 1
+	folder := strings.Trim(path.Join(names[:last]...), "/")
+	name := nameIn(folder, names[last])
 	return strings.Replace(name, ":", "/", strings.Count(name, ":")-1)
 }
 

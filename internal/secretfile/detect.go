@@ -43,6 +43,7 @@ func Detect(name string, text []byte) (Format, error) {
 	defer clear(text)
 	hint := Hint(name)
 	start := text[len(comments.Find(text)):]
+	extension := strings.ToLower(filepath.Ext(name))
 	switch {
 	case bytes.HasPrefix(start, []byte("```")):
 		return "", errors.New("begins with the ``` of Markdown: remove those lines")
@@ -50,8 +51,12 @@ func Detect(name string, text []byte) (Format, error) {
 		return "", errors.New("is a key or certificate, and has no names: store it with dsvctl secret put KEY @FILE")
 	case bytes.HasPrefix(start, []byte("<")) && !bytes.HasPrefix(start, []byte("<<")):
 		return "", errors.New("is XML, which cannot be imported: convert it to JSON, or store it whole with dsvctl secret put KEY @FILE")
-	case strings.EqualFold(filepath.Ext(name), ".properties") && bytes.ContainsAny(start, `\"'`):
+	case extension == ".properties" && bytes.ContainsAny(start, `\"'`):
 		return "", errors.New("has back-slashes or quotes, which Java reads in its own way: convert it to JSON, or give --format env")
+	case extension == ".properties": // Java's "name: value" is not YAML, and its "name:value=" is not INI.
+		return Env, nil
+	case extension == ".cfg" && parses(text, Env): // Shell scripts keep their variables in such files.
+		return Env, nil
 	case jsonStart.Match(start):
 		couldBeYAML := hint == YAML || hint != JSON && flowStart.Match(start)
 		if couldBeYAML && !parses(text, JSON) {

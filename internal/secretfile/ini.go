@@ -45,7 +45,11 @@ func readINI(text []byte) (c Content, _ error) {
 			return Content{}, &Error{number, tooDeep}
 		}
 		indentAbove = indent
-		f := iniValue(assignment[2])
+		var doubts []string
+		if len(path) > 0 && strings.Contains(assignment[1], ":") { // Python reads no file without sections.
+			doubts = append(doubts, "with a colon in its name, as in .NET, or with a value that begins at that colon, as in Python")
+		}
+		f := iniValue(assignment[2], doubts)
 		f.Line = number
 		f.Path = append(slices.Clip(path), assignment[1])
 		c.Fields = append(c.Fields, f)
@@ -53,9 +57,9 @@ func readINI(text []byte) (c Content, _ error) {
 	return c, nil
 }
 
-func iniValue(written string) Field {
+// iniValue reads a value, and adds its doubts to those about its name.
+func iniValue(written string, doubts []string) Field {
 	f := Field{Value: written}
-	var doubts []string
 	if quoted := iniQuoted.FindStringSubmatch(written); quoted != nil {
 		f.Value = quoted[1] + quoted[2]
 		f.Note = "is stored without its quotes, which Python's configparser would keep"

@@ -26,6 +26,7 @@ var samples = []struct {
 		"v=1.10 db/main/pw=a\tb db/main/o/k/l=c:\\d db/main/o/t=true db/main/m=x\ny db/main/l!"},
 	{INI, "; c\n[profile dev]\nkey = a+b/c==\nurl: h://x?a=b\nq = \"a;b\" ; c\n[s]\n  a = x;y\n  b = c:\\n\n  c = %(a)s\n",
 		"profile/dev/key=a+b/c== profile/dev/url=h://x?a=b profile/dev/q=a;b s/a? s/b? s/c?"},
+	{INI, "[db]\npassword:abc=def\n", "db/password:abc?"},
 	{INI, "K = v\nA:B:C = x y\nD =\u00a0z\n", "K=v A:B:C=x y D?"},
 }
 
@@ -59,6 +60,7 @@ func TestTheNameIsOnlyAHint(t *testing.T) {
 		want       Format
 	}{
 		{"a.env", `{"a": "b"}`, JSON}, {"a.json", "a: b", YAML}, {"a.yaml", "A=b: c", Env}, {"a.json", "{a: b}", JSON},
+		{"a.cfg", "export A=b # c", Env}, {"a.cfg", "[s]\na=b", INI}, {"a.properties", "a: &b c", Env},
 		{"A.TOML", `a = "b"`, TOML}, {"a.ini", `a = "b"`, INI}, {"-", `a = "b"`, Env}, {"-", "A='\n[s]\n'", Env},
 		{"-", `[{"a": "b"}]`, JSON}, {"a.pem", "-----BEGIN KEY-----\n", ""}, {"a.properties", `a=b\:c`, ""},
 	} {
