@@ -70,6 +70,10 @@ func (t table) fit(out *strings.Builder, width int) {
 	widths := shrink(full[:n], least, width)
 	var rest table
 	for _, cells := range t {
+		if len(cells) > n && isRemark(cells) {
+			rest = append(rest, remarkBehind(cells, n))
+			continue
+		}
 		writeWrapped(out, cells[:min(n, len(cells))], widths)
 		if len(cells) > n {
 			rest = append(rest, slices.Concat(cells[:1], cells[n:]))
@@ -79,6 +83,18 @@ func (t table) fit(out *strings.Builder, width int) {
 		out.WriteString("\n")
 		rest.fit(out, width)
 	}
+}
+
+// isRemark reports whether a row only adds to the one above, like the time and author of a version's import.
+func isRemark(cells []string) bool { return cells[0] == "" && cells[1] == "" }
+
+// remarkBehind returns all of a remark as a row of the table that follows the first n columns. A time that
+// stayed there, without its words, would be read by the heading of its column.
+func remarkBehind(cells []string, n int) []string {
+	moved := slices.Concat(cells[:1], cells[n:])
+	last := len(moved) - 1
+	moved[last] = strings.Join(strings.Fields(moved[last]+" "+strings.Join(cells[:n], " ")), " ")
+	return moved
 }
 
 // widths returns what each column takes as it is, and when it is wrapped.
