@@ -87,8 +87,15 @@ func (l *Log) foldOrWrite(e Entry) (uint64, error) {
 	if sequence, ok := l.folds.repeat(key, e.Count, now); ok {
 		return sequence, nil
 	}
+	if err := l.writer.lock(); err != nil {
+		return 0, err
+	}
+	if e.GivenTo != "" && e.GivenTo != l.cfg.Node { // If this write hangs, the gateway asks another holder.
+		defer l.writer.unlock()
+		return l.charge(e, now)
+	}
 	first := e // Only this copy escapes, so a repetition allocates nothing.
-	return l.writer.do(func() (uint64, error) { return l.charge(first, now) })
+	return l.writer.unlockAfter(func() (uint64, error) { return l.charge(first, now) })
 }
 
 // charge writes an entry if its caller's budget allows. It must be called with the writer's lock.

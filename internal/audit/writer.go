@@ -95,12 +95,9 @@ func (w *writer) unlock() {
 	<-w.turn
 }
 
-// do calls write with the lock. A system call cannot be interrupted, so write runs in a goroutine that the caller can
-// leave behind. That goroutine keeps the lock, so there is never a second one.
-func (w *writer) do(write func() (uint64, error)) (uint64, error) {
-	if err := w.lock(); err != nil {
-		return 0, err
-	}
+// unlockAfter calls write, and then unlock. A system call cannot be interrupted, so both run in a goroutine that the
+// caller can leave behind. That goroutine keeps the lock, so there is never a second one.
+func (w *writer) unlockAfter(write func() (uint64, error)) (uint64, error) {
 	var sequence uint64
 	var err error
 	done := make(chan struct{})
