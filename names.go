@@ -166,7 +166,7 @@ func Unescape(name string) string {
 // checkSpelling refuses a key or a segment unless escape would write it. So no text has two names.
 func checkSpelling(field, name string, escape func(string) string) error {
 	if strings.ContainsFunc(name, func(r rune) bool { return !inAlphabet(r) && r != '%' }) {
-		return Invalid(field, "has a character outside [A-Za-z0-9._-]")
+		return Invalid(field, "has a character outside [A-Za-z0-9._-]: write it as %XX, such as %20 for a space")
 	}
 	if strings.Contains(name, "%") && escape(Unescape(name)) != name {
 		return Invalid(field, "has a wrong escape: write %XX in capitals, and only for bytes outside [A-Za-z0-9._/-]")

@@ -143,7 +143,7 @@ const (
 // EnvRequest has the enc()s of a .env file stored and its secret()s read: all or none.
 type EnvRequest struct {
 	Text        []byte
-	Values      []Op      // plaintexts of enc(): Key, Value and IfVersion count
+	Values      []Op      // plaintexts of enc(): Key, Value, IfVersion, JSON, Expires and Metadata count
 	Update      bool      // an enc() may change a secret that exists
 	DryRun      bool      // nothing is stored, and faults of references are part of the answer
 	Answer      string    // "" = AnswerRendered

@@ -22,8 +22,16 @@ func lifeFlag(fs *pflag.FlagSet, to *time.Duration) {
 // days is a flag for a duration that may be whole days, too.
 type days time.Duration
 
-func (*days) Type() string     { return "duration" }
-func (d *days) String() string { return fmt.Sprintf("%gd", time.Duration(*d).Hours()/24) }
+func (*days) Type() string { return "duration" }
+
+func (d *days) String() string {
+	const day = 24 * time.Hour
+	length := time.Duration(*d)
+	if length%day != 0 {
+		return length.String()
+	}
+	return fmt.Sprintf("%dd", length/day)
+}
 
 func (d *days) Set(s string) (err error) {
 	if n, bad := strconv.ParseUint(strings.TrimSuffix(s, "d"), 10, 16); bad == nil && strings.HasSuffix(s, "d") {
