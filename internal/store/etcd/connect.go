@@ -20,7 +20,7 @@ import (
 const connectWithin = 5 * time.Second
 
 // connect returns a client of the members at some addresses.
-func connect(cfg driver.Config, addresses ...string) (*clientv3.Client, error) {
+func connect(cfg driver.Config, secure *hostTLS, addresses ...string) (*clientv3.Client, error) {
 	password, err := cfg.ReadPassword()
 	if err != nil {
 		return nil, err
@@ -30,7 +30,6 @@ func connect(cfg driver.Config, addresses ...string) (*clientv3.Client, error) {
 	options := []grpc.DialOption{
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: pauses, MinConnectTimeout: connectWithin}),
 	}
-	secure := &hostTLS{TransportCredentials: credentials.NewTLS(nil), config: cfg.TLS}
 	if cfg.TLS != nil {
 		options = append(options, grpc.WithTransportCredentials(secure))
 	}
@@ -45,10 +44,7 @@ func connect(cfg driver.Config, addresses ...string) (*clientv3.Client, error) {
 		MaxCallSendMsgSize:   minRequestBytes,
 		Logger:               zap.NewNop(),
 	})
-	if refusal := secure.refusal.Load(); err != nil && refusal != nil {
-		return nil, errors.Join(*refusal, err)
-	}
-	return client, err
+	return client, secure.explain(err)
 }
 
 // hostTLS gives each member a TLS configuration for its own host name.
@@ -56,6 +52,18 @@ type hostTLS struct {
 	credentials.TransportCredentials
 	config  func(host string) *tls.Config
 	refusal atomic.Pointer[error] // of the last failed handshake, which the client reports as a timeout
+}
+
+func newHostTLS(cfg driver.Config) *hostTLS {
+	return &hostTLS{TransportCredentials: credentials.NewTLS(nil), config: cfg.TLS}
+}
+
+// explain adds the last failed handshake to an error of the client.
+func (h *hostTLS) explain(err error) error {
+	if refusal := h.refusal.Load(); err != nil && refusal != nil {
+		return errors.Join(*refusal, err)
+	}
+	return err
 }
 
 func (h *hostTLS) Clone() credentials.TransportCredentials { return h }

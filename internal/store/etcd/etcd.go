@@ -30,7 +30,7 @@ func Open(ctx context.Context, cfg driver.Config) (driver.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	db.client, err = connect(cfg, cfg.Addresses...)
+	db.client, err = connect(cfg, newHostTLS(cfg), cfg.Addresses...)
 	if err != nil {
 		return nil, err
 	}

@@ -52,7 +52,8 @@ func checkMembers(ctx context.Context, cfg driver.Config, key string) (cluster s
 // checkMember sends requests as large as the largest commit, since etcd does not tell its limits. They are reads
 // without a key, which etcd refuses for that fault once they have passed the limits. So they cost it no log or quota.
 func checkMember(ctx context.Context, cfg driver.Config, address, key string) (cluster string, err error) {
-	client, err := connect(cfg, address)
+	secure := newHostTLS(cfg)
+	client, err := connect(cfg, secure, address)
 	if err != nil {
 		return "", err
 	}
@@ -61,7 +62,7 @@ func checkMember(ctx context.Context, cfg driver.Config, address, key string) (c
 	defer cancel()
 	response, err := client.Get(soon, key)
 	if err != nil {
-		return "", err
+		return "", secure.explain(err)
 	}
 
 	manyOps := slices.Repeat([]clientv3.Op{clientv3.OpGet("")}, driver.MaxRows+1)
