@@ -2,6 +2,7 @@
 import "./first-steps.mjs";
 import "./sign-in.mjs";
 import "./secrets.mjs";
+import "./edits.mjs";
 import "./parsers.mjs";
 import "./pages.mjs";
 import "./outage.mjs";

@@ -11,8 +11,14 @@ function load(name) {
 
 test(".env files are read without a guess", async () => {
   const { parseDotenv } = await load("dotenv");
-  const file = `\uFEFF# note\r\nexport A = b c # note\r\n\r\nB='x\n$y#\\n'\nC="1\\n2" # note\nD= # note\nE=a=b`;
-  assert.deepEqual(Object.fromEntries(parseDotenv(file)), { A: "b c", B: "x\n$y#\\n", C: "1\n2", D: "", E: "a=b" });
+  const file = `\uFEFF# note\r\nexport A = b c # note\r\n\r\nB='x\n$y#\\n'\nC="-----BEGIN 1\\n2" # note\nD= # note\nE=a=b`;
+  assert.deepEqual(Object.fromEntries(parseDotenv(file)), {
+    A: "b c",
+    B: "x\n$y#\\n",
+    C: "-----BEGIN 1\n2",
+    D: "",
+    E: "a=b",
+  });
   for (const line of [
     "hush",
     "B=$hush",
@@ -21,6 +27,13 @@ test(".env files are read without a guess", async () => {
     "B='hush",
     'B="a"hush',
     'B="\\hush"',
+    'B="hush\\new"',
+    "B=hush\u00a0",
+    "B=hush;",
+    "export B=hush C=2",
+    "B=hush\\!",
+    "B=a'hush'",
+    "B=~/hush",
     "A=hush",
     "B=secret(hush)",
     "B=encrypted:hush",

@@ -7,6 +7,16 @@ const QUOTED = /[ \t]*(?:'([^']*)'|"([^"\\]*(?:\\[^][^"\\]*)*)")[ \t]*(?:#[^\n]*
 const REST = /([^\n]*)\n/y;
 const VARIABLE = /\$[\w{($]/;
 
+/** What a shell reads differently in a value without quotes. */
+const SHELL_SYNTAX = {
+  backtick: /`/,
+  backslash: /\\(\W|$)/,
+  semicolon: /^[^;]*;$/,
+  "second assignment": /[ \t][A-Z][A-Z0-9_]*=/,
+  quote: /^[^\s"'[{]+("[^"]*"|'[^']*')/,
+  "~": /(^|:)~[\w.+-]*([/:]|$)/,
+};
+
 /** @type {Record<string, string>} */
 const ESCAPES = { n: "\n", r: "\r" };
 
@@ -52,15 +62,22 @@ export function parseDotenv(file) {
 /** @param {string} source */
 function doubleQuoted(source) {
   if (VARIABLE.test(source)) throw ambiguous("$");
-  if (/\\[^nr]/.test(source)) throw ambiguous("backslash");
+  const isPEM = source.startsWith("-----BEGIN "); // Elsewhere \n may be text, as in C:\new.
+  const doubtful = isPEM ? /\\[^nr]/ : /\\/;
+  if (doubtful.test(source)) throw ambiguous("backslash");
   return source.replace(/\\([nr])/g, (_, letter) => ESCAPES[letter]);
 }
 
 /** @param {string} source */
 function unquoted(source) {
-  const value = source.split(/[ \t]#/, 1)[0].trim();
+  const [padded] = source.split(/[ \t]#/, 1);
+  const value = padded.trim();
+  const padding = padded.replace(value, "");
+  if (/[^ \t]/.test(padding)) throw ambiguous("special space");
   if (/^['"]/.test(value)) throw new Error("has a quote that is not closed, or text after it.");
-  if (value.startsWith("`")) throw ambiguous("backtick");
+  for (const [what, pattern] of Object.entries(SHELL_SYNTAX)) {
+    if (pattern.test(value)) throw ambiguous(what);
+  }
   if (VARIABLE.test(value)) throw ambiguous("$");
   if (value.includes("#")) throw ambiguous("#");
   return value;

@@ -67,7 +67,11 @@ export async function openEditor(name, signal) {
       conflict.focus(); // A second Enter must not overwrite the other version.
     }
   }
-  openDialog(`Edit ${showName(name.key)}`, form(save, content.element, conflict, dialogActions("Cancel", saver)));
+  const unseen = !readable && notice("warn", "You may not read this value. Saving replaces it, with all its fields.");
+  openDialog(
+    `Edit ${showName(name.key)}`,
+    form(save, unseen, content.element, conflict, dialogActions("Cancel", saver)),
+  );
 }
 
 /** Returns 0 if no version is live. @param {Path} path */

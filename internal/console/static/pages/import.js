@@ -5,6 +5,7 @@
 /** @typedef {{key: string, effect: string, tone: Tone, note?: string, operation?: Operation}} Step */
 import { div, fill, h } from "../lib/dom.js";
 import { parseDotenv } from "../lib/dotenv.js";
+import { splitFields } from "../lib/fields.js";
 import { field, form, namespaceChoices, namespaceInput, submit, textarea } from "../lib/forms.js";
 import { go } from "../lib/routes.js";
 import { Conflict, MAX_BATCH, liveSecrets, readMany, write } from "../lib/secrets.js";
@@ -67,12 +68,15 @@ async function plan(namespace, values, signal) {
     if (!text) return { key, effect: "left out", tone: "plain", note: "It is empty." };
     if (!current) return { key, effect: "new", tone: "good", operation: { op: "create", key, value } };
     if (found.get(key)?.value === value) return { key, effect: "same", tone: "plain" };
+    const hadFields = found.get(key)?.json;
+    const json = hadFields && splitFields(text) !== null;
+    const lost = [current.expires && "its expiry", hadFields && !json && "its fields"].filter(Boolean);
     return {
       key,
       effect: found.has(key) ? "changed" : "overwritten",
       tone: "warn",
-      note: `Replaces version ${current.version}${current.expires ? " and its expiry" : ""}.`,
-      operation: { op: "update", key, value, if_version: current.version },
+      note: `Replaces version ${current.version}${lost.length > 0 ? `, and drops ${lost.join(" and ")}` : ""}.`,
+      operation: { op: "update", key, value, json, if_version: current.version },
     };
   });
 }

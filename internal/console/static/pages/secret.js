@@ -8,7 +8,7 @@ import { dialogActions, form, openDialog, submit } from "../lib/forms.js";
 import { reload } from "../lib/routes.js";
 import { findName, read, secretURL, write } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
-import { daysUntil, number, shellWord, showName } from "../lib/text.js";
+import { dateTime, daysUntil, number, shellWord, showName } from "../lib/text.js";
 import {
   button,
   card,
@@ -158,7 +158,7 @@ function confirmDelete({ namespace, key, version }) {
 }
 
 /** @param {Name} name @param {Version} version @param {AbortSignal} signal */
-function versionActions(name, { version, state }, signal) {
+function versionActions(name, { version, state, expires }, signal) {
   if (!may("read", name.namespace)) return null;
   async function view() {
     const viewer = valueViewer(name, version, signal);
@@ -168,29 +168,25 @@ function versionActions(name, { version, state }, signal) {
   }
   const restorable = state !== "current" && may(name.deleted ? "create" : "update", name.namespace);
   return [
-    restorable && button("Roll back", () => confirmRollback(name, version), "small"),
+    restorable && button("Roll back", () => confirmRollback(name, version, expires), "small"),
     button("View", view, "small"),
   ];
 }
 
-/** @param {Name} name @param {number} version */
-function confirmRollback(name, version) {
+/** @param {Name} name @param {number} version @param {string} [itsExpiry] */
+function confirmRollback(name, version, itsExpiry) {
+  const expires = itsExpiry && daysUntil(itsExpiry) > 0 ? itsExpiry : undefined;
+  const outcome = expires ? `expires on ${dateTime(expires)}` : "has no expiry, unless a limit sets one";
   async function rollBack() {
-    const { value, json, expires } = await read(name, version);
+    const { value, json } = await read(name, version);
     const condition = name.deleted ? { op: "create" } : { op: "update", if_version: name.version };
-    await store(name.namespace, {
-      ...condition,
-      key: name.key,
-      value,
-      json,
-      expires: expires && daysUntil(expires) > 0 ? expires : undefined,
-    });
+    await store(name.namespace, { ...condition, key: name.key, value, json, expires });
   }
   openDialog(
     `Roll back to version ${version}?`,
     form(
       rollBack,
-      h("p", {}, "Its value becomes a new version. It keeps an expiry that still lies ahead."),
+      h("p", {}, `Its value becomes a new version, which ${outcome}.`),
       dialogActions("Cancel", submit("Roll back")),
     ),
   );

@@ -5,18 +5,48 @@ import { div, fill, h } from "../lib/dom.js";
 import { joinFields, splitFields } from "../lib/fields.js";
 import { input, textarea } from "../lib/forms.js";
 import { decodeValue, encodeValue, toBase64 } from "../lib/text.js";
-import { badge, button, failure, muted } from "../lib/widgets.js";
+import { badge, button, failure, muted, notice } from "../lib/widgets.js";
 
 const MAX_VALUE = 1 << 20;
 
 /**
- * A browser changes the line ends in a control. The returned function undoes that for text that was left alone.
+ * A browser turns all line ends in a control into LF. The returned function undoes that, unless text has mixed line
+ * ends and was edited.
  * @param {HTMLInputElement | HTMLTextAreaElement} control @param {string} text
  */
 function preset(control, text) {
   control.value = text;
   const normalized = control.value;
-  return () => (control.value === normalized ? text : control.value);
+  const ends = lineEnds(text);
+  const end = ends.length === 1 ? ends[0] : "\n";
+  return () => (control.value === normalized ? text : control.value.replaceAll("\n", end));
+}
+
+/** Returns each kind of line end in text once. @param {string} text */
+const lineEnds = (text) => [...new Set(text.match(/\r\n?|\n/g))];
+
+/**
+ * Returns control with a warning about changes of text that nobody can see, such as an Enter that was meant to save.
+ * @param {HTMLTextAreaElement} control @param {string} text
+ */
+function withWarning(control, text) {
+  const warnings = div("pairs");
+  const mixed = lineEnds(text).length > 1;
+  control.oninput = () => {
+    const padded = /^\s|\s$/.test(control.value) && !control.value.trim().includes("\n");
+    fill(
+      warnings,
+      padded && notice("warn", "The space or line end around this value will be stored with it."),
+      mixed && notice("warn", "This value has mixed line ends. An edit turns them all into LF."),
+    );
+  };
+  return div("pairs", control, warnings);
+}
+
+/** @param {Field[]} pairs */
+function hasOwnNames(pairs) {
+  const names = new Set(pairs.map((pair) => pair.name));
+  return !names.has("") && names.size === pairs.length;
 }
 
 /** @param {"Field" | "Label"} noun @param {Field[]} initial */
@@ -38,7 +68,13 @@ export function pairsInput(noun, initial) {
     const readName = preset(nameInput, name);
     const readText = preset(textInput, text);
     const reader = () => ({ name: readName(), text: readText(), raw });
-    const row = div("pair", nameInput, textInput, raw && badge("JSON"), button("Remove", remove, "small"));
+    const row = div(
+      "pair",
+      nameInput,
+      withWarning(textInput, text),
+      raw && badge("JSON"),
+      button("Remove", remove, "small"),
+    );
     function remove() {
       readers.delete(reader);
       row.remove();
@@ -51,9 +87,7 @@ export function pairsInput(noun, initial) {
 
   function read() {
     const pairs = [...readers].map((reader) => reader()).filter((pair) => pair.name || pair.text);
-    const names = new Set(pairs.map((pair) => pair.name));
-    if (names.has("") || names.size < pairs.length)
-      throw new Error(`Each ${noun.toLowerCase()} needs a name of its own.`);
+    if (!hasOwnNames(pairs)) throw new Error(`Each ${noun.toLowerCase()} needs a name of its own.`);
     return pairs;
   }
 
@@ -66,13 +100,14 @@ export function pairsInput(noun, initial) {
 /** @param {string} text @returns {Mode} */
 function textMode(text) {
   const element = textarea({ "aria-label": "Value", rows: 4, class: "secret" });
-  return { element, text: preset(element, text) };
+  return { element: withWarning(element, text), text: preset(element, text) };
 }
 
 /** @param {string} text @returns {Mode} */
 function fieldsMode(text) {
   const initial = text ? splitFields(text) : [{ name: "", text: "" }];
   if (!initial) throw new Error("Only a JSON object can be edited by fields. Clear the text to begin a new one.");
+  if (text && !hasOwnNames(initial)) throw new Error("An object with an empty or repeated name is edited as text.");
   const { element, read } = pairsInput("Field", initial);
   const untouched = joinFields(text ? initial : []);
   const current = () => {
@@ -121,10 +156,12 @@ export function valueInput({ value = "", json = false }) {
   }
 
   async function read() {
-    if (mode.value) return { value: await mode.value(), json: false };
-    const entered = mode.text();
-    const staysObject = json && splitFields(entered) !== null;
-    return { value: encodeValue(entered), json: chosen === "Fields" || staysObject };
+    const entered = mode.value ? await mode.value() : encodeValue(mode.text());
+    if (json && !splitFields(decodeValue(entered) ?? ""))
+      throw new Error(
+        "This secret has fields, but the value is not a JSON object. To drop them, use dsvctl secret put.",
+      );
+    return { value: entered, json: json || chosen === "Fields" };
   }
 
   if (text === null) choose("File");

@@ -1,0 +1,61 @@
+// A change must not alter more than the person has asked for, or was told.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { click, get, put, row, screenshot, see, signedIn, type } from "./harness.mjs";
+
+const expires = new Date(Date.now() + 90 * 86_400_000).toISOString();
+
+test("an edit keeps CRLF, and an expiry goes only in plain sight", async (t) => {
+  await put("edits", { ini: "a=1\r\nb=2\r\n" }, { expires });
+  const page = await signedIn(t, "secret?namespace=edits&key=ini");
+  await click(page, "Edit");
+  await type(page, "Value", "a=1\nb=3\n");
+  await click(page, "Save");
+  await see(page, "Stored version 2");
+  assert.equal((await get("edits", "ini")).text, "a=1\r\nb=3\r\n");
+
+  await click(page, "Edit");
+  await type(page, "Expires (optional)", "");
+  await click(page, "Save");
+  await see(page, "Stored version 3");
+  assert.ok(!(await get("edits", "ini")).expires);
+
+  await click(row(page, "v1"), "Roll back");
+  await see(page, "which expires on");
+  await click(page.getByRole("dialog"), "Roll back");
+  await see(page, "Stored version 4");
+  assert.equal(Date.parse((await get("edits", "ini")).expires), Date.parse(expires));
+});
+
+test("a secret keeps its fields through a typo and a file", async (t) => {
+  await put("edits", { db: '{"a":"1"}' }, { json: true });
+  const page = await signedIn(t, "secret?namespace=edits&key=db");
+  await click(page, "Edit");
+  await page.getByLabel("Field value").press("Enter");
+  await see(page, "will be stored with it");
+  await screenshot(page, "line-end", false);
+  await click(page, "Text");
+  await type(page, "Value", '{"a":"2",}');
+  await click(page, "Save");
+  await see(page, "not a JSON object");
+  await click(page, "File");
+  await page
+    .getByLabel("File")
+    .setInputFiles({ name: "db", mimeType: "text/plain", buffer: Buffer.from('{"a":"2"}\n') });
+  await click(page, "Save");
+  await see(page, "Stored version 2");
+  assert.equal((await get("edits", "db")).json, true);
+});
+
+test("an import keeps fields and labels, and names what it drops", async (t) => {
+  const labels = { team: "edits" };
+  await put("edits", { OBJECT: '{"a":1}', WORD: '{"a":1}' }, { json: true, expires, metadata: { labels } });
+  const page = await signedIn(t, "import?namespace=edits");
+  await type(page, "Content", 'OBJECT={"a":2}\nWORD=b');
+  await click(page, "Preview");
+  await see(row(page, "WORD"), "drops its expiry and its fields");
+  await click(page, "Store 2 changes");
+  await see(page, "Stored 2 changes");
+  const stored = await get("edits", "OBJECT");
+  assert.deepEqual([stored.text, stored.json, stored.labels], ['{"a":2}', true, labels]);
+});
