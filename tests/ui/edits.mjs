@@ -9,7 +9,7 @@ test("an edit keeps CRLF, and an expiry goes only in plain sight", async (t) => 
   await put("edits", { ini: "a=1\r\nb=2\r\n" }, { expires });
   const page = await signedIn(t, "secret?namespace=edits&key=ini");
   await click(page, "Edit");
-  await type(page, "Value", "a=1\nb=3\n");
+  await type(page.getByRole("dialog"), "Value", "a=1\nb=3\n");
   await click(page, "Save");
   await see(page, "Stored version 2");
   assert.equal((await get("edits", "ini")).text, "a=1\r\nb=3\r\n");
@@ -35,7 +35,7 @@ test("a secret keeps its fields through a typo and a file", async (t) => {
   await see(page, "will be stored with it");
   await screenshot(page, "line-end", false);
   await click(page, "Text");
-  await type(page, "Value", '{"a":"2",}');
+  await type(page.getByRole("dialog"), "Value", '{"a":"2",}');
   await click(page, "Save");
   await see(page, "not a JSON object");
   await click(page, "File");
@@ -58,4 +58,14 @@ test("an import keeps fields and labels, and names what it drops", async (t) => 
   await see(page, "Stored 2 changes");
   const stored = await get("edits", "OBJECT");
   assert.deepEqual([stored.text, stored.json, stored.labels], ['{"a":2}', true, labels]);
+});
+
+test("a change of labels makes no version", async (t) => {
+  await put("edits", { labeled: "v" }, { expires, metadata: { labels: { tier: "1" } } });
+  const page = await signedIn(t, "secret?namespace=edits&key=labeled");
+  await click(page, "Edit");
+  await type(page, "Label value", "2");
+  await click(page, "Save");
+  await see(page, "tier=2");
+  assert.equal((await get("edits", "labeled")).version, 1);
 });

@@ -51,11 +51,16 @@ export async function openEditor(name, signal) {
 
   async function save() {
     try {
+      const entered = await content.read();
+      if (expected === secret.version && isSameVersion(secret, entered)) {
+        await relabel(name, expected, entered.metadata);
+        return;
+      }
       await store(name.namespace, {
         op: expected ? "update" : "create",
         key: name.key,
         if_version: expected,
-        ...(await content.read()),
+        ...entered,
       });
     } catch (error) {
       if (!(error instanceof Conflict) || !readable) throw error;
@@ -72,6 +77,21 @@ export async function openEditor(name, signal) {
     `Edit ${showName(name.key)}`,
     form(save, unseen, content.element, conflict, dialogActions("Cancel", saver)),
   );
+}
+
+/** Compares all that belongs to a version. @param {Partial<Found>} a @param {Partial<Found>} b */
+function isSameVersion(a, b) {
+  return a.value === b.value && Boolean(a.json) === Boolean(b.json) && a.expires === b.expires;
+}
+
+/**
+ * Changes only labels. A needless version would wake watchers, and under a limit destroy the oldest one.
+ * @param {Path} path @param {number} version @param {Operation["metadata"]} metadata
+ */
+async function relabel({ namespace, key }, version, metadata) {
+  if (metadata) await write(namespace, [{ op: "set_metadata", key, if_version: version, metadata }]);
+  toast(metadata ? "Saved the labels." : "Nothing was changed.");
+  go("secret", { namespace, key });
 }
 
 /** Returns 0 if no version is live. @param {Path} path */
