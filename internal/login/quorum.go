@@ -54,7 +54,8 @@ func askAll[T any](
 		}
 		results = append(results, r.result)
 		if len(results) == q.need {
-			defer time.AfterFunc(max(graceTime, time.Since(began)), cancel).Stop()
+			grace := time.AfterFunc(max(graceTime, time.Since(began)), cancel)
+			defer grace.Stop()
 		}
 	}
 	if len(results) < q.need {

@@ -16,7 +16,8 @@ import (
 
 // Item is a role, an issuer or a binding: as a cluster has it, or without an id as somebody wants it.
 type Item struct {
-	dsv.PolicyItem
+	dsv.PolicyItem `json:"-"` // Value has the same fields.
+
 	Ref
 	Value  any     // a dsv.Role, dsv.Issuer or dsv.Binding
 	Fields []Field // the content, for people
