@@ -48,7 +48,7 @@ printf '.:53 {\nbind %s\nkubernetes cluster.local {\nkubeconfig kubeconfig it\n}
 start etcd --data-dir etcd
 start containerd --config containerd.toml
 start kube-apiserver --etcd-servers http://localhost:2379 --cert-dir certs --token-auth-file tokens --advertise-address $me --service-cluster-ip-range 10.97.0.0/24 \
-	--service-account-issuer it --service-account-key-file accounts.key --service-account-signing-key-file accounts.key --kubelet-preferred-address-types InternalIP
+	--service-account-issuer https://kubernetes.default.svc --service-account-key-file accounts.key --service-account-signing-key-file accounts.key --kubelet-preferred-address-types InternalIP
 until kubectl --kubeconfig kubeconfig get --raw /readyz >/dev/null 2>&1; do sleep 1; done
 for image in *.image; do ctr -n k8s.io images import "$image"; done
 start kube-controller-manager --kubeconfig kubeconfig --leader-elect=false --secure-port 0
