@@ -101,6 +101,7 @@ var house = []row{
 	{pkg: "internal/limit", floor: ground, why: "what each of many senders may hold; keepers, holders and the API have the same rules"},
 	{pkg: "internal/crypt", floor: ground, why: "derives, uses and wipes keys; the log, the shards, gossip and backups do that in the same way"},
 	{pkg: "internal/dial", floor: ground, why: "TCP connections by name; nodes, keepers and brokers must all be reached while a name server is silent"},
+	{pkg: "internal/awscreds", floor: ground, why: "finds AWS credentials; backups and the login to Kafka look in the same places"},
 	{pkg: "internal/lists", floor: ground, why: "what package slices lacks"},
 	{pkg: "internal/sleep", floor: ground, why: "a pause that ends with its context; every loop that tries again needs one"},
 	{pkg: "internal/meta/metapb", floor: leaf, outside: []string{"google.golang.org/protobuf"},
@@ -195,6 +196,11 @@ var owners = map[string]string{
 	"github.com/hashicorp/memberlist":  "internal/gossip",
 	"github.com/go-chi/chi":            "internal/api",
 	"github.com/minio/minio-go":        "internal/backup",
+}
+
+// lent names the packages of an owned module that one more package may use.
+var lent = map[string]string{
+	"github.com/minio/minio-go/v7/pkg/credentials": "internal/awscreds", // it links no client of S3
 }
 
 // within names the only packages of an owned module that even its owner uses.
@@ -363,6 +369,9 @@ func arrow(table []row, from row, pkg, imp string, test bool) []string {
 func outside(from row, pkg, imp string, test bool, fault func(string, ...any) []string) []string {
 	for lib, owner := range owners {
 		if !under(imp, lib) {
+			continue
+		}
+		if borrower, isLent := lent[imp]; isLent && borrower == pkg {
 			continue
 		}
 		if owner != pkg {
