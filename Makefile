@@ -176,6 +176,14 @@ test-kubernetes: build ## the Kubernetes pages of docs/ on a real Kubernetes of 
 bench: ## five processes and a real Kafka broker: the table of docs/design/performance.md
 	go run ./tests/bench
 
+.PHONY: bench-peer
+bench-peer: ## DSV and a real OpenBao in turn, as ratios (JDK 17, Maven, pip); BENCHFLAGS=-h lists the options
+	tests/bench/peer/run.sh $(BENCHFLAGS)
+
+.PHONY: bench-scale
+bench-scale: ## rates and memory with up to a million secrets, an idle node, and dsvctl run (JDK 17, Maven)
+	go run ./tests/bench/peer -scale 100000,1000000 $(BENCHFLAGS)
+
 .PHONY: bench-audit
 bench-audit: ## reads in turn with the revision before the audit log, and queries of 10,000,000 records
 	tests/audit/bench.sh

@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/barelog"
+	"github.com/dsvault/dsv/tests/bench/usage"
 	"github.com/dsvault/dsv/tests/cluster"
 )
 
@@ -110,7 +111,7 @@ func (b *bench) echoed(int, int) (string, string, []byte) {
 
 func (b *bench) run(ctx context.Context) error {
 	for i := range b.c.Nodes() {
-		b.idle = max(b.idle, residentOf(b.c.Node(i).PID()))
+		b.idle = max(b.idle, usage.Resident(b.c.Node(i).PID()))
 	}
 	hot := secretURL(b.ends[0], 0, "HOT")
 	if err := send(ctx, b.h, b.token, http.MethodPost, hot, valueBody(), http.StatusCreated); err != nil {
@@ -194,16 +195,16 @@ func (b *bench) note(name string, clients int, r result) {
 func ms(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 func (b *bench) cpu() map[string]time.Duration {
-	out := map[string]time.Duration{"load": ownCPU()}
+	out := map[string]time.Duration{"load": usage.CPU(os.Getpid())}
 	for i := range b.c.Nodes() {
-		out["nodes"] += cpuOf(b.c.Node(i).PID())
+		out["nodes"] += usage.CPU(b.c.Node(i).PID())
 	}
 	if k := b.c.Kafka(); k != nil {
 		for _, pid := range k.PIDs() {
-			out["log"] += cpuOf(pid)
+			out["log"] += usage.CPU(pid)
 		}
 	} else {
-		out["log"] += cpuOf(b.c.Broker().PID())
+		out["log"] += usage.CPU(b.c.Broker().PID())
 	}
 	return out
 }

@@ -1,0 +1,113 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"text/tabwriter"
+	"time"
+
+	"github.com/dsvault/dsv/tests/bench/usage"
+)
+
+// compare measures each row, and prints a table. Ratios are those of the first system to the second, if there is one.
+func compare(ctx context.Context, o options, systems []*system) error {
+	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	defer table.Flush()
+	fmt.Fprintln(table, "row\tclients\tsystem\tper second\tp50 ms\tp99 ms\tCPU µs: nodes\tbroker\tclient\tratio (range)")
+	for _, r := range o.rows {
+		step("measuring %s", r.name)
+		turns, err := takeTurns(ctx, o, r, systems)
+		if err != nil {
+			return fmt.Errorf("%s: %w", r.name, err)
+		}
+		for i, s := range systems {
+			fmt.Fprintf(table, "%s\t%d\t%s\t", r.name, r.clients, s.name)
+			printMedians(table, turns[i])
+			if i == 0 && len(systems) == 2 {
+				printRatio(table, r, turns[0], turns[1])
+			}
+			fmt.Fprintln(table)
+		}
+	}
+	printMemory(table, systems)
+	return nil
+}
+
+// takeTurns returns the turns of each system. Who goes first alternates.
+func takeTurns(ctx context.Context, o options, r row, systems []*system) ([][]turn, error) {
+	var connected []clients
+	for _, s := range systems {
+		cs, err := s.connect(ctx, r.clients)
+		if err != nil {
+			return nil, err
+		}
+		defer cs.close()
+		connected = append(connected, cs)
+	}
+	turns := make([][]turn, len(systems))
+	for pair := range o.pairs {
+		for place := range systems {
+			i := (pair + place) % len(systems)
+			profiled := systems[i].profiler.start(ctx, r.name, pair, o.phase)
+			t, err := connected[i].drive(ctx, r.do, o.phase)
+			if err := cmp.Or(err, profiled()); err != nil {
+				return nil, err
+			}
+			turns[i] = append(turns[i], t)
+			systems[i].settle(time.Second)
+		}
+	}
+	return turns, nil
+}
+
+func printMedians(w io.Writer, turns []turn) {
+	column := func(format string, figure func(turn) float64) {
+		var figures []float64
+		for _, t := range turns {
+			figures = append(figures, figure(t))
+		}
+		fmt.Fprintf(w, format+"\t", median(figures))
+	}
+	column("%.0f", func(t turn) float64 { return t.perSecond })
+	column("%.2f", func(t turn) float64 { return t.p50.Seconds() * 1e3 })
+	column("%.2f", func(t turn) float64 { return t.p99.Seconds() * 1e3 })
+	column("%.0f", func(t turn) float64 { return t.nodes.Seconds() * 1e6 })
+	column("%.0f", func(t turn) float64 { return t.broker.Seconds() * 1e6 })
+	column("%.0f", func(t turn) float64 { return t.client.Seconds() * 1e6 })
+}
+
+func printRatio(w io.Writer, r row, ours, theirs []turn) {
+	what := "rate"
+	figure := func(t turn) float64 { return t.perSecond }
+	if r.clients == 1 {
+		what = "time"
+		figure = func(t turn) float64 { return t.p50.Seconds() }
+	}
+	var ratios []float64
+	for i := range ours {
+		ratios = append(ratios, figure(ours[i])/figure(theirs[i]))
+	}
+	fmt.Fprintf(w, "%s %.2f (%.2f to %.2f)", what, median(ratios), slices.Min(ratios), slices.Max(ratios))
+}
+
+func printMemory(w io.Writer, systems []*system) {
+	fmt.Fprintln(w, "\nlargest node\tsecrets\tresident MB\twithout mapped files\tpeak\tratio")
+	for i, s := range systems {
+		resident := usage.Resident(s.nodes...)
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t", s.name, s.created.Load()+int64(s.readable),
+			resident/1e6, usage.Anonymous(s.nodes...)/1e6, usage.Peak(s.nodes...)/1e6)
+		if i == 0 && len(systems) == 2 {
+			fmt.Fprintf(w, "%.2f", float64(resident)/float64(usage.Resident(systems[1].nodes...)))
+		}
+		fmt.Fprintln(w)
+	}
+}
+
+func median(figures []float64) float64 {
+	sorted := slices.Sorted(slices.Values(figures))
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+}

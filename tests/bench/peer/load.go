@@ -1,0 +1,149 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dsvault/dsv/tests/bench/usage"
+)
+
+// turn is what one system did in one phase of load.
+type turn struct {
+	perSecond float64
+	p50, p99  time.Duration
+	// These are the processor times for one operation.
+	nodes, broker, client time.Duration
+}
+
+// clients are the connections of one row to one system.
+type clients struct {
+	system *system
+	conns  []*conn
+}
+
+// connect opens n connections, and makes one request on each, since DSV limits those that have shown no token.
+func (s *system) connect(ctx context.Context, n int) (clients, error) {
+	cs := clients{system: s}
+	for i := range n {
+		c, err := s.dial(ctx, s.addrs[i%len(s.addrs)])
+		if err == nil {
+			cs.conns = append(cs.conns, c)
+			_, err = c.call("GET", "auth/token/lookup-self", nil)
+		}
+		if err != nil {
+			cs.close()
+			return clients{}, fmt.Errorf("%s: %w", s.name, err)
+		}
+	}
+	return cs, nil
+}
+
+func (cs clients) close() {
+	for _, c := range cs.conns {
+		_ = c.Close()
+	}
+}
+
+// drive has each client repeat an operation for a time, and waits for the last answers. One failure ends it, because a
+// system that refuses work cannot be compared.
+func (cs clients) drive(ctx context.Context, do operation, length time.Duration) (turn, error) {
+	s := cs.system
+	times := make([][]time.Duration, len(cs.conns))
+	nodes := usage.CPU(s.nodes...)
+	broker := usage.CPU(s.brokers...)
+	client := usage.CPU(os.Getpid())
+	start := time.Now()
+	group, ctx := errgroup.WithContext(ctx)
+	for i, c := range cs.conns {
+		group.Go(func() error {
+			for {
+				began := time.Now()
+				err := cmp.Or(do(s, c), ctx.Err())
+				times[i] = append(times[i], time.Since(began))
+				if err != nil || time.Since(start) >= length {
+					return err
+				}
+			}
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return turn{}, fmt.Errorf("%s: %w", s.name, err)
+	}
+	all := slices.Concat(times...)
+	count := time.Duration(len(all))
+	t := turn{
+		perSecond: float64(len(all)) / time.Since(start).Seconds(),
+		nodes:     (usage.CPU(s.nodes...) - nodes) / count,
+		broker:    (usage.CPU(s.brokers...) - broker) / count,
+		client:    (usage.CPU(os.Getpid()) - client) / count,
+	}
+	slices.Sort(all)
+	t.p50 = all[len(all)/2]
+	t.p99 = all[len(all)*99/100]
+	return t, nil
+}
+
+// settle waits until the system has nearly stopped working, so that it takes no time from the next turn.
+func (s *system) settle(atMost time.Duration) {
+	const window = 100 * time.Millisecond
+	pids := slices.Concat(s.nodes, s.brokers)
+	for start := time.Now(); time.Since(start) < atMost; {
+		before := usage.CPU(pids...)
+		time.Sleep(window)
+		if usage.CPU(pids...)-before < window/4 {
+			return
+		}
+	}
+}
+
+// warm stores the secrets that are read, and loads each system, so that Kafka's JVM has compiled its code.
+func warm(ctx context.Context, o options, systems []*system) error {
+	for _, s := range systems {
+		step("warming %s", s.name)
+		if err := s.warm(ctx, o); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *system) warm(ctx context.Context, o options) error {
+	start := time.Now()
+	cs, err := s.connect(ctx, 32)
+	if err != nil {
+		return err
+	}
+	defer cs.close()
+	if slices.ContainsFunc(o.rows, row.reads) {
+		if err := cs.store(ctx, o.keys); err != nil {
+			return err
+		}
+	}
+	// A few clients make many requests to the broker, and few secrets.
+	few := clients{s, cs.conns[:5]}
+	_, err = few.drive(ctx, create(manyNamespaces, smallValue), o.warm-time.Since(start))
+	return err
+}
+
+// store writes so many secrets for reads, and reads each once.
+func (cs clients) store(ctx context.Context, count int) error {
+	group, ctx := errgroup.WithContext(ctx)
+	for i, c := range cs.conns {
+		group.Go(func() error {
+			for n := i; n < count; n += len(cs.conns) {
+				if err := cmp.Or(c.store(storedPath(n)), c.get(storedPath(n)), ctx.Err()); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	cs.system.readable = count
+	return group.Wait()
+}

@@ -1,0 +1,135 @@
+// Command peer drives DSV and OpenBao in turn with the same client through the KV v2 API, and prints their ratios.
+// docs/design/performance.md has the method.
+//
+//	make bench-peer
+//	make bench-scale
+//	go run ./tests/bench/peer -alone -rows read -pairs 2 -profile profiles
+//	go run ./tests/bench/peer -against older/bin -rows create,lone-create
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/dsvault/dsv/tests/programs"
+)
+
+type options struct {
+	rows     []row
+	pairs    int
+	phase    time.Duration
+	warm     time.Duration
+	keys     int
+	bin      string
+	bao      string
+	against  string
+	alone    bool
+	embedded bool
+	profile  string
+	scale    []int
+	idle     time.Duration
+}
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := run(ctx, parseFlags()); err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+		os.Exit(1)
+	}
+}
+
+func parseFlags() (o options) {
+	flag.Func("rows", "rows to measure, by comma (default: all): "+rowNames(), func(list string) (err error) {
+		o.rows, err = rowsNamed(list)
+		return err
+	})
+	flag.IntVar(&o.pairs, "pairs", 5, "turns of each system in each row")
+	flag.DurationVar(&o.phase, "phase", 2*time.Second, "length of a turn")
+	flag.DurationVar(&o.warm, "warm", 30*time.Second, "load on each system before the first turn")
+	flag.IntVar(&o.keys, "keys", 2000, "number of secrets among which reads choose")
+	flag.StringVar(&o.bin, "bin", "", "folder with dsvnode and dsvctl (default: built for the run)")
+	flag.StringVar(&o.bao, "bao", "bao", "OpenBao's program")
+	flag.StringVar(&o.against, "against", "", "compare with the dsvnode and dsvctl of this folder in place of OpenBao")
+	flag.BoolVar(&o.alone, "alone", false, "measure DSV alone")
+	flag.BoolVar(&o.embedded, "embedded", false, "use the embedded broker, which needs no warming, in place of Kafka")
+	flag.StringVar(&o.profile, "profile", "", "folder for the nodes' profiles of each row; -bin must be built with -tags pprof")
+	flag.Func("scale", "compare with an empty cluster at these numbers of secrets, by comma", func(list string) error {
+		for text := range strings.SplitSeq(list, ",") {
+			size, err := strconv.Atoi(text)
+			if err != nil || size < 1 {
+				return fmt.Errorf("%q is no number of secrets", text)
+			}
+			o.scale = append(o.scale, size)
+		}
+		return nil
+	})
+	flag.DurationVar(&o.idle, "idle", 20*time.Second, "with -scale: how long idle nodes are watched")
+	flag.Parse()
+	return o
+}
+
+func run(ctx context.Context, o options) error {
+	if o.pairs < 1 || o.keys < 1 || o.phase <= 0 || o.idle <= 0 {
+		return errors.New("-pairs, -keys, -phase and -idle must be above zero")
+	}
+	dir, err := os.MkdirTemp("", "dsv-bench-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	if o.profile != "" && o.bin == "" {
+		o.bin = filepath.Join(dir, "bin")
+		if err := programs.Build(ctx, o.bin, "-tags", "pprof"); err != nil {
+			return err
+		}
+	}
+	ours, err := startDSV(ctx, o, "DSV", o.bin, dir)
+	if err != nil {
+		return err
+	}
+	defer ours.stop()
+	systems := []*system{ours}
+	if !o.alone {
+		other, err := startOther(ctx, o, ours, dir)
+		if err != nil {
+			return err
+		}
+		defer other.stop()
+		systems = append(systems, other)
+	}
+	if o.scale != nil {
+		return compareSizes(ctx, o, systems)
+	}
+	if o.rows == nil {
+		o.rows = allRows
+	}
+	if err := warm(ctx, o, systems); err != nil {
+		return err
+	}
+	return compare(ctx, o, systems)
+}
+
+// startOther starts the system that DSV is compared with.
+func startOther(ctx context.Context, o options, ours *system, dir string) (*system, error) {
+	o.profile = ""
+	switch {
+	case o.against != "":
+		return startDSV(ctx, o, "other", o.against, dir)
+	case o.scale != nil:
+		return startDSV(ctx, o, "empty", o.bin, dir)
+	default:
+		return startOpenBao(ctx, o.bao, ours.cluster, dir)
+	}
+}
+
+func step(format string, a ...any) { fmt.Fprintf(os.Stderr, "# "+format+"\n", a...) }

@@ -1,0 +1,138 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"path"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/tests/bench/usage"
+)
+
+// compareSizes fills the first system to each size, and compares it with the second, which has only what the
+// measurements write. Reads choose among all secrets that were filled in.
+func compareSizes(ctx context.Context, o options, systems []*system) (err error) {
+	if o.rows == nil {
+		if o.rows, err = rowsNamed("read,create-spread"); err != nil {
+			return err
+		}
+	}
+	if err := warm(ctx, o, systems); err != nil {
+		return err
+	}
+	full := systems[0]
+	api, err := full.cluster.Client()
+	if err != nil {
+		return err
+	}
+	if err := timeRun(ctx, full, api); err != nil {
+		return err
+	}
+	for _, size := range o.scale {
+		step("filling to %d secrets", size)
+		start := time.Now()
+		if err := fill(ctx, full, api, size); err != nil {
+			return err
+		}
+		fmt.Printf("\n%d secrets, filled in %.0f s\n", size, time.Since(start).Seconds())
+		full.settle(time.Minute)
+		if err := compare(ctx, o, systems); err != nil {
+			return err
+		}
+		if err := watchIdle(ctx, systems, o.idle); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fill stores secrets for reads until there are so many.
+func fill(ctx context.Context, s *system, api *client.Client, size int) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(5)
+	for s.readable < size {
+		end := min(size, s.readable+manyNamespaces*dsv.MaxBatchOps)
+		batches := map[string][]string{}
+		for ; s.readable < end; s.readable++ {
+			secret := storedPath(s.readable)
+			folder := path.Dir(secret)
+			batches[folder] = append(batches[folder], path.Base(secret))
+		}
+		for folder, keys := range batches {
+			group.Go(func() error { return storeBatch(ctx, api, folder, keys) })
+		}
+	}
+	return group.Wait()
+}
+
+func storeBatch(ctx context.Context, api *client.Client, folder string, keys []string) error {
+	namespace, err := dsv.ParseNamespace("secret/" + folder)
+	if err != nil {
+		return err
+	}
+	var ops []dsv.Op
+	for _, name := range keys {
+		key, err := dsv.ParseKey(name)
+		if err != nil {
+			return err
+		}
+		value := dsv.SecretOf(storedEntry(folder + "/" + name))
+		ops = append(ops, dsv.Op{Kind: dsv.OpCreate, Key: key, Value: value, JSON: true})
+	}
+	_, err = api.Batch(ctx, namespace, ops, nil)
+	return err
+}
+
+// timeRun prints how long `dsvctl run -- env` takes from its start to the end of env.
+func timeRun(ctx context.Context, s *system, api *client.Client) error {
+	const secrets, runs = 50, 21
+	var keys []string
+	for i := range secrets {
+		keys = append(keys, fmt.Sprint("FROM_DSV_", i))
+	}
+	if err := storeBatch(ctx, api, "run", keys); err != nil {
+		return err
+	}
+	s.settle(10 * time.Second)
+	var times []float64
+	for range runs {
+		start := time.Now()
+		out, err := s.cluster.Ctl(ctx, "run", "-n", "secret/run", "--", "env").CombinedOutput()
+		if err != nil {
+			return fmt.Errorf("dsvctl run: %w\n%s", err, out)
+		}
+		times = append(times, time.Since(start).Seconds()*1e3)
+		if got := bytes.Count(out, []byte("run/FROM_DSV_")); got != secrets {
+			return fmt.Errorf("dsvctl run passed %d of %d secrets", got, secrets)
+		}
+	}
+	fmt.Printf("dsvctl run with %d secrets: %.1f ms, the median of %d runs\n", secrets, median(times), runs)
+	return nil
+}
+
+// watchIdle prints the share of a core that a node takes on average without load.
+func watchIdle(ctx context.Context, systems []*system, length time.Duration) error {
+	for _, s := range systems {
+		s.settle(time.Minute)
+	}
+	var before []time.Duration
+	for _, s := range systems {
+		before = append(before, usage.CPU(s.nodes...))
+	}
+	profiled := systems[0].profiler.start(ctx, "idle", 0, length)
+	select {
+	case <-time.After(length):
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	for i, s := range systems {
+		used := (usage.CPU(s.nodes...) - before[i]) / time.Duration(len(s.nodes))
+		fmt.Printf("an idle node of %s takes %.2f %% of a core\n", s.name, 100*used.Seconds()/length.Seconds())
+	}
+	return profiled()
+}

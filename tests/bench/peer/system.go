@@ -1,0 +1,68 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+
+	"github.com/dsvault/dsv/tests/cluster"
+)
+
+// system is a running cluster of DSV or OpenBao.
+type system struct {
+	name    string
+	addrs   []string // clients take these in turn
+	tls     *tls.Config
+	token   string
+	nodes   []int // process ids
+	brokers []int
+	stop    func()
+
+	cluster  *cluster.Cluster // nil for OpenBao
+	profiler profiler
+
+	created  atomic.Int64 // numbers the keys of creates
+	readable int          // the secrets of storedPath below this number exist
+}
+
+// startDSV starts five nodes, three keepers and one broker, in a new folder below dir.
+func startDSV(ctx context.Context, o options, name, bin, dir string) (s *system, err error) {
+	step("starting %s", name)
+	options := cluster.Options{Dir: filepath.Join(dir, name), Env: []string{"DSV_LOG_LEVEL=warn", "PPROF_DIR=" + dir}}
+	if bin != "" {
+		if options.Bin, err = filepath.Abs(bin); err != nil {
+			return nil, err
+		}
+	}
+	if !o.embedded {
+		options.Kafka = 1
+	}
+	c, err := cluster.Start(ctx, options)
+	if err != nil {
+		return nil, err
+	}
+	token, err := c.Token()
+	if err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	s = &system{name: name, tls: c.Roots(), token: string(token.Reveal()), cluster: c}
+	s.stop = func() {
+		if err := c.Close(); err != nil {
+			step("stopping %s: %v", name, err)
+		}
+	}
+	for i := range c.Nodes() {
+		s.addrs = append(s.addrs, strings.TrimPrefix(c.Endpoint(i), "https://"))
+		s.nodes = append(s.nodes, c.Node(i).PID())
+	}
+	if o.embedded {
+		s.brokers = []int{c.Broker().PID()}
+	} else {
+		s.brokers = c.Kafka().PIDs()
+	}
+	s.profiler = profiler{sockets: dir, pids: s.nodes, into: o.profile}
+	return s, nil
+}
