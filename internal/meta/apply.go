@@ -38,7 +38,7 @@ type Input struct {
 	Offset     int64
 	AppendTime int64          // the broker's, µs
 	Record     *metapb.Record // nil: it cannot be read, and is void
-	Commit     *Commit        // of a COMMIT, if it was read already
+	Commits    []*Commit      // what ReadCommits returns, if it was called already
 }
 
 // Effects are what a record did. Slices are the caller's.
@@ -46,6 +46,7 @@ type Effects struct {
 	Head    Head      // after the record
 	Void    string    // why the record had no effect; "" if it had one
 	Decided *Decision // a transaction committed or was rejected
+	Grouped []Verdict // of each COMMIT in a GROUP
 	Join    *Join     // a store id came into force
 	Config  *Config   // the partition was configured
 	Before  Config    // the CONFIG that was in force before, the zero Config if nothing was
@@ -193,7 +194,9 @@ func (m *machine) applyBody() error {
 	}
 	switch b := rec.GetBody().(type) {
 	case *metapb.Record_Commit:
-		return m.commit(c, b.Commit)
+		return m.commit(&c, m.commitsOfRecord(c)[0])
+	case *metapb.Record_Group:
+		return m.group(c)
 	case *metapb.Record_Join:
 		return m.join(c, b.Join)
 	case *metapb.Record_Tick:

@@ -53,9 +53,14 @@ func Acknowledge(cluster string, s proof.Store, prepares ...[32]byte) []*metapb.
 	size := uint32(len(prepares))
 	root, paths := proof.Tree(prepares)
 	signature := proof.Sign(s.Sign, proof.Stage, cluster, binary.BigEndian.AppendUint64(nil, uint64(size)), root[:])
-	out := make([]*metapb.Ack, size)
+	return AcksOf(s.ID[:], signature, paths)
+}
+
+// AcksOf returns an acknowledgement for each leaf of a signed tree.
+func AcksOf(storeID, signature []byte, paths [][]byte) []*metapb.Ack {
+	out := make([]*metapb.Ack, len(paths))
 	for i := range out {
-		out[i] = &metapb.Ack{StoreId: s.ID[:], Index: uint32(i), Size: size, Path: paths[i], Signature: signature}
+		out[i] = &metapb.Ack{StoreId: storeID, Index: uint32(i), Size: uint32(len(paths)), Path: paths[i], Signature: signature}
 	}
 	return out
 }
@@ -98,8 +103,8 @@ type transaction struct {
 }
 
 // commit applies a COMMIT. It is void, or commits or rejects the transaction.
-func (m *machine) commit(conf Config, c *metapb.Commit) error {
-	t, reason, err := m.readCommit(conf, c)
+func (m *machine) commit(conf *Config, c *Commit) error {
+	t, reason, err := m.admit(conf, c)
 	if err != nil {
 		return err
 	}
@@ -130,15 +135,11 @@ func (m *machine) decide(t *transaction, out *metapb.TxRow) ([]*opState, error) 
 	return states, m.change(t, states, out)
 }
 
-// readCommit returns the transaction of a COMMIT, or the reason why it is void. E and
+// admit returns the transaction of a COMMIT, or the reason why it is void. E and
 // the epoch only rise, so a COMMIT that came too late for them is void for ever. One with too
 // few acknowledgements can become good when others are added.
-func (m *machine) readCommit(conf Config, c *metapb.Commit) (_ *transaction, void string, err error) {
-	p := m.in.Commit
-	if p == nil {
-		p = ReadCommit(c, conf.Q.N, func(r Root) bool { return r.Signed(conf.ClusterID) })
-	}
-	switch void = p.Void(conf); {
+func (m *machine) admit(conf *Config, p *Commit) (_ *transaction, void string, err error) {
+	switch void = p.Void(*conf); {
 	case void != "":
 		return nil, void, nil
 	case p.Tx.Partition != m.p:
@@ -153,8 +154,8 @@ func (m *machine) readCommit(conf Config, c *metapb.Commit) (_ *transaction, voi
 	if old, err := store.Value(m.tx, txKey(p.Tx)); err != nil || old != nil {
 		return nil, VoidSeen, err
 	}
-	t := &transaction{Prepare: p.Prepare, config: &conf}
-	t.acked, err = m.countAcks(conf.Holders(p.NS), p.acks)
+	t := &transaction{Prepare: p.Prepare, config: conf}
+	t.acked, err = m.countAcks(conf.Owners[m.p], p.acks)
 	if len(t.acked) < conf.Q.W {
 		return nil, VoidAcks, err
 	}

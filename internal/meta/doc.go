@@ -38,6 +38,7 @@
 // revoked tokens, and the rule that only the operator makes administrators. Level 3 brought CodeOvertaken.
 // Level 4 brought labels, limits, expiry, flags on versions, purges, imports and extended names: see
 // docs/design/protocol-lifecycle.md. In package control it brought roles, issuers, bindings and two verbs.
+// Level 5 brought GROUP, which has several COMMITs, and the verb backup.
 //
 // A node stops in front of a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and
 // goes on from there once a later version runs. Only the operator can stop a node in this way.
@@ -80,7 +81,7 @@
 // The hash of an i row is over each part, preceded by its length (4 bytes).
 //
 // No row grows with history, and a record writes a bounded number of rows: what
-// one COMMIT changes must fit one transaction of the store, or every node would
+// one record changes must fit one transaction of the store, or every node would
 // stop at it for good. limits_test.go tries the largest.
 //
 // # State digest

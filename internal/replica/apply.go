@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -46,8 +45,8 @@ type applier struct {
 // entry is a record of the log and what it says.
 type entry struct {
 	commitlog.Record
-	m      *metapb.Record // nil if the record cannot be decoded, which makes it void
-	commit *meta.Commit   // nil unless it is a COMMIT
+	m       *metapb.Record // nil if the record cannot be decoded, which makes it void
+	commits []*meta.Commit // of a COMMIT or a GROUP
 }
 
 // applied collects what one store transaction changes. publish makes it visible after the commit.
@@ -87,8 +86,8 @@ func (a *applier) run(ctx context.Context) {
 // decode also verifies the signatures in a COMMIT, so that the store transaction does not wait for that.
 func (a *applier) decode(rec commitlog.Record) entry {
 	e := entry{Record: rec, m: meta.Decode(rec.Body)}
-	if c := e.m.GetCommit(); c != nil && rec.Partition != commitlog.Control {
-		e.commit = meta.ReadCommit(c, a.quorum.N, a.shards.roots.signed)
+	if rec.Partition != commitlog.Control {
+		e.commits = meta.ReadCommits(e.m, a.quorum.N, a.shards.roots.signed)
 	}
 	return e
 }
@@ -184,9 +183,13 @@ func (a *applier) detectBlocked() *health.Finding {
 // applyLatched applies and publishes records while it holds the latches of the transactions that they commit.
 func (a *applier) applyLatched(ctx context.Context, records []entry) error {
 	var latched []dsv.TxID
+	seen := map[dsv.TxID]bool{}
 	for _, rec := range records {
-		if rec.commit != nil && !slices.Contains(latched, rec.commit.Tx) {
-			latched = append(latched, rec.commit.Tx)
+		for _, c := range rec.commits {
+			if !seen[c.Tx] {
+				seen[c.Tx] = true
+				latched = append(latched, c.Tx)
+			}
 		}
 	}
 	defer a.shards.latch.lock(latched...)()
@@ -297,19 +300,13 @@ func (a *applier) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *appli
 		Offset:     rec.Offset,
 		AppendTime: rec.AppendTime,
 		Record:     rec.m,
-		Commit:     rec.commit,
+		Commits:    rec.commits,
 	})
 	if err != nil {
 		return err
 	}
-	pos := dsv.Position{Partition: rec.Partition, Offset: rec.Offset}
-	if d := eff.Decided; d != nil {
-		if err := a.shards.decide(tx, d, rec.commit.Msg.GetOps(), &out.shards); err != nil {
-			return err
-		}
-		out.events = append(out.events, Event{Tx: d.Tx, Decided: d, Position: pos})
-	} else if rec.commit != nil {
-		out.events = append(out.events, Event{Tx: rec.commit.Tx, Void: eff.Void, Digest: rec.commit.Digest, Position: pos})
+	if err := a.followCommits(tx, rec, &eff, out); err != nil {
+		return err
 	}
 	if tick := rec.m.GetTick(); tick != nil {
 		a.onTick(rec.Partition, tick.GetNonce())
@@ -326,6 +323,23 @@ func (a *applier) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *appli
 	}
 	out.heads = append(out.heads, eff.Head)
 	return state.KeepInTail(tx, rec.Record, eff.Void != "")
+}
+
+// followCommits acts on the verdict of each COMMIT in a record.
+func (a *applier) followCommits(tx store.Txn, rec entry, eff *meta.Effects, out *applied) error {
+	pos := dsv.Position{Partition: rec.Partition, Offset: rec.Offset}
+	budget := clearAtOnce
+	for i, c := range rec.commits {
+		verdict := eff.VerdictOf(i)
+		if verdict.Decided != nil {
+			if err := a.shards.decide(tx, verdict.Decided, &budget, &out.shards); err != nil {
+				return err
+			}
+		}
+		event := Event{Tx: c.Tx, Decided: verdict.Decided, Void: verdict.Void, Digest: c.Digest, Position: pos}
+		out.events = append(out.events, event)
+	}
+	return nil
 }
 
 // followConfig acts on a CONFIG that has taken effect in a partition.

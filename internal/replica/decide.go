@@ -22,8 +22,8 @@ const lateShardGrace = 2 * time.Second
 
 // decide changes this node's rows for a decided transaction. Its staged shards stay if it committed, and are removed
 // otherwise. The shards of the versions that it destroys are removed. A shard that this node should hold now, and
-// has not staged, is noted as missing.
-func (s *Shards) decide(tx store.Txn, d *meta.Decision, ops []*metapb.Op, out *shardChanges) error {
+// has not staged, is noted as missing. All transactions of a record share one budget: see dropDestroyedBy.
+func (s *Shards) decide(tx store.Txn, d *meta.Decision, budget *int, out *shardChanges) error {
 	committed := d.Status.State == meta.TxCommitted
 	st, err := dropStagedRow(tx, d.Tx, out)
 	if err != nil {
@@ -41,9 +41,9 @@ func (s *Shards) decide(tx store.Txn, d *meta.Decision, ops []*metapb.Op, out *s
 	}
 
 	rank := d.Config.Rank(d.Tx.Partition, s.node)
-	budget := clearAtOnce
+	ops := d.Msg.GetOps()
 	for i, o := range d.Ops {
-		if err := dropDestroyedBy(tx, o, &budget, out); err != nil {
+		if err := dropDestroyedBy(tx, o, budget, out); err != nil {
 			return err
 		}
 		if rank < 0 || !meta.HasShards(o.Kind) || keep {

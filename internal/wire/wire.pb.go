@@ -293,6 +293,112 @@ func (x *Stage) GetShards() [][]byte {
 	return nil
 }
 
+// StageGroup gives a holder its parts of several transactions, from level 5 on. The answer is a StagedGroup.
+type StageGroup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stages        []*Stage               `protobuf:"bytes,1,rep,name=stages,proto3" json:"stages,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StageGroup) Reset() {
+	*x = StageGroup{}
+	mi := &file_wire_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StageGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StageGroup) ProtoMessage() {}
+
+func (x *StageGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StageGroup.ProtoReflect.Descriptor instead.
+func (*StageGroup) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *StageGroup) GetStages() []*Stage {
+	if x != nil {
+		return x.Stages
+	}
+	return nil
+}
+
+// StagedGroup acknowledges stages with one signature, over the tree of their PREPAREs.
+type StagedGroup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Staged        []bool                 `protobuf:"varint,1,rep,packed,name=staged,proto3" json:"staged,omitempty"` // for each stage; the others have to be sent alone
+	StoreId       []byte                 `protobuf:"bytes,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	Signature     []byte                 `protobuf:"bytes,3,opt,name=signature,proto3" json:"signature,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StagedGroup) Reset() {
+	*x = StagedGroup{}
+	mi := &file_wire_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StagedGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StagedGroup) ProtoMessage() {}
+
+func (x *StagedGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StagedGroup.ProtoReflect.Descriptor instead.
+func (*StagedGroup) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *StagedGroup) GetStaged() []bool {
+	if x != nil {
+		return x.Staged
+	}
+	return nil
+}
+
+func (x *StagedGroup) GetStoreId() []byte {
+	if x != nil {
+		return x.StoreId
+	}
+	return nil
+}
+
+func (x *StagedGroup) GetSignature() []byte {
+	if x != nil {
+		return x.Signature
+	}
+	return nil
+}
+
 // Revoke takes a Stage back. It has no answer.
 type Revoke struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -303,7 +409,7 @@ type Revoke struct {
 
 func (x *Revoke) Reset() {
 	*x = Revoke{}
-	mi := &file_wire_proto_msgTypes[4]
+	mi := &file_wire_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -315,7 +421,7 @@ func (x *Revoke) String() string {
 func (*Revoke) ProtoMessage() {}
 
 func (x *Revoke) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[4]
+	mi := &file_wire_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -328,7 +434,7 @@ func (x *Revoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoke.ProtoReflect.Descriptor instead.
 func (*Revoke) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{4}
+	return file_wire_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Revoke) GetTxid() []byte {
@@ -355,7 +461,7 @@ type Fetch struct {
 
 func (x *Fetch) Reset() {
 	*x = Fetch{}
-	mi := &file_wire_proto_msgTypes[5]
+	mi := &file_wire_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -367,7 +473,7 @@ func (x *Fetch) String() string {
 func (*Fetch) ProtoMessage() {}
 
 func (x *Fetch) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[5]
+	mi := &file_wire_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -380,7 +486,7 @@ func (x *Fetch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fetch.ProtoReflect.Descriptor instead.
 func (*Fetch) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{5}
+	return file_wire_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Fetch) GetProof() *Proof {
@@ -446,7 +552,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_wire_proto_msgTypes[6]
+	mi := &file_wire_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -458,7 +564,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[6]
+	mi := &file_wire_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -471,7 +577,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{6}
+	return file_wire_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Answer) GetStore() []byte {
@@ -531,7 +637,7 @@ type Lost struct {
 
 func (x *Lost) Reset() {
 	*x = Lost{}
-	mi := &file_wire_proto_msgTypes[7]
+	mi := &file_wire_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -543,7 +649,7 @@ func (x *Lost) String() string {
 func (*Lost) ProtoMessage() {}
 
 func (x *Lost) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[7]
+	mi := &file_wire_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -556,7 +662,7 @@ func (x *Lost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lost.ProtoReflect.Descriptor instead.
 func (*Lost) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{7}
+	return file_wire_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Lost) GetNamespace() string {
@@ -600,7 +706,7 @@ type Help struct {
 
 func (x *Help) Reset() {
 	*x = Help{}
-	mi := &file_wire_proto_msgTypes[8]
+	mi := &file_wire_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -612,7 +718,7 @@ func (x *Help) String() string {
 func (*Help) ProtoMessage() {}
 
 func (x *Help) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[8]
+	mi := &file_wire_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -625,7 +731,7 @@ func (x *Help) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Help.ProtoReflect.Descriptor instead.
 func (*Help) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{8}
+	return file_wire_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Help) GetRank() uint32 {
@@ -659,7 +765,7 @@ type Helper struct {
 
 func (x *Helper) Reset() {
 	*x = Helper{}
-	mi := &file_wire_proto_msgTypes[9]
+	mi := &file_wire_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -671,7 +777,7 @@ func (x *Helper) String() string {
 func (*Helper) ProtoMessage() {}
 
 func (x *Helper) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[9]
+	mi := &file_wire_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -684,7 +790,7 @@ func (x *Helper) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Helper.ProtoReflect.Descriptor instead.
 func (*Helper) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{9}
+	return file_wire_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Helper) GetRank() uint32 {
@@ -711,7 +817,7 @@ type Parts struct {
 
 func (x *Parts) Reset() {
 	*x = Parts{}
-	mi := &file_wire_proto_msgTypes[10]
+	mi := &file_wire_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -723,7 +829,7 @@ func (x *Parts) String() string {
 func (*Parts) ProtoMessage() {}
 
 func (x *Parts) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[10]
+	mi := &file_wire_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -736,7 +842,7 @@ func (x *Parts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parts.ProtoReflect.Descriptor instead.
 func (*Parts) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{10}
+	return file_wire_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Parts) GetParts() []*Part {
@@ -756,7 +862,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_wire_proto_msgTypes[11]
+	mi := &file_wire_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -768,7 +874,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[11]
+	mi := &file_wire_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -781,7 +887,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{11}
+	return file_wire_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Part) GetState() uint32 {
@@ -840,7 +946,7 @@ type Info struct {
 
 func (x *Info) Reset() {
 	*x = Info{}
-	mi := &file_wire_proto_msgTypes[12]
+	mi := &file_wire_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -852,7 +958,7 @@ func (x *Info) String() string {
 func (*Info) ProtoMessage() {}
 
 func (x *Info) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[12]
+	mi := &file_wire_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -865,7 +971,7 @@ func (x *Info) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Info.ProtoReflect.Descriptor instead.
 func (*Info) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{12}
+	return file_wire_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Info) GetShards() int64 {
@@ -1115,7 +1221,7 @@ type Position struct {
 
 func (x *Position) Reset() {
 	*x = Position{}
-	mi := &file_wire_proto_msgTypes[13]
+	mi := &file_wire_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1127,7 +1233,7 @@ func (x *Position) String() string {
 func (*Position) ProtoMessage() {}
 
 func (x *Position) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[13]
+	mi := &file_wire_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1140,7 +1246,7 @@ func (x *Position) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Position.ProtoReflect.Descriptor instead.
 func (*Position) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{13}
+	return file_wire_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Position) GetPartition() uint32 {
@@ -1201,7 +1307,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_wire_proto_msgTypes[14]
+	mi := &file_wire_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1213,7 +1319,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[14]
+	mi := &file_wire_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1226,7 +1332,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{14}
+	return file_wire_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Change) GetNamespace() string {
@@ -1290,7 +1396,7 @@ type Owners struct {
 
 func (x *Owners) Reset() {
 	*x = Owners{}
-	mi := &file_wire_proto_msgTypes[15]
+	mi := &file_wire_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1302,7 +1408,7 @@ func (x *Owners) String() string {
 func (*Owners) ProtoMessage() {}
 
 func (x *Owners) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[15]
+	mi := &file_wire_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1315,7 +1421,7 @@ func (x *Owners) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Owners.ProtoReflect.Descriptor instead.
 func (*Owners) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{15}
+	return file_wire_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Owners) GetApplied() int64 {
@@ -1352,7 +1458,7 @@ type Endorse struct {
 
 func (x *Endorse) Reset() {
 	*x = Endorse{}
-	mi := &file_wire_proto_msgTypes[16]
+	mi := &file_wire_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1364,7 +1470,7 @@ func (x *Endorse) String() string {
 func (*Endorse) ProtoMessage() {}
 
 func (x *Endorse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[16]
+	mi := &file_wire_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1377,7 +1483,7 @@ func (x *Endorse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endorse.ProtoReflect.Descriptor instead.
 func (*Endorse) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{16}
+	return file_wire_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Endorse) GetPass() []byte {
@@ -1417,7 +1523,7 @@ type Endorsement struct {
 
 func (x *Endorsement) Reset() {
 	*x = Endorsement{}
-	mi := &file_wire_proto_msgTypes[17]
+	mi := &file_wire_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1429,7 +1535,7 @@ func (x *Endorsement) String() string {
 func (*Endorsement) ProtoMessage() {}
 
 func (x *Endorsement) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[17]
+	mi := &file_wire_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1442,7 +1548,7 @@ func (x *Endorsement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endorsement.ProtoReflect.Descriptor instead.
 func (*Endorsement) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{17}
+	return file_wire_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Endorsement) GetSignature() []byte {
@@ -1463,7 +1569,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_wire_proto_msgTypes[18]
+	mi := &file_wire_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1475,7 +1581,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[18]
+	mi := &file_wire_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1488,7 +1594,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{18}
+	return file_wire_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Note) GetChain() []byte {
@@ -1516,7 +1622,7 @@ type Notes struct {
 
 func (x *Notes) Reset() {
 	*x = Notes{}
-	mi := &file_wire_proto_msgTypes[19]
+	mi := &file_wire_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1528,7 +1634,7 @@ func (x *Notes) String() string {
 func (*Notes) ProtoMessage() {}
 
 func (x *Notes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[19]
+	mi := &file_wire_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1541,7 +1647,7 @@ func (x *Notes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notes.ProtoReflect.Descriptor instead.
 func (*Notes) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{19}
+	return file_wire_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Notes) GetSettings() uint64 {
@@ -1569,7 +1675,7 @@ type NoteCursor struct {
 
 func (x *NoteCursor) Reset() {
 	*x = NoteCursor{}
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1581,7 +1687,7 @@ func (x *NoteCursor) String() string {
 func (*NoteCursor) ProtoMessage() {}
 
 func (x *NoteCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1594,7 +1700,7 @@ func (x *NoteCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteCursor.ProtoReflect.Descriptor instead.
 func (*NoteCursor) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{20}
+	return file_wire_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *NoteCursor) GetProcess() uint64 {
@@ -1622,7 +1728,7 @@ type NoteList struct {
 
 func (x *NoteList) Reset() {
 	*x = NoteList{}
-	mi := &file_wire_proto_msgTypes[21]
+	mi := &file_wire_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1634,7 +1740,7 @@ func (x *NoteList) String() string {
 func (*NoteList) ProtoMessage() {}
 
 func (x *NoteList) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[21]
+	mi := &file_wire_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1647,7 +1753,7 @@ func (x *NoteList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteList.ProtoReflect.Descriptor instead.
 func (*NoteList) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{21}
+	return file_wire_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *NoteList) GetAccessors() [][]byte {
@@ -1675,7 +1781,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_wire_proto_msgTypes[22]
+	mi := &file_wire_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1687,7 +1793,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[22]
+	mi := &file_wire_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1700,7 +1806,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{22}
+	return file_wire_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Audit) GetProof() *Proof {
@@ -1731,7 +1837,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_wire_proto_msgTypes[23]
+	mi := &file_wire_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1743,7 +1849,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[23]
+	mi := &file_wire_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1756,7 +1862,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{23}
+	return file_wire_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Error) GetKind() uint32 {
@@ -1811,7 +1917,7 @@ type State struct {
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_wire_proto_msgTypes[24]
+	mi := &file_wire_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1823,7 +1929,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[24]
+	mi := &file_wire_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1836,7 +1942,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{24}
+	return file_wire_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *State) GetNode() string {
@@ -1911,7 +2017,7 @@ type StagedRow struct {
 
 func (x *StagedRow) Reset() {
 	*x = StagedRow{}
-	mi := &file_wire_proto_msgTypes[25]
+	mi := &file_wire_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1923,7 +2029,7 @@ func (x *StagedRow) String() string {
 func (*StagedRow) ProtoMessage() {}
 
 func (x *StagedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[25]
+	mi := &file_wire_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1936,7 +2042,7 @@ func (x *StagedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedRow.ProtoReflect.Descriptor instead.
 func (*StagedRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{25}
+	return file_wire_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *StagedRow) GetCoordinator() string {
@@ -1998,7 +2104,7 @@ type StagedOp struct {
 
 func (x *StagedOp) Reset() {
 	*x = StagedOp{}
-	mi := &file_wire_proto_msgTypes[26]
+	mi := &file_wire_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2010,7 +2116,7 @@ func (x *StagedOp) String() string {
 func (*StagedOp) ProtoMessage() {}
 
 func (x *StagedOp) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[26]
+	mi := &file_wire_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2023,7 +2129,7 @@ func (x *StagedOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedOp.ProtoReflect.Descriptor instead.
 func (*StagedOp) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{26}
+	return file_wire_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *StagedOp) GetKey() string {
@@ -2055,7 +2161,7 @@ type HoleRow struct {
 
 func (x *HoleRow) Reset() {
 	*x = HoleRow{}
-	mi := &file_wire_proto_msgTypes[27]
+	mi := &file_wire_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2067,7 +2173,7 @@ func (x *HoleRow) String() string {
 func (*HoleRow) ProtoMessage() {}
 
 func (x *HoleRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[27]
+	mi := &file_wire_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2080,7 +2186,7 @@ func (x *HoleRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoleRow.ProtoReflect.Descriptor instead.
 func (*HoleRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{27}
+	return file_wire_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *HoleRow) GetPath() []byte {
@@ -2150,7 +2256,14 @@ const file_wire_proto_rawDesc = "" +
 	"\x05Stage\x12(\n" +
 	"\x05proof\x18\x01 \x01(\v2\x12.dsv.wire.v1.ProofR\x05proof\x12\x18\n" +
 	"\aprepare\x18\x02 \x01(\fR\aprepare\x12\x16\n" +
-	"\x06shards\x18\x03 \x03(\fR\x06shards\"\x1c\n" +
+	"\x06shards\x18\x03 \x03(\fR\x06shards\"8\n" +
+	"\n" +
+	"StageGroup\x12*\n" +
+	"\x06stages\x18\x01 \x03(\v2\x12.dsv.wire.v1.StageR\x06stages\"^\n" +
+	"\vStagedGroup\x12\x16\n" +
+	"\x06staged\x18\x01 \x03(\bR\x06staged\x12\x19\n" +
+	"\bstore_id\x18\x02 \x01(\fR\astoreId\x12\x1c\n" +
+	"\tsignature\x18\x03 \x01(\fR\tsignature\"\x1c\n" +
 	"\x06Revoke\x12\x12\n" +
 	"\x04txid\x18\x01 \x01(\fR\x04txid\"\xc4\x01\n" +
 	"\x05Fetch\x12(\n" +
@@ -2314,57 +2427,60 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_wire_proto_goTypes = []any{
 	(*Hello)(nil),       // 0: dsv.wire.v1.Hello
 	(*StoreProof)(nil),  // 1: dsv.wire.v1.StoreProof
 	(*Proof)(nil),       // 2: dsv.wire.v1.Proof
 	(*Stage)(nil),       // 3: dsv.wire.v1.Stage
-	(*Revoke)(nil),      // 4: dsv.wire.v1.Revoke
-	(*Fetch)(nil),       // 5: dsv.wire.v1.Fetch
-	(*Answer)(nil),      // 6: dsv.wire.v1.Answer
-	(*Lost)(nil),        // 7: dsv.wire.v1.Lost
-	(*Help)(nil),        // 8: dsv.wire.v1.Help
-	(*Helper)(nil),      // 9: dsv.wire.v1.Helper
-	(*Parts)(nil),       // 10: dsv.wire.v1.Parts
-	(*Part)(nil),        // 11: dsv.wire.v1.Part
-	(*Info)(nil),        // 12: dsv.wire.v1.Info
-	(*Position)(nil),    // 13: dsv.wire.v1.Position
-	(*Change)(nil),      // 14: dsv.wire.v1.Change
-	(*Owners)(nil),      // 15: dsv.wire.v1.Owners
-	(*Endorse)(nil),     // 16: dsv.wire.v1.Endorse
-	(*Endorsement)(nil), // 17: dsv.wire.v1.Endorsement
-	(*Note)(nil),        // 18: dsv.wire.v1.Note
-	(*Notes)(nil),       // 19: dsv.wire.v1.Notes
-	(*NoteCursor)(nil),  // 20: dsv.wire.v1.NoteCursor
-	(*NoteList)(nil),    // 21: dsv.wire.v1.NoteList
-	(*Audit)(nil),       // 22: dsv.wire.v1.Audit
-	(*Error)(nil),       // 23: dsv.wire.v1.Error
-	(*State)(nil),       // 24: dsv.wire.v1.State
-	(*StagedRow)(nil),   // 25: dsv.wire.v1.StagedRow
-	(*StagedOp)(nil),    // 26: dsv.wire.v1.StagedOp
-	(*HoleRow)(nil),     // 27: dsv.wire.v1.HoleRow
+	(*StageGroup)(nil),  // 4: dsv.wire.v1.StageGroup
+	(*StagedGroup)(nil), // 5: dsv.wire.v1.StagedGroup
+	(*Revoke)(nil),      // 6: dsv.wire.v1.Revoke
+	(*Fetch)(nil),       // 7: dsv.wire.v1.Fetch
+	(*Answer)(nil),      // 8: dsv.wire.v1.Answer
+	(*Lost)(nil),        // 9: dsv.wire.v1.Lost
+	(*Help)(nil),        // 10: dsv.wire.v1.Help
+	(*Helper)(nil),      // 11: dsv.wire.v1.Helper
+	(*Parts)(nil),       // 12: dsv.wire.v1.Parts
+	(*Part)(nil),        // 13: dsv.wire.v1.Part
+	(*Info)(nil),        // 14: dsv.wire.v1.Info
+	(*Position)(nil),    // 15: dsv.wire.v1.Position
+	(*Change)(nil),      // 16: dsv.wire.v1.Change
+	(*Owners)(nil),      // 17: dsv.wire.v1.Owners
+	(*Endorse)(nil),     // 18: dsv.wire.v1.Endorse
+	(*Endorsement)(nil), // 19: dsv.wire.v1.Endorsement
+	(*Note)(nil),        // 20: dsv.wire.v1.Note
+	(*Notes)(nil),       // 21: dsv.wire.v1.Notes
+	(*NoteCursor)(nil),  // 22: dsv.wire.v1.NoteCursor
+	(*NoteList)(nil),    // 23: dsv.wire.v1.NoteList
+	(*Audit)(nil),       // 24: dsv.wire.v1.Audit
+	(*Error)(nil),       // 25: dsv.wire.v1.Error
+	(*State)(nil),       // 26: dsv.wire.v1.State
+	(*StagedRow)(nil),   // 27: dsv.wire.v1.StagedRow
+	(*StagedOp)(nil),    // 28: dsv.wire.v1.StagedOp
+	(*HoleRow)(nil),     // 29: dsv.wire.v1.HoleRow
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: dsv.wire.v1.Hello.stores:type_name -> dsv.wire.v1.StoreProof
 	2,  // 1: dsv.wire.v1.Stage.proof:type_name -> dsv.wire.v1.Proof
-	2,  // 2: dsv.wire.v1.Fetch.proof:type_name -> dsv.wire.v1.Proof
-	9,  // 3: dsv.wire.v1.Help.helpers:type_name -> dsv.wire.v1.Helper
-	7,  // 4: dsv.wire.v1.Help.lost:type_name -> dsv.wire.v1.Lost
-	11, // 5: dsv.wire.v1.Parts.parts:type_name -> dsv.wire.v1.Part
-	15, // 6: dsv.wire.v1.Info.owners:type_name -> dsv.wire.v1.Owners
-	13, // 7: dsv.wire.v1.Info.positions:type_name -> dsv.wire.v1.Position
-	14, // 8: dsv.wire.v1.Info.changes:type_name -> dsv.wire.v1.Change
-	20, // 9: dsv.wire.v1.Info.notes:type_name -> dsv.wire.v1.NoteCursor
-	18, // 10: dsv.wire.v1.Notes.notes:type_name -> dsv.wire.v1.Note
-	20, // 11: dsv.wire.v1.NoteList.next:type_name -> dsv.wire.v1.NoteCursor
-	2,  // 12: dsv.wire.v1.Audit.proof:type_name -> dsv.wire.v1.Proof
-	26, // 13: dsv.wire.v1.StagedRow.ops:type_name -> dsv.wire.v1.StagedOp
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	3,  // 2: dsv.wire.v1.StageGroup.stages:type_name -> dsv.wire.v1.Stage
+	2,  // 3: dsv.wire.v1.Fetch.proof:type_name -> dsv.wire.v1.Proof
+	11, // 4: dsv.wire.v1.Help.helpers:type_name -> dsv.wire.v1.Helper
+	9,  // 5: dsv.wire.v1.Help.lost:type_name -> dsv.wire.v1.Lost
+	13, // 6: dsv.wire.v1.Parts.parts:type_name -> dsv.wire.v1.Part
+	17, // 7: dsv.wire.v1.Info.owners:type_name -> dsv.wire.v1.Owners
+	15, // 8: dsv.wire.v1.Info.positions:type_name -> dsv.wire.v1.Position
+	16, // 9: dsv.wire.v1.Info.changes:type_name -> dsv.wire.v1.Change
+	22, // 10: dsv.wire.v1.Info.notes:type_name -> dsv.wire.v1.NoteCursor
+	20, // 11: dsv.wire.v1.Notes.notes:type_name -> dsv.wire.v1.Note
+	22, // 12: dsv.wire.v1.NoteList.next:type_name -> dsv.wire.v1.NoteCursor
+	2,  // 13: dsv.wire.v1.Audit.proof:type_name -> dsv.wire.v1.Proof
+	28, // 14: dsv.wire.v1.StagedRow.ops:type_name -> dsv.wire.v1.StagedOp
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -2378,7 +2494,7 @@ func file_wire_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   28,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -174,6 +174,7 @@ type Record struct {
 	//	*Record_State
 	//	*Record_Mark
 	//	*Record_Confirm
+	//	*Record_Group
 	Body          isRecord_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -295,6 +296,15 @@ func (x *Record) GetConfirm() *Confirm {
 	return nil
 }
 
+func (x *Record) GetGroup() *Group {
+	if x != nil {
+		if x, ok := x.Body.(*Record_Group); ok {
+			return x.Group
+		}
+	}
+	return nil
+}
+
 type isRecord_Body interface {
 	isRecord_Body()
 }
@@ -331,6 +341,10 @@ type Record_Confirm struct {
 	Confirm *Confirm `protobuf:"bytes,12,opt,name=confirm,proto3,oneof"`
 }
 
+type Record_Group struct {
+	Group *Group `protobuf:"bytes,13,opt,name=group,proto3,oneof"`
+}
+
 func (*Record_Commit) isRecord_Body() {}
 
 func (*Record_Join) isRecord_Body() {}
@@ -346,6 +360,8 @@ func (*Record_State) isRecord_Body() {}
 func (*Record_Mark) isRecord_Body() {}
 
 func (*Record_Confirm) isRecord_Body() {}
+
+func (*Record_Group) isRecord_Body() {}
 
 // One piece of the state of a partition, or of a backup. A log that was made anew begins with a
 // state, and one that is trimmed has one behind each MARK. Nodes that lack what is not in the log
@@ -1503,6 +1519,195 @@ func (x *Commit) GetAcks() []*Ack {
 	return nil
 }
 
+// Several COMMITs whose PREPAREs are leaves of one tree, which the same holders have signed. From level 5 on.
+type Group struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Commits       []*GroupCommit         `protobuf:"bytes,1,rep,name=commits,proto3" json:"commits,omitempty"` // in the order in which they are decided
+	Acks          []*GroupAck            `protobuf:"bytes,2,rep,name=acks,proto3" json:"acks,omitempty"`       // by rank, one of a rank
+	Size          uint32                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`      // leaves of the tree
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Group) Reset() {
+	*x = Group{}
+	mi := &file_meta_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Group) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Group) ProtoMessage() {}
+
+func (x *Group) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Group.ProtoReflect.Descriptor instead.
+func (*Group) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Group) GetCommits() []*GroupCommit {
+	if x != nil {
+		return x.Commits
+	}
+	return nil
+}
+
+func (x *Group) GetAcks() []*GroupAck {
+	if x != nil {
+		return x.Acks
+	}
+	return nil
+}
+
+func (x *Group) GetSize() uint32 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+type GroupCommit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Prepare       []byte                 `protobuf:"bytes,1,opt,name=prepare,proto3" json:"prepare,omitempty"` // as in Commit
+	Preimage      []byte                 `protobuf:"bytes,2,opt,name=preimage,proto3" json:"preimage,omitempty"`
+	Index         uint32                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"` // as in Ack
+	Path          []byte                 `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupCommit) Reset() {
+	*x = GroupCommit{}
+	mi := &file_meta_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupCommit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupCommit) ProtoMessage() {}
+
+func (x *GroupCommit) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupCommit.ProtoReflect.Descriptor instead.
+func (*GroupCommit) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *GroupCommit) GetPrepare() []byte {
+	if x != nil {
+		return x.Prepare
+	}
+	return nil
+}
+
+func (x *GroupCommit) GetPreimage() []byte {
+	if x != nil {
+		return x.Preimage
+	}
+	return nil
+}
+
+func (x *GroupCommit) GetIndex() uint32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *GroupCommit) GetPath() []byte {
+	if x != nil {
+		return x.Path
+	}
+	return nil
+}
+
+type GroupAck struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Holder        uint32                 `protobuf:"varint,1,opt,name=holder,proto3" json:"holder,omitempty"` // as in Ack
+	StoreId       []byte                 `protobuf:"bytes,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	Signature     []byte                 `protobuf:"bytes,3,opt,name=signature,proto3" json:"signature,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupAck) Reset() {
+	*x = GroupAck{}
+	mi := &file_meta_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupAck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupAck) ProtoMessage() {}
+
+func (x *GroupAck) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupAck.ProtoReflect.Descriptor instead.
+func (*GroupAck) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *GroupAck) GetHolder() uint32 {
+	if x != nil {
+		return x.Holder
+	}
+	return 0
+}
+
+func (x *GroupAck) GetStoreId() []byte {
+	if x != nil {
+		return x.StoreId
+	}
+	return nil
+}
+
+func (x *GroupAck) GetSignature() []byte {
+	if x != nil {
+		return x.Signature
+	}
+	return nil
+}
+
 type Join struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Node            string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -1518,7 +1723,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_meta_proto_msgTypes[16]
+	mi := &file_meta_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1530,7 +1735,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[16]
+	mi := &file_meta_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1543,7 +1748,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{16}
+	return file_meta_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Join) GetNode() string {
@@ -1604,7 +1809,7 @@ type Tick struct {
 
 func (x *Tick) Reset() {
 	*x = Tick{}
-	mi := &file_meta_proto_msgTypes[17]
+	mi := &file_meta_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1616,7 +1821,7 @@ func (x *Tick) String() string {
 func (*Tick) ProtoMessage() {}
 
 func (x *Tick) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[17]
+	mi := &file_meta_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1629,7 +1834,7 @@ func (x *Tick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tick.ProtoReflect.Descriptor instead.
 func (*Tick) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{17}
+	return file_meta_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Tick) GetNonce() uint64 {
@@ -1650,7 +1855,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_meta_proto_msgTypes[18]
+	mi := &file_meta_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1662,7 +1867,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[18]
+	mi := &file_meta_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1675,7 +1880,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{18}
+	return file_meta_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Config) GetDocument() []byte {
@@ -1720,7 +1925,7 @@ type ConfigDocument struct {
 
 func (x *ConfigDocument) Reset() {
 	*x = ConfigDocument{}
-	mi := &file_meta_proto_msgTypes[19]
+	mi := &file_meta_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1732,7 +1937,7 @@ func (x *ConfigDocument) String() string {
 func (*ConfigDocument) ProtoMessage() {}
 
 func (x *ConfigDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[19]
+	mi := &file_meta_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1745,7 +1950,7 @@ func (x *ConfigDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigDocument.ProtoReflect.Descriptor instead.
 func (*ConfigDocument) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{19}
+	return file_meta_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ConfigDocument) GetCluster() string {
@@ -1901,7 +2106,7 @@ type Address struct {
 
 func (x *Address) Reset() {
 	*x = Address{}
-	mi := &file_meta_proto_msgTypes[20]
+	mi := &file_meta_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1913,7 +2118,7 @@ func (x *Address) String() string {
 func (*Address) ProtoMessage() {}
 
 func (x *Address) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[20]
+	mi := &file_meta_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1926,7 +2131,7 @@ func (x *Address) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Address.ProtoReflect.Descriptor instead.
 func (*Address) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{20}
+	return file_meta_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Address) GetMember() string {
@@ -1968,7 +2173,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_meta_proto_msgTypes[21]
+	mi := &file_meta_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1980,7 +2185,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[21]
+	mi := &file_meta_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1993,7 +2198,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{21}
+	return file_meta_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Place) GetNext() int64 {
@@ -2026,7 +2231,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_meta_proto_msgTypes[22]
+	mi := &file_meta_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2038,7 +2243,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[22]
+	mi := &file_meta_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2051,7 +2256,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{22}
+	return file_meta_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Setting) GetType() string {
@@ -2116,7 +2321,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_meta_proto_msgTypes[23]
+	mi := &file_meta_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2128,7 +2333,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[23]
+	mi := &file_meta_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2141,7 +2346,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{23}
+	return file_meta_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Token) GetId() string {
@@ -2239,7 +2444,7 @@ type HeadRow struct {
 
 func (x *HeadRow) Reset() {
 	*x = HeadRow{}
-	mi := &file_meta_proto_msgTypes[24]
+	mi := &file_meta_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2251,7 +2456,7 @@ func (x *HeadRow) String() string {
 func (*HeadRow) ProtoMessage() {}
 
 func (x *HeadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[24]
+	mi := &file_meta_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2264,7 +2469,7 @@ func (x *HeadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadRow.ProtoReflect.Descriptor instead.
 func (*HeadRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{24}
+	return file_meta_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *HeadRow) GetOffset() int64 {
@@ -2349,7 +2554,7 @@ type ConfigRow struct {
 
 func (x *ConfigRow) Reset() {
 	*x = ConfigRow{}
-	mi := &file_meta_proto_msgTypes[25]
+	mi := &file_meta_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2361,7 +2566,7 @@ func (x *ConfigRow) String() string {
 func (*ConfigRow) ProtoMessage() {}
 
 func (x *ConfigRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[25]
+	mi := &file_meta_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2374,7 +2579,7 @@ func (x *ConfigRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigRow.ProtoReflect.Descriptor instead.
 func (*ConfigRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{25}
+	return file_meta_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ConfigRow) GetClusterId() string {
@@ -2408,7 +2613,7 @@ type StoresRow struct {
 
 func (x *StoresRow) Reset() {
 	*x = StoresRow{}
-	mi := &file_meta_proto_msgTypes[26]
+	mi := &file_meta_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2420,7 +2625,7 @@ func (x *StoresRow) String() string {
 func (*StoresRow) ProtoMessage() {}
 
 func (x *StoresRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[26]
+	mi := &file_meta_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2433,7 +2638,7 @@ func (x *StoresRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoresRow.ProtoReflect.Descriptor instead.
 func (*StoresRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{26}
+	return file_meta_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *StoresRow) GetStores() []*StoreEntry {
@@ -2457,7 +2662,7 @@ type StoreEntry struct {
 
 func (x *StoreEntry) Reset() {
 	*x = StoreEntry{}
-	mi := &file_meta_proto_msgTypes[27]
+	mi := &file_meta_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2469,7 +2674,7 @@ func (x *StoreEntry) String() string {
 func (*StoreEntry) ProtoMessage() {}
 
 func (x *StoreEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[27]
+	mi := &file_meta_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2482,7 +2687,7 @@ func (x *StoreEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreEntry.ProtoReflect.Descriptor instead.
 func (*StoreEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{27}
+	return file_meta_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *StoreEntry) GetNode() string {
@@ -2543,7 +2748,7 @@ type CheckpointRow struct {
 
 func (x *CheckpointRow) Reset() {
 	*x = CheckpointRow{}
-	mi := &file_meta_proto_msgTypes[28]
+	mi := &file_meta_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2555,7 +2760,7 @@ func (x *CheckpointRow) String() string {
 func (*CheckpointRow) ProtoMessage() {}
 
 func (x *CheckpointRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[28]
+	mi := &file_meta_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2568,7 +2773,7 @@ func (x *CheckpointRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRow.ProtoReflect.Descriptor instead.
 func (*CheckpointRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{28}
+	return file_meta_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CheckpointRow) GetMark() int64 {
@@ -2630,7 +2835,7 @@ type Confirmation struct {
 
 func (x *Confirmation) Reset() {
 	*x = Confirmation{}
-	mi := &file_meta_proto_msgTypes[29]
+	mi := &file_meta_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2642,7 +2847,7 @@ func (x *Confirmation) String() string {
 func (*Confirmation) ProtoMessage() {}
 
 func (x *Confirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[29]
+	mi := &file_meta_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2655,7 +2860,7 @@ func (x *Confirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmation.ProtoReflect.Descriptor instead.
 func (*Confirmation) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{29}
+	return file_meta_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Confirmation) GetNode() string {
@@ -2691,7 +2896,7 @@ type TxRow struct {
 
 func (x *TxRow) Reset() {
 	*x = TxRow{}
-	mi := &file_meta_proto_msgTypes[30]
+	mi := &file_meta_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2703,7 +2908,7 @@ func (x *TxRow) String() string {
 func (*TxRow) ProtoMessage() {}
 
 func (x *TxRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[30]
+	mi := &file_meta_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2716,7 +2921,7 @@ func (x *TxRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxRow.ProtoReflect.Descriptor instead.
 func (*TxRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{30}
+	return file_meta_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *TxRow) GetState() TxState {
@@ -2803,7 +3008,7 @@ type OpShape struct {
 
 func (x *OpShape) Reset() {
 	*x = OpShape{}
-	mi := &file_meta_proto_msgTypes[31]
+	mi := &file_meta_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2815,7 +3020,7 @@ func (x *OpShape) String() string {
 func (*OpShape) ProtoMessage() {}
 
 func (x *OpShape) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[31]
+	mi := &file_meta_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2828,7 +3033,7 @@ func (x *OpShape) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpShape.ProtoReflect.Descriptor instead.
 func (*OpShape) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{31}
+	return file_meta_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *OpShape) GetKey() string {
@@ -2890,7 +3095,7 @@ type OpResult struct {
 
 func (x *OpResult) Reset() {
 	*x = OpResult{}
-	mi := &file_meta_proto_msgTypes[32]
+	mi := &file_meta_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2902,7 +3107,7 @@ func (x *OpResult) String() string {
 func (*OpResult) ProtoMessage() {}
 
 func (x *OpResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[32]
+	mi := &file_meta_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2915,7 +3120,7 @@ func (x *OpResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpResult.ProtoReflect.Descriptor instead.
 func (*OpResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{32}
+	return file_meta_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *OpResult) GetKey() string {
@@ -2993,7 +3198,7 @@ type Interval struct {
 
 func (x *Interval) Reset() {
 	*x = Interval{}
-	mi := &file_meta_proto_msgTypes[33]
+	mi := &file_meta_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3005,7 +3210,7 @@ func (x *Interval) String() string {
 func (*Interval) ProtoMessage() {}
 
 func (x *Interval) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[33]
+	mi := &file_meta_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3018,7 +3223,7 @@ func (x *Interval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Interval.ProtoReflect.Descriptor instead.
 func (*Interval) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{33}
+	return file_meta_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Interval) GetFromUs() int64 {
@@ -3061,7 +3266,7 @@ type Destruction struct {
 
 func (x *Destruction) Reset() {
 	*x = Destruction{}
-	mi := &file_meta_proto_msgTypes[34]
+	mi := &file_meta_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3073,7 +3278,7 @@ func (x *Destruction) String() string {
 func (*Destruction) ProtoMessage() {}
 
 func (x *Destruction) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[34]
+	mi := &file_meta_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3086,7 +3291,7 @@ func (x *Destruction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destruction.ProtoReflect.Descriptor instead.
 func (*Destruction) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{34}
+	return file_meta_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Destruction) GetBy() string {
@@ -3133,7 +3338,7 @@ type SecretRow struct {
 
 func (x *SecretRow) Reset() {
 	*x = SecretRow{}
-	mi := &file_meta_proto_msgTypes[35]
+	mi := &file_meta_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3145,7 +3350,7 @@ func (x *SecretRow) String() string {
 func (*SecretRow) ProtoMessage() {}
 
 func (x *SecretRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[35]
+	mi := &file_meta_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3158,7 +3363,7 @@ func (x *SecretRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRow.ProtoReflect.Descriptor instead.
 func (*SecretRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{35}
+	return file_meta_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SecretRow) GetLastVersion() uint64 {
@@ -3268,7 +3473,7 @@ type LabelsRow struct {
 
 func (x *LabelsRow) Reset() {
 	*x = LabelsRow{}
-	mi := &file_meta_proto_msgTypes[36]
+	mi := &file_meta_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3280,7 +3485,7 @@ func (x *LabelsRow) String() string {
 func (*LabelsRow) ProtoMessage() {}
 
 func (x *LabelsRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[36]
+	mi := &file_meta_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3293,7 +3498,7 @@ func (x *LabelsRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelsRow.ProtoReflect.Descriptor instead.
 func (*LabelsRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{36}
+	return file_meta_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *LabelsRow) GetLabels() []*Label {
@@ -3329,7 +3534,7 @@ type VersionRow struct {
 
 func (x *VersionRow) Reset() {
 	*x = VersionRow{}
-	mi := &file_meta_proto_msgTypes[37]
+	mi := &file_meta_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3341,7 +3546,7 @@ func (x *VersionRow) String() string {
 func (*VersionRow) ProtoMessage() {}
 
 func (x *VersionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[37]
+	mi := &file_meta_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3354,7 +3559,7 @@ func (x *VersionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRow.ProtoReflect.Descriptor instead.
 func (*VersionRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{37}
+	return file_meta_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *VersionRow) GetShareSet() []byte {
@@ -3481,7 +3686,7 @@ var File_meta_proto protoreflect.FileDescriptor
 const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"meta.proto\x12\vdsv.meta.v1\"\x93\x03\n" +
+	"meta.proto\x12\vdsv.meta.v1\"\xbf\x03\n" +
 	"\x06Record\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12-\n" +
 	"\x06commit\x18\x03 \x01(\v2\x13.dsv.meta.v1.CommitH\x00R\x06commit\x12'\n" +
@@ -3492,7 +3697,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x05state\x18\n" +
 	" \x01(\v2\x12.dsv.meta.v1.StateH\x00R\x05state\x12'\n" +
 	"\x04mark\x18\v \x01(\v2\x11.dsv.meta.v1.MarkH\x00R\x04mark\x120\n" +
-	"\aconfirm\x18\f \x01(\v2\x14.dsv.meta.v1.ConfirmH\x00R\aconfirmB\x06\n" +
+	"\aconfirm\x18\f \x01(\v2\x14.dsv.meta.v1.ConfirmH\x00R\aconfirm\x12*\n" +
+	"\x05group\x18\r \x01(\v2\x12.dsv.meta.v1.GroupH\x00R\x05groupB\x06\n" +
 	"\x04body\"[\n" +
 	"\x05State\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\bR\x04last\x12$\n" +
@@ -3599,7 +3805,20 @@ const file_meta_proto_rawDesc = "" +
 	"\x06Commit\x12\x18\n" +
 	"\aprepare\x18\x01 \x01(\fR\aprepare\x12\x1a\n" +
 	"\bpreimage\x18\x02 \x01(\fR\bpreimage\x12$\n" +
-	"\x04acks\x18\x03 \x03(\v2\x10.dsv.meta.v1.AckR\x04acks\"\xdc\x01\n" +
+	"\x04acks\x18\x03 \x03(\v2\x10.dsv.meta.v1.AckR\x04acks\"z\n" +
+	"\x05Group\x122\n" +
+	"\acommits\x18\x01 \x03(\v2\x18.dsv.meta.v1.GroupCommitR\acommits\x12)\n" +
+	"\x04acks\x18\x02 \x03(\v2\x15.dsv.meta.v1.GroupAckR\x04acks\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\rR\x04size\"m\n" +
+	"\vGroupCommit\x12\x18\n" +
+	"\aprepare\x18\x01 \x01(\fR\aprepare\x12\x1a\n" +
+	"\bpreimage\x18\x02 \x01(\fR\bpreimage\x12\x14\n" +
+	"\x05index\x18\x03 \x01(\rR\x05index\x12\x12\n" +
+	"\x04path\x18\x04 \x01(\fR\x04path\"[\n" +
+	"\bGroupAck\x12\x16\n" +
+	"\x06holder\x18\x01 \x01(\rR\x06holder\x12\x19\n" +
+	"\bstore_id\x18\x02 \x01(\fR\astoreId\x12\x1c\n" +
+	"\tsignature\x18\x03 \x01(\fR\tsignature\"\xdc\x01\n" +
 	"\x04Join\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x19\n" +
@@ -3838,7 +4057,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_meta_proto_goTypes = []any{
 	(OpKind)(0),            // 0: dsv.meta.v1.OpKind
 	(TxState)(0),           // 1: dsv.meta.v1.TxState
@@ -3858,74 +4077,80 @@ var file_meta_proto_goTypes = []any{
 	(*OpOptions)(nil),      // 15: dsv.meta.v1.OpOptions
 	(*Ack)(nil),            // 16: dsv.meta.v1.Ack
 	(*Commit)(nil),         // 17: dsv.meta.v1.Commit
-	(*Join)(nil),           // 18: dsv.meta.v1.Join
-	(*Tick)(nil),           // 19: dsv.meta.v1.Tick
-	(*Config)(nil),         // 20: dsv.meta.v1.Config
-	(*ConfigDocument)(nil), // 21: dsv.meta.v1.ConfigDocument
-	(*Address)(nil),        // 22: dsv.meta.v1.Address
-	(*Place)(nil),          // 23: dsv.meta.v1.Place
-	(*Setting)(nil),        // 24: dsv.meta.v1.Setting
-	(*Token)(nil),          // 25: dsv.meta.v1.Token
-	(*HeadRow)(nil),        // 26: dsv.meta.v1.HeadRow
-	(*ConfigRow)(nil),      // 27: dsv.meta.v1.ConfigRow
-	(*StoresRow)(nil),      // 28: dsv.meta.v1.StoresRow
-	(*StoreEntry)(nil),     // 29: dsv.meta.v1.StoreEntry
-	(*CheckpointRow)(nil),  // 30: dsv.meta.v1.CheckpointRow
-	(*Confirmation)(nil),   // 31: dsv.meta.v1.Confirmation
-	(*TxRow)(nil),          // 32: dsv.meta.v1.TxRow
-	(*OpShape)(nil),        // 33: dsv.meta.v1.OpShape
-	(*OpResult)(nil),       // 34: dsv.meta.v1.OpResult
-	(*Interval)(nil),       // 35: dsv.meta.v1.Interval
-	(*Destruction)(nil),    // 36: dsv.meta.v1.Destruction
-	(*SecretRow)(nil),      // 37: dsv.meta.v1.SecretRow
-	(*LabelsRow)(nil),      // 38: dsv.meta.v1.LabelsRow
-	(*VersionRow)(nil),     // 39: dsv.meta.v1.VersionRow
+	(*Group)(nil),          // 18: dsv.meta.v1.Group
+	(*GroupCommit)(nil),    // 19: dsv.meta.v1.GroupCommit
+	(*GroupAck)(nil),       // 20: dsv.meta.v1.GroupAck
+	(*Join)(nil),           // 21: dsv.meta.v1.Join
+	(*Tick)(nil),           // 22: dsv.meta.v1.Tick
+	(*Config)(nil),         // 23: dsv.meta.v1.Config
+	(*ConfigDocument)(nil), // 24: dsv.meta.v1.ConfigDocument
+	(*Address)(nil),        // 25: dsv.meta.v1.Address
+	(*Place)(nil),          // 26: dsv.meta.v1.Place
+	(*Setting)(nil),        // 27: dsv.meta.v1.Setting
+	(*Token)(nil),          // 28: dsv.meta.v1.Token
+	(*HeadRow)(nil),        // 29: dsv.meta.v1.HeadRow
+	(*ConfigRow)(nil),      // 30: dsv.meta.v1.ConfigRow
+	(*StoresRow)(nil),      // 31: dsv.meta.v1.StoresRow
+	(*StoreEntry)(nil),     // 32: dsv.meta.v1.StoreEntry
+	(*CheckpointRow)(nil),  // 33: dsv.meta.v1.CheckpointRow
+	(*Confirmation)(nil),   // 34: dsv.meta.v1.Confirmation
+	(*TxRow)(nil),          // 35: dsv.meta.v1.TxRow
+	(*OpShape)(nil),        // 36: dsv.meta.v1.OpShape
+	(*OpResult)(nil),       // 37: dsv.meta.v1.OpResult
+	(*Interval)(nil),       // 38: dsv.meta.v1.Interval
+	(*Destruction)(nil),    // 39: dsv.meta.v1.Destruction
+	(*SecretRow)(nil),      // 40: dsv.meta.v1.SecretRow
+	(*LabelsRow)(nil),      // 41: dsv.meta.v1.LabelsRow
+	(*VersionRow)(nil),     // 42: dsv.meta.v1.VersionRow
 }
 var file_meta_proto_depIdxs = []int32{
 	17, // 0: dsv.meta.v1.Record.commit:type_name -> dsv.meta.v1.Commit
-	18, // 1: dsv.meta.v1.Record.join:type_name -> dsv.meta.v1.Join
-	19, // 2: dsv.meta.v1.Record.tick:type_name -> dsv.meta.v1.Tick
-	20, // 3: dsv.meta.v1.Record.config:type_name -> dsv.meta.v1.Config
-	24, // 4: dsv.meta.v1.Record.setting:type_name -> dsv.meta.v1.Setting
+	21, // 1: dsv.meta.v1.Record.join:type_name -> dsv.meta.v1.Join
+	22, // 2: dsv.meta.v1.Record.tick:type_name -> dsv.meta.v1.Tick
+	23, // 3: dsv.meta.v1.Record.config:type_name -> dsv.meta.v1.Config
+	27, // 4: dsv.meta.v1.Record.setting:type_name -> dsv.meta.v1.Setting
 	3,  // 5: dsv.meta.v1.Record.state:type_name -> dsv.meta.v1.State
 	4,  // 6: dsv.meta.v1.Record.mark:type_name -> dsv.meta.v1.Mark
 	5,  // 7: dsv.meta.v1.Record.confirm:type_name -> dsv.meta.v1.Confirm
-	6,  // 8: dsv.meta.v1.State.rows:type_name -> dsv.meta.v1.Row
-	14, // 9: dsv.meta.v1.Prepare.ops:type_name -> dsv.meta.v1.Op
-	13, // 10: dsv.meta.v1.Prepare.checks:type_name -> dsv.meta.v1.Check
-	8,  // 11: dsv.meta.v1.Prepare.inherited:type_name -> dsv.meta.v1.Limits
-	9,  // 12: dsv.meta.v1.MetadataChange.labels:type_name -> dsv.meta.v1.Label
-	35, // 13: dsv.meta.v1.Imported.intervals:type_name -> dsv.meta.v1.Interval
-	11, // 14: dsv.meta.v1.Imported.written:type_name -> dsv.meta.v1.Stamp
-	11, // 15: dsv.meta.v1.Imported.deleted:type_name -> dsv.meta.v1.Stamp
-	11, // 16: dsv.meta.v1.Imported.destroyed:type_name -> dsv.meta.v1.Stamp
-	0,  // 17: dsv.meta.v1.Op.kind:type_name -> dsv.meta.v1.OpKind
-	0,  // 18: dsv.meta.v1.Op.asked:type_name -> dsv.meta.v1.OpKind
-	15, // 19: dsv.meta.v1.Op.options:type_name -> dsv.meta.v1.OpOptions
-	10, // 20: dsv.meta.v1.OpOptions.metadata:type_name -> dsv.meta.v1.MetadataChange
-	12, // 21: dsv.meta.v1.OpOptions.imported:type_name -> dsv.meta.v1.Imported
-	16, // 22: dsv.meta.v1.Commit.acks:type_name -> dsv.meta.v1.Ack
-	23, // 23: dsv.meta.v1.ConfigDocument.places:type_name -> dsv.meta.v1.Place
-	22, // 24: dsv.meta.v1.ConfigDocument.addresses:type_name -> dsv.meta.v1.Address
-	29, // 25: dsv.meta.v1.StoresRow.stores:type_name -> dsv.meta.v1.StoreEntry
-	31, // 26: dsv.meta.v1.CheckpointRow.confirmed:type_name -> dsv.meta.v1.Confirmation
-	1,  // 27: dsv.meta.v1.TxRow.state:type_name -> dsv.meta.v1.TxState
-	34, // 28: dsv.meta.v1.TxRow.results:type_name -> dsv.meta.v1.OpResult
-	33, // 29: dsv.meta.v1.TxRow.shapes:type_name -> dsv.meta.v1.OpShape
-	0,  // 30: dsv.meta.v1.OpShape.kind:type_name -> dsv.meta.v1.OpKind
-	0,  // 31: dsv.meta.v1.OpResult.kind:type_name -> dsv.meta.v1.OpKind
-	8,  // 32: dsv.meta.v1.SecretRow.limits:type_name -> dsv.meta.v1.Limits
-	9,  // 33: dsv.meta.v1.LabelsRow.labels:type_name -> dsv.meta.v1.Label
-	35, // 34: dsv.meta.v1.VersionRow.interval:type_name -> dsv.meta.v1.Interval
-	36, // 35: dsv.meta.v1.VersionRow.destruction:type_name -> dsv.meta.v1.Destruction
-	36, // 36: dsv.meta.v1.VersionRow.destruction_of_all:type_name -> dsv.meta.v1.Destruction
-	11, // 37: dsv.meta.v1.VersionRow.deleted:type_name -> dsv.meta.v1.Stamp
-	11, // 38: dsv.meta.v1.VersionRow.imported:type_name -> dsv.meta.v1.Stamp
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	18, // 8: dsv.meta.v1.Record.group:type_name -> dsv.meta.v1.Group
+	6,  // 9: dsv.meta.v1.State.rows:type_name -> dsv.meta.v1.Row
+	14, // 10: dsv.meta.v1.Prepare.ops:type_name -> dsv.meta.v1.Op
+	13, // 11: dsv.meta.v1.Prepare.checks:type_name -> dsv.meta.v1.Check
+	8,  // 12: dsv.meta.v1.Prepare.inherited:type_name -> dsv.meta.v1.Limits
+	9,  // 13: dsv.meta.v1.MetadataChange.labels:type_name -> dsv.meta.v1.Label
+	38, // 14: dsv.meta.v1.Imported.intervals:type_name -> dsv.meta.v1.Interval
+	11, // 15: dsv.meta.v1.Imported.written:type_name -> dsv.meta.v1.Stamp
+	11, // 16: dsv.meta.v1.Imported.deleted:type_name -> dsv.meta.v1.Stamp
+	11, // 17: dsv.meta.v1.Imported.destroyed:type_name -> dsv.meta.v1.Stamp
+	0,  // 18: dsv.meta.v1.Op.kind:type_name -> dsv.meta.v1.OpKind
+	0,  // 19: dsv.meta.v1.Op.asked:type_name -> dsv.meta.v1.OpKind
+	15, // 20: dsv.meta.v1.Op.options:type_name -> dsv.meta.v1.OpOptions
+	10, // 21: dsv.meta.v1.OpOptions.metadata:type_name -> dsv.meta.v1.MetadataChange
+	12, // 22: dsv.meta.v1.OpOptions.imported:type_name -> dsv.meta.v1.Imported
+	16, // 23: dsv.meta.v1.Commit.acks:type_name -> dsv.meta.v1.Ack
+	19, // 24: dsv.meta.v1.Group.commits:type_name -> dsv.meta.v1.GroupCommit
+	20, // 25: dsv.meta.v1.Group.acks:type_name -> dsv.meta.v1.GroupAck
+	26, // 26: dsv.meta.v1.ConfigDocument.places:type_name -> dsv.meta.v1.Place
+	25, // 27: dsv.meta.v1.ConfigDocument.addresses:type_name -> dsv.meta.v1.Address
+	32, // 28: dsv.meta.v1.StoresRow.stores:type_name -> dsv.meta.v1.StoreEntry
+	34, // 29: dsv.meta.v1.CheckpointRow.confirmed:type_name -> dsv.meta.v1.Confirmation
+	1,  // 30: dsv.meta.v1.TxRow.state:type_name -> dsv.meta.v1.TxState
+	37, // 31: dsv.meta.v1.TxRow.results:type_name -> dsv.meta.v1.OpResult
+	36, // 32: dsv.meta.v1.TxRow.shapes:type_name -> dsv.meta.v1.OpShape
+	0,  // 33: dsv.meta.v1.OpShape.kind:type_name -> dsv.meta.v1.OpKind
+	0,  // 34: dsv.meta.v1.OpResult.kind:type_name -> dsv.meta.v1.OpKind
+	8,  // 35: dsv.meta.v1.SecretRow.limits:type_name -> dsv.meta.v1.Limits
+	9,  // 36: dsv.meta.v1.LabelsRow.labels:type_name -> dsv.meta.v1.Label
+	38, // 37: dsv.meta.v1.VersionRow.interval:type_name -> dsv.meta.v1.Interval
+	39, // 38: dsv.meta.v1.VersionRow.destruction:type_name -> dsv.meta.v1.Destruction
+	39, // 39: dsv.meta.v1.VersionRow.destruction_of_all:type_name -> dsv.meta.v1.Destruction
+	11, // 40: dsv.meta.v1.VersionRow.deleted:type_name -> dsv.meta.v1.Stamp
+	11, // 41: dsv.meta.v1.VersionRow.imported:type_name -> dsv.meta.v1.Stamp
+	42, // [42:42] is the sub-list for method output_type
+	42, // [42:42] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -3942,18 +4167,19 @@ func file_meta_proto_init() {
 		(*Record_State)(nil),
 		(*Record_Mark)(nil),
 		(*Record_Confirm)(nil),
+		(*Record_Group)(nil),
 	}
 	file_meta_proto_msgTypes[8].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[12].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[13].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[31].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[34].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   38,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

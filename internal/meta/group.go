@@ -1,0 +1,172 @@
+package meta
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
+)
+
+// GroupLevel is the level from which a GROUP counts.
+const GroupLevel = 5
+
+const (
+	// MaxGroupOps bounds the operations of all transactions in a GROUP. So a record never adds more outcomes than
+	// it can remove.
+	MaxGroupOps = cleanupsPerRecord
+	// MaxGroupedPrepare bounds each PREPARE in a GROUP, in bytes. So a GROUP always fits a record.
+	MaxGroupedPrepare = 8 << 10
+)
+
+// GroupOps returns how many operations a GROUP may have where a value has n shards.
+func GroupOps(n int) int { return min(MaxGroupOps, maxShards/n) }
+
+// Groupable reports whether a GROUP may have this transaction: each of its operations changes only a few rows.
+func (p *Prepare) Groupable() bool {
+	small := len(p.Bytes) <= MaxGroupedPrepare && len(p.Msg.GetChecks()) == 0
+	return p.void == "" && small && !slices.ContainsFunc(p.Msg.GetOps(), needsOwnRecord)
+}
+
+func needsOwnRecord(op *metapb.Op) bool {
+	kind := op.GetKind()
+	plain := isPut(kind) || kind == metapb.OpKind_DELETE || kind == metapb.OpKind_KEEP
+	return !plain || op.GetOptions().GetMetadata() != nil
+}
+
+// CommitRecord returns a record for as many of the first commits as can share one, and how many that are.
+// Several commits must be groupable, of one partition, and within GroupOps together. Their acknowledgements must be
+// validly signed.
+func CommitRecord(commits []*metapb.Commit) (_ *metapb.Record, taken int) {
+	first := commits[0]
+	for taken < len(commits) && sharesTree(commits[taken], first) {
+		taken++
+	}
+	if taken < 2 {
+		return &metapb.Record{Body: &metapb.Record_Commit{Commit: first}}, 1
+	}
+	group := &metapb.Group{Size: first.Acks[0].Size}
+	for _, a := range first.Acks {
+		group.Acks = append(group.Acks, &metapb.GroupAck{Holder: a.Holder, StoreId: a.StoreId, Signature: a.Signature})
+	}
+	for _, c := range commits[:taken] {
+		leaf := c.Acks[0]
+		group.Commits = append(group.Commits,
+			&metapb.GroupCommit{Prepare: c.Prepare, Preimage: c.Preimage, Index: leaf.Index, Path: leaf.Path})
+	}
+	return &metapb.Record{Version: GroupLevel, Body: &metapb.Record_Group{Group: group}}, taken
+}
+
+// sharesTree reports whether all holders of c have signed the same tree, with the signatures that other has too.
+func sharesTree(c, other *metapb.Commit) bool {
+	return slices.EqualFunc(c.Acks, other.Acks, func(a, b *metapb.Ack) bool {
+		leaf := c.Acks[0]
+		sameLeaf := a.Size == leaf.Size && a.Index == leaf.Index && bytes.Equal(a.Path, leaf.Path)
+		return sameLeaf && a.Holder == b.Holder && bytes.Equal(a.Signature, b.Signature)
+	})
+}
+
+// Commits returns the COMMITs that a record stands for: itself, those of a GROUP, or none. It checks nothing.
+func Commits(rec *metapb.Record) []*metapb.Commit {
+	if c := rec.GetCommit(); c != nil {
+		return []*metapb.Commit{c}
+	}
+	group := rec.GetGroup()
+	return lists.Map(group.GetCommits(), func(c *metapb.GroupCommit) *metapb.Commit { return expand(group, c) })
+}
+
+func expand(group *metapb.Group, c *metapb.GroupCommit) *metapb.Commit {
+	acks := lists.Map(group.GetAcks(), func(a *metapb.GroupAck) *metapb.Ack {
+		return &metapb.Ack{
+			Holder:    a.GetHolder(),
+			StoreId:   a.GetStoreId(),
+			Signature: a.GetSignature(),
+			Size:      group.GetSize(),
+			Index:     c.GetIndex(),
+			Path:      c.GetPath(),
+		}
+	})
+	return &metapb.Commit{Prepare: c.GetPrepare(), Preimage: c.GetPreimage(), Acks: acks}
+}
+
+// ReadCommits reads the COMMITs of a record as ReadCommit does. A malformed GROUP has none.
+func ReadCommits(rec *metapb.Record, n int, signed func(Root) bool) []*Commit {
+	if c := rec.GetCommit(); c != nil {
+		return []*Commit{ReadCommit(c, n, signed)}
+	}
+	return readGroup(rec.GetGroup(), n, signed)
+}
+
+// readGroup verifies the signatures for the first COMMIT only. They hold for the others, since each path must lead
+// to the same root.
+func readGroup(group *metapb.Group, n int, signed func(Root) bool) []*Commit {
+	if len(group.GetAcks()) > n {
+		return nil
+	}
+	var commits []*Commit
+	var signedRoot [32]byte
+	ops := 0
+	for i, c := range group.GetCommits() {
+		commit := &Commit{preimage: c.GetPreimage()}
+		if i == 0 {
+			commit = ReadCommit(expand(group, c), n, signed)
+		} else {
+			commit.Prepare = ReadPrepare(c.GetPrepare())
+			commit.acks = commits[0].acks
+		}
+		root, ok := proof.RootOf(commit.Digest, c.GetIndex(), group.GetSize(), c.GetPath())
+		if i == 0 {
+			signedRoot = root
+		}
+		ops += len(commit.Keys)
+		if !ok || root != signedRoot || !commit.Groupable() || ops > GroupOps(n) {
+			return nil
+		}
+		commits = append(commits, commit)
+	}
+	return commits
+}
+
+// commitsOfRecord returns the COMMITs of the current record.
+func (m *machine) commitsOfRecord(conf Config) []*Commit {
+	if m.in.Commits != nil {
+		return m.in.Commits
+	}
+	return ReadCommits(m.in.Record, conf.Q.N, func(r Root) bool { return r.Signed(conf.ClusterID) })
+}
+
+// group applies the COMMITs of a GROUP in order. The record is void if all of them are.
+func (m *machine) group(conf Config) error {
+	if m.in.Record.GetVersion() < GroupLevel {
+		return m.void(VoidVersion)
+	}
+	commits := m.commitsOfRecord(conf)
+	all := Effects{Void: VoidMalformed, Grouped: make([]Verdict, len(commits))}
+	for i, c := range commits {
+		m.eff = Effects{}
+		if err := m.commit(&conf, c); err != nil {
+			return err
+		}
+		all.Grouped[i] = m.eff.VerdictOf(0)
+		if all.Void != "" {
+			all.Void = m.eff.Void
+		}
+	}
+	m.eff = all
+	return nil
+}
+
+// Verdict is what one COMMIT did, alone or in a GROUP.
+type Verdict struct {
+	Void    string    // why it had no effect
+	Decided *Decision // nil if it had none
+}
+
+// VerdictOf returns what a COMMIT of the record did, by its index in ReadCommits.
+func (e *Effects) VerdictOf(i int) Verdict {
+	if i < len(e.Grouped) {
+		return e.Grouped[i]
+	}
+	return Verdict{Void: e.Void, Decided: e.Decided}
+}
