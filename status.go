@@ -34,8 +34,15 @@ type Status struct {
 	Alarms     []string          `json:"alarms"`   // divergence, clock, damaged rows
 	Warnings   []string          `json:"warnings"` // what will hurt later: certificates that end, files that a node refuses
 
-	Findings     []Finding     `json:"findings,omitempty"`     // Why and Warnings, for programs; the worst first
+	Findings     []Finding     `json:"findings,omitempty"`     // each cause once, the worst first, and its effects after it
 	Certificates []Certificate `json:"certificates,omitempty"` // of this node, and of those that it has lately spoken to
+	Backup       BackupStatus  `json:"backup,omitzero"`        // zero from earlier releases
+}
+
+// BackupStatus tells of the backups that dsvctl backup has stored. Nodes cannot see whether the files still exist.
+type BackupStatus struct {
+	Restorable Time   `json:"restorable"` // up to when the newest set that can be restored has all writes; zero if none is known
+	MaxAge     Millis `json:"max_age_ms"` // an older set is a finding
 }
 
 // Finding is one thing that is wrong with the cluster.
@@ -44,6 +51,12 @@ type Finding struct {
 	Severity string `json:"severity"` // "notice", "warning", or the state that it causes
 	Text     string `json:"text"`
 	Runbook  string `json:"runbook"` // the page that says what to do, such as "docs/runbooks/node-down.md"
+
+	Since    Time   `json:"since,omitzero"`      // when the node that answered first saw it
+	Next     string `json:"next,omitempty"`      // the one step to take now
+	Subject  string `json:"subject,omitempty"`   // whom it is about, such as "n4, n5"
+	CausedBy string `json:"caused_by,omitempty"` // the ID of the finding of which this one is an effect
+	Alarm    bool   `json:"alarm,omitempty"`     // it is among Status.Alarms
 }
 
 // Certificate says when a certificate expires.
@@ -86,6 +99,8 @@ type MemberStatus struct {
 	StoreServer string `json:"-"`               // identifies its database server, if it has one; Warnings tell if many share it
 	StoreAway   bool   `json:"-"`               // its database does not answer; Why tells
 
+	LastBackup Time `json:"last_backup,omitzero"` // when its newest complete backup began
+
 	Stopped []Partition `json:"-"`        // of which it gives no shards: it reads them no more, or judges no caller; Why tells
 	MustRun []string    `json:"must_run"` // why this node may not be stopped now, nor its machine replaced; empty if it may
 }
@@ -110,6 +125,9 @@ type LogStatus struct {
 	OldestWait Millis   `json:"oldest_wait_ms"`
 	Void       uint64   `json:"void"`    // records that had no effect: copies, late ones, or those of strangers
 	Records    int64    `json:"records"` // that are in the log and that this node has applied
+
+	// RestsOnService says which promises rest on a managed Kafka, because it fixes settings of the topics.
+	RestsOnService []string `json:"rests_on_service,omitempty"`
 }
 
 // PartitionStatus is one partition of the log on the node that answered.

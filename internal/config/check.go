@@ -47,6 +47,7 @@ func (c *Config) check(f *Faults) {
 	c.checkStore(f)
 	checkCache(f, c.Cache)
 	checkAudit(f, c.Audit)
+	checkBackup(f, c.Backup)
 	checkConsole(f, c.Console)
 	// The range of the buffer follows from the quorum, so a wrong quorum must be fixed first.
 	if !f.Has("quorum.n") && !f.Has("quorum.k") {

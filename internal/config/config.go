@@ -30,6 +30,7 @@ type Config struct {
 	Repair      RepairConfig    `yaml:"repair,omitempty"`
 	Limits      LimitsConfig    `yaml:"limits,omitempty"`
 	Audit       AuditConfig     `yaml:"audit,omitempty"`
+	Backup      BackupConfig    `yaml:"backup,omitempty"`
 	Console     ConsoleConfig   `yaml:"console,omitempty"`
 	Telemetry   TelemetryConfig `yaml:"telemetry,omitempty"`
 
@@ -163,6 +164,12 @@ type CacheConfig struct {
 	ReloadMin time.Duration `yaml:"reload_min,omitempty"`
 	// Longest pause between two reloads: `reload_min` to 30 days. Default: 24h.
 	ReloadMax time.Duration `yaml:"reload_max,omitempty"`
+}
+
+// BackupConfig says how recent the backups must be. The node makes none itself.
+type BackupConfig struct {
+	// Status warns if the newest set of backups that can be restored is older: 1s to 10 years. Default: 26h.
+	MaxAge time.Duration `yaml:"max_age,omitempty"`
 }
 
 // RepairConfig configures the repair of missing shards.

@@ -939,6 +939,8 @@ type Info struct {
 	StoreServer     string                 `protobuf:"bytes,30,opt,name=store_server,json=storeServer,proto3" json:"store_server,omitempty"`              // see dsv.MemberStatus
 	StoreAway       bool                   `protobuf:"varint,31,opt,name=store_away,json=storeAway,proto3" json:"store_away,omitempty"`                   // see dsv.MemberStatus
 	AuditFailing    bool                   `protobuf:"varint,50,opt,name=audit_failing,json=auditFailing,proto3" json:"audit_failing,omitempty"`          // see dsv.MemberStatus
+	BackupUs        int64                  `protobuf:"varint,60,opt,name=backup_us,json=backupUs,proto3" json:"backup_us,omitempty"`                      // when its newest complete backup began, in microseconds since 1970; 0 if it knows of none
+	BackupEra       uint64                 `protobuf:"fixed64,61,opt,name=backup_era,json=backupEra,proto3" json:"backup_era,omitempty"`                  // of that backup, see recovery.Era
 	Notes           *NoteCursor            `protobuf:"bytes,40,opt,name=notes,proto3" json:"notes,omitempty"`                                             // its newest revocation note, if it has one
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -1196,6 +1198,20 @@ func (x *Info) GetAuditFailing() bool {
 		return x.AuditFailing
 	}
 	return false
+}
+
+func (x *Info) GetBackupUs() int64 {
+	if x != nil {
+		return x.BackupUs
+	}
+	return 0
+}
+
+func (x *Info) GetBackupEra() uint64 {
+	if x != nil {
+		return x.BackupEra
+	}
+	return 0
 }
 
 func (x *Info) GetNotes() *NoteCursor {
@@ -2297,7 +2313,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05parts\x18\x01 \x03(\v2\x11.dsv.wire.v1.PartR\x05parts\"0\n" +
 	"\x04Part\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\fR\x04part\"\xf8\a\n" +
+	"\x04part\x18\x02 \x01(\fR\x04part\"\xb4\b\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\x03R\x06shards\x12\x14\n" +
 	"\x05holes\x18\x02 \x01(\x03R\x05holes\x12\x16\n" +
@@ -2335,7 +2351,10 @@ const file_wire_proto_rawDesc = "" +
 	"\fstore_server\x18\x1e \x01(\tR\vstoreServer\x12\x1d\n" +
 	"\n" +
 	"store_away\x18\x1f \x01(\bR\tstoreAway\x12#\n" +
-	"\raudit_failing\x182 \x01(\bR\fauditFailing\x12-\n" +
+	"\raudit_failing\x182 \x01(\bR\fauditFailing\x12\x1b\n" +
+	"\tbackup_us\x18< \x01(\x03R\bbackupUs\x12\x1d\n" +
+	"\n" +
+	"backup_era\x18= \x01(\x06R\tbackupEra\x12-\n" +
 	"\x05notes\x18( \x01(\v2\x17.dsv.wire.v1.NoteCursorR\x05notes\"\xb8\x01\n" +
 	"\bPosition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
