@@ -24,6 +24,7 @@ var overrides = []struct {
 	{"DSV_API_LISTEN", "api.listen", func(c *Config) *string { return &c.API.Listen }},
 	{"DSV_PEER_LISTEN", "peer.listen", func(c *Config) *string { return &c.Peer.Listen }},
 	{"DSV_GOSSIP_LISTEN", "gossip.listen", func(c *Config) *string { return &c.Gossip.Listen }},
+	{"DSV_STORE_DRIVER", "store.driver", func(c *Config) *string { return &c.Store.Driver }},
 	{"DSV_LOG_LEVEL", "telemetry.log_level", func(c *Config) *string { return &c.Telemetry.LogLevel }},
 	{"DSV_LOG_FORMAT", "telemetry.log_format", func(c *Config) *string { return &c.Telemetry.LogFormat }},
 }
