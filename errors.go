@@ -102,6 +102,18 @@ const (
 	CodeImporting        Code = "importing"         // 409: the import of the secret is not complete
 )
 
+// Codes returns the codes above. A later release may answer with others.
+func Codes() []Code {
+	return []Code{
+		CodeInternal, CodeInvalid, CodeUnauthenticated, CodeDenied, CodeAdministration, CodeNotFound,
+		CodeMethodNotAllowed, CodeExists, CodeTooManyUndeletes, CodeDestroyed, CodeForgotten, CodeVersionMismatch,
+		CodeTooLarge, CodeUnsupportedMedia, CodeIdempotencyReuse, CodeUnprocessable, CodeTooMany,
+		CodeNotEnoughShards, CodeLogUnavailable, CodeLogDiverged, CodeWriteQuorum, CodeSealed, CodeNotReady,
+		CodeOutcomeUnknown, CodeDiskFull, CodeExpired, CodeDeleted, CodeCASRequired, CodeRevisionMismatch,
+		CodeTooManyLabels, CodeImporting,
+	}
+}
+
 // Phases of a failed write (`phase` in a problem document).
 const (
 	PhaseOrdering = "ordering" // the log did not answer; nothing took effect

@@ -18,6 +18,9 @@ const (
 	MaxLabelValue = 512
 )
 
+// MaxLabeledOps is how many operations of one batch may set labels.
+const MaxLabeledOps = 8
+
 // Labels is an immutable, well-formed set of names with values, which == compares. The zero value is empty.
 // Labels are not secret: every node has them whole.
 //

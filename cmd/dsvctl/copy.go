@@ -150,9 +150,6 @@ func (a *app) readAll(ctx context.Context, c *client.Client, ns string, below bo
 	return all, attrs, err
 }
 
-// maxLabeled is how many secrets one request may set the labels of.
-const maxLabeled = 8
-
 // storeAll stores secrets below ns. It first tries all without storing, so a fault leaves nothing half done. Then it
 // stores 256 at a time. A secret that has its value already is done, so a run that was cut off can be repeated.
 func (a *app) storeAll(ctx context.Context, c *client.Client, from, ns string, all secrets, attrs map[string]attributes, dry bool) error {
@@ -171,7 +168,7 @@ func (a *app) storeAll(ctx context.Context, c *client.Client, from, ns string, a
 		}
 		q := open[p.NS]
 		op := a.storeOp(p, all[name], attrs[name])
-		hasRoom := q != nil && len(q.Values) < dsv.MaxBatchOps && q.labeled < maxLabeled &&
+		hasRoom := q != nil && len(q.Values) < dsv.MaxBatchOps && q.labeled < dsv.MaxLabeledOps &&
 			q.size+op.Value.Len() <= dsv.MaxBatchBytes
 		if !hasRoom {
 			q = &part{EnvRequest: dsv.EnvRequest{Update: a.update, Answer: dsv.AnswerNothing}, ns: p.NS}

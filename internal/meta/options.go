@@ -12,7 +12,7 @@ import (
 const OptionsLevel = 4
 
 // MaxLabeledOps is how many operations of one transaction may have labels. Each may write 41 KB.
-const MaxLabeledOps = 8
+const MaxLabeledOps = dsv.MaxLabeledOps
 
 // MaxNamedInBatch takes the place of MaxDestroyed where there are several operations, and one has a kind, options or
 // a key of OptionsLevel. These write more, and all must fit one transaction of the store.
