@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,53 +15,90 @@ import (
 )
 
 func unsealCommand(a *app) *cobra.Command {
-	var cluster string
-	var check bool
+	var from keySource
+	var check, wait bool
+	var interval time.Duration
 	c := &cobra.Command{
-		Use: "unseal FILE", Short: "Unseal the nodes after a total outage, as one of the key custodians", Args: args(1, 1),
+		Use:   "unseal [FILE]",
+		Short: "Unseal the nodes after a total outage, as one of the key custodians",
+		Args:  args(0, 1),
 		Long: `Give every sealed node this custodian's share of its root key. FILE is the
 custodian's private key. Enough custodians must run the command, in any order,
-on any machine that reaches the nodes. It is safe to repeat.
+on any machine that reaches the nodes. It is safe to repeat. If the members have
+changed since the key was made, it learns the present ones from the nodes.
+
+With --wait it keeps running, and gives the share whenever a node stays sealed.
+Read docs/operate/auto-unseal.md first: it says what you give up.
 
 Exit codes: 0 success, even if more custodians are needed; 6 some nodes have a
 problem; 7 all have.`,
-		Example: "  dsvctl unseal alice.key --check\n  dsvctl unseal alice.key",
+		Example: `  dsvctl unseal alice.key --check
+  dsvctl unseal alice.key
+  dsvctl unseal --wait --key-command 'clevis decrypt < site-a.jwe'`,
 		RunE: func(cmd *cobra.Command, list []string) error {
-			k, err := a.personKey(list[0], cluster)
+			if len(list) > 0 {
+				from.file = list[0]
+			}
+			fetch := func(ctx context.Context) (*people.Key, error) { return a.personKey(ctx, from) }
+			switch {
+			case wait && check:
+				return usage("--wait gives shares, and --check gives none: use one of them")
+			case !wait && cmd.Flags().Changed("interval"):
+				return usage("--interval needs --wait")
+			case interval < 100*time.Millisecond:
+				return usage("--interval must be at least 100ms")
+			case wait:
+				a.waiting.end()
+				service := unsealService{fetch: fetch, note: a.note, interval: interval}
+				return service.run(cmd.Context())
+			}
+			k, err := fetch(cmd.Context())
 			if err != nil {
 				return err
 			}
 			return a.unseal(cmd.Context(), k, check)
 		},
 	}
-	c.Flags().StringVar(&cluster, "cluster", "", "file people/cluster.yaml of dsvctl init, if the key's file has no cluster or an old one")
-	c.Flags().BoolVar(&check, "check", false, "only check that this key opens its share on every node; safe while the nodes run")
+	fs := c.Flags()
+	fs.StringVar(&from.cluster, "cluster", "", "file people/cluster.yaml of dsvctl init, if the key's file has no cluster or an old one")
+	fs.StringVar(&from.command, "key-command", "", "shell command that prints the key's file, in place of FILE")
+	fs.StringVar(&from.credential, "key-credential", "", "name of the systemd credential that is the key's file, in place of FILE")
+	fs.BoolVar(&check, "check", false, "only check that this key opens its share on every node; safe while the nodes run")
+	fs.BoolVar(&wait, "wait", false, "run as a service: watch the nodes, and unseal those that stay sealed")
+	fs.DurationVar(&interval, "interval", 5*time.Second, "pause between two looks of --wait")
 	return c
 }
 
-func (a *app) personKey(file, cluster string) (*people.Key, error) {
-	k, err := people.ReadKey(file)
-	if err != nil {
-		return nil, usage(err.Error())
+// memberNotes says how the members differ from the nodes in a key's file, and what the custodian needs.
+func memberNotes(s people.Survey) []string {
+	const ask = "Ask the operators for the present people/cluster.yaml, and give it with --cluster."
+	var notes []string
+	for _, id := range s.Removed {
+		notes = append(notes, fmt.Sprintf("the members have changed: %s was removed, and gets no share", id))
 	}
-	if info, err := os.Stat(file); err == nil && info.Mode().Perm()&0o077 != 0 {
-		a.note("warning: %s may be read by others than its owner: chmod 600", file)
+	for _, id := range s.Added {
+		notes = append(notes, fmt.Sprintf("the members have changed: %s is new, and is asked too", id))
 	}
-	if cluster != "" {
-		if k.Cluster, err = people.ReadCluster(cluster); err != nil {
-			return nil, usage(err.Error())
-		}
+	for _, id := range s.Moved {
+		notes = append(notes, fmt.Sprintf("the members have changed: %s is asked at its new address", id))
 	}
-	if k.Cluster == nil || len(k.Cluster.Nodes) == 0 {
-		return nil, usage(file + " names no cluster: give --cluster with the file people/cluster.yaml that dsvctl init made")
+	for _, id := range s.Unconfirmed {
+		notes = append(notes, fmt.Sprintf("the members may have changed: too few nodes confirm %s, so it is not asked. %s", id, ask))
 	}
-	return k, nil
+	reached := lists.Count(s.Nodes, func(l people.Look) bool { return l.Reached })
+	if len(notes) == 0 && 2*reached <= len(s.Nodes) {
+		notes = append(notes, "too few nodes answer to tell whether the members have changed. Are the nodes running? If so: "+ask)
+	}
+	return notes
 }
 
 func (a *app) unseal(ctx context.Context, k *people.Key, check bool) error {
-	found := k.Look(ctx, false)
+	survey := k.Survey(ctx)
+	for _, note := range memberNotes(survey) {
+		a.note("%s", note)
+	}
 	if !check {
-		for _, l := range found {
+		for _, l := range survey.Nodes {
 			if l.Warning != "" {
 				a.note("warning: %s: %s", l.Node, l.Warning)
 			}
@@ -69,9 +106,15 @@ func (a *app) unseal(ctx context.Context, k *people.Key, check bool) error {
 				a.note("giving %s's share of the root key of %s to %s", k.Name, l.Node, l.API)
 			}
 		}
-		found = k.Look(ctx, true)
+		survey = k.Give(ctx, survey)
 	}
-	if err := a.print(map[string]any{"person": k.Name, "cluster": k.Cluster.Name, "nodes": found}, func(w io.Writer) {
+	found := survey.Nodes
+	result := struct {
+		Cluster string `json:"cluster"`
+		people.Survey
+		Person string `json:"person"`
+	}{k.Cluster.Name, survey, k.Name}
+	if err := a.print(result, func(w io.Writer) {
 		row(w, "NODE", "API", "STATE", "SHARE", "PROBLEM")
 		for _, l := range found {
 			row(w, string(l.Node), l.API, lookState(l), shareState(l), cmp.Or(l.Problem, l.Warning, "-"))
@@ -81,7 +124,9 @@ func (a *app) unseal(ctx context.Context, k *people.Key, check bool) error {
 	}
 	switch lists.Count(found, func(l people.Look) bool { return !l.Good || l.Problem != "" }) {
 	case 0:
-		return nil
+		if len(survey.Unconfirmed) == 0 {
+			return nil
+		}
 	case len(found):
 		return exitError(exitUnavailable)
 	}

@@ -16,14 +16,14 @@ import (
 
 // The entries of a data directory.
 const (
-	storeName   = "store"         // of the driver badger
-	sqliteName  = "sqlite"        // of the driver sqlite
-	noteName    = "store.note"    // records a clean stop on a database
-	checkName   = "root.check"    // identifies the root key, and reveals nothing of it
-	sharesName  = "people.shares" // the custodians' encrypted shares of the root key
-	keepersName = "keepers.yaml"  // the keepers of the last `dsvctl keepers reshare`
-	retiredName = "retired"       // the store, check and shares of the previous root key, during a rotation
-	movingName  = "retired.part"  // the same while they are moved there
+	storeName   = "store"              // of the driver badger
+	sqliteName  = "sqlite"             // of the driver sqlite
+	noteName    = "store.note"         // records a clean stop on a database
+	checkName   = config.RootCheckFile // identifies the root key, and reveals nothing of it
+	sharesName  = "people.shares"      // the custodians' encrypted shares of the root key
+	keepersName = config.KeepersFile   // the keepers of the last `dsvctl keepers reshare`
+	retiredName = "retired"            // the store, check and shares of the previous root key, during a rotation
+	movingName  = "retired.part"       // the same while they are moved there
 )
 
 // dataDir lays out a node's data directory, and guards the writes to it against a full disk and against another
@@ -46,6 +46,7 @@ func (d *dataDir) noteFile() string    { return filepath.Join(d.path, noteName) 
 func (d *dataDir) checkFile() string   { return filepath.Join(d.path, checkName) }
 func (d *dataDir) sharesFile() string  { return filepath.Join(d.path, sharesName) }
 func (d *dataDir) keepersFile() string { return filepath.Join(d.path, keepersName) }
+func (d *dataDir) rosterFile() string  { return filepath.Join(d.path, config.RosterFile) }
 func (d *dataDir) retiredDir() string  { return filepath.Join(d.path, retiredName) }
 func (d *dataDir) movingDir() string   { return filepath.Join(d.path, movingName) }
 

@@ -32,8 +32,9 @@ type fileWatcher struct {
 	// participates reports whether the node takes part in the cluster, which proves that its keys are right.
 	participates func() bool
 
-	wake      chan struct{} // has an element if run is to check at once
-	nextStart lastError     // the outcome of checkNextStart
+	wake        chan struct{} // has an element if run is to check at once
+	nextStart   lastError     // the outcome of checkNextStart
+	rosterSaved lastError     // the outcome of saveRoster
 }
 
 // reload implements Node.Reload.
@@ -57,8 +58,8 @@ func (w *fileWatcher) reload() error {
 	return certErr
 }
 
-// run renews the custodians' shares of root and calls checkNextStart, every few seconds and at each reload, until
-// ctx ends.
+// run renews the custodians' shares of root, saves the members and calls checkNextStart, every few seconds and at each
+// reload, until ctx ends.
 func (w *fileWatcher) run(ctx context.Context, root *keeper.Root) {
 	for {
 		select {
@@ -72,6 +73,7 @@ func (w *fileWatcher) run(ctx context.Context, root *keeper.Root) {
 		case err == nil:
 			w.alarms.Clear(health.OtherDisk)
 			w.custodians.refresh(root)
+			w.saveRoster()
 		case errors.Is(err, errOtherDisk):
 			if w.alarms.Raise(errOtherDisk) {
 				w.log.Error(err.Error())

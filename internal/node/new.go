@@ -59,6 +59,7 @@ func New(cfg config.Config, world World) (*Node, error) {
 	}
 	n.custodians = newCustodians(cfg, n.dir, n.key.keepers, n.log)
 	n.custodians.gate.Taken = n.recordUnseal
+	n.custodians.gate.Roster = n.roster
 	n.audit = n.newAudit()
 	n.peers.Audit = n.audit
 	n.members = &membership{self: cfg.Node.ID, initial: cfg.Members, changed: n.useMembers}

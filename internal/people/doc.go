@@ -29,5 +29,6 @@
 // (ALPN). The node shows its own certificate there, whatever the API shows; the person
 // shows none. The person sends 65 bytes: the ID of its public key (32) and its share
 // (33), or zeros to ask only. The node sends an Answer in JSON, and closes. It holds at
-// most one share of each person, and only the right ones.
+// most one share of each person, and only the right ones. The Answer also names the
+// members, so that an older key file finds the present nodes (Key.Survey).
 package people

@@ -34,6 +34,8 @@ type Answer struct {
 	Given   bool   `json:"given,omitempty"`   // the share of this person is here
 	Missing int    `json:"missing,omitempty"` // shares of others and of this person that it still takes
 	Problem string `json:"problem,omitempty"`
+
+	Roster *Roster `json:"roster,omitempty"` // only with Share
 }
 
 // Gate takes shares from people while a node waits for its root key. It is safe for
@@ -44,6 +46,7 @@ type Gate struct {
 	Keepers *keeper.Client
 	Log     *slog.Logger
 	Taken   func(custodian string) // if set, hears of each right share once
+	Roster  func() *Roster         // if set, returns the members, or nil if they are unknown
 
 	mu    sync.Mutex
 	known *keeper.Check     // of the root key that the store is under; nil if the node does not remember it
@@ -81,9 +84,14 @@ func (g *Gate) Serve(conn net.Conn) {
 	defer g.talks.Leave(conn)
 	var said [idSize + shareSize]byte
 	defer clear(said[:])
-	if _, err := io.ReadFull(conn, said[:]); err == nil {
-		_ = json.NewEncoder(conn).Encode(g.answer(said[:idSize], said[idSize:]))
+	if _, err := io.ReadFull(conn, said[:]); err != nil {
+		return
 	}
+	a := g.answer(said[:idSize], said[idSize:])
+	if a.Share != nil && g.Roster != nil {
+		a.Roster = g.Roster()
+	}
+	_ = json.NewEncoder(conn).Encode(a)
 }
 
 func (g *Gate) answer(person, share []byte) Answer {

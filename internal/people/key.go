@@ -123,7 +123,8 @@ type Key struct {
 	// Dial reaches the nodes; nil is the network. Simulations set it.
 	Dial dial.Func `yaml:"-"`
 
-	key hpke.PrivateKey
+	key    hpke.PrivateKey // nil after Forget
+	public keyText         // set by Forget
 }
 
 // Cluster is what a person has to know of a cluster; nothing in it is secret.
@@ -133,6 +134,8 @@ type Cluster struct {
 	Fingerprint string `yaml:"fingerprint,omitempty"` // see meta.Fingerprints; until a key of the operator is replaced, ID stands for it
 	Nodes       []Node `yaml:"nodes"`
 	Authority   string `yaml:"authority"` // certificates that nodes are checked against, PEM
+	// Partial says that Nodes leaves members out on purpose, so that Survey looks for no others.
+	Partial bool `yaml:"partial,omitempty"`
 }
 
 // Node is a node and the host:port of its HTTP API.
@@ -151,16 +154,40 @@ func NewKey(name string) (*Key, error) {
 }
 
 // Person is the public side of the key.
-func (k *Key) Person() Person { return Person{k.Name, k.key.PublicKey().Bytes()} }
+func (k *Key) Person() Person {
+	if k.key == nil {
+		return Person{k.Name, k.public}
+	}
+	return Person{k.Name, k.key.PublicKey().Bytes()}
+}
+
+// Forget drops the private half of k, and returns k. It can still ask the nodes, but opens no share.
+func (k *Key) Forget() *Key {
+	k.public = k.Person().Public
+	clear(k.Private)
+	k.Private = nil
+	k.key = nil
+	return k
+}
 
 // ReadKey reads a person's file.
-func ReadKey(path string) (k *Key, err error) {
+func ReadKey(path string) (*Key, error) {
+	text, err := readBounded(path)
+	defer clear(text)
+	if err != nil {
+		return nil, err
+	}
+	return ParseKey(path, text)
+}
+
+// ParseKey is ReadKey for the text of such a file. Errors name it as source.
+func ParseKey(source string, text []byte) (k *Key, err error) {
 	k = &Key{}
-	if err := readYAML(path, k); err != nil {
+	if err := decodeYAML(source, text, k); err != nil {
 		return nil, err
 	}
 	if k.key, err = kem.NewPrivateKey(k.Private); err != nil {
-		return nil, fmt.Errorf("%s: it is not the file of a person's private key", path)
+		return nil, fmt.Errorf("%s: it is not the file of a person's private key", source)
 	}
 	return k, nil
 }
@@ -177,22 +204,31 @@ func ReadCluster(path string) (*Cluster, error) {
 	return f.Cluster, err
 }
 
-const maxFile = 1 << 20
+// MaxFile is how many bytes of a file this package reads.
+const MaxFile = 1 << 20
 
-func readYAML(path string, into any) error {
+func readBounded(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, maxFile))
-	defer clear(b)
+	return io.ReadAll(io.LimitReader(f, MaxFile))
+}
+
+func readYAML(path string, into any) error {
+	text, err := readBounded(path)
+	defer clear(text)
 	if err != nil {
 		return err
 	}
-	d := yaml.NewDecoder(bytes.NewReader(b))
+	return decodeYAML(path, text, into)
+}
+
+func decodeYAML(source string, text []byte, into any) error {
+	d := yaml.NewDecoder(bytes.NewReader(text))
 	d.KnownFields(true)
-	err = d.Decode(into)
+	err := d.Decode(into)
 	if _, other := errors.AsType[*yaml.TypeError](err); other { // its text can have a piece of a key
 		err = errors.New("it is another kind of file")
 	}
@@ -200,7 +236,7 @@ func readYAML(path string, into any) error {
 		err = errors.New("it is empty")
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
+		return fmt.Errorf("%s: %w", source, err)
 	}
 	return nil
 }

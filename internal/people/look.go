@@ -29,13 +29,19 @@ type Look struct {
 	Of      int        `json:"of"`
 	Problem string     `json:"problem,omitempty"`
 	Warning string     `json:"warning,omitempty"`
+
+	roster *Roster
 }
 
 // Look asks every node for its share for this person and opens it. With give it gives the
 // share back to each node that waits for it. It takes 10 seconds at most.
 func (k *Key) Look(ctx context.Context, give bool) []Look {
-	out := make([]Look, len(k.Cluster.Nodes))
-	lists.AtOnce(k.Cluster.Nodes, func(i int, n Node) {
+	return k.lookAt(ctx, k.Cluster.Nodes, give)
+}
+
+func (k *Key) lookAt(ctx context.Context, nodes []Node, give bool) []Look {
+	out := make([]Look, len(nodes))
+	lists.AtOnce(nodes, func(i int, n Node) {
 		l, share := k.look(ctx, n, nil)
 		defer clear(share)
 		if give && l.Sealed && l.Good {
@@ -67,6 +73,10 @@ func (k *Key) look(ctx context.Context, n Node, give []byte) (l Look, share []by
 		l.Problem = "it is of another cluster with the same name (id " + a.Cluster + ")"
 	case a.Share != nil:
 		l.Need, l.Of = a.Share.Need, a.Share.Of
+		l.roster = a.Roster
+		if k.key == nil {
+			return l, nil
+		}
 		if share, err = a.Share.open(k, n.ID); err != nil {
 			l.Problem = cmp.Or(l.Problem, err.Error())
 		}

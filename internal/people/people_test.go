@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,6 +33,8 @@ type site struct {
 	ca    *identity.CA
 	group Group
 	keys  []*Key // of a, b and c: two of them are needed
+
+	rosters sync.Map // the *Roster that each node tells, by its ID
 }
 
 const clusterID = "c1"
@@ -124,6 +127,11 @@ func (s *site) sealed(node dsv.NodeID, known *keeper.Check, life time.Duration) 
 	}
 	s.t.Cleanup(func() { _ = l.Close() })
 	g := &Gate{File: s.file(node), Cluster: clusterID, Keepers: s.client(node, []string{"127.0.0.1:1", "127.0.0.1:2"}), Log: slog.New(slog.DiscardHandler)}
+	g.Roster = func() *Roster {
+		stored, _ := s.rosters.Load(node)
+		roster, _ := stored.(*Roster)
+		return roster
+	}
 	g.Wait(known)
 	go func() {
 		for {

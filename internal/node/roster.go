@@ -1,0 +1,41 @@
+package node
+
+import (
+	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/people"
+)
+
+// roster returns the members of the newest CONFIG record, or nil before one is known.
+func (m *membership) roster() *people.Roster {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.active.Load() == nil {
+		return nil
+	}
+	return &people.Roster{
+		Members: lists.Map(m.all(), func(member config.Member) people.Member { return people.Member(member) }),
+		Removed: m.conf.Removed,
+	}
+}
+
+// roster returns what custodians are told of the members, or nil. A sealed node tells what it saved while it ran.
+func (n *Node) roster() *people.Roster {
+	roster := n.members.roster()
+	if roster == nil && !n.dir.memory {
+		roster, _ = people.ReadRoster(n.dir.rosterFile())
+	}
+	return roster
+}
+
+// saveRoster keeps the members for the time after a power cut. It logs a lasting failure once.
+func (w *fileWatcher) saveRoster() {
+	roster := w.members.roster()
+	if roster == nil || w.dir.memory {
+		return
+	}
+	err := roster.Save(w.dir.rosterFile(), w.dir.sameDisk)
+	if w.rosterSaved.set(err) {
+		w.log.Warn("the list of members for dsvctl unseal is not saved; this is tried again", "err", err)
+	}
+}

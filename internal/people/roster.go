@@ -1,0 +1,53 @@
+package people
+
+import (
+	"bytes"
+	"os"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/identity"
+)
+
+// Roster is what one node knows of the members. The node keeps it outside its store, so that it can tell custodians
+// while it is sealed.
+type Roster struct {
+	Members []Member     `json:"members" yaml:"members"`
+	Removed []dsv.NodeID `json:"removed,omitempty" yaml:"removed,omitempty"`
+}
+
+// Member has the addresses of a node. Custodians are told only that of its API.
+type Member struct {
+	ID     dsv.NodeID `json:"id" yaml:"id"`
+	Peer   string     `json:"-" yaml:"peer"`
+	Gossip string     `json:"-" yaml:"gossip"`
+	API    string     `json:"api" yaml:"api"`
+}
+
+const rosterHead = "# The members as this node last knew them, for dsvctl unseal and dsvctl doctor. The node rewrites this file.\n"
+
+// ReadRoster reads what Save wrote.
+func ReadRoster(path string) (*Roster, error) {
+	var r Roster
+	if err := readYAML(path, &r); err != nil {
+		return nil, err
+	}
+	return &r, nil
+}
+
+// Save writes r unless the file has it already. For may, see identity.WriteIf.
+func (r *Roster) Save(path string, may func() error) error {
+	text := append([]byte(rosterHead), crypt.Must(yaml.Marshal(r))...)
+	old, _ := os.ReadFile(path)
+	if bytes.Equal(old, text) {
+		return nil
+	}
+	return identity.WriteIf(path, text, 0o600, may)
+}
+
+func (r *Roster) has(m Member) bool { return r != nil && slices.Contains(r.Members, m) }
+
+func (r *Roster) removed(id dsv.NodeID) bool { return r != nil && slices.Contains(r.Removed, id) }

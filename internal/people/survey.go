@@ -1,0 +1,109 @@
+package people
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
+)
+
+// Survey is how a custodian found the present members, and how these differ from the nodes in the key's file.
+type Survey struct {
+	Nodes   []Look       `json:"nodes"`
+	Added   []dsv.NodeID `json:"added,omitempty"`
+	Moved   []dsv.NodeID `json:"moved,omitempty"`
+	Removed []dsv.NodeID `json:"removed,omitempty"`
+	// Unconfirmed are the new members that too few nodes name. They were not asked.
+	Unconfirmed []dsv.NodeID `json:"unconfirmed,omitempty"`
+}
+
+// Survey asks the nodes in the key's file, and follows each change of members that more than half of them report.
+// So no single node can direct a share to an address of its choice, or keep a share from another node. Survey gives
+// no share: see Give.
+func (k *Key) Survey(ctx context.Context) Survey {
+	known := witnesses(k.Look(ctx, false))
+	if k.Cluster.Partial {
+		return Survey{Nodes: known}
+	}
+	var s Survey
+	for _, l := range known {
+		if known.confirmRemoval(l.Node) {
+			s.Removed = append(s.Removed, l.Node)
+		} else {
+			s.Nodes = append(s.Nodes, l)
+		}
+	}
+
+	var further []Node
+	for _, m := range known.named() {
+		i := s.index(m.ID)
+		settled := i >= 0 && (s.Nodes[i].Reached || s.Nodes[i].API == m.API)
+		if !settled && known.confirm(m) {
+			further = append(further, Node{ID: m.ID, API: m.API})
+		}
+	}
+	for _, l := range k.lookAt(ctx, further, false) {
+		i := s.index(l.Node)
+		switch {
+		case i < 0:
+			s.Nodes = append(s.Nodes, l)
+			s.Added = append(s.Added, l.Node)
+		case l.Reached:
+			s.Nodes[i] = l
+			s.Moved = append(s.Moved, l.Node)
+		}
+	}
+
+	for _, m := range known.named() {
+		explained := s.index(m.ID) >= 0 || known.confirmRemoval(m.ID)
+		if !explained && !slices.Contains(s.Unconfirmed, m.ID) {
+			s.Unconfirmed = append(s.Unconfirmed, m.ID)
+		}
+	}
+	return s
+}
+
+// Give gives this custodian's share to each node of a survey that waits for it, and returns how they are then.
+func (k *Key) Give(ctx context.Context, s Survey) Survey {
+	nodes := lists.Map(s.Nodes, func(l Look) Node { return Node{ID: l.Node, API: l.API} })
+	s.Nodes = k.lookAt(ctx, nodes, true)
+	return s
+}
+
+func (s *Survey) index(id dsv.NodeID) int {
+	return slices.IndexFunc(s.Nodes, func(l Look) bool { return l.Node == id })
+}
+
+// witnesses are all nodes in a key's file, including those that did not answer.
+type witnesses []Look
+
+// named returns each member that any witness names, once for each address.
+func (w witnesses) named() []Member {
+	var all []Member
+	for _, l := range w {
+		if l.roster == nil {
+			continue
+		}
+		for _, m := range l.roster.Members {
+			_, err := dsv.ParseNodeID(string(m.ID))
+			if err == nil && !slices.Contains(all, m) {
+				all = append(all, m)
+			}
+		}
+	}
+	return all
+}
+
+func (w witnesses) confirm(m Member) bool {
+	return w.majority(func(l Look) bool { return l.roster.has(m) })
+}
+
+func (w witnesses) confirmRemoval(id dsv.NodeID) bool {
+	return w.majority(func(l Look) bool { return l.roster.removed(id) })
+}
+
+// majority needs two witnesses even if a file was cut down to one node.
+func (w witnesses) majority(says func(Look) bool) bool {
+	return lists.Count(w, says) > max(len(w)/2, 1)
+}
