@@ -136,12 +136,15 @@ func (m *machine) commitsOfRecord(conf Config) []*Commit {
 	return ReadCommits(m.in.Record, conf.Q.N, func(r Root) bool { return r.Signed(conf.ClusterID) })
 }
 
-// group applies the COMMITs of a GROUP in order. The record is void if all of them are.
+// group applies the COMMITs of a GROUP in order. The record is void if all of them are, or if one could never count.
 func (m *machine) group(conf Config) error {
 	if m.in.Record.GetVersion() < GroupLevel {
 		return m.void(VoidVersion)
 	}
 	commits := m.commitsOfRecord(conf)
+	if slices.ContainsFunc(commits, func(c *Commit) bool { return c.Void(conf) != "" || c.Tx.Partition != m.p }) {
+		return m.void(VoidMalformed)
+	}
 	all := Effects{Void: VoidMalformed, Grouped: make([]Verdict, len(commits))}
 	for i, c := range commits {
 		m.eff = Effects{}
@@ -169,4 +172,12 @@ func (e *Effects) VerdictOf(i int) Verdict {
 		return e.Grouped[i]
 	}
 	return Verdict{Void: e.Void, Decided: e.Decided}
+}
+
+// Decisions returns all that the record has decided, in order.
+func (e *Effects) Decisions() []*Decision {
+	if e.Decided != nil {
+		return []*Decision{e.Decided}
+	}
+	return lists.Pick(e.Grouped, func(v Verdict) (*Decision, bool) { return v.Decided, v.Decided != nil })
 }

@@ -32,6 +32,8 @@ const (
 	kindGetNotes  = 10
 
 	kindAudit = 11
+
+	kindStageGroup = 12
 )
 
 // MaxLost is how many lost shards one request may name.

@@ -246,7 +246,7 @@ func (m *mux) serveNow(id uint64, req []byte) bool {
 func (m *mux) serve(id uint64, req []byte) {
 	kind, left, body := splitRequest(req)
 	nearlyFull := int(m.remote.handling.Load()) > m.pool.cfg.MaxInFlight*7/8 || m.remote.held.Load() > (framesHeld-1)*int64(m.pool.cfg.MaxFrame)
-	if nearlyFull && (kind == kindStage || kind == kindRevoke) { // these may wait for a disk that hangs, and reads need room too
+	if nearlyFull && (kind == kindStage || kind == kindStageGroup || kind == kindRevoke) { // these may wait for a disk that hangs, and reads need room too
 		m.finish(id, req, nil, errTooMany)
 		return
 	}

@@ -34,6 +34,8 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 	switch kind {
 	case kindStage:
 		return p.serveStage(ctx, rep, from, req)
+	case kindStageGroup:
+		return p.serveStageGroup(ctx, rep, from, req)
 	case kindRevoke:
 		m := new(wire.Revoke)
 		err1 := wire.Unmarshal(req, m, 0)
@@ -87,28 +89,36 @@ func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.N
 	if err != nil {
 		return nil, err
 	}
-	if !namesItsCaller(q.Msg, m.Proof) {
-		return nil, dsv.Invalid("caller", "is not who has signed")
-	}
-	for i, o := range q.Msg.GetOps() {
-		verb := auth.VerbsOfOp(o)
-		if verb == 0 {
-			return nil, dsv.Invalid("kind", "is not one this node knows")
-		}
-		if _, err := p.authorize(ctx, rep, m.Proof, verb, q.Path(i)); err != nil {
-			return nil, err
-		}
-	}
-	if len(q.Checks) > 0 {
-		if _, err := p.authorize(ctx, rep, m.Proof, auth.Read, dsv.Path{NS: q.NS}); err != nil {
-			return nil, err
-		}
+	if err := p.authorizeStage(ctx, rep, q.Prepare, m.Proof); err != nil {
+		return nil, err
 	}
 	ack, err := rep.Shards().Stage(ctx, q)
 	if err != nil {
 		return nil, err
 	}
 	return wire.Marshal(ack), nil
+}
+
+// authorizeStage returns an error unless the proof shows a caller who may make all operations of a PREPARE.
+func (p *Peers) authorizeStage(ctx context.Context, rep *replica.Replica, q *meta.Prepare, proof *wire.Proof) error {
+	if !namesItsCaller(q.Msg, proof) {
+		return dsv.Invalid("caller", "is not who has signed")
+	}
+	for i, o := range q.Msg.GetOps() {
+		verb := auth.VerbsOfOp(o)
+		if verb == 0 {
+			return dsv.Invalid("kind", "is not one this node knows")
+		}
+		if _, err := p.authorize(ctx, rep, proof, verb, q.Path(i)); err != nil {
+			return err
+		}
+	}
+	if len(q.Checks) > 0 {
+		if _, err := p.authorize(ctx, rep, proof, auth.Read, dsv.Path{NS: q.NS}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // readPrepare decodes one PREPARE of each member at a time, because a forged one takes much time and memory.

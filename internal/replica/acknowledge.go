@@ -80,14 +80,19 @@ func (s *signer) sign() {
 		return
 	}
 	s.timer.Stop()
-	acks := meta.Acknowledge(s.roots.cluster, s.keys, s.leaves...)
-	root, ok := meta.RootOf(acks[0], s.leaves[0])
-	s.roots.good.Add(root, ok)
-	for i, a := range acks {
+	for i, a := range s.signTree(s.leaves) {
 		s.waits[i] <- a
 	}
 	s.stages -= len(s.waits)
 	s.leaves, s.waits = nil, nil
+}
+
+// signTree acknowledges PREPAREs, of which there must be at least one, with one signature.
+func (s *signer) signTree(prepares [][32]byte) []*metapb.Ack {
+	acks := meta.Acknowledge(s.roots.cluster, s.keys, prepares...)
+	root, ok := meta.RootOf(acks[0], prepares[0])
+	s.roots.good.Add(root, ok)
+	return acks
 }
 
 // rememberedRoots is how many checked signatures are remembered.

@@ -43,11 +43,11 @@ func (s *Shards) checkLimits(ctx context.Context, q StageRequest, level uint32) 
 			return err
 		}
 		same := proto.Equal(known, carried)
-		late := time.Now().After(deadline) || ctx.Err() != nil
+		late := time.Now().After(deadline)
 		switch {
 		case same && !changing, same && late && carried.GetMaxVersions() == 0:
 			return nil
-		case late:
+		case late, ctx.Err() != nil:
 			return ErrLimits
 		}
 		time.Sleep(limitsEvery)

@@ -68,7 +68,8 @@ func (s *Shards) ReadPrepare(b []byte) (*meta.Prepare, error) {
 		return dsv.E(dsv.KindInvalid, dsv.CodeInvalid,
 			"the cluster does not accept this request: "+why+"; nothing took effect")
 	}
-	if len(b) > meta.MaxRecord || !wire.Few(b, (*metapb.Prepare)(nil), meta.MaxElements) {
+	fewElements := len(b) <= meta.MaxElements || wire.Few(b, (*metapb.Prepare)(nil), meta.MaxElements)
+	if len(b) > meta.MaxRecord || !fewElements {
 		return nil, refuse(meta.VoidOps)
 	}
 	p := meta.ReadPrepare(b)
@@ -103,44 +104,62 @@ func (s *Shards) Acknowledged(a *metapb.Ack, prepare [32]byte) bool {
 	return ok && s.roots.signed(root)
 }
 
+// stage is a request that has passed check.
+type stage struct {
+	StageRequest
+	rank   int
+	staged *state.Staged
+	rows   []store.Row
+}
+
 func (s *Shards) stage(ctx context.Context, q StageRequest) (durable bool, err error) {
+	st, err := s.check(ctx, q)
+	if err != nil {
+		return false, err
+	}
+	defer s.latch.lock(q.Tx)()
+	return s.stageLatched(ctx, st)
+}
+
+// check refuses a request that this node must not store, and else makes its rows. If ctx has ended, it waits for
+// no record.
+func (s *Shards) check(ctx context.Context, q StageRequest) (*stage, error) {
 	if string(q.From) != q.Msg.GetCoordinator() || !q.Tx.Of(q.From) {
-		return false, ErrNotCoordinator
+		return nil, ErrNotCoordinator
 	}
 	p := q.Tx.Partition
 	// A holder need not apply the log to store a shard, so the write gate would refuse too much.
 	if err := s.health.CanRead(p); err != nil {
-		return false, err
+		return nil, err
 	}
 	if err := s.health.Refusal(health.DiskHangs); err != nil {
-		return false, err
+		return nil, err
 	}
 	rank, err := s.parts.Rank(q.NS)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	// A write to a log that this node has left may be missing in the next log.
 	if !s.identity.joined(p) || s.log.Gone() != "" {
-		return false, ErrNotJoined
+		return nil, ErrNotJoined
 	}
 
 	s.catchUp(ctx, q)
 	conf := s.parts.ConfigOf(p)
 	if q.Msg.GetEpoch() != conf.Epoch {
-		return false, ErrEpoch
+		return nil, ErrEpoch
 	}
 	if s.lacksVersion(q) {
-		return false, ErrUnknownVersion
+		return nil, ErrUnknownVersion
 	}
 	if err := s.checkLimits(ctx, q, conf.Level); err != nil {
-		return false, err
+		return nil, err
 	}
 	st, rows, err := s.stageRows(q, rank, conf.Level)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	defer s.latch.lock(q.Tx)()
-	return s.stageLatched(ctx, q, rank, st, rows)
+	return &stage{StageRequest: q, rank: rank, staged: st, rows: rows}, nil
 }
 
 // catchUp waits a moment for the records that the coordinator has applied and this node has not. After a quiet time
@@ -218,99 +237,115 @@ func (s *Shards) stageRows(q StageRequest, rank int, level uint32) (*state.Stage
 }
 
 // stageLatched stores the rows, unless the transaction is decided or staged already. The caller holds its latch.
-func (s *Shards) stageLatched(
-	ctx context.Context, q StageRequest, rank int, st *state.Staged, rows []store.Row,
-) (durable bool, err error) {
+func (s *Shards) stageLatched(ctx context.Context, st *stage) (durable bool, err error) {
 	var status meta.TxStatus
 	var earlier *state.Staged
+	var late []Repaired
 	err = s.db.View(func(tx store.Txn) (err error) {
-		status, err = meta.LookupTx(tx, q.Tx)
-		if err != nil {
-			return err
+		status, earlier, err = readProgress(tx, st.Tx)
+		if err == nil && status.State == meta.TxCommitted {
+			late, err = s.lateShards(tx, st, status)
 		}
-		earlier, err = state.ReadStaged(tx, q.Tx)
 		return err
 	})
 	switch {
 	case err != nil:
 		return false, err
+	case len(late) > 0:
+		return false, s.StoreRepaired(ctx, late)
 	case status.State == meta.TxCommitted:
-		return false, s.storeLate(ctx, q, rank, status)
+		return false, nil
 	case status.State != meta.TxNone, earlier != nil && earlier.Revoked:
 		return false, ErrTooLate
-	case earlier != nil && [32]byte(earlier.Prepare) != q.Digest:
+	case earlier != nil && [32]byte(earlier.Prepare) != st.Digest:
 		return false, ErrOtherBytes
 	case earlier != nil: // Its rows may not be on the disk yet.
 		err = s.db.sync(ctx)
-	case s.tooEarly(q.Tx):
-		return false, ErrTooEarly
 	default:
-		err = s.stageNew(ctx, q.Tx, st, rows)
+		err = s.reserve(st)
+		if err == nil {
+			err = s.write(ctx, st)
+		}
 	}
 	return err == nil, err
 }
 
-// stageNew reserves room for a transaction, indexes it, and writes its rows durably.
-func (s *Shards) stageNew(ctx context.Context, t dsv.TxID, st *state.Staged, rows []store.Row) error {
-	paths, err := state.ChangedBy(st)
+// readProgress returns the outcome of a transaction, and its row if it is staged here.
+func readProgress(tx store.Txn, t dsv.TxID) (meta.TxStatus, *state.Staged, error) {
+	status, err := meta.LookupTx(tx, t)
+	if err != nil {
+		return status, nil, err
+	}
+	staged, err := state.ReadStaged(tx, t)
+	return status, staged, err
+}
+
+// reserve takes room for a new transaction, and indexes it. Unless it fails, the caller must call write.
+func (s *Shards) reserve(st *stage) error {
+	if s.tooEarly(st.Tx) {
+		return ErrTooEarly
+	}
+	paths, err := state.ChangedBy(st.staged)
 	if err != nil {
 		return err
 	}
-	index := s.staged[t.Partition]
+	index := s.staged[st.Tx.Partition]
 	if slices.ContainsFunc(paths, index.blocked) {
 		return ErrOverdue
 	}
-	size := int64(st.Bytes)
-	if !s.counts.stagedBytes.Take(st.Coordinator, size, s.maxStaged-size) {
+	size := int64(st.staged.Bytes)
+	if !s.counts.stagedBytes.Take(st.staged.Coordinator, size, s.maxStaged-size) {
 		return ErrStagedFull
 	}
-	index.begin(t, paths, time.Now())
-	err = s.db.update(ctx, store.ReadWrite, func(tx store.Txn) error {
-		for _, row := range rows {
-			if err := tx.Put(row.Key, row.Value); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	index.written(t, err == nil)
-	if err != nil {
-		s.counts.stagedBytes.Release(st.Coordinator, size)
-		return err
-	}
-	s.counts.staged.Add(1)
-	s.counts.shards.Add(int64(len(rows) - 1))
+	index.begin(st.Tx, paths, time.Now())
 	return nil
 }
 
-// storeLate stores shards that came after their COMMIT.
-func (s *Shards) storeLate(ctx context.Context, q StageRequest, rank int, status meta.TxStatus) error {
-	var late []Repaired
-	err := s.db.View(func(tx store.Txn) error {
-		for i, b := range q.Shards {
-			// The caller was authorized to write only where an operation has shards, and the request may have
-			// another PREPARE than the one that committed.
-			if !meta.HasShards(q.Msg.GetOps()[i].GetKind()) || i >= len(status.Results) {
-				continue
+// write durably stores the rows of all stages, or of none.
+func (s *Shards) write(ctx context.Context, stages ...*stage) error {
+	err := s.db.update(ctx, store.ReadWrite, func(tx store.Txn) error {
+		for _, st := range stages {
+			for _, row := range st.rows {
+				if err := tx.Put(row.Key, row.Value); err != nil {
+					return err
+				}
 			}
-			v, ok, err := meta.LookupVersion(tx, q.Tx.Partition, q.Path(i), status.Results[i].Version)
-			if err != nil {
-				return err
-			}
-			if !ok || v.Destroyed {
-				continue
-			}
-			if err := shard.Check(s.quorum, b, v.ShareSet, rank, v.Digests[rank]); err != nil {
-				return err
-			}
-			late = append(late, Repaired{ShardRef: refOf(v), Shard: b})
 		}
 		return nil
 	})
-	if err != nil || len(late) == 0 {
-		return err
+	for _, st := range stages {
+		s.staged[st.Tx.Partition].written(st.Tx, err == nil)
+		if err != nil {
+			s.counts.stagedBytes.Release(st.staged.Coordinator, int64(st.staged.Bytes))
+			continue
+		}
+		s.counts.staged.Add(1)
+		s.counts.shards.Add(int64(len(st.rows) - 1))
 	}
-	return s.StoreRepaired(ctx, late)
+	return err
+}
+
+// lateShards returns the shards to store of a request that came after its COMMIT.
+func (s *Shards) lateShards(tx store.Txn, st *stage, status meta.TxStatus) (late []Repaired, _ error) {
+	for i, b := range st.Shards {
+		// The caller was authorized to write only where an operation has shards, and the request may have
+		// another PREPARE than the one that committed.
+		if !meta.HasShards(st.Msg.GetOps()[i].GetKind()) || i >= len(status.Results) {
+			continue
+		}
+		v, ok, err := meta.LookupVersion(tx, st.Tx.Partition, st.Path(i), status.Results[i].Version)
+		if err != nil {
+			return nil, err
+		}
+		if !ok || v.Destroyed {
+			continue
+		}
+		if err := shard.Check(s.quorum, b, v.ShareSet, st.rank, v.Digests[st.rank]); err != nil {
+			return nil, err
+		}
+		late = append(late, Repaired{ShardRef: refOf(v), Shard: b})
+	}
+	return late, nil
 }
 
 // Abort removes the shards of a transaction for which its coordinator, from, has handed no COMMIT to the log and

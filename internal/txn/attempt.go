@@ -20,7 +20,8 @@ type ackMsg struct {
 	err  error
 }
 
-// attempt runs one transaction under one txid. Only the goroutine of run changes its fields.
+// attempt runs one transaction under one txid. Only the goroutine of run uses its fields, except while
+// the attempt is a member of a group.
 type attempt struct {
 	r        *Runner
 	req      *Request
@@ -41,36 +42,58 @@ type attempt struct {
 	failed  error         // of a holder; one that the caller can use comes first
 	by      dsv.NodeID    // that holder
 	full    []string      // holders that have no room
+	resent  []int         // ranks that did not take it in a group
 
-	probed  bool // a TICK went to the log, to see whether it answers
-	answers bool // it does
-	handed  bool // COMMIT was handed to the log: it can take effect from now on
-	waiting bool // for the newest COMMIT to be applied
+	released chan struct{} // is closed when its group gives it back
+	staged   bool          // the holders were asked
+	logErr   error         // why the log did not take the TICK
+	probed   bool          // a TICK went to the log, to see whether it answers
+	answers  bool          // it does
+	handed   bool          // COMMIT was handed to the log: it can take effect from now on
+	waiting  bool          // for the newest COMMIT to be applied
 }
 
-func (a *attempt) run(ctx context.Context) (Result, error) {
+func (a *attempt) run(ctx context.Context, conf *meta.Config) (Result, error) {
 	events, stop := a.r.rep.Follow(a.tx)
 	defer stop()
-	if err := a.askLog(); err != nil {
-		return Result{}, err
-	}
-	a.stageAll()
 	defer func() {
 		for _, giveUp := range a.giveUps {
 			a.req.Sent.Add(1)
 			giveUp(a.req.Sent.Done)
 		}
 	}()
+	if a.groupable(conf) {
+		g, leave := a.r.queues.enter(a)
+		defer leave()
+		if g != nil {
+			g.await(ctx, a)
+		}
+	}
+	if !a.staged {
+		if err := a.askLog(); err != nil {
+			return Result{}, err
+		}
+		a.stageAll()
+	}
+	return a.await(ctx, events)
+}
+
+// await takes an attempt whose holders were asked to its end.
+func (a *attempt) await(ctx context.Context, events <-chan replica.Event) (Result, error) {
 	watch := time.Tick(silenceCheck)
 	for {
+		if err := a.commitIfReady(); err != nil {
+			return a.giveUp(err)
+		}
+		acks, tick := a.acks, watch
+		if a.waiting { // More acknowledgements matter only if the COMMIT turns out void.
+			acks, tick = nil, nil
+		}
 		select {
-		case m := <-a.acks:
+		case m := <-acks:
 			a.onAck(m)
 		case err := <-a.log:
-			if err != nil && !a.handed {
-				return a.giveUp(replica.LogError(err))
-			}
-			a.answers = err == nil
+			a.onProbe(err)
 		case <-a.r.rep.Stopped():
 			return a.giveUp(errStopped)
 		case e := <-events:
@@ -83,15 +106,12 @@ func (a *attempt) run(ctx context.Context) (Result, error) {
 			case e.Void == meta.VoidAcks: // a store was replaced meanwhile; others may have acknowledged
 				a.waiting = false
 			}
-		case <-watch:
+		case <-tick:
 			if !a.handed && a.r.rep.Log().Silent(a.tx.Partition) {
 				return a.giveUp(replica.ErrLogSilent)
 			}
 		case <-ctx.Done():
 			return a.deadline(events)
-		}
-		if err := a.commitIfReady(); err != nil {
-			return a.giveUp(err)
 		}
 	}
 }
@@ -110,10 +130,15 @@ func (a *attempt) askLog() error {
 	return nil
 }
 
+func (a *attempt) onProbe(err error) {
+	a.answers = err == nil
+	a.logErr = err
+}
+
 // stageAll sends every holder its part. An heir gets the same as the holder.
 func (a *attempt) stageAll() {
-	for rank, h := range a.holders {
-		a.stage(h, rank, func(ack *metapb.Ack, err error) { a.acks <- ackMsg{rank, ack, err} })
+	for rank := range a.holders {
+		a.stageAtHolder(rank)
 	}
 	for rank, h := range a.heirs {
 		if h != "" {
@@ -122,7 +147,16 @@ func (a *attempt) stageAll() {
 	}
 }
 
+func (a *attempt) stageAtHolder(rank int) {
+	a.stage(a.holders[rank], rank, func(ack *metapb.Ack, err error) { a.acks <- ackMsg{rank, ack, err} })
+}
+
 func (a *attempt) onAck(m ackMsg) {
+	if m.err == errAlone {
+		a.resent = append(a.resent, m.rank)
+		a.stageAtHolder(m.rank)
+		return
+	}
 	if m.err == nil && !a.r.rep.Shards().Acknowledged(m.ack, a.prepare.Digest) {
 		m.err = dsv.E(dsv.KindUnavailable, dsv.CodeWriteQuorum, string(a.holders[m.rank])+" gave an acknowledgement that is not signed by its store")
 	}
@@ -143,7 +177,7 @@ func (a *attempt) onAck(m ackMsg) {
 // countAcks counts the acknowledgements of holders' current stores. An acknowledgement of another
 // store may count later, if this node has not read its JOIN yet.
 func (a *attempt) countAcks() {
-	a.good = nil
+	a.good = a.good[:0]
 	for rank, ack := range a.acked {
 		if ack != nil && a.r.rep.CurrentStore(a.tx.Partition, a.holders[rank], dsv.StoreID(ack.GetStoreId())) {
 			a.good = append(a.good, ack)
@@ -156,6 +190,9 @@ func (a *attempt) countAcks() {
 func (a *attempt) commitIfReady() error {
 	if a.waiting {
 		return nil
+	}
+	if a.logErr != nil && !a.handed {
+		return replica.LogError(a.logErr)
 	}
 	a.countAcks()
 	if !a.handed && len(a.holders)-len(a.refused) < a.need {
@@ -173,11 +210,14 @@ func (a *attempt) commitIfReady() error {
 	if !a.answers && !a.r.rep.Log().Good() {
 		return a.askLog()
 	}
-	commit := &metapb.Commit{Prepare: a.prepare.Bytes, Preimage: a.preimage, Acks: a.good}
-	err := a.r.rep.Append(a.tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: commit}}, nil)
+	err := a.r.rep.Append(a.tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: a.commit()}}, nil)
 	if err != nil && !a.handed {
 		return replica.LogError(err)
 	}
 	a.handed, a.waiting = true, err == nil
 	return nil
+}
+
+func (a *attempt) commit() *metapb.Commit {
+	return &metapb.Commit{Prepare: a.prepare.Bytes, Preimage: a.preimage, Acks: a.good}
 }

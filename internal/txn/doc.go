@@ -6,4 +6,6 @@
 // acknowledgements. Only then can the transaction take effect, and only the applied record
 // decides. So an error before COMMIT means that nothing took effect, and holders are asked to
 // drop what they stored. Afterwards the outcome is what the log says, or unknown for now.
+//
+// Transactions that wait at one node share these steps: queue.go forms groups, and group.go runs them.
 package txn

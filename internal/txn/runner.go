@@ -24,14 +24,15 @@ import (
 
 // Runner runs transactions for one node.
 type Runner struct {
-	rep   *replica.Replica
-	peers *peer.Peers
-	tasks *replica.Tasks
+	rep    *replica.Replica
+	peers  *peer.Peers
+	tasks  *replica.Tasks
+	queues queues
 }
 
 // New returns a runner; the caller closes it.
 func New(rep *replica.Replica, peers *peer.Peers) *Runner {
-	return &Runner{rep: rep, peers: peers, tasks: replica.NewTasks()}
+	return &Runner{rep: rep, peers: peers, tasks: replica.NewTasks(), queues: queues{byKey: map[queueKey]*queue{}}}
 }
 
 // Close returns when all goroutines of the runner have ended.
@@ -136,7 +137,7 @@ func (r *Runner) attempt(ctx context.Context, req *Request) (Result, error) {
 	if err := a.seal(conf); err != nil {
 		return Result{}, err
 	}
-	return a.run(ctx)
+	return a.run(ctx, conf)
 }
 
 // seal encrypts every value, splits it into shards, and makes PREPARE, which stays the same for all
@@ -201,20 +202,43 @@ func (a *attempt) knownVersion(path dsv.Path, named []uint64) (uint64, error) {
 // stage sends one node the part of a rank and calls done with the answer, once at most. It does not block.
 func (a *attempt) stage(to dsv.NodeID, rank int, done func(*metapb.Ack, error)) {
 	r := a.r
-	q := replica.StageRequest{Prepare: a.prepare, From: r.rep.Node(), Shards: make([][]byte, len(a.shards))}
-	for i, shards := range a.shards {
-		if shards != nil {
-			q.Shards[i] = bytes.Clone(shards[rank]) // the stage at this node can outlast the attempt
-		}
-	}
-	send := func() peer.GiveUp {
-		defer crypt.Wipe(q.Shards)
-		return r.peers.Stage(r.tasks.Ctx, to, q, a.req.Proof, done)
-	}
+	q := a.stageRequest(to, rank)
+	send := func() peer.GiveUp { return r.peers.Stage(r.tasks.Ctx, to, q, a.req.Proof, done) }
 	if to != r.rep.Node() {
 		a.giveUps = append(a.giveUps, send())
-	} else if !r.tasks.Go(func() { send() }) {
-		crypt.Wipe(q.Shards)
+	} else if !r.stageHere(send, q) {
 		done(nil, replica.ErrStopped)
 	}
+}
+
+// stageRequest returns the part of a rank. This node gets copies of the shards, since its stage can outlast the attempt.
+func (a *attempt) stageRequest(to dsv.NodeID, rank int) replica.StageRequest {
+	q := replica.StageRequest{Prepare: a.prepare, From: a.r.rep.Node(), Shards: make([][]byte, len(a.shards))}
+	for i, shards := range a.shards {
+		switch {
+		case shards == nil:
+		case to == q.From:
+			q.Shards[i] = bytes.Clone(shards[rank])
+		default:
+			q.Shards[i] = shards[rank]
+		}
+	}
+	return q
+}
+
+// stageHere runs send on a goroutine of its own, unless the runner is closed, and then wipes the requests.
+func (r *Runner) stageHere(send func() peer.GiveUp, requests ...replica.StageRequest) bool {
+	wipe := func() {
+		for _, q := range requests {
+			crypt.Wipe(q.Shards)
+		}
+	}
+	started := r.tasks.Go(func() {
+		defer wipe()
+		send()
+	})
+	if !started {
+		wipe()
+	}
+	return started
 }
