@@ -56,7 +56,10 @@ func (c *Cluster) Commits(p dsv.Partition, of ...*Node) (txs []dsv.TxID) {
 	c.T.Helper()
 	for _, x := range c.ReadLog(p) {
 		by := func(n *Node) bool { return n.inc == x.Incarnation }
-		if m := x.Record.GetCommit(); m != nil && (len(of) == 0 || slices.ContainsFunc(of, by)) {
+		if len(of) > 0 && !slices.ContainsFunc(of, by) {
+			continue
+		}
+		for _, m := range meta.Commits(x.Record) {
 			txs = append(txs, meta.ReadPrepare(m.GetPrepare()).Tx)
 		}
 	}

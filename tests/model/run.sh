@@ -18,6 +18,7 @@ members
 members -DN=4 -DK=3 -DW=3 -DLIAR=3
 liar
 outcome
+group
 checks
 forks
 forks -DSPARES=1'
@@ -37,6 +38,7 @@ members -DN=5 -DK=3 -DW=4 -DJOINS=1 -DNAMED=1 -DLIAR=4
 members -DN=5 -DK=3 -DW=4 -DJOINS=1 -DNAMED=1 -DLIAR=5
 liar -DN=5 -DK=3 -DW=4
 outcome -DRECORDS=6
+group -DN=4 -DW=3
 checks -DOTHERS=6
 forks -DN=4 -DK=2 -DW=3
 forks -DN=5 -DK=3 -DW=4 -DSPARES=1 -DDISKS=3

@@ -182,8 +182,8 @@ func (a *author) operation(namespace, key string) *metapb.Op {
 	return op
 }
 
-// commit appends the COMMIT of a request.
-func (a *author) commit(p *metapb.Prepare) {
+// unacknowledged returns the COMMIT of a request, without acknowledgements.
+func (a *author) unacknowledged(p *metapb.Prepare) *metapb.Commit {
 	c := &metapb.Commit{Preimage: a.random()}
 	e := a.m.head.EUs + min(max(a.now-a.m.head.LastAppendUs, 0), 5*second) // at this record
 	id := dsv.TxIDOf(a.m.partition, e+pick[int64](a, 0, 0, 0, -second, 9*second, -life), "n1", c.Preimage)
@@ -210,6 +210,12 @@ func (a *author) commit(p *metapb.Prepare) {
 		func() { op.ProtoReflect().SetUnknown(unknownField) })
 	p.Txid = id.Bytes()
 	c.Prepare = marshal(p)
+	return c
+}
+
+// commit appends the COMMIT of a request.
+func (a *author) commit(p *metapb.Prepare) {
+	c := a.unacknowledged(p)
 	q := a.config.Q
 	for _, rank := range slices.Sorted(slices.Values(a.Perm(q.N)[:pick(a, q.W, q.W, q.W, q.N)])) {
 		c.Acks = append(c.Acks, a.acknowledge(rank, c.Prepare))

@@ -77,18 +77,25 @@ func (m *Machine) Follow(r commitlog.Record, got meta.Effects) error {
 		}
 		return nil
 	}
-	if want.Void != (got.Void != "") || (want.Outcome != nil) != (got.Decided != nil) {
-		return fmt.Errorf("meta says void %q and decided %t, the reference %+v", got.Void, got.Decided != nil, want)
+	decisions := got.Decisions()
+	if want.Void != (got.Void != "") || len(want.Outcomes) != len(decisions) {
+		return fmt.Errorf("meta says void %q and decided %d, the reference %+v", got.Void, len(decisions), want)
 	}
 	if h, w := got.Head, m.head; h.T != w.TUs || h.E != w.EUs || h.Void != w.Void || h.OwnersChangedAt != w.OwnersOffset {
 		return fmt.Errorf("meta has the head %+v, the reference %v", h, w)
 	}
-	if got.Decided == nil {
-		return nil
+	for i, d := range decisions {
+		if err := sameOutcome(d, want.Outcomes[i]); err != nil {
+			return err
+		}
 	}
-	s, w := got.Decided.Status, want.Outcome
+	return nil
+}
+
+func sameOutcome(d *meta.Decision, w *metapb.TxRow) error {
+	s := d.Status
 	row := &metapb.TxRow{State: metapb.TxState(s.State), Code: string(s.Code), FailedOp: uint32(s.FailedOp), DecidedOffset: s.DecidedOffset,
-		Caller: s.Caller, Shapes: s.Shapes, Results: s.Results, Namespace: got.Decided.NS.String(), IdempotencyKey: w.IdempotencyKey}
+		Caller: s.Caller, Shapes: s.Shapes, Results: s.Results, Namespace: d.NS.String(), IdempotencyKey: w.IdempotencyKey}
 	if !s.DuplicateOf.IsZero() {
 		row.DuplicateOf = s.DuplicateOf.Bytes()
 	}
@@ -125,6 +132,12 @@ func (a Agreed) note(e meta.Effects) {
 		a.Seen["JOIN"]++
 	case e.Config != nil:
 		a.Seen["CONFIG"]++
+	case e.Grouped != nil:
+		a.Seen["GROUP"]++
+		a.Seen["void in a GROUP"] += len(e.Grouped) - len(e.Decisions())
+		for _, d := range e.Decisions() {
+			a.note(meta.Effects{Decided: d})
+		}
 	case e.Decided != nil && e.Decided.Status.State == meta.TxRejected:
 		a.Seen[string(e.Decided.Status.Code)]++
 	case e.Decided != nil:

@@ -1,7 +1,7 @@
 // Package reference is a second machine for the records of a partition. It follows docs/design/protocol.md, the
 // package comment of internal/meta and meta.proto, keeps all in maps, and has no thought of cost.
 // Only compare.go imports internal/meta: start with Compare, or with Replay for the control topic and
-// for a log that is trimmed or made anew. It knows the levels up to 4.
+// for a log that is trimmed or made anew. It knows the levels up to 5.
 package reference
 
 import (
@@ -28,10 +28,10 @@ const (
 	day    = 24 * 3600 * second
 )
 
-// Verdict is what a record did. Outcome is that of a COMMIT which is not void: committed or rejected.
+// Verdict is what a record did. Outcomes are those of its COMMITs which are not void: committed or rejected.
 type Verdict struct {
-	Void    bool
-	Outcome *metapb.TxRow
+	Void     bool
+	Outcomes []*metapb.TxRow
 }
 
 // Machine is the state of one partition.
@@ -78,14 +78,14 @@ func (m *Machine) Apply(r commitlog.Record) Verdict {
 	h.Offset, h.TUs, h.LastAppendUs = r.Offset, max(h.TUs, at), at
 	h.Applied++
 	m.forget()
-	outcome, counts := m.judge(r.Body)
+	outcomes, counts := m.judge(r.Body)
 	if !counts {
 		h.Void++
 	}
-	return Verdict{Void: !counts, Outcome: outcome}
+	return Verdict{Void: !counts, Outcomes: outcomes}
 }
 
-func (m *Machine) judge(body []byte) (outcome *metapb.TxRow, counts bool) {
+func (m *Machine) judge(body []byte) (outcomes []*metapb.TxRow, counts bool) {
 	r := new(metapb.Record)
 	if len(body) > 1_000_000 || !read(body, r) || r.Version == 0 {
 		return nil, false
@@ -101,8 +101,14 @@ func (m *Machine) judge(body []byte) (outcome *metapb.TxRow, counts bool) {
 	}
 	switch b := r.Body.(type) {
 	case *metapb.Record_Commit:
-		outcome = m.commit(b.Commit)
-		return outcome, outcome != nil
+		if outcome := m.commit(b.Commit); outcome != nil {
+			return []*metapb.TxRow{outcome}, true
+		}
+	case *metapb.Record_Group:
+		if r.Version >= 5 {
+			outcomes = m.group(b.Group)
+		}
+		return outcomes, len(outcomes) > 0
 	case *metapb.Record_Join:
 		return nil, m.join(b.Join)
 	case *metapb.Record_Mark:

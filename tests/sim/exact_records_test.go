@@ -101,7 +101,7 @@ func (w *records) before(tx store.Txn, logScope string, rec commitlog.Record) {
 
 func (w *records) after(tx store.Txn, rec commitlog.Record, got meta.Effects) {
 	at := dsv.Position{Partition: rec.Partition, Offset: rec.Offset}
-	if rows, most := tx.(*counted).rows, mostRows(got.Decided)+indexRows(rec); rows > most {
+	if rows, most := tx.(*counted).rows, mostRows(got)+indexRows(rec); rows > most {
 		w.broken("I15: %s touches %d rows for the record at %v, and may touch %d", thisNode(), rows, at, most)
 	}
 	if want, seen := w.digests[at]; seen {
@@ -110,7 +110,10 @@ func (w *records) after(tx store.Txn, rec commitlog.Record, got meta.Effects) {
 		}
 		return
 	}
-	if d := got.Decided; d != nil {
+	if len(got.Decisions()) > 1 {
+		w.done.add("(GROUP decided)")
+	}
+	for _, d := range got.Decisions() {
 		if first, twice := w.decided[d.Tx]; twice {
 			w.broken("I2: the transaction at %v was decided at %d already", at, first)
 		}
@@ -134,14 +137,14 @@ func (w *records) compare(l *followed) {
 }
 
 // mostRows depends on what a record asks for, and not on the size of the state. No run is so long that outcomes are forgotten.
-func mostRows(d *meta.Decision) int {
-	if d == nil {
-		return 16
-	}
-	most := 16 + 8*len(keys)
-	for _, o := range d.Ops {
-		if o.AllGone {
-			most += 3 * int(min(o.Version-o.GoneAfter, 1000))
+func mostRows(e meta.Effects) int {
+	most := 16 + 4*len(e.Grouped)
+	for _, d := range e.Decisions() {
+		most += 8 * len(keys)
+		for _, o := range d.Ops {
+			if o.AllGone {
+				most += 3 * int(min(o.Version-o.GoneAfter, 1000))
+			}
 		}
 	}
 	return most

@@ -67,9 +67,12 @@ func (r *run) watchSecrecy() (end func()) {
 	store.OnPut = func(key, value []byte) { s.public("the key of a row", key); s.public("a row", value) }
 	commitlog.OnAppend = func(p dsv.Partition, body []byte) {
 		s.public("a record", body)
-		if rec := meta.Decode(body); rec.GetCommit() != nil && thisNode() != outsider {
-			s.commits(rec.GetCommit())
-			r.enemy.overhear(p, rec)
+		if thisNode() == outsider {
+			return
+		}
+		for _, c := range meta.Commits(meta.Decode(body)) {
+			s.commits(c)
+			r.enemy.overhear(p, &metapb.Record{Body: &metapb.Record_Commit{Commit: c}})
 		}
 	}
 	replica.OnShard = func(b []byte) { s.gets(thisNode(), b) }

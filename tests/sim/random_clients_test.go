@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/tests/history"
 )
 
@@ -54,17 +55,46 @@ func (r *run) client(ctx context.Context, id int, wg *sync.WaitGroup) {
 		for _, w := range got.written {
 			last[pathOf(w.Namespace, w.Key)] = w.Version
 		}
-		switch {
-		case got.answer == history.Maybe && q.Writes():
-			wg.Go(func() { end(r.settle(own, q, m, got.operation), string(at.id)+", settled later") })
-		case got.answer == history.Nothing || got.answer == history.Maybe:
-			r.done.add("(request fails)")
-		default:
-			end(got.answer, string(at.id))
-			r.done.add("(request answered)")
-			if q.Writes() { // an old state shows best right after a write
-				r.read(pick(own, *r.asked.Load()), history.Request{NS: q.NS, Ops: []dsv.Op{{Kind: dsv.OpGet, Key: q.Ops[0].Key}}}, time.Second)
+		r.note(own, at, q, m, got, end, wg)
+	}
+}
+
+// bursts sends several writes to one node at once, again and again, so that they form groups.
+func (r *run) bursts(ctx context.Context, wg *sync.WaitGroup) {
+	rnd := r.random(98)
+	for i := 0; sleep.For(ctx, time.Duration(rnd.IntN(5000))*time.Millisecond); i++ {
+		at := pick(rnd, *r.asked.Load())
+		var burst sync.WaitGroup
+		for j := range 7 {
+			own := rand.New(rand.NewPCG(rnd.Uint64(), 0))
+			var q history.Request
+			for !q.Writes() {
+				q = request(own, fmt.Sprintf("b%d-%d", i, j), nil)
 			}
+			limit := pick(own, []time.Duration{time.Second, time.Second, time.Duration(own.IntN(30_000)) * time.Microsecond})
+			burst.Go(func() {
+				end := r.history.Begin(q)
+				r.note(own, at, q, coordinator.Meta{}, r.ask(at, q, coordinator.Meta{}, limit), end, wg)
+			})
+		}
+		burst.Wait()
+	}
+}
+
+// note ends a request in the history. An unknown outcome is settled first, in wg.
+func (r *run) note(
+	own *rand.Rand, at *slot, q history.Request, m coordinator.Meta, got reply, end func(history.Answer, string), wg *sync.WaitGroup,
+) {
+	switch {
+	case got.answer == history.Maybe && q.Writes():
+		wg.Go(func() { end(r.settle(own, q, m, got.operation), string(at.id)+", settled later") })
+	case got.answer == history.Nothing || got.answer == history.Maybe:
+		r.done.add("(request fails)")
+	default:
+		end(got.answer, string(at.id))
+		r.done.add("(request answered)")
+		if q.Writes() { // an old state shows best right after a write
+			r.read(pick(own, *r.asked.Load()), history.Request{NS: q.NS, Ops: []dsv.Op{{Kind: dsv.OpGet, Key: q.Ops[0].Key}}}, time.Second)
 		}
 	}
 }

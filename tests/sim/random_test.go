@@ -192,7 +192,12 @@ func (r *run) play(faults func(*run)) {
 			r.client(load, id, &asking)
 		})
 	}
-	if r.seed%10 == 0 || r.seed%10 == 3 { // The other seeds write only records that lower levels have too.
+	asking.Add(1)
+	r.wg.Go(func() {
+		defer asking.Done()
+		r.bursts(load, &asking)
+	})
+	if r.seed%10 == 0 || r.seed%10 == 3 {
 		asking.Add(1)
 		r.wg.Go(func() {
 			defer asking.Done()
