@@ -21,6 +21,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// embeddedClusterID is the Kafka cluster ID of every Broker.
+const embeddedClusterID = "dsv-embedded"
+
 // BrokerConfig is what an embedded broker needs. Exactly one of DataDir and
 // Memory is set.
 type BrokerConfig struct {
@@ -76,7 +79,7 @@ func StartBroker(cfg BrokerConfig) (*Broker, error) {
 		}
 		return &brokerListener{ln, b}, nil
 	}
-	opts := []kfake.Opt{kfake.NumBrokers(n), kfake.ClusterID("dsv-embedded"), kfake.WithLogger(brokerLog{cfg.Logger}), kfake.ListenFn(listen)}
+	opts := []kfake.Opt{kfake.NumBrokers(n), kfake.ClusterID(embeddedClusterID), kfake.WithLogger(brokerLog{cfg.Logger}), kfake.ListenFn(listen)}
 	if cfg.DataDir != "" {
 		err := os.MkdirAll(cfg.DataDir, 0o700)
 		if err == nil {

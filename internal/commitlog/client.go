@@ -11,11 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dsvault/dsv"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
 const (
@@ -32,7 +28,7 @@ const (
 // newClient makes the one client that produces, consumes and asks. Only an error of TLS or of a login gives up on
 // a record: there is no delivery timeout, no limit of retries and no cancelling. Whoever waits for a record answers from a timer
 // of its own. One request to each broker is on its way at a time, which keeps the order.
-func newClient(cfg Config, hooks ...kgo.Hook) (*kgo.Client, error) {
+func newClient(cfg Config, more ...kgo.Opt) (*kgo.Client, error) {
 	opts := []kgo.Opt{
 		kgo.ClientID("dsv"),
 		kgo.SeedBrokers(cfg.Brokers...),
@@ -43,7 +39,6 @@ func newClient(cfg Config, hooks ...kgo.Hook) (*kgo.Client, error) {
 		kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.MetadataMaxAge(30 * time.Second),
 		kgo.DisableClientMetrics(),
-		kgo.WithHooks(hooks...),
 
 		kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.DisableIdempotentWrite(), // whoever may write could fence all producer ids, also future ones; readers bear duplicates
@@ -60,27 +55,18 @@ func newClient(cfg Config, hooks ...kgo.Hook) (*kgo.Client, error) {
 		kgo.FetchMaxWait(fetchWait),
 		kgo.FetchMinBytes(1),
 		kgo.FetchMaxBytes(2 << 20), // the smallest records take fifty times their bytes in memory
-		kgo.WithDecompressor(unpackNothing{}),
 		kgo.FetchIsolationLevel(kgo.ReadUncommitted()),
 		kgo.KeepControlRecords(),
 		kgo.DisableFetchSessions(), // the embedded broker spoils them at a restart: a node would stop to read partitions, without an error
 	}
-	if cfg.Login.User != "" {
+	if cfg.Login.Mechanism != "" {
 		opts = append(opts, kgo.SASL(cfg.Login.mechanism()))
 	}
-	cl, err := kgo.NewClient(opts...)
+	cl, err := kgo.NewClient(append(opts, more...)...)
 	if err != nil {
 		return nil, fmt.Errorf("commitlog: %w", err)
 	}
 	return cl, nil
-}
-
-// unpackNothing refuses compressed batches: no node writes any, and a few bytes of them may
-// become gigabytes. The client library does not read on after this error.
-type unpackNothing struct{}
-
-func (unpackNothing) Decompress([]byte, kgo.CompressionCodecType) ([]byte, error) {
-	return nil, kgo.ErrMaxDecompress
 }
 
 // backoff keeps the client probing: the log has to be noticed within a second
@@ -196,39 +182,6 @@ func (c *checkedConn) Read(b []byte) (int, error) {
 		return 0, fmt.Errorf("commitlog: the connection ends: %w", err)
 	}
 	return n, nil
-}
-
-// The SASL mechanisms of Login.
-const (
-	Plain       = "PLAIN"
-	ScramSHA256 = "SCRAM-SHA-256"
-	ScramSHA512 = "SCRAM-SHA-512"
-)
-
-// Login is who logs in to the brokers by SASL, and how. Use it with TLS only.
-type Login struct {
-	Mechanism string
-	User      string
-	Password  func() (dsv.Secret, error) // asked for at each login, and wiped after it
-	From      string                     // the file of the password, for errors
-}
-
-func (l Login) mechanism() sasl.Mechanism {
-	auth := func(context.Context) (scram.Auth, error) {
-		p, err := l.Password()
-		defer p.Wipe()
-		return scram.Auth{User: l.User, Pass: string(p.Reveal())}, err
-	}
-	switch l.Mechanism {
-	case Plain:
-		return plain.Plain(func(ctx context.Context) (plain.Auth, error) {
-			a, err := auth(ctx)
-			return plain.Auth{User: a.User, Pass: a.Pass}, err
-		})
-	case ScramSHA256:
-		return scram.Sha256(auth)
-	}
-	return scram.Sha512(auth)
 }
 
 // notAllowed is the error for rights that no ACL gives, each with its topic.

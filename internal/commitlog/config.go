@@ -24,6 +24,7 @@ type Config struct {
 	TLS         func(host string) *tls.Config // settings for a connection to host; nil is plain text
 	Dial        dial.Func                     // with TLS it is wrapped
 	Login       Login                         // to the brokers; the zero value is none
+	Managed     []string                      // topic settings that Init leaves to the service; see SettingNames
 	Cluster     string                        // prefix of the topic names
 	Generation  int                           // of the topics: 0 is the first
 	ClusterID   string                        // bound into every record

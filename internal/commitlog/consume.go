@@ -161,6 +161,7 @@ func (l *Log) Poll(ctx context.Context) (Batch, error) {
 		}
 		fetches := l.cl.PollFetches(wait)
 		cancel()
+		l.unpacker.drained()
 		l.digest(fetches, &b)
 		b.Diverged = l.consumer.take(nil)
 		if len(b.Records) > 0 || len(b.Diverged) > 0 {
@@ -228,7 +229,7 @@ func (l *Log) partition(p dsv.Partition, t kgo.FetchTopic, fp kgo.FetchPartition
 		}
 		b.Records = append(b.Records, l.record(p, r))
 	}
-	if fp.Err == nil {
+	if fp.Err == nil || errors.Is(fp.Err, errUnpackLater) {
 		at.failed = time.Time{}
 		return ""
 	}
@@ -263,7 +264,7 @@ func (at *reading) fail(err error, noFetch bool) string {
 	case lost:
 		return "records lost: " + err.Error()
 	case errors.Is(err, kgo.ErrMaxDecompress):
-		return fmt.Sprintf("the batch at offset %d is compressed: somebody has changed compression.type of the topic, or no node has written it", at.next)
+		return fmt.Sprintf("the batch at offset %d is compressed, and damaged or larger than 1 MiB: no node has written it", at.next)
 	case errors.Is(err, kerr.OffsetOutOfRange): // a deposed leader says so too. But while a node waits to see, others could read and write behind the loss
 		return fmt.Sprintf("records lost: offset %d, where to go on, is not in the log", at.next)
 	case noFetch, errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.UnknownTopicID):

@@ -19,11 +19,14 @@
 // With more than one broker they need replication 3 or more.
 //
 // Kafka acknowledges from the page cache: without flush.messages=1 a power cut of
-// all brokers at once loses acknowledged records. No node compresses, and a
-// compressed batch in the log stops its partition; with compression.type=uncompressed
-// the broker unpacks it, or refuses it because it is too large then. A setting that a
-// broker does not report counts as right (the embedded broker syncs every batch, whatever
-// flush.messages says). Init makes topics so, Open refuses any other.
+// all brokers at once loses acknowledged records. No node compresses. A compressed
+// batch is read like any other, unless it is damaged or too large: then its partition stops
+// on all nodes. With compression.type=uncompressed the broker refuses such a batch.
+// Init makes topics so, and Open refuses any other.
+//
+// A managed service may fix some settings. Config.Managed leaves those to it, and
+// Log.Reliances tells which promises then rest on the service. So it does for a setting
+// that the brokers do not report.
 //
 // # The value of a Kafka record
 //

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -21,16 +22,16 @@ import (
 // Init makes the two topics of a cluster right: it creates what is missing, and
 // corrects the settings of what is there, except the number of partitions and
 // the replication factor, which no one may change. It can be repeated. It uses
-// Brokers, TLS, Dial, Cluster, Partitions and Logger of cfg only, and tries until
+// Brokers, TLS, Dial, Login, Managed, Cluster, Partitions and Logger of cfg only, and tries until
 // ctx ends.
 //
 // With three brokers or more a topic gets replication 3, min.insync.replicas 2
 // and unclean elections off; with one it gets replication 1. With two brokers, or one where
 // cfg names more, Init refuses: they cannot hold a log that survives one.
 //
-// Errors: an incomplete Config, ErrUnreachable, ErrRefused, a *SettingsError
-// for what could not be made right, or what the brokers answered. Topics that others have made
-// right need no more rights than those of a Log.
+// Errors: an incomplete Config, ErrUnreachable, ErrRefused, a *FixedError for settings that the service
+// keeps, a *SettingsError for what else could not be made right, or what the brokers answered.
+// Topics that others have made right need no more rights than those of a Log.
 func Init(ctx context.Context, cfg Config) error {
 	if err := cfg.validateTopics(); err != nil {
 		return err
@@ -58,24 +59,35 @@ func Init(ctx context.Context, cfg Config) error {
 			return err
 		}
 	}
-	for topic, ws := range st.fixable {
-		err := correct(ctx, adm, topic, ws)
+	settled := time.Now() // A new topic has its settings from the start.
+	for _, topic := range cfg.Topics() {
+		changed, err := correct(ctx, adm, cfg, topic, st.unmet[topic])
 		if errors.Is(err, kerr.TopicAuthorizationFailed) {
 			return fmt.Errorf("%w; %w", st.err(), notAllowed("AlterConfigs on topic "+topic))
 		}
 		if err != nil {
 			return err
 		}
+		if changed {
+			settled = time.Now().Add(settleTime)
+		}
 	}
 	// Each broker has to report what was asked for: a Log may ask any. What Init cannot set is told at once.
 	st, err = inspectUntil(ctx, adm, cfg, func(st *topicState) bool {
-		return len(st.missing) == 0 && len(st.fixable) == 0 && knownToAll(ctx, cl, cfg, st)
+		final := len(st.unmet) == 0 || !time.Now().Before(settled)
+		return len(st.missing) == 0 && final && knownToAll(ctx, cl, cfg, st)
 	})
 	if err != nil {
 		return err
 	}
+	if len(st.unmet) > 0 {
+		return stillUnmet(cfg, st)
+	}
 	return st.err()
 }
+
+// settleTime is how long brokers may take to report a change of a setting that they have accepted.
+const settleTime = 5 * time.Second
 
 // knownToAll reports whether every broker that answers knows both topics and a
 // leader of each of their partitions.
@@ -97,34 +109,55 @@ func knownToAll(ctx context.Context, cl *kgo.Client, cfg Config, st *topicState)
 }
 
 func create(ctx context.Context, adm *kadm.Client, cfg Config, topic string, replicated bool) error {
-	settings := map[string]*string{}
-	for _, w := range wantedSettings(replicated) {
-		settings[w.name] = kadm.StringPtr(w.value)
-	}
+	ws := slices.DeleteFunc(wantedSettings(replicated), cfg.isManaged)
 	parts, reps := int32(cfg.partitionsOf(topic)), int16(1)
 	if replicated {
 		reps = replicas
 	}
-	resp, err := adm.CreateTopic(ctx, parts, reps, settings, topic)
-	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+	resp, err := adm.CreateTopic(ctx, parts, reps, valuesOf(ws), topic)
+	switch {
+	case err == nil, errors.Is(err, kerr.TopicAlreadyExists):
+		return nil
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		return notAllowed("Create on topic " + topic)
+	case refusesSetting(err):
+		dryRun := func(ws ...wanted) kadm.CreateTopicResponse {
+			resps, _ := adm.ValidateCreateTopics(ctx, parts, reps, valuesOf(ws), topic) // No answer counts as no refusal.
+			return resps[topic]
+		}
+		if err := findRefused(cfg, ws, dryRun); err != nil {
+			return err
+		}
 	}
-	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-		return fmt.Errorf("commitlog: create topic %s with %d partitions: %w %s", topic, parts, err, resp.ErrMessage)
-	}
-	return nil
+	return fmt.Errorf("commitlog: create topic %s with %d partitions: %w %s", topic, parts, err, resp.ErrMessage)
 }
 
-func correct(ctx context.Context, adm *kadm.Client, topic string, ws []wanted) error {
-	alter := lists.Map(ws, func(w wanted) kadm.AlterConfig {
-		return kadm.AlterConfig{Op: kadm.SetConfig, Name: w.name, Value: &w.value}
-	})
-	resps, err := adm.AlterTopicConfigs(ctx, alter, topic)
-	resp, _ := resps.On(topic, nil) // if there is none, Init finds the settings still wrong
-	if err := cmp.Or(err, resp.Err); err != nil {
-		return fmt.Errorf("commitlog: correct topic %s: %w %s", topic, err, resp.ErrMessage)
+func valuesOf(ws []wanted) map[string]*string {
+	values := map[string]*string{}
+	for _, w := range ws {
+		values[w.name] = &w.value
 	}
-	return nil
+	return values
+}
+
+// correct sets what is unmet and not left to the service, and reports whether the brokers have accepted any of it.
+// Each setting has a request of its own, so that one which the service refuses does not hold up the others.
+func correct(ctx context.Context, adm *kadm.Client, cfg Config, topic string, all []unmet) (changed bool, _ error) {
+	for _, u := range all {
+		if cfg.isManaged(u.wanted) {
+			continue
+		}
+		alter := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: u.name, Value: &u.value}}
+		resps, err := adm.AlterTopicConfigs(ctx, alter, topic)
+		resp, _ := resps.On(topic, nil) // if there is none, Init finds the settings still wrong
+		switch err := cmp.Or(err, resp.Err); {
+		case err == nil:
+			changed = true
+		case !refusesSetting(err):
+			return false, fmt.Errorf("commitlog: correct topic %s: %w %s", topic, err, resp.ErrMessage)
+		}
+	}
+	return changed, nil
 }
 
 // Generations returns the generations of the log after cfg.Generation that have topics, the newest

@@ -34,11 +34,13 @@ type Log struct {
 	end  context.CancelFunc
 	work sync.WaitGroup // goroutines of this Log
 
-	wrong    atomic.Value // see Wrong
-	behind   atomic.Value // see OutOfSync
-	health   health
-	producer producer
-	consumer consumer
+	wrong     atomic.Value // see Wrong
+	behind    atomic.Value // see OutOfSync
+	reliances atomic.Value // see Reliances
+	unpacker  unpacker
+	health    health
+	producer  producer
+	consumer  consumer
 }
 
 // Open is New and Connect. After an error nothing is left open.
@@ -64,7 +66,7 @@ func New(cfg Config) (*Log, error) {
 	l := &Log{Scope: fmt.Sprintf("%x", sha256.Sum256(cfg.Key.Reveal())), cfg: cfg, seal: newSealer(cfg)}
 	l.health.init()
 	var err error
-	if l.cl, err = newClient(cfg, &l.health); err != nil {
+	if l.cl, err = newClient(cfg, kgo.WithHooks(&l.health), kgo.WithDecompressor(&l.unpacker)); err != nil {
 		return nil, err
 	}
 	l.adm = kadm.NewClient(l.cl)
@@ -96,6 +98,7 @@ func (l *Log) Connect(ctx context.Context, from map[dsv.Partition]Cursor) error 
 		return &SettingsError{Settings: st.wrong, Unused: st.missing == nil && l.unused(ctx)}
 	}
 	l.ids = st.ids
+	l.reliances.Store(st.reliances)
 	l.health.start(st)
 	l.work.Go(l.probe)
 	l.work.Go(l.guard)

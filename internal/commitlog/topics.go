@@ -23,57 +23,24 @@ const (
 	retryPause    = 250 * time.Millisecond
 )
 
-// wanted is how one setting of a topic must be.
-type wanted struct {
-	name  string
-	value string
-	least int64 // a number from this one on is right too; 0: only value is
-}
-
-// judge reports whether the setting may be as it was found, and tells in words how it must be.
-func (w wanted) judge(found string) (ok bool, words string) {
-	if w.least == 0 {
-		return found == w.value, w.value
-	}
-	n, err := strconv.ParseInt(found, 10, 64)
-	return err == nil && n >= w.least, fmt.Sprint("at least ", w.least)
-}
-
-// wantedSettings are the settings of both topics. replicated is whether the
-// cluster has more than one broker, or the topic more than one replica.
-func wantedSettings(replicated bool) []wanted {
-	ws := []wanted{
-		{name: "message.timestamp.type", value: "LogAppendTime"},
-		{name: "cleanup.policy", value: "delete"},
-		{name: "retention.ms", value: "-1"},
-		{name: "retention.bytes", value: "-1"},
-		{name: "max.message.bytes", value: "1048588", least: maxBatchBytes},
-		{name: "compression.type", value: "uncompressed"}, // a compressed batch would stop its partition
-		{name: "flush.messages", value: "1"},              // replicas do not help when all lose power
-	}
-	if !replicated {
-		return ws
-	}
-	return append(ws,
-		wanted{name: "min.insync.replicas", value: strconv.Itoa(minISR), least: minISR},
-		wanted{name: "unclean.leader.election.enable", value: "false"})
-}
-
 // topicState is what the brokers say of the two topics.
 type topicState struct {
 	brokers kadm.BrokerDetails
 	ids     map[string][16]byte
 	wrong   []Setting
-	fixable map[string][]wanted // wrong settings that Init can set, by topic
+	unmet   map[string][]unmet // those of wrong that are settings in Kafka's sense, by topic
 	missing []string
 	leaders map[dsv.Partition]int32 // as metadata tells
 	behind  []int32                 // brokers with a replica that is not in sync
+
+	reliances []Reliance
+	embedded  bool // the broker is a Broker
 }
 
 // inspect asks the brokers about both topics and judges the answer. An error is
 // one of asking, or ErrRefused; what is wrong with the topics is in the state.
 func inspect(ctx context.Context, adm *kadm.Client, cfg Config) (*topicState, error) {
-	st := &topicState{ids: map[string][16]byte{}, fixable: map[string][]wanted{}, leaders: map[dsv.Partition]int32{}}
+	st := &topicState{ids: map[string][16]byte{}, unmet: map[string][]unmet{}, leaders: map[dsv.Partition]int32{}}
 	var found, denied []string
 	replicated := map[string]bool{}
 	for _, name := range cfg.Topics() {
@@ -86,6 +53,7 @@ func inspect(ctx context.Context, adm *kadm.Client, cfg Config) (*topicState, er
 			return nil, err
 		}
 		st.brokers = md.Brokers
+		st.embedded = md.Cluster == embeddedClusterID
 		t, ok := md.Topics[name]
 		if !ok || errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
 			st.missing = append(st.missing, name)
@@ -117,7 +85,7 @@ func inspect(ctx context.Context, adm *kadm.Client, cfg Config) (*topicState, er
 		if err != nil {
 			return nil, fmt.Errorf("settings of topic %s: %w", name, err)
 		}
-		st.judgeSettings(name, rc.Configs, replicated[name])
+		st.judgeSettings(cfg, name, rc.Configs, replicated[name])
 	}
 	return st, nil
 }
@@ -168,20 +136,6 @@ func (st *topicState) judgeShape(cfg Config, t kadm.TopicDetail) {
 	}
 }
 
-// judgeSettings judges the reported settings of one topic.
-func (st *topicState) judgeSettings(topic string, have []kadm.Config, replicated bool) {
-	for _, w := range wantedSettings(replicated) {
-		i := slices.IndexFunc(have, func(c kadm.Config) bool { return c.Key == w.name })
-		if i < 0 || have[i].Value == nil {
-			continue // not reported
-		}
-		if ok, words := w.judge(*have[i].Value); !ok {
-			st.wrong = append(st.wrong, Setting{topic, w.name, *have[i].Value, words})
-			st.fixable[topic] = append(st.fixable[topic], w)
-		}
-	}
-}
-
 // err is nil if nothing is wrong.
 func (st *topicState) err() error {
 	if len(st.wrong) == 0 {
@@ -197,6 +151,7 @@ func (l *Log) Inspect(ctx context.Context) error {
 	st, err := inspect(ctx, l.adm, l.cfg)
 	if err == nil {
 		l.behind.Store(slices.Compact(slices.Sorted(slices.Values(st.behind))))
+		l.reliances.Store(st.reliances)
 		err = st.err()
 	}
 	if wrong, ok := errors.AsType[*SettingsError](err); ok && wrong.Missing() == "" {
@@ -235,7 +190,9 @@ func inspectUntil(ctx context.Context, adm *kadm.Client, cfg Config, done func(*
 		case errors.Is(err, ErrRefused):
 			return nil, err
 		case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.UnsupportedSaslMechanism):
-			return nil, fmt.Errorf("%w the login of user %s with %s and the password in %s: %w", ErrRefused, cfg.Login.User, cfg.Login.Mechanism, cfg.Login.From, err)
+			return nil, fmt.Errorf("%w %s: %w", ErrRefused, cfg.Login, err)
+		case errors.Is(err, errNoCredentials):
+			return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
 		case last == nil || ctx.Err() == nil:
 			last = err
 		}

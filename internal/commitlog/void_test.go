@@ -100,7 +100,7 @@ func TestVoid(t *testing.T) {
 }
 
 // Whoever may write to Kafka appends a small batch that claims to be large when it is unpacked.
-// Nobody unpacks it: its partition stops at once, also that of the settings. The real Kafka
+// Nobody unpacks all of it: its partition stops at once, also that of the settings. The real Kafka
 // unpacks such a batch itself, and refuses it.
 func TestCompressedBatch(t *testing.T) {
 	w := embedded(t, commitlog.BrokerConfig{Memory: true})

@@ -135,12 +135,17 @@ type KafkaConfig struct {
 	Cert string `yaml:"cert,omitempty"`
 	// Private key of `cert`, PEM, mode 0600.
 	Key string `yaml:"key,omitempty"`
-	// SASL mechanism: SCRAM-SHA-512, SCRAM-SHA-256 or PLAIN. Default: no login.
+	// SASL mechanism: SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER or AWS_MSK_IAM. Default: no login.
 	Mechanism string `yaml:"mechanism,omitempty"`
 	// SASL user.
 	User string `yaml:"user,omitempty"`
 	// File with the user's password on one line, mode 0600. It is read at each login.
 	PasswordFile string `yaml:"password_file,omitempty"`
+	// Where the tokens for OAUTHBEARER come from.
+	OAuth OAuthConfig `yaml:"oauth,omitempty"`
+	// Topic settings that DSV leaves to a managed service, such as flush.messages. `dsvctl init` tells which
+	// to list, and which promise then rests on the service.
+	ManagedSettings []string `yaml:"managed_settings,omitempty"`
 }
 
 // KeyFiles names the files of the keys that are not part of the TLS identity.

@@ -3,12 +3,12 @@ package config
 import (
 	"strings"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 )
 
-// Files returns the fields of k that are paths: CA, Cert, Key and PasswordFile. Any of them may be empty.
+// Files returns the fields of k that name files for `dsvctl init` to copy: CA, Cert, Key and PasswordFile.
+// Any of them may be empty.
 func (k *KafkaConfig) Files() []*string {
 	return []*string{&k.CA, &k.Cert, &k.Key, &k.PasswordFile}
 }
@@ -18,25 +18,28 @@ func (k *KafkaConfig) check(f *Faults, tls bool) {
 	if len(k.TopicPrefix) > 100 || strings.Trim(strings.ToLower(k.TopicPrefix), topicCharacters) != "" {
 		f.Add("log.kafka.topic_prefix", "%q must be at most 100 of [a-zA-Z0-9._-]", k.TopicPrefix)
 	}
-	dependencies := []struct{ key, value, needed, neededValue string }{
+	checkDependencies(f, []dependency{
 		{"cert", k.Cert, "ca", k.CA},
 		{"cert", k.Cert, "key", k.Key},
 		{"key", k.Key, "cert", k.Cert},
-		{"user", k.User, "mechanism", k.Mechanism},
-		{"user", k.User, "password_file", k.PasswordFile},
-		{"mechanism", k.Mechanism, "user", k.User},
-		{"password_file", k.PasswordFile, "user", k.User},
+	})
+	k.checkLogin(f)
+	for _, name := range k.ManagedSettings {
+		oneOf(f, "log.kafka.managed_settings", name, commitlog.SettingNames()...)
 	}
-	for _, d := range dependencies {
+	if !tls && (k.CA != "" || k.User != "" || k.Mechanism != "") {
+		f.Add("log.tls", "must be true: log.kafka has certificates or a login")
+	}
+}
+
+// dependency is a key of log.kafka that needs another one.
+type dependency struct{ key, value, needed, neededValue string }
+
+func checkDependencies(f *Faults, all []dependency) {
+	for _, d := range all {
 		if d.value != "" && d.neededValue == "" {
 			f.Add("log.kafka."+d.needed, "is missing: log.kafka.%s needs it", d.key)
 		}
-	}
-	if k.Mechanism != "" {
-		oneOf(f, "log.kafka.mechanism", k.Mechanism, commitlog.ScramSHA512, commitlog.ScramSHA256, commitlog.Plain)
-	}
-	if !tls && (k.CA != "" || k.User != "") {
-		f.Add("log.tls", "must be true: log.kafka has certificates or a password")
 	}
 }
 
@@ -70,12 +73,8 @@ func (c *Config) LogClient(own *identity.Identity) (client commitlog.Config, ext
 		Cluster:    k.TopicPrefix + c.Cluster.Name,
 		ClusterID:  c.Cluster.ID,
 		Partitions: c.Log.Partitions,
-		Login: commitlog.Login{
-			Mechanism: k.Mechanism,
-			User:      k.User,
-			From:      k.PasswordFile,
-			Password:  func() (dsv.Secret, error) { return identity.ReadPasswordFile(k.PasswordFile) },
-		},
+		Login:      k.login(),
+		Managed:    k.ManagedSettings,
 	}
 	shown := own
 	if k.CA != "" {

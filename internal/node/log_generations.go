@@ -135,7 +135,7 @@ func (f *logFollower) nextClient() (commitlog.Config, error) {
 }
 
 // reachLog verifies that client reaches its Kafka and, unless generation is 0, is not refused that generation's
-// topics. The report names the brokers and the prefix of the topics.
+// topics. The report names the brokers, the prefix of the topics and their managed settings.
 func reachLog(client commitlog.Config, generation int) (recovery.Report, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), connectTimeout)
 	defer cancel()
@@ -151,5 +151,5 @@ func reachLog(client commitlog.Config, generation int) (recovery.Report, error) 
 			return recovery.Report{}, err
 		}
 	}
-	return recovery.Report{Brokers: client.Brokers, Topics: client.Cluster}, nil
+	return recovery.Report{Brokers: client.Brokers, Topics: client.Cluster, Managed: client.Managed}, nil
 }

@@ -47,8 +47,9 @@ type Report struct {
 	// Error tells why the node has refused the request, or could not answer it.
 	Error string `json:"error"`
 
-	Brokers []string `json:"brokers"` // see Node.NextLog
-	Topics  string   `json:"topics"`  // the prefix of the topics on Brokers; earlier versions leave it empty
+	Brokers []string `json:"brokers"`           // see Node.NextLog
+	Topics  string   `json:"topics"`            // the prefix of the topics on Brokers; earlier versions leave it empty
+	Managed []string `json:"managed,omitempty"` // the topic settings that the node leaves to Brokers
 	// LacksKeepers is how many more keepers must hold the node's root key before it restarts for a rebuilt log.
 	LacksKeepers int `json:"lacks_keepers"`
 }

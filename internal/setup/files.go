@@ -135,7 +135,7 @@ func (r *Runner) node(n Node) error {
 	}
 	path := r.lay.NodeConfig(n.ID)
 	if exists(path) {
-		return nil // the operator may have changed it
+		return r.passManaged(path) // the operator may have changed the rest
 	}
 	var c config.Config // without defaults, so that the file has only what the topology says
 	r.t.configure(&c, n)

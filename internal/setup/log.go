@@ -134,6 +134,7 @@ func (w *logWork) do(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		tellReliances(w.say, l)
 		if _ = l.Close(); found.config.Generation != cfg.Generation {
 			return gone("its newest control topic is empty or lacks its first records")
 		}
@@ -145,6 +146,7 @@ func (w *logWork) do(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = l.Close() }()
+	tellReliances(w.say, l)
 	if err := w.checkRecords(found); err != nil {
 		return err
 	}
@@ -312,6 +314,9 @@ func (s *surveyed) take(rec commitlog.Record, m *metapb.Record) error {
 
 // logError says what an error of the log means to the operator. It is nil for nil.
 func logError(what string, err error) error {
+	if fixed, ok := errors.AsType[*commitlog.FixedError](err); ok {
+		return conflict(what, fixed.Error())
+	}
 	switch _, wrong := errors.AsType[*commitlog.SettingsError](err); {
 	case err == nil:
 		return nil
@@ -322,7 +327,8 @@ func logError(what string, err error) error {
 	case wrong:
 		return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeExists, Path: what, Err: err,
 			Detail: "the topics are not as they must be: dsvctl init corrects those that the nodes follow. " +
-				"Have empty ones that were made in advance corrected or deleted: see docs/runbooks/topics-changed.md"}
+				"Have empty ones that were made in advance corrected or deleted, or list what the service fixes in " +
+				"log.kafka.managed_settings: see docs/runbooks/topics-changed.md"}
 	}
 	return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, Path: what, Err: err,
 		Detail: "the log does not work as it should; run the command again once it does"}

@@ -227,6 +227,7 @@ func (b *rebuild) run(ctx context.Context, key ed25519.PrivateKey, how Rebuildin
 			return err
 		}
 	}
+	tellReliances(b.say, l.Log)
 	b.say("log   writing into the new topics. If that does not end, look at the brokers %v and their disks", cfg.Brokers)
 	signed, err := next.Sign(key, l.now)
 	if err != nil {

@@ -147,6 +147,7 @@ func (b *rebuild) checkNodes(ctx context.Context, nodes []*reported, generation 
 func (b *rebuild) checkNode(ctx context.Context, n *reported, generation int) error {
 	brokers, topics := b.dir.t.Log.Brokers, b.dir.t.topics()
 	next, err := n.NextLog(ctx, generation)
+	unlisted := lackingIn(next.Managed, b.dir.t.Log.Kafka.ManagedSettings)
 	switch {
 	case err != nil:
 		return fmt.Errorf("%s: %w", n.ID, err)
@@ -158,6 +159,9 @@ func (b *rebuild) checkNode(ctx context.Context, n *reported, generation int) er
 		return fmt.Errorf("%s would look for topics that begin with %q, and the new ones begin with %q. "+
 			"Write the same topic_prefix into %s and into its %s, and restart nothing",
 			n.ID, next.Topics, topics, topologyFile, configFile)
+	case len(unlisted) > 0:
+		return fmt.Errorf("%s would refuse the settings of the new topics. Add %s to log.kafka.managed_settings in its %s, "+
+			"and restart nothing", n.ID, strings.Join(unlisted, ", "), configFile)
 	}
 	return nil
 }

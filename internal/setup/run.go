@@ -222,7 +222,7 @@ func (r *Runner) begin() error {
 	return err
 }
 
-// resume uses the stored topology. It refuses another one.
+// resume uses the stored topology. It refuses one that differs in more than the managed settings.
 func (r *Runner) resume(old Topology) error {
 	r.t = old
 	asked := r.Topology
@@ -235,11 +235,12 @@ func (r *Runner) resume(old Topology) error {
 	if asked.Cluster.ID == "" {
 		asked.Cluster.ID, asked.Config = old.Cluster.ID, old.Config
 	}
+	asked.Log.Kafka.ManagedSettings = old.Log.Kafka.ManagedSettings
 	if !bytes.Equal(crypt.Must(yaml.Marshal(asked)), crypt.Must(yaml.Marshal(old))) {
 		return conflict(r.lay.Topology(), "differs from the requested topology, which cannot change after a cluster is made: "+
 			"leave the topology out to continue with the one in the file, or use another directory")
 	}
-	return nil
+	return r.adoptManaged(r.Topology.Log.Kafka.ManagedSettings)
 }
 
 func (r *Runner) writeTopology() error {

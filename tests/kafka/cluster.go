@@ -29,6 +29,9 @@ type Options struct {
 	Heap     string   // "" is 384m
 	Java     []string // more flags for the JVM
 
+	Properties map[string]string // settings of the brokers, which override all others
+	Plugins    []string          // Java source files, whose classes Properties may name
+
 	// Passwords of users for SASL PLAIN over TLS (SCRAM credentials are made by request). With
 	// them ACLs are on, and only who comes by plain text may do everything.
 	Users map[string]string
@@ -118,6 +121,9 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 		return nil, err
 	}
 	c := &Cluster{dir: o.Dir, state: state{ID: clusterID(), Options: o}}
+	if err := c.compilePlugins(ctx); err != nil {
+		return nil, err
+	}
 	if err := c.ports(); err != nil {
 		return nil, err
 	}

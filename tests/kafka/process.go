@@ -36,7 +36,7 @@ func (c *Cluster) spawn(i int) error {
 	}
 	defer func() { _ = out.Close() }()
 	args := append([]string{"-Xmx" + o.Heap, "-XX:+UseSerialGC"}, o.Java...)
-	args = append(args, "-Dorg.slf4j.simpleLogger.defaultLogLevel=info", "-cp", filepath.Join(o.Libs, "*"), "kafka.Kafka", c.path(i, "server.properties"))
+	args = append(args, "-Dorg.slf4j.simpleLogger.defaultLogLevel=info", "-cp", c.classPath(), "kafka.Kafka", c.path(i, "server.properties"))
 	cmd := exec.Command("java", args...)
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}

@@ -43,6 +43,23 @@ func fetch(ctx context.Context, libs string) error {
 	return os.WriteFile(done, nil, 0o644)
 }
 
+func (c *Cluster) pluginDir() string { return filepath.Join(c.dir, "plugins") }
+
+func (c *Cluster) classPath() string {
+	return filepath.Join(c.state.Options.Libs, "*") + string(filepath.ListSeparator) + c.pluginDir()
+}
+
+func (c *Cluster) compilePlugins(ctx context.Context) error {
+	if len(c.state.Options.Plugins) == 0 {
+		return nil
+	}
+	args := append([]string{"-proc:none", "-cp", c.classPath(), "-d", c.pluginDir()}, c.state.Options.Plugins...)
+	if out, err := exec.CommandContext(ctx, "javac", args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("kafka: compile the plugins: %w\n%s", err, tail(out))
+	}
+	return nil
+}
+
 // path is a file of broker i.
 func (c *Cluster) path(i int, name string) string {
 	return filepath.Join(c.dir, "n"+strconv.Itoa(i), name)
@@ -62,7 +79,7 @@ func (c *Cluster) format(ctx context.Context, i int) error {
 		return err
 	}
 	cmd := exec.CommandContext(ctx, "java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
-		"-cp", filepath.Join(c.state.Options.Libs, "*"), "kafka.tools.StorageTool", "format", "-t", c.state.ID, "-c", file)
+		"-cp", c.classPath(), "kafka.tools.StorageTool", "format", "-t", c.state.ID, "-c", file)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("kafka: format broker %d: %w\n%s", i, err, tail(out))
 	}
@@ -112,6 +129,9 @@ func (c *Cluster) properties(i int) ([]byte, error) {
 	}
 	if len(c.state.Options.Users) > 0 {
 		c.sasl(set)
+	}
+	for key, value := range c.state.Options.Properties {
+		set(key, value)
 	}
 	return b.Bytes(), nil
 }

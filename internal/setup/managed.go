@@ -1,0 +1,94 @@
+package setup
+
+import (
+	"os"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/dsvault/dsv/internal/commitlog"
+)
+
+// adoptManaged adds settings to log.kafka.managed_settings of the stored topology. An operator often learns only from
+// a first run of init which ones the service fixes.
+func (r *Runner) adoptManaged(settings []string) error {
+	kafka := &r.t.Log.Kafka
+	added := lackingIn(kafka.ManagedSettings, settings)
+	if len(added) == 0 {
+		return nil
+	}
+	kafka.ManagedSettings = append(kafka.ManagedSettings, added...)
+	return r.writeTopology()
+}
+
+// passManaged adds the topology's managed settings to the configuration file of a node. It keeps all other keys and
+// the comments, which may be the operator's.
+func (r *Runner) passManaged(path string) error {
+	if len(r.t.Log.Kafka.ManagedSettings) == 0 {
+		return nil
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return local(path, err)
+	}
+	var document yaml.Node
+	if err := yaml.Unmarshal(text, &document); err != nil {
+		return local(path, err)
+	}
+	list := valueAt(&document, "log", "kafka", "managed_settings")
+	var have []string
+	if list == nil || list.Decode(&have) != nil {
+		return conflict(path, "has no place for the list log.kafka.managed_settings: correct the file, or delete it")
+	}
+	added := lackingIn(have, r.t.Log.Kafka.ManagedSettings)
+	if len(added) == 0 {
+		return nil
+	}
+	if err := list.Encode(append(have, added...)); err != nil {
+		return err
+	}
+	return r.writeYAML(path, "", &document)
+}
+
+// valueAt returns the value at a path of keys, and adds the keys that are missing. It returns nil if something on
+// the way is not a mapping.
+func valueAt(document *yaml.Node, keys ...string) *yaml.Node {
+	if len(document.Content) == 0 {
+		return nil
+	}
+	at := document.Content[0]
+	for _, key := range keys {
+		if at.ShortTag() == "!!null" {
+			*at = yaml.Node{Kind: yaml.MappingNode}
+		}
+		if at.Kind != yaml.MappingNode {
+			return nil
+		}
+		at = valueOf(at, key)
+	}
+	return at
+}
+
+// valueOf returns the value of a key in a mapping. It adds a missing key, with the value null.
+func valueOf(mapping *yaml.Node, key string) *yaml.Node {
+	for pair := range slices.Chunk(mapping.Content, 2) {
+		if pair[0].Value == key {
+			return pair[1]
+		}
+	}
+	value := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null"}
+	mapping.Content = append(mapping.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, value)
+	return value
+}
+
+// lackingIn returns those of want that are not in have.
+func lackingIn(have, want []string) []string {
+	return slices.DeleteFunc(slices.Clone(want), func(name string) bool { return slices.Contains(have, name) })
+}
+
+// tellReliances says which promises rest on the Kafka service of l.
+func tellReliances(say func(string, ...any), l *commitlog.Log) {
+	for _, reliance := range l.Reliances() {
+		say("log   %s", reliance)
+	}
+}
