@@ -33,10 +33,10 @@ func tuneRuntime(ctx context.Context, filling func() bool) {
 	}
 }
 
-// gcPercent returns the GOGC for a heap with so many live bytes. A small heap may grow to four times its live data,
-// which saves processor time. While Badger merges tables it has hundreds of megabytes of buffers, and the heap may
-// grow only by half.
+// gcPercent returns the GOGC for a heap with so many live bytes. Most of them are buffers without pointers, so a
+// collection costs about the same at any size. The heap may grow by a fixed amount, or by half if that is more.
 func gcPercent(live uint64) int {
-	const largeHeap = 512 << 20
-	return 50 * min(1+int(largeHeap/(1+live)), 6)
+	const headroom = 64 << 20
+	percent := int(100 * headroom / (1 + live))
+	return min(max(percent/25*25, 50), 300) // Steps keep changes rare, since each stops the world.
 }

@@ -2,17 +2,21 @@
 package rowcache
 
 import (
+	"hash/maphash"
 	"sync"
-
-	"github.com/hashicorp/golang-lru/v2/simplelru"
 )
 
 // Cache holds recently written or read rows, as of the newest commit. Reads from tables or servers
 // are slow, and most reads are of a few rows or of rows that were just written.
+//
+// Each row that is used goes to the young generation. When that is full it replaces the old one, so the rows that were
+// not used meanwhile are forgotten. A key is in one generation at most.
 type Cache struct {
-	mu     sync.Mutex
-	newest uint64 // number of the newest commit
-	rows   *simplelru.LRU[string, cached]
+	seed maphash.Seed
+
+	mu         sync.Mutex
+	newest     uint64 // number of the newest commit
+	young, old generation
 }
 
 // cached is the value of a key in every commit from since to the newest.
@@ -21,22 +25,25 @@ type cached struct {
 	since uint64
 }
 
-const (
-	cachedRows = 64 << 10
-	MaxValue   = 1 << 10 // longest value that is cached, in bytes
-)
+// MaxValue is the length of the longest value that is cached, in bytes.
+const MaxValue = 1 << 10
 
 // New returns an empty cache for a store with the given newest commit.
 func New(newest uint64) *Cache {
-	rows, _ := simplelru.NewLRU[string, cached](cachedRows, nil) // It fails only for a size below 1.
-	return &Cache{newest: newest, rows: rows}
+	return &Cache{seed: maphash.MakeSeed(), newest: newest, young: newGeneration(0, 0)}
 }
 
 // Get returns the value of a key at a commit, if it is cached. The caller must not modify the value.
 func (c *Cache) Get(key []byte, at uint64) (value []byte, known bool) {
+	hash := maphash.Bytes(c.seed, key)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	row, ok := c.rows.Get(string(key))
+	row, ok := c.young.get(hash, key)
+	if !ok {
+		if row, ok = c.old.get(hash, key); ok {
+			c.put(hash, key, row)
+		}
+	}
 	if ok && row.since <= at {
 		return row.value, true
 	}
@@ -48,7 +55,7 @@ func (c *Cache) Add(key, value []byte, at uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if at == c.newest && len(value) <= MaxValue {
-		c.rows.Add(string(key), cached{value, at})
+		c.put(maphash.Bytes(c.seed, key), key, cached{value, at})
 	}
 }
 
@@ -58,11 +65,22 @@ func (c *Cache) Commit(wrote map[string][]byte, at uint64) {
 	defer c.mu.Unlock()
 	c.newest = at
 	for key, value := range wrote {
+		hash := maphash.String(c.seed, key)
 		// A deleted key is seldom read again, so it is not cached.
 		if value == nil || len(value) > MaxValue {
-			c.rows.Remove(key)
+			c.young.remove(hash)
+			c.old.remove(hash)
 		} else {
-			c.rows.Add(key, cached{value, at})
+			c.put(hash, []byte(key), cached{value, at})
 		}
 	}
+}
+
+func (c *Cache) put(hash uint64, key []byte, row cached) {
+	if !c.young.fits(len(key) + len(row.value)) {
+		c.old = c.young
+		c.young = newGeneration(len(c.old.index), generationBytes)
+	}
+	c.old.remove(hash)
+	c.young.put(hash, key, row)
 }

@@ -53,7 +53,5 @@ var lessWork = []overlay.Edit{
 	edit(".build/badger/skl/arena.go", "out := &Arena{buf: make([]byte, n)}", `buf, err := syscall.Mmap(-1, 0, int(n), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON|syscall.MAP_NORESERVE)
 	y.Check(err)
 	out := &Arena{buf: buf}`),
-	edit(".build/badger/table/builder.go", "sz := 2 * int(opts.TableSize)", "sz := 64 << 10"),
 	edit("internal/store/badger/engine.go", "const memTableSize = 24 << 20", "const memTableSize = 2 << 20"),
-	edit(".build/badger/table/builder.go", "fbs.NewBuilder(3 << 20)", "fbs.NewBuilder(4 << 10)"),
 }
