@@ -48,6 +48,9 @@ func takeTurns(ctx context.Context, o options, r row, systems []*system) ([][]tu
 		defer cs.close()
 		connected = append(connected, cs)
 	}
+	if err := systems[0].profiler.heap(ctx, r.name+".before"); err != nil {
+		return nil, err
+	}
 	turns := make([][]turn, len(systems))
 	for pair := range o.pairs {
 		for place := range systems {
@@ -61,7 +64,7 @@ func takeTurns(ctx context.Context, o options, r row, systems []*system) ([][]tu
 			systems[i].settle(time.Second)
 		}
 	}
-	return turns, nil
+	return turns, systems[0].profiler.heap(ctx, r.name+".heap")
 }
 
 func printMedians(w io.Writer, turns []turn) {

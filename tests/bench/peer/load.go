@@ -145,5 +145,6 @@ func (cs clients) store(ctx context.Context, count int) error {
 		})
 	}
 	cs.system.readable = count
+	cs.system.workingSet = count
 	return group.Wait()
 }

@@ -49,7 +49,7 @@ func main() {
 }
 
 func parseFlags() (o options) {
-	flag.Func("rows", "rows to measure, by comma (default: all): "+rowNames(), func(list string) (err error) {
+	flag.Func("rows", "rows to measure, by comma (default: most): "+rowNames(), func(list string) (err error) {
 		o.rows, err = rowsNamed(list)
 		return err
 	})
@@ -107,14 +107,16 @@ func run(ctx context.Context, o options) error {
 		defer other.stop()
 		systems = append(systems, other)
 	}
-	if o.scale != nil {
-		return compareSizes(ctx, o, systems)
-	}
 	if o.rows == nil {
-		o.rows = allRows
+		if o.rows, err = defaultRows(o.scale != nil); err != nil {
+			return err
+		}
 	}
 	if err := warm(ctx, o, systems); err != nil {
 		return err
+	}
+	if o.scale != nil {
+		return compareSizes(ctx, o, systems)
 	}
 	return compare(ctx, o, systems)
 }

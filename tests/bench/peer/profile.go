@@ -20,24 +20,26 @@ type profiler struct {
 	into    string
 }
 
-// start profiles one turn, and returns a function that waits for the files. `go tool pprof ROW.cpu.*` adds up the nodes
-// and turns, and so it does for ROW.allocs.*. ROW.heap.NODE has a node's live memory after the last turn.
+// start profiles the processor time of one turn, and returns a function that waits for the files.
+// `go tool pprof ROW.cpu.*` adds up the nodes and turns.
 func (p profiler) start(ctx context.Context, row string, turn int, length time.Duration) (wait func() error) {
+	seconds := max(1, int(length.Seconds()))
+	return p.saveAll(ctx, fmt.Sprint("profile?seconds=", seconds), fmt.Sprint(row, ".cpu.", turn))
+}
+
+// heap saves the live memory and all allocations so far. Those of one row are shown by
+// `go tool pprof -sample_index=alloc_space -base ROW.before.n1 ROW.heap.n1`.
+func (p profiler) heap(ctx context.Context, name string) error {
+	return p.saveAll(ctx, "heap?gc=1", name)()
+}
+
+func (p profiler) saveAll(ctx context.Context, profile, name string) (wait func() error) {
 	var group errgroup.Group
 	if p.into == "" {
 		return group.Wait
 	}
-	seconds := fmt.Sprint("?seconds=", max(1, int(length.Seconds())))
 	for i, pid := range p.pids {
-		group.Go(func() error {
-			return p.save(ctx, pid, "allocs"+seconds, fmt.Sprintf("%s.allocs.n%d.%d", row, i+1, turn))
-		})
-		group.Go(func() error {
-			if err := p.save(ctx, pid, "profile"+seconds, fmt.Sprintf("%s.cpu.n%d.%d", row, i+1, turn)); err != nil {
-				return err
-			}
-			return p.save(ctx, pid, "heap", fmt.Sprintf("%s.heap.n%d", row, i+1))
-		})
+		group.Go(func() error { return p.save(ctx, pid, profile, fmt.Sprint(name, ".n", i+1)) })
 	}
 	return group.Wait
 }

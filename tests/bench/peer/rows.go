@@ -33,6 +33,7 @@ var allRows = []row{
 	{"create256-spread", 256, create(manyNamespaces, smallValue)},
 	{"update", 64, update},
 	{"read", 64, read},
+	{"read-any", 64, readAny},
 	{"lone-read", 1, read},
 	{"lone-create", 1, create(1, smallValue)},
 	{"lone-create-spread", 1, create(manyNamespaces, smallValue)},
@@ -40,7 +41,7 @@ var allRows = []row{
 	{"large-spread", 16, create(manyNamespaces, largeValue)},
 }
 
-func (r row) reads() bool { return r.name == "read" || r.name == "lone-read" }
+func (r row) reads() bool { return slices.Contains(strings.Split(r.name, "-"), "read") }
 
 func create(namespaces int64, size int) operation {
 	return func(s *system, c *conn) error {
@@ -51,10 +52,26 @@ func create(namespaces int64, size int) operation {
 
 func update(_ *system, c *conn) error { return c.put("app0/HOT", smallValue) }
 
-func read(s *system, c *conn) error { return c.get(storedPath(rand.IntN(s.readable))) }
+// read chooses within a working set of a fixed size, which is spread over all stored secrets.
+func read(s *system, c *conn) error {
+	stride := s.readable / s.workingSet
+	n := rand.IntN(s.workingSet)
+	return c.get(storedPath(n*stride + n%stride))
+}
+
+// readAny chooses among all stored secrets. It differs from read only after a fill.
+func readAny(s *system, c *conn) error { return c.get(storedPath(rand.IntN(s.readable))) }
 
 // storedPath names the n-th of the secrets that reads choose from.
 func storedPath(n int) string { return fmt.Sprintf("app%d/KEY%d", n%manyNamespaces, n) }
+
+// defaultRows returns the rows of a run without -rows.
+func defaultRows(scale bool) ([]row, error) {
+	if scale {
+		return rowsNamed("read,read-any,create-spread")
+	}
+	return slices.DeleteFunc(slices.Clone(allRows), func(r row) bool { return r.name == "read-any" }), nil
+}
 
 func rowNames() string {
 	var names []string

@@ -15,16 +15,8 @@ import (
 )
 
 // compareSizes fills the first system to each size, and compares it with the second, which has only what the
-// measurements write. Reads choose among all secrets that were filled in.
-func compareSizes(ctx context.Context, o options, systems []*system) (err error) {
-	if o.rows == nil {
-		if o.rows, err = rowsNamed("read,create-spread"); err != nil {
-			return err
-		}
-	}
-	if err := warm(ctx, o, systems); err != nil {
-		return err
-	}
+// measurements write.
+func compareSizes(ctx context.Context, o options, systems []*system) error {
 	full := systems[0]
 	api, err := full.cluster.Client()
 	if err != nil {

@@ -24,8 +24,9 @@ type system struct {
 	cluster  *cluster.Cluster // nil for OpenBao
 	profiler profiler
 
-	created  atomic.Int64 // numbers the keys of creates
-	readable int          // the secrets of storedPath below this number exist
+	created    atomic.Int64 // numbers the keys of creates
+	readable   int          // the secrets of storedPath below this number exist
+	workingSet int
 }
 
 // startDSV starts five nodes, three keepers and one broker, in a new folder below dir.
