@@ -127,6 +127,8 @@ func TestChart(t *testing.T) {
 		{[]string{three, image}, []string{"minAvailable: 6", "{name: api, port: 9400}", `":9410"`, `node-restriction.kubernetes.io/dsv-prod: "k3"`, "- port: 9400"}},
 		{[]string{three, image, "--set=auditExport.secret=prod-audit,auditExport.format=ocsf"},
 			[]string{"minAvailable: 6", "--format, ocsf", `secretName: "prod-audit"`, `,https://prod-n3.dsv.svc:9400"`}},
+		{[]string{three, image, "--set=stores.n1.driver=postgres,stores.n1.volume=false,stores.n1.secret=db,stores.n2.driver=etcd"},
+			[]string{"DSV_STORE_DRIVER, value: postgres", "{name: data, emptyDir: {}}", `secretName: "db"`, "/etc/dsv-store"}},
 		{[]string{four, image, "--set=keepers.threshold=3"}, []string{"minAvailable: 7"}},
 		{[]string{four, image, "--set=spiffe.volume.csi.driver=csi.spiffe.io,node.storageClass=fast,tolerations[0].key=vault,imagePullSecrets[0].name=x"},
 			[]string{"minAvailable: 6", "unix:///run/spiffe/spire-agent.sock", `storageClassName: "fast"`, `{"key":"vault"}`}},
@@ -145,6 +147,8 @@ func TestChart(t *testing.T) {
 	}
 	for want, args := range map[string][]string{
 		"add -f DIR/cluster.yaml":                   {image},
+		"stores.k1: cluster.yaml has no node":       {four, image, "--set=stores.k1.driver=etcd"},
+		"missing property 'driver'":                 {four, image, "--set=stores.n1.volume=false"},
 		"image is missing":                          {four},
 		"its Service will be prod-n1.other.svc":     {four, image, "--namespace=other"},
 		"Kubernetes cannot call it 1prod-n1":        {four, image, "--set=cluster.name=1prod"},

@@ -13,6 +13,13 @@ node:
   resources:
     requests: {cpu: 500m, memory: 1Gi}
 
+# The nodes whose rows are on a database server, by their ids. Each one's dsv.yaml names its server.
+stores: {}
+#  n1:
+#    driver: postgres   # or etcd or mysql
+#    secret: prod-n1-db # optional: a Secret with the password and the certificates, mounted at /etc/dsv-store
+#    volume: false      # an emptyDir in place of the volume. The node's audit log then ends with each pod
+
 keeper:
   resources:
     requests: {cpu: 10m, memory: 64Mi}

@@ -8,8 +8,14 @@ Each node and each keeper has a StatefulSet and a Service of its own: docs/decis
 {{- $cluster := $v.cluster.name }}
 {{- $all := dict "app.kubernetes.io/name" "dsv" "app.kubernetes.io/instance" $cluster }}
 {{- $members := list }}
+{{- $stores := default dict $v.stores }}
+{{- $strangers := keys $stores }}
 {{- range $v.nodes }}
+  {{- $strangers = without $strangers .id }}
   {{- $members = append $members (dict "role" "node" "id" .id "host" .host "ports" .ports "shared" (include "dsv.shares" (list $ .))) }}
+{{- end }}
+{{- range $strangers }}
+  {{- fail (printf "stores.%s: cluster.yaml has no node of this id" .) }}
 {{- end }}
 {{- range $v.keepers.targets }}
   {{- $address := splitList ":" .address }}
@@ -19,6 +25,8 @@ Each node and each keeper has a StatefulSet and a Service of its own: docs/decis
 {{- range $m := $members }}
 {{- $name := printf "%s-%s" $cluster $m.id }}
 {{- $isNode := eq $m.role "node" }}
+{{- $store := default dict (get $stores $m.id) }}
+{{- $hasVolume := and $isNode (dig "volume" true $store) }}
 {{- $host := printf "%s.%s.svc" $name $.Release.Namespace }}
 {{- if or (hasKey $taken $name) (not (regexMatch "^[a-z][a-z0-9-]{0,50}[a-z0-9]$" $name)) }}
   {{- fail (printf "%s %s: Kubernetes cannot call it %s. That name must be its own, begin with a letter, end with no hyphen, and have 52 characters at most" $m.role $m.id $name) }}
@@ -125,6 +133,10 @@ spec:
             {{- if $isNode }}
             - {name: DSV_DATA_DIR, value: /var/lib/dsv/data}
             {{- end }}
+            {{- with $store.driver }}
+            # A node whose dsv.yaml names no server then refuses to start, and never keeps its shards in an emptyDir.
+            - {name: DSV_STORE_DRIVER, value: {{ . }}}
+            {{- end }}
             {{- if $v.spiffe.volume }}
             - {name: SPIFFE_ENDPOINT_SOCKET, value: {{ toJson (print "unix:///run/spiffe/" $v.spiffe.socket) }}}
             {{- end }}
@@ -134,6 +146,9 @@ spec:
             - {name: data, mountPath: /var/lib/dsv}
             # In each new pod the node takes its volume for one from another machine, where the process before may still run.
             - {name: pod, mountPath: /etc/machine-id, subPath: uid, readOnly: true}
+            {{- end }}
+            {{- if $store.secret }}
+            - {name: store, mountPath: /etc/dsv-store, readOnly: true}
             {{- end }}
             {{- if $v.spiffe.volume }}
             - {name: spiffe, mountPath: /run/spiffe, readOnly: true}
@@ -145,10 +160,17 @@ spec:
         - name: pod
           downwardAPI: {items: [{path: uid, fieldRef: {fieldPath: metadata.uid}}]}
         {{- end }}
+        {{- if and $isNode (not $hasVolume) }}
+        - {name: data, emptyDir: {}}
+        {{- end }}
+        {{- with $store.secret }}
+        - name: store
+          secret: {secretName: {{ toJson . }}, defaultMode: 288}
+        {{- end }}
         {{- with $v.spiffe.volume }}
         - {{ toJson (merge (dict "name" "spiffe") .) }}
         {{- end }}
-  {{- if $isNode }}
+  {{- if $hasVolume }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
