@@ -29,6 +29,7 @@ func brokerCommand(h hangups) *cobra.Command {
 	c.Flags().StringVar(&cfg.DataDir, "data-dir", envOr("DSV_BROKER_DATA_DIR", ""), "directory of the log")
 	c.Flags().BoolVar(&plain, "plaintext", false, "speak plain TCP, on loopback only")
 	identityFlags(c, &cfg.TLS)
+	metricsFlag(c, &cfg.MetricsListen, "DSV_BROKER_METRICS_LISTEN")
 	telemetryFlags(c, &cfg.Telemetry)
 	return c
 }

@@ -41,6 +41,11 @@ func identityFlags(c *cobra.Command, f *identity.Files) {
 	c.Flags().StringVar(&f.Key, "key", f.Key, "private key (PEM, mode 0600)")
 }
 
+func metricsFlag(c *cobra.Command, address *string, variable string) {
+	c.Flags().StringVar(address, "metrics-listen", envOr(variable, ""),
+		"address at which to serve /metrics, in plain HTTP and without a token (default: none)")
+}
+
 func telemetryFlags(c *cobra.Command, t *config.TelemetryConfig) {
 	c.Flags().StringVar(&t.LogLevel, "log-level", envOr("DSV_LOG_LEVEL", t.LogLevel), "debug, info, warn or error")
 	c.Flags().StringVar(&t.LogFormat, "log-format", envOr("DSV_LOG_FORMAT", t.LogFormat), "json or text")

@@ -55,6 +55,7 @@ type Broker struct {
 
 	conns     sync.Map // the open *brokerConn, by number: addresses would give another order in each run of a simulation
 	accepted  atomic.Uint64
+	counters  brokerCounters
 	strangers limit.Conns
 	ahead     atomic.Int64 // how far its clock is ahead of the machine's, ns
 	lax       atomic.Bool  // take batches that nodes cannot read; for tests

@@ -11,6 +11,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv/internal/limit"
@@ -159,6 +160,7 @@ type brokerConn struct {
 	in      *bufio.Reader
 	left    int      // of the request being read
 	fetches sync.Map // int16, the version of each that is not answered, by correlation id
+	produce atomic.Pointer[pendingProduce]
 }
 
 var errRequest = errors.New("commitlog: not a Kafka request")
@@ -189,8 +191,10 @@ func (c *brokerConn) next() error {
 	may := c.broker.cfg.Manages
 	forbidden := slices.Contains(managing, kmsg.Key(key)) && c.secure != nil && may != nil && !may(new(c.secure.ConnectionState()))
 	if size < requestHeader-4 || size > maxRequest || kmsg.RequestForKey(key) == nil || forbidden {
+		c.broker.counters.refused.Add(1)
 		return errRequest
 	}
+	c.countRequest(kmsg.Key(key), binary.BigEndian.Uint32(head[8:]))
 	if kmsg.Key(key) == kmsg.Fetch {
 		c.fetches.Store(binary.BigEndian.Uint32(head[8:]), version)
 	}
@@ -202,6 +206,7 @@ func (c *brokerConn) next() error {
 // Write gets one whole answer; kfake writes no other way.
 func (c *brokerConn) Write(b []byte) (int, error) {
 	if len(b) >= 8 {
+		c.countAnswer(binary.BigEndian.Uint32(b[4:]))
 		version, ok := c.fetches.LoadAndDelete(binary.BigEndian.Uint32(b[4:]))
 		if ok && !c.broker.odd.Load() {
 			markFetch(b[8:], version.(int16))

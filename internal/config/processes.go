@@ -33,6 +33,8 @@ func keeperFiles() identity.Files {
 type KeeperConfig struct {
 	// Listen is the address to listen on.
 	Listen string
+	// MetricsListen is the address at which to serve metrics, or "" for none.
+	MetricsListen string
 	// Identity names the keeper's certificate files, or is WorkloadAPI.
 	Identity identity.Files
 	// InsecureShares is a folder that keeps the shares across a restart. Leave it empty for every keeper that
@@ -60,6 +62,7 @@ func DefaultKeeperConfig() KeeperConfig {
 func (c KeeperConfig) Load() (*identity.Identity, error) {
 	f := &Faults{}
 	checkListen(f, "listen", c.Listen)
+	checkMetricsListen(f, c.MetricsListen, c.Listen)
 	id := checkRole(f, "identity", c.Identity, identity.RoleKeeper)
 	checkTelemetry(f, c.Telemetry)
 	return id, f.Err("keeper config", "")
@@ -69,6 +72,8 @@ func (c KeeperConfig) Load() (*identity.Identity, error) {
 type BrokerConfig struct {
 	// Listen is the address to listen on.
 	Listen string
+	// MetricsListen is the address at which to serve metrics, or "" for none.
+	MetricsListen string
 	// Advertise is the address that the broker tells its clients to dial. The default is Listen.
 	Advertise string
 	// DataDir is the directory of the log. If it is missing, the broker creates it with mode 0700.
@@ -97,6 +102,7 @@ func DefaultBrokerConfig() BrokerConfig {
 func (c *BrokerConfig) Load() (*identity.Identity, error) {
 	f := &Faults{}
 	checkListen(f, "listen", c.Listen)
+	checkMetricsListen(f, c.MetricsListen, c.Listen)
 	c.Advertise = cmp.Or(c.Advertise, c.Listen)
 	if !f.Has("listen") {
 		checkDial(f, "advertise", c.Advertise, nil)
@@ -116,4 +122,14 @@ func (c *BrokerConfig) Load() (*identity.Identity, error) {
 	}
 	checkTelemetry(f, c.Telemetry)
 	return id, f.Err("broker config", "")
+}
+
+func checkMetricsListen(f *Faults, address, taken string) {
+	if address == "" {
+		return
+	}
+	checkListen(f, "metrics_listen", address)
+	if overlap(address, taken) {
+		f.Add("metrics_listen", "%q is taken by listen (%q): use another port", address, taken)
+	}
 }

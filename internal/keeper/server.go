@@ -66,6 +66,7 @@ type Server struct {
 	lines limit.Lines
 
 	strangers, nodes limit.Conns // their connections: see watch
+	counters         counters
 }
 
 // NewServer checks cfg and makes a keeper, which serves when Run is called.
@@ -159,9 +160,11 @@ func (s *Server) watch(conn net.Conn, state http.ConnState) {
 // serve finds out which node calls, as no one else comes in, and writes the answer.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
+	s.counters.requests.Add(1)
 	node, err := s.caller(r)
 	if err != nil {
 		w.Header().Set("Connection", "close") // the next handshake may show a newer certificate
+		s.counters.refused.Add(1)
 		http.Error(w, errNotNode.why, errNotNode.status)
 		return
 	}
@@ -173,6 +176,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 			no = refusal{http.StatusInternalServerError, "the share could not be kept"}
 			s.log.Error("a share could not be kept", "err", err)
 		}
+		s.counters.refused.Add(1)
 		http.Error(w, no.why, no.status)
 		return
 	}
@@ -186,10 +190,12 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case a.stored:
+		s.counters.stored.Add(1)
 		w.WriteHeader(http.StatusCreated)
 	case len(a.body) == 0:
 		w.WriteHeader(http.StatusNoContent)
 	case r.Method != http.MethodHead:
+		s.counters.given.Add(1)
 		w.Header().Set("Content-Type", "application/octet-stream")
 		_, _ = w.Write(a.body)
 	}

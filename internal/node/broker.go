@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"log/slog"
 	"os"
 	"sync/atomic"
@@ -31,6 +32,11 @@ func RunBroker(ctx context.Context, cfg config.BrokerConfig, hangups <-chan os.S
 	if err != nil {
 		return err
 	}
+	stopMetrics, err := brokerMetrics(b, id, cfg.DataDir).serve(cfg.MetricsListen, log)
+	if err != nil {
+		return errors.Join(err, b.Close())
+	}
+	defer stopMetrics()
 	if id != nil {
 		go id.Watch(ctx, log)
 	}

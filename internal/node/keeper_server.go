@@ -29,6 +29,11 @@ func RunKeeper(ctx context.Context, cfg config.KeeperConfig, hangups <-chan os.S
 	if err != nil {
 		return err
 	}
+	stopMetrics, err := keeperMetrics(k, id).serve(cfg.MetricsListen, log)
+	if err != nil {
+		return err
+	}
+	defer stopMetrics()
 	go id.Watch(ctx, log)
 	go OnHangup(ctx, hangups, log, func() error { return reloadIdentities(id) })
 	log.Info("keeper listening", "addr", cfg.Listen)

@@ -18,7 +18,9 @@ type Protocol struct{ Site *console.Site }
 func (p Protocol) Routes() []api.Route {
 	return []api.Route{
 		{Method: http.MethodGet, Pattern: "/ui", Guard: api.Public, Handle: redirect},
+		{Method: http.MethodHead, Pattern: "/ui", Guard: api.Public, Handle: redirect},
 		{Method: http.MethodGet, Pattern: console.Path + "*", Guard: api.Public, Handle: p.sendFile},
+		{Method: http.MethodHead, Pattern: console.Path + "*", Guard: api.Public, Handle: p.sendFile},
 	}
 }
 

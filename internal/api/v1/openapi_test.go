@@ -294,6 +294,7 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{"HEAD", "/livez", "", "", 200, nil},
 		{"HEAD", "/readyz", "", "", 200, nil},
 		{"GET", "/metrics", "", "", 200, nil},
+		{"HEAD", "/metrics", "", "", 200, nil},
 		{"GET", "/v1/openapi.json", "", "", 200, nil},
 	} {
 		id := dsv.TxIDOf(1, 0, "n1", nil).String()

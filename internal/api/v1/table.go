@@ -34,6 +34,7 @@ func (Protocol) Routes() []api.Route {
 		{Method: head, Pattern: "/readyz", Guard: api.Public, Handle: api.Readyz},
 		{Method: get, Pattern: "/v1/openapi.json", Guard: api.Public, Handle: sendOpenAPI},
 		{Method: get, Pattern: "/metrics", Guard: api.Observe, Handle: handler(call.metrics)},
+		{Method: head, Pattern: "/metrics", Guard: api.Observe, Handle: handler(call.metrics)},
 
 		// The cluster.
 		{Method: get, Pattern: "/v1/cluster", Guard: api.Observe, Handle: handler(call.cluster)},

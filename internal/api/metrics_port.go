@@ -1,0 +1,60 @@
+package api
+
+import (
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/dsvault/dsv/internal/limit"
+)
+
+// maxScrapers bounds the connections of a metrics port. A keeper has little memory, and loses its shares with it.
+const maxScrapers = 16
+
+// ServeMetrics serves /metrics and /livez on l, for a process that has no API. It speaks plain HTTP and asks for no
+// token, so metrics must add nothing that is confidential. The returned function closes l and all connections.
+func ServeMetrics(l net.Listener, metrics func(AddMetric), log *slog.Logger) (stop func()) {
+	runtime := prometheus.NewRegistry()
+	runtime.MustRegister(runtimeCollector())
+	mux := http.NewServeMux() // GET also matches HEAD.
+	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
+		own := prometheus.NewRegistry()
+		metrics(addTo(own))
+		options := promhttp.HandlerOpts{DisableCompression: true} // A compressor takes a megabyte.
+		promhttp.HandlerFor(prometheus.Gatherers{runtime, own}, options).ServeHTTP(w, r)
+	})
+	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(alive) })
+
+	var conns limit.Conns
+	server := &http.Server{
+		Handler:        mux,
+		ReadTimeout:    readHeaderTimeout,
+		WriteTimeout:   writeTimeout,
+		IdleTimeout:    idleTimeout,
+		MaxHeaderBytes: maxHeaderBytes,
+		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+		ConnState: func(conn net.Conn, state http.ConnState) {
+			switch state {
+			case http.StateNew:
+				conns.Admit(conn, maxScrapers)
+			case http.StateClosed:
+				conns.Leave(conn)
+			}
+		},
+	}
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+			log.Error("metrics are no longer served", "err", err)
+		}
+	})
+	return func() {
+		_ = server.Close()
+		serving.Wait()
+	}
+}
