@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/dsvault/dsv/internal/dial"
 	"github.com/dsvault/dsv/internal/limit"
 )
 
@@ -47,8 +48,10 @@ func (l *connLimiter) admit(raw net.Conn) net.Conn {
 			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent)
 		})
 	}
-	l.unauthenticated.Admit(raw, maxUnauthenticated)
-	return &clientConn{Metered: limit.Meter(raw, maxUnused), unauthenticated: &l.unauthenticated}
+	raw = dial.Direct(raw)
+	host, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
+	l.unauthenticated.Enter(raw, host, maxUnauthenticated)
+	return &clientConn{Metered: limit.Meter(raw, maxUnused), host: host, unauthenticated: &l.unauthenticated}
 }
 
 // stateChanged allows a connection more bytes whenever a request begins or ends, and throttles it after an
@@ -76,7 +79,7 @@ func (l *connLimiter) throttle(conn *clientConn) {
 	paused := min(l.paused.Add(1), maxUnauthenticated)
 	defer l.paused.Add(-1)
 	pause := (1 + extra) * paused
-	if tcp, ok := conn.Conn.(*net.TCPConn); ok && pause > maxPause {
+	if tcp, ok := conn.Conn.(tcpConn); ok && pause > maxPause {
 		// The client can read its answer during the pause. After it, the kernel keeps nothing.
 		_ = tcp.CloseWrite()
 		_ = tcp.SetLinger(0)
@@ -85,10 +88,17 @@ func (l *connLimiter) throttle(conn *clientConn) {
 	time.Sleep(time.Duration(min(pause, maxPause)) * time.Millisecond)
 }
 
+// tcpConn has the methods of a real connection that a simulated one lacks.
+type tcpConn interface {
+	CloseWrite() error
+	SetLinger(seconds int) error
+}
+
 // clientConn is a connection below TLS. It counts as unauthenticated, except while an authenticated request
 // runs on it.
 type clientConn struct {
 	*limit.Metered
+	host            string
 	unauthenticated *limit.Conns
 	authenticated   atomic.Bool // the current request has had a valid token
 
@@ -114,7 +124,7 @@ func (c *clientConn) leave() {
 	defer c.mu.Unlock()
 	c.running--
 	if c.running == 0 && !c.closed {
-		c.unauthenticated.Admit(c.Conn, maxUnauthenticated)
+		c.unauthenticated.Enter(c.Conn, c.host, maxUnauthenticated)
 	}
 }
 

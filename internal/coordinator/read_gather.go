@@ -4,16 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/state"
 )
-
-// hedgeAfter is how long the first k+1 holders have before the rest is asked.
-const hedgeAfter = 8 * time.Millisecond
 
 // ask starts asking the holders. It requests shards only if the version that was found has a value.
 func (r *quorumRead) ask(ctx context.Context) {
@@ -34,12 +30,16 @@ func (r *quorumRead) ask(ctx context.Context) {
 	if len(had) < len(r.holders) && !r.match.shareSet().IsZero() {
 		r.gathering.Prefer(func(rank int) bool { return !slices.Contains(had, uint32(rank)) })
 	}
-	r.gathering.More(r.k + 1)
+	if r.confirmed || len(r.holders)-r.c.rep.Quorum().W+2 <= r.k {
+		r.gathering.Start(r.k)
+	} else {
+		r.gathering.More(r.k + 1) // k replies would tolerate no false one.
+	}
 }
 
 // next waits for one more reply and asks more holders where it takes too long.
 func (r *quorumRead) next(ctx context.Context) error {
-	reply, ok := r.gathering.Next(ctx, hedgeAfter)
+	reply, ok := r.gathering.Next(ctx, r.gathering.Hedge())
 	switch {
 	case ok:
 		r.take(reply)

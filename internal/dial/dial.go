@@ -1,4 +1,4 @@
-// Package dial opens the TCP connections of nodes and tools.
+// Package dial opens the TCP connections of nodes and tools, and makes their reads and writes cheap.
 package dial
 
 import (
@@ -29,8 +29,9 @@ func (f Func) TCP(ctx context.Context, addr string) (net.Conn, error) {
 	<-search.Done()
 	if to, ok := found.Load(addr); ok && search.Err() == context.DeadlineExceeded {
 		if conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.(string)); err == nil { // else the name may have other addresses
-			return conn, nil
+			return Direct(conn), nil
 		}
 	}
-	return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	return Direct(conn), err
 }

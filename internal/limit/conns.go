@@ -32,7 +32,7 @@ func (c *Conns) Enter(conn net.Conn, from string, capacity int) {
 	}
 	most := slices.Max(slices.Collect(maps.Values(c.count.of)))
 	victim := slices.IndexFunc(c.from, func(origin string) bool { return c.count.of[origin] == most })
-	if tcp, ok := c.list[victim].(*net.TCPConn); ok {
+	if tcp, ok := c.list[victim].(interface{ SetLinger(int) error }); ok {
 		_ = tcp.SetLinger(0) // Otherwise the kernel keeps what the client has not read.
 	}
 	_ = c.remove(victim).Close()

@@ -19,7 +19,7 @@ type Reply struct {
 	Err    error
 }
 
-// Gathering asks the holders of one key. More sends the requests, Next returns the
+// Gathering asks the holders of one key. Start and More send the requests, Next returns the
 // replies. One goroutine uses it and ends it with Close.
 type Gathering struct {
 	ShardSize int // bytes of the shard that is asked for; set it before More
@@ -32,8 +32,21 @@ type Gathering struct {
 	queue   []int // ranks not asked yet, in the order of asking
 	open    int   // holders that were asked and have not replied
 	replies chan Reply
-	giveUp  map[string]GiveUp // by debt
+	giveUp  []GiveUp // by rank, until the reply is taken
+	timer   *time.Timer
 	closed  atomic.Bool
+
+	hedge  time.Duration
+	ranked bool // only the winners of earlier races were asked
+	race   *race
+}
+
+// race collects the first replies of a Gathering for the ranking.
+type race struct {
+	began    time.Time
+	need     int
+	starters []int // ranks
+	winners  []dsv.NodeID
 }
 
 // A read ends with k answers, or when its caller hangs up, and the others are still on their way. A holder that
@@ -55,7 +68,7 @@ func (g *Gathering) debt(rank int) string {
 // Gather prepares to ask holders: this node first if it is one, then holders that are
 // connected and have all their shards, then the rest, each in rank order. More asks them.
 func (p *Peers) Gather(ctx context.Context, holders []dsv.NodeID, q replica.FetchRequest, proof Proof) *Gathering {
-	g := &Gathering{peers: p, ctx: ctx, req: q, proof: proof, holders: holders, giveUp: map[string]GiveUp{},
+	g := &Gathering{peers: p, ctx: ctx, req: q, proof: proof, holders: holders, giveUp: make([]GiveUp, len(holders)), hedge: minHedge,
 		replies: make(chan Reply, len(holders)), queue: make([]int, 0, len(holders))}
 	var rest []int
 	for i, h := range holders {
@@ -91,8 +104,32 @@ func (g *Gathering) Prefer(f func(rank int) bool) {
 	g.queue = append(front, back...)
 }
 
+// Start asks the holders for a read that needs so many replies: one more, unless it is known which answer first.
+func (g *Gathering) Start(need int) {
+	if hedge, ok := g.peers.ranking.sort(g.queue, g.holders, need); ok {
+		g.ask(need)
+		g.hedge = hedge
+		g.ranked = true
+		return
+	}
+	g.race = &race{began: time.Now(), need: need}
+	g.race.starters = g.ask(need + 1)
+}
+
+// Hedge returns how long to wait for a reply before the other holders are asked.
+func (g *Gathering) Hedge() time.Duration { return g.hedge }
+
 // More asks up to n further holders. Those that owe too much are left for later, unless it is a probe.
 func (g *Gathering) More(n int) {
+	if g.ranked {
+		g.ranked = false
+		g.peers.ranking.discard()
+	}
+	g.ask(n)
+}
+
+// ask returns the ranks that it has asked.
+func (g *Gathering) ask(n int) []int {
 	now := make([]int, 0, n)
 	g.queue = slices.DeleteFunc(g.queue, func(rank int) bool {
 		if len(now) < n && (g.req.Probe || g.peers.owed.Of(g.debt(rank)) <= maxOwed) {
@@ -108,6 +145,7 @@ func (g *Gathering) More(n int) {
 			g.askRemote(rank)
 		}
 	}
+	return now
 }
 
 func (g *Gathering) askLocal(rank int) {
@@ -127,7 +165,7 @@ func (g *Gathering) askRemote(rank int) {
 		g.replies <- Reply{Node: node, Rank: rank, Err: err}
 		return
 	}
-	g.giveUp[g.debt(rank)] = g.peers.pool.Go(node, kindFetch, encodeFetch(g.req, signed), func(resp []byte, err error) {
+	g.giveUp[rank] = g.peers.pool.Go(node, kindFetch, encodeFetch(g.req, signed), func(resp []byte, err error) {
 		r := Reply{Node: node, Rank: rank, Err: err}
 		if err == nil {
 			r.Answer, r.Err = decodeAnswer(resp, g.ShardSize)
@@ -150,21 +188,40 @@ func (g *Gathering) Left() int { return len(g.queue) }
 func (g *Gathering) Next(ctx context.Context, hedge time.Duration) (Reply, bool) {
 	select { // a reply that is already here needs no timer
 	case r := <-g.replies:
-		g.open--
+		g.taken(&r)
 		return r, true
 	default:
 	}
 	if g.Outstanding()+g.Left() == 0 {
 		return Reply{}, false
 	}
+	if g.timer == nil {
+		g.timer = time.NewTimer(hedge)
+	} else {
+		g.timer.Reset(hedge)
+	}
 	select {
 	case r := <-g.replies:
-		g.open--
+		g.taken(&r)
 		return r, true
-	case <-time.After(hedge):
+	case <-g.timer.C:
 	case <-ctx.Done():
 	}
 	return Reply{}, false
+}
+
+// taken notes a reply that Next returns.
+func (g *Gathering) taken(r *Reply) {
+	g.open--
+	g.giveUp[r.Rank] = nil
+	race := g.race
+	if race == nil || r.Err != nil || r.Answer.State.Lost() || !slices.Contains(race.starters, r.Rank) {
+		return
+	}
+	race.winners = append(race.winners, r.Node)
+	if len(race.winners) == race.need {
+		g.peers.ranking.record(race.winners, time.Since(race.began))
+	}
 }
 
 // wipe overwrites the shards of the replies that nobody has taken.
@@ -182,7 +239,11 @@ func (g *Gathering) wipe() {
 // Close gives up the requests that are outstanding. A reply that still comes is wiped.
 func (g *Gathering) Close() {
 	p, size := g.peers, int64(answerSize+g.ShardSize) // g must not stay in memory: it has the caller's key
-	for d, giveUp := range g.giveUp {
+	for rank, giveUp := range g.giveUp {
+		if giveUp == nil {
+			continue
+		}
+		d := g.debt(rank)
 		p.owed.Take(d, size, math.MaxInt64) // it is on its way, so it cannot be refused
 		giveUp(func() { p.owed.Release(d, size) })
 	}

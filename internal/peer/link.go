@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/dial"
 	"github.com/dsvault/dsv/internal/limit"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/wire"
@@ -24,6 +25,7 @@ type link struct {
 	r   *bufio.Reader
 
 	// These are zero without TLS.
+	outbox  *outbox // nil also without TCP
 	config  *tls.Config
 	state   tls.ConnectionState
 	own     *tls.Certificate // what this node has shown
@@ -37,7 +39,12 @@ type link struct {
 func (p *Pool) handshake(ctx context.Context, raw net.Conn, side func(net.Conn, *tls.Config) *tls.Conn, config *tls.Config) (l link, err error) {
 	l = link{nc: raw, raw: raw, config: config}
 	if config != nil {
-		metered := limit.Meter(raw, limit.Handshake)
+		below := dial.Direct(raw)
+		if socket, ok := below.(dial.TryWriter); ok {
+			l.outbox = &outbox{Conn: below, socket: socket}
+			below = l.outbox
+		}
+		metered := limit.Meter(below, limit.Handshake)
 		tc := side(metered, config)
 		if err := tc.HandshakeContext(ctx); err != nil {
 			return l, err

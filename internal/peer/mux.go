@@ -60,7 +60,7 @@ type mux struct {
 	room    sync.Cond // out was emptied, or the connection ended
 	out     []byte    // queued frames
 	spare   []byte    // the next out
-	writing bool      // the writer is woken, or at work
+	writing bool      // the writer is woken, or some goroutine writes
 	lastID  uint64
 	pending map[uint64]func([]byte, error)
 	err     error // why it ended; set once
@@ -72,6 +72,9 @@ type mux struct {
 	pongID   atomic.Uint64
 	rtt      atomic.Int64 // ns, smoothed; 0 = none yet
 	born     time.Time
+
+	slowFetch atomic.Bool // the last fetch took longer than quickFetch
+	unsent    bool        // the reader has queued answers, and nobody may know; only the reader uses it
 }
 
 func newMux(p *Pool, r *remote, h *wire.Hello, l link) *mux {
@@ -80,6 +83,9 @@ func newMux(p *Pool, r *remote, h *wire.Hello, l link) *mux {
 		pending: map[uint64]func([]byte, error){},
 		wake:    make(chan struct{}, 1),
 		born:    time.Now(),
+	}
+	if l.outbox != nil {
+		l.outbox.hold()
 	}
 	m.room.L = &m.mu
 	m.ctx, m.cancel = context.WithCancel(p.ctx)
@@ -138,7 +144,7 @@ func (m *mux) request(kind byte, left time.Duration, body []byte, done func([]by
 	m.pending[id] = done
 	m.reserve(requestHead + len(body))
 	m.out = appendRequest(m.out, id, kind, left, body)
-	m.queued()
+	m.send(len(m.pending) == 1)
 	return id, nil
 }
 
@@ -174,7 +180,7 @@ func (m *mux) waiting(id uint64) bool {
 }
 
 // answer queues a handler's result. It blocks while the queue is full; until then
-// the request counts as in progress.
+// the request counts as in progress. The caller must flush.
 func (m *mux) answer(id uint64, resp []byte, err error) {
 	typ := frameResponse
 	if err == nil && frameOverhead+len(resp) > m.pool.cfg.MaxFrame {
@@ -186,6 +192,7 @@ func (m *mux) answer(id uint64, resp []byte, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for len(m.out) > m.pool.maxQueued && m.err == nil {
+		m.send(false)
 		m.room.Wait()
 	}
 	m.remote.handling.Add(-1) // before the caller can have the answer and ask again
@@ -202,6 +209,7 @@ func (m *mux) control(typ frameType, id uint64, payload []byte) {
 		return
 	}
 	m.enqueue(typ, id, payload)
+	m.send(typ != frameError)
 	m.mu.Unlock()
 }
 
@@ -212,13 +220,13 @@ func (m *mux) enqueue(typ frameType, id uint64, payload []byte) {
 	}
 	m.reserve(len(payload))
 	m.out = append(appendHeader(m.out, typ, id, len(payload)), payload...)
-	m.queued()
 }
 
-func (m *mux) hasQueued() bool {
+// crowded reports whether so much is queued that an answer might have to wait for room.
+func (m *mux) crowded() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return len(m.out) > 0
+	return len(m.out) > min(chunkSize, m.pool.maxQueued/2)
 }
 
 // reserve makes room in out for a frame with that many bytes after its header. The
@@ -231,24 +239,6 @@ func (m *mux) reserve(size int) {
 	small := m.out
 	m.out = append(make([]byte, 0, max(need, 2*cap(small))), small...)
 	clear(small)
-}
-
-// queued wakes the writer, unless it is at work. m.mu is held.
-func (m *mux) queued() {
-	if !m.writing {
-		m.writing = true
-		m.wake <- struct{}{} // never blocks: the writer has taken the last one
-	}
-}
-
-// written wipes a batch and keeps its buffer for the next one.
-func (m *mux) written(buf []byte) {
-	clear(buf)
-	if cap(buf) <= maxSpare {
-		m.mu.Lock()
-		m.spare = buf[:0]
-		m.mu.Unlock()
-	}
 }
 
 func (m *mux) age() int64 { return int64(time.Since(m.born)) }

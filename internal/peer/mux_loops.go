@@ -2,69 +2,15 @@ package peer
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"runtime"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/sleep"
 )
-
-// maxSpare is the largest write buffer kept for the next batch.
-const maxSpare = 1 << 20
-
-// writeLoop writes out whenever wake says so. What is queued during one write is
-// the next batch: batches grow with the load, and a single frame never waits.
-func (m *mux) writeLoop() {
-	for {
-		select {
-		case <-m.wake:
-			runtime.Gosched() // other goroutines may queue their frames first
-		case <-m.ctx.Done():
-			return
-		}
-		if err := m.drain(); err != nil {
-			m.fail(err)
-			return
-		}
-	}
-}
-
-// drain writes until nothing is queued.
-func (m *mux) drain() error {
-	for {
-		m.mu.Lock()
-		if m.err != nil || len(m.out) == 0 {
-			m.writing = false
-			m.mu.Unlock()
-			return nil
-		}
-		buf := m.out
-		m.out, m.spare = m.spare, nil
-		m.room.Broadcast()
-		m.mu.Unlock()
-		err := m.write(buf)
-		m.written(buf)
-		if err != nil {
-			return err
-		}
-	}
-}
-
-func (m *mux) write(buf []byte) error {
-	for len(buf) > 0 {
-		k := min(len(buf), chunkSize)
-		if _, err := m.nc.Write(buf[:k]); err != nil {
-			return err
-		}
-		if buf = buf[k:]; len(buf) > 0 {
-			m.progress.Store(m.age())
-		}
-	}
-	return nil
-}
 
 // keepalive sends a ping each second, and ends the connection when the peer has
 // not answered one for hungAfter, or when its certificate does not count any more.
@@ -108,6 +54,10 @@ func (m *mux) pong(id uint64) {
 func (m *mux) readLoop() error {
 	var scratch [lengthSize + frameOverhead]byte
 	for {
+		if m.unsent && !m.frameBuffered() {
+			m.unsent = false
+			m.flush(true)
+		}
 		h, err := readHeader(m.r, &scratch, m.pool.cfg.MaxFrame)
 		switch {
 		case err != nil:
@@ -128,6 +78,15 @@ func (m *mux) readLoop() error {
 	}
 }
 
+// frameBuffered reports whether the next frame can be read without waiting.
+func (m *mux) frameBuffered() bool {
+	if m.r.Buffered() < lengthSize {
+		return false
+	}
+	length, _ := m.r.Peek(lengthSize)
+	return int64(m.r.Buffered()) >= lengthSize+int64(binary.BigEndian.Uint32(length))
+}
+
 // framesHeld bounds the bytes of the requests of one peer that are handled, and of their answers, in largest frames: a
 // request may have to wait for what never comes.
 const framesHeld = 8
@@ -146,8 +105,11 @@ func (m *mux) readRequest(h header) error {
 		m.remote.held.Add(-int64(h.size))
 		return err
 	}
-	if m.r.Buffered() > 0 || !m.serveNow(h.id, buf) { // with more to read, several goroutines are faster
-		m.pool.wg.Go(func() { m.serve(h.id, buf) })
+	if !m.serveNow(h.id, buf) {
+		m.pool.wg.Go(func() {
+			m.serve(h.id, buf)
+			m.flush(m.remote.handling.Load() == 0)
+		})
 	}
 	return nil
 }
@@ -227,12 +189,16 @@ func (m *mux) discard(size int) error {
 	return nil
 }
 
+// quickFetch tells a fetch from memory from one that waits for a disk or a database.
+const quickFetch = 200 * time.Microsecond
+
 // serveNow answers a fetch on the goroutine that reads the connection, so that no other
 // has to be woken first. That goroutine must not wait, so the handler gets a context that
 // has ended. After false another goroutine has to serve the request, also one that failed here.
 func (m *mux) serveNow(id uint64, req []byte) bool {
 	kind, _, body := splitRequest(req)
-	if kind != kindFetch || m.hasQueued() { // an answer may wait for what is queued
+	delaysOthers := m.r.Buffered() > 0 && m.slowFetch.Load()
+	if kind != kindFetch || delaysOthers || m.crowded() {
 		return false
 	}
 	resp, err := m.handle(sleep.Never, kind, body)
@@ -240,6 +206,7 @@ func (m *mux) serveNow(id uint64, req []byte) bool {
 		return false
 	}
 	m.finish(id, req, resp, nil)
+	m.unsent = true // Fetches that came together are answered together.
 	return true
 }
 
@@ -275,7 +242,11 @@ func (m *mux) finish(id uint64, req, resp []byte, err error) {
 
 func (m *mux) handle(ctx context.Context, kind byte, body []byte) ([]byte, error) {
 	p, from := m.pool, m.remote.id
+	began := m.age()
 	resp, err := p.cfg.Handler(ctx, from, kind, body)
+	if kind == kindFetch {
+		m.slowFetch.Store(m.age()-began > int64(quickFetch))
+	}
 	if err != nil && ctx.Err() == nil && dsv.KindOf(err) == dsv.KindInternal && m.remote.lines.Allow(err.Error()) {
 		p.log.Error("peer: a request failed", "from", from, "kind", kind, "err", err)
 	}

@@ -32,6 +32,7 @@ type Peers struct {
 	self     dsv.NodeID
 	pool     *Pool
 	owed     limit.Quota // bytes: see maxOwed
+	ranking  ranking
 	rep      atomic.Pointer[replica.Replica]
 	reading  limit.Queue                     // by member: see readPrepare
 	auditing limit.Queue                     // by member: see serveAudit

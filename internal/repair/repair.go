@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -81,6 +79,9 @@ func (r *Repairer) Unreadable() (n int64) {
 // again. Observe waits until more than k are good, but no longer than Config.Deadline.
 func (r *Repairer) Observe(ctx context.Context, v meta.Version, states map[int]state.ShardState) {
 	others, good := r.doubtful(v, states)
+	if len(others) == 0 {
+		return
+	}
 	answers := make(chan error, len(others))
 	for _, n := range others {
 		began := r.tasks.Go(func() {
@@ -112,7 +113,10 @@ func (r *Repairer) Observe(ctx context.Context, v meta.Version, states map[int]s
 // doubtful returns the holders that did not show a good shard, and how many holders did. It
 // returns none if nothing is lost or the repair is not urgent.
 func (r *Repairer) doubtful(v meta.Version, states map[int]state.ShardState) (others []dsv.NodeID, good int) {
-	anyLost := slices.ContainsFunc(slices.Collect(maps.Values(states)), state.ShardState.Lost)
+	anyLost := false
+	for _, s := range states {
+		anyLost = anyLost || s.Lost()
+	}
 	if !anyLost || r.rep.Age(r.rep.PartitionOf(v.Path.NS), v.ShareSetE) < onItsWay {
 		return nil, 0
 	}

@@ -1,0 +1,70 @@
+package peer
+
+import (
+	"net"
+	"sync"
+
+	"github.com/dsvault/dsv/internal/dial"
+)
+
+// outbox lies between TLS and the socket. After hold, Write only collects the records, so it never waits. That lets any
+// goroutine send a frame: what the socket does not take at once stays here for the connection's writer.
+//
+// One goroutine at a time may flush. TLS may call Write meanwhile, to answer a message that it has read.
+type outbox struct {
+	net.Conn
+	socket dial.TryWriter
+
+	mu      sync.Mutex
+	holding bool
+	records []byte
+}
+
+// maxOutbox is reached only by a peer that makes TLS answer again and again, and reads nothing.
+const maxOutbox = 4 * chunkSize
+
+// hold ends the time of the handshake, in which Write goes to the socket.
+func (o *outbox) hold() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.holding = true
+}
+
+func (o *outbox) Write(b []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !o.holding {
+		return o.Conn.Write(b)
+	}
+	if len(o.records) > maxOutbox {
+		return 0, errFlooded
+	}
+	o.records = append(o.records, b...)
+	return len(b), nil
+}
+
+// flush waits until the socket has taken what was written. A nil outbox has nothing.
+func (o *outbox) flush() error {
+	if o == nil {
+		return nil
+	}
+	_, err := o.send(o.Conn.Write)
+	return err
+}
+
+// tryFlush reports whether the socket has taken everything at once. After an error, flush fails too.
+func (o *outbox) tryFlush() bool {
+	left, err := o.send(o.socket.TryWrite)
+	return left == 0 && err == nil
+}
+
+func (o *outbox) send(write func([]byte) (int, error)) (left int, err error) {
+	o.mu.Lock()
+	records := o.records
+	o.mu.Unlock()
+	n, err := write(records)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.records = append(o.records[:0], o.records[n:]...)
+	return len(o.records), err
+}
