@@ -169,11 +169,15 @@ var house = []row{
 	{pkg: "internal/setup", floor: installation, never: []string{"internal/node", "internal/api", "internal/coordinator", "internal/replica", "internal/peer", "internal/gossip"},
 		why: "the operator's side: writes what a node reads, and links no server"},
 
+	{pkg: "deploy/systemd", floor: ground, users: []string{"internal/machine"}, why: "the units, for machines without the package"},
+	{pkg: "internal/bundle", floor: backends, only: []string{"internal/crypt"}, why: "the archive of one machine's files; touches no disk"},
+	{pkg: "internal/machine", floor: installation, users: []string{"internal/doctor", "cmd/dsvctl"}, why: "users, folders, units and SSH; no node links what acts as root"},
+	{pkg: "internal/doctor", floor: development, users: []string{"cmd/dsvctl"}, why: "checks a machine from outside its processes, so that it works before their start"},
 	{pkg: "internal/migrate", floor: installation, users: []string{"cmd/dsvctl"}, why: "secrets with their history from another vault, over the HTTP API"},
 	{pkg: "internal/backup", floor: development, users: []string{"cmd/dsvctl"}, why: "where backups lie; apart from setup, so that no node links a client of S3"},
 	{pkg: "internal/dev", floor: development, why: "a whole cluster in one process for `dsvnode dev` and tests: sets up, then runs the same nodes"},
 
-	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "client/spiffe", "internal/oidc", "internal/console/relay", "internal/audit/export", "internal/policyfile", "internal/disk", "internal/dotenv", "internal/textfile", "internal/secretfile", "internal/render", "internal/migrate", "internal/setup", "internal/backup", "internal/people", "internal/auth", "internal/sleep", "internal/lists"},
+	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "client/spiffe", "internal/oidc", "internal/console/relay", "internal/audit/export", "internal/policyfile", "internal/disk", "internal/dotenv", "internal/textfile", "internal/secretfile", "internal/render", "internal/migrate", "internal/bundle", "internal/machine", "internal/doctor", "internal/setup", "internal/backup", "internal/people", "internal/auth", "internal/sleep", "internal/lists"},
 		why: "what a user meets goes over the HTTP API; init is done before there is a cluster, unseal while it cannot open, and an administrator signs on his own machine"},
 	{pkg: "cmd/dsvnode", floor: commands, never: []string{"internal/store", "internal/shard", "internal/meta", "internal/coordinator", "internal/replica"},
 		why: "flags and environment -> a Config -> Run"},

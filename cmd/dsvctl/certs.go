@@ -45,7 +45,6 @@ func (d *days) Set(s string) (err error) {
 
 // certsCommand works on the directory that init made, not on a running cluster.
 func certsCommand(a *app) *cobra.Command {
-	var life time.Duration
 	local := func(use, short, long string, run func(*setup.Runner) error) *cobra.Command {
 		return a.local(&cobra.Command{Use: use, Short: short, Long: long, Args: args(0, 0)},
 			func(r *setup.Runner, _ []string) error { return run(r) })
@@ -63,16 +62,12 @@ func certsCommand(a *app) *cobra.Command {
 				}
 			})
 		})
-	renew := local("renew", "Give every process a new key and certificate",
-		"Give every process and the operator a new key and certificate. Copy the folders\nto their machines. Running processes load the new files without a restart.",
-		func(r *setup.Runner) error { return r.Renew(life) })
-	lifeFlag(renew.Flags(), &life)
-	certs.AddCommand(renew, group("authority", "Change the certificate authority (CA)",
+	certs.AddCommand(certsRenew(a), certsPush(a), group("authority", "Change the certificate authority (CA)",
 		local("add", "Add a second CA: both are trusted, and renew signs with the new one", "", func(r *setup.Runner) error {
 			if err := r.AddAuthority(); err != nil {
 				return err
 			}
-			a.note("Carry ca.crt to every machine and client, and people/cluster.yaml to the people who can unseal. 20 seconds later run dsvctl certs renew.")
+			a.note("Carry ca.crt to every machine (dsvctl certs push) and client, and people/cluster.yaml to the people who can unseal. 20 seconds later run dsvctl certs renew.")
 			return nil
 		}),
 		local("drop", "Remove the older CA, once no certificate needs it", "", (*setup.Runner).DropAuthority)))

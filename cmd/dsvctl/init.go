@@ -20,13 +20,14 @@ type initFlags struct {
 }
 
 func initCommand(a *app) *cobra.Command {
-	var f initFlags
+	f := initFlags{Options: setup.Options{Bundles: true}}
 	c := f.command(a, &cobra.Command{
 		Use:   "init --dir DIR (--file TOPOLOGY.yaml | --cluster NAME --nodes … --keepers … --brokers …)",
 		Short: "Create a cluster: certificates, keys, configuration, topics and first tokens",
 		Long: `Create all files of a new cluster in one directory, and write its first records
 to Kafka. An interrupted run can be repeated with --dir alone: it continues
-where it stopped and changes nothing that exists.
+where it stopped and changes nothing that exists. Each machine gets a bundle for
+dsvctl install.
 
 For the topology file, see docs/reference/topology.md.`,
 		Example: `  dsvctl init --dir prod --file topology.yaml

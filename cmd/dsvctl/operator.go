@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 
@@ -41,7 +42,8 @@ func (a *app) local(c *cobra.Command, run func(r *setup.Runner, list []string) e
 			return err
 		}
 		defer r.Close()
-		return run(r, list)
+		err = run(r, list)
+		return cmp.Or(err, r.RefreshBundles()) // A command that fails may have changed folders too.
 	}
 	return c
 }

@@ -68,7 +68,7 @@ func newRoot(a *app) *cobra.Command {
 		roleNoun.command(a), issuerNoun.command(a), bindingNoun.command(a), accessCommand(a),
 		loginCommand(a), logoutCommand(a), whoamiCommand(a), uiCommand(a),
 		group("people", "Manage the key custodians, who unseal the nodes after a total outage", peopleSet(a), peopleKey(a)),
-		storeCommand(a),
+		storeCommand(a), installCommand(a), doctorCommand(a),
 		group("nodes", "Check or re-key a single node", nodesMayStop(a), nodesNewKey(a)),
 	)
 	a.wrapHelp(root)

@@ -89,3 +89,11 @@ func IsHost(host string) bool {
 	_, err := netip.ParseAddr(host)
 	return err == nil || dnsName.MatchString(host)
 }
+
+// Loopback returns the address at which this machine reaches its own listener.
+func Loopback(listen string) string {
+	if host, port, err := net.SplitHostPort(listen); err == nil && EveryInterface(host) {
+		return net.JoinHostPort("localhost", port)
+	}
+	return listen
+}

@@ -26,7 +26,7 @@ func Probe(ctx context.Context, c config.Config) error {
 	tls.ServerName, _, _ = net.SplitHostPort(c.Self().API) // Check has refused any other form
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+here(c.API.Listen)+"/readyz?verbose", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+config.Loopback(c.API.Listen)+"/readyz?verbose", nil)
 	if err != nil {
 		return err
 	}
@@ -46,17 +46,9 @@ func Probe(ctx context.Context, c config.Config) error {
 // ProbeKeeper reports whether the keeper of this configuration, on this machine,
 // takes connections. It answers nobody but nodes, so more cannot be asked.
 func ProbeKeeper(ctx context.Context, c config.KeeperConfig) error {
-	conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", here(c.Listen))
+	conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", config.Loopback(c.Listen))
 	if err != nil {
 		return fmt.Errorf("probe: %w", err)
 	}
 	return conn.Close()
-}
-
-// here is the address at which this machine reaches its own listener.
-func here(listen string) string {
-	if host, port, err := net.SplitHostPort(listen); err == nil && config.EveryInterface(host) {
-		return net.JoinHostPort("localhost", port)
-	}
-	return listen
 }

@@ -219,27 +219,25 @@ func (r *Runner) copyKafka(dir string) (err error) {
 	return err
 }
 
-// tellMachines says what the cluster survives, and which folder belongs to which machine.
+// tellMachines says what the cluster survives, and which bundle or folder belongs to which machine.
 func (r *Runner) tellMachines() {
 	q := r.t.Quorum
 	r.say("\nOf %d nodes, %d may be off and every secret can be read; %d may be off and every secret can be written.\n"+
-		"%d may be lost for good at any moment; %d if `dsvctl status` said HEALTHY before.\n\nGive each machine its folder:",
+		"%d may be lost for good at any moment; %d if `dsvctl status` said HEALTHY before.\n",
 		len(r.t.Nodes), q.N-q.K, q.N-q.W, q.W-q.K, q.N-q.K)
-	w := tabwriter.NewWriter(r.out, 0, 0, 2, ' ', 0)
+	if r.Bundles && r.allBundled() {
+		r.tellBundles()
+	} else {
+		r.tellFolders()
+	}
 	nodes := map[string]int{}
 	for _, n := range r.t.Nodes {
 		nodes[strings.ToLower(n.Host)]++
-		fmt.Fprintf(w, "  %s\t%s\tas /etc/dsv\t%s\n", n.Host, r.lay.Node(n.ID), n.command())
 	}
 	keepers := map[string]int{}
 	for _, k := range r.t.Keepers.Keepers {
-		fmt.Fprintf(w, "  %s\t%s\tas /etc/dsv-keeper\tcd /etc/dsv-keeper && dsvnode keeper\n", hostOf(k.Addr), r.lay.Keeper(k.Keeper))
 		keepers[strings.ToLower(hostOf(k.Addr))]++
 	}
-	if r.t.Log.Kafka.CA == "" {
-		fmt.Fprintf(w, "  the brokers\t%s\tdocs/reference/files.md says what for\t\n", r.lay.Broker())
-	}
-	_ = w.Flush()
 	for _, host := range slices.Sorted(maps.Keys(nodes)) {
 		if nodes[host] > 1 {
 			r.say("WARNING: %s has %d nodes, so it counts as %d in the numbers above, and %d nodes together read every secret. Give each node a machine; if not, give each its own directories.",
@@ -253,6 +251,22 @@ func (r *Runner) tellMachines() {
 	}
 	r.say("%s stays off the cluster: whoever has it can be any node. Keep a copy of %s with it: a node that loses its %s can never take part again.",
 		filepath.Join(r.lay.CA(), "ca.key"), r.lay.Node(""), memberKeyFile)
+}
+
+// tellFolders says where each folder belongs in an installation by hand.
+func (r *Runner) tellFolders() {
+	r.say("Give each machine its folder:")
+	w := tabwriter.NewWriter(r.out, 0, 0, 2, ' ', 0)
+	for _, n := range r.t.Nodes {
+		fmt.Fprintf(w, "  %s\t%s\tas /etc/dsv\t%s\n", n.Host, r.lay.Node(n.ID), n.command())
+	}
+	for _, k := range r.t.Keepers.Keepers {
+		fmt.Fprintf(w, "  %s\t%s\tas /etc/dsv-keeper\tcd /etc/dsv-keeper && dsvnode keeper\n", hostOf(k.Addr), r.lay.Keeper(k.Keeper))
+	}
+	if r.t.Log.Kafka.CA == "" {
+		fmt.Fprintf(w, "  the brokers\t%s\tdocs/reference/files.md says what for\t\n", r.lay.Broker())
+	}
+	_ = w.Flush()
 }
 
 // command starts a node. Unless the topology names a data directory, it uses that of the systemd unit.

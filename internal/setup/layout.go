@@ -2,7 +2,9 @@ package setup
 
 import (
 	"fmt"
+	"net/url"
 	"path/filepath"
+	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
@@ -57,4 +59,14 @@ func (l Layout) PersonKey(name string) string    { return filepath.Join(l.Dir, "
 // Identity returns the files of the certificate and key in one of these folders.
 func Identity(dir string) identity.Files {
 	return identity.Files{CA: filepath.Join(dir, caFile), Cert: filepath.Join(dir, certFile), Key: filepath.Join(dir, keyFile)}
+}
+
+const bundleExt = ".tar"
+
+// Bundles is the folder of the bundles.
+func (l Layout) Bundles() string { return filepath.Join(l.Dir, "bundles") }
+
+// Bundle is the bundle of a machine. The zone of an IPv6 address may have any character, so the name is escaped.
+func (l Layout) Bundle(host string) string {
+	return filepath.Join(l.Bundles(), url.PathEscape(strings.ToLower(host))+bundleExt)
 }

@@ -142,11 +142,14 @@ func (r *Runner) announce(key ed25519.PrivateKey, ch MemberChange) ([]*reported,
 	if err := r.writeTopology(); err != nil {
 		return nil, err
 	}
+	if err := r.RefreshBundles(); err != nil {
+		return nil, err
+	}
 	if ch.New.ID != "" {
-		r.say("Carry %s to %s as /etc/dsv, and start it there, unless it runs already: %s", r.lay.Node(ch.New.ID), ch.New.Host, ch.New.command())
+		r.tellNewNode(ch.New)
 	}
 	r.say("When this command has ended, give %s to those who can open nodes: "+
-		"dsvctl unseal KEY --cluster cluster.yaml asks the nodes of today.", r.lay.PeopleCluster())
+		"they need dsvctl unseal KEY --cluster cluster.yaml once half of the nodes in their key files are gone or off.", r.lay.PeopleCluster())
 	r.say("Renew every other copy of %s then. Make new backups too, since older ones cannot be mixed with later ones: "+
 		"see docs/operate/members.md", r.Dir)
 	if ch.Stolen {

@@ -85,6 +85,7 @@ func (r *Runner) SetPeople(asked string) error {
 	}
 	r.say("\nNow carry nodes/ID/%s to each node, beside its %s. Until then the earlier people open that node.",
 		peopleFile, configFile)
+	r.say("Through SSH, this does it: dsvctl install --dir %s --replace %s", ShellWord(r.Dir), peopleFile)
 	r.say("It is done when dsvctl status says HEALTHY and names these people: %s.", g)
 	r.say("Then let each person run dsvctl unseal FILE --check. Backups made before still open with the earlier keys.")
 	return nil

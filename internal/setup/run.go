@@ -40,6 +40,8 @@ type Options struct {
 	Restore []Backup
 	// Offline only writes files: no topics, no records, no token.
 	Offline bool
+	// Bundles also writes a bundle for each machine.
+	Bundles bool
 	// Timeout bounds the work on the log; default one minute.
 	Timeout time.Duration
 	// Dial reaches the brokers and nodes; nil is the network.
@@ -90,6 +92,11 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 			return err
 		}
 	}
+	if o.Bundles { // A bundle says whether the log is there, so it comes last.
+		if err := r.writeBundles(); err != nil {
+			return err
+		}
+	}
 	r.tellMachines()
 	r.tellOperators()
 	err := r.tellPeople()
@@ -102,10 +109,11 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 // Open locks the directory of a cluster that Run has made, for one command. That writes to out what it
 // does. The caller closes it.
 func Open(dir string, out io.Writer) (*Runner, error) {
-	r := &Runner{Options: Options{Dir: dir}, lay: Layout{dir}, out: out}
-	if t, err := readStored(r.lay); t == nil {
-		return nil, cmp.Or(err, conflict(dir, "is not the directory of a cluster: dsvctl init makes one"))
+	r, err := View(dir)
+	if err != nil {
+		return nil, err
 	}
+	r.out = out
 	if err := r.lockDir(); err != nil {
 		return nil, err
 	}

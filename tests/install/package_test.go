@@ -25,6 +25,7 @@ func TestRelease(t *testing.T) {
 		checkUnpacked(t, filepath.Join(root, "usr/bin"), filepath.Join(root, "usr/share/doc/dsv"))
 		for _, name := range []string{
 			"lib/systemd/system/dsvnode.service",
+			"lib/systemd/system/dsv-unseal@.service",
 			"usr/lib/sysusers.d/dsv.conf",
 			"usr/share/doc/dsv/copyright",
 			"usr/share/man/man1/dsvctl.1.gz",
@@ -32,6 +33,14 @@ func TestRelease(t *testing.T) {
 			if _, err := os.Stat(filepath.Join(root, name)); err != nil {
 				t.Error(err)
 			}
+		}
+	})
+	t.Run("guide", func(t *testing.T) {
+		s := newSite(t)
+		s.run("cp", onlyFile(t, dist, "*.deb"), "dsv.deb")
+		s.follow(guideCommands(t))
+		if _, err := os.Stat(s.path(host(1), "etc/systemd/system/dsvnode.service")); err == nil {
+			t.Error("dsvctl install has hidden the package's unit behind one of its own")
 		}
 	})
 	t.Run("archive", func(t *testing.T) {

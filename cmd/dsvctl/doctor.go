@@ -1,0 +1,135 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/internal/doctor"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/machine"
+	"github.com/dsvault/dsv/internal/setup"
+)
+
+func doctorCommand(a *app) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "doctor [--dir DIR [HOST…]]",
+		Short: "Check files, names, ports, clocks, disks and Kafka, before the first start or later",
+		Long: `Check what the node and the keeper of this machine need; run it as root. With
+--dir, check the workstation, and through SSH each HOST, or else all machines
+that run a node or a keeper. It needs no token, and changes nothing.
+See docs/operate/doctor.md.
+
+Exit codes: 0 no check has failed, though some may warn; 6 one has failed.`,
+		Example: "  dsvctl doctor --dir prod\n  dsvctl doctor --verbose",
+	}
+	dir := c.Flags().String("dir", "", "directory of the cluster, made by dsvctl init")
+	file := c.Flags().String("config", "", "dsv.yaml of a node that systemd does not run, as in a pod")
+	root := c.Flags().String("root", "/", "check what dsvctl install --root has put below this directory")
+	verbose := c.Flags().BoolP("verbose", "v", false, "also show the checks that pass")
+	ssh := a.sshFlag(c)
+	c.MarkFlagsMutuallyExclusive("dir", "config", "root")
+	c.RunE = func(cmd *cobra.Command, hosts []string) error {
+		ctx := cmd.Context()
+		var reports []doctor.Report
+		var err error
+		switch {
+		case *dir != "":
+			reports, err = examineCluster(ctx, *dir, hosts, ssh())
+		case len(hosts) > 0 || cmd.Flags().Changed("ssh"):
+			err = usage("--dir is missing: other machines are checked from the directory of the cluster")
+		case *file != "":
+			reports = []doctor.Report{doctor.Node(ctx, *file, os.LookupEnv)}
+		default:
+			reports, err = a.examineMachine(ctx, *root)
+		}
+		if err != nil {
+			return err
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		return a.printReports(reports, *verbose)
+	}
+	return c
+}
+
+func examineCluster(ctx context.Context, dir string, hosts []string, ssh machine.SSH) ([]doctor.Report, error) {
+	r, err := setup.View(dir)
+	if err != nil {
+		return nil, err
+	}
+	machines, err := chooseMachines(r, hosts)
+	if err != nil {
+		return nil, err
+	}
+	return doctor.Cluster(ctx, r.OperatorConfig(), ssh, hostsOf(machines)), nil
+}
+
+func (a *app) examineMachine(ctx context.Context, root string) ([]doctor.Report, error) {
+	m, err := a.thisMachine(root)
+	if err != nil {
+		return nil, err
+	}
+	report, err := doctor.Machine(ctx, m)
+	return []doctor.Report{report}, err
+}
+
+// diagnosis is a result with all machines that have it, so that one cause is told once.
+type diagnosis struct {
+	doctor.Result
+	machines []string
+}
+
+func diagnoses(reports []doctor.Report, state doctor.State) []diagnosis {
+	var all []diagnosis
+	for _, report := range reports {
+		for _, result := range report.Results {
+			if result.State != state {
+				continue
+			}
+			i := slices.IndexFunc(all, func(d diagnosis) bool { return d.Result == result })
+			if i < 0 {
+				i = len(all)
+				all = append(all, diagnosis{Result: result})
+			}
+			all[i].machines = append(all[i].machines, report.Machine)
+		}
+	}
+	return all
+}
+
+func (a *app) printReports(reports []doctor.Report, verbose bool) error {
+	failures := diagnoses(reports, doctor.Failed)
+	warnings := diagnoses(reports, doctor.Warning)
+	err := a.print(reports, func(w io.Writer) {
+		for _, d := range slices.Concat(failures, warnings) {
+			row(w, fmt.Sprintf("%s %s: %s", strings.ToUpper(string(d.State)), d.Check, d.Detail))
+			if len(reports) > 1 {
+				row(w, "  seen on "+strings.Join(d.machines, ", "))
+			}
+			if d.Advice != "" {
+				row(w, "  "+d.Advice)
+			}
+		}
+		for _, report := range reports {
+			passed := lists.Pick(report.Results, func(r doctor.Result) (doctor.Result, bool) { return r, r.State == doctor.OK })
+			row(w, fmt.Sprintf("%s: %d of %d checks pass", report.Machine, len(passed), len(report.Results)))
+			if verbose {
+				for _, r := range passed {
+					row(w, fmt.Sprintf("  %-8s  %s", r.Check, r.Detail))
+				}
+			}
+		}
+		row(w, some(len(failures), "failure")+", "+some(len(warnings), "warning"))
+	})
+	if err == nil && len(failures) > 0 {
+		return exitError(exitDegraded)
+	}
+	return err
+}

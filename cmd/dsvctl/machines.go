@@ -1,0 +1,100 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/machine"
+	"github.com/dsvault/dsv/internal/setup"
+)
+
+// sshFlag adds --ssh to c. The function that it returns tells the command to use.
+func (a *app) sshFlag(c *cobra.Command) func() machine.SSH {
+	given := c.Flags().String("ssh", "", "command that logs in to a machine, like 'ssh -l admin' (DSV_SSH)")
+	return func() machine.SSH {
+		return cmp.Or(machine.SSH(*given), machine.SSH(a.getenv("DSV_SSH")), machine.DefaultSSH)
+	}
+}
+
+// thisMachine returns the machine below root, which reports its steps on standard output.
+func (a *app) thisMachine(root string) (*machine.Machine, error) {
+	return machine.At(root, func(format string, list ...any) {
+		fmt.Fprintln(a.stdout, shown(fmt.Sprintf(format, list...)))
+	})
+}
+
+// chooseMachines returns the named machines, or else all that run a node or a keeper.
+func chooseMachines(r *setup.Runner, hosts []string) ([]setup.Machine, error) {
+	all := r.Machines()
+	hosts = lists.Map(hosts, strings.ToLower)
+	for _, host := range hosts {
+		if !slices.Contains(hostsOf(all), host) {
+			return nil, usage(fmt.Sprintf("the cluster has no machine %q: it has %s", host, strings.Join(hostsOf(all), ", ")))
+		}
+	}
+	return lists.Pick(all, func(m setup.Machine) (setup.Machine, bool) {
+		return m, slices.Contains(hosts, m.Host) || len(hosts) == 0 && m.RunsDSV()
+	}), nil
+}
+
+func hostsOf(machines []setup.Machine) []string {
+	return lists.Map(machines, func(m setup.Machine) string { return m.Host })
+}
+
+// delivery sends archives to machines, and has dsvctl install them there.
+type delivery struct {
+	ssh     machine.SSH
+	archive func(setup.Machine) ([]byte, error)
+	flags   []string // of `dsvctl install`
+	retry   string   // the command that repeats the delivery, without hosts
+}
+
+// deliver serves all machines at once, and goes on if some fail. It sends nothing unless each has an archive.
+func (a *app) deliver(ctx context.Context, d delivery, machines []setup.Machine) error {
+	a.waiting.end()
+	var archives [][]byte
+	for _, m := range machines {
+		archive, err := d.archive(m)
+		if err != nil {
+			return usage(fmt.Sprintf("nothing was sent, because %s can have no bundle: %v", m.Host, err))
+		}
+		defer clear(archive)
+		archives = append(archives, archive)
+	}
+
+	var mu sync.Mutex
+	var failed []string
+	lists.AtOnce(machines, func(i int, m setup.Machine) {
+		out, err := d.ssh.Dsvctl(ctx, m.Host, archives[i], slices.Concat([]string{"install", "-"}, d.flags)...)
+		mu.Lock()
+		defer mu.Unlock()
+		for line := range strings.Lines(string(out)) {
+			fmt.Fprintf(a.stdout, "%s: %s\n", m.Host, shown(strings.TrimSpace(line)))
+		}
+		if err != nil {
+			a.note("%s: FAILED: %v", m.Host, err)
+			failed = append(failed, setup.ShellWord(m.Host))
+		}
+	})
+	if len(failed) == 0 || ctx.Err() != nil {
+		return ctx.Err()
+	}
+
+	slices.Sort(failed)
+	retry := append([]string{d.retry}, d.flags...)
+	if d.ssh != machine.DefaultSSH {
+		retry = append(retry, "--ssh", setup.ShellWord(string(d.ssh)))
+	}
+	a.note("%d of %s failed. Mend that, and run: %s", len(failed), some(len(machines), "machine"), strings.Join(append(retry, failed...), " "))
+	if len(failed) == len(machines) {
+		return exitError(exitUnavailable)
+	}
+	return exitError(exitDegraded)
+}

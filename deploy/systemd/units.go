@@ -1,0 +1,9 @@
+// Package systemd has the units that `dsvctl install` writes on a machine without the Debian package.
+package systemd
+
+import "embed"
+
+// Units has the units of a node and of a keeper.
+//
+//go:embed dsvnode.service dsvkeeper.service
+var Units embed.FS
