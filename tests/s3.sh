@@ -13,6 +13,7 @@ fi
 
 port=${S3_PORT:-17439}
 unset "${!AWS_@}" # no test may reach the user's own buckets
+export AWS_EC2_METADATA_DISABLED=true
 export DSV_TEST_S3=1 AWS_ENDPOINT_URL=http://127.0.0.1:$port AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=$RANDOM$RANDOM$RANDOM
 mkdir -p "$dir/buckets/drill"
 ROOT_ACCESS_KEY=$AWS_ACCESS_KEY_ID ROOT_SECRET_KEY=$AWS_SECRET_ACCESS_KEY "$VERSITYGW" --quiet --port "127.0.0.1:$port" posix "$dir/buckets" &

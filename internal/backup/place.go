@@ -15,6 +15,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/awscreds"
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/lists"
 )
@@ -39,8 +40,8 @@ func placeOf(path string) (place, error) {
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || strings.Trim(u.Path, "/") != "" {
 		return nil, dsv.Invalid("AWS_ENDPOINT_URL", "must name the S3 service as https://HOST[:PORT], for example https://s3.amazonaws.com")
 	}
-	c, err := minio.New(u.Host, &minio.Options{Secure: u.Scheme == "https", Region: os.Getenv("AWS_REGION"),
-		Creds: credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}})})
+	c, err := minio.New(u.Host, &minio.Options{Secure: u.Scheme == "https", Region: awscreds.Region(),
+		Creds: credentials.New(new(provider))})
 	name, _, _ := strings.Cut(rest, "/")
 	return bucket{c, name, "s3://" + name + "/"}, err
 }
