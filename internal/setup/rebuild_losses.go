@@ -42,19 +42,27 @@ func (b *rebuild) compare(ctx context.Context, c candidate, nodes []*reported, i
 	if index == b.partitions() {
 		diff = settingsDiff{keys: map[string]bool{}, revisions: map[string]uint64{}}
 	}
+	baseLimits := meta.LimitRows{}
 	baseErr := readSnapshot(ctx, c.same, p, func(chunk *metapb.State) error {
 		diff.Base(chunk)
+		if index < b.partitions() {
+			baseLimits.Add(chunk)
+		}
 		return nil
 	})
 
 	var l losses
 	for _, same := range bySnapshot(others, index) {
 		var names []string
+		limits := meta.LimitRows{}
 		err := baseErr
 		if err == nil {
 			err = readSnapshot(ctx, same, p, func(chunk *metapb.State) error {
 				names = append(names, diff.Lacks(chunk)...)
-				if len(names) > maxLosses {
+				if index < b.partitions() {
+					limits.Add(chunk)
+				}
+				if len(names) > maxLosses || len(limits) > len(baseLimits)+maxLosses {
 					return errors.New("too many differ")
 				}
 				return nil
@@ -63,6 +71,11 @@ func (b *rebuild) compare(ctx context.Context, c candidate, nodes []*reported, i
 		if err != nil {
 			l.changes = append(l.changes, fmt.Sprintf("changes in %s that %s has. It could not be compared with %s: %v",
 				state.PartitionName(p), ids(same), base.ID, err))
+		} else {
+			// Other limits may just be older, so they make no rival.
+			for _, ns := range baseLimits.Differing(limits) {
+				l.changes = append(l.changes, fmt.Sprintf("the limits of the namespace %s as %s has them", ns, ids(same)))
+			}
 		}
 		for _, name := range names {
 			l.changes = append(l.changes, "a change of "+name)
