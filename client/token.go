@@ -148,7 +148,7 @@ func tokenFault(token string) string {
 	case strings.ContainsFunc(token, func(r rune) bool { return r < ' ' || r > '~' }):
 		return "has a character that no token has"
 	case strings.HasPrefix(token, dsv.AdminPrefix):
-		return "is an administrator's, which signs changes and is never sent: " +
+		return "is an administrator's, which signs changes and is never sent, or one for backups: " +
 			"use another one here, like the file named token that dsvctl init made"
 	case token != "" && !strings.HasPrefix(token, "dsv."): // it may be a key, which no node must see
 		return `does not begin with "dsv.", so it is no token and was not sent`

@@ -24,12 +24,16 @@ key custodians can open that key. Backups of k nodes and enough custodian keys
 together reveal every secret, so keep the backups in different places. dsvctl
 restore rebuilds the cluster from them.
 
-The command needs an administrator's token, and the file people/cluster.yaml
-from dsvctl init, which is not secret. For S3, set AWS_ENDPOINT_URL,
-AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+The command needs a token with the verb backup, or an administrator's, and the
+file people/cluster.yaml from dsvctl init, which is not secret. The token only
+signs, and is never sent. dsvctl status shows the age of the backups.
+
+For S3, set AWS_ENDPOINT_URL. Credentials come from AWS_ACCESS_KEY_ID and
+AWS_SECRET_ACCESS_KEY, a profile, or the role of the pod or machine.
 
 Exit code 6: the file is written, but may be incomplete.`,
-		Example: "  dsvctl backup n1 --out /mnt/site-a --cluster cluster.yaml --admin-token-file admin.token",
+		Example: "  dsvctl token create --name backup --verb backup --out backup.token\n" +
+			"  dsvctl backup n1 --out /mnt/site-a --cluster cluster.yaml --token-file backup.token",
 		RunE: func(cmd *cobra.Command, list []string) error {
 			if o.Out == "" || cluster == "" {
 				return usage("--out and --cluster are needed: the place for the backup, and the file people/cluster.yaml that dsvctl init made")
@@ -37,6 +41,9 @@ Exit code 6: the file is written, but may be incomplete.`,
 			info, err := people.ReadCluster(cluster)
 			if err != nil {
 				return usage(err.Error())
+			}
+			if err := a.chooseBackupToken(); err != nil {
+				return err
 			}
 			return a.asAdmin(func(admin auth.Token) error {
 				key := admin.Key()
@@ -91,6 +98,20 @@ Exit code 6: the file is written, but may be incomplete.`,
 	verify.Flags().AddFlag(c.Flags().Lookup("cluster"))
 	c.AddCommand(get, verify)
 	return c
+}
+
+// chooseBackupToken lets the ordinary token sign, if no administrator's token is given.
+func (a *app) chooseBackupToken() error {
+	switch {
+	case a.adminPath() != "" || a.getenv("DSV_ADMIN_TOKEN") != "":
+	case a.set.TokenFile != "":
+		a.adminFile = a.set.TokenFile
+	case a.set.token.Len() > 0:
+		a.adoptedAdmin = a.set.token
+	default:
+		return usage("this needs a token with the verb backup: give --token-file, or set DSV_TOKEN_FILE")
+	}
+	return nil
 }
 
 func restoreCommand(a *app) *cobra.Command {

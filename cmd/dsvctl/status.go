@@ -2,9 +2,9 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -15,69 +15,116 @@ import (
 )
 
 func statusCommand(a *app) *cobra.Command {
-	return a.remote(&cobra.Command{
+	var watch bool
+	var margin uint16
+	cmd := &cobra.Command{
 		Use: "status", Short: "Show the quorum, the nodes, the keepers and the log", Args: args(0, 0),
-		Long: `Show the state of the cluster as one node sees it.
+		Long: `Show the state of the cluster as one node sees it. Each finding has its cause,
+its effects, the next step and a runbook. What is unknown shows as "?".
 
 Exit codes:
   0  healthy
   2  no node answers
-  6  degraded or read-only
+  6  degraded or read-only, or the margin is below --require-margin
   7  unavailable, or all nodes asked are sealed
   8  key at risk: if one more keeper restarts, a node that restarts must be
      unsealed by the key custodians`,
-	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
-		s, err := c.Status(cmd.Context())
-		if err != nil {
-			return err
-		}
-		if err := a.print(s, func(w io.Writer) { statusTable(w, s) }); err != nil {
-			return err
-		}
-		switch s.State {
-		case dsv.Healthy:
-			return nil
-		case dsv.Degraded, dsv.ReadOnly:
-			return exitError(exitDegraded)
-		case dsv.KeyAtRisk:
-			return exitError(exitKeyAtRisk)
-		}
-		return exitError(exitUnavailable)
-	})
+		Example: "  dsvctl status --watch\n  dsvctl status --require-margin 2 && ssh n2 reboot",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if watch && cmd.Flags().Changed("require-margin") {
+				return usage("--require-margin sets the exit code, and --watch does not exit: give one of them")
+			}
+			a.set.once = watch || terminal(a.stdout) // A person wants the bad news at once; a script may wait for a start.
+			c, err := a.client()
+			if err != nil {
+				return err
+			}
+			if watch {
+				return a.watchStatus(cmd.Context(), c)
+			}
+			return a.showStatus(cmd.Context(), c, int(margin))
+		},
+	}
+	cmd.Flags().BoolVar(&watch, "watch", false, "ask every 2 seconds until Ctrl-C; into a pipe, print only when something changes")
+	cmd.Flags().Uint16Var(&margin, "require-margin", 0, "fail also if fewer than `N` more nodes may be lost")
+	return cmd
+}
+
+func (a *app) printsTables() bool { return a.set.Output != "json" && a.set.Output != "yaml" }
+
+// showStatus prints the status once, and returns its exit code.
+func (a *app) showStatus(ctx context.Context, c *client.Client, margin int) error {
+	s, err := c.Status(ctx)
+	if dsv.CodeOf(err) == dsv.CodeSealed && a.printsTables() && len(a.set.Addr) > 1 {
+		rows := a.sealedTable(ctx)
+		return cmp.Or[error](a.print(nil, func(w io.Writer) { fmt.Fprint(w, rows) }), exitError(exitUnavailable))
+	}
+	if err != nil {
+		return err
+	}
+	if err := a.print(s, func(w io.Writer) { statusTable(w, s) }); err != nil {
+		return err
+	}
+	tooSmall := margin > 0 && s.Margin < margin
+	if tooSmall {
+		a.note("the margin is %d, and --require-margin asks for %d", s.Margin, margin)
+	}
+	switch {
+	case s.State == dsv.Healthy && !tooSmall:
+		return nil
+	case s.State == dsv.Healthy, s.State == dsv.Degraded, s.State == dsv.ReadOnly:
+		return exitError(exitDegraded)
+	case s.State == dsv.KeyAtRisk:
+		return exitError(exitKeyAtRisk)
+	}
+	return exitError(exitUnavailable)
 }
 
 func statusTable(w io.Writer, s dsv.Status) {
 	row(w, fmt.Sprintf("%s  cluster %s  k=%d n=%d w=%d  reachable %d  margin %d (%s)",
 		strings.ToUpper(s.State), s.Cluster, s.K, s.N, s.W, s.Reachable, s.Margin, marginText(s.Margin)))
-	for _, why := range s.Why {
-		if !slices.Contains(s.Alarms, why) {
-			row(w, "  "+why)
-		}
-	}
-	for _, alarm := range s.Alarms {
-		row(w, "  ALARM "+alarm)
-	}
-	for _, warning := range s.Warnings {
-		row(w, "  WARNING "+warning)
-	}
+	findingLines(w, s)
 	logLine(w, s)
+	backupLine(w, s)
 	if len(s.Members) > 0 && s.Members[0].People != "" {
 		row(w, fmt.Sprintf("people who can open %s: %s", s.Members[0].Node, s.Members[0].People))
 	}
 	row(w)
 	row(w, "NODE", "STATE", "SEALED", "POSITION", "LAG", "SHARDS", "HOLES", "STAGED", "DISK FREE", "RTT", "LAST SEEN", "VERSION", "ADDR")
 	for _, m := range s.Members {
-		name := string(m.Node)
-		if m.Node == s.Node {
-			name += "*"
-		}
-		row(w, name, m.State, yesNo(m.Sealed), count(m.Position%dsv.LogPlaces), count(m.Lag), count(m.Shards), count(m.Holes), count(m.Staged), mebibytes(m.DiskFree), rtt(m.RTT), when(m.LastSeen), m.Software, m.Addr)
+		memberRow(w, s, m)
 	}
 	row(w)
 	row(w, "KEEPER", "REACHABLE", "HOLDS", "GENERATION", "LAST SEEN", "PROBLEM", "ADDR")
 	for _, k := range s.Keepers {
-		row(w, string(k.Keeper), yesNo(k.Reachable), yesNo(k.Holds), strconv.FormatUint(k.Generation, 10), when(k.LastSeen), cmp.Or(k.Problem, "-"), k.Addr)
+		holds, generation := "?", "?"
+		if k.Reachable {
+			holds, generation = yesNo(k.Holds), strconv.FormatUint(k.Generation, 10)
+		}
+		row(w, string(k.Keeper), yesNo(k.Reachable), holds, generation, when(k.LastSeen), cmp.Or(k.Problem, "-"), k.Addr)
 	}
+}
+
+// memberRow prints one node. Of a node that has not answered, it leaves out what was heard earlier.
+func memberRow(w io.Writer, s dsv.Status, m dsv.MemberStatus) {
+	name, sealed := string(m.Node), yesNo(m.Sealed)
+	if m.Node == s.Node {
+		name += "*"
+		if !s.Log.Available {
+			m.Lag = -1
+		}
+	}
+	if m.Shards < 0 {
+		m.Position, m.Lag, m.Staged = -1, -1, -1
+		switch {
+		case m.State != "alive":
+			sealed = "?"
+		case !m.Sealed: // Gossip takes some seconds to give a node up.
+			m.State, sealed = "silent", "?"
+		}
+	}
+	row(w, name, m.State, sealed, count(m.Position%dsv.LogPlaces), count(m.Lag), count(m.Shards), count(m.Holes),
+		count(m.Staged), mebibytes(m.DiskFree), rtt(m.RTT), when(m.LastSeen), cmp.Or(m.Software, "?"), m.Addr)
 }
 
 // marginText is the margin in words.
@@ -94,10 +141,7 @@ func marginText(margin int) string {
 // logLine sums up the log and this node's partitions.
 func logLine(w io.Writer, s dsv.Status) {
 	state := "not available"
-	switch {
-	case s.Log.Available && s.Log.Good:
-		state = "good"
-	case s.Log.Available:
+	if s.Log.Available {
 		state = "available"
 	}
 	var behind int64
@@ -110,6 +154,9 @@ func logLine(w io.Writer, s dsv.Status) {
 	}
 	row(w, fmt.Sprintf("log %s  brokers %s  partitions %d  records %s  behind %s  oldest wait %s  void %d  level %d",
 		state, strings.Join(s.Log.Brokers, ","), len(s.Partitions), count(s.Log.Records), count(behind), rtt(s.Log.OldestWait), s.Log.Void, s.Level))
+	for _, promise := range s.Log.RestsOnService {
+		row(w, "  "+promise)
+	}
 	for _, p := range s.Partitions {
 		if p.Diverged != "" {
 			row(w, fmt.Sprintf("  partition %d stopped: %s", p.Partition, p.Diverged))

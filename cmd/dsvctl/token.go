@@ -33,6 +33,10 @@ Only an operator key can create an administrator's token:
       --admin-token-file operator-1.key`,
 		Example: "  dsvctl token create --name ci --prefix team-a --verb read,list --ttl 30d --out ci.token",
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
+		forBackups := slices.Contains(r.Verbs, auth.Backup.String())
+		if forBackups && len(r.Prefixes) == 0 {
+			r.Prefixes = []string{"/"}
+		}
 		if len(r.Prefixes) == 0 && r.Role == "" {
 			return usage("--prefix is missing: name a namespace, or / for all of them. Or give --role")
 		}
@@ -70,7 +74,7 @@ Only an operator key can create an administrator's token:
 			return err
 		}
 		textOf := t.Text
-		if slices.Contains(r.Verbs, auth.Admin.String()) {
+		if forBackups || slices.Contains(r.Verbs, auth.Admin.String()) {
 			textOf = t.AdminText
 		}
 		text := textOf()
@@ -90,8 +94,8 @@ Only an operator key can create an administrator's token:
 	f.StringVar(&r.Name, "name", "", "name of the token, shown in lists and histories")
 	f.StringVar(&r.Role, "role", "", "role whose rights the token follows, in place of --prefix and --verb")
 	f.StringArrayVar(&r.Prefixes, "prefix", nil, `namespace, with all below it; repeat for more; / for all`)
-	f.StringSliceVar(&r.Verbs, "verb", nil, auth.AllVerbs.String()+"; or admin alone")
-	completes(cmd, "verb", (auth.AllVerbs | auth.Admin).Names()...)
+	f.StringSliceVar(&r.Verbs, "verb", nil, auth.AllVerbs.String()+"; or admin or backup alone")
+	completes(cmd, "verb", (auth.AllVerbs | auth.Admin | auth.Backup).Names()...)
 	_ = cmd.RegisterFlagCompletionFunc("prefix", a.completeNamespaces) // the flag exists
 	f.Var((*days)(&r.Life), "ttl", "lifetime, like 30d or 12h; 0d never expires")
 	f.StringVar(&out, "out", "", "write the text to this file and not to standard output")

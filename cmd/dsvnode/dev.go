@@ -92,5 +92,8 @@ func runDev(cmd *cobra.Command, opt dev.Options, t config.TelemetryConfig, h han
 	fmt.Fprintln(out, "# dsvctl status; Ctrl-C ends the cluster")
 	node.OnHangup(ctx, h, opt.Logger, func() error { return nil }) // its nodes look at their files themselves
 	fmt.Fprintln(cmd.ErrOrStderr(), "stopping")
+	if asked == slog.LevelWarn { // The nodes would warn that they lose each other.
+		level.Set(slog.LevelError)
+	}
 	return c.Close()
 }

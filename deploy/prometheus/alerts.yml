@@ -194,3 +194,17 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has dropped audit records before their time.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/reference/alerts.md#dsvauditdropping
+      - alert: DSVBackupOld
+        expr: group by (job, cluster) (dsv_finding{id="backup-old"} == 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'No recent set of backups can be restored.'
+          runbook_url: https://github.com/dsvault/dsv/blob/main/docs/reference/alerts.md#dsvbackupold
+      - alert: DSVIssuerKeys
+        expr: max by (job, cluster, instance) (dsv_login_issuers_failing > 0)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot get the keys of an issuer, so logins may fail.'
+          runbook_url: https://github.com/dsvault/dsv/blob/main/docs/reference/alerts.md#dsvissuerkeys

@@ -379,3 +379,25 @@ tests:
     promql_expr_test:
       - {<<: *firing, eval_time: 8m, exp_samples: []}
       - {<<: *firing, eval_time: 12m, exp_samples: [{labels: '{alertname="DSVAuditDropping"}', value: 1}]}
+  - name: backups have stopped
+    interval: 1m
+    input_series:
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
+      - {series: 'dsv_finding{job="dsv", instance="n1", id="backup-old", severity="warning"}', values: 1x20}
+    promql_expr_test:
+      - {<<: *firing, eval_time: 4m, exp_samples: []}
+      - {<<: *firing, eval_time: 6m, exp_samples: [{labels: '{alertname="DSVBackupOld"}', value: 1}]}
+  - name: an issuer does not answer
+    interval: 1m
+    input_series:
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
+      - {series: 'dsv_login_issuers_failing{job="dsv", instance="n1"}', values: 1x20}
+    promql_expr_test:
+      - {<<: *firing, eval_time: 9m, exp_samples: []}
+      - {<<: *firing, eval_time: 11m, exp_samples: [{labels: '{alertname="DSVIssuerKeys"}', value: 1}]}

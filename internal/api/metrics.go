@@ -34,6 +34,8 @@ func Metrics(c *Call) error {
 	add := addTo(registry)
 	if status, err := c.Coord.Status(c.ctx, c.Session); err == nil {
 		addClusterMetrics(add, status)
+		addFindingMetrics(add, status.Findings)
+		addBackupMetrics(add, status.Backup)
 	}
 	add("dsv_http_in_flight", "Requests being answered.", float64(s.quotas.inFlight.Used()), nil)
 	s.cfg.Metrics(add)
@@ -91,4 +93,26 @@ func addClusterMetrics(add AddMetric, st dsv.Status) {
 			"Records in the log that this node has not applied. It is missing while Kafka does not tell.",
 			float64(st.Members[0].Lag), nil)
 	}
+}
+
+// addFindingMetrics adds one series for each kind of finding.
+func addFindingMetrics(add AddMetric, findings []dsv.Finding) {
+	oldest := map[string]dsv.Finding{}
+	for _, f := range findings {
+		if other, seen := oldest[f.ID]; !seen || f.Since.Before(other.Since.Time) {
+			oldest[f.ID] = f
+		}
+	}
+	for id, f := range oldest {
+		add("dsv_finding", "1 for each kind of finding that dsvctl status shows at this node.",
+			1, map[string]string{"id": id, "severity": f.Severity, "caused_by": f.CausedBy})
+		add("dsv_finding_since_timestamp_seconds", "When this node first saw the finding, in Unix time.",
+			float64(f.Since.Unix()), map[string]string{"id": id})
+	}
+}
+
+func addBackupMetrics(add AddMetric, b dsv.BackupStatus) {
+	add("dsv_backup_restorable_timestamp_seconds",
+		"Up to when the newest set of backups that can be restored has all writes, in Unix time; 0 if none is known.",
+		float64(max(b.Restorable.Unix(), 0)), nil)
 }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"net/http"
+	"strings"
+	"time"
 
 	"github.com/dsvault/dsv"
 )
@@ -45,6 +47,9 @@ func Readyz(c *Call) error {
 			fmt.Fprintf(&out, "[+]%s ok\n", check.Name)
 		}
 	}
+	if query.Has("verbose") && c.server.cfg.Findings != nil {
+		writeFindings(&out, c.server.cfg.Findings())
+	}
 	if !ready {
 		out.WriteString("not ready\n")
 		return c.Send(http.StatusServiceUnavailable, mediaText, out.Bytes())
@@ -54,6 +59,20 @@ func Readyz(c *Call) error {
 	}
 	out.WriteString("ok\n")
 	return c.Send(http.StatusOK, mediaText, out.Bytes())
+}
+
+// writeFindings lists the causes among findings. It leaves out their texts, which can name namespaces and addresses,
+// since the probe needs no token.
+func writeFindings(out *bytes.Buffer, findings []dsv.Finding) {
+	var last string
+	for _, f := range findings {
+		name := strings.TrimSpace(f.ID + " " + f.Subject)
+		if f.CausedBy == "" && name != last {
+			fmt.Fprintf(out, "[!]%s (%s, since %s): %s See %s\n",
+				name, f.Severity, f.Since.UTC().Format(time.RFC3339), f.Next, f.Runbook)
+		}
+		last = name
+	}
 }
 
 // Checks returns all checks of /readyz, the seal first. need is "", "read" or "write".

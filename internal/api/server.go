@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/limit"
 )
@@ -35,6 +36,8 @@ type Config struct {
 	State func() (c Coordinator, sealed string)
 	// Checks returns the checks of /readyz other than the seal. need is "", "read" or "write".
 	Checks func(need string) []Check
+	// Findings returns the latest findings, for /readyz?verbose. It may be nil.
+	Findings func() []dsv.Finding
 	// Metrics adds the node's own figures to /metrics.
 	Metrics func(AddMetric)
 	// Log gets each request at level debug, and internal errors at level error.

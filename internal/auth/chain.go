@@ -190,7 +190,7 @@ func (s *TokenSet) VerifyLinks(cluster string, c *Chain, nowMicros int64) error 
 		parent = Link{Key: c.Pass.Key, EndMicros: c.Pass.EndMicros}
 	} else {
 		g, err := s.active(c.Static, nowMicros)
-		if err != nil || g.Verbs == Admin {
+		if err != nil || g.Verbs.SignsOnly() {
 			return errRefused
 		}
 		parent = Link{Key: g.Key, EndMicros: g.ExpiresMicros}

@@ -93,9 +93,11 @@ func (g Grant) Validate() error {
 		faults = append(faults, CheckName("role", g.Role))
 	case g.Verbs&Admin != 0 && g.Verbs != Admin:
 		bad("verbs", "has admin with others: an administrator's token does nothing else, so make a second token for them")
-	case g.Verbs == Admin && !slices.Contains(g.Prefixes, Prefix{all: true}):
-		bad("verbs", "has admin, which is for all namespaces: it goes with no other prefix")
-	case g.Verbs == 0 || g.Verbs&^(AllVerbs|Admin) != 0:
+	case g.Verbs&Backup != 0 && g.Verbs != Backup:
+		bad("verbs", "has backup with others: a token for backups does nothing else, so make a second token for them")
+	case g.Verbs.SignsOnly() && !slices.Contains(g.Prefixes, Prefix{all: true}):
+		bad("verbs", "has "+g.Verbs.String()+", which is for all namespaces: it goes with no other prefix")
+	case g.Verbs == 0 || g.Verbs&^(AllVerbs|Admin|Backup) != 0:
 		bad("verbs", "must be one or more of "+AllVerbs.String())
 	}
 	if g.ExpiresMicros < 0 {

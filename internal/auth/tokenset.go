@@ -90,6 +90,10 @@ func (s *TokenSet) Authenticate(signer *Signer, nowMicros int64) (*Caller, error
 	if g.Verbs == Admin {
 		return nil, errAdminSent(g.ID)
 	}
+	if g.Verbs == Backup {
+		return nil, dsv.E(dsv.KindDenied, dsv.CodeAdministration,
+			"the token "+g.ID+" is only for dsvctl backup, and must never be sent: revoke it, and make a new one")
+	}
 	return s.caller(g), nil
 }
 
@@ -123,6 +127,19 @@ func (s *TokenSet) VerifyAdmin(id string, nowMicros int64, signed func(key []byt
 		return errAdminInactive
 	case g.Verbs != Admin:
 		return errNotAdmin
+	}
+	return nil
+}
+
+// VerifyBackup returns nil if id names an active token that may make backups, and signed accepts its public key.
+func (s *TokenSet) VerifyBackup(id string, nowMicros int64, signed func(key []byte) bool) error {
+	g, err := s.active(id, nowMicros)
+	switch {
+	case err != nil || !signed(g.Key[:]):
+		return errRefused
+	case g.Verbs != Backup && g.Verbs != Admin:
+		return dsv.E(dsv.KindDenied, dsv.CodeAdministration,
+			"this token may not make backups: dsvctl token create --verb backup makes one that may")
 	}
 	return nil
 }

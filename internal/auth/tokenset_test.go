@@ -135,7 +135,7 @@ func TestVerbsGiveOnlyThemselves(t *testing.T) {
 	n, k := ns(t, "a"), key(t, "K")
 	for i := range verbNames {
 		tok, g := grant(t, 1<<i, "")
-		if 1<<i == Admin {
+		if Verb(1 << i).SignsOnly() {
 			if _, err := NewTokenSet(7, []Grant{g}).Authenticate(signer(tok), 1); dsv.CodeOf(err) != dsv.CodeAdministration || !strings.Contains(err.Error(), tok.ID) {
 				t.Errorf("an administrator's token is shown: %v", err)
 			}
@@ -360,3 +360,10 @@ func TestStatementCountsAtOneStore(t *testing.T) {
 }
 
 func second(_ *Caller, err error) error { return err }
+
+// Nodes of level 4 do not know the verb, and count such a token as void.
+func TestBackupNeedsItsLevel(t *testing.T) {
+	if _, g := grant(t, Backup, ""); g.CountsAt(4) || !g.CountsAt(5) {
+		t.Error("the verb backup does not begin with level 5")
+	}
+}

@@ -30,20 +30,31 @@ const (
 	AllVerbs Verb = 1<<iota - 1
 	// Admin is the right to sign settings. It stands alone: a token that has it is never sent.
 	Admin = AllVerbs + 1
+	// Backup is the right to make backups, which Admin includes. It stands alone too, and its token is never sent.
+	Backup = Admin << 1
 )
+
+// BackupLevel is the level of records from which a token can have the verb Backup.
+const BackupLevel = 5
+
+// SignsOnly reports whether a token with these verbs only signs, and so must never be sent to a node.
+func (v Verb) SignsOnly() bool { return v&(Admin|Backup) != 0 }
 
 // VerbsAt returns the verbs that a new token can have at a level of records.
 func VerbsAt(level uint32) Verb {
 	if level < PolicyLevel {
 		return (AllVerbs | Admin) &^ (Audit | Import)
 	}
-	return AllVerbs | Admin
+	if level < BackupLevel {
+		return AllVerbs | Admin
+	}
+	return AllVerbs | Admin | Backup
 }
 
 // verbNames is in the order of the bits.
 var verbNames = [...]string{
 	"create", "update", "read", "list", "history", "delete", "undelete", "destroy", "watch", "observe",
-	"audit", "import", "admin",
+	"audit", "import", "admin", "backup",
 }
 
 var verbsOf = map[metapb.OpKind]Verb{

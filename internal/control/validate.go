@@ -145,6 +145,9 @@ func tokenOf(tx store.Txn, level uint32, s *metapb.Setting, at int64) (*metapb.T
 	if err != nil {
 		return nil, err
 	}
+	if grant.Verbs == auth.Backup && !grant.CountsAt(level) {
+		return nil, dsv.Invalid("", "the verb backup needs level 5: upgrade all nodes, then run dsvctl log upgrade")
+	}
 	if !grant.CountsAt(level) {
 		return nil, errPolicyLevel
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/status"
 )
 
 // Reshare splits this node's root key again, for other keepers or another threshold.
@@ -37,3 +38,6 @@ func (c *Coordinator) Status(ctx context.Context, s *Session) (dsv.Status, error
 	}
 	return c.status.Report(ctx)
 }
+
+// Reporter returns the source of Status, for the node's own use. It authorizes nobody.
+func (c *Coordinator) Reporter() *status.Reporter { return c.status }

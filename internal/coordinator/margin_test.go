@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/status"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -18,11 +19,15 @@ import (
 // memberList is a Probe that knows the members and nothing else.
 type memberList []dsv.MemberStatus
 
-func (m memberList) Members() []dsv.MemberStatus   { return append(memberList(nil), m...) }
-func (memberList) Keepers() []dsv.KeeperStatus     { return nil }
-func (memberList) Certificates() []dsv.Certificate { return nil }
-func (memberList) Findings() []*health.Finding     { return nil }
-func (memberList) Self() dsv.MemberStatus          { return dsv.MemberStatus{} }
+func (m memberList) Members() []dsv.MemberStatus    { return append(memberList(nil), m...) }
+func (memberList) Keepers() []dsv.KeeperStatus      { return nil }
+func (memberList) Certificates() []dsv.Certificate  { return nil }
+func (memberList) MissingKeepers() int              { return 0 }
+func (memberList) LastAnswer(dsv.NodeID) *wire.Info { return nil }
+
+func (memberList) Backups(map[dsv.NodeID]*wire.Info) status.Backups { return status.Backups{} }
+func (memberList) Findings() []*health.Finding                      { return nil }
+func (memberList) Self() dsv.MemberStatus                           { return dsv.MemberStatus{} }
 
 // firstOfFive returns a coordinator of n1 that knows of n2 to n5.
 func firstOfFive(n *core.Node) *coordinator.Coordinator {

@@ -50,6 +50,7 @@ func TestPolicyNeedsItsLevel(t *testing.T) {
 			must(auth.Issue(auth.NewToken(), auth.Request{Name: "t", Role: "r"})),
 			must(auth.Issue(auth.NewToken(), auth.Request{Name: "t", Prefixes: []string{""}, Verbs: []string{"read", "audit"}})),
 			must(auth.Issue(auth.NewToken(), auth.Request{Name: "t", Prefixes: []string{""}, Verbs: []string{"import"}})),
+			must(auth.Issue(auth.NewToken(), auth.Request{Name: "t", Prefixes: []string{""}, Verbs: []string{"backup"}})),
 			auth.Deletion(auth.BindingType, "0123456789abcdef"),
 		} {
 			err := c.Nodes[0].Rep.View(func(tx store.Txn) error { return control.Validate(tx, conf, c.Signed(s).GetSetting(), 1) })

@@ -22,6 +22,12 @@ var (
 
 // A node has not finished its start.
 var (
+	// Starting means that a sealed node makes progress.
+	Starting = define("starting", Notice, "runbooks/node-sealed", noEffect)
+	// StartStalled means that a sealed node has shown no progress for long.
+	StartStalled = define("start-stalled", Degraded, "runbooks/node-sealed", noEffect)
+	// RootKeyMissing means that a node waits for its keepers, or for the key custodians.
+	RootKeyMissing = define("root-key-missing", Degraded, "runbooks/node-sealed", noEffect)
 	// MemberKeyMismatch means that the cluster's configuration names another member key for this node.
 	MemberKeyMismatch = define("member-key-mismatch", Degraded, "runbooks/member-key-mismatch", PreventsServing)
 	// EmptyDisk means that a node has an empty store in place of a filled one, and waits for k filled peers.
@@ -218,6 +224,8 @@ var (
 	VersionsDiffer = define("versions-differ", Notice, "operate/upgrade", noEffect)
 	// LevelBehind means that all members understand a higher level of records than the active one.
 	LevelBehind = define("level-behind", Notice, "operate/upgrade", noEffect)
+	// BackupOld means that no recent set of backups can be restored.
+	BackupOld = define("backup-old", Warning, "runbooks/backup-old", noEffect)
 	// SecretsExposed means that thieves have k or k-1 shards of some secrets.
 	SecretsExposed = define("secrets-exposed", Warning, "runbooks/machine-stolen", noEffect)
 	// TheftsUncounted means that the count of such secrets is incomplete or old.

@@ -10,8 +10,11 @@
 //	CanRead           the node may answer from its copy of a partition
 //	CanWrite          the node may begin a write to a partition
 //
+// An [Assessment] orders findings by cause and effect, and knows since when each holds. A [Journal] logs its changes.
+//
 // # Adding a finding
 //
 // Declare its kind in catalog.go, and give a detector to [Monitor.Register]. The effects of the kind then close
-// the gates, fail /readyz and list it in the status, with no change to any caller.
+// the gates, fail /readyz and list it in the status, with no change to any caller. Give it a next step in next.go,
+// and a line in causes.go if another kind can explain it.
 package health

@@ -87,6 +87,7 @@ type Kind struct {
 	id       string
 	severity Severity
 	runbook  string
+	next     string
 	effects  Effect
 }
 
@@ -130,6 +131,31 @@ func (k *Kind) Newf(format string, args ...any) *Finding {
 type Finding struct {
 	Kind  *Kind
 	Cause error
+
+	subject string
+	plural  string
+	next    string
+	alarm   bool
+}
+
+// About returns a copy of f that is about one node, keeper or certificate. Findings of one kind with the same plural
+// are shown as one, with that text: their subjects replace its first "%s". With an empty plural, f stays by itself.
+func (f Finding) About(subject, plural string) *Finding {
+	f.subject = subject
+	f.plural = plural
+	return &f
+}
+
+// WithNext returns a copy of f with another next step than that of its kind. Anybody can read the step.
+func (f Finding) WithNext(step string) *Finding {
+	f.next = step
+	return &f
+}
+
+// AsAlarm returns a copy of f that is shown as an alarm.
+func (f Finding) AsAlarm() *Finding {
+	f.alarm = true
+	return &f
 }
 
 // Error returns the message for an operator: the cause, and then the runbook. If the cause wraps another finding,

@@ -118,7 +118,7 @@ func (b *backend) withDatabase(ctx context.Context, use func(driver.DB) error) e
 			return err
 		}
 		finding := health.DatabaseAway.Newf("waiting for the store in %s: %w", b, err)
-		b.seal.set(finding.Error())
+		b.seal.setCause(finding)
 		if last.set(finding) {
 			b.log.Error(finding.Error())
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -51,7 +52,7 @@ func (d *dataDir) withRoom(ctx context.Context, write func() error) error {
 			return err
 		}
 		d.log.Error("the disk is full; the node starts once there is room", "err", err)
-		d.seal.set("the disk is full: " + err.Error())
+		d.seal.setCause(health.DiskFull.Newf("the disk is full: %w", err))
 		if !sleep.For(ctx, roomRetry) {
 			return ctx.Err()
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/api"
@@ -130,7 +131,8 @@ func (n *Node) findings() []*health.Finding {
 	}
 	for _, end := range n.certificateEnds() {
 		if warning := end.Warning(); warning != "" {
-			found = append(found, health.CertificateExpires.Because(errors.New(warning)))
+			plural := "the certificates of %s are valid only until " + end.At.UTC().Format(time.DateOnly)
+			found = append(found, health.CertificateExpires.Because(errors.New(warning)).About(end.Who, plural))
 		}
 	}
 	if f := n.startObstacle(); f != nil {

@@ -89,7 +89,7 @@ func storedGeneration(ctx context.Context, st store.Store) (g state.Generation, 
 // a state before and still has all of it, adoptNewest does not wait for a log that is unreachable or has no snapshot:
 // the node serves what it has, and watchGenerations looks again later.
 func (f *logFollower) adoptNewest(ctx context.Context, st store.Store, hadState bool) (g state.Generation, err error) {
-	const waiting = "this node waits for a log that it can follow (if the log is lost, dsvctl log rebuild makes one)"
+	const waiting = "this node waits for a log that it can follow"
 	f.noLog.Store(true)
 	defer f.noLog.Store(false)
 	f.seal.set("looking where the log begins; " +
@@ -176,10 +176,7 @@ func (f *logFollower) connect(
 				f.alarms.Clear(health.TopicsMissing, health.LogUnreached)
 			}
 		case ctx.Err() == nil:
-			alarm := health.LogUnreached.Newf("this node has not reached the log since its start: %w", err)
-			if f.alarms.Raise(alarm) {
-				f.log.Error(alarm.Error()) // The cause may be a login, or a certificate of the brokers.
-			}
+			f.alarms.Raise(health.LogUnreached.Newf("this node has not reached the log since its start: %w", err))
 		}
 
 		f.seal.waitFor(fmt.Errorf("the log does not answer: %w", err))
@@ -193,12 +190,8 @@ func (f *logFollower) connect(
 func (f *logFollower) watchTopics(ctx context.Context, l *commitlog.Log) {
 	for wait := time.Duration(0); sleep.For(ctx, wait); wait = inspectEvery {
 		attempt, cancel := context.WithTimeout(ctx, connectTimeout)
-		err := l.Inspect(attempt)
+		_ = l.Inspect(attempt) // The assessment takes the result from l.Wrong.
 		cancel()
-		wrong := l.Wrong()
-		if err != nil && wrong != "" {
-			f.log.Error("somebody has changed the topics of the log, which can lose it", "err", wrong)
-		}
 	}
 }
 

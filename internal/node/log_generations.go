@@ -88,9 +88,8 @@ func (f *logFollower) watchGenerations(ctx context.Context, o *opened, current s
 		}
 		if alarm == nil {
 			f.alarms.Clear(health.NewLogUnfollowed)
-		} else if f.alarms.Raise(alarm) {
-			// The alarm is logged too, since the node answers no status request once k others follow the new log.
-			f.log.Error(alarm.Error())
+		} else {
+			f.alarms.Raise(alarm)
 		}
 	}
 }

@@ -97,6 +97,7 @@ func (n *Node) newAPI() *api.Server {
 	return api.New(api.Config{
 		State:          n.state,
 		Checks:         n.checks,
+		Findings:       n.assessment,
 		Metrics:        n.metrics,
 		Log:            n.log,
 		Audit:          n.audit,

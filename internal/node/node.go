@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -49,6 +48,8 @@ type Node struct {
 	source atomic.Pointer[recovery.Source] // answers the recovery protocol
 
 	seal     seal
+	start    startProgress
+	backups  backupLedger
 	alarms   health.Alarms
 	stopping atomic.Bool // see Drain
 	restarts bool        // Serve starts another Node when this one fails with errNewLog or errNewKey
@@ -91,11 +92,12 @@ func (n *Node) Start(ctx context.Context) error {
 			n.log.Error("this node has applied records that this version of DSV does not understand, "+
 				"and waits for its upgrade", "err", err)
 			n.source.Store(nil)
-			n.seal.set(err.Error())
+			n.seal.setCause(health.VersionTooOld.Because(err))
 		default:
 			n.fail(err)
 		}
 	})
+	n.wg.Go(func() { n.watchFindings(ctx) })
 	n.wg.Go(func() { OnHangup(ctx, n.world.Hangups, n.log, n.Reload) })
 	for _, id := range n.creds.ids {
 		n.wg.Go(func() { id.Watch(ctx, n.log) })
@@ -105,11 +107,14 @@ func (n *Node) Start(ctx context.Context) error {
 
 // state gives the API its coordinator, or the reason why the node is sealed.
 func (n *Node) state() (api.Coordinator, string) {
-	reason, sealed := n.seal.reason()
-	if sealed {
-		return nil, cmp.Or(n.key.keepers.Reason(), reason)
+	switch f := n.sealFinding(); {
+	case f == nil:
+		return n.opened.Load().coord, ""
+	case f.Kind == health.Starting: // It needs no runbook.
+		return nil, f.Cause.Error()
+	default:
+		return nil, f.Error()
 	}
-	return n.opened.Load().coord, ""
 }
 
 // Reload rereads the node's files at once. Certificates, custodians and the addresses of other members take effect
@@ -120,7 +125,11 @@ func (n *Node) Reload() error { return n.files.reload() }
 // fail seals the node for good and closes Failed. Only the first cause counts.
 func (n *Node) fail(cause error) {
 	n.failOnce.Do(func() {
-		n.seal.set("the node has stopped: " + cause.Error())
+		if errors.Is(cause, errNewLog) || errors.Is(cause, errNewKey) {
+			n.seal.set("the node has stopped: " + cause.Error())
+		} else {
+			n.seal.setCause(health.ReplicaFailed.Newf("the node has stopped: %w", cause))
+		}
 		n.peers.Open(nil)
 		n.log.Error("the node stops", "err", cause)
 		n.setCause(cause)

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -79,7 +80,7 @@ func TestBackupOnAFullDisk(t *testing.T) {
 			}
 		})
 		time.Sleep(time.Minute)
-		if why, _ := n.seal.reason(); !strings.Contains(why, "disk is full") {
+		if why := fmt.Sprint(n.seal.cause()); !strings.Contains(why, "disk is full") {
 			t.Errorf("it is sealed because %q", why)
 		}
 		if err := os.Remove(filler); err != nil {

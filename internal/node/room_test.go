@@ -58,7 +58,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 			if time.Since(began) < time.Hour {
 				return fmt.Errorf("store: open d: %w: 0 bytes free", store.ErrDiskFull)
 			}
-			if why, _ := dir.seal.reason(); !strings.Contains(why, "0 bytes free") {
+			if why := fmt.Sprint(dir.seal.cause()); !strings.Contains(why, "0 bytes free") {
 				t.Errorf("sealed because %q", why)
 			}
 			return damaged

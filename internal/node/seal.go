@@ -1,20 +1,26 @@
 package node
 
-import "sync/atomic"
+import (
+	"errors"
+	"sync/atomic"
+)
 
 // seal holds the reason why a node does not serve requests. The zero value is open. It is safe for concurrent use.
 type seal struct {
-	why atomic.Pointer[string]
+	why atomic.Pointer[error]
 }
 
 // set seals the node, or replaces the reason if it is sealed already.
-func (s *seal) set(reason string) { s.why.Store(&reason) }
+func (s *seal) set(reason string) { s.setCause(errors.New(reason)) }
+
+// setCause is set with an error. A finding is shown as a fault, and all else as a step of the start.
+func (s *seal) setCause(err error) { s.why.Store(&err) }
 
 // waitFor makes err the reason of a sealed node. An open node stays open.
 func (s *seal) waitFor(err error) {
 	was := s.why.Load()
 	if was != nil {
-		s.why.CompareAndSwap(was, new(err.Error()))
+		s.why.CompareAndSwap(was, &err)
 	}
 }
 
@@ -23,11 +29,11 @@ func (s *seal) lift() { s.why.Store(nil) }
 
 func (s *seal) isSet() bool { return s.why.Load() != nil }
 
-// reason returns why the node is sealed, and whether it is.
-func (s *seal) reason() (reason string, sealed bool) {
+// cause returns why the node is sealed, or nil if it is not.
+func (s *seal) cause() error {
 	why := s.why.Load()
 	if why == nil {
-		return "", false
+		return nil
 	}
-	return *why, true
+	return *why
 }

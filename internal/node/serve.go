@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/identity"
 )
 
@@ -18,6 +19,7 @@ const closeTimeout = 45 * time.Second
 // Serve runs a node until ctx ends or the node cannot go on. It restarts the node for a new log or a new root key,
 // and when its database has gone back in time.
 func Serve(ctx context.Context, cfg config.Config, world World) error {
+	world.journal = new(health.Journal)
 	for {
 		err := serveOnce(ctx, cfg, world)
 		if reopensStore(err) && ctx.Err() != nil {

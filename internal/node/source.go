@@ -20,6 +20,7 @@ func (n *Node) storeSource(o *opened) recovery.Source {
 		Host:       sourceHost{n: n},
 		Audit:      n.audit,
 		Backups:    make(chan struct{}, maxBackups),
+		Stored:     n.noteBackup,
 		Backup: recovery.Backup{
 			Cluster: n.cfg.Cluster.Name,
 			Node:    n.cfg.Node.ID,

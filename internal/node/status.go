@@ -21,6 +21,8 @@ func (n *Node) describe(info *wire.Info) {
 	info.DiskFree, info.DiskFloor = n.dir.space()
 	info.Stopping = n.stopping.Load()
 	info.Diskless = n.diskless()
+	backup := n.backups.of(n.cfg.Node.ID)
+	info.BackupUs, info.BackupEra = backup.Micros, backup.Era
 	n.describeStore(info)
 	if n.creds.id != nil {
 		info.Trusts = n.creds.id.Trusts()
@@ -69,6 +71,9 @@ type probe struct{ n *Node }
 
 func (p probe) Findings() []*health.Finding { return p.n.findings() }
 func (p probe) Keepers() []dsv.KeeperStatus { return p.n.key.keepers.Status() }
+func (p probe) MissingKeepers() int         { return p.n.key.missingKeepers() }
+
+func (p probe) LastAnswer(id dsv.NodeID) *wire.Info { return p.n.monitor.lastAnswer(id) }
 
 func (p probe) Certificates() []dsv.Certificate {
 	var all []dsv.Certificate
@@ -110,6 +115,7 @@ func (p probe) member(m config.Member) dsv.MemberStatus {
 		Lag:      -1,
 		Shards:   -1,
 		Holes:    -1,
+		Staged:   -1,
 		DiskFree: -1,
 	}
 	answer := p.n.monitor.lastAnswer(m.ID)

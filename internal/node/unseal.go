@@ -90,6 +90,7 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (_ *opened, generati
 		return nil, generation, n.dir.withAdvice(err)
 	}
 	n.openAudit(root)
+	n.openBackupLedger(ctx)
 	// The recovery protocol is answered from here on, since a rebuild of the log needs the stores of waiting nodes.
 	source := n.storeSource(o)
 	n.source.Store(&source)

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/dial"
 	"github.com/dsvault/dsv/internal/gossip"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/store/driver"
@@ -51,6 +52,8 @@ type World struct {
 	PollKeepers time.Duration
 	// Bootstrap limits the first start; zero is the keeper package's default.
 	Bootstrap keeper.Limits
+
+	journal *health.Journal // outlives the restarts of Serve, so that a finding which one of them ends is logged
 }
 
 func (w World) withDefaults(c config.Config) World {

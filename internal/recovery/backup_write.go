@@ -36,8 +36,8 @@ var errNotCurrent = errors.New("this node cannot show that it has the present st
 	"so its backup might lack the newest secrets. Back up another node, and see docs/operate/backups.md")
 
 // sendBackup writes a backup to w. If the node is still incomplete after completePatience, the header says so. If it
-// is not current then, sendBackup writes a refusal instead.
-func (s *Source) sendBackup(w io.Writer) error {
+// is not current then, sendBackup writes a refusal instead, and the header that it returns has no Shares.
+func (s *Source) sendBackup(w io.Writer) (Header, error) {
 	patience, cancel := context.WithTimeout(context.Background(), completePatience)
 	defer cancel()
 	h := Header{
@@ -65,10 +65,10 @@ func (s *Source) sendBackup(w io.Writer) error {
 			case !current:
 				return writeReport(w, Report{}, errNotCurrent)
 			}
-			return s.writeBackup(w, tx, h)
+			return s.writeBackup(w, tx, &h)
 		})
 		if err != nil || !retry {
-			return err
+			return h, err
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
@@ -76,7 +76,7 @@ func (s *Source) sendBackup(w io.Writer) error {
 
 // writeBackup completes h, and writes it and the rows of tx to w. A store that fails its verification gets no seal, so
 // no reader accepts that backup.
-func (s *Source) writeBackup(w io.Writer, tx store.Txn, h Header) error {
+func (s *Source) writeBackup(w io.Writer, tx store.Txn, h *Header) error {
 	r, err := s.Report()
 	if err != nil {
 		return err

@@ -142,7 +142,8 @@ func isLastChunk(what string, chunk *metapb.State) bool {
 	return chunk.GetLast()
 }
 
-// Backup asks the node for a backup, and passes it to use. The Reader is valid until use returns.
+// Backup asks the node for a backup, and passes it to use. The Reader is valid until use returns. If use reads
+// all of it and succeeds, the node counts the backup as stored.
 func (n *Node) Backup(ctx context.Context, use func(*Reader) error) error {
 	conn, err := n.connect(ctx, request{Want: wantBackup})
 	if err != nil {
@@ -159,7 +160,14 @@ func (n *Node) Backup(ctx context.Context, use func(*Reader) error) error {
 		return errors.New("whoever answers does not prove the member key that the backup names, " +
 			"and may send an old backup again. See docs/runbooks/member-key-mismatch.md")
 	}
-	return use(r)
+	if err := use(r); err != nil {
+		return err
+	}
+	if r.trailer != nil {
+		_ = conn.SetDeadline(time.Now().Add(dialTimeout))
+		_ = writeFrame(conn, []byte(receipt)) // An earlier version has closed the connection, and the backup is good.
+	}
+	return nil
 }
 
 // deadlineReader gives each read a deadline of its own, since a large store takes longer than any fixed limit.

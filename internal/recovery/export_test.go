@@ -3,7 +3,7 @@ package recovery
 import "io"
 
 // SendBackup and CloseLog are what a node answers.
-func (s *Source) SendBackup(w io.Writer) error  { return s.sendBackup(w) }
+func (s *Source) SendBackup(w io.Writer) error  { _, err := s.sendBackup(w); return err }
 func (s *Source) CloseLog(conn io.Reader) error { return s.closeLog(conn) }
 
 // WriteFrame writes what somebody sends.

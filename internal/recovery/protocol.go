@@ -14,6 +14,7 @@ import (
 //  1. The client sends a signed request.
 //  2. The node proves its member key with a signature, if the request asks for that.
 //  3. The node sends a Report, a series of chunks, or a backup. A refusal is a Report with an Error.
+//  4. The client of a backup sends a receipt, once it has stored it.
 const Protocol = "dsv-log/1"
 
 // transferTimeout bounds one answer, or each read and write of a long one.
@@ -23,7 +24,7 @@ const transferTimeout = 10 * time.Minute
 type request struct {
 	Want      string        `json:"want"` // a want constant, or State, Tail or Shards
 	Partition dsv.Partition `json:"partition"`
-	Author    string        `json:"author"`    // auth.Operator, or for a backup the id of an administrator's token
+	Author    string        `json:"author"`    // auth.Operator, or for a backup the id of a token
 	Signature []byte        `json:"signature"` // of signedFields
 	Prove     bool          `json:"prove"`     // asks for a proof.Answer, which is empty while the store is not open
 	Fresh     bool          `json:"fresh"`     // see Node.FreshReport

@@ -60,8 +60,8 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 	}
 }
 
-// authorize verifies the signature of q over fields. An active operator key may ask for anything, and an
-// administrator's token only for a backup.
+// authorize verifies the signature of q over fields. An active operator key may ask for anything, and a
+// token with the verb backup or admin only for a backup.
 func (s *Source) authorize(q *request, fields [][]byte) error {
 	if s == nil {
 		return ErrNotOpen
@@ -74,7 +74,7 @@ func (s *Source) authorize(q *request, fields [][]byte) error {
 		if s.Replica == nil {
 			return errors.New("this node does not serve yet: dsvctl status says why")
 		}
-		return s.Replica.VerifyAdmin(q.Author, signedBy)
+		return s.Replica.VerifyBackup(q.Author, signedBy)
 	}
 
 	conf, err := s.newestConfig()
@@ -123,8 +123,12 @@ func (s *Source) answer(conn *tls.Conn, q *request, authorize func() error) erro
 	case wantBackup:
 		select {
 		case s.Backups <- struct{}{}:
-			defer func() { <-s.Backups }()
-			return s.sendBackup(stream)
+			h, err := s.sendBackup(stream)
+			<-s.Backups
+			if err == nil && h.Shares != nil { // Otherwise it was refused.
+				s.awaitReceipt(conn, h)
+			}
+			return err
 		default:
 			return writeReport(conn, Report{}, errors.New("this node gives other backups just now: try again later"))
 		}

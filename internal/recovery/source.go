@@ -23,6 +23,8 @@ type Source struct {
 	Audit      *audit.Log // may be nil
 	// Backups is a semaphore that bounds the backups under way, since each keeps a transaction of the store open.
 	Backups chan struct{}
+	// Stored is told of each backup that its client has stored. It may be nil.
+	Stored func(Header)
 
 	Host Host
 	// Replica is nil while the node has a store, but no replica.
@@ -43,7 +45,7 @@ type Replica interface {
 	StopOf(dsv.Partition) replica.Stop
 	Current() bool
 	Fresh(spare bool) bool
-	VerifyAdmin(id string, signed func(key []byte) bool) error
+	VerifyBackup(id string, signed func(key []byte) bool) error
 	Append(dsv.Partition, *metapb.Record, func(int64, error)) error
 	Leave(generation int)
 

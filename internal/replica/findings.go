@@ -167,8 +167,7 @@ func (ps *partitions) detectNoState() *health.Finding {
 	case lists.Count(ps.data, (*part).stopped) == len(ps.data):
 		return health.AllPartitionsStopped.Because(ps.damage())
 	case unconfigured > 0:
-		return health.Unconfigured.Newf("reading the log: %d of %d partitions have no configuration yet. "+
-			"If this stays, run dsvctl init for a new cluster, and else dsvctl log rebuild", unconfigured, len(ps.data))
+		return health.Unconfigured.Newf("reading the log, %d of %d partitions", len(ps.data)-unconfigured, len(ps.data))
 	case ps.Tokens().Revision() == 0: // With all tokens revoked the node serves, so that the operator can make one.
 		return health.NoTokens.Newf("reading the settings from the log: no token is known yet")
 	}
@@ -185,12 +184,22 @@ func (r *Replica) detectStarting() *health.Finding {
 		return health.NotMember.Newf(
 			"the cluster does not have this node as a member yet: dsvctl member add or replace makes it one")
 	case incomplete > 0:
-		return health.CatchingUp.Newf("reading the log: %d of %d partitions are not complete yet. "+
-			"If dsvctl log rebuild --close or log move was interrupted, run it again", incomplete, len(r.data))
+		return health.CatchingUp.Newf("catching up with the log, %d of %d partitions", len(r.data)-incomplete, len(r.data))
 	case !r.control.complete.Load() && !r.control.stopped():
 		return health.CatchingUp.Newf("reading the settings from the log")
 	}
 	return nil
+}
+
+// StartPosition returns a number that changes while this node applies records of the partitions that it has not yet
+// read to their ends.
+func (r *Replica) StartPosition() (sum int64) {
+	for _, p := range r.all {
+		if !p.complete.Load() {
+			sum += r.Applied(p.id)
+		}
+	}
+	return sum
 }
 
 // detectSettingsDiverged finds out whether the control topic has stopped here, while a token may be revoked

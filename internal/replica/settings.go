@@ -26,14 +26,26 @@ func (r *Replica) SettingScope() (dsv.SettingScope, error) {
 // VerifyAdmin returns nil if this node may verify tokens, id is an active token of an administrator, and signed
 // accepts its key.
 func (r *Replica) VerifyAdmin(id string, signed func(key []byte) bool) error {
+	if err := r.mayVerify(); err != nil {
+		return err
+	}
+	return r.Tokens().VerifyAdmin(id, time.Now().UnixMicro(), signed)
+}
+
+// VerifyBackup is VerifyAdmin for a token that may make backups.
+func (r *Replica) VerifyBackup(id string, signed func(key []byte) bool) error {
+	if err := r.mayVerify(); err != nil {
+		return err
+	}
+	return r.Tokens().VerifyBackup(id, time.Now().UnixMicro(), signed)
+}
+
+func (r *Replica) mayVerify() error {
 	// CheckIsolation comes first, because the tokens may be brought up to date while it waits.
 	if err := r.CheckIsolation(); err != nil {
 		return err
 	}
-	if err := r.health.CanAuthenticate(); err != nil {
-		return err
-	}
-	return r.Tokens().VerifyAdmin(id, time.Now().UnixMicro(), signed)
+	return r.health.CanAuthenticate()
 }
 
 // PutSetting appends a setting and waits until it is applied here. It returns the revision of the settings with it,

@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/health"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/replica"
 )
 
@@ -27,7 +28,7 @@ func (r *report) addLog(ctx context.Context, partitions []replica.PartitionStats
 		r.add(health.LogClockAhead.Newf("the log has records that are dated %v later than it is on this node. "+
 			"Check the clocks of the brokers and nodes", clockAhead.Round(time.Second)))
 	}
-	if r.hasBacklog(ctx, ends) {
+	if r.effort > fromMemory && r.hasBacklog(ctx, ends) {
 		r.add(health.Lagging.Newf("this node is behind in reading the log, Kafka is slow, or a topic is gone, " +
 			"so writes and revocations wait. Ask again in ten seconds"))
 	}
@@ -41,6 +42,7 @@ func (r *report) addLog(ctx context.Context, partitions []replica.PartitionStats
 
 	stats := log.Stats()
 	r.st.Log.Available = !log.Down()
+	r.st.Log.RestsOnService = lists.Map(log.Reliances(), commitlog.Reliance.String)
 	r.st.Log.Good = stats.Good
 	r.st.Log.OldestWait = dsv.MillisOf(stats.Oldest)
 	r.st.Log.Brokers = append(r.st.Log.Brokers, stats.Brokers...)
@@ -74,6 +76,9 @@ func (r *report) addPartition(p replica.PartitionStats, ends map[dsv.Partition]i
 
 // askEnds returns the end offsets of the partitions for which Kafka answers in time.
 func (r *report) askEnds(ctx context.Context) map[dsv.Partition]int64 {
+	if r.effort == fromMemory {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout/4)
 	defer cancel()
 	return r.Replica.Log().Ends(ctx)
@@ -106,7 +111,7 @@ func (r *report) inspectTopics(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout*3/8) // Inspect asks several questions.
 	defer cancel()
 	log := r.Replica.Log()
-	if !log.Down() {
+	if r.effort > fromMemory && !log.Down() {
 		_ = log.Inspect(ctx) // Wrong has the result.
 	}
 	return log.Wrong()

@@ -3,8 +3,11 @@ package status
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/health"
@@ -33,7 +36,7 @@ func (r *report) addMembers(ctx context.Context, self dsv.MemberStatus) {
 	r.st.Software = self.Software
 	r.st.Keepers = append(r.st.Keepers, r.Probe.Keepers()...)
 	r.add(r.Probe.Findings()...)
-	r.askMembers(ctx, others, self.Position)
+	answers := r.askMembers(ctx, others, self.Position)
 	r.st.Members = append([]dsv.MemberStatus{self}, others...)
 	r.st.Reachable = lists.Count(r.st.Members, r.answers)
 
@@ -48,6 +51,7 @@ func (r *report) addMembers(ctx context.Context, self dsv.MemberStatus) {
 	}
 	r.st.Margin = r.margin()
 	r.add(storeWarnings(r.st)...)
+	r.addBackups(answers)
 }
 
 // margin returns how many more holders of some secret may fail before it cannot be read.
@@ -67,25 +71,41 @@ func (r *report) margin() int {
 
 // askMembers asks the other members about their copies, and updates their entries. A member that does not answer in
 // time keeps what the Probe knew. position is that of this node.
-func (r *report) askMembers(ctx context.Context, members []dsv.MemberStatus, position int64) {
-	ctx, cancel := context.WithTimeout(ctx, askFor)
-	defer cancel()
-	warnings := make([][]*health.Finding, len(members))
-	lists.AtOnce(members, func(i int, _ dsv.MemberStatus) {
+func (r *report) askMembers(ctx context.Context, members []dsv.MemberStatus, position int64) map[dsv.NodeID]*wire.Info {
+	answers := map[dsv.NodeID]*wire.Info{}
+	infos, errs := r.infos(ctx, members)
+	for i, info := range infos {
 		m := &members[i]
-		info, err := r.Peers.Info(ctx, m.Node)
 		switch {
-		case err == nil:
+		case errs[i] == nil && info != nil:
+			answers[m.Node] = info
 			r.takeInfo(m, info, position)
-			warnings[i] = r.warningsIn(m.Node, info)
-		case dsv.CodeOf(err) == dsv.CodeSealed:
+			r.add(r.warningsIn(m.Node, info)...)
+		case dsv.CodeOf(errs[i]) == dsv.CodeSealed:
 			m.Sealed = true
 		case r.Peers.Reachable(m.Node):
 			slow := health.MemberSlow.Newf("it has not told in time whether it could start again: ask once more")
 			m.MustRun = []string{slow.Cause.Error()}
 		}
-	})
-	r.add(slices.Concat(warnings...)...)
+	}
+	return answers
+}
+
+// infos returns the answer or the error of each member. From memory, a member may have neither.
+func (r *report) infos(ctx context.Context, members []dsv.MemberStatus) ([]*wire.Info, []error) {
+	infos, errs := make([]*wire.Info, len(members)), make([]error, len(members))
+	if r.effort == fromMemory {
+		for i, m := range members {
+			if r.answers(m) {
+				infos[i] = r.Probe.LastAnswer(m.Node)
+			}
+		}
+		return infos, errs
+	}
+	ctx, cancel := context.WithTimeout(ctx, askFor)
+	defer cancel()
+	lists.AtOnce(members, func(i int, m dsv.MemberStatus) { infos[i], errs[i] = r.Peers.Info(ctx, m.Node) })
+	return infos, errs
 }
 
 // takeInfo updates a member's entry with its answer.
@@ -104,6 +124,7 @@ func (r *report) takeInfo(m *dsv.MemberStatus, info *wire.Info, position int64) 
 
 	// A member that is stalled behind the tokens of this node would wait for them with each request.
 	if info.Stalled && info.Settings < rep.Tokens().Revision() {
+		info = proto.CloneOf(info) // It may be from Probe.LastAnswer.
 		info.Refusing = true
 	}
 	peer.SetStatus(m, info)
@@ -114,13 +135,15 @@ func (r *report) warningsIn(node dsv.NodeID, info *wire.Info) []*health.Finding 
 	var warnings []*health.Finding
 	if said := cmp.Or(info.Displaced, info.Warning); said != "" {
 		// The text is quoted, because a compromised node could give advice about others.
-		warnings = append(warnings, health.MemberWarns.Newf("%s says of itself: %#q", node, said))
+		f := health.MemberWarns.Newf("%s says of itself: %#q", node, said)
+		warnings = append(warnings, f.About(string(node), fmt.Sprintf("%%s each say of themselves: %#q", said)))
 	}
 	skew := time.Since(time.Unix(info.Clock, 0)).Abs()
 	if info.Clock != 0 && skew > maxClockSkew {
 		warnings = append(warnings, health.ClockSkew.Newf("the clocks of %s and %s differ by %v. "+
 			"Set them right, since each node expires tokens and certificates by its own",
-			node, r.st.Node, skew.Truncate(time.Second)))
+			node, r.st.Node, skew.Truncate(time.Second)).
+			About(string(node), fmt.Sprintf("the clock of %s differs from those of %%s by over %v", r.st.Node, maxClockSkew)))
 	}
 	return warnings
 }

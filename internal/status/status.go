@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/wire"
 )
 
 // Config configures a Reporter. All fields are required.
@@ -32,26 +33,57 @@ type Probe interface {
 	Findings() []*health.Finding
 	// Certificates returns the certificates that this node knows of.
 	Certificates() []dsv.Certificate
+	// MissingKeepers returns how many more keepers must hold a share before this node could restart by itself.
+	MissingKeepers() int
+	// LastAnswer returns what a member answered to the last poll, or nil. The caller must not change it.
+	LastAnswer(dsv.NodeID) *wire.Info
+	// Backups takes what the members say of their backups, and returns all that this node knows of them.
+	Backups(answers map[dsv.NodeID]*wire.Info) Backups
 }
 
 // Reporter describes the cluster as this node sees it. It is safe for concurrent use.
 type Reporter struct {
-	cfg    Config
-	thefts *theftCounter
+	cfg        Config
+	thefts     *theftCounter
+	started    time.Time
+	assessment health.Assessment
 }
 
 // New returns a Reporter.
 func New(cfg Config) *Reporter {
-	return &Reporter{cfg: cfg, thefts: &theftCounter{rep: cfg.Replica, patience: cfg.Timeout / 8}}
+	thefts := &theftCounter{rep: cfg.Replica, patience: cfg.Timeout / 8}
+	return &Reporter{cfg: cfg, thefts: thefts, started: time.Now()}
 }
 
 // Report asks the log and the other members, and returns the status. The error is that of ctx, and the status is
 // then as complete as time allowed.
 func (rp *Reporter) Report(ctx context.Context) (dsv.Status, error) {
+	return rp.report(ctx, countThefts)
+}
+
+func (rp *Reporter) report(ctx context.Context, e effort) (dsv.Status, error) {
+	began := time.Now()
+	r := rp.survey(ctx, e)
+	r.setMustRun()
+	r.st.Alarms = health.Messages(r.alarms)
+	r.st.Warnings = health.Messages(r.warnings)
+	r.st.Certificates = rp.cfg.Probe.Certificates()
+	assessment := &rp.assessment
+	if ctx.Err() != nil { // What a survey misses when it is cut short says nothing about the cluster.
+		assessment = new(health.Assessment)
+	}
+	r.st.Findings = assessment.Update(began, r.findings())
+	return r.st, ctx.Err()
+}
+
+// survey collects the facts and the findings.
+func (rp *Reporter) survey(ctx context.Context, e effort) *report {
 	rep := rp.cfg.Replica
 	stats := rep.Stats()
 	r := &report{
-		Config: rp.cfg,
+		Config:  rp.cfg,
+		effort:  e,
+		started: rp.started,
 		st: dsv.Status{
 			Node:    rep.Node(),
 			Quorum:  rep.Quorum(),
@@ -76,25 +108,27 @@ func (rp *Reporter) Report(ctx context.Context) (dsv.Status, error) {
 	self.Stalled = rep.Health().Has(health.StallsWrites)
 	r.addMembers(ctx, self)
 	r.setState()
-	r.setMustRun()
-	r.add(rp.thefts.findings()...)
+	if e == countThefts {
+		r.add(rp.thefts.findings()...)
+	} else {
+		r.add(rp.thefts.lastFindings()...)
+	}
 	r.addUndecided()
-
-	r.st.Alarms = health.Messages(r.alarms)
-	r.st.Warnings = health.Messages(r.warnings)
-	r.st.Findings = health.Describe(slices.Concat(r.reasons, r.alarms, r.warnings))
-	r.st.Certificates = rp.cfg.Probe.Certificates()
-	return r.st, ctx.Err()
+	return r
 }
 
 // report is one status while it is being made.
 type report struct {
 	Config
+	effort   effort
+	started  time.Time // of the Reporter
 	st       dsv.Status
 	reasons  []*health.Finding // They explain the state, together with the alarms.
 	alarms   []*health.Finding // They count for the state.
 	warnings []*health.Finding // They do not.
 }
+
+func (r *report) findings() []*health.Finding { return slices.Concat(r.reasons, r.alarms, r.warnings) }
 
 // add lists findings as warnings or as alarms, by their severity. It skips nil.
 func (r *report) add(findings ...*health.Finding) {
@@ -104,7 +138,7 @@ func (r *report) add(findings ...*health.Finding) {
 		case f.Kind.Severity() <= health.Warning:
 			r.warnings = append(r.warnings, f)
 		default:
-			r.alarms = append(r.alarms, f)
+			r.alarms = append(r.alarms, f.AsAlarm())
 		}
 	}
 }

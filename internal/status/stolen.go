@@ -37,6 +37,7 @@ type theftCounter struct {
 type theftCount struct {
 	began    time.Time
 	thefts   int // that all partitions knew of
+	config   int // the thefts in the newest CONFIG, which a stopped partition never learns
 	findings []*health.Finding
 }
 
@@ -71,8 +72,17 @@ func (c *theftCounter) findings() []*health.Finding {
 	return append([]*health.Finding{caveat}, latest.findings...)
 }
 
+// lastFindings returns the result of the latest count. It counts only if a theft has happened since.
+func (c *theftCounter) lastFindings() []*health.Finding {
+	latest := c.latest.Load()
+	if latest == nil || latest.config < len(c.rep.Config().Stolen) {
+		return c.findings()
+	}
+	return latest.findings
+}
+
 func (c *theftCounter) count() *theftCount {
-	count := &theftCount{began: time.Now(), thefts: math.MaxInt}
+	count := &theftCount{began: time.Now(), thefts: math.MaxInt, config: len(c.rep.Config().Stolen)}
 	var all []meta.Exposed
 	for p := range dsv.Partition(c.rep.Partitions()) {
 		// A partition learns of a theft after the control topic.

@@ -58,7 +58,21 @@ func (r *report) memberFindings(m dsv.MemberStatus) []*health.Finding {
 		found = append(found, health.DiskFillsUp.Newf("the disk of %s fills up: %d MiB are free, "+
 			"and below %d MiB it takes no new writes", m.Node, m.DiskFree>>20, m.DiskFloor>>20))
 	}
-	return found
+	return lists.Map(found, func(f *health.Finding) *health.Finding { return f.About(string(m.Node), plurals[f.Kind]) })
+}
+
+// plurals has the texts of the findings that are shown once for all members that have them.
+var plurals = map[*health.Kind]string{
+	health.MemberDown:     "%s do not answer",
+	health.MemberSealed:   "%s are sealed, or still starting",
+	health.MemberStopping: "%s are stopping",
+	health.MemberDiverged: "%s give no shards of some or all secrets, since they cannot follow the log",
+	health.MemberStalled:  "%s take no writes",
+	health.MemberUnsure:   "%s cannot tell yet whether they have everything",
+	health.DatabaseAway:   "%s wait for their databases",
+	health.AuditFailing:   "%s cannot write their audit logs, and give readers no shards",
+	health.KeepersStale:   "the configuration files of %s name other keepers or another threshold than the active ones",
+	health.RootKeyAtRisk:  "no spare keeper holds a share of the root keys of %s",
 }
 
 // memberCondition returns the most basic reason why a member does not do its full work, or nil if it does.
@@ -66,9 +80,9 @@ func (r *report) memberCondition(m dsv.MemberStatus) *health.Finding {
 	other := m.Node != r.st.Node
 	switch {
 	case m.Sealed && m.State == stateAlive:
-		return health.MemberSealed.Newf("%s is sealed: https://%s/readyz?verbose says why", m.Node, m.Addr)
+		return health.MemberSealed.Newf("%s is sealed, or still starting: https://%s/readyz?verbose says why", m.Node, m.Addr)
 	case other && !r.Peers.Reachable(m.Node):
-		return health.MemberDown.Newf("%s does not answer (%s)", m.Node, m.State)
+		return health.MemberDown.Newf("%s does not answer", m.Node)
 	case m.State == stateStopping:
 		return health.MemberStopping.Newf("%s is stopping", m.Node)
 	case m.State == stateDiskless:
@@ -97,12 +111,24 @@ func (r *report) memberCondition(m dsv.MemberStatus) *health.Finding {
 }
 
 func (r *report) keeperFindings() []*health.Finding {
+	silent := "keepers %s do not answer"
+	if !slices.ContainsFunc(r.st.Keepers, func(k dsv.KeeperStatus) bool { return k.Reachable }) {
+		silent = "no keeper answers (%s)"
+	}
 	var found []*health.Finding
 	for _, k := range r.st.Keepers {
-		if !k.Holds || k.Problem != "" {
-			problem := cmp.Or(k.Problem, "holds no share of this node")
-			found = append(found, health.KeeperDown.Newf("keeper %s: %s", k.Keeper, problem))
+		if k.Holds && k.Problem == "" {
+			continue
 		}
+		plural := ""
+		if !k.Reachable {
+			plural = silent
+		}
+		f := health.KeeperDown.Newf("keeper %s: %s", k.Keeper, cmp.Or(k.Problem, "holds no share of this node"))
+		if r.Probe.MissingKeepers() > 0 {
+			f = f.WithNext("Start or fix the keepers. Restart no node until then: it would need the key custodians.")
+		}
+		found = append(found, f.About(string(k.Keeper), plural))
 	}
 	return found
 }
@@ -164,7 +190,8 @@ func (r *report) upgradeFindings() []*health.Finding {
 	for _, m := range r.st.Members {
 		if m.Software != "" && m.Software != r.st.Software {
 			found = append(found, health.VersionsDiffer.Newf(
-				"%s runs %q, and %s runs %q", m.Node, m.Software, r.st.Node, r.st.Software))
+				"%s runs %q, and %s runs %q", m.Node, m.Software, r.st.Node, r.st.Software).
+				About(string(m.Node), fmt.Sprintf("%%s run %q, and %s runs %q", m.Software, r.st.Node, r.st.Software)))
 		}
 		level = min(level, m.Level)
 	}

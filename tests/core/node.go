@@ -22,9 +22,11 @@ import (
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/status"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/internal/txn"
+	"github.com/dsvault/dsv/internal/wire"
 )
 
 // Node is one member. What is behind the store's line exists while it runs.
@@ -311,8 +313,12 @@ func (n *Node) View(f func(store.Txn) error) {
 // noProbe is a coordinator.Probe that knows nothing: these nodes have neither gossip nor keepers.
 type noProbe struct{}
 
-func (noProbe) Members() []dsv.MemberStatus     { return nil }
-func (noProbe) Keepers() []dsv.KeeperStatus     { return nil }
-func (noProbe) Certificates() []dsv.Certificate { return nil }
-func (noProbe) Findings() []*health.Finding     { return nil }
-func (noProbe) Self() dsv.MemberStatus          { return dsv.MemberStatus{} }
+func (noProbe) Members() []dsv.MemberStatus      { return nil }
+func (noProbe) Keepers() []dsv.KeeperStatus      { return nil }
+func (noProbe) Certificates() []dsv.Certificate  { return nil }
+func (noProbe) MissingKeepers() int              { return 0 }
+func (noProbe) LastAnswer(dsv.NodeID) *wire.Info { return nil }
+
+func (noProbe) Backups(map[dsv.NodeID]*wire.Info) status.Backups { return status.Backups{} }
+func (noProbe) Findings() []*health.Finding                      { return nil }
+func (noProbe) Self() dsv.MemberStatus                           { return dsv.MemberStatus{} }

@@ -33,7 +33,7 @@ func (replicaHost) NextLog(int) (recovery.Report, error) { return recovery.Repor
 // FakeReplica is a recovery.Replica with which a test chooses what is asked of a true replica. Where a function is
 // nil, it answers as a healthy replica would.
 type FakeReplica struct {
-	// Replica answers Config, Append, Leave and VerifyAdmin. Without it, Config is read from Store.
+	// Replica answers Config, Append, Leave and VerifyBackup. Without it, Config is read from Store.
 	*replica.Replica
 	Store store.Store
 

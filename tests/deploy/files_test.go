@@ -99,7 +99,7 @@ func TestRules(t *testing.T) {
 // systemd rates the exposure of a unit from 0 to 100.
 func TestUnitsAreHardened(t *testing.T) {
 	needTools(t)
-	for _, unit := range []string{"dsvnode", "dsvkeeper", "dsv-audit-export"} {
+	for _, unit := range []string{"dsvnode", "dsvkeeper", "dsv-audit-export", "dsv-backup@"} {
 		out := run(t, exec.Command("systemd-analyze", "security", "--offline=true", "--threshold=20", "../../deploy/systemd/"+unit+".service"))
 		if strings.Contains(out, "ignoring") {
 			t.Errorf("systemd does not understand a line:\n%s", out)
@@ -129,6 +129,8 @@ func TestChart(t *testing.T) {
 			[]string{"minAvailable: 6", "--format, ocsf", `secretName: "prod-audit"`, `,https://prod-n3.dsv.svc:9400"`}},
 		{[]string{three, image, "--set=stores.n1.driver=postgres,stores.n1.volume=false,stores.n1.secret=db,stores.n2.driver=etcd"},
 			[]string{"DSV_STORE_DRIVER, value: postgres", "{name: data, emptyDir: {}}", `secretName: "db"`, "/etc/dsv-store"}},
+		{[]string{three, image, "--set=backup.nodes.n2.out=s3://b/dsv,backup.nodes.n2.envSecret=b,backup.nodes.n2.serviceAccountName=role"},
+			[]string{"minAvailable: 6", "name: prod-backup-n2", `--out, "s3://b/dsv"`, `serviceAccountName: "role"`}},
 		{[]string{four, image, "--set=keepers.threshold=3"}, []string{"minAvailable: 7"}},
 		{[]string{four, image, "--set=spiffe.volume.csi.driver=csi.spiffe.io,node.storageClass=fast,tolerations[0].key=vault,imagePullSecrets[0].name=x"},
 			[]string{"minAvailable: 6", "unix:///run/spiffe/spire-agent.sock", `storageClassName: "fast"`, `{"key":"vault"}`}},
@@ -149,6 +151,7 @@ func TestChart(t *testing.T) {
 		"add -f DIR/cluster.yaml":                   {image},
 		"stores.k1: cluster.yaml has no node":       {four, image, "--set=stores.k1.driver=etcd"},
 		"missing property 'driver'":                 {four, image, "--set=stores.n1.volume=false"},
+		"n9, which is no node":                      {four, image, "--set=backup.nodes.n9.out=s3://b,backup.nodes.n9.envSecret=b"},
 		"image is missing":                          {four},
 		"its Service will be prod-n1.other.svc":     {four, image, "--namespace=other"},
 		"Kubernetes cannot call it 1prod-n1":        {four, image, "--set=cluster.name=1prod"},

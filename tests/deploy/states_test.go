@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -33,21 +32,26 @@ import (
 // watched is a cluster of five nodes with a Prometheus, which is set up as docs/operate/monitoring.md says.
 type watched struct {
 	*cluster.Cluster
-	t          *testing.T
-	prometheus string // its address
+	t           *testing.T
+	prometheus  string // its address
+	backupToken string // its file
+}
+
+func startCluster(t *testing.T, dir string) *watched {
+	c, err := cluster.Start(t.Context(), cluster.Options{Dir: dir, Partitions: 2, Drain: time.Millisecond})
+	must(t, err)
+	t.Cleanup(func() { must(t, c.Close()) })
+	return &watched{Cluster: c, t: t}
 }
 
 func watch(t *testing.T) *watched {
 	dir := t.TempDir()
-	c, err := cluster.Start(t.Context(), cluster.Options{Dir: dir, Partitions: 2, Drain: time.Millisecond})
-	must(t, err)
-	t.Cleanup(func() { must(t, c.Close()) })
-	w := &watched{Cluster: c, t: t}
+	w := startCluster(t, dir)
 	w.ctl("token", "create", "--name", "prometheus", "--prefix", "/", "--verb", "observe", "--out", filepath.Join(dir, "prometheus.token"))
 	must(t, os.WriteFile(filepath.Join(dir, "alerts.yml"), read(t, "deploy/prometheus/alerts.yml"), 0o600))
 	config := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindSubmatch(read(t, "docs/operate/monitoring.md"))[1]
-	config = fmt.Appendf(nil, "global: {evaluation_interval: 1s}\n%s", strings.NewReplacer("/etc/prometheus/ca.crt", c.Layout().CACert(), "/etc/prometheus", dir, "15s", "5s",
-		`"vault1.example.com:8400", "vault2.example.com:8400"`, strings.ReplaceAll(strings.Join(c.Endpoints(), ","), "https://", "")).Replace(string(config)))
+	config = fmt.Appendf(nil, "global: {evaluation_interval: 1s}\n%s", strings.NewReplacer("/etc/prometheus/ca.crt", w.Layout().CACert(), "/etc/prometheus", dir, "15s", scrapeEvery.String(),
+		`"vault1.example.com:8400", "vault2.example.com:8400"`, strings.ReplaceAll(strings.Join(w.Endpoints(), ","), "https://", "")).Replace(string(config)))
 	must(t, os.WriteFile(filepath.Join(dir, "prometheus.yml"), config, 0o600))
 	ports, err := dev.FreePorts(1)
 	must(t, err)
@@ -86,27 +90,22 @@ func (w *watched) query(q, label string) (values []string, err error) {
 }
 
 // metrics returns /metrics of the first node.
-func (w *watched) metrics() (string, error) {
-	token, err1 := w.Token()
-	req, err2 := http.NewRequest(http.MethodGet, w.Endpoint(0)+"/metrics", nil)
-	must(w.t, errors.Join(err1, err2))
-	req.Header.Set("Authorization", "Bearer "+string(token.Reveal()))
-	resp, err := (&http.Transport{TLSClientConfig: w.Roots(), DisableKeepAlives: true}).RoundTrip(req)
-	if err != nil {
-		return "", err
-	}
-	defer resp.Body.Close()
-	b, err := io.ReadAll(resp.Body)
-	return string(b), err
-}
+func (w *watched) metrics() (string, error) { return w.get("/metrics") }
 
 var exitCodes = map[string]int{dsv.Healthy: 0, dsv.Degraded: 6, dsv.ReadOnly: 6, dsv.Unavailable: 7, dsv.KeyAtRisk: 8}
 
-// shows waits until dsvctl and the metrics of the first node show a state, and then for these alerts and no others.
+// shows expects the causes on every surface of the first node, then the state, and then these alerts and no others.
 // They need not have waited their time: alerts_test.yml tests that.
-func (w *watched) shows(what, state, alerts string) {
+func (w *watched) shows(what, causes, state, alerts string) {
 	w.t.Helper()
-	began := time.Now()
+	w.finds(what, causes, w.surfaces())
+	w.reaches(what, state)
+	w.alerts(what, alerts)
+}
+
+// reaches waits until dsvctl and the metrics of the first node show a state.
+func (w *watched) reaches(what, state string) {
+	w.t.Helper()
 	err := cluster.Within(w.t.Context(), time.Minute, func() error {
 		status := w.Ctl(w.t.Context(), "status", "--addr", w.Endpoint(0))
 		said, _ := status.CombinedOutput()
@@ -121,8 +120,6 @@ func (w *watched) shows(what, state, alerts string) {
 	if err != nil {
 		w.t.Fatalf("%s: %v", what, err)
 	}
-	w.t.Logf("%-28s %-12s after %4.1f s", what, state, time.Since(began).Seconds())
-	w.alerts(what, alerts)
 }
 
 func (w *watched) alerts(what, names string) {
@@ -142,7 +139,12 @@ func (w *watched) alerts(what, names string) {
 	}
 }
 
-func (w *watched) heals() { w.t.Helper(); w.shows("  and mended", dsv.Healthy, "") }
+// heals gives the cluster its time to recover. From then on, all findings must end as quickly as they came.
+func (w *watched) heals() {
+	w.t.Helper()
+	w.reaches("mended", dsv.Healthy)
+	w.shows("  and mended", "", dsv.Healthy, "")
+}
 
 // each does something to some processes.
 func (w *watched) each(do func(*cluster.Process) error, kind func(int) *cluster.Process, which ...int) {
@@ -157,32 +159,34 @@ func TestStates(t *testing.T) {
 	needTools(t)
 	w, ctx := watch(t), t.Context()
 	kill, start := (*cluster.Process).Kill, (*cluster.Process).Start
-	w.shows("all is well", dsv.Healthy, "")
-	t.Run("names", w.checkNames)
+	w.heals()
 
 	w.each(kill, w.Node, 4)
-	w.shows("a node is down", dsv.Degraded, "DSVNodeDown DSVNotHealthy")
+	w.shows("a node is down", "member-down", dsv.Degraded, "DSVNodeDown DSVNotHealthy")
+	t.Run("names", w.checkNames)                            // Some metrics exist only with a finding.
 	must(t, cluster.Within(ctx, time.Minute, func() error { // the node that is down misses it
 		return w.Ctl(ctx, "secret", "put", "-n", "app", "MISSED", "@files_test.go").Run()
 	}))
 	w.each(kill, w.Node, 3)
-	w.shows("two are down", dsv.ReadOnly, "DSVNodeDown DSVNotHealthy DSVReadOnly DSVNoMargin")
+	w.shows("two are down", "member-down", dsv.ReadOnly, "DSVNodeDown DSVNotHealthy DSVReadOnly DSVNoMargin")
 	w.each(kill, w.Node, 2)
-	w.shows("three are down", dsv.Unavailable, "DSVNodeDown DSVNotHealthy DSVUnavailable DSVNoMargin")
+	w.shows("three are down", "member-down", dsv.Unavailable, "DSVNodeDown DSVNotHealthy DSVUnavailable DSVNoMargin")
 	w.each(start, w.Node, 4)
-	w.shows("one is back, with a hole", dsv.Unavailable, "DSVNodeDown DSVNotHealthy DSVUnavailable DSVNoMargin DSVMissingShards")
+	must(t, w.WaitReady(ctx, 4))
+	w.shows("one is back, with a hole", "member-down missing-shards", dsv.Unavailable, "DSVNodeDown DSVNotHealthy DSVUnavailable DSVNoMargin DSVMissingShards")
 	w.each(start, w.Node, 2, 3)
 	w.heals()
 
 	w.each(kill, w.Keeper, 0)
-	w.shows("a keeper is down", dsv.KeyAtRisk, "DSVKeyAtRisk DSVNotHealthy")
+	w.shows("a keeper is down", "keeper-down", dsv.KeyAtRisk, "DSVKeyAtRisk DSVNotHealthy")
 	w.each(kill, w.Keeper, 1, 2)
-	w.shows("all keepers are down", dsv.KeyAtRisk, "DSVKeyAtRisk DSVNotHealthy")
+	w.shows("all keepers are down", "keeper-down", dsv.KeyAtRisk, "DSVKeyAtRisk DSVNotHealthy")
+	w.says(`no keeper answers .*\n.*\n.*Restart no node`, "status")
 	w.each(start, w.Keeper, 0, 1, 2)
 	w.heals()
 
 	must(t, w.PauseLog())
-	w.shows("Kafka is silent", dsv.ReadOnly, "DSVReadOnly DSVLogUnavailable DSVNotHealthy")
+	w.shows("Kafka is silent", "log-down", dsv.ReadOnly, "DSVReadOnly DSVLogUnavailable DSVNotHealthy")
 	must(t, w.ResumeLog())
 	w.heals()
 
@@ -192,38 +196,64 @@ func TestStates(t *testing.T) {
 		return (&tls.Dialer{Config: operator.BrokerTLS("127.0.0.1")}).DialContext(ctx, network, addr)
 	}
 	must(t, faults.Alter(ctx, commitlog.Config{Brokers: w.Topology().Log.Brokers, Dial: dial}, "test.log", "retention.ms", "864000000"))
-	w.shows("the retention is changed", dsv.Degraded, "DSVLogMisconfigured DSVAlarm DSVNotHealthy")
+	w.shows("the retention is changed", "topics-changed", dsv.Degraded, "DSVLogMisconfigured DSVAlarm DSVNotHealthy")
 	w.ctl("init", "--dir", w.Layout().Dir)
 	w.heals()
 
-	file := w.Layout().NodeConfig(w.NodeID(1))
+	file := w.Layout().NodeConfig(w.NodeID(0))
 	config, err := os.ReadFile(file)
 	must(t, err)
 	restartWith := func(config []byte) {
-		must(t, errors.Join(w.Node(1).Stop(), os.WriteFile(file, config, 0o600), w.Node(1).Start(), w.WaitReady(ctx, 1)))
+		must(t, errors.Join(w.Node(0).Stop(), os.WriteFile(file, config, 0o600), w.Node(0).Start(), w.WaitReady(ctx, 0)))
 	}
-	free, err := disk.Free(w.DataDir(1))
+	free, err := disk.Free(w.DataDir(0))
 	must(t, err)
 	restartWith(fmt.Appendf(slices.Clone(config), "limits: {free_floor_bytes: %d}\n", free*2/3))
-	w.shows("a disk is low", dsv.Degraded, "DSVDiskLow DSVNotHealthy")
+	w.shows("a disk is low", "disk-fills-up", dsv.Degraded, "DSVDiskLow DSVNotHealthy")
 	restartWith(config)
 	w.heals()
 
+	const maxAge = 25 * time.Second
+	due := time.After(maxAge)
+	w.backUp("n1", "n2", "n3")
+	restartWith(fmt.Appendf(slices.Clone(config), "backup: {max_age: %v}\n", maxAge))
+	w.says(`can be restored is \w+ old`, "status", "--addr", w.Endpoint(0))
+	<-due
+	w.shows("backups have stopped", "backup-old", dsv.Healthy, "DSVBackupOld DSVWarning")
+	w.backUp("n1", "n2", "n3")
+	w.heals()
+
+	must(t, errors.Join(w.Node(0).Stop(), os.RemoveAll(w.DataDir(0)), os.WriteFile(file, config, 0o600), w.Node(0).Start()))
+	must(t, cluster.Within(ctx, time.Minute, func() error {
+		text, _ := w.get("/readyz?verbose")
+		if strings.Contains(text, "log rebuild") || strings.Contains(text, "dsvctl init") {
+			t.Fatalf("a new disk gets the advice for a disaster:\n%s", text)
+		}
+		if !strings.HasSuffix(text, "\nok\n") {
+			return errors.New(text)
+		}
+		return nil
+	}))
+	w.heals()
+
 	must(t, w.LoseLog(ctx))
-	w.shows("the topics are gone", dsv.ReadOnly, "DSVReadOnly DSVLogUnavailable DSVAlarm DSVNotHealthy")
+	w.shows("the topics are gone", "topics-gone", dsv.ReadOnly, "DSVReadOnly DSVLogUnavailable DSVAlarm DSVNotHealthy")
 	w.ctl("log", "rebuild", "--dir", w.Layout().Dir, "--with", filepath.Join(w.Layout().Dir, "operator-1.key"))
 	w.heals()
 
 	must(t, errors.Join(w.Off(), w.On(ctx)))
+	w.finds("all are sealed", "root-key-missing", w.quietSurfaces()) // A sealed node can verify no token.
 	w.alerts("all are sealed", "DSVDown")
-	must(t, cluster.Within(ctx, time.Minute, func() error {
-		_ = w.Ctl(ctx, "unseal", filepath.Join(w.Layout().Dir, "people", "person-1.key")).Run() // it says that one more is needed
-		return w.Ctl(ctx, "unseal", filepath.Join(w.Layout().Dir, "people", "person-2.key")).Run()
-	}))
+	unseal := func(person string) {
+		must(t, cluster.Within(ctx, time.Minute, func() error { return w.Ctl(ctx, "unseal", w.Layout().PersonKey(person)).Run() }))
+	}
+	unseal("person-1")
+	w.says(`^UNAVAILABLE.*\n  (\S+, ){4}\S+\n.*needs 1 more person`, "status", "--timeout", "1s")
+	unseal("person-2")
 	w.heals()
 
-	w.ctl("certs", "renew", "--dir", w.Layout().Dir, "--certificate-life", "2d")
-	w.alerts("certificates end soon", "DSVCertificateEnds")
+	w.ctl("certs", "renew", "--dir", w.Layout().Dir, "--certificate-life", "2m")
+	w.shows("certificates end soon", "certificate-expires", dsv.Healthy, "DSVCertificateEnds DSVWarning")
 	w.ctl("certs", "renew", "--dir", w.Layout().Dir)
 	w.heals()
 }

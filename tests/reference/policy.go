@@ -76,6 +76,9 @@ func (m *Machine) bindToken(t *metapb.Token) bool {
 		return t.RoleId != "" && m.config.Level >= 4
 	}
 	for _, verb := range t.Verbs {
+		if verb == "backup" {
+			return m.config.Level >= 5
+		}
 		if verb == "audit" || verb == "import" {
 			return m.config.Level >= 4
 		}

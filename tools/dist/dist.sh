@@ -30,7 +30,7 @@ package() {
 	cp -R "$3" "$root/usr/share/doc/dsv"
 	install -m 0644 LICENSE "$root/usr/share/doc/dsv/copyright"
 	install -D -m 0644 -t "$root/usr/share/man/man1" "$work"/man/*
-	install -D -m 0644 -t "$root/lib/systemd/system" deploy/systemd/*.service
+	install -D -m 0644 -t "$root/lib/systemd/system" deploy/systemd/*.service deploy/systemd/*.timer
 	install -D -m 0644 tools/dist/sysusers.conf "$root/usr/lib/sysusers.d/dsv.conf"
 	install -m 0755 tools/dist/postinst "$root/DEBIAN/"
 	sed "s/@VERSION@/$version/; s/@ARCH@/$1/" tools/dist/control >"$root/DEBIAN/control"

@@ -33,6 +33,17 @@ auditExport:
   resources:
     requests: {cpu: 10m, memory: 64Mi}
 
+# A CronJob for each node that is backed up: see docs/operate/backups.md.
+backup:
+  # The name of a Secret with the files token and cluster.yaml.
+  secret: dsv-backup
+  schedule: "0 2 * * *" # in UTC
+  # At least k nodes, like n1: {out: "s3://site-a/dsv", envSecret: site-a}. That Secret has the AWS_ variables.
+  # serviceAccountName gives a job the role of that account. Empty is off.
+  nodes: {}
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+
 # Of all pods.
 priorityClassName: ""
 tolerations: []

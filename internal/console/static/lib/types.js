@@ -13,12 +13,15 @@
  *
  * @typedef {{node: string, addr: string, state: string, sealed: boolean, whole: boolean, stalled: boolean,
  *   shards: number, holes: number, lag: number, disk_free_bytes: number, disk_floor_bytes: number, software: string,
- *   must_run: ?string[]}} Member
+ *   must_run: ?string[],
+ *   last_backup?: string}} Member
  * @typedef {{keeper: string, reachable: boolean, holds: boolean}} Keeper
- * @typedef {{id: string, severity: string, text: string, runbook: string}} Finding
+ * @typedef {{id: string, severity: string, text: string, runbook: string, since?: string, next?: string,
+ *   caused_by?: string}} Finding
  * @typedef {{node: string, state: string, n: number, k: number, w: number, reachable: number, margin: number,
  *   members: Member[], keepers: Keeper[], log: {available: boolean, brokers: string[]}, partitions: object[],
- *   why: string[], warnings: string[], findings?: Finding[], certificates?: {subject: string, expires: string}[]}} Status
+ *   why: string[], warnings: string[], findings?: Finding[], certificates?: {subject: string, expires: string}[],
+ *   backup?: {restorable: string | null}}} Status
  *
  * @typedef {Record<string, string>} Labels
  * @typedef {{namespace: string, key: string}} Path

@@ -1,31 +1,16 @@
 // The state of the cluster, which the page asks for again and again.
 
-/** @import {AuditEvent, Finding, Member, Status, Visit} from "../lib/types.js" */
+/** @import {Finding, Member, Status, Visit} from "../lib/types.js" */
 /** @import {Tone} from "../lib/widgets.js" */
-import { pages, request } from "../lib/api.js";
+import { request } from "../lib/api.js";
 import { div, h, refill } from "../lib/dom.js";
 import { may, session } from "../lib/session.js";
 import { dateTime, number } from "../lib/text.js";
-import {
-  badge,
-  card,
-  command,
-  deferred,
-  expiry,
-  heading,
-  messageOf,
-  muted,
-  needs,
-  notice,
-  table,
-  when,
-} from "../lib/widgets.js";
-import { coverageNotice } from "./audit.js";
+import { badge, card, command, expiry, heading, messageOf, muted, needs, notice, table, when } from "../lib/widgets.js";
 import { condition, quorumPicture } from "./quorum.js";
 
 const POLL_MS = 2000;
 const PATIENCE_MS = 6000;
-const BACKUP_DAYS = 30;
 
 /** The states of a cluster and the severities of findings. @type {Record<string, [string, Tone]>} */
 const STATES = {
@@ -38,27 +23,14 @@ const STATES = {
   unavailable: ["Unavailable", "bad"],
 };
 
-/** The first step for findings whose text does not name one. @type {Record<string, string>} */
-const NEXT_STEPS = {
-  "member-down": "Start the node, or check its network. Stop no other node meanwhile.",
-  "member-sealed": "This is normal during a start. Act if the reason stays the same for a minute.",
-  "missing-shards": "The node repairs them by itself. Replace no other disk meanwhile.",
-  "keeper-down": "Start the keeper if it is down. Restart no keeper that runs.",
-  "root-key-at-risk": "Start the keepers that are down. Restart nothing that runs.",
-  "log-down": "Check the brokers: processes, disks and in-sync replicas.",
-  "no-write-quorum": "Start the nodes that are down.",
-  "no-read-quorum": "Start the nodes that are down, and keep all disks.",
-};
-
 /** @param {string} state @returns {[string, Tone]} */
 const describe = (state) => STATES[state] ?? [state, "warn"];
 
 /** @param {Visit} visit */
 export function clusterPage({ signal }) {
   if (!may("observe")) return [heading("Cluster", ""), div("card", needs("observe"))];
-  const [contact, findings, picture, nodes, certificates] = Array.from({ length: 5 }, () => div("stack"));
+  const [contact, findings, picture, nodes, certificates, backups] = Array.from({ length: 6 }, () => div("stack"));
   const summary = h("div", { "aria-live": "polite" }, heading("Cluster", "Loading…"));
-  const backups = card("Backups", may("audit", "") ? deferred(() => lastBackups(signal)) : needs("audit"));
   const body = div("stack", summary, findings, picture, nodes, div("columns", certificates, backups));
   /** @type {LastContact | undefined} */
   let last;
@@ -76,6 +48,7 @@ export function clusterPage({ signal }) {
     refill(picture, div("card", quorumPicture(status)));
     refill(nodes, card("Nodes", nodeTable(status.members)));
     refill(certificates, card("Certificates", certificateTable(status)));
+    refill(backups, card("Backups", backupTable(status)));
   }
 
   /** @param {unknown} error */
@@ -119,17 +92,26 @@ function lostContact(error, last) {
 
 /** @param {Status} status */
 function findingsCard(status) {
+  const all = status.findings ?? [];
+  const causes = all.filter((f) => !f.caused_by).map((f) => findingRow(f, all));
   // Nodes of earlier releases send only texts.
-  const rows = status.findings?.map(findingRow) ?? [...status.why, ...status.warnings].map((text) => h("p", {}, text));
+  const rows = status.findings ? causes : [...status.why, ...status.warnings].map((text) => h("p", {}, text));
   return rows.length > 0 && card("Findings", rows);
 }
 
-/** @param {Finding} finding */
-function findingRow({ id, severity, text, runbook }) {
+/** Shows a cause with the effects that follow it in the list. @param {Finding} cause @param {Finding[]} all */
+function findingRow(cause, all) {
+  const isLastOfKind = all.findLast((f) => f.id === cause.id) === cause;
+  const effects = all.filter((f) => isLastOfKind && f.caused_by === cause.id);
   return div(
     "finding",
-    badge(...describe(severity)),
-    div("titles", h("strong", {}, text), muted(NEXT_STEPS[id], " See ", h("code", {}, runbook))),
+    badge(...describe(cause.severity)),
+    div(
+      "titles",
+      h("strong", {}, cause.text),
+      effects.map((f) => muted(`Effect: ${f.text}`)),
+      muted(cause.since && `Since ${dateTime(cause.since)}. `, cause.next, " See ", h("code", {}, cause.runbook)),
+    ),
   );
 }
 
@@ -182,22 +164,15 @@ function certificateTable({ certificates = [] }) {
   ];
 }
 
-/** @param {AbortSignal} signal */
-async function lastBackups(signal) {
-  const since = new Date(Date.now() - BACKUP_DAYS * 86_400_000).toISOString();
-  const all = await Array.fromAsync(
-    pages("/v1/audit/events", { operation: "backup", outcome: "ok", since, limit: 1000 }, signal),
-  );
-  /** @type {AuditEvent[]} */
-  const events = all.flatMap((page) => page.events ?? []);
-  const byNode = [...Map.groupBy(events, (event) => event.gateway)];
+/** @param {Status} status */
+function backupTable({ backup, members, k }) {
+  const backedUp = members.filter((m) => m.last_backup);
   return [
-    coverageNotice(all[0]),
-    byNode.length > 0
-      ? table(["Node", "Last gave a backup"], byNode, ([node, [newest]]) => [node, when(newest.last)])
-      : muted(
-          `The audit log has no backup in the last ${BACKUP_DAYS} days. A restore needs the backups of as many nodes as a read does.`,
-        ),
+    backup?.restorable
+      ? h("p", {}, "The newest set that can be restored: ", when(backup.restorable))
+      : muted(`No set that can be restored is known. It takes backups of ${k} nodes.`),
+    backedUp.length > 0 &&
+      table(["Node", "Newest backup"], backedUp, (m) => [m.node, m.last_backup && when(m.last_backup)], Infinity),
     command("dsvctl backup NODE --out DIR --cluster cluster.yaml"),
   ];
 }

@@ -1,0 +1,87 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/sleep"
+)
+
+const (
+	statusEvery = 2 * time.Second
+	clearScreen = "\x1b[H\x1b[2J"
+)
+
+// watchStatus shows the status until ctx ends, also through an outage. It redraws a terminal, and otherwise prints
+// only when the gist has changed.
+func (a *app) watchStatus(ctx context.Context, c *client.Client) error {
+	redraws := terminal(a.stdout) && a.printsTables() && a.getenv("TERM") != "dumb"
+	var last string
+	for wait := time.Duration(0); sleep.For(ctx, wait); wait = statusEvery {
+		view, err := a.viewStatus(ctx, c)
+		if err != nil {
+			return err
+		}
+		if !redraws && view.gist == last {
+			continue
+		}
+		var lead string
+		switch {
+		case redraws:
+			lead = clearScreen
+		case a.set.Output == "yaml":
+			lead = "---\n"
+		case a.printsTables() && last != "":
+			lead = "\n"
+		}
+		last = view.gist
+		if err := a.data([]byte(lead)); err != nil {
+			return err
+		}
+		err = a.print(view.value, func(w io.Writer) {
+			row(w, when(dsv.Time{Time: time.Now()}))
+			view.table(w)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// statusView is one picture of a watch.
+type statusView struct {
+	gist  string // leaves out what changes all the time, like positions and ages
+	value any
+	table func(io.Writer)
+}
+
+// viewStatus asks for the status once. It returns only errors that waiting does not end.
+func (a *app) viewStatus(ctx context.Context, c *client.Client) (statusView, error) {
+	s, err := c.Status(ctx)
+	if err == nil {
+		gist := fmt.Sprintln(s.State, s.Margin, s.Reachable, len(s.Why), len(s.Warnings))
+		for _, f := range s.Findings {
+			gist += fmt.Sprintln(f.ID, f.Subject)
+		}
+		return statusView{gist, s, func(w io.Writer) { statusTable(w, s) }}, nil
+	}
+	if code := exitOfKind[dsv.KindOf(err)]; ctx.Err() != nil || code == exitDenied || code == exitUsage {
+		return statusView{}, err
+	}
+	view := statusView{
+		gist:  "failure " + string(dsv.CodeOf(err)),
+		value: map[string]any{"error": err.Error(), "code": dsv.CodeOf(err)},
+		table: func(w io.Writer) { row(w, "UNKNOWN  "+err.Error()) },
+	}
+	if dsv.CodeOf(err) == dsv.CodeSealed {
+		rows := a.sealedTable(ctx)
+		view.gist = rows
+		view.table = func(w io.Writer) { fmt.Fprint(w, rows) }
+	}
+	return view, ctx.Err()
+}

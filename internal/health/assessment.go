@@ -1,0 +1,67 @@
+package health
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/dsvault/dsv"
+)
+
+// Assessment keeps what a node has found last, and since when. Status, metrics, probes and the log all show it.
+// The zero value has no findings, and is safe for concurrent use.
+type Assessment struct {
+	mu        sync.Mutex
+	began     time.Time // of the search whose findings these are
+	since     map[identity]time.Time
+	described []dsv.Finding
+}
+
+// identity tells whether two findings are the same one, although their texts may have other numbers.
+type identity struct {
+	kind    *Kind
+	subject string
+}
+
+func (f *Finding) identity() identity { return identity{f.Kind, f.subject} }
+
+// Update takes the findings of a search that began at the given time, and returns them as the API shows them: each
+// cause once, the worst first, and its effects after it. A search that a later one has overtaken is not kept.
+// The caller must not change the result.
+func (a *Assessment) Update(began time.Time, findings []*Finding) []dsv.Finding {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	since := map[identity]time.Time{}
+	for _, f := range findings {
+		first, known := a.since[f.identity()]
+		if !known {
+			first = began
+		}
+		since[f.identity()] = first
+	}
+	described := describe(findings, since)
+	if !began.Before(a.began) {
+		a.began = began
+		a.since = since
+		a.described = described
+	}
+	return described
+}
+
+// Findings returns the result of the latest Update.
+func (a *Assessment) Findings() []dsv.Finding {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.described
+}
+
+// Matches reports whether the latest Update had findings of the same kinds and subjects.
+func (a *Assessment) Matches(findings []*Finding) bool {
+	found := map[identity]bool{}
+	for _, f := range findings {
+		found[f.identity()] = true
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return maps.EqualFunc(found, a.since, func(bool, time.Time) bool { return true })
+}

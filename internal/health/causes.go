@@ -1,0 +1,31 @@
+package health
+
+// causesOf lists, for each kind that can be the effect of another, the kinds that explain it, the likeliest first.
+// It has no cycle.
+var causesOf = map[*Kind][]*Kind{
+	RootKeyAtRisk:    {KeeperDown},
+	LogDown:          {TopicsGone, TopicsMissing, TopicsUnusable, LogUnreached, LogClosed},
+	Lagging:          {TopicsGone, TopicsMissing, LogDown},
+	BrokersOutOfSync: {LogDown},
+	StartStalled:     {TopicsMissing, TopicsUnusable, LogUnreached},
+	MemberSealed:     {EmptyDisk},
+	MemberDiverged:   {LogDamaged},
+	MemberStalled:    {TopicsGone, LogDamaged, LogClosed},
+	MemberUnsure:     {TopicsGone, LogDown, LogDamaged, DigestsDiffer, NoReadQuorum},
+	NoWriteQuorum: {
+		MemberDown, MemberSealed, LogDamaged, DatabaseAway, StoreDeleted, MemberDiverged, MemberStalled, DiskFillsUp,
+	},
+	NoReadQuorum: {
+		Unreadable, MemberDown, MemberSealed, LogDamaged, DatabaseAway, AuditFailing, MemberDiverged, MemberEmpty,
+	},
+}
+
+// rootCause returns the kind that explains k in the end, among those that are present. That may be k itself.
+func rootCause(k *Kind, present map[*Kind]bool) *Kind {
+	for _, cause := range causesOf[k] {
+		if present[cause] {
+			return rootCause(cause, present)
+		}
+	}
+	return k
+}

@@ -1,0 +1,67 @@
+package health
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+)
+
+// settleTime is how long a finding must last to be logged. A shard that is still on its way is no news.
+const settleTime = 1500 * time.Millisecond
+
+// Journal logs one line when a kind of finding begins, one when its subject or severity changes, and one when it ends.
+// Effects get no lines of their own. It is for one goroutine.
+type Journal struct {
+	Log  *slog.Logger
+	open map[string]dsv.Finding // by id
+}
+
+// Write logs how the findings differ from those of the calls before.
+func (j *Journal) Write(findings []dsv.Finding) {
+	if j.open == nil {
+		j.open = map[string]dsv.Finding{}
+	}
+	present := map[string]bool{}
+	for _, f := range findings {
+		repeated := present[f.ID]
+		present[f.ID] = true
+		if !repeated && f.CausedBy == "" && time.Since(f.Since.Time) >= settleTime {
+			j.note(f)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(j.open)) {
+		if f := j.open[id]; !present[id] {
+			j.line("finding ends", f, "lasted", time.Since(f.Since.Time).Round(time.Second).String())
+			delete(j.open, id)
+		}
+	}
+}
+
+func (j *Journal) note(f dsv.Finding) {
+	message := "finding begins"
+	if before, isOpen := j.open[f.ID]; isOpen {
+		if before.Subject == f.Subject && before.Severity == f.Severity {
+			return
+		}
+		message = "finding changes"
+		f.Since = before.Since
+	}
+	j.open[f.ID] = f
+	if f.ID == SecretsExposed.id { // Its text names namespaces, which stay out of the log.
+		f.Text = "thieves have many shards of some secrets"
+	}
+	j.line(message, f, "severity", f.Severity, "cause", f.Text, "next", f.Next, "runbook", f.Runbook)
+}
+
+// line logs the end of a finding at the level of its beginning, so that no filter shows only one of them.
+func (j *Journal) line(message string, f dsv.Finding, attrs ...any) {
+	level := slog.LevelWarn
+	if f.Severity == Notice.name() {
+		level = slog.LevelInfo
+	}
+	j.Log.With("finding", f.ID).Log(context.Background(), level, message, attrs...)
+}

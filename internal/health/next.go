@@ -1,0 +1,84 @@
+package health
+
+// The one step that an operator should take now, for each kind. Anybody can read it in /readyz.
+func init() {
+	advise("Read the last error in the node's log.", ReplicaFailed)
+	advise("Do not restart the node yet: look at what is mounted at its data directory.",
+		StoreGone, StoreDeleted, OtherDisk)
+	advise("Make room on that disk, but delete nothing in the data directory.",
+		DiskFull, DiskLow, DiskFillsUp, NoRoomToReopen)
+	advise("Look for disk errors in the kernel's log of that machine.", DiskHangs, DiskHangsAlone, ShardsDamaged)
+	advise("Install the version of DSV that the other nodes run.", VersionTooOld)
+	advise("Read the log of that node, which names the cause.", ApplyRetrying, MemberStalled, MemberDiverged)
+	advise("Wait: the node goes on by itself.", Starting, Unconfigured, NoTokens, CatchingUp, NotJoined, TokensUnread)
+	advise("Run dsvctl status at another node, and follow its first finding. A cluster that has never run needs dsvctl init.",
+		StartStalled)
+	advise("Start the keepers that are down. If all run and the node stays sealed, let the key custodians run dsvctl unseal.",
+		RootKeyMissing)
+	advise("Give the node its member.key from the cluster's directory.", MemberKeyMismatch)
+	advise("Check that the data disk is mounted, before you change anything else.", EmptyDisk)
+	advise("Run dsvctl member add or dsvctl member replace.", NotMember)
+	advise("Disable the node's service.", MemberRemoved)
+	advise("Compare dsvctl status at each node, to find the one that differs.",
+		SettingsDiverged, ReadsOldLog, LeftBehind, DigestsDiffer)
+	advise("Check this node's connection to Kafka.", TokensStale)
+	advise("Read what the node's log says about its store.", CacheStale, CacheDrift)
+	advise("Check the brokers: their processes, disks and in-sync replicas.", LogDown, PartitionSilent)
+	advise("Check that the brokers run, and the node's addresses, certificates and login for them.", LogUnreached)
+	advise("Start all nodes and brokers. If it stays, run dsvctl log rebuild --close.",
+		PartitionStopped, LogDamaged, AllPartitionsStopped, LogTruncated)
+	advise("Let dsvctl log rebuild or log move finish, or run it again if it was interrupted.", LogClosed)
+	advise("Check that the brokers have their disks. If the topics are gone for good, run dsvctl log rebuild.",
+		LogLost, TopicsMissing, TopicsGone)
+	advise("Give the nodes the right Delete on the topics.", TrimRefused)
+	advise("Undo the change in Kafka. dsvctl init --dir DIR corrects settings, but is not for a restore.",
+		TopicsUnusable, TopicsChanged)
+	advise("Remove the obstacle that dsvctl status or the node's log names.", NewLogUnfollowed)
+	advise("Ask again in a minute. If it stays, check the load of that node and of Kafka.",
+		Lagging, MemberSlow, MemberUnsure)
+	advise("Start the brokers that are down, and stop no other.", BrokersOutOfSync)
+	advise("Check the time service on the nodes and the brokers.", LogClockAhead, ClockSkew)
+	advise("Start the nodes that are down.", OwnersUnconfirmed, NoWriteQuorum)
+	advise("Start the nodes that are down, and keep all disks.", NoReadQuorum, Unreadable, UnreadableClaimed)
+	advise("Find out who started this node on another disk.", StoreReplaced)
+	advise("Wait: the node repairs its shards by itself. Replace no other disk meanwhile.", StoreFilling, MissingShards)
+	advise("Check the brokers, and ask dsvctl operation for the outcome.", WriteUndecided)
+	advise("Check the node's database, and the network to it.", DatabaseAway)
+	advise("Find out why the database has lost commits.", DatabaseRolledBack)
+	advise("Find the other process that uses this node's namespace.", StoreFenced)
+	advise("Give each node a database server of its own.", DatabaseShared)
+	advise("Move the node's store to a disk or a database.", StoreInMemory)
+	advise("Delete the old store, then restart the node.", RetiredStoreRemains)
+	advise("Find out whether a second process runs with this node's identity.", KeeperAlarm)
+	advise("Run dsvctl certs renew --dir DIR.", CertificateExpires)
+	advise("Correct the file that the node's log names, before the node restarts.", FileRefused)
+	advise("Give the audit log more room.", AuditDropping)
+	advise("Check the disk and the permissions of that node's audit directory.", AuditFailing)
+	advise("Check that the node reaches the issuer, and trusts its certificate.", IssuerKeys)
+	advise("Install a released dsvnode, or one from make build.", BadgerUnpatched)
+	advise("Wait, if it has just started: dsvctl status --addr with its address shows the progress.", MemberSealed)
+	advise("Start what is down, or check its network. Stop no other node meanwhile.", MemberDown)
+	advise("Stop no other node until it is back.", MemberStopping)
+	advise("Wait, if the disk is new: the node repairs its shards. Otherwise read the runbook before you mount anything.",
+		MemberEmpty)
+	advise("Run dsvctl status --addr with the address of that node.", MemberWarns)
+	advise("Let dsvctl member finish, or run it again if it was interrupted.", Learner)
+	advise("Start or fix the keeper, and restart no other keeper.", KeeperDown)
+	advise("Copy keepers.yaml from that node's data directory into its configuration.", KeepersStale)
+	advise("Run dsvctl keepers reshare again.", KeepersDiffer)
+	advise("Restart nothing: look at the keepers in dsvctl status --addr of that node.", RootKeyAtRisk)
+	advise("Plan for a pause of writes whenever a node stops.", NoSpareHolder)
+	advise("Give each node the same people.pub.", CustodiansDiffer)
+	advise("Give each node and keeper the newest ca.crt.", AuthoritiesDiffer)
+	advise("Upgrade the remaining nodes, one at a time.", VersionsDiffer)
+	advise("Run dsvctl log upgrade, once no node has to go back.", LevelBehind)
+	advise("Give new values to what dsvctl secret list --stolen names.", SecretsExposed)
+	advise("Ask again in a minute.", TheftsUncounted)
+	advise("Run the backup job, and read why it failed. Set one up if there is none.", BackupOld)
+}
+
+func advise(step string, kinds ...*Kind) {
+	for _, k := range kinds {
+		k.next = step
+	}
+}

@@ -1,0 +1,36 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/health"
+	"github.com/dsvault/dsv/internal/sleep"
+)
+
+// assessEvery is how often a node looks for findings while nobody asks.
+const assessEvery = 2 * time.Second
+
+// watchFindings keeps the assessment up to date and logs its changes, until the node stops.
+func (n *Node) watchFindings(ctx context.Context) {
+	journal := cmp.Or(n.world.journal, new(health.Journal))
+	journal.Log = n.log
+	for sleep.For(ctx, assessEvery) && !n.stopping.Load() && n.Err() == nil {
+		if !n.seal.isSet() {
+			n.Coordinator().Reporter().Refresh(ctx)
+		}
+		journal.Write(n.assessment())
+	}
+}
+
+// assessment returns the latest findings: those of the cluster, or while the node is sealed those of its start.
+func (n *Node) assessment() []dsv.Finding {
+	now := time.Now()
+	f := n.sealFinding()
+	if f == nil {
+		return n.Coordinator().Reporter().Findings()
+	}
+	return n.start.assessment.Update(now, append(n.alarms.All(), f))
+}
