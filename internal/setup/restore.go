@@ -6,12 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
@@ -66,17 +69,13 @@ func (r *Runner) checkBackups() error {
 // completeUntil returns the latest time up to which k complete backups of each partition have all writes. It is zero if
 // too few backups are complete.
 func completeUntil(backups []Backup, conf meta.Config) time.Time {
-	newestFirst := func(a, b Backup) int { return b.Time.Compare(a.Time) }
-	var complete []dsv.NodeID
-	for _, b := range slices.SortedFunc(slices.Values(backups), newestFirst) {
+	complete := map[dsv.NodeID]time.Time{}
+	for _, b := range backups {
 		if b.Gap() == "" {
-			complete = append(complete, b.Node)
-		}
-		if conf.Fewest(complete) >= conf.Q.K {
-			return b.Time
+			complete[b.Node] = b.Time
 		}
 	}
-	return time.Time{}
+	return recovery.RestorableUntil(complete, conf)
 }
 
 // checkBackupConfigs compares the CONFIGs of the backups, and sets the fingerprint of those that all share. Each file
@@ -139,20 +138,25 @@ func (r *Runner) tellRestore() error {
 	r.say("\nTo bring the secrets back (docs/operate/restore.md):")
 	r.say("1. Carry each folder of nodes/ to its machine. " +
 		"There, as the user of the node, and before the node starts, fetch its backup:")
+	var restored []string
 	var notes []byte // see rebuild.restoreNoted
 	for _, n := range r.t.Nodes {
 		notes = fmt.Appendf(notes, "%x\n", r.memberKey(n.ID))
 		if b, ok := r.backups[n.ID]; ok {
+			restored = append(restored, string(n.ID))
 			notes = fmt.Appendln(notes, n.ID)
 			r.say("   %s  dsvctl backup get %s --sha256 %s --out DATA_DIR", n.ID, ShellWord(b.File), b.SHA256)
 		}
 	}
 	r.say("   Each other node needs an empty data directory: move an old one to a safe place. " +
 		"Start keepers, brokers and nodes.")
-	r.say("2. Enough of the old cluster's key custodians run dsvctl unseal FILE --cluster %s, with their old keys. "+
-		"It cannot open the nodes without a backup, and need not.", r.lay.PeopleCluster())
-	r.say("3. dsvctl log rebuild --dir %s --with FILE, with a key of the operator. Then the nodes serve. "+
-		"It makes two new tokens, and revokes for good all old ones that --keep-token does not name.", r.Dir)
+	r.say("2. Enough of the old cluster's key custodians open the nodes that have a backup, each with the old key:")
+	r.say("   dsvctl unseal KEY_FILE --cluster %s", ShellWord(r.lay.restoredNodes()))
+	r.say("3. Make the new log, once no node says \"reading the backup\" in /readyz. Then the nodes serve.")
+	r.say("   dsvctl log rebuild --dir %s --with OPERATOR_KEY --trust %s", ShellWord(r.Dir), strings.Join(restored, ","))
+	r.say("   --trust is your word that nobody has forged these backups. If in doubt, read docs/operate/restore.md first.")
+	r.say("   ALL OLD TOKENS ARE REVOKED for good, and programs get 401, unless you add --keep-token ID,ID. " +
+		"The command makes two new tokens.")
 	r.say("4. Give the people the NEW keys below. From step 2 on, their old keys open only the old backups.")
 	r.say("IF THIS IS A PRACTICE, end after log rebuild, and only read. " +
 		"Change no token and no key in it: the living cluster would accept such a change too.")
@@ -160,7 +164,25 @@ func (r *Runner) tellRestore() error {
 	peopleErr := r.tellPeople()
 	notesErr := identity.WriteWhole(r.lay.restored(), notes, 0o600)
 	progressErr := identity.WriteWhole(r.lay.progress(), []byte(complete+"\n"), 0o600)
-	return errors.Join(peopleErr, notesErr, progressErr)
+	return errors.Join(peopleErr, notesErr, progressErr, r.writeRestoredNodes())
+}
+
+// restoredNodes is PeopleCluster with only the nodes that begin with a backup.
+func (l Layout) restoredNodes() string { return filepath.Join(l.Dir, "people", "restored.yaml") }
+
+// writeRestoredNodes writes the cluster as the old custodians need it. Nodes without a backup never knew their keys.
+func (r *Runner) writeRestoredNodes() error {
+	c, err := r.writePeopleCluster()
+	if err != nil {
+		return err
+	}
+	c.Partial = true
+	c.Nodes = slices.DeleteFunc(c.Nodes, func(n people.Node) bool {
+		_, hasBackup := r.backups[n.ID]
+		return !hasBackup
+	})
+	const head = "# The nodes that have a backup. Use this file only for dsvctl unseal during the restore.\n"
+	return r.writeYAML(r.lay.restoredNodes(), head, map[string]any{"cluster": c})
 }
 
 // memberKey returns the public key of a member's key file in the directory, or nil if that cannot be read.

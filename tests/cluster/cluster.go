@@ -175,6 +175,14 @@ func (c *Cluster) carryBackups(ctx context.Context) error {
 	return nil
 }
 
+// Printed returns the arguments of the line "dsvctl COMMAND …" that dsvctl restore has printed, with value in the place
+// of placeholder.
+func (c *Cluster) Printed(command, placeholder, value string) []string {
+	_, rest, _ := strings.Cut(c.told, "\n   dsvctl "+command)
+	rest, _, _ = strings.Cut(rest, "\n")
+	return strings.Fields(command + strings.Replace(rest, placeholder, value, 1))
+}
+
 func (c *Cluster) startAll() error {
 	for _, p := range slices.Concat(c.keepers, c.nodes) {
 		if err := p.Start(); err != nil {

@@ -46,6 +46,11 @@ func (d *drill) backup() {
 				return fmt.Errorf("dsvctl backup: %w: %s%s", err, out, &said)
 			}
 			backups[i] = string(bytes.TrimSpace(out))
+			// Programs go on writing, so the backups differ.
+			write := d.c.Ctl(ctx, "secret", "put", "-n", "between", "K"+rand.Text(), "@"+d.c.Layout().CACert())
+			if out, err := write.CombinedOutput(); err != nil {
+				return fmt.Errorf("dsvctl secret put: %w: %s", err, out)
+			}
 			if out, err := d.c.Ctl(ctx, "backup", "verify", backups[i], "--cluster", d.c.Layout().PeopleCluster()).CombinedOutput(); err != nil {
 				return fmt.Errorf("dsvctl backup verify: %w: %s", err, out)
 			}
@@ -86,10 +91,9 @@ func (d *drill) backup() {
 	for _, name := range []string{"person-1.key", "person-3.key"} {
 		d.Step("dsvctl unseal "+name, func(ctx context.Context) error {
 			return cluster.Within(ctx, 30*time.Second, func() error {
-				// The exit code tells of n4 and n5, which are new and know other people.
-				table, err := d.c.Ctl(ctx, "unseal", safe(name), "--cluster", d.c.Layout().PeopleCluster()).Output()
+				table, err := d.c.Ctl(ctx, d.c.Printed("unseal", "KEY_FILE", safe(name))...).Output()
 				d.Note("\n%s", bytes.TrimSpace(table))
-				if len(regexp.MustCompile(`(?m)^n[123] .*( given |has its root key)`).FindAll(table, -1)) < 3 {
+				if err != nil || len(regexp.MustCompile(`(?m)^n[123] .*( given |has its root key)`).FindAll(table, -1)) < 3 {
 					return fmt.Errorf("dsvctl unseal: %w: %s", err, table)
 				}
 				return nil
@@ -99,7 +103,8 @@ func (d *drill) backup() {
 	d.Step("the machine of n5 fails", func(context.Context) error { return d.c.Node(4).Kill() })
 	rebuild := func(ctx context.Context, keep string) ([]byte, error) {
 		for {
-			out, err := d.c.Ctl(ctx, "log", "rebuild", "--dir", d.c.Layout().Dir, "--with", safe("operator.key"), "--keep-token", keep).CombinedOutput()
+			args := d.c.Printed("log rebuild", "OPERATOR_KEY", safe("operator.key"))
+			out, err := d.c.Ctl(ctx, append(args, "--keep-token", keep)...).CombinedOutput()
 			if err == nil || !bytes.Contains(out, []byte(recovery.ErrNotOpen.Error())) { // else a node still reads its backup
 				return out, err
 			}
