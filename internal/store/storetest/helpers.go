@@ -10,7 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-func begin(t testing.TB, s store.Store, m store.Mode) store.Txn {
+// Begin starts a transaction. Like all helpers here, it ends the test if it fails.
+func Begin(t testing.TB, s store.Store, m store.Mode) store.Txn {
 	t.Helper()
 	tx, err := s.Begin(t.Context(), m)
 	if err != nil {
@@ -19,52 +20,56 @@ func begin(t testing.TB, s store.Store, m store.Mode) store.Txn {
 	return tx
 }
 
-// put commits "key", "value", ... pairs.
-func put(t testing.TB, s store.Store, kv ...string) {
+// Put commits "key", "value", ... pairs.
+func Put(t testing.TB, s store.Store, kv ...string) {
 	t.Helper()
-	tx := begin(t, s, store.ReadWrite)
+	tx := Begin(t, s, store.ReadWrite)
 	for i := 0; i < len(kv); i += 2 {
-		must(t, tx.Put([]byte(kv[i]), []byte(kv[i+1])))
+		Must(t, tx.Put([]byte(kv[i]), []byte(kv[i+1])))
 	}
-	must(t, tx.Commit())
+	Must(t, tx.Commit())
 }
 
-func must(t testing.TB, err error) {
+// Must requires that there is no error.
+func Must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-func wantErr(t testing.TB, err, want error) {
+// WantErr requires an error that is want.
+func WantErr(t testing.TB, err, want error) {
 	t.Helper()
 	if !errors.Is(err, want) {
 		t.Fatalf("error %v, want %v", err, want)
 	}
 }
 
-func same(t testing.TB, what string, got, want any) {
+// Same requires equal values.
+func Same(t testing.TB, what string, got, want any) {
 	t.Helper()
 	if d := cmp.Diff(want, got); d != "" {
 		t.Fatalf("%s (-want +got):\n%s", what, d)
 	}
 }
 
-// get reads in a snapshot of its own; "-" is not found.
-func get(t testing.TB, s store.Store, key string) string {
+// Get reads in a snapshot of its own; "-" is not found.
+func Get(t testing.TB, s store.Store, key string) string {
 	t.Helper()
-	tx := begin(t, s, store.ReadOnly)
+	tx := Begin(t, s, store.ReadOnly)
 	defer tx.Abort()
-	return getIn(t, tx, key)
+	return GetIn(t, tx, key)
 }
 
-func getIn(t testing.TB, tx store.Txn, key string) string {
+// GetIn is Get in a transaction.
+func GetIn(t testing.TB, tx store.Txn, key string) string {
 	t.Helper()
 	value, err := tx.Get([]byte(key))
 	if errors.Is(err, store.ErrNotFound) {
 		return "-"
 	}
-	must(t, err)
+	Must(t, err)
 	if value == nil {
 		t.Fatalf("Get(%q) returned nil", key)
 	}
@@ -74,7 +79,7 @@ func getIn(t testing.TB, tx store.Txn, key string) string {
 func keysIn(t testing.TB, tx store.Txn, prefix string, page store.Page) (keys []string, more bool) {
 	t.Helper()
 	rows, more, err := tx.Scan([]byte(prefix), page)
-	must(t, err)
+	Must(t, err)
 	for _, row := range rows {
 		keys = append(keys, string(row.Key))
 		if row.Value == nil {
@@ -88,11 +93,11 @@ func keysIn(t testing.TB, tx store.Txn, prefix string, page store.Page) (keys []
 func readAll(t testing.TB, tx store.Txn) map[string]string {
 	t.Helper()
 	rows := map[string]string{}
-	must(t, store.Scan(tx, nil, func(row store.Row) error {
+	Must(t, store.Scan(tx, nil, func(row store.Row) error {
 		rows[string(row.Key)] = string(row.Value)
 		return nil
 	}))
-	must(t, tx.Abort())
+	Must(t, tx.Abort())
 	return rows
 }
 

@@ -42,7 +42,7 @@ func (m *modelTxn) read(t *testing.T, rnd *rand.Rand) {
 	if !ok {
 		want = "-"
 	}
-	same(t, fmt.Sprintf("Get(%q)", key), getIn(t, m.tx, key), want)
+	Same(t, fmt.Sprintf("Get(%q)", key), GetIn(t, m.tx, key), want)
 
 	prefix := modelPrefixes[rnd.IntN(len(modelPrefixes))]
 	p := store.Page{Limit: rnd.IntN(5)}
@@ -58,11 +58,11 @@ func (m *modelTxn) read(t *testing.T, rnd *rand.Rand) {
 		keys = keys[:p.Limit]
 	}
 	got, gotMore := keysIn(t, m.tx, prefix, p)
-	same(t, fmt.Sprintf("Scan(%q, %+v)", prefix, p), got, keys)
-	same(t, "more", gotMore, more)
+	Same(t, fmt.Sprintf("Scan(%q, %+v)", prefix, p), got, keys)
+	Same(t, "more", gotMore, more)
 	n, err := m.tx.Count([]byte(prefix))
-	must(t, err)
-	same(t, "Count", n, len(m.keys(prefix, store.Page{})))
+	Must(t, err)
+	Same(t, "Count", n, len(m.keys(prefix, store.Page{})))
 }
 
 func (m *modelTxn) write(t *testing.T, rnd *rand.Rand) {
@@ -72,21 +72,21 @@ func (m *modelTxn) write(t *testing.T, rnd *rand.Rand) {
 	case 0:
 		prefix := modelPrefixes[rnd.IntN(len(modelPrefixes))]
 		n, err := m.tx.DeletePrefix([]byte(prefix))
-		must(t, err)
+		Must(t, err)
 		keys := m.keys(prefix, store.Page{})
-		same(t, "DeletePrefix", n, len(keys))
+		Same(t, "DeletePrefix", n, len(keys))
 		for _, k := range keys {
 			delete(m.state, k)
 		}
 	case 1, 2, 3:
 		n, err := m.tx.Delete([]byte(key))
-		must(t, err)
+		Must(t, err)
 		_, ok := m.state[key]
-		same(t, "Delete", n == 1, ok)
+		Same(t, "Delete", n == 1, ok)
 		delete(m.state, key)
 	default:
 		value := strings.Repeat("v", rnd.IntN(2)*largeValue) + fmt.Sprint(rnd.IntN(1000))
-		must(t, m.tx.Put([]byte(key), []byte(value)))
+		Must(t, m.tx.Put([]byte(key), []byte(value)))
 		m.state[key] = value
 	}
 }
@@ -104,34 +104,34 @@ func (b Backend) testAgainstModel(t *testing.T) {
 	for i := range steps {
 		if reopen != nil && i%(steps/5) == steps/6 {
 			for _, r := range readers {
-				must(t, r.tx.Abort())
+				Must(t, r.tx.Abort())
 			}
 			readers, s = nil, reopen()
 		}
-		w := &modelTxn{begin(t, s, store.ReadWrite), maps.Clone(committed)}
+		w := &modelTxn{Begin(t, s, store.ReadWrite), maps.Clone(committed)}
 		for range rnd.IntN(6) {
 			w.write(t, rnd)
 			w.read(t, rnd)
 		}
 		switch rnd.IntN(6) {
 		case 0:
-			must(t, w.tx.Abort())
+			Must(t, w.tx.Abort())
 		case 1:
-			must(t, w.tx.Commit())
+			Must(t, w.tx.Commit())
 			committed = w.state
 		default:
-			must(t, w.tx.CommitNoSync())
+			Must(t, w.tx.CommitNoSync())
 			committed = w.state
 		}
-		readers = append(readers, &modelTxn{begin(t, s, store.ReadOnly), committed})
+		readers = append(readers, &modelTxn{Begin(t, s, store.ReadOnly), committed})
 		for range 3 {
 			readers[rnd.IntN(len(readers))].read(t, rnd)
 		}
 		if len(readers) > 12 {
 			n := rnd.IntN(len(readers))
-			must(t, readers[n].tx.Abort())
+			Must(t, readers[n].tx.Abort())
 			readers = slices.Delete(readers, n, n+1)
 		}
 	}
-	must(t, s.Close())
+	Must(t, s.Close())
 }

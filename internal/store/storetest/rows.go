@@ -10,41 +10,41 @@ import (
 
 func (b Backend) testRefusedPutChangesNothing(t *testing.T) {
 	s := b.open(t)
-	tx := begin(t, s, store.ReadWrite)
-	must(t, tx.Put([]byte("k"), []byte("1")))
-	must(t, tx.Put([]byte("k"), []byte("2")))
-	wantErr(t, tx.Put(nil, nil), store.ErrBadKey)
-	wantErr(t, tx.Put([]byte("!badger!x"), nil), store.ErrBadKey)
-	wantErr(t, tx.Put(make([]byte, b.MaxKey+1), nil), store.ErrTooLarge)
-	wantErr(t, tx.Put([]byte("k"), make([]byte, store.MaxValue+1)), store.ErrTooLarge)
-	must(t, tx.Commit())
-	same(t, "the last put wins", get(t, s, "k"), "2")
+	tx := Begin(t, s, store.ReadWrite)
+	Must(t, tx.Put([]byte("k"), []byte("1")))
+	Must(t, tx.Put([]byte("k"), []byte("2")))
+	WantErr(t, tx.Put(nil, nil), store.ErrBadKey)
+	WantErr(t, tx.Put([]byte("!badger!x"), nil), store.ErrBadKey)
+	WantErr(t, tx.Put(make([]byte, b.MaxKey+1), nil), store.ErrTooLarge)
+	WantErr(t, tx.Put([]byte("k"), make([]byte, store.MaxValue+1)), store.ErrTooLarge)
+	Must(t, tx.Commit())
+	Same(t, "the last put wins", Get(t, s, "k"), "2")
 }
 
 func (b Backend) testNotFoundAndEmpty(t *testing.T) {
 	s := b.open(t)
-	put(t, s, "empty", "")
-	same(t, "empty value", get(t, s, "empty"), "")
-	same(t, "missing", get(t, s, "missing"), "-")
-	tx := begin(t, s, store.ReadWrite)
-	must(t, tx.Put([]byte("nil"), nil))
-	same(t, "own empty value", getIn(t, tx, "nil"), "")
-	must(t, tx.Commit())
-	same(t, "nil value", get(t, s, "nil"), "")
+	Put(t, s, "empty", "")
+	Same(t, "empty value", Get(t, s, "empty"), "")
+	Same(t, "missing", Get(t, s, "missing"), "-")
+	tx := Begin(t, s, store.ReadWrite)
+	Must(t, tx.Put([]byte("nil"), nil))
+	Same(t, "own empty value", GetIn(t, tx, "nil"), "")
+	Must(t, tx.Commit())
+	Same(t, "nil value", Get(t, s, "nil"), "")
 
-	tx = begin(t, s, store.ReadWrite)
+	tx = Begin(t, s, store.ReadWrite)
 	_, err := tx.Get(nil)
-	wantErr(t, err, store.ErrBadKey)
+	WantErr(t, err, store.ErrBadKey)
 	_, err = tx.Delete(nil)
-	wantErr(t, err, store.ErrBadKey)
+	WantErr(t, err, store.ErrBadKey)
 	for _, p := range [][]byte{nil, {}} {
 		rows, more, err := tx.Scan(p, store.Page{})
-		must(t, err)
+		Must(t, err)
 		if len(rows) != 2 || more {
 			t.Fatalf("Scan(nil) = %v, %v", rows, more)
 		}
 	}
-	must(t, tx.Abort())
+	Must(t, tx.Abort())
 }
 
 func (b Backend) testBinarySafe(t *testing.T) {
@@ -53,26 +53,26 @@ func (b Backend) testBinarySafe(t *testing.T) {
 		"\x00", "a", "\x00\x00", "b", "\xff", "c", "\xff\xff", "d", ":", "e", "a:", "\x00", "\xc3\x28", "\xff\xfe",
 		strings.Repeat("\xff", b.MaxKey), "l", "big", strings.Repeat("\x00\xff\x01", store.MaxValue/3),
 	}
-	put(t, s, kv...)
+	Put(t, s, kv...)
 	for i := 0; i < len(kv); i += 2 {
-		if get(t, s, kv[i]) != kv[i+1] {
+		if Get(t, s, kv[i]) != kv[i+1] {
 			t.Fatalf("key %.20q came back different", kv[i])
 		}
 	}
-	tx := begin(t, s, store.ReadOnly)
+	tx := Begin(t, s, store.ReadOnly)
 	keys, _ := keysIn(t, tx, "", store.Page{})
-	same(t, "count", len(keys), len(kv)/2)
-	must(t, tx.Abort())
+	Same(t, "count", len(keys), len(kv)/2)
+	Must(t, tx.Abort())
 }
 
 func (b Backend) testPrefixOrderAndPages(t *testing.T) {
 	s := b.open(t)
 	all := []string{"a", "a\x00", "a:", "a:1", "a:2", "aa", "a\xff", "a\xff\xff", "a\xff\xff1", "b", "b:1"}
 	for i := range all { // committed out of order
-		put(t, s, all[(i*7)%len(all)], "v")
+		Put(t, s, all[(i*7)%len(all)], "v")
 	}
-	tx := begin(t, s, store.ReadOnly)
-	put(t, s, "a:3", "later", "a:2", "changed") // pages stay those of the snapshot
+	tx := Begin(t, s, store.ReadOnly)
+	Put(t, s, "a:3", "later", "a:2", "changed") // pages stay those of the snapshot
 	for _, c := range []struct {
 		prefix string
 		page   store.Page
@@ -94,69 +94,69 @@ func (b Backend) testPrefixOrderAndPages(t *testing.T) {
 		{"a:", store.Page{After: []byte("b")}, nil, false},
 	} {
 		got, more := keysIn(t, tx, c.prefix, c.page)
-		same(t, fmt.Sprintf("prefix %q page %+v", c.prefix, c.page), got, c.want)
-		same(t, "more", more, c.more)
+		Same(t, fmt.Sprintf("prefix %q page %+v", c.prefix, c.page), got, c.want)
+		Same(t, "more", more, c.more)
 	}
-	must(t, tx.Abort())
+	Must(t, tx.Abort())
 }
 
 func (b Backend) testDelete(t *testing.T) {
 	s := b.open(t)
-	put(t, s, "p:1", "1", "p:2", "2", "p;", "3", "q", "4")
-	tx := begin(t, s, store.ReadWrite)
+	Put(t, s, "p:1", "1", "p:2", "2", "p;", "3", "q", "4")
+	tx := Begin(t, s, store.ReadWrite)
 	for _, c := range []struct {
 		key string
 		n   int
 	}{{"q", 1}, {"none", 0}, {"q", 0}} {
 		n, err := tx.Delete([]byte(c.key))
-		must(t, err)
-		same(t, "deleted "+c.key, n, c.n)
+		Must(t, err)
+		Same(t, "deleted "+c.key, n, c.n)
 	}
-	must(t, tx.Put([]byte("p:3"), nil))
-	must(t, tx.Put([]byte("own"), nil))
+	Must(t, tx.Put([]byte("p:3"), nil))
+	Must(t, tx.Put([]byte("own"), nil))
 	n, err := tx.Delete([]byte("own"))
-	must(t, err)
-	same(t, "own deleted", n, 1)
+	Must(t, err)
+	Same(t, "own deleted", n, 1)
 	n, err = tx.DeletePrefix([]byte("p:"))
-	must(t, err)
-	same(t, "prefix deleted", n, 3)
-	same(t, "gone in the transaction", getIn(t, tx, "p:1"), "-")
-	must(t, tx.Commit())
-	tx = begin(t, s, store.ReadWrite)
+	Must(t, err)
+	Same(t, "prefix deleted", n, 3)
+	Same(t, "gone in the transaction", GetIn(t, tx, "p:1"), "-")
+	Must(t, tx.Commit())
+	tx = Begin(t, s, store.ReadWrite)
 	keys, _ := keysIn(t, tx, "", store.Page{})
-	same(t, "left", keys, []string{"p;"})
+	Same(t, "left", keys, []string{"p;"})
 	n, err = tx.DeletePrefix([]byte("none"))
-	must(t, err)
-	same(t, "none deleted", n, 0)
+	Must(t, err)
+	Same(t, "none deleted", n, 0)
 	n, err = tx.DeletePrefix(nil)
-	must(t, err)
-	same(t, "all deleted", n, 1)
-	must(t, tx.Commit())
+	Must(t, err)
+	Same(t, "all deleted", n, 1)
+	Must(t, tx.Commit())
 }
 
 func (b Backend) testCount(t *testing.T) {
 	s := b.open(t)
 	for i := range 30 {
-		put(t, s, fmt.Sprintf("c:%03d", i), "v")
+		Put(t, s, fmt.Sprintf("c:%03d", i), "v")
 	}
-	tx := begin(t, s, store.ReadWrite)
-	must(t, tx.Put([]byte("c:000"), nil))
-	must(t, tx.Put([]byte("c:own"), nil))
+	tx := Begin(t, s, store.ReadWrite)
+	Must(t, tx.Put([]byte("c:000"), nil))
+	Must(t, tx.Put([]byte("c:own"), nil))
 	_, err := tx.Delete([]byte("c:001"))
-	must(t, err)
+	Must(t, err)
 	n, err := tx.Count([]byte("c:"))
-	must(t, err)
-	same(t, "count", n, 30)
+	Must(t, err)
+	Same(t, "count", n, 30)
 	keys, _ := keysIn(t, tx, "c:", store.Page{})
-	same(t, "len(Scan)", len(keys), n)
-	must(t, tx.Abort())
+	Same(t, "len(Scan)", len(keys), n)
+	Must(t, tx.Abort())
 }
 
 func (b Backend) testBuffersAreCopied(t *testing.T) {
 	s := b.open(t)
 	k, v := []byte("key"), []byte("value")
-	tx := begin(t, s, store.ReadWrite)
-	must(t, tx.Put(k, v))
+	tx := Begin(t, s, store.ReadWrite)
+	Must(t, tx.Put(k, v))
 	scribble := func(bs ...[]byte) {
 		for _, b := range bs {
 			for i := range b {
@@ -169,26 +169,26 @@ func (b Backend) testBuffersAreCopied(t *testing.T) {
 	check := func(tx store.Txn) {
 		for range 2 {
 			got, err := tx.Get([]byte("key"))
-			must(t, err)
-			same(t, "value", string(got), "value")
+			Must(t, err)
+			Same(t, "value", string(got), "value")
 			scribble(got)
 			rows, _, err := tx.Scan(nil, store.Page{})
-			must(t, err)
-			same(t, "scanned", string(rows[0].Key)+string(rows[0].Value), "keyvalue")
+			Must(t, err)
+			Same(t, "scanned", string(rows[0].Key)+string(rows[0].Value), "keyvalue")
 			scribble(rows[0].Key, rows[0].Value)
 		}
 	}
 	check(tx)
-	must(t, tx.Commit())
-	tx = begin(t, s, store.ReadOnly)
+	Must(t, tx.Commit())
+	tx = Begin(t, s, store.ReadOnly)
 	check(tx)
-	must(t, tx.Abort())
+	Must(t, tx.Abort())
 
-	tx = begin(t, s, store.ReadWrite)
+	tx = Begin(t, s, store.ReadWrite)
 	d := []byte("key")
 	_, err := tx.Delete(d)
-	must(t, err)
+	Must(t, err)
 	scribble(d)
-	must(t, tx.Commit())
-	same(t, "deleted", get(t, s, "key"), "-")
+	Must(t, tx.Commit())
+	Same(t, "deleted", Get(t, s, "key"), "-")
 }

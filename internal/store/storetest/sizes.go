@@ -19,7 +19,7 @@ const (
 func (b Backend) testLargestTransactions(t *testing.T) {
 	for _, c := range []struct{ valueSize, atLeast int }{{64, recordRows}, {recordBytes / 4, 4}} {
 		s := b.open(t)
-		tx := begin(t, s, store.ReadWrite)
+		tx := Begin(t, s, store.ReadWrite)
 		value := make([]byte, c.valueSize)
 		rows := 0
 		for ; ; rows++ {
@@ -27,31 +27,31 @@ func (b Backend) testLargestTransactions(t *testing.T) {
 			if errors.Is(err, store.ErrTxnTooBig) {
 				break
 			}
-			must(t, err)
+			Must(t, err)
 		}
 		if rows < c.atLeast {
 			t.Fatalf("a transaction takes %d values of %d bytes, want %d", rows, c.valueSize, c.atLeast)
 		}
-		must(t, tx.Commit())
+		Must(t, tx.Commit())
 
-		tx = begin(t, s, store.ReadWrite)
+		tx = Begin(t, s, store.ReadWrite)
 		deleted, err := tx.DeletePrefix([]byte("row"))
-		must(t, err)
-		same(t, "rows", deleted, rows)
-		must(t, tx.Commit())
-		same(t, "rows left", len(readAll(t, begin(t, s, store.ReadOnly))), 0)
+		Must(t, err)
+		Same(t, "rows", deleted, rows)
+		Must(t, tx.Commit())
+		Same(t, "rows left", len(readAll(t, Begin(t, s, store.ReadOnly))), 0)
 	}
 }
 
 func (b Backend) testPagesByBytes(t *testing.T) {
 	s := b.open(t)
 	value := strings.Repeat("v", 100)
-	put(t, s, "a", value, "b", value, "c", value, "d", value)
-	tx := begin(t, s, store.ReadOnly)
+	Put(t, s, "a", value, "b", value, "c", value, "d", value)
+	tx := Begin(t, s, store.ReadOnly)
 	for size, want := range map[int]int{1: 1, 100: 1, 101: 2, 300: 3, 400: 4, 401: 4} {
 		keys, more := keysIn(t, tx, "", store.Page{Bytes: size})
-		same(t, fmt.Sprint("rows in ", size), len(keys), want)
-		same(t, "more", more, want < 4)
+		Same(t, fmt.Sprint("rows in ", size), len(keys), want)
+		Same(t, "more", more, want < 4)
 	}
 }
 
@@ -61,24 +61,24 @@ func (b Backend) testWalkInPagesOfAnySize(t *testing.T) {
 	for i := range 200 {
 		pairs = append(pairs, fmt.Sprintf("k%03d", i), "v")
 	}
-	put(t, s, pairs...)
-	tx := begin(t, s, store.ReadWrite)
+	Put(t, s, pairs...)
+	tx := Begin(t, s, store.ReadWrite)
 	for i := range 200 {
 		key := fmt.Sprintf("k%03d", i)
 		if i%50 == 0 {
 			_, err := tx.Delete([]byte(key))
-			must(t, err)
+			Must(t, err)
 			key += "+"
-			must(t, tx.Put([]byte(key), nil))
+			Must(t, tx.Put([]byte(key), nil))
 		}
 		want = append(want, key)
 	}
 	for _, limit := range []int{1, 2, 7, 199, 200} {
 		var got []string
-		must(t, store.Walk(tx, []byte("k"), store.Page{Limit: limit}, func(row store.Row) (bool, error) {
+		Must(t, store.Walk(tx, []byte("k"), store.Page{Limit: limit}, func(row store.Row) (bool, error) {
 			got = append(got, string(row.Key))
 			return true, nil
 		}))
-		same(t, fmt.Sprint("keys in pages of ", limit), got, want)
+		Same(t, fmt.Sprint("keys in pages of ", limit), got, want)
 	}
 }

@@ -44,6 +44,6 @@ func (b Backend) Run(t *testing.T) {
 
 func (b Backend) open(t *testing.T) store.Store {
 	s, _ := b.New(t)
-	t.Cleanup(func() { must(t, s.Close()) })
+	t.Cleanup(func() { Must(t, s.Close()) })
 	return s
 }

@@ -14,35 +14,35 @@ import (
 func (b Backend) testLifeOfATransaction(t *testing.T) {
 	s := b.open(t)
 	for name, end := range map[string]func(store.Txn) error{"Commit": store.Txn.Commit, "CommitNoSync": store.Txn.CommitNoSync, "Abort": store.Txn.Abort} {
-		put(t, s, "k", "old")
-		tx := begin(t, s, store.ReadWrite)
-		must(t, tx.Put([]byte("k"), []byte("new")))
-		same(t, "own write", getIn(t, tx, "k"), "new")
-		same(t, "others before the end", get(t, s, "k"), "old")
-		must(t, end(tx))
-		same(t, "others after "+name, get(t, s, "k"), map[bool]string{true: "old", false: "new"}[name == "Abort"])
+		Put(t, s, "k", "old")
+		tx := Begin(t, s, store.ReadWrite)
+		Must(t, tx.Put([]byte("k"), []byte("new")))
+		Same(t, "own write", GetIn(t, tx, "k"), "new")
+		Same(t, "others before the end", Get(t, s, "k"), "old")
+		Must(t, end(tx))
+		Same(t, "others after "+name, Get(t, s, "k"), map[bool]string{true: "old", false: "new"}[name == "Abort"])
 		for method, err := range used(tx) {
 			if !errors.Is(err, store.ErrEnded) {
 				t.Errorf("%s after %s: %v", method, name, err)
 			}
 		}
 	}
-	tx := begin(t, s, store.ReadOnly)
-	wantErr(t, tx.Put([]byte("k"), nil), store.ErrReadOnly)
+	tx := Begin(t, s, store.ReadOnly)
+	WantErr(t, tx.Put([]byte("k"), nil), store.ErrReadOnly)
 	_, err := tx.Delete([]byte("k"))
-	wantErr(t, err, store.ErrReadOnly)
-	must(t, tx.Commit())
+	WantErr(t, err, store.ErrReadOnly)
+	Must(t, tx.Commit())
 
-	writer, reader := begin(t, s, store.ReadWrite), begin(t, s, store.ReadOnly)
-	must(t, writer.Put([]byte("k"), []byte("late")))
-	must(t, s.Close())
-	must(t, s.Close())
-	wantErr(t, writer.Commit(), store.ErrClosed)
+	writer, reader := Begin(t, s, store.ReadWrite), Begin(t, s, store.ReadOnly)
+	Must(t, writer.Put([]byte("k"), []byte("late")))
+	Must(t, s.Close())
+	Must(t, s.Close())
+	WantErr(t, writer.Commit(), store.ErrClosed)
 	_, err = reader.Get([]byte("k"))
-	wantErr(t, err, store.ErrClosed)
+	WantErr(t, err, store.ErrClosed)
 	for _, mode := range []store.Mode{store.ReadOnly, store.ReadWrite} {
 		_, err = s.Begin(t.Context(), mode)
-		wantErr(t, err, store.ErrClosed)
+		WantErr(t, err, store.ErrClosed)
 	}
 }
 
@@ -64,7 +64,7 @@ func used(tx store.Txn) map[string]error {
 // still so when it commits.
 func (b Backend) testNoLostUpdate(t *testing.T) {
 	s := b.open(t)
-	put(t, s, "n", string(make([]byte, 8)))
+	Put(t, s, "n", string(make([]byte, 8)))
 	const workers, each = 8, 40
 	var wg sync.WaitGroup
 	for range workers {
@@ -87,28 +87,28 @@ func (b Backend) testNoLostUpdate(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	same(t, "increments", int(binary.BigEndian.Uint64([]byte(get(t, s, "n")))), workers*each)
+	Same(t, "increments", int(binary.BigEndian.Uint64([]byte(Get(t, s, "n")))), workers*each)
 }
 
 // Who waits for its turn stops waiting when its context ends or the store is
 // closed. Readers never wait.
 func (b Backend) testWaitingForTheTurn(t *testing.T) {
 	s := b.open(t)
-	writer := begin(t, s, store.ReadWrite)
-	same(t, "a reader beside a writer", get(t, s, "k"), "-")
+	writer := Begin(t, s, store.ReadWrite)
+	Same(t, "a reader beside a writer", Get(t, s, "k"), "-")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
 	_, err := s.Begin(ctx, store.ReadWrite)
-	wantErr(t, err, context.DeadlineExceeded)
+	WantErr(t, err, context.DeadlineExceeded)
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		if _, err := s.Begin(t.Context(), store.ReadWriteReserve); !errors.Is(err, store.ErrClosed) {
 			t.Errorf("Begin of a store that closes: %v", err)
 		}
 	})
-	must(t, s.Close())
+	Must(t, s.Close())
 	wg.Wait()
-	wantErr(t, writer.Commit(), store.ErrClosed)
+	WantErr(t, writer.Commit(), store.ErrClosed)
 }
 
 // Each writer adds a row of its own while there are fewer than three, and otherwise removes the oldest.
@@ -129,5 +129,5 @@ func (b Backend) testNoWriteSkewOrPhantom(t *testing.T) {
 		_, err := tx.Delete(rows[0].Key)
 		return err
 	})()
-	same(t, "rows after an even number of commits", len(readAll(t, begin(t, s, store.ReadOnly))), 2)
+	Same(t, "rows after an even number of commits", len(readAll(t, Begin(t, s, store.ReadOnly))), 2)
 }

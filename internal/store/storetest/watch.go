@@ -13,40 +13,40 @@ import (
 func take(t *testing.T, w *store.Watcher) []store.Event {
 	t.Helper()
 	events, err := w.Take()
-	must(t, err)
+	Must(t, err)
 	return events
 }
 
 func (b Backend) testWatchGivesWholeCommits(t *testing.T) {
 	s := b.open(t)
-	put(t, s, "a:before", "v")
+	Put(t, s, "a:before", "v")
 	w, err := s.Watch(t.Context(), []byte("a"), []byte("a:"), []byte("c"))
-	must(t, err)
-	tx := begin(t, s, store.ReadWrite)
+	Must(t, err)
+	tx := Begin(t, s, store.ReadWrite)
 	first := tx.Revision() + 1
-	must(t, tx.Put([]byte("a:aborted"), nil))
-	must(t, tx.Abort())
+	Must(t, tx.Put([]byte("a:aborted"), nil))
+	Must(t, tx.Abort())
 
-	put(t, s, "c", "", "b", "unwatched", "a:1", "1")
-	put(t, s, "b", "unwatched")
-	tx = begin(t, s, store.ReadWrite)
+	Put(t, s, "c", "", "b", "unwatched", "a:1", "1")
+	Put(t, s, "b", "unwatched")
+	tx = Begin(t, s, store.ReadWrite)
 	_, err = tx.DeletePrefix([]byte("a:"))
-	must(t, err)
-	must(t, tx.CommitNoSync())
+	Must(t, err)
+	Must(t, tx.CommitNoSync())
 
 	<-w.Ready()
-	same(t, "events", take(t, w), []store.Event{
+	Same(t, "events", take(t, w), []store.Event{
 		{Revision: first, Rows: []store.Row{{Key: []byte("a:1"), Value: []byte("1")}, {Key: []byte("c"), Value: []byte{}}}},
 		{Revision: first + 2, Rows: []store.Row{{Key: []byte("a:1")}, {Key: []byte("a:before")}}},
 	})
-	same(t, "events that come twice", len(take(t, w)), 0)
+	Same(t, "events that come twice", len(take(t, w)), 0)
 }
 
 // A copy that begins amid commits gets all later ones, in order and without a gap.
 func (b Backend) testWatchKeepsACopy(t *testing.T) {
 	s := b.open(t)
 	began, err := s.Watch(t.Context())
-	must(t, err)
+	Must(t, err)
 	wait := writeAtOnce(t, s, 20, func(tx store.Txn) error {
 		n := tx.Revision()
 		_, err := tx.Delete(fmt.Append(nil, n%7))
@@ -54,8 +54,8 @@ func (b Backend) testWatchKeepsACopy(t *testing.T) {
 	})
 	<-began.Ready()
 	w, err := s.Watch(t.Context())
-	must(t, err)
-	tx := begin(t, s, store.ReadOnly)
+	Must(t, err)
+	tx := Begin(t, s, store.ReadOnly)
 	read := tx.Revision()
 	rows := readAll(t, tx)
 	wait()
@@ -66,7 +66,7 @@ func (b Backend) testWatchKeepsACopy(t *testing.T) {
 			continue
 		}
 		revision++
-		same(t, "revision", event.Revision, revision)
+		Same(t, "revision", event.Revision, revision)
 		for _, row := range event.Rows {
 			delete(rows, string(row.Key))
 			if row.Value != nil {
@@ -74,23 +74,23 @@ func (b Backend) testWatchKeepsACopy(t *testing.T) {
 			}
 		}
 	}
-	tx = begin(t, s, store.ReadOnly)
-	same(t, "last revision", revision, tx.Revision())
-	same(t, "the copy", rows, readAll(t, tx))
+	tx = Begin(t, s, store.ReadOnly)
+	Same(t, "last revision", revision, tx.Revision())
+	Same(t, "the copy", rows, readAll(t, tx))
 }
 
 func (b Backend) testWatchOverflows(t *testing.T) {
 	s := b.open(t)
 	w, err := s.Watch(t.Context())
-	must(t, err)
+	Must(t, err)
 	large := strings.Repeat("v", store.MaxValue)
 	for range store.WatchBytes/store.MaxValue + 1 {
-		put(t, s, "k", large)
+		Put(t, s, "k", large)
 	}
 	_, err = w.Take()
-	wantErr(t, err, store.ErrMissed)
-	put(t, s, "k", "small")
-	same(t, "events after the overflow", len(take(t, w)), 1)
+	WantErr(t, err, store.ErrMissed)
+	Put(t, s, "k", "small")
+	Same(t, "events after the overflow", len(take(t, w)), 1)
 }
 
 func (b Backend) testWatchEnds(t *testing.T) {
@@ -98,17 +98,17 @@ func (b Backend) testWatchEnds(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancelled, err := s.Watch(ctx)
 	cancel()
-	must(t, err)
+	Must(t, err)
 	<-cancelled.Ready()
 	_, err = cancelled.Take()
-	wantErr(t, err, context.Canceled)
+	WantErr(t, err, context.Canceled)
 
 	w, err := s.Watch(t.Context())
-	must(t, err)
-	must(t, s.Close())
+	Must(t, err)
+	Must(t, s.Close())
 	<-w.Ready()
 	_, err = w.Take()
-	wantErr(t, err, store.ErrClosed)
+	WantErr(t, err, store.ErrClosed)
 	_, err = s.Watch(t.Context())
-	wantErr(t, err, store.ErrClosed)
+	WantErr(t, err, store.ErrClosed)
 }
