@@ -74,7 +74,10 @@ func fill(b *testing.B, st store.Store, count int, tokenOf func(int) *metapb.Tok
 		must(b, store.Transact(b.Context(), st, store.ReadWrite, store.Txn.CommitNoSync, f))
 	}
 	write(func(tx store.Txn) error { return control.NewConfigRun(tx).Flush() })
-	const batch = 250
+	batch := 250
+	if indexed {
+		batch = 2000 // These tokens are small.
+	}
 	for first := 0; first < count; first += batch {
 		write(func(tx store.Txn) error {
 			var rows [][]byte
@@ -154,10 +157,12 @@ func BenchmarkStored(b *testing.B) {
 			st := servers.Open(b, driver)
 			fill(b, st, *stored, ordinary, true)
 			b.Run("reload", func(b *testing.B) { reload(b, st) })
-			b.Run("authorize", func(b *testing.B) {
-				b.SetParallelism(16)
-				authorize(b, *stored, func(s *auth.Signer) (*auth.Caller, error) { return authenticateUncached(b.Context(), st, s) })
-			})
+			for _, callers := range []int{32, 256} {
+				b.Run(fmt.Sprint("authorize-", callers), func(b *testing.B) {
+					b.SetParallelism(max(callers/runtime.GOMAXPROCS(0), 1))
+					authorize(b, *stored, func(s *auth.Signer) (*auth.Caller, error) { return authenticateUncached(b.Context(), st, s) })
+				})
+			}
 			name := datastore.Condition{Field: "name", Op: datastore.Equal, Values: []string{"agent-7"}}
 			created := datastore.Condition{Field: "created", Op: datastore.Between, From: 1, To: 1000}
 			b.Run("find-name", func(b *testing.B) { find(b, st, name, false, 1) })

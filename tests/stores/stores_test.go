@@ -37,6 +37,8 @@ func TestDrivers(t *testing.T) {
 			run("Files", testFiles)
 			run("SecondProcessFences", testSecondProcessFences)
 			run("OtherOwner", testOtherOwner)
+			run("OvertakenReaders", testOvertakenReaders)
+			run("ConflictWritesNothing", testConflictWritesNothing)
 			run("Note", testNote)
 			if server.Config.OnServer() {
 				run("ForeignWrite", testForeignWrite)

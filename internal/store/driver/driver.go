@@ -1,4 +1,4 @@
-// Package driver defines what package sealed needs of a database: snapshots, and one conditional write.
+// Package driver defines what package sealed needs of a database: gets, snapshots, and one conditional write.
 //
 // A driver only translates. It never sees a plain value, and it does not retry: package sealed takes every error
 // that is not documented here for a passing one. docs/design/store-drivers.md tells how to add a driver.
@@ -28,6 +28,7 @@ const HeadKey = "head"
 const (
 	MaxKey   = 2650                // bytes of a key; PostgreSQL indexes little more
 	MaxValue = store.MaxValue + 64 // bytes of a value
+	MaxGets  = 127                 // keys of a Get, besides the head
 	MaxRows  = 40_000              // rows of a commit, besides the head
 	MaxBytes = 6 << 20             // bytes of all keys and values of a commit
 )
@@ -64,6 +65,9 @@ type Open func(ctx context.Context, cfg Config) (DB, error)
 type DB interface {
 	// Server identifies the server or cluster, whatever address it was reached at. It is "" if there is no server.
 	Server() string
+	// Get returns the rows that exist of some different keys, in any order. They are of one state, which has every
+	// commit that has returned. It should take one round trip.
+	Get(ctx context.Context, keys [][]byte) ([]store.Row, error)
 	// Snapshot returns a view that has every commit that has returned. ctx limits only the call.
 	Snapshot(ctx context.Context) (Snapshot, error)
 	// Commit replaces the head and writes the rows, atomically and durably, if the head is old. A nil old expects no
@@ -77,7 +81,7 @@ type DB interface {
 	Close() error
 }
 
-// Snapshot is an unchanging view of a namespace, for one goroutine. After an error only Close is called.
+// Snapshot is an unchanging view of a namespace, for one goroutine at a time. After an error only Close is called.
 // Ranges include from and exclude to, and neither is empty.
 type Snapshot interface {
 	// Head returns the value of HeadKey, or nil.

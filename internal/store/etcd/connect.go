@@ -29,6 +29,9 @@ func connect(cfg driver.Config, secure *hostTLS, addresses ...string) (*clientv3
 	pauses.MaxDelay = 2 * time.Second // By default a node would stay away for up to two minutes longer than etcd.
 	options := []grpc.DialOption{
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: pauses, MinConnectTimeout: connectWithin}),
+		// To size its windows by itself, gRPC would follow each answer with a ping.
+		grpc.WithStaticStreamWindowSize(minRequestBytes),
+		grpc.WithStaticConnWindowSize(minRequestBytes),
 	}
 	if cfg.TLS != nil {
 		options = append(options, grpc.WithTransportCredentials(secure))

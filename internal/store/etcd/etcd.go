@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/driver"
 )
@@ -42,6 +43,21 @@ func (db *database) key(key []byte) string { return db.prefix + string(key) }
 func (db *database) Server() string { return db.server }
 
 func (db *database) Close() error { return db.client.Close() }
+
+func (db *database) Get(ctx context.Context, keys [][]byte) ([]store.Row, error) {
+	ops := lists.Map(keys, func(key []byte) clientv3.Op { return clientv3.OpGet(db.key(key)) })
+	response, err := db.client.Txn(clientv3.WithRequireLeader(ctx)).Then(ops...).Commit()
+	if err != nil {
+		return nil, err
+	}
+	rows := make([]store.Row, 0, len(keys))
+	for i, part := range response.Responses {
+		for _, kv := range part.GetResponseRange().Kvs {
+			rows = append(rows, store.Row{Key: keys[i], Value: kv.Value})
+		}
+	}
+	return rows, nil
+}
 
 func (db *database) Commit(ctx context.Context, old, head []byte, rows []store.Row) error {
 	expected := clientv3.Compare(clientv3.Value(db.headKey), "=", string(old))

@@ -20,13 +20,15 @@ const (
 	// minPacket holds the longest statement of package sqltable, even if every byte needs an escape.
 	minPacket = 4 << 20
 
+	// Without autocommit, a transaction needs no round trip to begin.
+	setUpWriter = "SET SESSION wait_timeout = %.0f, autocommit = 0"
+
 	createTable = "CREATE TABLE IF NOT EXISTS %s (k VARBINARY(%d) PRIMARY KEY, v MEDIUMBLOB NOT NULL) " +
 		"ENGINE=InnoDB ROW_FORMAT=DYNAMIC"
 )
 
 var dialect = sqltable.Dialect{
 	BeginRead:  "START TRANSACTION READ ONLY",
-	BeginWrite: "START TRANSACTION",
 	OnConflict: "ON DUPLICATE KEY UPDATE v = VALUES(v)",
 	IsFull: func(err error) bool {
 		e, ok := errors.AsType[*client.MySQLError](err)
@@ -42,7 +44,7 @@ type database struct {
 // Open implements driver.Open.
 func Open(ctx context.Context, cfg driver.Config) (driver.DB, error) {
 	reader, readerErr := newConnector(cfg, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
-	writer, writerErr := newConnector(cfg, fmt.Sprintf("SET SESSION wait_timeout = %.0f", sqltable.AbandonedAfter.Seconds()))
+	writer, writerErr := newConnector(cfg, fmt.Sprintf(setUpWriter, sqltable.AbandonedAfter.Seconds()))
 	if err := errors.Join(readerErr, writerErr); err != nil {
 		return nil, err
 	}

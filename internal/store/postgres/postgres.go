@@ -23,6 +23,7 @@ var dialect = sqltable.Dialect{
 	BeginWrite: "BEGIN ISOLATION LEVEL READ COMMITTED",
 	OnConflict: "ON CONFLICT (k) DO UPDATE SET v = excluded.v",
 	Numbered:   true,
+	Arrays:     true,
 	IsFull: func(err error) bool {
 		e, ok := errors.AsType[*pgconn.PgError](err)
 		return ok && e.Code == codeDiskFull
@@ -66,6 +67,8 @@ func Open(ctx context.Context, cfg driver.Config) (driver.DB, error) {
 	// Every statement is best served by walking the index, also if it was planned while the table was empty.
 	reader.RuntimeParams["enable_seqscan"] = "off"
 	reader.RuntimeParams["enable_bitmapscan"] = "off"
+	reader.RuntimeParams["plan_cache_mode"] = "force_generic_plan"
+	reader.RuntimeParams["default_transaction_isolation"] = "read committed"
 	writer := reader.Copy()
 	writer.RuntimeParams["dsv.writer"] = "on"
 	writer.RuntimeParams["idle_in_transaction_session_timeout"] = fmt.Sprint(sqltable.AbandonedAfter.Milliseconds())

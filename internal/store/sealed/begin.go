@@ -3,22 +3,15 @@ package sealed
 import (
 	"cmp"
 	"context"
-	"sync"
 	"time"
 
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
 )
 
-const (
-	// maxReaders bounds the connections that a burst of requests opens.
-	maxReaders = 16
-	// youngFor is how long a reader counts toward maxReaders. Backups and checkpoints must not shut requests out.
-	youngFor = 250 * time.Millisecond
-	// idleWithin is how long a writable transaction may go unused. Its whole life is not bounded, since the largest
-	// record must pass on a distant database too.
-	idleWithin = 30 * time.Second
-)
+// idleWithin is how long a writable transaction may go unused. Its whole life is not bounded, since the largest
+// record must pass on a distant database too.
+const idleWithin = 30 * time.Second
 
 // Begin implements store.Store.
 func (s *Store) Begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
@@ -61,32 +54,27 @@ func (s *Store) acquire(ctx context.Context, places chan<- struct{}) error {
 	}
 }
 
-// admitReader gives t its snapshot.
-func (s *Store) admitReader(ctx context.Context, t *txn) error {
-	if err := s.acquire(ctx, s.readers); err != nil {
+// admitReader pins the revision of t. If that is pinned already, the check of the head is left to the first read.
+func (s *Store) admitReader(_ context.Context, t *txn) error {
+	if err := cmp.Or(s.Err(), s.Away()); err != nil {
 		return err
 	}
-	t.release = sync.OnceFunc(func() { <-s.readers })
-	err := s.Away()
-	if err == nil {
-		err = s.retry(awayAfter, func() error {
-			snapshot, found, err := s.snapshot()
-			if err == nil {
-				t.snapshot = snapshot
-				t.revision = found.Commit
-			}
+	t.pin = s.pinned.join(s.head.Load().Commit)
+	if t.pin == nil {
+		err := s.retry(awayAfter, func() (err error) {
+			t.pin, err = s.pins.ask(struct{}{})
 			return err
 		})
+		if err != nil {
+			return err
+		}
+		t.checked = true
 	}
-	if err != nil {
-		t.release()
-		return err
-	}
-	t.timer = time.AfterFunc(youngFor, t.release)
+	t.revision = t.pin.revision
 	return nil
 }
 
-// admitWriter waits for the turn of t. Its first read takes the snapshot, so one that only writes needs none.
+// admitWriter waits for the turn of t.
 func (s *Store) admitWriter(ctx context.Context, t *txn) error {
 	for away := s.Away(); away != nil; away = s.Away() {
 		waits := s.Err() == nil && s.patience.Err() == nil && sleep.For(ctx, retryEvery)

@@ -10,7 +10,7 @@
 //
 // # The head
 //
-// Open claims the namespace by writing the head. Every snapshot reads the head, and every commit replaces it on the
+// Open claims the namespace by writing the head. Every transaction checks the head, and every commit replaces it on the
 // condition that it is unchanged. A later claim in it gives ErrFenced, and an earlier state gives ErrRolledBack.
 // Both end the store. Close writes the head into a local note, and the next Open is whole only if the two agree.
 //
@@ -19,6 +19,15 @@
 // A transaction collects its writes in memory. Its commit joins a queue and admits the next writer, who sees the
 // queued rows. One goroutine writes all that is queued in one transaction of the database. Readers see only what the
 // database has. CommitNoSync waits like Commit, since a lost commit could not be told from a rollback.
+//
+// # Reads
+//
+// A get asks the newest state of the database for its row and the head, in one request that concurrent readers share.
+// If the head shows that a commit has come between, the reader uses its pin: a snapshot that all readers of a revision
+// share. Scans and counts open a snapshot of their own while they can.
+//
+// A reader gets no row until a request that began after it has shown a good head. From then on, recently used rows
+// come from memory.
 //
 // # While the database is away
 //

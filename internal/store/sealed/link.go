@@ -1,9 +1,11 @@
 package sealed
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dsvault/dsv/internal/sleep"
@@ -51,13 +53,46 @@ func (s *Store) snapshot() (driver.Snapshot, *head, error) {
 	return snapshot, found, nil
 }
 
-// readHead is snapshot for a caller that needs only the head.
-func (s *Store) readHead() (*head, error) {
-	snapshot, found, err := s.snapshot()
-	if err == nil {
-		snapshot.Close()
+// reading is some rows of one state of the database.
+type reading struct {
+	head   *head
+	values map[string][]byte // nil for a row that does not exist
+}
+
+// get makes one attempt to read the head and some keys, which may repeat or be nil. If the head is not a good one,
+// the store fails.
+func (s *Store) get(keys [][]byte) (reading, error) {
+	ctx, cancel := context.WithTimeout(s.life, awayAfter)
+	defer cancel()
+	keys = append([][]byte{[]byte(driver.HeadKey)}, keys...)
+	// No row has a key that is too long, and such keys must not make the request fail for the others.
+	keys = slices.DeleteFunc(keys, func(key []byte) bool { return key == nil || len(key) > driver.MaxKey })
+	slices.SortFunc(keys, bytes.Compare)
+	acknowledged := s.head.Load()
+	asked := time.Now()
+	rows, err := s.db.Get(ctx, slices.CompactFunc(keys, bytes.Equal))
+	if err != nil {
+		return reading{}, err
 	}
-	return found, err
+	values := make(map[string][]byte, len(rows))
+	for _, row := range rows {
+		if row.Value == nil {
+			row.Value = []byte{}
+		}
+		values[string(row.Key)] = row.Value
+	}
+	found, err := acknowledged.check(values[driver.HeadKey])
+	if err != nil {
+		return reading{}, s.fail(err)
+	}
+	s.heard.Store(&asked)
+	return reading{head: found, values: values}, nil
+}
+
+// readHead is get for a caller that needs only the head.
+func (s *Store) readHead() (*head, error) {
+	got, err := s.get(nil)
+	return got.head, err
 }
 
 // retry repeats an attempt until it succeeds. It returns store.ErrAway if the attempts have failed for the given
@@ -71,7 +106,7 @@ func (s *Store) retry(within time.Duration, attempt func() error) error {
 			return nil
 		case s.Err() != nil:
 			return s.Err()
-		case time.Since(began) >= within || s.patience.Err() != nil:
+		case time.Since(began) >= within, s.patience.Err() != nil, errors.Is(err, errSnapshotLost):
 			return errAway(err)
 		}
 		sleep.For(s.life, retryEvery)

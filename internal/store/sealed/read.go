@@ -4,62 +4,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/driver"
 	"github.com/dsvault/dsv/internal/store/rowcache"
 )
-
-var errSnapshotLost = errors.New("it has lost the snapshot of this transaction")
-
-// ask runs a request on the snapshot, and after an error on a new one. Any snapshot serves a writer, since all that
-// can have changed is in t.queued. A reader needs one of the same revision.
-//
-// If ask fails, it ends the transaction: a caller that overlooks the error cannot commit what it has concluded.
-func (t *txn) ask(request func(context.Context, driver.Snapshot) error) error {
-	within := idleWithin
-	if t.mode == store.ReadOnly {
-		within = awayAfter
-	}
-	lost := false
-	err := t.s.retry(within, func() error {
-		if t.snapshot == nil {
-			snapshot, found, err := t.s.snapshot()
-			if err != nil {
-				return err
-			}
-			t.snapshot = snapshot
-			lost = t.mode == store.ReadOnly && found.Commit != t.revision
-		}
-		if lost {
-			return nil
-		}
-		ctx, cancel := context.WithTimeout(t.s.life, readWithin)
-		defer cancel()
-		err := request(ctx, t.snapshot)
-		if err != nil {
-			t.closeSnapshot()
-		}
-		return err
-	})
-	switch {
-	case lost:
-		err = errAway(errSnapshotLost)
-	case err == nil:
-		return nil
-	case t.mode != store.ReadOnly && errors.Is(err, store.ErrAway):
-		err = fmt.Errorf("%w: %w", store.ErrExpired, err)
-	}
-	t.end(err)
-	return err
-}
-
-// checkHead makes sure that the transaction has checked the head, also if it has read nothing from the database.
-func (t *txn) checkHead() error {
-	return t.ask(func(context.Context, driver.Snapshot) error { return nil })
-}
 
 // unwritten returns the value of a key if the transaction or a queued commit has set or deleted it.
 func (t *txn) unwritten(key []byte) (value []byte, ok bool) {
@@ -74,12 +24,24 @@ func (t *txn) unwritten(key []byte) (value []byte, ok bool) {
 	return nil, false
 }
 
-// known is unwritten, but for a writer it also looks among the recently used rows.
+// known is unwritten, but it also looks among the recently used rows.
 func (t *txn) known(key []byte) (value []byte, ok bool) {
-	if value, ok := t.unwritten(key); ok || t.mode == store.ReadOnly {
+	if value, ok := t.unwritten(key); ok || !t.usesRecent() {
 		return value, ok
 	}
 	return t.s.recent.Get(key, t.revision)
+}
+
+// usesRecent reports whether the recently used rows may answer a read. A reader must have checked the head, and must
+// not be ahead of them. One that scans reads the database alone, so that a verification sees what is there.
+func (t *txn) usesRecent() bool {
+	switch {
+	case t.s.opt.Uncached:
+		return false
+	case t.mode != store.ReadOnly:
+		return true
+	}
+	return t.checked && !t.scans && t.revision <= t.s.head.Load().Commit
 }
 
 // remember adds what the snapshot has to the recently used rows.
@@ -88,18 +50,24 @@ func (t *txn) remember(key, value []byte) {
 	if t.mode != store.ReadOnly {
 		at = t.s.head.Load().Commit // No queued commit has the key, so the value holds however many are written.
 	}
-	if len(value) <= rowcache.MaxValue {
+	if len(value) <= rowcache.MaxValue && !t.s.opt.Uncached {
 		t.s.recent.Add(key, bytes.Clone(value), at)
 	}
 }
 
-// load returns the sealed row of a key in the snapshot. Its value is nil if there is none.
-func (t *txn) load(key []byte) (store.Row, error) {
-	row := store.Row{Key: t.s.sealer.key(key)}
-	err := t.ask(func(ctx context.Context, snapshot driver.Snapshot) (err error) {
-		row.Value, err = snapshot.Get(ctx, row.Key)
-		return err
-	})
+// load returns the sealed row of a key in the database. Its value is nil if there is none.
+func (t *txn) load(key []byte) (row store.Row, err error) {
+	row.Key = t.s.sealer.key(key)
+	loaded := false
+	if t.snapshot == nil && !t.needsPin() {
+		row.Value, loaded, err = t.askNewest(row.Key)
+	}
+	if err == nil && !loaded {
+		err = t.ask(func(ctx context.Context, snapshot driver.Snapshot) (err error) {
+			row.Value, err = snapshot.Get(ctx, row.Key)
+			return err
+		})
+	}
 	t.noteExistence(key, row.Value != nil)
 	return row, err
 }

@@ -14,6 +14,7 @@ import (
 // A database limits a scan by rows, so the bytes of one request are estimated from the rows before.
 const (
 	fetchRows    = 4096
+	fetchKeys    = 64 << 10 // takes the place of fetchRows in a range without values, such as an index
 	fetchBytes   = 8 << 20
 	firstRowSize = 16 << 10
 )
@@ -78,6 +79,10 @@ func (c *cursor) limit() int {
 	if w := c.t.window; bytes.Equal(c.from, w.next) {
 		rows = max(rows, 2*len(w.rows))
 	}
+	// A caller that bounds the bytes of its pages expects that large values may follow.
+	if onlyKeys := c.page.Bytes == 0 && c.t.rowSize <= c.t.s.sealer.overhead(); onlyKeys {
+		return min(rows, fetchKeys)
+	}
 	return min(rows, fetchRows, fetchBytes/c.t.rowSize+2)
 }
 
@@ -89,6 +94,7 @@ type window struct {
 }
 
 func (t *txn) fillWindow(from, to []byte, limit int) error {
+	t.scans = true
 	w := window{from: from, to: to, next: to}
 	err := t.ask(func(ctx context.Context, snapshot driver.Snapshot) (err error) {
 		w.rows, err = snapshot.Scan(ctx, from, to, limit)

@@ -31,20 +31,27 @@ type Options struct {
 	Repairable string
 	// Room, if set, reports whether there is room for new work. Without room, store.ReadWrite can only delete.
 	Room func() bool
+	// Uncached makes every read ask the database, so that a benchmark can measure that.
+	Uncached bool
 	// Logger gets warnings and errors. If it is nil, they are dropped.
 	Logger *slog.Logger
 }
 
 // Store implements store.Backend.
 type Store struct {
-	db      driver.DB
-	opt     Options
-	sealer  sealer
-	feed    store.Feed
-	queue   queue
-	recent  *rowcache.Cache // serves only writers, whose round trips delay all other writers
-	writer  chan struct{}   // holds an element while a writable transaction is open
-	readers chan struct{}   // holds an element for each young read-only transaction; see admitReader
+	db     driver.DB
+	opt    Options
+	sealer sealer
+	feed   store.Feed
+	queue  queue
+	recent *rowcache.Cache // has every commit up to head
+	writer chan struct{}   // holds an element while a writable transaction is open
+
+	// Read-only transactions share these.
+	gets      rounds[[]byte, reading]
+	pins      rounds[struct{}, *pin]
+	pinned    newestPin
+	snapshots chan struct{} // holds an element for each young snapshot of a single reader
 
 	head  atomic.Pointer[head]      // the newest that the database has acknowledged
 	heard atomic.Pointer[time.Time] // when the database last showed a good head
@@ -67,12 +74,12 @@ func Open(ctx context.Context, db driver.DB, opt Options) (*Store, error) {
 	}
 	opt.Logger = cmp.Or(opt.Logger, slog.New(slog.DiscardHandler))
 	s := &Store{
-		db:       db,
-		opt:      opt,
-		sealer:   newSealer(opt.EncryptionKey, opt.Repairable),
-		writer:   make(chan struct{}, 1),
-		readers:  make(chan struct{}, maxReaders),
-		patience: ctx,
+		db:        db,
+		opt:       opt,
+		sealer:    newSealer(opt.EncryptionKey, opt.Repairable),
+		writer:    make(chan struct{}, 1),
+		snapshots: make(chan struct{}, maxSnapshots),
+		patience:  ctx,
 	}
 	claiming, cancel := context.WithTimeout(ctx, commitWithin)
 	defer cancel()
@@ -90,6 +97,9 @@ func Open(ctx context.Context, db driver.DB, opt Options) (*Store, error) {
 	s.recent = rowcache.New(s.queue.written)
 	s.heard.Store(new(time.Now()))
 	s.feed.Silence = func() time.Duration { return time.Since(*s.heard.Load()) }
+	s.gets.send = s.get
+	s.pins.send = s.openPin
+	s.tasks.Go(s.expirePins)
 	s.tasks.Go(s.writeQueue)
 	s.tasks.Go(s.poll)
 	s.tasks.Go(s.watchOthers)

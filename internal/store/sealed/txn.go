@@ -8,20 +8,26 @@ import (
 	"github.com/dsvault/dsv/internal/store/driver"
 )
 
-// txn implements store.Txn. It sees its own writes, below them the queued commits, and below those a snapshot.
+// txn implements store.Txn. It sees its own writes, below them the queued commits, and below those the database.
 type txn struct {
 	s        *Store
 	mode     store.Mode
 	revision uint64
-	release  func()      // admits the next transaction
+	release  func()      // admits the next transaction; nil for a reader that has opened no snapshot
 	timer    *time.Timer // expires a writer, or lets a reader grow old
 	detach   func() bool // keeps the end of the store from ending the transaction
 
 	mu       sync.Mutex // needed because other goroutines can end the transaction
 	ended    error
+	checked  bool // whether a request that began after the transaction has shown a good head
+	scans    bool
 	snapshot driver.Snapshot // nil while there is none
 	window   window          // the rows that were fetched last
 	rowSize  int             // the mean size of the rows that were scanned last
+
+	// Only a read-only transaction has these.
+	pin       *pin // nil once the transaction has had a snapshot of its own
+	overtaken bool // whether the database has shown another revision
 
 	// Only a writable transaction has these.
 	queued  []*commit
@@ -60,16 +66,12 @@ func (t *txn) end(reason error) {
 		return
 	}
 	t.ended = reason
-	t.timer.Stop()
 	t.detach()
 	t.closeSnapshot()
-	t.release()
-}
-
-func (t *txn) closeSnapshot() {
-	if t.snapshot != nil {
-		t.snapshot.Close()
-		t.snapshot = nil
+	t.releasePin()
+	if t.release != nil {
+		t.timer.Stop()
+		t.release()
 	}
 }
 

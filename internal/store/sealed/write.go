@@ -29,11 +29,14 @@ func (s *Store) writeQueue() {
 			}
 			continue
 		}
-		err := s.write(batch[len(batch)-1].revision, newestRows(batch))
+		written, err := s.write(batch[len(batch)-1].revision, newestRows(batch))
 		switch {
 		case err == nil:
 			for _, c := range batch {
 				s.recent.Commit(c.wrote, c.revision)
+			}
+			s.head.Store(written)
+			for _, c := range batch {
 				s.feed.Publish(c.revision, c.wrote)
 			}
 			s.queue.acknowledge(len(batch))
@@ -58,8 +61,9 @@ func newestRows(batch []*commit) []store.Row {
 
 func compareKeys(a, b store.Row) int { return bytes.Compare(a.Key, b.Key) }
 
-// write takes the database to a revision, however long that takes. After store.ErrDiskFull nothing was written.
-func (s *Store) write(revision uint64, rows []store.Row) error {
+// write takes the database to a revision, however long that takes, and returns its new head.
+// After store.ErrDiskFull nothing was written.
+func (s *Store) write(revision uint64, rows []store.Row) (*head, error) {
 	old := s.head.Load()
 	next := old.at(revision)
 	var full error
@@ -85,11 +89,7 @@ func (s *Store) write(revision uint64, rows []store.Row) error {
 		}
 		return refusal
 	})
-	if err := errors.Join(err, full); err != nil {
-		return err
-	}
-	s.head.Store(next)
-	return nil
+	return next, errors.Join(err, full)
 }
 
 // outcome waits for the database, and reports whether a write from old to next has happened in spite of its error.

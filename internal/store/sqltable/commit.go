@@ -19,7 +19,24 @@ const (
 
 // Commit implements driver.DB.
 func (t *Table) Commit(ctx context.Context, old, head []byte, rows []store.Row) error {
-	err := t.commit(ctx, old, head, rows)
+	return t.markFull(t.commit(ctx, old, head, rows))
+}
+
+// CommitStatement is Commit for a database that can do it all in one statement. That must count one row if it has
+// replaced the head, and otherwise write nothing.
+func (t *Table) CommitStatement(ctx context.Context, statement string, args ...any) error {
+	conn, err := t.writes.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	if err := headReplaced(conn.ExecContext(ctx, statement, args...)); err != nil {
+		discard(conn)
+		return t.markFull(err)
+	}
+	return conn.Close()
+}
+
+func (t *Table) markFull(err error) error {
 	if t.dialect.IsFull(err) {
 		return fmt.Errorf("%w: %w", store.ErrDiskFull, err)
 	}
@@ -52,7 +69,11 @@ func (t *Table) replaceHead(ctx context.Context, conn *sql.Conn, old, head []byt
 		_, err := conn.ExecContext(ctx, t.insertHead, head, key)
 		return err
 	}
-	result, err := conn.ExecContext(ctx, t.updateHead, head, key, old)
+	return headReplaced(conn.ExecContext(ctx, t.updateHead, head, key, old))
+}
+
+// headReplaced takes the outcome of a conditional update of the head.
+func headReplaced(result sql.Result, err error) error {
 	if err != nil {
 		return err
 	}

@@ -45,20 +45,7 @@ func (s *snapshot) Get(ctx context.Context, key []byte) (value []byte, err error
 }
 
 func (s *snapshot) Scan(ctx context.Context, from, to []byte, limit int) ([]store.Row, error) {
-	result, err := s.conn.QueryContext(ctx, s.table.scan, from, to, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer result.Close()
-	var rows []store.Row
-	for result.Next() {
-		var row store.Row
-		if err := result.Scan(&row.Key, &row.Value); err != nil {
-			return nil, err
-		}
-		rows = append(rows, row)
-	}
-	return rows, result.Err()
+	return readRows(s.conn.QueryContext(ctx, s.table.scan, from, to, limit))
 }
 
 func (s *snapshot) Count(ctx context.Context, from, to []byte) (n int, err error) {

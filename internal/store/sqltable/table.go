@@ -1,4 +1,4 @@
-// Package sqltable implements the snapshots and commits of driver.DB on one SQL table with the binary columns k and v.
+// Package sqltable implements the reads and commits of driver.DB on one SQL table with the binary columns k and v.
 package sqltable
 
 import (
@@ -9,15 +9,17 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
 // Dialect is what differs between SQL databases.
 type Dialect struct {
 	BeginRead  string           // begins a transaction whose reads all see one state
-	BeginWrite string           // begins a transaction that writes
+	BeginWrite string           // begins a transaction that writes; "" if its first statement does
 	OnConflict string           // follows an INSERT, and makes it replace v
 	Numbered   bool             // placeholders are $1, $2 and so on, and not ?
+	Arrays     bool             // a list can be one argument, so that one prepared statement serves all lengths
 	IsFull     func(error) bool // reports whether an error is for lack of space
 }
 
@@ -35,6 +37,7 @@ type Table struct {
 	name          string
 	dialect       Dialect
 	reads, writes *sql.DB
+	prepared      sync.Map // the *sql.Stmt of reads, by their templates
 
 	get, scan, count, insertHead, updateHead string
 }
@@ -76,8 +79,8 @@ func (t *Table) Close() error { return errors.Join(t.reads.Close(), t.writes.Clo
 // life, and none for its commit.
 func begin(ctx context.Context, pool *sql.DB, statement string) (*sql.Conn, error) {
 	conn, err := pool.Conn(ctx)
-	if err != nil {
-		return nil, err
+	if err != nil || statement == "" {
+		return conn, err
 	}
 	if _, err := conn.ExecContext(ctx, statement); err != nil {
 		discard(conn)

@@ -34,7 +34,8 @@ func New(tb testing.TB, name, parent string) *Server {
 	return s
 }
 
-// Open returns an empty store as a node would have it, on a server of its own. Both end with the test.
+// Open returns an empty store on a server of its own. Both end with the test. Unlike a node's, a store in a database
+// keeps no rows in memory.
 func Open(tb testing.TB, name string) store.Backend {
 	tb.Helper()
 	st, err := open(tb, name)
@@ -57,5 +58,6 @@ func open(tb testing.TB, name string) (store.Backend, error) {
 		return nil, err
 	}
 	opt := sealed.Options{Owner: "test", EncryptionKey: identity.NewKey(), Note: filepath.Join(tb.TempDir(), "note")}
+	opt.Uncached = true
 	return sealed.Open(context.Background(), db, opt)
 }

@@ -1,0 +1,145 @@
+package sealed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/driver"
+)
+
+const (
+	// maxSnapshots bounds the connections that a burst of scans opens.
+	maxSnapshots = 16
+	// youngFor is how long a snapshot counts toward maxSnapshots. Backups and checkpoints must not shut requests out.
+	youngFor = 250 * time.Millisecond
+)
+
+// request reads from a snapshot.
+type request func(context.Context, driver.Snapshot) error
+
+func (r request) run(ctx context.Context, snapshot driver.Snapshot) error {
+	ctx, cancel := context.WithTimeout(ctx, readWithin)
+	defer cancel()
+	return r(ctx, snapshot)
+}
+
+// retry repeats an attempt to read for as long as the transaction may wait.
+//
+// If it fails, it ends the transaction: a caller that overlooks the error cannot commit what it has concluded.
+func (t *txn) retry(attempt func() error) error {
+	within := idleWithin
+	if t.mode == store.ReadOnly {
+		within = awayAfter
+	}
+	err := t.s.retry(within, attempt)
+	if err == nil {
+		return nil
+	}
+	if t.mode != store.ReadOnly && errors.Is(err, store.ErrAway) {
+		err = fmt.Errorf("%w: %w", store.ErrExpired, err)
+	}
+	t.end(err)
+	return err
+}
+
+// accepts records a check of the head, and reports whether the transaction may use what was read with it.
+// Any state serves a writer, since all that can have changed is in t.queued. A reader needs its own revision.
+func (t *txn) accepts(found *head) bool {
+	t.checked = true
+	t.overtaken = t.mode == store.ReadOnly && found.Commit != t.revision
+	return !t.overtaken
+}
+
+// needsPin reports whether a reader has nothing to gain from the newest state of the database.
+func (t *txn) needsPin() bool {
+	return t.mode == store.ReadOnly && t.checked && (t.overtaken || t.revision < t.s.head.Load().Commit)
+}
+
+// askNewest reads a key of the database and the head in one request, or only the head if the key is nil. It reports
+// whether the value holds for the transaction.
+func (t *txn) askNewest(key []byte) (value []byte, holds bool, err error) {
+	var got reading
+	err = t.retry(func() (err error) {
+		if t.mode == store.ReadOnly {
+			got, err = t.s.gets.ask(key)
+		} else {
+			got, err = t.s.get([][]byte{key}) // All other writers would wait for a round, too.
+		}
+		return err
+	})
+	if err != nil {
+		return nil, false, err
+	}
+	return got.values[string(key)], t.accepts(got.head), nil
+}
+
+// checkHead makes sure that the transaction has checked the head, also if it has read nothing from the database.
+func (t *txn) checkHead() (err error) {
+	if !t.checked {
+		_, _, err = t.askNewest(nil)
+	}
+	return err
+}
+
+// ask runs a request on the transaction's own snapshot, so that a long one delays nobody else. A reader whose
+// revision the database has left uses its pin.
+func (t *txn) ask(r request) error {
+	return t.retry(func() error {
+		if t.snapshot == nil && !t.needsPin() {
+			if err := t.openSnapshot(); err != nil {
+				return err
+			}
+		}
+		switch {
+		case t.snapshot != nil:
+			err := r.run(t.s.life, t.snapshot)
+			if err != nil {
+				t.closeSnapshot()
+			}
+			return err
+		case t.pin != nil:
+			return t.pin.ask(t.s.life, r)
+		}
+		return errSnapshotLost
+	})
+}
+
+// openSnapshot makes one attempt to get a snapshot, and keeps it in place of the pin if it serves the transaction.
+func (t *txn) openSnapshot() error {
+	if t.mode == store.ReadOnly && t.release == nil {
+		if err := t.s.acquire(context.Background(), t.s.snapshots); err != nil {
+			return err
+		}
+		t.release = sync.OnceFunc(func() { <-t.s.snapshots })
+		t.timer = time.AfterFunc(youngFor, t.release)
+	}
+	snapshot, found, err := t.s.snapshot()
+	if err != nil {
+		return err
+	}
+	if !t.accepts(found) {
+		snapshot.Close()
+		return nil
+	}
+	t.snapshot = snapshot
+	t.releasePin()
+	return nil
+}
+
+func (t *txn) closeSnapshot() {
+	if t.snapshot != nil {
+		t.snapshot.Close()
+		t.snapshot = nil
+	}
+}
+
+func (t *txn) releasePin() {
+	if t.pin != nil {
+		t.pin.release()
+		t.pin = nil
+	}
+}

@@ -1,0 +1,119 @@
+package sealed
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/store/driver"
+)
+
+// pinFor is the longest time for which new readers join a pin. An open snapshot keeps a database from cleaning up.
+const pinFor = 500 * time.Millisecond
+
+var errSnapshotLost = errors.New("it has lost the snapshot of this transaction")
+
+// pin is a snapshot that the readers of one revision share. They read from it only once the database has moved on.
+type pin struct {
+	revision uint64
+	holders  atomic.Int64
+
+	mu       sync.Mutex
+	snapshot driver.Snapshot // nil once it is closed
+}
+
+// hold adds a holder, unless the last one has left.
+func (p *pin) hold() bool {
+	for n := p.holders.Load(); n > 0; n = p.holders.Load() {
+		if p.holders.CompareAndSwap(n, n+1) {
+			return true
+		}
+	}
+	return false
+}
+
+// release removes a holder. The last one closes the snapshot.
+func (p *pin) release() {
+	if p.holders.Add(-1) == 0 && p.snapshot != nil {
+		p.snapshot.Close()
+	}
+}
+
+// ask runs a request on the snapshot. After an error the snapshot is lost to all holders.
+func (p *pin) ask(ctx context.Context, r request) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.snapshot == nil {
+		return errSnapshotLost
+	}
+	if err := r.run(ctx, p.snapshot); err != nil {
+		p.snapshot.Close()
+		p.snapshot = nil
+		return errors.Join(errSnapshotLost, err)
+	}
+	return nil
+}
+
+// newestPin is the pin that new readers join.
+type newestPin struct {
+	mu       sync.Mutex
+	pin      *pin   // may be nil
+	held     bool   // whether the pin stays open without readers
+	revision uint64 // the highest that was ever pinned
+}
+
+// join holds the pin and returns it, if there is one of at least the given revision.
+func (n *newestPin) join(revision uint64) *pin {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.pin == nil || n.pin.revision < revision || !n.pin.hold() {
+		return nil
+	}
+	return n.pin
+}
+
+// set replaces the pin, unless that would take readers back in time. A nil p leaves none.
+func (n *newestPin) set(p *pin, hold bool) {
+	n.mu.Lock()
+	old, wasHeld := n.pin, n.held
+	if p != nil {
+		if p.revision < n.revision {
+			n.mu.Unlock()
+			return
+		}
+		n.revision = p.revision
+	}
+	n.pin = p
+	n.held = hold && p.hold()
+	n.mu.Unlock()
+	if wasHeld {
+		old.release()
+	}
+}
+
+// openPin makes one attempt to pin the newest revision for some readers, each of whom must release it.
+func (s *Store) openPin(readers []struct{}) (*pin, error) {
+	snapshot, found, err := s.snapshot()
+	if err != nil {
+		return nil, err
+	}
+	p := &pin{revision: found.Commit, snapshot: snapshot}
+	p.holders.Store(int64(len(readers)))
+	// Only a server's snapshot is dear enough to keep. SQLite could never truncate its log if one was always open.
+	s.pinned.set(p, s.Server() != "")
+	if s.Err() != nil {
+		s.pinned.set(nil, false) // expirePins may have returned already.
+	}
+	return p, nil
+}
+
+// expirePins enforces pinFor until the store ends.
+func (s *Store) expirePins() {
+	for sleep.For(s.life, pinFor) {
+		s.pinned.set(nil, false)
+	}
+	s.pinned.set(nil, false)
+}
