@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // The actions of a Change.
@@ -53,9 +54,10 @@ func Remove(last Item) Change {
 
 // Plan returns the changes that make a cluster with the items current match a file. Bindings are deleted first, so
 // that they never get the wider rights of a changed role. Roles and issuers are deleted last, when nothing needs them.
+// No state on the way grants what neither the cluster nor the file does.
 func Plan(f *File, current []Item) ([]Change, error) {
 	wanted := byRef(f.Items)
-	var changes, last []Change
+	var first, changes, last []Change
 	for _, item := range current {
 		switch _, keep := wanted[item.Ref]; {
 		case keep:
@@ -63,23 +65,41 @@ func Plan(f *File, current []Item) ([]Change, error) {
 			return nil, fmt.Errorf("the cluster has %[1]ss, and the file has no such section. "+
 				"To delete them all, write %[1]ss: {}", item.Type)
 		case item.Type == auth.BindingType:
-			changes = append(changes, Remove(item))
+			first = append(first, Remove(item))
 		default:
 			last = append(last, Remove(item))
 		}
 	}
 	existing := byRef(current)
+	risky := map[Ref]bool{} // the items whose update may let a login do more
 	for _, item := range f.Items {
 		old, exists := existing[item.Ref]
 		change, err := Put(item, old)
 		if err != nil {
 			return nil, err
 		}
-		if !exists || old.Orphan || !old.hasValue(change.Setting.Value) {
+		differs := !exists || old.Orphan || !old.hasValue(change.Setting.Value)
+		onlyLosesRules := item.Type == auth.RoleType && len(change.Added) == 0
+		risky[item.Ref] = differs && !onlyLosesRules
+		if old.mixesTerms(risky) {
+			first = append(first, Remove(old))
+			differs = true
+			if change, err = Put(item, Item{}); err != nil {
+				return nil, err
+			}
+		}
+		if differs {
 			changes = append(changes, change)
 		}
 	}
-	return append(changes, last...), nil
+	return slices.Concat(first, changes, last), nil
+}
+
+// mixesTerms reports whether more than one of a binding, its role and its issuer are updated. In either order, the old
+// callers might then get the new rights or the new callers the old ones, so the binding must be away meanwhile.
+func (i Item) mixesTerms(risky map[Ref]bool) bool {
+	terms := append([]Ref{i.Ref}, i.Needs...)
+	return !i.Orphan && lists.Count(terms, func(r Ref) bool { return risky[r] }) > 1
 }
 
 // hasValue reports whether the item's content is that of a setting.
