@@ -96,6 +96,10 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 
 // markedJSON reports whether Vault's clients see fields in the last version of a secret. It reads no value.
 func (a *app) markedJSON(ctx context.Context, c *client.Client, p dsv.Path) bool {
+	if live, err := c.Head(ctx, p, nil); err == nil {
+		return live.JSON
+	}
+	// Only the history tells of a version that is not live, or to a token without the verb read.
 	history, err := c.History(ctx, p, nil)
 	if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
 		a.note("note: Vault's clients see the fields of this value only with --json")
