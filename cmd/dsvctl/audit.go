@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -46,7 +47,14 @@ func (f *auditFlags) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.operation, "operation", "", "only one of "+strings.Join(operations, ", "))
 	cmd.Flags().StringVar(&f.outcome, "outcome", "", "only ok, failed, or an error code such as denied")
 	completes(cmd, "operation", operations...)
-	completes(cmd, "outcome", dsv.AuditOK, dsv.AuditFailed, string(dsv.CodeDenied), string(dsv.CodeUnauthenticated))
+	completes(cmd, "outcome", auditOutcomes()...)
+}
+
+// auditOutcomes returns the values of --outcome. Nodes take any word, since their releases may differ.
+func auditOutcomes() []string {
+	codes := lists.Map(dsv.Codes(), func(code dsv.Code) string { return string(code) })
+	slices.Sort(codes)
+	return append([]string{dsv.AuditOK, dsv.AuditFailed, dsv.AuditSuperseded}, codes...)
 }
 
 // auditFilter returns the filter for the flags, and for a secret if one is named. Only -n narrows it to a namespace:
@@ -55,6 +63,9 @@ func (a *app) auditFilter(flags auditFlags, secret string) (dsv.AuditFilter, err
 	caller, err := auditCaller(flags.caller)
 	if err != nil {
 		return dsv.AuditFilter{}, err
+	}
+	if known := auditOutcomes(); flags.outcome != "" && !slices.Contains(known, flags.outcome) {
+		return dsv.AuditFilter{}, dsv.Invalid("outcome", "must be one of "+strings.Join(known, ", "))
 	}
 	f := dsv.AuditFilter{
 		Namespace: strings.Trim(a.flags.Namespace, "/"),
