@@ -43,11 +43,11 @@ type TxStatus struct {
 // transaction that no record has decided is TxNone until E > T0 + 10 s, then TxExpired; every one
 // is TxForgotten once E > T0 + 24 h.
 func LookupTx(tx store.Txn, id dsv.TxID) (TxStatus, error) {
-	h, err := ReadHead(tx, id.Partition)
+	head, _, err := get[metapb.HeadRow](tx, headKey(id.Partition))
 	if err != nil {
 		return TxStatus{}, err
 	}
-	if forgotten(h.E, id.T0) {
+	if forgotten(head.GetEUs(), id.T0) {
 		return TxStatus{State: TxForgotten}, nil
 	}
 	key := txKey(id)
@@ -56,7 +56,7 @@ func LookupTx(tx store.Txn, id dsv.TxID) (TxStatus, error) {
 		return TxStatus{}, err
 	}
 	if old == nil {
-		if id.T0 < h.E-MaxSkew {
+		if id.T0 < head.GetEUs()-MaxSkew {
 			return TxStatus{State: TxExpired}, nil
 		}
 		return TxStatus{}, nil

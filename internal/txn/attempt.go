@@ -63,11 +63,9 @@ func (a *attempt) run(ctx context.Context, conf *meta.Config) (Result, error) {
 		}
 	}()
 	if a.groupable(conf) {
-		g, leave := a.r.queues.enter(a)
-		defer leave()
-		if g != nil {
-			g.await(ctx, a)
-		}
+		q := a.r.queues.of(a)
+		defer q.leave(a)
+		q.enter(a).await(ctx, a)
 	}
 	if !a.staged {
 		if err := a.askLog(); err != nil {

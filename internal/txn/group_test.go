@@ -33,15 +33,13 @@ func puts(c *core.Cluster, n int) (all []*write) {
 	return all
 }
 
-// together starts the writes at the first node, in order and behind two others, so that they have to wait.
+// together starts the writes at the first node, in order and behind another, so that they have to wait.
 func together(c *core.Cluster, writes []*write) {
 	c.DelayLog(0, 5*time.Millisecond)
-	leaders := puts(c, 2)
-	for _, w := range leaders {
-		w.Ops[0].Key = core.Path("app", "LEADER").Key
-	}
+	time.Sleep(50 * time.Millisecond)
+	leader := &write{Request: request(c, "LEADER", "v"), limit: 4 * time.Second}
 	var wg sync.WaitGroup
-	for _, w := range slices.Concat(leaders, writes) {
+	for _, w := range slices.Concat([]*write{leader}, writes) {
 		wg.Go(func() {
 			began := time.Now()
 			w.Result, w.err = run(c.Nodes[0], w.limit, w.Request)
@@ -77,15 +75,15 @@ func TestWaitingWritesShareARecord(t *testing.T) {
 		asked := c.Asked.Load()
 		together(c, writes)
 		wantRecords(t, 1, writes...)
-		if n := c.Asked.Load() - asked; n != 3*4 {
-			t.Errorf("%d requests between nodes, want three to each other holder", n)
+		if n := c.Asked.Load() - asked; n != 2*4 {
+			t.Errorf("%d requests between nodes, want two to each other holder", n)
 		}
 		for i, w := range writes {
 			if got := w.Status.Results[0].Version; got != uint64(i+1) {
 				t.Errorf("write %d made version %d", i, got)
 			}
 		}
-		c.AllHold(writes[0].NS, 13)
+		c.AllHold(writes[0].NS, 12)
 	})
 }
 
@@ -116,7 +114,7 @@ func TestEachWriteOfAGroupHasItsOwnOutcome(t *testing.T) {
 			t.Errorf("the repeated write: %+v, %v", w[5].Status, w[5].err)
 		}
 		c.Settled(time.Minute)
-		c.AllHold(w[0].NS, 6)
+		c.AllHold(w[0].NS, 5)
 	})
 }
 
@@ -204,6 +202,24 @@ func TestSlowWriteHoldsNoOtherBack(t *testing.T) {
 			if other.err != nil || other.took > 100*time.Millisecond {
 				t.Errorf("%v after %v", other.err, other.took)
 			}
+		}
+	})
+}
+
+func TestLoneWriteWaitsForNobody(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		warm(t, c, 0)
+		const delay = 20 * time.Millisecond
+		c.DelayLog(0, delay)
+		for range 5 {
+			var wg sync.WaitGroup
+			asked := c.Asked.Load()
+			wg.Go(func() { _, _ = run(c.Nodes[0], time.Second, request(c, "K", "v")) })
+			synctest.Wait()
+			if n := c.Asked.Load() - asked; n != 4 {
+				t.Errorf("%d holders were asked before any time had passed", n)
+			}
+			wg.Wait()
 		}
 	})
 }

@@ -12,10 +12,11 @@ import (
 )
 
 const (
-	// aloneBelow is how many writes must be under way before the next one waits for them.
-	aloneBelow = 2
-	// maxQueueWait is the longest that a write waits for earlier ones.
-	maxQueueWait = 50 * time.Millisecond
+	// A write waits for earlier ones twice as long as those usually take, within these bounds.
+	minQueueWait = 20 * time.Millisecond
+	maxQueueWait = 250 * time.Millisecond
+	// maxLinger is the longest that a group waits for the callers of the group before it.
+	maxLinger = 20 * time.Millisecond
 
 	// A write is small, large, or never grouped, by the bytes of the shards that each holder gets.
 	maxSmallBytes = 8 << 10
@@ -24,8 +25,11 @@ const (
 	maxGroupBytes = 1 << 20
 )
 
-// queues decide which writes form a group. A write starts at once while hardly any other is under way. Otherwise it
-// waits until those have ended, and starts together with all that came meanwhile. So groups grow with the load.
+// queues decide which writes form a group. A write starts at once if no other is under way. Otherwise it waits until
+// those have ended, and starts together with all that came meanwhile. So groups grow with the load.
+//
+// Callers who write again as soon as they have their answer would just miss the next group, and so wait for two. Hence
+// that group lingers until it has as many writes as there were at once, for a quarter of a write's time at most.
 type queues struct {
 	mu    sync.Mutex
 	byKey map[queueKey]*queue
@@ -37,14 +41,21 @@ type queueKey struct {
 	large   bool   // so that a small write never waits for a large one
 }
 
-// queue exists while any of its writes is under way or waits. queues.mu guards it.
+// queue has the writes of one queueKey.
 type queue struct {
-	writes  int                   // that have entered and not left
-	started map[*attempt]struct{} // those that next waits for
-	next    *group                // nil if no write waits
-	timer   *time.Timer           // starts next after maxQueueWait
-	ops     int                   // of next
-	bytes   int                   // of next, for each holder
+	mu      sync.Mutex
+	started map[*attempt]struct{} // the writes that were started last, until they end
+	size    int                   // how many they were
+	since   time.Time             // when they were started
+	usual   time.Duration         // a moving average of the time until the first of them ends
+
+	expected    int // the size at which next lingers no more
+	lingerUntil time.Time
+
+	next  *group      // nil if no write waits
+	timer *time.Timer // starts next
+	// These are of next. The bytes are those for each holder.
+	writes, ops, bytes int
 }
 
 // groupable reports whether an attempt may join a group. While holders change, each write goes alone.
@@ -64,71 +75,99 @@ func (a *attempt) shardBytes() (n int) {
 	return n
 }
 
-// enter returns the group that a groupable attempt has joined, or nil if it starts alone. The caller must call leave
-// when the attempt has ended.
-func (qs *queues) enter(a *attempt) (_ *group, leave func()) {
+// of returns the queue for a groupable attempt.
+func (qs *queues) of(a *attempt) *queue {
 	names := lists.Map(a.holders, func(h dsv.NodeID) string { return string(h) })
 	slices.Sort(names)
-	ops, bytes := len(a.shards), a.shardBytes()
-	key := queueKey{holders: strings.Join(names, " "), large: bytes > maxSmallBytes}
-
+	key := queueKey{holders: strings.Join(names, " "), large: a.shardBytes() > maxSmallBytes}
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
-	q := qs.byKey[key]
-	if q == nil {
-		q = &queue{started: map[*attempt]struct{}{}}
-		qs.byKey[key] = q
+	if qs.byKey[key] == nil {
+		qs.byKey[key] = &queue{started: map[*attempt]struct{}{}}
 	}
-	q.writes++
-	leave = func() { qs.leave(key, a) }
-	if q.next == nil && len(q.started) < aloneBelow {
-		q.started[a] = struct{}{}
-		return nil, leave
-	}
+	return qs.byKey[key]
+}
+
+// enter returns the group that an attempt has joined. The caller must call leave when the attempt has ended.
+func (q *queue) enter(a *attempt) *group {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	ops, bytes := len(a.shards), a.shardBytes()
 	if q.ops+ops > meta.GroupOps(len(a.holders)) || q.bytes+bytes > maxGroupBytes {
 		q.startNext()
 	}
 	if q.next == nil {
-		next := newGroup(a.r)
-		q.next = next
-		q.timer = time.AfterFunc(maxQueueWait, func() { qs.startOverdue(q, next) })
+		q.next = newGroup(a.r)
 	}
-	q.next.add(a)
+	g := q.next
+	g.add(a)
+	q.writes++
 	q.ops += ops
 	q.bytes += bytes
-	return q.next, leave
+	q.schedule()
+	return g
 }
 
-func (qs *queues) leave(key queueKey, a *attempt) {
-	qs.mu.Lock()
-	defer qs.mu.Unlock()
-	q := qs.byKey[key]
+func (q *queue) leave(a *attempt) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if _, ok := q.started[a]; !ok {
+		return
+	}
+	if len(q.started) == q.size {
+		q.usual += (min(time.Since(q.since), maxQueueWait) - q.usual) / 4
+		q.expected = q.size + q.writes
+	}
 	delete(q.started, a)
-	if q.next != nil && len(q.started) == 0 {
-		q.startNext()
-	}
-	q.writes--
-	if q.writes == 0 {
-		delete(qs.byKey, key)
+	q.lingerUntil = time.Now().Add(min(q.usual/4, maxLinger))
+	if q.next != nil {
+		q.schedule()
 	}
 }
 
-func (qs *queues) startOverdue(q *queue, g *group) {
-	qs.mu.Lock()
-	defer qs.mu.Unlock()
-	if q.next == g {
+// schedule starts the writes that wait, now or by the timer.
+func (q *queue) schedule() {
+	linger := time.Until(q.lingerUntil)
+	patience := time.Until(q.since.Add(min(max(2*q.usual, minQueueWait), maxQueueWait)))
+	switch {
+	case len(q.started) > 0 && patience > 0:
+		q.startAfter(patience)
+	case len(q.started) == 0 && q.writes < q.expected && linger > 0:
+		q.startAfter(linger)
+	default:
 		q.startNext()
 	}
+}
+
+func (q *queue) startAfter(wait time.Duration) {
+	if q.timer != nil {
+		q.timer.Reset(wait)
+		return
+	}
+	g := q.next
+	q.timer = time.AfterFunc(wait, func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		if q.next == g {
+			q.startNext()
+		}
+	})
 }
 
 // startNext starts the writes that wait. Later ones wait only for these, so a write that is stuck delays one group.
 func (q *queue) startNext() {
-	q.timer.Stop()
+	if len(q.started) > 0 && len(q.started) == q.size { // None has ended, so they take at least this long.
+		q.usual = max(q.usual, min(time.Since(q.since), maxQueueWait))
+	}
 	clear(q.started)
 	for _, a := range q.next.start() {
 		q.started[a] = struct{}{}
 	}
-	q.next = nil
-	q.ops = 0
-	q.bytes = 0
+	q.size = len(q.started)
+	q.since = time.Now()
+	if q.timer != nil {
+		q.timer.Stop()
+	}
+	q.next, q.timer = nil, nil
+	q.writes, q.ops, q.bytes = 0, 0, 0
 }
