@@ -146,6 +146,10 @@ test-kafka: ## the integration suite on a real Apache Kafka (JDK 17, Maven); BRO
 	echo "on Apache Kafka at $$DSV_TEST_KAFKA"; \
 	go test -vet=off -count=1 -timeout 60m $(KAFKASUITE)
 
+.PHONY: test-managed-kafka
+test-managed-kafka: ## init and log move on an Apache Kafka that fixes settings, compresses and wants OAuth (JDK 17, Maven)
+	go test -vet=off -count=1 -run TestManaged ./tests/kafka -managed
+
 .PHONY: test-stores
 test-stores: ## every store.driver on real servers, also killed, cut off and full (root on Debian installs them); LONG=1 for the long form
 	tests/stores/install.sh

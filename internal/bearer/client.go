@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync"
 	"time"
 
@@ -106,7 +107,7 @@ func (c *Client) refused(e *oauth2.RetrieveError) error {
 	if e.ErrorCode == "" {
 		return err
 	}
-	return fmt.Errorf("%w: %.300q", err, e.ErrorCode+": "+e.ErrorDescription)
+	return fmt.Errorf("%w: %.300q", err, strings.TrimSpace(e.ErrorCode+" "+e.ErrorDescription))
 }
 
 // httpClient returns a client for one request. It follows no redirect, which would carry the secret elsewhere.

@@ -122,7 +122,8 @@ func (m bearer) Authenticate(ctx context.Context, host string) (sasl.Session, []
 
 func (bearer) Challenge(refusal []byte) (done bool, _ []byte, _ error) {
 	if len(refusal) > 0 {
-		return false, nil, fmt.Errorf("%w %#.200q", kerr.SaslAuthenticationFailed, refusal)
+		return false, nil, fmt.Errorf("%w The broker says %#.200q: check the token's audience, issuer and expiry",
+			kerr.SaslAuthenticationFailed, refusal)
 	}
 	return true, nil, nil
 }

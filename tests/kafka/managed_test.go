@@ -2,6 +2,7 @@ package kafka_test
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"net/http"
 	"os"
@@ -12,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/cluster"
@@ -23,6 +25,8 @@ const (
 	advice   = "managed_settings: [compression.type, flush.messages]"
 	reliance = "it rests on the Kafka service that acknowledged writes survive a power cut of all brokers"
 )
+
+var managed = flag.Bool("managed", false, "run TestManaged, which needs JDK 17 and Maven")
 
 // service is an Apache Kafka that is set up like a managed one. It refuses settings, compresses all that it stores,
 // and accepts only the JWTs of one provider, for sessions of a few seconds.
@@ -94,8 +98,8 @@ func startService(ctx context.Context, t *testing.T) *service {
 }
 
 func TestManaged(t *testing.T) {
-	if os.Getenv("DSV_TEST_KAFKA") == "" {
-		t.Skip("DSV_TEST_KAFKA is not set: make test-kafka sets it")
+	if !*managed {
+		t.Skip("make test-managed-kafka runs it")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 6*time.Minute)
 	defer cancel()
@@ -129,7 +133,7 @@ func (s *service) testInit(ctx context.Context, t *testing.T) {
 
 // A running cluster moves to the service. Each refusal leaves the old log open.
 func (s *service) testMove(ctx context.Context, t *testing.T) {
-	c, err := cluster.Start(ctx, cluster.Options{Dir: t.TempDir(), Nodes: 3, Partitions: 2})
+	c, err := cluster.Start(ctx, cluster.Options{Dir: t.TempDir(), Nodes: 3, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}, Partitions: 2})
 	must(t, err)
 	defer func() { _ = c.Close() }()
 	lay := c.Layout()
