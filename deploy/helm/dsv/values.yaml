@@ -12,6 +12,10 @@ node:
   storageClass: "" # "" is the default class
   resources:
     requests: {cpu: 500m, memory: 1Gi}
+  # Further variables, as in a pod's env: DSV_TRACES_ENDPOINT, for example.
+  env: []
+  # Of each node's service account: eks.amazonaws.com/role-arn for AWS_MSK_IAM, for example.
+  serviceAccountAnnotations: {}
 
 # The nodes whose rows are on a database server, by their ids. Each one's dsv.yaml names its server.
 stores: {}
@@ -21,6 +25,10 @@ stores: {}
 #    volume: false      # an emptyDir in place of the volume. The node's audit log then ends with each pod
 
 keeper:
+  metrics:
+    # Who may scrape the keepers, as in a NetworkPolicy's from. Empty is off.
+    from: []
+    port: 8411
   resources:
     requests: {cpu: 10m, memory: 64Mi}
 

@@ -7,6 +7,7 @@ Each node and each keeper has a StatefulSet and a Service of its own: docs/decis
 {{- end }}
 {{- $cluster := $v.cluster.name }}
 {{- $all := dict "app.kubernetes.io/name" "dsv" "app.kubernetes.io/instance" $cluster }}
+{{- $metrics := default dict $v.keeper.metrics }}
 {{- $members := list }}
 {{- $stores := default dict $v.stores }}
 {{- $strangers := keys $stores }}
@@ -19,7 +20,9 @@ Each node and each keeper has a StatefulSet and a Service of its own: docs/decis
 {{- end }}
 {{- range $v.keepers.targets }}
   {{- $address := splitList ":" .address }}
-  {{- $members = append $members (dict "role" "keeper" "id" .id "host" (first $address) "ports" (dict "keeper" (last $address))) }}
+  {{- $ports := dict "keeper" (last $address) }}
+  {{- if $metrics.from }}{{ $_ := set $ports "metrics" $metrics.port }}{{ end }}
+  {{- $members = append $members (dict "role" "keeper" "id" .id "host" (first $address) "ports" $ports) }}
 {{- end }}
 {{- $taken := dict }}
 {{- range $m := $members }}
@@ -58,6 +61,9 @@ kind: ServiceAccount # it has no rights; SPIRE tells the pods apart by it
 metadata:
   name: {{ $name }}
   labels: {{ toJson $labels }}
+  {{- if and $isNode $v.node.serviceAccountAnnotations }}
+  annotations: {{ toJson $v.node.serviceAccountAnnotations }}
+  {{- end }}
 automountServiceAccountToken: false
 ---
 apiVersion: apps/v1
@@ -139,6 +145,13 @@ spec:
             {{- end }}
             {{- if $v.spiffe.volume }}
             - {name: SPIFFE_ENDPOINT_SOCKET, value: {{ toJson (print "unix:///run/spiffe/" $v.spiffe.socket) }}}
+            {{- end }}
+            {{- if $isNode }}
+            {{- range $v.node.env }}
+            - {{ toJson . }}
+            {{- end }}
+            {{- else if $metrics.from }}
+            - {name: DSV_KEEPER_METRICS_LISTEN, value: ":{{ $metrics.port }}"}
             {{- end }}
           volumeMounts:
             - {name: folder, mountPath: /etc/dsv, readOnly: true}
@@ -224,3 +237,18 @@ spec:
     - from:
         - podSelector:
             matchLabels: {{ toJson (merge (dict "app.kubernetes.io/component" "node") $all) }}
+{{- if $metrics.from }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $cluster }}-keeper-metrics
+  labels: {{ toJson $all }}
+spec:
+  podSelector:
+    matchLabels: {{ toJson (merge (dict "app.kubernetes.io/component" "keeper") $all) }}
+  policyTypes: [Ingress]
+  ingress:
+    - from: {{ toJson $metrics.from }}
+      ports: [{port: {{ $metrics.port }}}]
+{{- end }}
