@@ -67,6 +67,8 @@ var house = []row{
 
 	{pkg: "client", floor: leaf, why: "Go client of the HTTP API: what an outside program may import, so words only"},
 	{pkg: "client/spiffe", floor: backends, only: []string{"", "client"}, why: "JWT-SVIDs for the client; apart, so that only its users link gRPC"},
+	{pkg: "internal/tracing", floor: leaf, outside: []string{"go.opentelemetry.io/otel"}, why: "spans that cost nothing while they are off, and take no name of a secret"},
+	{pkg: "internal/tracing/otlp", floor: backends, users: []string{"internal/node"}, why: "links the SDK and the exporter, which dsvctl should not pay for"},
 	{pkg: "internal/bearer", floor: leaf, outside: []string{"golang.org/x/oauth2"}, why: "access tokens for a login to Kafka; knows no broker"},
 	{pkg: "internal/oidc", floor: leaf, outside: []string{"golang.org/x/oauth2"}, why: "a person's login at a provider; knows no cluster"},
 	{pkg: "internal/policyfile", floor: installation, users: []string{"cmd/dsvctl"}, why: "what people write about roles, issuers and bindings, as settings; asks no server"},

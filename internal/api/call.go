@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/tracing"
 )
 
 // Call is one request on its way through the pipeline. It is valid until its handler returns, and is not
@@ -32,8 +33,9 @@ type Call struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	memory   account
-	trail    *audit.Trail // nil with the guards Public and Retired
-	status   int          // 0 until the answer has begun
+	trail    *audit.Trail  // nil with the guards Public and Retired
+	span     *tracing.Span // nil unless the request is traced
+	status   int           // 0 until the answer has begun
 }
 
 // Context returns the context for requests to the coordinator. ReadBody and EndChunk replace it with one that
@@ -64,7 +66,7 @@ func (c *Call) renewDeadline() {
 	if c.cancel != nil {
 		c.cancel()
 	}
-	c.ctx, c.cancel = context.WithTimeout(c.R.Context(), c.server.cfg.RequestTimeout)
+	c.ctx, c.cancel = context.WithTimeout(tracing.NewContext(c.R.Context(), c.span), c.server.cfg.RequestTimeout)
 }
 
 const (

@@ -38,6 +38,7 @@ func (s *Server) serve(e *endpoint, w http.ResponseWriter, r *http.Request) {
 // record is the last step of every request that has a route, whatever its outcome.
 func (s *Server) record(c *Call, took time.Duration) {
 	c.finishTrail()
+	c.endSpan()
 	route := c.Route
 	s.duration.WithLabelValues(route.Pattern, route.Method, strconv.Itoa(c.status)).Observe(took.Seconds())
 	if s.cfg.Log.Enabled(c.R.Context(), slog.LevelDebug) {
@@ -51,6 +52,7 @@ func (c *Call) run() (err error) {
 	if c.Route.Guard == Public || c.Route.Guard == Retired {
 		return c.Route.Handle(c)
 	}
+	c.beginSpan()
 	if err := c.CheckSeal(); err != nil {
 		return err
 	}
@@ -122,6 +124,7 @@ func (c *Call) Authenticate() (err error) {
 	}
 	c.Session.Hold = c.Hold
 	c.Session.Trail = c.trail
+	c.Session.Span = c.span
 	c.trail.Describe(audit.Entry{Caller: audit.CallerOf(c.Session.Caller)})
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/limit"
+	"github.com/dsvault/dsv/internal/tracing"
 )
 
 const (
@@ -44,6 +45,8 @@ type Config struct {
 	Log *slog.Logger
 	// Audit gets the gateway's records. With nil there are none.
 	Audit *audit.Log
+	// Tracer traces the requests that need a coordinator. With nil there are no traces.
+	Tracer *tracing.Tracer
 
 	// Other has the handlers of protocols other than HTTP, by their ALPN names, which the TLS configuration
 	// of Serve must offer. Each owns its connection, which counts as unauthenticated until it calls known.

@@ -250,6 +250,7 @@ func checkCache(f *Faults, c CacheConfig) {
 func checkTelemetry(f *Faults, t TelemetryConfig) {
 	oneOf(f, "telemetry.log_level", t.LogLevel, "debug", "info", "warn", "error")
 	oneOf(f, "telemetry.log_format", t.LogFormat, "json", "text")
+	checkTraces(f, t.Traces)
 }
 
 func checkFiles(f *Faults, path string, files identity.Files) {

@@ -200,12 +200,14 @@ type LimitsConfig struct {
 	BallastBytes Size `yaml:"ballast_bytes,omitempty"`
 }
 
-// TelemetryConfig configures the log output of a process.
+// TelemetryConfig configures the log output of a process, and the traces of a node.
 type TelemetryConfig struct {
 	// Lowest level that is logged: debug, info, warn or error.
 	LogLevel string `yaml:"log_level,omitempty"`
 	// Format of the log output: json or text.
 	LogFormat string `yaml:"log_format,omitempty"`
+	// OpenTelemetry traces.
+	Traces TracesConfig `yaml:"traces,omitempty"`
 }
 
 // Default returns a Config with every default. The quorum has none, because it decides how many nodes
@@ -223,7 +225,7 @@ func Default() Config {
 		Repair:    RepairConfig{TriggerBuffer: 1},
 		Limits:    LimitsConfig{StagedBytes: 256 << 20, FreeFloorBytes: 512 << 20, BallastBytes: 64 << 20},
 		Audit:     defaultAudit(),
-		Telemetry: TelemetryConfig{LogLevel: "info", LogFormat: "json"},
+		Telemetry: TelemetryConfig{LogLevel: "info", LogFormat: "json", Traces: TracesConfig{SampleRatio: 1}},
 	}
 }
 

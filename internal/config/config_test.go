@@ -236,7 +236,7 @@ func TestEnvironmentOverrides(t *testing.T) {
 	vars := map[string]string{}
 	env := func(k string) (string, bool) { v, ok := vars[k]; return v, ok }
 	for _, o := range overrides {
-		value := map[string]string{"DSV_LOG_LEVEL": "debug", "DSV_LOG_FORMAT": "text", "DSV_DATA_DIR": "/var/lib/dsv", "DSV_STORE_DRIVER": SQLite}[o.Env]
+		value := map[string]string{"DSV_LOG_LEVEL": "debug", "DSV_LOG_FORMAT": "text", "DSV_TRACES_ENDPOINT": "http://otel.example:4318", "DSV_DATA_DIR": "/var/lib/dsv", "DSV_STORE_DRIVER": SQLite}[o.Env]
 		if value == "" {
 			value = "127.0.0.1:" + []string{"7001", "7002", "7003"}[len(vars)%3]
 		}

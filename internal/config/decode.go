@@ -90,6 +90,8 @@ func describeType(v reflect.Value) string {
 		return "a duration such as 50ms or 4s"
 	case bool:
 		return "true or false"
+	case float64:
+		return "a number such as 0.1"
 	case int:
 		return "a whole number"
 	}

@@ -27,6 +27,7 @@ var overrides = []struct {
 	{"DSV_STORE_DRIVER", "store.driver", func(c *Config) *string { return &c.Store.Driver }},
 	{"DSV_LOG_LEVEL", "telemetry.log_level", func(c *Config) *string { return &c.Telemetry.LogLevel }},
 	{"DSV_LOG_FORMAT", "telemetry.log_format", func(c *Config) *string { return &c.Telemetry.LogFormat }},
+	{"DSV_TRACES_ENDPOINT", "telemetry.traces.endpoint", func(c *Config) *string { return &c.Telemetry.Traces.Endpoint }},
 }
 
 // Env looks up an environment variable, as os.LookupEnv does. A nil Env has no variables.

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/peer"
+	"github.com/dsvault/dsv/internal/tracing"
 )
 
 // Session is an authenticated caller, for the time of one request.
@@ -18,6 +19,8 @@ type Session struct {
 	Caller *auth.Caller
 	Signer *auth.Signer // proves the caller's identity to the holders
 	Trail  *audit.Trail // makes the gateway's audit records; it may be nil
+	// Span is the span of the request, or nil if it is not traced.
+	Span *tracing.Span
 
 	// Hold charges bytes of memory to the caller before a large answer takes them, and may refuse.
 	// It may be nil.
@@ -35,7 +38,7 @@ func (s *Session) Reserve(bytes int) error {
 
 // proof returns what a holder needs to check the caller's right to verbs for itself.
 func (s *Session) proof(verbs auth.Verb) peer.Proof {
-	return peer.Proof{Caller: s.Signer, Verbs: verbs, Revision: s.Caller.Revision, Reader: audit.CallerOf(s.Caller)}
+	return peer.Proof{Caller: s.Signer, Verbs: verbs, Revision: s.Caller.Revision, Reader: audit.CallerOf(s.Caller), Span: s.Span}
 }
 
 const (

@@ -62,6 +62,7 @@ func New(cfg config.Config, world World) (*Node, error) {
 	n.custodians.gate.Roster = n.roster
 	n.audit = n.newAudit()
 	n.peers.Audit = n.audit
+	n.peers.Tracer = world.Tracer
 	n.members = &membership{self: cfg.Node.ID, initial: cfg.Members, changed: n.useMembers}
 	n.monitor = &peerMonitor{members: n.members, peers: n.peers, alarms: &n.alarms}
 	n.follower = &logFollower{
@@ -101,6 +102,7 @@ func (n *Node) newAPI() *api.Server {
 		Metrics:        n.metrics,
 		Log:            n.log,
 		Audit:          n.audit,
+		Tracer:         n.world.Tracer,
 		MaxValue:       int(n.cfg.API.MaxValueBytes),
 		MaxInFlight:    n.cfg.API.MaxInFlight,
 		RequestTimeout: n.cfg.API.RequestTimeout,

@@ -19,6 +19,12 @@ const closeTimeout = 45 * time.Second
 // Serve runs a node until ctx ends or the node cannot go on. It restarts the node for a new log or a new root key,
 // and when its database has gone back in time.
 func Serve(ctx context.Context, cfg config.Config, world World) error {
+	tracer, stopTraces, err := startTraces(ctx, cfg, world.withDefaults(cfg).Logger)
+	if err != nil {
+		return err
+	}
+	defer stopTraces()
+	world.Tracer = tracer
 	world.journal = new(health.Journal)
 	for {
 		err := serveOnce(ctx, cfg, world)

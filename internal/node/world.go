@@ -15,12 +15,15 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/store/driver"
+	"github.com/dsvault/dsv/internal/tracing"
 )
 
 // World has the network, the keys and the logger that a node uses. The zero World is the one
 // for production. Tests replace parts of it, and can run a node in a testing/synctest bubble.
 type World struct {
 	Logger *slog.Logger
+	// Tracer gets the spans of requests; nil has none. Serve sets it from the configuration.
+	Tracer *tracing.Tracer
 	// Listen opens the listeners of the API and of the port between nodes; nil
 	// is net.Listen.
 	Listen func(network, addr string) (net.Listener, error)

@@ -68,6 +68,7 @@ func (g *Gathering) debt(rank int) string {
 // Gather prepares to ask holders: this node first if it is one, then holders that are
 // connected and have all their shards, then the rest, each in rank order. More asks them.
 func (p *Peers) Gather(ctx context.Context, holders []dsv.NodeID, q replica.FetchRequest, proof Proof) *Gathering {
+	proof.Span = proof.Span.Child(spanGather)
 	g := &Gathering{peers: p, ctx: ctx, req: q, proof: proof, holders: holders, giveUp: make([]GiveUp, len(holders)), hedge: minHedge,
 		replies: make(chan Reply, len(holders)), queue: make([]int, 0, len(holders))}
 	var rest []int
@@ -151,7 +152,9 @@ func (g *Gathering) ask(n int) []int {
 func (g *Gathering) askLocal(rank int) {
 	r := Reply{Node: g.peers.self, Rank: rank}
 	if rep := g.peers.rep.Load(); rep != nil {
+		span := g.proof.Span.Child(spanFetch)
 		r.Answer, r.Err = g.peers.fetch(g.ctx, rep, g.req, g.proof.Reader, g.peers.self)
+		span.End(r.Err)
 	} else {
 		r.Err = errSealed
 	}
@@ -238,6 +241,7 @@ func (g *Gathering) wipe() {
 
 // Close gives up the requests that are outstanding. A reply that still comes is wiped.
 func (g *Gathering) Close() {
+	g.proof.Span.End(nil)
 	p, size := g.peers, int64(answerSize+g.ShardSize) // g must not stay in memory: it has the caller's key
 	for rank, giveUp := range g.giveUp {
 		if giveUp == nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/tracing"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -50,12 +51,13 @@ type Proof struct {
 	Caller   *auth.Signer
 	Verbs    auth.Verb
 	Revision uint64
-	Reader   audit.Caller // for the record of this node's own shard; other holders find out for themselves
+	Reader   audit.Caller  // for the record of this node's own shard; other holders find out for themselves
+	Span     *tracing.Span // the parent of the holders' spans; nil unless the request is traced
 }
 
 // to returns the proof for one store.
 func (p Proof) to(store dsv.StoreID) *wire.Proof {
-	m := &wire.Proof{Verbs: uint32(p.Verbs), Revision: p.Revision}
+	m := &wire.Proof{Verbs: uint32(p.Verbs), Revision: p.Revision, Span: p.Span.Bytes()}
 	if p.Caller != nil {
 		m.Token, m.Statement = p.Caller.ID, p.Caller.Statement(store)
 		if chain := p.Caller.Chain; chain != nil {

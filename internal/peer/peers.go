@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/tracing"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -28,6 +29,8 @@ type Peers struct {
 	Logins Logins
 	// Audit records each shard that this node gives. Set it before Open; nil records nothing.
 	Audit *audit.Log
+	// Tracer continues the traces of other nodes. Set it before Open; nil traces nothing.
+	Tracer *tracing.Tracer
 
 	self     dsv.NodeID
 	pool     *Pool
@@ -71,7 +74,10 @@ func (p *Peers) Reachable(n dsv.NodeID) bool { return n == p.self || p.pool.Conn
 func (p *Peers) Stage(ctx context.Context, to dsv.NodeID, q replica.StageRequest, proof Proof, done func(*metapb.Ack, error)) GiveUp {
 	if to == p.self {
 		if rep := p.rep.Load(); rep != nil {
-			done(rep.Shards().Stage(ctx, q))
+			span := proof.Span.Child(spanStage)
+			ack, err := rep.Shards().Stage(ctx, q)
+			span.End(err)
+			done(ack, err)
 		} else {
 			done(nil, errSealed)
 		}

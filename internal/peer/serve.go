@@ -75,9 +75,11 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 	return nil, dsv.Invalid("kind", "is not one this node knows")
 }
 
-func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) ([]byte, error) {
+func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) (_ []byte, err error) {
 	m, err := decodeStage(req)
 	defer crypt.Wipe(m.Shards)
+	span := p.Tracer.Continue(m.Proof.GetSpan(), spanStage)
+	defer func() { span.End(err) }()
 	if err == nil {
 		err = AwaitSettings(ctx, rep, m.Proof.GetRevision()) // first: a PREPARE takes more memory once it is read
 	}
@@ -134,11 +136,13 @@ func (p *Peers) readPrepare(ctx context.Context, rep *replica.Replica, from dsv.
 	return rep.Shards().ReadPrepare(b)
 }
 
-func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) ([]byte, error) {
+func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) (_ []byte, err error) {
 	q, proof, err := decodeFetch(req)
 	if err != nil {
 		return nil, err
 	}
+	span := p.Tracer.Continue(proof.GetSpan(), spanFetch)
+	defer func() { span.End(err) }()
 	verbs := auth.Verb(proof.GetVerbs())
 	if !q.Set.IsZero() && !q.Probe {
 		verbs |= auth.Read

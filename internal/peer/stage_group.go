@@ -22,7 +22,10 @@ func (p *Peers) StageGroup(
 ) GiveUp {
 	if to == p.self {
 		if rep := p.rep.Load(); rep != nil {
-			done(rep.Shards().StageGroup(ctx, requests))
+			spans := localGroupSpans(proofs)
+			acks, err := rep.Shards().StageGroup(ctx, requests)
+			spans.end(err)
+			done(acks, err)
 		} else {
 			done(nil, errSealed)
 		}
@@ -72,7 +75,7 @@ func decodeStagedGroup(b []byte, digests [][32]byte) ([]*metapb.Ack, error) {
 	return acks, nil
 }
 
-func (p *Peers) serveStageGroup(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) ([]byte, error) {
+func (p *Peers) serveStageGroup(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) (_ []byte, err error) {
 	m := new(wire.StageGroup)
 	defer func() {
 		for _, stage := range m.Stages {
@@ -82,6 +85,8 @@ func (p *Peers) serveStageGroup(ctx context.Context, rep *replica.Replica, from 
 	if wire.Unmarshal(req, m, 2*meta.MaxGroupOps) != nil { // Each stage counts, and each shard.
 		return nil, errMessage
 	}
+	spans := p.remoteGroupSpans(m.Stages)
+	defer func() { spans.end(err) }()
 	requests, err := p.readGroup(ctx, rep, from, m.Stages)
 	if err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/tracing"
 )
 
 const (
@@ -43,7 +44,9 @@ type barrier struct {
 //
 // Barrier returns ErrLogSilent if the log takes no TICK. While this node applies no records, it returns the cause
 // of that and appends nothing.
-func (a *appender) Barrier(ctx context.Context, p dsv.Partition) (dsv.Position, error) {
+func (a *appender) Barrier(ctx context.Context, p dsv.Partition) (_ dsv.Position, err error) {
+	span := tracing.FromContext(ctx).Child("log barrier")
+	defer func() { span.End(err) }()
 	if err := cmp.Or(a.health.CanRead(p), a.health.Refusal(health.StopsApplying)); err != nil {
 		return dsv.Position{}, err
 	}

@@ -33,6 +33,7 @@ type attempt struct {
 	need     int
 	shards   [][][]byte    // by operation and rank
 	giveUps  []peer.GiveUp // of the stages at other nodes
+	phases   phases
 
 	acks    chan ackMsg   // has room for each holder, since holders can answer after the end
 	log     chan error    // what it said of the TICK of askLog
@@ -68,6 +69,7 @@ func (a *attempt) run(ctx context.Context, conf *meta.Config) (Result, error) {
 		q.enter(a).await(ctx, a)
 	}
 	if !a.staged {
+		a.phases.enter(phaseStage)
 		if err := a.askLog(); err != nil {
 			return Result{}, err
 		}
@@ -208,6 +210,7 @@ func (a *attempt) commitIfReady() error {
 	if !a.answers && !a.r.rep.Log().Good() {
 		return a.askLog()
 	}
+	a.phases.enter(phaseCommit)
 	err := a.r.rep.Append(a.tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: a.commit()}}, nil)
 	if err != nil && !a.handed {
 		return replica.LogError(err)

@@ -40,6 +40,7 @@ func newGroup(r *Runner) *group { return &group{r: r, wake: make(chan struct{}, 
 func (g *group) add(a *attempt) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	a.phases.enter(phaseQueue)
 	a.released = make(chan struct{})
 	g.members = append(g.members, a)
 }
@@ -162,6 +163,7 @@ func (g *group) stageAll() {
 	}
 	for _, a := range g.members {
 		a.staged = true
+		a.phases.enter(phaseStage)
 	}
 	for _, holder := range g.members[0].holders {
 		g.stage(holder)
@@ -177,7 +179,7 @@ func (g *group) stage(to dsv.NodeID) {
 	for _, a := range g.members {
 		rank := slices.Index(a.holders, to)
 		requests = append(requests, a.stageRequest(to, rank))
-		proofs = append(proofs, a.req.Proof)
+		proofs = append(proofs, a.proof())
 		ranks = append(ranks, rank)
 		answers = append(answers, a.acks)
 	}
@@ -283,6 +285,8 @@ func (g *group) commit(attempts []*attempt) {
 		for _, a := range attempts[:n] {
 			a.handed = true
 			a.waiting = true
+			a.phases.enter(phaseCommit)
+			a.phases.current.SetGroupSize(n)
 		}
 		commits = commits[n:]
 		attempts = attempts[n:]

@@ -116,7 +116,7 @@ func quorumError(have, need int, silent []string, cause error) error {
 	return e
 }
 
-func (r *Runner) attempt(ctx context.Context, req *Request) (Result, error) {
+func (r *Runner) attempt(ctx context.Context, req *Request) (res Result, err error) {
 	if err := r.Admit(req); err != nil {
 		return Result{}, err
 	}
@@ -134,6 +134,9 @@ func (r *Runner) attempt(ctx context.Context, req *Request) (Result, error) {
 	_, _ = rand.Read(a.preimage)
 	a.tx = dsv.TxIDOf(p, r.rep.EstimateE(p), r.rep.Node(), a.preimage)
 	defer func() { crypt.Wipe(slices.Concat(a.shards...)) }()
+	a.phases.request = req.Proof.Span
+	a.phases.enter(phaseSplit)
+	defer func() { a.phases.end(res, err) }()
 	if err := a.seal(conf); err != nil {
 		return Result{}, err
 	}
@@ -203,7 +206,8 @@ func (a *attempt) knownVersion(path dsv.Path, named []uint64) (uint64, error) {
 func (a *attempt) stage(to dsv.NodeID, rank int, done func(*metapb.Ack, error)) {
 	r := a.r
 	q := a.stageRequest(to, rank)
-	send := func() peer.GiveUp { return r.peers.Stage(r.tasks.Ctx, to, q, a.req.Proof, done) }
+	proof := a.proof()
+	send := func() peer.GiveUp { return r.peers.Stage(r.tasks.Ctx, to, q, proof, done) }
 	if to != r.rep.Node() {
 		a.giveUps = append(a.giveUps, send())
 	} else if !r.stageHere(send, q) {

@@ -163,6 +163,7 @@ type Proof struct {
 	Revision      uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`  // of the settings that the coordinator judged by
 	Statement     []byte                 `protobuf:"bytes,4,opt,name=statement,proto3" json:"statement,omitempty"` // signed with the token's key for the store of the receiver
 	Chain         []byte                 `protobuf:"bytes,5,opt,name=chain,proto3" json:"chain,omitempty"`         // an auth.Chain, if the token is a pass or a child
+	Span          []byte                 `protobuf:"bytes,6,opt,name=span,proto3" json:"span,omitempty"`           // trace id and span id, if the request is traced; it decides nothing
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -228,6 +229,13 @@ func (x *Proof) GetStatement() []byte {
 func (x *Proof) GetChain() []byte {
 	if x != nil {
 		return x.Chain
+	}
+	return nil
+}
+
+func (x *Proof) GetSpan() []byte {
+	if x != nil {
+		return x.Span
 	}
 	return nil
 }
@@ -2262,13 +2270,14 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"StoreProof\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\fR\astoreId\x12\x1c\n" +
-	"\tsignature\x18\x02 \x01(\fR\tsignature\"\x83\x01\n" +
+	"\tsignature\x18\x02 \x01(\fR\tsignature\"\x97\x01\n" +
 	"\x05Proof\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x14\n" +
 	"\x05verbs\x18\x02 \x01(\rR\x05verbs\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x1c\n" +
 	"\tstatement\x18\x04 \x01(\fR\tstatement\x12\x14\n" +
-	"\x05chain\x18\x05 \x01(\fR\x05chain\"c\n" +
+	"\x05chain\x18\x05 \x01(\fR\x05chain\x12\x12\n" +
+	"\x04span\x18\x06 \x01(\fR\x04span\"c\n" +
 	"\x05Stage\x12(\n" +
 	"\x05proof\x18\x01 \x01(\v2\x12.dsv.wire.v1.ProofR\x05proof\x12\x18\n" +
 	"\aprepare\x18\x02 \x01(\fR\aprepare\x12\x16\n" +

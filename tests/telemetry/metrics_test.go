@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/dev"
 	"github.com/dsvault/dsv/tests/cluster"
 )
@@ -37,7 +38,7 @@ type world struct {
 }
 
 func start(t *testing.T, env ...string) *world {
-	c, err := cluster.Start(t.Context(), cluster.Options{Dir: t.TempDir(), Nodes: 3, Partitions: 2, Env: env})
+	c, err := cluster.Start(t.Context(), cluster.Options{Dir: t.TempDir(), Nodes: 3, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}, Partitions: 2, Env: env})
 	must(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	token, err := c.Token()
