@@ -20,8 +20,6 @@ import (
 
 var apacheKafka = flag.Bool("apache-kafka", false, "follow the guide with Apache Kafka, and not the embedded broker")
 
-const firstSecret = "correct horse"
-
 // guideCommands returns the commands of the guide. A here-document belongs to its command.
 func guideCommands(t *testing.T) []string {
 	page := read(t, filepath.Join(checkout(t), "docs/install/five-machines.md"))
@@ -78,7 +76,7 @@ func (s *site) follow(commands []string) {
 		}
 		s.boot()
 	}
-	s.expect(0, "dsvctl secret get -n team/app DB_PASSWORD", firstSecret)
+	s.expect(0, "dsvctl secret get -n team/app GREETING", "hello")
 	s.expect(0, "dsvctl doctor --dir prod --verbose "+host(1),
 		"node n1 listens", "keeper k1 listens", "reaches node n2, .* keeper k3", "agrees with the nodes", "13 partitions answer")
 }
@@ -168,7 +166,7 @@ func (s *site) openAfterPowerCut() {
 	s.await(`test "$(grep -c 'needs 1 more person' alice.log)" = 5 && grep 'trying again' bob.log`)
 	s.expect(0, "mv kms-off kms")
 	s.await("dsvctl status")
-	s.expect(0, "dsvctl secret get -n team/app DB_PASSWORD", firstSecret)
+	s.expect(0, "dsvctl secret get -n team/app GREETING", "hello")
 
 	must(s.t, bob.Process.Signal(syscall.SIGTERM))
 	must(s.t, bob.Wait())

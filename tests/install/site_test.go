@@ -90,7 +90,6 @@ func (s *site) freePorts() int {
 // try types a command on the workstation, and returns all its output and its exit code.
 func (s *site) try(line string) (string, int) {
 	cmd := s.command("sh", "-c", line)
-	cmd.Stdin = strings.NewReader(firstSecret)
 	out, _ := cmd.CombinedOutput()
 	return string(out), cmd.ProcessState.ExitCode()
 }
