@@ -87,7 +87,7 @@ func memberNotes(s people.Survey) []string {
 	}
 	reached := lists.Count(s.Nodes, func(l people.Look) bool { return l.Reached })
 	if len(notes) == 0 && 2*reached <= len(s.Nodes) {
-		notes = append(notes, "too few nodes answer to tell whether the members have changed. Are the nodes running? If so: "+ask)
+		notes = append(notes, "too few nodes answer. If they are not just off, the members may have changed. "+ask)
 	}
 	return notes
 }
@@ -140,7 +140,7 @@ func lookState(l people.Look) string {
 		return "?"
 	case !l.Sealed:
 		return "has its root key"
-	case !l.Good:
+	case l.Missing == 0 || !l.Good && l.Problem != "":
 		return "sealed"
 	case l.Missing == 1:
 		return "sealed, needs 1 more person"
