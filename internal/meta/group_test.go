@@ -1,0 +1,125 @@
+package meta
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
+)
+
+// signTogether has each store that the COMMITs name sign one tree of all of them.
+func (w *world) signTogether(commits ...*metapb.Commit) []*metapb.Commit {
+	digests := lists.Map(commits, func(c *metapb.Commit) [32]byte { return sha256.Sum256(c.Prepare) })
+	for at, old := range commits[0].Acks {
+		keys, _ := keysOf.Load(dsv.StoreID(old.StoreId))
+		for i, ack := range Acknowledge(w.cfg.ClusterID, keys.(proof.Store), digests...) {
+			ack.Holder = old.Holder
+			commits[i].Acks[at] = ack
+		}
+	}
+	return commits
+}
+
+func (w *world) commitsOf(ops ...*metapb.Op) []*metapb.Commit {
+	return w.signTogether(lists.Map(ops, func(op *metapb.Op) *metapb.Commit { return w.commitOf(w.begin([]*metapb.Op{op})) })...)
+}
+
+func TestGroupDecidesEachCommitInOrder(t *testing.T) {
+	w := newWorld(t)
+	commits := w.commitsOf(w.op(create, "A"), w.op(create, "A"), w.op(put, "A"), w.op(update, "A", ifv(2)), w.op(update, "A", ifv(1)))
+	commits[2].Preimage = make([]byte, preimageSize)
+	record, _ := CommitRecord(append(commits, commits[0]))
+	got := lists.Map(w.do(record).Grouped, func(v Verdict) string {
+		switch {
+		case v.Decided == nil:
+			return v.Void
+		case v.Decided.Status.State == TxRejected:
+			return string(v.Decided.Status.Code)
+		}
+		return fmt.Sprint(v.Decided.Ops[0].Version)
+	})
+	want := []string{"1", string(dsv.CodeExists), VoidPreimage, string(dsv.CodeVersionMismatch), "2", VoidSeen}
+	if !slices.Equal(got, want) {
+		t.Errorf("verdicts %q, want %q", got, want)
+	}
+	if again := w.do(record); again.Void == "" || len(again.Decisions()) > 0 {
+		t.Errorf("a copy of the record: %+v", again)
+	}
+}
+
+func TestGroupLendsNoSignatures(t *testing.T) {
+	w := newWorld(t)
+	record, _ := CommitRecord(w.commitsOf(w.op(put, "A"), w.op(put, "B")))
+	other := w.commitsOf(w.op(put, "C"))[0]
+	second := record.GetGroup().Commits[1]
+	second.Prepare, second.Preimage = other.Prepare, other.Preimage
+	if eff := w.do(record); eff.Void != VoidMalformed || len(eff.Decisions()) > 0 {
+		t.Errorf("%+v", eff)
+	}
+}
+
+func TestRecordsHaveOnlyCommitsOfOneTree(t *testing.T) {
+	w := newWorld(t)
+	all := slices.Concat(w.commitsOf(w.op(put, "A"), w.op(put, "B")), w.commitsOf(w.op(put, "C"), w.op(put, "D"), w.op(put, "E")))
+	all[2].Acks[1] = signed(w.cfg.ClusterID, all[2]).Acks[1] // One holder got it alone.
+	for _, want := range []int{2, 1, 2} {
+		record, n := CommitRecord(all)
+		same := slices.EqualFunc(Commits(record), all[:n], func(a, b *metapb.Commit) bool { return proto.Equal(a, b) })
+		if eff := w.do(record); n != want || !same || len(eff.Decisions()) != n {
+			t.Fatalf("a record of %d COMMITs, want %d: the same %t, %+v", n, want, same, eff)
+		}
+		all = all[n:]
+	}
+}
+
+// The rows of a GROUP are largest with 64 holders. Half of a transaction is left for what any record may remove.
+func TestLargestGroupFitsATransaction(t *testing.T) {
+	const n = maxShards / MaxGroupOps
+	w := bareWorld(t)
+	w.quick = true
+	w.cfg = Config{Q: dsv.Quorum{K: n / 2, N: n, W: n}, Partitions: 1}
+	var ranks []int
+	for i := range n {
+		w.cfg.Members = append(w.cfg.Members, dsv.NodeID(fmt.Sprintf("n%02d", i)))
+		ranks = append(ranks, i)
+	}
+	w.do(first(&w.cfg))
+	for i, m := range w.cfg.Members {
+		w.do(w.join(m, 1, i+1))
+	}
+	space := strings.Repeat("/"+strings.Repeat("s", dsv.MaxSegment), dsv.MaxSegments)[1:]
+	longest := func(p *metapb.Prepare) {
+		p.Namespace = space
+		p.Caller = fmt.Sprintf("%0*d", MaxCaller, w.seq)
+		p.CallerName = p.Caller
+		p.IdempotencyKey = p.Caller
+	}
+	group := func(size int) *metapb.Record {
+		var commits []*metapb.Commit
+		for i := range size {
+			op := w.op(put, fmt.Sprintf("K%0*d", dsv.MaxName-1, i))
+			op.Options = &metapb.OpOptions{TtlS: 60}
+			c := w.commitOf(w.begin([]*metapb.Op{op}, longest))
+			c.Acks = w.acksIn(space, ranks...)
+			commits = append(commits, c)
+		}
+		record, _ := CommitRecord(w.signTogether(commits...))
+		return record
+	}
+	w.do(group(MaxGroupOps))
+	eff, tx := w.weigh(group(MaxGroupOps))
+	if len(eff.Decisions()) != MaxGroupOps || tx.bytes > txnBytes/2 {
+		t.Errorf("%d decisions with %d bytes, void %q", len(eff.Decisions()), tx.bytes, eff.Void)
+	}
+	if eff := w.do(group(MaxGroupOps + 1)); eff.Void != VoidMalformed {
+		t.Errorf("one write more: void %q", eff.Void)
+	}
+}
