@@ -23,7 +23,7 @@ func findingLines(w io.Writer, s dsv.Status) {
 	for i, f := range s.Findings {
 		if f.CausedBy == "" {
 			cause = f
-			row(w, fmt.Sprintf("  %s%s [%s, for %s]", findingLabel(f), f.Text, f.ID, ageOf(f.Since)))
+			row(w, fmt.Sprintf("  %s%s [%s, %s, for %s]", findingLabel(f), f.Text, f.ID, f.Severity, ageOf(f.Since)))
 		} else {
 			row(w, "    so:    "+findingLabel(f)+f.Text)
 		}

@@ -10,11 +10,11 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// settleTime is how long a finding must last to be logged. A shard that is still on its way is no news.
+// settleTime is how long a finding must last to be logged, unless it is an alarm. A shard on its way is no news.
 const settleTime = 1500 * time.Millisecond
 
 // Journal logs one line when a kind of finding begins, one when its subject or severity changes, and one when it ends.
-// Effects get no lines of their own. It is for one goroutine.
+// An effect gets no lines of its own, unless it was logged before its cause was known. A Journal is for one goroutine.
 type Journal struct {
 	Log  *slog.Logger
 	open map[string]dsv.Finding // by id
@@ -29,7 +29,9 @@ func (j *Journal) Write(findings []dsv.Finding) {
 	for _, f := range findings {
 		repeated := present[f.ID]
 		present[f.ID] = true
-		if !repeated && f.CausedBy == "" && time.Since(f.Since.Time) >= settleTime {
+		_, isOpen := j.open[f.ID]
+		settled := f.Alarm || time.Since(f.Since.Time) >= settleTime
+		if !repeated && (isOpen || settled && f.CausedBy == "") {
 			j.note(f)
 		}
 	}
@@ -44,13 +46,17 @@ func (j *Journal) Write(findings []dsv.Finding) {
 func (j *Journal) note(f dsv.Finding) {
 	message := "finding begins"
 	if before, isOpen := j.open[f.ID]; isOpen {
-		if before.Subject == f.Subject && before.Severity == f.Severity {
+		if before.Subject == f.Subject && before.Severity == f.Severity && before.CausedBy == f.CausedBy {
 			return
 		}
 		message = "finding changes"
 		f.Since = before.Since
 	}
 	j.open[f.ID] = f
+	if f.CausedBy != "" {
+		j.line(message, f, "caused_by", f.CausedBy)
+		return
+	}
 	if f.ID == SecretsExposed.id { // Its text names namespaces, which stay out of the log.
 		f.Text = "thieves have many shards of some secrets"
 	}

@@ -32,5 +32,16 @@ func (n *Node) assessment() []dsv.Finding {
 	if f == nil {
 		return n.Coordinator().Reporter().Findings()
 	}
-	return n.start.assessment.Update(now, append(n.alarms.All(), f))
+	return n.start.assessment.Update(now, append(n.raised(), f))
+}
+
+// raised returns what background work has found, whether the node is sealed or not.
+func (n *Node) raised() []*health.Finding {
+	found := n.alarms.All()
+	if o := n.opened.Load(); o != nil {
+		if topics := o.log.Gone(); topics != "" {
+			found = append(found, health.TopicsGone.Because(errLogGone(topics)))
+		}
+	}
+	return found
 }

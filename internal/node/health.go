@@ -122,7 +122,7 @@ func (n *Node) startObstacle() *health.Finding {
 
 // findings returns what is wrong with this node, besides what its replica finds.
 func (n *Node) findings() []*health.Finding {
-	found := n.alarms.All()
+	found := n.raised()
 	for _, alarm := range n.key.keepers.Alarms() {
 		found = append(found, health.KeeperAlarm.Because(errors.New(alarm)))
 	}

@@ -54,13 +54,7 @@ type restarter interface {
 func (f *logFollower) watchGenerations(ctx context.Context, o *opened, current state.Generation, node restarter) {
 	var searched time.Time
 	for sleep.For(ctx, f.untilTurn(time.Now())) {
-		goneTopics := o.log.Gone()
-		gone := goneTopics != ""
-		if gone {
-			f.alarms.Raise(health.TopicsGone.Because(errLogGone(goneTopics)))
-		} else {
-			f.alarms.Clear(health.TopicsGone)
-		}
+		gone := o.log.Gone() != ""
 		if f.followsWell(o) && !gone && time.Since(searched) < searchAnywayEvery {
 			continue
 		}

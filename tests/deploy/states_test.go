@@ -162,31 +162,31 @@ func TestStates(t *testing.T) {
 	w.heals()
 
 	w.each(kill, w.Node, 4)
-	w.shows("a node is down", "member-down", dsv.Degraded, "DSVNodeDown DSVNotHealthy")
+	w.shows("a node is down", "member-down:degraded", dsv.Degraded, "DSVNodeDown DSVNotHealthy")
 	t.Run("names", w.checkNames)                            // Some metrics exist only with a finding.
 	must(t, cluster.Within(ctx, time.Minute, func() error { // the node that is down misses it
 		return w.Ctl(ctx, "secret", "put", "-n", "app", "MISSED", "@files_test.go").Run()
 	}))
 	w.each(kill, w.Node, 3)
-	w.shows("two are down", "member-down", dsv.ReadOnly, "DSVNodeDown DSVNotHealthy DSVReadOnly DSVNoMargin")
+	w.shows("two are down", "member-down:read-only", dsv.ReadOnly, "DSVNodeDown DSVNotHealthy DSVReadOnly DSVNoMargin")
 	w.each(kill, w.Node, 2)
-	w.shows("three are down", "member-down", dsv.Unavailable, "DSVNodeDown DSVNotHealthy DSVUnavailable DSVNoMargin")
+	w.shows("three are down", "member-down:unavailable", dsv.Unavailable, "DSVNodeDown DSVNotHealthy DSVUnavailable DSVNoMargin")
 	w.each(start, w.Node, 4)
 	must(t, w.WaitReady(ctx, 4))
-	w.shows("one is back, with a hole", "member-down missing-shards", dsv.Unavailable, "DSVNodeDown DSVNotHealthy DSVUnavailable DSVNoMargin DSVMissingShards")
+	w.shows("one is back, with a hole", "member-down:unavailable member-empty:degraded", dsv.Unavailable, "DSVNodeDown DSVNotHealthy DSVUnavailable DSVNoMargin DSVMissingShards")
 	w.each(start, w.Node, 2, 3)
 	w.heals()
 
 	w.each(kill, w.Keeper, 0)
-	w.shows("a keeper is down", "keeper-down", dsv.KeyAtRisk, "DSVKeyAtRisk DSVNotHealthy")
+	w.shows("a keeper is down", "keeper-down:key-at-risk", dsv.KeyAtRisk, "DSVKeyAtRisk DSVNotHealthy")
 	w.each(kill, w.Keeper, 1, 2)
-	w.shows("all keepers are down", "keeper-down", dsv.KeyAtRisk, "DSVKeyAtRisk DSVNotHealthy")
+	w.shows("all keepers are down", "keeper-down:key-at-risk", dsv.KeyAtRisk, "DSVKeyAtRisk DSVNotHealthy")
 	w.says(`no keeper answers .*\n.*\n.*Restart no node`, "status")
 	w.each(start, w.Keeper, 0, 1, 2)
 	w.heals()
 
 	must(t, w.PauseLog())
-	w.shows("Kafka is silent", "log-down", dsv.ReadOnly, "DSVReadOnly DSVLogUnavailable DSVNotHealthy")
+	w.shows("Kafka is silent", "log-down:read-only", dsv.ReadOnly, "DSVReadOnly DSVLogUnavailable DSVNotHealthy")
 	must(t, w.ResumeLog())
 	w.heals()
 
@@ -196,7 +196,7 @@ func TestStates(t *testing.T) {
 		return (&tls.Dialer{Config: operator.BrokerTLS("127.0.0.1")}).DialContext(ctx, network, addr)
 	}
 	must(t, faults.Alter(ctx, commitlog.Config{Brokers: w.Topology().Log.Brokers, Dial: dial}, "test.log", "retention.ms", "864000000"))
-	w.shows("the retention is changed", "topics-changed", dsv.Degraded, "DSVLogMisconfigured DSVAlarm DSVNotHealthy")
+	w.shows("the retention is changed", "topics-changed:degraded", dsv.Degraded, "DSVLogMisconfigured DSVAlarm DSVNotHealthy")
 	w.ctl("init", "--dir", w.Layout().Dir)
 	w.heals()
 
@@ -209,7 +209,7 @@ func TestStates(t *testing.T) {
 	free, err := disk.Free(w.DataDir(0))
 	must(t, err)
 	restartWith(fmt.Appendf(slices.Clone(config), "limits: {free_floor_bytes: %d}\n", free*2/3))
-	w.shows("a disk is low", "disk-fills-up", dsv.Degraded, "DSVDiskLow DSVNotHealthy")
+	w.shows("a disk is low", "disk-fills-up:degraded", dsv.Degraded, "DSVDiskLow DSVNotHealthy")
 	restartWith(config)
 	w.heals()
 
@@ -219,7 +219,7 @@ func TestStates(t *testing.T) {
 	restartWith(fmt.Appendf(slices.Clone(config), "backup: {max_age: %v}\n", maxAge))
 	w.says(`can be restored is \w+ old`, "status", "--addr", w.Endpoint(0))
 	<-due
-	w.shows("backups have stopped", "backup-old", dsv.Healthy, "DSVBackupOld DSVWarning")
+	w.shows("backups have stopped", "backup-old:warning", dsv.Healthy, "DSVBackupOld DSVWarning")
 	w.backUp("n1", "n2", "n3")
 	w.heals()
 
@@ -237,12 +237,12 @@ func TestStates(t *testing.T) {
 	w.heals()
 
 	must(t, w.LoseLog(ctx))
-	w.shows("the topics are gone", "topics-gone", dsv.ReadOnly, "DSVReadOnly DSVLogUnavailable DSVAlarm DSVNotHealthy")
+	w.shows("the topics are gone", "topics-gone:read-only", dsv.ReadOnly, "DSVReadOnly DSVLogUnavailable DSVAlarm DSVNotHealthy")
 	w.ctl("log", "rebuild", "--dir", w.Layout().Dir, "--with", filepath.Join(w.Layout().Dir, "operator-1.key"))
 	w.heals()
 
 	must(t, errors.Join(w.Off(), w.On(ctx)))
-	w.finds("all are sealed", "root-key-missing", w.quietSurfaces()) // A sealed node can verify no token.
+	w.finds("all are sealed", "root-key-missing:degraded", w.quietSurfaces()) // A sealed node can verify no token.
 	w.alerts("all are sealed", "DSVDown")
 	unseal := func(person string) {
 		must(t, cluster.Within(ctx, time.Minute, func() error { return w.Ctl(ctx, "unseal", w.Layout().PersonKey(person)).Run() }))
@@ -252,9 +252,14 @@ func TestStates(t *testing.T) {
 	unseal("person-2")
 	w.heals()
 
-	w.ctl("certs", "renew", "--dir", w.Layout().Dir, "--certificate-life", "2m")
-	w.shows("certificates end soon", "certificate-expires", dsv.Healthy, "DSVCertificateEnds DSVWarning")
-	w.ctl("certs", "renew", "--dir", w.Layout().Dir)
+	renew := func(life string) {
+		w.ctl("certs", "renew", "--dir", w.Layout().Dir, "--certificate-life", life)
+		w.each((*cluster.Process).Hangup, w.Keeper, 0, 1, 2)
+		w.each((*cluster.Process).Hangup, w.Node, 0, 1, 2, 3, 4)
+	}
+	renew("2m")
+	w.shows("certificates end soon", "certificate-expires:warning", dsv.Healthy, "DSVCertificateEnds DSVWarning")
+	renew("365d")
 	w.heals()
 }
 

@@ -26,7 +26,7 @@ const (
 type surface struct {
 	name   string
 	delay  time.Duration            // that it may add to showWithin
-	causes func() ([]string, error) // the ids of the findings that are no effects
+	causes func() ([]string, error) // the findings that are no effects, as ID:SEVERITY
 }
 
 // get returns the body of a route of the first node, whatever its status.
@@ -46,12 +46,12 @@ func (w *watched) get(route string) (string, error) {
 	return string(b), err
 }
 
-// idsIn returns the first group of each match. text must have the words of proof, so that an error page has no say.
+// idsIn returns the two groups of each match. text must have the words of proof, so that an error page has no say.
 func idsIn(text, proof, pattern string) ([]string, error) {
 	if !strings.Contains(text, proof) {
 		return nil, fmt.Errorf("the answer is %.300q", text)
 	}
-	return lists.Map(regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1), func(m []string) string { return m[1] }), nil
+	return lists.Map(regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1), func(m []string) string { return m[1] + ":" + m[2] }), nil
 }
 
 // quietSurfaces need no token, and make the node assess nothing.
@@ -60,7 +60,7 @@ func (w *watched) quietSurfaces() []surface {
 		{name: "log", causes: w.logged},
 		{name: "/readyz", causes: func() ([]string, error) {
 			text, _ := w.get("/readyz?verbose")
-			return idsIn(text, "]seal ", `(?m)^\[!\]([a-z-]+) .*since .*\. See docs/`)
+			return idsIn(text, "]seal ", `(?m)^\[!\]([a-z-]+) [^(]*\(([a-z-]+), since .*\. See docs/`)
 		}},
 	}
 }
@@ -69,15 +69,16 @@ func (w *watched) surfaces() []surface {
 	return append(w.quietSurfaces(),
 		surface{name: "dsvctl", causes: func() ([]string, error) {
 			text, _ := w.Ctl(w.t.Context(), "status", "--addr", w.Endpoint(0)).CombinedOutput()
-			return idsIn(string(text), " margin ", `\[([a-z-]+), for \w+\]`)
+			return idsIn(string(text), " margin ", `\[([a-z-]+), ([a-z-]+), for \w+\]`)
 		}},
 		surface{name: "/v1/cluster", causes: w.reported},
 		surface{name: "/metrics", causes: func() ([]string, error) {
 			text, _ := w.metrics()
-			return idsIn(text, "dsv_cluster_state", `dsv_finding\{caused_by="",id="([a-z-]+)"`)
+			return idsIn(text, "dsv_cluster_state", `dsv_finding\{caused_by="",id="([a-z-]+)",severity="([a-z-]+)"`)
 		}},
 		surface{name: "Prometheus", delay: scrapeEvery, causes: func() ([]string, error) {
-			return w.query(fmt.Sprintf(`dsv_finding{caused_by="", instance=%q}`, strings.TrimPrefix(w.Endpoint(0), "https://")), "id")
+			const q = `label_join(dsv_finding{caused_by="", instance=%q}, "both", ":", "id", "severity")`
+			return w.query(fmt.Sprintf(q, strings.TrimPrefix(w.Endpoint(0), "https://")), "both")
 		}},
 	)
 }
@@ -93,25 +94,32 @@ func (w *watched) reported() (ids []string, err error) {
 			w.t.Errorf("finding %d is incomplete, or comes before its cause: %+v", i, f)
 		}
 		if f.CausedBy == "" {
-			ids = append(ids, f.ID)
+			ids = append(ids, f.ID+":"+f.Severity)
 		}
 	}
 	return ids, nil
 }
 
-// logged returns the findings that have begun and not ended. One that has begun twice is there twice.
-func (w *watched) logged() (open []string, err error) {
-	line := regexp.MustCompile(`finding (begins|ends)".*?finding\W+([a-z-]+)`)
+// logged returns the causes that have begun and not ended. Each must begin once and end once.
+func (w *watched) logged() (causes []string, err error) {
+	line := regexp.MustCompile(`finding (begins|changes|ends)".*?finding\W+([a-z-]+)(?:\W+severity\W+([a-z-]+))?`)
+	open := map[string]string{}
 	for _, m := range line.FindAllStringSubmatch(w.Node(0).SinceStart(), -1) {
-		if m[1] == "begins" {
-			open = append(open, m[2])
-		} else if i := slices.Index(open, m[2]); i >= 0 {
-			open = slices.Delete(open, i, i+1)
-		} else {
-			return nil, fmt.Errorf("%s ends, and has not begun", m[2])
+		event, id, severity := m[1], m[2], m[3]
+		if _, isOpen := open[id]; isOpen == (event == "begins") {
+			return nil, fmt.Errorf("%s %s out of turn", id, event)
+		}
+		open[id] = severity
+		if event == "ends" {
+			delete(open, id)
 		}
 	}
-	return open, nil
+	for id, severity := range open {
+		if severity != "" { // Otherwise it has turned out to be an effect.
+			causes = append(causes, id+":"+severity)
+		}
+	}
+	return causes, nil
 }
 
 // finds fails unless each surface shows these causes in time, each once, and no other.
@@ -133,5 +141,5 @@ func (w *watched) finds(what, causes string, on []surface) {
 			w.t.Errorf("%s: %s: %v", what, took[i], err)
 		}
 	})
-	w.t.Logf("%-26s %-20s %s", what, causes, strings.Join(took, ", "))
+	w.t.Logf("%-26s %-30s %s", what, causes, strings.Join(took, ", "))
 }

@@ -65,7 +65,7 @@ func TestBackupsAndUnaskedFindings(t *testing.T) {
 	w.says(`can be restored is \w+ old \(n1 \w+, n2 \w+, n3 \w+\)`, "status", "--addr", w.Endpoint(4))
 
 	w.refuses(w.Ctl(ctx, "status", "--token-file", w.backupToken), "never sent")
-	w.refuses(w.Ctl(ctx, "token", "create", "--name", "x", "--verb", "backup", "--admin-token-file", w.backupToken), "administrator")
+	w.refuses(w.Ctl(ctx, "token", "create", "--name", "x", "--verb", "backup", "--admin-token-file", w.backupToken), "lacks the right admin")
 	w.refuses(w.Ctl(ctx, "token", "create", "--name", "x", "--verb", "backup,read"), "does nothing else")
 	w.ctl("token", "revoke", "backup")
 	w.refuses(w.backupJob("n1", t.TempDir()), "unknown, wrong or expired")
@@ -73,6 +73,6 @@ func TestBackupsAndUnaskedFindings(t *testing.T) {
 	w.refuses(w.backupJob("n1", t.TempDir()), "--verb backup")
 
 	must(t, w.Keeper(2).Kill())
-	w.finds("a keeper is down", "keeper-down", w.quietSurfaces())
+	w.finds("a keeper is down", "keeper-down:key-at-risk", w.quietSurfaces())
 	w.says(`^KEY-AT-RISK.*\n  keeper k3.*\n +so: .*n1, n2, n3, n4, n5\n +next: .*restart no other keeper.*\n +see: .*\nlog `, "status")
 }
