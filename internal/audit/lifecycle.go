@@ -31,6 +31,7 @@ func (l *Log) Open(key dsv.Secret) {
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
 	l.wg.Go(func() { l.run(ctx) })
+	go l.writer.work(ctx) // Close must not wait for a write that hangs.
 }
 
 // Close writes the open counts, waits for the disk, and wipes the keys. Nobody may use the log any more.

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"sync/atomic"
@@ -30,6 +31,7 @@ type writer struct {
 	stuck   atomic.Bool           // a wait has failed, and the holder of the lock still has it
 	behind  atomic.Bool           // a wait for a sync has failed, and no sync has ended since
 
+	jobs   chan func()                   // for work
 	dirty  chan struct{}                 // asks for a sync soon
 	urgent chan struct{}                 // asks for a sync now
 	round  atomic.Pointer[chan struct{}] // is closed at the end of the next sync that begins
@@ -39,6 +41,7 @@ func newWriter(log *slog.Logger) *writer {
 	w := &writer{
 		log:    log,
 		turn:   make(chan struct{}, 1),
+		jobs:   make(chan func()),
 		dirty:  make(chan struct{}, 1),
 		urgent: make(chan struct{}, 1),
 	}
@@ -101,11 +104,16 @@ func (w *writer) unlockAfter(write func() (uint64, error)) (uint64, error) {
 	var sequence uint64
 	var err error
 	done := make(chan struct{})
-	go func() {
+	job := func() {
 		sequence, err = write()
 		w.unlock()
 		close(done)
-	}()
+	}
+	select {
+	case w.jobs <- job:
+	default:
+		go job()
+	}
 	timeout := time.NewTimer(patience)
 	defer timeout.Stop()
 	select {
@@ -114,6 +122,18 @@ func (w *writer) unlockAfter(write func() (uint64, error)) (uint64, error) {
 	case <-timeout.C:
 		w.stuck.Store(true)
 		return 0, errHangs
+	}
+}
+
+// work runs the jobs of unlockAfter until ctx ends. A new goroutine would have to grow its stack for each.
+func (w *writer) work(ctx context.Context) {
+	for {
+		select {
+		case job := <-w.jobs:
+			job()
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 

@@ -7,6 +7,17 @@ import (
 
 var errShares = errors.New("shard: key shares that do not belong together")
 
+// inverses has the inverse of each element but 0. The powers of 3 are all elements, and 0xf6 is the inverse of 3.
+var inverses = func() (table [256]byte) {
+	element, inverse := byte(1), byte(1)
+	for range 255 {
+		table[element] = inverse
+		element = product(element, 3)
+		inverse = product(inverse, 0xf6)
+	}
+	return table
+}()
+
 // factors returns the Lagrange coefficients: the weight of the value at each of xs in the polynomial's
 // value at the place at (Shamir, "How to share a secret", 1979). Places are not secret, so this need
 // not run in constant time. A place that comes twice is an error.
@@ -22,12 +33,7 @@ func factors(xs []byte, at byte) ([]byte, error) {
 		if below == 0 {
 			return nil, errShares
 		}
-		inverse := byte(1) // below to the power of 254 = 2 + 4 + ... + 128
-		for range 7 {
-			below = product(below, below)
-			inverse = product(inverse, below)
-		}
-		out[i] = product(above, inverse)
+		out[i] = product(above, inverses[below])
 	}
 	return out, nil
 }

@@ -216,8 +216,8 @@ func (s *Store) Begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
 	}
 
 	t := &txn{s: s, mode: mode, at: s.snapshots.begin()}
-	t.badger = s.db.NewTransactionAt(t.at, writable)
 	if writable {
+		t.badger = s.db.NewTransactionAt(t.at, true)
 		t.wrote = map[string][]byte{}
 		t.stopWatch = s.watch()
 		t.expiry = time.AfterFunc(writeWithin, func() { _ = t.drop(store.ErrExpired) })

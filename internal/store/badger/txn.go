@@ -62,7 +62,9 @@ func (t *txn) leave() {
 // end ends the transaction and admits the next writer. Later operations return reason. The caller holds t.mu.
 func (t *txn) end(reason error) {
 	t.ended = reason
-	t.badger.Discard()
+	if t.badger != nil {
+		t.badger.Discard()
+	}
 	t.s.snapshots.end(t.at)
 	if t.mode != store.ReadOnly {
 		t.expiry.Stop()
@@ -117,11 +119,19 @@ func (t *txn) get(key []byte) ([]byte, error) {
 	return append([]byte{}, value...), nil
 }
 
+// reader returns Badger's transaction. A read-only one begins only now, since the cache answers most reads.
+func (t *txn) reader() *badgerdb.Txn {
+	if t.badger == nil {
+		t.badger = t.s.db.NewTransactionAt(t.at, false)
+	}
+	return t.badger
+}
+
 // load reads a value from Badger. It returns nil if the key does not exist.
 func (t *txn) load(key []byte) (value []byte, err error) {
 	err = t.s.read(func() error {
 		value = nil
-		item, err := t.badger.Get(key)
+		item, err := t.reader().Get(key)
 		if err != nil {
 			return err
 		}
@@ -202,7 +212,7 @@ func (t *txn) iterate(prefix, from []byte, use func(*badgerdb.Iterator) error) e
 	}
 	defer t.leave()
 	return t.s.read(func() error {
-		it := t.badger.NewIterator(badgerdb.IteratorOptions{Prefix: prefix})
+		it := t.reader().NewIterator(badgerdb.IteratorOptions{Prefix: prefix})
 		defer it.Close()
 		it.Seek(from)
 		return use(it)
