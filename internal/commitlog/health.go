@@ -24,8 +24,8 @@ import (
 const (
 	silentAfter = time.Second            // without an answer a leader is silent
 	probeAfter  = 300 * time.Millisecond // without an answer a leader is asked
-	probeEvery  = 100 * time.Millisecond
-	probePause  = 250 * time.Millisecond // between two probes of one broker
+	probeEvery  = 200 * time.Millisecond
+	probePause  = 150 * time.Millisecond // between two probes of one broker
 	stoodStill  = 500 * time.Millisecond // a longer gap between probe runs means that this process was paused
 	goneAfter   = 5 * time.Second        // a topic is gone; a broker that has just started may not know it yet
 )
@@ -148,7 +148,7 @@ func (h *health) quiet() []int32 {
 
 // probe keeps the leaders known and asks those that are quiet, until Close.
 func (l *Log) probe() {
-	for down := false; sleep.For(l.life, probeEvery); {
+	for down := false; sleep.Tick(l.life, probeEvery); {
 		l.health.look()
 		l.learnLeaders()
 		for _, id := range l.health.quiet() {

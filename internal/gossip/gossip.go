@@ -148,10 +148,10 @@ func hostPort(s string) (string, int, error) {
 	return host, port, cmp.Or(err1, err2)
 }
 
-// repeat calls f now, and again after each pause, until Close.
-func (g *Gossip) repeat(f func(), pause time.Duration) {
+// repeat calls f now, and again once in each period, until Close.
+func (g *Gossip) repeat(f func(), period time.Duration) {
 	f()
-	for sleep.For(g.ctx, pause) {
+	for sleep.Tick(g.ctx, period) {
 		f()
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"regexp"
+	"sync"
 
 	"github.com/dsvault/dsv"
 )
@@ -43,12 +44,15 @@ const clusterForm = `[a-z0-9-]{1,63}`
 
 var (
 	validCluster = regexp.MustCompile(`^` + clusterForm + `$`).MatchString
-	idForm       = regexp.MustCompile(`^spiffe://([a-z0-9._-]{1,255})/dsv/(` + clusterForm + `)/(node|keeper|operator|broker)/([a-z0-9-]{1,64})$`)
+	// idForm takes a millisecond to compile, and most commands of dsvctl do not need it.
+	idForm = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^spiffe://([a-z0-9._-]{1,255})/dsv/(` + clusterForm + `)/(node|keeper|operator|broker)/([a-z0-9-]{1,64})$`)
+	})
 )
 
 // ParseID reads the form that String writes, and nothing else. The error is of KindInvalid.
 func ParseID(s string) (ID, error) {
-	part := idForm.FindStringSubmatch(s)
+	part := idForm().FindStringSubmatch(s)
 	if part == nil {
 		return ID{}, dsv.Invalid("spiffe id", "is not spiffe://TRUST-DOMAIN/dsv/CLUSTER/ROLE/NAME, with node, keeper, operator or broker as ROLE, "+
 			"and 1 to 63 characters of [a-z0-9-] as CLUSTER and 1 to 64 as NAME")

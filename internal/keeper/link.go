@@ -3,6 +3,7 @@ package keeper
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -35,7 +36,8 @@ type link struct {
 	node    dsv.NodeID
 	timeout time.Duration
 	http    *http.Transport
-	fresh   time.Time // when the connection was made anew
+	fresh   time.Time            // when the connection was made anew
+	seen    *tls.ConnectionState // of the last answer; all answers on one connection share it
 }
 
 // newLink makes a link. timeout bounds one request in all, and each step of making
@@ -96,7 +98,8 @@ func (l *link) do(ctx context.Context, method string, generation uint64, claim s
 	resp, err := l.http.RoundTrip(req)
 	if err == nil {
 		a, err = readAnswer(resp)
-		if resp.TLS != nil && l.http.TLSClientConfig.VerifyConnection != nil {
+		if resp.TLS != nil && resp.TLS != l.seen && l.http.TLSClientConfig.VerifyConnection != nil {
+			l.seen = resp.TLS
 			_ = l.http.TLSClientConfig.VerifyConnection(*resp.TLS) // so the node learns when the keeper's certificate ends
 		}
 	}

@@ -35,9 +35,9 @@ type peerMonitor struct {
 // run polls until ctx ends. It never stops earlier: the log may fall silent for this node alone, and a member that
 // knows more may answer only later.
 func (p *peerMonitor) run(ctx context.Context, rep *replica.Replica) {
-	began := time.Now()
-	for sleep.For(ctx, pollEvery-time.Since(began)) {
-		began = time.Now()
+	next := sleep.NextTick(pollEvery)
+	for sleep.For(ctx, time.Until(next)) {
+		next = sleep.NextTick(pollEvery) // After a poll that took all its time, the next begins at once.
 		p.poll(ctx, rep)
 	}
 }

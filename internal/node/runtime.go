@@ -18,7 +18,7 @@ func tuneRuntime(ctx context.Context, filling func() bool) {
 	defer runtime.GOMAXPROCS(procs)
 	liveHeap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	percent := 0
-	for sleep.For(ctx, time.Second) {
+	for sleep.Tick(ctx, time.Second) {
 		metrics.Read(liveHeap)
 		want := gcPercent(liveHeap[0].Value.Uint64())
 		if want != percent && os.Getenv("GOGC") == "" {

@@ -15,7 +15,6 @@ import (
 // keepalive sends a ping each second, and ends the connection when the peer has
 // not answered one for hungAfter, or when its certificate does not count any more.
 func (m *mux) keepalive() {
-	tick := time.Tick(pingEvery)
 	for n := 1 + rand.N(recheckPings); ; n++ { // not all connections at once
 		if n%recheckPings == 0 {
 			if err := m.recheck(); err != nil {
@@ -29,9 +28,7 @@ func (m *mux) keepalive() {
 		} else if m.age()-max(m.pingAt.Load(), m.progress.Load()) >= int64(hungAfter) {
 			m.fail(errHung)
 		}
-		select {
-		case <-tick:
-		case <-m.ctx.Done():
+		if !sleep.Tick(m.ctx, pingEvery) {
 			return
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"sync"
 
 	"go.yaml.in/yaml/v3"
 
@@ -101,11 +102,7 @@ func ReadGroup(path string) (Group, error) {
 		if _, err := dsv.ParseNodeID(p.Name); err != nil {
 			return g, fmt.Errorf("%s: the name %q is not 1 to 64 characters of [a-z0-9-]", path, p.Name)
 		}
-		to, err := kem.NewPublicKey(p.Public)
-		if err == nil {
-			_, err = hpke.Seal(to, kdf, aead, nil, nil) // some keys fail only here
-		}
-		if err != nil {
+		if !usableKey(p.Public) {
 			return g, fmt.Errorf("%s: the key of %s is no public key", path, p.Name)
 		}
 	}
@@ -276,4 +273,22 @@ func MakeFiles(name string) error {
 		_ = os.Remove(name + ".key") // beside the public key of another one it would mislead
 	}
 	return err
+}
+
+// usableKeys has the keys that usableKey has accepted. A node reads its files every few seconds, and the test is slow.
+var usableKeys sync.Map
+
+// usableKey reports whether something can be sealed for a public key.
+func usableKey(public []byte) bool {
+	if _, known := usableKeys.Load(string(public)); known {
+		return true
+	}
+	to, err := kem.NewPublicKey(public)
+	if err == nil {
+		_, err = hpke.Seal(to, kdf, aead, nil, nil) // Some keys fail only here.
+	}
+	if err == nil {
+		usableKeys.Store(string(public), true)
+	}
+	return err == nil
 }

@@ -67,7 +67,7 @@ func (r *Replica) standsBehind(p *part) bool {
 // rank, and appends a CONFIG to the partitions that an interrupted dsvctl has not reached.
 func (r *Replica) membersLoop(ctx context.Context) {
 	late := make([]int, len(r.data)) // for how many rounds each partition has had an older CONFIG than the control topic
-	for sleep.For(ctx, membersEvery) {
+	for sleep.Tick(ctx, membersEvery) {
 		for _, p := range r.data {
 			err := r.scrubber.scrubNewRank(ctx, p)
 			newest, own := r.ConfigOf(r.control.id), r.ConfigOf(p.id)

@@ -1,4 +1,4 @@
-// Package sleep has two ways to pause: for a time, and for other threads.
+// Package sleep has the ways to pause: for a time, until the next tick, and for other threads.
 package sleep
 
 import (
@@ -13,6 +13,18 @@ func For(ctx context.Context, d time.Duration) bool {
 	case <-ctx.Done():
 	}
 	return ctx.Err() == nil
+}
+
+// Tick is For until the clock shows the next multiple of period. Loops that wait in this way share their wake-ups,
+// which are most of what an idle process costs.
+func Tick(ctx context.Context, period time.Duration) bool {
+	return For(ctx, time.Until(NextTick(period)))
+}
+
+// NextTick returns when Tick would end. A later change of the clock does not move that.
+func NextTick(period time.Duration) time.Time {
+	now := time.Now()
+	return now.Add(period - now.Sub(now.Truncate(period)))
 }
 
 // Never is a context that has ended, for a call that must not wait.

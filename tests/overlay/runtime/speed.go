@@ -40,14 +40,6 @@ func verifyAnew(pub *PublicKey, hash, sig []byte) bool {
 
 // lessWork are edits of the product.
 var lessWork = []overlay.Edit{
-	// Each node tries the keys of the people twice in five seconds.
-	before("internal/people/key.go", "type Key struct {", "var goodKeys = map[string]bool{}\n\n"),
-	before("internal/people/key.go", "\t\tto, err := kem.NewPublicKey(p.Public)\n", "if goodKeys[string(p.Public)] { continue }\n"),
-	after("internal/people/key.go", "_, err = hpke.Seal(to, kdf, aead, nil, nil)", "; goodKeys[string(p.Public)] = err == nil"),
-
-	// Badger looks for work twenty times a second.
-	edit(".build/badger/levels.go", "time.NewTicker(50 * time.Millisecond)", "time.NewTicker(250 * time.Millisecond)"),
-
 	// It takes long to clear megabytes at each start of a node and for each table, and a run writes far less.
 	after(".build/badger/skl/arena.go", "\t\"sync/atomic\"\n", "\"syscall\"\n"),
 	edit(".build/badger/skl/arena.go", "out := &Arena{buf: make([]byte, n)}", `buf, err := syscall.Mmap(-1, 0, int(n), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON|syscall.MAP_NORESERVE)
