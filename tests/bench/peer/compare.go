@@ -61,7 +61,7 @@ func takeTurns(ctx context.Context, o options, r row, systems []*system) ([][]tu
 				return nil, err
 			}
 			turns[i] = append(turns[i], t)
-			systems[i].settle(time.Second)
+			systems[i].settle(10 * time.Second)
 		}
 	}
 	return turns, systems[0].profiler.heap(ctx, r.name+".heap")

@@ -100,6 +100,7 @@ func (s *system) settle(atMost time.Duration) {
 			return
 		}
 	}
+	step("%s is still at work %v after its load", s.name, atMost)
 }
 
 // warm stores the secrets that are read, and loads each system, so that Kafka's JVM has compiled its code.
