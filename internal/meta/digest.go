@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"math/bits"
-	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -44,7 +43,10 @@ func (d *digest) sub(o digest) {
 
 // hashRow returns what one row adds to the digest: the hash of its key's length, its key and its value.
 func hashRow(key, value []byte) digest {
-	sum := sha256.Sum256(slices.Concat(binary.BigEndian.AppendUint16(nil, uint16(len(key))), key, value))
+	row := make([]byte, 0, 512) // Most rows fit, and need no allocation.
+	row = binary.BigEndian.AppendUint16(row, uint16(len(key)))
+	row = append(row, key...)
+	sum := sha256.Sum256(append(row, value...))
 	return digestFrom(sum[:])
 }
 

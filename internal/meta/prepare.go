@@ -6,8 +6,6 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
@@ -45,7 +43,7 @@ type Prepare struct {
 // afterwards.
 func ReadPrepare(b []byte) *Prepare {
 	p := &Prepare{Bytes: b, Msg: new(metapb.Prepare), void: VoidMalformed}
-	if proto.Unmarshal(b, p.Msg) != nil || unknown(p.Msg) {
+	if !unmarshalKnown(b, p.Msg) {
 		return p
 	}
 	p.Digest = sha256.Sum256(b)

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -30,13 +31,13 @@ var deterministic = proto.MarshalOptions{Deterministic: true}
 // up to Level, has unknown fields, or is longer than MaxRecord. A nil record is void.
 func Decode(body []byte) *metapb.Record {
 	rec := new(metapb.Record)
-	if len(body) > MaxRecord || proto.Unmarshal(body, rec) != nil {
+	if len(body) > MaxRecord || !unmarshalKnown(body, rec) {
 		return nil
 	}
 	if v := rec.GetVersion(); v < 1 || v > Level || v > 1 && rec.GetConfig() != nil { // every version must read a CONFIG alike
 		return nil
 	}
-	if rec.GetBody() == nil || unknown(rec) { // of another version
+	if rec.GetBody() == nil {
 		return nil
 	}
 	return rec
@@ -57,6 +58,19 @@ func Encode(rec *metapb.Record) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %d bytes", ErrRecord, len(b))
 	}
 	return b, nil
+}
+
+// unmarshalKnown reports whether b is a message without unknown fields, and reads it into msg.
+func unmarshalKnown(b []byte, msg proto.Message) bool {
+	if (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(b, msg) != nil {
+		return false
+	}
+	// Nothing was discarded if the same bytes come out again. That is much faster than a search by reflection.
+	again, err := proto.MarshalOptions{}.MarshalAppend(make([]byte, 0, len(b)), msg)
+	if err == nil && bytes.Equal(again, b) {
+		return true
+	}
+	return proto.Unmarshal(b, msg) == nil && !unknown(msg)
 }
 
 // unknown reports whether a message, or one inside it, has fields that this version does not know. They
