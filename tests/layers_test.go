@@ -80,7 +80,7 @@ var house = []row{
 	{pkg: "internal/store/badger", floor: backends, only: []string{"", "internal/store", "internal/store/rowcache", "internal/crypt", "internal/disk", "internal/lists", "internal/sleep"},
 		users: []string{"internal/node", "internal/setup"},
 		why:   "the store on a local disk; all others use it through the interfaces"},
-	{pkg: "internal/store/rowcache", floor: leaf, outside: []string{"github.com/hashicorp/golang-lru/v2"}, why: "recently used rows, for Badger and databases alike"},
+	{pkg: "internal/store/rowcache", floor: leaf, why: "recently used rows, for Badger and databases alike"},
 	{pkg: "internal/store/driver", floor: backends, only: []string{"", "internal/store"}, why: "what a database must offer; links no client library"},
 	{pkg: "internal/store/sealed", floor: storeLayers, users: []string{"internal/node"}, why: "the store on any database: seals, claims and retries"},
 	{pkg: "internal/store/sqltable", floor: storeLayers, only: []string{"internal/store", "internal/store/driver"}, why: "the one table of the SQL drivers"},
