@@ -26,7 +26,7 @@ var (
 // Writes is set if the steps of a write are hit too. One procedure is enough for these.
 const Writes = "FAIL_WRITES"
 
-var ofAWrite = regexp.MustCompile(` (txn/|replica/(stage|decide)\.go)`)
+var ofAWrite = regexp.MustCompile(` (txn/|replica/(stage|stage_group|decide)\.go)`)
 
 // Step stands before a durable action, and reports whether that is to fail. A step is known by the calls that
 // lead to it and by what it writes. The first two times count as two steps, so that loops are cut as well.
