@@ -15,7 +15,8 @@ import (
 // different offsets. A tail then proves a snapshot, because it leads there from the snapshot of a node that is behind.
 //
 // A tail has one ring for each size of records from 1 KiB to maxInTail, by powers of two. So a large record never
-// evicts a small one, and the tail has at least the last 2,048 COMMITs of single secrets.
+// evicts a small one, and the tail has at least the last 2,048 COMMITs of single secrets. GROUPs are larger, so
+// it has only about the last 64 full ones.
 
 const (
 	// ringBytes is the size of one ring.

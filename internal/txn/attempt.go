@@ -46,6 +46,7 @@ type attempt struct {
 	resent  []int         // ranks that did not take it in a group
 
 	released chan struct{} // is closed when its group gives it back
+	wake     chan struct{} // of its group; nil if it never had one
 	staged   bool          // the holders were asked
 	logErr   error         // why the log did not take the TICK
 	probed   bool          // a TICK went to the log, to see whether it answers
@@ -67,6 +68,9 @@ func (a *attempt) run(ctx context.Context, conf *meta.Config) (Result, error) {
 		q := a.r.queues.of(a)
 		defer q.leave(a)
 		q.enter(a).await(ctx, a)
+		if !a.staged && ctx.Err() != nil { // A stage would make reads of its secrets use the log until it expires.
+			return Result{Tx: a.tx}, quorumError(0, a.need, nil, nil)
+		}
 	}
 	if !a.staged {
 		a.phases.enter(phaseStage)
@@ -148,7 +152,10 @@ func (a *attempt) stageAll() {
 }
 
 func (a *attempt) stageAtHolder(rank int) {
-	a.stage(a.holders[rank], rank, func(ack *metapb.Ack, err error) { a.acks <- ackMsg{rank, ack, err} })
+	a.stage(a.holders[rank], rank, func(ack *metapb.Ack, err error) {
+		a.acks <- ackMsg{rank, ack, err}
+		notify(a.wake)
+	})
 }
 
 func (a *attempt) onAck(m ackMsg) {

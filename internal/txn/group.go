@@ -42,6 +42,7 @@ func (g *group) add(a *attempt) {
 	defer g.mu.Unlock()
 	a.phases.enter(phaseQueue)
 	a.released = make(chan struct{})
+	a.wake = g.wake
 	g.members = append(g.members, a)
 }
 
@@ -109,8 +110,13 @@ func (g *group) answer(deliver func()) {
 	g.answers.Lock()
 	defer g.answers.Unlock()
 	deliver()
+	notify(g.wake)
+}
+
+// notify wakes a group, and never blocks.
+func notify(wake chan<- struct{}) {
 	select {
-	case g.wake <- struct{}{}:
+	case wake <- struct{}{}:
 	default:
 	}
 }

@@ -206,6 +206,61 @@ func TestSlowWriteHoldsNoOtherBack(t *testing.T) {
 	})
 }
 
+// One holder is silent, so the writes need another that takes them only alone: it has not read of their token yet.
+func TestGroupActsOnTheAnswerToAResentStage(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		warm(t, c, 0)
+		c.Cut(0, 4)
+		c.DelayLog(3, 150*time.Millisecond)
+		c.Grant("new", auth.Read, "app")
+		time.Sleep(20 * time.Millisecond)
+		writes := puts(c, 3)
+		for _, w := range writes {
+			w.Proof.Revision = c.Nodes[0].Rep.Tokens().Revision()
+		}
+		together(c, writes)
+		for _, w := range writes {
+			if w.err != nil || w.took < 50*time.Millisecond || w.took > 400*time.Millisecond {
+				t.Errorf("%v after %v, want success once the holder has the token", w.err, w.took)
+			}
+		}
+	})
+}
+
+func TestCallerWhoLeavesTheQueueStagesNothing(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		warm(t, c, 0)
+		w := puts(c, 1)
+		w[0].limit = time.Millisecond
+		asked := c.Asked.Load()
+		together(c, w)
+		want(t, w[0].err, dsv.KindUnavailable, dsv.CodeWriteQuorum, dsv.PhaseWriting)
+		if n := c.Asked.Load() - asked; n != 4 {
+			t.Errorf("%d requests between nodes, want only those of the write before", n)
+		}
+	})
+}
+
+func TestGroupTrimsItsOwnVersions(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		warm(t, c, 0)
+		first := request(c, "K", "v")
+		first.Ops[0].Options = &metapb.OpOptions{Metadata: &metapb.MetadataChange{MaxVersions: new(uint32(2)), MayDestroy: true}}
+		_, err := run(c.Nodes[0], time.Second, first)
+		c.Must(err)
+		writes := puts(c, 10)
+		for _, w := range writes {
+			w.Ops[0].Key = first.Ops[0].Key
+		}
+		c.Cut(0, 4) // This holder gets its shards after the record.
+		together(c, writes)
+		wantRecords(t, 1, writes...)
+		c.Heal(0, 4)
+		c.Settled(time.Minute)
+		c.AllHold(first.NS, 2+2) // The other two are of warm and together.
+	})
+}
+
 func TestLoneWriteWaitsForNobody(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		warm(t, c, 0)
