@@ -112,9 +112,27 @@ func (f *logFollower) adoptNewest(ctx context.Context, st store.Store, hadState 
 		if last.set(err) {
 			f.log.Warn(waiting, "err", err)
 		}
-		f.seal.waitFor(fmt.Errorf("%s: %w", waiting, err))
+		f.seal.waitFor(fmt.Errorf("%s: %w", waiting, adviseOnLog(err)))
 		sleep.For(ctx, time.Second)
 	}
+}
+
+// adviseOnLog turns err into a finding if only an operator can end the wait for a log.
+func adviseOnLog(err error) error {
+	if errors.Is(err, recovery.ErrRestoredWithoutLog) {
+		return health.StartStalled.Because(err).WithNext("If this is a restore, go on with dsvctl log rebuild.")
+	}
+	return err
+}
+
+// unusableTopics returns the finding about topics that keep the node from connecting.
+func unusableTopics(err error, missing bool) *health.Finding {
+	f := health.TopicsUnusable.Because(err)
+	if missing {
+		return f.WithNext("If this is a restore, go on with dsvctl log rebuild. " +
+			"A cluster that has never run needs dsvctl init. Otherwise check log.brokers, and the brokers' disks.")
+	}
+	return f
 }
 
 // follow connects to the log and lets rep read it. It returns when rep has joined the cluster.
@@ -172,7 +190,9 @@ func (f *logFollower) connect(
 				f.alarms.Raise(health.TopicsMissing.Because(errLogGone(settings.Missing())))
 				f.alarms.Clear(health.TopicsUnusable, health.LogUnreached)
 			} else {
-				f.alarms.Raise(health.TopicsUnusable.Because(err))
+				unusable := unusableTopics(err, missing)
+				err = unusable // So the seal shows a fault, and no step of the start.
+				f.alarms.Raise(unusable)
 				f.alarms.Clear(health.TopicsMissing, health.LogUnreached)
 			}
 		case ctx.Err() == nil:

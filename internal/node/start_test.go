@@ -1,11 +1,14 @@
 package node
 
 import (
+	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/dsvault/dsv/internal/health"
+	"github.com/dsvault/dsv/internal/recovery"
 )
 
 func TestOnlyAStalledStartGetsAdvice(t *testing.T) {
@@ -29,4 +32,19 @@ func TestOnlyAStalledStartGetsAdvice(t *testing.T) {
 			time.Sleep(stallAfter)
 		}
 	})
+}
+
+func TestNodesOfARestoreAdviseTheRebuild(t *testing.T) {
+	withBackup := adviseOnLog(recovery.ErrRestoredWithoutLog)
+	withoutBackup := unusableTopics(errors.New("the topic is missing"), true)
+	for _, cause := range []error{withBackup, withoutBackup} {
+		f, ok := errors.AsType[*health.Finding](cause)
+		if !ok || isStartStep(f.Kind) {
+			t.Fatalf("%v counts as a step of the start", cause)
+		}
+		shown := new(health.Assessment).Update(time.Now(), []*health.Finding{f})
+		if !strings.Contains(shown[0].Next, "log rebuild") {
+			t.Errorf("%v: the next step is %q", cause, shown[0].Next)
+		}
+	}
 }

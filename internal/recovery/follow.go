@@ -18,7 +18,8 @@ import (
 // ErrNoState means that the log lacks records which a store needs, and has no snapshot in their place.
 var ErrNoState = errors.New("a state is missing")
 
-var errRestoredWithoutLog = errors.New("this node was made from a backup, and a backup cannot join a living cluster. " +
+// ErrRestoredWithoutLog means that a store from a backup has found no rebuilt log.
+var ErrRestoredWithoutLog = errors.New("this node was made from a backup, and a backup cannot join a living cluster. " +
 	"It needs a log that is newer than the backup: see docs/runbooks/restore-refused.md")
 
 // Follow makes st follow the newest complete generation of the log, and returns the generation that st has then. For
@@ -57,7 +58,7 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 		c.onlySettings = stored.Whole && newest > 0 && c.control.Epoch == 0
 		switch {
 		case stored.Restored:
-			return stored, errRestoredWithoutLog
+			return stored, ErrRestoredWithoutLog
 		case stored.Whole && !c.onlySettings:
 			trimmed, err := trimmedPartitions(ctx, st, cfg)
 			if err != nil || len(trimmed) == 0 {

@@ -145,10 +145,7 @@ func (j *joiner) mayReplace(before meta.Store) bool {
 	empty := j.shards.Filling() && j.shards.counts.shards.Load() <= 0
 	unexplained := before.Number > 0 && !j.identity.rekeyed && !j.identity.isFormer(before.ID)
 	waits := empty && unexplained && !j.enoughPeersFilled()
-	waited := j.waitsForPeers.Swap(waits)
-	if waits && !waited {
-		j.logger.Error("this node waits: " + EmptyDisk(j.quorum.K, j.node).Error())
-	}
+	j.waitsForPeers.Store(waits) // Every new disk waits until gossip has begun. The journal logs a wait that lasts.
 	return !waits
 }
 
