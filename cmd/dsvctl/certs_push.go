@@ -54,14 +54,14 @@ machines have failed; 7 all have.`,
 }
 
 func (a *app) pushCertificates(ctx context.Context, r *setup.Runner, hosts []string, ssh machine.SSH) error {
-	machines, err := chooseMachines(r, hosts)
+	machines, err := a.chooseMachines(r, hosts)
 	if err != nil {
 		return err
 	}
 	d := delivery{ssh: ssh, archive: r.Renewal, retry: "dsvctl certs push --dir " + setup.ShellWord(r.Dir)}
 	err = a.deliver(ctx, d, machines)
 	for _, m := range r.Machines() {
-		if len(hosts) == 0 && !m.RunsDSV() {
+		if len(hosts) == 0 && !m.RunsDSV() && r.TheftMark(m) == "" {
 			a.note("%s runs only a broker, and was left out. Give it the folder broker, or run: %s %s", m.Host, d.retry, setup.ShellWord(m.Host))
 		}
 	}

@@ -40,7 +40,7 @@ Exit codes: 0 no check has failed, though some may warn; 6 one has failed.`,
 		var err error
 		switch {
 		case *dir != "":
-			reports, err = examineCluster(ctx, *dir, hosts, ssh())
+			reports, err = a.examineCluster(ctx, *dir, hosts, ssh())
 		case len(hosts) > 0 || cmd.Flags().Changed("ssh"):
 			err = usage("--dir is missing: other machines are checked from the directory of the cluster")
 		case *file != "":
@@ -59,12 +59,12 @@ Exit codes: 0 no check has failed, though some may warn; 6 one has failed.`,
 	return c
 }
 
-func examineCluster(ctx context.Context, dir string, hosts []string, ssh machine.SSH) ([]doctor.Report, error) {
+func (a *app) examineCluster(ctx context.Context, dir string, hosts []string, ssh machine.SSH) ([]doctor.Report, error) {
 	r, err := setup.View(dir)
 	if err != nil {
 		return nil, err
 	}
-	machines, err := chooseMachines(r, hosts)
+	machines, err := a.chooseMachines(r, hosts)
 	if err != nil {
 		return nil, err
 	}

@@ -100,7 +100,7 @@ func (a *app) installRemotely(ctx context.Context, dir string, hosts []string, s
 	if err != nil {
 		return err
 	}
-	machines, err := chooseMachines(r, hosts)
+	machines, err := a.chooseMachines(r, hosts)
 	if err != nil {
 		return err
 	}

@@ -30,8 +30,8 @@ func (a *app) thisMachine(root string) (*machine.Machine, error) {
 	})
 }
 
-// chooseMachines returns the named machines, or else all that run a node or a keeper.
-func chooseMachines(r *setup.Runner, hosts []string) ([]setup.Machine, error) {
+// chooseMachines returns the named machines, or else all that run a node or a keeper. It never returns a stolen one.
+func (a *app) chooseMachines(r *setup.Runner, hosts []string) ([]setup.Machine, error) {
 	all := r.Machines()
 	hosts = lists.Map(hosts, strings.ToLower)
 	for _, host := range hosts {
@@ -39,9 +39,22 @@ func chooseMachines(r *setup.Runner, hosts []string) ([]setup.Machine, error) {
 			return nil, usage(fmt.Sprintf("the cluster has no machine %q: it has %s", host, strings.Join(hostsOf(all), ", ")))
 		}
 	}
-	return lists.Pick(all, func(m setup.Machine) (setup.Machine, bool) {
-		return m, slices.Contains(hosts, m.Host) || len(hosts) == 0 && m.RunsDSV()
-	}), nil
+	const stolen = "%s was stolen, and is left out. If a machine that you trust has that address now, delete %s"
+	var chosen []setup.Machine
+	for _, m := range all {
+		named := slices.Contains(hosts, m.Host)
+		wanted := named || len(hosts) == 0 && m.RunsDSV()
+		switch mark := r.TheftMark(m); {
+		case !wanted:
+		case mark == "":
+			chosen = append(chosen, m)
+		case named:
+			return nil, usage(fmt.Sprintf("nothing was done: "+stolen, m.Host, mark))
+		default:
+			a.note(stolen, m.Host, mark)
+		}
+	}
+	return chosen, nil
 }
 
 func hostsOf(machines []setup.Machine) []string {

@@ -61,6 +61,9 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	if err := r.knowsMembers(l.found.config, ch); err != nil {
 		return err
 	}
+	if err := r.markTheft(ch); err != nil { // The machine is stolen even if the change is refused.
+		return err
+	}
 	if slices.Contains(l.found.config.Removed, ch.Old) {
 		return r.finishRemoval(ctx, l, ch, key)
 	}

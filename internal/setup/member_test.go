@@ -95,8 +95,12 @@ func TestMembersComeAndGo(t *testing.T) {
 			t.Errorf("%+v: %v", ch, err)
 		}
 	}
+	mark := l.theftMark(stored(t, l).Nodes[0].Host)
 	if out, err := change(MemberChange{Old: "n1", Stolen: true}); err != nil || !strings.Contains(out, "WARNING: not all owners") || len(stored(t, l).Nodes) != 5 {
 		t.Errorf("run again after the last CONFIG: %v, %d nodes", err, len(stored(t, l).Nodes))
+	}
+	if !exists(mark) {
+		t.Error("the stolen machine is not marked")
 	}
 	if c := inForce(t, l, "0"); c.Epoch != 3 || !slices.Equal(c.Stolen, []dsv.NodeID{"n1"}) {
 		t.Errorf("%+v", c)

@@ -1,0 +1,36 @@
+package setup
+
+import (
+	"fmt"
+	"net/url"
+	"path/filepath"
+	"strings"
+)
+
+// theftMark is the file that marks a host as stolen.
+func (l Layout) theftMark(host string) string {
+	return filepath.Join(l.Dir, "stolen", url.PathEscape(strings.ToLower(host)))
+}
+
+// markTheft remembers the host of a stolen node, unless its successor takes that address. The topology may go on
+// naming the host for a keeper or a broker, whose next keys the thief must not get.
+func (r *Runner) markTheft(ch MemberChange) error {
+	if !ch.Stolen || ch.Dry {
+		return nil
+	}
+	for _, n := range r.t.Nodes {
+		if n.ID == ch.Old && !strings.EqualFold(n.Host, ch.New.Host) {
+			text := fmt.Appendf(nil, "Node %s was stolen here. Delete this file once a machine that you trust has this address.\n", n.ID)
+			return r.write(r.lay.theftMark(n.Host), text, 0o600)
+		}
+	}
+	return nil
+}
+
+// TheftMark returns the file that marks a machine as stolen, or "" if there is none.
+func (r *Runner) TheftMark(m Machine) string {
+	if path := r.lay.theftMark(m.Host); exists(path) {
+		return path
+	}
+	return ""
+}
