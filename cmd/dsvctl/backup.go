@@ -100,10 +100,14 @@ Exit code 6: the file is written, but may be incomplete.`,
 	return c
 }
 
-// chooseBackupToken lets the ordinary token sign, if no administrator's token is given.
+// chooseBackupToken lets the ordinary token sign, if no administrator's token is given. If both are, the administrator's
+// signs, as it did before there were tokens for backups.
 func (a *app) chooseBackupToken() error {
+	hasAdmin := a.adminPath() != "" || a.getenv("DSV_ADMIN_TOKEN") != ""
 	switch {
-	case a.adminPath() != "" || a.getenv("DSV_ADMIN_TOKEN") != "":
+	case hasAdmin && a.flags.TokenFile != "":
+		a.note("note: --token-file is not used, because an administrator's token is given too, by a flag or a variable")
+	case hasAdmin:
 	case a.set.TokenFile != "":
 		a.adminFile = a.set.TokenFile
 	case a.set.token.Len() > 0:

@@ -91,7 +91,7 @@ func keeperProbe(m *machine.Machine) probe {
 
 // checkExpiry judges the first certificate in a file.
 func checkExpiry(path string) Result {
-	const advice = "Run dsvctl certs renew --push: see docs/operate/certificates.md"
+	const advice = "Run dsvctl certs renew --dir DIR --push: see docs/operate/certificates.md"
 	ends, err := identity.ReadEnds(path)
 	if err != nil {
 		return Files.fail("%v", err)

@@ -50,7 +50,7 @@ func init() {
 	advise("Move the node's store to a disk or a database.", StoreInMemory)
 	advise("Delete the old store, then restart the node.", RetiredStoreRemains)
 	advise("Find out whether a second process runs with this node's identity.", KeeperAlarm)
-	advise("Run dsvctl certs renew --dir DIR.", CertificateExpires)
+	advise("Run dsvctl certs renew --dir DIR, with --push if SSH reaches the machines.", CertificateExpires)
 	advise("Correct the file that the node's log names, before the node restarts.", FileRefused)
 	advise("Give the audit log more room.", AuditDropping)
 	advise("Check the disk and the permissions of that node's audit directory.", AuditFailing)

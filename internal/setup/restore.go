@@ -136,8 +136,8 @@ func (r *Runner) tellRestore() error {
 	}
 
 	r.say("\nTo bring the secrets back (docs/operate/restore.md):")
-	r.say("1. Carry each folder of nodes/ to its machine. " +
-		"There, as the user of the node, and before the node starts, fetch its backup:")
+	r.say("1. Bring each folder to its machine, by hand or with dsvctl install --dir %s, which starts no node yet. "+
+		"There, as the user of the node, and before the node starts, fetch its backup:", ShellWord(r.Dir))
 	var restored []string
 	var notes []byte // see rebuild.restoreNoted
 	for _, n := range r.t.Nodes {
