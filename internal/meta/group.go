@@ -92,8 +92,8 @@ func expand(group *metapb.Group, c *metapb.GroupCommit) *metapb.Commit {
 
 // ReadCommits reads the COMMITs of a record as ReadCommit does. A malformed GROUP has none.
 func ReadCommits(rec *metapb.Record, n int, signed func(Root) bool) []*Commit {
-	if c := rec.GetCommit(); c != nil {
-		return []*Commit{ReadCommit(c, n, signed)}
+	if body, ok := rec.GetBody().(*metapb.Record_Commit); ok {
+		return []*Commit{ReadCommit(body.Commit, n, signed)}
 	}
 	return readGroup(rec.GetGroup(), n, signed)
 }

@@ -123,3 +123,22 @@ func TestLargestGroupFitsATransaction(t *testing.T) {
 		t.Errorf("one write more: void %q", eff.Void)
 	}
 }
+
+// Nodes below GroupLevel find an unknown field in such a record, and all nodes must decide alike.
+func TestGroupBeforeAnotherBodyIsUnreadable(t *testing.T) {
+	encode := func(rec *metapb.Record) []byte {
+		b, err := Encode(rec)
+		if err != nil || Decode(b) == nil {
+			t.Fatalf("%v is unreadable: %v", rec, err)
+		}
+		return b
+	}
+	group := encode(&metapb.Record{Body: &metapb.Record_Group{Group: &metapb.Group{}}})
+	tick := encode(TickRecord())
+	if rec := Decode(slices.Concat(group, tick)); rec != nil {
+		t.Errorf("a GROUP and a TICK were read as %v", rec)
+	}
+	if Decode(slices.Concat(tick, tick)) == nil {
+		t.Error("two TICKs are unreadable, though earlier versions read them")
+	}
+}

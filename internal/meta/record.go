@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -40,7 +41,28 @@ func Decode(body []byte) *metapb.Record {
 	if rec.GetBody() == nil {
 		return nil
 	}
+	// Of two bodies, protobuf keeps the last. But to a version without GROUP, an earlier one is an unknown field.
+	if rec.GetGroup() == nil && hasField(body, groupField) {
+		return nil
+	}
 	return rec
+}
+
+// groupField is the number of Record.group.
+const groupField protowire.Number = 13
+
+// hasField reports whether an encoded message has a field.
+func hasField(b []byte, field protowire.Number) bool {
+	for {
+		number, _, n := protowire.ConsumeField(b)
+		if n < 0 {
+			return false
+		}
+		if number == field {
+			return true
+		}
+		b = b[n:]
+	}
 }
 
 // Encode marshals a record, of level 1 if it names none. A record that Decode
