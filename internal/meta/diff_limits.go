@@ -1,8 +1,7 @@
 package meta
 
 import (
-	"slices"
-	"strings"
+	"bytes"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -19,21 +18,8 @@ func (l LimitRows) Add(piece *metapb.State) {
 		if len(key) <= prefixLen || key[prefixLen-1] != kindLimits {
 			continue
 		}
-		if ns, err := dsv.ParseNamespace(strings.TrimSuffix(string(key[prefixLen:]), "\x00")); err == nil {
+		if ns, err := dsv.ParseNamespace(string(bytes.TrimSuffix(key[prefixLen:], []byte{0}))); err == nil {
 			l[ns] = string(r.GetValue())
 		}
 	}
-}
-
-// Differing returns, in order, the namespaces that have other limits in other, or that have some in only one state.
-func (l LimitRows) Differing(other LimitRows) (namespaces []string) {
-	for _, rows := range []LimitRows{l, other} {
-		for ns := range rows {
-			if l[ns] != other[ns] {
-				namespaces = append(namespaces, ns.String())
-			}
-		}
-	}
-	slices.Sort(namespaces)
-	return slices.Compact(namespaces)
 }

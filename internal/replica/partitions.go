@@ -56,7 +56,7 @@ func (ps *partitions) Partitions() int { return len(ps.data) }
 
 // PartitionOf returns the partition of a namespace.
 func (ps *partitions) PartitionOf(ns dsv.Namespace) dsv.Partition {
-	return meta.PartitionOf(ns, len(ps.data))
+	return cachedPartitionOf(ns, len(ps.data))
 }
 
 // Tokens returns the active tokens.

@@ -73,7 +73,7 @@ func (b *rebuild) compare(ctx context.Context, c candidate, nodes []*reported, i
 				state.PartitionName(p), ids(same), base.ID, err))
 		} else {
 			// Other limits may just be older, so they make no rival.
-			for _, ns := range baseLimits.Differing(limits) {
+			for _, ns := range differingLimits(baseLimits, limits) {
 				l.changes = append(l.changes, fmt.Sprintf("the limits of the namespace %s as %s has them", ns, ids(same)))
 			}
 		}
@@ -192,4 +192,17 @@ func (d settingsDiff) Lacks(chunk *metapb.State) (names []string) {
 		}
 	}
 	return names
+}
+
+// differingLimits returns, in order, the namespaces whose limits differ between two states.
+func differingLimits(a, b meta.LimitRows) (namespaces []string) {
+	for _, rows := range []meta.LimitRows{a, b} {
+		for ns := range rows {
+			if a[ns] != b[ns] {
+				namespaces = append(namespaces, ns.String())
+			}
+		}
+	}
+	slices.Sort(namespaces)
+	return slices.Compact(namespaces)
 }

@@ -1,0 +1,34 @@
+package replica
+
+import (
+	"hash/fnv"
+	"strings"
+	"sync/atomic"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+)
+
+// placement is one result of meta.PartitionOf.
+type placement struct {
+	namespace  string
+	partitions int
+	partition  dsv.Partition
+}
+
+// placements caches recent results, since each layer that a request passes asks again.
+var placements [1024]atomic.Pointer[placement]
+
+// cachedPartitionOf is meta.PartitionOf.
+func cachedPartitionOf(ns dsv.Namespace, partitions int) dsv.Partition {
+	name := ns.String()
+	hash := fnv.New32a()
+	_, _ = hash.Write([]byte(name))
+	slot := &placements[hash.Sum32()%uint32(len(placements))]
+	if known := slot.Load(); known != nil && known.namespace == name && known.partitions == partitions {
+		return known.partition
+	}
+	p := meta.PartitionOf(ns, partitions)
+	slot.Store(&placement{strings.Clone(name), partitions, p}) // The name may be part of a long text.
+	return p
+}
