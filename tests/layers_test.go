@@ -104,7 +104,7 @@ var house = []row{
 	{pkg: "internal/limit", floor: ground, why: "what each of many senders may hold; keepers, holders and the API have the same rules"},
 	{pkg: "internal/crypt", floor: ground, why: "derives, uses and wipes keys; the log, the shards, gossip and backups do that in the same way"},
 	{pkg: "internal/dial", floor: ground, why: "TCP connections by name; nodes, keepers and brokers must all be reached while a name server is silent"},
-	{pkg: "internal/awscreds", floor: ground, why: "finds AWS credentials; backups and the login to Kafka look in the same places"},
+	{pkg: "internal/awscreds", floor: ground, outside: []string{"gopkg.in/ini.v1"}, why: "finds AWS credentials; backups and the login to Kafka look in the same places"},
 	{pkg: "internal/lists", floor: ground, why: "what package slices lacks"},
 	{pkg: "internal/sleep", floor: ground, why: "a pause that ends with its context; every loop that tries again needs one"},
 	{pkg: "internal/meta/metapb", floor: leaf, outside: []string{"google.golang.org/protobuf"},

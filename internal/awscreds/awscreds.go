@@ -19,11 +19,13 @@ import (
 	"io/fs"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"gopkg.in/ini.v1"
 )
 
 const (
@@ -102,7 +104,8 @@ func find(ctx context.Context) (value credentials.Value, origin string, err erro
 		return value, "the web identity (AWS_WEB_IDENTITY_TOKEN_FILE, AWS_ROLE_ARN)", err
 	}
 	value, noProfile := fromProfile(ctx)
-	if !errors.Is(noProfile, errNoProfile) && !errors.Is(noProfile, errNoKeys) {
+	onlySettings := errors.Is(noProfile, errNoKeys) && !defaultProfileHasRole()
+	if !errors.Is(noProfile, errNoProfile) && !onlySettings {
 		return value, "the default profile", noProfile
 	}
 	// These services are local, so no proxy may see their answers.
@@ -144,6 +147,15 @@ func fromProfile(ctx context.Context) (credentials.Value, error) {
 		return value, errNoProfile
 	}
 	return value, err
+}
+
+// defaultProfileHasRole reports whether the default profile asks for an identity by role_arn.
+func defaultProfileHasRole() bool {
+	home, _ := os.UserHomeDir() // Without one, only the variables name files.
+	files, err := ini.LooseLoad(
+		cmp.Or(os.Getenv("AWS_CONFIG_FILE"), filepath.Join(home, ".aws", "config")),
+		cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(home, ".aws", "credentials")))
+	return err == nil && files.Section("default").HasKey("role_arn")
 }
 
 // isAbsent reports whether err means that there is no such profile, and not that the profile fails. The library has

@@ -47,6 +47,8 @@ func TestPlaces(t *testing.T) {
 		"named profile":         {"AWS_CONFIG_FILE=file AWS_PROFILE=a", "[profile a]\n" + keys, "key FILE"},
 		"mistyped profile":      {"AWS_CONFIG_FILE=file AWS_PROFILE=b", "[profile a]\n" + keys, `"b" (AWS_PROFILE): it is in neither`},
 		"profile with a role":   {"AWS_CONFIG_FILE=file AWS_PROFILE=a", "[profile a]\nrole_arn = x", "role_arn is not followed"},
+		"default with a role":   {"AWS_CONFIG_FILE=file", "[default]\nrole_arn = x", "role_arn is not followed"},
+		"default with a region": {"AWS_CONFIG_FILE=file", "[default]\nregion = x", "key INSTANCE"},
 		"no SSO login":          {"AWS_CONFIG_FILE=file", "[default]\nsso_role_name=r\nsso_account_id=1\nsso_session=s", "aws sso login"},
 		"only other profiles":   {"AWS_CONFIG_FILE=file", "[profile a]\n" + keys, "key INSTANCE"},
 		"web identity":          {"AWS_WEB_IDENTITY_TOKEN_FILE=file AWS_ROLE_ARN=r", "jwt", "key WEB"},
