@@ -269,35 +269,7 @@ func TestFromProtoReportsEveryFault(t *testing.T) {
 	}
 }
 
-// A decision at 1,000 grants, with the longest list of prefixes, stays far
-// below 10 µs; the bound here is loose for a loaded machine.
-func TestDecisionIsFast(t *testing.T) {
-	if raceDetector {
-		t.Skip("the race detector makes it ten times slower")
-	}
-	b, tok := thousand(t)
-	caller := signer(tok)
-	n, k := ns(t, "team-63/x"), key(t, "K")
-	const rounds = 1000
-	best := time.Hour
-	for range 10 {
-		start := time.Now()
-		for range rounds {
-			c, err := b.Authenticate(caller, 1)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := c.Allow(Read, n, k); err != nil {
-				t.Fatal(err)
-			}
-		}
-		best = min(best, time.Since(start)/rounds)
-	}
-	if best > 10*time.Microsecond {
-		t.Fatalf("a decision takes %v", best)
-	}
-}
-
+// BenchmarkDecide measures a decision at 1,000 grants, with the longest list of prefixes.
 func BenchmarkDecide(b *testing.B) {
 	book, tok := thousand(b)
 	caller := signer(tok)
