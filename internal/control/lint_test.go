@@ -28,7 +28,7 @@ var pureNames = map[string][]string{
 		"CodeAdministration", "CodeExists", "CodeNotFound", "CodeVersionMismatch", "ParseNamespace",
 	},
 	module + "/internal/auth": {
-		"Admin", "Change", "FromProto", "Grant", "IsID", "NewTokenSet", "Operator", "Scope", "Signed", "SignedByAny",
+		"Admin", "Backup", "Change", "FromProto", "Grant", "IsID", "NewTokenSet", "Operator", "Scope", "Signed", "SignedByAny",
 		"TokenSet", "TokenType",
 		"BindingType", "IDPrefix", "IssuerType", "ItemPath", "ItemType", "ParseItem", "PolicyLevel", "RoleType",
 	},

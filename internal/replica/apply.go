@@ -86,7 +86,7 @@ func (a *applier) run(ctx context.Context) {
 // decode also verifies the signatures in a COMMIT, so that the store transaction does not wait for that.
 func (a *applier) decode(rec commitlog.Record) entry {
 	e := entry{Record: rec, m: meta.Decode(rec.Body)}
-	if rec.Partition != commitlog.Control {
+	if e.m != nil && rec.Partition != commitlog.Control {
 		e.commits = meta.ReadCommits(e.m, a.quorum.N, a.shards.roots.signed)
 	}
 	return e

@@ -79,7 +79,7 @@ func TestTopologyFaults(t *testing.T) {
 		{"no brokers", "log: {brokers: [\"kafka.example.com:9094\"]}\n", "", "log.brokers: is missing: list host:port of one or more brokers"},
 		{"a bad broker", "kafka.example.com:9094", "kafka.example.com", `log.brokers[0]: "kafka.example.com" must be host:port`},
 		{"partitions", "brokers:", "partitions: 5000, brokers:", "log.partitions: 5000 must be 1 to 1024"},
-		{"a password in the clear", "brokers:", "tls: false, kafka: {mechanism: PLAIN, user: dsv, password_file: p}, brokers:", "log.tls: must be true: log.kafka has certificates or a password"},
+		{"a password in the clear", "brokers:", "tls: false, kafka: {mechanism: PLAIN, user: dsv, password_file: p}, brokers:", "log.tls: must be true: log.kafka has certificates or a login"},
 		{"a login without password", "brokers:", "kafka: {mechanism: PLAIN, user: dsv}, brokers:", "log.kafka.password_file: is missing: log.kafka.user needs it"},
 		{"threshold", "  targets:", "  threshold: 4\n  targets:", "keepers.threshold: 4 must be at most the number of targets (3)"},
 		{"a keeper twice", "{id: k2,", "{id: k1,", `keepers.targets[1].id: "k1" is also keepers.targets[0].id: ids must differ`},

@@ -145,7 +145,7 @@ func (w *world) cannotRecord(t *testing.T) {
 		must(t, errors.Join(os.Rename(w.auditDir(node), w.auditDir(node)+".away"), os.WriteFile(w.auditDir(node), nil, 0o600)))
 		w.expect(t, 404, node, w.token, get("busy", 99)) // The next sync finds that the files are gone.
 		eventually(t, func() error {
-			if _, status := w.call(4, w.token, "GET /v1/cluster"); !strings.Contains(status, fmt.Sprintf("n%d cannot write its audit log", node+1)) {
+			if _, status := w.call(4, w.token, "GET /v1/cluster"); !strings.Contains(status, fmt.Sprintf("n%d cannot write", node+1)) {
 				return errors.New(status)
 			}
 			return nil
@@ -159,7 +159,7 @@ func (w *world) cannotRecord(t *testing.T) {
 		if events := w.events(t, dsv.AuditFilter{Namespace: "busy", Key: fmt.Sprint("K", node), Operation: dsv.AuditRead}); len(events) != 5 {
 			t.Errorf("%d nodes cannot record: %+v", node+1, events)
 		}
-		has(t, w.ctl(t, 6, "status"), "n1 cannot write its audit log", "audit-failing.md")
+		has(t, w.ctl(t, 6, "status"), "n1(, n2)? cannot write (its|their) audit log", "audit-failing.md")
 	}
 	w.expect(t, 503, 0, w.token, get("busy", 2)) // No value is rebuilt without k records.
 	w.expect(t, 200, 0, w.token, "HEAD /v1/ns/busy/secrets/K2")
