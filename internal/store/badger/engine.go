@@ -122,7 +122,12 @@ func (l logger) Errorf(format string, args ...any) {
 	l.to.Error("badger", "message", logLine(format, args))
 }
 
+// Warningf keeps Badger's statistics of its caches for the level debug, since no setting changes those caches.
 func (l logger) Warningf(format string, args ...any) {
+	if strings.Contains(format, "might be too small") || strings.HasPrefix(format, "Cache life expectancy") {
+		l.to.Debug("badger", "message", logLine(format, args))
+		return
+	}
 	l.to.Warn("badger", "message", logLine(format, args))
 }
 
