@@ -76,7 +76,16 @@ func storeBatch(ctx context.Context, api *client.Client, folder string, keys []s
 		value := dsv.SecretOf(storedEntry(folder + "/" + name))
 		ops = append(ops, dsv.Op{Kind: dsv.OpCreate, Key: key, Value: value, JSON: true})
 	}
-	_, err = api.Batch(ctx, namespace, ops, nil)
+	// While all nodes of one machine compact their stores, a batch can outlast the client's own retries.
+	const tries = 8
+	once := &client.WriteOptions{IdempotencyKey: keys[0]}
+	for range tries {
+		_, err = api.Batch(ctx, namespace, ops, once)
+		if kind := dsv.KindOf(err); kind != dsv.KindUnavailable && kind != dsv.KindUnknownOutcome {
+			break
+		}
+		step("%v", err)
+	}
 	return err
 }
 
