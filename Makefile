@@ -177,7 +177,7 @@ test-kubernetes: build ## the Kubernetes pages of docs/ on a real Kubernetes of 
 	tests/kubernetes/run.sh
 
 .PHONY: bench
-bench: ## five processes and a real Kafka broker: the table of docs/design/performance.md
+bench: ## five processes and a real Kafka broker: the native API beside two baselines
 	go run ./tests/bench
 
 .PHONY: bench-peer
