@@ -29,10 +29,11 @@ type Gathering struct {
 	req     replica.FetchRequest
 	proof   Proof
 	holders []dsv.NodeID
-	queue   []int // ranks not asked yet, in the order of asking
-	open    int   // holders that were asked and have not replied
-	replies chan Reply
-	giveUp  []GiveUp // by rank, until the reply is taken
+	queue   []int      // ranks not asked yet, in the order of asking
+	open    int        // holders that were asked and have not replied
+	own     *Reply     // of this node, until it is taken
+	replies chan Reply // of the others
+	giveUp  []GiveUp   // by rank, until the reply is taken
 	timer   *time.Timer
 	closed  atomic.Bool
 
@@ -158,7 +159,7 @@ func (g *Gathering) askLocal(rank int) {
 	} else {
 		r.Err = errSealed
 	}
-	g.replies <- r
+	g.own = &r
 }
 
 func (g *Gathering) askRemote(rank int) {
@@ -188,7 +189,14 @@ func (g *Gathering) Left() int { return len(g.queue) }
 
 // Next waits for a reply, at most for hedge. ok is false if none
 // came, all have come or ctx ended.
+//
+// This node's own reply comes first even if others were faster, so a read always learns that its own shard is lost.
 func (g *Gathering) Next(ctx context.Context, hedge time.Duration) (Reply, bool) {
+	if own := g.own; own != nil {
+		g.own = nil
+		g.taken(own)
+		return *own, true
+	}
 	select { // a reply that is already here needs no timer
 	case r := <-g.replies:
 		g.taken(&r)
@@ -252,6 +260,9 @@ func (g *Gathering) Close() {
 		giveUp(func() { p.owed.Release(d, size) })
 	}
 	clear(g.giveUp)
+	if g.own != nil {
+		clear(g.own.Answer.Shard)
+	}
 	g.closed.Store(true)
 	g.wipe()
 }
