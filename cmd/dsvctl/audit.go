@@ -97,7 +97,7 @@ func auditCaller(given string) (string, error) {
 		return "token:" + id, nil
 	case isToken && id == "p":
 		return "", usage("this is a child token or that of a login: give the caller's id or name, which dsvctl whoami shows")
-	case tokenText.MatchString(given):
+	case tokenText().MatchString(given):
 		return "", usage("this holds a JWT or a token: give the caller's id or name, which dsvctl audit list shows")
 	}
 	return given, nil

@@ -14,7 +14,20 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func main() { os.Exit(run()) }
+func main() {
+	postponeFirstGC()
+	os.Exit(run())
+}
+
+// postponeFirstGC lets the heap grow to 32 MB before the first collection, so most commands end without one.
+func postponeFirstGC() {
+	if os.Getenv("GOGC") != "" {
+		return
+	}
+	usual := debug.SetGCPercent(800)
+	garbage := new(*byte) // An object with a pointer shares its memory with no other, so the next collection frees it.
+	runtime.AddCleanup(garbage, func(percent int) { debug.SetGCPercent(percent) }, usual)
+}
 
 // run is main with its exit code as a value.
 func run() int {

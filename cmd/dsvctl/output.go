@@ -16,16 +16,17 @@ import (
 	"golang.org/x/term"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lazy"
 )
 
 // note says something on standard error.
 func (a *app) note(format string, list ...any) {
-	text := tokenText.ReplaceAllString(fmt.Sprintf(format, list...), "[a token: it belongs into a file, or into DSV_TOKEN]")
+	text := tokenText().ReplaceAllString(fmt.Sprintf(format, list...), "[a token: it belongs into a file, or into DSV_TOKEN]")
 	fmt.Fprintln(a.stderr, shown(text))
 }
 
 // tokenText finds a token or a JWT that was given in the place of a file name or the like.
-var tokenText = regexp.MustCompile(`(admin\.)?dsv\.[0-9a-f]{16}\.[\w-]+|dsv\.p\.[\w.-]{40,}|eyJ[\w-]+\.eyJ[\w-]+\.[\w-]+`)
+var tokenText = lazy.Regexp(`(admin\.)?dsv\.[0-9a-f]{16}\.[\w-]+|dsv\.p\.[\w.-]{40,}|eyJ[\w-]+\.eyJ[\w-]+\.[\w-]+`)
 
 // shown replaces control characters, which a terminal would obey. Some text comes from nodes, and a
 // node may be hostile.

@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/term"
+
+	"github.com/dsvault/dsv/internal/lazy"
 )
 
 const (
@@ -173,11 +175,11 @@ func wrap(text string, width int) (lines []string) {
 }
 
 // lineHead is the indentation of a line, with the term of an indented list like "  name   meaning".
-var lineHead = regexp.MustCompile(`^(?: +\S.{0,30}?  +| *)`)
+var lineHead = lazy.Regexp(`^(?: +\S.{0,30}?  +| *)`)
 
 // wrapLine breaks one line of prose, and indents the rest like its text.
 func wrapLine(line string, width int) string {
-	head := lineHead.FindString(line)
+	head := lineHead().FindString(line)
 	indent := utf8.RuneCountInString(head)
 	return head + strings.Join(wrap(line[len(head):], width-indent), "\n"+strings.Repeat(" ", indent))
 }

@@ -17,7 +17,7 @@ func (a *app) tokenID(ctx context.Context, name string) (string, error) {
 	if auth.IsID(name) {
 		return name, nil
 	}
-	if tokenText.MatchString(name) {
+	if tokenText().MatchString(name) {
 		return "", usage("revoke takes a token's id or name, not its text. The id is the 16 characters after dsv.")
 	}
 	observer := a.observer()

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"path"
 	"regexp"
+
+	"github.com/dsvault/dsv/internal/lazy"
 )
 
 // Role is a kind of process, and the name of its folder in a bundle.
@@ -67,9 +69,11 @@ type Manifest struct {
 	KafkaID string `yaml:"kafka_id,omitempty"`
 }
 
+// ValidName reports whether a bundle can have a file of this name.
+func ValidName(name string) bool { return nameForm().MatchString(name) }
+
 var (
-	// ValidName reports whether a bundle can have a file of this name.
-	ValidName = regexp.MustCompile(`^\w[\w.@+-]{0,79}$`).MatchString
+	nameForm = lazy.Regexp(`^\w[\w.@+-]{0,79}$`)
 
 	// plainPath matches the paths that a systemd unit takes without quotes.
 	plainPath = regexp.MustCompile(`^(/[\w.@+-]+)+$`).MatchString

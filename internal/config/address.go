@@ -3,8 +3,9 @@ package config
 import (
 	"net"
 	"net/netip"
-	"regexp"
 	"strconv"
+
+	"github.com/dsvault/dsv/internal/lazy"
 )
 
 // checkDial checks that others can dial address, which needs both a host and a port. If seen is not nil, the
@@ -78,7 +79,7 @@ func isLoopback(address string) bool {
 }
 
 // dnsName matches labels of 1 to 63 characters with dots between them. No label begins or ends with a hyphen.
-var dnsName = regexp.MustCompile(`^\w([\w-]{0,61}\w)?(\.\w([\w-]{0,61}\w)?)*$`)
+var dnsName = lazy.Regexp(`^\w([\w-]{0,61}\w)?(\.\w([\w-]{0,61}\w)?)*$`)
 
 // IsHost reports whether host is a DNS name or an IP address.
 func IsHost(host string) bool {
@@ -87,7 +88,7 @@ func IsHost(host string) bool {
 		return false
 	}
 	_, err := netip.ParseAddr(host)
-	return err == nil || dnsName.MatchString(host)
+	return err == nil || dnsName().MatchString(host)
 }
 
 // Loopback returns the address at which this machine reaches its own listener.

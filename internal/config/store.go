@@ -3,11 +3,11 @@ package config
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/lazy"
 	"github.com/dsvault/dsv/internal/store/driver"
 )
 
@@ -62,7 +62,7 @@ func (c *Config) storeNamespace() string {
 	return cmp.Or(c.Store.Namespace, strings.ReplaceAll(byName, "-", "_"))
 }
 
-var namespaceForm = regexp.MustCompile(`^[a-z][a-z0-9_]{0,62}$`)
+var namespaceForm = lazy.Regexp(`^[a-z][a-z0-9_]{0,62}$`)
 
 func (c *Config) checkStore(f *Faults) {
 	s := c.Store
@@ -72,7 +72,7 @@ func (c *Config) checkStore(f *Faults) {
 	case s.OnServer():
 		s.checkServer(f)
 		s.checkLogin(f)
-		if namespace := c.storeNamespace(); !namespaceForm.MatchString(namespace) {
+		if namespace := c.storeNamespace(); !namespaceForm().MatchString(namespace) {
 			f.Add("store.namespace", "%q must be 1 to 63 of [a-z0-9_], and begin with a letter", namespace)
 		}
 	case s.describesServer():

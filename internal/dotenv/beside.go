@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lazy"
 )
 
 // A secret next to other text may only have characters that no program treats specially. Otherwise
@@ -19,7 +20,7 @@ func FitsAnywhere(value []byte) bool { return fitsText.Match(value) }
 // urlencode() takes other secrets too. It stands for a whole part of a URL that programs decode:
 // a user, a password, a parameter or, in http, a piece of the path.
 var (
-	inURL = regexp.MustCompile(`^(?i:` + // with a NUL for it, and an x for other secrets and variables
+	inURL = lazy.Regexp(`^(?i:` + // with a NUL for it, and an x for other secrets and variables
 		`[a-z][a-z0-9+.-]*://(\x00(:[^/?#@]*)?|[^/?#:]*:\x00)@[^/?#@(]*([/?#].*)?|` +
 		`[a-z][a-z0-9+.-]*://[^?#]+\?([^#]*&)?[^&=#]+=\x00([&#].*)?|` +
 		`https?://[^/?#]+/([^?#]*/)?\x00([/?#].*)?)$`)
@@ -38,7 +39,7 @@ func (f *File) fitsURL(secret, value []byte, at span) bool {
 	}
 	f.meter.pass(value, "$")
 	shape := expanded.ReplaceAllString(f.base(value[:at.from]), "x") + "\x00" + expanded.ReplaceAllString(string(value[at.to:]), "x")
-	return !strings.ContainsAny(shape, " \t\r\n\"'`<>\\;|") && inURL.MatchString(shape)
+	return !strings.ContainsAny(shape, " \t\r\n\"'`<>\\;|") && inURL().MatchString(shape)
 }
 
 // base is text with the value of the variable that it begins with, as in ${API_URL}/x, if one line sets it.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lazy"
 	"github.com/dsvault/dsv/internal/lists"
 )
 
@@ -39,7 +40,7 @@ func (f *File) doubts(it *item, read reading) (all []doubt) {
 		return []doubt{{"up to the #, or up to the second back-tick", "put the value in single quotes", true}}
 	case single && bytes.HasSuffix(raw, []byte(`\`)) && bytes.ContainsRune(rest, '\''):
 		add(`up to the \', or with an apostrophe there`, "if it ends there, give --literal, else put the value in double quotes")
-	case byDotenvx.Match(raw):
+	case byDotenvx().Match(raw):
 		return []doubt{{"as it is written, or as dotenvx decrypts it", "run dotenvx decrypt first", true}}
 	case ticks && bytes.ContainsRune(raw[1:], '`'):
 		add("with its back-ticks, or without them", "if they belong to the value, give --literal, else write single quotes in their place")
@@ -118,7 +119,7 @@ func isDocument(value []byte) bool {
 }
 
 // byDotenvx matches a value that dotenvx has encrypted. An empty one takes 97 bytes before base64.
-var byDotenvx = regexp.MustCompile(`^encrypted:[A-Za-z0-9+/]{100}`)
+var byDotenvx = lazy.Regexp(`^encrypted:[A-Za-z0-9+/]{100}`)
 
 // inShell finds what is written for a shell: a ; at the end, another assignment, quotes inside the first word, or
 // a back-slash before what only a shell would take for something else. It takes these without a
@@ -178,7 +179,7 @@ func (f *File) TwoWays(to Dialect) (out []dsv.Fault) {
 func (f *File) which(it *item, read reading, d *dialect) string {
 	const fill = `; "${NAME}" expands a variable`
 	switch {
-	case byDotenvx.Match(read.value):
+	case byDotenvx().Match(read.value):
 		return ". dsvctl does not decrypt it: run dotenvx decrypt first"
 	case read.expands() && len(d.activeAt(read)) > 0:
 		return ". The program gets the second; single quotes stand for the first"

@@ -6,9 +6,10 @@ import (
 	"encoding/json"
 	"encoding/xml"
 	"fmt"
-	"regexp"
 	"slices"
 	"unicode/utf8"
+
+	"github.com/dsvault/dsv/internal/lazy"
 )
 
 // Filter encodes or quotes the value of a reference. The empty Filter leaves it as it is.
@@ -47,7 +48,7 @@ func (f Filter) Apply(value []byte) (_ []byte, ok bool) {
 }
 
 // filtersAt is what may follow the name in secret(). It takes maxFilters bytes at most.
-var filtersAt = regexp.MustCompile(`^(?: *\| *default +("[^"$\\\r\n]*"|'[^'$\\\r\n]*'))?` +
+var filtersAt = lazy.Regexp(`^(?: *\| *default +("[^"$\\\r\n]*"|'[^'$\\\r\n]*'))?` +
 	`(?: *\| *(b64|json|yaml|xml|shell|sh|raw))?(?: *\| *(urlencode|file))? *\)`)
 
 const maxFilters = 1024

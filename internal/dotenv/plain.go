@@ -7,13 +7,15 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/dsvault/dsv/internal/lazy"
 )
 
 var (
 	comment   = regexp.MustCompile(`#[^\r\n]*`)
 	reference = regexp.MustCompile(`(secret|urlencode)\([\w./:@#%-]+( *\| *\w+)* *\)`)
-	disabled  = regexp.MustCompile(`^[#\s]+(?:export\s+)?([A-Z][A-Z0-9_]*|[a-z][a-z_.]*)\s*=.*[\pL\pN]`)
-	word      = regexp.MustCompile(`[\pL\pN]`)
+	disabled  = lazy.Regexp(`^[#\s]+(?:export\s+)?([A-Z][A-Z0-9_]*|[a-z][a-z_.]*)\s*=.*[\pL\pN]`)
+	word      = lazy.Regexp(`[\pL\pN]`)
 	inherited = regexp.MustCompile(`^(_?[A-Z][A-Z0-9_]*|[a-z0-9]+(_[a-z0-9]+)+)$`) // as names alone are written
 )
 
@@ -28,9 +30,9 @@ func (f *File) Plain() []string {
 		for _, c := range comment.FindAllIndex(f.text[at:to], -1) {
 			text := reference.ReplaceAll(f.text[at+c[0]:at+c[1]], nil)
 			switch line := 1 + bytes.Count(f.text[:at+c[0]], []byte{'\n'}); {
-			case !word.Match(text):
-			case disabled.Match(text): // an old password must not get lost among the headings
-				tell("#"+string(disabled.FindSubmatch(text)[1]), line)
+			case !word().Match(text):
+			case disabled().Match(text): // an old password must not get lost among the headings
+				tell("#"+string(disabled().FindSubmatch(text)[1]), line)
 			case last < 0:
 				commented, last = strconv.Itoa(line), line
 			case line == last+1:

@@ -159,7 +159,7 @@ func (s refSyntax) refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault
 		line += bytes.Count(raw[pos:from], []byte{'\n'})
 		pos = end
 		r, err := Ref{}, errors.New("must hold a name and nothing else, like secret(DB_PASSWORD)")
-		switch m := filtersAt.FindSubmatch(raw[end:min(len(raw), end+maxFilters)]); {
+		switch m := filtersAt().FindSubmatch(raw[end:min(len(raw), end+maxFilters)]); {
 		case m != nil && head == "secret(":
 			r, err = parseRef(kind, string(raw[inside:end]))
 			r.setFilters(m)

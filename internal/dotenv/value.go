@@ -3,8 +3,9 @@ package dotenv
 import (
 	"bytes"
 	"cmp"
-	"regexp"
 	"strings"
+
+	"github.com/dsvault/dsv/internal/lazy"
 )
 
 // reading is what a reader makes of a value: its bytes, and the parts of them
@@ -104,13 +105,13 @@ func expansionEnd(b []byte, i int) int {
 
 // hash is where a password hash begins, like $2b$12$…, $argon2id$… or Django's
 // pbkdf2_sha256$…: its $ are part of it, whatever follows them.
-var hash = regexp.MustCompile(`(^|[^\w$])((pbkdf2_sha\d+|bcrypt_sha256|argon2|scrypt)\$|\$(1|2[abxy]?|5|6|7|y|gy|md5|sha1|apr1|P|H|S|scrypt|argon2[a-z]*|bcrypt[a-z0-9-]*|pbkdf2[a-z0-9-]*)\$)`)
+var hash = lazy.Regexp(`(^|[^\w$])((pbkdf2_sha\d+|bcrypt_sha256|argon2|scrypt)\$|\$(1|2[abxy]?|5|6|7|y|gy|md5|sha1|apr1|P|H|S|scrypt|argon2[a-z]*|bcrypt[a-z0-9-]*|pbkdf2[a-z0-9-]*)\$)`)
 
 // expands reports whether some reader puts something else in the place of a part.
 func (r reading) expands() bool {
 	if len(r.active) == 0 {
 		return false
 	}
-	m := hash.FindIndex(r.value)
+	m := hash().FindIndex(r.value)
 	return m == nil || r.active[0].from < m[0]
 }

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"net/url"
 	"regexp"
-	"sync"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lazy"
 )
 
 // Role is what a process is: the middle of its SPIFFE ID.
@@ -44,10 +44,7 @@ const clusterForm = `[a-z0-9-]{1,63}`
 
 var (
 	validCluster = regexp.MustCompile(`^` + clusterForm + `$`).MatchString
-	// idForm takes a millisecond to compile, and most commands of dsvctl do not need it.
-	idForm = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^spiffe://([a-z0-9._-]{1,255})/dsv/(` + clusterForm + `)/(node|keeper|operator|broker)/([a-z0-9-]{1,64})$`)
-	})
+	idForm       = lazy.Regexp(`^spiffe://([a-z0-9._-]{1,255})/dsv/(` + clusterForm + `)/(node|keeper|operator|broker)/([a-z0-9-]{1,64})$`)
 )
 
 // ParseID reads the form that String writes, and nothing else. The error is of KindInvalid.

@@ -13,6 +13,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/lazy"
 )
 
 // language is a syntax in which a result can be parsed again.
@@ -66,8 +67,8 @@ const yamlNumber = `[-+]?(0x[0-9a-f_]+|0o[0-7_]+|0b[01_]+|[0-9_]+(:[0-5]?[0-9])*
 // Without quotes YAML converts what matches yamlTyped, as 0123 to 83 or "no" to false. What matches yamlKept
 // is converted too, but keeps its spelling.
 var (
-	yamlTyped = regexp.MustCompile(`^(?i:y|n|yes|no|on|off|` + yamlNumber + `)$`)
-	yamlKept  = regexp.MustCompile(`^(true|false|0|[1-9][0-9]{0,17}|(0|[1-9][0-9]{0,6})\.[0-9]{0,6}[1-9])$`)
+	yamlTyped = lazy.Regexp(`^(?i:y|n|yes|no|on|off|` + yamlNumber + `)$`)
+	yamlKept  = lazy.Regexp(`^(true|false|0|[1-9][0-9]{0,17}|(0|[1-9][0-9]{0,6})\.[0-9]{0,6}[1-9])$`)
 )
 
 func yamlOutline(text []byte) (string, bool) {
@@ -75,8 +76,8 @@ func yamlOutline(text []byte) (string, bool) {
 	var walk func(*yaml.Node)
 	walk = func(n *yaml.Node) {
 		plain := n.Kind == yaml.ScalarNode && n.Style == 0
-		typed := n.ShortTag() != "!!str" || yamlTyped.MatchString(n.Value)
-		converted := plain && typed && !yamlKept.MatchString(n.Value) && !strings.Contains(n.Value, markerPrefix)
+		typed := n.ShortTag() != "!!str" || yamlTyped().MatchString(n.Value)
+		converted := plain && typed && !yamlKept().MatchString(n.Value) && !strings.Contains(n.Value, markerPrefix)
 		fmt.Fprintf(&out, "\x00%d %d %t %s", n.Kind, len(n.Content), converted, n.Value)
 		for _, child := range n.Content {
 			walk(child)
