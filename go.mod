@@ -3,6 +3,7 @@ module github.com/dsvault/dsv
 go 1.26.0
 
 require (
+	filippo.io/edwards25519 v1.2.0
 	filippo.io/bigmod v0.1.0
 	filippo.io/nistec v0.0.4
 	github.com/anishathalye/porcupine v1.3.1
@@ -59,7 +60,6 @@ require (
 )
 
 require (
-	filippo.io/edwards25519 v1.2.0 // indirect
 	github.com/Microsoft/go-winio v0.6.4 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/cenkalti/backoff/v5 v5.0.3 // indirect

@@ -5,8 +5,8 @@
 // and one list of fields only. The cluster id is signed as the text that stands in configurations;
 // numbers have 8 bytes, big endian, unless a label says otherwise.
 //
-// The standard library verifies each signature alone. Batch verifiers disagree with it, and with
-// each other, about signatures that are crafted for it; nodes that judge one log must agree.
+// Each signature is verified alone, by the rules of the standard library. Batch verifiers disagree with those, and
+// with each other, about crafted signatures. Nodes that apply one log must agree.
 package proof
 
 import (

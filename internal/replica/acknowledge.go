@@ -102,19 +102,20 @@ const rememberedRoots = 8192
 // and so each signature is verified only once.
 type roots struct {
 	cluster string
+	verify  proof.VerifyFunc
 	good    *lru.Cache[meta.Root, bool]
 }
 
 func newRoots(cluster string) *roots {
 	good, _ := lru.New[meta.Root, bool](rememberedRoots) // It refuses only a size below 1.
-	return &roots{cluster: cluster, good: good}
+	return &roots{cluster: cluster, verify: proof.NewVerifier().Verify, good: good}
 }
 
 // signed reports whether a root is validly signed.
 func (r *roots) signed(root meta.Root) bool {
 	good, known := r.good.Get(root)
 	if !known {
-		good = root.Signed(r.cluster)
+		good = root.Verify(r.cluster, r.verify)
 		r.good.Add(root, good)
 	}
 	return good
