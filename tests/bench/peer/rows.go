@@ -52,11 +52,13 @@ func create(namespaces int64, size int) operation {
 
 func update(_ *system, c *conn) error { return c.put("app0/HOT", smallValue) }
 
-// read chooses within a working set of a fixed size, which is spread over all stored secrets.
-func read(s *system, c *conn) error {
+// read chooses within the working set.
+func read(s *system, c *conn) error { return c.get(s.workingPath(rand.IntN(s.workingSet))) }
+
+// workingPath names the n-th secret of the working set, which has a fixed size and is spread over all stored secrets.
+func (s *system) workingPath(n int) string {
 	stride := s.readable / s.workingSet
-	n := rand.IntN(s.workingSet)
-	return c.get(storedPath(n*stride + n%stride))
+	return storedPath(n*stride + n%stride)
 }
 
 // readAny chooses among all stored secrets. It differs from read only after a fill.

@@ -33,6 +33,11 @@ func compareSizes(ctx context.Context, o options, systems []*system) error {
 		}
 		fmt.Printf("\n%d secrets, filled in %.0f s\n", size, time.Since(start).Seconds())
 		full.settle(time.Minute)
+		for _, s := range systems {
+			if err := s.warmWorkingSet(ctx); err != nil {
+				return err
+			}
+		}
 		if err := compare(ctx, o, systems); err != nil {
 			return err
 		}
