@@ -1,8 +1,6 @@
 package coordinator
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"math"
 	"slices"
@@ -12,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -65,7 +65,10 @@ func checkOptions(op dsv.Op) error {
 }
 
 func isJSONObject(b []byte) bool {
-	return bytes.HasPrefix(bytes.TrimSpace(b), []byte("{")) && json.Valid(b) && utf8.Valid(b)
+	// With these options jsontext accepts what encoding/json does, such as escapes of lone surrogates, and is faster.
+	value := jsontext.Value(b)
+	wellFormed := value.IsValid(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	return wellFormed && value.Kind() == '{' && utf8.Valid(b)
 }
 
 var errTTL = dsv.Invalid("ttl_seconds", "must be between 0 and 100 years")

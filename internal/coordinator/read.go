@@ -172,9 +172,8 @@ func (r *quorumRead) look(ctx context.Context) error {
 	case r.q.verb == auth.Read || !r.q.path.Key.IsZero():
 		freeScans = 4 // for the intervals of versions that were undeleted, or a short history
 	}
-	return r.c.view(ctx, queue, freeScans, func(tx store.Txn) error {
-		head, err := meta.ReadHead(tx, r.partition)
-		r.offset = head.Offset
+	return r.c.view(ctx, queue, freeScans, func(tx store.Txn) (err error) {
+		r.offset, err = meta.ReadOffset(tx, r.partition)
 		if err != nil {
 			return err
 		}

@@ -10,12 +10,12 @@ import (
 // combiner verifies the shards of one version and combines them into its value. It knows nothing of where
 // the shards come from. Any k of its shards are the secret, so its owner must call wipe.
 type combiner struct {
-	good   map[int][]byte           // the shards that match their digests, by rank
+	good   map[int]shard.Verified   // the shards that match their digests, by rank
 	states map[int]state.ShardState // of every holder that has answered, by rank
 }
 
 func newCombiner() combiner {
-	return combiner{good: make(map[int][]byte, 4), states: make(map[int]state.ShardState, 5)}
+	return combiner{good: make(map[int]shard.Verified, 4), states: make(map[int]state.ShardState, 5)}
 }
 
 // add records what the holder of a rank reports of its shard of v, and returns the shard's true state:
@@ -25,12 +25,14 @@ func (c *combiner) add(q dsv.Quorum, v *meta.Version, rank int, reported state.S
 	if reported != state.ShardGood {
 		return reported
 	}
-	if rank >= len(v.Digests) || shard.Check(q, b, v.ShareSet, rank, v.Digests[rank]) != nil {
-		c.states[rank] = state.ShardDamaged
-		return state.ShardDamaged
+	if rank < len(v.Digests) {
+		if verified, err := shard.Verify(q, b, v.ShareSet, rank, v.Digests[rank]); err == nil {
+			c.good[rank] = verified
+			return state.ShardGood
+		}
 	}
-	c.good[rank] = b
-	return state.ShardGood
+	c.states[rank] = state.ShardDamaged
+	return state.ShardDamaged
 }
 
 // answered reports whether add was called for a rank.
@@ -46,7 +48,7 @@ func (c *combiner) count() int { return len(c.good) }
 // its digest, more shards would not help after an error.
 func (c *combiner) combine(q dsv.Quorum, cluster string, path dsv.Path, v *meta.Version) (dsv.Secret, error) {
 	binding := shard.Binding{ClusterID: cluster, Path: path, Set: v.ShareSet}
-	value, err := shard.Combine(q, binding, v.Digests, c.good)
+	value, err := shard.CombineVerified(q, binding, v.Digests, c.good)
 	if err != nil {
 		return dsv.Secret{}, &dsv.Error{
 			Kind: dsv.KindInternal,
@@ -61,8 +63,8 @@ func (c *combiner) combine(q dsv.Quorum, cluster string, path dsv.Path, v *meta.
 
 // wipe overwrites and drops the shards. The states stay.
 func (c *combiner) wipe() {
-	for _, b := range c.good {
-		clear(b)
+	for _, verified := range c.good {
+		verified.Wipe()
 	}
 	clear(c.good)
 }

@@ -82,6 +82,15 @@ func ReadHead(tx store.Txn, p dsv.Partition) (Head, error) {
 	return m.headNow(), nil
 }
 
+// ReadOffset returns the Offset of ReadHead, without the work for the digest.
+func ReadOffset(tx store.Txn, p dsv.Partition) (int64, error) {
+	m := machine{tx: tx, p: p}
+	if found, err := m.loadHead(); err != nil || !found {
+		return -1, err
+	}
+	return m.head.GetOffset(), nil
+}
+
 func (m *machine) headNow() Head {
 	p, h := m.p, m.head
 	sum := headDigest(p, h)

@@ -2,6 +2,8 @@ package meta
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
+	"math/bits"
 
 	"github.com/dsvault/dsv"
 )
@@ -12,9 +14,10 @@ func PartitionOf(ns dsv.Namespace, partitions int) dsv.Partition {
 	if partitions < 1 {
 		return 0
 	}
-	var r uint64
-	for _, b := range sha256.Sum256([]byte(ns.String())) {
-		r = (r<<8 | uint64(b)) % uint64(partitions)
+	sum := sha256.Sum256([]byte(ns.String()))
+	var rest uint64
+	for i := 0; i < len(sum); i += 8 {
+		_, rest = bits.Div64(rest, binary.BigEndian.Uint64(sum[i:]), uint64(partitions))
 	}
-	return dsv.Partition(r)
+	return dsv.Partition(rest)
 }

@@ -77,7 +77,16 @@ func decodeStage(b []byte) (m *wire.Stage, err error) {
 }
 
 func encodeFetch(q replica.FetchRequest, p *wire.Proof) []byte {
-	return wire.Marshal(&wire.Fetch{Proof: p, Namespace: q.Path.NS.String(), Key: q.Path.Key.String(), ShareSet: q.Set.Bytes(), Version: q.Version, Probe: q.Probe, Local: q.Local})
+	return wire.Marshal(&wire.Fetch{
+		Proof:     p,
+		Namespace: q.Path.NS.String(),
+		Key:       q.Path.Key.String(),
+		ShareSet:  q.Set.Bytes(),
+		Version:   q.Version,
+		Probe:     q.Probe,
+		Local:     q.Local,
+		Next:      q.Next,
+	})
 }
 
 func decodeFetch(b []byte) (q replica.FetchRequest, p *wire.Proof, err error) {
@@ -89,6 +98,7 @@ func decodeFetch(b []byte) (q replica.FetchRequest, p *wire.Proof, err error) {
 		return q, nil, errMessage
 	}
 	q.Version, q.Probe, q.Local = m.Version, m.Probe, m.Local
+	q.Next = m.Next
 	if m.Key == "" && q.Set.IsZero() {
 		q.Path.NS, err = dsv.ParseNamespace(m.Namespace)
 	} else {

@@ -73,8 +73,8 @@ type mux struct {
 	rtt      atomic.Int64 // ns, smoothed; 0 = none yet
 	born     time.Time
 
-	slowFetch atomic.Bool // the last fetch took longer than quickFetch
-	unsent    bool        // the reader has queued answers, and nobody may know; only the reader uses it
+	slowFetches atomic.Int64 // how many of the last fetches in a row took longer than quickFetch
+	unsent      bool         // the reader has queued answers, and nobody may know; only the reader uses it
 }
 
 func newMux(p *Pool, r *remote, h *wire.Hello, l link) *mux {

@@ -133,9 +133,20 @@ func (m *mux) readAnswer(h header) error {
 	return nil
 }
 
-// readPayload returns a payload in a new buffer. That grows with what arrives, since the size is
+// trustedSize is the largest payload for which memory is taken before it arrives.
+const trustedSize = 256 << 10
+
+// readPayload returns a payload in a new buffer. Beyond trustedSize, that grows with what arrives, since the size is
 // only announced.
 func (m *mux) readPayload(size int) ([]byte, error) {
+	if size <= trustedSize {
+		b := make([]byte, size)
+		if _, err := io.ReadFull(payload{m}, b); err != nil {
+			clear(b)
+			return nil, err
+		}
+		return b, nil
+	}
 	s, err := dsv.ReadSecret(payload{m}, size)
 	return s.Reveal(), err
 }
@@ -186,15 +197,19 @@ func (m *mux) discard(size int) error {
 	return nil
 }
 
-// quickFetch tells a fetch from memory from one that waits for a disk or a database.
-const quickFetch = 200 * time.Microsecond
+// A store counts as slow after slowInRow fetches that each took longer than quickFetch, as they do when they wait for a
+// disk or a database. A single one may only have lost its processor.
+const (
+	quickFetch = 200 * time.Microsecond
+	slowInRow  = 3
+)
 
 // serveNow answers a fetch on the goroutine that reads the connection, so that no other
 // has to be woken first. That goroutine must not wait, so the handler gets a context that
 // has ended. After false another goroutine has to serve the request, also one that failed here.
 func (m *mux) serveNow(id uint64, req []byte) bool {
 	kind, _, body := splitRequest(req)
-	delaysOthers := m.r.Buffered() > 0 && m.slowFetch.Load()
+	delaysOthers := m.r.Buffered() > 0 && m.slowFetches.Load() >= slowInRow
 	if kind != kindFetch || delaysOthers || m.crowded() {
 		return false
 	}
@@ -242,10 +257,18 @@ func (m *mux) handle(ctx context.Context, kind byte, body []byte) ([]byte, error
 	began := m.age()
 	resp, err := p.cfg.Handler(ctx, from, kind, body)
 	if kind == kindFetch {
-		m.slowFetch.Store(m.age()-began > int64(quickFetch))
+		m.noteFetch(time.Duration(m.age() - began))
 	}
 	if err != nil && ctx.Err() == nil && dsv.KindOf(err) == dsv.KindInternal && m.remote.lines.Allow(err.Error()) {
 		p.log.Error("peer: a request failed", "from", from, "kind", kind, "err", err)
 	}
 	return resp, err
+}
+
+func (m *mux) noteFetch(took time.Duration) {
+	if took > quickFetch {
+		m.slowFetches.Add(1)
+	} else {
+		m.slowFetches.Store(0)
+	}
 }

@@ -23,6 +23,8 @@ type FetchRequest struct {
 	// Local says that only the shard counts, because the asker knows the version already or may return an older
 	// one. Then even a store that has not joined answers.
 	Local bool
+	// Next says that the asker has applied all records before this offset.
+	Next int64
 }
 
 // MaxStaged is how many transactions an Answer names at most.
@@ -32,7 +34,8 @@ const MaxStaged = 256
 type Answer struct {
 	Store dsv.StoreID
 	// Decided is the offset of the newest change of the secret that the holder has applied, or -1 if there is
-	// none. For a namespace it is the offset of the newest applied record.
+	// none. For a namespace, and if the holder has applied nothing from Next on, it is the offset of the newest
+	// applied record.
 	Decided int64
 	// OwnersChangedAt is the offset of the newest change of holders that the holder has applied, or 0.
 	OwnersChangedAt int64
@@ -60,21 +63,10 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 	}
 	a := Answer{Store: s.identity.ID(), Decided: -1, OwnersChangedAt: s.parts.Head(p).OwnersChangedAt}
 	a.Staged = s.staged[p].of(q.Path) // The index must be read before the snapshot is taken. See stagedIndex.
-	err = s.db.View(func(tx store.Txn) error {
-		if q.Path.Key.IsZero() {
-			head, err := meta.ReadHead(tx, p)
-			a.Decided = head.Offset
+	err = s.db.View(func(tx store.Txn) (err error) {
+		a.Decided, err = decidedAt(tx, p, q)
+		if err != nil || q.Path.Key.IsZero() || q.Set.IsZero() {
 			return err
-		}
-		secret, ok, err := meta.LookupSecret(tx, p, q.Path)
-		if err != nil {
-			return err
-		}
-		if ok {
-			a.Decided = secret.ChangedOffset
-		}
-		if q.Set.IsZero() {
-			return nil
 		}
 		a.State, a.Shard, err = s.readShard(tx, q.Path, q.Set, rank)
 		if err != nil || a.State == state.ShardGood {
@@ -92,6 +84,20 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 		a.Shard = nil
 	}
 	return a, err
+}
+
+// decidedAt returns Answer.Decided. The secret's row may have to come from the disk, so it is read only if it could
+// tell the asker something new.
+func decidedAt(tx store.Txn, p dsv.Partition, q FetchRequest) (int64, error) {
+	applied, err := meta.ReadOffset(tx, p)
+	if err != nil || q.Path.Key.IsZero() || applied < q.Next {
+		return applied, err
+	}
+	secret, ok, err := meta.LookupSecret(tx, p, q.Path)
+	if !ok {
+		return -1, err
+	}
+	return secret.ChangedOffset, nil
 }
 
 // readShard reads this node's shard of a share set. A shard that was made for another path counts as damaged, and is

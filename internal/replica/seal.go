@@ -2,9 +2,11 @@ package replica
 
 import (
 	"crypto/cipher"
-	"crypto/hkdf"
+	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
+	"hash"
+	"sync"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/crypt"
@@ -22,6 +24,7 @@ import (
 type sealer struct {
 	base []byte // derived from the node's root key
 	node dsv.NodeID
+	macs sync.Pool // of HMACs under base; one that is used again hashes half as much
 }
 
 const saltSize = 16
@@ -31,10 +34,25 @@ func (s *sealer) aead(salt []byte, path dsv.Path, set dsv.ShareSet, rank int) (g
 	info = append(info, salt...)
 	info = set.AppendBinary(info)
 	info = append(info, byte(rank))
-	key := crypt.Must(hkdf.Expand(sha256.New, s.base, string(info), 32))
+	key := s.rowKey(info)
 	defer clear(key)
 	return crypt.GCM(key), append(state.AppendPath(info[saltSize:], path), s.node...)
 }
+
+// rowKey returns the first block of HKDF-Expand(base, info). The caller wipes it.
+func (s *sealer) rowKey(info []byte) []byte {
+	mac, ok := s.macs.Get().(hash.Hash)
+	if !ok {
+		mac = hmac.New(sha256.New, s.base)
+	}
+	defer s.macs.Put(mac)
+	mac.Reset()
+	mac.Write(info)
+	mac.Write(firstBlock)
+	return mac.Sum(nil)
+}
+
+var firstBlock = []byte{1}
 
 var zeroNonce [12]byte
 

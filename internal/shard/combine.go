@@ -24,7 +24,19 @@ import (
 // binding or digests that are not well-formed.
 //
 // The shards are only read. The caller owns the value and wipes it.
-func Combine(q dsv.Quorum, b Binding, digests [][]byte, shards map[int][]byte) (value dsv.Secret, err error) {
+func Combine(q dsv.Quorum, b Binding, digests [][]byte, shards map[int][]byte) (dsv.Secret, error) {
+	verified := map[int]Verified{}
+	for rank, digest := range digests {
+		if v, err := Verify(q, shards[rank], b.Set, rank, digest); err == nil {
+			verified[rank] = v
+		}
+	}
+	return CombineVerified(q, b, digests, verified)
+}
+
+// CombineVerified is Combine for shards that need not be hashed again. It leaves out those that were verified against
+// other digests.
+func CombineVerified(q dsv.Quorum, b Binding, digests [][]byte, shards map[int]Verified) (value dsv.Secret, err error) {
 	if err := b.validate(q); err != nil {
 		return dsv.Secret{}, err
 	}
@@ -36,8 +48,8 @@ func Combine(q dsv.Quorum, b Binding, digests [][]byte, shards map[int][]byte) (
 	}
 	var good []Shard
 	for rank, digest := range digests {
-		if s, err := check(q, shards[rank], b.Set, rank, digest); err == nil {
-			good = append(good, s)
+		if v, ok := shards[rank]; ok && bytes.Equal(v.digest, digest) {
+			good = append(good, v.shard)
 		}
 	}
 	if len(good) < q.K {

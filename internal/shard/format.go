@@ -96,25 +96,41 @@ func Parse(encoded []byte) (Shard, error) {
 // that digest. ErrForeign is what parses and claims another set, rank or split,
 // ErrDamaged what does not parse or has another digest.
 func Check(q dsv.Quorum, encoded []byte, set dsv.ShareSet, rank int, digest []byte) error {
-	_, err := check(q, encoded, set, rank, digest)
+	_, err := Verify(q, encoded, set, rank, digest)
 	return err
 }
 
-func check(q dsv.Quorum, encoded []byte, set dsv.ShareSet, rank int, digest []byte) (Shard, error) {
+// Verified is a shard that matches a digest. It shares the memory that it was parsed from.
+type Verified struct {
+	shard  Shard
+	digest []byte
+}
+
+// Format prints what Shard.Format does.
+func (v Verified) Format(w fmt.State, verb rune) { v.shard.Format(w, verb) }
+
+// Wipe overwrites the key share and the fragment.
+func (v Verified) Wipe() {
+	clear(v.shard.KeyShare)
+	clear(v.shard.Fragment)
+}
+
+// Verify is Check for a shard that is to be combined.
+func Verify(q dsv.Quorum, encoded []byte, set dsv.ShareSet, rank int, digest []byte) (Verified, error) {
 	s, err := Parse(encoded)
 	if err != nil {
-		return Shard{}, err
+		return Verified{}, err
 	}
 	if s.Set != set || s.Rank != rank {
-		return Shard{}, fmt.Errorf("%w: it is that of rank %d of %s", ErrForeign, s.Rank, s.Set)
+		return Verified{}, fmt.Errorf("%w: it is that of rank %d of %s", ErrForeign, s.Rank, s.Set)
 	}
 	if s.k != q.K || s.n != q.N {
-		return Shard{}, fmt.Errorf("%w: it is of a split %d of %d", ErrForeign, s.k, s.n)
+		return Verified{}, fmt.Errorf("%w: it is of a split %d of %d", ErrForeign, s.k, s.n)
 	}
 	if !bytes.Equal(Digest(encoded), digest) {
-		return Shard{}, fmt.Errorf("%w: its digest is not that of the metadata", ErrDamaged)
+		return Verified{}, fmt.Errorf("%w: its digest is not that of the metadata", ErrDamaged)
 	}
-	return s, nil
+	return Verified{shard: s, digest: digest}, nil
 }
 
 // Errors of this package, told apart with errors.Is. None of them, and no

@@ -463,6 +463,7 @@ type Fetch struct {
 	Probe         bool                   `protobuf:"varint,5,opt,name=probe,proto3" json:"probe,omitempty"`     // the shard's state is enough
 	Local         bool                   `protobuf:"varint,6,opt,name=local,proto3" json:"local,omitempty"`     // only the shard counts: also a store that has not joined answers
 	Version       uint64                 `protobuf:"varint,7,opt,name=version,proto3" json:"version,omitempty"` // that has the share set
+	Next          int64                  `protobuf:"varint,8,opt,name=next,proto3" json:"next,omitempty"`       // the asker has applied all records before this offset; 0: it does not say
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -542,6 +543,13 @@ func (x *Fetch) GetLocal() bool {
 func (x *Fetch) GetVersion() uint64 {
 	if x != nil {
 		return x.Version
+	}
+	return 0
+}
+
+func (x *Fetch) GetNext() int64 {
+	if x != nil {
+		return x.Next
 	}
 	return 0
 }
@@ -2290,7 +2298,7 @@ const file_wire_proto_rawDesc = "" +
 	"\bstore_id\x18\x02 \x01(\fR\astoreId\x12\x1c\n" +
 	"\tsignature\x18\x03 \x01(\fR\tsignature\"\x1c\n" +
 	"\x06Revoke\x12\x12\n" +
-	"\x04txid\x18\x01 \x01(\fR\x04txid\"\xc4\x01\n" +
+	"\x04txid\x18\x01 \x01(\fR\x04txid\"\xd8\x01\n" +
 	"\x05Fetch\x12(\n" +
 	"\x05proof\x18\x01 \x01(\v2\x12.dsv.wire.v1.ProofR\x05proof\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x10\n" +
@@ -2298,7 +2306,8 @@ const file_wire_proto_rawDesc = "" +
 	"\tshare_set\x18\x04 \x01(\fR\bshareSet\x12\x14\n" +
 	"\x05probe\x18\x05 \x01(\bR\x05probe\x12\x14\n" +
 	"\x05local\x18\x06 \x01(\bR\x05local\x12\x18\n" +
-	"\aversion\x18\a \x01(\x04R\aversion\"\x94\x01\n" +
+	"\aversion\x18\a \x01(\x04R\aversion\x12\x12\n" +
+	"\x04next\x18\b \x01(\x03R\x04next\"\x94\x01\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05store\x18\x01 \x01(\fR\x05store\x12\x18\n" +
 	"\adecided\x18\x02 \x01(\x03R\adecided\x12\x16\n" +

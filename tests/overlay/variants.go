@@ -86,7 +86,7 @@ var Variants = []Variant{
 
 	// Combine takes shards of any share set. No reader gives it such, so this one keeps those of the version before.
 	{Name: "combine-ignores-share-set", Seed: 1, Edits: []Edit{
-		{"internal/shard/combine.go", "check(q, shards[rank], b.Set, rank, digest); err == nil", "Parse(shards[rank]); err == nil && digest != nil"},
+		{"internal/shard/combine.go", "ok && bytes.Equal(v.digest, digest)", "ok && digest != nil"},
 		{"internal/coordinator/read_gather.go", "r.close()", "if r.gathering != nil { r.gathering.Close() }"}}},
 	// A shard that a holder hands out is not checked against its digest.
 	{Name: "digest-not-checked", Seed: 2, Edits: []Edit{
