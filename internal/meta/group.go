@@ -90,17 +90,18 @@ func expand(group *metapb.Group, c *metapb.GroupCommit) *metapb.Commit {
 	return &metapb.Commit{Prepare: c.GetPrepare(), Preimage: c.GetPreimage(), Acks: acks}
 }
 
-// ReadCommits reads the COMMITs of a record as ReadCommit does. A malformed GROUP has none.
-func ReadCommits(rec *metapb.Record, n int, signed func(Root) bool) []*Commit {
+// ReadCommits reads the COMMITs of a record as ReadCommit does. A malformed GROUP has none. read must be
+// ReadPrepare, or a cache of it.
+func ReadCommits(rec *metapb.Record, n int, signed func(Root) bool, read func([]byte) *Prepare) []*Commit {
 	if body, ok := rec.GetBody().(*metapb.Record_Commit); ok {
 		return []*Commit{ReadCommit(body.Commit, n, signed)}
 	}
-	return readGroup(rec.GetGroup(), n, signed)
+	return readGroup(rec.GetGroup(), n, signed, read)
 }
 
 // readGroup verifies the signatures for the first COMMIT only. They hold for the others, since each path must lead
 // to the same root.
-func readGroup(group *metapb.Group, n int, signed func(Root) bool) []*Commit {
+func readGroup(group *metapb.Group, n int, signed func(Root) bool, read func([]byte) *Prepare) []*Commit {
 	if len(group.GetAcks()) > n {
 		return nil
 	}
@@ -112,7 +113,7 @@ func readGroup(group *metapb.Group, n int, signed func(Root) bool) []*Commit {
 		if i == 0 {
 			commit = ReadCommit(expand(group, c), n, signed)
 		} else {
-			commit.Prepare = ReadPrepare(c.GetPrepare())
+			commit.Prepare = read(c.GetPrepare())
 			commit.acks = commits[0].acks
 		}
 		root, ok := proof.RootOf(commit.Digest, c.GetIndex(), group.GetSize(), c.GetPath())
@@ -133,7 +134,7 @@ func (m *machine) commitsOfRecord(conf Config) []*Commit {
 	if m.in.Commits != nil {
 		return m.in.Commits
 	}
-	return ReadCommits(m.in.Record, conf.Q.N, func(r Root) bool { return r.Signed(conf.ClusterID) })
+	return ReadCommits(m.in.Record, conf.Q.N, func(r Root) bool { return r.Signed(conf.ClusterID) }, ReadPrepare)
 }
 
 // group applies the COMMITs of a GROUP in order. The record is void if all of them are, or if one could never count.

@@ -275,7 +275,7 @@ func TestSweepsDoNotWalkOverWhatIsRemoved(t *testing.T) {
 			w.off++
 			w.write(func(tx store.Txn) {
 				c := w.commitOf(id)
-				in := Input{Partition: w.p, Offset: w.off, AppendTime: w.now, Record: record(c), Commits: ReadCommits(record(c), maxMembers, func(Root) bool { return true })}
+				in := Input{Partition: w.p, Offset: w.off, AppendTime: w.now, Record: record(c), Commits: ReadCommits(record(c), maxMembers, func(Root) bool { return true }, ReadPrepare)}
 				if eff := must(Apply(walked{tx, &removed, &over}, in))(t); eff.Void != "" {
 					t.Fatal(eff.Void)
 				}

@@ -62,6 +62,25 @@ func TestShardOfAnotherPath(t *testing.T) {
 	})
 }
 
+// A read ends with k replies. It repairs its own node's shard only if that reply is among them.
+func TestOwnReplyComesFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{})
+		n, path := c.Nodes[0], core.Path("app", "K")
+		holders := c.Config().Holders(path.NS)
+		proof := peer.Proof{Caller: c.Signer(c.Token), Verbs: auth.Read}
+		g := n.Peers.Gather(t.Context(), holders, replica.FetchRequest{Path: path}, proof)
+		defer g.Close()
+		g.Prefer(func(rank int) bool { return holders[rank] != n.ID })
+		g.More(len(holders) - 1)
+		time.Sleep(time.Second)
+		g.More(1)
+		if first, _ := g.Next(t.Context(), time.Second); first.Node != n.ID {
+			t.Errorf("the first reply is that of %q", first.Node)
+		}
+	})
+}
+
 // sameRanks is a path under the prefix "mine" whose holders have the ranks that
 // they have for ns.
 func sameRanks(c *core.Cluster, ns string) dsv.Path {

@@ -87,7 +87,7 @@ func (a *applier) run(ctx context.Context) {
 func (a *applier) decode(rec commitlog.Record) entry {
 	e := entry{Record: rec, m: meta.Decode(rec.Body)}
 	if e.m != nil && rec.Partition != commitlog.Control {
-		e.commits = meta.ReadCommits(e.m, a.quorum.N, a.shards.roots.signed)
+		e.commits = meta.ReadCommits(e.m, a.quorum.N, a.shards.roots.signed, a.shards.prepares.read)
 	}
 	return e
 }

@@ -84,6 +84,13 @@ func (x *stagedIndex) len() int {
 
 func (x *stagedIndex) empty() bool { return x.len() == 0 }
 
+// contains reports whether a transaction may have a row.
+func (x *stagedIndex) contains(t dsv.TxID) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.txs[t] != nil
+}
+
 // has reports whether a transaction is staged for exactly this path.
 func (x *stagedIndex) has(p dsv.Path) bool {
 	x.mu.Lock()

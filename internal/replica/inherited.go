@@ -54,6 +54,13 @@ func (s *Shards) checkLimits(ctx context.Context, q StageRequest, level uint32) 
 	}
 }
 
+// hasLimitsOf reports whether checkLimits has answered for q too when it accepted other.
+func (q StageRequest) hasLimitsOf(other *stage) bool {
+	return q.NS == other.NS && q.Msg.GetEpoch() == other.Msg.GetEpoch() &&
+		slices.ContainsFunc(other.Msg.GetOps(), meta.ObeysLimits) &&
+		proto.Equal(q.Msg.GetInherited(), other.Msg.GetInherited())
+}
+
 func (s *Shards) limitsStaged(ns dsv.Namespace) bool {
 	return s.staged[s.parts.PartitionOf(ns)].has(dsv.Path{NS: ns})
 }

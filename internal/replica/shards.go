@@ -28,10 +28,11 @@ type Shards struct {
 	owners   *ownerTracker
 	health   *health.Monitor
 
-	seal   sealer
-	latch  *latches
-	roots  *roots
-	signer *signer
+	seal     sealer
+	latch    *latches
+	roots    *roots
+	signer   *signer
+	prepares prepares
 
 	staged    []*stagedIndex // by partition
 	maxStaged int64          // bytes
@@ -81,6 +82,7 @@ func newShards(
 		latch:     &latches{last: map[dsv.TxID]chan struct{}{}},
 		roots:     roots,
 		signer:    &signer{keys: identity.keys, roots: roots},
+		prepares:  newPrepares(),
 		maxStaged: cfg.StagedBytes,
 		reported:  make(chan state.ShardRef, maxReported),
 	}

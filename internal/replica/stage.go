@@ -113,7 +113,7 @@ type stage struct {
 }
 
 func (s *Shards) stage(ctx context.Context, q StageRequest) (durable bool, err error) {
-	st, err := s.check(ctx, q)
+	st, err := s.check(ctx, q, nil)
 	if err != nil {
 		return false, err
 	}
@@ -122,8 +122,8 @@ func (s *Shards) stage(ctx context.Context, q StageRequest) (durable bool, err e
 }
 
 // check refuses a request that this node must not store, and else makes its rows. If ctx has ended, it waits for
-// no record.
-func (s *Shards) check(ctx context.Context, q StageRequest) (*stage, error) {
+// no record. passed are the earlier requests of the same message.
+func (s *Shards) check(ctx context.Context, q StageRequest, passed []*stage) (*stage, error) {
 	if string(q.From) != q.Msg.GetCoordinator() || !q.Tx.Of(q.From) {
 		return nil, ErrNotCoordinator
 	}
@@ -152,8 +152,10 @@ func (s *Shards) check(ctx context.Context, q StageRequest) (*stage, error) {
 	if s.lacksVersion(q) {
 		return nil, ErrUnknownVersion
 	}
-	if err := s.checkLimits(ctx, q, conf.Level); err != nil {
-		return nil, err
+	if !slices.ContainsFunc(passed, q.hasLimitsOf) {
+		if err := s.checkLimits(ctx, q, conf.Level); err != nil {
+			return nil, err
+		}
 	}
 	st, rows, err := s.stageRows(q, rank, conf.Level)
 	if err != nil {
@@ -242,7 +244,7 @@ func (s *Shards) stageLatched(ctx context.Context, st *stage) (durable bool, err
 	var earlier *state.Staged
 	var late []Repaired
 	err = s.db.View(func(tx store.Txn) (err error) {
-		status, earlier, err = readProgress(tx, st.Tx)
+		status, earlier, err = s.readProgress(tx, st.Tx)
 		if err == nil && status.State == meta.TxCommitted {
 			late, err = s.lateShards(tx, st, status)
 		}
@@ -270,10 +272,10 @@ func (s *Shards) stageLatched(ctx context.Context, st *stage) (durable bool, err
 	return err == nil, err
 }
 
-// readProgress returns the outcome of a transaction, and its row if it is staged here.
-func readProgress(tx store.Txn, t dsv.TxID) (meta.TxStatus, *state.Staged, error) {
+// readProgress returns the outcome of a transaction, and its row if it is staged here. The caller holds its latch.
+func (s *Shards) readProgress(tx store.Txn, t dsv.TxID) (meta.TxStatus, *state.Staged, error) {
 	status, err := meta.LookupTx(tx, t)
-	if err != nil {
+	if err != nil || !s.staged[t.Partition].contains(t) { // A search for an absent row goes through all tables.
 		return status, nil, err
 	}
 	staged, err := state.ReadStaged(tx, t)

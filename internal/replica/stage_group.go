@@ -24,7 +24,8 @@ func (s *Shards) StageGroup(ctx context.Context, requests []StageRequest) ([]*me
 		if q.Prepare == nil || slices.ContainsFunc(checked, func(other *stage) bool { return other.Tx == q.Tx }) {
 			continue
 		}
-		if st, err := s.check(sleep.Never, q); err == nil {
+		if st, err := s.check(sleep.Never, q, checked); err == nil {
+			s.prepares.remember(q.Prepare)
 			stages[i] = st
 			checked = append(checked, st)
 		}
@@ -53,7 +54,7 @@ func (s *Shards) storeGroup(ctx context.Context, stages []*stage) (durable []*st
 	var late []Repaired
 	err := s.db.View(func(tx store.Txn) error {
 		for _, st := range stages {
-			status, earlier, err := readProgress(tx, st.Tx)
+			status, earlier, err := s.readProgress(tx, st.Tx)
 			switch {
 			case err != nil:
 				return err

@@ -1,0 +1,30 @@
+package replica
+
+import (
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/meta"
+)
+
+// rememberedPrepares is how many of the newest PREPAREs are kept. Each has meta.MaxGroupedPrepare bytes at most.
+const rememberedPrepares = 512
+
+// prepares keeps the PREPAREs of staged groups, so that the applier need not decode and hash them again.
+type prepares struct {
+	byBytes *lru.Cache[string, *meta.Prepare]
+}
+
+func newPrepares() prepares {
+	return prepares{crypt.Must(lru.New[string, *meta.Prepare](rememberedPrepares))}
+}
+
+func (ps prepares) remember(p *meta.Prepare) { ps.byBytes.Add(string(p.Bytes), p) }
+
+// read is meta.ReadPrepare. The result may be shared, and must not be changed.
+func (ps prepares) read(b []byte) *meta.Prepare {
+	if p, ok := ps.byBytes.Peek(string(b)); ok {
+		return p
+	}
+	return meta.ReadPrepare(b)
+}
