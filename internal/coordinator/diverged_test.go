@@ -63,6 +63,7 @@ func TestHoldersFollowANewerLog(t *testing.T) {
 		if _, err := get(n, dsv.ReadOptions{}); err != nil {
 			t.Fatal(err)
 		}
+		c.Settled(time.Minute)
 		for _, m := range c.Nodes[1:4] { // of any k holders, one is among them
 			m.Lie = func(kind byte, answer []byte) []byte {
 				if kind != 3 { // Fetch

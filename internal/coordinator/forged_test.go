@@ -151,6 +151,7 @@ func TestForged404(t *testing.T) {
 			n, path := c.Nodes[0], core.Path("app", "K")
 			_, err := n.Put(path, "v")
 			c.Must(err)
+			c.Settled(time.Minute)
 			for i, m := range c.Nodes[2:] {
 				if i < liars {
 					m.Refuse = dsv.E(dsv.KindNotFound, dsv.CodeLogDiverged, "the secret or version does not exist")

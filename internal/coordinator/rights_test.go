@@ -32,6 +32,7 @@ func TestDeniedBeforeAnyLookup(t *testing.T) {
 		for _, tok := range tokens {
 			c.Eventually(time.Minute, func() error { _, err := n.Coord.Authenticate(ctx, tok); return err })
 		}
+		c.Settled(time.Minute)
 		before, asked := n.Log.Stats().Appended, c.Asked.Load()
 		for name, tok := range tokens {
 			s := n.As(tok)

@@ -75,6 +75,8 @@ func (c *Cluster) Settled(limit time.Duration) {
 // SettledBut is Settled without some nodes.
 func (c *Cluster) SettledBut(limit time.Duration, but ...int) {
 	c.T.Helper()
+	// The last holder may not have begun its stage. Simulated time passes only after it has.
+	time.Sleep(time.Microsecond)
 	c.Eventually(limit, func() error {
 		for i, n := range c.Nodes {
 			if n.Rep == nil || slices.Contains(but, i) {

@@ -43,6 +43,7 @@ func TestReadRepair(t *testing.T) {
 				}
 				all(t, c, 1)
 				again(c, "K", before)
+				settle(c) // A repair is counted after its shard is stored.
 				if n := done(c); n != 2 {
 					t.Errorf("%d shards were made again, not 2", n)
 				}
