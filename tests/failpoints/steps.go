@@ -20,14 +20,16 @@ var durable = []overlay.Edit{
 	{File: "internal/commitlog/append.go", Old: "case l.Silent(p):", New: `case l.Silent(p), fail.Step("append"):`},
 	{File: "internal/store/badger/badger.go", Old: "fsync: opt.fsync,", New: `fsync: func(f *os.File) error { return fail.Do("fdatasync", func() error { return opt.fsync(f) }) },`},
 	stepBefore("commitlog/init.go", "resp, err := adm.CreateTopic(", "topic"),
-	stepBefore("commitlog/init.go", "resps, err := adm.AlterTopicConfigs(", "topic"),
+	stepBefore("commitlog/init.go", "resps, err := adm.AlterTopicConfigs(", "topic", "false"),
 	stepBefore("commitlog/verify.go", "answers, err := l.adm.DeleteRecords(", "trim"),
 	{File: "internal/keeper/link.go", Old: "req, err := http.", New: `if method != "GET" && method != "HEAD" && fail.Step(fmt.Sprint("keeper ", l.Keeper, " gets ", len(share), " bytes")) { return answer{}, fail.Err }; req, err := http.`},
 	{File: "internal/identity/files.go", Old: "\t_, err = f.Write(data)\n", New: "\terr = fail.Do(\"write\", func() error { _, err := f.Write(data); return err })\n"},
 }
 
-func stepBefore(file, anchor, what string) overlay.Edit {
-	return overlay.Edit{File: "internal/" + file, Old: anchor, New: `if fail.Step("` + what + `") { return fail.Err }; ` + anchor}
+// stepBefore puts a point before an anchor. results are what its function returns before the error.
+func stepBefore(file, anchor, what string, results ...string) overlay.Edit {
+	failure := strings.Join(append(results, "fail.Err"), ", ")
+	return overlay.Edit{File: "internal/" + file, Old: anchor, New: `if fail.Step("` + what + `") { return ` + failure + ` }; ` + anchor}
 }
 
 var (

@@ -30,7 +30,7 @@ var Variants = []Variant{
 	{Name: "revoke-after-commit", Seed: 1, Edits: []Edit{
 		{"internal/txn/outcome.go", "if a.handed {", "if a.handed { a.revoke();"}}},
 	// A write does not know that its group has handed its COMMIT to the log.
-	{Name: "group-commits-unnoticed", Seed: 1, Edits: []Edit{
+	{Name: "group-commits-unnoticed", Seed: 5, Edits: []Edit{
 		{"internal/txn/group.go", "a.handed = true", ""}}},
 
 	// What a record does.
