@@ -3,8 +3,8 @@ module github.com/dsvault/dsv
 go 1.26.0
 
 require (
-	filippo.io/edwards25519 v1.2.0
 	filippo.io/bigmod v0.1.0
+	filippo.io/edwards25519 v1.2.0
 	filippo.io/nistec v0.0.4
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/compose-spec/compose-go/v2 v2.16.2
