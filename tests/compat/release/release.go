@@ -1,7 +1,8 @@
 // Package release gives tests the sources and programs of earlier releases of DSV, and those of the working tree.
 //
 // A release is unpacked from the git history and built once, in the ignored folder .build/releases/NAME. Several
-// test processes may ask for it at the same time.
+// test processes may ask for it at the same time. It is built with the caller's flags, so that the packages that it has
+// in common with the tree come from the build cache.
 package release
 
 import (
@@ -10,6 +11,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"sync"
 	"testing"
 
@@ -19,7 +22,13 @@ import (
 // Supported lists the releases whose programs must keep working and whose data must keep opening, oldest first.
 // Add an entry for each new release. Never change or remove one.
 var Supported = []*Release{
-	{Name: "a7c61bb1", commit: "a7c61bb1f844eed1b40f274e51517f20e98cfbb4"},
+	{Name: "a7c61bb1", Level: 3, commit: "a7c61bb1f844eed1b40f274e51517f20e98cfbb4"},
+	{Name: "cf7dd172", Level: 5, commit: "cf7dd172fc44541d3895dddd7284924bdaea3ef1"},
+}
+
+// Latest returns the newest of the supported releases.
+func Latest() *Release {
+	return Supported[len(Supported)-1]
 }
 
 // Legacy is the release before the supported ones. Most of its names still work, and its data does not open.
@@ -32,6 +41,8 @@ var Tree = &Release{Name: "tree"}
 type Release struct {
 	// Name is the short revision, and the name of the release's folder.
 	Name string
+	// Level is the level of records that a supported release understands, and gives to a new cluster.
+	Level int
 
 	commit string // empty for Tree
 	built  sync.Once
@@ -108,6 +119,9 @@ func (r *Release) Bin(t *testing.T) string {
 			cmd := exec.Command("go", "build", "-o", into+"/", "./cmd/...")
 			cmd.Dir = source
 			UseOwnModule(cmd)
+			if err := usePatchedBadger(cmd); err != nil {
+				return err
+			}
 			_, err := output(cmd)
 			return err
 		})
@@ -160,7 +174,30 @@ func (r *Release) Run(t *testing.T, name string, args ...string) string {
 // UseOwnModule makes a go command read the go.mod of its folder. The GOFLAGS of make name another one, which has
 // the tree's patched Badger.
 func UseOwnModule(cmd *exec.Cmd) {
-	cmd.Env = append(cmd.Environ(), "GOFLAGS=-buildvcs=false", "GOWORK=off")
+	flags := strings.TrimSpace(modfileFlag.ReplaceAllString(os.Getenv("GOFLAGS"), ""))
+	cmd.Env = append(cmd.Environ(), "GOFLAGS="+strings.TrimSpace(flags+" -buildvcs=false"), "GOWORK=off")
+}
+
+// modfileFlag matches the flag that third_party/badger.sh adds to GOFLAGS, in quotes if the path has a blank.
+var modfileFlag = regexp.MustCompile(`'-modfile=[^']*'|"-modfile=[^"]*"|-modfile=\S*`)
+
+// usePatchedBadger gives a go command in a release's folder the flags that the release's own Makefile would. A release
+// that has no patch, or has the patched sources in its tree, needs none.
+func usePatchedBadger(cmd *exec.Cmd) error {
+	thirdParty := filepath.Join(cmd.Dir, "third_party")
+	_, patchErr := os.Stat(filepath.Join(thirdParty, "badger.patch"))
+	_, sourcesErr := os.Stat(filepath.Join(thirdParty, "badger"))
+	if patchErr != nil || sourcesErr == nil {
+		return nil
+	}
+	script := exec.Command(filepath.Join(thirdParty, "badger.sh"))
+	script.Env = cmd.Env
+	flags, err := output(script)
+	if err != nil {
+		return err
+	}
+	cmd.Env = append(cmd.Env, "GOFLAGS="+strings.TrimSpace(flags))
+	return nil
 }
 
 // output returns the standard output of cmd. An error includes the standard error.
