@@ -61,7 +61,7 @@ func (s *step) applySetting(scope string, rec commitlog.Record, m *metapb.Record
 		return err
 	}
 	setting := m.GetSetting()
-	if setting == nil || m.GetVersion() > max(conf.Level, 1) {
+	if setting == nil || m.GetVersion() > max(conf.Level, meta.FirstLevel) {
 		return nil
 	}
 	if rec.Offset/dsv.LogPlaces > int64(conf.Generation) {
@@ -100,7 +100,7 @@ func (s *step) revoke(id string, level uint32) error {
 		return err
 	}
 	tombstone := &metapb.Token{Id: id, CreatedUs: active.GetCreatedUs()}
-	if level >= 2 {
+	if level >= meta.RevokedNamesLevel {
 		tombstone.Name = active.GetName()
 	}
 	if err := activeTokens.remove(s, id); err != nil {

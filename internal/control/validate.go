@@ -79,12 +79,12 @@ func validateToken(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) 
 	if err != nil {
 		return nil, err
 	}
-	if conf.Level < 4 && slices.ContainsFunc(created.GetPrefixes(), isExtended) {
+	if conf.Level < meta.OptionsLevel && slices.ContainsFunc(created.GetPrefixes(), isExtended) {
 		return nil, dsv.Invalid("prefixes", "has a long name or one with %XX, which needs level 4: run dsvctl log upgrade")
 	}
 	// An administrator who could create administrators could outrun each revocation.
 	createsAdmin := slices.Contains(created.GetVerbs(), auth.Admin.String())
-	if conf.Level >= 2 && createsAdmin && s.GetAuthor() != auth.Operator {
+	if conf.Level >= meta.OperatorAdminsLevel && createsAdmin && s.GetAuthor() != auth.Operator {
 		return nil, dsv.E(dsv.KindDenied, dsv.CodeAdministration,
 			"only a key of the operator makes an administrator's token: give --admin-token-file operator-1.key")
 	}

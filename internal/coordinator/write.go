@@ -110,7 +110,7 @@ func (c *Coordinator) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta
 		}
 	})
 	var checks []*metapb.Check
-	if len(m.Preconditions) > 0 && c.rep.ConfigOf(c.rep.PartitionOf(ns)).Level >= 2 {
+	if len(m.Preconditions) > 0 && c.rep.ConfigOf(c.rep.PartitionOf(ns)).Level >= meta.ChecksLevel {
 		checks = lists.Map(m.Preconditions, func(p Precondition) *metapb.Check {
 			return &metapb.Check{Key: p.Key.String(), Version: p.Version}
 		})

@@ -198,7 +198,7 @@ func (m *machine) applyBody() error {
 	if err != nil {
 		return err
 	}
-	if v := rec.GetVersion(); v < 1 || v > c.Level {
+	if v := rec.GetVersion(); v < FirstLevel || v > c.Level {
 		return m.void(VoidVersion)
 	}
 	switch b := rec.GetBody().(type) {

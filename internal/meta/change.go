@@ -19,7 +19,7 @@ func (m *machine) change(t *transaction, states []*opState, out *metapb.TxRow) e
 			res.Kind, res.Version, res.Unchanged = s.op.GetAsked(), s.op.GetKeptVersion(), true
 			continue
 		}
-		if t.config.Level >= 2 && len(t.Msg.GetCaller()) <= maxAuthor {
+		if t.config.Level >= AuthorsLevel && len(t.Msg.GetCaller()) <= maxAuthor {
 			s.author = t.Msg.GetCaller()
 		}
 		oldExpiry := row.GetExpiresUs()

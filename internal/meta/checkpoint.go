@@ -131,7 +131,9 @@ func (m *machine) confirm(c Config, r *metapb.Confirm) error {
 
 // stopgap reports whether a checkpoint is made only because the members have changed. New members may need it
 // to begin, while no more than k owners are left. It lets nobody delete more records than the one before it.
-func (c Config) stopgap(row *metapb.CheckpointRow) bool { return c.Level >= 2 && row.GetDue() }
+func (c Config) stopgap(row *metapb.CheckpointRow) bool {
+	return c.Level >= stopgapLevel && row.GetDue()
+}
 
 // state applies a piece of a state. Only the next piece of the checkpoint has an effect; the
 // pieces at the start of a log made anew have none here.

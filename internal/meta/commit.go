@@ -149,7 +149,7 @@ func (m *machine) admit(conf *Config, p *Commit) (_ *transaction, void string, e
 		return nil, VoidPartition, nil
 	case len(p.preimage) != preimageSize || dsv.TxIDOf(m.p, p.Tx.T0, dsv.NodeID(p.Msg.GetCoordinator()), p.preimage) != p.Tx:
 		return nil, VoidPreimage, nil
-	case p.Msg.GetEpoch() != conf.Epoch, conf.Level >= 2 && m.in.Offset/dsv.LogPlaces > int64(conf.Generation): // or it precedes the CONFIG of a new log
+	case p.Msg.GetEpoch() != conf.Epoch, conf.Level >= earlyCommitLevel && m.in.Offset/dsv.LogPlaces > int64(conf.Generation): // or it precedes the CONFIG of a new log
 		return nil, VoidEpoch, nil
 	case m.head.GetEUs() > p.Tx.T0+MaxSkew:
 		return nil, VoidLate, nil

@@ -180,7 +180,7 @@ func (c Config) valid() bool {
 		len(c.Members) < c.Q.N || len(c.Members) > maxMembers || len(c.MemberKeys) != len(c.Members),
 		len(c.Operators) < 1 || len(c.Operators) > maxOperators,
 		slices.ContainsFunc(slices.Concat(c.MemberKeys, c.Operators), func(key []byte) bool { return len(key) != ed25519.PublicKeySize }),
-		c.Level < 1,
+		c.Level < FirstLevel,
 		c.Partitions < 1 || c.Partitions > maxPartitions,
 		c.Places != nil && len(c.Places) != c.Partitions+1:
 		return false

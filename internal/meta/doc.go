@@ -28,7 +28,7 @@
 // what is new about records (a kind, a field, a rule) has a level. CONFIG has the level in force, which an
 // operator raises once all members understand it (dsvctl log upgrade). Whoever adds something new
 //
-//   - raises Level by one,
+//   - raises Level by one, and names that level in levels.go,
 //   - has its record carry that level as its version, and counts it as void otherwise; a rule without a
 //     record asks for the level of the CONFIG in force,
 //   - writes it only where that level is in force,

@@ -9,9 +9,6 @@ import (
 	"github.com/dsvault/dsv/internal/proof"
 )
 
-// GroupLevel is the level from which a GROUP counts.
-const GroupLevel = 5
-
 const (
 	// MaxGroupOps bounds the operations of all transactions in a GROUP. So a record never adds more outcomes than
 	// it can remove.

@@ -53,7 +53,7 @@ func (m *machine) join(c Config, j *metapb.Join) error {
 	if len(j.GetStoreId()) != len(dsv.StoreID{}) || len(j.GetMaskKey()) != len(Store{}.Mask) {
 		return m.void(VoidMalformed)
 	}
-	if c.Level >= 2 && dsv.StoreID(j.GetStoreId()) == (dsv.StoreID{}) { // it stands for no store, and anybody can sign for it
+	if c.Level >= storeIDLevel && dsv.StoreID(j.GetStoreId()) == (dsv.StoreID{}) { // it stands for no store, and anybody can sign for it
 		return m.void(VoidMalformed)
 	}
 	member := slices.Index(c.Members, dsv.NodeID(j.GetNode()))

@@ -8,9 +8,6 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// OptionsLevel is the level that brought the options of an operation, the kinds above KEEP, and extended names.
-const OptionsLevel = 4
-
 // MaxLabeledOps is how many operations of one transaction may have labels. Each may write 41 KB.
 const MaxLabeledOps = dsv.MaxLabeledOps
 

@@ -63,7 +63,7 @@ func (p *Prepare) Void(c Config) string {
 		return p.void
 	case PartitionOf(p.NS, c.Partitions) != p.Tx.Partition:
 		return VoidPartition
-	case len(p.Keys)*c.Q.N > maxShards, len(p.Checks) > MaxChecks, len(p.Checks) > 0 && c.Level < 2:
+	case len(p.Keys)*c.Q.N > maxShards, len(p.Checks) > MaxChecks, len(p.Checks) > 0 && c.Level < ChecksLevel:
 		return VoidOps
 	case c.Level < OptionsLevel && p.NeedsOptionsLevel():
 		return VoidMalformed
@@ -74,7 +74,7 @@ func (p *Prepare) Void(c Config) string {
 		if HasShards(op.GetKind()) && len(op.GetDigests()) != c.Q.N {
 			return VoidDigests
 		}
-		if op.KnownVersion != nil && (c.Level < 3 || !Destroys(op.GetKind())) {
+		if op.KnownVersion != nil && (c.Level < OvertakenLevel || !Destroys(op.GetKind())) {
 			return VoidMalformed
 		}
 	}

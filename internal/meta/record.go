@@ -35,7 +35,7 @@ func Decode(body []byte) *metapb.Record {
 	if len(body) > MaxRecord || !unmarshalKnown(body, rec) {
 		return nil
 	}
-	if v := rec.GetVersion(); v < 1 || v > Level || v > 1 && rec.GetConfig() != nil { // every version must read a CONFIG alike
+	if v := rec.GetVersion(); v < FirstLevel || v > Level || v > FirstLevel && rec.GetConfig() != nil { // every version must read a CONFIG alike
 		return nil
 	}
 	if rec.GetBody() == nil {
@@ -71,7 +71,7 @@ func Encode(rec *metapb.Record) ([]byte, error) {
 	if rec.GetBody() == nil {
 		return nil, fmt.Errorf("%w: no body", ErrRecord)
 	}
-	rec.Version = max(rec.Version, 1)
+	rec.Version = max(rec.Version, FirstLevel)
 	b, err := deterministic.Marshal(rec)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrRecord, err)

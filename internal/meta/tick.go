@@ -6,5 +6,5 @@ import (
 
 // TickRecord returns a new TICK, a record that changes nothing but the clock of its partition.
 func TickRecord() *metapb.Record {
-	return &metapb.Record{Version: 1, Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}}
+	return &metapb.Record{Version: FirstLevel, Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}}
 }

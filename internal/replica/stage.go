@@ -216,7 +216,7 @@ func (s *Shards) stageRows(q StageRequest, rank int, level uint32) (*state.Stage
 	rows := make([]store.Row, 0, 1+len(ops))
 	for i, o := range ops {
 		// Without a known version, a DESTROY could be withheld, and then destroy later versions.
-		if o.GetKind() == metapb.OpKind_DESTROY && o.KnownVersion == nil && level >= 3 {
+		if o.GetKind() == metapb.OpKind_DESTROY && o.KnownVersion == nil && level >= meta.OvertakenLevel {
 			return nil, nil, dsv.Invalid("known_version", "is missing")
 		}
 		st.Ops = append(st.Ops, &wire.StagedOp{Key: q.Keys[i].String(), Kind: uint32(o.GetKind())})

@@ -156,7 +156,7 @@ func (a *attempt) seal(conf *meta.Config) error {
 		op := &metapb.Op{Key: o.Key.String(), Kind: o.Kind, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions, KeptVersion: o.Version, Asked: o.Asked}
 		op.Options = o.Options
 		path := dsv.Path{NS: a.req.NS, Key: o.Key}
-		if o.Kind == metapb.OpKind_DESTROY && conf.Level >= 3 || o.Kind == metapb.OpKind_PURGE {
+		if o.Kind == metapb.OpKind_DESTROY && conf.Level >= meta.OvertakenLevel || o.Kind == metapb.OpKind_PURGE {
 			known, err := a.knownVersion(path, o.Versions)
 			if err != nil {
 				return err

@@ -1,0 +1,32 @@
+package meta
+
+// Each rule that depends on the level in force has a name for the level from which it holds. Package auth, which
+// cannot import this one, has PolicyLevel and BackupLevel. See "Levels" in doc.go.
+const (
+	// FirstLevel is the level of the records that every version of DSV understands.
+	FirstLevel = 1
+
+	// ChecksLevel is the level from which a PREPARE may have checks.
+	ChecksLevel = 2
+	// AuthorsLevel is the level from which deletes, undeletes and destroys record their author.
+	AuthorsLevel = 2
+	// RevokedNamesLevel is the level from which a revoked token keeps its name.
+	RevokedNamesLevel = 2
+	// OperatorAdminsLevel is the level from which only the operator makes an administrator's token.
+	OperatorAdminsLevel = 2
+	// earlyCommitLevel is the level from which a COMMIT is void if it precedes the CONFIG of a new log.
+	earlyCommitLevel = 2
+	// storeIDLevel is the level from which a JOIN with the zero store ID is void.
+	storeIDLevel = 2
+	// stopgapLevel is the level from which k owners can confirm a checkpoint that a change of members made due.
+	stopgapLevel = 2
+
+	// OvertakenLevel is the level that brought the known version of a DESTROY, and with it CodeOvertaken.
+	OvertakenLevel = 3
+
+	// OptionsLevel is the level that brought the options of an operation, the kinds above KEEP, and extended names.
+	OptionsLevel = 4
+
+	// GroupLevel is the level from which a GROUP counts.
+	GroupLevel = 5
+)
