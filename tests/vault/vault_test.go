@@ -29,6 +29,7 @@ func TestOnACluster(t *testing.T) {
 		"one secret, two APIs": testTwoAPIs,
 		"names":                testNames,
 		"reserved names":       testReservedNames,
+		"nested mounts":        testNestedMounts,
 		"bad input":            testBadInput,
 		"verbs":                testVerbs,
 		"partial rights":       testPartialRights,
@@ -95,6 +96,23 @@ func testReservedNames(t *testing.T, u user) {
 	for _, path := range []string{"ns/a/data/k", "ns/data/secrets/k", "unknown"} {
 		u.with("").want(t, "GET "+path, 404, `"code":"not_found"`, bearer...)
 	}
+}
+
+func testNestedMounts(t *testing.T, u user) {
+	for _, request := range []string{
+		`POST sys/mounts/nest/prod {"type":"kv-v2"}`,
+		`POST sys/mounts/nest/prod/ {"type":"kv","options":{"version":"2"}}`,
+		`POST sys/mounts/nest%2Fprod {"type":"kv-v2"}`,
+		`POST sys/mounts/nest/prod/tune {"options":{"version":"2"}}`,
+		"GET sys/mounts/nest/prod",
+		"GET sys/mounts/nest/prod/tune",
+	} {
+		u.want(t, request, 405, `Use the mount \"nest\"`)
+	}
+	u.want(t, `POST sys/mounts/nest/ {"type":"kv-v2"}`, 204, "")
+	u.want(t, `POST sys/mounts/prod {"type":"kv-v2"}`, 204, "", "X-Vault-Namespace", "nest")
+	u.want(t, "PUT nest/prod/data/db"+anyData, 200, "")
+	u.want(t, "GET nest/data/prod/db", 200, `"version":1`)
 }
 
 func testBadInput(t *testing.T, u user) {

@@ -38,12 +38,22 @@ func (c *call) onMount(mount string) (coordinator.Access, error) {
 	return access, err
 }
 
+// authorizeMount refuses a mount that the caller cannot use, or that cannot exist.
 func (c *call) authorizeMount(mount string) error {
 	access, err := c.onMount(mount)
 	if err != nil {
 		return err
 	}
-	return c.Session.Authorize(access)
+	if err := c.Session.Authorize(access); err != nil {
+		return err
+	}
+	// Clients are told the first segment of a path as its mount. So they would keep the entries of kv/prod and kv/test
+	// under the same names, if either seemed to be a mount.
+	if first, _, nested := strings.Cut(strings.Trim(mount, "/"), "/"); nested {
+		return unsupported(fmt.Sprintf(
+			"a mount of DSV has no slash in its name. Use the mount %q, and put the rest in front of each entry's path", first))
+	}
+	return nil
 }
 
 // describeMount describes a mount. Nothing is stored about one, so its ids follow from its name.
