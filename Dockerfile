@@ -1,5 +1,5 @@
 # syntax=docker/dockerfile:1
-# Both commands, static and with the patched Badger, and their licence texts. Every process
+# Both commands, static and with the patched Badger, their licence texts, and a CA bundle. Every process
 # runs as 1000:1000, as the Kafka image does, so that all can read what `dsvctl init` writes.
 
 FROM golang:1.26 AS build
@@ -9,6 +9,9 @@ RUN go mod download
 COPY . .
 RUN CGO_ENABLED=0 tools/dist/build.sh /out/usr/local/bin
 RUN tools/dist/notices.sh /out/usr/share/doc/dsv
+# Without the public authorities, no issuer's keys could be fetched, and no backup could go to S3.
+RUN install -D -m 0644 -t /out/etc/ssl/certs /etc/ssl/certs/ca-certificates.crt && \
+    install -D -m 0644 -t /out/usr/share/doc/ca-certificates /usr/share/doc/ca-certificates/copyright
 # /etc/dsv: what a process starts from. /var/lib/dsv: the store of a node.
 # /cluster: the directory of `dsvctl init`, with folders that can be volumes.
 RUN install -d -o 1000 -g 1000 -m 0700 /out/etc/dsv /out/var/lib/dsv /out/cluster \

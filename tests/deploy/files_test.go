@@ -131,6 +131,8 @@ func TestChart(t *testing.T) {
 			[]string{"DSV_STORE_DRIVER, value: postgres", "{name: data, emptyDir: {}}", `secretName: "db"`, "/etc/dsv-store"}},
 		{[]string{three, image, "--set=backup.nodes.n2.out=s3://b/dsv,backup.nodes.n2.envSecret=b,backup.nodes.n2.serviceAccountName=role"},
 			[]string{"minAvailable: 6", "name: prod-backup-n2", `--out, "s3://b/dsv"`, `serviceAccountName: "role"`}},
+		{[]string{three, image, "--set=backup.nodes.n2.out=s3://b/dsv,backup.nodes.n2.envSecret=b,backup.nodes.n2.caSecret=private-ca"},
+			[]string{"SSL_CERT_DIR, value: /etc/dsv-s3-ca", "mountPath: /etc/dsv-s3-ca", `secretName: "private-ca"`}},
 		{[]string{three, image, "--set=keeper.metrics.from[0].podSelector.matchLabels.app=prometheus",
 			"--set=node.env[0].name=A,node.env[0].value=b,node.serviceAccountAnnotations.role=arn"},
 			[]string{`METRICS_LISTEN, value: ":8411"`, "prod-keeper-metrics", `{"name":"A","value":"b"}`, `annotations: {"role":"arn"}`}},

@@ -47,6 +47,7 @@ backup:
   secret: dsv-backup
   schedule: "0 2 * * *" # in UTC
   # At least k nodes, like n1: {out: "s3://site-a/dsv", envSecret: site-a}. That Secret has the AWS_ variables.
+  # caSecret names a Secret with the file ca.crt, for an S3 service with a private CA.
   # serviceAccountName gives a job the role of that account. Empty is off.
   nodes: {}
   resources:

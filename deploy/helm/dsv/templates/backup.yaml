@@ -51,12 +51,22 @@ spec:
                 capabilities: {drop: [ALL]}
               env:
                 - {name: DSV_TOKEN, valueFrom: {secretKeyRef: {name: {{ toJson $v.backup.secret }}, key: token}}}
+                {{- if $job.caSecret }}
+                - {name: SSL_CERT_DIR, value: /etc/dsv-s3-ca}
+                {{- end }}
               envFrom:
                 - secretRef: {name: {{ toJson $job.envSecret }}}
               volumeMounts:
                 - {name: cluster, mountPath: /etc/dsv, readOnly: true}
+                {{- if $job.caSecret }}
+                - {name: s3-ca, mountPath: /etc/dsv-s3-ca, readOnly: true}
+                {{- end }}
           volumes:
             - name: cluster
               secret: {secretName: {{ toJson $v.backup.secret }}, items: [{key: cluster.yaml, path: cluster.yaml}]}
+            {{- with $job.caSecret }}
+            - name: s3-ca
+              secret: {secretName: {{ toJson . }}, items: [{key: ca.crt, path: ca.crt}]}
+            {{- end }}
 {{- end }}
 {{- end }}
