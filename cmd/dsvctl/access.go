@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/policyfile"
 )
 
@@ -94,19 +95,19 @@ func (a *app) printChanges(changes []policyfile.Change, dryRun bool) error {
 	v := map[string]any{"changes": append([]policyfile.Change{}, changes...), "dry_run": dryRun}
 	return a.print(v, func(w io.Writer) {
 		if len(changes) == 0 {
-			row(w, "no changes")
+			output.Row(w, "no changes")
 		}
 		for _, change := range changes {
 			action := change.Action + "d"
 			if dryRun {
 				action = "would " + change.Action
 			}
-			row(w, action+" "+change.Ref.String())
+			output.Row(w, action+" "+change.Ref.String())
 			for _, f := range change.Removed {
-				row(w, "  - "+f.Name, f.Value)
+				output.Row(w, "  - "+f.Name, f.Value)
 			}
 			for _, f := range change.Added {
-				row(w, "  + "+f.Name, f.Value)
+				output.Row(w, "  + "+f.Name, f.Value)
 			}
 		}
 	})

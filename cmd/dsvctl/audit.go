@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/lists"
 )
 
@@ -97,7 +98,7 @@ func auditCaller(given string) (string, error) {
 		return "token:" + id, nil
 	case isToken && id == "p":
 		return "", usage("this is a child token or that of a login: give the caller's id or name, which dsvctl whoami shows")
-	case tokenText().MatchString(given):
+	case output.HasToken(given):
 		return "", usage("this holds a JWT or a token: give the caller's id or name, which dsvctl audit list shows")
 	}
 	return given, nil
@@ -153,9 +154,9 @@ The token needs the verb audit.`,
 }
 
 func eventTable(w io.Writer, events []dsv.AuditEvent) {
-	row(w, "TIME", "CALLER", "OPERATION", "SECRET", "VERSION", "OUTCOME", "COUNT", "FROM", "GATEWAY", "NOTE")
+	output.Row(w, "TIME", "CALLER", "OPERATION", "SECRET", "VERSION", "OUTCOME", "COUNT", "FROM", "GATEWAY", "NOTE")
 	for _, e := range events {
-		row(w, when(e.Time), callerText(e.Caller, e.CallerName), string(e.Operation),
+		output.Row(w, output.When(e.Time), callerText(e.Caller, e.CallerName), string(e.Operation),
 			secretText(e.Namespace, e.Key, e.Summed), versionText(e.Version), e.Outcome, strconv.FormatUint(e.Count, 10),
 			cmp.Or(e.Address, "-"), string(e.Gateway), cmp.Or(markText(e.Mark, e.Summed), e.Detail))
 	}
@@ -215,11 +216,11 @@ func (a *app) tellCoverage(c dsv.AuditCoverage, since time.Time) {
 	case c.ReadsCompleteSince.IsZero():
 		a.note("WARNING: the records of too many nodes are missing, so reads may be missing too")
 	case c.CompleteSince.IsZero():
-		a.note("reads of values are complete since %s; other events may be missing", when(c.ReadsCompleteSince))
+		a.note("reads of values are complete since %s; other events may be missing", output.When(c.ReadsCompleteSince))
 	case !c.CompleteSince.After(since):
 	case c.CompleteSince.Sub(c.ReadsCompleteSince.Time) > time.Minute:
-		a.note("complete since %s, and for reads of values since %s", when(c.CompleteSince), when(c.ReadsCompleteSince))
+		a.note("complete since %s, and for reads of values since %s", output.When(c.CompleteSince), output.When(c.ReadsCompleteSince))
 	default:
-		a.note("complete since %s", when(c.CompleteSince))
+		a.note("complete since %s", output.When(c.CompleteSince))
 	}
 }

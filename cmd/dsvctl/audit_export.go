@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/audit/export"
+	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/sleep"
 )
 
@@ -41,7 +42,7 @@ Without --follow, the exit code is 6 if a node did not answer or has lost record
 			return err
 		case cfg.Format != export.JSON && cfg.Format != export.OCSF:
 			return usage("--format must be json or ocsf")
-		case cfg.File != "" && cfg.CursorFile != "" && sameFile(cfg.File, cfg.CursorFile):
+		case cfg.File != "" && cfg.CursorFile != "" && outfile.Same(cfg.File, cfg.CursorFile):
 			return usage("--out and --cursor name the same file")
 		case !f.Until.IsZero() && (follow || cfg.CursorFile != ""):
 			return usage("--until would skip later records for good, so it does not go with --follow or --cursor")
@@ -90,7 +91,7 @@ func (e *exporter) catchUp(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		e.app.waiting.end()
+		e.app.waiting.End()
 		for _, gap := range page.Gaps {
 			e.lost = true
 			e.app.note("WARNING: the export may lack records of %s. %s", gap.Node, problemText(gap))

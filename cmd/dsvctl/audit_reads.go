@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/lists"
 )
 
@@ -44,10 +45,10 @@ func auditReaders(a *app) *cobra.Command {
 
 func readersTable(w io.Writer, reads []dsv.AuditUse) {
 	slices.SortStableFunc(reads, func(x, y dsv.AuditUse) int { return y.Last.Compare(x.Last.Time) })
-	row(w, "READ BY", "VERSION", "READS", "FIRST", "LAST", "NOTE")
+	output.Row(w, "READ BY", "VERSION", "READS", "FIRST", "LAST", "NOTE")
 	for _, r := range reads {
-		row(w, callerText(r.Caller, r.CallerName), versionText(r.Version), strconv.FormatUint(r.Count, 10),
-			when(r.First), when(r.Last), useNote(r))
+		output.Row(w, callerText(r.Caller, r.CallerName), versionText(r.Version), strconv.FormatUint(r.Count, 10),
+			output.When(r.First), output.When(r.Last), useNote(r))
 	}
 }
 
@@ -66,9 +67,6 @@ const historyPatience = 6 * time.Second
 // readersFor returns the reads that the history of a secret shows. Without the verb audit it does not ask, since the
 // refusal would be an event itself.
 func (a *app) readersFor(ctx context.Context, c *client.Client, p dsv.Path) []dsv.AuditUse {
-	if a.how == dsv.Local {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, historyPatience)
 	defer cancel()
 	if mayAudit, err := auditRights(ctx, c); err != nil || !mayAudit(p.NS.String()) {
@@ -89,7 +87,7 @@ func (a *app) noteReaders(reads []dsv.AuditUse) {
 	beside := *a
 	beside.stdout = a.stderr
 	_ = beside.print(nil, func(w io.Writer) {
-		row(w)
+		output.Row(w)
 		readersTable(w, reads)
 	})
 }
@@ -171,10 +169,10 @@ func mayBeCurrent(r dsv.AuditUse) bool {
 }
 
 func exposedTable(w io.Writer, reads []dsv.AuditUse) {
-	row(w, "SECRET", "VERSION", "STATE", "REPLACE", "READS", "LAST", "CALLER", "NOTE")
+	output.Row(w, "SECRET", "VERSION", "STATE", "REPLACE", "READS", "LAST", "CALLER", "NOTE")
 	for _, r := range reads {
-		row(w, secretText(r.Namespace, r.Key, r.Summed), versionText(r.Version), cmp.Or(r.State, "unknown"),
-			yesNo(mayBeCurrent(r)), strconv.FormatUint(r.Count, 10), when(r.Last), cmp.Or(r.Caller, "-"), useNote(r))
+		output.Row(w, secretText(r.Namespace, r.Key, r.Summed), versionText(r.Version), cmp.Or(r.State, "unknown"),
+			output.YesNo(mayBeCurrent(r)), strconv.FormatUint(r.Count, 10), output.When(r.Last), cmp.Or(r.Caller, "-"), useNote(r))
 	}
 }
 
@@ -210,16 +208,16 @@ start, and a new secret is listed until its first read.`,
 			dsv.AuditCoverage
 		}{unused, coverage}
 		err = a.print(answer, func(w io.Writer) {
-			row(w, "SECRET", "VERSION", "LAST READ")
+			output.Row(w, "SECRET", "VERSION", "LAST READ")
 			for _, s := range unused {
-				row(w, s.Namespace+":"+s.Key, versionText(s.Version), when(s.LastRead))
+				output.Row(w, s.Namespace+":"+s.Key, versionText(s.Version), output.When(s.LastRead))
 			}
 		})
 		if len(unused) > 0 {
 			a.note("before you delete one: it may be new or just imported, or a program may have read it once and still run")
 		}
 		if coverage.ReadsCompleteSince.After(since) {
-			a.note("WARNING: reads are known only since %s, so these may have been read before", when(coverage.ReadsCompleteSince))
+			a.note("WARNING: reads are known only since %s, so these may have been read before", output.When(coverage.ReadsCompleteSince))
 		}
 		return err
 	})

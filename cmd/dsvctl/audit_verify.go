@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
 )
 
 func auditVerify(a *app) *cobra.Command {
@@ -36,7 +37,7 @@ The token needs the verb audit for all namespaces.`,
 		if err := a.print(result, func(w io.Writer) { chainTable(w, result.Chains) }); err != nil || problems == 0 {
 			return err
 		}
-		a.note("%s: see docs/runbooks/audit-chain-broken.md", some(problems, "problem"))
+		a.note("%s: see docs/runbooks/audit-chain-broken.md", output.Some(problems, "problem"))
 		return exitError(exitDegraded)
 	})
 	cmd.Flags().Var(&since, "since", "ignore problems of older records, such as those of a disk that was replaced")
@@ -44,10 +45,10 @@ The token needs the verb audit for all namespaces.`,
 }
 
 func chainTable(w io.Writer, chains []dsv.AuditChain) {
-	row(w, "NODE", "RECORDS", "SINCE", "WITNESSES", "RESULT")
+	output.Row(w, "NODE", "RECORDS", "SINCE", "WITNESSES", "RESULT")
 	for _, c := range chains {
 		line := func(result string) {
-			row(w, string(c.Node), strconv.FormatUint(c.Records, 10), when(c.Since), cmp.Or(nodesText(c.Witnesses), "-"), result)
+			output.Row(w, string(c.Node), strconv.FormatUint(c.Records, 10), output.When(c.Since), cmp.Or(nodesText(c.Witnesses), "-"), result)
 		}
 		if len(c.Problems) == 0 {
 			line("ok")
@@ -63,5 +64,5 @@ func problemText(p dsv.AuditProblem) string {
 	if p.Time.IsZero() {
 		return text
 	}
-	return text + " (up to " + when(p.Time) + ")"
+	return text + " (up to " + output.When(p.Time) + ")"
 }

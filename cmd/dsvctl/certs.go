@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -56,9 +57,9 @@ func certsCommand(a *app) *cobra.Command {
 				return err
 			}
 			return a.print(list, func(w io.Writer) {
-				row(w, "CERTIFICATE", "STATE", "ENDS", "FILE")
+				output.Row(w, "CERTIFICATE", "STATE", "ENDS", "FILE")
 				for _, c := range list {
-					row(w, c.Who, c.State, when(c.Ends), c.Path)
+					output.Row(w, c.Who, c.State, output.When(c.Ends), c.Path)
 				}
 			})
 		})

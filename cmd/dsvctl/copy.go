@@ -20,6 +20,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/outfile"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/lists"
 )
@@ -44,7 +46,7 @@ func (a *app) storeOp(p dsv.Path, value dsv.Secret, with attributes) dsv.Op {
 	if with.expires.After(time.Now()) {
 		op.Expires = with.expires
 	} else if !with.expires.IsZero() {
-		a.note("WARNING: the value for %s has expired at %s, and the copy does not take over that expiry", p, when(with.expires))
+		a.note("WARNING: the value for %s has expired at %s, and the copy does not take over that expiry", p, output.When(with.expires))
 	}
 	if !with.labels.IsZero() {
 		op.Metadata = &dsv.MetadataChange{Labels: with.labels}
@@ -216,7 +218,7 @@ func (a *app) storeAll(ctx context.Context, c *client.Client, from, ns string, a
 	if dry {
 		return a.print(map[string]any{"secrets": rows}, func(w io.Writer) {
 			for _, r := range rows {
-				row(w, r.State, r.Reference)
+				output.Row(w, r.State, r.Reference)
 			}
 		})
 	}
@@ -320,13 +322,13 @@ use dsvctl env render.`,
 		if err != nil {
 			return err
 		}
-		file, err := prepare(cmd.Context(), to, len(text), 0)
+		file, err := outfile.Prepare(cmd.Context(), to, len(text), 0)
 		if err != nil {
 			return err
 		}
 		a.warnOfOutput(file)
-		a.note("exporting %s", some(len(all), "secret"))
-		return file.commit(text)
+		a.note("exporting %s", output.Some(len(all), "secret"))
+		return file.Commit(text)
 	})
 	cmd.Flags().BoolVarP(&below, "recursive", "r", false, "also the namespaces below")
 	a.atFlag(cmd, "the values of that time")
@@ -346,7 +348,7 @@ func (a *app) exportFolder(dir string, all secrets) error {
 	}
 	temp, err := os.MkdirTemp(filepath.Dir(dir), ".dsv-export-")
 	if err != nil {
-		return cannotWrite(dir, err)
+		return outfile.CannotWrite(dir, err)
 	}
 	defer os.RemoveAll(temp)
 	for name, v := range all {
@@ -356,9 +358,9 @@ func (a *app) exportFolder(dir string, all secrets) error {
 			return usage(name + " would be in a hidden folder, could make one a git repository, or has the name of another secret or namespace: export to a file")
 		}
 		if err := cmp.Or(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, v.Reveal(), 0o600)); err != nil {
-			return cannotWrite(filepath.Join(dir, name), err)
+			return outfile.CannotWrite(filepath.Join(dir, name), err)
 		}
 	}
-	a.note("exporting %s", some(len(all), "secret"))
-	return cannotWrite(dir, os.Rename(temp, dir))
+	a.note("exporting %s", output.Some(len(all), "secret"))
+	return outfile.CannotWrite(dir, os.Rename(temp, dir))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/doctor"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/machine"
@@ -109,24 +110,24 @@ func (a *app) printReports(reports []doctor.Report, verbose bool) error {
 	warnings := diagnoses(reports, doctor.Warning)
 	err := a.print(reports, func(w io.Writer) {
 		for _, d := range slices.Concat(failures, warnings) {
-			row(w, fmt.Sprintf("%s %s: %s", strings.ToUpper(string(d.State)), d.Check, d.Detail))
+			output.Row(w, fmt.Sprintf("%s %s: %s", strings.ToUpper(string(d.State)), d.Check, d.Detail))
 			if len(reports) > 1 {
-				row(w, "  seen on "+strings.Join(d.machines, ", "))
+				output.Row(w, "  seen on "+strings.Join(d.machines, ", "))
 			}
 			if d.Advice != "" {
-				row(w, "  "+d.Advice)
+				output.Row(w, "  "+d.Advice)
 			}
 		}
 		for _, report := range reports {
 			passed := lists.Pick(report.Results, func(r doctor.Result) (doctor.Result, bool) { return r, r.State == doctor.OK })
-			row(w, fmt.Sprintf("%s: %d of %d checks pass", report.Machine, len(passed), len(report.Results)))
+			output.Row(w, fmt.Sprintf("%s: %d of %d checks pass", report.Machine, len(passed), len(report.Results)))
 			if verbose {
 				for _, r := range passed {
-					row(w, fmt.Sprintf("  %-8s  %s", r.Check, r.Detail))
+					output.Row(w, fmt.Sprintf("  %-8s  %s", r.Check, r.Detail))
 				}
 			}
 		}
-		row(w, some(len(failures), "failure")+", "+some(len(warnings), "warning"))
+		output.Row(w, output.Some(len(failures), "failure")+", "+output.Some(len(warnings), "warning"))
 	})
 	if err == nil && len(failures) > 0 {
 		return exitError(exitDegraded)

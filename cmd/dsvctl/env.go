@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/textfile"
@@ -88,7 +89,7 @@ func (s *storing) keepsTemplate() bool { return s.inPlace || s.templateOut != ""
 
 // prepare makes the template's file ready; nil where none was asked for. A file that is to
 // be replaced must be as it was read: somebody may have saved it while a prompt waited.
-func (s *storing) prepare(ctx context.Context, e *envFile, template []byte) (*target, error) {
+func (s *storing) prepare(ctx context.Context, e *envFile, template []byte) (*outfile.File, error) {
 	name := e.name
 	switch {
 	case s.inPlace && name == "-":
@@ -99,9 +100,9 @@ func (s *storing) prepare(ctx context.Context, e *envFile, template []byte) (*ta
 				return nil, usage(name + " was changed meanwhile: nothing was stored; run it again")
 			}
 		}
-		file, err := prepare(ctx, name, len(template), 0)
-		if err == nil && file.size < 0 {
-			file.drop()
+		file, err := outfile.Prepare(ctx, name, len(template), 0)
+		if err == nil && file.Stream() != nil {
+			file.Drop()
 			return nil, usage(name + " is no file that can be replaced in place: use --template-out")
 		}
 		return file, err
@@ -109,7 +110,7 @@ func (s *storing) prepare(ctx context.Context, e *envFile, template []byte) (*ta
 		if err := s.mayReplace(e.was, template); err != nil {
 			return nil, err
 		}
-		return prepare(ctx, s.templateOut, len(template), 0)
+		return outfile.Prepare(ctx, s.templateOut, len(template), 0)
 	}
 	return nil, nil
 }
@@ -149,15 +150,13 @@ func (s *storing) losesNothing(name string, text, template []byte, more ...strin
 
 // commitTemplate writes the template of what was stored. Where that fails it goes to standard
 // output: it must not be lost.
-func (a *app) commitTemplate(file *target, template []byte) error {
-	err := usage(file.name + " was changed meanwhile: put the new text into it by hand")
-	if now, _ := os.Stat(file.name); file.size < 0 || now == nil || file.seen != nil && now.ModTime().Equal(file.seen.ModTime()) {
-		err = file.commit(template)
-	} else {
-		file.size = -1 // else drop would cut off what was saved
+func (a *app) commitTemplate(file *outfile.File, template []byte) error {
+	changed, err := file.CommitUnlessChanged(template)
+	if changed {
+		err = usage(file.Name() + " was changed meanwhile: put the new text into it by hand")
 	}
 	if err != nil {
-		a.note("the secrets are stored, but %s could not be written: its new text is on standard output", file.name)
+		a.note("the secrets are stored, but %s could not be written: its new text is on standard output", file.Name())
 		_ = a.data(template)
 	}
 	return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -47,9 +48,9 @@ access is denied; 5 a secret exists already.`,
 		}
 		a.tellLines("WARNING", e.file.Glued())
 		return cmp.Or(a.print(map[string]any{"references": append([]dsv.Reference{}, got.References...)}, func(out io.Writer) {
-			row(out, "LINE", "REFERENCE", "STATE", "VERSION")
+			output.Row(out, "LINE", "REFERENCE", "STATE", "VERSION")
 			for _, r := range got.References {
-				row(out, strconv.Itoa(r.Line), r.Reference, r.State, cmp.Or(strings.TrimLeft(strconv.FormatUint(r.Version, 10), "0"), "-"))
+				output.Row(out, strconv.Itoa(r.Line), r.Reference, r.State, cmp.Or(strings.TrimLeft(strconv.FormatUint(r.Version, 10), "0"), "-"))
 			}
 		}), err)
 	})

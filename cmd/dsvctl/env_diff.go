@@ -17,6 +17,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -51,7 +52,7 @@ Exit codes: 0 no difference; 5 some difference.`,
 		}
 		err = a.print(map[string]any{"changes": changes}, func(w io.Writer) {
 			for _, name := range slices.Sorted(maps.Keys(changes)) {
-				row(w, changes[name], name)
+				output.Row(w, changes[name], name)
 			}
 		})
 		if err == nil && len(changes) > 0 {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/terminal"
 	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/textfile"
 )
@@ -46,7 +47,7 @@ editor may keep copies elsewhere: for vim, set EDITOR='vim -i NONE'.`,
 		if err != nil {
 			return err
 		}
-		a.waiting.end()
+		a.waiting.End()
 		signal.Notify(make(chan os.Signal, 1), os.Interrupt, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGTERM) // the folder must go
 		if dir, err = a.privateDir(dir, "dsv-"); err != nil {
 			return err
@@ -73,7 +74,7 @@ editor may keep copies elsewhere: for vim, set EDITOR='vim -i NONE'.`,
 				return nil
 			}
 			code := a.report(ctx, ed.save(ctx, text))
-			if code == exitOK || !terminal(a.stdin) || ctx.Err() != nil {
+			if code == exitOK || !terminal.Is(a.stdin) || ctx.Err() != nil {
 				return exitError(code)
 			}
 			if answer, err := a.line(ctx, "Edit again? If not, the changes that are not stored are gone. [Y/n] "); err != nil || answer != "" && answer[0]|' ' != 'y' {
@@ -219,7 +220,7 @@ func (ed *edit) save(ctx context.Context, text []byte) error {
 	if err != nil {
 		return err
 	}
-	defer file.drop()
+	defer file.Drop()
 	if len(ops) > 0 {
 		if _, err := ed.c.Batch(ctx, e.ns, ops, nil); err != nil {
 			return err
@@ -237,6 +238,6 @@ func (ed *edit) save(ctx context.Context, text []byte) error {
 		a.tellCutOff(plan.Template)
 		return nil
 	}
-	a.tellRest(file.name, plan.Template, plan.Stores)
+	a.tellRest(file.Name(), plan.Template, plan.Stores)
 	return a.commitTemplate(file, plan.Template)
 }

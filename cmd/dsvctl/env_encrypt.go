@@ -14,6 +14,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/outfile"
+	"github.com/dsvault/dsv/internal/cli/terminal"
 	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/lists"
 )
@@ -52,7 +54,7 @@ them is secret. To store only a part of a value, write enc(NAME) in its place.`,
 		if err != nil {
 			return err
 		}
-		if e.stores() && !s.keepsTemplate() && e.name != "-" && terminal(a.stdout) { // a user who only wants a preview would store the values and leave them in the file
+		if e.stores() && !s.keepsTemplate() && e.name != "-" && terminal.Is(a.stdout) { // a user who only wants a preview would store the values and leave them in the file
 			return usage("nothing is stored yet: give --in-place to put the template in the place of " + e.name + ", or --template-out FILE")
 		}
 		return a.encrypt(cmd, c, e, &s, values)
@@ -246,16 +248,16 @@ func (a *app) encrypt(cmd *cobra.Command, c *client.Client, e *envFile, s *stori
 	if err != nil {
 		return err
 	}
-	defer file.drop()
+	defer file.Drop()
 	if err := a.store(cmd.Context(), c, e, plan); err != nil {
 		return err
 	}
 	name := "the template"
 	if file != nil {
-		name = file.name
+		name = file.Name()
 	}
 	a.tellRest(name, plan.Template, plan.Stores)
-	if e.name != "-" && !sameFile(name, e.name) && !bytes.Equal(plan.Template, e.was) {
+	if e.name != "-" && !outfile.Same(name, e.name) && !bytes.Equal(plan.Template, e.was) {
 		a.note("%s was not changed, and the values in it can still be read: --in-place changes it", e.name)
 	}
 	if file == nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/terminal"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -26,7 +27,7 @@ func (a *app) plan(ctx context.Context, e *envFile, s *storing, values map[strin
 		switch {
 		case s.fromEnv && a.getenv(key) != "":
 			values[key] = dsv.SecretOf([]byte(a.getenv(key)))
-		case terminal(a.stdin):
+		case terminal.Is(a.stdin):
 			values[key], err = a.prompt(ctx, key, "--value "+key+"=@FILE")
 		default:
 			faults = append(faults, dsv.Fault{Line: r.Line, Name: r.String(), Code: dsv.CodeInvalid, Detail: "has no plaintext: give --value " + key + "=@FILE"})

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/lists"
 )
@@ -118,19 +119,19 @@ func (a *app) render(cmd *cobra.Command, c *client.Client, e *envFile, s *storin
 	if err != nil {
 		return err
 	}
-	defer template.drop()
+	defer template.Drop()
 	file, err := out.prepare(cmd.Context(), len(rendered))
 	if err != nil {
 		return err
 	}
-	defer file.drop()
+	defer file.Drop()
 	if e.stores() { // only now that all else is known to work
 		if err := a.store(cmd.Context(), c, e, plan); err != nil {
 			return err
 		}
 	}
 	if template != nil {
-		a.tellRest(template.name, plan.Template, plan.Stores)
+		a.tellRest(template.Name(), plan.Template, plan.Stores)
 		if err := a.commitTemplate(template, plan.Template); err != nil {
 			return err
 		}
@@ -155,16 +156,16 @@ func (a *app) render(cmd *cobra.Command, c *client.Client, e *envFile, s *storin
 	}
 	a.warnOfOutput(file)
 	if file != nil {
-		return file.commit(rendered)
+		return file.Commit(rendered)
 	}
 	return a.data(rendered)
 }
 
 // warnOfOutput warns if a shell has sent secrets to a file that others can read. file is nil for standard output.
-func (a *app) warnOfOutput(file *target) {
+func (a *app) warnOfOutput(file *outfile.File) {
 	f, open := a.stdout.(*os.File)
 	if file != nil {
-		f, open = file.f, file.size < 0
+		f, open = file.Stream(), file.Stream() != nil
 	}
 	if open && a.getenv("GITHUB_ACTIONS") != "true" {
 		if st, err := f.Stat(); err == nil && st.Mode().IsRegular() && st.Mode().Perm()&0o044 != 0 {
@@ -223,9 +224,9 @@ func (o *outFlags) check(from, template string) error {
 	switch {
 	case o.name == "" && o.mode != "":
 		return usage("--mode applies to a file: give --out too")
-	case o.name == "" && sameFile("/dev/stdout", from):
+	case o.name == "" && outfile.Same("/dev/stdout", from):
 		return usage("standard output is the template " + from + ", which would get the values: write to another file")
-	case o.name != "" && (sameFile(o.name, from) || template != "" && sameFile(o.name, template)):
+	case o.name != "" && (outfile.Same(o.name, from) || template != "" && outfile.Same(o.name, template)):
 		return usage(o.name + " is the template: its values would take its place. Give another name to --out")
 	}
 	if f := peek(o.name); f != nil && len(f.References()) > 0 {
@@ -234,7 +235,7 @@ func (o *outFlags) check(from, template string) error {
 	return nil
 }
 
-func (o *outFlags) prepare(ctx context.Context, size int) (*target, error) {
+func (o *outFlags) prepare(ctx context.Context, size int) (*outfile.File, error) {
 	if o.name == "" {
 		return nil, nil
 	}
@@ -243,9 +244,9 @@ func (o *outFlags) prepare(ctx context.Context, size int) (*target, error) {
 		return nil, usage("--mode must be like 600 or 640, and let the owner read and write")
 	}
 	if o.mode == "" {
-		if err := private(o.name, ", or give --mode. The values that it has now are replaced"); err != nil {
+		if err := outfile.Private(o.name, ", or give --mode. The values that it has now are replaced"); err != nil {
 			return nil, err
 		}
 	}
-	return prepare(ctx, o.name, size, fs.FileMode(mode))
+	return outfile.Prepare(ctx, o.name, size, fs.FileMode(mode))
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/sleep"
@@ -97,7 +98,7 @@ func (a *app) tellStored(refs []dsv.Reference, where string) {
 			}
 		}
 		if len(names) > 0 {
-			a.note(state[1], some(len(names), "secret"), where)
+			a.note(state[1], output.Some(len(names), "secret"), where)
 		}
 	}
 }

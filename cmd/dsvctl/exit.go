@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/waiting"
 )
 
 // Exit codes.
@@ -48,6 +49,9 @@ func (a *app) report(ctx context.Context, err error) int {
 	}
 	if code, ok := errors.AsType[exitError](err); ok {
 		return int(code)
+	}
+	if errors.Is(err, waiting.ErrInterrupted) {
+		return exitInterrupted
 	}
 	e, ok := errors.AsType[*dsv.Error](err)
 	if !ok {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/terminal"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -76,7 +77,7 @@ func (a *app) printFound(found dsv.Found) error {
 		}{found, value}, nil)
 	}
 	err := a.data(value)
-	if err == nil && terminal(a.stdout) && !bytes.HasSuffix(value, []byte("\n")) {
+	if err == nil && terminal.Is(a.stdout) && !bytes.HasSuffix(value, []byte("\n")) {
 		return a.data([]byte("\n"))
 	}
 	return err
@@ -111,5 +112,5 @@ func (a *app) writeOut(ctx context.Context, out *outFlags, text []byte) error {
 	if file == nil {
 		return a.data(text)
 	}
-	return file.commit(text)
+	return file.Commit(text)
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/internal/cli/output"
 )
 
 // wrapHelp makes the help of all commands fit the terminal. Examples stay as they are, so that they can be pasted.
@@ -20,7 +22,7 @@ func (a *app) wrapHelp(root *cobra.Command) {
 		for line := range strings.Lines(help.String()) {
 			line = strings.TrimSuffix(line, "\n")
 			if width > 0 && !strings.Contains(cmd.Example, line) {
-				line = wrapLine(line, width)
+				line = output.WrapLine(line, width)
 			}
 			fmt.Fprintln(out, line)
 		}

@@ -6,6 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/terminal"
 )
 
 // historyPage says which versions of a history are shown.
@@ -28,13 +30,13 @@ func (p *historyPage) cut(a *app, cmd *cobra.Command, versions []dsv.Version) []
 		versions = slices.DeleteFunc(versions, func(v dsv.Version) bool { return v.Version >= p.before })
 	}
 	limit := p.limit
-	if !cmd.Flags().Changed("limit") && terminal(a.stdout) && a.set.Output == "table" {
+	if !cmd.Flags().Changed("limit") && terminal.Is(a.stdout) && a.set.Output == "table" {
 		limit = screenOfVersions
 	}
 	if limit == 0 || uint(len(versions)) <= limit {
 		return versions
 	}
 	older := len(versions) - int(limit)
-	a.note("not shown: %s. Give --before %d for more, or --limit 0 for all", some(older, "older version"), versions[older].Version)
+	a.note("not shown: %s. Give --before %d for more, or --limit 0 for all", output.Some(older, "older version"), versions[older].Version)
 	return versions[older:]
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/migrate"
 )
@@ -243,8 +244,8 @@ func (in *importer) readFolder(dir, sub string) error {
 	for _, entry := range entries {
 		file, name := filepath.Join(dir, sub, entry.Name()), nameIn(sub, entry.Name())
 		var b []byte
-		top, _, _ := follow(dir)
-		target, _, _ := follow(file)
+		top, _, _ := outfile.Follow(dir)
+		target, _, _ := outfile.Follow(file)
 		switch info, bad := os.Stat(file); {
 		case in.skips(name):
 		case strings.HasPrefix(entry.Name(), "."):

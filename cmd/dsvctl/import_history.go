@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/migrate"
@@ -78,7 +79,7 @@ func (h *historyImport) run(ctx context.Context, c *client.Client, dry bool) err
 		h.note("%d of %d are done before this. Run the same command again: it goes on from here", done.Load(), len(h.secrets))
 		return err
 	}
-	h.note("imported %s", some(int(versions.Load()), "version"))
+	h.note("imported %s", output.Some(int(versions.Load()), "version"))
 	return h.compare(ctx)
 }
 
@@ -134,7 +135,7 @@ func (h *historyImport) printPlan() error {
 	plan := lists.Map(h.secrets, func(s *migrate.Secret) planned { return planned{s.Path.String(), s.State, len(s.History.Versions)} })
 	return h.print(map[string]any{"secrets": plan}, func(w io.Writer) {
 		for _, p := range plan {
-			row(w, string(p.State), p.Secret, some(p.Versions, "version"))
+			output.Row(w, string(p.State), p.Secret, output.Some(p.Versions, "version"))
 		}
 	})
 }
@@ -162,9 +163,9 @@ func (h *historyImport) compare(ctx context.Context) error {
 	}
 	if len(differences) > 0 {
 		return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeVersionMismatch, Faults: differences,
-			Detail: "the two sides differ in " + some(len(differences), "secret") +
+			Detail: "the two sides differ in " + output.Some(len(differences), "secret") +
 				". If the source is right, remove each here with dsvctl secret purge, and run the command again"}
 	}
-	h.note("compared %s: both sides have the same versions, times and values", some(len(h.secrets), "secret"))
+	h.note("compared %s: both sides have the same versions, times and values", output.Some(len(h.secrets), "secret"))
 	return nil
 }

@@ -58,7 +58,7 @@ Exit codes with --dir: 0 success; 6 some machines have failed; 7 all have.`,
 }
 
 func (a *app) installHere(ctx context.Context, file, root string, o machine.Options) error {
-	a.waiting.end()
+	a.waiting.End()
 	b, err := a.readBundle(file)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -78,7 +79,7 @@ func (a *app) reshareAll(cmd *cobra.Command, s dsv.Status, k dsv.KeeperSet, admi
 	}
 	err := a.print(map[string]any{"changed": done, "unchanged": left}, func(w io.Writer) {
 		for _, id := range done {
-			row(w, string(id), fmt.Sprintf("%d keepers hold its root key; any %d open it", len(k.Keepers), k.Threshold))
+			output.Row(w, string(id), fmt.Sprintf("%d keepers hold its root key; any %d open it", len(k.Keepers), k.Threshold))
 		}
 	})
 	switch {

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/sleep"
 )
 
@@ -58,7 +59,7 @@ func (a *app) rotate(ctx context.Context, c *client.Client, before dsv.Status) e
 		case s.Members[0].Whole:
 			a.note("Make a new backup of %s, and delete the earlier ones: the old key opens them.", node)
 			return a.print(map[string]any{"node": node, "shards": s.Members[0].Shards}, func(w io.Writer) {
-				row(w, fmt.Sprintf("%s has a new root key, and all its %d shards", node, s.Members[0].Shards))
+				output.Row(w, fmt.Sprintf("%s has a new root key, and all its %d shards", node, s.Members[0].Shards))
 			})
 		default:
 			now = fmt.Sprintf("%s lacks %d shards", node, s.Members[0].Holes)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/lists"
 )
 
@@ -32,7 +33,7 @@ func nsCommand(a *app) *cobra.Command {
 		}
 		return a.print(dsv.Namespaces{Namespaces: all}, func(w io.Writer) {
 			for _, ns := range all {
-				row(w, ns)
+				output.Row(w, ns)
 			}
 		})
 	})
@@ -96,7 +97,7 @@ func (a *app) names(ctx context.Context, c *client.Client, ns string, below bool
 func (a *app) onlyLive(names []dsv.Name) []dsv.Name {
 	return slices.DeleteFunc(names, func(n dsv.Name) bool {
 		if n.Deleted && !n.Expires.IsZero() {
-			a.note("WARNING: %s:%s is left out: it has expired at %s", n.Namespace, n.Key, when(n.Expires))
+			a.note("WARNING: %s:%s is left out: it has expired at %s", n.Namespace, n.Key, output.When(n.Expires))
 		}
 		return n.Deleted
 	})
@@ -172,14 +173,14 @@ func nameRows(w io.Writer, names []dsv.Name, withNamespace, withLabels bool) {
 		if withLabels {
 			cells = append(cells, labels)
 		}
-		row(w, cells...)
+		output.Row(w, cells...)
 	}
 	line("KEY", "VERSION", "STATE", "EXPIRES", "LABELS")
 	for _, n := range names {
 		if withNamespace {
 			n.Key = n.Namespace + ":" + n.Key
 		}
-		line(n.Key, strconv.FormatUint(n.Version, 10), stateOfName(n), when(n.Expires), n.Labels.String())
+		line(n.Key, strconv.FormatUint(n.Version, 10), stateOfName(n), output.When(n.Expires), n.Labels.String())
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/outfile"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/oidc"
 )
@@ -106,12 +108,12 @@ func (l *loginRun) run(ctx context.Context) error {
 				"unset DSV_TOKEN, DSV_TOKEN_FILE, DSV_JWT, DSV_JWT_FILE and token_file")
 		}
 	}
-	return l.print(login, func(w io.Writer) { row(w, "logged in "+describeLogin(login)) })
+	return l.print(login, func(w io.Writer) { output.Row(w, "logged in "+describeLogin(login)) })
 }
 
 func describeLogin(l dsv.Login) string {
 	return "as " + l.Name + " through " + auth.BindingPath(l.Issuer, l.Binding) +
-		", with the role " + l.Role + " until " + when(l.Expires)
+		", with the role " + l.Role + " until " + output.When(l.Expires)
 }
 
 // chooseWay takes what the flags leave open from the configuration, and then from the last login. The provider never
@@ -168,7 +170,7 @@ func (l *loginRun) askProvider(ctx context.Context) (dsv.Secret, error) {
 	if err != nil {
 		return dsv.Secret{}, err
 	}
-	l.waiting.end() // From here on, the command waits for the person.
+	l.waiting.End() // From here on, the command waits for the person.
 	var tokens oidc.Tokens
 	if l.device {
 		tokens, err = provider.Device(ctx, func(url, code string) {
@@ -212,7 +214,7 @@ func (l *loginRun) save(ctx context.Context, login dsv.Login) error {
 // lastingPath returns the name by which a later command finds a file, or "" for a pipe, standard input and the like.
 func lastingPath(name string) string {
 	info, err := os.Stat(name)
-	if _, ofProcess, _ := follow(name); err != nil || !info.Mode().IsRegular() || ofProcess {
+	if _, ofProcess, _ := outfile.Follow(name); err != nil || !info.Mode().IsRegular() || ofProcess {
 		return ""
 	}
 	return disk.Abs(name)
@@ -245,8 +247,8 @@ func (a *app) logout(ctx context.Context) error {
 		return err
 	}
 	if err := c.RevokeSelf(ctx); err != nil && dsv.KindOf(err) != dsv.KindUnauthenticated {
-		a.note("the login is forgotten here, but a copy of its token would work until %s", when(last.Login.Expires))
+		a.note("the login is forgotten here, but a copy of its token would work until %s", output.When(last.Login.Expires))
 		return err
 	}
-	return a.print(map[string]string{"logged_out": last.Login.Name}, func(w io.Writer) { row(w, "logged out "+last.Login.Name) })
+	return a.print(map[string]string{"logged_out": last.Login.Name}, func(w io.Writer) { output.Row(w, "logged out "+last.Login.Name) })
 }

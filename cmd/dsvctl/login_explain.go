@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/output"
 )
 
 // explainLogin prints what a JWT says, and what the cluster has answered to it. It never prints the signature, so the
@@ -35,10 +36,10 @@ func (a *app) explainLogin(jwt dsv.Secret, login dsv.Login, answer error) error 
 		v.Header.write(w, "header")
 		v.Claims.write(w, "claims")
 		if answer == nil {
-			row(w, "accepted "+describeLogin(login))
+			output.Row(w, "accepted "+describeLogin(login))
 		}
 		for _, reason := range v.Refused {
-			row(w, "refused: "+reason.Detail)
+			output.Row(w, "refused: "+reason.Detail)
 		}
 	})
 	if err != nil || answer == nil {
@@ -59,13 +60,13 @@ func decodeJWTPart(encoded []byte) (part jwtPart) {
 }
 
 func (p jwtPart) write(w io.Writer, title string) {
-	row(w, title)
+	output.Row(w, title)
 	for _, name := range slices.Sorted(maps.Keys(p)) {
 		value := string(p[name])
 		seconds, err := strconv.ParseInt(value, 10, 64)
 		if err == nil && slices.Contains([]string{"exp", "iat", "nbf"}, name) {
-			value = when(dsv.Time{Time: time.Unix(seconds, 0)})
+			value = output.When(dsv.Time{Time: time.Unix(seconds, 0)})
 		}
-		row(w, "  "+name, value)
+		output.Row(w, "  "+name, value)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/machine"
 	"github.com/dsvault/dsv/internal/setup"
@@ -26,7 +27,7 @@ func (a *app) sshFlag(c *cobra.Command) func() machine.SSH {
 // thisMachine returns the machine below root, which reports its steps on standard output.
 func (a *app) thisMachine(root string) (*machine.Machine, error) {
 	return machine.At(root, func(format string, list ...any) {
-		fmt.Fprintln(a.stdout, shown(fmt.Sprintf(format, list...)))
+		fmt.Fprintln(a.stdout, output.Shown(fmt.Sprintf(format, list...)))
 	})
 }
 
@@ -71,7 +72,7 @@ type delivery struct {
 
 // deliver serves all machines at once, and goes on if some fail. It sends nothing unless each has an archive.
 func (a *app) deliver(ctx context.Context, d delivery, machines []setup.Machine) error {
-	a.waiting.end()
+	a.waiting.End()
 	var archives [][]byte
 	for _, m := range machines {
 		archive, err := d.archive(m)
@@ -89,7 +90,7 @@ func (a *app) deliver(ctx context.Context, d delivery, machines []setup.Machine)
 		mu.Lock()
 		defer mu.Unlock()
 		for line := range strings.Lines(string(out)) {
-			fmt.Fprintf(a.stdout, "%s: %s\n", m.Host, shown(strings.TrimSpace(line)))
+			fmt.Fprintf(a.stdout, "%s: %s\n", m.Host, output.Shown(strings.TrimSpace(line)))
 		}
 		if err != nil {
 			a.note("%s: FAILED: %v", m.Host, err)
@@ -105,7 +106,7 @@ func (a *app) deliver(ctx context.Context, d delivery, machines []setup.Machine)
 	if d.ssh != machine.DefaultSSH {
 		retry = append(retry, "--ssh", setup.ShellWord(string(d.ssh)))
 	}
-	a.note("%d of %s failed. Mend that, and run: %s", len(failed), some(len(machines), "machine"), strings.Join(append(retry, failed...), " "))
+	a.note("%d of %s failed. Mend that, and run: %s", len(failed), output.Some(len(machines), "machine"), strings.Join(append(retry, failed...), " "))
 	if len(failed) == len(machines) {
 		return exitError(exitUnavailable)
 	}

@@ -12,6 +12,8 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/internal/cli/output"
 )
 
 func main() {
@@ -61,7 +63,7 @@ func versionCommand(a *app) *cobra.Command {
 				Version string `json:"version"`
 				Go      string `json:"go"`
 			}{version(), runtime.Version()}
-			return a.print(v, func(w io.Writer) { row(w, "dsvctl "+v.Version+" "+v.Go) })
+			return a.print(v, func(w io.Writer) { output.Row(w, "dsvctl "+v.Version+" "+v.Go) })
 		},
 	}
 }

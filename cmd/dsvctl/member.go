@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -82,12 +83,12 @@ shards that a node is missing.`,
 			return err
 		}
 		return a.print(s.Members, func(w io.Writer) {
-			row(w, "NODE", "STATE", "PARTITIONS", "TAKES OVER", "SHARDS", "HOLES", "ADDR")
+			output.Row(w, "NODE", "STATE", "PARTITIONS", "TAKES OVER", "SHARDS", "HOLES", "ADDR")
 			for _, m := range s.Members {
-				row(w, string(m.Node), m.State, fmt.Sprint(m.Owns), fmt.Sprint(m.Inherits), count(m.Shards), count(m.Holes), m.Addr)
+				output.Row(w, string(m.Node), m.State, fmt.Sprint(m.Owns), fmt.Sprint(m.Inherits), output.Count(m.Shards), output.Count(m.Holes), m.Addr)
 			}
 			for _, warning := range s.Warnings {
-				row(w, "WARNING "+warning)
+				output.Row(w, "WARNING "+warning)
 			}
 		})
 	})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
 )
 
 func secretMetadata(a *app) *cobra.Command {
@@ -26,13 +27,13 @@ func secretMetadata(a *app) *cobra.Command {
 			a.note("the import of this secret is not complete: run it again")
 		}
 		return a.print(m, func(w io.Writer) {
-			row(w, "last version", strconv.FormatUint(m.LastVersion, 10))
-			row(w, "created", when(m.Created))
-			row(w, "updated", when(m.Updated))
+			output.Row(w, "last version", strconv.FormatUint(m.LastVersion, 10))
+			output.Row(w, "created", output.When(m.Created))
+			output.Row(w, "updated", output.When(m.Updated))
 			for name, value := range m.Labels.All() {
-				row(w, "label", name+"="+value)
+				output.Row(w, "label", name+"="+value)
 			}
-			row(w)
+			output.Row(w)
 			limitRows(w, m.Limits, m.Effective)
 		})
 	})
@@ -60,7 +61,7 @@ func secretLabel(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.print(w, func(out io.Writer) { row(out, p.String()+" "+cmp.Or(w.Labels.String(), "has no labels")) })
+		return a.print(w, func(out io.Writer) { output.Row(out, p.String()+" "+cmp.Or(w.Labels.String(), "has no labels")) })
 	})
 	cmd.Flags().BoolVar(&change.ReplaceLabels, "replace", false, "remove all other labels")
 	return cmd
@@ -179,12 +180,12 @@ func limitRows(w io.Writer, own, effective dsv.Limits) {
 		if n == 0 {
 			return "-"
 		}
-		return count(n)
+		return output.Count(n)
 	}
-	row(w, "LIMIT", "SET HERE", "IN EFFECT")
-	row(w, "max-versions", versions(own.MaxVersions), versions(effective.MaxVersions))
-	row(w, "ttl", ttlText(own.TTLSeconds), ttlText(effective.TTLSeconds))
-	row(w, "cas-required", yesNo(own.CASRequired), yesNo(effective.CASRequired))
+	output.Row(w, "LIMIT", "SET HERE", "IN EFFECT")
+	output.Row(w, "max-versions", versions(own.MaxVersions), versions(effective.MaxVersions))
+	output.Row(w, "ttl", ttlText(own.TTLSeconds), ttlText(effective.TTLSeconds))
+	output.Row(w, "cas-required", output.YesNo(own.CASRequired), output.YesNo(effective.CASRequired))
 }
 
 func ttlText(seconds int64) string {
@@ -193,7 +194,7 @@ func ttlText(seconds int64) string {
 	case seconds == 0:
 		return "-"
 	case seconds%day == 0:
-		return count(seconds/day) + "d"
+		return output.Count(seconds/day) + "d"
 	}
 	return (time.Duration(seconds) * time.Second).String()
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/internal/sleep"
 )
@@ -82,7 +83,7 @@ func (a *app) tell(node string, why []string, err error) error {
 	if len(why) > 0 {
 		answer, exit = "no: "+strings.Join(why, "; "), exitError(exitDegraded)
 	}
-	err = a.print(map[string]any{"node": node, "may_stop": len(why) == 0, "must_run": why}, func(w io.Writer) { row(w, answer) })
+	err = a.print(map[string]any{"node": node, "may_stop": len(why) == 0, "must_run": why}, func(w io.Writer) { output.Row(w, answer) })
 	return cmp.Or(err, exit)
 }
 

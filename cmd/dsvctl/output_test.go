@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/output"
 )
 
 // What a hostile node says neither commands the terminal nor looks like the line of another
@@ -16,7 +17,7 @@ import (
 func TestNodesDoNotCommandTheTerminal(t *testing.T) {
 	var out bytes.Buffer
 	a := &app{stderr: &out}
-	row(&out, "n1", "gone\x1b[2K\r\nn2\tgood\u202e")
+	output.Row(&out, "n1", "gone\x1b[2K\r\nn2\tgood\u202e")
 	a.note("%s", "dsvctl: \x1b]0;title\x07x\ny")
 	if want := "n1\tgone [2K  n2 good \ndsvctl:  ]0;title x\ny\n"; out.String() != want {
 		t.Errorf("%q, want %q", out.String(), want)
@@ -49,7 +50,7 @@ func TestJSONHasNoControlCharacters(t *testing.T) {
 		a.set.Output = form
 		const text = "a\u009b2J\x7f\u0085é"
 		var back string
-		if err := a.print(text, nil); err != nil || shown(out.String()) != out.String() {
+		if err := a.print(text, nil); err != nil || output.Shown(out.String()) != out.String() {
 			t.Errorf("%s: %q, %v", form, &out, err)
 		} else if err := yaml.Unmarshal([]byte(out.String()), &back); back != text {
 			t.Errorf("%s is read back as %q, %v", form, back, err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/policyfile"
 )
@@ -99,9 +100,9 @@ func (n policyNoun) list(a *app) *cobra.Command {
 			values = append(values, item.Value)
 		}
 		return a.print(map[string]any{n.name + "s": values}, func(w io.Writer) {
-			row(w, append([]string{"NAME"}, lists.Map(n.columns, strings.ToUpper)...)...)
+			output.Row(w, append([]string{"NAME"}, lists.Map(n.columns, strings.ToUpper)...)...)
 			for _, item := range items {
-				row(w, n.cells(item)...)
+				output.Row(w, n.cells(item)...)
 			}
 		})
 	}
@@ -116,13 +117,13 @@ func (n policyNoun) show(a *app) *cobra.Command {
 		}
 		a.warnIfOrphan(item)
 		return a.print(item.Value, func(w io.Writer) {
-			row(w, "name", item.Path)
+			output.Row(w, "name", item.Path)
 			for _, f := range item.Fields {
-				row(w, f.Name, f.Value)
+				output.Row(w, f.Name, f.Value)
 			}
-			row(w, "id", item.ID)
-			row(w, "revision", strconv.FormatUint(item.Revision, 10))
-			row(w, "updated", when(item.Updated)+" by "+item.UpdatedBy)
+			output.Row(w, "id", item.ID)
+			output.Row(w, "revision", strconv.FormatUint(item.Revision, 10))
+			output.Row(w, "updated", output.When(item.Updated)+" by "+item.UpdatedBy)
 		})
 	}
 	return &cobra.Command{Use: "show " + n.arg, Short: "Show " + n.one, Args: args(1, 1), RunE: run}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/terminal"
 )
 
 // get reads a secret as --at and --consistency say, or a version of it. It warns once if an answer for an instant is not final.
@@ -39,7 +41,10 @@ read them: on standard error, or as "reads" with -o json or yaml.`,
 		answer := struct {
 			dsv.History
 			Reads []dsv.AuditUse `json:"reads,omitempty"`
-		}{h, a.readersFor(cmd.Context(), c, p)}
+		}{History: h}
+		if a.how != dsv.Local {
+			answer.Reads = a.readersFor(cmd.Context(), c, p)
+		}
 		defer a.noteReaders(answer.Reads)
 		return a.print(answer, func(w io.Writer) {
 			by := func(what, author string) string {
@@ -48,30 +53,30 @@ read them: on standard error, or as "reads" with -o json or yaml.`,
 				}
 				return what + author + strings.TrimSuffix(" ("+h.Authors[author]+")", " ()") + " "
 			}
-			row(w, "VERSION", "STATE", "VALID FROM", "VALID TO", "SIZE", "AUTHOR")
+			output.Row(w, "VERSION", "STATE", "VALID FROM", "VALID TO", "SIZE", "AUTHOR")
 			for _, v := range h.Versions {
 				for i, iv := range v.Intervals {
-					row(w, strconv.FormatUint(v.Version, 10), v.State, iv.From.String(), cmp.Or(iv.To.String(), "-"), "<="+strconv.Itoa(v.PaddedSize), by("", v.Author))
+					output.Row(w, strconv.FormatUint(v.Version, 10), v.State, iv.From.String(), cmp.Or(iv.To.String(), "-"), "<="+strconv.Itoa(v.PaddedSize), by("", v.Author))
 					for _, event := range []string{by("undeleted by ", iv.UndeletedBy), by("deleted by ", iv.DeletedBy)} {
 						if event != "" {
-							row(w, "", "", "", "", "", event)
+							output.Row(w, "", "", "", "", "", event)
 						}
 					}
 					if i == len(v.Intervals)-1 && v.DestroyedBy != "" {
-						row(w, "", "", "", v.DestroyedAt.String(), "", by("destroyed by ", v.DestroyedBy))
+						output.Row(w, "", "", "", v.DestroyedAt.String(), "", by("destroyed by ", v.DestroyedBy))
 					}
 				}
 				if !v.Expires.IsZero() {
-					row(w, "", "", "", v.Expires.String(), "", expiryWord(v.Expires))
+					output.Row(w, "", "", "", v.Expires.String(), "", expiryWord(v.Expires))
 				}
 				if !v.DeletedAt.IsZero() {
-					row(w, "", "", "", v.DeletedAt.String(), "", "version deleted"+by(" by ", v.DeletedBy))
+					output.Row(w, "", "", "", v.DeletedAt.String(), "", "version deleted"+by(" by ", v.DeletedBy))
 				}
 				if !v.ImportedAt.IsZero() {
-					row(w, "", "", "", v.ImportedAt.String(), "", by("imported by ", v.ImportedBy))
+					output.Row(w, "", "", "", v.ImportedAt.String(), "", by("imported by ", v.ImportedBy))
 				}
 			}
-			if terminal(a.stdout) {
+			if terminal.Is(a.stdout) {
 				draw(w, h, time.Now())
 			}
 		})
@@ -97,8 +102,8 @@ func draw(w io.Writer, h dsv.History, now time.Time) {
 		for _, iv := range v.Intervals {
 			if first.IsZero() {
 				first = iv.From
-				row(w)
-				row(w, "", fmt.Sprintf("%-*s%s", width-len("now"), when(first), "now"))
+				output.Row(w)
+				output.Row(w, "", fmt.Sprintf("%-*s%s", width-len("now"), output.When(first), "now"))
 			}
 			cell := func(t time.Time) int {
 				return min(max(int(width*t.Sub(first.Time).Seconds()/max(now.Sub(first.Time), 1).Seconds()), 0), width-1)
@@ -107,6 +112,6 @@ func draw(w io.Writer, h dsv.History, now time.Time) {
 				bar[i] = '█'
 			}
 		}
-		row(w, strconv.FormatUint(v.Version, 10), string(bar))
+		output.Row(w, strconv.FormatUint(v.Version, 10), string(bar))
 	}
 }

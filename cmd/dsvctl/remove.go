@@ -9,6 +9,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/terminal"
 	"github.com/dsvault/dsv/internal/lists"
 )
 
@@ -79,7 +81,7 @@ func secretPurge(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.print(w, func(out io.Writer) { row(out, p.String()+" is purged") })
+		return a.print(w, func(out io.Writer) { output.Row(out, p.String()+" is purged") })
 	})
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
 	return cmd
@@ -90,7 +92,7 @@ func (a *app) confirmLoss(ctx context.Context, command string, p dsv.Path, yes b
 	if yes {
 		return nil
 	}
-	if !terminal(a.stdin) {
+	if !terminal.Is(a.stdin) {
 		return usage(command + " cannot be undone: give --yes")
 	}
 	answer, err := a.line(ctx, command+" cannot be undone. Type "+p.String()+" to go on: ")

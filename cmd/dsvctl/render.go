@@ -141,7 +141,7 @@ func (r *renderer) run(ctx context.Context, a *app, c *client.Client) error {
 	if err := a.writeOut(ctx, &r.out, text); err != nil {
 		return err
 	}
-	a.waiting.end()
+	a.waiting.End()
 	if !r.watch {
 		return r.notify(ctx, a)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/waiting"
 )
 
 // app is what every command shares: the streams, the environment, the flags.
@@ -32,7 +33,7 @@ type app struct {
 	update         bool            // see updateFlag
 	at             instant         // see atFlag
 	fallbacks      []dsv.Namespace // see takesLayers
-	waiting        *waitNotice
+	waiting        *waiting.Notice
 	warned         *sync.Once // see get
 }
 

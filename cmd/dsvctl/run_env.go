@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/textfile"
@@ -204,7 +205,7 @@ func (a *app) tellReplaced(e *envFile, variables []dotenv.Variable) {
 	tell("the environment", "", os.LookupEnv)
 	others, _ := filepath.Glob(".env.*") // fails for a bad pattern only
 	for _, name := range others {
-		if f := peek(name); f != nil && readByNext.MatchString(name) && !sameFile(name, e.name) {
+		if f := peek(name); f != nil && readByNext.MatchString(name) && !outfile.Same(name, e.name) {
 			plain := f.PlainValues()
 			tell(name, ". To let that file decide, pass the secrets alone, with --only", func(n string) (string, bool) {
 				v, ok := plain[n]

@@ -15,6 +15,7 @@ import (
 	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -39,7 +40,7 @@ func (a *app) privateDir(parent, prefix string) (string, error) {
 		return "", err
 	}
 	dir, err := os.MkdirTemp(parent, prefix)
-	return dir, cannotWrite(parent, err)
+	return dir, outfile.CannotWrite(parent, err)
 }
 
 // runDir makes the folder for a program's files. A second process removes it if dsvctl is killed before it calls remove.
@@ -92,17 +93,17 @@ func writeFiles(files map[string]string) error {
 	for path, value := range files {
 		f, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithStaticPermissions(0o600))
 		if err != nil {
-			return cannotWrite(path, err)
+			return outfile.CannotWrite(path, err)
 		}
 		defer f.Cleanup()
 		if _, err := f.WriteString(value); err != nil {
-			return cannotWrite(path, err)
+			return outfile.CannotWrite(path, err)
 		}
 		pending[path] = f
 	}
 	for path, f := range pending {
 		if err := f.CloseAtomicallyReplace(); err != nil {
-			return cannotWrite(path, err)
+			return outfile.CannotWrite(path, err)
 		}
 	}
 	return nil

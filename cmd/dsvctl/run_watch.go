@@ -51,7 +51,7 @@ func (s *supervisor) run(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	s.waiting.end()
+	s.waiting.End()
 	s.tty = openSharedTerminal()
 	s.program.Stdin, s.program.Stdout, s.program.Stderr = s.stdin, s.stdout, s.stderr
 	s.program.SysProcAttr = asParent()

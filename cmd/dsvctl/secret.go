@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -122,9 +123,9 @@ func (a *app) printWritten(p dsv.Path, w dsv.Written, err error) error {
 			text += " unchanged"
 		}
 		if !w.Expires.IsZero() {
-			text += ", expires " + when(w.Expires)
+			text += ", expires " + output.When(w.Expires)
 		}
-		row(out, text)
+		output.Row(out, text)
 	})
 }
 
@@ -142,12 +143,12 @@ func secretRollback(a *app) *cobra.Command {
 			return err
 		}
 		defer old.Value.Wipe()
-		a.note("taking the value of version %d, of %s", old.Version, when(old.ValidFrom))
+		a.note("taking the value of version %d, of %s", old.Version, output.When(old.ValidFrom))
 		o := &client.WriteOptions{IfVersion: ifVersion(), JSON: old.JSON}
 		if old.Expires.After(time.Now()) {
 			o.Expires = old.Expires.Time
 		} else if !old.Expires.IsZero() {
-			a.note("WARNING: that version has expired at %s, and the new one does not take over that expiry", when(old.Expires))
+			a.note("WARNING: that version has expired at %s, and the new one does not take over that expiry", output.When(old.Expires))
 		}
 		w, err := c.Update(cmd.Context(), p, old.Value, o)
 		if dsv.KindOf(err) == dsv.KindNotFound { // it is deleted

@@ -18,6 +18,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/terminal"
 	"github.com/dsvault/dsv/internal/textfile"
 )
 
@@ -112,7 +113,7 @@ func (a *app) load(cmd *cobra.Command) error {
 	if s.Timeout < 0 || cmd.Flags().Changed("timeout") && a.flags.Timeout == 0 {
 		return usage("timeout must be more than 0")
 	}
-	if at := cmd.Flags().Lookup("at"); at != nil && at.Changed && terminal(a.stderr) {
+	if at := cmd.Flags().Lookup("at"); at != nil && at.Changed && terminal.Is(a.stderr) {
 		a.note("as of %s", &a.at)
 	}
 	if s.Output != "table" && s.Output != "json" && s.Output != "yaml" {
@@ -174,7 +175,7 @@ func (a *app) client() (*client.Client, error) {
 	if a.tellsOfWaiting() {
 		var told sync.Once
 		cfg.Waiting = func(err error) {
-			a.waiting.end()
+			a.waiting.End()
 			told.Do(func() { a.note("%v\ntrying again; Ctrl-C ends it", err) })
 		}
 	}

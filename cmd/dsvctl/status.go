@@ -12,6 +12,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/terminal"
 )
 
 func statusCommand(a *app) *cobra.Command {
@@ -34,7 +36,7 @@ Exit codes:
 			if watch && cmd.Flags().Changed("require-margin") {
 				return usage("--require-margin sets the exit code, and --watch does not exit: give one of them")
 			}
-			a.set.once = watch || terminal(a.stdout) // A person wants the bad news at once; a script may wait for a start.
+			a.set.once = watch || terminal.Is(a.stdout) // A person wants the bad news at once; a script may wait for a start.
 			c, err := a.client()
 			if err != nil {
 				return err
@@ -81,33 +83,33 @@ func (a *app) showStatus(ctx context.Context, c *client.Client, margin int) erro
 }
 
 func statusTable(w io.Writer, s dsv.Status) {
-	row(w, fmt.Sprintf("%s  cluster %s  k=%d n=%d w=%d  reachable %d  margin %d (%s)",
+	output.Row(w, fmt.Sprintf("%s  cluster %s  k=%d n=%d w=%d  reachable %d  margin %d (%s)",
 		strings.ToUpper(s.State), s.Cluster, s.K, s.N, s.W, s.Reachable, s.Margin, marginText(s.Margin)))
 	findingLines(w, s)
 	logLine(w, s)
 	backupLine(w, s)
 	if len(s.Members) > 0 && s.Members[0].People != "" {
-		row(w, fmt.Sprintf("people who can open %s: %s", s.Members[0].Node, s.Members[0].People))
+		output.Row(w, fmt.Sprintf("people who can open %s: %s", s.Members[0].Node, s.Members[0].People))
 	}
-	row(w)
-	row(w, "NODE", "STATE", "SEALED", "POSITION", "LAG", "SHARDS", "HOLES", "STAGED", "DISK FREE", "RTT", "LAST SEEN", "VERSION", "ADDR")
+	output.Row(w)
+	output.Row(w, "NODE", "STATE", "SEALED", "POSITION", "LAG", "SHARDS", "HOLES", "STAGED", "DISK FREE", "RTT", "LAST SEEN", "VERSION", "ADDR")
 	for _, m := range s.Members {
 		memberRow(w, s, m)
 	}
-	row(w)
-	row(w, "KEEPER", "REACHABLE", "HOLDS", "GENERATION", "LAST SEEN", "PROBLEM", "ADDR")
+	output.Row(w)
+	output.Row(w, "KEEPER", "REACHABLE", "HOLDS", "GENERATION", "LAST SEEN", "PROBLEM", "ADDR")
 	for _, k := range s.Keepers {
 		holds, generation := "?", "?"
 		if k.Reachable {
-			holds, generation = yesNo(k.Holds), strconv.FormatUint(k.Generation, 10)
+			holds, generation = output.YesNo(k.Holds), strconv.FormatUint(k.Generation, 10)
 		}
-		row(w, string(k.Keeper), yesNo(k.Reachable), holds, generation, when(k.LastSeen), cmp.Or(k.Problem, "-"), k.Addr)
+		output.Row(w, string(k.Keeper), output.YesNo(k.Reachable), holds, generation, output.When(k.LastSeen), cmp.Or(k.Problem, "-"), k.Addr)
 	}
 }
 
 // memberRow prints one node. Of a node that has not answered, it leaves out what was heard earlier.
 func memberRow(w io.Writer, s dsv.Status, m dsv.MemberStatus) {
-	name, sealed := string(m.Node), yesNo(m.Sealed)
+	name, sealed := string(m.Node), output.YesNo(m.Sealed)
 	if m.Node == s.Node {
 		name += "*"
 		if !s.Log.Available {
@@ -123,8 +125,8 @@ func memberRow(w io.Writer, s dsv.Status, m dsv.MemberStatus) {
 			m.State, sealed = "silent", "?"
 		}
 	}
-	row(w, name, m.State, sealed, count(m.Position%dsv.LogPlaces), count(m.Lag), count(m.Shards), count(m.Holes),
-		count(m.Staged), mebibytes(m.DiskFree), rtt(m.RTT), when(m.LastSeen), cmp.Or(m.Software, "?"), m.Addr)
+	output.Row(w, name, m.State, sealed, output.Count(m.Position%dsv.LogPlaces), output.Count(m.Lag), output.Count(m.Shards), output.Count(m.Holes),
+		output.Count(m.Staged), mebibytes(m.DiskFree), rtt(m.RTT), output.When(m.LastSeen), cmp.Or(m.Software, "?"), m.Addr)
 }
 
 // marginText is the margin in words.
@@ -152,14 +154,14 @@ func logLine(w io.Writer, s dsv.Status) {
 			behind += max(0, p.End-1-p.Applied)
 		}
 	}
-	row(w, fmt.Sprintf("log %s  brokers %s  partitions %d  records %s  behind %s  oldest wait %s  void %d  level %d",
-		state, strings.Join(s.Log.Brokers, ","), len(s.Partitions), count(s.Log.Records), count(behind), rtt(s.Log.OldestWait), s.Log.Void, s.Level))
+	output.Row(w, fmt.Sprintf("log %s  brokers %s  partitions %d  records %s  behind %s  oldest wait %s  void %d  level %d",
+		state, strings.Join(s.Log.Brokers, ","), len(s.Partitions), output.Count(s.Log.Records), output.Count(behind), rtt(s.Log.OldestWait), s.Log.Void, s.Level))
 	for _, promise := range s.Log.RestsOnService {
-		row(w, "  "+promise)
+		output.Row(w, "  "+promise)
 	}
 	for _, p := range s.Partitions {
 		if p.Diverged != "" {
-			row(w, fmt.Sprintf("  partition %d stopped: %s", p.Partition, p.Diverged))
+			output.Row(w, fmt.Sprintf("  partition %d stopped: %s", p.Partition, p.Diverged))
 		}
 	}
 }
@@ -191,10 +193,10 @@ func shardsCommand(a *app) *cobra.Command {
 			return err
 		}
 		return a.print(s, func(w io.Writer) {
-			row(w, "VERSION", "NODE", "RANK", "STATE", "SHARE SET")
+			output.Row(w, "VERSION", "NODE", "RANK", "STATE", "SHARE SET")
 			for _, v := range s.Versions {
 				for _, h := range v.Holders {
-					row(w, strconv.FormatUint(v.Version, 10), string(h.Node), strconv.Itoa(h.Rank), h.State, v.ShareSet)
+					output.Row(w, strconv.FormatUint(v.Version, 10), string(h.Node), strconv.Itoa(h.Rank), h.State, v.ShareSet)
 				}
 			}
 		})
@@ -213,9 +215,9 @@ func operationCommand(a *app) *cobra.Command {
 				return err
 			}
 			return a.print(o, func(w io.Writer) {
-				row(w, o.State, string(o.Code))
+				output.Row(w, o.State, string(o.Code))
 				for _, r := range o.Results {
-					row(w, "version "+strconv.FormatUint(r.Version, 10))
+					output.Row(w, "version "+strconv.FormatUint(r.Version, 10))
 				}
 			})
 		})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/lists"
 )
 
@@ -23,15 +24,15 @@ func findingLines(w io.Writer, s dsv.Status) {
 	for i, f := range s.Findings {
 		if f.CausedBy == "" {
 			cause = f
-			row(w, fmt.Sprintf("  %s%s [%s, %s, for %s]", findingLabel(f), f.Text, f.ID, f.Severity, ageOf(f.Since)))
+			output.Row(w, fmt.Sprintf("  %s%s [%s, %s, for %s]", findingLabel(f), f.Text, f.ID, f.Severity, ageOf(f.Since)))
 		} else {
-			row(w, "    so:    "+findingLabel(f)+f.Text)
+			output.Row(w, "    so:    "+findingLabel(f)+f.Text)
 		}
 		rest := s.Findings[i+1:]
 		sameAdvice := len(rest) > 0 && (rest[0].CausedBy != "" || rest[0].Next == cause.Next && rest[0].Runbook == cause.Runbook)
 		if !sameAdvice {
-			row(w, "    next:  "+cause.Next)
-			row(w, "    see:   "+cause.Runbook)
+			output.Row(w, "    next:  "+cause.Next)
+			output.Row(w, "    see:   "+cause.Runbook)
 		}
 	}
 }
@@ -50,14 +51,14 @@ func findingLabel(f dsv.Finding) string {
 func reasonLines(w io.Writer, s dsv.Status) {
 	for _, why := range s.Why {
 		if !slices.Contains(s.Alarms, why) {
-			row(w, "  "+why)
+			output.Row(w, "  "+why)
 		}
 	}
 	for _, alarm := range s.Alarms {
-		row(w, "  ALARM "+alarm)
+		output.Row(w, "  ALARM "+alarm)
 	}
 	for _, warning := range s.Warnings {
-		row(w, "  WARNING "+warning)
+		output.Row(w, "  WARNING "+warning)
 	}
 }
 
@@ -89,7 +90,7 @@ func backupLine(w io.Writer, s dsv.Status) {
 		slices.Sort(ages)
 		line += " (" + strings.Join(ages, ", ") + ")"
 	}
-	row(w, line)
+	output.Row(w, line)
 }
 
 // sealedPatience is how long each node has to say why it is sealed.
@@ -124,10 +125,10 @@ func (a *app) sealedTable(ctx context.Context) string {
 		addresses[state] = append(addresses[state], strings.TrimPrefix(all[i], "https://"))
 	}
 	var rows strings.Builder
-	row(&rows, "UNAVAILABLE  the nodes that were asked are sealed, or do not answer")
+	output.Row(&rows, "UNAVAILABLE  the nodes that were asked are sealed, or do not answer")
 	for _, state := range states {
-		row(&rows, "  "+strings.Join(addresses[state], ", "))
-		row(&rows, "    "+state)
+		output.Row(&rows, "  "+strings.Join(addresses[state], ", "))
+		output.Row(&rows, "    "+state)
 	}
 	return rows.String()
 }

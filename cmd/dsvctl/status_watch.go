@@ -8,6 +8,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/terminal"
 	"github.com/dsvault/dsv/internal/sleep"
 )
 
@@ -19,7 +21,7 @@ const (
 // watchStatus shows the status until ctx ends, also through an outage. It redraws a terminal, and otherwise prints
 // only when the gist has changed.
 func (a *app) watchStatus(ctx context.Context, c *client.Client) error {
-	redraws := terminal(a.stdout) && a.printsTables() && a.getenv("TERM") != "dumb"
+	redraws := terminal.Is(a.stdout) && a.printsTables() && a.getenv("TERM") != "dumb"
 	var last string
 	for wait := time.Duration(0); sleep.For(ctx, wait); wait = statusEvery {
 		view, err := a.viewStatus(ctx, c)
@@ -43,7 +45,7 @@ func (a *app) watchStatus(ctx context.Context, c *client.Client) error {
 			return err
 		}
 		err = a.print(view.value, func(w io.Writer) {
-			row(w, when(dsv.Time{Time: time.Now()}))
+			output.Row(w, output.When(dsv.Time{Time: time.Now()}))
 			view.table(w)
 		})
 		if err != nil {
@@ -76,7 +78,7 @@ func (a *app) viewStatus(ctx context.Context, c *client.Client) (statusView, err
 	view := statusView{
 		gist:  "failure " + string(dsv.CodeOf(err)),
 		value: map[string]any{"error": err.Error(), "code": dsv.CodeOf(err)},
-		table: func(w io.Writer) { row(w, "UNKNOWN  "+err.Error()) },
+		table: func(w io.Writer) { output.Row(w, "UNKNOWN  "+err.Error()) },
 	}
 	if dsv.CodeOf(err) == dsv.CodeSealed {
 		rows := a.sealedTable(ctx)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
 )
 
 func storeCommand(a *app) *cobra.Command {
@@ -70,19 +71,19 @@ func (a *app) verifyStores(ctx context.Context, members ...dsv.MemberStatus) err
 }
 
 func verificationTable(w io.Writer, all []verification) {
-	row(w, "NODE", "SETTINGS", "TOOK", "NEXT", "RESULT")
+	output.Row(w, "NODE", "SETTINGS", "TOOK", "NEXT", "RESULT")
 	for _, v := range all {
 		if v.Error != "" {
-			row(w, string(v.Node), "-", "-", "-", "not verified: "+v.Error)
+			output.Row(w, string(v.Node), "-", "-", "-", "not verified: "+v.Error)
 			continue
 		}
 		result := "ok"
 		if v.Differences > 0 {
 			result = fmt.Sprintf("%d mended: see docs/runbooks/cache-drift.md", v.Differences)
 		}
-		row(w, string(v.Node), strconv.Itoa(v.Settings), fmt.Sprintf("%.1fms", v.Took), when(v.Next), result)
+		output.Row(w, string(v.Node), strconv.Itoa(v.Settings), fmt.Sprintf("%.1fms", v.Took), output.When(v.Next), result)
 		for _, d := range v.Drift {
-			row(w, "", "", "", "", fmt.Sprintf("%s: %s %s", d.Kind, d.Type, d.ID))
+			output.Row(w, "", "", "", "", fmt.Sprintf("%s: %s %s", d.Kind, d.Type, d.ID))
 		}
 	}
 }

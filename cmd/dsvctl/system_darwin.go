@@ -6,17 +6,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The requests that read a terminal's state, set it, and set it after dropping
-// what was typed and not read.
-const (
-	ttyGet      = unix.TIOCGETA
-	ttySet      = unix.TIOCSETA
-	ttySetFlush = unix.TIOCSETAF
-)
-
-// mounted: single files are never mounts here.
-func mounted(string) bool { return false }
-
 // memoryDir: no folder is known to be in memory here.
 func memoryDir(...string) string { return "" }
 

@@ -14,7 +14,6 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/tests/apitest"
 )
@@ -61,44 +60,22 @@ func TestKeysAtAPrompt(t *testing.T) {
 			if s, err := unix.IoctlGetTermios(int(tty.Fd()), unix.TCGETS); err != nil || s.Lflag&unix.ECHO == 0 {
 				t.Errorf("the terminal does not show what is typed: %v", err)
 			}
-			if _, err := term.MakeRaw(int(tty.Fd())); err != nil || moreTyped(tty) {
-				t.Error("the shell gets what was typed")
+			if _, err := term.MakeRaw(int(tty.Fd())); err != nil {
+				t.Fatal(err)
+			}
+			if unread, err := unix.IoctlGetInt(int(tty.Fd()), unix.TIOCINQ); err != nil || unread > 0 {
+				t.Errorf("the shell gets %d bytes of what was typed: %v", unread, err)
 			}
 			readUntil(t, control, c.says)
 		})
 	}
 }
 
-// The rest of a paste may come late, and must not reach the shell.
-func TestSlowPaste(t *testing.T) {
-	control, tty := openTerminal(t)
-	if _, err := term.MakeRaw(int(tty.Fd())); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := control.WriteString("one\rtwo"); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := typed(tty, ""); err != nil {
-		t.Fatal(err)
-	}
-	if begin := time.Now(); !moreTyped(tty) || time.Since(begin) < 900*time.Millisecond {
-		t.Error("it does not wait for the rest")
-	}
-}
-
-// A paste that the terminal marks is read to its end, with no clock: nothing of it is left for the shell.
-func TestMarkedPaste(t *testing.T) {
-	for keys, want := range map[string]string{
-		"(hunter2)\r": "hunter2", "(hunter2\r\n)": "hunter2", "a(b)(c)d\r": "abcd", "(one\rtwo\rthree)": "", "(one\r\rtwo\r)": "", "ab\x1b\r": "",
-	} {
-		in := strings.NewReader(strings.NewReplacer("(", pasteBegins, ")", pasteEnds).Replace(keys))
-		if got, err := typed(in, "@FILE"); string(got.Reveal()) != want || (err != nil) != (want == "") || in.Len() > 0 {
-			t.Errorf("%q: %q, %v, %d bytes are left", keys, got.Reveal(), err, in.Len())
-		}
-	}
+// A prompt has the terminal mark pastes, and turns that off again.
+func TestAPromptHasPastesMarked(t *testing.T) {
 	control, _, _ := onTerminal(t, append(os.Environ(), "TERM=xterm", "DSV_ADDR=127.0.0.1:1", "DSV_TOKEN=dsv.x"), "secret create -n a K")
 	readUntil(t, control, "\x1b[?2004h")
-	if _, err := control.WriteString(pasteBegins + "one\rtwo" + pasteEnds); err != nil {
+	if _, err := control.WriteString("\x1b[200~one\rtwo\x1b[201~"); err != nil {
 		t.Fatal(err)
 	}
 	readUntil(t, control, "\x1b[?2004l")
@@ -225,33 +202,6 @@ func TestRunIsTheProgram(t *testing.T) {
 	_ = cmd.Wait()
 	if got := cmd.ProcessState.ExitCode(); got != 42 {
 		t.Errorf("exit code %d", got)
-	}
-}
-
-// TestTyped: an answer that nobody can see is what was left on the line.
-func TestTyped(t *testing.T) {
-	for keys, want := range map[string]string{
-		"hunter2\rx": "hunter2", "hunter2\n": "hunter2", "a\tb\r": "a\tb", "\x04": "",
-		"wrong\x17right\r": "right", "two words \x17\r": "two ",
-		"\x7fxé\x7f\x7f\by\r": "y", "old\x15new\r": "new", "\r": "",
-	} {
-		if got, err := typed(strings.NewReader(keys), "@FILE"); string(got.Reveal()) != want || err != nil {
-			t.Errorf("%q: %q, %v; want %q", keys, got.Reveal(), err, want)
-		}
-	}
-	// The terminal went away, Ctrl-D behind text, an arrow key: half a secret is none.
-	for _, keys := range []string{"hunter2", "ab\x04\r", "ab\x1b[D\r"} {
-		if got, err := typed(strings.NewReader(keys), "@FILE"); dsv.KindOf(err) != dsv.KindInvalid || got.Len() > 0 {
-			t.Errorf("%q: %q, %v", keys, got.Reveal(), err)
-		}
-	}
-	for _, keys := range []string{"ab\x03", "ab\x1a", "ab\x1c"} {
-		if _, err := typed(strings.NewReader(keys), "@FILE"); err != exitError(exitInterrupted) {
-			t.Errorf("%q: %v", keys, err)
-		}
-	}
-	if _, err := typed(strings.NewReader(strings.Repeat("x", maxTyped+1)+"\r"), "@FILE"); dsv.KindOf(err) != dsv.KindInvalid {
-		t.Errorf("an answer that was cut off: %v", err)
 	}
 }
 

@@ -16,6 +16,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/outfile"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/internal/sleep"
 )
@@ -50,19 +52,19 @@ Only an operator key can create an administrator's token:
 				r.Prefixes[i] = ""
 			}
 		}
-		var file *target
+		var file *outfile.File
 		if out != "" {
-			err := private(out, "")
-			if info, there := os.Stat(out); there == nil && info.Mode().IsRegular() && info.Size() > 0 && !sameFile(out, "/dev/stdout") {
+			err := outfile.Private(out, "")
+			if info, there := os.Stat(out); there == nil && info.Mode().IsRegular() && info.Size() > 0 && !outfile.Same(out, "/dev/stdout") {
 				err = cmp.Or(err, usage(out+" is there already, and may be a token in use: name another file, or remove it first"))
 			}
 			if err == nil {
-				file, err = prepare(cmd.Context(), out, 128, 0)
+				file, err = outfile.Prepare(cmd.Context(), out, 128, 0)
 			}
 			if err != nil {
 				return err
 			}
-			defer file.drop()
+			defer file.Drop()
 		}
 		t := auth.NewToken()
 		defer t.Secret.Wipe()
@@ -82,7 +84,7 @@ Only an operator key can create an administrator's token:
 		a.warnOfOutput(file)
 		if file == nil {
 			err = a.printNewToken(t.ID, r, text, out)
-		} else if err = file.commit(append(bytes.Clone(text.Reveal()), '\n')); err == nil {
+		} else if err = file.Commit(append(bytes.Clone(text.Reveal()), '\n')); err == nil {
 			return a.printNewToken(t.ID, r, text, out)
 		}
 		if err != nil {
@@ -217,7 +219,7 @@ func (a *app) printNewToken(id string, r auth.Request, text dsv.Secret, file str
 	}
 	return a.print(v, func(w io.Writer) {
 		if file == "" {
-			row(w, v.Text)
+			output.Row(w, v.Text)
 		}
 	})
 }
@@ -246,7 +248,7 @@ at once.`,
 			if s.GetAuthor() == id {
 				a.note("that was the administrator's token that signed this. If there is no other, see dsvctl token create --help")
 			}
-			return a.print(map[string]string{"revoked": id}, func(w io.Writer) { row(w, "revoked "+id) })
+			return a.print(map[string]string{"revoked": id}, func(w io.Writer) { output.Row(w, "revoked "+id) })
 		})
 }
 

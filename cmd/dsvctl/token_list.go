@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/lists"
 )
 
@@ -54,23 +55,23 @@ func (a *app) countTokens(ctx context.Context, c *client.Client, where []string)
 	if page.Total == nil {
 		return dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node has not counted the tokens")
 	}
-	return a.print(map[string]int{"total": *page.Total}, func(w io.Writer) { row(w, strconv.Itoa(*page.Total)) })
+	return a.print(map[string]int{"total": *page.Total}, func(w io.Writer) { output.Row(w, strconv.Itoa(*page.Total)) })
 }
 
 func (a *app) tokenTable(w io.Writer, list []dsv.Token) {
 	date := func(t dsv.Time) string {
 		if a.width() == 0 || t.IsZero() {
-			return when(t)
+			return output.When(t)
 		}
 		return t.UTC().Format("2006-01-02T15:04Z") // With seconds, 80 columns would take a third table.
 	}
-	row(w, "ID", "NAME", "PREFIXES", "VERBS", "CREATED", "BY", "EXPIRES")
+	output.Row(w, "ID", "NAME", "PREFIXES", "VERBS", "CREATED", "BY", "EXPIRES")
 	for _, t := range list {
 		prefixes := strings.Join(lists.Map(t.Prefixes, func(p string) string { return cmp.Or(p, "(all)") }), ",")
 		verbs := strings.Join(t.Verbs, ",")
 		if len(t.Verbs) == 0 {
 			prefixes, verbs = "-", "role:"+t.Role
 		}
-		row(w, t.ID, t.Name, prefixes, verbs, date(t.Created), t.CreatedBy, date(t.Expires))
+		output.Row(w, t.ID, t.Name, prefixes, verbs, date(t.Created), t.CreatedBy, date(t.Expires))
 	}
 }

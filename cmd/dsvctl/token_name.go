@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/output"
 )
 
 // tokenID returns the id of the token that an id or a unique name stands for. Of several nodes two must agree, since
@@ -17,7 +18,7 @@ func (a *app) tokenID(ctx context.Context, name string) (string, error) {
 	if auth.IsID(name) {
 		return name, nil
 	}
-	if tokenText().MatchString(name) {
+	if output.HasToken(name) {
 		return "", usage("revoke takes a token's id or name, not its text. The id is the 16 characters after dsv.")
 	}
 	observer := a.observer()
@@ -83,5 +84,5 @@ func onlyToken(name string, ids []string) (string, error) {
 	case 1:
 		return ids[0], nil
 	}
-	return "", usage(some(len(ids), "token") + " are named " + name + ": revoke one by its id: " + strings.Join(ids, ", "))
+	return "", usage(output.Some(len(ids), "token") + " are named " + name + ": revoke one by its id: " + strings.Join(ids, ", "))
 }

@@ -58,7 +58,7 @@ func (u *uiRun) run(ctx context.Context, c *client.Client) error {
 	defer listener.Close()
 	console := relay.New(listener.Addr().String(), c)
 	link := console.NewLink()
-	u.waiting.end()
+	u.waiting.End()
 	u.note("The console acts as %s. A link works once: Enter prints another, and Ctrl-C ends the console.", me.Name)
 	fmt.Fprintln(u.stdout, link)
 	if !u.noBrowser {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/setup"
@@ -48,7 +49,7 @@ problem; 7 all have.`,
 			case interval < 100*time.Millisecond:
 				return usage("--interval must be at least 100ms")
 			case wait:
-				a.waiting.end()
+				a.waiting.End()
 				service := unsealService{fetch: fetch, note: a.note, interval: interval}
 				return service.run(cmd.Context())
 			}
@@ -115,9 +116,9 @@ func (a *app) unseal(ctx context.Context, k *people.Key, check bool) error {
 		Person string `json:"person"`
 	}{k.Cluster.Name, survey, k.Name}
 	if err := a.print(result, func(w io.Writer) {
-		row(w, "NODE", "API", "STATE", "SHARE", "PROBLEM")
+		output.Row(w, "NODE", "API", "STATE", "SHARE", "PROBLEM")
 		for _, l := range found {
-			row(w, string(l.Node), l.API, lookState(l), shareState(l), cmp.Or(l.Problem, l.Warning, "-"))
+			output.Row(w, string(l.Node), l.API, lookState(l), shareState(l), cmp.Or(l.Problem, l.Warning, "-"))
 		}
 	}); err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/dsvault/dsv/internal/cli/waiting"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/people"
 )
@@ -81,7 +82,7 @@ func (a *app) keyFromCredential(name string) (*people.Key, error) {
 
 // keyFromCommand takes the key from what a shell command prints. Its errors never quote that output.
 func (a *app) keyFromCommand(ctx context.Context, command string) (*people.Key, error) {
-	defer pauseWaitNotice(ctx)()
+	defer waiting.Pause(ctx)()
 	ctx, cancel := context.WithTimeout(ctx, keyCommandTime)
 	defer cancel()
 	out := keyBuffer{text: make([]byte, 0, people.MaxFile)}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/migrate"
 )
 
@@ -90,7 +91,7 @@ func (a vaultActor) author() string {
 	if a.Actor == "" {
 		return ""
 	}
-	name := "vault:" + strings.Join(strings.Fields(shown(a.Actor)), " ")
+	name := "vault:" + strings.Join(strings.Fields(output.Shown(a.Actor)), " ")
 	return strings.ToValidUTF8(name[:min(len(name), dsv.MaxImportedAuthor)], "")
 }
 

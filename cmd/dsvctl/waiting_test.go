@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/dsvault/dsv/internal/cli/waiting"
 )
 
 func TestACommandSaysThatItWaits(t *testing.T) {
@@ -24,7 +26,7 @@ func TestACommandSaysThatItWaits(t *testing.T) {
 			}
 		}
 		slowInput := func(ctx context.Context) {
-			_, _ = await(ctx, func() (time.Time, error) { return <-time.After(time.Minute), nil })
+			_, _ = waiting.Await(ctx, func() (time.Time, error) { return <-time.After(time.Minute), nil })
 		}
 		a := &app{stdout: os.Stdout, stderr: log, getenv: func(string) string { return "" }}
 		ctx := a.startWaitNotice(t.Context())

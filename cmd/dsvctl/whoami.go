@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/policyfile"
 )
 
@@ -20,21 +21,21 @@ func whoamiCommand(a *app) *cobra.Command {
 			return err
 		}
 		return a.print(id, func(w io.Writer) {
-			row(w, "name", id.Name)
-			row(w, "caller", id.Caller)
+			output.Row(w, "name", id.Name)
+			output.Row(w, "caller", id.Caller)
 			if id.Binding != "" {
-				row(w, "binding", auth.BindingPath(id.Issuer, id.Binding))
+				output.Row(w, "binding", auth.BindingPath(id.Issuer, id.Binding))
 			}
 			if id.Role != "" {
-				row(w, "role", id.Role)
+				output.Row(w, "role", id.Role)
 			}
 			for _, rule := range id.Rules {
-				row(w, "rule", policyfile.FormatRule(rule))
+				output.Row(w, "rule", policyfile.FormatRule(rule))
 			}
 			if len(id.Rules) == 0 {
-				row(w, "rule", "none: the role was deleted")
+				output.Row(w, "rule", "none: the role was deleted")
 			}
-			row(w, "expires", describeEnd(id.Expires))
+			output.Row(w, "expires", describeEnd(id.Expires))
 		})
 	})
 }
@@ -43,5 +44,5 @@ func describeEnd(t dsv.Time) string {
 	if t.IsZero() {
 		return "never"
 	}
-	return when(t) + " (in " + time.Until(t.Time).Round(time.Second).String() + ")"
+	return output.When(t) + " (in " + time.Until(t.Time).Round(time.Second).String() + ")"
 }

@@ -1,4 +1,6 @@
-package main
+// Package outfile writes files that hold secrets: whole or not at all, for their owner alone, and never through a
+// link that another user has planted.
+package outfile
 
 import (
 	"bytes"
@@ -14,11 +16,14 @@ import (
 	"syscall"
 
 	"github.com/google/renameio/v2"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/waiting"
 )
 
-// target is a file that is ready to be written: what can fail was tried, and the
-// room is taken. Until commit the file is as it was.
-type target struct {
+// File is a file that is ready to be written: what can fail was tried, and the
+// room is taken. Until Commit the file is as it was.
+type File struct {
 	name string
 	temp *renameio.PendingFile // lies beside the file, after links are resolved, and takes its place; nil: f is written itself
 	f    *os.File
@@ -27,10 +32,10 @@ type target struct {
 	seen fs.FileInfo // of name when it was ready; nil if there was none
 }
 
-// prepare opens the file name and reserves size bytes. If mode is 0, a new file gets 0600 and an
+// Prepare opens the file name and reserves size bytes. If mode is 0, a new file gets 0600 and an
 // existing file keeps its mode. An existing file always keeps its owner.
 // - is standard output.
-func prepare(ctx context.Context, name string, size int, mode fs.FileMode) (*target, error) {
+func Prepare(ctx context.Context, name string, size int, mode fs.FileMode) (*File, error) {
 	if name == "-" {
 		name = "/dev/stdout"
 	}
@@ -40,42 +45,42 @@ func prepare(ctx context.Context, name string, size int, mode fs.FileMode) (*tar
 	}
 	if room := int64(size) - t.size; t.size >= 0 && room > 0 {
 		if _, err := t.f.WriteAt(bytes.Repeat([]byte("\n"), int(room)), t.size); err != nil {
-			t.drop()
-			return nil, cannotWrite(name, err)
+			t.Drop()
+			return nil, CannotWrite(name, err)
 		}
 	}
 	t.seen, _ = os.Stat(name)
 	return t, nil
 }
 
-func open(ctx context.Context, name string, mode fs.FileMode) (*target, error) {
-	path, process, foreign := follow(name)
-	t := &target{name: name}
+func open(ctx context.Context, name string, mode fs.FileMode) (*File, error) {
+	path, process, foreign := Follow(name)
+	t := &File{name: name}
 	was, err := os.Lstat(path) // of the file that is written: name may lead elsewhere by now
 	if process {
 		was, err = os.Stat(path)
 	}
 	switch {
 	case foreign || err == nil && !process && planted(path, was):
-		return nil, usage(name + " belongs to another user, in a directory where anybody can make files: name another file")
+		return nil, dsv.Invalid("", name+" belongs to another user, in a directory where anybody can make files: name another file")
 	case errors.Is(err, fs.ErrNotExist):
 		was = nil
 	case err != nil:
-		return nil, cannotWrite(name, err)
+		return nil, CannotWrite(name, err)
 	case was.IsDir():
-		return nil, usage(name + " is a directory: name a file")
+		return nil, dsv.Invalid("", name+" is a directory: name a file")
 	case was.Mode()&fs.ModeSymlink != 0:
-		return nil, cannotWrite(name, syscall.ELOOP)
+		return nil, CannotWrite(name, syscall.ELOOP)
 	case process || !was.Mode().IsRegular():
 		t.size = -1
 		if fd, ok := openHere(path); ok {
 			if fd, err = syscall.Dup(fd); err == nil {
 				t.f = os.NewFile(uintptr(fd), name)
 			}
-			return t, cannotWrite(name, err)
+			return t, CannotWrite(name, err)
 		}
-		t.f, err = await(ctx, func() (*os.File, error) { return os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0) }) // a named pipe waits for its reader
-		return t, cannotWrite(name, err)
+		t.f, err = waiting.Await(ctx, func() (*os.File, error) { return os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0) }) // a named pipe waits for its reader
+		return t, CannotWrite(name, err)
 	case mode == 0:
 		mode = was.Mode().Perm()
 	}
@@ -90,12 +95,12 @@ func open(ctx context.Context, name string, mode fs.FileMode) (*target, error) {
 			_ = t.temp.Cleanup()
 			t.temp = nil
 		} else if was == nil {
-			return nil, cannotWrite(name, err)
+			return nil, CannotWrite(name, err)
 		}
 	}
 	// It has other names, is a mount of its own, or its directory or owner is not ours.
 	if t.f, err = os.OpenFile(path, os.O_RDWR|syscall.O_NOFOLLOW, 0); err != nil {
-		return nil, cannotWrite(name, err)
+		return nil, CannotWrite(name, err)
 	}
 	t.size = was.Size()
 	if mode != was.Mode().Perm() {
@@ -112,30 +117,30 @@ func planted(path string, file fs.FileInfo) bool {
 	return err == nil && dir.Mode()&fs.ModeSticky != 0 && dir.Mode()&0o002 != 0 && int(owner) != os.Geteuid() && owner != dir.Sys().(*syscall.Stat_t).Uid
 }
 
-// private refuses a file that is there and that others can read: secrets do not
+// Private refuses a file that is there and that others can read: secrets do not
 // belong into it. unless says what allows it.
-func private(name, unless string) error {
-	_, process, _ := follow(name)
+func Private(name, unless string) error {
+	_, process, _ := Follow(name)
 	was, err := os.Stat(name)
 	if err != nil || process || !was.Mode().IsRegular() || was.Mode().Perm()&0o044 == 0 {
 		return nil
 	}
-	return usage(fmt.Sprintf("%s can be read by others (mode %04o), and secrets would be in it: chmod 600 %s first%s", name, was.Mode().Perm(), name, unless))
+	return dsv.Invalid("", fmt.Sprintf("%s can be read by others (mode %04o), and secrets would be in it: chmod 600 %s first%s", name, was.Mode().Perm(), name, unless))
 }
 
-// cannotWrite is err as the caller is told it: by the name that was given.
-func cannotWrite(name string, err error) error {
-	if _, interrupted := errors.AsType[exitError](err); err == nil || interrupted {
+// CannotWrite is err as the caller is told it: by the name that was given.
+func CannotWrite(name string, err error) error {
+	if err == nil || errors.Is(err, waiting.ErrInterrupted) {
 		return err
 	}
 	if p, ok := errors.AsType[*fs.PathError](err); ok {
 		err = p.Err
 	}
-	return usage(name + " cannot be written: " + err.Error())
+	return dsv.Invalid("", name+" cannot be written: "+err.Error())
 }
 
 // keepOwner gives the new file the owner of the one that was, if it may.
-func (t *target) keepOwner(was fs.FileInfo) bool {
+func (t *File) keepOwner(was fs.FileInfo) bool {
 	now, err := t.temp.Stat()
 	if err != nil {
 		return false
@@ -144,9 +149,9 @@ func (t *target) keepOwner(was fs.FileInfo) bool {
 	return a.Uid == b.Uid && a.Gid == b.Gid || t.temp.Chown(int(a.Uid), int(a.Gid)) == nil
 }
 
-// follow returns the path of name with all links resolved, whether or not it exists, and
+// Follow returns the path of name with all links resolved, whether or not it exists, and
 // whether that is an open file of a process, like /dev/stdout. It is foreign if it, or a link that leads to it, is planted.
-func follow(name string) (path string, process, foreign bool) {
+func Follow(name string) (path string, process, foreign bool) {
 	path = name
 	if here, err := os.Getwd(); err == nil && !filepath.IsAbs(name) {
 		path = here + "/" + name // not Join: behind a link, .. leads elsewhere than the text says
@@ -184,25 +189,25 @@ func openHere(path string) (fd int, ok bool) {
 	return fd, err == nil && (dir == "/dev/fd/" || dir == "/proc/"+strconv.Itoa(os.Getpid())+"/fd/")
 }
 
-// sameFile reports whether two names stand for one file, be it there or not.
-func sameFile(a, b string) bool {
+// Same reports whether two names stand for one file, be it there or not.
+func Same(a, b string) bool {
 	x, err1 := os.Stat(a)
 	y, err2 := os.Stat(b)
 	if err1 == nil && err2 == nil {
 		return x.Mode().IsRegular() && os.SameFile(x, y)
 	}
-	p, _, _ := follow(a)
-	q, _, _ := follow(b)
+	p, _, _ := Follow(a)
+	q, _, _ := Follow(b)
 	return p == q
 }
 
-// commit writes b.
-func (t *target) commit(b []byte) error {
-	defer t.drop()
+// Commit writes b as the whole content, and closes the file.
+func (t *File) Commit(b []byte) error {
+	defer t.Drop()
 	var err error
 	if t.size < 0 {
 		_, err = t.f.Write(b)
-		return cannotWrite(t.name, errors.Join(err, t.f.Close()))
+		return CannotWrite(t.name, errors.Join(err, t.f.Close()))
 	}
 	if t.mode != 0 {
 		err = t.f.Chmod(t.mode)
@@ -218,11 +223,33 @@ func (t *target) commit(b []byte) error {
 	} else if err == nil {
 		err = errors.Join(t.f.Sync(), t.f.Close())
 	}
-	return cannotWrite(t.name, err)
+	return CannotWrite(t.name, err)
 }
 
-// drop leaves the file as it was, unless it was committed.
-func (t *target) drop() {
+// CommitUnlessChanged is Commit for a file that somebody may have saved since Prepare. Such a file stays as it was saved,
+// and changed is true.
+func (t *File) CommitUnlessChanged(b []byte) (changed bool, err error) {
+	if now, _ := os.Stat(t.name); t.size < 0 || now == nil || t.seen != nil && now.ModTime().Equal(t.seen.ModTime()) {
+		return false, t.Commit(b)
+	}
+	t.size = -1 // else Drop would cut off what was saved
+	return true, nil
+}
+
+// Name returns the name that Prepare got, or /dev/stdout.
+func (t *File) Name() string { return t.name }
+
+// Stream returns the open file if that is a device, a pipe or a file of a process, like /dev/stdout. Such a file is appended
+// to, and its mode is not ours to choose. For any other file it returns nil.
+func (t *File) Stream() *os.File {
+	if t.size >= 0 {
+		return nil
+	}
+	return t.f
+}
+
+// Drop leaves the file as it was, unless it was committed. t may be nil.
+func (t *File) Drop() {
 	switch {
 	case t == nil:
 	case t.temp != nil:

@@ -1,43 +1,46 @@
-package main
+package output
 
 import (
+	"bytes"
 	"fmt"
-	"os"
+	"io"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
+	"text/tabwriter"
 	"unicode/utf8"
-
-	"golang.org/x/term"
 
 	"github.com/dsvault/dsv/internal/lazy"
 )
 
 const (
-	columnGap     = 2
-	standardWidth = 80
-	wrappedWidth  = 16 // below which no column is wrapped
+	columnGap    = 2
+	wrappedWidth = 16 // below which no column is wrapped
 )
 
-// width returns the columns of the terminal, or of COLUMNS. It is 0 for a pipe or a file, in which a row
-// stays one line for grep and awk.
-func (a *app) width() int {
-	f, ok := a.stdout.(*os.File)
-	if !ok {
-		return 0
-	}
-	if n, err := strconv.Atoi(a.getenv("COLUMNS")); err == nil && n > 0 {
-		return n
-	}
-	n, _, err := term.GetSize(int(f.Fd()))
-	if err == nil && n == 0 {
-		return standardWidth
-	}
-	return max(n, 0)
+// Table returns what write puts out with [Row], in columns that fit a width. With width 0 each row is one line.
+func Table(width int, write func(w io.Writer)) []byte {
+	var b bytes.Buffer
+	w := tabwriter.NewWriter(&b, 0, 0, columnGap, ' ', 0)
+	var rows strings.Builder
+	write(&rows)
+	_, _ = io.WriteString(w, fit(rows.String(), width))
+	_ = w.Flush() // a bytes.Buffer takes everything
+	return padding.ReplaceAll(b.Bytes(), nil)
 }
 
-// fit lays out the lines that row has written for a width; 0 leaves them as they are. No column is dropped, and
+// padding is the blanks that columns leave at line ends.
+var padding = regexp.MustCompile(`(?m) +$`)
+
+// Row writes one line of a table.
+func Row(w io.Writer, cells ...string) {
+	for i, c := range cells {
+		cells[i] = strings.ReplaceAll(Shown(c), "\n", " ")
+	}
+	fmt.Fprintln(w, strings.Join(cells, "\t"))
+}
+
+// fit lays out the lines that Row has written for a width; 0 leaves them as they are. No column is dropped, and
 // no word is broken, so that a name or a token can be copied.
 func fit(text string, width int) string {
 	if width == 0 {
@@ -53,7 +56,7 @@ func fit(text string, width int) string {
 		}
 		rows.fit(&out, width)
 		rows = nil
-		fmt.Fprintln(&out, wrapLine(line, width))
+		fmt.Fprintln(&out, WrapLine(line, width))
 	}
 	rows.fit(&out, width)
 	return out.String()
@@ -177,8 +180,8 @@ func wrap(text string, width int) (lines []string) {
 // lineHead is the indentation of a line, with the term of an indented list like "  name   meaning".
 var lineHead = lazy.Regexp(`^(?: +\S.{0,30}?  +| *)`)
 
-// wrapLine breaks one line of prose, and indents the rest like its text.
-func wrapLine(line string, width int) string {
+// WrapLine breaks one line of prose, and indents the rest like its text.
+func WrapLine(line string, width int) string {
 	head := lineHead().FindString(line)
 	indent := utf8.RuneCountInString(head)
 	return head + strings.Join(wrap(line[len(head):], width-indent), "\n"+strings.Repeat(" ", indent))

@@ -1,0 +1,4 @@
+package outfile
+
+// mounted: single files are never mounts here.
+func mounted(string) bool { return false }

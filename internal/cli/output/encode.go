@@ -1,0 +1,65 @@
+package output
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"regexp"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// JSON returns v as indented JSON with a final line end. All control characters are escaped.
+func JSON(v any) ([]byte, error) {
+	b, err := json.MarshalIndent(v, "", "  ")
+	if err != nil {
+		return nil, err
+	}
+	b = controls.ReplaceAllFunc(b, func(c []byte) []byte { return fmt.Appendf(nil, `\u%04x`, c[len(c)-1]) })
+	return append(b, '\n'), nil
+}
+
+// YAML returns v as YAML, with the names and the order that it has in [JSON].
+func YAML(v any) ([]byte, error) {
+	b, err := JSON(v)
+	if err != nil {
+		return nil, err
+	}
+	return yamlOf(b)
+}
+
+// controls are the control characters that package json lets through. The last byte of each is its number.
+var controls = regexp.MustCompile(`[\x{7f}-\x{9f}]`)
+
+// yamlOf is a text of JSON in YAML, with the same names and order.
+func yamlOf(b []byte) ([]byte, error) {
+	var n yaml.Node
+	if err := yaml.Unmarshal(b, &n); err != nil {
+		return nil, err
+	}
+	plain(&n)
+	var out bytes.Buffer
+	e := yaml.NewEncoder(&out)
+	e.SetIndent(2)
+	if err := e.Encode(&n); err != nil {
+		return nil, err
+	}
+	return out.Bytes(), e.Close()
+}
+
+// oldYAML are strings that readers of YAML 1.1 take for something else, at least by
+// their first letter, and that the library writes without quotes.
+var oldYAML = regexp.MustCompile(`(?is)^(y|n|yes|no|on|off|[^a-z].*)$`)
+
+// plain takes JSON's brackets and quotes away, where no YAML needs them.
+func plain(n *yaml.Node) {
+	switch {
+	case n.Kind == yaml.ScalarNode && n.ShortTag() == "!!str" && oldYAML.MatchString(n.Value):
+		n.Style = yaml.DoubleQuotedStyle
+	case len(n.Content) > 0 || n.Kind == yaml.ScalarNode:
+		n.Style = 0
+	}
+	for _, c := range n.Content {
+		plain(c)
+	}
+}

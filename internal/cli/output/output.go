@@ -1,0 +1,70 @@
+// Package output formats what dsvctl prints: tables, JSON, YAML and notes. Some of that text comes from nodes, so
+// none of these lets a control character through to the terminal.
+package output
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lazy"
+)
+
+// Note writes one message to w, without control characters, and without any token that is in it.
+func Note(w io.Writer, format string, list ...any) {
+	text := tokenText().ReplaceAllString(fmt.Sprintf(format, list...), "[a token: it belongs into a file, or into DSV_TOKEN]")
+	fmt.Fprintln(w, Shown(text))
+}
+
+// HasToken reports whether a text has a token or a JWT in it.
+func HasToken(text string) bool { return tokenText().MatchString(text) }
+
+// tokenText finds a token or a JWT that was given in the place of a file name or the like.
+var tokenText = lazy.Regexp(`(admin\.)?dsv\.[0-9a-f]{16}\.[\w-]+|dsv\.p\.[\w.-]{40,}|eyJ[\w-]+\.eyJ[\w-]+\.[\w-]+`)
+
+// Shown replaces control characters, which a terminal would obey. Some text comes from nodes, and a
+// node may be hostile.
+func Shown(s string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) || r == '\n' {
+			return r
+		}
+		return ' '
+	}, s)
+}
+
+// Count is n as text, "?" where it is unknown.
+func Count(n int64) string {
+	if n < 0 {
+		return "?"
+	}
+	return strconv.FormatInt(n, 10)
+}
+
+// Some is "1 secret" or "2 secrets".
+func Some(n int, what string) string {
+	if n != 1 {
+		what += "s"
+	}
+	return strconv.Itoa(n) + " " + what
+}
+
+// When is t to the second, "-" where there is none.
+func When(t dsv.Time) string {
+	if t.IsZero() {
+		return "-"
+	}
+	return t.UTC().Format(time.RFC3339)
+}
+
+// YesNo is "yes" or "no".
+func YesNo(b bool) string {
+	if b {
+		return "yes"
+	}
+	return "no"
+}

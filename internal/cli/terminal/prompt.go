@@ -1,0 +1,148 @@
+package terminal
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/sys/unix"
+	"golang.org/x/term"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/waiting"
+)
+
+// Prompt asks for one secret on a terminal.
+type Prompt struct {
+	Terminal *os.File
+	Out      io.Writer // gets the question
+	Question string
+	Instead  string // how else the value can be given, for errors
+	Dumb     bool   // the terminal cannot mark pastes
+}
+
+// Ask returns the answer, which may be empty. The terminal is raw meanwhile: nothing is shown, and Ctrl-C arrives as a
+// key. That key and the end of ctx give [waiting.ErrInterrupted].
+func (p Prompt) Ask(ctx context.Context) (dsv.Secret, error) {
+	fd := int(p.Terminal.Fd())
+	before, err := unix.IoctlGetTermios(fd, ttyGet)
+	if err == nil {
+		_, err = term.MakeRaw(fd)
+	}
+	if err != nil {
+		return dsv.Secret{}, dsv.Invalid("", "prompt: "+err.Error())
+	}
+	defer func() {
+		_ = unix.IoctlSetTermios(fd, ttySetFlush, before) // the shell gets nothing that was meant for us
+		io.WriteString(p.Out, "\n")
+	}()
+	if !p.Dumb { // have it mark pastes
+		io.WriteString(p.Terminal, "\x1b[?2004h")
+		defer io.WriteString(p.Terminal, "\x1b[?2004l")
+	}
+	io.WriteString(p.Out, p.Question)
+	return waiting.Await(ctx, func() (dsv.Secret, error) {
+		value, err := typed(p.Terminal, p.Instead)
+		value = dsv.SecretOf(bytes.TrimPrefix(value.Reveal(), []byte("\ufeff")))
+		if moreTyped(p.Terminal) && err == nil {
+			err = dsv.Invalid("", manyLines+p.Instead)
+		}
+		if err != nil {
+			value.Wipe()
+		}
+		return value, err
+	})
+}
+
+// MayHaveCut reports whether a text that was read from a terminal has a line so long that the terminal may have dropped its end.
+func MayHaveCut(text []byte) bool {
+	return slices.ContainsFunc(bytes.Split(text, []byte("\n")), func(line []byte) bool { return len(line) >= maxTyped-1 })
+}
+
+// moreTyped drops what follows an answer on a raw terminal until nothing has come
+// for 0.1 s, or for 1 s after text: a paste comes in pieces over a slow line. It reports
+// whether there was text.
+func moreTyped(tty *os.File) (more bool) {
+	state, err := unix.IoctlGetTermios(int(tty.Fd()), ttyGet)
+	if err != nil {
+		return false
+	}
+	state.Cc[unix.VMIN], state.Cc[unix.VTIME] = 0, 1 // in tenths of a second
+	b := make([]byte, maxTyped)
+	defer clear(b)
+	for unix.IoctlSetTermios(int(tty.Fd()), ttySet, state) == nil {
+		n, err := tty.Read(b)
+		if n == 0 || err != nil {
+			return more
+		}
+		if len(bytes.Trim(b[:n], "\r\n\x04\x00")) > 0 { // Ctrl-D is no text; typed before the prompt, it is a NUL
+			more, state.Cc[unix.VTIME] = true, 10
+		}
+	}
+	return more
+}
+
+// maxTyped bounds an answer, as terminals bound a line.
+const maxTyped = 4 << 10
+
+const (
+	pasteBegins, pasteEnds = "\x1b[200~", "\x1b[201~"
+	manyLines              = "the answer has more than one line: for such a value give "
+)
+
+// typed reads the keys of one answer from a raw terminal. A paste that the terminal has marked is
+// read to its end, however long it stalls. instead is as in Prompt.
+func typed(keys io.Reader, instead string) (dsv.Secret, error) {
+	line := make([]byte, 0, maxTyped) // it never grows, which would leave a copy
+	var bad error                     // told after Enter: what is still typed must not reach the shell
+	noText := dsv.Invalid("", "the answer has a key that is no text, such as an arrow: type it again, or give "+instead)
+	mark, pasting, entered := "", false, false // entered: the paste had a line end
+	for key := make([]byte, 1); ; {
+		if n, err := keys.Read(key); n == 0 || err != nil {
+			clear(line)
+			return dsv.Secret{}, dsv.Invalid("", "the terminal ended before the answer did")
+		}
+		if mark != "" || key[0] == pasteEnds[0] {
+			mark += string(key)
+			if !strings.HasPrefix(pasteBegins, mark) && !strings.HasPrefix(pasteEnds, mark) {
+				mark, bad = "", noText
+			}
+		}
+		control := key[0] + '@' // the letter of Ctrl-letter, where it is one
+		switch enter := key[0] == '\r' || key[0] == '\n'; {
+		case mark == pasteBegins, mark == pasteEnds && !entered:
+			mark, pasting = "", mark == pasteBegins
+		case enter && pasting:
+			entered = true
+		case enter, mark == pasteEnds, control == 'D' && len(line) == 0 && bad == nil:
+			if bad != nil {
+				clear(line)
+				return dsv.Secret{}, bad
+			}
+			return dsv.SecretOf(line), nil
+		case control == 'C', control == 'Z', control == '\\':
+			clear(line)
+			return dsv.Secret{}, waiting.ErrInterrupted
+		case mark != "": // more of it is to come
+		case entered:
+			bad = dsv.Invalid("", manyLines+instead)
+		case control == 'U':
+			line = line[:0]
+		case control == 'W': // the last word, with the blanks after it
+			line = line[:1+bytes.LastIndexByte(bytes.TrimRight(line, " "), ' ')]
+		case key[0] == '\b', key[0] == 0x7f: // backspace
+			_, size := utf8.DecodeLastRune(line)
+			line = line[:len(line)-size]
+		case key[0] < ' ' && key[0] != '\t':
+			bad = noText
+		case len(line) == maxTyped:
+			bad = dsv.Invalid("", "the answer is longer than 4 KiB: give "+instead)
+		default:
+			line = append(line, key[0])
+		}
+	}
+}

@@ -1,0 +1,35 @@
+// Package terminal tells whether a stream is a terminal, and reads secrets from one without showing them.
+package terminal
+
+import (
+	"io"
+	"os"
+	"strconv"
+
+	"golang.org/x/term"
+)
+
+const standardWidth = 80
+
+// Is reports whether f is a terminal.
+func Is(f any) bool {
+	t, ok := f.(interface{ Fd() uintptr })
+	return ok && term.IsTerminal(int(t.Fd()))
+}
+
+// Width returns the columns of the terminal, or of COLUMNS. It is 0 for a pipe or a file, in which a row
+// stays one line for grep and awk.
+func Width(out io.Writer, getenv func(string) string) int {
+	f, ok := out.(*os.File)
+	if !ok {
+		return 0
+	}
+	if n, err := strconv.Atoi(getenv("COLUMNS")); err == nil && n > 0 {
+		return n
+	}
+	n, _, err := term.GetSize(int(f.Fd()))
+	if err == nil && n == 0 {
+		return standardWidth
+	}
+	return max(n, 0)
+}

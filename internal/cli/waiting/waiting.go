@@ -1,0 +1,82 @@
+// Package waiting tells the user that a command takes long, and lets Ctrl-C end a wait for input.
+package waiting
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+// patience is how long a command may take before it says that it waits.
+const patience = 800 * time.Millisecond
+
+// Notice says once that a command takes long. The time in which the command waits for its input does not
+// count. The nil Notice says nothing.
+type Notice struct {
+	mu    sync.Mutex
+	timer *time.Timer
+	over  bool
+}
+
+type noticeKey struct{}
+
+// Start begins to count, and calls say if the command takes long. The context that it returns carries the
+// notice to [Await] and [Pause].
+func Start(ctx context.Context, say func()) (context.Context, *Notice) {
+	w := &Notice{}
+	w.timer = time.AfterFunc(patience, func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if !w.over {
+			w.over = true
+			say()
+		}
+	})
+	return context.WithValue(ctx, noticeKey{}, w), w
+}
+
+// End keeps the notice from coming: the command has its result, or hands over to a program.
+func (w *Notice) End() {
+	if w == nil {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.over = true
+	w.timer.Stop()
+}
+
+// Pause stops the count. It begins anew with resume.
+func Pause(ctx context.Context) (resume func()) {
+	w, ok := ctx.Value(noticeKey{}).(*Notice)
+	if !ok {
+		return func() {}
+	}
+	w.timer.Stop()
+	return func() { w.timer.Reset(patience) }
+}
+
+// ErrInterrupted says that the user has ended a wait for input. It needs no message.
+var ErrInterrupted = errors.New("interrupted")
+
+// Await runs read, which waits for a file or a person. Where ctx ends first, it
+// leaves read behind and returns ErrInterrupted.
+func Await[T any](ctx context.Context, read func() (T, error)) (T, error) {
+	resume := Pause(ctx)
+	defer resume()
+	var value T
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		value, err = read()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return value, err
+	case <-ctx.Done():
+		var none T
+		return none, ErrInterrupted
+	}
+}
