@@ -40,7 +40,7 @@ type Chain struct {
 type Link struct {
 	Key       [ed25519.PublicKeySize]byte
 	EndMicros int64
-	Signature [ed25519.SignatureSize]byte // by the parent, of the child's Accessor
+	Signature [ed25519.SignatureSize]byte // by the parent, of linkFields
 }
 
 // Accessor identifies a pass or a child with all its ancestors. It leaves out the signatures, so the bearer cannot
@@ -53,6 +53,15 @@ func (a Accessor) String() string { return hex.EncodeToString(a[:12]) }
 func (l Link) accessor(parent Accessor) Accessor {
 	const tag = 3 // It differs from those of the roots.
 	return sha256.Sum256(binary.BigEndian.AppendUint64(slices.Concat([]byte{tag}, parent[:], l.Key[:]), uint64(l.EndMicros)))
+}
+
+// linkFields returns what the parent of a child signs. A cluster that was never restored has no second field, so
+// nodes of all versions accept its children.
+func linkFields(child Accessor, restore string) [][]byte {
+	if restore == "" {
+		return [][]byte{child[:]}
+	}
+	return [][]byte{child[:], []byte(restore)}
 }
 
 // NewChain completes a chain of which the exported fields are set.
@@ -182,9 +191,9 @@ func (c *Chain) VerifyRevocation(cluster string, signature []byte) bool {
 	return proof.Verify(key[:], signature, proof.Revoke, cluster, accessor[:])
 }
 
-// VerifyLinks returns nil if each child in the chain was signed by its parent, and ends no later. That stays true,
-// since no token ever changes its key.
-func (s *TokenSet) VerifyLinks(cluster string, c *Chain, nowMicros int64) error {
+// VerifyLinks returns nil if each child in the chain was signed by its parent since the cluster's last restore, and
+// ends no later. That stays true until the next restore, since no token ever changes its key.
+func (s *TokenSet) VerifyLinks(cluster, restore string, c *Chain, nowMicros int64) error {
 	var parent Link
 	if c.Pass != nil {
 		parent = Link{Key: c.Pass.Key, EndMicros: c.Pass.EndMicros}
@@ -197,7 +206,8 @@ func (s *TokenSet) VerifyLinks(cluster string, c *Chain, nowMicros int64) error 
 	}
 	for i, l := range c.Links {
 		outlives := parent.EndMicros != 0 && l.EndMicros > parent.EndMicros
-		if outlives || !proof.Verify(parent.Key[:], l.Signature[:], proof.Child, cluster, c.lineage[i+1][:]) {
+		fields := linkFields(c.lineage[i+1], restore)
+		if outlives || !proof.Verify(parent.Key[:], l.Signature[:], proof.Child, cluster, fields...) {
 			return errRefused
 		}
 		parent = l

@@ -34,9 +34,9 @@ func TestNoCharacterOfAChildIsFree(t *testing.T) {
 	set := NewTokenSet(1, []Grant{{ID: parent.ID, Key: parent.Public(), Prefixes: []Prefix{{all: true}}, Verbs: Read}})
 	counts := func(cluster string, text []byte) bool {
 		s, err := ParseSigner(cluster, text)
-		return err == nil && set.VerifyLinks(cluster, s.Chain, 0) == nil
+		return err == nil && set.VerifyLinks(cluster, "", s.Chain, 0) == nil
 	}
-	chain, secret, err := NewSigner("cluster", parent).Child(1000)
+	chain, secret, err := NewSigner("cluster", parent).Child("", 1000)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,6 +49,23 @@ func TestNoCharacterOfAChildIsFree(t *testing.T) {
 		changed[i] ^= 1
 		if counts("cluster", changed) || counts("cluster", text[:i]) {
 			t.Errorf("character %d does not matter", i)
+		}
+	}
+}
+
+func TestAChildCountsUntilTheNextRestore(t *testing.T) {
+	parent := NewToken()
+	set := NewTokenSet(1, []Grant{{ID: parent.ID, Key: parent.Public(), Prefixes: []Prefix{{all: true}}, Verbs: Read}})
+	restores := []string{"", "first", "second"}
+	for _, made := range restores {
+		chain, _, err := NewSigner("cluster", parent).Child(made, 1000)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, now := range restores {
+			if err := set.VerifyLinks("cluster", now, chain, 0); (err == nil) != (made == now) {
+				t.Errorf("a child from the restore %q, after the restore %q: %v", made, now, err)
+			}
 		}
 	}
 }

@@ -62,8 +62,9 @@ func (c *Chain) Text(secret dsv.Secret, k int) dsv.Secret {
 	return dsv.SecretOf(base64.RawURLEncoding.AppendEncode(text, raw))
 }
 
-// Child returns the chain of a new child of the signer's token, and its secret, which the caller wipes.
-func (s *Signer) Child(endMicros int64) (*Chain, dsv.Secret, error) {
+// Child returns the chain of a new child of the signer's token, and its secret, which the caller wipes. restore is
+// the id of the cluster's last restore, or "" if it has had none.
+func (s *Signer) Child(restore string, endMicros int64) (*Chain, dsv.Secret, error) {
 	parent := s.Chain
 	if parent == nil {
 		parent = NewChain(Chain{Static: s.ID})
@@ -75,18 +76,21 @@ func (s *Signer) Child(endMicros int64) (*Chain, dsv.Secret, error) {
 	fresh := NewToken()
 	link := Link{Key: fresh.Public(), EndMicros: endMicros}
 	accessor := link.accessor(parent.Accessor())
-	copy(link.Signature[:], s.sign(proof.Child, accessor))
+	copy(link.Signature[:], s.sign(proof.Child, linkFields(accessor, restore)...))
 	child := *parent
 	child.Links = append(slices.Clip(parent.Links), link)
 	return NewChain(child), fresh.Secret, nil
 }
 
 // Revocation returns the signature that ends the signer's token, which must have a Chain.
-func (s *Signer) Revocation() []byte { return s.sign(proof.Revoke, s.Chain.Accessor()) }
+func (s *Signer) Revocation() []byte {
+	accessor := s.Chain.Accessor()
+	return s.sign(proof.Revoke, accessor[:])
+}
 
-func (s *Signer) sign(label proof.Label, accessor Accessor) []byte {
+func (s *Signer) sign(label proof.Label, fields ...[]byte) []byte {
 	defer runtime.KeepAlive(s) // Its key is wiped once it is unreachable.
-	return proof.Sign(s.key, label, s.cluster, accessor[:])
+	return proof.Sign(s.key, label, s.cluster, fields...)
 }
 
 // JoinAppRole returns the text of the static token dsv.ROLE_ID.SECRET_ID. The caller wipes it.

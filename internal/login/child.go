@@ -9,7 +9,11 @@ import (
 
 // Child returns the text and the accessor of a new child of an authenticated token. It asks no other node.
 func (s *Service) Child(parent *auth.Signer, endMicros int64) (dsv.Secret, auth.Accessor, error) {
-	chain, secret, err := parent.Child(endMicros)
+	restore, err := s.lastRestore()
+	if err != nil {
+		return dsv.Secret{}, auth.Accessor{}, err
+	}
+	chain, secret, err := parent.Child(restore, endMicros)
 	if err != nil {
 		return dsv.Secret{}, auth.Accessor{}, err
 	}

@@ -9,5 +9,5 @@
 //	holder                 Judge          verify.go
 //	revocation             Revoke         revoke.go sends a note; notes.go keeps them; notes_sync.go fetches missed ones
 //
-// keyring.go keeps the keys of issuers, which fetch.go gets.
+// keyring.go keeps the keys of issuers, which fetch.go gets. restore.go ends all children at a restore.
 package login

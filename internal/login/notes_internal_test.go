@@ -51,3 +51,27 @@ func TestNotesAreListedInPages(t *testing.T) {
 		ns.forget(10)
 	}
 }
+
+func TestANodeLacksNotesUntilItHasReadThem(t *testing.T) {
+	const k = 3
+	var sources noteSources
+	some := &wire.NoteCursor{Process: 1, Number: 5}
+	want := func(when string, unread bool) {
+		t.Helper()
+		if sources.unread(k) != unread {
+			t.Errorf("%s: unread is not %v", when, unread)
+		}
+	}
+	sources.begin("n2", nil)
+	want("the only member that was heard has no notes", false)
+	sources.begin("n3", some)
+	sources.end("n3", noteProgress{cursor: &wire.NoteCursor{Process: 1, Number: 2}}, false)
+	want("a pull has broken off", true)
+	sources.begin("n3", some)
+	sources.end("n3", noteProgress{cursor: some}, true)
+	sources.begin("n3", &wire.NoteCursor{Process: 1, Number: 6})
+	want("a later note is on its way", false)
+	sources.begin("n4", some)
+	sources.begin("n5", nil)
+	want("k members were read, and another one never ends", false)
+}

@@ -27,6 +27,8 @@ type noteSources struct {
 	mu      sync.Mutex
 	of      map[dsv.NodeID]noteProgress
 	pulling map[dsv.NodeID]bool
+	// readOnce has an entry for each member that was heard: whether this process has ever got to the end of its notes.
+	readOnce map[dsv.NodeID]bool
 }
 
 type noteProgress struct {
@@ -38,26 +40,29 @@ type noteProgress struct {
 func (ns *noteSources) begin(member dsv.NodeID, newest *wire.NoteCursor) (noteProgress, bool) {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
+	if ns.of == nil {
+		ns.of = map[dsv.NodeID]noteProgress{}
+		ns.pulling = map[dsv.NodeID]bool{}
+		ns.readOnce = map[dsv.NodeID]bool{}
+	}
 	progress := ns.of[member]
 	if !progress.retryAt.IsZero() && time.Now().After(progress.retryAt) {
 		progress = noteProgress{}
 	}
 	seen := progress.cursor.GetProcess() == newest.GetProcess() && progress.cursor.GetNumber() >= newest.GetNumber()
+	ns.readOnce[member] = ns.readOnce[member] || newest == nil || seen
 	if newest == nil || seen || ns.pulling[member] {
 		return progress, false
-	}
-	if ns.of == nil {
-		ns.of = map[dsv.NodeID]noteProgress{}
-		ns.pulling = map[dsv.NodeID]bool{}
 	}
 	ns.pulling[member] = true
 	return progress, true
 }
 
-func (ns *noteSources) end(member dsv.NodeID, progress noteProgress) {
+func (ns *noteSources) end(member dsv.NodeID, progress noteProgress, atEnd bool) {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
 	ns.of[member] = progress
+	ns.readOnce[member] = ns.readOnce[member] || atEnd
 	delete(ns.pulling, member)
 }
 
@@ -66,6 +71,23 @@ func (ns *noteSources) busy() bool {
 	defer ns.mu.Unlock()
 	return len(ns.pulling) > 0
 }
+
+// unread reports whether a member has notes that were never read to their end, while those of fewer than k members
+// were. Any k members have all notes, so a single one cannot keep this true.
+func (ns *noteSources) unread(k int) bool {
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	read := 0
+	for _, atEnd := range ns.readOnce {
+		if atEnd {
+			read++
+		}
+	}
+	return read < min(k, len(ns.readOnce))
+}
+
+// LacksNotes implements [peer.Logins].
+func (s *Service) LacksNotes() bool { return s.sources.unread(s.rep.Quorum().K) }
 
 // NewestNote implements [peer.Logins].
 func (s *Service) NewestNote() *wire.NoteCursor { return s.notes.newest() }
@@ -84,7 +106,10 @@ func (s *Service) GetNotes(_ context.Context, _ dsv.NodeID, q *wire.NoteList) (*
 // HeardOfNotes begins to fetch the notes of a member that this node has not seen.
 func (s *Service) HeardOfNotes(member dsv.NodeID, newest *wire.NoteCursor) {
 	if progress, due := s.sources.begin(member, newest); due {
-		s.tasks.Go(func() { s.sources.end(member, s.pull(s.tasks.Ctx, member, progress)) })
+		s.tasks.Go(func() {
+			progress, atEnd := s.pull(s.tasks.Ctx, member, progress)
+			s.sources.end(member, progress, atEnd)
+		})
 	}
 }
 
@@ -98,24 +123,24 @@ func (s *Service) AwaitNotes(ctx context.Context) {
 }
 
 // pull fetches a member's notes page by page, and returns how far it has got.
-func (s *Service) pull(ctx context.Context, member dsv.NodeID, progress noteProgress) noteProgress {
+func (s *Service) pull(ctx context.Context, member dsv.NodeID, progress noteProgress) (_ noteProgress, atEnd bool) {
 	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
 	defer cancel()
 	for {
 		page, err := s.peers.ListNotes(ctx, member, progress.cursor)
 		if err != nil {
-			return progress
+			return progress, false
 		}
 		passedOver, err := s.fetchNotes(ctx, member, page.GetAccessors())
 		if err != nil {
-			return progress
+			return progress, false
 		}
 		if passedOver && progress.retryAt.IsZero() {
 			progress.retryAt = time.Now().Add(retryNotesAfter)
 		}
 		progress.cursor = page.GetNext()
 		if len(page.GetAccessors()) < peer.MaxAccessors {
-			return progress
+			return progress, true
 		}
 	}
 }

@@ -41,6 +41,7 @@ type Service struct {
 	sources  noteSources
 	verified *lru.Cache[string, *verifiedChain] // by the encoded chain
 	settled  atomic.Pointer[settledStores]
+	restore  atomic.Pointer[knownRestore]
 
 	issuing   limit.Queue // by binding
 	endorsing limit.Queue // by the member that asks

@@ -23,6 +23,7 @@ const (
 // still active, and all else that can change, is looked up at each use.
 type verifiedChain struct {
 	*auth.Chain
+	restore   string // that its links are signed for
 	signers   []signer
 	statement atomic.Pointer[verifiedStatement] // the last one
 }
@@ -117,11 +118,15 @@ func (s *Service) verify(encoded string, active activeStore) (*verifiedChain, er
 	if now >= chain.EndMicros() || len(chain.Endorsements) > s.rep.Quorum().K+spareEndorsements {
 		return nil, errEnded
 	}
-	v := &verifiedChain{Chain: chain, signers: s.signersOf(chain, active)}
+	restore, err := s.lastRestore()
+	if err != nil {
+		return nil, err
+	}
+	v := &verifiedChain{Chain: chain, restore: restore, signers: s.signersOf(chain, active)}
 	if !v.endorsed(s.rep.Quorum().K, active) {
 		return nil, errUnendorsed
 	}
-	if err := s.rep.Tokens().VerifyLinks(s.rep.ClusterID(), chain, now); err != nil {
+	if err := s.rep.Tokens().VerifyLinks(s.rep.ClusterID(), restore, chain, now); err != nil {
 		return nil, err
 	}
 	s.verified.Add(chain.Encoded(), v)
@@ -130,10 +135,14 @@ func (s *Service) verify(encoded string, active activeStore) (*verifiedChain, er
 
 // remembered returns a chain that was verified before and whose signers are still active, or nil.
 func (s *Service) remembered(encoded string, active activeStore) *verifiedChain {
-	if v, ok := s.verified.Get(encoded); ok && v.endorsed(s.rep.Quorum().K, active) {
-		return v
+	v, ok := s.verified.Get(encoded)
+	if !ok || !v.endorsed(s.rep.Quorum().K, active) {
+		return nil
 	}
-	return nil
+	if restore, err := s.lastRestore(); err != nil || restore != v.restore {
+		return nil
+	}
+	return v
 }
 
 // signersOf returns up to k distinct members whose active stores have signed the pass of a chain.

@@ -2,24 +2,87 @@ package meta
 
 import (
 	"bytes"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// LimitRows has the encoded limits of the namespaces in a state. They have no history, so a Diff cannot tell which of
-// two states has the later ones.
-type LimitRows map[dsv.Namespace]string
+// LimitRows has the limits of the namespaces in a state. They have no history, so only the outcomes of the last day
+// tell which of two states has the later ones. The zero LimitRows is ready.
+type LimitRows struct {
+	encoded map[string]string   // by namespace
+	changes map[dsv.TxID]string // the namespace of each committed SET_LIMITS that still has its outcome
+	cleared int64               // HeadRow.ClearedUs
+}
 
 // Add takes a piece of the state.
-func (l LimitRows) Add(piece *metapb.State) {
+func (l *LimitRows) Add(piece *metapb.State) {
+	if l.encoded == nil {
+		l.encoded = map[string]string{}
+		l.changes = map[dsv.TxID]string{}
+	}
 	for _, r := range piece.GetRows() {
 		key := r.GetKey()
-		if len(key) <= prefixLen || key[prefixLen-1] != kindLimits {
+		if len(key) < prefixLen {
 			continue
 		}
-		if ns, err := dsv.ParseNamespace(string(bytes.TrimSuffix(key[prefixLen:], []byte{0}))); err == nil {
-			l[ns] = string(r.GetValue())
+		switch key[prefixLen-1] {
+		case kindLimits:
+			if ns, err := dsv.ParseNamespace(string(bytes.TrimSuffix(key[prefixLen:], []byte{0}))); err == nil {
+				l.encoded[ns.String()] = string(r.GetValue())
+			}
+		case kindTx:
+			l.addOutcome(r)
+		case kindHead:
+			if head := new(metapb.HeadRow); proto.Unmarshal(r.GetValue(), head) == nil {
+				l.cleared = head.GetClearedUs()
+			}
 		}
 	}
+}
+
+func (l *LimitRows) addOutcome(r *metapb.Row) {
+	id, ok := txOfKey(r.GetKey())
+	outcome := new(metapb.TxRow)
+	if !ok || proto.Unmarshal(r.GetValue(), outcome) != nil {
+		return
+	}
+	setsLimits := func(result *metapb.OpResult) bool { return result.GetKind() == metapb.OpKind_SET_LIMITS }
+	if slices.ContainsFunc(outcome.GetResults(), setsLimits) {
+		l.changes[id] = outcome.GetNamespace()
+	}
+}
+
+// Len returns how many rows are kept in memory.
+func (l *LimitRows) Len() int { return len(l.encoded) + len(l.changes) }
+
+// Compare returns the namespaces whose limits differ in another state, in order. In those of lacked, that state has
+// applied a change which l has not. In those of differing, it may just be behind.
+func (l *LimitRows) Compare(other *LimitRows) (lacked, differing []string) {
+	ahead := map[string]bool{}
+	for id, ns := range other.changes {
+		if _, applied := l.changes[id]; !applied && id.T0 >= l.cleared {
+			ahead[ns] = true
+		}
+	}
+	var namespaces []string
+	for _, rows := range []map[string]string{l.encoded, other.encoded} {
+		for ns := range rows {
+			namespaces = append(namespaces, ns)
+		}
+	}
+	slices.Sort(namespaces)
+	for _, ns := range slices.Compact(namespaces) {
+		switch {
+		case l.encoded[ns] == other.encoded[ns]:
+		case ahead[ns]:
+			lacked = append(lacked, ns)
+		default:
+			differing = append(differing, ns)
+		}
+	}
+	return lacked, differing
 }

@@ -31,7 +31,13 @@ type Logins interface {
 	// Neither blocks.
 	NewestNote() *wire.NoteCursor
 	HeardOfNotes(from dsv.NodeID, newest *wire.NoteCursor)
+	// LacksNotes reports whether this node is still to fetch the notes that the others had when it started.
+	LacksNotes() bool
 }
+
+// LacksNotes reports whether this node may lack revocations. It must not count as whole then, or the next new disk
+// could take their last copy.
+func (p *Peers) LacksNotes() bool { return p.Logins != nil && p.Logins.LacksNotes() }
 
 // Endorse asks a member to sign a pass.
 func (p *Peers) Endorse(ctx context.Context, to dsv.NodeID, q *wire.Endorse) (*wire.Endorsement, error) {

@@ -225,6 +225,7 @@ func namesItsCaller(m *metapb.Prepare, proof *wire.Proof) bool {
 // info returns what this node reports about itself.
 func (p *Peers) info(rep *replica.Replica) *wire.Info {
 	info := rep.Info()
+	info.Whole = info.Whole && !p.LacksNotes()
 	if p.Logins != nil {
 		info.Notes = p.Logins.NewestNote()
 	}

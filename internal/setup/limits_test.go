@@ -16,26 +16,45 @@ import (
 
 func TestRebuildNamesLostLimits(t *testing.T) {
 	var as recovery.Node
-	var before, after []*metapb.State
+	var limited, lifted []*metapb.State
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
 		n := c.Nodes[0]
 		as = recovery.Node{ID: "n1", Cluster: c.Config().ClusterID, Author: auth.Operator, Key: slices.Clone(c.Operator)}
-		limit := func(namespace string) []*metapb.State {
-			change := dsv.LimitsChange{MaxVersions: new(int64(3))}
+		limit := func(namespace string, versions int64) []*metapb.State {
+			change := dsv.LimitsChange{MaxVersions: &versions}
 			_, err := n.Coord.SetLimits(t.Context(), n.Session(), core.Path(namespace, "K").NS, change, coordinator.Meta{})
 			c.Must(err)
 			time.Sleep(time.Second)
 			return rowsOf(n)
 		}
-		before, after = limit("kept"), limit("lost")
+		limit("kept", 3)
+		limited, lifted = limit("app", 3), limit("app", 0)
 	})
-	base, ahead := restarted(t, as, before), restarted(t, as, after)
+	behind, ahead := restarted(t, as, limited), restarted(t, as, lifted)
 	b := &rebuild{dir: new(Runner)}
 	b.dir.t.Log.Partitions = 1
-	chosen := []*reported{base}
-	got := b.compare(t.Context(), candidate{same: chosen, witnesses: chosen}, []*reported{base, ahead}, 0).changes
-	if want := []string{"the limits of the namespace lost as n1 has them"}; !slices.Equal(got, want) {
+	choose := func(n *reported) losses {
+		chosen := []*reported{n}
+		return b.compare(t.Context(), candidate{same: chosen, witnesses: chosen}, []*reported{behind, ahead}, 0)
+	}
+	// A rival makes the rebuild ask for --newest or --trust.
+	got := choose(behind)
+	if !slices.Equal(got.changes, []string{"a change of the limits of the namespace app"}) || len(got.rivals) != 1 {
+		t.Errorf("a max_versions that was removed comes back: %q, with %d rivals", got.changes, len(got.rivals))
+	}
+	if got := choose(ahead); got.rivals != nil {
+		t.Errorf("a node that is merely behind is a rival: %q", got.changes)
+	}
+}
+
+func TestRebuildNamesLimitsThatWereUnderWay(t *testing.T) {
+	b := &rebuild{dir: new(Runner)}
+	b.dir.t.Log.Partitions = 1
+	limits := dsv.Path{NS: core.Path("app", "K").NS}
+	staged := &reported{Report: recovery.Report{Undecided: []string{limits.String(), "app:K"}}}
+	got := b.undecided([]*reported{staged}, 0, nil)
+	if want := []string{"app:K", "the limits of the namespace app"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

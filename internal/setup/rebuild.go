@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
@@ -54,6 +55,8 @@ type rebuild struct {
 	trust     []string // see Rebuilding.Trust
 	moving    bool     // dir's topology has new brokers, which its file may not have yet
 	restoring bool     // dir was made by dsvctl restore, and has had no log yet
+
+	revocations []*auth.Setting // that the chosen settings lack, and that the new log repeats
 }
 
 func (b *rebuild) say(format string, a ...any) { b.dir.say(format, a...) }
@@ -215,7 +218,7 @@ func (b *rebuild) run(ctx context.Context, key ed25519.PrivateKey, how Rebuildin
 	if restored { // The members have new keys, and a token that was revoked since the backup must not count.
 		next.MemberKeys = memberKeys
 		// The salt makes sure that no earlier run has signed this CONFIG. Ahead of the revocations it would void them.
-		next.Salt = cfg.Incarnation[:]
+		next.Salt = b.endChildren(cfg.Incarnation[:], b.answered(nodes), how.Keep)
 		b.say("The operator's keys, and which nodes were stolen, are as in the backups. " +
 			"If a key was replaced since, run dsvctl operator replace again before others can reach the nodes.")
 		b.say("The numbers of lost versions are given again: look at dsvctl secret history before you name a version")
@@ -242,7 +245,8 @@ func (b *rebuild) run(ctx context.Context, key ed25519.PrivateKey, how Rebuildin
 			return err
 		}
 	}
-	if err := l.fill(ctx, signed, recovery.Filled(next, key, cfg.Key, restored), from); err != nil {
+	settings := append(b.signedRevocations(next, key), recovery.Filled(next, key, cfg.Key, restored))
+	if err := l.fill(ctx, signed, settings, from); err != nil {
 		return err
 	}
 

@@ -186,17 +186,22 @@ func (b *rebuild) decidingBackup(ctx context.Context, nodes []*reported, conf me
 }
 
 // checkKeptTokens refuses to keep a token unless k backups have it exactly as taken does, the node whose settings are
-// restored. A mistyped id is an error too, since nothing undoes the revocation of the token that was meant.
+// restored, and no backup has its revocation. A mistyped id is an error too, since nothing undoes the revocation of the
+// token that was meant.
 func (b *rebuild) checkKeptTokens(ctx context.Context, nodes []*reported, taken *reported, keep []string) error {
 	if len(keep) == 0 {
 		return nil
 	}
 	rows := map[dsv.NodeID]map[string]string{} // of the tokens to keep, by node and id
+	revokedAt := map[string]dsv.NodeID{}       // by id
 	var toRevoke []string
 	for _, n := range nodes {
 		rows[n.ID] = map[string]string{}
 		err := n.snapshot(ctx, commitlog.Control, func(chunk *metapb.State) error {
 			for _, row := range chunk.GetRows() {
+				if id, revoked := control.RevokedTokenID(row.GetKey()); revoked && slices.Contains(keep, id) {
+					revokedAt[id] = n.ID
+				}
 				id, isToken := control.ActiveTokenID(row.GetKey())
 				switch {
 				case isToken && slices.Contains(keep, id):
@@ -217,7 +222,15 @@ func (b *rebuild) checkKeptTokens(ctx context.Context, nodes []*reported, taken 
 			"number %d is no id of a token in the backups, so no log was made. These would be revoked:%s",
 			unknown+1, strings.Join(toRevoke, "")))
 	}
-	return sameTokens(rows, taken.ID, b.quorum().K)
+	if err := sameTokens(rows, taken.ID, b.quorum().K); err != nil {
+		return err
+	}
+	for _, id := range keep {
+		if node, revoked := revokedAt[id]; revoked {
+			return dsv.Invalid("--keep-token", fmt.Sprintf("the backup of %s has token %s as revoked: leave it out", node, id))
+		}
+	}
+	return nil
 }
 
 // sameTokens refuses unless k nodes have each token of taken with the same row. rows is by node and id. A single backup

@@ -94,8 +94,8 @@ func (l *newLog) revokeOldTokens(
 }
 
 // fill writes the CONFIGs up to next, and the snapshots of all partitions. The control topic comes last: with it the
-// log is complete, and nodes follow it. filled is the setting of recovery.Filled.
-func (l *newLog) fill(ctx context.Context, next *metapb.Config, filled *auth.Setting, from [][]*reported) error {
+// log is complete, and nodes follow it. settings follow next, and end with that of recovery.Filled.
+func (l *newLog) fill(ctx context.Context, next *metapb.Config, settings []*auth.Setting, from [][]*reported) error {
 	if err := l.writeConfigs(ctx, next); err != nil {
 		return err
 	}
@@ -110,8 +110,10 @@ func (l *newLog) fill(ctx context.Context, next *metapb.Config, filled *auth.Set
 	if err := appendConfigs(ctx, l.Log, controlOnly, next); err != nil {
 		return err
 	}
-	if err := appendSetting(ctx, l.Log, filled); err != nil {
-		return err
+	for _, s := range settings {
+		if err := appendSetting(ctx, l.Log, s); err != nil {
+			return err
+		}
 	}
 	return l.fillPartition(ctx, commitlog.Control, from[control])
 }

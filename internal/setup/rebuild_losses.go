@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/control"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/recovery"
@@ -22,6 +25,8 @@ const maxLosses = 100_000
 type losses struct {
 	rivals  []*reported // the nodes that have changes which the snapshot lacks, or that could not be compared
 	changes []string    // those changes, and what could not be compared
+	// revocations end the tokens, roles, issuers and bindings that count in the snapshot, and that a rival has ended.
+	revocations []*auth.Setting
 }
 
 // snapshotDiff finds the changes that a base snapshot lacks. It takes all chunks of the base first.
@@ -39,10 +44,11 @@ func (b *rebuild) compare(ctx context.Context, c candidate, nodes []*reported, i
 		return losses{}
 	}
 	var diff snapshotDiff = new(meta.Diff)
+	settings := newSettingsDiff()
 	if index == b.partitions() {
-		diff = settingsDiff{keys: map[string]bool{}, revisions: map[string]uint64{}}
+		diff = settings
 	}
-	baseLimits := meta.LimitRows{}
+	var baseLimits meta.LimitRows
 	baseErr := readSnapshot(ctx, c.same, p, func(chunk *metapb.State) error {
 		diff.Base(chunk)
 		if index < b.partitions() {
@@ -54,7 +60,7 @@ func (b *rebuild) compare(ctx context.Context, c candidate, nodes []*reported, i
 	var l losses
 	for _, same := range bySnapshot(others, index) {
 		var names []string
-		limits := meta.LimitRows{}
+		var limits meta.LimitRows
 		err := baseErr
 		if err == nil {
 			err = readSnapshot(ctx, same, p, func(chunk *metapb.State) error {
@@ -62,7 +68,7 @@ func (b *rebuild) compare(ctx context.Context, c candidate, nodes []*reported, i
 				if index < b.partitions() {
 					limits.Add(chunk)
 				}
-				if len(names) > maxLosses || len(limits) > len(baseLimits)+maxLosses {
+				if len(names) > maxLosses || limits.Len() > baseLimits.Len()+maxLosses {
 					return errors.New("too many differ")
 				}
 				return nil
@@ -72,9 +78,10 @@ func (b *rebuild) compare(ctx context.Context, c candidate, nodes []*reported, i
 			l.changes = append(l.changes, fmt.Sprintf("changes in %s that %s has. It could not be compared with %s: %v",
 				state.PartitionName(p), ids(same), base.ID, err))
 		} else {
-			// Other limits may just be older, so they make no rival.
-			for _, ns := range differingLimits(baseLimits, limits) {
-				l.changes = append(l.changes, fmt.Sprintf("the limits of the namespace %s as %s has them", ns, ids(same)))
+			lacked, differing := baseLimits.Compare(&limits)
+			names = append(names, lists.Map(lacked, limitsName)...)
+			for _, ns := range differing { // These may just be older, so they make no rival.
+				l.changes = append(l.changes, fmt.Sprintf("%s as %s has them", limitsName(ns), ids(same)))
 			}
 		}
 		for _, name := range names {
@@ -85,8 +92,11 @@ func (b *rebuild) compare(ctx context.Context, c candidate, nodes []*reported, i
 		}
 	}
 	l.changes = sortedSet(l.changes)
+	l.revocations = settings.revocations()
 	return l
 }
+
+func limitsName(namespace string) string { return "the limits of the namespace " + namespace }
 
 // shortage has the versions in a snapshot that lack shards.
 type shortage struct {
@@ -158,6 +168,39 @@ func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(sli
 type settingsDiff struct {
 	keys      map[string]bool   // of the base's rows
 	revisions map[string]uint64 // of the base's roles, issuers and bindings, by type and id
+	// live has the base's tokens, roles, issuers and bindings, and for each whether another state has ended it.
+	live map[settingID]bool
+}
+
+type settingID struct{ kind, id string }
+
+func newSettingsDiff() settingsDiff {
+	return settingsDiff{keys: map[string]bool{}, revisions: map[string]uint64{}, live: map[settingID]bool{}}
+}
+
+// settingOf returns the setting in a row, and whether the row is its tombstone. Other rows have the zero id.
+func settingOf(row *metapb.Row) (_ settingID, ended bool) {
+	if item, ok := control.ReadPolicyRow(row); ok {
+		return settingID{item.Type, item.ID}, item.Deleted
+	}
+	if id, ok := control.ActiveTokenID(row.GetKey()); ok {
+		return settingID{auth.TokenType, id}, false
+	}
+	if id, ok := control.RevokedTokenID(row.GetKey()); ok {
+		return settingID{auth.TokenType, id}, true
+	}
+	return settingID{}, false
+}
+
+// revocations returns the settings that end what counts in the base, and what a compared state has ended.
+func (d settingsDiff) revocations() (list []*auth.Setting) {
+	for s, ended := range d.live {
+		if ended {
+			list = append(list, auth.Deletion(s.kind, s.id))
+		}
+	}
+	slices.SortFunc(list, func(a, b *auth.Setting) int { return strings.Compare(a.Type+a.Id, b.Type+b.Id) })
+	return list
 }
 
 // revisionOf counts a deletion as later than every update.
@@ -171,6 +214,9 @@ func revisionOf(item control.PolicyRow) uint64 {
 func (d settingsDiff) Base(chunk *metapb.State) {
 	for _, row := range chunk.GetRows() {
 		d.keys[string(row.GetKey())] = true
+		if s, ended := settingOf(row); !ended && auth.IsID(s.id) {
+			d.live[s] = false
+		}
 		if item, ok := control.ReadPolicyRow(row); ok {
 			d.revisions[item.Type+item.ID] = revisionOf(item)
 		}
@@ -180,6 +226,10 @@ func (d settingsDiff) Base(chunk *metapb.State) {
 // Lacks names the settings whose last change the base lacks. What the base has revoked or deleted is no loss.
 func (d settingsDiff) Lacks(chunk *metapb.State) (names []string) {
 	for _, row := range chunk.GetRows() {
+		s, ended := settingOf(row)
+		if _, live := d.live[s]; live && ended {
+			d.live[s] = true
+		}
 		if item, ok := control.ReadPolicyRow(row); ok && revisionOf(item) > d.revisions[item.Type+item.ID] {
 			names = append(names, fmt.Sprintf("the setting %.40q", item.Type+" "+item.ID))
 		}
@@ -192,17 +242,4 @@ func (d settingsDiff) Lacks(chunk *metapb.State) (names []string) {
 		}
 	}
 	return names
-}
-
-// differingLimits returns, in order, the namespaces whose limits differ between two states.
-func differingLimits(a, b meta.LimitRows) (namespaces []string) {
-	for _, rows := range []meta.LimitRows{a, b} {
-		for ns := range rows {
-			if a[ns] != b[ns] {
-				namespaces = append(namespaces, ns.String())
-			}
-		}
-	}
-	slices.Sort(namespaces)
-	return slices.Compact(namespaces)
 }

@@ -60,3 +60,71 @@ func TestARestoreKeepsThePolicyThatKBackupsHave(t *testing.T) {
 		}
 	})
 }
+
+// Three of five backups have the token and the roles as they were, and two know better.
+func TestARestoreEndsWhatAnyBackupHasRevoked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newApart(t)
+		put := func(s *auth.Setting, err error) string {
+			a.Must(err)
+			a.Append(commitlog.Control, a.Signed(s))
+			time.Sleep(time.Second)
+			return s.GetId()
+		}
+		role := func(item auth.Item, prefix string) string {
+			return put(auth.RoleSetting(dsv.Role{PolicyItem: item, Rules: []dsv.Rule{{Prefix: prefix, Verbs: []string{"read"}}}}))
+		}
+		token := func() string { return put(auth.Issue(auth.NewToken(), auth.Request{Name: "app", Role: "widened"})) }
+		deleted := role(auth.Item{Name: "deleted"}, "shop")
+		narrowed := role(auth.Item{Name: "narrowed"}, "shop")
+		widened := role(auth.Item{Name: "widened"}, "shop/dev")
+		kept, revoked := token(), token()
+		for i := range 3 {
+			a.snap(i)
+		}
+		put(auth.Revocation(revoked), nil)
+		put(auth.Deletion(auth.RoleType, deleted), nil)
+		role(auth.Item{Name: "narrowed", ID: narrowed, Revision: 1}, "shop/dev")
+		role(auth.Item{Name: "widened", ID: widened, Revision: 1}, "shop")
+		a.snap(3)
+		a.snap(4)
+
+		backups := a.honest(0, 1, 2, 3, 4)
+		a.Must(a.tool.checkKeptTokens(t.Context(), backups, backups[0], []string{kept}))
+		err := a.tool.checkKeptTokens(t.Context(), backups, backups[0], []string{kept, revoked})
+		if dsv.KindOf(err) != dsv.KindInvalid || !strings.Contains(err.Error(), revoked+" as revoked") {
+			t.Errorf("keeping a revoked token: %v", err)
+		}
+		deletions, err := a.tool.policyDeletions(t.Context(), backups, backups[0])
+		a.Must(err)
+		got, want := lists.Map(deletions, (*auth.Setting).GetId), []string{deleted, narrowed}
+		if !slices.Equal(sortedSet(got), sortedSet(want)) {
+			t.Errorf("deleted %v, want %v; it says:\n%s", got, want, a.said)
+		}
+	})
+}
+
+func TestARebuildKeepsARevocationThatOneNodeHasApplied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newApart(t)
+		_, revoked := a.Grant("leaked", auth.Read, "app")
+		_, other := a.Grant("other", auth.Read, "app")
+		time.Sleep(time.Second)
+		for i := 1; i < len(a.Nodes); i++ {
+			a.CutLog(i)
+		}
+		a.Append(commitlog.Control, a.Signed(auth.Revocation(revoked)))
+		time.Sleep(time.Second)
+		nodes := a.stopAll()
+		if got := a.taken(nodes, false); !strings.HasPrefix(got, "refused") {
+			t.Errorf("without --newest it takes the state of %s", got)
+		}
+		a.rebuild(nodes)
+		time.Sleep(time.Second)
+		for _, n := range a.Nodes {
+			if tokens := n.Rep.Tokens(); tokens.Has(revoked) || !tokens.Has(other) {
+				t.Errorf("%s has the tokens %v, and %s was revoked; it says:\n%s", n.ID, tokens.IDs(""), revoked, a.said)
+			}
+		}
+	})
+}

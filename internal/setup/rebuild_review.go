@@ -24,6 +24,7 @@ func (b *rebuild) newestSnapshots(
 	}
 	_, conf, _ := newestChain(counted, b.clusterID())
 
+	b.revocations = nil
 	v := review{b: b, conf: conf, counted: counted}
 	for p := range b.partitions() + 1 {
 		c, err := b.chooseSnapshot(ctx, counted, conf, p)
@@ -119,23 +120,38 @@ func (v *review) reviewProof(c choice, p int) {
 func (v *review) reviewRivals(c choice, p int) {
 	name, isControl := v.b.partitionName(p), p == v.b.partitions()
 	if c.rivals != nil {
+		doubtful := !c.closed || countHolders(c.rivals, v.conf, p) >= v.b.quorum().K
 		v.trustHelps = v.b.trust == nil
 		aboutTokens := ""
-		if isControl {
+		if isControl && (!doubtful || c.revocations == nil) {
 			aboutTokens = ". A token that was revoked last may count again: look through dsvctl token list"
 		}
 		v.mayBeLost("changes in %s that %s has applied, and that the state of %s lacks%s",
 			name, ids(c.rivals), ids(c.same), aboutTokens)
-		if !c.closed || countHolders(c.rivals, v.conf, p) >= v.b.quorum().K {
+		if doubtful {
 			v.doubt("%s has changes in %s that %s does not know, and nothing proves them: they will be lost%s",
 				ids(c.rivals), name, ids(c.same), aboutTokens)
 		}
+		v.reviewRevocations(c, doubtful)
 	}
 	for _, what := range c.changes {
 		v.mayBeLost("%s", what)
 	}
 	if isControl && len(damagedIn(c.same, p)) > 0 && len(c.same) < len(v.counted) {
 		v.mayBeLost("tokens that were made or revoked after the settings were damaged. Look through dsvctl token list")
+	}
+}
+
+// reviewRevocations keeps the revocations that only rivals have applied, where the operator has to confirm the choice
+// with --newest. Otherwise it only names them, or a single node that lies could end every token during any move.
+func (v *review) reviewRevocations(c choice, doubtful bool) {
+	for _, s := range c.revocations {
+		if doubtful {
+			v.b.say("kept on the word of %s: the end of the %s %s", ids(c.rivals), s.GetType(), s.GetId())
+			v.b.revocations = append(v.b.revocations, s)
+		} else {
+			v.mayBeLost("the end of the %s %s. If you have revoked or deleted it, do that again", s.GetType(), s.GetId())
+		}
 	}
 }
 
@@ -210,8 +226,8 @@ func (v *review) conclude(unheard []*reported, newest bool) error {
 	return nil
 }
 
-// undecided returns the secrets of a partition that have a change staged at one of nodes, unless the transaction of that
-// change is among committed.
+// undecided names the secrets and limits of a partition that have a change staged at one of nodes, unless the
+// transaction of that change is among committed.
 func (b *rebuild) undecided(nodes []*reported, p int, committed map[string]bool) (paths []string) {
 	for _, n := range nodes {
 		for i, text := range n.Undecided {
@@ -220,6 +236,10 @@ func (b *rebuild) undecided(nodes []*reported, p int, committed map[string]bool)
 			}
 			namespace, key, _ := strings.Cut(text, ":")
 			path, err := dsv.ParsePath(namespace, key)
+			if key == "" {
+				path.NS, err = dsv.ParseNamespace(namespace)
+				text = limitsName(namespace)
+			}
 			if err == nil && int(meta.PartitionOf(path.NS, b.partitions())) == p {
 				paths = append(paths, text)
 			}

@@ -326,7 +326,8 @@ func (a *apart) fillLog(nodes []*reported, after int) *newLog {
 	next.Generation, next.Places = l.cfg.Generation, places
 	pb, err := next.Sign(c.Operator, l.now)
 	c.Must(err)
-	c.Must(l.fill(ctx, pb, recovery.Filled(next, c.Operator, c.LogConfig("tool", dsv.NewIncarnation()).Key, false), from))
+	filled := recovery.Filled(next, c.Operator, c.LogConfig("tool", dsv.NewIncarnation()).Key, false)
+	c.Must(l.fill(ctx, pb, append(r.signedRevocations(next, c.Operator), filled), from))
 	l.configs = append(l.configs, pb)
 	return l
 }

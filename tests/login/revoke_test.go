@@ -119,3 +119,30 @@ func TestExpiredLoginsLeaveNothing(t *testing.T) {
 		}
 	})
 }
+
+// Otherwise may-stop would let the next disk go, which may have the last copy of a note.
+func TestANodeIsNotWholeWithoutTheNotes(t *testing.T) {
+	play(t, func(t *testing.T, w *world) {
+		child := w.child(w.Token, 0).Token
+		w.Nodes[4].Stop()
+		w.Must(w.revoke(child))
+		w.restart(4, (*core.Node).Stop)
+		fresh := w.Nodes[4]
+		whole := func() bool {
+			info, err := w.Nodes[0].Peers.Info(t.Context(), fresh.ID)
+			w.Must(err)
+			return info.GetWhole()
+		}
+		w.Cut(4, 1)
+		fresh.Logins.HeardOfNotes(w.Nodes[1].ID, w.Nodes[1].Logins.NewestNote())
+		if !fresh.Rep.Whole() || whole() {
+			t.Errorf("it has all shards: %v; and counts as whole, though it could not fetch notes: %v", fresh.Rep.Whole(), whole())
+		}
+		w.Heal(4, 1)
+		w.Hear(12)
+		if !whole() {
+			t.Error("it stays incomplete")
+		}
+		w.ended(child, dsv.KindUnauthenticated)
+	})
+}
