@@ -177,17 +177,25 @@ func read(ctx context.Context, file string, use func(*recovery.Reader) error) (e
 	return nil
 }
 
-// Verify reads all of a backup, and finds any damage. It refuses one that does not fit fingerprint.
-func Verify(ctx context.Context, file, fingerprint string) (b setup.Backup, err error) {
+// Read opens a backup for use. It refuses one that does not fit fingerprint. Only the end of the Reader proves that a
+// node of that cluster has made the backup.
+func Read(ctx context.Context, file, fingerprint string, use func(*recovery.Reader) error) error {
 	if strings.ContainsFunc(file, func(r rune) bool { return !unicode.IsGraphic(r) || r == unicode.ReplacementChar || r == '\\' }) { // it is printed, and could make up lines
-		return b, dsv.Invalid("BACKUP", fmt.Sprintf("%q is no name that dsvctl backup gives: somebody has renamed it", file))
+		return dsv.Invalid("BACKUP", fmt.Sprintf("%q is no name that dsvctl backup gives: somebody has renamed it", file))
 	}
-	err = read(ctx, file, func(r *recovery.Reader) error {
+	return read(ctx, file, func(r *recovery.Reader) error {
 		if !r.Proves(strings.ToLower(fingerprint)) {
 			return dsv.Invalid(file, "does not fit the fingerprint, which has 64 of 0-9 and a-f. If that is typed right, "+
 				"the backup is of another cluster, forged, or older than an operator key: "+
 				"see docs/runbooks/restore-refused.md")
 		}
+		return use(r)
+	})
+}
+
+// Verify reads all of a backup, and finds any damage. It refuses one that does not fit fingerprint.
+func Verify(ctx context.Context, file, fingerprint string) (b setup.Backup, err error) {
+	err = Read(ctx, file, fingerprint, func(r *recovery.Reader) (err error) {
 		b = setup.Backup{File: file, Header: r.Header}
 		b.SHA256, err = copyWhole(io.Discard, r)
 		return err

@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/health"
-	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/long"
 )
@@ -95,8 +95,8 @@ func TestSpoiledAndPadded(t *testing.T) {
 			for range pad {
 				c.Tick(0)
 			}
-			if c.Hear(1); n.Rep.Whole() || pad == 1 && n.Rep.StopOf(0).Reason != replica.Outvoted || !c.Nodes[1].Rep.Whole() {
-				t.Errorf("%d more records: whole %v, outvoted %v; another node is whole: %v", pad, n.Rep.Whole(), n.Rep.StopOf(0).Reason == replica.Outvoted, c.Nodes[1].Rep.Whole())
+			if c.Hear(1); n.Rep.Whole() || pad == 1 && n.Rep.StopOf(0).Reason != state.Outvoted || !c.Nodes[1].Rep.Whole() {
+				t.Errorf("%d more records: whole %v, outvoted %v; another node is whole: %v", pad, n.Rep.Whole(), n.Rep.StopOf(0).Reason == state.Outvoted, c.Nodes[1].Rep.Whole())
 			}
 		})
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -185,7 +186,7 @@ func TestShortLogProvesNothing(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
-		if late.Tell(said, said, said); dsv.CodeOf(index()) != dsv.CodeLogDiverged || late.Rep.StopOf(0).Reason == replica.RecordsLost {
+		if late.Tell(said, said, said); dsv.CodeOf(index()) != dsv.CodeLogDiverged || late.Rep.StopOf(0).Reason == state.RecordsLost {
 			t.Error("it goes on, or says of itself what it only heard")
 		}
 	})

@@ -110,21 +110,43 @@ func (r *Root) Split(need, of int) ([][]byte, error) {
 // its shares for the keepers are of a generation well after check.Generation, since
 // the node may have split the key again without noting that.
 func (c *Client) Unseal(shares [][]byte, check Check) error {
-	key, err := shard.CombineKey(shares)
+	h := head{generation: check.Generation + maxSkip/8, threshold: c.cfg.Threshold, cluster: c.cfg.Cluster, node: c.cfg.Node}
+	s, err := splitOfPeople(shares, h, check)
 	if err != nil {
 		return err
-	}
-	defer key.Wipe()
-	s := splitKey(key.Reveal(), head{generation: check.Generation + maxSkip/8, threshold: c.cfg.Threshold, cluster: c.cfg.Cluster, node: c.cfg.Node})
-	if s.key != check.Value {
-		s.wipe()
-		return errors.New("keeper: these shares make another root key than the one that the node's data is under")
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.given.wipe()
 	c.given = s
 	return nil
+}
+
+// CombineRoot returns the root key of a node from shares that Root.Split has made, without a keeper. The key has to
+// fit check.Value. The caller wipes it.
+func CombineRoot(cluster string, node dsv.NodeID, shares [][]byte, check Check) (*Root, error) {
+	const anyThreshold = 2 // The split is for no keeper, and the check of a key does not depend on it.
+	s, err := splitOfPeople(shares, head{generation: check.Generation, threshold: anyThreshold, cluster: cluster, node: node}, check)
+	if err != nil {
+		return nil, err
+	}
+	defer s.wipe()
+	return s.root(), nil
+}
+
+// splitOfPeople combines shares that Root.Split has made, and splits the key as h says, if it fits check.Value.
+func splitOfPeople(shares [][]byte, h head, check Check) (*split, error) {
+	key, err := shard.CombineKey(shares)
+	if err != nil {
+		return nil, err
+	}
+	defer key.Wipe()
+	s := splitKey(key.Reveal(), h)
+	if s.key != check.Value {
+		s.wipe()
+		return nil, errors.New("keeper: these shares make another root key than the one that the node's data is under")
+	}
+	return s, nil
 }
 
 // take returns the key that Unseal gave, nil if there is none. A keeper that has run all the time

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/login"
 	"github.com/dsvault/dsv/internal/peer"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/state"
@@ -72,7 +73,7 @@ func (n *Node) collectRootKey(ctx context.Context, opt keeper.ObtainOptions) (*k
 // open makes the parts that need the root key, and publishes them in n.opened; Close closes them then. After an error
 // it has closed them itself. It also returns the generation of the log that the store follows.
 func (n *Node) open(ctx context.Context, root *keeper.Root) (_ *opened, generation state.Generation, err error) {
-	o := &opened{rowKey: root.Derive("shard rows"), backupKey: root.Derive("backup")}
+	o := &opened{rowKey: root.Derive(state.ShardKeyLabel), backupKey: root.Derive(recovery.KeyLabel)}
 	defer func() {
 		if n.opened.Load() == nil {
 			o.close(n.log)

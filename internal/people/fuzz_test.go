@@ -120,7 +120,7 @@ func FuzzShares(f *testing.F) {
 			if a.Share == nil {
 				continue
 			}
-			if _, err := a.Share.open(k, "n1"); err == nil {
+			if _, err := a.Share.open(k, k.Cluster.ID, "n1"); err == nil {
 				t.Fatal("a share opens that nobody has sealed")
 			}
 		}

@@ -77,7 +77,7 @@ func (k *Key) look(ctx context.Context, n Node, give []byte) (l Look, share []by
 		if k.key == nil {
 			return l, nil
 		}
-		if share, err = a.Share.open(k, n.ID); err != nil {
+		if share, err = a.Share.open(k, k.Cluster.ID, n.ID); err != nil {
 			l.Problem = cmp.Or(l.Problem, err.Error())
 		}
 		l.Good = err == nil

@@ -41,8 +41,8 @@ func (s Share) info(cluster string, node dsv.NodeID) []byte {
 }
 
 // open gives the share itself, which the caller wipes.
-func (s Share) open(k *Key, node dsv.NodeID) ([]byte, error) {
-	share, err := hpke.Open(k.key, kdf, aead, s.info(k.Cluster.ID, node), s.Sealed)
+func (s Share) open(k *Key, cluster string, node dsv.NodeID) ([]byte, error) {
+	share, err := hpke.Open(k.key, kdf, aead, s.info(cluster, node), s.Sealed)
 	if err != nil || !s.fits(share) {
 		clear(share)
 		return nil, errors.New("the share is damaged, or was sealed for another node or cluster: is the disk of another node attached there?")
@@ -152,14 +152,23 @@ func readShares(path string) (list []Share, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w %s: %w", errUnreadable, filepath.Base(path), errors.Unwrap(err))
 	}
+	list, damaged := parseShares(text)
+	if damaged {
+		err = fmt.Errorf("this node's file %s is damaged: a node that is open makes it anew within seconds. If it is sealed, take the file from a backup, or let other people open the node", filepath.Base(path))
+	}
+	return list, err
+}
+
+// parseShares returns the shares of the lines that are not damaged, and whether there are other lines.
+func parseShares(text []byte) (list []Share, damaged bool) {
 	for line := range bytes.Lines(text) {
 		want, line, _ := bytes.Cut(bytes.TrimSuffix(line, []byte("\n")), []byte(" "))
 		var s Share
 		if hex.EncodeToString(crypt.Sum(line)[:4]) != string(want) || json.Unmarshal(line, &s) != nil || len(s.Check) != sha256.Size || s.Need < 2 {
-			err = fmt.Errorf("this node's file %s is damaged: a node that is open makes it anew within seconds. If it is sealed, take the file from a backup, or let other people open the node", filepath.Base(path))
+			damaged = true
 			continue
 		}
 		list = append(list, s)
 	}
-	return list, err
+	return list, damaged
 }

@@ -42,6 +42,9 @@ const (
 	cutOneIn      = 4
 )
 
+// KeyLabel derives the key of a node's backups from its root key.
+const KeyLabel = "backup"
+
 // Header is the part of a backup that is not encrypted.
 type Header struct {
 	Format     string     `json:"format"`

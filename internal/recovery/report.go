@@ -11,7 +11,6 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -154,16 +153,16 @@ func (s *Source) reportPartitions(tx store.Txn, r *Report) (err error) {
 		if err != nil {
 			return err
 		}
-		var stop replica.Stop
+		var stop state.Stop
 		if s.Replica != nil {
 			stop = s.Replica.StopOf(p)
 		}
-		if stop.Reason == replica.Outvoted {
+		if stop.Reason == state.Outvoted {
 			r.Outvoted[i] = place
 			place = meta.Place{} // An earlier dsvctl does not know Outvoted, and must not take this snapshot.
 		}
 		r.Places = append(r.Places, place)
-		if stop.Reason == replica.RecordsLost {
+		if stop.Reason == state.RecordsLost {
 			r.Damaged = append(r.Damaged, i)
 		}
 	}

@@ -61,8 +61,7 @@ func Restore(ctx context.Context, path string, st store.Store, key dsv.Secret) e
 	return store.Transact(ctx, st, store.ReadOnly, store.Txn.Commit, func(store.Txn) error { return nil })
 }
 
-// decryptBackup calls each with all rows of the backup at path, in batches. The rows are authentic and complete only
-// if it returns no error.
+// decryptBackup is Reader.Decrypt for the backup at path.
 func decryptBackup(path string, key dsv.Secret, each func(*metapb.State) error) (Header, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -73,10 +72,16 @@ func decryptBackup(path string, key dsv.Secret, each func(*metapb.State) error) 
 	if err != nil {
 		return Header{}, err
 	}
+	return r.Header, r.Decrypt(key, each)
+}
+
+// Decrypt reads the backup to its end, and calls each with all its rows, in batches. The rows are authentic and
+// complete only if it returns no error.
+func (r *Reader) Decrypt(key dsv.Secret, each func(*metapb.State) error) error {
 	if err := r.decryptChunks(key, each); err != nil {
-		return r.Header, err
+		return err
 	}
-	return r.Header, r.Copy(io.Discard, nil) // This verifies the trailer.
+	return r.Copy(io.Discard, nil) // This verifies the trailer.
 }
 
 // decryptChunks reads up to and including the seal, and calls each with the rows before it, in batches.

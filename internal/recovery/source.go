@@ -9,7 +9,6 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
-	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -42,7 +41,7 @@ type Host interface {
 // Replica is what a Source asks of a node that has a replica. Methods without a comment are those of replica.Replica.
 type Replica interface {
 	Config() meta.Config
-	StopOf(dsv.Partition) replica.Stop
+	StopOf(dsv.Partition) state.Stop
 	Current() bool
 	Fresh(spare bool) bool
 	VerifyBackup(id string, signed func(key []byte) bool) error

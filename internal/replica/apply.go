@@ -95,7 +95,7 @@ func (a *applier) decode(rec commitlog.Record) entry {
 // stopDiverged stops a partition whose log does not continue what this node has applied.
 func (a *applier) stopDiverged(d commitlog.Divergence) {
 	p := a.parts.part(d.Partition)
-	stop := Stop{Reason: RecordsLost, Detail: d.Reason}
+	stop := state.Stop{Reason: state.RecordsLost, Detail: d.Reason}
 	if d.Begin > max(p.headNow().Offset+1, a.log.First()) {
 		stop = stopTrimmed
 	}

@@ -110,7 +110,7 @@ func (s *Shards) readShard(tx store.Txn, path dsv.Path, set dsv.ShareSet, rank i
 	if row == nil {
 		return state.ShardMissing, nil, nil
 	}
-	b, err := s.seal.open(path, set, rank, row)
+	b, err := s.seal.Open(path, set, rank, row)
 	if err != nil {
 		return state.ShardDamaged, nil, nil
 	}

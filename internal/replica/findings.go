@@ -211,7 +211,7 @@ func (r *Replica) detectSettingsDiverged() *health.Finding {
 	}
 	heard := r.peers.heard.Load()
 	stoppedEverywhere := heard != nil && heard.following < r.env.quorum.K
-	if stoppedEverywhere && stop.Reason != Outvoted {
+	if stoppedEverywhere && stop.Reason != state.Outvoted {
 		return nil
 	}
 	return health.SettingsDiverged.Because(dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged,

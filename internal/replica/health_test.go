@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -54,8 +55,8 @@ func symptoms(n *core.Node) string {
 	flag("filling", r.Shards().Filling())
 	flag("not-whole", !r.Whole())
 	flag("stopped0", r.StopOf(0).Stopped())
-	flag("records-lost0", r.StopOf(0).Reason == replica.RecordsLost)
-	flag("outvoted0", r.StopOf(0).Reason == replica.Outvoted)
+	flag("records-lost0", r.StopOf(0).Reason == state.RecordsLost)
+	flag("outvoted0", r.StopOf(0).Reason == state.Outvoted)
 	return strings.Join(list, " ")
 }
 

@@ -175,7 +175,7 @@ func (s *Shards) StoreRepaired(ctx context.Context, shards []Repaired) error {
 		if err != nil {
 			return err
 		}
-		rows[i] = s.seal.seal(r.Path, r.Set, rank, r.Shard)
+		rows[i] = s.seal.Seal(r.Path, r.Set, rank, r.Shard)
 	}
 	return s.change(ctx, store.ReadWrite, noSync, func(tx store.Txn, out *shardChanges) error {
 		tx = meta.InOrder(tx, state.ShardRows) // Each shard is read once, before it is written.

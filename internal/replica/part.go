@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/state"
 )
 
 const (
@@ -17,36 +18,10 @@ const (
 	keepDigests = 16
 )
 
-// StopReason says why a partition has stopped. A stopped partition applies no more records in this process.
-type StopReason uint8
-
-// The reasons.
-const (
-	// NotStopped means that the partition runs.
-	NotStopped StopReason = iota
-	// RecordsLost means that the log has lost records that this node has applied.
-	RecordsLost
-	// LostElsewhere means that the log has lost records that other nodes have applied, and this node has not.
-	LostElsewhere
-	// Trimmed means that this node lagged until its next record was trimmed away.
-	Trimmed
-	// Outvoted means that k other nodes have another state at the same offset.
-	Outvoted
-)
-
-// Stop says whether and why a partition has stopped. The zero Stop is that of a partition that runs.
-type Stop struct {
-	Reason StopReason
-	Detail string // for messages only
-}
-
-// Stopped reports whether the partition has stopped.
-func (s Stop) Stopped() bool { return s.Reason != NotStopped }
-
 var (
-	stopLostElsewhere = Stop{LostElsewhere, "other nodes have applied records that the log has lost"}
-	stopOutvoted      = Stop{Outvoted, "other nodes have another state at the same offset"}
-	stopTrimmed       = Stop{Trimmed, "the log begins after this node's last record; " +
+	stopLostElsewhere = state.Stop{Reason: state.LostElsewhere, Detail: "other nodes have applied records that the log has lost"}
+	stopOutvoted      = state.Stop{Reason: state.Outvoted, Detail: "other nodes have another state at the same offset"}
+	stopTrimmed       = state.Stop{Reason: state.Trimmed, Detail: "the log begins after this node's last record; " +
 		"if the log has a checkpoint, this node takes it by itself"}
 )
 
@@ -55,7 +30,7 @@ type part struct {
 	id       dsv.Partition
 	conf     atomic.Pointer[meta.Config]               // nil before the first CONFIG
 	stores   atomic.Pointer[map[dsv.NodeID]meta.Store] // the current store of each node; nil in the control topic
-	stop     atomic.Pointer[Stop]                      // nil while the partition runs
+	stop     atomic.Pointer[state.Stop]                // nil while the partition runs
 	complete atomic.Bool                               // it is applied up to the end that the log had at the start
 	newRank  atomic.Bool                               // this node got a rank, and does not know yet which shards it lacks
 
@@ -80,11 +55,11 @@ type digestAt struct {
 
 func (p *part) stopped() bool { return p.stop.Load() != nil }
 
-func (p *part) stopNow() Stop {
+func (p *part) stopNow() state.Stop {
 	if s := p.stop.Load(); s != nil {
 		return *s
 	}
-	return Stop{}
+	return state.Stop{}
 }
 
 // setHead stores the head after a record, remembers its digest, and wakes those who wait.

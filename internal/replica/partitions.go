@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/state"
 )
 
 var errUnconfigured = retryLater("this node is still starting: it has not read the cluster's configuration from the log")
@@ -202,10 +203,10 @@ func (ps *partitions) CurrentStore(p dsv.Partition, n dsv.NodeID, id dsv.StoreID
 }
 
 // StopOf returns whether and why a partition has stopped.
-func (ps *partitions) StopOf(p dsv.Partition) Stop { return ps.part(p).stopNow() }
+func (ps *partitions) StopOf(p dsv.Partition) state.Stop { return ps.part(p).stopNow() }
 
 // stopForPeers stops a partition because of what other nodes have applied, unless it has stopped already.
-func (ps *partitions) stopForPeers(p *part, stop Stop) {
+func (ps *partitions) stopForPeers(p *part, stop state.Stop) {
 	if p.stop.CompareAndSwap(nil, &stop) {
 		ps.leaveIfClosed()
 		ps.env.logger.Error("a partition of the log stops", "partition", p.id, "why", stop.Detail)

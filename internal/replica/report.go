@@ -6,6 +6,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -25,7 +26,7 @@ type PartitionStats struct {
 	Partition dsv.Partition
 	Head      meta.Head
 	Begin     int64 // the offset of the oldest record in the log, as last heard
-	Stop      Stop
+	Stop      state.Stop
 	Staged    int   // transactions that are staged here and not decided yet
 	DigestAt  int64 // the offset of Digest
 	Digest    [32]byte

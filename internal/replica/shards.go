@@ -28,7 +28,7 @@ type Shards struct {
 	owners   *ownerTracker
 	health   *health.Monitor
 
-	seal     sealer
+	seal     *state.ShardCipher
 	latch    *latches
 	roots    *roots
 	signer   *signer
@@ -78,7 +78,7 @@ func newShards(
 		identity:  identity,
 		owners:    owners,
 		health:    h,
-		seal:      sealer{base: cfg.RowKey.Reveal(), node: e.node},
+		seal:      state.NewShardCipher(cfg.RowKey, e.node),
 		latch:     &latches{last: map[dsv.TxID]chan struct{}{}},
 		roots:     roots,
 		signer:    &signer{keys: identity.keys, roots: roots},

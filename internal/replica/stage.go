@@ -231,7 +231,7 @@ func (s *Shards) stageRows(q StageRequest, rank int, level uint32) (*state.Stage
 		if parsed.PaddedSize != int(o.GetPaddedSize()) { // A repair goes by this size.
 			return nil, nil, dsv.Invalid("padded_size", "does not match the size of the shard")
 		}
-		row := s.seal.seal(q.Path(i), set, rank, q.Shards[i])
+		row := s.seal.Seal(q.Path(i), set, rank, q.Shards[i])
 		st.Bytes += uint32(len(row))
 		rows = append(rows, store.Row{Key: state.ShardKey(set), Value: row})
 	}

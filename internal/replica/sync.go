@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -156,7 +157,7 @@ func (s *SyncMonitor) Positions() []*wire.Position {
 			HeadDigest:   head.Digest[:],
 			DigestOffset: at,
 			Digest:       digest[:],
-			Lost:         stop.Reason == RecordsLost,
+			Lost:         stop.Reason == state.RecordsLost,
 		})
 	}
 	return positions
@@ -203,7 +204,7 @@ func (s *SyncMonitor) inSync() bool {
 		if heard < s.quorum.K-1 || p.doubtful() {
 			return false
 		}
-		if stop := p.stopNow(); stop.Stopped() && stop.Reason != RecordsLost {
+		if stop := p.stopNow(); stop.Stopped() && stop.Reason != state.RecordsLost {
 			return false
 		}
 	}

@@ -18,13 +18,6 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
-// Backup is a backup of a node in which no damage was found.
-type Backup struct {
-	File   string
-	SHA256 string // of its whole content, in hex
-	recovery.Header
-}
-
 // checkBackups verifies that Options.Restore is enough to restore one cluster with the requested topology. It takes that
 // cluster's id, first CONFIG and fingerprint into the topology, and sets r.backups and r.asOf.
 func (r *Runner) checkBackups() error {
@@ -35,27 +28,18 @@ func (r *Runner) checkBackups() error {
 		if clusterID != "" && clusterID != b.ClusterID {
 			return dsv.Invalid("BACKUP", b.File+" is of another cluster than the topology or the backups before it")
 		}
-		if twin, ok := r.backups[b.Node]; ok {
-			return dsv.Invalid("BACKUP", fmt.Sprintf("%s and %s are of the same node: give the newer one", twin.File, b.File))
-		}
 		if err := r.checkBackupTopology(b); err != nil {
 			return err
 		}
 		r.Topology.Cluster.ID = b.ClusterID
 		r.Topology.Config = base64.StdEncoding.EncodeToString(b.Configs[0])
-		if b.Generation != first.Generation {
-			return dsv.Invalid("BACKUP", fmt.Sprintf("the log was moved or made anew between %s and %s: "+
-				"give backups from one side of that only", first.File, b.File))
-		}
-		if b.Gap() != "" {
-			r.say("WARNING: %s is from when %s %s, so some versions may be lost. If the complete backups are enough, "+
-				"leave it out: see docs/runbooks/restore-refused.md", b.File, b.Node, b.Gap())
-		}
 		r.backups[b.Node] = b
 	}
-	if err := r.checkBackupConfigs(); err != nil {
+	shared, err := CompareBackups(r.Restore, r.say)
+	if err != nil {
 		return err
 	}
+	r.Topology.Fingerprint = shared
 	conf, _ := first.Config() // All backups have the same members, and so the same holders.
 	fewest := conf.Fewest(slices.Collect(maps.Keys(r.backups)))
 	if fewest < conf.Q.K {
@@ -78,37 +62,12 @@ func completeUntil(backups []Backup, conf meta.Config) time.Time {
 	return recovery.RestorableUntil(complete, conf)
 }
 
-// checkBackupConfigs compares the CONFIGs of the backups, and sets the fingerprint of those that all share. Each file
-// brings the keys by which it is verified, so a forged one can omit that a key was replaced.
-func (r *Runner) checkBackupConfigs() error {
-	longest := slices.MaxFunc(r.Restore, func(a, b Backup) int { return len(a.Configs) - len(b.Configs) })
-	all, newest, _ := meta.ReadChain(longest.Configs, longest.ClusterID) // checkBackupTopology has verified each chain.
-	shared := len(all)
-	for _, b := range r.Restore {
-		shared = min(shared, len(b.Configs))
-		chain, own, _ := meta.ReadChain(b.Configs, b.ClusterID)
-		if !continues(all, chain) {
-			return dsv.Invalid("BACKUP", fmt.Sprintf("%s and %s tell different histories of the cluster's keys and "+
-				"members: one of them may be forged, so leave out the one that you trust less", b.File, longest.File))
-		}
-		if !bytes.Equal(own.KeyOf(b.Node), newest.KeyOf(b.Node)) {
-			r.say("WARNING: %s is signed by a key of %s that was replaced since, so whoever has seen that key can have "+
-				"forged it: take a newer backup if there is one", b.File, b.Node)
-		}
-	}
-	r.Topology.Fingerprint = fingerprint(all[:shared])
-	return nil
-}
-
 // checkBackupTopology refuses a topology under which the nodes would refuse each other, or look for shards on other
 // nodes than b's cluster did.
 func (r *Runner) checkBackupTopology(b Backup) error {
 	was, err := b.Config()
 	if err != nil {
 		return dsv.Invalid("BACKUP", b.File+": "+err.Error())
-	}
-	if !slices.Contains(was.Members, b.Node) {
-		return dsv.Invalid("BACKUP", b.File+" is of no node of its cluster")
 	}
 	t := &r.Topology
 	sameNodes := was.Cluster == t.Cluster.Name && slices.Equal(was.Members, t.members())

@@ -98,7 +98,7 @@ func TestRestoreSeesSplicedHistories(t *testing.T) {
 		b.Configs = meta.WriteChain(all)
 		r.Restore = append(r.Restore, b)
 	}
-	if err := r.checkBackupConfigs(); err == nil {
-		t.Errorf("no word of different histories; the new directory's fingerprint fits the true ones: %v", slices.Contains(meta.Fingerprints(ours), r.Topology.Fingerprint))
+	if shared, err := compareConfigs(r.Restore, t.Logf); err == nil {
+		t.Errorf("no word of different histories; the new directory's fingerprint fits the true ones: %v", slices.Contains(meta.Fingerprints(ours), shared))
 	}
 }

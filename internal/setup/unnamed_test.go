@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/long"
 )
@@ -27,7 +27,7 @@ func afterRestart(a *apart, off int) []*reported {
 	var dam [5]bool
 	for i, n := range a.Nodes {
 		if i != off {
-			dam[i] = n.Rep.StopOf(0).Reason == replica.RecordsLost
+			dam[i] = n.Rep.StopOf(0).Reason == state.RecordsLost
 			n.Stop()
 		}
 		n.Reopen()

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -40,7 +41,7 @@ type FakeReplica struct {
 	NotWhole  bool
 	IsCurrent func() bool
 	IsFresh   func(spare bool) bool
-	Stops     func(dsv.Partition) replica.Stop
+	Stops     func(dsv.Partition) state.Stop
 }
 
 // Config implements recovery.Replica.
@@ -74,9 +75,9 @@ func (f FakeReplica) Leave(generation int) {
 }
 
 // StopOf implements recovery.Replica.
-func (f FakeReplica) StopOf(p dsv.Partition) replica.Stop {
+func (f FakeReplica) StopOf(p dsv.Partition) state.Stop {
 	if f.Stops == nil {
-		return replica.Stop{}
+		return state.Stop{}
 	}
 	return f.Stops(p)
 }
@@ -97,11 +98,11 @@ func (FakeReplica) CanApply() error { return nil }
 func (FakeReplica) MissingKeepers() int { return 0 }
 
 // OutvotedIf returns a function for FakeReplica.Stops that reports the chosen partitions as outvoted.
-func OutvotedIf(chosen func(dsv.Partition) bool) func(dsv.Partition) replica.Stop {
-	return func(p dsv.Partition) replica.Stop {
+func OutvotedIf(chosen func(dsv.Partition) bool) func(dsv.Partition) state.Stop {
+	return func(p dsv.Partition) state.Stop {
 		if !chosen(p) {
-			return replica.Stop{}
+			return state.Stop{}
 		}
-		return replica.Stop{Reason: replica.Outvoted}
+		return state.Stop{Reason: state.Outvoted}
 	}
 }

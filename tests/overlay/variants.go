@@ -111,8 +111,8 @@ var Variants = []Variant{
 		{"internal/txn/runner.go", "a.shards[i], op.Digests, op.PaddedSize =", `p.RequestId = fmt.Sprintf("%x", shard.Digest(o.Value.Reveal())); a.shards[i], op.Digests, op.PaddedSize =`}}},
 	// A row has its shard in the clear.
 	{Name: "shard-not-sealed", Seed: 1, Exact: true, Edits: []Edit{
-		{"internal/replica/seal.go", "return gcm.Seal(row, zeroNonce[:], shard, aad)", "_, _ = gcm, aad; return append(row, shard...)"},
-		{"internal/replica/seal.go", "return gcm.Open(nil, zeroNonce[:], row[1+saltSize:], aad)", "_, _ = gcm, aad; return append([]byte{}, row[1+saltSize:]...), nil"}}},
+		{"internal/state/shard_cipher.go", "return gcm.Seal(row, zeroNonce[:], shard, aad)", "_, _ = gcm, aad; return append(row, shard...)"},
+		{"internal/state/shard_cipher.go", "return gcm.Open(nil, zeroNonce[:], row[1+saltSize:], aad)", "_, _ = gcm, aad; return append([]byte{}, row[1+saltSize:]...), nil"}}},
 	// Two shares give a data key, whatever k is.
 	{Name: "two-shares-are-enough", Seed: 4, Exact: true, Edits: []Edit{
 		{"internal/shard/seal.go", "key[:], q.K, q.N)", "key[:], 2, q.N)"}}},
@@ -127,7 +127,7 @@ var Variants = []Variant{
 		{"internal/replica/help.go", "return id.keys.Mask.ECDH(public)", "wiped, err := id.keys.Mask.ECDH(public); clear(wiped); return wiped, err"}}},
 	// A holder logs its shards, at the level that is usually off.
 	{Name: "shard-is-logged", Seed: 1, Exact: true, Edits: []Edit{
-		{"internal/replica/stage.go", "row := s.seal.seal(", `s.logger.Debug("staged", "shard", q.Shards[i]); row := s.seal.seal(`}}},
+		{"internal/replica/stage.go", "row := s.seal.Seal(", `s.logger.Debug("staged", "shard", q.Shards[i]); row := s.seal.Seal(`}}},
 	// Holders can guess the 32 bytes of a transaction.
 	{Name: "few-random-bytes", Seed: 1, Exact: true, Edits: []Edit{
 		{"internal/txn/runner.go", "rand.Read(a.preimage)", "rand.Read(a.preimage[:4])"}}},

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/tests/faults"
 	"github.com/dsvault/dsv/tests/long"
 )
@@ -204,7 +204,7 @@ func TestAStoppedPartitionSendsNoBarrier(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second)
 		w.healLog()
-		if time.Sleep(30 * time.Second); w.nodes[0].replica().StopOf(0).Reason != replica.RecordsLost {
+		if time.Sleep(30 * time.Second); w.nodes[0].replica().StopOf(0).Reason != state.RecordsLost {
 			t.Error("n1 goes on with a log that lacks its COMMIT")
 		}
 	})

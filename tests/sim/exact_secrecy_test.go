@@ -23,8 +23,8 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -75,7 +75,7 @@ func (r *run) watchSecrecy() (end func()) {
 			r.enemy.overhear(p, &metapb.Record{Body: &metapb.Record_Commit{Commit: c}})
 		}
 	}
-	replica.OnShard = func(b []byte) { s.gets(thisNode(), b) }
+	state.OnShard = func(b []byte) { s.gets(thisNode(), b) }
 	wire.OnMessage = func(b []byte, m proto.Message) {
 		if _, reads := m.(*wire.Answer); !reads || slices.ContainsFunc(s.secrets.find(b), func(f *secret) bool { return f.value == 0 }) {
 			s.gets(thisNode(), b)

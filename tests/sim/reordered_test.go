@@ -16,8 +16,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
-	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/tests/long"
 )
 
@@ -182,7 +182,7 @@ func TestASpareMemberGivesNoMajority(t *testing.T) {
 		for range 80 { // only who is ahead can compare
 			_, _ = w.nodes[0].replica().Barrier(ctx, 0)
 		}
-		if w.restartFor(15 * time.Second); w.nodes[0].replica().StopOf(0).Reason == replica.Outvoted {
+		if w.restartFor(15 * time.Second); w.nodes[0].replica().StopOf(0).Reason == state.Outvoted {
 			w.t.Error("n1 is outvoted")
 		}
 		w.must(w.rebuildLog(&hook{on: "new topics have", f: leave}, setup.Rebuilding{Close: true, Newest: true}))

@@ -20,15 +20,16 @@ var hooks = []overlay.Edit{
 	after("internal/store/badger/txn.go", "func (t *txn) Put(key, value []byte) error {\n", "store.OnPut(key, value)\n"),
 	after("internal/store/badger/txn.go", "\tt.s.snapshots.show(at, t.s.db)\n", "store.OnCommit()\n"),
 
+	before("internal/state/shard_cipher.go", "const saltSize", "var OnShard = func([]byte) {}\n\n"),
+	after("internal/state/shard_cipher.go", "rank int, shard []byte) []byte {\n", "OnShard(shard)\n"),
+
 	before("internal/replica/apply.go", "type entry struct {", `var (
-		OnShard      = func([]byte) {}
 		OnTxn        = func(tx store.Txn) store.Txn { return tx }
 		BeforeRecord = func(tx store.Txn, logScope string, rec commitlog.Record) {}
 		AfterRecord  = func(store.Txn, commitlog.Record, meta.Effects) {}
 	)
 
 	`),
-	after("internal/replica/seal.go", "rank int, shard []byte) []byte {\n", "OnShard(shard)\n"),
 	before("internal/replica/apply.go", "\tout := &applied{confs: map[dsv.Partition]meta.Config{}}\n", "tx = OnTxn(tx)\n"),
 	after("internal/replica/apply.go", "\t\tnewest[rec.Partition] = rec.Record\n", "BeforeRecord(tx, a.log.Scope, rec.Record)\n"),
 	after("internal/replica/apply.go", "\tout.heads = append(out.heads, eff.Head)\n", "defer AfterRecord(tx, rec.Record, eff)\n"),

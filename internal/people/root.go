@@ -1,0 +1,45 @@
+package people
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/keeper"
+)
+
+// OpenRoot puts the root key of a node together without that node, from the text of its file of shares and the keys of
+// enough people. Keys that have no share there are ignored. The caller wipes the result.
+func OpenRoot(text []byte, cluster string, node dsv.NodeID, keys []*Key) (*keeper.Root, error) {
+	list, _ := parseShares(text) // The other lines may be enough.
+	if len(list) == 0 {
+		return nil, errors.New("it has no share for a key custodian")
+	}
+	var parts [][]byte
+	defer func() { crypt.Wipe(parts) }()
+	var missing []string
+	for _, s := range list {
+		i := slices.IndexFunc(keys, func(k *Key) bool { return bytes.Equal(k.Person().id(), s.Person) })
+		if i < 0 {
+			missing = append(missing, s.Name)
+			continue
+		}
+		part, err := s.open(keys[i], cluster, node)
+		if err != nil {
+			return nil, fmt.Errorf("the share of %s is damaged, or is not for %s", s.Name, node)
+		}
+		parts = append(parts, part)
+	}
+	first := list[0]
+	if len(parts) < first.Need {
+		return nil, dsv.E(dsv.KindDenied, dsv.CodeDenied, fmt.Sprintf(
+			"it takes the keys of %d custodians, and %d of the given keys fit. Add the key that one of these had then: %s",
+			first.Need, len(parts), strings.Join(missing, ", ")))
+	}
+	check := keeper.Check{Generation: first.Generation, Value: [32]byte(first.Check)}
+	return keeper.CombineRoot(cluster, node, parts[:first.Need], check)
+}
