@@ -59,16 +59,16 @@ func (s *Store) admitReader(_ context.Context, t *txn) error {
 	if err := cmp.Or(s.Err(), s.Away()); err != nil {
 		return err
 	}
-	t.pin = s.pinned.join(s.head.Load().Commit)
-	if t.pin == nil {
-		err := s.retry(awayAfter, func() (err error) {
+	err := s.retry(awayAfter, func() (err error) {
+		t.pin = s.pinned.join(s.head.Load().Commit)
+		if t.pin == nil {
 			t.pin, err = s.pins.ask(struct{}{})
-			return err
-		})
-		if err != nil {
-			return err
+			t.checked = err == nil
 		}
-		t.checked = true
+		return err
+	})
+	if err != nil {
+		return err
 	}
 	t.revision = t.pin.revision
 	return nil

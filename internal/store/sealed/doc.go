@@ -24,7 +24,8 @@
 //
 // A get asks the newest state of the database for its row and the head, in one request that concurrent readers share.
 // If the head shows that a commit has come between, the reader uses its pin: a snapshot that all readers of a revision
-// share. Scans and counts open a snapshot of their own while they can.
+// share. Scans and counts open a snapshot of their own while they can. At most maxPins pins are open. A reader who
+// needs another waits for a few seconds, and then gets store.ErrAway.
 //
 // A reader gets no row until a request that began after it has shown a good head. From then on, recently used rows
 // come from memory.

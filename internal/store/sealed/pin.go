@@ -1,8 +1,10 @@
 package sealed
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,15 +13,24 @@ import (
 	"github.com/dsvault/dsv/internal/store/driver"
 )
 
-// pinFor is the longest time for which new readers join a pin. An open snapshot keeps a database from cleaning up.
-const pinFor = 500 * time.Millisecond
+const (
+	// pinFor is the longest time for which new readers join a pin. An open snapshot keeps a database from cleaning up.
+	pinFor = 500 * time.Millisecond
+	// maxPins bounds the open pins. Each takes a connection, so slow readers beside a stream of commits could
+	// otherwise use up those of the server. It leaves room for requests while 32 partitions each have a checkpoint.
+	maxPins = 64
+)
 
-var errSnapshotLost = errors.New("it has lost the snapshot of this transaction")
+var (
+	errSnapshotLost = errors.New("it has lost the snapshot of this transaction")
+	errTooManyPins  = fmt.Errorf("slow readers hold all %d snapshots that a node may keep open", maxPins)
+)
 
 // pin is a snapshot that the readers of one revision share. They read from it only once the database has moved on.
 type pin struct {
 	revision uint64
 	holders  atomic.Int64
+	places   <-chan struct{} // the pin has one of these until it is closed
 
 	mu       sync.Mutex
 	snapshot driver.Snapshot // nil once it is closed
@@ -38,8 +49,14 @@ func (p *pin) hold() bool {
 // release removes a holder. The last one closes the snapshot.
 func (p *pin) release() {
 	if p.holders.Add(-1) == 0 && p.snapshot != nil {
-		p.snapshot.Close()
+		p.close()
 	}
+}
+
+func (p *pin) close() {
+	p.snapshot.Close()
+	p.snapshot = nil
+	<-p.places
 }
 
 // ask runs a request on the snapshot. After an error the snapshot is lost to all holders.
@@ -50,8 +67,7 @@ func (p *pin) ask(ctx context.Context, r request) error {
 		return errSnapshotLost
 	}
 	if err := r.run(ctx, p.snapshot); err != nil {
-		p.snapshot.Close()
-		p.snapshot = nil
+		p.close()
 		return errors.Join(errSnapshotLost, err)
 	}
 	return nil
@@ -94,13 +110,27 @@ func (n *newestPin) set(p *pin, hold bool) {
 	}
 }
 
+// dropBefore gives up a pin that no new reader can join, so that it closes with its last reader.
+func (n *newestPin) dropBefore(revision uint64) {
+	n.mu.Lock()
+	outdated := n.revision < revision
+	n.mu.Unlock()
+	if outdated {
+		n.set(nil, false)
+	}
+}
+
 // openPin makes one attempt to pin the newest revision for some readers, each of whom must release it.
 func (s *Store) openPin(readers []struct{}) (*pin, error) {
-	snapshot, found, err := s.snapshot()
-	if err != nil {
+	if err := s.acquirePinPlace(); err != nil {
 		return nil, err
 	}
-	p := &pin{revision: found.Commit, snapshot: snapshot}
+	snapshot, found, err := s.snapshot()
+	if err != nil {
+		<-s.pinPlaces
+		return nil, err
+	}
+	p := &pin{revision: found.Commit, places: s.pinPlaces, snapshot: snapshot}
 	p.holders.Store(int64(len(readers)))
 	// Only a server's snapshot is dear enough to keep. SQLite could never truncate its log if one was always open.
 	s.pinned.set(p, s.Server() != "")
@@ -108,6 +138,19 @@ func (s *Store) openPin(readers []struct{}) (*pin, error) {
 		s.pinned.set(nil, false) // expirePins may have returned already.
 	}
 	return p, nil
+}
+
+// acquirePinPlace waits only a moment, because the readers may be able to join another pin at their next attempt.
+func (s *Store) acquirePinPlace() error {
+	if len(s.pinPlaces) == maxPins {
+		s.pinned.dropBefore(s.head.Load().Commit)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), retryEvery)
+	defer cancel()
+	if s.acquire(ctx, s.pinPlaces) != nil {
+		return cmp.Or(s.Err(), errTooManyPins)
+	}
+	return nil
 }
 
 // expirePins enforces pinFor until the store ends.

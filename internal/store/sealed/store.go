@@ -51,6 +51,7 @@ type Store struct {
 	gets      rounds[[]byte, reading]
 	pins      rounds[struct{}, *pin]
 	pinned    newestPin
+	pinPlaces chan struct{} // holds an element for each open pin
 	snapshots chan struct{} // holds an element for each young snapshot of a single reader
 
 	head  atomic.Pointer[head]      // the newest that the database has acknowledged
@@ -78,6 +79,7 @@ func Open(ctx context.Context, db driver.DB, opt Options) (*Store, error) {
 		opt:       opt,
 		sealer:    newSealer(opt.EncryptionKey, opt.Repairable),
 		writer:    make(chan struct{}, 1),
+		pinPlaces: make(chan struct{}, maxPins),
 		snapshots: make(chan struct{}, maxSnapshots),
 		patience:  ctx,
 	}
