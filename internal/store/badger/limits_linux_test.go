@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/disk"
+	"github.com/dsvault/dsv/tests/patched"
 )
 
 // limit lowers a limit of this process until end is called. No test of this package runs beside another.
@@ -43,4 +45,39 @@ func TestBallastDoesNotMakeUpForInodes(t *testing.T) {
 		must(t, os.WriteFile(filepath.Join(dir, fmt.Sprint(i)), nil, 0o600))
 	}
 	same(t, "without, it could open", CouldOpen(dir, 0), false)
+}
+
+// The patched Badger writes a large row to its log with pwrite. A limit of the file size cuts one such call short and
+// fails all later ones, while the memory map still works. Each transaction must be whole, also after a crash.
+func TestAFailedPwriteLosesNoRow(t *testing.T) {
+	const rows, perTxn, rowSize, maxSize = 96, 32, 64 << 10, 3 << 20
+	value := func(i int) string { return strings.Repeat(fmt.Sprintf("%04d", i), rowSize/4) }
+	patched.Require(t, Patched())
+	dir := t.TempDir()
+	s := openTest(t, dir, Options{})
+	defer s.Close()
+	probe, err := os.Create(filepath.Join(t.TempDir(), "probe"))
+	must(t, err)
+	defer probe.Close()
+	must(t, probe.Truncate(2*maxSize))
+
+	func() {
+		defer limit(t, syscall.RLIMIT_FSIZE, maxSize)()
+		_, err := probe.WriteAt([]byte{1}, maxSize)
+		wantErr(t, err, syscall.EFBIG)
+		for first := 0; first < rows; first += perTxn {
+			var pairs []string
+			for i := first; i < first+perTxn; i++ {
+				pairs = append(pairs, fmt.Sprint(i), value(i))
+			}
+			put(t, s, pairs...)
+		}
+	}()
+
+	crashed := openTest(t, copyDir(t, dir), Options{})
+	defer crashed.Close()
+	for i := range rows {
+		same(t, fmt.Sprint("row ", i, " is whole"), get(t, s, fmt.Sprint(i)) == value(i), true)
+		same(t, fmt.Sprint("row ", i, " is whole after a crash"), get(t, crashed, fmt.Sprint(i)) == value(i), true)
+	}
 }
