@@ -1,21 +1,17 @@
 package main
 
 import (
-	"go/parser"
-	"go/token"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/tests/failpoints/fail"
-	"github.com/dsvault/dsv/tests/long"
 	"github.com/dsvault/dsv/tests/overlay"
 )
 
 // Who changes an anchor learns it here, without a run of `make failpoints`.
 func TestEveryPointApplies(t *testing.T) {
-	long.Only(t)
 	points, seen := slices.Concat(coordinator, others), map[string]bool{}
 	for _, p := range points {
 		if seen[p.name] || strings.Count(p.code, "HIT") != 1 {
@@ -27,14 +23,12 @@ func TestEveryPointApplies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files, err := overlay.Apply("../..", list)
+	checker, err := overlay.NewChecker("../..", "./cmd/...", "./tests/failpoints/fail")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for path, text := range files {
-		if _, err := parser.ParseFile(token.NewFileSet(), path, text, 0); err != nil {
-			t.Error(err)
-		}
+	if err := checker.Check(list); err != nil {
+		t.Error(err)
 	}
 }
 

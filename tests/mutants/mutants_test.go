@@ -1,8 +1,6 @@
 package main
 
 import (
-	"go/parser"
-	"go/token"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +12,7 @@ import (
 
 // Who changes a line that a variant replaces learns it here, without a run of `make mutants`.
 func TestEveryVariantApplies(t *testing.T) {
+	checker := newChecker(t)
 	seen := map[string]bool{}
 	for _, v := range overlay.Variants {
 		if seen[v.Name] || len(v.Edits) == 0 || v.Seed == 0 {
@@ -25,26 +24,36 @@ func TestEveryVariantApplies(t *testing.T) {
 				t.Errorf("%s does not change the product in %s", v.Name, e.File)
 			}
 		}
-		t.Run(v.Name, func(t *testing.T) { checkApplies(t, v) })
+		t.Run(v.Name, func(t *testing.T) { checkApplies(t, checker, v) })
 	}
 }
 
 // patchedBadger is the folder into which make writes the patched Badger.
 const patchedBadger = ".build/badger/"
 
-// checkApplies fails unless the edits of v find their texts and leave valid Go.
-func checkApplies(t *testing.T, v overlay.Variant) {
+// checkApplies fails unless the edits of v find their texts and leave code that compiles.
+func checkApplies(t *testing.T, checker *overlay.Checker, v overlay.Variant) {
 	if slices.ContainsFunc(v.Edits, func(e overlay.Edit) bool { return strings.HasPrefix(e.File, patchedBadger) }) {
 		patched.Require(t, badger.Patched())
 	}
-	files, err := overlay.Apply("../..", v.Edits)
+	if err := checker.Check(v.Edits); err != nil {
+		t.Error(err)
+	}
+}
+
+func newChecker(t *testing.T) *overlay.Checker {
+	t.Helper()
+	checker, err := overlay.NewChecker("../..", "./cmd/...")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for path, text := range files {
-		if _, err := parser.ParseFile(token.NewFileSet(), path, text, 0); err != nil {
-			t.Error(err)
-		}
+	return checker
+}
+
+func TestAnEditMustCompile(t *testing.T) {
+	edit := overlay.Edit{File: "names.go", Old: "package dsv\n", New: "package dsv\nimport \"io\"\n"}
+	if err := newChecker(t).Check([]overlay.Edit{edit}); err == nil || !strings.Contains(err.Error(), "not used") {
+		t.Errorf("with an unused import: %v", err)
 	}
 }
 
