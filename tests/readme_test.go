@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/dsvault/dsv/tests/need"
 	"github.com/dsvault/dsv/tests/programs"
 )
 
@@ -104,14 +105,6 @@ func runProgram(t *testing.T, exports, page, language, name, command, want strin
 	}
 }
 
-// needProgram skips the test if the program is not installed.
-func needProgram(t *testing.T, name string) {
-	t.Helper()
-	if _, err := exec.LookPath(name); err != nil {
-		t.Skipf("this example needs %s", name)
-	}
-}
-
 // brokenNode returns the URL of a server that closes each connection, so that a client has to try the next node.
 func brokenNode(t *testing.T) string {
 	t.Helper()
@@ -180,18 +173,18 @@ func TestGuide(t *testing.T) {
 	})
 	t.Run("http", func(t *testing.T) {
 		const page = guide + "http.md"
-		needProgram(t, "curl")
+		need.Program(t, "curl")
 		output := typePage(t, exports, page, `"value":"aHVudGVyMg=="`)
 		if !strings.HasSuffix(output, "hunter2") {
 			t.Errorf("curl did not print the value:\n%s", output)
 		}
 		firstNodeDown := exports + "\nDSV_ADDR=" + brokenNode(t) + ",$DSV_ADDR"
 		t.Run("python", func(t *testing.T) {
-			needProgram(t, "python3")
+			need.Program(t, "python3")
 			runProgram(t, firstNodeDown, page, "python", "get.py", `python3 "$1"`, "hunter2\n")
 		})
 		t.Run("node", func(t *testing.T) {
-			needProgram(t, "node")
+			need.Program(t, "node")
 			command := `NODE_EXTRA_CA_CERTS="$DSV_CA" node --no-warnings "$1"`
 			runProgram(t, firstNodeDown, page, "js", "get.mjs", command, "hunter2\n")
 		})

@@ -7,12 +7,11 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/dev"
+	"github.com/dsvault/dsv/tests/need"
 )
 
 func TestARestartedShellKeepsTheTerminal(t *testing.T) {
-	if _, err := exec.LookPath("bash"); err != nil {
-		t.Skip("there is no bash")
-	}
+	need.Program(t, "bash")
 	c, err := dev.Start(t.Context(), dev.Options{Memory: true})
 	if err != nil {
 		t.Fatal(err)

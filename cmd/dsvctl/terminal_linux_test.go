@@ -16,6 +16,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/tests/apitest"
+	"github.com/dsvault/dsv/tests/need"
 )
 
 // TestKeysAtAPrompt: Ctrl-C ends every wait for input at once, and leaves a
@@ -226,7 +227,7 @@ func openTerminal(t *testing.T) (control, tty *os.File) {
 	t.Helper()
 	control, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
 	if err != nil {
-		t.Skip("no pseudo-terminals here: ", err)
+		need.Missing(t, "a pseudo-terminal: %v", err)
 	}
 	t.Cleanup(func() { _ = control.Close() })
 	var number int

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/tests/apitest"
+	"github.com/dsvault/dsv/tests/need"
 )
 
 // A connection carries one request at a time, also for a client that would rather have HTTP/2.
@@ -57,7 +58,7 @@ func TestStrangersConnectionsAreBounded(t *testing.T) {
 	for i := range 10_000 {
 		c, err := flood.DialContext(context.Background(), "tcp", strings.TrimPrefix(n.URL, "https://"))
 		if err != nil {
-			t.Skip("there is no second address, or too few files:", err)
+			need.Missing(t, "a second loopback address, and enough open files: %v", err)
 		}
 		defer c.Close()
 		switch i {

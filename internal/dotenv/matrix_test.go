@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/joho/godotenv"
+
+	"github.com/dsvault/dsv/tests/need"
 )
 
 // nasty are 1,000 values, the same in each run: what people put into files, and
@@ -68,7 +70,10 @@ func TestRealReaders(t *testing.T) {
 				if readers != "" {
 					t.Fatalf("%v: %s", err, stderr.String())
 				}
-				t.Skip("this reader is not here: make test-readers")
+				if c.dialect == "node" || c.dialect == "sh" { // These need no package.
+					need.Missing(t, "a reader that runs: %v: %s", err, &stderr)
+				}
+				t.Skip("make test-readers installs this reader")
 			}
 			got := make(map[string]string)
 			if err := json.Unmarshal(raw, &got); err != nil {

@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/need"
 )
 
 // everywhere are values that every reader gets right under smart.
@@ -107,7 +108,7 @@ func readNode(t *testing.T, text []byte) map[string]string {
 	cmd.Stdin = bytes.NewReader(text)
 	raw, err := cmd.Output()
 	if err != nil {
-		t.Skip("no node with util.parseEnv here")
+		need.Missing(t, "Node.js with util.parseEnv: %v", err)
 	}
 	out := make(map[string]string)
 	if err := json.Unmarshal(raw, &out); err != nil {
@@ -119,10 +120,7 @@ func readNode(t *testing.T, text []byte) map[string]string {
 // readShell sources text and prints the variables of those names.
 func readShell(t *testing.T, shell string, text []byte, names map[string]string) map[string]string {
 	t.Helper()
-	path, err := exec.LookPath(shell)
-	if err != nil {
-		t.Skip("no " + shell + " here")
-	}
+	path := need.Program(t, shell)
 	file := t.TempDir() + "/env"
 	writeFile(t, file, text)
 	var script strings.Builder

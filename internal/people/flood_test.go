@@ -4,6 +4,8 @@ import (
 	"io"
 	"net"
 	"testing"
+
+	"github.com/dsvault/dsv/tests/need"
 )
 
 // A stranger who opens conversations without end does not end that of a slow person.
@@ -28,7 +30,7 @@ func TestAFloodEndsNoOtherConversation(t *testing.T) {
 	call := func(from net.IP) net.Conn {
 		c, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: from}}).DialContext(t.Context(), "tcp", l.Addr().String())
 		if err != nil {
-			t.Skip("there is no second address:", err)
+			need.Missing(t, "a second loopback address: %v", err)
 		}
 		t.Cleanup(func() { _ = c.Close() })
 		<-served

@@ -91,7 +91,7 @@ func TestHostileNodeFloods(t *testing.T) {
 	revoke := wire.Marshal(&wire.Revoke{Txid: dsv.TxIDOf(0, 1, "n1", []byte(rand.Text())).Bytes()})
 
 	ops := bytes.Repeat([]byte{4<<3 | 2, 0}, meta.MaxElements)
-	for i, f := range []struct {
+	for _, f := range []struct {
 		name  string
 		kind  byte
 		body  []byte
@@ -106,9 +106,6 @@ func TestHostileNodeFloods(t *testing.T) {
 		{"info", 4, nil, true, 0},
 	} {
 		t.Run(f.name, func(t *testing.T) {
-			if i > 1 && !testing.Verbose() {
-				t.Skip("only with -v")
-			}
 			must(t, w.c.Node(1).Stop())
 			must(t, w.c.Node(1).Start())
 			must(t, w.c.WaitReady(ctx, 1))

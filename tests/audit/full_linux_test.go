@@ -2,7 +2,6 @@ package audit
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -11,14 +10,13 @@ import (
 	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/disk"
 	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/need"
 )
 
 // All nodes share one ext4 that is full to the last byte, and get more records than their files can hold.
 func TestReadsAreRecordedOnFullDisks(t *testing.T) {
 	long.Only(t)
-	if os.Geteuid() != 0 {
-		t.Skip("it takes root to make a small disk")
-	}
+	need.Root(t)
 	dir := t.TempDir()
 	volume := &disk.Volume{Image: filepath.Join(dir, "image"), At: filepath.Join(dir, "disk")}
 	must(t, volume.Make(3<<30))

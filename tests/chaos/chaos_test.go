@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/dsvault/dsv/tests/need"
 )
 
 func must(t *testing.T, err error) {
@@ -46,7 +48,7 @@ func TestLinks(t *testing.T) {
 	defer w.Close()
 	n, err := newNetwork(nobody, "n1", "n2")
 	if err != nil {
-		t.Skip(err)
+		need.Missing(t, "network namespaces: %v", err)
 	}
 	defer n.close()
 	var l net.Listener

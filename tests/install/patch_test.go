@@ -2,10 +2,11 @@ package install
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/dsvault/dsv/tests/need"
 )
 
 const badgerModule = "github.com/dgraph-io/badger/v4"
@@ -26,9 +27,7 @@ plain:
 `
 
 func TestMakeKeepsTheFlagsOfItsUser(t *testing.T) {
-	if _, err := exec.LookPath("make"); err != nil {
-		t.Skip("make is not installed")
-	}
+	need.Program(t, "make")
 	dir := copyOf(t, patchFiles...)
 	write(t, filepath.Join(dir, "Makefile"), read(t, filepath.Join(checkout(t), "Makefile"))+probes)
 	const own = "-p=1 '-ldflags=-s -w'"

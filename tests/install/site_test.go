@@ -14,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/bundle"
 	"github.com/dsvault/dsv/internal/machine"
+	"github.com/dsvault/dsv/tests/need"
 )
 
 // site is a workstation and some machines, each a temporary folder with a loopback address. Scripts stand in for ssh,
@@ -40,9 +41,8 @@ exec "$MACHINE/usr/bin/dsvctl" "$@"`,
 }
 
 func newSite(t *testing.T) *site {
-	if _, err := exec.LookPath("systemd-sysusers"); err != nil || os.Geteuid() != 0 {
-		t.Skip("this needs root and systemd's tools")
-	}
+	need.Root(t)
+	need.Program(t, "systemd-sysusers")
 	base := t.TempDir()
 	must(t, os.Chmod(filepath.Dir(base), 0o755)) // The processes run as their own users.
 	must(t, os.Chmod(base, 0o755))

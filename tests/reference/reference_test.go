@@ -87,9 +87,7 @@ func TestADayLater(t *testing.T) {
 }
 
 func TestUndeletesHaveAnEnd(t *testing.T) {
-	if *seeds < 10 {
-		t.Skip("it takes seconds: -seeds 10 runs it")
-	}
+	long.Only(t)
 	a := newAuthor(1)
 	for _, node := range a.config.Members {
 		for a.m.stores[string(node)] == nil {

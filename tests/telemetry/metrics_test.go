@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/dev"
 	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/need"
 )
 
 func must(t *testing.T, err error) {
@@ -102,13 +103,13 @@ func (w *world) scrape(t *testing.T, url string, patterns ...string) (text strin
 		}
 		return err
 	})
-	if _, err := exec.LookPath("promtool"); err == nil {
-		lint := exec.Command("promtool", "check", "metrics")
+	t.Run("promtool", func(t *testing.T) {
+		lint := exec.Command(need.Program(t, "promtool"), "check", "metrics")
 		lint.Stdin = strings.NewReader(text)
 		if out, err := lint.CombinedOutput(); err != nil {
 			t.Errorf("promtool: %s", out)
 		}
-	}
+	})
 	return text
 }
 

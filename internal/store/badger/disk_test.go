@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/need"
 )
 
 func TestCleanMark(t *testing.T) {
@@ -64,7 +65,7 @@ func TestCopyOfACleanStoreIsInDoubt(t *testing.T) {
 	must(t, err)
 	defer f.Close()
 	if disk.Born(f) == "" {
-		t.Skip("this file system does not tell when a file was made")
+		need.Missing(t, "a file system that tells when a file was made")
 	}
 	copied, home := copyDir(t, dir), s.Home()
 	s = openTest(t, copied, Options{})
