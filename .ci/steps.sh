@@ -1,34 +1,117 @@
-# Shared by .ci/run and .ci/long, which source it. Both run as root on Debian, with Go, git and make.
+# Shared by .ci/run and .ci/long, which source it, declare their steps, and call main.
+#
+#   .ci/run                all steps, in order
+#   .ci/run --list         the name and the command of each step
+#   .ci/run lint 'drill-*' the steps with these names; * matches any text
+#
+# Both run as root on Debian, with Go, git, make and micromamba. They install the other programs that they need.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-# Apache Kafka needs a JDK and Maven. Other programs are installed by the targets that need them.
-if ! command -v javac >/dev/null || ! command -v mvn >/dev/null; then
-	apt-get update -qq
-	DEBIAN_FRONTEND=noninteractive apt-get install -y -qq default-jdk-headless maven
-fi
+names=()
+declare -A commands
+# Debian's packages by a program of theirs. A suite that has a script of its own installs the rest there.
+declare -A packages=(
+	[curl]=curl
+	[gcc]='gcc libc6-dev' # for the race detector
+	[javac]=default-jdk-headless
+	[mkfs.ext4]=e2fsprogs
+	[mvn]=maven
+	[npm]='nodejs npm'
+	[pip]=python3-pip
+	[systemd-sysusers]=systemd
+	[zsh]=zsh
+)
 
-# TestPowerCutOfADisk makes its disks here: ext4 on loop devices.
-STORE_LOOP_DIR=$(mktemp -d)
-export STORE_LOOP_DIR
-trap 'rm -rf "$STORE_LOOP_DIR"' EXIT
-
-failed=()
-
-# step runs a command and prints its time. The script goes on after a failure, so that one run shows all of them.
+# step NAME COMMAND declares a step. The command is one line for bash.
 step() {
-	printf '\n== %s\n' "$*"
-	local from=$SECONDS
-	"$@" || failed+=("$*")
-	printf '== %s took %d s\n' "$*" $((SECONDS - from))
+	names+=("$1")
+	commands[$1]=$2
 }
 
-# finish ends the script, with status 1 if a step has failed.
-finish() {
+has() { command -v "$1" >/dev/null; }
+
+install_programs() {
+	local program missing=() unpacked=$PWD/.build/prometheus
+	export PATH=$PATH:/usr/sbin:$unpacked/usr/bin
+	for program in "${!packages[@]}"; do
+		# shellcheck disable=SC2206
+		has "$program" || missing+=(${packages[$program]})
+	done
+	if ((${#missing[@]} == 0)) && has promtool; then
+		return
+	fi
+	apt-get update -qq
+	DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends --no-upgrade "${missing[@]}" >/dev/null
+	has promtool || unpack_prometheus "$unpacked"
+}
+
+# unpack_prometheus does not install the package, because that would start a server.
+unpack_prometheus() (
+	mkdir -p "$1"
+	cd "$1"
+	wanted=(prometheus)
+	if apt-cache show promtool 2>/dev/null | grep '^Package:' >/dev/null; then # Newer releases of Debian have split it off.
+		wanted+=(promtool)
+	fi
+	apt-get -qq -o APT::Sandbox::User=root download "${wanted[@]}"
+	for file in *.deb; do
+		dpkg -x "$file" .
+		rm "$file"
+	done
+)
+
+# matching prints the steps whose names match a pattern, and fails if there is none.
+matching() {
+	local name found=
+	for name in "${names[@]}"; do
+		# shellcheck disable=SC2053
+		if [[ $name == $1 ]]; then
+			echo "$name"
+			found=1
+		fi
+	done
+	if [ -z "$found" ]; then
+		echo "$0: there is no step $1. $0 --list shows all steps." >&2
+		return 2
+	fi
+}
+
+# run_steps prints the time of each step. It goes on after a failure, so that one run shows all of them.
+run_steps() {
+	local name from failed=()
+	for name in "$@"; do
+		printf '\n== %s: %s\n' "$name" "${commands[$name]}"
+		from=$SECONDS
+		bash -c "${commands[$name]}" || failed+=("$name")
+		printf '== %s took %d s\n' "$name" $((SECONDS - from))
+	done
 	if ((${#failed[@]} > 0)); then
-		printf '\n== failed: %s' "${failed[@]}"
-		printf '\n'
-		exit 1
+		printf '\n== failed: %s\n' "${failed[*]}"
+		return 1
 	fi
 	printf '\n== all passed in %d s\n' "$SECONDS"
+}
+
+main() {
+	local name pattern chosen=
+	if [ "$*" = --list ]; then
+		for name in "${names[@]}"; do
+			printf '%-20s %s\n' "$name" "${commands[$name]}"
+		done
+		return
+	fi
+	for pattern in "${@:-*}"; do
+		chosen+=" $(matching "$pattern")"
+	done
+	install_programs
+
+	export DSV_TEST_STRICT=1 # A test that lacks a program fails: see tests/need.
+	export AWS_EC2_METADATA_DISABLED=true
+	# TestPowerCutOfADisk makes its disks here: ext4 on loop devices.
+	STORE_LOOP_DIR=$(mktemp -d)
+	export STORE_LOOP_DIR
+	trap 'rm -rf "$STORE_LOOP_DIR"' EXIT
+	# shellcheck disable=SC2086
+	run_steps $chosen
 }
