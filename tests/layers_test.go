@@ -55,6 +55,7 @@ const (
 	assembly
 	installation
 	development
+	transfers
 	commands
 	plays
 )
@@ -95,12 +96,19 @@ var house = []row{
 		why: "keys and values with transactions: knows no type of ours"},
 	{pkg: "internal/gossip", floor: leaf, outside: []string{"github.com/hashicorp/memberlist", "github.com/hashicorp/go-msgpack/v2"},
 		why: "hints between nodes: decides nothing, so it must know nothing"},
-	{pkg: "internal/secretfile", floor: backends, users: []string{"cmd/dsvctl"}, why: "the files of other tools, as names and values; no node links their parsers"},
+	{pkg: "internal/secretfile", floor: backends, users: []string{"cmd/dsvctl", "internal/cli/envplan", "internal/cli/transfer"}, why: "the files of other tools, as names and values; no node links their parsers"},
 	{pkg: "internal/render", floor: backends, users: []string{"cmd/dsvctl"}, why: "fills secrets into any text; no node sees such a template"},
 	{pkg: "internal/cli/waiting", floor: ground, why: "the note that a command takes long, and Ctrl-C during a wait for input"},
 	{pkg: "internal/cli/output", floor: leaf, outside: []string{"go.yaml.in/yaml/v3"}, why: "tables, JSON, YAML and notes; knows no command"},
 	{pkg: "internal/cli/terminal", floor: leaf, outside: []string{"golang.org/x/term", "golang.org/x/sys/unix"}, why: "prompts that show nothing; differs by operating system"},
 	{pkg: "internal/cli/outfile", floor: leaf, outside: []string{"github.com/google/renameio/v2", "golang.org/x/sys/unix"}, why: "files with secrets, whole or not at all; differs by operating system"},
+	{pkg: "internal/cli/resolve", floor: backends, why: "the references of a template, looked up over the HTTP API"},
+	{pkg: "internal/cli/envplan", floor: installation, why: "what env encrypt, edit and diff store, replace and leave readable"},
+	{pkg: "internal/cli/run", floor: installation, users: []string{"cmd/dsvctl"}, why: "programs with secrets, and their supervision; differs by operating system"},
+	{pkg: "internal/cli/savedlogin", floor: installation, users: []string{"cmd/dsvctl"}, why: "the file of dsvctl login, and the renewal of its tokens"},
+	{pkg: "internal/cli/unseal", floor: installation, users: []string{"cmd/dsvctl"}, why: "a custodian's key, and the service that unseals with it"},
+	{pkg: "internal/cli/transfer", floor: transfers, users: []string{"cmd/dsvctl"}, why: "many secrets at once: import, copy and export"},
+	{pkg: "internal/migrate/vault", floor: development, why: "reads Vault's KV engines; knows no cluster of ours"},
 	{pkg: "internal/textfile", floor: ground, why: "text as editors save it, in UTF-8; every reader of a user's file needs that"},
 	{pkg: "internal/dotenv", floor: leaf, outside: []string{"github.com/go-json-experiment/json"}, why: "text in, text out; dsvctl uses it without a node"},
 	{pkg: "internal/identity", floor: leaf, outside: []string{"github.com/spiffe/go-spiffe/v2", "github.com/google/renameio/v2"},
@@ -181,11 +189,11 @@ var house = []row{
 	{pkg: "internal/bundle", floor: backends, only: []string{"internal/crypt", "internal/lazy"}, why: "the archive of one machine's files; touches no disk"},
 	{pkg: "internal/machine", floor: installation, users: []string{"internal/doctor", "cmd/dsvctl"}, why: "users, folders, units and SSH; no node links what acts as root"},
 	{pkg: "internal/doctor", floor: development, users: []string{"cmd/dsvctl"}, why: "checks a machine from outside its processes, so that it works before their start"},
-	{pkg: "internal/migrate", floor: installation, users: []string{"cmd/dsvctl"}, why: "secrets with their history from another vault, over the HTTP API"},
+	{pkg: "internal/migrate", floor: installation, users: []string{"cmd/dsvctl", "internal/migrate/vault", "internal/cli/transfer"}, why: "secrets with their history from another vault, over the HTTP API"},
 	{pkg: "internal/backup", floor: development, users: []string{"cmd/dsvctl"}, why: "where backups lie; apart from setup, so that no node links a client of S3"},
 	{pkg: "internal/dev", floor: development, why: "a whole cluster in one process for `dsvnode dev` and tests: sets up, then runs the same nodes"},
 
-	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "client/spiffe", "internal/cli/output", "internal/cli/outfile", "internal/cli/terminal", "internal/cli/waiting", "internal/oidc", "internal/console/relay", "internal/audit/export", "internal/policyfile", "internal/disk", "internal/dotenv", "internal/textfile", "internal/secretfile", "internal/render", "internal/migrate", "internal/bundle", "internal/machine", "internal/doctor", "internal/setup", "internal/backup", "internal/people", "internal/auth", "internal/sleep", "internal/lists"},
+	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "client/spiffe", "internal/cli/output", "internal/cli/outfile", "internal/cli/terminal", "internal/cli/waiting", "internal/cli/resolve", "internal/cli/envplan", "internal/cli/run", "internal/cli/savedlogin", "internal/cli/unseal", "internal/cli/transfer", "internal/migrate/vault", "internal/oidc", "internal/console/relay", "internal/audit/export", "internal/policyfile", "internal/disk", "internal/dotenv", "internal/textfile", "internal/secretfile", "internal/render", "internal/migrate", "internal/bundle", "internal/machine", "internal/doctor", "internal/setup", "internal/backup", "internal/people", "internal/auth", "internal/sleep", "internal/lists"},
 		why: "what a user meets goes over the HTTP API; init is done before there is a cluster, unseal while it cannot open, and an administrator signs on his own machine"},
 	{pkg: "cmd/dsvnode", floor: commands, never: []string{"internal/store", "internal/shard", "internal/meta", "internal/coordinator", "internal/replica"},
 		why: "flags and environment -> a Config -> Run"},

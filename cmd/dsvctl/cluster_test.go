@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -118,18 +117,4 @@ func TestDraw(t *testing.T) {
 	if !strings.HasSuffix(got.String(), "now\n"+bars) {
 		t.Error(got.String())
 	}
-}
-
-func TestProgress(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var said strings.Builder
-		count := (&app{stderr: &said}).progress("stored", 900)
-		for range 3 {
-			time.Sleep(1500 * time.Millisecond)
-			count(256)
-		}
-		if said.String() != "stored 512 of 900\n" {
-			t.Error(said.String())
-		}
-	})
 }

@@ -13,8 +13,8 @@ import (
 // This file keeps the command lines of earlier releases working. See CHANGELOG.md.
 
 // trimFlag adds --trim. It is not marked as deprecated for cobra, whose warning would go to standard output.
-func (a *app) trimFlag(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&a.trim, "trim", false,
+func (o *inputOptions) trimFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&o.trim, "trim", false,
 		"deprecated: drop one final line end from any value; a single line loses it anyway")
 }
 

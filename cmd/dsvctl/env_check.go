@@ -2,9 +2,7 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,12 +12,18 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/run"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
+type checkOptions struct {
+	envOptions
+	strict bool
+	allow  []string
+}
+
 func envCheck(a *app) *cobra.Command {
-	var strict bool
-	var allow []string
+	var o checkOptions
 	cmd := a.remote(&cobra.Command{
 		Use: "check FILE|-", Short: "Tell whether every reference of a .env file would resolve", Args: args(1, 1),
 		Long: `Look up every reference without reading a value: each secret() must exist, and
@@ -32,21 +36,21 @@ sizes, and whether they fit beside the text around them.
 Exit codes: 0 all resolve; 1 the file has an error; 3 a secret is missing; 4
 access is denied; 5 a secret exists already.`,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		e, err := a.readEnv(cmd.Context(), list[0])
+		e, err := o.readEnv(cmd.Context(), a, list[0])
 		if err != nil {
 			return err
 		}
-		got, err := a.resolve(cmd.Context(), c, e, dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerNothing, DryRun: true})
+		got, err := e.Resolve(cmd.Context(), c, a.note, dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerNothing, DryRun: true})
 		if err != nil && got.References == nil {
 			return err
 		}
-		if strict && err == nil {
-			err = withOutcome(a.tryRun(cmd.Context(), c, e, allow), "dsvctl run would refuse it")
+		if o.strict && err == nil {
+			err = withOutcome(run.Try(cmd.Context(), c, e, o.allow), "dsvctl run would refuse it")
 		} else {
-			a.tellLines("WARNING: dsvctl run would refuse", runFaults(e, allow))
-			a.tellUnchecked(e.file)
+			a.tellLines("WARNING: dsvctl run would refuse", run.Faults(e, o.allow))
+			a.tellUnchecked(e.Parsed)
 		}
-		a.tellLines("WARNING", e.file.Glued())
+		a.tellLines("WARNING", e.Parsed.Glued())
 		return cmp.Or(a.print(map[string]any{"references": append([]dsv.Reference{}, got.References...)}, func(out io.Writer) {
 			output.Row(out, "LINE", "REFERENCE", "STATE", "VERSION")
 			for _, r := range got.References {
@@ -54,37 +58,11 @@ access is denied; 5 a secret exists already.`,
 			}
 		}), err)
 	})
-	cmd.Flags().BoolVar(&strict, "strict", false, "read the values too, and fail for all that dsvctl run would refuse")
-	cmd.Flags().StringSliceVar(&allow, "allow", nil, "names that dsvctl run will get with its --allow")
-	a.takesLayers(cmd)
-	a.allowEmptyFlag(cmd)
+	cmd.Flags().BoolVar(&o.strict, "strict", false, "read the values too, and fail for all that dsvctl run would refuse")
+	cmd.Flags().StringSliceVar(&o.allow, "allow", nil, "names that dsvctl run will get with its --allow")
+	o.takesLayers(a, cmd)
+	o.allowEmptyFlag(cmd)
 	return cmd
-}
-
-// runFaults lists what run refuses in a file, whatever its secrets are.
-func runFaults(e *envFile, allow []string) []dsv.Fault {
-	anyValue := func(dotenv.Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte("x")), true }
-	faults := append(loaderFaults(e, allow), e.file.WithVariables(anyValue, inherited).Unfilled()...)
-	for _, r := range e.file.References() {
-		if r.Kind != dotenv.Secret {
-			faults = append(faults, dsv.Fault{Line: r.Line, Name: r.String(), Code: dsv.CodeInvalid, Detail: "is not stored yet: run dsvctl env encrypt"})
-		}
-	}
-	return faults
-}
-
-// tryRun does what run does before it starts a program, but writes no file.
-func (a *app) tryRun(ctx context.Context, c *client.Client, e *envFile, allow []string) error {
-	if faults := runFaults(e, allow); len(faults) > 0 {
-		return e.refuse(faults)
-	}
-	quiet := *a
-	quiet.stderr = io.Discard // The lookup has given its notes already.
-	s, err := quiet.supply(ctx, c, e, allow, "/")
-	if s.outgrows(os.Environ()) {
-		return usage("the values are " + tooLarge)
-	}
-	return err
 }
 
 // tellUnchecked names the lines that work only with some values of their secrets.

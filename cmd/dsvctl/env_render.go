@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -16,15 +15,21 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/envplan"
 	"github.com/dsvault/dsv/internal/cli/outfile"
+	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/lists"
 )
 
+type envRenderOptions struct {
+	storing
+	out     outFlags
+	dialect string
+}
+
 func envRender(a *app) *cobra.Command {
-	var s storing
-	var out outFlags
-	var dialect string
+	var o envRenderOptions
 	cmd := a.remote(&cobra.Command{
 		Use: "render FILE|-", Short: "Fill the values of secret()s into a .env file", Args: args(1, 1),
 		Long: `Replace each secret() of a .env file by its value, and write the result to
@@ -59,86 +64,91 @@ output is parsed again by the program's rules and compared. For PowerShell and
 GitHub, those rules come from their documentation only.`,
 		Example: "  dsvctl env render -n team-a/app .env.dsv --out .env",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		to, err := dotenv.ParseDialect(dialect)
+		to, err := dotenv.ParseDialect(o.dialect)
 		if err != nil {
 			return err
 		}
 		if a.flags.Output != "" {
 			return usage("-o has no meaning here: --dialect json writes JSON, --out FILE writes a file")
 		}
-		if err := out.check(list[0], s.templateOut); err != nil {
+		if err := o.out.check(list[0], o.template.Out); err != nil {
 			return err
 		}
-		e, values, err := a.marked(cmd.Context(), list[0], &s, false, nil, nil)
+		var e *resolve.File
+		values, err := o.read(cmd.Context(), a)
+		if err == nil {
+			e, err = o.readEnv(cmd.Context(), a, list[0])
+		}
 		if err != nil && isOtherText(list[0]) {
 			a.note("note: env render reads .env files only. dsvctl render fills secret() into any other text")
 		}
 		if err != nil {
 			return err
 		}
-		if e.stores() && !s.keepsTemplate() {
-			return usage(e.name + " has enc() left, which a second run would refuse: give --in-place or --template-out FILE")
+		if e.Stores() && !o.template.KeepsTemplate() {
+			return usage(e.Name + " has enc() left, which a second run would refuse: give --in-place or --template-out FILE")
 		}
-		return a.render(cmd, c, e, &s, values, to, &out)
+		e.Update = o.update
+		return o.render(cmd, a, c, e, values, to)
 	})
-	s.register(a, cmd)
-	cmd.Flags().StringVar(&out.name, "out", "", "write to this file and not to standard output")
-	cmd.Flags().StringVar(&out.mode, "mode", "", "mode of that file, like 640 (0600 for a new one)")
-	a.consistencyFlag(cmd)
-	a.atFlag(cmd, "fill in the values of that time")
-	cmd.Flags().StringVar(&dialect, "dialect", "smart", strings.Join(dotenv.Dialects(), ", "))
+	o.register(cmd)
+	cmd.Flags().StringVar(&o.out.name, "out", "", "write to this file and not to standard output")
+	cmd.Flags().StringVar(&o.out.mode, "mode", "", "mode of that file, like 640 (0600 for a new one)")
+	o.consistencyFlag(cmd)
+	o.atFlag(cmd, "fill in the values of that time")
+	cmd.Flags().StringVar(&o.dialect, "dialect", "smart", strings.Join(dotenv.Dialects(), ", "))
 	completes(cmd, "dialect", dotenv.Dialects()...)
 	return cmd
 }
 
 // isOtherText reports a file in which most lines are no assignments.
 func isOtherText(name string) bool {
-	text := peekText(name)
+	text := resolve.PeekText(name)
 	_, faults := dotenv.Parse(text)
 	return len(faults) > bytes.Count(text, []byte("="))
 }
 
-func (a *app) render(cmd *cobra.Command, c *client.Client, e *envFile, s *storing, values map[string]dsv.Secret, to dotenv.Dialect, out *outFlags) error {
-	plan, err := a.plan(cmd.Context(), e, s, values)
+func (o *envRenderOptions) render(cmd *cobra.Command, a *app, c *client.Client, e *resolve.File, values map[string]dsv.Secret, to dotenv.Dialect) error {
+	plan, err := o.planner(a).Plan(cmd.Context(), e, values)
 	if err != nil {
 		return err
 	}
 	defer plan.Wipe()
-	if _, err := a.resolve(cmd.Context(), c, e, plan, dsv.EnvRequest{Answer: dsv.AnswerValues, DryRun: e.stores()}); err != nil {
+	if _, err := e.Resolve(cmd.Context(), c, a.note, plan, dsv.EnvRequest{Answer: dsv.AnswerValues, DryRun: e.Stores()}); err != nil {
 		return err
 	}
-	rendered, faults := dotenv.RenderTemplate(plan.Template, e.lookup, to, nil)
+	rendered, faults := dotenv.RenderTemplate(plan.Template, e.Lookup, to, nil)
 	if len(faults) > 0 {
-		return dotenv.Refusal(e.name, faults)
+		return dotenv.Refusal(e.Name, faults)
 	}
 	defer clear(rendered)
-	if err := s.losesNothing(out.name, rendered, plan.Template); err != nil {
+	if err := o.template.LosesNothing(o.out.name, rendered, plan.Template); err != nil {
 		return err
 	}
-	template, err := s.prepare(cmd.Context(), e, plan.Template)
+	template, err := o.template.Prepare(cmd.Context(), e, plan.Template)
 	if err != nil {
 		return err
 	}
 	defer template.Drop()
-	file, err := out.prepare(cmd.Context(), len(rendered))
+	file, err := o.out.prepare(cmd.Context(), len(rendered))
 	if err != nil {
 		return err
 	}
 	defer file.Drop()
-	if e.stores() { // only now that all else is known to work
-		if err := a.store(cmd.Context(), c, e, plan); err != nil {
+	if e.Stores() { // only now that all else is known to work
+		if err := e.Store(cmd.Context(), c, a.note, plan); err != nil {
 			return err
 		}
 	}
 	if template != nil {
-		a.tellRest(template.Name(), plan.Template, plan.Stores)
+		envplan.TellRest(a.note, template.Name(), plan.Template, plan.Stores)
 		if err := a.commitTemplate(template, plan.Template); err != nil {
 			return err
 		}
 	}
-	full := e.file.WithVariables(e.lookup, func(name string) (string, bool) {
+	full := e.Parsed.WithVariables(e.Lookup, func(name string) (string, bool) {
 		if a.getenv(name) != "" && !bytes.Contains(rendered, []byte("${"+name)) && !bytes.Contains(rendered, []byte("$"+name)) {
-			a.note("WARNING: %s is set in the environment, which render does not read: its default was written. Set it in a line of %s, or use dsvctl run", name, e.name)
+			a.note("WARNING: %s is set in the environment, which render does not read: its default was written. Set it in a line of %s, or use dsvctl run", name, e.Name)
 		}
 		if a.getenv(name) == "" && bytes.Contains(rendered, []byte("${"+name+"}")) {
 			a.note("note: no line sets %s, so the program has to find it in its environment", name)
@@ -150,7 +160,7 @@ func (a *app) render(cmd *cobra.Command, c *client.Client, e *envFile, s *storin
 	} else {
 		a.tellLines("note", full.TwoWays(to))
 	}
-	a.tellLines("WARNING", append(full.Glued(), e.file.TooEarly()...))
+	a.tellLines("WARNING", append(full.Glued(), e.Parsed.TooEarly()...))
 	if dialect, _ := dotenv.ParseDialect("github"); to == dialect && a.getenv("GITHUB_ACTIONS") == "true" {
 		a.mask(e)
 	}
@@ -186,19 +196,15 @@ func (a *app) tellUnlike(rendered []byte) {
 	tell("docker --env-file or systemd", dotenv.UnlikeInServices(rendered))
 }
 
-// tellLines names lines of a file that do not stop the command, and may not do what was meant.
-func (a *app) tellLines(level string, lines []dsv.Fault) {
-	for _, f := range lines {
-		a.note("%s: line %d: %s %s", level, f.Line, f.Name, f.Detail)
-	}
-}
-
 // mask tells the runner of GitHub Actions to hide the values in its log, which else shows
 // the environment of every later step. It reads commands from standard error too.
-func (a *app) mask(e *envFile) {
-	values := slices.Collect(maps.Values(e.known))
-	for _, r := range e.file.References() { // after their filters
-		if v, _ := e.lookup(r); !slices.ContainsFunc(values, v.Equal) {
+func (a *app) mask(e *resolve.File) {
+	var values []dsv.Secret
+	for _, v := range e.Known() {
+		values = append(values, v)
+	}
+	for _, r := range e.Parsed.References() { // after their filters
+		if v, _ := e.Lookup(r); !slices.ContainsFunc(values, v.Equal) {
 			values = append(values, v)
 		}
 	}
@@ -229,7 +235,7 @@ func (o *outFlags) check(from, template string) error {
 	case o.name != "" && (outfile.Same(o.name, from) || template != "" && outfile.Same(o.name, template)):
 		return usage(o.name + " is the template: its values would take its place. Give another name to --out")
 	}
-	if f := peek(o.name); f != nil && len(f.References()) > 0 {
+	if f := resolve.Peek(o.name); f != nil && len(f.References()) > 0 {
 		return usage(o.name + " has secret() or enc(), so it looks like a template, and values would take its place. Give another name to --out, or delete that file")
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/run"
 	"github.com/dsvault/dsv/internal/cli/waiting"
 )
 
@@ -53,6 +54,13 @@ func (a *app) report(ctx context.Context, err error) int {
 	if errors.Is(err, waiting.ErrInterrupted) {
 		return exitInterrupted
 	}
+	if failed, ok := errors.AsType[*run.StartError](err); ok {
+		a.note("dsvctl: %v", failed)
+		if failed.Missing {
+			return exitNoSuchThing
+		}
+		return exitNotRun
+	}
 	e, ok := errors.AsType[*dsv.Error](err)
 	if !ok {
 		e = dsv.Invalid("", err.Error())
@@ -85,6 +93,9 @@ func (a *app) report(ctx context.Context, err error) int {
 	}
 	return code
 }
+
+// show is report for an error that does not end the command.
+func (a *app) show(ctx context.Context, err error) { a.report(ctx, err) }
 
 func hint(e *dsv.Error) string {
 	switch {

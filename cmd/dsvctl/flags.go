@@ -8,20 +8,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// consistencyFlag adds --consistency to a command that reads.
-func (a *app) consistencyFlag(cmd *cobra.Command) {
-	cmd.Flags().StringVar((*string)(&a.how), "consistency", "", "strict (default), index or local")
-	completes(cmd, "consistency", "strict", "index", "local")
-}
-
 // updateFlag adds --update to a command that makes secrets.
-func (a *app) updateFlag(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&a.update, "update", false, "a secret that exists with another value gets a new version")
-}
-
-// atFlag adds --at to a command that reads.
-func (a *app) atFlag(cmd *cobra.Command, usage string) {
-	cmd.Flags().Var(&a.at, "at", usage+": "+instants)
+func updateFlag(cmd *cobra.Command, update *bool) {
+	cmd.Flags().BoolVar(update, "update", false, "a secret that exists with another value gets a new version")
 }
 
 // completes offers words for a flag.

@@ -15,10 +15,15 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
+type getOptions struct {
+	readOptions
+	version uint64
+	field   string
+	out     outFlags
+}
+
 func secretGet(a *app) *cobra.Command {
-	var version uint64
-	var field string
-	var out outFlags
+	var o getOptions
 	cmd := a.onSecret(&cobra.Command{
 		Use: "get [NS:]KEY", Short: "Print the value of a secret", Args: args(1, 1),
 		Long: `Print the value of a secret, byte for byte. On a terminal a line end is added
@@ -33,37 +38,37 @@ replaced, such as a mount or one with hard links, is rewritten in place.`,
 		Example: "  dsvctl secret get team-a/app:db --field password\n  dsvctl secret get team-a/app:TLS_KEY --out tls.key",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		switch {
-		case cmd.Flags().Changed("version") && version == 0:
+		case cmd.Flags().Changed("version") && o.version == 0:
 			return usage("version must be a whole number from 1")
-		case out.name == "" && out.mode != "":
+		case o.out.name == "" && o.out.mode != "":
 			return usage("--mode applies to a file: give --out too")
-		case out.name != "" && a.flags.Output != "":
+		case o.out.name != "" && a.flags.Output != "":
 			return usage("--out writes the value alone: leave out -o")
 		}
-		found, err := a.get(cmd.Context(), c, p, version)
+		found, err := o.get(cmd.Context(), a, c, p, o.version)
 		if err != nil {
 			return err
 		}
 		defer found.Value.Wipe()
-		if field != "" {
-			if found.Value, err = fieldOf(p, found.Value, field); err != nil {
+		if o.field != "" {
+			if found.Value, err = fieldOf(p, found.Value, o.field); err != nil {
 				return err
 			}
 			defer found.Value.Wipe()
 		}
-		if out.name == "" {
+		if o.out.name == "" {
 			return a.printFound(found)
 		}
-		out.mode = cmp.Or(out.mode, "600")
-		return a.writeOut(cmd.Context(), &out, found.Value.Reveal())
+		o.out.mode = cmp.Or(o.out.mode, "600")
+		return a.writeOut(cmd.Context(), &o.out, found.Value.Reveal())
 	})
-	cmd.Flags().Uint64Var(&version, "version", 0, "this version instead of the latest")
-	cmd.Flags().StringVar(&field, "field", "", "only this field of a value that is a JSON object")
-	cmd.Flags().StringVar(&out.name, "out", "", "write the value to this file and not to standard output")
-	cmd.Flags().StringVar(&out.mode, "mode", "", "mode of that file, like 640 (default 600)")
-	a.atFlag(cmd, "the version of that time")
+	cmd.Flags().Uint64Var(&o.version, "version", 0, "this version instead of the latest")
+	cmd.Flags().StringVar(&o.field, "field", "", "only this field of a value that is a JSON object")
+	cmd.Flags().StringVar(&o.out.name, "out", "", "write the value to this file and not to standard output")
+	cmd.Flags().StringVar(&o.out.mode, "mode", "", "mode of that file, like 640 (default 600)")
+	o.atFlag(cmd, "the version of that time")
 	cmd.MarkFlagsMutuallyExclusive("version", "at")
-	a.consistencyFlag(cmd)
+	o.consistencyFlag(cmd)
 	return cmd
 }
 

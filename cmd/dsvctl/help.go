@@ -28,3 +28,12 @@ func (a *app) wrapHelp(root *cobra.Command) {
 		}
 	})
 }
+
+// addSection adds commands to the root, which its help lists under a title. The sections keep their order.
+func addSection(root *cobra.Command, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title})
+	for _, cmd := range commands {
+		cmd.GroupID = title
+	}
+	root.AddCommand(commands...)
+}

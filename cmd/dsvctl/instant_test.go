@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/dsvault/dsv/internal/cli/resolve"
 )
 
 // Each command that takes the values of an instant warns once if they may still change.
@@ -15,7 +17,7 @@ func TestNotFinalIsTold(t *testing.T) {
 		root := newRoot(&app{stdout: io.Discard, stderr: said, getenv: getenv})
 		root.SetArgs(strings.Fields("secret " + command + " -n a --at 1h"))
 		err := root.ExecuteContext(t.Context())
-		if strings.Count(said.String(), notFinal) != 1 {
+		if strings.Count(said.String(), resolve.NotFinal) != 1 {
 			t.Errorf("%s: %v, and it says\n%s", command, err, said)
 		}
 	}

@@ -20,10 +20,11 @@ import (
 
 func nsCommand(a *app) *cobra.Command {
 	var o dsv.ListOptions
+	var read readOptions
 	cmd := a.remote(&cobra.Command{
 		Use: "list [NS]", Short: "List the namespaces that have secrets: all, or NS and those below it", Args: args(0, 1), ValidArgsFunction: a.completeNamespaces,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		o.Prefix, o.Consistency = strings.Trim(cmp.Or(append(list, a.flags.Namespace)...), "/"), a.how
+		o.Prefix, o.Consistency = strings.Trim(cmp.Or(append(list, a.flags.Namespace)...), "/"), read.how
 		all, err := namespaces(cmd.Context(), c, o)
 		if err != nil {
 			return err
@@ -38,7 +39,7 @@ func nsCommand(a *app) *cobra.Command {
 		})
 	})
 	cmd.Flags().BoolVar(&o.Deleted, "deleted", false, "also those that have only deleted secrets")
-	a.consistencyFlag(cmd)
+	read.consistencyFlag(cmd)
 	return group("ns", "Find namespaces, and set their limits", cmd, nsLimits(a))
 }
 
@@ -61,11 +62,11 @@ func namespaces(ctx context.Context, c *client.Client, o dsv.ListOptions) ([]str
 
 // names lists the secrets of a namespace and, with below, of those below it. Then "" and "/" stand for all.
 func (a *app) names(ctx context.Context, c *client.Client, ns string, below bool, o dsv.ListOptions) (all []dsv.Name, err error) {
-	o.Limit, o.Consistency = dsv.MaxList, a.how
+	o.Limit = dsv.MaxList
 	spaces := []string{ns}
 	if below {
 		notLive := o.Deleted || !o.ExpiresBy.IsZero()
-		spaces, err = namespaces(ctx, c, dsv.ListOptions{Prefix: strings.Trim(ns, "/"), Deleted: notLive, Consistency: a.how})
+		spaces, err = namespaces(ctx, c, dsv.ListOptions{Prefix: strings.Trim(ns, "/"), Deleted: notLive, Consistency: o.Consistency})
 		top, _ := dsv.ParseNamespace(cmp.Or(strings.Trim(ns, "/"), "no-such-namespace")) // only a token for all may list that
 		if _, denied := c.List(ctx, top, &dsv.ListOptions{Limit: 1, Consistency: dsv.Local}); err == nil && dsv.KindOf(denied) == dsv.KindDenied {
 			a.note("WARNING: this token may list only a part of %s, and the rest is left out", cmp.Or(ns, "/"))
@@ -103,11 +104,16 @@ func (a *app) onlyLive(names []dsv.Name) []dsv.Name {
 	})
 }
 
+type listOptions struct {
+	readOptions
+	stolen, below, showLabels bool
+	labels                    []string
+	expiring                  expiry
+}
+
 func secretList(a *app) *cobra.Command {
 	var o dsv.ListOptions
-	var stolen, below, showLabels bool
-	var labels []string
-	var expiring expiry
+	var flags listOptions
 	cmd := a.remote(&cobra.Command{
 		Use: "list [TEXT]", Short: "List or search the names in a namespace", Args: args(0, 1),
 		Long: `List the keys in a namespace. With TEXT, list only keys that contain it,
@@ -124,41 +130,42 @@ list although it is still exposed.`,
 		if strings.ContainsAny(text, `/:[\`) {
 			return usage("TEXT is looked for in keys, which have no / or colon: name a namespace with -n")
 		}
-		selector, err := parseLabels(labels, "")
+		selector, err := parseLabels(flags.labels, "")
 		if err != nil {
 			return err
 		}
 		o.Labels = selector
-		o.ExpiresBy = expiring.time()
-		o.Deleted = o.Deleted || stolen
-		names, err := a.names(cmd.Context(), c, a.set.Namespace, below, o)
+		o.Consistency = flags.how
+		o.ExpiresBy = flags.expiring.time()
+		o.Deleted = o.Deleted || flags.stolen
+		names, err := a.names(cmd.Context(), c, a.set.Namespace, flags.below, o)
 		if err != nil {
 			return err
 		}
 		names = slices.DeleteFunc(names, func(n dsv.Name) bool {
 			match, _ := path.Match("*"+strings.ToUpper(text)+"*", strings.ToUpper(n.Key)) // it has no [
-			return !match || stolen && !n.Stolen
+			return !match || flags.stolen && !n.Stolen
 		})
 		filtered := !o.Labels.IsZero() || !o.ExpiresBy.IsZero()
 		if len(names) == 0 && filtered {
 			a.note("no secret matches")
-		} else if len(names) == 0 && text != "" && !stolen {
+		} else if len(names) == 0 && text != "" && !flags.stolen {
 			a.note("no key has %q in it; --recursive also looks below the namespace, --deleted among deleted secrets", text)
-		} else if len(names) == 0 && !stolen {
-			a.tellEmpty(cmd.Context(), c, below)
+		} else if len(names) == 0 && !flags.stolen {
+			a.tellEmpty(cmd.Context(), c, flags.below)
 		}
 		return a.print(dsv.Names{Namespace: a.set.Namespace, Names: append([]dsv.Name{}, names...)}, func(w io.Writer) {
-			nameRows(w, names, below, showLabels)
+			nameRows(w, names, flags.below, flags.showLabels)
 		})
 	})
 	cmd.Flags().StringVar(&o.Prefix, "prefix", "", "only keys that begin with this text")
-	cmd.Flags().BoolVarP(&below, "recursive", "r", false, "also in the namespaces below")
+	cmd.Flags().BoolVarP(&flags.below, "recursive", "r", false, "also in the namespaces below")
 	cmd.Flags().BoolVar(&o.Deleted, "deleted", false, "also deleted and expired secrets")
-	cmd.Flags().StringArrayVar(&labels, "label", nil, "only secrets with this label, as NAME=VALUE or NAME; may be repeated")
-	cmd.Flags().BoolVar(&showLabels, "show-labels", false, "add a column with the labels")
-	cmd.Flags().Var(&expiring, "expiring", "only secrets that have expired, or will by then: "+expiryForms)
-	cmd.Flags().BoolVar(&stolen, "stolen", false, "only secrets that need a new value, because stolen nodes held k-1 or more of their shards")
-	a.consistencyFlag(cmd)
+	cmd.Flags().StringArrayVar(&flags.labels, "label", nil, "only secrets with this label, as NAME=VALUE or NAME; may be repeated")
+	cmd.Flags().BoolVar(&flags.showLabels, "show-labels", false, "add a column with the labels")
+	cmd.Flags().Var(&flags.expiring, "expiring", "only secrets that have expired, or will by then: "+expiryForms)
+	cmd.Flags().BoolVar(&flags.stolen, "stolen", false, "only secrets that need a new value, because stolen nodes held k-1 or more of their shards")
+	flags.consistencyFlag(cmd)
 	return cmd
 }
 
@@ -222,7 +229,7 @@ func firstBelow(ctx context.Context, c *client.Client, ns string, recursive bool
 func (a *app) complete(cmd *cobra.Command, ask func(context.Context, *client.Client) []string) ([]string, cobra.ShellCompDirective) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)
 	defer cancel()
-	a.stderr, a.how = io.Discard, dsv.Local
+	a.stderr = io.Discard
 	if a.load(cmd) == nil {
 		if c, err := a.client(); err == nil {
 			return ask(ctx, c), cobra.ShellCompDirectiveNoFileComp
@@ -249,7 +256,8 @@ func (a *app) completeKeys(cmd *cobra.Command, list []string, start string) ([]s
 	}
 	return a.complete(cmd, func(ctx context.Context, c *client.Client) []string {
 		colon := strings.IndexByte(start, ':') + 1
-		names, _ := a.names(ctx, c, cmp.Or(strings.TrimSuffix(start[:colon], ":"), a.set.Namespace), false, dsv.ListOptions{Prefix: start[colon:], Deleted: cmd.Name() == "undelete"})
+		o := dsv.ListOptions{Prefix: start[colon:], Deleted: cmd.Name() == "undelete", Consistency: dsv.Local}
+		names, _ := a.names(ctx, c, cmp.Or(strings.TrimSuffix(start[:colon], ":"), a.set.Namespace), false, o)
 		return lists.Map(names, func(n dsv.Name) string { return start[:colon] + n.Key })
 	})
 }

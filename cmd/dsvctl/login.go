@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"context"
 	"io"
-	"os"
-	"os/exec"
-	"runtime"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,16 +11,16 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/output"
-	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/cli/run"
+	"github.com/dsvault/dsv/internal/cli/savedlogin"
 	"github.com/dsvault/dsv/internal/oidc"
 )
 
 // loginRun is one run of dsvctl login.
 type loginRun struct {
 	*app
-	way        savedLogin // from the flags, and completed by chooseWay
+	way        savedlogin.Entry // from the flags, and completed by chooseWay
 	device     bool
 	port       uint16
 	explain    bool
@@ -100,7 +97,7 @@ func (l *loginRun) run(ctx context.Context) error {
 
 	// A job's login is not saved: the next job on the same machine would find it.
 	if l.way.JWTFile != "" || l.way.Provider.URL != "" {
-		if err := l.save(ctx, login); err != nil {
+		if err := l.savedLogins().Save(ctx, l.way, login); err != nil {
 			return err
 		}
 		if overruled {
@@ -125,7 +122,7 @@ func (l *loginRun) chooseWay() {
 	if way.JWTFile != "" || l.namesJWT() && !forPerson {
 		return
 	}
-	last, _ := l.savedLogins().load()
+	last, _ := l.savedLogins().Load()
 	p := &way.Provider
 	p.URL = cmp.Or(p.URL, l.set.Login.Provider.URL, last.Provider.URL)
 	for _, known := range []oidc.Config{l.set.Login.Provider, last.Provider} {
@@ -185,39 +182,7 @@ func (l *loginRun) askProvider(ctx context.Context) (dsv.Secret, error) {
 
 func (a *app) openBrowser(url string) {
 	a.note("Log in at\n  %s\nIf this machine has no browser, use dsvctl login --device", url)
-	a.startBrowser(url)
-}
-
-// startBrowser shows a URL or a file, if this machine has a browser.
-func (a *app) startBrowser(url string) {
-	opener := "xdg-open"
-	if runtime.GOOS == "darwin" {
-		opener = "open"
-	}
-	browser := exec.Command(cmp.Or(a.getenv("BROWSER"), opener), url)
-	if browser.Start() == nil { // Otherwise the person opens the address.
-		_ = browser.Process.Release()
-	}
-}
-
-func (l *loginRun) save(ctx context.Context, login dsv.Login) error {
-	l.way.Addr = l.set.Addr
-	l.way.JWTFile = lastingPath(l.way.JWTFile)
-	l.way.Provider.CAFile = lastingPath(l.way.Provider.CAFile)
-	l.way.setLogin(login)
-	return l.savedLogins().update(ctx, func(saved *savedLogin) error {
-		*saved = l.way
-		return nil
-	})
-}
-
-// lastingPath returns the name by which a later command finds a file, or "" for a pipe, standard input and the like.
-func lastingPath(name string) string {
-	info, err := os.Stat(name)
-	if _, ofProcess, _ := outfile.Follow(name); err != nil || !info.Mode().IsRegular() || ofProcess {
-		return ""
-	}
-	return disk.Abs(name)
+	run.Browser(a.getenv, url)
 }
 
 func logoutCommand(a *app) *cobra.Command {
@@ -228,7 +193,7 @@ func logoutCommand(a *app) *cobra.Command {
 }
 
 func (a *app) logout(ctx context.Context) error {
-	last, found := a.savedLogins().load()
+	last, found := a.savedLogins().Load()
 	a.set.dropCredentials()
 	a.set.token = dsv.SecretOf([]byte(last.Token))
 	c, err := a.client()
@@ -239,11 +204,7 @@ func (a *app) logout(ctx context.Context) error {
 		a.note("no login is saved for %s", strings.Join(a.set.Addr, ","))
 		return nil
 	}
-	err = a.savedLogins().update(ctx, func(saved *savedLogin) error {
-		*saved = savedLogin{Addr: saved.Addr, Provider: saved.Provider}
-		return nil
-	})
-	if err != nil {
+	if err := a.savedLogins().Forget(ctx); err != nil {
 		return err
 	}
 	if err := c.RevokeSelf(ctx); err != nil && dsv.KindOf(err) != dsv.KindUnauthenticated {

@@ -3,10 +3,9 @@ package main
 import (
 	"cmp"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/client/spiffe"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/savedlogin"
 	"github.com/dsvault/dsv/internal/oidc"
 )
 
@@ -30,8 +29,8 @@ func (a *app) loadLogin(file loginOptions) {
 		return
 	}
 	if saved := a.savedLogins(); !a.namesJWT() {
-		if login, found := saved.load(); found {
-			s.autoLogin = saved.autoLogin(login.through(a.getenv("DSV_BINDING")))
+		if login, found := saved.Load(); found {
+			s.autoLogin = saved.AutoLogin(login.Through(a.getenv("DSV_BINDING")))
 			return
 		}
 	}
@@ -40,19 +39,7 @@ func (a *app) loadLogin(file loginOptions) {
 	}
 }
 
-// through returns the saved login for a command that may ask for a binding, as ISSUER/NAME or ISSUER. The saved token
-// is left out if it has the rights of another binding.
-func (s savedLogin) through(binding string) savedLogin {
-	switch binding {
-	case "", s.Login.Issuer:
-		return s
-	case auth.BindingPath(s.Login.Issuer, s.Login.Binding):
-	default:
-		s.setLogin(dsv.Login{})
-	}
-	s.Binding = binding
-	return s
-}
+func (a *app) savedLogins() savedlogin.File { return savedlogin.For(a.set.Addr, a.getenv, a.note) }
 
 func (s *settings) hasToken() bool { return s.token.Len() > 0 || s.TokenFile != "" }
 

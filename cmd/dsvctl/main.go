@@ -18,7 +18,7 @@ import (
 
 func main() {
 	postponeFirstGC()
-	os.Exit(run())
+	os.Exit(execute())
 }
 
 // postponeFirstGC lets the heap grow to 32 MB before the first collection, so most commands end without one.
@@ -31,8 +31,8 @@ func postponeFirstGC() {
 	runtime.AddCleanup(garbage, func(percent int) { debug.SetGCPercent(percent) }, usual)
 }
 
-// run is main with its exit code as a value.
-func run() int {
+// execute is main with its exit code as a value.
+func execute() int {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	for _, s := range []os.Signal{os.Interrupt, syscall.SIGTERM} {

@@ -16,10 +16,11 @@ import (
 )
 
 func secretMetadata(a *app) *cobra.Command {
+	var o readOptions
 	cmd := a.onSecret(&cobra.Command{
 		Use: "metadata [NS:]KEY", Short: "Show the labels and limits of a secret", Args: args(1, 1),
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
-		m, err := c.Metadata(cmd.Context(), p, &dsv.ReadOptions{Consistency: a.how})
+		m, err := c.Metadata(cmd.Context(), p, &dsv.ReadOptions{Consistency: o.how})
 		if err != nil {
 			return err
 		}
@@ -37,7 +38,7 @@ func secretMetadata(a *app) *cobra.Command {
 			limitRows(w, m.Limits, m.Effective)
 		})
 	})
-	a.consistencyFlag(cmd)
+	o.consistencyFlag(cmd)
 	return cmd
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"io"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/terminal"
 )
@@ -38,3 +39,13 @@ func (a *app) print(v any, table func(w io.Writer)) (err error) {
 
 // width returns the columns that a table may take, or 0 for any number.
 func (a *app) width() int { return terminal.Width(a.stdout, a.getenv) }
+
+// tellLines names lines of a file that do not stop the command, and may not do what was meant.
+func (a *app) tellLines(level string, lines []dsv.Fault) { output.NoteFunc(a.note).Lines(level, lines) }
+
+// withStderr returns a copy of the app whose notes go to w.
+func (a *app) withStderr(w io.Writer) *app {
+	other := *a
+	other.stderr = w
+	return &other
+}

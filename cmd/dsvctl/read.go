@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"strconv"
@@ -17,32 +16,28 @@ import (
 	"github.com/dsvault/dsv/internal/cli/terminal"
 )
 
-// get reads a secret as --at and --consistency say, or a version of it. It warns once if an answer for an instant is not final.
-func (a *app) get(ctx context.Context, c *client.Client, p dsv.Path, version uint64) (dsv.Found, error) {
-	found, err := c.Get(ctx, p, &dsv.ReadOptions{Version: version, At: a.at.Time, Consistency: a.how})
-	if found.NotFinal {
-		a.warned.Do(func() { a.note(notFinal) })
-	}
-	return found, err
+type historyOptions struct {
+	readOptions
+	page historyPage
 }
 
 func secretHistory(a *app) *cobra.Command {
-	var page historyPage
+	var o historyOptions
 	cmd := a.onSecret(&cobra.Command{
 		Use: "history [NS:]KEY", Short: "List the versions of a secret, with their times and authors", Args: args(1, 1),
 		Long: `List the versions of a secret. If the token has the verb audit, also show who has
 read them: on standard error, or as "reads" with -o json or yaml.`,
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
-		h, err := c.History(cmd.Context(), p, &dsv.ReadOptions{Consistency: a.how})
+		h, err := c.History(cmd.Context(), p, &dsv.ReadOptions{Consistency: o.how})
 		if err != nil {
 			return err
 		}
-		h.Versions = page.cut(a, cmd, h.Versions)
+		h.Versions = o.page.cut(a, cmd, h.Versions)
 		answer := struct {
 			dsv.History
 			Reads []dsv.AuditUse `json:"reads,omitempty"`
 		}{History: h}
-		if a.how != dsv.Local {
+		if o.how != dsv.Local {
 			answer.Reads = a.readersFor(cmd.Context(), c, p)
 		}
 		defer a.noteReaders(answer.Reads)
@@ -81,8 +76,8 @@ read them: on standard error, or as "reads" with -o json or yaml.`,
 			}
 		})
 	})
-	page.register(cmd)
-	a.consistencyFlag(cmd)
+	o.page.register(cmd)
+	o.consistencyFlag(cmd)
 	return cmd
 }
 

@@ -3,14 +3,16 @@ package main
 import (
 	"bytes"
 	"context"
-	"os"
-	"os/exec"
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/resolve"
+	"github.com/dsvault/dsv/internal/cli/run"
 	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/render"
 	"github.com/dsvault/dsv/internal/textfile"
@@ -56,21 +58,22 @@ command of --exec that fails is repeated every 5 seconds.`,
 	f.BoolVar(&r.watch, "watch", false, "stay, and write the file again when a secret changes")
 	f.StringVar(&r.command, "exec", "", "run this line of the shell after the file is written")
 	f.DurationVar(&r.splay, "splay", 0, splayUsage)
-	a.atFlag(cmd, "fill in the values of that time")
-	a.consistencyFlag(cmd)
-	a.takesLayers(cmd)
+	r.atFlag(cmd, "fill in the values of that time")
+	r.consistencyFlag(cmd)
+	r.takesLayers(a, cmd)
 	return cmd
 }
 
 // renderer is dsvctl render.
 type renderer struct {
+	readOptions
 	out     outFlags
 	watch   bool
 	command string
 	splay   time.Duration
 
 	template *render.Template
-	scope    scope
+	scope    resolve.Scope
 }
 
 func (r *renderer) checkFlags(a *app, template string) error {
@@ -79,18 +82,18 @@ func (r *renderer) checkFlags(a *app, template string) error {
 		return usage("-o has no meaning here: --out FILE writes a file")
 	case r.out.name == "" && (r.watch || r.command != ""):
 		return usage("--watch and --exec need --out FILE")
-	case r.watch && !a.at.IsZero():
+	case r.watch && !r.at.IsZero():
 		return usage("the values of --at never change: leave out --watch")
 	}
-	if err := a.checkWatch(r.watch, r.splay); err != nil {
+	if err := r.checkWatch(r.watch, r.splay); err != nil {
 		return err
 	}
 	return r.out.check(template, "")
 }
 
 func (r *renderer) load(ctx context.Context, a *app, name string) error {
-	a.allowEmpty = true // That it has no secret() is the better error.
-	text, err := a.inputText(ctx, name, "a template", maxEnvFile)
+	in := inputOptions{allowEmpty: true} // That it has no secret() is the better error.
+	text, err := in.inputText(ctx, a, name, "a template", resolve.MaxFile)
 	if err != nil {
 		return err
 	}
@@ -99,24 +102,24 @@ func (r *renderer) load(ctx context.Context, a *app, name string) error {
 		return dotenv.Refusal(name, faults)
 	}
 	if len(template.References()) == 0 { // It may be the rendered file, and --out the template.
-		return usage(inputName(name) + " has no secret(NAME), so it is no template; nothing was written")
+		return usage(output.InputName(name) + " has no secret(NAME), so it is no template; nothing was written")
 	}
 	a.tellLines("WARNING", template.Glued())
 	r.template = template
-	r.scope, err = a.newScope(name, template.References())
+	r.scope, err = resolve.NewScope(name, template.References(), r.lookup(a))
 	return err
 }
 
 // fill reads the secrets, and returns the text with their values.
 func (r *renderer) fill(ctx context.Context, a *app, c *client.Client) ([]byte, error) {
-	defer r.scope.forget()
-	_, err := a.fetch(ctx, c, &r.scope, r.template.References(), dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerValues})
+	defer r.scope.Forget()
+	_, err := r.scope.Fetch(ctx, c, a.note, r.template.References(), dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerValues})
 	if err != nil {
 		return nil, err
 	}
-	text, faults := r.template.Render(r.scope.lookup)
+	text, faults := r.template.Render(r.scope.Lookup)
 	if len(faults) > 0 {
-		return nil, r.scope.refuse(faults)
+		return nil, r.scope.Refuse(faults)
 	}
 	return text, nil
 }
@@ -128,12 +131,13 @@ func (r *renderer) run(ctx context.Context, a *app, c *client.Client) error {
 	}
 	var changes <-chan []byte
 	if r.watch {
-		f := follower[[]byte]{
-			current: text, equal: bytes.Equal, splay: r.splay, stale: r.out.name + " keeps the values that it has",
-			read: func(ctx context.Context, a *app) ([]byte, error) { return r.fill(ctx, a, c) },
+		f := run.Follower[[]byte]{
+			Current: text, Equal: bytes.Equal, Splay: r.splay, Stale: r.out.name + " keeps the values that it has",
+			Read: func(ctx context.Context, notes io.Writer) ([]byte, error) { return r.fill(ctx, a.withStderr(notes), c) },
+			Note: a.note, Report: a.show,
 		}
 		var stop func()
-		if changes, stop, err = f.start(ctx, a, c, r.scope.namespaces(r.template.References())); err != nil {
+		if changes, stop, err = f.Start(ctx, c, r.scope.Namespaces(r.template.References())); err != nil {
 			return err
 		}
 		defer stop()
@@ -156,8 +160,8 @@ func (r *renderer) keepCurrent(ctx context.Context, a *app, text []byte, changes
 	for {
 		var retry <-chan time.Time
 		if err != nil && ctx.Err() == nil {
-			a.note("dsvctl: %v; trying again in %s", err, retryEvery)
-			retry = time.After(retryEvery)
+			a.note("dsvctl: %v; trying again in %s", err, run.RetryEvery)
+			retry = time.After(run.RetryEvery)
 		}
 		select {
 		case <-ctx.Done():
@@ -177,11 +181,7 @@ func (r *renderer) notify(ctx context.Context, a *app) error {
 	if r.command == "" {
 		return nil
 	}
-	shell := exec.CommandContext(ctx, "sh", "-c", r.command)
-	shell.Env = withoutOurs(os.Environ())
-	shell.Stdout, shell.Stderr = a.stdout, a.stderr
-	shell.SysProcAttr = asParent()
-	if err := shell.Run(); err != nil {
+	if err := run.Shell(ctx, r.command, a.stdout, a.stderr); err != nil {
 		return usage(r.out.name + " is written, but the command of --exec has failed: " + err.Error())
 	}
 	return nil

@@ -5,7 +5,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -14,27 +13,21 @@ import (
 	"github.com/dsvault/dsv/internal/cli/waiting"
 )
 
-// app is what every command shares: the streams, the environment, the flags.
+// app is what every command shares: the streams, the environment, the global flags and the credentials. A command's
+// own flags are in its options.
 type app struct {
 	stdin          *os.File
 	stdout, stderr io.Writer
 	getenv         func(string) string
-	flags          options // the global flags as they were given
-	set            settings
-	ordinary       *settings  // set as it was before signed took the token out
-	allowEmpty     bool       // see allowEmptyFlag
-	allowEncrypted bool       // see allowEncryptedFlag
-	exact          bool       // see exactFlag
-	stdinRead      bool       // by a "-" of the command line
-	adoptedAdmin   dsv.Secret // see adoptAdminToken
-	trim           bool       // see trimFlag
-	adminFile      string
-	how            dsv.Consistency // see consistencyFlag
-	update         bool            // see updateFlag
-	at             instant         // see atFlag
-	fallbacks      []dsv.Namespace // see takesLayers
+	stdinRead      bool // by a "-" of the command line
 	waiting        *waiting.Notice
-	warned         *sync.Once // see get
+
+	flags options // the global flags as they were given
+	set   settings
+
+	adminFile    string     // see adminFlag
+	adoptedAdmin dsv.Secret // see adoptAdminToken
+	ordinary     *settings  // set as it was before signed took the token out
 }
 
 func newRoot(a *app) *cobra.Command {
@@ -55,23 +48,29 @@ func newRoot(a *app) *cobra.Command {
 			return nil
 		},
 	}
-	a.warned = new(sync.Once)
 	root.SetOut(a.stdout)
 	root.SetErr(a.stderr)
 	a.flags.register(root.PersistentFlags())
 	completes(root, "output", "table", "json", "yaml")
 	_ = root.RegisterFlagCompletionFunc("namespace", a.completeNamespaces) // the flag exists
-	root.AddCommand(
-		secretCommand(a), nsCommand(a), auditCommand(a), runCommand(a), renderCommand(a), cleanupCommand(a),
-		initCommand(a), certsCommand(a), operatorCommand(a), unsealCommand(a), keepersCommand(a), keysCommand(a), statusCommand(a), memberCommand(a), logCommand(a), backupCommand(a), restoreCommand(a), shardsCommand(a), operationCommand(a), versionCommand(a),
-		group("env", "Store what a .env file holds, and render it back", envRender(a), envEncrypt(a), envCheck(a), envDiff(a), envEdit(a)),
+	addSection(root, "Secrets:",
+		secretCommand(a), runCommand(a), renderCommand(a), nsCommand(a), operationCommand(a),
+		group("env", "Store what a .env file holds, and render it back", envRender(a), envEncrypt(a), envCheck(a), envDiff(a), envEdit(a)))
+	addSection(root, "Your login:", loginCommand(a), logoutCommand(a), whoamiCommand(a), uiCommand(a))
+	addSection(root, "Access and audit:",
 		group("token", "Create, list and revoke tokens", tokenCreate(a), tokenList(a), tokenRevoke(a)),
-		roleNoun.command(a), issuerNoun.command(a), bindingNoun.command(a), accessCommand(a),
-		loginCommand(a), logoutCommand(a), whoamiCommand(a), uiCommand(a),
-		group("people", "Manage the key custodians, who unseal the nodes after a total outage", peopleSet(a), peopleKey(a)),
-		storeCommand(a), installCommand(a), doctorCommand(a),
-		group("nodes", "Check or re-key a single node", nodesMayStop(a), nodesNewKey(a)),
-	)
+		roleNoun.command(a), issuerNoun.command(a), bindingNoun.command(a), accessCommand(a), auditCommand(a))
+	addSection(root, "Setting up and running a cluster:",
+		initCommand(a), installCommand(a), statusCommand(a), doctorCommand(a), memberCommand(a), storeCommand(a), shardsCommand(a),
+		group("nodes", "Check or re-key a single node", nodesMayStop(a), nodesNewKey(a)))
+	addSection(root, "Keys and certificates:",
+		certsCommand(a), keysCommand(a), keepersCommand(a), operatorCommand(a),
+		group("people", "Manage the key custodians, who unseal the nodes after a total outage", peopleSet(a), peopleKey(a)))
+	addSection(root, "Backup and recovery:", backupCommand(a), restoreCommand(a), unsealCommand(a), logCommand(a))
+	const other = "Other:"
+	addSection(root, other, versionCommand(a), cleanupCommand(a))
+	root.SetHelpCommandGroupID(other)
+	root.SetCompletionCommandGroupID(other)
 	a.wrapHelp(root)
 	return root
 }

@@ -4,19 +4,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io/fs"
-	"os"
-	"os/exec"
+	"io"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/resolve"
+	"github.com/dsvault/dsv/internal/cli/run"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -66,7 +64,7 @@ it does not exist.`,
   dsvctl run -n team-a/app --only PGPASSWORD -- psql`,
 		Args: args(1, 1<<20),
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		if err := r.checkFlags(a, cmd); err != nil {
+		if err := r.checkFlags(cmd); err != nil {
 			return err
 		}
 		return withOutcome(r.run(cmd.Context(), a, c, list), notStarted)
@@ -81,14 +79,15 @@ it does not exist.`,
 	f.DurationVar(&r.grace, "grace", 10*time.Second, "time between SIGTERM and SIGKILL in a restart")
 	f.DurationVar(&r.splay, "splay", 0, splayUsage)
 	f.StringVar(&r.tempDir, "temp-dir", "", "folder for secret files, which should be in memory (default $RUNTIME_DIRECTORY, $XDG_RUNTIME_DIR or /dev/shm)")
-	a.takesLayers(cmd)
-	a.consistencyFlag(cmd)
-	a.allowEmptyFlag(cmd)
+	r.takesLayers(a, cmd)
+	r.consistencyFlag(cmd)
+	r.allowEmptyFlag(cmd)
 	return cmd
 }
 
 // runner is dsvctl run.
 type runner struct {
+	envOptions
 	files, only, allow []string
 	tempDir            string
 	watch              bool
@@ -96,101 +95,93 @@ type runner struct {
 	grace, splay       time.Duration
 }
 
-// reload returns the signal of --signal, or 0.
-func (r *runner) reload() syscall.Signal {
-	return unix.SignalNum("SIG" + strings.TrimPrefix(strings.ToUpper(r.signal), "SIG"))
-}
-
-func (r *runner) checkFlags(a *app, cmd *cobra.Command) (err error) {
+func (r *runner) checkFlags(cmd *cobra.Command) (err error) {
 	switch {
 	case slices.Contains(r.files, ""):
 		return usage("--env-file is empty: is a variable not set? Leave it out if nothing is meant")
 	case !r.watch && (cmd.Flags().Changed("signal") || cmd.Flags().Changed("grace")):
 		return usage("--signal and --grace need --watch")
-	case r.signal != "" && r.reload() == 0:
+	case r.signal != "" && run.SignalNamed(r.signal) == 0:
 		return usage("--signal is none: write it like HUP or USR1")
 	case len(r.files) > 1: // other programs read them all
 		return usage("--env-file takes one file: join them, in bash with --env-file <(awk 1 FIRST SECOND)")
 	}
 	r.only, err = trimNames("--only", r.only)
-	return cmp.Or(err, a.checkWatch(r.watch, r.splay))
+	return cmp.Or(err, r.checkWatch(r.watch, r.splay))
 }
 
 func (r *runner) run(ctx context.Context, a *app, c *client.Client, argv []string) error {
-	if _, err := exec.LookPath(argv[0]); err != nil && !slices.Contains(r.allow, "PATH") { // No secret is read in vain.
-		return a.notRun(argv[0], err)
+	if _, err := run.Find(argv, run.Supply{}); err != nil && !slices.Contains(r.allow, "PATH") { // No secret is read in vain.
+		return err
 	}
-	e, err := a.runFile(ctx, c, cmp.Or(r.files...), r.only)
+	e, err := r.runFile(ctx, a, c, cmp.Or(r.files...), r.only)
 	if err != nil {
 		return err
 	}
 	var dir string
-	if slices.ContainsFunc(e.file.References(), func(ref dotenv.Ref) bool { return ref.AsFile }) {
+	if slices.ContainsFunc(e.Parsed.References(), func(ref dotenv.Ref) bool { return ref.AsFile }) {
 		var remove func()
-		if dir, remove, err = a.runDir(r.tempDir); err != nil {
+		if dir, remove, err = run.FileDir(a.getenv, r.tempDir, a.note); err != nil {
 			return err
 		}
 		defer remove()
 	}
-	first, err := a.supply(ctx, c, e, r.allow, dir)
+	first, err := run.Read(ctx, c, a.note, e, r.allow, dir)
 	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return err
 	}
-	program, err := lookPath(argv[0], first.env)
+	program, err := run.Find(argv, first)
 	if err != nil {
-		return a.notRun(argv[0], err)
+		return err
 	}
 	if !r.watch && dir == "" {
-		if err = syscall.Exec(program, argv, first.env); err == syscall.ENOENT {
-			err = errors.New("is there, but not what runs it: look at its first line, like #!/bin/sh")
-		}
-		return a.notRun(argv[0], err)
+		return program.Replace(first)
 	}
-	s := supervisor{app: a, program: exec.Cmd{Path: program, Args: argv}, supply: first, reload: r.reload(), grace: r.grace}
+	s := run.Supervisor{
+		Program: program, Streams: a.streams(), Supply: first, Reload: run.SignalNamed(r.signal), Grace: r.grace, Note: a.note,
+	}
 	if r.watch {
 		var stop func()
-		if s.changes, stop, err = r.follower(c, e, first, dir).start(ctx, a, c, e.namespaces(e.file.References())); err != nil {
+		if s.Changes, stop, err = r.follower(a, c, e, first, dir).Start(ctx, c, e.Namespaces(e.Parsed.References())); err != nil {
 			return err
 		}
 		defer stop()
 	}
-	return s.run(ctx)
+	a.waiting.End()
+	code, err := s.Run(ctx)
+	return cmp.Or(err, error(exitError(code)))
 }
 
 // follower keeps the supply of e current.
-func (r *runner) follower(c *client.Client, e *envFile, first supply, dir string) *follower[supply] {
-	read := func(ctx context.Context, a *app) (_ supply, err error) {
-		now := e
-		if e.made { // The namespace may have other secrets by now.
-			if now, err = a.namespaceFile(ctx, c, r.only); err != nil {
-				return supply{}, err
+func (r *runner) follower(a *app, c *client.Client, e *resolve.File, first run.Supply, dir string) *run.Follower[run.Supply] {
+	read := func(ctx context.Context, notes io.Writer) (_ run.Supply, err error) {
+		a, now := a.withStderr(notes), e
+		if e.Made { // The namespace may have other secrets by now.
+			if now, err = r.namespaceFile(ctx, a, c, r.only); err != nil {
+				return run.Supply{}, err
 			}
 		}
-		next, err := a.supply(ctx, c, now, r.allow, dir)
-		if next.outgrows(first.env) {
-			err = usage("the new values are " + tooLarge)
-		}
-		return next, withOutcome(err, notRestarted)
+		next, err := run.Read(ctx, c, a.note, now, r.allow, dir)
+		return next, withOutcome(cmp.Or(next.CheckAfter(first), err), notRestarted)
 	}
-	return &follower[supply]{current: first, read: read, equal: supply.equal, splay: r.splay, stale: keepsValues}
+	return &run.Follower[run.Supply]{
+		Current: first, Read: read, Equal: run.Supply.Equal, Splay: r.splay, Stale: run.KeepsValues, Note: a.note, Report: a.show,
+	}
 }
 
-// lookPath finds a program by the PATH that it will get, as env(1) does.
-func lookPath(name string, env []string) (string, error) {
-	ours := os.Getenv("PATH")
-	for _, v := range env {
-		if path, ok := strings.CutPrefix(v, "PATH="); ok && path != ours {
-			_ = os.Setenv("PATH", path)   // It has no NUL.
-			defer os.Setenv("PATH", ours) // A template may have ${PATH}, and be filled again.
-		}
+func (a *app) streams() run.Streams { return run.Streams{In: a.stdin, Out: a.stdout, Err: a.stderr} }
+
+// cleanupCommand is the second process of [run.FileDir].
+func cleanupCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: run.CleanupCommand + " DIR", Hidden: true, Args: args(1, 1),
+		RunE: func(_ *cobra.Command, list []string) error { return run.Cleanup(list[0], a.stdin) },
 	}
-	return exec.LookPath(name)
 }
 
 // Outcomes of run for a file that is refused.
 const (
 	notStarted   = "the program was not started"
-	keepsValues  = "the program goes on with the values that it has"
 	notRestarted = "the program was not restarted"
 )
 
@@ -200,22 +191,4 @@ func withOutcome(err error, outcome string) error {
 		e.Detail = strings.Replace(e.Detail, dotenv.NothingStored, outcome, 1)
 	}
 	return err
-}
-
-// notRun says why a program did not start.
-func (a *app) notRun(program string, err error) error {
-	code := exitNotRun
-	switch {
-	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
-		code, err = exitNoSuchThing, errors.New("there is no such program")
-		if strings.ContainsAny(program, " =") {
-			err = errors.New("there is no such program: for a line of the shell, write -- sh -c 'LINE'")
-		}
-	case errors.Is(err, syscall.E2BIG):
-		err = errors.New("the values are " + tooLarge)
-	case errors.Is(err, syscall.ENOEXEC):
-		err = errors.New("is no program: does a script lack its first line, like #!/bin/sh?")
-	}
-	a.note("dsvctl: %s: %v", program, err)
-	return exitError(code)
 }

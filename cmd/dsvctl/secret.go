@@ -64,19 +64,24 @@ func ifVersionFlag(cmd *cobra.Command) func() *uint64 {
 // writeFunc is Client.Create, Update or Put.
 type writeFunc func(c *client.Client, ctx context.Context, p dsv.Path, value dsv.Secret, o *client.WriteOptions) (dsv.Written, error)
 
+type writeOptions struct {
+	inputOptions
+	isJSON bool
+}
+
 // secretWrite is a command that stores a value.
 func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
-	var isJSON bool
+	var flags writeOptions
 	var addFlags func(*client.WriteOptions) error
 	cmd := a.writing(&cobra.Command{
 		Use: verb + " [NS:]KEY [-|@FILE]", Short: short, Args: args(1, 2),
 		Long: short + ".\n\nThe value comes from standard input (-), from a file (@FILE), or from a prompt on\na terminal. A single line loses its line end, as in $(…); a value of several lines\nkeeps every byte, and so does any value with --exact. An empty input is an\nerror without --allow-empty.",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
-		o.JSON = isJSON
+		o.JSON = flags.isJSON
 		if err := addFlags(o); err != nil {
 			return dsv.Written{}, err
 		}
-		value, err := a.value(cmd.Context(), cmd.Flags().Arg(1), p.String())
+		value, err := flags.value(cmd.Context(), a, cmd.Flags().Arg(1), p.String())
 		if err != nil {
 			return dsv.Written{}, err
 		}
@@ -88,10 +93,10 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 		return write(c, cmd.Context(), p, value, o)
 	})
 	addFlags = versionFlags(cmd)
-	cmd.Flags().BoolVar(&isJSON, "json", false, "the value is a JSON object, whose members Vault's clients see as fields")
-	a.allowEmptyFlag(cmd)
-	a.exactFlag(cmd)
-	a.trimFlag(cmd)
+	cmd.Flags().BoolVar(&flags.isJSON, "json", false, "the value is a JSON object, whose members Vault's clients see as fields")
+	flags.allowEmptyFlag(cmd)
+	flags.exactFlag(cmd)
+	flags.trimFlag(cmd)
 	return cmd
 }
 
@@ -129,16 +134,21 @@ func (a *app) printWritten(p dsv.Path, w dsv.Written, err error) error {
 	})
 }
 
+type rollbackOptions struct {
+	readOptions
+	version uint64
+}
+
 func secretRollback(a *app) *cobra.Command {
-	var version uint64
+	var flags rollbackOptions
 	var ifVersion func() *uint64
 	cmd := a.onSecret(&cobra.Command{
 		Use: "rollback [NS:]KEY (--version N | --at TIME)", Short: "Make an earlier value the newest version", Args: args(1, 1),
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
-		if (version == 0) == a.at.IsZero() { // "the one before" would go back and forth when it is repeated
+		if (flags.version == 0) == flags.at.IsZero() { // "the one before" would go back and forth when it is repeated
 			return usage("say which value, with one of --version and --at: dsvctl secret history " + p.String() + " lists them")
 		}
-		old, err := a.get(cmd.Context(), c, p, version)
+		old, err := flags.get(cmd.Context(), a, c, p, flags.version)
 		if err != nil {
 			return err
 		}
@@ -156,35 +166,40 @@ func secretRollback(a *app) *cobra.Command {
 		}
 		return a.printWritten(p, w, err)
 	})
-	cmd.Flags().Uint64Var(&version, "version", 0, "the value of this version")
-	a.atFlag(cmd, "the value of that time")
+	cmd.Flags().Uint64Var(&flags.version, "version", 0, "the value of this version")
+	flags.atFlag(cmd, "the value of that time")
 	ifVersion = ifVersionFlag(cmd)
 	return cmd
 }
 
+type generateOptions struct {
+	length   int
+	alphabet string
+	update   bool
+}
+
 func secretGenerate(a *app) *cobra.Command {
-	var length int
-	var alphabet string
+	var flags generateOptions
 	var ifVersion func() *uint64
 	var addFlags func(*client.WriteOptions) error
 	cmd := a.onSecret(&cobra.Command{
 		Use: "generate [NS:]KEY", Short: "Create a secret with a random value, which is not shown", Args: args(1, 1),
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
-		letters := map[string]string{"hex": "0123456789abcdef", "digits": "0123456789", "alnum": "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"}[alphabet]
-		if letters == "" || length < 4 || length > 4096 {
+		letters := map[string]string{"hex": "0123456789abcdef", "digits": "0123456789", "alnum": "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"}[flags.alphabet]
+		if letters == "" || flags.length < 4 || flags.length > 4096 {
 			return usage("--alphabet must be alnum, hex or digits, and --length from 4 to 4096")
 		}
 		o := &client.WriteOptions{IfVersion: ifVersion()}
 		if err := addFlags(o); err != nil {
 			return err
 		}
-		value, write := make([]byte, length), c.Create
+		value, write := make([]byte, flags.length), c.Create
 		defer clear(value)
 		for i := range value {
 			n, _ := rand.Int(rand.Reader, big.NewInt(int64(len(letters)))) // that reader does not fail
 			value[i] = letters[n.Int64()]
 		}
-		if a.update {
+		if flags.update {
 			write = c.Update
 		}
 		w, err := write(cmd.Context(), p, dsv.SecretOf(value), o)
@@ -193,10 +208,10 @@ func secretGenerate(a *app) *cobra.Command {
 		}
 		return a.printWritten(p, w, err)
 	})
-	cmd.Flags().IntVar(&length, "length", 32, "characters")
-	cmd.Flags().StringVar(&alphabet, "alphabet", "alnum", "alnum (letters and digits), hex or digits")
+	cmd.Flags().IntVar(&flags.length, "length", 32, "characters")
+	cmd.Flags().StringVar(&flags.alphabet, "alphabet", "alnum", "alnum (letters and digits), hex or digits")
 	completes(cmd, "alphabet", "alnum", "hex", "digits")
-	a.updateFlag(cmd)
+	updateFlag(cmd, &flags.update)
 	ifVersion = ifVersionFlag(cmd)
 	addFlags = versionFlags(cmd)
 	return cmd

@@ -114,7 +114,7 @@ func (a *app) load(cmd *cobra.Command) error {
 		return usage("timeout must be more than 0")
 	}
 	if at := cmd.Flags().Lookup("at"); at != nil && at.Changed && terminal.Is(a.stderr) {
-		a.note("as of %s", &a.at)
+		a.note("as of %s", at.Value)
 	}
 	if s.Output != "table" && s.Output != "json" && s.Output != "yaml" {
 		return usage("output must be table, json or yaml")

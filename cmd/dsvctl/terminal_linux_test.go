@@ -89,7 +89,7 @@ func TestLongLineFromATerminal(t *testing.T) {
 	go control.WriteString(strings.Repeat("x", 5000) + "\n\x04")
 	said := new(strings.Builder)
 	a := &app{stdin: tty, stderr: said}
-	if v, err := a.value(t.Context(), "-", "K"); err == nil || !strings.Contains(err.Error(), "cuts off a line") {
+	if v, err := new(inputOptions).value(t.Context(), a, "-", "K"); err == nil || !strings.Contains(err.Error(), "cuts off a line") {
 		t.Errorf("%d bytes: %v", v.Len(), err)
 	}
 	if !strings.Contains(said.String(), "shows what is typed") {

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/run"
 	"github.com/dsvault/dsv/internal/console/relay"
 )
 
@@ -91,7 +92,7 @@ func (u *uiRun) openPrivately(link string) (remove func()) {
 	file := filepath.Join(dir, "console.html")
 	page := `<!doctype html><meta http-equiv="refresh" content="0;url=` + html.EscapeString(link) + `">`
 	if os.WriteFile(file, []byte(page), 0o600) == nil {
-		u.startBrowser(file)
+		run.Browser(u.getenv, file)
 	}
 	return func() { _ = os.RemoveAll(dir) }
 }

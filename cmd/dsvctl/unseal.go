@@ -10,15 +10,20 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/unseal"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
+type unsealOptions struct {
+	key         unseal.KeySource
+	check, wait bool
+	interval    time.Duration
+}
+
 func unsealCommand(a *app) *cobra.Command {
-	var from keySource
-	var check, wait bool
-	var interval time.Duration
+	o := unsealOptions{key: unseal.KeySource{Stdin: a.stdin, Stderr: a.stderr}}
 	c := &cobra.Command{
 		Use:   "unseal [FILE]",
 		Short: "Unseal the nodes after a total outage, as one of the key custodians",
@@ -38,64 +43,41 @@ problem; 7 all have.`,
   dsvctl unseal --wait --key-command 'clevis decrypt < site-a.jwe'`,
 		RunE: func(cmd *cobra.Command, list []string) error {
 			if len(list) > 0 {
-				from.file = list[0]
+				o.key.File = list[0]
 			}
-			fetch := func(ctx context.Context) (*people.Key, error) { return a.personKey(ctx, from) }
+			o.key.CredentialDir = a.getenv("CREDENTIALS_DIRECTORY")
 			switch {
-			case wait && check:
+			case o.wait && o.check:
 				return usage("--wait gives shares, and --check gives none: use one of them")
-			case !wait && cmd.Flags().Changed("interval"):
+			case !o.wait && cmd.Flags().Changed("interval"):
 				return usage("--interval needs --wait")
-			case interval < 100*time.Millisecond:
+			case o.interval < 100*time.Millisecond:
 				return usage("--interval must be at least 100ms")
-			case wait:
+			case o.wait:
 				a.waiting.End()
-				service := unsealService{fetch: fetch, note: a.note, interval: interval}
-				return service.run(cmd.Context())
+				service := unseal.Service{Key: o.key, Note: a.note, Interval: o.interval}
+				return service.Run(cmd.Context())
 			}
-			k, err := fetch(cmd.Context())
+			k, err := o.key.Fetch(cmd.Context())
 			if err != nil {
 				return err
 			}
-			return a.unseal(cmd.Context(), k, check)
+			return a.unseal(cmd.Context(), k, o.check)
 		},
 	}
 	fs := c.Flags()
-	fs.StringVar(&from.cluster, "cluster", "", "file people/cluster.yaml of dsvctl init, if the key's file has no cluster or an old one")
-	fs.StringVar(&from.command, "key-command", "", "shell command that prints the key's file, in place of FILE")
-	fs.StringVar(&from.credential, "key-credential", "", "name of the systemd credential that is the key's file, in place of FILE")
-	fs.BoolVar(&check, "check", false, "only check that this key opens its share on every node; safe while the nodes run")
-	fs.BoolVar(&wait, "wait", false, "run as a service: watch the nodes, and unseal those that stay sealed")
-	fs.DurationVar(&interval, "interval", 5*time.Second, "pause between two looks of --wait")
+	fs.StringVar(&o.key.Cluster, "cluster", "", "file people/cluster.yaml of dsvctl init, if the key's file has no cluster or an old one")
+	fs.StringVar(&o.key.Command, "key-command", "", "shell command that prints the key's file, in place of FILE")
+	fs.StringVar(&o.key.Credential, "key-credential", "", "name of the systemd credential that is the key's file, in place of FILE")
+	fs.BoolVar(&o.check, "check", false, "only check that this key opens its share on every node; safe while the nodes run")
+	fs.BoolVar(&o.wait, "wait", false, "run as a service: watch the nodes, and unseal those that stay sealed")
+	fs.DurationVar(&o.interval, "interval", 5*time.Second, "pause between two looks of --wait")
 	return c
-}
-
-// memberNotes says how the members differ from the nodes in a key's file, and what the custodian needs.
-func memberNotes(s people.Survey) []string {
-	const ask = "Ask the operators for the present people/cluster.yaml, and give it with --cluster."
-	var notes []string
-	for _, id := range s.Removed {
-		notes = append(notes, fmt.Sprintf("the members have changed: %s was removed, and gets no share", id))
-	}
-	for _, id := range s.Added {
-		notes = append(notes, fmt.Sprintf("the members have changed: %s is new, and is asked too", id))
-	}
-	for _, id := range s.Moved {
-		notes = append(notes, fmt.Sprintf("the members have changed: %s is asked at its new address", id))
-	}
-	for _, id := range s.Unconfirmed {
-		notes = append(notes, fmt.Sprintf("the members may have changed: too few nodes confirm %s, so it is not asked. %s", id, ask))
-	}
-	reached := lists.Count(s.Nodes, func(l people.Look) bool { return l.Reached })
-	if len(notes) == 0 && 2*reached <= len(s.Nodes) {
-		notes = append(notes, "too few nodes answer. If they are not just off, the members may have changed. "+ask)
-	}
-	return notes
 }
 
 func (a *app) unseal(ctx context.Context, k *people.Key, check bool) error {
 	survey := k.Survey(ctx)
-	for _, note := range memberNotes(survey) {
+	for _, note := range unseal.MemberNotes(survey) {
 		a.note("%s", note)
 	}
 	if !check {
@@ -118,7 +100,7 @@ func (a *app) unseal(ctx context.Context, k *people.Key, check bool) error {
 	if err := a.print(result, func(w io.Writer) {
 		output.Row(w, "NODE", "API", "STATE", "SHARE", "PROBLEM")
 		for _, l := range found {
-			output.Row(w, string(l.Node), l.API, lookState(l), shareState(l), cmp.Or(l.Problem, l.Warning, "-"))
+			output.Row(w, string(l.Node), l.API, unseal.State(l), shareState(l), cmp.Or(l.Problem, l.Warning, "-"))
 		}
 	}); err != nil {
 		return err
@@ -132,21 +114,6 @@ func (a *app) unseal(ctx context.Context, k *people.Key, check bool) error {
 		return exitError(exitUnavailable)
 	}
 	return exitError(exitDegraded)
-}
-
-// lookState is what a node waits for.
-func lookState(l people.Look) string {
-	switch {
-	case !l.Reached:
-		return "?"
-	case !l.Sealed:
-		return "has its root key"
-	case l.Missing == 0 || !l.Good && l.Problem != "":
-		return "sealed"
-	case l.Missing == 1:
-		return "sealed, needs 1 more person"
-	}
-	return fmt.Sprintf("sealed, needs %d more people", l.Missing)
 }
 
 // shareState is how this person's share is there.

@@ -8,26 +8,44 @@ import (
 	"io"
 	"os"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/terminal"
 	"github.com/dsvault/dsv/internal/cli/waiting"
+	"github.com/dsvault/dsv/internal/secretfile"
 	"github.com/dsvault/dsv/internal/textfile"
 )
 
+// inputOptions are the flags of the commands that read a value or a file. Each command adds those that it takes.
+type inputOptions struct {
+	allowEmpty     bool
+	allowEncrypted bool
+	exact          bool
+	trim           bool
+}
+
 // allowEmptyFlag gives cmd the flag of every command that reads a value or a
 // .env file.
-func (a *app) allowEmptyFlag(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&a.allowEmpty, "allow-empty", false, "take an empty input as it is; without this it is an error")
+func (o *inputOptions) allowEmptyFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&o.allowEmpty, "allow-empty", false, "take an empty input as it is; without this it is an error")
 }
 
 // exactFlag gives cmd the flag of every command that reads a value.
-func (a *app) exactFlag(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&a.exact, "exact", false, "keep every byte of a value: the line end of a single line, and UTF-16")
+func (o *inputOptions) exactFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&o.exact, "exact", false, "keep every byte of a value: the line end of a single line, and UTF-16")
+}
+
+// allowEncryptedFlag adds the flag of every command that stores the values of a file.
+func (o *inputOptions) allowEncryptedFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&o.allowEncrypted, "allow-encrypted", false,
+		"store values that sops, dotenvx, Ansible Vault or a similar tool has encrypted, as ciphertext")
+}
+
+func (o *inputOptions) guard(a *app) secretfile.Guard {
+	return secretfile.Guard{Allow: o.allowEncrypted, Note: a.note}
 }
 
 // value reads a secret from where arg says: "-" is standard input, "@FILE" a
@@ -35,44 +53,39 @@ func (a *app) exactFlag(cmd *cobra.Command) {
 // arguments can be seen by others. what names the secret. A single line loses its
 // line end, as in $(...), and the mark that Windows puts before it, unless --exact is
 // given.
-func (a *app) value(ctx context.Context, arg, what string) (dsv.Secret, error) {
+func (o *inputOptions) value(ctx context.Context, a *app, arg, what string) (dsv.Secret, error) {
 	if arg == "" {
-		return a.prompt(ctx, what, "- for standard input, or @FILE")
+		return o.prompt(ctx, a, what, "- for standard input, or @FILE")
 	}
 	if arg != "-" && arg[0] != '@' {
 		return dsv.Secret{}, usage("a value never stands in an argument, where others see it: use - for standard input or @FILE")
 	}
-	v, err := a.input(ctx, strings.TrimPrefix(arg, "@"), "the value of "+what, dsv.MaxValue)
-	if err == nil && !a.exact && isUTF16(v.Reveal()) {
+	v, err := o.input(ctx, a, strings.TrimPrefix(arg, "@"), "the value of "+what, dsv.MaxValue)
+	if err == nil && !o.exact && textfile.IsUTF16Value(v.Reveal()) {
 		a.note("note: the value of %s is text in UTF-16, and is stored as UTF-8; --exact keeps its bytes", what)
-		v, err = a.toUTF8(v, strings.TrimPrefix(arg, "@"), "the value of "+what)
+		v, err = o.toUTF8(v, strings.TrimPrefix(arg, "@"), "the value of "+what)
 	}
-	a.warnOfCiphertext(what, v.Reveal())
-	if err == nil && a.trim {
-		return dsv.SecretOf(withoutLineEnd(v.Reveal())), nil
+	o.guard(a).Warn(what, v.Reveal())
+	if err == nil && o.trim {
+		return dsv.SecretOf(textfile.WithoutLineEnd(v.Reveal())), nil
 	}
-	if line := withoutLineEnd(bytes.TrimPrefix(v.Reveal(), []byte("\ufeff"))); err == nil && !a.exact && isText(line) {
+	if line := textfile.WithoutLineEnd(bytes.TrimPrefix(v.Reveal(), []byte("\ufeff"))); err == nil && !o.exact && textfile.IsLine(line) {
 		return dsv.SecretOf(line), nil
-	} else if err == nil && !a.exact && !bytes.Contains(line, []byte("\n")) && bytes.HasSuffix(v.Reveal(), []byte("\n")) {
+	} else if err == nil && !o.exact && !bytes.Contains(line, []byte("\n")) && bytes.HasSuffix(v.Reveal(), []byte("\n")) {
 		a.note("note: the value of %s is no plain text in UTF-8, so it keeps its line end", what)
 	}
 	return v, err
 }
 
-// isText reports whether b is one line of text. Binary data may end with a line end by chance.
-func isText(b []byte) bool {
-	return utf8.Valid(b) && bytes.IndexFunc(b, func(r rune) bool { return r != '\t' && unicode.IsControl(r) }) < 0
-}
-
 // notEmpty refuses an input that is empty or one line end, unless --allow-empty is given: that is what
 // a program that failed leaves in a pipe or a file, on Windows behind a byte order mark.
-func (a *app) notEmpty(input []byte, from, expected string) error {
+func (o *inputOptions) notEmpty(input []byte, from, expected string) error {
 	text := bytes.TrimPrefix(input, []byte("\ufeff"))
-	if a.allowEmpty || len(withoutLineEnd(text)) > 0 && string(input) != "\xff\xfe" {
+	if o.allowEmpty || len(textfile.WithoutLineEnd(text)) > 0 && string(input) != "\xff\xfe" {
 		return nil
 	}
 	state := " is empty"
-	if len(withoutLineEnd(input)) > 0 {
+	if len(textfile.WithoutLineEnd(input)) > 0 {
 		state = " has only a byte order mark"
 	} else if len(input) > 0 {
 		state = " has only a line end"
@@ -82,7 +95,7 @@ func (a *app) notEmpty(input []byte, from, expected string) error {
 
 // input reads standard input ("-") or a file whole, at most most bytes. An error
 // says what was expected there.
-func (a *app) input(ctx context.Context, name, expected string, most int) (dsv.Secret, error) {
+func (o *inputOptions) input(ctx context.Context, a *app, name, expected string, most int) (dsv.Secret, error) {
 	in, from := a.stdin, "standard input"
 	if name == "-" {
 		if a.stdinRead {
@@ -114,7 +127,7 @@ func (a *app) input(ctx context.Context, name, expected string, most int) (dsv.S
 	case terminal.Is(in) && terminal.MayHaveCut(b.Reveal()):
 		err = usage(from + " is a terminal, which cuts off a line at 4 KiB: use a file or a pipe")
 	default:
-		err = a.notEmpty(b.Reveal(), from, expected)
+		err = o.notEmpty(b.Reveal(), from, expected)
 	}
 	if err != nil {
 		b.Wipe()
@@ -124,41 +137,28 @@ func (a *app) input(ctx context.Context, name, expected string, most int) (dsv.S
 }
 
 // inputText is input for a file that must be text. It converts UTF-16.
-func (a *app) inputText(ctx context.Context, name, expected string, most int) (dsv.Secret, error) {
-	saved, err := a.input(ctx, name, expected, most)
+func (o *inputOptions) inputText(ctx context.Context, a *app, name, expected string, most int) (dsv.Secret, error) {
+	saved, err := o.input(ctx, a, name, expected, most)
 	if err != nil {
 		return dsv.Secret{}, err
 	}
-	return a.toUTF8(saved, name, expected)
+	return o.toUTF8(saved, name, expected)
 }
 
 // toUTF8 converts what input has read, which the caller does not use again.
-func (a *app) toUTF8(saved dsv.Secret, name, expected string) (dsv.Secret, error) {
+func (o *inputOptions) toUTF8(saved dsv.Secret, name, expected string) (dsv.Secret, error) {
 	if textfile.IsUTF16(saved.Reveal()) {
 		defer saved.Wipe()
 	}
 	text, err := textfile.ToUTF8(saved.Reveal())
 	if err != nil {
-		return dsv.Secret{}, usage(inputName(name) + " " + err.Error())
+		return dsv.Secret{}, usage(output.InputName(name) + " " + err.Error())
 	}
-	return dsv.SecretOf(text), a.notEmpty(text, inputName(name), expected)
-}
-
-// inputName is how a message names FILE or -.
-func inputName(name string) string {
-	if name == "-" {
-		return "standard input"
-	}
-	return name
-}
-
-// isUTF16 reports a value in UTF-16. A value may be any bytes, so it must begin with the mark and a Latin letter.
-func isUTF16(b []byte) bool {
-	return len(b) > 3 && (b[0] == 0xff && b[1] == 0xfe && b[3] == 0 || b[0] == 0xfe && b[1] == 0xff && b[2] == 0)
+	return dsv.SecretOf(text), o.notEmpty(text, output.InputName(name), expected)
 }
 
 // prompt asks for a value on the terminal. instead says how else the value can be given.
-func (a *app) prompt(ctx context.Context, what, instead string) (dsv.Secret, error) {
+func (o *inputOptions) prompt(ctx context.Context, a *app, what, instead string) (dsv.Secret, error) {
 	if !terminal.Is(a.stdin) {
 		return dsv.Secret{}, usage("no value for " + what + ": give " + instead)
 	}
@@ -169,7 +169,7 @@ func (a *app) prompt(ctx context.Context, what, instead string) (dsv.Secret, err
 	if err != nil {
 		return dsv.Secret{}, err
 	}
-	return value, a.notEmpty(value.Reveal(), "the answer", "the value of "+what)
+	return value, o.notEmpty(value.Reveal(), "the answer", "the value of "+what)
 }
 
 // line asks on the terminal for an answer that is no secret.
@@ -182,9 +182,4 @@ func (a *app) line(ctx context.Context, question string) (string, error) {
 		}
 		return strings.TrimSpace(line), err
 	})
-}
-
-// withoutLineEnd is b without one line end at its end.
-func withoutLineEnd(b []byte) []byte {
-	return bytes.TrimSuffix(bytes.TrimSuffix(b, []byte("\n")), []byte("\r"))
 }

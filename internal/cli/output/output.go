@@ -68,3 +68,21 @@ func YesNo(b bool) string {
 	}
 	return "no"
 }
+
+// NoteFunc tells the user something beside the result of a command. Libraries take one in the place of a stream.
+type NoteFunc func(format string, list ...any)
+
+// Lines names lines of a file that do not stop the command, and may not do what was meant.
+func (note NoteFunc) Lines(level string, lines []dsv.Fault) {
+	for _, f := range lines {
+		note("%s: line %d: %s %s", level, f.Line, f.Name, f.Detail)
+	}
+}
+
+// InputName is how a message names FILE or -.
+func InputName(name string) string {
+	if name == "-" {
+		return "standard input"
+	}
+	return name
+}

@@ -1,0 +1,94 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/resolve"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+// runFile reads the .env file, or makes one that names all secrets of the
+// namespace, and keeps the names of only, if there are any.
+func (o *envOptions) runFile(ctx context.Context, a *app, c *client.Client, name string, only []string) (*resolve.File, error) {
+	if name == "" {
+		return o.namespaceFile(ctx, a, c, only)
+	}
+	e, err := o.readEnv(ctx, a, name)
+	if err == nil && len(only) > 0 {
+		err = e.Keep(only)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return e, e.CheckStored()
+}
+
+// namespaceFile is a .env file with a secret() for each of names; none is all.
+func (o *envOptions) namespaceFile(ctx context.Context, a *app, c *client.Client, only []string) (*resolve.File, error) {
+	ns, err := a.namespace()
+	if err != nil {
+		return nil, err
+	}
+	names := only
+	if len(names) == 0 {
+		if names, err = o.variableNames(ctx, a, c, append(slices.Clip(o.fallbacks), ns)); err != nil {
+			return nil, err
+		}
+	}
+	if len(names) > dotenv.MaxSecret {
+		return nil, usage(fmt.Sprintf("%s gives %d secrets, and one command reads %d at most: name those that are needed, "+
+			"with --only or in a .env file", ns, len(names), dotenv.MaxSecret))
+	}
+	var text strings.Builder
+	for _, n := range names {
+		if _, err := dsv.ParseKey(n); err != nil {
+			return nil, err
+		}
+		if strings.Contains(n, "%") {
+			return nil, usage(noVariable(n))
+		}
+		text.WriteString(n + "=secret(" + n + ")\n")
+	}
+	e, err := resolve.Parse(ns.String(), []byte(text.String()), o.lookup(a))
+	if err != nil {
+		return nil, err
+	}
+	e.Made, e.NS, e.Only = true, ns, only
+	return e, nil
+}
+
+func noVariable(key string) string {
+	return fmt.Sprintf("no variable can be named %s; in a .env file, write NAME=secret(%[1]s)", key)
+}
+
+// variableNames lists the keys of the namespaces that can name a variable.
+func (o *envOptions) variableNames(ctx context.Context, a *app, c *client.Client, spaces []dsv.Namespace) ([]string, error) {
+	var names []string
+	for _, ns := range spaces {
+		all, err := a.names(ctx, c, ns.String(), false, dsv.ListOptions{Deleted: true, Consistency: o.how})
+		if dsv.KindOf(err) == dsv.KindDenied {
+			a.note("a whole namespace takes the verb list; with --only or --env-file, read is enough")
+		}
+		if err != nil {
+			return nil, err
+		}
+		all = a.onlyLive(all)
+		if len(all) == 0 && len(spaces) > 1 {
+			a.note("WARNING: there is no secret in %s: check the namespace", ns)
+		}
+		for _, n := range all {
+			if strings.Contains(n.Key, "%") {
+				a.note("left out: %s", noVariable(n.Key))
+				continue
+			}
+			names = append(names, n.Key)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), nil
+}

@@ -1,0 +1,85 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/resolve"
+	"github.com/dsvault/dsv/internal/lists"
+)
+
+// readOptions are the flags of the commands that read secrets. Each command adds those that it takes.
+type readOptions struct {
+	at        instant
+	how       dsv.Consistency
+	fallbacks []dsv.Namespace // see takesLayers
+	warned    sync.Once       // see get
+}
+
+// consistencyFlag adds --consistency to a command that reads.
+func (o *readOptions) consistencyFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar((*string)(&o.how), "consistency", "", "strict (default), index or local")
+	completes(cmd, "consistency", "strict", "index", "local")
+}
+
+// atFlag adds --at to a command that reads.
+func (o *readOptions) atFlag(cmd *cobra.Command, usage string) {
+	cmd.Flags().Var(&o.at, "at", usage+": "+instants)
+}
+
+// takesLayers lets a command take several namespaces, separated by commas. The last is the command's own, and the
+// others are fallbacks. A repeated -n is no list: it overrides the one before, such as that of an alias.
+func (o *readOptions) takesLayers(a *app, cmd *cobra.Command) {
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if !strings.Contains(a.set.Namespace, ",") {
+			return nil
+		}
+		names := lists.Map(strings.Split(a.set.Namespace, ","), strings.TrimSpace)
+		if slices.Contains(names, "") {
+			return usage("a namespace of the list is empty: is a variable not set? Leave it out if nothing is meant")
+		}
+		a.set.Namespace = names[len(names)-1]
+		for _, name := range names[:len(names)-1] {
+			ns, err := dsv.ParseNamespace(name)
+			if err != nil {
+				return err
+			}
+			o.fallbacks = append(o.fallbacks, ns)
+		}
+		return nil
+	}
+}
+
+// get reads a secret as --at and --consistency say, or a version of it. It warns once if an answer for an instant is not final.
+func (o *readOptions) get(ctx context.Context, a *app, c *client.Client, p dsv.Path, version uint64) (dsv.Found, error) {
+	found, err := c.Get(ctx, p, &dsv.ReadOptions{Version: version, At: o.at.Time, Consistency: o.how})
+	if found.NotFinal {
+		o.warned.Do(func() { a.note(resolve.NotFinal) })
+	}
+	return found, err
+}
+
+const splayUsage = "with --watch: act on a change after a random part of this time, so that instances take turns"
+
+// checkWatch refuses flags that do not go with --watch, or that need it.
+func (o *readOptions) checkWatch(watch bool, splay time.Duration) error {
+	switch {
+	case splay < 0, splay > 0 && !watch:
+		return usage("--splay takes a time like 30s, and needs --watch")
+	case watch && o.how == dsv.Local:
+		return usage("--watch could miss a change with --consistency local")
+	}
+	return nil
+}
+
+// lookup returns where and when the flags have the references of a template looked up.
+func (o *readOptions) lookup(a *app) resolve.Options {
+	return resolve.Options{Namespace: a.namespace, Fallbacks: o.fallbacks, At: o.at.Time, Consistency: o.how}
+}

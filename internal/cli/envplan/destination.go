@@ -1,0 +1,86 @@
+package envplan
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/outfile"
+	"github.com/dsvault/dsv/internal/cli/resolve"
+	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/textfile"
+)
+
+// Destination says where the template of a file goes. The zero value writes none.
+type Destination struct {
+	InPlace   bool   // it replaces the file that was read
+	Out       string // it goes to this file
+	Overwrite bool   // a file may be replaced although values are lost by that
+}
+
+// KeepsTemplate reports whether the template goes to a file.
+func (d Destination) KeepsTemplate() bool { return d.InPlace || d.Out != "" }
+
+// Prepare makes the template's file ready; nil where none was asked for. A file that is to
+// be replaced must be as it was read: somebody may have saved it while a prompt waited.
+func (d Destination) Prepare(ctx context.Context, e *resolve.File, template []byte) (*outfile.File, error) {
+	name := e.Name
+	switch {
+	case d.InPlace && name == "-":
+		return nil, dsv.Invalid("", "standard input cannot be replaced in place: use --template-out")
+	case d.InPlace:
+		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
+			if now, err := textfile.Read(name); err != nil || !bytes.Equal(now, textfile.Decode(e.Was)) {
+				return nil, dsv.Invalid("", name+" was changed meanwhile: nothing was stored; run it again")
+			}
+		}
+		file, err := outfile.Prepare(ctx, name, len(template), 0)
+		if err == nil && file.Stream() != nil {
+			file.Drop()
+			return nil, dsv.Invalid("", name+" is no file that can be replaced in place: use --template-out")
+		}
+		return file, err
+	case d.Out != "":
+		if err := d.mayReplace(e.Was, template); err != nil {
+			return nil, err
+		}
+		return outfile.Prepare(ctx, d.Out, len(template), 0)
+	}
+	return nil, nil
+}
+
+// mayReplace refuses to put readable values into the file of --template-out where that has references now. It also refuses
+// to put a reference in the place of a plain value there, unless the template's source has that value too.
+func (d Destination) mayReplace(source, template []byte) error {
+	name := d.Out
+	old := resolve.Peek(name)
+	was, _ := dotenv.Parse(source) // resolve.Parse has found no fault in it
+	next, _ := dotenv.Parse(template)
+	if old == nil || next == nil {
+		return d.LosesNothing(name, template, template)
+	}
+	references := func(f *dotenv.File, variable string) int { return len(f.Only([]string{variable}).References()) }
+	open := lists.Pick(next.Assignments(), func(x dotenv.Assignment) (string, bool) {
+		return x.Name, references(next, x.Name) < references(old, x.Name)
+	})
+	if len(open) > 0 {
+		return dsv.Invalid("", name+" has secret() for "+strings.Join(open, ", ")+", and would get readable values there: make your changes in "+name+", and encrypt that with --in-place")
+	}
+	there, stored := old.PlainValues(), was.PlainValues()
+	replaced := lists.Pick(old.Assignments(), func(x dotenv.Assignment) (string, bool) {
+		return x.Name, x.Plain && len(there[x.Name]) > 0 && !bytes.Equal(there[x.Name], stored[x.Name]) && references(next, x.Name) > 0
+	})
+	return d.LosesNothing(name, template, template, replaced...)
+}
+
+// LosesNothing refuses to replace a .env file that has values which its new text lacks or leaves empty, or those in more.
+// Somebody may have added them by hand, and have no other copy.
+func (d Destination) LosesNothing(name string, text, template []byte, more ...string) error {
+	if lost := append(dotenv.Dropped(resolve.PeekText(name), text, template), more...); len(lost) > 0 && !d.Overwrite {
+		return dsv.Invalid("", name+" has values that would be lost: "+strings.Join(lost, ", ")+". Move what you need into the template, and store the secrets among it; then give --overwrite")
+	}
+	return nil
+}

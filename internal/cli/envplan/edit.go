@@ -1,0 +1,182 @@
+package envplan
+
+import (
+	"context"
+	"iter"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/outfile"
+	"github.com/dsvault/dsv/internal/cli/resolve"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+// Edit is a file in the editor.
+type Edit struct {
+	Text []byte // what the editor opens: the file, with the value of each NAME=secret(NAME)
+
+	planner Planner
+	c       *client.Client
+	old     *resolve.File
+	read    []dsv.Reference // of old
+	opened  []string        // names whose values were shown
+}
+
+// Edit reads the secrets of a file that is to be edited.
+func (p *Planner) Edit(ctx context.Context, c *client.Client, e *resolve.File) (*Edit, error) {
+	got, err := e.Resolve(ctx, c, p.Note, dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerValues})
+	if err != nil {
+		return nil, err
+	}
+	ed := &Edit{planner: *p, c: c, old: e, read: got.References}
+	ed.planner.Deliberate = func(string) bool { return true } // The values come from the user's editor.
+	ed.Text, ed.opened = e.Parsed.Opened(e.Lookup)
+	return ed, nil
+}
+
+// own returns what was read for the line name=secret(name), nil if old has no such line.
+func (ed *Edit) own(name string) *dsv.Reference {
+	for _, x := range ed.old.Parsed.Assignments() {
+		for i, r := range ed.read {
+			if x.Name == name && x.Own && r.Line == x.Line && r.Reference == "secret("+name+")" {
+				return &ed.read[i]
+			}
+		}
+	}
+	return nil
+}
+
+// plan turns the editor's text into a file with enc() for each value that is secret.
+func (ed *Edit) plan(ctx context.Context, text []byte) (e *resolve.File, plan dotenv.Plan, err error) {
+	if e, err = resolve.Parse(ed.old.Name, text, ed.old.Options); err != nil {
+		return nil, plan, err
+	}
+	was, now := ed.old.Parsed.PlainValues(), e.Parsed.PlainValues()
+	readable := func(name string) bool { // or empty, and still so
+		return slices.ContainsFunc(ed.old.Parsed.Assignments(), func(x dotenv.Assignment) bool { return x.Name == name && x.Plain }) && (len(was[name]) > 0 || len(now[name]) == 0)
+	}
+	m, faults := e.Parsed.Mark(func(name string) bool { return !readable(name) }, ed.planner.Literal)
+	for _, x := range e.Parsed.Assignments() {
+		f := dsv.Fault{Line: x.Line, Name: x.Name, Code: dsv.CodeInvalid}
+		if refs := ed.old.Parsed.Only([]string{x.Name}).References(); x.Plain && len(refs) > 0 && ed.own(x.Name) == nil {
+			f.Detail = "had " + refs[0].String() + ", which is not changed from here: put that back, and use dsvctl secret update"
+		} else if ed.old.Made && !x.Plain && (!x.Own || ed.own(x.Name) == nil) {
+			f.Detail = "has no plain value, and there is no file to keep such a line in"
+		}
+		if f.Detail != "" {
+			faults = append(faults, f)
+		}
+	}
+	if faults = append(faults, m.Left...); len(faults) > 0 {
+		return nil, plan, dotenv.Refusal(e.Name, faults)
+	}
+	ed.planner.Note.Lines("note", m.Settled)
+	if e, err = resolve.Parse(e.Name, m.Text, e.Options); err == nil {
+		plan, err = ed.planner.Plan(ctx, e, m.Values)
+	}
+	if err != nil {
+		return nil, plan, err
+	}
+	e.Was = text
+	if faults = append(Unfit(e, plan.Template, false), ed.leaks(plan.Template, ed.old.Known(), e.Known())...); len(faults) > 0 {
+		err = dotenv.Refusal(e.Name, faults)
+	}
+	return e, plan, err
+}
+
+// leaks has a fault for each of the secrets that the new template shows more often than the old one, as in
+// a line that was made a comment. A short value counts where it stands like one.
+func (ed *Edit) leaks(template []byte, secrets ...iter.Seq2[string, dsv.Secret]) (faults []dsv.Fault) {
+	for _, known := range secrets {
+		for id, v := range known {
+			if !ed.old.Made && slices.ContainsFunc(strings.FieldsFunc(string(v.Reveal()), func(r rune) bool { return strings.ContainsRune("\r\n\"'\\$`", r) }), func(piece string) bool {
+				pattern := regexp.QuoteMeta(strings.ToValidUTF8(piece, "?"))
+				if len(piece) < 6 {
+					pattern = `(?m)(=["']?|#.* )` + pattern + `["']?\s*$`
+				}
+				shows := regexp.MustCompile(pattern)
+				return len(shows.FindAll(template, -1)) > len(shows.FindAll(ed.old.Was, -1))
+			}) {
+				faults = append(faults, dsv.Fault{Name: id, Code: dsv.CodeInvalid, Detail: "would be readable in " + ed.old.Name + ": take its value out of the comment or plain line. History keeps old values"})
+			}
+		}
+	}
+	return faults
+}
+
+// keepsMark reports whether an update puts a JSON object in the place of one that is marked as such.
+func (ed *Edit) keepsMark(ctx context.Context, update dsv.Op) (bool, error) {
+	if !dotenv.IsObject(update.Value) {
+		return false, nil
+	}
+	old, err := ed.c.Get(ctx, dsv.Path{NS: ed.old.NS, Key: update.Key}, nil)
+	old.Value.Wipe()
+	return old.JSON, err
+}
+
+// Save stores what the editor's text has changed, all or none. If there is a file, commit then writes the template to it.
+// After an error Save may be called again.
+func (ed *Edit) Save(ctx context.Context, text []byte, commit func(*outfile.File, []byte) error) error {
+	e, plan, err := ed.plan(ctx, text)
+	if err != nil {
+		return err
+	}
+	e.Update = true
+	now, err := e.Resolve(ctx, ed.c, ed.planner.Note, plan, dsv.EnvRequest{Answer: dsv.AnswerNothing, DryRun: true})
+	if err != nil && (now.References == nil || slices.ContainsFunc(now.Faults, func(f dsv.Fault) bool { return f.Code != dsv.CodeDenied })) { // rights count for what has changed
+		return err
+	}
+	var ops []dsv.Op
+	var faults []dsv.Fault
+	for _, st := range plan.Stores {
+		op, own := dsv.Op{Kind: dsv.OpCreate, Key: st.Key, Value: st.Value, IfVersion: new(uint64)}, ed.own(st.Key.String())
+		if was, _ := ed.old.Lookup(dotenv.Ref{Key: st.Key}); own != nil && was.Equal(st.Value) {
+			continue
+		}
+		i := slices.IndexFunc(e.Parsed.References(), func(r dotenv.Ref) bool { return r.Kind != dotenv.Secret && r.Key == st.Key })
+		switch f := (dsv.Fault{Line: st.Line, Name: st.Key.String(), Code: dsv.CodeVersionMismatch}); {
+		case own == nil && now.References[i].Version > 0:
+			f.Detail = "exists already: write secret(" + f.Name + "), or take another name"
+			faults = append(faults, f)
+		case own != nil && own.Version != now.References[i].Version:
+			f.Detail, own.Version = "was changed by somebody else meanwhile: if you save it again, your value replaces theirs", now.References[i].Version
+			faults = append(faults, f)
+		case own != nil && own.Version > 0:
+			op.Kind, op.IfVersion = dsv.OpUpdate, &own.Version
+			if op.JSON, err = ed.keepsMark(ctx, op); err != nil {
+				return err
+			}
+		}
+		ops = append(ops, op)
+	}
+	if len(faults) > 0 {
+		return dotenv.Refusal(e.Name, faults)
+	}
+	file, err := Destination{InPlace: !ed.old.Made}.Prepare(ctx, ed.old, plan.Template)
+	if err != nil {
+		return err
+	}
+	defer file.Drop()
+	if len(ops) > 0 {
+		if _, err := ed.c.Batch(ctx, e.NS, ops, nil); err != nil {
+			return err
+		}
+	}
+	for _, op := range ops {
+		ed.planner.Note("%sd %s:%s", op.Kind, e.NS, op.Key)
+	}
+	for _, name := range ed.opened {
+		if _, kept := e.Parsed.PlainValues()[name]; !kept {
+			ed.planner.Note("%s stays in %s: dsvctl secret delete removes it", name, ed.old.NS)
+		}
+	}
+	if file == nil {
+		TellCutOff(ed.planner.Note, plan.Template)
+		return nil
+	}
+	TellRest(ed.planner.Note, file.Name(), plan.Template, plan.Stores)
+	return commit(file, plan.Template)
+}

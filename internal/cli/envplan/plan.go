@@ -1,0 +1,132 @@
+// Package envplan works out what dsvctl env encrypt, render, edit and diff do with a .env file: which values are
+// stored, what the template becomes, and what would be lost or stay readable.
+package envplan
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/resolve"
+	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/secretfile"
+)
+
+// Planner finds what a file is to store. It asks no cluster.
+type Planner struct {
+	Literal    bool // an ambiguous value is meant as it is written
+	AllowEmpty bool
+	Guard      secretfile.Guard
+	Note       output.NoteFunc
+
+	// Deliberate reports whether the user has handed in a value by itself, so that ciphertext in it is meant.
+	Deliberate func(name string) bool
+	// Missing gets the plaintext of an enc() that has none. found is false if there is no way to get it.
+	Missing func(ctx context.Context, key string) (value dsv.Secret, found bool, err error)
+}
+
+// Plan finds the plaintext of every enc() in e: in values, in the file itself, or from Missing. The caller wipes the plan.
+func (p *Planner) Plan(ctx context.Context, e *resolve.File, values map[string]dsv.Secret) (dotenv.Plan, error) {
+	if err := e.Parsed.CheckLimits(); err != nil { // Nobody should type values in vain.
+		return dotenv.Plan{}, err
+	}
+	plan, faults := e.Parsed.Template(values, p.Literal)
+	if len(plan.Missing) > 0 {
+		plan.Wipe() // it is made again
+	}
+	for _, r := range plan.Missing { // there is none with a fault
+		key := r.Key.String()
+		switch value, found, err := p.Missing(ctx, key); {
+		case err != nil:
+			return dotenv.Plan{}, err
+		case found:
+			values[key] = value
+		default:
+			faults = append(faults, dsv.Fault{Line: r.Line, Name: r.String(), Code: dsv.CodeInvalid, Detail: "has no plaintext: give --value " + key + "=@FILE"})
+		}
+	}
+	if len(plan.Missing) > 0 && len(faults) == 0 {
+		plan, faults = e.Parsed.Template(values, p.Literal)
+	}
+	for _, st := range plan.Stores {
+		name := st.Key.String()
+		if p.Deliberate(name) {
+			continue
+		}
+		if detail := p.Guard.Fault(name, st.Value.Reveal()); detail != "" {
+			faults = append(faults, dsv.Fault{Line: st.Line, Name: name, Code: dsv.CodeInvalid, Detail: detail})
+		}
+	}
+	if len(faults) > 0 {
+		return dotenv.Plan{}, dotenv.Refusal(e.Name, faults)
+	}
+	e.Expect(plan)
+	p.Note.Lines("note", plan.Settled)
+	p.tellRequoted(plan.Requoted)
+	return plan, p.fits(e, plan)
+}
+
+func (p *Planner) tellRequoted(names []string) {
+	for _, name := range names {
+		p.Note("note: %s will be rendered with other quotes than it had", name)
+	}
+}
+
+// fits refuses a plan that no batch takes, and one that stores an empty value
+// without --allow-empty, or a value under itself as its name, before anything is asked.
+func (p *Planner) fits(e *resolve.File, plan dotenv.Plan) error {
+	total := 0
+	var faults []dsv.Fault
+	for _, st := range plan.Stores {
+		total += st.Value.Len()
+		if st.Value.Len() == 0 && !p.AllowEmpty {
+			faults = append(faults, dsv.Fault{Line: st.Line, Name: st.Key.String(), Code: dsv.CodeInvalid, Detail: "has an empty value: give --allow-empty if that is meant"})
+		}
+		if name := st.Key.String(); bytes.Equal(st.Value.Reveal(), []byte(name)) && !slices.ContainsFunc(e.Parsed.Assignments(), func(x dotenv.Assignment) bool { return x.Name == name }) {
+			faults = append(faults, dsv.Fault{Line: st.Line, Code: dsv.CodeInvalid, Detail: "has the value itself in enc(), where it would stay readable: enc() takes a name, like enc(PASSWORD)"})
+		}
+	}
+	if len(faults) > 0 {
+		return dotenv.Refusal(e.Name, faults)
+	}
+	if total > dsv.MaxBatchBytes {
+		return dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, e.Name+" stores more than 4 MiB: split it, or store its values with dsvctl secret import")
+	}
+	return nil
+}
+
+// Unfit has a fault for each line that run would refuse with the values that are to be stored. every
+// is true with --all.
+func Unfit(e *resolve.File, template []byte, every bool) []dsv.Fault {
+	file, faults := dotenv.Parse(template)
+	was, _ := dotenv.Parse(e.Was)
+	if len(faults) > 0 || was == nil {
+		return faults
+	}
+	full := file.WithVariables(func(r dotenv.Ref) (dsv.Secret, bool) {
+		if v, ok := e.Lookup(r); ok && !r.HasDefault {
+			return v, true
+		}
+		return dsv.SecretOf([]byte("x")), true
+	}, func(string) (string, bool) { return "", false })
+	_, faults = full.Variables()
+	for i, f := range faults {
+		n := slices.IndexFunc(file.Assignments(), func(x dotenv.Assignment) bool { return x.Line == f.Line })
+		faults[i].Line = was.Assignments()[n].Line // a key above may have had many lines
+		if f.Code == dsv.CodeInvalid {
+			create := "dsvctl secret create -n " + cmp.Or(e.NS.String(), "NAMESPACE") + " " + f.Name
+			faults[i].Detail += " (" + create + ")"
+			used := was.Needs([]string{f.Name})[1:]
+			if len(used) > 0 && every {
+				faults[i].Detail = fmt.Sprintf("is made of %s: if none of that is secret, give --except %[1]s. "+
+					"Else run %s, and write %s=secret(%[3]s)", strings.Join(used, ","), create, f.Name)
+			}
+		}
+	}
+	return faults
+}

@@ -1,0 +1,43 @@
+package envplan
+
+import (
+	"bytes"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+// TellRest lists what can still be read in a template.
+func TellRest(note output.NoteFunc, name string, template []byte, stored []dotenv.Store) {
+	file, faults := dotenv.Parse(template)
+	if len(faults) > 0 {
+		return
+	}
+	texts := file.PlainValues()
+	for _, x := range file.Assignments() {
+		for _, s := range stored {
+			if s.Value.Len() >= 6 && bytes.Contains(texts[x.Name], s.Value.Reveal()) { // shorter ones meet by chance
+				note("WARNING: line %d: %s still holds the value of %s", x.Line, x.Name, s.Key)
+			}
+		}
+	}
+	if len(stored) > 0 && strings.HasPrefix(filepath.Base(name), ".env") && !slices.Contains([]string{".dsv", ".template", ".tpl", ".example"}, filepath.Ext(name)) {
+		note("WARNING: a program that reads %s by itself takes the text secret(NAME) for the value. Give the file a name that no program reads: mv %[1]s %[1]s.dsv", name)
+	}
+	if plain := file.Plain(); len(plain) > 0 {
+		note("WARNING: check that none of this is secret, which stays readable in %s: %s. Store values with --names NAME, and remove secrets from comments", name, strings.Join(plain, ", "))
+	}
+}
+
+var beforeComment = regexp.MustCompile(`(?m)=(?:enc|secret)\(([\w.-]+)\)[ \t]+#`)
+
+// TellCutOff names the values before a comment in a template that no file keeps.
+func TellCutOff(note output.NoteFunc, template []byte) {
+	for _, m := range beforeComment.FindAllSubmatch(template, -1) {
+		note("note: the value of %s ends before its #, and the rest is not stored: in quotes it would be", m[1])
+	}
+}

@@ -1,0 +1,122 @@
+package resolve
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/sleep"
+)
+
+// Fetch makes the one request of a template: it stores plan and reads what q asks for. Afterwards Lookup finds the values.
+func (s *Scope) Fetch(
+	ctx context.Context, c *client.Client, note output.NoteFunc, refs []dotenv.Ref, plan dotenv.Plan, q dsv.EnvRequest,
+) (dsv.Env, error) {
+	if len(refs) == 0 {
+		return dsv.Env{}, nil
+	}
+	if err := dotenv.CheckLimits(refs); err != nil {
+		return dsv.Env{}, err
+	}
+	if err := s.findHomes(ctx, c, note, refs); err != nil {
+		return dsv.Env{}, err
+	}
+	refs = lists.Map(refs, s.placed)
+	q.Text, q.At, q.Consistency, q.Update = dotenv.Names(refs), s.At, s.Consistency, s.Update
+	q.Values = lists.Map(plan.Stores, func(st dotenv.Store) dsv.Op { return dsv.Op{Key: st.Key, Value: st.Value} })
+	got, err := c.Env(ctx, cmp.Or(s.NS, refs[0].NS), q, nil)
+	switch failed := dsv.AsError(err); {
+	case err == nil && len(got.References) != len(refs):
+		return dsv.Env{}, ErrOtherFile
+	case err == nil:
+	case failed.Kind == dsv.KindUnknownOutcome && failed.Operation != "" && len(plan.Stores) > 0 && !q.DryRun:
+		return got, settle(ctx, c, note, failed)
+	case len(failed.Faults) == 0:
+		return got, err
+	default:
+		got.Faults = failed.Faults
+	}
+	for i, f := range got.Faults {
+		if f.Code == dsv.CodeExists {
+			got.Faults[i].Detail += ": to keep its value, write secret() in place of enc(); to change it to this one, give --update"
+		}
+	}
+	for i, r := range got.References {
+		if got.References[i].Reference = refs[i].String(); r.Value.Reveal() != nil {
+			s.known[refs[i].In(s.NS, s.At).ID()] = r.Value
+		}
+	}
+	if q.Answer == dsv.AnswerValues {
+		got.Faults = append(got.Faults, dotenv.SelectFields(refs, s.NS, s.At, s.known)...)
+	}
+	for i, answer := range got.References {
+		if r := refs[i]; answer.State == dsv.RefDefault || len(got.Faults) == 0 && s.lacksField(r) {
+			ns := cmp.Or(r.NS, s.NS)
+			r.NS = dsv.Namespace{}
+			note("note: line %d: %s does not exist in %s, so its default counts", r.Line, r.ValueID(), ns)
+		}
+	}
+	if len(got.Faults) > 0 {
+		return got, s.Refuse(got.Faults)
+	}
+	if slices.ContainsFunc(got.References, func(r dsv.Reference) bool { return r.NotFinal }) {
+		note(NotFinal)
+	}
+	return got, nil
+}
+
+// ErrOtherFile says that an answer does not have one row for each reference that was asked for.
+var ErrOtherFile = dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node has answered for another file")
+
+// NotFinal is the warning for a value of an instant that may still change.
+const NotFinal = "warning: the log's time has not passed the instant asked for, or its clock is wrong (see dsvctl status): this may not be the value of that instant"
+
+// TellStored counts what became of the enc()s.
+func TellStored(note output.NoteFunc, refs []dsv.Reference, where string) {
+	for _, state := range [][2]string{{dsv.RefSame, "%s had this value in %s already"}, {dsv.RefNew, "stored %s in %s"}, {dsv.RefChanged, "updated %s in %s"}} {
+		names := map[string]bool{}
+		for _, r := range refs {
+			if r.State == state[0] {
+				names[r.Reference] = true
+			}
+		}
+		if len(names) > 0 {
+			note(state[1], output.Some(len(names), "secret"), where)
+		}
+	}
+}
+
+// settleTime bounds the wait for the outcome of a write: within 10 s and its
+// life of 10 s every operation is settled.
+const settleTime = 25 * time.Second
+
+// settle waits for the outcome of a write that was not known in time: a file
+// must not stay as it was where its secrets were stored. It returns unknown
+// where the outcome stays so.
+func settle(ctx context.Context, c *client.Client, note output.NoteFunc, unknown *dsv.Error) error {
+	id, err := dsv.ParseTxID(unknown.Operation)
+	if err != nil {
+		return unknown
+	}
+	note("the outcome is not known yet; asking for operation %s", id)
+	ctx, cancel := context.WithTimeout(ctx, settleTime)
+	defer cancel()
+	for {
+		switch o, err := c.Operation(ctx, id); {
+		case err == nil && o.State == dsv.Committed:
+			note("the secrets are stored")
+			return nil
+		case err == nil && o.State != dsv.Pending:
+			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "the write was not made ("+o.State+"): try again")
+		}
+		if !sleep.For(ctx, time.Second/2) {
+			return unknown
+		}
+	}
+}

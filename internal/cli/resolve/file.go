@@ -1,0 +1,92 @@
+package resolve
+
+import (
+	"context"
+	"os"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/textfile"
+)
+
+// MaxFile bounds a .env file.
+const MaxFile = 16 << 20
+
+// File is a .env file that was read without a fault.
+type File struct {
+	Scope
+	Was    []byte // the text that was read
+	Parsed *dotenv.File
+	Only   []string // names to pass, if not all; Parsed has those they need too
+}
+
+// Parse reads the text of a .env file, or refuses it with all its faults.
+func Parse(name string, text []byte, o Options) (*File, error) {
+	file, faults := dotenv.Parse(text)
+	if len(faults) > 0 {
+		return nil, dotenv.Refusal(name, faults)
+	}
+	s, err := NewScope(name, file.References(), o)
+	if err != nil {
+		return nil, err
+	}
+	return &File{Scope: s, Was: text, Parsed: file}, nil
+}
+
+// Keep drops all lines but those of these names, and those that they need. A name without a value is a fault.
+func (e *File) Keep(only []string) error {
+	faults := lists.Pick(only, func(n string) (dsv.Fault, bool) {
+		missing := !slices.ContainsFunc(e.Parsed.Assignments(), func(x dotenv.Assignment) bool { return x.Name == n && !x.Alone })
+		return dsv.Fault{Name: n, Code: dsv.CodeInvalid, Detail: "has no value in " + e.Name + ": check how the name is written"}, missing
+	})
+	if len(faults) > 0 {
+		return dotenv.Refusal(e.Name, faults)
+	}
+	e.Parsed, e.Only = e.Parsed.Only(e.Parsed.Needs(only)), only
+	return nil
+}
+
+// Stores reports whether the file asks to store anything.
+func (e *File) Stores() bool {
+	return slices.ContainsFunc(e.Parsed.References(), func(r dotenv.Ref) bool { return r.Kind != dotenv.Secret })
+}
+
+// CheckStored refuses a file that has an enc() left.
+func (e *File) CheckStored() error {
+	if !e.Stores() {
+		return nil
+	}
+	return dsv.Invalid("", e.Name+" has enc() left: store it first with dsvctl env encrypt "+e.Name+" --in-place")
+}
+
+// Resolve is [Scope.Fetch] for the references of the file.
+func (e *File) Resolve(ctx context.Context, c *client.Client, note output.NoteFunc, plan dotenv.Plan, q dsv.EnvRequest) (dsv.Env, error) {
+	return e.Fetch(ctx, c, note, e.Parsed.References(), plan, q)
+}
+
+// Store makes all secrets of the plan, or none, at one point in the order.
+func (e *File) Store(ctx context.Context, c *client.Client, note output.NoteFunc, plan dotenv.Plan) error {
+	got, err := e.Resolve(ctx, c, note, plan, dsv.EnvRequest{Answer: dsv.AnswerNothing})
+	if err == nil {
+		TellStored(note, got.References, e.NS.String())
+	}
+	return err
+}
+
+// PeekText reads a .env file beside the one at work. It returns nil for a pipe, or if it cannot.
+func PeekText(name string) (text []byte) {
+	if st, err := os.Stat(name); err == nil && st.Mode().IsRegular() && st.Size() <= MaxFile {
+		text, _ = textfile.Read(name)
+	}
+	return text
+}
+
+// Peek parses such a file. It returns nil if that has a fault.
+func Peek(name string) *dotenv.File {
+	f, _ := dotenv.Parse(PeekText(name))
+	return f
+}

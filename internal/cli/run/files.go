@@ -1,0 +1,109 @@
+package run
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/google/renameio/v2"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/outfile"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+const runDirPrefix = "dsv-run-"
+
+// fileName returns the name of the file for a secret(NAME | file). It ends with the key, so that an extension stays.
+func fileName(r dotenv.Ref) string {
+	const longestKey = 200
+	sum := sha256.Sum256([]byte(r.String()))
+	key := r.Key.String()
+	return fmt.Sprintf("%x-%s", sum[:8], key[max(0, len(key)-longestKey):])
+}
+
+// PrivateDir makes a folder for secret values, in parent or else in memory.
+func PrivateDir(getenv func(string) string, parent, prefix string) (string, error) {
+	parent = cmp.Or(parent, memoryDir(getenv("RUNTIME_DIRECTORY"), getenv("XDG_RUNTIME_DIR"), "/dev/shm"))
+	if parent == "" {
+		return "", dsv.Invalid("", "this machine has no folder in memory for the values: make a RAM disk, and name it with --temp-dir")
+	}
+	parent, err := filepath.Abs(parent)
+	if err != nil {
+		return "", err
+	}
+	dir, err := os.MkdirTemp(parent, prefix)
+	return dir, outfile.CannotWrite(parent, err)
+}
+
+// CleanupCommand is the command of this program that must call [Cleanup] with its one argument.
+const CleanupCommand = "remove-run-files"
+
+// FileDir makes the folder for a program's files. A second process removes it if dsvctl is killed before it calls remove.
+func FileDir(getenv func(string) string, parent string, note output.NoteFunc) (dir string, remove func(), err error) {
+	self, err := os.Executable()
+	if err != nil {
+		return "", nil, err
+	}
+	if dir, err = PrivateDir(getenv, parent, runDirPrefix); err != nil {
+		return "", nil, err
+	}
+	cleaner := exec.Command(self, CleanupCommand, dir)
+	cleaner.Env = []string{} // It needs no token.
+	cleaner.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	alive, err := cleaner.StdinPipe()
+	if err == nil {
+		err = cleaner.Start()
+	}
+	if err != nil {
+		_ = os.Remove(dir)
+		return "", nil, err
+	}
+	return dir, func() {
+		if err := os.RemoveAll(dir); err != nil {
+			note("WARNING: the program's secret files are not removed: %v", err)
+		}
+		_ = alive.Close()
+		_ = cleaner.Wait()
+	}, nil
+}
+
+// Cleanup is the second process of FileDir. It removes dir when stdin ends, which happens when the first process does.
+func Cleanup(dir string, stdin io.Reader) error {
+	if !strings.HasPrefix(filepath.Base(dir), runDirPrefix) {
+		return dsv.Invalid("", dir+" is no folder of dsvctl run")
+	}
+	signal.Ignore(os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	_, _ = io.Copy(io.Discard, stdin)
+	return os.RemoveAll(dir)
+}
+
+// writeFiles replaces each file atomically. It replaces none unless there is room for all: a key needs its certificate.
+func writeFiles(files map[string]string) error {
+	pending := map[string]*renameio.PendingFile{}
+	for path, value := range files {
+		f, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithStaticPermissions(0o600))
+		if err != nil {
+			return outfile.CannotWrite(path, err)
+		}
+		defer f.Cleanup()
+		if _, err := f.WriteString(value); err != nil {
+			return outfile.CannotWrite(path, err)
+		}
+		pending[path] = f
+	}
+	for path, f := range pending {
+		if err := f.CloseAtomicallyReplace(); err != nil {
+			return outfile.CannotWrite(path, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,136 @@
+package run
+
+import (
+	"context"
+	"io"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/sleep"
+)
+
+// RetryEvery is how often --watch repeats what has failed.
+const RetryEvery = 5 * time.Second
+
+// Follower keeps something current that is made of secrets: a program's environment, or a rendered file.
+type Follower[T any] struct {
+	Current T
+	Read    func(ctx context.Context, notes io.Writer) (T, error)
+	Equal   func(a, b T) bool
+	Splay   time.Duration // a change is passed on after a random part of this time
+	Stale   string        // what it means for the user that Read fails
+	Note    output.NoteFunc
+	Report  func(context.Context, error) // shows why Read has failed
+
+	notes  string // of the last read, so that none is repeated
+	failed error  // of the last read
+}
+
+// Start watches the namespaces, and sends each result of Read that differs from the one before. It goes on until
+// stop is called, also after ctx has ended: a program may outlive Ctrl-C.
+func (f *Follower[T]) Start(ctx context.Context, c *client.Client, spaces []dsv.Namespace) (_ <-chan T, stop func(), _ error) {
+	positions := map[dsv.Namespace]*dsv.Changes{}
+	for _, ns := range spaces {
+		got, err := c.Watch(ctx, ns, "", nil)
+		if dsv.KindOf(err) == dsv.KindDenied {
+			f.Note("--watch takes the verb watch")
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		positions[ns] = &got
+	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	due := make(chan error, 1)
+	due <- nil // Something may have changed since it was read.
+	changes := make(chan T)
+	var running sync.WaitGroup
+	for ns, from := range positions {
+		running.Go(func() { watchNamespace(ctx, c, ns, from, due) })
+	}
+	running.Go(func() { f.follow(ctx, due, changes) })
+	return changes, func() {
+		cancel()
+		running.Wait()
+	}, nil
+}
+
+// watchNamespace sends nil whenever the namespace may have changed, and each error of the watch.
+func watchNamespace(ctx context.Context, c *client.Client, ns dsv.Namespace, from *dsv.Changes, due chan<- error) {
+	for ctx.Err() == nil {
+		got, err := c.Watch(ctx, ns, "", from)
+		if err != nil || from == nil || len(got.Changes) > 0 {
+			deliver(ctx, due, err)
+		}
+		from = &got
+		if err != nil {
+			from = nil
+			sleep.For(ctx, time.Second)
+		}
+	}
+}
+
+func deliver[T any](ctx context.Context, to chan<- T, v T) {
+	select {
+	case to <- v:
+	case <-ctx.Done():
+	}
+}
+
+func (f *Follower[T]) follow(ctx context.Context, due <-chan error, changes chan<- T) {
+	for retry := time.Tick(RetryEvery); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-retry:
+			if f.failed == nil {
+				continue
+			}
+		case err := <-due:
+			if err != nil && dsv.KindOf(err) != dsv.KindGone {
+				f.setFailed(ctx, err)
+				continue
+			}
+		}
+		next, changed := f.reread(ctx)
+		if changed && f.Splay > 0 {
+			delay := rand.N(f.Splay)
+			f.Note("dsvctl: a secret has changed; waiting %s (--splay)", delay.Round(100*time.Millisecond))
+			sleep.For(ctx, delay)
+			next, changed = f.reread(ctx) // Later changes come along, and a rollback makes it needless.
+		}
+		if changed {
+			f.Current = next
+			deliver(ctx, changes, next)
+		}
+	}
+}
+
+// reread shows only the notes that come with a change, and that are new.
+func (f *Follower[T]) reread(ctx context.Context) (_ T, changed bool) {
+	var notes strings.Builder
+	next, err := f.Read(ctx, &notes)
+	changed = err == nil && !f.Equal(next, f.Current)
+	for note := range strings.Lines(notes.String()) {
+		if changed && !strings.Contains(f.notes, note) {
+			f.Note("%s", strings.TrimSpace(note))
+		}
+	}
+	f.notes = notes.String()
+	f.setFailed(ctx, err)
+	return next, changed
+}
+
+// setFailed reports a failure, unless the one before was of the same kind.
+func (f *Follower[T]) setFailed(ctx context.Context, err error) {
+	if err != nil && ctx.Err() == nil && dsv.CodeOf(err) != dsv.CodeOf(f.failed) {
+		f.Note("dsvctl: %s:", f.Stale)
+		f.Report(ctx, err)
+	}
+	f.failed = err
+}

@@ -1,0 +1,86 @@
+// Package run starts programs with secrets in their environment and in files. It supervises such a program, and keeps
+// what it gets current. It also starts the other programs that dsvctl needs: a shell, an editor and a browser.
+package run
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+)
+
+// KeepsValues is what it means for a program that its new values cannot be read or written.
+const KeepsValues = "the program goes on with the values that it has"
+
+// Streams are the standard input, output and error of a program.
+type Streams struct {
+	In       *os.File
+	Out, Err io.Writer
+}
+
+func (s Streams) connect(cmd *exec.Cmd) { cmd.Stdin, cmd.Stdout, cmd.Stderr = s.In, s.Out, s.Err }
+
+// Program is a command line whose program was found.
+type Program struct {
+	path string
+	argv []string
+}
+
+// Find finds the program of a command line by the PATH that it will get. The zero Supply stands for our own PATH.
+// An error is a [*StartError].
+func Find(argv []string, s Supply) (Program, error) {
+	path, err := lookPath(argv[0], s.env)
+	if err != nil {
+		return Program{}, notRun(argv[0], err)
+	}
+	return Program{path, argv}, nil
+}
+
+// lookPath finds a program by the PATH that it will get, as env(1) does.
+func lookPath(name string, env []string) (string, error) {
+	ours := os.Getenv("PATH")
+	for _, v := range env {
+		if path, ok := strings.CutPrefix(v, "PATH="); ok && path != ours {
+			_ = os.Setenv("PATH", path)   // It has no NUL.
+			defer os.Setenv("PATH", ours) // A template may have ${PATH}, and be filled again.
+		}
+	}
+	return exec.LookPath(name)
+}
+
+// Replace puts the program in the place of this process. It returns only a [*StartError]. s must have no files.
+func (p Program) Replace(s Supply) error {
+	err := syscall.Exec(p.path, p.argv, s.env)
+	if err == syscall.ENOENT {
+		err = errors.New("is there, but not what runs it: look at its first line, like #!/bin/sh")
+	}
+	return notRun(p.argv[0], err)
+}
+
+// StartError says why a program did not start.
+type StartError struct {
+	Missing bool // there is no such program
+	text    string
+}
+
+func (e *StartError) Error() string { return e.text }
+
+// notRun says why a program did not start.
+func notRun(program string, err error) error {
+	missing := false
+	switch {
+	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
+		missing, err = true, errors.New("there is no such program")
+		if strings.ContainsAny(program, " =") {
+			err = errors.New("there is no such program: for a line of the shell, write -- sh -c 'LINE'")
+		}
+	case errors.Is(err, syscall.E2BIG):
+		err = errors.New("the values are " + tooLarge)
+	case errors.Is(err, syscall.ENOEXEC):
+		err = errors.New("is no program: does a script lack its first line, like #!/bin/sh?")
+	}
+	return &StartError{Missing: missing, text: program + ": " + err.Error()}
+}

@@ -1,0 +1,170 @@
+package run
+
+import (
+	"context"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/outfile"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/resolve"
+	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/lists"
+)
+
+// Supply is what a program gets.
+type Supply struct {
+	env   []string
+	files map[string]string // the value for each path
+}
+
+// Equal reports whether a program would get the same from both.
+func (s Supply) Equal(other Supply) bool {
+	return slices.Equal(s.env, other.env) && maps.Equal(s.files, other.files)
+}
+
+// maxVariable is what Linux takes for one NAME=value.
+const maxVariable = 128 << 10
+
+const tooLarge = "too large for an environment, which takes 128 KiB each: pass some with --only, and large ones as files, with secret(NAME | file)"
+
+// outgrows reports whether a program that could start with the environment before may not start with this one.
+func (s Supply) outgrows(before []string) bool {
+	most := max(1<<20, len(strings.Join(before, ""))+1<<16) // Linux takes 2 MiB.
+	return len(strings.Join(s.env, "")) > most ||
+		slices.ContainsFunc(s.env, func(v string) bool { return len(v) >= maxVariable && !slices.Contains(before, v) })
+}
+
+// CheckAfter refuses a supply with which a program that could start with the one before may not start.
+func (s Supply) CheckAfter(before Supply) error {
+	if s.outgrows(before.env) {
+		return dsv.Invalid("", "the new values are "+tooLarge)
+	}
+	return nil
+}
+
+// withoutOurs removes the variables of dsvctl, which may hold its token, from an environment.
+func withoutOurs(env []string) []string {
+	return slices.DeleteFunc(env, func(v string) bool { return strings.HasPrefix(v, "DSV_") })
+}
+
+// inherited looks a variable up as the program would inherit it.
+func inherited(name string) (string, bool) {
+	value, ok := os.LookupEnv(name)
+	return value, ok && !strings.HasPrefix(name, "DSV_")
+}
+
+// Faults lists what run refuses in a file, whatever its secrets are.
+func Faults(e *resolve.File, allow []string) []dsv.Fault {
+	anyValue := func(dotenv.Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte("x")), true }
+	faults := append(loaderFaults(e, allow), e.Parsed.WithVariables(anyValue, inherited).Unfilled()...)
+	for _, r := range e.Parsed.References() {
+		if r.Kind != dotenv.Secret {
+			faults = append(faults, dsv.Fault{Line: r.Line, Name: r.String(), Code: dsv.CodeInvalid, Detail: "is not stored yet: run dsvctl env encrypt"})
+		}
+	}
+	return faults
+}
+
+// Try does what is done before a program starts, but writes no file and gives no note.
+func Try(ctx context.Context, c *client.Client, e *resolve.File, allow []string) error {
+	if faults := Faults(e, allow); len(faults) > 0 {
+		return e.Refuse(faults)
+	}
+	s, err := Read(ctx, c, func(string, ...any) {}, e, allow, "/")
+	if s.outgrows(os.Environ()) {
+		return dsv.Invalid("", "the values are "+tooLarge)
+	}
+	return err
+}
+
+// Read reads the secrets of e. The environment is ours without DSV_*, and the variables of e. The files are to lie in dir.
+// A variable that can make programs run other code is refused, unless allow names it.
+func Read(ctx context.Context, c *client.Client, note output.NoteFunc, e *resolve.File, allow []string, dir string) (Supply, error) {
+	if e.Made && len(e.Parsed.References()) == 0 {
+		return Supply{}, &dsv.Error{Kind: dsv.KindNotFound, Code: dsv.CodeNotFound, Detail: "there is no secret in " + e.NS.String() + ": check the namespace"}
+	}
+	if faults := loaderFaults(e, allow); len(faults) > 0 {
+		return Supply{}, e.Refuse(faults)
+	}
+	defer e.Forget()
+	if _, err := e.Resolve(ctx, c, note, dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerValues}); err != nil {
+		return Supply{}, err
+	}
+	files := map[string]string{}
+	file := e.Parsed.WithVariables(func(r dotenv.Ref) (dsv.Secret, bool) {
+		value, ok := e.Lookup(r)
+		if !r.AsFile {
+			return value, ok
+		}
+		path := filepath.Join(dir, fileName(r))
+		files[path] = string(value.Reveal())
+		return dsv.SecretOf([]byte(path)), ok
+	}, inherited)
+	if e.Only != nil {
+		file = file.Only(e.Only)
+	}
+	variables, faults := file.Variables()
+	if faults = append(faults, file.Unfilled()...); len(faults) > 0 {
+		return Supply{}, e.Refuse(faults)
+	}
+	plain, _ := dotenv.ParseDialect("json") // in which nothing is filled in either
+	note.Lines("note", file.TwoWays(plain))
+	note.Lines("WARNING", file.Glued())
+	tellReplaced(note, e, variables)
+	if names := spoiltByNext(e.Name, variables); len(names) > 0 {
+		note("WARNING: Next.js reads %s too, and then puts something else in the place of the $ in %s: give the file a name that it does not read, like .env.dsv", e.Name, strings.Join(names, ", "))
+	}
+	env := slices.DeleteFunc(withoutOurs(os.Environ()), func(s string) bool {
+		name, _, _ := strings.Cut(s, "=")
+		return slices.ContainsFunc(variables, func(v dotenv.Variable) bool { return v.Name == name })
+	})
+	env = append(env, lists.Map(variables, func(v dotenv.Variable) string { return v.Name + "=" + string(v.Value.Reveal()) })...)
+	return Supply{env, files}, nil
+}
+
+// tellReplaced names the variables that the program would else get from elsewhere, with another value: from
+// the environment, or from a file like .env.test, which frameworks let the environment override.
+func tellReplaced(note output.NoteFunc, e *resolve.File, variables []dotenv.Variable) {
+	tell := func(where, todo string, get func(string) (string, bool)) {
+		names := lists.Pick(variables, func(v dotenv.Variable) (string, bool) {
+			old, ok := get(v.Name)
+			return v.Name, ok && old != string(v.Value.Reveal())
+		})
+		if len(names) > 0 {
+			note("note: the program gets %s from %s, not from %s%s", strings.Join(names, ", "), e.Name, where, todo)
+		}
+	}
+	tell("the environment", "", os.LookupEnv)
+	others, _ := filepath.Glob(".env.*") // fails for a bad pattern only
+	for _, name := range others {
+		if f := resolve.Peek(name); f != nil && readByNext.MatchString(name) && !outfile.Same(name, e.Name) {
+			plain := f.PlainValues()
+			tell(name, ". To let that file decide, pass the secrets alone, with --only", func(n string) (string, bool) {
+				v, ok := plain[n]
+				return string(v), ok
+			})
+		}
+	}
+}
+
+// readByNext are the files that Next.js and other frameworks look for. For each name in them Next.js fills variables
+// in the value that the environment has.
+var (
+	readByNext = regexp.MustCompile(`^\.env(\.(development|production|test))?(\.local)?$`)
+	nextFills  = regexp.MustCompile(`\$\{?\w|\\\$`)
+)
+
+// spoiltByNext lists the variables that Next.js changes, if it is there beside the file.
+func spoiltByNext(file string, variables []dotenv.Variable) []string {
+	if _, err := os.Stat(filepath.Join(filepath.Dir(file), "node_modules/@next/env")); err != nil || !readByNext.MatchString(filepath.Base(file)) {
+		return nil
+	}
+	return lists.Pick(variables, func(v dotenv.Variable) (string, bool) { return v.Name, nextFills.Match(v.Value.Reveal()) })
+}

@@ -1,0 +1,41 @@
+package run
+
+import (
+	"os"
+	"slices"
+
+	"golang.org/x/sys/unix"
+	"golang.org/x/term"
+)
+
+// sharedTerminal is the controlling terminal of dsvctl and its program. If there is none, its methods do nothing.
+type sharedTerminal struct {
+	tty  *os.File
+	mode *term.State // before the program started
+}
+
+func openSharedTerminal() sharedTerminal {
+	tty, _ := os.Open("/dev/tty")
+	mode, _ := term.GetState(int(tty.Fd()))
+	return sharedTerminal{tty, mode}
+}
+
+// foreground returns the process group that gets the keys, or 0.
+func (t sharedTerminal) foreground() int {
+	group, _ := unix.IoctlGetInt(int(t.tty.Fd()), unix.TIOCGPGRP)
+	return group
+}
+
+func (t sharedTerminal) isOurs() bool { return t.foreground() == unix.Getpgrp() }
+
+// reclaim undoes what the ended processes had no time to undo. A shell, for example, makes a foreground group of
+// its own, and turns the echo off. A dsvctl in the background leaves the terminal alone.
+func (t sharedTerminal) reclaim(ended []int) {
+	group := t.foreground()
+	if group > 0 && (slices.Contains(ended, group) || unix.Kill(-group, 0) == unix.ESRCH) {
+		withoutSIGTTOU(func() { _ = unix.IoctlSetPointerInt(int(t.tty.Fd()), unix.TIOCSPGRP, unix.Getpgrp()) })
+	}
+	if t.mode != nil && t.isOurs() {
+		_ = term.Restore(int(t.tty.Fd()), t.mode)
+	}
+}

@@ -1,0 +1,45 @@
+package run
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"runtime"
+	"syscall"
+)
+
+// Shell runs a line of the shell, which gets neither dsvctl's variables nor standard input.
+func Shell(ctx context.Context, line string, stdout, stderr io.Writer) error {
+	shell := exec.CommandContext(ctx, "sh", "-c", line)
+	shell.Env = withoutOurs(os.Environ())
+	shell.Stdout, shell.Stderr = stdout, stderr
+	shell.SysProcAttr = asParent()
+	return shell.Run()
+}
+
+// Editor opens a file in the user's editor, and waits for that.
+func Editor(getenv func(string) string, path string, streams Streams) error {
+	editor := exec.Command("sh", "-c", "trap : INT; "+cmp.Or(getenv("VISUAL"), getenv("EDITOR"), "vi")+` "$1"`, "sh", path)
+	streams.connect(editor)
+	return editor.Run()
+}
+
+// SurviveSignals keeps this process from being ended by Ctrl-C, a hang-up and the like, so that it can clean up.
+func SurviveSignals() {
+	signal.Notify(make(chan os.Signal, 1), os.Interrupt, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGTERM)
+}
+
+// Browser shows a URL or a file, if this machine has a browser.
+func Browser(getenv func(string) string, url string) {
+	opener := "xdg-open"
+	if runtime.GOOS == "darwin" {
+		opener = "open"
+	}
+	browser := exec.Command(cmp.Or(getenv("BROWSER"), opener), url)
+	if browser.Start() == nil { // Otherwise the person opens the address.
+		_ = browser.Process.Release()
+	}
+}

@@ -1,0 +1,202 @@
+// Package savedlogin keeps the logins of dsvctl login in a file, and renews them for later commands.
+package savedlogin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/google/renameio/v2"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/outfile"
+	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/oidc"
+	"github.com/dsvault/dsv/internal/sleep"
+)
+
+// Entry is what dsvctl login keeps for one cluster: the token, and the way to the next one.
+type Entry struct {
+	Addr         []string    `json:"addr"`
+	Binding      string      `json:"binding,omitempty"`
+	JWTFile      string      `json:"jwt_file,omitempty"`
+	Provider     oidc.Config `json:"provider,omitzero"`
+	RefreshToken string      `json:"refresh_token,omitempty"`
+	Token        string      `json:"token,omitempty"` // "" after dsvctl logout
+	Login        dsv.Login   `json:"login"`
+}
+
+func (s *Entry) setLogin(login dsv.Login) {
+	s.Login = login
+	s.Token = string(login.Token.Reveal())
+}
+
+// File is the file of saved logins, as far as it concerns one cluster.
+type File struct {
+	path string // "" if the user has no home directory
+	addr []string
+	note func(format string, list ...any)
+}
+
+// For returns the file for the cluster at these addresses. It lies in $XDG_STATE_HOME, and not beside the configuration
+// file, which people copy and publish. note gets the warnings.
+func For(addr []string, getenv func(string) string, note func(format string, list ...any)) File {
+	f := File{addr: addr, note: note}
+	if dir := getenv("XDG_STATE_HOME"); filepath.IsAbs(dir) {
+		f.path = filepath.Join(dir, "dsv", "logins.json")
+	} else if home := getenv("HOME"); home != "" {
+		f.path = filepath.Join(home, ".local", "state", "dsv", "logins.json")
+	}
+	return f
+}
+
+// read returns the logins of all clusters, and the index of this one's, which is new if there was none. A login
+// belongs to this cluster if they have an address in common.
+func (f File) read() (all []Entry, own int) {
+	text, err := os.ReadFile(f.path)
+	if err == nil {
+		err = json.Unmarshal(text, &all)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		f.note("warning: %s is ignored, and dsvctl login replaces it: %v", f.path, err)
+		all = nil
+	}
+	for i, saved := range all {
+		if slices.ContainsFunc(saved.Addr, func(addr string) bool { return slices.Contains(f.addr, addr) }) {
+			return all, i
+		}
+	}
+	return append(all, Entry{Addr: f.addr}), len(all)
+}
+
+// Load returns the cluster's entry, and whether somebody is logged in.
+func (f File) Load() (Entry, bool) {
+	all, own := f.read()
+	return all[own], all[own].Token != ""
+}
+
+// Save replaces the cluster's entry by a new login, and the way in which it was got.
+func (f File) Save(ctx context.Context, way Entry, login dsv.Login) error {
+	way.Addr = f.addr
+	way.JWTFile = lastingPath(way.JWTFile)
+	way.Provider.CAFile = lastingPath(way.Provider.CAFile)
+	way.setLogin(login)
+	return f.update(ctx, func(saved *Entry) error {
+		*saved = way
+		return nil
+	})
+}
+
+// lastingPath returns the name by which a later command finds a file, or "" for a pipe, standard input and the like.
+func lastingPath(name string) string {
+	info, err := os.Stat(name)
+	if _, ofProcess, _ := outfile.Follow(name); err != nil || !info.Mode().IsRegular() || ofProcess {
+		return ""
+	}
+	return disk.Abs(name)
+}
+
+// Forget removes the cluster's login and its tokens. The provider stays, for the next login.
+func (f File) Forget(ctx context.Context) error {
+	return f.update(ctx, func(saved *Entry) error {
+		*saved = Entry{Addr: saved.Addr, Provider: saved.Provider}
+		return nil
+	})
+}
+
+// update changes the cluster's entry, while other processes wait. After an error the file is as before.
+func (f File) update(ctx context.Context, change func(*Entry) error) error {
+	if f.path == "" {
+		return errors.New("there is no place to save the login: set HOME, or use --print-token")
+	}
+	if err := os.MkdirAll(filepath.Dir(f.path), 0o700); err != nil {
+		return err
+	}
+	unlock, err := disk.Lock(f.path + ".lock")
+	for errors.Is(err, disk.ErrInUse) && sleep.For(ctx, 20*time.Millisecond) {
+		unlock, err = disk.Lock(f.path + ".lock")
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", f.path, err)
+	}
+	defer func() { _ = unlock() }()
+
+	all, own := f.read()
+	if err := change(&all[own]); err != nil {
+		return err
+	}
+	text, err := json.MarshalIndent(all, "", "  ")
+	if err != nil {
+		return err
+	}
+	return renameio.WriteFile(f.path, text, 0o600, renameio.WithTempDir(filepath.Dir(f.path)))
+}
+
+// AutoLogin goes on with a saved login, and saves the tokens that follow it.
+func (f File) AutoLogin(saved Entry) *client.AutoLogin {
+	auto := &client.AutoLogin{JWT: f.refresh, Binding: saved.Binding, Resume: saved.Login, LoggedIn: f.saveRenewed}
+	auto.Resume.Token = dsv.SecretOf([]byte(saved.Token))
+	if saved.JWTFile != "" {
+		auto.JWT = client.JWTFile(saved.JWTFile)
+	}
+	return auto
+}
+
+func (f File) saveRenewed(login dsv.Login) {
+	ctx, cancel := context.WithTimeout(context.Background(), client.DefaultAttemptTimeout)
+	defer cancel()
+	err := f.update(ctx, func(saved *Entry) error {
+		// The user may have logged out meanwhile, or in as another.
+		if saved.Login.Name == login.Name && saved.Login.Binding == login.Binding {
+			saved.setLogin(login)
+		}
+		return nil
+	})
+	if err != nil {
+		f.note("warning: the new token was not saved: %v", err)
+	}
+}
+
+// refresh gets a person's next ID token. It holds the file's lock, because a provider may end the whole session if a
+// refresh token is used twice.
+func (f File) refresh(ctx context.Context) (dsv.Secret, error) {
+	var tokens oidc.Tokens
+	err := f.update(ctx, func(saved *Entry) error {
+		if saved.RefreshToken == "" {
+			return errors.New("the saved login has ended")
+		}
+		provider, err := oidc.Discover(ctx, saved.Provider)
+		if err != nil {
+			return err
+		}
+		tokens, err = provider.Refresh(ctx, saved.RefreshToken)
+		saved.RefreshToken = tokens.Refresh
+		return err
+	})
+	if err != nil {
+		return dsv.Secret{}, fmt.Errorf("%w; run dsvctl login", err)
+	}
+	return dsv.SecretOf([]byte(tokens.ID)), nil
+}
+
+// Through returns the saved login for a command that may ask for a binding, as ISSUER/NAME or ISSUER. The saved token
+// is left out if it has the rights of another binding.
+func (s Entry) Through(binding string) Entry {
+	switch binding {
+	case "", s.Login.Issuer:
+		return s
+	case auth.BindingPath(s.Login.Issuer, s.Login.Binding):
+	default:
+		s.setLogin(dsv.Login{})
+	}
+	s.Binding = binding
+	return s
+}

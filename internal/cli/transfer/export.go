@@ -1,0 +1,64 @@
+package transfer
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/outfile"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+// Encode returns the secrets as one object of JSON or YAML, which [Importer.ReadFile] reads back.
+func (all Secrets) Encode(asYAML bool) ([]byte, error) {
+	values := map[string]*yaml.Node{}
+	texts := map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if texts[name] = string(all[name].Reveal()); !asYAML && !utf8.ValidString(texts[name]) {
+			return nil, dsv.Invalid("", name+" is no text, which JSON cannot hold: export to YAML or to a folder")
+		}
+		values[name] = &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle, Value: texts[name]}
+	}
+	text, err := json.MarshalIndent(texts, "", "  ")
+	if text = append(text, '\n'); asYAML {
+		text, err = yaml.Marshal(values)
+	}
+	return text, err
+}
+
+// WriteFolder makes dir with a file for each secret, whole or not at all.
+func (all Secrets) WriteFolder(dir string, note output.NoteFunc) error {
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		path := strings.Split(strings.Replace(name, ":", "/", 1), "/")
+		for i := 1; i < len(path); i++ {
+			if _, clash := all[fieldName(path[:i])]; clash {
+				return dsv.Invalid("", fieldName(path[:i])+" is a secret and a namespace, and a folder can hold only one of that name: export to a file")
+			}
+		}
+	}
+	temp, err := os.MkdirTemp(filepath.Dir(dir), ".dsv-export-")
+	if err != nil {
+		return outfile.CannotWrite(dir, err)
+	}
+	defer os.RemoveAll(temp)
+	for name, v := range all {
+		file := filepath.Join(temp, strings.Replace(name, ":", "/", 1))
+		if _, err := os.Lstat(file); err == nil || strings.Contains("/"+strings.Replace(name, ":", "/", 1), "/.") ||
+			strings.EqualFold(filepath.Base(file), "HEAD") { // git runs what the file config says, in .git or beside HEAD
+			return dsv.Invalid("", name+" would be in a hidden folder, could make one a git repository, or has the name of another secret or namespace: export to a file")
+		}
+		if err := cmp.Or(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, v.Reveal(), 0o600)); err != nil {
+			return outfile.CannotWrite(filepath.Join(dir, name), err)
+		}
+	}
+	note("exporting %s", output.Some(len(all), "secret"))
+	return outfile.CannotWrite(dir, os.Rename(temp, dir))
+}

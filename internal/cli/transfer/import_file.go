@@ -1,0 +1,149 @@
+package transfer
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/envplan"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/resolve"
+	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/secretfile"
+	"github.com/dsvault/dsv/internal/textfile"
+)
+
+// Formats are the values of --format. Those with a colon name the program that reads a .env file.
+var Formats = []string{"json", "yaml", "toml", "ini", "env", "env:python", "env:dotenv", "env:docker", "env:compose"}
+
+// ReadFile takes the names and values of a file, whose text is in UTF-8. name is "-" for standard input.
+func (in *Importer) ReadFile(name string, text []byte) (err error) {
+	if err := in.Guard.CheckFile(output.InputName(name), text); err != nil {
+		return err
+	}
+	if dialect, ok := strings.CutPrefix(in.Format, "env:"); ok {
+		return in.readDialect(text, dialect)
+	}
+	format := secretfile.Format(in.Format)
+	if format == "" {
+		if format, err = secretfile.Detect(name, text); err != nil {
+			return dsv.Invalid("", output.InputName(name)+" "+err.Error())
+		}
+		if format != secretfile.Hint(name) && format != secretfile.JSON {
+			in.Note("note: %s is read as %s; --format names another format", output.InputName(name), format)
+		}
+	}
+	if format == secretfile.Env {
+		return in.readDotenv(name, text)
+	}
+	content, err := secretfile.Read(text, format)
+	if err != nil {
+		return secretfile.ExplainUnreadable(output.InputName(name), text, dsv.Invalid("", fmt.Sprintf("%s, read as %s: %v", output.InputName(name), format, err)))
+	}
+	for _, note := range content.Notes {
+		in.Note("note: %s", note)
+	}
+	in.hidesNames = format == secretfile.YAML || format == secretfile.INI
+	for _, f := range content.Fields {
+		in.addField(f)
+	}
+	return nil
+}
+
+func (in *Importer) addField(f secretfile.Field) {
+	skip := in.skips(strings.Join(f.Path, ":"))
+	for i := range f.Path { // --except may name an object around it.
+		skip = in.skips(fieldName(f.Path[:i+1])) || skip
+	}
+	name := fieldName(f.Path)
+	switch {
+	case skip, in.refusesCiphertext(f.Line, name, []byte(f.Value)):
+	case f.Fault != "":
+		in.fault(f.Line, name, f.Fault)
+	case f.Doubt != "" && !in.Literal:
+		in.fault(f.Line, name, f.Doubt+"; if it is meant as it is written, give --literal")
+	default:
+		if f.Doubt != "" {
+			in.Note("note: line %d: %s %s. --literal takes the first reading", f.Line, in.shownName(name), f.Doubt)
+		}
+		if f.Note != "" {
+			in.Note("note: line %d: %s %s", f.Line, in.shownName(name), f.Note)
+		}
+		in.add(f.Line, name, []byte(f.Value))
+	}
+}
+
+// readDotenv takes the values of a .env file that all programs read alike.
+func (in *Importer) readDotenv(name string, text []byte) error {
+	const advice = "note: --format env:python, env:dotenv (Node), env:docker or env:compose reads a .env file as that program does"
+	if len(text) > resolve.MaxFile {
+		return dsv.Invalid("", output.InputName(name)+" is larger than 16 MiB, the limit for a .env file: split it")
+	}
+	file, faults := dotenv.Parse(text)
+	if len(faults) > 0 {
+		if encrypted := secretfile.ExplainUnreadable(output.InputName(name), text, nil); encrypted != nil {
+			return encrypted
+		}
+		in.Note(advice)
+		return dotenv.Refusal(name, faults)
+	}
+	if len(file.References()) > 0 {
+		return dsv.Invalid("", name+" has secret() or enc(), so it is a template: store its values with dsvctl env encrypt")
+	}
+	values := file.PlainValues()
+	except := lists.Pick(file.Assignments(), func(x dotenv.Assignment) (string, bool) { return x.Name, in.skips(x.Name) })
+	m, faults := file.Mark(nil, in.Literal, except...)
+	if len(faults) > 0 {
+		in.Note(advice)
+		in.faults = in.Guard.Blame(file, faults)
+		return nil
+	}
+	for _, x := range file.Assignments() {
+		if x.Alone { // It may be a part of a value, so it is not shown.
+			in.Note("left out: line %d has no =; if it begins a section, give --format ini", x.Line)
+		}
+	}
+	in.all = m.Values
+	for _, left := range m.Left {
+		empty := len(values[left.Name]) == 0
+		switch {
+		case empty && in.all[left.Name].Len() > 0:
+			in.fault(left.Line, left.Name, "is assigned before with another value: remove one of them")
+		case empty && in.AllowEmpty:
+			in.add(left.Line, left.Name, nil)
+		case empty:
+			in.Note("left out: line %d: %s is empty; --allow-empty stores it", left.Line, left.Name)
+		default:
+			in.Note.Lines("left out", []dsv.Fault{left})
+		}
+	}
+	in.Note.Lines("note", m.Settled)
+	envplan.TellCutOff(in.Note, m.Text)
+	for _, name := range slices.Sorted(maps.Keys(in.all)) {
+		value := in.all[name].Reveal()
+		if !in.refusesCiphertext(0, name, value) && !utf8.Valid(value) {
+			in.Note("WARNING: the value of %s is not UTF-8, and is stored byte for byte: if it is text, save the file as UTF-8", name)
+		}
+	}
+	return nil
+}
+
+// readDialect takes the values of a .env file as one program reads them.
+func (in *Importer) readDialect(text []byte, name string) error {
+	dialect, err := dotenv.ParseDialect(name)
+	if err != nil {
+		return err
+	}
+	variables, faults := dialect.Read(textfile.Decode(text))
+	in.faults = slices.DeleteFunc(faults, func(f dsv.Fault) bool { return f.Name != "" && in.skips(f.Name) })
+	for _, v := range variables {
+		if !in.skips(v.Name) && !in.refusesCiphertext(0, v.Name, v.Value.Reveal()) {
+			in.add(0, v.Name, v.Value.Reveal())
+		}
+	}
+	return nil
+}

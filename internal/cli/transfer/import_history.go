@@ -1,0 +1,124 @@
+package transfer
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/migrate"
+)
+
+// HistoryImport is an import with all versions, of which every name can be had.
+type HistoryImport struct {
+	Secrets []*migrate.Secret
+
+	in     *Importer
+	from   string
+	source migrate.Source
+	listed []string // all names of the source, sorted
+}
+
+// Inspect looks at each secret of a source and at its name in the cluster. It writes nothing. from names the source in an error.
+func (in *Importer) Inspect(ctx context.Context, c *client.Client, from string, source migrate.Source) (*HistoryImport, error) {
+	h := &HistoryImport{in: in, from: from, source: source}
+	if err := h.inspect(ctx, c); err != nil {
+		return nil, err
+	}
+	return h, nil
+}
+
+// Copy imports the secrets one by one, and then compares both sides. A difference is an error of the kind conflict.
+func (h *HistoryImport) Copy(ctx context.Context) error {
+	var versions, done atomic.Int64
+	err := forEach(ctx, h.in.Note, "imported", len(h.Secrets), func(ctx context.Context, i int) error {
+		n, err := h.Secrets[i].Copy(ctx)
+		versions.Add(int64(n))
+		if err == nil {
+			done.Add(1)
+		}
+		return err
+	})
+	if err != nil {
+		h.in.Note("%d of %d are done before this. Run the same command again: it goes on from here", done.Load(), len(h.Secrets))
+		return err
+	}
+	h.in.Note("imported %s", output.Some(int(versions.Load()), "version"))
+	return h.compare(ctx)
+}
+
+// inspect finds the secrets to import, and refuses all if one of their names cannot be had.
+func (h *HistoryImport) inspect(ctx context.Context, c *client.Client) (err error) {
+	if h.listed, err = h.source.Names(ctx); err != nil {
+		return err
+	}
+	var all []*migrate.Secret
+	for _, name := range h.listed {
+		switch p, err := Under(h.in.Namespace, name); {
+		case h.in.skips(name):
+		case err != nil:
+			h.in.fault(0, name, "cannot be stored: "+err.Error())
+		default:
+			all = append(all, &migrate.Secret{Source: h.source, Name: name, Target: c, Path: p})
+		}
+	}
+	h.in.checkExcept()
+	if err := forEach(ctx, h.in.Note, "checked", len(all), func(ctx context.Context, i int) error { return all[i].Inspect(ctx) }); err != nil {
+		return err
+	}
+	for _, s := range all {
+		switch {
+		case len(s.History.Versions) == 0:
+			h.in.Note("left out: %s has no version", s.Name)
+		case s.State == migrate.Taken:
+			h.in.faults = append(h.in.faults, dsv.Fault{Name: s.Path.String(), Code: dsv.CodeExists,
+				Detail: "has a history of its own here: import into another namespace, or leave it out with --except"})
+		default:
+			h.Secrets = append(h.Secrets, s)
+		}
+		if hidden := s.History.Recoverable(); len(hidden) > 0 {
+			h.in.Note("WARNING: the deleted versions %v of %s come as destroyed, since Vault hides their values. "+
+				"To bring those, undelete them there before the import", hidden, s.Name)
+		}
+	}
+	if len(h.in.faults) > 0 {
+		return dotenv.Refusal(h.from, h.in.faults)
+	}
+	if len(h.Secrets) == 0 {
+		return nothingToImport(h.from)
+	}
+	return nil
+}
+
+// compare also lists the source again, in case that it has got more secrets meanwhile.
+func (h *HistoryImport) compare(ctx context.Context) error {
+	differences := make([]dsv.Fault, len(h.Secrets))
+	err := forEach(ctx, h.in.Note, "compared", len(h.Secrets), func(ctx context.Context, i int) error {
+		detail, err := h.Secrets[i].Compare(ctx)
+		differences[i] = dsv.Fault{Name: h.Secrets[i].Path.String(), Code: dsv.CodeVersionMismatch, Detail: detail}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	differences = slices.DeleteFunc(differences, func(f dsv.Fault) bool { return f.Detail == "" })
+	names, err := h.source.Names(ctx)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if _, known := slices.BinarySearch(h.listed, name); !known && !h.in.skips(name) {
+			differences = append(differences, dsv.Fault{Name: name, Code: dsv.CodeNotFound, Detail: "is new at the source: run the command again"})
+		}
+	}
+	if len(differences) > 0 {
+		return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeVersionMismatch, Faults: differences,
+			Detail: "the two sides differ in " + output.Some(len(differences), "secret") +
+				". If the source is right, remove each here with dsvctl secret purge, and run the command again"}
+	}
+	h.in.Note("compared %s: both sides have the same versions, times and values", output.Some(len(h.Secrets), "secret"))
+	return nil
+}

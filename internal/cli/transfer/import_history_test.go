@@ -1,0 +1,123 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/dev"
+	"github.com/dsvault/dsv/internal/migrate"
+)
+
+// oddEntry has what no test can make a real server say: authors, a time out of order, and one that lies ahead.
+const oddEntry = `{"custom_metadata": {"team": "a"}, "versions": {
+	"3": {"created_time": "2020-01-03T00:00:00.123456789Z", "created_by": {"actor": "ann"}},
+	"4": {"created_time": "2020-01-02T00:00:00Z", "deletion_time": "2020-01-05T00:00:00Z", "deleted_by": {"actor": "bob"}},
+	"5": {"created_time": "2999-01-01T00:00:00Z", "destroyed": false}}}`
+
+// oneEntry is a source with the secret db.
+type oneEntry struct {
+	metadata, value string
+	later           []string // names that come after the first list
+	lists           int
+}
+
+func (s *oneEntry) Names(context.Context) ([]string, error) {
+	if s.lists++; s.lists == 1 {
+		return []string{"db"}, nil
+	}
+	return append(s.later, "db"), nil
+}
+
+func (s *oneEntry) History(ctx context.Context, _ string) (migrate.History, error) {
+	c, stop := vaultThatSays(map[string]string{"kv/metadata/db": s.metadata})
+	defer stop()
+	source, err := new(Importer).VaultHistory(ctx, c, "kv/db")
+	if err != nil {
+		return migrate.History{}, err
+	}
+	if _, err := source.Names(ctx); err != nil {
+		return migrate.History{}, err
+	}
+	return source.History(ctx, "db")
+}
+
+func (s *oneEntry) Value(_ context.Context, _ string, version uint64) (dsv.Secret, error) {
+	return dsv.SecretOf(fmt.Appendf(nil, `{"v":"%s%d"}`, s.value, version)), nil
+}
+
+func TestAHistoryImportResumesAndCompares(t *testing.T) {
+	ctx := t.Context()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err, dsv.AsError(err).Faults)
+		}
+	}
+	cluster, err := dev.Start(ctx, dev.Options{Memory: true})
+	must(err)
+	defer cluster.Close()
+	for _, line := range cluster.Exports() {
+		name, value, _ := strings.Cut(strings.TrimPrefix(line, "export "), "=")
+		t.Setenv(name, strings.Trim(value, "'"))
+	}
+	c, err := client.FromEnv()
+	must(err)
+	defer c.Close()
+	var said strings.Builder
+	run := func(source *oneEntry) error {
+		in := Importer{Namespace: "a", Note: notesTo(&said)}
+		h, err := in.Inspect(ctx, c, "the source", source)
+		if err != nil {
+			return err
+		}
+		return h.Copy(ctx)
+	}
+
+	// An earlier run was cut off after one version.
+	source := &oneEntry{metadata: oddEntry}
+	p, _ := dsv.ParsePath("a", "db")
+	there, _ := source.History(ctx, "")
+	first := there.Versions[0].ImportedVersion
+	first.Skipped = 2
+	value, _ := source.Value(ctx, "", 3)
+	_, err = c.Import(ctx, p, dsv.Op{Import: &first, Value: value, JSON: true}, nil)
+	must(err)
+	if _, err := c.Get(ctx, p, nil); dsv.KindOf(err) != dsv.KindNotFound {
+		t.Errorf("a part of a history is live: %v", err)
+	}
+	must(run(source))
+	if !strings.Contains(said.String(), "imported 2 versions\ncompared 1 secret") {
+		t.Error(said.String())
+	}
+	here, err := c.History(ctx, p, nil)
+	must(err)
+	v := here.Versions
+	if v[0].State != dsv.VersionDestroyed || v[2].Author != "vault:ann" || v[3].DeletedBy != "vault:bob" {
+		t.Errorf("states and authors: %+v", v)
+	}
+	if v[3].Intervals[0].From.String() != "2020-01-03T00:00:00.123456Z" || v[4].Intervals[0].From.After(v[4].ImportedAt.Time) {
+		t.Errorf("times: %+v", v)
+	}
+
+	changed := func(from, to string) *oneEntry { return &oneEntry{metadata: strings.Replace(oddEntry, from, to, 1)} }
+	for want, source := range map[string]*oneEntry{
+		"version 3 differs in its value":  {metadata: oddEntry, value: "other"},
+		"is new at the source":            {metadata: oddEntry, later: []string{"more"}},
+		"version 3 differs in its author": changed("ann", "eve"),
+		"version 3 differs in its times":  changed("123456", "123457"),
+		"version 4 differs in its times":  changed("01-05", "01-06"),
+		"version 5 differs in whether":    changed("false", "true"),
+		"version 5 differs in its expiry": changed("false", `false, "deletion_time": "3000-01-01T00:00:00Z"`),
+		"ends with version 6":             changed(`"5"`, `"6"`),
+		"labels":                          changed("team", "owner"),
+	} {
+		err := run(source)
+		if dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(dsv.AsError(err).Faults[0].Detail, want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}

@@ -1,0 +1,128 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/resolve"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+// Target is where secrets are stored.
+type Target struct {
+	Client    *client.Client
+	Namespace string // the names of Secrets are relative to it
+	Update    bool   // a secret that exists with another value gets a new version
+	Note      output.NoteFunc
+}
+
+// Plan is a transfer in which the cluster has found no fault.
+type Plan struct {
+	Rows []dsv.Reference // for each secret, whether it is new, changed or the same
+
+	target Target
+	parts  []*part
+}
+
+// part is one request of a plan.
+type part struct {
+	dsv.EnvRequest
+	ns      dsv.Namespace
+	size    int
+	labeled int
+}
+
+// Check tries all secrets without storing, so a fault leaves nothing half done. from names their source in an error.
+func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[string]Attributes) (*Plan, error) {
+	var parts []*part
+	open := map[dsv.Namespace]*part{}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		p, err := Under(t.Namespace, name)
+		if err != nil {
+			return nil, err
+		}
+		q := open[p.NS]
+		op := storeOp(t.Note, p, all[name], attrs[name])
+		hasRoom := q != nil && len(q.Values) < dsv.MaxBatchOps && q.labeled < dsv.MaxLabeledOps &&
+			q.size+op.Value.Len() <= dsv.MaxBatchBytes
+		if !hasRoom {
+			q = &part{EnvRequest: dsv.EnvRequest{Update: t.Update, Answer: dsv.AnswerNothing}, ns: p.NS}
+			open[p.NS], parts = q, append(parts, q)
+		}
+		q.Text, q.size = append(q.Text, "_=enc("+p.Key.String()+")\n"...), q.size+all[name].Len()
+		q.Values = append(q.Values, op)
+		if op.Metadata != nil {
+			q.labeled++
+		}
+	}
+	var rows []dsv.Reference
+	var faults []dsv.Fault
+	count := progress(t.Note, "checked", len(all))
+	for _, q := range parts {
+		try := q.EnvRequest
+		for _, v := range q.Values { // has it ever existed?
+			try.Text, try.DryRun = append(slices.Clip(try.Text), "_=secret("+v.Key.String()+"@1)\n"...), true
+		}
+		got, err := t.Client.Env(ctx, q.ns, try, nil)
+		if err != nil || len(got.References) != 2*len(q.Values) {
+			return nil, cmp.Or(err, error(resolve.ErrOtherFile))
+		}
+		for i, v := range q.Values {
+			r, first := got.References[i], dsv.Code(got.References[len(q.Values)+i].State)
+			r.Reference = dsv.Path{NS: q.ns, Key: v.Key}.String()
+			f := dsv.Fault{Name: r.Reference, Code: dsv.CodeExists}
+			switch {
+			case first == dsv.CodeDenied || dsv.Code(r.State) == dsv.CodeDenied:
+				f.Code, f.Detail = dsv.CodeDenied, "takes the verbs read and create, or update if it exists"
+			case dsv.Code(r.State) == dsv.CodeExists:
+				f.Detail = "exists already, with another value: --update gives it a new version"
+			case r.State == dsv.RefNew && first != dsv.CodeNotFound && !t.Update:
+				f.Detail = "was deleted: --update makes it again"
+			}
+			if rows = append(rows, r); f.Detail != "" {
+				faults = append(faults, f)
+			}
+		}
+		count(len(q.Values))
+	}
+	if len(faults) > 0 {
+		return nil, dotenv.Refusal(from, faults)
+	}
+	return &Plan{Rows: rows, target: t, parts: parts}, nil
+}
+
+// Store stores the secrets, 256 at a time. A secret that has its value already is done, so a run that was cut off can be repeated.
+func (p *Plan) Store(ctx context.Context) error {
+	t := p.target
+	count, done := progress(t.Note, "stored", len(p.Rows)), 0
+	for _, q := range p.parts {
+		if _, err := t.Client.Env(ctx, q.ns, q.EnvRequest, nil); err != nil {
+			t.Note("%d of %d are done before this. Run the same command again: it goes on from here", done, len(p.Rows))
+			return err
+		}
+		done += len(q.Values)
+		count(len(q.Values))
+	}
+	resolve.TellStored(t.Note, p.Rows, cmp.Or(t.Namespace, "/"))
+	return nil
+}
+
+// storeOp returns the operation that stores a value with its attributes. Like a rollback, it drops a past expiry.
+func storeOp(note output.NoteFunc, p dsv.Path, value dsv.Secret, with Attributes) dsv.Op {
+	op := dsv.Op{Key: p.Key, Value: value, JSON: with.json}
+	if with.expires.After(time.Now()) {
+		op.Expires = with.expires
+	} else if !with.expires.IsZero() {
+		note("WARNING: the value for %s has expired at %s, and the copy does not take over that expiry", p, output.When(with.expires))
+	}
+	if !with.labels.IsZero() {
+		op.Metadata = &dsv.MetadataChange{Labels: with.labels}
+	}
+	return op
+}

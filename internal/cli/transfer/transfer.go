@@ -1,0 +1,107 @@
+// Package transfer moves many secrets at once: into a cluster from files, folders, Vault or another namespace, and out
+// of it into files. All names are checked before the first write, and an interrupted transfer can be repeated.
+package transfer
+
+import (
+	"context"
+	"path"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+// Secrets are values on their way, by KEY, or by sub/namespace:KEY below some namespace.
+type Secrets map[string]dsv.Secret
+
+// Attributes are what a secret has beside its value, and passes on to a copy.
+type Attributes struct {
+	json    bool // Vault's clients see its fields
+	expires dsv.Time
+	labels  dsv.Labels
+}
+
+// AttributesOf returns those of a secret that was read.
+func AttributesOf(f dsv.Found) Attributes {
+	return Attributes{json: f.JSON, expires: f.Expires, labels: f.Labels}
+}
+
+// Under returns the secret that a name of Secrets means below ns.
+func Under(ns, name string) (dsv.Path, error) {
+	sub, key, deep := strings.Cut(name, ":")
+	if !deep {
+		return dsv.ParsePath(ns, name)
+	}
+	return dsv.ParsePath(strings.TrimPrefix(ns+"/"+sub, "/"), key)
+}
+
+// progress returns a function that counts work, and tells every two seconds how far it is.
+func progress(note output.NoteFunc, verb string, total int) func(n int) {
+	done, told := 0, time.Now()
+	return func(n int) {
+		if done += n; time.Since(told) > 2*time.Second {
+			note("%s %d of %d", verb, done, total)
+			told = time.Now()
+		}
+	}
+}
+
+// forEach calls do for 0 to n-1, a few at a time, and shows the progress. It stops at the first error.
+func forEach(ctx context.Context, note output.NoteFunc, verb string, n int, do func(ctx context.Context, i int) error) error {
+	var mu sync.Mutex
+	count := progress(note, verb, n)
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(8)
+	for i := range n {
+		group.Go(func() error {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			if err := do(ctx, i); err != nil {
+				return err
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			count(1)
+			return nil
+		})
+	}
+	return group.Wait()
+}
+
+// Gather gets the value of each name, a few at a time, and shows the progress. A value without bytes is left out.
+func Gather(ctx context.Context, note output.NoteFunc, names []string, get func(ctx context.Context, name string) (dsv.Secret, error)) (Secrets, error) {
+	values := make([]dsv.Secret, len(names))
+	err := forEach(ctx, note, "read", len(names), func(ctx context.Context, i int) (err error) {
+		values[i], err = get(ctx, names[i])
+		return err
+	})
+	all := Secrets{}
+	for i, v := range values {
+		if v.Reveal() != nil {
+			all[names[i]] = v
+		}
+	}
+	return all, err
+}
+
+// nameIn is the name of a key in Secrets.
+func nameIn(sub, key string) string {
+	if sub != "" && strings.Contains(key, ":") {
+		return sub + "/" + key
+	}
+	return strings.TrimPrefix(sub+":"+key, ":")
+}
+
+// fieldName returns the name of the secret at a path of objects. A colon in a name separates two levels, as in .NET.
+// The name of an object may have a slash at either end, as that of a folder.
+func fieldName(names []string) string {
+	last := len(names) - 1
+	folder := strings.Trim(path.Join(names[:last]...), "/")
+	name := nameIn(folder, names[last])
+	return strings.Replace(name, ":", "/", strings.Count(name, ":")-1)
+}

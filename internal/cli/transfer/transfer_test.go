@@ -1,0 +1,75 @@
+package transfer
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/migrate/vault"
+)
+
+func notesTo(w io.Writer) output.NoteFunc {
+	return func(format string, list ...any) { output.Note(w, format, list...) }
+}
+
+// vaultThatSays serves a versioned engine at kv/, which has the data of each route below /v1/, and nothing else.
+func vaultThatSays(data map[string]string) (_ *vault.Client, stop func()) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		route := strings.TrimPrefix(r.URL.Path, "/v1/")
+		switch {
+		case strings.HasPrefix(route, "sys/"):
+			fmt.Fprint(w, `{"data":{"path":"kv/","options":{"version":"2"}}}`)
+		case data[route] == "":
+			w.WriteHeader(http.StatusNotFound)
+		default:
+			fmt.Fprintf(w, `{"data":%s}`, data[route])
+		}
+	}))
+	env := map[string]string{"VAULT_ADDR": server.URL, "VAULT_TOKEN": "token"}
+	c, err := vault.FromEnv(vault.Config{Getenv: func(name string) string { return env[name] }, Note: notesTo(io.Discard)})
+	if err != nil {
+		panic(err)
+	}
+	return c, server.Close
+}
+
+func TestVaultImportNamesADeletedEntry(t *testing.T) {
+	c, stop := vaultThatSays(map[string]string{
+		"kv/metadata/": `{"keys":["gone","live"]}`,
+		"kv/data/gone": `{"data":null,"metadata":{"destroyed":true}}`,
+		"kv/data/live": `{"data":{"a":"b"}}`,
+	})
+	defer stop()
+	var said strings.Builder
+	in := Importer{Namespace: "to", Note: notesTo(&said)}
+	if err := in.ReadVault(t.Context(), c, "kv"); err != nil {
+		t.Fatal(err)
+	}
+	all, attrs, err := in.Result("vault:kv")
+	if err != nil || len(all) != 1 || string(all["live"].Reveal()) != `{"a":"b"}` || !attrs["live"].json {
+		t.Errorf("%d secrets with %v, %v", len(all), attrs, err)
+	}
+	if !strings.Contains(said.String(), "the newest version of gone is deleted") {
+		t.Errorf("it says %q", &said)
+	}
+}
+
+func TestProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var said strings.Builder
+		count := progress(notesTo(&said), "stored", 900)
+		for range 3 {
+			time.Sleep(1500 * time.Millisecond)
+			count(256)
+		}
+		if said.String() != "stored 512 of 900\n" {
+			t.Error(said.String())
+		}
+	})
+}

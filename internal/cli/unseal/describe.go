@@ -1,0 +1,46 @@
+package unseal
+
+import (
+	"fmt"
+
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/people"
+)
+
+// MemberNotes says how the members differ from the nodes in a key's file, and what the custodian needs.
+func MemberNotes(s people.Survey) []string {
+	const ask = "Ask the operators for the present people/cluster.yaml, and give it with --cluster."
+	var notes []string
+	for _, id := range s.Removed {
+		notes = append(notes, fmt.Sprintf("the members have changed: %s was removed, and gets no share", id))
+	}
+	for _, id := range s.Added {
+		notes = append(notes, fmt.Sprintf("the members have changed: %s is new, and is asked too", id))
+	}
+	for _, id := range s.Moved {
+		notes = append(notes, fmt.Sprintf("the members have changed: %s is asked at its new address", id))
+	}
+	for _, id := range s.Unconfirmed {
+		notes = append(notes, fmt.Sprintf("the members may have changed: too few nodes confirm %s, so it is not asked. %s", id, ask))
+	}
+	reached := lists.Count(s.Nodes, func(l people.Look) bool { return l.Reached })
+	if len(notes) == 0 && 2*reached <= len(s.Nodes) {
+		notes = append(notes, "too few nodes answer. If they are not just off, the members may have changed. "+ask)
+	}
+	return notes
+}
+
+// State is what a node waits for.
+func State(l people.Look) string {
+	switch {
+	case !l.Reached:
+		return "?"
+	case !l.Sealed:
+		return "has its root key"
+	case l.Missing == 0 || !l.Good && l.Problem != "":
+		return "sealed"
+	case l.Missing == 1:
+		return "sealed, needs 1 more person"
+	}
+	return fmt.Sprintf("sealed, needs %d more people", l.Missing)
+}

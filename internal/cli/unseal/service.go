@@ -1,0 +1,119 @@
+// Package unseal acts for a key custodian: it fetches the custodian's key, and runs the service that unseals nodes with it.
+package unseal
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/sleep"
+)
+
+// maxKeyPause is the longest pause between two attempts with the key. A KMS may charge for each.
+const maxKeyPause = time.Minute
+
+// Service is `dsvctl unseal --wait`. It watches the nodes with the public half of a key, and fetches the private
+// half each time that a node needs it. So a KMS records each use, and can refuse it.
+type Service struct {
+	Key      KeySource
+	Note     func(format string, list ...any) // gets each change of a node's state
+	Interval time.Duration                    // between two looks at the nodes
+
+	watcher *people.Key  // nil until a fetch has succeeded
+	waiting []dsv.NodeID // the nodes that lacked this custodian's share in the last round
+	told    []string     // the lines that describe the last round
+}
+
+// Run serves until ctx ends. It fails only at its start, for a key that waiting cannot mend.
+func (s *Service) Run(ctx context.Context) error {
+	pause := s.Interval
+	for {
+		settled, err := s.round(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case err == nil:
+		case s.watcher == nil && !errors.Is(err, errKeyCommand):
+			return err
+		default:
+			s.Note("%v; trying again", err)
+		}
+		if settled {
+			pause = s.Interval
+		}
+		if !sleep.For(ctx, pause) {
+			return nil
+		}
+		pause = max(min(2*pause, maxKeyPause), s.Interval)
+	}
+}
+
+// round looks at the nodes once. settled is false if the key was needed, and has not helped.
+func (s *Service) round(ctx context.Context) (settled bool, err error) {
+	if s.watcher == nil {
+		k, err := s.Key.Fetch(ctx)
+		if err != nil {
+			return false, err
+		}
+		s.watcher = k.Forget()
+		s.Note("watching the nodes of %s with the key of %s", k.Cluster.Name, k.Name)
+	}
+	found := s.watcher.Survey(ctx)
+	if ctx.Err() != nil {
+		return false, ctx.Err()
+	}
+	s.tell(found)
+
+	// Every node is sealed for a moment when it starts. Its keepers get one round to unseal it.
+	before := s.waiting
+	s.waiting = waitingNodes(found)
+	if !slices.ContainsFunc(s.waiting, func(id dsv.NodeID) bool { return slices.Contains(before, id) }) {
+		return true, nil
+	}
+	k, err := s.Key.Fetch(ctx)
+	if err != nil {
+		return false, err
+	}
+	found = k.Give(ctx, found)
+	s.watcher = k.Forget()
+	for _, l := range found.Nodes {
+		if l.Given && slices.Contains(s.waiting, l.Node) {
+			s.Note("%s: gave it the share of %s", l.Node, k.Name)
+		}
+	}
+	s.tell(found)
+	s.waiting = waitingNodes(found)
+	return len(s.waiting) == 0, nil
+}
+
+// tell prints what has changed since the last call.
+func (s *Service) tell(found people.Survey) {
+	lines := MemberNotes(found)
+	for _, l := range found.Nodes {
+		state := State(l)
+		if l.Problem != "" {
+			state = l.Problem
+		}
+		lines = append(lines, string(l.Node)+": "+state)
+	}
+	for _, line := range lines {
+		if !slices.Contains(s.told, line) {
+			s.Note("%s", line)
+		}
+	}
+	s.told = lines
+}
+
+// waitingNodes returns the sealed nodes that know this custodian and lack the share.
+func waitingNodes(found people.Survey) []dsv.NodeID {
+	var ids []dsv.NodeID
+	for _, l := range found.Nodes {
+		if l.Sealed && l.Need > 0 && !l.Given {
+			ids = append(ids, l.Node)
+		}
+	}
+	return ids
+}

@@ -1,0 +1,312 @@
+// Package vault reads the secrets of a KV engine of Vault or OpenBao, with their history. It never writes.
+package vault
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/textfile"
+)
+
+const (
+	// A request is given up when no request has succeeded for this long. The first limit covers
+	// a leader election, and the second a rate limit whose interval is a minute.
+	vaultPatience          = 30 * time.Second
+	vaultRateLimitPatience = 90 * time.Second
+
+	// vaultFirstContact replaces vaultPatience while no server has answered: the address is probably wrong.
+	vaultFirstContact = 3 * time.Second
+
+	vaultFirstPause   = 200 * time.Millisecond
+	vaultLongestPause = 4 * time.Second
+	vaultMaxRedirects = 5
+	vaultMaxAnswer    = 256 << 20
+	vaultMaxErrorText = 160
+)
+
+// Client reads from the HTTP API of Vault or OpenBao. It is safe for concurrent use.
+type Client struct {
+	addr      *url.URL
+	token     string
+	namespace string
+	transport http.RoundTripper
+	patience  time.Duration // replaces the default limits if it is not 0
+	note      func(format string, list ...any)
+
+	answered    atomic.Bool // some server has, with whatever status
+	toldOfPause sync.Once
+	mu          sync.Mutex
+	succeededAt time.Time
+}
+
+// vaultAnswer is the envelope of an answer. Data is nil if there is none.
+type vaultAnswer struct {
+	Data   json.RawMessage
+	Errors []string
+
+	status int
+	header http.Header
+	parsed bool // the body was empty or an object of JSON
+}
+
+func (a vaultAnswer) notFound() bool { return a.status == http.StatusNotFound }
+
+// Config is what [FromEnv] needs beside the variables of Vault.
+type Config struct {
+	Getenv   func(string) string
+	OwnAddrs []string      // of the DSV cluster, which speaks Vault's protocol too
+	OwnCA    string        // the file with that cluster's authority
+	Patience time.Duration // how long requests are repeated; 0 for the defaults
+	Note     func(format string, list ...any)
+}
+
+// FromEnv returns a client by the variables of Vault's or OpenBao's own command line.
+func FromEnv(c Config) (*Client, error) {
+	// A token goes only to the address of its own family. dsvnode dev exports both, with its own address.
+	family := "VAULT_"
+	ours := func(variable string) bool { return slices.Contains(c.OwnAddrs, c.Getenv(variable)) }
+	if c.Getenv("VAULT_ADDR") == "" || ours("VAULT_ADDR") && c.Getenv("BAO_ADDR") != "" && !ours("BAO_ADDR") {
+		family = "BAO_"
+	}
+	env := func(name string) string { return c.Getenv(family + name) }
+	saved, _ := textfile.Read(filepath.Join(c.Getenv("HOME"), ".vault-token")) // it need not be there
+	token := strings.TrimSpace(cmp.Or(env("TOKEN"), string(saved)))
+	if env("ADDR") == "" || token == "" {
+		return nil, dsv.Invalid("", "set VAULT_ADDR and VAULT_TOKEN, or BAO_ADDR and BAO_TOKEN")
+	}
+	addr, err := url.Parse(strings.TrimRight(env("ADDR"), "/"))
+	if err != nil || !isHTTP(addr) {
+		return nil, dsv.Invalid("", family+"ADDR is no address: write it like https://HOST:8200")
+	}
+	trust := &tls.Config{}
+	if file := env("CACERT"); file != "" {
+		text, _ := os.ReadFile(file)
+		trust.RootCAs = x509.NewCertPool()
+		if file == c.OwnCA && !ours(family+"ADDR") {
+			c.Note("note: %sCACERT names the authority of DSV, as dsvnode dev exports it: unset it if Vault has another", family)
+		}
+		if !trust.RootCAs.AppendCertsFromPEM(textfile.PEM(text)) {
+			return nil, dsv.Invalid("", family+"CACERT names no file with a certificate")
+		}
+	}
+	return &Client{
+		addr: addr, token: token, namespace: env("NAMESPACE"), patience: c.Patience, note: c.Note,
+		transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: trust, MaxIdleConnsPerHost: 8},
+	}, nil
+}
+
+func isHTTP(u *url.URL) bool { return (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" }
+
+// get reads a route below /v1/. It returns an answer that has data, or Vault's own "not found". Any other
+// answer is an error, after retries if the cause may pass.
+func (v *Client) get(ctx context.Context, route string, query url.Values) (vaultAnswer, error) {
+	began := time.Now()
+	for backoff := vaultFirstPause; ; backoff = min(2*backoff, vaultLongestPause) {
+		answer, err := v.follow(ctx, route, query)
+		if err == nil {
+			err = v.refusal(route, answer)
+		}
+		if err == nil {
+			v.mu.Lock()
+			v.succeededAt = time.Now()
+			v.mu.Unlock()
+			return answer, nil
+		}
+		if ctx.Err() != nil || !mayPass(answer, err) {
+			return answer, err
+		}
+		asked := retryAfter(answer.header)
+		pause := max(backoff, asked) + rand.N(backoff/4) // the jitter keeps parallel readers apart
+		if v.stalledFor(began)+pause > v.patienceFor(answer, asked) {
+			return answer, gaveUp(err, time.Since(began), asked)
+		}
+		v.toldOfPause.Do(func() { v.note("note: %v; trying again", err) })
+		if !sleep.For(ctx, pause) {
+			return answer, ctx.Err()
+		}
+	}
+}
+
+// stalledFor returns how long no request has succeeded, counted from began at the earliest.
+func (v *Client) stalledFor(began time.Time) time.Duration {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return min(time.Since(began), time.Since(v.succeededAt))
+}
+
+func (v *Client) patienceFor(answer vaultAnswer, retryAfter time.Duration) time.Duration {
+	if answer.status == http.StatusTooManyRequests || retryAfter > 0 {
+		return cmp.Or(v.patience, vaultRateLimitPatience)
+	}
+	if !v.answered.Load() {
+		return cmp.Or(v.patience, vaultFirstContact)
+	}
+	return cmp.Or(v.patience, vaultPatience)
+}
+
+func gaveUp(err error, tried, retryAfter time.Duration) error {
+	e := dsv.AsError(err)
+	e.Detail += fmt.Sprintf(". Gave up after %v", tried.Round(time.Second))
+	if retryAfter > 0 {
+		e.Detail += fmt.Sprintf(", with Retry-After %v", retryAfter.Round(time.Second))
+	}
+	e.Detail += "; --timeout allows longer"
+	return e
+}
+
+// mayPass reports whether a request that failed may succeed later.
+func mayPass(answer vaultAnswer, err error) bool {
+	if lost, ok := errors.AsType[*vaultUnreachable](err); ok {
+		_, untrusted := errors.AsType[*tls.CertificateVerificationError](lost.cause)
+		_, notTLS := errors.AsType[tls.RecordHeaderError](lost.cause)
+		name, isDNS := errors.AsType[*net.DNSError](lost.cause)
+		return !untrusted && !notTLS && !(isDNS && name.IsNotFound)
+	}
+	switch answer.status {
+	case http.StatusTooManyRequests, http.StatusPreconditionFailed: // 412: a replica has not caught up
+		return true
+	}
+	return answer.status >= 500 && answer.status != http.StatusNotImplemented
+}
+
+// retryAfter reads the header Retry-After, in seconds or as a date. It returns 0 if there is none.
+func retryAfter(h http.Header) time.Duration {
+	text := h.Get("Retry-After")
+	if seconds, err := strconv.ParseUint(text, 10, 32); err == nil {
+		return time.Duration(seconds) * time.Second
+	}
+	if at, err := http.ParseTime(text); err == nil {
+		return max(time.Until(at), 0)
+	}
+	return 0
+}
+
+// follow sends one request, and follows a standby's redirect to the active server.
+func (v *Client) follow(ctx context.Context, route string, query url.Values) (vaultAnswer, error) {
+	target := url.URL{Scheme: v.addr.Scheme, User: v.addr.User, Host: v.addr.Host}
+	target.Path, target.RawQuery = v.addr.Path+"/v1/"+route, query.Encode()
+	for range vaultMaxRedirects {
+		answer, err := v.send(ctx, target.String())
+		redirected := answer.status == http.StatusTemporaryRedirect || answer.status == http.StatusPermanentRedirect
+		if err != nil || !redirected {
+			return answer, err
+		}
+		next, err := target.Parse(answer.header.Get("Location"))
+		switch {
+		case err != nil || !isHTTP(next) || !strings.HasSuffix(strings.TrimRight(next.Path, "/"), strings.TrimRight("/v1/"+route, "/")):
+			return answer, vaultError("Vault redirects " + route + " to another path, where the token was not sent. " +
+				"Give the address of the active server")
+		case target.Scheme == "https" && next.Scheme != "https":
+			return answer, vaultError("Vault redirects to http://" + next.Host + ", where the token was not sent. " +
+				"Give the https address of the active server")
+		}
+		target = url.URL{Scheme: next.Scheme, Host: next.Host, Path: next.Path, RawQuery: target.RawQuery}
+	}
+	return vaultAnswer{}, vaultError("Vault redirects in a circle. Give the address of the active server")
+}
+
+func vaultError(detail string) error { return dsv.E(dsv.KindInternal, dsv.CodeInternal, detail) }
+
+// vaultUnreachable is the error of a request that got no whole answer. It hides its cause from
+// errors.As, because the advice for such causes is about DSV's own certificates.
+type vaultUnreachable struct{ cause error }
+
+func (e *vaultUnreachable) Error() string { return e.Unwrap().Error() }
+
+func (e *vaultUnreachable) Unwrap() error {
+	return dsv.E(dsv.KindUnavailable, client.CodeUnreachable, "Vault: "+e.cause.Error())
+}
+
+func (v *Client) send(ctx context.Context, target string) (vaultAnswer, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
+	if err != nil {
+		return vaultAnswer{}, err
+	}
+	req.Header.Set("X-Vault-Token", v.token)
+	req.Header.Set("X-Vault-Request", "true") // Vault Agent can be set to require it
+	if v.namespace != "" {
+		req.Header.Set("X-Vault-Namespace", v.namespace)
+	}
+	sender := http.Client{
+		Transport:     v.transport,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	resp, err := sender.Do(req)
+	if err != nil {
+		return vaultAnswer{}, &vaultUnreachable{err}
+	}
+	defer resp.Body.Close()
+	v.answered.Store(true)
+	body, err := io.ReadAll(io.LimitReader(resp.Body, vaultMaxAnswer))
+	if err != nil {
+		return vaultAnswer{}, &vaultUnreachable{err}
+	}
+	answer := vaultAnswer{status: resp.StatusCode, header: resp.Header}
+	answer.parsed = len(bytes.TrimSpace(body)) == 0 || json.Unmarshal(body, &answer) == nil
+	if string(answer.Data) == "null" {
+		answer.Data = nil
+	}
+	return answer, nil
+}
+
+// refusal returns the error that an answer stands for, with Vault's own text. The 404 of a proxy,
+// or of a route that does not exist, is an error: it says nothing about a secret.
+func (v *Client) refusal(route string, answer vaultAnswer) error {
+	switch {
+	case answer.status == http.StatusOK && answer.parsed && answer.Data != nil:
+		return nil
+	case answer.notFound() && answer.parsed && len(answer.Errors) == 0:
+		return nil
+	case answer.status/100 == 2:
+		return vaultError("Vault's answer for " + route + " has no data. Check the address, and what stands in front of it")
+	}
+	detail := fmt.Sprintf("Vault answers %d %s for %s", answer.status, http.StatusText(answer.status), route)
+	if text := v.errorText(answer.Errors); text != "" {
+		detail += ": " + text
+	}
+	kind := dsv.KindOfStatus(answer.status)
+	switch kind { // the advice for these kinds is about DSV; the exit codes are the same
+	case dsv.KindUnauthenticated:
+		kind = dsv.KindDenied
+	case dsv.KindUnknownOutcome:
+		kind = dsv.KindInternal
+	}
+	return dsv.E(kind, dsv.CodeInternal, detail)
+}
+
+// errorText makes one short line of Vault's errors.
+func (v *Client) errorText(errs []string) string {
+	text := strings.Join(strings.Fields(strings.Join(errs, "; ")), " ")
+	text = strings.TrimPrefix(text, "1 error occurred: * ")
+	if len(v.token) >= 8 { // shorter ones occur in ordinary words
+		text = strings.ReplaceAll(text, v.token, "[token]")
+	}
+	if len(text) > vaultMaxErrorText {
+		text = strings.ToValidUTF8(text[:vaultMaxErrorText], "") + "…"
+	}
+	return text
+}
