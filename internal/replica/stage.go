@@ -110,6 +110,8 @@ type stage struct {
 	rank   int
 	staged *state.Staged
 	rows   []store.Row
+
+	skipped error // why store has not written the rows
 }
 
 func (s *Shards) stage(ctx context.Context, q StageRequest) (durable bool, err error) {
@@ -117,8 +119,18 @@ func (s *Shards) stage(ctx context.Context, q StageRequest) (durable bool, err e
 	if err != nil {
 		return false, err
 	}
-	defer s.latch.lock(q.Tx)()
-	return s.stageLatched(ctx, st)
+	if err := s.store(ctx, st); err != nil {
+		return false, err
+	}
+	switch st.skipped {
+	case errCommitted:
+		return false, nil
+	case errRepeated: // Its rows may not be on the disk yet.
+		err = s.db.sync(ctx)
+	default:
+		err = st.skipped
+	}
+	return err == nil, err
 }
 
 // check refuses a request that this node must not store, and else makes its rows. If ctx has ended, it waits for
@@ -236,118 +248,6 @@ func (s *Shards) stageRows(q StageRequest, rank int, level uint32) (*state.Stage
 		rows = append(rows, store.Row{Key: state.ShardKey(set), Value: row})
 	}
 	return st, append(rows, store.Row{Key: state.StagedKey(q.Tx), Value: wire.Marshal(st)}), nil
-}
-
-// stageLatched stores the rows, unless the transaction is decided or staged already. The caller holds its latch.
-func (s *Shards) stageLatched(ctx context.Context, st *stage) (durable bool, err error) {
-	var status meta.TxStatus
-	var earlier *state.Staged
-	var late []Repaired
-	err = s.db.View(func(tx store.Txn) (err error) {
-		status, earlier, err = s.readProgress(tx, st.Tx)
-		if err == nil && status.State == meta.TxCommitted {
-			late, err = s.lateShards(tx, st, status)
-		}
-		return err
-	})
-	switch {
-	case err != nil:
-		return false, err
-	case len(late) > 0:
-		return false, s.StoreRepaired(ctx, late)
-	case status.State == meta.TxCommitted:
-		return false, nil
-	case status.State != meta.TxNone, earlier != nil && earlier.Revoked:
-		return false, ErrTooLate
-	case earlier != nil && [32]byte(earlier.Prepare) != st.Digest:
-		return false, ErrOtherBytes
-	case earlier != nil: // Its rows may not be on the disk yet.
-		err = s.db.sync(ctx)
-	default:
-		err = s.reserve(st)
-		if err == nil {
-			err = s.write(ctx, st)
-		}
-	}
-	return err == nil, err
-}
-
-// readProgress returns the outcome of a transaction, and its row if it is staged here. The caller holds its latch.
-func (s *Shards) readProgress(tx store.Txn, t dsv.TxID) (meta.TxStatus, *state.Staged, error) {
-	status, err := meta.LookupTx(tx, t)
-	if err != nil || !s.staged[t.Partition].contains(t) { // A search for an absent row goes through all tables.
-		return status, nil, err
-	}
-	staged, err := state.ReadStaged(tx, t)
-	return status, staged, err
-}
-
-// reserve takes room for a new transaction, and indexes it. Unless it fails, the caller must call write.
-func (s *Shards) reserve(st *stage) error {
-	if s.tooEarly(st.Tx) {
-		return ErrTooEarly
-	}
-	paths, err := state.ChangedBy(st.staged)
-	if err != nil {
-		return err
-	}
-	index := s.staged[st.Tx.Partition]
-	if slices.ContainsFunc(paths, index.blocked) {
-		return ErrOverdue
-	}
-	size := int64(st.staged.Bytes)
-	if !s.counts.stagedBytes.Take(st.staged.Coordinator, size, s.maxStaged-size) {
-		return ErrStagedFull
-	}
-	index.begin(st.Tx, paths, time.Now())
-	return nil
-}
-
-// write durably stores the rows of all stages, or of none.
-func (s *Shards) write(ctx context.Context, stages ...*stage) error {
-	err := s.db.update(ctx, store.ReadWrite, func(tx store.Txn) error {
-		for _, st := range stages {
-			for _, row := range st.rows {
-				if err := tx.Put(row.Key, row.Value); err != nil {
-					return err
-				}
-			}
-		}
-		return nil
-	})
-	for _, st := range stages {
-		s.staged[st.Tx.Partition].written(st.Tx, err == nil)
-		if err != nil {
-			s.counts.stagedBytes.Release(st.staged.Coordinator, int64(st.staged.Bytes))
-			continue
-		}
-		s.counts.staged.Add(1)
-		s.counts.shards.Add(int64(len(st.rows) - 1))
-	}
-	return err
-}
-
-// lateShards returns the shards to store of a request that came after its COMMIT.
-func (s *Shards) lateShards(tx store.Txn, st *stage, status meta.TxStatus) (late []Repaired, _ error) {
-	for i, b := range st.Shards {
-		// The caller was authorized to write only where an operation has shards, and the request may have
-		// another PREPARE than the one that committed.
-		if !meta.HasShards(st.Msg.GetOps()[i].GetKind()) || i >= len(status.Results) {
-			continue
-		}
-		v, ok, err := meta.LookupVersion(tx, st.Tx.Partition, st.Path(i), status.Results[i].Version)
-		if err != nil {
-			return nil, err
-		}
-		if !ok || v.Destroyed {
-			continue
-		}
-		if err := shard.Check(s.quorum, b, v.ShareSet, st.rank, v.Digests[st.rank]); err != nil {
-			return nil, err
-		}
-		late = append(late, Repaired{ShardRef: refOf(v), Shard: b})
-	}
-	return late, nil
 }
 
 // Abort removes the shards of a transaction for which its coordinator, from, has handed no COMMIT to the log and

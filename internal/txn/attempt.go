@@ -47,13 +47,34 @@ type attempt struct {
 
 	released chan struct{} // is closed when its group gives it back
 	wake     chan struct{} // of its group; nil if it never had one
-	staged   bool          // the holders were asked
-	logErr   error         // why the log did not take the TICK
-	probed   bool          // a TICK went to the log, to see whether it answers
-	answers  bool          // it does
-	handed   bool          // COMMIT was handed to the log: it can take effect from now on
-	waiting  bool          // for the newest COMMIT to be applied
+
+	step   step
+	probe  probe
+	logErr error // why the log did not take the TICK, if probe is probeFailed
 }
+
+// step is how far an attempt has come.
+type step uint8
+
+const (
+	stepUnstaged   step = iota // no holder was asked
+	stepStaging                // the holders were asked, and the log has no COMMIT
+	stepCommitting             // the newest COMMIT is with the log, and has not been applied yet
+	stepRecommit               // the newest COMMIT was void for its acknowledgements, so another one is due
+)
+
+// handed reports whether a COMMIT was handed to the log. From then on the transaction can take effect.
+func (a *attempt) handed() bool { return a.step >= stepCommitting }
+
+// probe is the state of the TICK with which an attempt sees whether the log answers.
+type probe uint8
+
+const (
+	probeNone probe = iota
+	probeSent
+	probeAnswered
+	probeFailed
+)
 
 func (a *attempt) run(ctx context.Context, conf *meta.Config) (Result, error) {
 	events, stop := a.r.rep.Follow(a.tx)
@@ -68,11 +89,12 @@ func (a *attempt) run(ctx context.Context, conf *meta.Config) (Result, error) {
 		q := a.r.queues.of(a)
 		defer q.leave(a)
 		q.enter(a).await(ctx, a)
-		if !a.staged && ctx.Err() != nil { // A stage would make reads of its secrets use the log until it expires.
+		if a.step == stepUnstaged && ctx.Err() != nil { // A stage would make reads of its secrets use the log until it expires.
 			return Result{Tx: a.tx}, quorumError(0, a.need, nil, nil)
 		}
 	}
-	if !a.staged {
+	if a.step == stepUnstaged {
+		a.step = stepStaging
 		a.phases.enter(phaseStage)
 		if err := a.askLog(); err != nil {
 			return Result{}, err
@@ -90,7 +112,7 @@ func (a *attempt) await(ctx context.Context, events <-chan replica.Event) (Resul
 			return a.giveUp(err)
 		}
 		acks, tick := a.acks, watch
-		if a.waiting { // More acknowledgements matter only if the COMMIT turns out void.
+		if a.step == stepCommitting { // More acknowledgements matter only if the COMMIT turns out void.
 			acks, tick = nil, nil
 		}
 		select {
@@ -107,11 +129,11 @@ func (a *attempt) await(ctx context.Context, events <-chan replica.Event) (Resul
 			case e.Digest != a.prepare.Digest: // somebody uses the txid with another PREPARE; ours can still commit
 			case e.Void == meta.VoidLate, e.Void == meta.VoidEpoch:
 				return Result{}, errAgain
-			case e.Void == meta.VoidAcks: // a store was replaced meanwhile; others may have acknowledged
-				a.waiting = false
+			case e.Void == meta.VoidAcks && a.handed(): // a store was replaced meanwhile; others may have acknowledged
+				a.step = stepRecommit
 			}
 		case <-tick:
-			if !a.handed && a.r.rep.Log().Silent(a.tx.Partition) {
+			if !a.handed() && a.r.rep.Log().Silent(a.tx.Partition) {
 				return a.giveUp(replica.ErrLogSilent)
 			}
 		case <-ctx.Done():
@@ -123,10 +145,10 @@ func (a *attempt) await(ctx context.Context, events <-chan replica.Event) (Resul
 // askLog appends a TICK if the log may be failing. COMMIT then waits until the log has
 // answered: once it is handed over, nobody can say any more that nothing took effect.
 func (a *attempt) askLog() error {
-	if a.probed || a.r.rep.Log().Good() {
+	if a.probe != probeNone || a.r.rep.Log().Good() {
 		return nil
 	}
-	a.probed = true
+	a.probe = probeSent
 	log := a.log // the log keeps the function for as long as it is away, and a has the caller's key
 	if err := a.r.rep.Append(a.tx.Partition, meta.TickRecord(), func(_ int64, err error) { log <- err }); err != nil {
 		return replica.LogError(err)
@@ -135,8 +157,11 @@ func (a *attempt) askLog() error {
 }
 
 func (a *attempt) onProbe(err error) {
-	a.answers = err == nil
-	a.logErr = err
+	a.probe = probeAnswered
+	if err != nil {
+		a.probe = probeFailed
+		a.logErr = err
+	}
 }
 
 // stageAll sends every holder its part. An heir gets the same as the holder.
@@ -195,14 +220,14 @@ func (a *attempt) countAcks() {
 // commitIfReady hands COMMIT to the log once enough holders have acknowledged. It returns an
 // error if that is no longer possible.
 func (a *attempt) commitIfReady() error {
-	if a.waiting {
+	if a.step == stepCommitting {
 		return nil
 	}
-	if a.logErr != nil && !a.handed {
+	if a.probe == probeFailed && !a.handed() {
 		return replica.LogError(a.logErr)
 	}
 	a.countAcks()
-	if !a.handed && len(a.holders)-len(a.refused) < a.need {
+	if !a.handed() && len(a.holders)-len(a.refused) < a.need {
 		if dsv.CodeOf(a.failed) == replica.ErrEpoch.Code {
 			return errAgain
 		}
@@ -214,15 +239,17 @@ func (a *attempt) commitIfReady() error {
 	if len(a.good) < a.need {
 		return nil
 	}
-	if !a.answers && !a.r.rep.Log().Good() {
+	if a.probe != probeAnswered && !a.r.rep.Log().Good() {
 		return a.askLog()
 	}
 	a.phases.enter(phaseCommit)
 	err := a.r.rep.Append(a.tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: a.commit()}}, nil)
-	if err != nil && !a.handed {
+	if err != nil && !a.handed() {
 		return replica.LogError(err)
 	}
-	a.handed, a.waiting = true, err == nil
+	if err == nil {
+		a.step = stepCommitting
+	}
 	return nil
 }
 

@@ -130,7 +130,7 @@ func (g *group) askLog() {
 
 func (g *group) probe() {
 	for _, members := range byPartition(g.members) {
-		if members[0].probed {
+		if members[0].probe != probeNone {
 			continue
 		}
 		logs := lists.Map(members, func(a *attempt) chan error { return a.log })
@@ -142,7 +142,7 @@ func (g *group) probe() {
 			})
 		}
 		for _, a := range members {
-			a.probed = true
+			a.probe = probeSent
 		}
 		if err := g.r.rep.Append(members[0].tx.Partition, meta.TickRecord(), done); err != nil {
 			done(0, err)
@@ -168,7 +168,7 @@ func (g *group) stageAll() {
 		return
 	}
 	for _, a := range g.members {
-		a.staged = true
+		a.step = stepStaging
 		a.phases.enter(phaseStage)
 	}
 	for _, holder := range g.members[0].holders {
@@ -252,15 +252,15 @@ func (g *group) takeAnswers() {
 // commitReady hands the COMMITs of all members that are ready to the log. It releases those, and the members that
 // cannot become ready by the answers to the group.
 func (g *group) commitReady() {
-	g.release(func(a *attempt) bool { return a.logErr != nil || a.holdersInGroup() < a.need })
+	g.release(func(a *attempt) bool { return a.probe == probeFailed || a.holdersInGroup() < a.need })
 	logGood := g.r.rep.Log().Good()
 	var ready []*attempt
 	for _, a := range g.members {
 		switch {
 		case len(a.good) < a.need:
-		case logGood || a.answers:
+		case logGood || a.probe == probeAnswered:
 			ready = append(ready, a)
-		case !a.probed:
+		case a.probe == probeNone:
 			g.probe()
 		}
 	}
@@ -289,8 +289,7 @@ func (g *group) commit(attempts []*attempt) {
 			return
 		}
 		for _, a := range attempts[:n] {
-			a.handed = true
-			a.waiting = true
+			a.step = stepCommitting
 			a.phases.enter(phaseCommit)
 			a.phases.current.SetGroupSize(n)
 		}

@@ -44,7 +44,7 @@ func (a *attempt) noQuorum(timeout bool) error {
 
 // giveUp ends an attempt. Unless its COMMIT was handed over, it has no effect, and cause is its error.
 func (a *attempt) giveUp(cause error) (Result, error) {
-	if a.handed {
+	if a.handed() {
 		return Result{Tx: a.tx}, &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Operation: a.tx.String(),
 			Detail: "it is not known yet whether the write took effect; ask for this operation to find out"}
 	}
@@ -60,7 +60,7 @@ func (a *attempt) deadline(events <-chan replica.Event) (Result, error) {
 			return a.settle(e)
 		}
 	}
-	if a.probed && !a.answers {
+	if a.probe == probeSent || a.probe == probeFailed {
 		return a.giveUp(replica.ErrLogSilent)
 	}
 	return a.giveUp(a.noQuorum(true))

@@ -40,9 +40,9 @@ var coordinator = []point{
 	{"amid-stage", gateway, written, "txn/attempt.go", "a.stageAtHolder(rank)", "if rank == 3 && HIT { break }; @"},
 	{"after-stage", gateway, written, "txn/attempt.go", "watch := time.Tick(", "if HIT { return a.giveUp(a.noQuorum(true)) }; @"},
 	{"before-acks", gateway, written, "txn/attempt.go", "a.onAck(m)", "if !HIT { @ }"},
-	{"after-acks", gateway, written, "txn/attempt.go", "if !a.answers && !a.r.rep.Log().Good() {", "if HIT { return a.noQuorum(true) }; @"},
-	{"before-commit", gateway, written, "txn/attempt.go", "a.phases.enter(phaseCommit)", "if HIT { a.handed, a.waiting = true, true; return nil }; @"},
-	{"after-commit", gateway, written, "txn/attempt.go", "a.handed, a.waiting = true, err == nil", "@; if HIT { return replica.ErrLogSilent }"},
+	{"after-acks", gateway, written, "txn/attempt.go", "if a.probe != probeAnswered && !a.r.rep.Log().Good() {", "if HIT { return a.noQuorum(true) }; @"},
+	{"before-commit", gateway, written, "txn/attempt.go", "a.phases.enter(phaseCommit)", "if HIT { a.step = stepCommitting; return nil }; @"},
+	{"after-commit", gateway, written, "txn/attempt.go", "\t\ta.step = stepCommitting", "@; if HIT { return replica.ErrLogSilent }"},
 	{"before-decision", gateway, written, "txn/attempt.go", "return a.settle(e)", "if HIT { continue }; @"},
 	{"after-decision", gateway, written, "coordinator/write.go", "res, err := c.cfg.Runner.Run(ctx, todo)", "@; if err == nil && HIT { err = fail.Err }"},
 	{"before-answer", gateway, written, "api/v1/write.go", "return c.written(success, w)", "if HIT { " + hangUp + "; return nil }; @"},
@@ -53,7 +53,7 @@ var coordinator = []point{
 
 // others has the points where a panic ends the node.
 var others = []point{
-	{"before-store", both, written, "replica/stage.go", "for _, row := range st.rows {", "if HIT { return fail.Err }; @"},
+	{"before-store", both, written, "replica/stage_store.go", "for _, row := range st.rows {", "if HIT { return fail.Err }; @"},
 	{"before-sync", both, written, "store/badger/txn.go", "return t.s.sync(at)", "if fail.Stages(t.wrote) && HIT { return t.s.fail(fail.Err) }; @"},
 	{"before-signature", both, written, "replica/stage.go", "if err != nil || !durable {", "if durable && HIT { err = fail.Err }; @"},
 	{"after-signature", both, written, "replica/stage.go", "return s.signer.acknowledge(q.Digest), nil", "ack := s.signer.acknowledge(q.Digest); if HIT { return nil, fail.Err }; return ack, nil"},

@@ -18,20 +18,22 @@ var Variants = []Variant{
 
 	// A holder acknowledges a shard that is not on its disk yet.
 	{Name: "ack-before-sync", Seed: 77, Exact: true, Edits: []Edit{
-		{"internal/replica/stage.go", "s.db.update(ctx, store.ReadWrite,", "s.db.transact(ctx, store.ReadWrite, noSync,"}}},
+		{"internal/replica/stage_store.go", "s.db.update(ctx, store.ReadWrite,", "s.db.transact(ctx, store.ReadWrite, noSync,"}}},
 	// Coordinator and log are both content with w-1 acknowledgements.
 	{Name: "commit-below-w", Seed: 1, Edits: []Edit{
 		{"internal/txn/runner.go", "need: r.rep.Quorum().W,", "need: r.rep.Quorum().W - 1,"},
 		{"internal/meta/commit.go", "< conf.Q.W {", "< conf.Q.W-1 {"}}},
 	// The caller is told "nothing took effect" after COMMIT was handed to the log.
 	{Name: "no-effect-after-commit", Seed: 1, Edits: []Edit{
-		{"internal/txn/outcome.go", "if a.handed {", "if a.handed { return Result{Tx: a.tx}, cause }; if a.handed {"}}},
+		{"internal/txn/outcome.go", "if a.handed() {", "if a.handed() { return Result{Tx: a.tx}, cause }; if a.handed() {"}}},
 	// The holders are asked to drop their shards after COMMIT was handed to the log.
 	{Name: "revoke-after-commit", Seed: 1, Edits: []Edit{
-		{"internal/txn/outcome.go", "if a.handed {", "if a.handed { a.revoke();"}}},
+		{"internal/txn/outcome.go", "if a.handed() {", "if a.handed() { a.revoke();"}}},
 	// A write does not know that its group has handed its COMMIT to the log.
 	{Name: "group-commits-unnoticed", Seed: 5, Edits: []Edit{
-		{"internal/txn/group.go", "a.handed = true", ""}}},
+		{"internal/txn/attempt.go", "return a.step >= stepCommitting }", "return a.step >= stepCommitting && !a.grouped }"},
+		{"internal/txn/attempt.go", "type attempt struct {", "type attempt struct { grouped bool;"},
+		{"internal/txn/group.go", "a.step = stepCommitting", "a.step, a.grouped = stepCommitting, true"}}},
 
 	// What a record does.
 

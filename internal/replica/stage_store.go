@@ -1,0 +1,155 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// These reasons to skip a stage are no refusals, and do not leave the package.
+var (
+	errCommitted = errors.New("replica: the transaction has committed already")
+	errRepeated  = errors.New("replica: the transaction is staged already")
+)
+
+// store durably writes the stages that are new and have room, in one transaction, and sets skipped of all others.
+// It also stores the shards of transactions that have committed already. The transactions must be distinct.
+// After an error, no stage may be acknowledged.
+func (s *Shards) store(ctx context.Context, stages ...*stage) error {
+	defer s.latch.lock(lists.Map(stages, func(st *stage) dsv.TxID { return st.Tx })...)()
+	late, err := s.skipKnown(stages)
+	if err != nil {
+		return err
+	}
+	if len(late) > 0 {
+		if err := s.StoreRepaired(ctx, late); err != nil {
+			return err
+		}
+	}
+	var reserved []*stage
+	for _, st := range stages {
+		if st.skipped == nil {
+			st.skipped = s.reserve(st)
+		}
+		if st.skipped == nil {
+			reserved = append(reserved, st)
+		}
+	}
+	if len(reserved) == 0 {
+		return nil
+	}
+	return s.write(ctx, reserved...)
+}
+
+// skipKnown sets skipped of the stages whose transaction is decided or staged already, and returns the shards of those
+// that have committed. The caller holds their latches.
+func (s *Shards) skipKnown(stages []*stage) (late []Repaired, _ error) {
+	err := s.db.View(func(tx store.Txn) error {
+		for _, st := range stages {
+			status, earlier, err := s.readProgress(tx, st.Tx)
+			switch {
+			case err != nil:
+				return err
+			case status.State == meta.TxCommitted:
+				shards, err := s.lateShards(tx, st, status) // What is left out gets repaired.
+				late = append(late, shards...)
+				st.skipped = cmp.Or(err, errCommitted)
+			case status.State != meta.TxNone, earlier != nil && earlier.Revoked:
+				st.skipped = ErrTooLate
+			case earlier != nil && [32]byte(earlier.Prepare) != st.Digest:
+				st.skipped = ErrOtherBytes
+			case earlier != nil:
+				st.skipped = errRepeated
+			}
+		}
+		return nil
+	})
+	return late, err
+}
+
+// readProgress returns the outcome of a transaction, and its row if it is staged here. The caller holds its latch.
+func (s *Shards) readProgress(tx store.Txn, t dsv.TxID) (meta.TxStatus, *state.Staged, error) {
+	status, err := meta.LookupTx(tx, t)
+	if err != nil || !s.staged[t.Partition].contains(t) { // A search for an absent row goes through all tables.
+		return status, nil, err
+	}
+	staged, err := state.ReadStaged(tx, t)
+	return status, staged, err
+}
+
+// reserve takes room for a new transaction, and indexes it. Unless it fails, the caller must call write.
+func (s *Shards) reserve(st *stage) error {
+	if s.tooEarly(st.Tx) {
+		return ErrTooEarly
+	}
+	paths, err := state.ChangedBy(st.staged)
+	if err != nil {
+		return err
+	}
+	index := s.staged[st.Tx.Partition]
+	if slices.ContainsFunc(paths, index.blocked) {
+		return ErrOverdue
+	}
+	size := int64(st.staged.Bytes)
+	if !s.counts.stagedBytes.Take(st.staged.Coordinator, size, s.maxStaged-size) {
+		return ErrStagedFull
+	}
+	index.begin(st.Tx, paths, time.Now())
+	return nil
+}
+
+// write durably stores the rows of all stages, or of none.
+func (s *Shards) write(ctx context.Context, stages ...*stage) error {
+	err := s.db.update(ctx, store.ReadWrite, func(tx store.Txn) error {
+		for _, st := range stages {
+			for _, row := range st.rows {
+				if err := tx.Put(row.Key, row.Value); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+	for _, st := range stages {
+		s.staged[st.Tx.Partition].written(st.Tx, err == nil)
+		if err != nil {
+			s.counts.stagedBytes.Release(st.staged.Coordinator, int64(st.staged.Bytes))
+			continue
+		}
+		s.counts.staged.Add(1)
+		s.counts.shards.Add(int64(len(st.rows) - 1))
+	}
+	return err
+}
+
+// lateShards returns the shards to store of a request that came after its COMMIT.
+func (s *Shards) lateShards(tx store.Txn, st *stage, status meta.TxStatus) (late []Repaired, _ error) {
+	for i, b := range st.Shards {
+		// The caller was authorized to write only where an operation has shards, and the request may have
+		// another PREPARE than the one that committed.
+		if !meta.HasShards(st.Msg.GetOps()[i].GetKind()) || i >= len(status.Results) {
+			continue
+		}
+		v, ok, err := meta.LookupVersion(tx, st.Tx.Partition, st.Path(i), status.Results[i].Version)
+		if err != nil {
+			return nil, err
+		}
+		if !ok || v.Destroyed {
+			continue
+		}
+		if err := shard.Check(s.quorum, b, v.ShareSet, st.rank, v.Digests[st.rank]); err != nil {
+			return nil, err
+		}
+		late = append(late, Repaired{ShardRef: refOf(v), Shard: b})
+	}
+	return late, nil
+}
