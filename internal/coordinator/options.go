@@ -22,24 +22,8 @@ import (
 
 // checkOptions refuses options that an operation has no use for, or that are out of range.
 func checkOptions(op dsv.Op) error {
-	is := func(kinds ...dsv.OpKind) bool { return slices.Contains(kinds, op.Kind) }
-	puts := is(dsv.OpCreate, dsv.OpUpdate, dsv.OpPut)
-	opens := puts || is(dsv.OpUndelete, dsv.OpUndeleteVersions)
-	imports := is(dsv.OpImport)
-	for _, field := range [...]struct {
-		name           string
-		given, allowed bool
-	}{
-		{"if_last_version", op.IfLastVersion != nil, !is(dsv.OpGet)},
-		{"ignore_missing", op.IgnoreMissing, is(dsv.OpDestroy, dsv.OpDeleteVersions, dsv.OpUndeleteVersions)},
-		{"json", op.JSON, puts || imports},
-		{"force", op.Force, puts},
-		{"expires", !op.Expires.IsZero(), opens || imports},
-		{"ttl_seconds", op.TTLSeconds != 0, opens},
-		{"metadata", op.Metadata != nil, puts || imports || is(dsv.OpSetMetadata)},
-		{"import", op.Import != nil, imports},
-	} {
-		if field.given && !field.allowed {
+	for _, field := range optionsOf(op) {
+		if field.kinds != nil && !slices.Contains(field.kinds, op.Kind) {
 			return dsv.Invalid(field.name, "does not belong to the operation "+string(op.Kind))
 		}
 	}
@@ -50,7 +34,7 @@ func checkOptions(op dsv.Op) error {
 		return dsv.Invalid("expires", "excludes ttl_seconds: give one of the two")
 	case !validTTL(op.TTLSeconds):
 		return errTTL
-	case is(dsv.OpSetMetadata) && op.Metadata == nil:
+	case op.Kind == dsv.OpSetMetadata && op.Metadata == nil:
 		return dsv.Invalid("metadata", "is missing")
 	}
 	if op.Metadata != nil {
@@ -58,7 +42,7 @@ func checkOptions(op dsv.Op) error {
 			return err
 		}
 	}
-	if imports {
+	if op.Kind == dsv.OpImport {
 		return checkImport(op)
 	}
 	return nil
@@ -163,21 +147,27 @@ func logKind(op dsv.Op) metapb.OpKind {
 	return logKinds[op.Kind]
 }
 
+// logOp returns a checked write as a transaction has it.
+func (s *Session) logOp(ns dsv.Namespace, op dsv.Op) txn.Op {
+	return txn.Op{
+		Kind:      logKind(op),
+		Key:       op.Key,
+		Value:     op.Value,
+		IfVersion: op.IfVersion,
+		All:       op.All,
+		Versions:  op.Versions,
+		Options:   s.logOptions(ns, op),
+	}
+}
+
 // logOptions returns the options of a checked operation as the log has them. Without any it returns nil, so that
 // the operation needs no higher level.
 func (s *Session) logOptions(ns dsv.Namespace, op dsv.Op) *metapb.OpOptions {
-	o := &metapb.OpOptions{
-		IfLastVersion: op.IfLastVersion,
-		IgnoreMissing: op.IgnoreMissing,
-		Json:          op.JSON,
-		ExpiresUs:     micros(op.Expires.Time),
-		TtlS:          uint32(op.TTLSeconds),
-	}
-	if op.Metadata != nil {
-		o.Metadata = s.logMetadata(ns, *op.Metadata)
-	}
-	if op.Import != nil {
-		o.Imported = logImport(op.Import)
+	o := new(metapb.OpOptions)
+	for _, field := range optionsOf(op) {
+		if field.toLog != nil {
+			field.toLog(o, callerOp{Op: op, session: s, ns: ns})
+		}
 	}
 	if proto.Size(o) == 0 {
 		return nil

@@ -67,13 +67,13 @@ const (
 )
 
 func comparisonOf(op dsv.Op, m Meta) comparison {
-	switch {
-	case op.Force, op.Metadata != nil, op.IfLastVersion != nil, op.TTLSeconds != 0:
-		return compareNothing
-	case m.KeepSame:
+	for _, field := range optionsOf(op) {
+		if field.forces && !(field.keptSame && m.KeepSame) {
+			return compareNothing
+		}
+	}
+	if m.KeepSame {
 		return compareValue
-	case !op.Expires.IsZero():
-		return compareNothing
 	}
 	return compareVersion
 }
@@ -98,17 +98,7 @@ func (c *Coordinator) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta
 	if m.RequestedAt.IsZero() {
 		m.RequestedAt = time.Now()
 	}
-	list := lists.Map(ops, func(o dsv.Op) txn.Op {
-		return txn.Op{
-			Kind:      logKind(o),
-			Key:       o.Key,
-			Value:     o.Value,
-			IfVersion: o.IfVersion,
-			All:       o.All,
-			Versions:  o.Versions,
-			Options:   s.logOptions(ns, o),
-		}
-	})
+	list := lists.Map(ops, func(op dsv.Op) txn.Op { return s.logOp(ns, op) })
 	var checks []*metapb.Check
 	if len(m.Preconditions) > 0 && c.rep.ConfigOf(c.rep.PartitionOf(ns)).Level >= meta.ChecksLevel {
 		checks = lists.Map(m.Preconditions, func(p Precondition) *metapb.Check {

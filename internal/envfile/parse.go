@@ -30,9 +30,8 @@ type file struct {
 func (f *file) parse(ctx context.Context) error {
 	values := map[string]dsv.Secret{}
 	for _, op := range f.Values {
-		unusable := op.IfLastVersion != nil || op.IgnoreMissing || op.Force || op.TTLSeconds != 0 || op.Import != nil
-		if unusable {
-			return dsv.Invalid("values", "takes no other options than if_version, json, expires and metadata")
+		if err := coordinator.CheckEnvOptions(op); err != nil {
+			return err
 		}
 		values[op.Key.String()] = op.Value
 	}

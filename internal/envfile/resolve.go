@@ -67,9 +67,10 @@ func (a *attempt) resolveEnc(r dotenv.Ref) string {
 		return dsv.RefSame
 	}
 
-	op := dsv.Op{Kind: dsv.OpCreate, Key: r.Key, Value: value, IfVersion: given.IfVersion}
-	op.Expires = given.Expires
-	op.Metadata = given.Metadata
+	op := given // It has only the options that parse has let through.
+	op.Kind = dsv.OpCreate
+	op.Key = r.Key
+	op.Value = value
 	op.JSON = given.JSON || old.JSON && dotenv.IsObject(value) // Vault's clients go on seeing its fields.
 	switch {
 	case unreadable && a.Update:

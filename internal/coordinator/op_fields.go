@@ -1,0 +1,119 @@
+package coordinator
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// opField describes one field of [dsv.Op].
+type opField struct {
+	name  string            // in requests
+	given func(dsv.Op) bool // nil for the fields that are no options
+	kinds []dsv.OpKind      // the operations that take it; nil where each protocol checks that itself
+	inEnv bool              // the value of an enc() in a .env file may have it
+
+	// A write with the option is made even if its value is current already. With keptSame, Meta.KeepSame prevents that.
+	forces, keptSame bool
+
+	// toLog sets the option as the log has it. It is nil for a field that txn.Op has itself, or that the log does not get.
+	toLog func(*metapb.OpOptions, callerOp)
+}
+
+// callerOp is an operation with its caller and namespace.
+type callerOp struct {
+	dsv.Op
+	session *Session
+	ns      dsv.Namespace
+}
+
+// opFields has a row for each field of [dsv.Op].
+var opFields = []opField{
+	{name: "op"},
+	{name: "key"},
+	{name: "value"},
+	{name: "version", given: func(op dsv.Op) bool { return op.Version != 0 }},
+	{name: "versions", given: func(op dsv.Op) bool { return len(op.Versions) > 0 }},
+	{name: "all", given: func(op dsv.Op) bool { return op.All }},
+	{name: "if_version", given: func(op dsv.Op) bool { return op.IfVersion != nil }, inEnv: true},
+	{
+		name:  "if_last_version",
+		given: func(op dsv.Op) bool { return op.IfLastVersion != nil },
+		kinds: putsAnd(dsv.OpDelete, dsv.OpUndelete, dsv.OpDestroy, dsv.OpDeleteVersions, dsv.OpUndeleteVersions,
+			dsv.OpSetMetadata, dsv.OpPurge, dsv.OpImport),
+		forces: true,
+		toLog:  func(o *metapb.OpOptions, op callerOp) { o.IfLastVersion = op.IfLastVersion },
+	},
+	{
+		name:  "ignore_missing",
+		given: func(op dsv.Op) bool { return op.IgnoreMissing },
+		kinds: []dsv.OpKind{dsv.OpDestroy, dsv.OpDeleteVersions, dsv.OpUndeleteVersions},
+		toLog: func(o *metapb.OpOptions, _ callerOp) { o.IgnoreMissing = true },
+	},
+	{
+		name:  "json",
+		given: func(op dsv.Op) bool { return op.JSON },
+		kinds: putsAnd(dsv.OpImport),
+		inEnv: true,
+		toLog: func(o *metapb.OpOptions, _ callerOp) { o.Json = true },
+	},
+	{
+		name:   "force",
+		given:  func(op dsv.Op) bool { return op.Force },
+		kinds:  putsAnd(),
+		forces: true,
+	},
+	{
+		name:     "expires",
+		given:    func(op dsv.Op) bool { return !op.Expires.IsZero() },
+		kinds:    putsAnd(dsv.OpUndelete, dsv.OpUndeleteVersions, dsv.OpImport),
+		inEnv:    true,
+		forces:   true,
+		keptSame: true,
+		toLog:    func(o *metapb.OpOptions, op callerOp) { o.ExpiresUs = micros(op.Expires.Time) },
+	},
+	{
+		name:   "ttl_seconds",
+		given:  func(op dsv.Op) bool { return op.TTLSeconds != 0 },
+		kinds:  putsAnd(dsv.OpUndelete, dsv.OpUndeleteVersions),
+		forces: true,
+		toLog:  func(o *metapb.OpOptions, op callerOp) { o.TtlS = uint32(op.TTLSeconds) },
+	},
+	{
+		name:   "metadata",
+		given:  func(op dsv.Op) bool { return op.Metadata != nil },
+		kinds:  putsAnd(dsv.OpImport, dsv.OpSetMetadata),
+		inEnv:  true,
+		forces: true,
+		toLog:  func(o *metapb.OpOptions, op callerOp) { o.Metadata = op.session.logMetadata(op.ns, *op.Metadata) },
+	},
+	{
+		name:  "import",
+		given: func(op dsv.Op) bool { return op.Import != nil },
+		kinds: []dsv.OpKind{dsv.OpImport},
+		toLog: func(o *metapb.OpOptions, op callerOp) { o.Imported = logImport(op.Import) },
+	},
+}
+
+// putsAnd returns the operations that write a new value now, and others.
+func putsAnd(others ...dsv.OpKind) []dsv.OpKind {
+	return append([]dsv.OpKind{dsv.OpCreate, dsv.OpUpdate, dsv.OpPut}, others...)
+}
+
+// optionsOf returns the rows of the options that an operation has.
+func optionsOf(op dsv.Op) []opField {
+	return lists.Pick(opFields, func(f opField) (opField, bool) { return f, f.given != nil && f.given(op) })
+}
+
+// CheckEnvOptions refuses options that the value of an enc() in a .env file cannot have.
+func CheckEnvOptions(op dsv.Op) error {
+	if !slices.ContainsFunc(optionsOf(op), func(f opField) bool { return !f.inEnv }) {
+		return nil
+	}
+	names := lists.Pick(opFields, func(f opField) (string, bool) { return f.name, f.inEnv })
+	last := len(names) - 1
+	return dsv.Invalid("values", "takes no other options than "+strings.Join(names[:last], ", ")+" and "+names[last])
+}
