@@ -46,7 +46,7 @@ func init() {
 	advise("Check the node's database, and the network to it.", DatabaseAway)
 	advise("Find out why the database has lost commits.", DatabaseRolledBack)
 	advise("Find the other process that uses this node's namespace.", StoreFenced)
-	advise("Give each node a database server of its own.", DatabaseShared)
+	advise("Give each node a database server of its own. Until then, fail over only to a synchronous replica.", DatabaseShared)
 	advise("Move the node's store to a disk or a database.", StoreInMemory)
 	advise("Delete the old store, then restart the node.", RetiredStoreRemains)
 	advise("Find out whether a second process runs with this node's identity.", KeeperAlarm)

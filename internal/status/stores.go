@@ -25,14 +25,12 @@ func storeWarnings(st dsv.Status) []*health.Finding {
 		}
 	}
 
-	// With k shards one server has all that a secret is made of. With more than n-k, the others have too few.
-	tooMany := max(2, min(st.K, st.N-st.K+1))
 	var found []*health.Finding
 	for _, server := range slices.Sorted(maps.Keys(servers)) {
-		if nodes := servers[server]; len(nodes) >= tooMany {
-			slices.Sort(nodes)
+		nodes := slices.Sorted(slices.Values(servers[server]))
+		if danger := dangerOfSharing(st.Quorum, len(nodes)); danger != "" {
 			found = append(found, health.DatabaseShared.Newf("the margin is not what it seems: "+
-				"%s share one database server (%q), and fail together with it", strings.Join(nodes, ", "), server))
+				"%s share one database server (%q), and fail together with it. %s", strings.Join(nodes, ", "), server, danger))
 		}
 	}
 	if inMemory != nil {
@@ -41,4 +39,19 @@ func storeWarnings(st dsv.Status) []*health.Finding {
 			"a restart or a power cut loses all shards of %s, whose store.driver is memory", strings.Join(inMemory, ", ")))
 	}
 	return found
+}
+
+// dangerOfSharing returns what is at stake if one server has the stores of so many nodes, or "" if nothing is.
+func dangerOfSharing(q dsv.Quorum, nodes int) string {
+	switch {
+	case nodes < 2:
+		return ""
+	case nodes > q.N-q.K:
+		return "Its loss destroys secrets for good, and a failover to a lagging replica the newest writes"
+	case nodes > q.W-q.K: // An acknowledged write may have only w shards.
+		return "Its loss, or a failover to a lagging replica, can destroy acknowledged writes"
+	case nodes >= q.K:
+		return "Whoever can write to it counts as having enough nodes to read secrets"
+	}
+	return ""
 }
