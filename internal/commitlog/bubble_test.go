@@ -281,6 +281,9 @@ func TestTrustEndsWhileConnected(t *testing.T) {
 				if !n.Silent(0) {
 					t.Error("the log still answers")
 				}
+				if outage := n.Outage(); outage.Cause != commitlog.BrokerTLS {
+					t.Errorf("the outage is %+v", outage)
+				}
 				dropped.Store(false)
 				time.Sleep(20 * time.Second)
 				n.append(0, "after")

@@ -119,7 +119,7 @@ func dialer(cfg Config) func(context.Context, string, string) (net.Conn, error) 
 		secure := tls.Client(conn, tc)
 		if err := secure.HandshakeContext(hs); err != nil {
 			_ = conn.Close()
-			return nil, err
+			return nil, handshakeError{err}
 		}
 		return checked(secure, tc), nil
 	}

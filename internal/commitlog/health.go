@@ -50,6 +50,7 @@ type health struct {
 	refused atomic.Bool            // an ACL or a topic is missing
 	noLogin atomic.Bool            // see OnBrokerConnect
 	gone    atomic.Pointer[string] // as Gone
+	dialed  sync.Map               // by host:port: the Cause of the last connection, if that failed
 	begins  sync.Map               // by partition: int64, as LastBegin
 	doubts  chan struct{}          // for guard; it holds one
 }
@@ -81,8 +82,10 @@ func (h *health) start(st *topicState) {
 	}
 }
 
-// OnBrokerConnect notes whether the last login was refused. It is called by the client library.
-func (h *health) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+// OnBrokerConnect notes why a connection has failed, and whether the last login was refused. It is called by the
+// client library.
+func (h *health) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+	h.noteDial(hostPort(meta.Host, meta.Port), err)
 	if err == nil || errors.Is(err, kerr.SaslAuthenticationFailed) {
 		h.noLogin.Store(err != nil)
 	}

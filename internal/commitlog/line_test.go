@@ -109,6 +109,9 @@ func TestARefusedLoginIsNoAnswer(t *testing.T) {
 					t.Fatalf("logins are refused: %v, and the log is down: %v", refused, n.Down())
 				}
 			}
+			if outage := n.Outage(); (outage.Cause == commitlog.LoginRefused) != refused {
+				t.Errorf("logins are refused: %v, and the outage is %+v", refused, outage)
+			}
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/status"
 )
 
@@ -31,12 +32,17 @@ func (c *Coordinator) Rotate(ctx context.Context, m Command) error {
 	})
 }
 
-// Status returns the state of the cluster as this node sees it.
+// Status returns the state of the cluster as this node sees it. It names only secrets that the caller may list.
 func (c *Coordinator) Status(ctx context.Context, s *Session) (dsv.Status, error) {
 	if err := s.Authorize(OnCluster()); err != nil {
 		return dsv.Status{}, err
 	}
-	return c.status.Report(ctx)
+	st, err := c.status.Report(ctx)
+	if c.cfg.Repair != nil {
+		mayList := func(path dsv.Path) bool { return s.Can(OnNamespace(auth.List, path.NS)) }
+		status.NameUnreadable(&st, c.cfg.Repair.UnreadableVersions(), mayList)
+	}
+	return st, err
 }
 
 // Reporter returns the source of Status, for the node's own use. It authorizes nobody.

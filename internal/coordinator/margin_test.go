@@ -27,6 +27,7 @@ func (memberList) LastAnswer(dsv.NodeID) *wire.Info { return nil }
 
 func (memberList) Backups(map[dsv.NodeID]*wire.Info) status.Backups { return status.Backups{} }
 func (memberList) Findings() []*health.Finding                      { return nil }
+func (memberList) Start(dsv.NodeID) status.Start                    { return status.Start{} }
 func (memberList) Self() dsv.MemberStatus                           { return dsv.MemberStatus{} }
 
 // firstOfFive returns a coordinator of n1 that knows of n2 to n5.

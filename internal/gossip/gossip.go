@@ -38,7 +38,10 @@ type Config struct {
 	Self        dsv.NodeID
 	Incarnation dsv.Incarnation // of this process
 	Software    string
+	Level       uint32      // of records that this node understands
 	Sealed      func() bool // asked each time that this node tells of itself
+	// Waiting returns the id of the finding that says why this node is sealed. It may be nil.
+	Waiting func() string
 	// Empty reports whether this node began with an empty disk, and does not have its shards yet. nil: never.
 	Empty func() bool
 	// Bind is the IP address and port to listen on, UDP and TCP.
@@ -180,7 +183,12 @@ func (g *Gossip) state(to *member) []byte {
 			g.own.To = append(g.own.To, m.last...)
 		}
 	}
+	g.own.Level = g.cfg.Level
 	g.own.Sealed = g.cfg.Sealed()
+	g.own.Waiting = ""
+	if g.own.Sealed && g.cfg.Waiting != nil {
+		g.own.Waiting = g.cfg.Waiting()
+	}
 	g.own.Empty = g.cfg.Empty != nil && g.cfg.Empty()
 	return g.sealed(g.own)
 }

@@ -33,6 +33,7 @@ func host(id dsv.NodeID) string { return "10.0.0." + string(id[1:]) }
 
 func (g *group) config(id dsv.NodeID) Config {
 	return Config{Self: id, Incarnation: dsv.NewIncarnation(), Software: "dsv test", Bind: host(id) + ":7946", Key: g.key(id), LogKey: logKey, Logger: g.log,
+		Level: 7, Waiting: func() string { return "starting" },
 		Sealed: func() bool { _, open := g.open.Load(id); return !open }}
 }
 
@@ -100,6 +101,18 @@ func bubble(t *testing.T, n int, f func(t *testing.T, g *group)) {
 			time.Sleep(memnet.MemberlistLinger)
 		}()
 		f(t, g)
+	})
+}
+
+func TestASealedNodeTellsWhy(t *testing.T) {
+	bubble(t, 2, func(t *testing.T, g *group) {
+		g.open.Store(g.ids[0], true)
+		for _, id := range g.ids {
+			g.start(id)
+		}
+		g.within(time.Minute, "each knows the other's state", func(_, about dsv.NodeID, m Member) bool {
+			return m.Level == 7 && (m.Waiting == "starting") == (about == g.ids[1])
+		})
 	})
 }
 

@@ -35,6 +35,8 @@ type Member struct {
 	Empty    bool      // see Config
 	Current  bool      // its process has spoken to this one, so this is no recording of an earlier day
 	Software string
+	Level    int    // 0 if it has not told
+	Waiting  string // see Config; any text, so look it up and do not show it
 }
 
 // member is another node.
@@ -60,6 +62,8 @@ func (g *Gossip) Member(id dsv.NodeID) Member {
 		return Member{Status: Unknown}
 	}
 	out := Member{Status: Alive, LastSeen: m.seen, Sealed: m.said.GetSealed() || m.said.GetCounter() == 0, Empty: m.said.GetEmpty(), Current: m.current(), Software: m.said.GetSoftware()}
+	out.Level = int(m.said.GetLevel())
+	out.Waiting = m.said.GetWaiting()
 	switch patience := time.Duration(2*len(g.members)+1) * probeEvery; {
 	case !m.alive && m.said.GetLeaving():
 		out.Status = Left

@@ -1,5 +1,9 @@
 package health
 
+// CheckDatabaseLogin is the next step for a node that cannot open its database at its start.
+const CheckDatabaseLogin = "Read the database's error in that node's log. " +
+	"Check the node's user and password, the server, and the network to it."
+
 // The one step that an operator should take now, for each kind. Anybody can read it in /readyz.
 func init() {
 	advise("Read the last error in the node's log.", ReplicaFailed)

@@ -32,6 +32,7 @@ func (n *Node) assessment() []dsv.Finding {
 	if f == nil {
 		return n.Coordinator().Reporter().Findings()
 	}
+	n.start.kind.Store(f.Kind)
 	return n.start.assessment.Update(now, append(n.raised(), f))
 }
 

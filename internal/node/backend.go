@@ -117,7 +117,7 @@ func (b *backend) withDatabase(ctx context.Context, use func(driver.DB) error) e
 		if err == nil || needsOperator(err) {
 			return err
 		}
-		finding := health.DatabaseAway.Newf("waiting for the store in %s: %w", b, err)
+		finding := health.DatabaseAway.Newf("waiting for the store in %s: %w", b, err).WithNext(health.CheckDatabaseLogin)
 		b.seal.setCause(finding)
 		if last.set(finding) {
 			b.log.Error(finding.Error())

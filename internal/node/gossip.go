@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/gossip"
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/version"
 )
 
@@ -20,7 +21,9 @@ func (n *Node) startGossip(ctx context.Context) error {
 		Software:    version.Software(),
 		Bind:        n.cfg.Gossip.Listen,
 		Advertise:   n.cfg.Self().Gossip,
+		Level:       meta.Level,
 		Sealed:      n.seal.isSet,
+		Waiting:     n.start.waiting,
 		Empty:       n.empty,
 		Key:         n.creds.gossipKey,
 		LogKey:      n.creds.logKey,

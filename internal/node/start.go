@@ -1,8 +1,10 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv/internal/health"
@@ -14,11 +16,17 @@ const stallAfter = time.Minute
 // startProgress tells a start that takes its time from one that is stuck. It is safe for concurrent use.
 type startProgress struct {
 	assessment health.Assessment
+	kind       atomic.Pointer[health.Kind] // of the finding that last explained the seal
 
 	mu       sync.Mutex
 	steps    map[string]bool // that the node has reached; going back and forth between them is no progress
 	position int64
 	advanced time.Time
+}
+
+// waiting returns the id of the finding that explained the seal at the last assessment. Gossip calls it under a lock.
+func (s *startProgress) waiting() string {
+	return cmp.Or(s.kind.Load(), health.Starting).ID()
 }
 
 // maxSteps bounds the steps that count as progress, since the text of a failure may differ with each attempt.

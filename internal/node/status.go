@@ -7,6 +7,7 @@ import (
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/peer"
+	"github.com/dsvault/dsv/internal/status"
 	"github.com/dsvault/dsv/internal/version"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -14,6 +15,7 @@ import (
 // describe adds to what the replica reports to other nodes all that the rest of this node knows.
 func (n *Node) describe(info *wire.Info) {
 	info.KeyAtRisk = n.key.atRisk()
+	info.TooFewKeepers = n.key.missingKeepers() > 0
 	info.StaleKeepers = n.key.fileDiffers() && n.key.reshared()
 	info.Keepers = n.key.keepersText()
 	info.KeeperAlarm = len(n.key.keepers.Alarms()) > 0
@@ -74,6 +76,11 @@ func (p probe) Keepers() []dsv.KeeperStatus { return p.n.key.keepers.Status() }
 func (p probe) MissingKeepers() int         { return p.n.key.missingKeepers() }
 
 func (p probe) LastAnswer(id dsv.NodeID) *wire.Info { return p.n.monitor.lastAnswer(id) }
+
+func (p probe) Start(id dsv.NodeID) status.Start {
+	heard := p.n.gossip.Member(id)
+	return status.Start{Level: heard.Level, Waiting: heard.Waiting}
+}
 
 func (p probe) Certificates() []dsv.Certificate {
 	var all []dsv.Certificate

@@ -31,9 +31,9 @@ type job struct {
 	unreadable bool // all that answer were asked, and too few have a shard
 }
 
-// repair makes shards of this node in one partition again. It returns how many it has repaired, and for how
-// many too few of the holders that answer have a good shard.
-func (r *Repairer) repair(ctx context.Context, missing []state.MissingShard) (made, unreadable int) {
+// repair makes shards of this node in one partition again. It returns how many it has repaired, and those
+// for which too few of the holders that answer have a good shard.
+func (r *Repairer) repair(ctx context.Context, missing []state.MissingShard) (made int, unreadable []state.ShardRef) {
 	ctx, cancel := context.WithTimeout(ctx, repairFor)
 	defer cancel()
 	jobs := lists.Map(missing, func(h state.MissingShard) *job { return &job{MissingShard: h} })
@@ -44,7 +44,7 @@ func (r *Repairer) repair(ctx context.Context, missing []state.MissingShard) (ma
 			size += shard.EncodedSize(jobs[n].PaddedSize, r.rep.Quorum().K)
 		}
 		made += r.repairGroup(ctx, slices.Concat(conf.Owners[p], conf.Heirs(p)), jobs[:n])
-		unreadable += lists.Count(jobs[:n], func(j *job) bool { return j.unreadable })
+		unreadable = append(unreadable, lists.Pick(jobs[:n], func(j *job) (state.ShardRef, bool) { return j.ShardRef, j.unreadable })...)
 		jobs = jobs[n:]
 	}
 	return made, unreadable

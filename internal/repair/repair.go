@@ -37,8 +37,8 @@ type Repairer struct {
 
 	slow atomic.Int32 // how often the size of a question is halved: see pace
 
-	Done, Failed atomic.Int64   // shards of this node, since its start
-	unreadable   []atomic.Int64 // shards that no helpers could repair, by partition, as of its last scan
+	Done, Failed atomic.Int64             // shards of this node, since its start
+	unreadable   []atomic.Pointer[losses] // shards that no helpers could repair, by partition, as of its last scan
 }
 
 const (
@@ -54,7 +54,7 @@ const (
 func New(cfg Config) *Repairer {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	r := &Repairer{cfg: cfg, rep: cfg.Replica, tasks: replica.NewTasks(), started: time.Now().Truncate(time.Microsecond), first: make(chan struct{}, maxFirst)}
-	r.unreadable = make([]atomic.Int64, r.rep.Partitions())
+	r.unreadable = make([]atomic.Pointer[losses], r.rep.Partitions())
 	cfg.Peers.Repair = r.repairForRead
 	return r
 }
@@ -64,15 +64,6 @@ func (r *Repairer) Start() { r.tasks.Go(r.loop) }
 
 // Close ends all work.
 func (r *Repairer) Close() { r.tasks.Close() }
-
-// Unreadable counts the shards that all holders which answer could not repair together. Nobody can read these
-// versions now.
-func (r *Repairer) Unreadable() (n int64) {
-	for p := range r.unreadable {
-		n += r.unreadable[p].Load()
-	}
-	return n
-}
 
 // Observe is told what holders said of their shards of the newest version, by rank, when a
 // read has its answer. If some are lost, all holders that did not show a good one make theirs

@@ -85,7 +85,7 @@ func (r *Repairer) scanAll() (found, made int) {
 // scan repairs the due shards of one partition. It counts how many it found, and how many it repaired.
 func (r *Repairer) scan(p dsv.Partition, found, made *atomic.Int64) {
 	var after []byte
-	var unreadable int64
+	unreadable := new(losses)
 	for {
 		page, next, err := r.rep.Shards().Missing(p, after, pageSize)
 		if err != nil {
@@ -98,7 +98,7 @@ func (r *Repairer) scan(p dsv.Partition, found, made *atomic.Int64) {
 			wait := time.Until(m.Due)
 			switch {
 			case r.postponed(m, wait):
-				unreadable++
+				unreadable.add(m.ShardRef)
 			case wait <= 0 || wait > onItsWay:
 				due = append(due, m)
 			}
@@ -107,7 +107,7 @@ func (r *Repairer) scan(p dsv.Partition, found, made *atomic.Int64) {
 		if len(due) > 0 {
 			repaired, failed := r.repair(r.tasks.Ctx, due)
 			made.Add(int64(repaired))
-			unreadable += int64(failed)
+			unreadable.add(failed...)
 		}
 		if next == nil || r.tasks.Ctx.Err() != nil {
 			r.unreadable[p].Store(unreadable)

@@ -85,8 +85,7 @@ var (
 )
 
 // ErrLogDown is the cause of health.LogDown.
-var ErrLogDown = errors.New("the ordered log does not answer or takes no records. " +
-	"Check the brokers, their disks, the topics, and the certificates, logins and ACLs for Kafka")
+var ErrLogDown = errors.New("the ordered log does not answer or takes no records")
 
 // The causes that only operators see.
 var (

@@ -37,6 +37,7 @@ func (r *report) addMembers(ctx context.Context, self dsv.MemberStatus) {
 	r.st.Keepers = append(r.st.Keepers, r.Probe.Keepers()...)
 	r.add(r.Probe.Findings()...)
 	answers := r.askMembers(ctx, others, self.Position)
+	r.told = answers
 	r.st.Members = append([]dsv.MemberStatus{self}, others...)
 	r.st.Reachable = lists.Count(r.st.Members, r.answers)
 
@@ -164,6 +165,9 @@ func (r *report) fewest(passes func(dsv.MemberStatus) bool) int {
 func (r *report) answers(m dsv.MemberStatus) bool {
 	return m.Node == r.st.Node || !m.Sealed && r.Peers.Reachable(m.Node)
 }
+
+// allAnswer reports whether no member is down or sealed.
+func (r *report) allAnswer() bool { return r.st.Reachable == len(r.st.Members) }
 
 // servesReaders reports whether a member gives readers the shards that it has.
 func (r *report) servesReaders(m dsv.MemberStatus) bool { return r.answers(m) && !m.AuditFailing }

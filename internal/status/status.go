@@ -37,6 +37,8 @@ type Probe interface {
 	MissingKeepers() int
 	// LastAnswer returns what a member answered to the last poll, or nil. The caller must not change it.
 	LastAnswer(dsv.NodeID) *wire.Info
+	// Start returns what a member has told of its start through gossip, which works while the member is sealed.
+	Start(dsv.NodeID) Start
 	// Backups takes what the members say of their backups, and returns all that this node knows of them.
 	Backups(answers map[dsv.NodeID]*wire.Info) Backups
 }
@@ -123,9 +125,10 @@ type report struct {
 	effort   effort
 	started  time.Time // of the Reporter
 	st       dsv.Status
-	reasons  []*health.Finding // They explain the state, together with the alarms.
-	alarms   []*health.Finding // They count for the state.
-	warnings []*health.Finding // They do not.
+	told     map[dsv.NodeID]*wire.Info // the answers of the other members
+	reasons  []*health.Finding         // They explain the state, together with the alarms.
+	alarms   []*health.Finding         // They count for the state.
+	warnings []*health.Finding         // They do not.
 }
 
 func (r *report) findings() []*health.Finding { return slices.Concat(r.reasons, r.alarms, r.warnings) }

@@ -10,7 +10,6 @@ import (
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/replica"
 )
 
 // setState sums the status up as the state of its worst finding, and lists all findings as the reasons.
@@ -50,21 +49,47 @@ func (r *report) memberFindings(m dsv.MemberStatus) []*health.Finding {
 		found = append(found, health.KeeperAlarm.Newf(
 			"%s has an ALARM about its keepers: dsvctl status --addr https://%s shows it", m.Node, m.Addr))
 	}
-	if m.KeyAtRisk {
-		found = append(found, health.RootKeyAtRisk.Newf("one restart from needing people for %s: "+
-			"no spare keeper holds a share of its root key. dsvctl status --addr https://%s shows which", m.Node, m.Addr))
-	}
 	if 0 <= m.DiskFree && m.DiskFree < 2*m.DiskFloor {
 		found = append(found, health.DiskFillsUp.Newf("the disk of %s fills up: %d MiB are free, "+
 			"and below %d MiB it takes no new writes", m.Node, m.DiskFree>>20, m.DiskFloor>>20))
 	}
-	return lists.Map(found, func(f *health.Finding) *health.Finding { return f.About(string(m.Node), plurals[f.Kind]) })
+	found = lists.Map(found, func(f *health.Finding) *health.Finding { return f.About(string(m.Node), r.plural(m, f.Kind)) })
+	if m.KeyAtRisk {
+		found = append(found, r.keyAtRisk(m))
+	}
+	return found
+}
+
+// keyAtRisk returns the finding about a member whose root key has no spare keeper, or too few keepers.
+func (r *report) keyAtRisk(m dsv.MemberStatus) *health.Finding {
+	tooFew := r.told[m.Node].GetTooFewKeepers()
+	if m.Node == r.st.Node {
+		tooFew = r.Probe.MissingKeepers() > 0
+	}
+	if tooFew {
+		return health.RootKeyAtRisk.Newf("%s needs the key custodians if it restarts: "+
+			"too few keepers hold a share of its root key. dsvctl status --addr https://%s shows which", m.Node, m.Addr).
+			About(string(m.Node), "too few keepers hold a share of the root keys of %s: a restart needs the key custodians")
+	}
+	return health.RootKeyAtRisk.Newf("one restart from needing people for %s: "+
+		"no spare keeper holds a share of its root key. dsvctl status --addr https://%s shows which", m.Node, m.Addr).
+		About(string(m.Node), "no spare keeper holds a share of the root keys of %s")
+}
+
+// plural returns the text that shows a member's finding together with those of others, or "" if it stays by itself.
+func (r *report) plural(m dsv.MemberStatus, kind *health.Kind) string {
+	switch {
+	case kind == health.MemberSealed:
+		return r.sealOf(m).plural
+	case kind == health.MemberStalled && r.tooOld(m):
+		return "%s take no writes: their versions of DSV are too old for the level in force"
+	}
+	return plurals[kind]
 }
 
 // plurals has the texts of the findings that are shown once for all members that have them.
 var plurals = map[*health.Kind]string{
 	health.MemberDown:     "%s do not answer",
-	health.MemberSealed:   "%s are sealed, or still starting",
 	health.MemberStopping: "%s are stopping",
 	health.MemberDiverged: "%s give no shards of some or all secrets, since they cannot follow the log",
 	health.MemberStalled:  "%s take no writes",
@@ -72,7 +97,6 @@ var plurals = map[*health.Kind]string{
 	health.DatabaseAway:   "%s wait for their databases",
 	health.AuditFailing:   "%s cannot write their audit logs, and give readers no shards",
 	health.KeepersStale:   "the configuration files of %s name other keepers or another threshold than the active ones",
-	health.RootKeyAtRisk:  "no spare keeper holds a share of the root keys of %s",
 }
 
 // memberCondition returns the most basic reason why a member does not do its full work, or nil if it does.
@@ -80,7 +104,7 @@ func (r *report) memberCondition(m dsv.MemberStatus) *health.Finding {
 	other := m.Node != r.st.Node
 	switch {
 	case m.Sealed && m.State == stateAlive:
-		return health.MemberSealed.Newf("%s is sealed, or still starting: https://%s/readyz?verbose says why", m.Node, m.Addr)
+		return r.sealOf(m).finding(m)
 	case other && !r.Peers.Reachable(m.Node):
 		return health.MemberDown.Newf("%s does not answer", m.Node)
 	case m.State == stateStopping:
@@ -90,17 +114,17 @@ func (r *report) memberCondition(m dsv.MemberStatus) *health.Finding {
 			"%s says that its store was deleted, moved or mounted over. Do not restart it yet", m.Node)
 	case m.StoreAway:
 		return health.DatabaseAway.Newf("%s waits for its database: its own log lines say why", m.Node)
+	case r.tooOld(m):
+		return health.MemberStalled.Newf("%s takes no writes: %w", m.Node,
+			health.VersionTooOld.Newf("its version of DSV is too old for level %d", r.st.Level))
 	case other && m.Stopped != nil:
 		return health.MemberDiverged.Newf("%s gives no shards of some or all secrets, since it cannot follow the log: "+
 			"its own log lines say why, or https://%s/readyz?verbose", m.Node, m.Addr)
 	case r.stalled(m) && !diskFull(m):
 		return health.MemberStalled.Newf("%s takes no writes: it cannot follow the log, its disk hangs, "+
 			"or it waits for nodes that are off to learn of a new store or member", m.Node)
-	case mostlyEmpty(m):
-		return health.MemberEmpty.Newf("%s misses %d shards and has %d: unless it is new or was restored, "+
-			"it may run without its disk. Do not mount the disk yet", m.Node, m.Holes, m.Shards)
 	case m.Holes > 0:
-		return health.MissingShards.Newf("%s misses %d shards", m.Node, m.Holes)
+		return r.missingShards(m)
 	case !m.Whole && !r.st.Log.Available:
 		return health.MemberUnsure.Newf("%s cannot tell yet whether it has everything: it waits for the log", m.Node)
 	case !m.Whole:
@@ -215,28 +239,18 @@ func (r *report) quorumFindings() []*health.Finding {
 			"and writes need %d. Some writes may succeed all the same", writable, r.st.W))
 	}
 	if !r.st.Log.Available {
-		found = append(found, health.LogDown.Because(replica.ErrLogDown))
+		found = append(found, logDown(r.Replica.Log().Outage()))
 	}
 	if r.st.Margin < 0 {
 		found = append(found, health.NoReadQuorum.Newf(
 			"of some secrets only %d holders answer with a shard and reads need %d", r.st.Margin+r.st.K, r.st.K))
 	}
+	if r.allAnswer() {
+		for i, f := range found {
+			if f.Kind != health.LogDown {
+				found[i] = f.WithNext("No node is down: keep all disks, and follow the findings about single nodes.")
+			}
+		}
+	}
 	return found
-}
-
-// unreadable returns the finding about shards that cannot be repaired, or nil. A version that nobody can read lacks
-// two shards or more, so the word of one other node alone does not make the cluster unavailable.
-func (r *report) unreadable() *health.Finding {
-	counts := lists.Pick(r.st.Members, func(m dsv.MemberStatus) (string, bool) {
-		return fmt.Sprintf("%d on %s", m.Unreadable, m.Node), m.Unreadable > 0
-	})
-	if len(counts) == 0 {
-		return nil
-	}
-	cause := fmt.Errorf("some versions cannot be read: too few holders have good shards (%s). "+
-		"Start the nodes that are off, and keep all disks", strings.Join(counts, ", "))
-	if self := r.st.Members[0]; len(counts) == 1 && self.Unreadable <= 0 {
-		return health.UnreadableClaimed.Newf("one node says that %w", cause)
-	}
-	return health.Unreadable.Because(cause)
 }

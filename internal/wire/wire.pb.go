@@ -954,6 +954,7 @@ type Info struct {
 	Store           string                 `protobuf:"bytes,29,opt,name=store,proto3" json:"store,omitempty"`                                             // its store.driver; empty for badger
 	StoreServer     string                 `protobuf:"bytes,30,opt,name=store_server,json=storeServer,proto3" json:"store_server,omitempty"`              // see dsv.MemberStatus
 	StoreAway       bool                   `protobuf:"varint,31,opt,name=store_away,json=storeAway,proto3" json:"store_away,omitempty"`                   // see dsv.MemberStatus
+	TooFewKeepers   bool                   `protobuf:"varint,70,opt,name=too_few_keepers,json=tooFewKeepers,proto3" json:"too_few_keepers,omitempty"`     // it would need the key custodians after a restart
 	AuditFailing    bool                   `protobuf:"varint,50,opt,name=audit_failing,json=auditFailing,proto3" json:"audit_failing,omitempty"`          // see dsv.MemberStatus
 	BackupUs        int64                  `protobuf:"varint,60,opt,name=backup_us,json=backupUs,proto3" json:"backup_us,omitempty"`                      // when its newest complete backup began, in microseconds since 1970; 0 if it knows of none
 	BackupEra       uint64                 `protobuf:"fixed64,61,opt,name=backup_era,json=backupEra,proto3" json:"backup_era,omitempty"`                  // of that backup, see recovery.Era
@@ -1205,6 +1206,13 @@ func (x *Info) GetStoreServer() string {
 func (x *Info) GetStoreAway() bool {
 	if x != nil {
 		return x.StoreAway
+	}
+	return false
+}
+
+func (x *Info) GetTooFewKeepers() bool {
+	if x != nil {
+		return x.TooFewKeepers
 	}
 	return false
 }
@@ -1941,8 +1949,10 @@ type State struct {
 	Sealed        bool                   `protobuf:"varint,4,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	Leaving       bool                   `protobuf:"varint,5,opt,name=leaving,proto3" json:"leaving,omitempty"` // the node stops on purpose
 	Software      string                 `protobuf:"bytes,6,opt,name=software,proto3" json:"software,omitempty"`
-	Empty         bool                   `protobuf:"varint,7,opt,name=empty,proto3" json:"empty,omitempty"` // it began with an empty disk, and does not have its shards yet
-	To            []byte                 `protobuf:"bytes,8,opt,name=to,proto3" json:"to,omitempty"`        // incarnations of the processes that it may be sent to, one behind the other
+	Empty         bool                   `protobuf:"varint,7,opt,name=empty,proto3" json:"empty,omitempty"`     // it began with an empty disk, and does not have its shards yet
+	To            []byte                 `protobuf:"bytes,8,opt,name=to,proto3" json:"to,omitempty"`            // incarnations of the processes that it may be sent to, one behind the other
+	Level         uint32                 `protobuf:"varint,9,opt,name=level,proto3" json:"level,omitempty"`     // of records that the node understands; versions up to level 5 do not tell
+	Waiting       string                 `protobuf:"bytes,10,opt,name=waiting,proto3" json:"waiting,omitempty"` // while it is sealed: the id of the finding that says why
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2031,6 +2041,20 @@ func (x *State) GetTo() []byte {
 		return x.To
 	}
 	return nil
+}
+
+func (x *State) GetLevel() uint32 {
+	if x != nil {
+		return x.Level
+	}
+	return 0
+}
+
+func (x *State) GetWaiting() string {
+	if x != nil {
+		return x.Waiting
+	}
+	return ""
 }
 
 // StagedRow remembers a stage without its shards.
@@ -2331,7 +2355,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05parts\x18\x01 \x03(\v2\x11.dsv.wire.v1.PartR\x05parts\"0\n" +
 	"\x04Part\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\fR\x04part\"\xb4\b\n" +
+	"\x04part\x18\x02 \x01(\fR\x04part\"\xdc\b\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\x03R\x06shards\x12\x14\n" +
 	"\x05holes\x18\x02 \x01(\x03R\x05holes\x12\x16\n" +
@@ -2368,7 +2392,8 @@ const file_wire_proto_rawDesc = "" +
 	"\x05store\x18\x1d \x01(\tR\x05store\x12!\n" +
 	"\fstore_server\x18\x1e \x01(\tR\vstoreServer\x12\x1d\n" +
 	"\n" +
-	"store_away\x18\x1f \x01(\bR\tstoreAway\x12#\n" +
+	"store_away\x18\x1f \x01(\bR\tstoreAway\x12&\n" +
+	"\x0ftoo_few_keepers\x18F \x01(\bR\rtooFewKeepers\x12#\n" +
 	"\raudit_failing\x182 \x01(\bR\fauditFailing\x12\x1b\n" +
 	"\tbackup_us\x18< \x01(\x03R\bbackupUs\x12\x1d\n" +
 	"\n" +
@@ -2422,7 +2447,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x14\n" +
 	"\x05field\x18\x05 \x01(\tR\x05field\x12\x16\n" +
 	"\x06detail\x18\x06 \x01(\tR\x06detail\x12\x19\n" +
-	"\bretry_ms\x18\b \x01(\x03R\aretryMsJ\x04\b\x03\x10\x04J\x04\b\x04\x10\x05J\x04\b\a\x10\bJ\x04\b\t\x10\x0f\"\xcb\x01\n" +
+	"\bretry_ms\x18\b \x01(\x03R\aretryMsJ\x04\b\x03\x10\x04J\x04\b\x04\x10\x05J\x04\b\a\x10\bJ\x04\b\t\x10\x0f\"\xfb\x01\n" +
 	"\x05State\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12\x18\n" +
@@ -2431,7 +2456,10 @@ const file_wire_proto_rawDesc = "" +
 	"\aleaving\x18\x05 \x01(\bR\aleaving\x12\x1a\n" +
 	"\bsoftware\x18\x06 \x01(\tR\bsoftware\x12\x14\n" +
 	"\x05empty\x18\a \x01(\bR\x05empty\x12\x0e\n" +
-	"\x02to\x18\b \x01(\fR\x02to\"\xd9\x01\n" +
+	"\x02to\x18\b \x01(\fR\x02to\x12\x14\n" +
+	"\x05level\x18\t \x01(\rR\x05level\x12\x18\n" +
+	"\awaiting\x18\n" +
+	" \x01(\tR\awaiting\"\xd9\x01\n" +
 	"\tStagedRow\x12 \n" +
 	"\vcoordinator\x18\x01 \x01(\tR\vcoordinator\x12\x18\n" +
 	"\aprepare\x18\x02 \x01(\fR\aprepare\x12\x1c\n" +

@@ -321,4 +321,5 @@ func (noProbe) LastAnswer(dsv.NodeID) *wire.Info { return nil }
 
 func (noProbe) Backups(map[dsv.NodeID]*wire.Info) status.Backups { return status.Backups{} }
 func (noProbe) Findings() []*health.Finding                      { return nil }
+func (noProbe) Start(dsv.NodeID) status.Start                    { return status.Start{} }
 func (noProbe) Self() dsv.MemberStatus                           { return dsv.MemberStatus{} }

@@ -1,0 +1,106 @@
+package commitlog
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"net"
+	"slices"
+	"syscall"
+)
+
+// Cause says why the log is down.
+type Cause uint8
+
+// The causes. Those from BrokerSilent on are about single brokers.
+const (
+	NoOutage       Cause = iota
+	TopicsRefused        // A topic or an ACL is missing.
+	LoginRefused         // Kafka does not accept this process's login.
+	NoLeader             // Some partition has no known leader.
+	TakesNoRecords       // The leaders answer, but acknowledge no records.
+	BrokerSilent         // It does not answer, or cannot be reached.
+	BrokerRefuses        // It refuses connections.
+	BrokerUnnamed        // Its host name does not resolve.
+	BrokerTLS            // The TLS handshake with it fails.
+)
+
+// Outage is what this process has seen of a log that is down.
+type Outage struct {
+	Cause   Cause
+	Brokers []string // the addresses of the leaders to which Cause applies, sorted
+}
+
+// Outage returns why the log is Down. If leaders fail in several ways, it returns the most telling one.
+func (l *Log) Outage() Outage {
+	h := &l.health
+	switch {
+	case !l.Down():
+		return Outage{}
+	case h.noLogin.Load():
+		return Outage{Cause: LoginRefused}
+	case h.refused.Load() || h.gone.Load() != nil:
+		return Outage{Cause: TopicsRefused}
+	}
+
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	worst := TakesNoRecords
+	causes := map[string]Cause{} // by address
+	leaderless := false
+	for _, p := range l.cfg.all() {
+		if h.silence(p) < silentAfter {
+			continue
+		}
+		lead, known := h.leads[p]
+		addr := h.addrs[lead.broker]
+		if !known || addr == "" {
+			leaderless = true
+			continue
+		}
+		causes[addr] = BrokerSilent
+		if cause, failed := h.dialed.Load(addr); failed {
+			causes[addr] = cause.(Cause)
+		}
+		worst = max(worst, causes[addr])
+	}
+	if leaderless && len(causes) == 0 {
+		return Outage{Cause: NoLeader}
+	}
+	maps.DeleteFunc(causes, func(_ string, cause Cause) bool { return cause != worst })
+	return Outage{Cause: worst, Brokers: slices.Sorted(maps.Keys(causes))}
+}
+
+// noteDial remembers how the last connection to a broker has ended.
+func (h *health) noteDial(addr string, err error) {
+	switch {
+	case err == nil:
+		h.dialed.Delete(addr)
+	case !errors.Is(err, context.Canceled): // A request that was given up says nothing about the broker.
+		h.dialed.Store(addr, causeOf(err))
+	}
+}
+
+// handshakeError is the failure of a TLS handshake.
+type handshakeError struct{ error }
+
+func (e handshakeError) Unwrap() error { return e.error }
+
+// causeOf returns the cause behind the error of a connection.
+func causeOf(err error) Cause {
+	_, unnamed := errors.AsType[*net.DNSError](err)
+	_, handshake := errors.AsType[handshakeError](err)
+	failed, network := errors.AsType[*net.OpError](err)
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return BrokerRefuses
+	case unnamed:
+		return BrokerUnnamed
+	case network && failed.Op == "remote error": // This is how crypto/tls reports an alert of the other side.
+		return BrokerTLS
+	case handshake && !network && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, io.EOF):
+		return BrokerTLS
+	}
+	return BrokerSilent
+}
