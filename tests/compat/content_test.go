@@ -18,27 +18,37 @@ import (
 type content struct {
 	Secrets map[string]secret    // by "namespace:key"
 	Tokens  map[string]dsv.Token // by name and ID, without revoked ones
+
+	// These are empty unless the site is extended.
+	Metadata map[string]dsv.Metadata        // by "namespace:key"
+	Limits   map[string]dsv.NamespaceLimits // by namespace
+	Policy   dsv.Policy
 }
 
 type secret struct {
 	Listed   dsv.Name
 	Versions []dsv.Version     // with their intervals and authors
 	Authors  map[string]string // the names of the authors' tokens
-	Values   []string          // the fingerprint of each version, or destroyed
+	Values   []string          // the fingerprint of each version, or destroyed, or hidden
 }
 
-const destroyed = "(destroyed)"
+// These stand for the values that nobody can read.
+const (
+	destroyed = "(destroyed)"
+	hidden    = "(deleted)"
+)
 
 func fingerprint(value string) string {
-	if value == destroyed {
+	if value == destroyed || value == hidden {
 		return value
 	}
 	return fmt.Sprintf("%d bytes, SHA-256 %x", len(value), sha256.Sum256([]byte(value)))
 }
 
-// readContent reads every version of every secret, and every token.
-func readContent(t *testing.T, c *client.Client) content {
+// readContent reads every version of every secret, and every setting, through one node.
+func (s site) readContent(t *testing.T, endpoint string) content {
 	t.Helper()
+	c := s.client(t, s.lay.Token(), endpoint)
 	all := content{Secrets: map[string]secret{}, Tokens: map[string]dsv.Token{}}
 	everything := &dsv.ListOptions{Deleted: true, Limit: dsv.MaxList}
 	namespaces, err := c.Namespaces(t.Context(), everything)
@@ -57,6 +67,9 @@ func readContent(t *testing.T, c *client.Client) content {
 	for _, token := range tokens {
 		all.Tokens[token.Name+" "+token.ID] = token
 	}
+	if s.extended {
+		all.readExtended(t, c)
+	}
 	return all
 }
 
@@ -71,6 +84,10 @@ func readSecret(t *testing.T, c *client.Client, namespace string, listed dsv.Nam
 		found, err := c.Get(t.Context(), path, &dsv.ReadOptions{Version: version.Version})
 		if version.State == dsv.VersionDestroyed && dsv.CodeOf(err) == dsv.CodeDestroyed {
 			s.Values = append(s.Values, destroyed)
+			continue
+		}
+		if !version.DeletedAt.IsZero() && dsv.CodeOf(err) == dsv.CodeDeleted {
+			s.Values = append(s.Values, hidden)
 			continue
 		}
 		must(t, err)
@@ -91,6 +108,7 @@ type sample struct {
 	deleted      []string
 	activeToken  string // the file of a token that may read the namespace
 	revokedToken string // the file of a token that could
+	roleToken    string // of an extended site: the file of a token whose role may read the namespace
 }
 
 // writeSample stores a sample with the dsvctl in bin.
@@ -140,6 +158,9 @@ func writeSample(t *testing.T, s site, bin, namespace string) sample {
 	written.activeToken = createToken("active")
 	written.revokedToken = createToken("revoked")
 	s.mustCtl(t, bin, "token", "revoke", tokenID(t, s, namespace+"-revoked"))
+	if s.extended {
+		written.writeExtended(t, s, bin)
+	}
 	return written
 }
 
@@ -177,6 +198,9 @@ func (written sample) check(t *testing.T, s site, all content) {
 	if _, err := active.Delete(t.Context(), path, nil); dsv.KindOf(err) != dsv.KindDenied {
 		t.Errorf("the active token may not delete, and gets: %v", err)
 	}
+	if written.roleToken != "" {
+		written.checkExtended(t, s, all)
+	}
 	revoked := s.client(t, written.revokedToken, s.endpoints...)
 	if _, err := revoked.Get(t.Context(), path, nil); dsv.KindOf(err) != dsv.KindUnauthenticated {
 		t.Errorf("the revoked token gets: %v", err)
@@ -187,7 +211,7 @@ func (written sample) check(t *testing.T, s site, all content) {
 func expectContent(t *testing.T, s site, want content, samples ...sample) {
 	t.Helper()
 	for _, endpoint := range s.endpoints {
-		got := readContent(t, s.client(t, s.lay.Token(), endpoint))
+		got := s.readContent(t, endpoint)
 		if diff := want.diff(got); diff != "" {
 			t.Fatalf("%s has other content (-old +new):\n%s", endpoint, diff)
 		}
@@ -200,5 +224,5 @@ func expectContent(t *testing.T, s site, want content, samples ...sample) {
 // content reads everything through the first node.
 func (s site) content(t *testing.T) content {
 	t.Helper()
-	return readContent(t, s.client(t, s.lay.Token(), s.endpoints[0]))
+	return s.readContent(t, s.endpoints[0])
 }

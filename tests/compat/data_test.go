@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -18,6 +19,8 @@ import (
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/compat/release"
+	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/stores/servers"
 )
 
 // custodians are enough of the default key custodians to unseal a node.
@@ -28,6 +31,7 @@ type oldCluster struct {
 	*cluster.Cluster
 	site    site
 	bin     string
+	driver  string // of the stores of n2 and n3; "" is Badger, which the others have
 	samples []sample
 	content content
 	backups []string // of n1 and n2 incremental, of n3 full; it takes all three to read a secret
@@ -37,17 +41,52 @@ func TestData(t *testing.T) {
 	release.Require(t)
 	t.Parallel()
 	for _, r := range release.Supported {
-		t.Run(r.Name, func(t *testing.T) {
-			old := startOldCluster(t, r.Bin(t))
-			t.Run("upgrade in place", func(t *testing.T) {
-				t.Parallel()
-				old.upgrade(t)
+		for _, driver := range driversOf(r) {
+			t.Run(path.Join(r.Name, driver), func(t *testing.T) {
+				old := startOldCluster(t, r, driver)
+				t.Run("upgrade in place", func(t *testing.T) {
+					t.Parallel()
+					old.upgrade(t)
+				})
+				t.Run("restore backups", func(t *testing.T) {
+					t.Parallel()
+					old.restore(t)
+				})
 			})
-			t.Run("restore backups", func(t *testing.T) {
-				t.Parallel()
-				old.restore(t)
-			})
-		})
+		}
+	}
+}
+
+// driversOf returns the store drivers that are tested beside Badger, each in a cluster of its own.
+func driversOf(r *release.Release) []string {
+	if !r.Extended() {
+		return []string{""}
+	}
+	return long.Choose([]string{"sqlite"}, []string{"sqlite", "postgres", "etcd"})
+}
+
+// onDriver reports whether node i has the cluster's other driver. So each kind of store is once closed cleanly and once
+// killed, and gives a full and an incremental backup.
+func (old *oldCluster) onDriver(i int) bool {
+	return old.driver != "" && (i == 1 || i == 2)
+}
+
+// newStores starts a database for the test, and returns what puts the nodes of a new cluster on it.
+func (old *oldCluster) newStores(t *testing.T) func(*cluster.Cluster, int) error {
+	t.Helper()
+	if old.driver == "" {
+		return nil
+	}
+	server, err := servers.Start(t.Context(), old.driver, "")
+	if err != nil {
+		t.Fatalf("%v\ntests/stores/install.sh installs the servers", err)
+	}
+	t.Cleanup(func() { must(t, server.Close()) })
+	return func(c *cluster.Cluster, i int) error {
+		if !old.onDriver(i) {
+			return nil
+		}
+		return server.Assign(c, i)
 	}
 }
 
@@ -58,12 +97,14 @@ func TestDevDirectory(t *testing.T) {
 		t.Run(r.Name, func(t *testing.T) {
 			dir := t.TempDir()
 			s, stop := startDev(t, r.Bin(t), dir)
+			s.extended = r.Extended()
 			written := writeSample(t, s, r.Bin(t), "dev")
 			want := s.content(t)
 			stop()
 
 			bin := release.Tree.Bin(t)
 			s, stop = startDev(t, bin, dir)
+			s.extended = r.Extended()
 			expectContent(t, s, want, written)
 
 			// The cluster takes writes, and the comparison notices even a change that only adds an interval.
@@ -77,10 +118,12 @@ func TestDevDirectory(t *testing.T) {
 	}
 }
 
-func startOldCluster(t *testing.T, bin string) *oldCluster {
+func startOldCluster(t *testing.T, r *release.Release, driver string) *oldCluster {
 	t.Helper()
-	old := &oldCluster{bin: bin}
-	old.Cluster, old.site = startCluster(t, cluster.Options{Bin: bin})
+	bin := r.Bin(t)
+	old := &oldCluster{bin: bin, driver: driver}
+	old.Cluster, old.site = startCluster(t, cluster.Options{Bin: bin, Configure: old.newStores(t)})
+	old.site.extended = r.Extended()
 	folders := []string{t.TempDir(), t.TempDir(), t.TempDir()}
 
 	old.samples = append(old.samples, writeSample(t, old.site, bin, "first"))
@@ -101,7 +144,12 @@ func startOldCluster(t *testing.T, bin string) *oldCluster {
 // folder has a full one.
 func (old *oldCluster) backUp(t *testing.T, i int, folder string) string {
 	t.Helper()
-	out := old.site.mustCtl(t, old.bin, "backup", string(old.NodeID(i)), "--incremental", "--out", folder,
+	return old.backUpWith(t, old.bin, i, folder)
+}
+
+func (old *oldCluster) backUpWith(t *testing.T, bin string, i int, folder string) string {
+	t.Helper()
+	out := old.site.mustCtl(t, bin, "backup", string(old.NodeID(i)), "--incremental", "--out", folder,
 		"--cluster", old.Layout().PeopleCluster())
 	return strings.TrimSpace(out)
 }
@@ -121,11 +169,20 @@ func (old *oldCluster) settle(t *testing.T) []string {
 			if status.State != dsv.Healthy || self.Holes > 0 || self.Lag > 0 {
 				return fmt.Errorf("%s is %s (%q): %+v", status.Node, status.State, status.Why, self)
 			}
+			if old.onDriver(i) && self.Store != old.driver {
+				t.Fatalf("%s has its store in %s", status.Node, self.Store)
+			}
 			stores[i] = status.Store
 			return nil
 		})
 	}
 	return stores
+}
+
+// check compares the tree's nodes with what the old nodes have answered.
+type check struct {
+	name string
+	run  func(t *testing.T)
 }
 
 // upgrade ends every process, and starts the tree's programs on the same files. The keepers lose their shares, so
@@ -134,6 +191,10 @@ func (old *oldCluster) upgrade(t *testing.T) {
 	bin := release.Tree.Bin(t)
 	s := old.site
 	stores := old.settle(t)
+	var checks []check
+	if s.extended {
+		checks = []check{old.watchVaultRoutes(t), old.watchLogins(t), old.watchAuditLog(t)}
+	}
 	oldMetrics := parseMetrics(scrape(t, old.Cluster))
 
 	const closedCleanly = 2 // The other nodes are killed.
@@ -143,7 +204,7 @@ func (old *oldCluster) upgrade(t *testing.T) {
 	must(t, old.Off())
 	for i := range old.Nodes() {
 		_, err := os.Stat(filepath.Join(old.DataDir(i), "store", "CLEAN"))
-		if (err == nil) != (i < closedCleanly) {
+		if !old.onDriver(i) && (err == nil) != (i < closedCleanly) {
 			t.Fatalf("the store of %s is not in the state that this test needs: %v", old.NodeID(i), err)
 		}
 		old.Node(i).Use(bin)
@@ -172,6 +233,16 @@ func (old *oldCluster) upgrade(t *testing.T) {
 		t.Error("a node has repaired shards, so its store did not open whole")
 	}
 
+	for _, c := range checks {
+		t.Run(c.name, c.run)
+	}
+	t.Run("the old backups get a successor", func(t *testing.T) {
+		for i, file := range old.backups {
+			folder := t.TempDir() // The restore reads the old one meanwhile.
+			must(t, os.CopyFS(folder, os.DirFS(filepath.Dir(file))))
+			s.mustCtl(t, bin, "backup", "verify", old.backUpWith(t, bin, i, folder), "--cluster", old.Layout().PeopleCluster())
+		}
+	})
 	t.Run("init finds the cluster directory complete", func(t *testing.T) {
 		out := s.mustCtl(t, bin, "init", "--dir", old.Layout().Dir)
 		if regexp.MustCompile(`(?m)^made `).MatchString(out) {
@@ -198,7 +269,7 @@ func (old *oldCluster) upgrade(t *testing.T) {
 
 // compareAnswers checks that scripts get the same exit codes from both programs, and every JSON field of the old one.
 func compareAnswers(t *testing.T, s site, oldBin, newBin string) {
-	for _, command := range []string{
+	commands := []string{
 		"status",
 		"ns list",
 		"token list",
@@ -213,7 +284,11 @@ func compareAnswers(t *testing.T, s site, oldBin, newBin string) {
 		"secret create first:PLAIN -",
 		"secret put first:PLAIN - --if-version 1",
 		"secret get first:PLAIN --no-such-flag",
-	} {
+	}
+	if s.extended {
+		commands = append(commands, extendedCommands...)
+	}
+	for _, command := range commands {
 		args := append(strings.Fields(command), "-o", "json")
 		oldOut, oldErr := s.ctl(t, oldBin, "value", args...)
 		newOut, newErr := s.ctl(t, newBin, "value", args...)
@@ -271,7 +346,13 @@ func (old *oldCluster) restore(t *testing.T) {
 
 	key, err := people.ReadKey(lay.PersonKey(custodians[0]))
 	must(t, err)
-	c, s := startCluster(t, cluster.Options{Bin: bin, Restore: old.backups, Init: []string{"--fingerprint", key.Cluster.ID}})
+	c, s := startCluster(t, cluster.Options{
+		Bin:       bin,
+		Restore:   old.backups,
+		Init:      []string{"--fingerprint", key.Cluster.ID},
+		Configure: old.newStores(t),
+	})
+	s.extended = old.site.extended
 	unsealed := regexp.MustCompile(`(?m)^n[123] .*( given |has its root key)`)
 	for _, name := range custodians {
 		eventually(t, func() error {
@@ -298,8 +379,12 @@ func (old *oldCluster) restore(t *testing.T) {
 	defer cancel()
 	must(t, c.WaitAll(ctx))
 
-	// A restore adds tokens of its own.
-	want := content{Secrets: old.content.Secrets, Tokens: s.content(t).Tokens}
+	// A restore adds tokens of its own, and deletes the bindings.
+	want := old.content
+	want.Tokens = s.content(t).Tokens
+	if s.extended {
+		want.Policy.Bindings = nil
+	}
 	maps.Copy(want.Tokens, old.content.Tokens)
 	expectContent(t, s, want, old.samples...)
 }

@@ -4,10 +4,13 @@
 //	goapi_test.go     the exported Go API of dsv and client
 //	gomoves_test.go   the members of Go types that have moved, and left an alias
 //	openapi_test.go   routes, parameters, headers and JSON fields
+//	vault_test.go     Vault's routes, and the fields of their answers
 //	commands_test.go  commands and flags of dsvctl and dsvnode
 //	keys_test.go      keys of dsv.yaml, of the topology and of dsvctl's file; environment variables
 //	metrics_test.go   metric names and labels
 //	data_test.go      stores, backups, key files and the directory of `dsvnode dev`; the old dsvctl on new nodes
+//	extended_test.go  labels, limits, roles and logins in that data
+//	audit_test.go     audit logs
 //	legacy_test.go    directories of release.Legacy, which are refused and left untouched
 //
 // The names of release.Legacy are guarded too, except for the breaks that breaks_test.go lists. A supported release

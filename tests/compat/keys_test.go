@@ -117,6 +117,7 @@ var scalarSamples = map[string]string{
 	"string":   "text",
 	"NodeID":   "text",
 	"int":      "1",
+	"float64":  "0.5",
 	"bool":     "true",
 	"Duration": "1s",
 	"Size":     "1MiB",

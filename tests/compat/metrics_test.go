@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"io"
 	"net/http"
 	"regexp"
 	"strings"
@@ -36,23 +35,13 @@ func TestMetricComparisonCanFail(t *testing.T) {
 // scrape returns the metrics pages of all nodes of c, one after the other.
 func scrape(t *testing.T, c *cluster.Cluster) string {
 	t.Helper()
-	token, err := c.Token()
-	must(t, err)
-	web := &http.Client{Transport: &http.Transport{TLSClientConfig: c.Roots()}, Timeout: limit}
-	defer web.CloseIdleConnections()
 	var pages strings.Builder
 	for _, endpoint := range c.Endpoints() {
-		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, endpoint+"/metrics", nil)
-		must(t, err)
-		request.Header.Set("Authorization", "Bearer "+string(token.Reveal()))
-		response, err := web.Do(request)
-		must(t, err)
-		_, err = io.Copy(&pages, response.Body)
-		must(t, err)
-		must(t, response.Body.Close())
-		if response.StatusCode != http.StatusOK {
-			t.Fatalf("%s/metrics: %s", endpoint, response.Status)
+		status, page := request(t, c, http.MethodGet, endpoint+"/metrics", "")
+		if status != http.StatusOK {
+			t.Fatalf("%s/metrics: %d %s", endpoint, status, page)
 		}
+		pages.WriteString(page)
 	}
 	return pages.String()
 }

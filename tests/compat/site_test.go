@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -26,6 +28,7 @@ const limit = 90 * time.Second
 type site struct {
 	endpoints []string
 	lay       setup.Layout
+	extended  bool // whether to write and read what only an Extended release has
 }
 
 // ctl runs the dsvctl in bin against the site, and returns its standard output. An error includes the standard error.
@@ -76,6 +79,27 @@ func (s site) client(t *testing.T, tokenFile string, endpoints ...string) *clien
 	must(t, err)
 	t.Cleanup(c.Close)
 	return c
+}
+
+// request sends one HTTP request with the everyday token, and returns the status and the body of the answer.
+func request(t *testing.T, c *cluster.Cluster, method, url, body string) (int, string) {
+	t.Helper()
+	token, err := c.Token()
+	must(t, err)
+	web := &http.Client{Transport: &http.Transport{TLSClientConfig: c.Roots()}, Timeout: limit}
+	defer web.CloseIdleConnections()
+	req, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
+	must(t, err)
+	req.Header.Set("Authorization", "Bearer "+string(token.Reveal()))
+	if method == http.MethodPatch {
+		req.Header.Set("Content-Type", "application/merge-patch+json")
+	}
+	response, err := web.Do(req)
+	must(t, err)
+	defer response.Body.Close()
+	answer, err := io.ReadAll(response.Body)
+	must(t, err)
+	return response.StatusCode, string(answer)
 }
 
 // eventually fails the test unless condition returns nil within limit.

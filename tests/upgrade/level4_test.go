@@ -1,11 +1,14 @@
 package upgrade
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/tests/issuer"
 )
 
 // level4Path is a secret that the old release writes, and that gets labels, limits and an expiry later.
@@ -62,5 +65,45 @@ func (w *world) checkLevel4() {
 		if err != nil || f.Version != 4 || !f.JSON || f.Expires.IsZero() || f.Labels.Get("owner") != "billing" {
 			w.t.Errorf("%s reads %+v: %v", w.NodeID(i), f, err)
 		}
+	}
+}
+
+// logIn sets up an issuer whose key the nodes get in a file, and logs in with one of its JWTs.
+func (w *world) logIn() dsv.Login {
+	const url = "https://issuer.invalid"
+	key := issuer.NewKey("ES256")
+	keys := filepath.Join(w.t.TempDir(), "keys.json")
+	if err := os.WriteFile(keys, []byte(issuer.JWKS(key)), 0o600); err != nil {
+		w.t.Fatal(err)
+	}
+	for _, args := range [][]string{
+		{"role", "create", "reader", "--rule", "upgrade=read"},
+		{"issuer", "create", "jobs", "--url", url, "--keys-file", keys},
+		{"binding", "create", "jobs/job", "--role", "reader", "--subject", "job"},
+	} {
+		if out, err := w.Ctl(w.t.Context(), args...).CombinedOutput(); err != nil {
+			w.t.Fatalf("%v\n%s", err, out)
+		}
+	}
+	now := time.Now().Unix()
+	jwt := key.Sign(issuer.Claims{"iss": url, "sub": "job", "aud": "dsv", "iat": now, "exp": now + 3600})
+	login, err := w.all.Login(w.t.Context(), dsv.LoginRequest{JWT: dsv.SecretOf([]byte(jwt))})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return login
+}
+
+// checkLogin reads at every node with the token of a login.
+func (w *world) checkLogin(login dsv.Login) {
+	for i := range w.Nodes() {
+		c, err := client.New(client.Config{Endpoints: []string{w.Endpoint(i)}, CAFile: w.Layout().CACert(), Token: login.Token})
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		if _, err := c.Get(w.t.Context(), w.level4Path(), nil); err != nil {
+			w.t.Errorf("%s refuses the login from before the upgrade: %v", w.NodeID(i), err)
+		}
+		c.Close()
 	}
 }

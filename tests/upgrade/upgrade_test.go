@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,10 +18,12 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/compat/release"
+	"github.com/dsvault/dsv/tests/stores/servers"
 )
 
 // limit is how long a thing that takes a second on a quiet machine may take on a busy one.
@@ -36,11 +39,21 @@ type world struct {
 	tasks sync.WaitGroup
 }
 
-func start(t *testing.T, bin string) *world {
+// sqlNode has its store in SQLite, if the release can do that.
+const sqlNode = 1
+
+func start(t *testing.T, old *release.Release) *world {
 	t.Helper()
+	options := cluster.Options{Dir: t.TempDir(), Bin: old.Bin(t), Drain: time.Second}
+	options.Configure = func(c *cluster.Cluster, i int) error {
+		if i != sqlNode || !old.Extended() {
+			return nil
+		}
+		return (&servers.Server{Config: config.StoreConfig{Driver: "sqlite"}}).Assign(c, i)
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*limit)
 	defer cancel()
-	c, err := cluster.Start(ctx, cluster.Options{Dir: t.TempDir(), Bin: bin, Drain: time.Second})
+	c, err := cluster.Start(ctx, options)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,20 +208,35 @@ func TestRollingUpgrade(t *testing.T) {
 	after := nextLevel(t)
 	for _, old := range release.Supported {
 		t.Run(old.Name, func(t *testing.T) {
-			rollingUpgrade(t, old.Bin(t), this, after)
+			t.Parallel()
+			rollingUpgrade(t, old, this, after)
 		})
 	}
 }
 
-// rollingUpgrade takes the folders of the programs of a release, of this tree, and of this tree at the next level.
-func rollingUpgrade(t *testing.T, before, this, after string) {
-	w := start(t, before)
+// rollingUpgrade takes a release, and the folders of the programs of this tree and of this tree at the next level.
+func rollingUpgrade(t *testing.T, old *release.Release, this, after string) {
+	before := old.Bin(t)
+	w := start(t, old)
 	w.writeForLevel4()
+	var login dsv.Login
+	if old.Extended() {
+		w.useLevel4()
+		login = w.logIn()
+	}
 	for i := range w.Nodes() {
 		w.restart(i, after)
 	}
 	w.restart(0, before) // the way back
-	w.level4IsRefused()
+	if old.Extended() {
+		w.restart(sqlNode, before)
+		w.checkLevel4()
+		w.checkLogin(login)
+		w.checkAuditLogs()
+		w.restart(sqlNode, after)
+	} else {
+		w.level4IsRefused()
+	}
 	if out, err := w.upgrade(after); err == nil || !strings.Contains(out, "\n  n1 ") || strings.Contains(out, "n2 ") {
 		t.Fatalf("n1 is too old: %v\n%s", err, out)
 	}
@@ -226,15 +254,38 @@ func rollingUpgrade(t *testing.T, before, this, after string) {
 		}
 		return err
 	})
-	w.useLevel4()
-	w.tooOld(this)
+	if !old.Extended() {
+		w.useLevel4()
+	}
+	// The other nodes must see through both: the tree's program tells them its level, and the release's may not.
+	outdated := this
+	if old == release.Latest() {
+		outdated = before
+	}
+	w.tooOld(outdated)
 	if err := errors.Join(w.Node(0).Stop(), os.RemoveAll(w.DataDir(0))); err != nil { // now it reads the log up to there
 		t.Fatal(err)
 	}
-	w.tooOld(this)
+	w.tooOld(outdated)
 	w.restart(0, after)
 	w.checkLevel4()
 	w.end()
+}
+
+// checkAuditLogs has an old and a new node verify the audit logs, which both versions have written to in turn.
+func (w *world) checkAuditLogs() {
+	w.t.Helper()
+	for _, i := range []int{0, w.Nodes() - 1} {
+		verified, err := w.client(i).AuditVerify(w.t.Context())
+		if err != nil || len(verified.Chains) != w.Nodes() {
+			w.t.Fatalf("%s verifies %+v: %v", w.NodeID(i), verified, err)
+		}
+		for _, chain := range verified.Chains {
+			if chain.Records == 0 || len(chain.Problems) > 0 {
+				w.t.Errorf("%s verifies %+v", w.NodeID(i), chain)
+			}
+		}
+	}
 }
 
 // upgrade allows the records that a version has.
@@ -253,6 +304,15 @@ func (w *world) tooOld(before string) {
 		text, err := w.readyz(0)
 		if err == nil && !strings.Contains(text, "later versions understand") {
 			err = errors.New(text)
+		}
+		return err
+	})
+	other := w.client(1)
+	w.until("n2 says what n1 needs", func() error {
+		s, err := other.Status(w.t.Context())
+		advisesUpgrade := func(f dsv.Finding) bool { return f.Subject == "n1" && strings.HasPrefix(f.Next, "Install the version") }
+		if err == nil && !slices.ContainsFunc(s.Findings, advisesUpgrade) {
+			err = fmt.Errorf("%+v", s.Findings)
 		}
 		return err
 	})

@@ -49,6 +49,12 @@ type Release struct {
 	err    error // of the build
 }
 
+// Extended reports whether a supported release has what came with level 4: labels, limits, roles and logins, and also
+// Vault's routes, audit logs and store drivers.
+func (r *Release) Extended() bool {
+	return r.Level >= 4
+}
+
 // Require skips the test unless DSV_TEST_COMPAT is 1. With that setting, a missing history fails the test.
 func Require(t *testing.T) {
 	t.Helper()
