@@ -16,7 +16,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/tests/apitest"
-	"github.com/dsvault/dsv/tests/need"
+	"github.com/dsvault/dsv/tests/pty"
 )
 
 // TestKeysAtAPrompt: Ctrl-C ends every wait for input at once, and leaves a
@@ -85,7 +85,7 @@ func TestAPromptHasPastesMarked(t *testing.T) {
 
 // A terminal drops the end of a long line without a word.
 func TestLongLineFromATerminal(t *testing.T) {
-	control, tty := openTerminal(t)
+	control, tty := pty.Open(t)
 	go control.WriteString(strings.Repeat("x", 5000) + "\n\x04")
 	said := new(strings.Builder)
 	a := &app{stdin: tty, stderr: said}
@@ -209,7 +209,7 @@ func TestRunIsTheProgram(t *testing.T) {
 // onTerminal starts dsvctl on a terminal of its own, for 20 s at most.
 func onTerminal(t *testing.T, env []string, command string) (control, tty *os.File, cmd *exec.Cmd) {
 	t.Helper()
-	control, tty = openTerminal(t)
+	control, tty = pty.Open(t)
 	cmd = exec.CommandContext(t.Context(), "dsvctl", strings.Fields(command)...)
 	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = env, tty, tty, tty
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
@@ -219,38 +219,6 @@ func onTerminal(t *testing.T, env []string, command string) (control, tty *os.Fi
 	stuck := time.AfterFunc(20*time.Second, func() { _ = cmd.Process.Kill() })
 	t.Cleanup(func() { stuck.Stop() })
 	return control, tty, cmd
-}
-
-// openTerminal makes a pseudo-terminal: what a test types at control, the
-// command reads from tty, and the other way round.
-func openTerminal(t *testing.T) (control, tty *os.File) {
-	t.Helper()
-	control, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
-	if err != nil {
-		need.Missing(t, "a pseudo-terminal: %v", err)
-	}
-	t.Cleanup(func() { _ = control.Close() })
-	var number int
-	raw, err := control.SyscallConn() // Fd() would make reads ignore their deadline
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = raw.Control(func(fd uintptr) {
-		if err := unix.IoctlSetPointerInt(int(fd), unix.TIOCSPTLCK, 0); err != nil {
-			t.Error(err)
-		}
-		if number, err = unix.IoctlGetInt(int(fd), unix.TIOCGPTN); err != nil {
-			t.Error(err)
-		}
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if tty, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|syscall.O_NOCTTY, 0); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = tty.Close() })
-	return control, tty
 }
 
 // readUntil reads what the command writes, up to text.

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/dsvault/dsv/tests/need"
 )
 
 // Open makes a pseudo-terminal: what a test types at control, the
@@ -16,7 +18,7 @@ func Open(t *testing.T) (control, tty *os.File) {
 	t.Helper()
 	control, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
 	if err != nil {
-		t.Skip("no pseudo-terminals here: ", err)
+		need.Missing(t, "a pseudo-terminal: %v", err)
 	}
 	t.Cleanup(func() { _ = control.Close() })
 	var number int
