@@ -9,36 +9,16 @@ function load(name) {
   return import(`data:text/javascript;base64,${source.toString("base64")}`);
 }
 
-test(".env files are read without a guess", async () => {
+// dotenv_test.go, beside these cases, runs them against dsvctl and explains their fields.
+const DOTENV_CASES = new URL("../../internal/cli/transfer/testdata/dotenv.json", import.meta.url);
+
+test(".env files are read as dsvctl reads them, or refused", async () => {
   const { parseDotenv } = await load("dotenv");
-  const file = `\uFEFF# note\r\nexport A = b c # note\r\n\r\nB='x\n$y#\\n'\nC="-----BEGIN 1\\n2" # note\nD= # note\nE=a=b`;
-  assert.deepEqual(Object.fromEntries(parseDotenv(file)), {
-    A: "b c",
-    B: "x\n$y#\\n",
-    C: "-----BEGIN 1\n2",
-    D: "",
-    E: "a=b",
-  });
-  for (const line of [
-    "hush",
-    "B=$hush",
-    'B="${hush}"',
-    "B=a#hush",
-    "B='hush",
-    'B="a"hush',
-    'B="\\hush"',
-    'B="hush\\new"',
-    "B=hush\u00a0",
-    "B=hush;",
-    "export B=hush C=2",
-    "B=hush\\!",
-    "B=a'hush'",
-    "B=~/hush",
-    "A=hush",
-    "B=secret(hush)",
-    "B=encrypted:hush",
-  ]) {
-    assert.throws(() => parseDotenv(`A=1\n${line}`), /^Error: Line 2 (?!.*hush)/, line);
+  const cases = JSON.parse(readFileSync(DOTENV_CASES, "utf8"));
+  assert.ok(cases.length > 0);
+  for (const { file, values, refusedLine } of cases) {
+    if (refusedLine) assert.throws(() => parseDotenv(file), new RegExp(`^Error: Line ${refusedLine} (?!.*hush)`), file);
+    else assert.deepEqual(Object.fromEntries(parseDotenv(file)), values, file);
   }
 });
 

@@ -1,19 +1,37 @@
 // Reads plain .env files. It refuses values on which common parsers disagree, and no message quotes a value.
+// It follows dsvctl secret import, and is stricter in a few cases. tests/ui/parsers.mjs runs the cases of both.
 
 const MAX_LENGTH = 1 << 20;
 const BLANK = /[ \t]*(?:#[^\n]*)?\n/y;
-const NAME = /[ \t]*(?:export[ \t]+)?([A-Za-z_][\w.-]*)[ \t]*=/y;
+const NAME = /[ \t]*(export[ \t]+)?(\w[\w.-]{0,255})[ \t]*=/y;
 const QUOTED = /[ \t]*(?:'([^']*)'|"([^"\\]*(?:\\[^][^"\\]*)*)")[ \t]*(?:#[^\n]*)?\n/y;
-const REST = /([^\n]*)\n/y;
-const VARIABLE = /\$[\w{($]/;
+const REST = /[^\n]*\n/y;
+const USUAL_NAME = /^(_?[A-Z][A-Z0-9_]*|[a-z0-9]+(_[a-z0-9]+)+)$/;
+const VARIABLE = /\$[\w{([!@#*?$-]/;
+
+/** What sops, dotenvx, Ansible Vault, eyaml and ejson put in the place of a value, and how a file of OpenSSL begins. */
+const CIPHERTEXT = [
+  /ENC\[\s*AES256_GCM\W+data\s*:/,
+  /(^|[=:])[\s\x85]*["'`]?encrypted:[A-Za-z0-9+/]{40}/m,
+  /\$ANSIBLE_VAULT;\d\.\d;/,
+  /ENC\[(PKCS7|GPG),\s*[A-Za-z0-9+/]/,
+  /EJ\[1:[A-Za-z0-9+/]{43}=:/,
+];
+const OPENSSL = /^\s*(Salted__|U2FsdGVkX1)/;
+const ENCRYPTED = "is encrypted by another tool. Decrypt the file first.";
+const KEY_WITHOUT_QUOTES = "looks like the end of a key in base64. Put all of that key in one pair of quotes.";
+
+/** A reference of a template, also one that is misspelt. */
+const REFERENCE = /\b(secret|enc|urlencode)\(/;
+const MISSPELT =
+  /^(enc|encrypt|secert|secret )\([\w./:@#%-]+\)$|(^|[^\w \t\n])(secrets?|url_?encode)\([\w./:@#%-]+[ |)]/i;
 
 /** What a shell reads differently in a value without quotes. */
 const SHELL_SYNTAX = {
   backtick: /`/,
   backslash: /\\(\W|$)/,
-  semicolon: /^[^;]*;$/,
-  "second assignment": /[ \t][A-Z][A-Z0-9_]*=/,
-  quote: /^[^\s"'[{]+("[^"]*"|'[^']*')/,
+  semicolon: /^[^;]*;$|[;&][ \t]*export[ \t]/,
+  quote: /^[^ \t"'[{][^ \t"']*("[^"]*"|'[^']*')/,
   "~": /(^|:)~[\w.+-]*([/:]|$)/,
 };
 
@@ -23,9 +41,11 @@ const ESCAPES = { n: "\n", r: "\r" };
 /** Returns the values by name, or throws an error that names the first faulty line. @param {string} file */
 export function parseDotenv(file) {
   if (file.length > MAX_LENGTH) throw new Error("The file is larger than 1 MiB. Use dsvctl secret import.");
-  const text = file.replace(/^\uFEFF/, "").replace(/\r\n?/g, "\n") + "\n";
+  const text = file.replace(/^\uFEFF/, "").replace(/\r(\n|$)/g, "\n") + "\n";
+  if (OPENSSL.test(text)) throw new Error(`Line 1 ${ENCRYPTED}`);
   /** @type {Map<string, string>} */
   const values = new Map();
+  const names = new Set(text.split("\n").map((line) => new RegExp(NAME).exec(line)?.[2]));
   let at = 0;
 
   /** @param {RegExp} pattern */
@@ -33,24 +53,41 @@ export function parseDotenv(file) {
     pattern.lastIndex = at;
     const match = pattern.exec(text);
     if (match) at = pattern.lastIndex;
+    if (match?.[0].includes("\0")) throw new Error("has a NUL character.");
+    if (match?.[0].includes("\r")) throw new Error("has a CR that is no part of a line end.");
     return match;
   }
 
-  function takeAssignment() {
-    const name = take(NAME)?.[1];
-    if (!name) throw new Error("is not NAME=value.");
+  /** @param {string} name @param {boolean} exported */
+  function takeValue(name, exported) {
     const quoted = take(QUOTED);
-    const value = quoted ? (quoted[1] ?? doubleQuoted(quoted[2])) : unquoted(take(REST)?.[1] ?? "");
-    if (/\b(secret|enc|urlencode)\(/.test(value)) throw new Error("belongs to a template. Use dsvctl env encrypt.");
-    if (/^(encrypted:|ENC\[)/.test(value)) throw new Error("is encrypted by another tool. Decrypt the file first.");
-    if (values.has(name) && values.get(name) !== value) throw new Error(`gives ${name} a second value. Remove one.`);
-    values.set(name, value);
+    const written = (quoted ?? take(REST))?.[0] ?? "";
+    const source = quoted ? (quoted[1] ?? quoted[2]) : written.slice(0, -1);
+    if (CIPHERTEXT.some((pattern) => pattern.test(source) || pattern.test(written))) throw new Error(ENCRYPTED);
+    if (!quoted) return { value: unquoted(source, exported), bare: true };
+    if (quoted[1] === undefined) return { value: doubleQuoted(source) };
+    return { value: singleQuoted(source, written, (other) => other !== name && names.has(other)) };
   }
 
+  /** Returns the value if it has no quotes, and else "". @param {string} above The same of the line above. */
+  function takeAssignment(above) {
+    const [head, exported, name] = take(NAME) ?? [""];
+    if (!name) throw new Error("is not NAME=value.");
+    const { value, bare } = takeValue(name, Boolean(exported));
+    if (REFERENCE.test(value) || MISSPELT.test(value))
+      throw new Error("belongs to a template. Use dsvctl env encrypt.");
+    const endsLikeBase64 = bare && !exported && value === "" && head.length % 4 === 0;
+    if (endsLikeBase64 && continues(above, name)) throw new Error(KEY_WITHOUT_QUOTES);
+    if (values.has(name) && values.get(name) !== value) throw new Error(`gives ${name} a second value. Remove one.`);
+    values.set(name, value);
+    return bare ? value : "";
+  }
+
+  let above = "";
   while (at < text.length) {
     const start = at;
     try {
-      if (!take(BLANK)) takeAssignment();
+      above = take(BLANK) ? "" : takeAssignment(above);
     } catch (error) {
       const line = text.slice(0, start).split("\n").length;
       throw new Error(`Line ${line} ${/** @type {Error} */ (error).message}`);
@@ -59,8 +96,27 @@ export function parseDotenv(file) {
   return values;
 }
 
+/**
+ * Reports whether a line like "YWi=" is the last line of a long value in base64, rather than an empty variable.
+ * @param {string} above @param {string} name
+ */
+function continues(above, name) {
+  const isLong = above.startsWith("-----BEGIN ") || (above.length >= 60 && !above.includes(" "));
+  const isWrapped = [60, 64, 76].includes(above.length) && !/^[0-9a-f]+$|=$/i.test(above) && !name.includes("_");
+  return isLong && (isWrapped || !USUAL_NAME.test(name));
+}
+
+/** @param {string} source @param {string} written @param {(name: string) => boolean} isOtherVariable */
+function singleQuoted(source, written, isOtherVariable) {
+  const namesOther = [...source.matchAll(/\$\{(\w+)/g)].some(([, name]) => isOtherVariable(name));
+  if (namesOther || /\\[\\$]/.test(source) || /\\'.*'/.test(written))
+    throw new Error("is read in two ways even in single quotes. Use dsvctl secret import, which names both.");
+  return source;
+}
+
 /** @param {string} source */
 function doubleQuoted(source) {
+  if (source.includes("`")) throw ambiguous("backtick");
   if (VARIABLE.test(source)) throw ambiguous("$");
   const isPEM = source.startsWith("-----BEGIN "); // Elsewhere \n may be text, as in C:\new.
   const doubtful = isPEM ? /\\[^nr]/ : /\\/;
@@ -68,16 +124,19 @@ function doubleQuoted(source) {
   return source.replace(/\\([nr])/g, (_, letter) => ESCAPES[letter]);
 }
 
-/** @param {string} source */
-function unquoted(source) {
+/** @param {string} source @param {boolean} exported */
+function unquoted(source, exported) {
   const [padded] = source.split(/[ \t]#/, 1);
   const value = padded.trim();
   const padding = padded.replace(value, "");
-  if (/[^ \t]/.test(padding)) throw ambiguous("special space");
+  if (/[^ \t]/.test(padding) || /^\x85|\x85$/.test(value)) throw ambiguous("special space");
   if (/^['"]/.test(value)) throw new Error("has a quote that is not closed, or text after it.");
+  if (/^=+$/.test(value)) throw new Error(KEY_WITHOUT_QUOTES);
+  if (/[ \t][A-Z][A-Z0-9_]*=/.test(padded)) throw ambiguous("second assignment");
   for (const [what, pattern] of Object.entries(SHELL_SYNTAX)) {
     if (pattern.test(value)) throw ambiguous(what);
   }
+  if (exported && /[ \t;]/.test(value)) throw ambiguous("space or semicolon");
   if (VARIABLE.test(value)) throw ambiguous("$");
   if (value.includes("#")) throw ambiguous("#");
   return value;
