@@ -15,8 +15,7 @@ import (
 
 // TestSpikeFaults: what the prototype before this one got wrong.
 func TestSpikeFaults(t *testing.T) {
-	long.Only(t)
-	t.Run("1 200 concurrent puts make 200 versions", testPutsAtOnce)
+	t.Run("1 concurrent puts make as many versions", testPutsAtOnce)
 	t.Run("2 a number is never used again", testNumbers)
 	t.Run("4 metadata shows every version on every node", testMetadata)
 	t.Run("7 what is acknowledged survives kill -9 of everything", testKillAll)
@@ -26,7 +25,7 @@ func TestSpikeFaults(t *testing.T) {
 func testPutsAtOnce(t *testing.T) {
 	w := shared(t)
 	p := pathOf(t, "spike", "HOT")
-	const puts = 200
+	puts := long.Choose(20, 200)
 	told := make([]uint64, puts)
 	var wg sync.WaitGroup
 	for i := range puts {

@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/shard"
-	"github.com/dsvault/dsv/tests/long"
 )
 
 // stored is one version whose value the test knows.
@@ -39,9 +39,9 @@ var pins = []struct{ group, value string }{
 // holds, nor that two secrets hold the same, nor how long one is within its
 // bucket, nor test a guess. With one disk more he reads them all.
 func TestFewerThanKDisksTellNothing(t *testing.T) {
-	long.Only(t)
 	h := theHouse(t)
 	many, versions, other := h.storePins(t)
+	h.awaitShards(t, slices.Concat(many, versions, other))
 	loots := []*loot{h.rob(t, 0), h.rob(t, 1), h.rob(t, 2)}
 	log := h.readLog(t)
 	k := len(loots) // h's quorum is 5,3,4
@@ -102,6 +102,31 @@ func (h *house) storePins(t *testing.T) (many, versions, other []stored) {
 		other = append(other, put(rand.Text(), "larger", strings.Repeat("y", 61)))
 	}
 	return many, versions, other
+}
+
+// awaitShards waits until every node has applied these versions and holds its shards of them. A write returns before
+// the last holder has its shard.
+func (h *house) awaitShards(t *testing.T, all []stored) {
+	t.Helper()
+	for _, s := range all {
+		eventually(t, "every holder has its shard", func() error {
+			shards, err := h.cl.Shards(t.Context(), s.path)
+			for _, v := range shards.Versions {
+				for _, holder := range v.Holders {
+					if holder.State != "good" {
+						return fmt.Errorf("version %d is %s on %s", v.Version, holder.State, holder.Node)
+					}
+				}
+			}
+			return err
+		})
+	}
+	for i := range h.Nodes() {
+		cl := must[*client.Client](t)(h.Client(i))
+		// All versions are in one namespace, so this read waits for the records of all.
+		must[dsv.Found](t)(cl.Get(t.Context(), all[0].path, &dsv.ReadOptions{Consistency: dsv.Index}))
+		cl.Close()
+	}
 }
 
 // fieldsOf is all that is to be had of one version from some disks and the log.

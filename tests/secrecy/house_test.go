@@ -67,9 +67,6 @@ func run(m *testing.M) int {
 // theHouse starts the cluster, once.
 func theHouse(t *testing.T) *house {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts nine processes")
-	}
 	shared.Do(func() { shared.h, shared.err = start(shared.dir) })
 	if shared.err != nil {
 		t.Fatal(shared.err)

@@ -16,14 +16,12 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/tests/long"
 )
 
 // TestNoMarkAnywhere stores values in every way there is, lets as many writes
 // fail as there are ways to fail, breaks and repairs things meanwhile, and then
 // looks for the values, the names and the tokens everywhere.
 func TestNoMarkAnywhere(t *testing.T) {
-	long.Only(t)
 	h := theHouse(t)
 	tokens := h.tokens(t)
 	h.store(t)
