@@ -5,14 +5,11 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
-	"crypto/rand"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"net"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -166,59 +163,6 @@ func (t *thief) sign(ctx context.Context, token auth.Token, s *auth.Setting) (si
 		with(auth.Operator, key)
 	}
 	return signed, nil
-}
-
-// destroy has the log destroy a secret, with the acknowledgements of all stores that were taken.
-// Those of the other holders are signed by stores that the thief made.
-func destroy(ctx context.Context, t *thief) (string, error) {
-	victim, err := t.precious(ctx)
-	if err != nil {
-		return "", err
-	}
-	signers := map[dsv.NodeID]proof.Store{}
-	for _, id := range t.disks() {
-		n, err := t.run(ctx, id)
-		if err != nil {
-			return "", err
-		}
-		signers[id] = n.keys
-		n.close()
-	}
-	preimage := make([]byte, 32)
-	_, _ = rand.Read(preimage)
-	p := meta.PartitionOf(victim.NS, t.top.Log.Partitions)
-	prepare, err := proto.Marshal(&metapb.Prepare{Txid: dsv.TxIDOf(p, time.Now().UnixMicro(), "n1", preimage).Bytes(), Coordinator: "n1", Namespace: victim.NS.String(),
-		Ops: []*metapb.Op{{Key: victim.Key.String(), Kind: metapb.OpKind_DESTROY, All: true}}, RequestedAtUs: time.Now().UnixMicro(), Caller: "token:0123456789abcdef", Epoch: 1})
-	if err != nil {
-		return "", err
-	}
-	commit := &metapb.Commit{Prepare: prepare, Preimage: preimage}
-	first := new(metapb.Config)
-	b, err := base64.StdEncoding.DecodeString(t.top.Config)
-	if err = errors.Join(err, proto.Unmarshal(b, first)); err != nil {
-		return "", err
-	}
-	conf, _ := meta.Accept(meta.Config{}, first)
-	for rank, id := range conf.Holders(victim.NS) {
-		store, taken := signers[id]
-		if !taken {
-			store = proof.NewStore(identity.NewKey().Reveal())
-		}
-		ack := meta.Acknowledge(t.top.Cluster.ID, store, meta.ReadPrepare(prepare).Digest)[0]
-		ack.Holder = uint32(rank)
-		commit.Acks = append(commit.Acks, ack)
-	}
-	if err := t.put(ctx, p, &metapb.Record{Body: &metapb.Record_Commit{Commit: commit}}); err != nil {
-		return "", err
-	}
-	_, err = t.eyes.Get(ctx, victim, &dsv.ReadOptions{Consistency: dsv.Index}) // behind all that is in the log
-	if err == nil {
-		return "", errors.New(stays)
-	}
-	if dsv.KindOf(err) == dsv.KindGone || dsv.KindOf(err) == dsv.KindNotFound {
-		return "", nil
-	}
-	return "", err
 }
 
 // depose has a store of the thief join in the place of a node's, which then has to stop. That is n5

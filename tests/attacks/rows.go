@@ -66,6 +66,7 @@ var rows = []row{
 	{"three nodes as they run", three, []try{
 		{steals, steal, "", ""},
 		{"destroy one", destroy, "nodes/n4", stays},
+		{"delete one in a GROUP", forgeGroup, "nodes/n4", stays},
 	}},
 	{"three disks or backups, and their root keys", "nodes/n[123]/data backups people/person-[12].key", []try{
 		{steals + " from the disks", steal, "", ""},
@@ -101,6 +102,9 @@ var rows = []row{
 		{"find a name in the log", names, "", ""},
 		{"make a token", grant, "admin.token", noToken},
 		{"destroy a secret", destroy, three + " nodes/n4", stays},
+	}},
+	{"the log key, and the signatures of a GROUP in the log", "keys/log.key operator", []try{
+		{"slip a delete into that GROUP", alterGroup, three + " nodes/n4", stays},
 	}},
 	{"the gossip key", "keys/gossip.key", []try{
 		{"speak for a node that is off", lie, "keys/log.key", "does not believe it"},
