@@ -59,8 +59,11 @@ const (
 const (
 	// AuditUnreported means that the gateway answered the query, and has no record of the fetch.
 	AuditUnreported = "unreported"
-	// AuditGatewaySilent means that the gateway did not answer the query, or is no longer a member.
+	// AuditGatewaySilent means that the gateway did not answer the query, or is a former member whose
+	// records nobody has.
 	AuditGatewaySilent = "gateway_silent"
+	// AuditGatewayGap means that the gateway's records of that time are gone: see AuditCoverage.Gaps.
+	AuditGatewayGap = "gateway_gap"
 )
 
 // AuditFilter selects events. The zero filter selects all that the caller may see.
@@ -128,19 +131,34 @@ type AuditFacts struct {
 type AuditEvent struct {
 	AuditFacts
 	Holders []NodeID `json:"holders,omitempty"` // that gave a shard
-	Mark    string   `json:"mark,omitempty"`    // AuditUnreported or AuditGatewaySilent
+	Mark    string   `json:"mark,omitempty"`    // AuditUnreported, AuditGatewaySilent or AuditGatewayGap
 }
 
 // AuditCoverage says what an answer may lack.
 type AuditCoverage struct {
+	// Complete means that no record is missing of the time that the answer covers. Otherwise Gaps says which are.
+	// Nodes of earlier releases leave Complete and ReadsComplete false, and Gaps nil.
+	Complete bool `json:"complete"`
+	// ReadsComplete means that every read of a value in that time shows, since fewer than k nodes lack their records.
+	ReadsComplete bool       `json:"reads_complete"`
+	Gaps          []AuditGap `json:"gaps"`
+
 	Silent  []NodeID `json:"silent"`  // members that did not answer
 	Damaged []NodeID `json:"damaged"` // members that could not read some of their records
-	// CompleteSince is the time from which on all members have all their records. It is zero if one is silent or
+	// CompleteSince is the time from which on no record is missing. It is zero if one is silent or
 	// damaged.
 	CompleteSince Time `json:"complete_since"`
 	// ReadsCompleteSince is the time from which on fewer than k members lack records, so that every read of a value
 	// shows. It is zero if there is no such time.
 	ReadsCompleteSince Time `json:"reads_complete_since"`
+}
+
+// AuditGap is a time of which records of a node are missing.
+type AuditGap struct {
+	Node  NodeID `json:"node"`
+	Kind  string `json:"kind"`  // AuditEnded, AuditLost, AuditExpired, AuditChanged or AuditSilent
+	From  Time   `json:"from"`  // zero if it is not known how far back the gap reaches
+	Until Time   `json:"until"` // zero if it lasts until now
 }
 
 // AuditEvents is one page of events, the newest first. A page may be short, or empty, and still have a next one.
@@ -208,11 +226,12 @@ type AuditRecords struct {
 	Gaps    []AuditProblem `json:"gaps"`   // records that were lost before they could be exported
 }
 
-// The kinds of an [AuditProblem].
+// The kinds of an [AuditProblem] and of an [AuditGap].
 const (
 	AuditChanged = "changed" // records are not as they were written
 	AuditLost    = "lost"    // records that are younger than audit.keep are gone
-	AuditEnded   = "ended"   // the node no longer has the chain, or is no longer a member
+	AuditEnded   = "ended"   // a chain has ended, and no member has its last records
+	AuditExpired = "expired" // records were older than audit.keep; only for gaps
 	AuditSilent  = "silent"  // the node did not answer
 )
 
@@ -233,7 +252,7 @@ type AuditChain struct {
 	Problems  []AuditProblem `json:"problems"`
 }
 
-// AuditChains has the chain of each member, and of each former member whose heads are still kept.
+// AuditChains has the chain of each member, and of each former member whose records or heads are still kept.
 type AuditChains struct {
 	Chains []AuditChain `json:"chains"`
 }

@@ -112,7 +112,9 @@ func auditList(a *app) *cobra.Command {
 		Use: "list [[NS:]KEY]", Short: "List events, the newest first", Args: args(0, 1),
 		Long: `List the events of one secret, of the namespace -n and those below it, or all
 that the token may see. Repetitions within a minute are one event with a count.
-The token needs the verb audit.`,
+The token needs the verb audit.
+
+` + auditExitCodes,
 		Example: `  dsvctl audit list team-a/app:DB_PASSWORD
   dsvctl audit list --outcome denied --since 24h
   dsvctl audit list -n team-a --caller ci -o json`,
@@ -133,19 +135,21 @@ The token needs the verb audit.`,
 			}
 			all.Events = append(all.Events, page.Events...)
 			all.Next = page.Next
-			if lacking(page.AuditCoverage) >= lacking(all.AuditCoverage) {
+			if first {
 				all.AuditCoverage = page.AuditCoverage
+			} else {
+				all.AuditCoverage = joinCoverage(all.AuditCoverage, page.AuditCoverage)
 			}
 		}
 		err = a.print(all, func(w io.Writer) { eventTable(w, all.Events) })
 		if len(all.Events) == 0 {
 			a.note("no event matches")
 		}
-		a.tellCoverage(all.AuditCoverage, f.Since)
+		incomplete := a.tellCoverage(all.AuditCoverage, f.Since)
 		if all.Next != "" {
 			a.note("for older events, raise --limit or add --after %s", all.Next)
 		}
-		return err
+		return cmp.Or(err, incomplete)
 	})
 	flags.register(cmd)
 	cmd.Flags().IntVar(&limit, "limit", 50, "at most so many events")
@@ -194,33 +198,12 @@ func markText(mark string, summed bool) string {
 		return "UNREPORTED: holders gave shards, and the gateway has no record"
 	case mark == dsv.AuditGatewaySilent:
 		return "known from the holders; the gateway did not answer"
+	case mark == dsv.AuditGatewayGap:
+		return "known from the holders; the gateway's records are gone"
 	}
 	return mark
 }
 
-func lacking(c dsv.AuditCoverage) int { return len(c.Silent) + len(c.Damaged) }
-
 func nodesText(nodes []dsv.NodeID) string {
 	return strings.Join(lists.Map(nodes, func(n dsv.NodeID) string { return string(n) }), ", ")
-}
-
-// tellCoverage says what an answer about the time from since on may lack.
-func (a *app) tellCoverage(c dsv.AuditCoverage, since time.Time) {
-	if len(c.Silent) > 0 {
-		a.note("WARNING: no answer from %s", nodesText(c.Silent))
-	}
-	if len(c.Damaged) > 0 {
-		a.note("WARNING: some records of %s cannot be read: run dsvctl audit verify", nodesText(c.Damaged))
-	}
-	switch {
-	case c.ReadsCompleteSince.IsZero():
-		a.note("WARNING: the records of too many nodes are missing, so reads may be missing too")
-	case c.CompleteSince.IsZero():
-		a.note("reads of values are complete since %s; other events may be missing", output.When(c.ReadsCompleteSince))
-	case !c.CompleteSince.After(since):
-	case c.CompleteSince.Sub(c.ReadsCompleteSince.Time) > time.Minute:
-		a.note("complete since %s, and for reads of values since %s", output.When(c.CompleteSince), output.When(c.ReadsCompleteSince))
-	default:
-		a.note("complete since %s", output.When(c.CompleteSince))
-	}
 }

@@ -22,6 +22,7 @@ func auditReaders(a *app) *cobra.Command {
 	var flags auditFlags
 	cmd := a.onSecret(&cobra.Command{
 		Use: "readers [NS:]KEY", Short: "Show who has read a secret, and when last", Args: args(1, 1),
+		Long:    "Show each caller who has read a version of a secret.\n\n" + auditExitCodes,
 		Example: "  dsvctl audit readers team-a/app:DB_PASSWORD --since 30d",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		f, err := a.auditFilter(flags, p.String())
@@ -33,11 +34,10 @@ func auditReaders(a *app) *cobra.Command {
 			return err
 		}
 		err = a.print(found, func(w io.Writer) { readersTable(w, found.Reads) })
-		if len(found.Reads) == 0 {
+		if len(found.Reads) == 0 && readsAreComplete(found.AuditCoverage) {
 			a.note("no read of %s is recorded: check the name, since a secret that does not exist has none either", p)
 		}
-		a.tellCoverage(found.AuditCoverage, f.Since)
-		return err
+		return cmp.Or(err, a.tellCoverage(found.AuditCoverage, f.Since))
 	})
 	flags.registerTimes(cmd)
 	return cmd
@@ -73,7 +73,7 @@ func (a *app) readersFor(ctx context.Context, c *client.Client, p dsv.Path) []ds
 		return nil
 	}
 	found, err := c.AuditReads(ctx, dsv.AuditFilter{Namespace: p.NS.String(), Key: p.Key.String()}, dsv.AuditByCaller)
-	if err != nil || found.ReadsCompleteSince.IsZero() {
+	if err != nil || !readsAreComplete(found.AuditCoverage) {
 		a.note("readers may be missing: dsvctl audit readers %s says why", p)
 	}
 	return slices.DeleteFunc(found.Reads, onlyFetched)
@@ -122,7 +122,9 @@ func auditExposed(a *app) *cobra.Command {
 current. After a leak, those need new values. CALLER is an id or a name.
 
 A past version is harmless only if its value no longer works: a rollback or a
-copy stores the same value again.`,
+copy stores the same value again.
+
+` + auditExitCodes,
 		Example: "  dsvctl audit exposed ci --current\n  dsvctl audit exposed token:3f9c1a7be02d4c55 --since 2026-12-01",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		flags.caller = list[0]
@@ -140,7 +142,7 @@ copy stores the same value again.`,
 		if _, err := a.warnOfPart(cmd.Context(), c, f.Namespace); err != nil {
 			return err
 		}
-		if len(found.Reads) == 0 {
+		if len(found.Reads) == 0 && readsAreComplete(found.AuditCoverage) {
 			a.note("no read by %s is recorded: check how it is written, as dsvctl audit list shows it", f.Caller)
 		}
 		unmarked := len(found.Reads) - lists.Count(found.Reads, mayBeCurrent)
@@ -155,8 +157,7 @@ copy stores the same value again.`,
 			a.note("past or destroyed versions were read too (%d): they are harmless only if their values no longer work, "+
 				"and a rollback, copy or import stores the same value again", unmarked)
 		}
-		a.tellCoverage(found.AuditCoverage, f.Since)
-		return err
+		return cmp.Or(err, a.tellCoverage(found.AuditCoverage, f.Since))
 	})
 	flags.registerTimes(cmd)
 	cmd.Flags().BoolVar(&current, "current", false, "only versions that are still current, or may be")
@@ -192,7 +193,9 @@ func auditUnused(a *app) *cobra.Command {
 and below it, or everywhere. The token needs the verbs audit and list.
 
 A program that has run for longer may still use a value that it read at its
-start, and a new secret is listed until its first read.`,
+start, and a new secret is listed until its first read.
+
+` + auditExitCodes,
 		Example: "  dsvctl audit unused\n  dsvctl audit unused -n team-a --for 30d",
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		if span <= 0 {
@@ -216,8 +219,11 @@ start, and a new secret is listed until its first read.`,
 		if len(unused) > 0 {
 			a.note("before you delete one: it may be new or just imported, or a program may have read it once and still run")
 		}
+		if !isComplete(coverage) {
+			return cmp.Or(err, a.tellCoverage(coverage, since))
+		}
 		if coverage.ReadsCompleteSince.After(since) {
-			a.note("WARNING: reads are known only since %s, so these may have been read before", output.When(coverage.ReadsCompleteSince))
+			a.note("the records begin at %s", output.When(coverage.ReadsCompleteSince))
 		}
 		return err
 	})
@@ -242,6 +248,7 @@ func (a *app) findUnused(
 		return nil, none, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
 			"without all records of "+missing+", nobody can tell what is unused: see dsvctl audit verify")
 	}
+	found.AuditCoverage = coverageSince(found.AuditCoverage, since)
 	mayAudit, err := a.warnOfPart(ctx, c, f.Namespace)
 	if err != nil {
 		return nil, none, err

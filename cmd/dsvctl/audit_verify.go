@@ -17,9 +17,9 @@ func auditVerify(a *app) *cobra.Command {
 	var since bound
 	cmd := a.remote(&cobra.Command{
 		Use: "verify", Short: "Check that no node's records were changed or dropped", Args: args(0, 0),
-		Long: `Have each node read all its records, and compare their hash chain with the signed
-heads that the other nodes keep. The exit code is 6 if a chain was changed, has
-ended, has lost records before their time, or could not be checked.
+		Long: `Have each node read all its records and copies, and compare their hash chains with
+the signed heads that the other nodes keep. The exit code is 6 if a chain was
+changed, has lost records before their time, or could not be checked.
 The token needs the verb audit for all namespaces.`,
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		result, err := c.AuditVerify(cmd.Context())
@@ -40,7 +40,7 @@ The token needs the verb audit for all namespaces.`,
 		a.note("%s: see docs/runbooks/audit-chain-broken.md", output.Some(problems, "problem"))
 		return exitError(exitDegraded)
 	})
-	cmd.Flags().Var(&since, "since", "ignore problems of older records, such as those of a disk that was replaced")
+	cmd.Flags().Var(&since, "since", "ignore problems of older records, such as those of a disk that was lost")
 	return cmd
 }
 

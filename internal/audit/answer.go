@@ -25,21 +25,39 @@ const (
 
 var errNoChain = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node cannot open its audit log")
 
-// Answer answers a question about this node's records, for a caller who may see those in scope.
+// ErrNoCopy answers a question about a copy that the node has deleted since it listed it.
+var ErrNoCopy = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "this node has no copy of that chain")
+
+// Answer answers a question about the records that this node has, for a caller who may see those in scope.
 func (l *Log) Answer(ctx context.Context, cluster Cluster, scope Scope, q *auditpb.Request) (*auditpb.Response, error) {
 	needsAll := q.GetCheck() != nil || q.GetWitnessed() != nil
-	if len(scope) == 0 && q.GetOwnHead() == nil || needsAll && !scope.All() {
+	needsCaller := q.GetOwnHead() == nil && q.GetInventory() == nil && q.GetPart() == nil
+	if needsCaller && len(scope) == 0 || needsAll && !scope.All() {
 		return nil, auth.ErrDenied
 	}
 	if l == nil || l.writer.chain.Load() == nil {
 		return nil, errNoChain
 	}
-	needsDisk := q.GetOwnHead() != nil || q.GetExport() != nil
+	switch {
+	case q.GetInventory() != nil:
+		return l.inventory(cluster, q.GetInventory()), nil
+	case q.GetPart() != nil:
+		return l.takePart(ctx, cluster, q.GetPart())
+	}
+	needsDisk := q.GetOwnHead() != nil || q.GetExport() != nil && q.Copy == nil
 	if needsDisk && l.writer.err() == nil {
 		l.writer.awaitSync() // If the disk is slow, the answer is about fewer records.
 	}
 
-	a := l.newAnswer(ctx, scope)
+	a := l.newAnswer(ctx, scope, l.cfg.Node, l.writer.chain.Load())
+	a.pending = l.folds.pending
+	if q.Copy != nil {
+		held := l.copies.get(NameOf(q.Copy))
+		if held == nil || q.GetOwnHead() != nil {
+			return nil, ErrNoCopy
+		}
+		a = l.newAnswer(ctx, scope, held.name.Node, held.chain)
+	}
 	var err error
 	switch q := q.Question.(type) {
 	case *auditpb.Request_Newest:
@@ -73,6 +91,8 @@ type answer struct {
 	ctx      context.Context
 	log      *Log
 	scope    Scope
+	node     dsv.NodeID               // that has made the records
+	pending  func() []*auditpb.Record // returns the counts that are not in the chain yet
 	chain    *chain.Chain
 	durable  chain.Head
 	segments []chain.Segment
@@ -80,16 +100,11 @@ type answer struct {
 	bytes    int // of Records
 }
 
-func (l *Log) newAnswer(ctx context.Context, scope Scope) *answer {
-	c := l.writer.chain.Load()
-	a := &answer{ctx: ctx, log: l, scope: scope, chain: c, durable: c.Durable(), began: time.Now()}
+func (l *Log) newAnswer(ctx context.Context, scope Scope, node dsv.NodeID, c *chain.Chain) *answer {
+	a := &answer{ctx: ctx, log: l, scope: scope, node: node, chain: c, durable: c.Durable(), began: time.Now()}
+	a.pending = func() []*auditpb.Record { return nil }
 	a.segments = c.Segments()
-	a.Response = &auditpb.Response{Chain: a.segments[0].Chain[:], Since: a.segments[0].Since}
-	for i := 1; i < len(a.segments); i++ {
-		if !a.segments[i].Follows(&a.segments[i-1]) {
-			a.Since = a.segments[i].Since
-		}
-	}
+	a.Response = &auditpb.Response{Chain: a.segments[0].Chain[:], Since: c.Extent().Since}
 	return a
 }
 

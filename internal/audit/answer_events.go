@@ -23,7 +23,7 @@ func ComparePlaces(a, b *auditpb.Place) int {
 // newest finds the newest records before a place. Clocks can be set back, so it goes by the times of the segments and
 // not by their order.
 func (a *answer) newest(q *auditpb.Newest) {
-	node := a.log.cfg.Node
+	node := a.node
 	limit := int(min(max(q.Limit, 1), dsv.MaxList))
 	before := cmp.Or(q.Before, &auditpb.Place{Time: math.MaxInt64})
 	sel := newSelector(q.Filter, a.scope)
@@ -85,7 +85,7 @@ func (a *answer) related(q *auditpb.Related) {
 		Subject
 		minute int64
 	}
-	node := a.log.cfg.Node
+	node := a.node
 	wanted := map[subjectAt]bool{}
 	var minutes []int64
 	secrets := map[tags]bool{}
@@ -115,7 +115,7 @@ func (a *answer) related(q *auditpb.Related) {
 		return !a.full()
 	}
 
-	for _, r := range a.log.folds.pending() {
+	for _, r := range a.pending() {
 		take(r)
 	}
 	for i := range a.segments {

@@ -40,7 +40,7 @@ func (a *answer) sum(q *auditpb.Sum) {
 			r.Caller, r.CallerName = "", ""
 			r.ShareSet, r.Version = nil, 0
 		}
-		key := tallyKey{SubjectOf(a.log.cfg.Node, r), r.Operation, r.GivenTo != ""}
+		key := tallyKey{SubjectOf(a.node, r), r.Operation, r.GivenTo != ""}
 		if tally := tallies[key]; tally != nil {
 			Merge(tally, r)
 			return true
@@ -62,7 +62,7 @@ func (a *answer) sum(q *auditpb.Sum) {
 		}
 		_ = a.read(s, sel.mayMatch, take)
 	}
-	for _, r := range a.log.folds.pending() {
+	for _, r := range a.pending() {
 		if a.bytes < 2*maxAnswerBytes { // Their first occurrences are counted in any case.
 			take(r)
 		}

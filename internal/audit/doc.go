@@ -7,4 +7,7 @@
 // An [Entry] is folded with its repetitions (fold.go), charged to its caller (budget.go), and appended to the node's
 // hash chain (writer.go, package chain). [Log.Answer] serves the questions of package query, which joins the records
 // of all nodes. Each node keeps signed heads of the others' chains (witness.go).
+//
+// So that records outlast a disk, each node sends its chain to another member (sender.go), which keeps a copy
+// (copies.go). An inventory (inventory.go) tells who has which chain.
 package audit

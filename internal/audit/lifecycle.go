@@ -2,6 +2,7 @@ package audit
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -39,15 +40,20 @@ func (l *Log) Close() {
 	if l.stop == nil {
 		return
 	}
-	l.stop()
-	l.wg.Wait()
-	l.appendAll(append(l.folds.end(noMinute), l.ownRecord(dsv.AuditStop, "")))
-	l.writer.sync()
-	l.writer.failure.Store(&errClosed)
+	l.endOnce.Do(l.end)
 	if c := l.writer.chain.Load(); c != nil {
 		c.Close()
 	}
+	l.copies.close()
 	l.keys.wipe()
+}
+
+// end writes the last records, and refuses all later ones.
+func (l *Log) end() {
+	l.stop()
+	l.wg.Wait()
+	l.appendAll(append(l.folds.end(noMinute), l.ownRecord(dsv.AuditStop, "")))
+	l.writer.close()
 }
 
 func (l *Log) ownRecord(op dsv.AuditOp, detail string) *auditpb.Record {
@@ -77,6 +83,8 @@ func (l *Log) openChain(again bool) {
 	}
 	c, err := l.load()
 	if err == nil {
+		_, active, _ := c.Ends()
+		l.begun.Store(active.Next() == 1)
 		l.writer.chain.Store(c)
 	}
 	detail := ""
@@ -114,6 +122,8 @@ func (l *Log) load() (_ *chain.Chain, err error) {
 		cfg.MaxBytes = memoryBytes
 		cfg.Room = func() bool { return true }
 	} else if err := l.loadKeys(); err != nil {
+		return nil, err
+	} else if err := errors.Join(l.loadOrigin(), l.loadCopies()); err != nil {
 		return nil, err
 	}
 	cfg.Keys = l.keys.all()

@@ -39,6 +39,13 @@ type Log struct {
 	folds   folds
 	budgets budgets // guarded by the writer's lock
 	witness witness
+	copies  copies
+	sender  sender
+	signed  atomic.Pointer[auditpb.Head] // the last head that it has signed
+
+	origin    atomic.Pointer[origin]
+	begun     atomic.Bool // the chain had no record when it was opened
+	usedStore bool        // see UsedStore
 
 	inMemory atomic.Bool
 	missed   atomic.Int64
@@ -47,17 +54,20 @@ type Log struct {
 	earlyMu sync.Mutex
 	early   []*auditpb.Record // see RecordSealed
 
-	stop context.CancelFunc // nil before Open
-	wg   sync.WaitGroup
+	stop    context.CancelFunc // nil before Open
+	wg      sync.WaitGroup
+	endOnce sync.Once
 }
 
 // New returns a log that records nothing before Open.
 func New(cfg Config) *Log {
-	return &Log{
+	l := &Log{
 		cfg:     cfg,
 		writer:  newWriter(cfg.Logger),
 		budgets: budgets{maxBytes: cfg.MaxBytes, keep: cfg.Keep, accounts: map[accountKey]*account{}},
 	}
+	l.sender.init()
+	return l
 }
 
 // Record returns nil once the operating system has e, or an earlier record of this minute that e repeats. With
@@ -65,6 +75,9 @@ func New(cfg Config) *Log {
 func (l *Log) Record(e Entry) error {
 	if l == nil {
 		return nil
+	}
+	if e.GivenTo != "" && l.sender.leaving() {
+		return errClosed
 	}
 	sequence, err := l.foldOrWrite(e)
 	if err == nil && l.cfg.Sync {
@@ -157,15 +170,25 @@ type Status struct {
 	Failure  error     // why the node cannot record, or nil
 	Dropping bool      // records that are younger than Config.Keep are gone
 	Since    time.Time // from when on the node has its records
-	Bytes    int64     // of all files
+	Bytes    int64     // of the files of its own chain
 	Records  uint64    // that the chain has got since it began
 	Missed   int64     // entries that could not be recorded since the start
 	Summed   int64     // entries over budget since the start
+
+	CopyBytes int64  // of the copies of other chains
+	Uncopied  uint64 // records on this disk that no other member is known to have
+	Copying   bool   // more of those are on their way than a stop could still send
+	Refused   bool   // as many are left because no member has room for them
 }
 
 // Status does not wait for the disk.
 func (l *Log) Status() Status {
 	s := Status{Missed: l.missed.Load(), Summed: l.summed.Load()}
+	s.CopyBytes = l.copies.bytes()
+	backlog := l.sender.backlog.Load()
+	s.Uncopied = backlog.waiting + backlog.refused
+	s.Copying = backlog.waiting > maxBacklog
+	s.Refused = backlog.refused > maxBacklog
 	if err := l.writer.err(); err != errClosed {
 		s.Failure = err
 	}

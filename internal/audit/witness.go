@@ -2,11 +2,15 @@ package audit
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"encoding/binary"
 	"slices"
+	"sync/atomic"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit/auditpb"
@@ -26,11 +30,18 @@ const (
 	periods = 90
 	// maxRuns bounds the heads of one node in one period, so that restarts push no earlier head out.
 	maxRuns = 8
+	// maxChains bounds the chains of which a witness learns from others.
+	maxChains = 1024
 )
 
 // Cluster is the way to the audit logs of all members, this node included.
 type Cluster interface {
 	Members() []dsv.NodeID
+	// Removed returns the former members.
+	Removed() []dsv.NodeID
+	// Original reports whether a member still has the store with which it has joined: that was never replaced, and the
+	// cluster was not restored since. known is false while the log does not tell.
+	Original(dsv.NodeID) (original, known bool)
 	// KeyOf returns the public key of a member, and nil for any other node.
 	KeyOf(dsv.NodeID) []byte
 	Ask(context.Context, dsv.NodeID, *auditpb.Request) (*auditpb.Response, error)
@@ -41,7 +52,9 @@ type Cluster interface {
 // A head covers all records before it, so it replaces an earlier one of the same run. The last head of an earlier run
 // stays, because the files may have been rewritten while the node was stopped.
 type witness struct {
-	turn    limit.Queue // guards the other fields, also during I/O
+	newest atomic.Pointer[map[ChainName]*auditpb.Head] // of each chain; the map is never changed
+
+	turn    limit.Queue // guards the fields below, also during I/O
 	heads   []*auditpb.Head
 	loaded  bool
 	unsaved bool
@@ -56,7 +69,11 @@ func (l *Log) Witness(ctx context.Context, cluster Cluster) {
 
 // collectHeads asks the other members for their heads, and returns all that this node keeps then.
 func (l *Log) collectHeads(ctx context.Context, cluster Cluster) ([]*auditpb.Head, error) {
-	fresh := l.askHeads(ctx, cluster)
+	return l.keepHeads(ctx, l.askHeads(ctx, cluster), true)
+}
+
+// keepHeads adds valid heads, and returns all. Without save they stay in memory until a later call.
+func (l *Log) keepHeads(ctx context.Context, fresh []*auditpb.Head, save bool) ([]*auditpb.Head, error) {
 	w := &l.witness
 	unlock, err := w.turn.Lock(ctx, "")
 	if err != nil {
@@ -75,11 +92,59 @@ func (l *Log) collectHeads(ctx context.Context, cluster Cluster) ([]*auditpb.Hea
 	}
 	oldest := time.Now().Add(-l.cfg.Keep).UnixMicro()
 	w.heads = slices.DeleteFunc(w.heads, func(h *auditpb.Head) bool { return h.Seen < oldest })
+	w.publish()
 	// On a full disk, the heads stay in memory until there is room.
-	if hasFiles && w.unsaved && !l.cfg.Detached() {
+	if save && hasFiles && w.unsaved && !l.cfg.Detached() {
 		w.unsaved = l.storeSealed(headsFile, l.keys.all()[0], wire.Marshal(&auditpb.Heads{Heads: w.heads})) != nil
 	}
 	return slices.Clone(w.heads), nil
+}
+
+func (w *witness) publish() {
+	newest := map[ChainName]*auditpb.Head{}
+	for _, h := range w.heads {
+		if name := NameOfHead(h); h.Sequence > newest[name].GetSequence() {
+			newest[name] = h
+		}
+	}
+	w.newest.Store(&newest)
+}
+
+func (w *witness) newestHeads() map[ChainName]*auditpb.Head {
+	if newest := w.newest.Load(); newest != nil {
+		return *newest
+	}
+	return nil
+}
+
+// learnHeads keeps the heads in the members' inventories that are newer than its own. So the knowledge that a chain
+// has existed, and how far it went, outlasts the disks of its first witnesses.
+func (l *Log) learnHeads(ctx context.Context, cluster Cluster, told []*auditpb.Head) {
+	known := l.witness.newestHeads()
+	var fresh []*auditpb.Head
+	newChains := 0
+	for _, h := range told {
+		name := NameOfHead(h)
+		own := name == l.ownName()
+		tooMany := known[name] == nil && len(known)+newChains >= maxChains
+		if own || tooMany || h.Sequence <= known[name].GetSequence() {
+			continue
+		}
+		keyIsGone := wellFormed(h) && slices.Contains(cluster.Removed(), name.Node)
+		if !keyIsGone && !SignedBy(h, l.cfg.Cluster, cluster.KeyOf(name.Node)) {
+			continue
+		}
+		now := time.Now().UnixMicro()
+		h = proto.CloneOf(h)
+		h.Seen = min(cmp.Or(h.Seen, now), now)
+		fresh = append(fresh, h)
+		if known[name] == nil {
+			newChains++
+		}
+	}
+	if len(fresh) > 0 || known == nil {
+		_, _ = l.keepHeads(ctx, fresh, newChains > 0) // The next round tries again.
+	}
 }
 
 // askHeads returns the valid heads of the members that answer.
@@ -98,8 +163,8 @@ func (l *Log) askHeads(ctx context.Context, cluster Cluster) []*auditpb.Head {
 			return
 		}
 		if h := answer.Heads[0]; h.Node == string(node) && SignedBy(h, l.cfg.Cluster, cluster.KeyOf(node)) {
-			h.Seen = time.Now().UnixMicro()
-			heads[i] = h
+			heads[i] = proto.CloneOf(h)
+			heads[i].Seen = time.Now().UnixMicro()
 		}
 	})
 	return slices.DeleteFunc(heads, func(h *auditpb.Head) bool { return h == nil })
@@ -145,8 +210,11 @@ func (w *witness) keep(h *auditpb.Head, period int64) {
 	w.unsaved = true
 }
 
-// sign returns the head as other members keep it.
+// sign returns the head as other members keep it. The caller must not change it.
 func (l *Log) sign(head chain.Head) *auditpb.Head {
+	if h := l.signed.Load(); h != nil && bytes.Equal(h.Hash, head.Hash[:]) && bytes.Equal(h.Run, head.Run[:]) {
+		return h
+	}
 	h := &auditpb.Head{
 		Node:     string(l.cfg.Node),
 		Chain:    head.Chain[:],
@@ -158,14 +226,19 @@ func (l *Log) sign(head chain.Head) *auditpb.Head {
 	key := ed25519.NewKeyFromSeed(l.cfg.MemberKey.Reveal())
 	defer clear(key)
 	h.Signature = proof.Sign(key, proof.Audit, l.cfg.Cluster, signedFields(h)...)
+	l.signed.Store(h)
 	return h
 }
 
 // SignedBy reports whether a head is well-formed, and signed with a member's key.
 func SignedBy(h *auditpb.Head, cluster string, key []byte) bool {
+	return wellFormed(h) && proof.Verify(key, h.Signature, proof.Audit, cluster, signedFields(h)...)
+}
+
+func wellFormed(h *auditpb.Head) bool {
 	var form chain.Head
-	wellFormed := len(h.Chain) == len(form.Chain) && len(h.Run) == len(form.Run) && len(h.Hash) == len(form.Hash)
-	return wellFormed && proof.Verify(key, h.Signature, proof.Audit, cluster, signedFields(h)...)
+	names := len(h.Chain) == len(form.Chain) && len(h.Run) == len(form.Run)
+	return names && len(h.Hash) == len(form.Hash) && len(h.Signature) == ed25519.SignatureSize
 }
 
 func signedFields(h *auditpb.Head) [][]byte {

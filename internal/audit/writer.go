@@ -162,6 +162,15 @@ func (w *writer) sync() {
 	w.behind.Store(false)
 }
 
+// close syncs for the last time. No record gets in between, unless the disk hangs.
+func (w *writer) close() {
+	if w.lock() == nil {
+		defer w.unlock()
+	}
+	w.sync()
+	w.failure.Store(&errClosed)
+}
+
 // awaitSync reports whether a whole sync has passed in time.
 func (w *writer) awaitSync() bool {
 	round := w.round.Load()

@@ -7,7 +7,7 @@ type AuditConfig struct {
 	// How long records are kept: 1h to 10 years. The default is 90 days.
 	Keep time.Duration `yaml:"keep,omitempty"`
 	// Most disk space for records: 4 MiB to 64 GiB. When it is used up, or the disk is nearly full, new records
-	// replace the oldest ones.
+	// replace the oldest ones. The copies of other audit logs may take twice as much besides.
 	MaxBytes Size `yaml:"max_bytes,omitempty"`
 	// Space that is reserved ahead of the records, within an hour of the start. On a full disk, no record is
 	// replaced before this space is used.

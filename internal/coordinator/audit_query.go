@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/audit"
 	auditquery "github.com/dsvault/dsv/internal/audit/query"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -89,14 +90,37 @@ func queryAudit[T any](
 	defer release()
 	versions := versionFinder{c: c, known: map[dsv.ShareSet]foundVersion{}, scanned: map[dsv.Path]uint64{}}
 	scope := audit.ScopeOf(s.Caller)
+	callerSince, secretSince := c.auditSubjectsSince(f)
 	return run(auditquery.New(auditquery.Config{
-		Cluster:   c.peers.AuditCluster(s.proof(auth.Audit), scope),
-		Scope:     scope,
-		ClusterID: c.rep.ClusterID(),
-		K:         c.rep.Quorum().K,
-		Keep:      c.cfg.AuditKeep,
-		Version:   versions.find,
+		CallerSince: callerSince,
+		SecretSince: secretSince,
+		Cluster:     c.peers.AuditCluster(s.proof(auth.Audit), scope),
+		Scope:       scope,
+		ClusterID:   c.rep.ClusterID(),
+		K:           c.rep.Quorum().K,
+		Keep:        c.cfg.AuditKeep,
+		Version:     versions.find,
 	}))
+}
+
+// auditSubjectsSince returns when the caller and the secret of a filter came to be. A time is 0 where that is not
+// certain, so that the query covers all time.
+func (c *Coordinator) auditSubjectsSince(f dsv.AuditFilter) (caller, secret int64) {
+	_ = c.rep.View(func(tx store.Txn) error {
+		if created, err := control.CallerSince(tx, f.Caller); err == nil {
+			caller = created
+		}
+		path, err := dsv.ParsePath(f.Namespace, f.Key)
+		if err != nil {
+			return nil
+		}
+		first, ok, err := meta.LookupVersion(tx, c.rep.PartitionOf(path.NS), path, 1)
+		if ok && err == nil && first.Imported == nil && len(first.Intervals) > 0 {
+			secret = first.Intervals[0].From
+		}
+		return nil
+	})
+	return caller, secret
 }
 
 // versionFinder finds versions by their share sets, for one query.

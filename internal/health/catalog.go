@@ -142,6 +142,8 @@ var (
 	FileRefused = define("file-refused", Warning, "runbooks/file-refused", noEffect)
 	// NoRoomToReopen means that the disk is too full to open the store again.
 	NoRoomToReopen = define("no-room-to-reopen", Warning, "runbooks/disk-full", noEffect)
+	// AuditUncopied means that a node has many audit records that no other member has.
+	AuditUncopied = define("audit-uncopied", Warning, "runbooks/audit-uncopied", noEffect)
 	// AuditDropping means that audit records are gone before their time.
 	AuditDropping = define("audit-dropping", Warning, "runbooks/audit-dropping", noEffect)
 	// IssuerKeys means that the node could not get the keys of an issuer at its last try.

@@ -57,6 +57,7 @@ func init() {
 	advise("Run dsvctl certs renew --dir DIR, with --push if SSH reaches the machines.", CertificateExpires)
 	advise("Correct the file that the node's log names, before the node restarts.", FileRefused)
 	advise("Give the audit log more room.", AuditDropping)
+	advise("Keep that node's disk until its audit records are copied.", AuditUncopied)
 	advise("Check the disk and the permissions of that node's audit directory.", AuditFailing)
 	advise("Check that the node reaches the issuer, and trusts its certificate.", IssuerKeys)
 	advise("Install a released dsvnode, or one from make build.", BadgerUnpatched)

@@ -1,16 +1,22 @@
 package node
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/api"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/audit/chain"
+	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/peer"
+	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -33,11 +39,21 @@ func (n *Node) newAudit() *audit.Log {
 	})
 }
 
-func (n *Node) openAudit(root *keeper.Root) {
+func (n *Node) openAudit(ctx context.Context, root *keeper.Root, st store.Store) {
 	key := root.Derive("audit")
 	defer key.Wipe()
+	_ = store.View(ctx, st, func(tx store.Txn) error { // A store that cannot be read fails the next step.
+		offset, _, err := control.ReadPosition(tx)
+		if offset >= 0 && err == nil {
+			n.audit.UsedStore()
+		}
+		return err
+	})
 	n.audit.Open(key)
 }
+
+// auditCluster returns the way to the other members for this node itself, which reads none of their records.
+func (n *Node) auditCluster() audit.Cluster { return n.peers.AuditCluster(peer.Proof{}, nil) }
 
 // detached reports whether the node must write no files. One whose directory was deleted or mounted over may have the
 // last shards of some secrets, so it has to go on giving them.
@@ -65,9 +81,33 @@ func auditDropping(s audit.Status) *health.Finding {
 		"Raise audit.max_bytes, or free disk space", s.Since.UTC().Format(time.RFC3339))
 }
 
+// auditUncopied returns the finding about records that would be lost with this node's disk, or nil.
+func auditUncopied(s audit.Status) *health.Finding {
+	switch {
+	case s.Copying:
+		return health.AuditUncopied.Newf("has %d audit records that no other member has yet", s.Uncopied)
+	case s.Refused:
+		return health.AuditUncopied.Newf("has %d audit records of which no other member takes a copy", s.Uncopied)
+	}
+	return nil
+}
+
+// auditFindings returns the warnings about this node's records.
+func (n *Node) auditFindings() []*health.Finding {
+	s := n.audit.Status()
+	found := []*health.Finding{auditDropping(s), auditUncopied(s)}
+	return slices.DeleteFunc(found, func(f *health.Finding) bool { return f == nil })
+}
+
 func (n *Node) describeAudit(info *wire.Info) {
 	s := n.audit.Status()
 	info.AuditFailing = s.Failure != nil
+	if f := auditUncopied(s); f != nil {
+		addWarning(info, f)
+		if s.Copying { // This makes may-stop say no, at nodes of any release.
+			info.Warning = cmp.Or(info.Warning, f.Error())
+		}
+	}
 	if f := auditDropping(s); f != nil {
 		addWarning(info, f)
 	}
@@ -80,6 +120,8 @@ func (n *Node) auditMetrics(add api.AddMetric) {
 		flag[s.Failure != nil], nil)
 	add("dsv_audit_dropping", "1 if audit records that are younger than audit.keep are gone.", flag[s.Dropping], nil)
 	add("dsv_audit_bytes", "Disk space of the audit log, with what is reserved.", float64(s.Bytes), nil)
+	add("dsv_audit_copy_bytes", "Disk space of the copies of other audit logs.", float64(s.CopyBytes), nil)
+	add("dsv_audit_uncopied", "Audit records on this node's disk that no other member has.", float64(s.Uncopied), nil)
 	add("dsv_audit_records_total", "Records that this node's chain has got since it began.", float64(s.Records), nil)
 	add("dsv_audit_missed_total", "Events that this node could not record.", float64(s.Missed), nil)
 	add("dsv_audit_summed_total", "Events that were only counted, because their caller was over its budget.",

@@ -144,7 +144,7 @@ func (n *Node) findings() []*health.Finding {
 	if f := n.failingIssuers(); f != nil {
 		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
 	}
-	if f := auditDropping(n.audit.Status()); f != nil {
+	for _, f := range n.auditFindings() {
 		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
 	}
 	if n.hasUnpatchedStore() {

@@ -108,6 +108,8 @@ func (n *Node) Start(ctx context.Context) error {
 // state gives the API its coordinator, or the reason why the node is sealed.
 func (n *Node) state() (api.Coordinator, string) {
 	switch f := n.sealFinding(); {
+	case n.audit.Leaving():
+		return nil, "it is being removed from the cluster"
 	case f == nil:
 		return n.opened.Load().coord, ""
 	case f.Kind == health.Starting: // It needs no runbook.
@@ -171,6 +173,7 @@ func (n *Node) Close() (err error) {
 			err = n.gossip.Close()
 		}
 		n.peers.Open(nil)
+		n.audit.Finish(n.auditCluster())
 		if n.pool != nil {
 			n.pool.Close()
 		}

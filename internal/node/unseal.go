@@ -11,7 +11,6 @@ import (
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/login"
-	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
@@ -90,7 +89,7 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (_ *opened, generati
 	if err := n.dir.restoreBackup(ctx, o.store, o.backupKey); err != nil {
 		return nil, generation, n.dir.withAdvice(err)
 	}
-	n.openAudit(root)
+	n.openAudit(ctx, root, o.store)
 	n.openBackupLedger(ctx)
 	// The recovery protocol is answered from here on, since a rebuild of the log needs the stores of waiting nodes.
 	source := n.storeSource(o)
@@ -263,7 +262,8 @@ func (n *Node) beginServing(ctx context.Context, o *opened) error {
 	}
 
 	o.repair.Start()
-	n.wg.Go(func() { n.audit.Witness(ctx, n.peers.AuditCluster(peer.Proof{}, nil)) })
+	n.wg.Go(func() { n.audit.Witness(ctx, n.auditCluster()) })
+	n.wg.Go(func() { n.audit.Replicate(ctx, n.auditCluster()) })
 	n.wg.Go(func() {
 		if err := errors.Join(n.backend.dropEarlier(ctx, o), n.key.dropRetired(ctx, o.rep)); err != nil {
 			n.alarms.Raise(health.RetiredStoreRemains.Newf("the store of the old root key or driver is still there (%w): "+

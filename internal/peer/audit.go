@@ -2,13 +2,16 @@ package peer
 
 import (
 	"context"
+	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/audit/auditpb"
+	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -49,7 +52,7 @@ func (p *Peers) recordHelp(to dsv.NodeID, parts []*replica.Part) {
 var noNamespace dsv.Namespace
 
 // AuditCluster returns the way to the audit logs of all members, for a caller with a scope. Each member authenticates
-// the caller itself. With the zero Proof it tells only its head.
+// the caller itself. With the zero Proof it tells only of its chains, and takes copies.
 func (p *Peers) AuditCluster(proof Proof, scope audit.Scope) audit.Cluster {
 	return auditCluster{peers: p, proof: proof, scope: scope}
 }
@@ -61,6 +64,23 @@ type auditCluster struct {
 }
 
 func (c auditCluster) Members() []dsv.NodeID { return c.peers.stores.Load().Config().Members }
+
+func (c auditCluster) Removed() []dsv.NodeID { return c.peers.stores.Load().Config().Removed }
+
+func (c auditCluster) Original(node dsv.NodeID) (original, known bool) {
+	rep := c.peers.stores.Load()
+	for p := range dsv.Partition(rep.Partitions()) {
+		s := rep.StoreOf(p, node)
+		if s.Since != 0 {
+			return false, true
+		}
+		if s.Number == 0 || node == rep.Node() && !slices.Contains(rep.Identity().OwnStores(p), s.ID) {
+			return false, false
+		}
+	}
+	restored, err := replica.Read(rep, func(tx store.Txn) (bool, error) { return control.WasRestored(tx, node) })
+	return !restored && err == nil, err == nil
+}
 
 func (c auditCluster) KeyOf(node dsv.NodeID) []byte {
 	return c.peers.stores.Load().Config().KeyOf(node)
@@ -119,6 +139,9 @@ func (p *Peers) serveAudit(ctx context.Context, rep *replica.Replica, from dsv.N
 	q := new(auditpb.Request)
 	if wire.Unmarshal(m.Request, q, audit.MaxElements) != nil {
 		return nil, errMessage
+	}
+	if part := q.GetPart(); part != nil {
+		part.Sender = string(from)
 	}
 	response, err := p.answerAudit(ctx, scope, q)
 	if err != nil {

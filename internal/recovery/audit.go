@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"context"
 	"net"
 
 	"github.com/dsvault/dsv"
@@ -30,4 +31,12 @@ func (s *Source) record(conn net.Conn, q *request, refusal error) {
 	if s != nil {
 		_ = s.Audit.Record(e)
 	}
+}
+
+// HandOverAudit tells a node that it is about to be removed, so that it copies its last audit records to another member,
+// and serves no readers for a moment. It returns how many records still wait for a copy.
+// Earlier versions answer with an error.
+func (n *Node) HandOverAudit(ctx context.Context) (waiting int, err error) {
+	r, err := n.report(ctx, request{Want: wantAudit})
+	return r.Lacks, err
 }

@@ -38,6 +38,7 @@ const (
 	wantReport  = "report"
 	wantBackup  = "backup"
 	wantBrokers = "brokers" // the Kafka on which the node would look for a rebuilt log
+	wantAudit   = "audit"   // see Node.HandOverAudit
 	wantClose   = "close"   // close the log with the CONFIG in the next frame
 )
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"math"
 	"slices"
 	"time"
 
@@ -114,6 +115,8 @@ func (s *Source) answer(conn *tls.Conn, q *request, authorize func() error) erro
 	case wantBrokers:
 		r, err := s.Host.NextLog(q.Generation)
 		return writeReport(conn, r, err)
+	case wantAudit:
+		return writeReport(conn, Report{Lacks: int(min(s.Audit.Leave(), math.MaxInt32))}, nil)
 	case wantClose:
 		return writeReport(conn, Report{}, s.closeLog(conn))
 	case State, Tail, Shards:

@@ -132,6 +132,9 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 		return err
 	}
 	if !ch.Gone {
+		if err := r.awaitAuditCopies(ctx, nodes, ch.Old); err != nil {
+			return err
+		}
 		if err := l.enforce(ctx, l.found.config.Retire(ch.Old), key); err != nil {
 			return err
 		}

@@ -49,7 +49,7 @@ func (w *world) questions(t *testing.T) {
 	has(t, w.ctl(t, 0, "secret", "history", "shop:K0"), "READ BY", `\(ci\) 1 2 20`)
 	has(t, w.ctl(t, 0, "audit", "exposed", "ci"), "shop:K0 1 current yes 2", "shop:K1 1 past no 1", "shop:K2 1 current yes", "!K3")
 	has(t, w.ctl(t, 0, "audit", "exposed", ci, "--current"), "shop:K0", "!shop:K1")
-	has(t, w.ctl(t, 0, "audit", "unused", "-n", "shop"), "!K[012]", "shop:K3 1 -", "shop:K4 2 -", "WARNING: reads are known only since")
+	has(t, w.ctl(t, 0, "audit", "unused", "-n", "shop"), "!K[012]", "shop:K3 1 -", "shop:K4 2 -", "the records begin at", "!WARNING")
 	has(t, w.ctl(t, 0, "audit", "list", "--limit", "200"), "!UNREPORTED", "!GET /v1/cluster",
 		`\(ci\) read shop:K0 1 ok 1 127.0.0.1 n2`, `\(ci\) read shop:K1 1 ok 1 127.0.0.1 n3`, `metadata shop:K3 - ok`,
 		`read shop:K9 - not_found`, `read shop:K8 - not_found`, `\(ci\) delete shop:K0 - denied 1 `, `- request - - unauthenticated`,
@@ -127,10 +127,22 @@ func (w *world) tampering(t *testing.T) {
 	w.expect(t, 404, 2, w.token, get("loot", 1))
 	w.ctl(t, 0, "audit", "verify")
 
-	must(t, errors.Join(w.Node(4).Stop(), os.RemoveAll(w.auditDir(4)), w.Node(4).Start(), w.WaitReady(ctx, 4)))
+	// n5 loses its records, and the others their copies of them.
+	must(t, errors.Join(w.Node(4).Kill(), os.RemoveAll(w.auditDir(4))))
+	for node := range 4 {
+		copies := func() []string { return crypt.Must(filepath.Glob(w.auditDir(node) + "/copy.n5.*")) }
+		if len(copies()) > 0 {
+			must(t, w.Node(node).Kill())
+			for _, file := range copies() {
+				must(t, os.Remove(file))
+			}
+			must(t, errors.Join(w.Node(node).Start(), w.WaitReady(ctx, node)))
+		}
+	}
+	must(t, errors.Join(w.Node(4).Start(), w.WaitReady(ctx, 4)))
 	w.healthy(t)
-	has(t, w.ctl(t, 0, "audit", "list", "loot:K0"), `\(everyday\) read loot:K0 1 ok 1 - n5 UNREPORTED`)
-	has(t, w.ctl(t, 0, "audit", "readers", "loot:K0"), "UNREPORTED")
+	has(t, w.ctl(t, 6, "audit", "list", "loot:K0"), `\(everyday\) read loot:K0 1 ok 1 - n5 .*gateway's records are gone`)
+	has(t, w.ctl(t, 6, "audit", "readers", "loot:K0"), "!UNREPORTED", "WARNING: records of n5 are missing until")
 
 	f := crypt.Must(os.OpenFile(first(1), os.O_WRONLY, 0))
 	crypt.Must(f.WriteAt([]byte("changed"), 530))

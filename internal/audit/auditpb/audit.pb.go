@@ -630,7 +630,12 @@ type Request struct {
 	//	*Request_Check
 	//	*Request_Witnessed
 	//	*Request_OwnHead
-	Question      isRequest_Question `protobuf_oneof:"question"`
+	//	*Request_Inventory
+	//	*Request_Part
+	Question isRequest_Question `protobuf_oneof:"question"`
+	// The question is about the copy of this chain, and not about the node's own. Earlier releases would ignore that, so
+	// only a node that has listed the copy is asked.
+	Copy          *ChainName `protobuf:"bytes,10,opt,name=copy,proto3" json:"copy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -735,6 +740,31 @@ func (x *Request) GetOwnHead() *OwnHead {
 	return nil
 }
 
+func (x *Request) GetInventory() *Inventory {
+	if x != nil {
+		if x, ok := x.Question.(*Request_Inventory); ok {
+			return x.Inventory
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetPart() *Part {
+	if x != nil {
+		if x, ok := x.Question.(*Request_Part); ok {
+			return x.Part
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetCopy() *ChainName {
+	if x != nil {
+		return x.Copy
+	}
+	return nil
+}
+
 type isRequest_Question interface {
 	isRequest_Question()
 }
@@ -767,6 +797,14 @@ type Request_OwnHead struct {
 	OwnHead *OwnHead `protobuf:"bytes,7,opt,name=own_head,json=ownHead,proto3,oneof"`
 }
 
+type Request_Inventory struct {
+	Inventory *Inventory `protobuf:"bytes,8,opt,name=inventory,proto3,oneof"`
+}
+
+type Request_Part struct {
+	Part *Part `protobuf:"bytes,9,opt,name=part,proto3,oneof"`
+}
+
 func (*Request_Newest) isRequest_Question() {}
 
 func (*Request_Related) isRequest_Question() {}
@@ -780,6 +818,10 @@ func (*Request_Check) isRequest_Question() {}
 func (*Request_Witnessed) isRequest_Question() {}
 
 func (*Request_OwnHead) isRequest_Question() {}
+
+func (*Request_Inventory) isRequest_Question() {}
+
+func (*Request_Part) isRequest_Question() {}
 
 // Newest asks for the newest records before a place, without those that count repetitions.
 type Newest struct {
@@ -1099,7 +1141,7 @@ func (*Witnessed) Descriptor() ([]byte, []int) {
 	return file_audit_proto_rawDescGZIP(), []int{13}
 }
 
-// OwnHead asks for a node's own head. It is the only question that needs no caller.
+// OwnHead asks for a node's own head. It needs no caller.
 type OwnHead struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1136,26 +1178,407 @@ func (*OwnHead) Descriptor() ([]byte, []int) {
 	return file_audit_proto_rawDescGZIP(), []int{14}
 }
 
+// Inventory asks which chains a node has, and for the newest head that it knows of each chain. It needs no caller.
+type Inventory struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Asker         *ChainName             `protobuf:"bytes,1,opt,name=asker,proto3" json:"asker,omitempty"` // its own chain, if it asks in order to send copies
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Inventory) Reset() {
+	*x = Inventory{}
+	mi := &file_audit_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Inventory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Inventory) ProtoMessage() {}
+
+func (x *Inventory) ProtoReflect() protoreflect.Message {
+	mi := &file_audit_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Inventory.ProtoReflect.Descriptor instead.
+func (*Inventory) Descriptor() ([]byte, []int) {
+	return file_audit_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Inventory) GetAsker() *ChainName {
+	if x != nil {
+		return x.Asker
+	}
+	return nil
+}
+
+// ChainName names a chain.
+type ChainName struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"` // that has made the records
+	Chain         []byte                 `protobuf:"bytes,2,opt,name=chain,proto3" json:"chain,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChainName) Reset() {
+	*x = ChainName{}
+	mi := &file_audit_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChainName) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChainName) ProtoMessage() {}
+
+func (x *ChainName) ProtoReflect() protoreflect.Message {
+	mi := &file_audit_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChainName.ProtoReflect.Descriptor instead.
+func (*ChainName) Descriptor() ([]byte, []int) {
+	return file_audit_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *ChainName) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *ChainName) GetChain() []byte {
+	if x != nil {
+		return x.Chain
+	}
+	return nil
+}
+
+// Bounds is what is known of the time before and after a chain.
+type Bounds struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	First         bool                   `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`                             // the node has served nothing before it
+	CompleteAt    uint64                 `protobuf:"varint,2,opt,name=complete_at,json=completeAt,proto3" json:"complete_at,omitempty"` // the node served nothing more while this record was the last one of a copy
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Bounds) Reset() {
+	*x = Bounds{}
+	mi := &file_audit_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Bounds) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Bounds) ProtoMessage() {}
+
+func (x *Bounds) ProtoReflect() protoreflect.Message {
+	mi := &file_audit_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Bounds.ProtoReflect.Descriptor instead.
+func (*Bounds) Descriptor() ([]byte, []int) {
+	return file_audit_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Bounds) GetFirst() bool {
+	if x != nil {
+		return x.First
+	}
+	return false
+}
+
+func (x *Bounds) GetCompleteAt() uint64 {
+	if x != nil {
+		return x.CompleteAt
+	}
+	return 0
+}
+
+// Holding describes what a node has of a chain.
+type Holding struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          *ChainName             `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Bounds        *Bounds                `protobuf:"bytes,2,opt,name=bounds,proto3" json:"bounds,omitempty"`
+	Began         int64                  `protobuf:"varint,3,opt,name=began,proto3" json:"began,omitempty"`
+	Since         int64                  `protobuf:"varint,4,opt,name=since,proto3" json:"since,omitempty"`     // no later record is missing
+	Dropped       bool                   `protobuf:"varint,5,opt,name=dropped,proto3" json:"dropped,omitempty"` // records before since are missing
+	Newest        int64                  `protobuf:"varint,6,opt,name=newest,proto3" json:"newest,omitempty"`   // the time of the newest record
+	Oldest        uint64                 `protobuf:"varint,7,opt,name=oldest,proto3" json:"oldest,omitempty"`   // the sequence number of the first record that is there
+	Last          uint64                 `protobuf:"varint,8,opt,name=last,proto3" json:"last,omitempty"`       // that of the last record on the disk
+	Hash          []byte                 `protobuf:"bytes,9,opt,name=hash,proto3" json:"hash,omitempty"`        // after that record
+	Forked        bool                   `protobuf:"varint,10,opt,name=forked,proto3" json:"forked,omitempty"`  // a copy of this chain has records that this one lacks
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Holding) Reset() {
+	*x = Holding{}
+	mi := &file_audit_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Holding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Holding) ProtoMessage() {}
+
+func (x *Holding) ProtoReflect() protoreflect.Message {
+	mi := &file_audit_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Holding.ProtoReflect.Descriptor instead.
+func (*Holding) Descriptor() ([]byte, []int) {
+	return file_audit_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Holding) GetName() *ChainName {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *Holding) GetBounds() *Bounds {
+	if x != nil {
+		return x.Bounds
+	}
+	return nil
+}
+
+func (x *Holding) GetBegan() int64 {
+	if x != nil {
+		return x.Began
+	}
+	return 0
+}
+
+func (x *Holding) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *Holding) GetDropped() bool {
+	if x != nil {
+		return x.Dropped
+	}
+	return false
+}
+
+func (x *Holding) GetNewest() int64 {
+	if x != nil {
+		return x.Newest
+	}
+	return 0
+}
+
+func (x *Holding) GetOldest() uint64 {
+	if x != nil {
+		return x.Oldest
+	}
+	return 0
+}
+
+func (x *Holding) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+func (x *Holding) GetHash() []byte {
+	if x != nil {
+		return x.Hash
+	}
+	return nil
+}
+
+func (x *Holding) GetForked() bool {
+	if x != nil {
+		return x.Forked
+	}
+	return false
+}
+
+// Part asks a node to add a chain.Part to its copy of a chain. Without frames it brings only the bounds.
+// It needs no caller.
+type Part struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          *ChainName             `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Bounds        *Bounds                `protobuf:"bytes,2,opt,name=bounds,proto3" json:"bounds,omitempty"`
+	Front         []byte                 `protobuf:"bytes,3,opt,name=front,proto3" json:"front,omitempty"`
+	Key           []byte                 `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
+	First         uint64                 `protobuf:"varint,5,opt,name=first,proto3" json:"first,omitempty"`
+	Frames        []byte                 `protobuf:"bytes,6,opt,name=frames,proto3" json:"frames,omitempty"`
+	Hash          []byte                 `protobuf:"bytes,7,opt,name=hash,proto3" json:"hash,omitempty"`
+	Sender        string                 `protobuf:"bytes,8,opt,name=sender,proto3" json:"sender,omitempty"` // set by the receiver, from the connection
+	Head          *Head                  `protobuf:"bytes,9,opt,name=head,proto3" json:"head,omitempty"`     // the newest one that the sender has of the chain
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Part) Reset() {
+	*x = Part{}
+	mi := &file_audit_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Part) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Part) ProtoMessage() {}
+
+func (x *Part) ProtoReflect() protoreflect.Message {
+	mi := &file_audit_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Part.ProtoReflect.Descriptor instead.
+func (*Part) Descriptor() ([]byte, []int) {
+	return file_audit_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Part) GetName() *ChainName {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *Part) GetBounds() *Bounds {
+	if x != nil {
+		return x.Bounds
+	}
+	return nil
+}
+
+func (x *Part) GetFront() []byte {
+	if x != nil {
+		return x.Front
+	}
+	return nil
+}
+
+func (x *Part) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *Part) GetFirst() uint64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *Part) GetFrames() []byte {
+	if x != nil {
+		return x.Frames
+	}
+	return nil
+}
+
+func (x *Part) GetHash() []byte {
+	if x != nil {
+		return x.Hash
+	}
+	return nil
+}
+
+func (x *Part) GetSender() string {
+	if x != nil {
+		return x.Sender
+	}
+	return ""
+}
+
+func (x *Part) GetHead() *Head {
+	if x != nil {
+		return x.Head
+	}
+	return nil
+}
+
 type Response struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Chain         []byte                 `protobuf:"bytes,1,opt,name=chain,proto3" json:"chain,omitempty"`
-	Since         int64                  `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"`      // the node has dropped no later record
-	Damaged       bool                   `protobuf:"varint,3,opt,name=damaged,proto3" json:"damaged,omitempty"`  // some records could not be read
-	Records       []*Record              `protobuf:"bytes,4,rep,name=records,proto3" json:"records,omitempty"`   // Newest, Related, Export; for Sum, one for each tally
-	More          bool                   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`        // Related, Export: not all records fit
-	Horizon       *Place                 `protobuf:"bytes,6,opt,name=horizon,proto3" json:"horizon,omitempty"`   // Newest: there may be more records before it
-	Resume        uint64                 `protobuf:"varint,7,opt,name=resume,proto3" json:"resume,omitempty"`    // Sum, Check: the next value of from; 0 at the end
-	Bookmark      *Bookmark              `protobuf:"bytes,8,opt,name=bookmark,proto3" json:"bookmark,omitempty"` // Export
-	Problems      []*Problem             `protobuf:"bytes,9,rep,name=problems,proto3" json:"problems,omitempty"` // Export, Check
-	Heads         []*Head                `protobuf:"bytes,10,rep,name=heads,proto3" json:"heads,omitempty"`      // Witnessed, OwnHead; for Check, only sequence and hash
-	Checked       uint64                 `protobuf:"varint,11,opt,name=checked,proto3" json:"checked,omitempty"` // Check: how many records were read
+	Since         int64                  `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"`                                 // the node has dropped no later record
+	Damaged       bool                   `protobuf:"varint,3,opt,name=damaged,proto3" json:"damaged,omitempty"`                             // some records could not be read
+	Records       []*Record              `protobuf:"bytes,4,rep,name=records,proto3" json:"records,omitempty"`                              // Newest, Related, Export; for Sum, one for each tally
+	More          bool                   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`                                   // Related, Export: not all records fit
+	Horizon       *Place                 `protobuf:"bytes,6,opt,name=horizon,proto3" json:"horizon,omitempty"`                              // Newest: there may be more records before it
+	Resume        uint64                 `protobuf:"varint,7,opt,name=resume,proto3" json:"resume,omitempty"`                               // Sum, Check: the next value of from; 0 at the end
+	Bookmark      *Bookmark              `protobuf:"bytes,8,opt,name=bookmark,proto3" json:"bookmark,omitempty"`                            // Export
+	Problems      []*Problem             `protobuf:"bytes,9,rep,name=problems,proto3" json:"problems,omitempty"`                            // Export, Check
+	Heads         []*Head                `protobuf:"bytes,10,rep,name=heads,proto3" json:"heads,omitempty"`                                 // Witnessed, OwnHead, Inventory; for Check, only sequence and hash
+	Checked       uint64                 `protobuf:"varint,11,opt,name=checked,proto3" json:"checked,omitempty"`                            // Check: how many records were read
+	Holdings      []*Holding             `protobuf:"bytes,12,rep,name=holdings,proto3" json:"holdings,omitempty"`                           // Inventory: the node's own chain, and then its copies; Part: that copy
+	TakesCopies   bool                   `protobuf:"varint,13,opt,name=takes_copies,json=takesCopies,proto3" json:"takes_copies,omitempty"` // Inventory
+	Diverged      bool                   `protobuf:"varint,14,opt,name=diverged,proto3" json:"diverged,omitempty"`                          // Part: it does not continue the copy
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_audit_proto_msgTypes[15]
+	mi := &file_audit_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1167,7 +1590,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_audit_proto_msgTypes[15]
+	mi := &file_audit_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1180,7 +1603,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_audit_proto_rawDescGZIP(), []int{15}
+	return file_audit_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Response) GetChain() []byte {
@@ -1260,6 +1683,27 @@ func (x *Response) GetChecked() uint64 {
 	return 0
 }
 
+func (x *Response) GetHoldings() []*Holding {
+	if x != nil {
+		return x.Holdings
+	}
+	return nil
+}
+
+func (x *Response) GetTakesCopies() bool {
+	if x != nil {
+		return x.TakesCopies
+	}
+	return false
+}
+
+func (x *Response) GetDiverged() bool {
+	if x != nil {
+		return x.Diverged
+	}
+	return false
+}
+
 // Problem is a dsv.AuditProblem.
 type Problem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1272,7 +1716,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_audit_proto_msgTypes[16]
+	mi := &file_audit_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1284,7 +1728,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_audit_proto_msgTypes[16]
+	mi := &file_audit_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1297,7 +1741,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_audit_proto_rawDescGZIP(), []int{16}
+	return file_audit_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Problem) GetKind() string {
@@ -1377,7 +1821,7 @@ const file_audit_proto_rawDesc = "" +
 	"\bsequence\x18\x03 \x01(\x04R\bsequence\x12\x12\n" +
 	"\x04time\x18\x04 \x01(\x03R\x04time\">\n" +
 	"\x06Cursor\x124\n" +
-	"\tbookmarks\x18\x01 \x03(\v2\x16.dsv.audit.v1.BookmarkR\tbookmarks\"\xe9\x02\n" +
+	"\tbookmarks\x18\x01 \x03(\v2\x16.dsv.audit.v1.BookmarkR\tbookmarks\"\xf9\x03\n" +
 	"\aRequest\x12.\n" +
 	"\x06newest\x18\x01 \x01(\v2\x14.dsv.audit.v1.NewestH\x00R\x06newest\x121\n" +
 	"\arelated\x18\x02 \x01(\v2\x15.dsv.audit.v1.RelatedH\x00R\arelated\x12%\n" +
@@ -1385,7 +1829,11 @@ const file_audit_proto_rawDesc = "" +
 	"\x06export\x18\x04 \x01(\v2\x14.dsv.audit.v1.ExportH\x00R\x06export\x12+\n" +
 	"\x05check\x18\x05 \x01(\v2\x13.dsv.audit.v1.CheckH\x00R\x05check\x127\n" +
 	"\twitnessed\x18\x06 \x01(\v2\x17.dsv.audit.v1.WitnessedH\x00R\twitnessed\x122\n" +
-	"\bown_head\x18\a \x01(\v2\x15.dsv.audit.v1.OwnHeadH\x00R\aownHeadB\n" +
+	"\bown_head\x18\a \x01(\v2\x15.dsv.audit.v1.OwnHeadH\x00R\aownHead\x127\n" +
+	"\tinventory\x18\b \x01(\v2\x17.dsv.audit.v1.InventoryH\x00R\tinventory\x12(\n" +
+	"\x04part\x18\t \x01(\v2\x12.dsv.audit.v1.PartH\x00R\x04part\x12+\n" +
+	"\x04copy\x18\n" +
+	" \x01(\v2\x17.dsv.audit.v1.ChainNameR\x04copyB\n" +
 	"\n" +
 	"\bquestion\"y\n" +
 	"\x06Newest\x12,\n" +
@@ -1406,7 +1854,38 @@ const file_audit_proto_rawDesc = "" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02at\x18\x02 \x03(\x04R\x02at\"\v\n" +
 	"\tWitnessed\"\t\n" +
-	"\aOwnHead\"\x86\x03\n" +
+	"\aOwnHead\":\n" +
+	"\tInventory\x12-\n" +
+	"\x05asker\x18\x01 \x01(\v2\x17.dsv.audit.v1.ChainNameR\x05asker\"5\n" +
+	"\tChainName\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x05chain\x18\x02 \x01(\fR\x05chain\"?\n" +
+	"\x06Bounds\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\bR\x05first\x12\x1f\n" +
+	"\vcomplete_at\x18\x02 \x01(\x04R\n" +
+	"completeAt\"\x9a\x02\n" +
+	"\aHolding\x12+\n" +
+	"\x04name\x18\x01 \x01(\v2\x17.dsv.audit.v1.ChainNameR\x04name\x12,\n" +
+	"\x06bounds\x18\x02 \x01(\v2\x14.dsv.audit.v1.BoundsR\x06bounds\x12\x14\n" +
+	"\x05began\x18\x03 \x01(\x03R\x05began\x12\x14\n" +
+	"\x05since\x18\x04 \x01(\x03R\x05since\x12\x18\n" +
+	"\adropped\x18\x05 \x01(\bR\adropped\x12\x16\n" +
+	"\x06newest\x18\x06 \x01(\x03R\x06newest\x12\x16\n" +
+	"\x06oldest\x18\a \x01(\x04R\x06oldest\x12\x12\n" +
+	"\x04last\x18\b \x01(\x04R\x04last\x12\x12\n" +
+	"\x04hash\x18\t \x01(\fR\x04hash\x12\x16\n" +
+	"\x06forked\x18\n" +
+	" \x01(\bR\x06forked\"\x8b\x02\n" +
+	"\x04Part\x12+\n" +
+	"\x04name\x18\x01 \x01(\v2\x17.dsv.audit.v1.ChainNameR\x04name\x12,\n" +
+	"\x06bounds\x18\x02 \x01(\v2\x14.dsv.audit.v1.BoundsR\x06bounds\x12\x14\n" +
+	"\x05front\x18\x03 \x01(\fR\x05front\x12\x10\n" +
+	"\x03key\x18\x04 \x01(\fR\x03key\x12\x14\n" +
+	"\x05first\x18\x05 \x01(\x04R\x05first\x12\x16\n" +
+	"\x06frames\x18\x06 \x01(\fR\x06frames\x12\x12\n" +
+	"\x04hash\x18\a \x01(\fR\x04hash\x12\x16\n" +
+	"\x06sender\x18\b \x01(\tR\x06sender\x12&\n" +
+	"\x04head\x18\t \x01(\v2\x12.dsv.audit.v1.HeadR\x04head\"\xf8\x03\n" +
 	"\bResponse\x12\x14\n" +
 	"\x05chain\x18\x01 \x01(\fR\x05chain\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x18\n" +
@@ -1419,7 +1898,10 @@ const file_audit_proto_rawDesc = "" +
 	"\bproblems\x18\t \x03(\v2\x15.dsv.audit.v1.ProblemR\bproblems\x12(\n" +
 	"\x05heads\x18\n" +
 	" \x03(\v2\x12.dsv.audit.v1.HeadR\x05heads\x12\x18\n" +
-	"\achecked\x18\v \x01(\x04R\achecked\"I\n" +
+	"\achecked\x18\v \x01(\x04R\achecked\x121\n" +
+	"\bholdings\x18\f \x03(\v2\x15.dsv.audit.v1.HoldingR\bholdings\x12!\n" +
+	"\ftakes_copies\x18\r \x01(\bR\vtakesCopies\x12\x1a\n" +
+	"\bdiverged\x18\x0e \x01(\bR\bdiverged\"I\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12\x16\n" +
@@ -1437,7 +1919,7 @@ func file_audit_proto_rawDescGZIP() []byte {
 	return file_audit_proto_rawDescData
 }
 
-var file_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_audit_proto_goTypes = []any{
 	(*Record)(nil),    // 0: dsv.audit.v1.Record
 	(*Head)(nil),      // 1: dsv.audit.v1.Head
@@ -1454,8 +1936,13 @@ var file_audit_proto_goTypes = []any{
 	(*Check)(nil),     // 12: dsv.audit.v1.Check
 	(*Witnessed)(nil), // 13: dsv.audit.v1.Witnessed
 	(*OwnHead)(nil),   // 14: dsv.audit.v1.OwnHead
-	(*Response)(nil),  // 15: dsv.audit.v1.Response
-	(*Problem)(nil),   // 16: dsv.audit.v1.Problem
+	(*Inventory)(nil), // 15: dsv.audit.v1.Inventory
+	(*ChainName)(nil), // 16: dsv.audit.v1.ChainName
+	(*Bounds)(nil),    // 17: dsv.audit.v1.Bounds
+	(*Holding)(nil),   // 18: dsv.audit.v1.Holding
+	(*Part)(nil),      // 19: dsv.audit.v1.Part
+	(*Response)(nil),  // 20: dsv.audit.v1.Response
+	(*Problem)(nil),   // 21: dsv.audit.v1.Problem
 }
 var file_audit_proto_depIdxs = []int32{
 	1,  // 0: dsv.audit.v1.Heads.heads:type_name -> dsv.audit.v1.Head
@@ -1467,22 +1954,32 @@ var file_audit_proto_depIdxs = []int32{
 	12, // 6: dsv.audit.v1.Request.check:type_name -> dsv.audit.v1.Check
 	13, // 7: dsv.audit.v1.Request.witnessed:type_name -> dsv.audit.v1.Witnessed
 	14, // 8: dsv.audit.v1.Request.own_head:type_name -> dsv.audit.v1.OwnHead
-	3,  // 9: dsv.audit.v1.Newest.filter:type_name -> dsv.audit.v1.Filter
-	4,  // 10: dsv.audit.v1.Newest.before:type_name -> dsv.audit.v1.Place
-	0,  // 11: dsv.audit.v1.Related.to:type_name -> dsv.audit.v1.Record
-	3,  // 12: dsv.audit.v1.Sum.filter:type_name -> dsv.audit.v1.Filter
-	3,  // 13: dsv.audit.v1.Export.filter:type_name -> dsv.audit.v1.Filter
-	5,  // 14: dsv.audit.v1.Export.after:type_name -> dsv.audit.v1.Bookmark
-	0,  // 15: dsv.audit.v1.Response.records:type_name -> dsv.audit.v1.Record
-	4,  // 16: dsv.audit.v1.Response.horizon:type_name -> dsv.audit.v1.Place
-	5,  // 17: dsv.audit.v1.Response.bookmark:type_name -> dsv.audit.v1.Bookmark
-	16, // 18: dsv.audit.v1.Response.problems:type_name -> dsv.audit.v1.Problem
-	1,  // 19: dsv.audit.v1.Response.heads:type_name -> dsv.audit.v1.Head
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	15, // 9: dsv.audit.v1.Request.inventory:type_name -> dsv.audit.v1.Inventory
+	19, // 10: dsv.audit.v1.Request.part:type_name -> dsv.audit.v1.Part
+	16, // 11: dsv.audit.v1.Request.copy:type_name -> dsv.audit.v1.ChainName
+	3,  // 12: dsv.audit.v1.Newest.filter:type_name -> dsv.audit.v1.Filter
+	4,  // 13: dsv.audit.v1.Newest.before:type_name -> dsv.audit.v1.Place
+	0,  // 14: dsv.audit.v1.Related.to:type_name -> dsv.audit.v1.Record
+	3,  // 15: dsv.audit.v1.Sum.filter:type_name -> dsv.audit.v1.Filter
+	3,  // 16: dsv.audit.v1.Export.filter:type_name -> dsv.audit.v1.Filter
+	5,  // 17: dsv.audit.v1.Export.after:type_name -> dsv.audit.v1.Bookmark
+	16, // 18: dsv.audit.v1.Inventory.asker:type_name -> dsv.audit.v1.ChainName
+	16, // 19: dsv.audit.v1.Holding.name:type_name -> dsv.audit.v1.ChainName
+	17, // 20: dsv.audit.v1.Holding.bounds:type_name -> dsv.audit.v1.Bounds
+	16, // 21: dsv.audit.v1.Part.name:type_name -> dsv.audit.v1.ChainName
+	17, // 22: dsv.audit.v1.Part.bounds:type_name -> dsv.audit.v1.Bounds
+	1,  // 23: dsv.audit.v1.Part.head:type_name -> dsv.audit.v1.Head
+	0,  // 24: dsv.audit.v1.Response.records:type_name -> dsv.audit.v1.Record
+	4,  // 25: dsv.audit.v1.Response.horizon:type_name -> dsv.audit.v1.Place
+	5,  // 26: dsv.audit.v1.Response.bookmark:type_name -> dsv.audit.v1.Bookmark
+	21, // 27: dsv.audit.v1.Response.problems:type_name -> dsv.audit.v1.Problem
+	1,  // 28: dsv.audit.v1.Response.heads:type_name -> dsv.audit.v1.Head
+	18, // 29: dsv.audit.v1.Response.holdings:type_name -> dsv.audit.v1.Holding
+	30, // [30:30] is the sub-list for method output_type
+	30, // [30:30] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_audit_proto_init() }
@@ -1498,6 +1995,8 @@ func file_audit_proto_init() {
 		(*Request_Check)(nil),
 		(*Request_Witnessed)(nil),
 		(*Request_OwnHead)(nil),
+		(*Request_Inventory)(nil),
+		(*Request_Part)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1505,7 +2004,7 @@ func file_audit_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_audit_proto_rawDesc), len(file_audit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -36,6 +36,8 @@ type Chain struct {
 	run   [8]byte
 	frame []byte // Append's buffer
 
+	copyName string // empty for the node's own chain: see OpenCopy
+
 	mu       sync.Mutex // It is never held during I/O.
 	segments []*Segment // the oldest first; never empty
 	spare    []string   // files without records

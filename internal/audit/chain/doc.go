@@ -5,6 +5,7 @@
 //
 //	0    "DSVAUD1\n", a salt of 32 bytes, and the sealed header
 //	256  the sealed summary, once the segment is finished
+//	384  only in a copy of another node's chain: the segment's key, sealed under a key of this node
 //	512  frames: a length (2 bytes, big endian) and a sealed record
 //	     after the last frame of a finished segment, the sealed index: a size and the tags of each frame
 //

@@ -22,7 +22,7 @@ func Open(cfg Config) (*Chain, error) {
 	return c, nil
 }
 
-func (c *Chain) open() error {
+func (c *Chain) loadAll() error {
 	names, err := c.cfg.Volume.List()
 	if err != nil {
 		return err
@@ -36,6 +36,13 @@ func (c *Chain) open() error {
 		if err := c.load(name); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+func (c *Chain) open() error {
+	if err := c.loadAll(); err != nil {
+		return err
 	}
 	c.growTo(0)
 	if len(c.segments) == 0 {
@@ -64,7 +71,7 @@ func (c *Chain) load(name string) error {
 	if err := readAt(f, front, 0); err != nil {
 		return errors.Join(err, f.Close())
 	}
-	s, finished := parseFront(front, name, c.cfg.Keys)
+	s, finished := c.parseFront(front, name)
 	switch {
 	case s != nil:
 		c.segments = append(c.segments, s)

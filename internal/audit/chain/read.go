@@ -58,7 +58,7 @@ func (c *Chain) Check(s Segment, each func(sequence uint64, hash Hash)) error {
 		if err := readAt(f, content, 0); err != nil {
 			return err
 		}
-		stored, finished := parseFront(content, s.name, c.cfg.Keys)
+		stored, finished := c.parseFront(content, s.name)
 		if stored == nil || stored.header != s.header || s.file == nil && !finished {
 			return s.changed("the header")
 		}

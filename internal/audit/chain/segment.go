@@ -24,6 +24,8 @@ const (
 	saltSize   = 32
 	headerAt   = len(magic) + saltSize
 	summaryAt  = 256
+	keyAt      = 384
+	keySize    = 32
 	framesAt   = 512
 	lengthSize = 2
 	sealSize   = 12 + 16                  // nonce and tag
@@ -65,6 +67,7 @@ type Segment struct {
 	summary
 
 	name   string
+	key    []byte // of this segment alone
 	aead   cipher.AEAD
 	oldKey bool   // it is sealed under another key than the first of Config.Keys
 	file   File   // nil once the segment is finished
@@ -83,17 +86,22 @@ func (s *Segment) Follows(before *Segment) bool {
 func Cipher(secret []byte, label string) cipher.AEAD {
 	key := crypt.Derive(secret, "dsv audit "+label)
 	defer clear(key)
+	return newCipher(key)
+}
+
+func newCipher(key []byte) cipher.AEAD {
 	return crypt.Must(cipher.NewGCMWithRandomNonce(crypt.Must(aes.NewCipher(key))))
 }
 
-func segmentCipher(key, salt []byte) cipher.AEAD { return Cipher(key, "segment "+string(salt)) }
+func segmentKey(key, salt []byte) []byte { return crypt.Derive(key, "dsv audit segment "+string(salt)) }
 
 // beginSegment makes f an empty segment.
 func beginSegment(f File, name string, key []byte, h header) (*Segment, error) {
 	front := make([]byte, framesAt)
 	salt := front[copy(front, magic):headerAt]
 	_, _ = rand.Read(salt)
-	s := &Segment{header: h, name: name, aead: segmentCipher(key, salt), file: f}
+	s := &Segment{header: h, name: name, key: segmentKey(key, salt), file: f}
+	s.aead = newCipher(s.key)
 	s.reset()
 	copy(front[headerAt:], s.sealStruct("header", h))
 	_, err := f.WriteAt(front, 0)
@@ -107,17 +115,39 @@ func (s *Segment) reset() {
 }
 
 // parseFront reads the bytes before the frames. It returns nil if none of the keys opens them.
-func parseFront(front []byte, name string, keys [][]byte) (s *Segment, finished bool) {
+func (c *Chain) parseFront(front []byte, name string) (s *Segment, finished bool) {
 	if !bytes.HasPrefix(front, []byte(magic)) {
 		return nil, false
 	}
-	for i, key := range keys {
-		s := &Segment{name: name, aead: segmentCipher(key, front[len(magic):headerAt]), oldKey: i > 0}
-		if s.openStruct("header", front[headerAt:], &s.header) {
+	for i, key := range c.cfg.Keys {
+		if s := openHeader(front, c.keyOf(front, key)); s != nil {
+			s.name = name
+			s.oldKey = i > 0
 			return s, s.openStruct("summary", front[summaryAt:], &s.summary)
 		}
 	}
 	return nil, false
+}
+
+// keyOf returns the key of the segment that begins with front, if it was stored under a key of this node.
+func (c *Chain) keyOf(front, under []byte) []byte {
+	if c.copyName == "" {
+		return segmentKey(under, front[len(magic):headerAt])
+	}
+	key, _ := Cipher(under, c.copyName).Open(nil, nil, front[keyAt:keyAt+keySize+sealSize], nil)
+	return key
+}
+
+// openHeader returns nil unless key is that of the segment.
+func openHeader(front, key []byte) *Segment {
+	if len(key) != keySize {
+		return nil
+	}
+	s := &Segment{key: key, aead: newCipher(key)}
+	if !s.openStruct("header", front[headerAt:], &s.header) {
+		return nil
+	}
+	return s
 }
 
 func (s *Segment) sealStruct(label string, v any) []byte {

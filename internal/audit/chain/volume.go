@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
@@ -108,4 +109,29 @@ func (f diskFile) CheckName() error {
 		return errors.New(f.Name() + " was replaced")
 	}
 	return err
+}
+
+// prefixed is the part of a Volume whose names begin with a prefix.
+type prefixed struct {
+	all    Volume
+	prefix string
+}
+
+func (p prefixed) List() (names []string, err error) {
+	all, err := p.all.List()
+	for _, name := range all {
+		if rest, ok := strings.CutPrefix(name, p.prefix); ok {
+			names = append(names, rest)
+		}
+	}
+	return names, err
+}
+
+func (p prefixed) Reserve(name string, size int64) error { return p.all.Reserve(p.prefix+name, size) }
+func (p prefixed) Open(name string) (File, error)        { return p.all.Open(p.prefix + name) }
+func (p prefixed) Remove(name string) error              { return p.all.Remove(p.prefix + name) }
+func (p prefixed) SyncNames() error                      { return p.all.SyncNames() }
+func (p prefixed) Load(name string) ([]byte, error)      { return p.all.Load(p.prefix + name) }
+func (p prefixed) Store(name string, content []byte) error {
+	return p.all.Store(p.prefix+name, content)
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -61,11 +62,12 @@ func (f faultyFile) Sync() error {
 
 type node struct {
 	*audit.Log
-	cfg    audit.Config
-	volume *faulty
-	key    byte
-	down   bool
-	lie    func(*auditpb.Response)
+	cfg     audit.Config
+	volume  *faulty
+	key     byte
+	down    bool
+	earlier bool // it answers like a release without copies
+	lie     func(*auditpb.Response)
 }
 
 func (n *node) start() {
@@ -94,12 +96,16 @@ type cluster struct {
 	t     testing.TB
 	nodes map[dsv.NodeID]*node
 	scope audit.Scope
+
+	keep     time.Duration
+	removed  []dsv.NodeID
+	replaced map[dsv.NodeID]bool // members with a new store
 }
 
 const keep = 48 * time.Hour
 
 func newCluster(t testing.TB, change func(*node)) *cluster {
-	c := &cluster{t: t, nodes: map[dsv.NodeID]*node{}, scope: audit.Scope{""}}
+	c := &cluster{t: t, nodes: map[dsv.NodeID]*node{}, scope: audit.Scope{""}, keep: keep, replaced: map[dsv.NodeID]bool{}}
 	for _, id := range c.Members() {
 		n := &node{volume: &faulty{Volume: chain.NewMemory()}}
 		n.cfg = audit.Config{
@@ -121,7 +127,14 @@ func bubble(t *testing.T, change func(*node), test func(*testing.T, *cluster)) {
 	synctest.Test(t, func(t *testing.T) { test(t, newCluster(t, change)) })
 }
 
-func (c *cluster) Members() []dsv.NodeID { return []dsv.NodeID{"n1", "n2", "n3", "n4", "n5"} }
+func (c *cluster) Members() []dsv.NodeID {
+	all := []dsv.NodeID{"n1", "n2", "n3", "n4", "n5"}
+	return slices.DeleteFunc(all, func(id dsv.NodeID) bool { return slices.Contains(c.removed, id) })
+}
+
+func (c *cluster) Removed() []dsv.NodeID { return c.removed }
+
+func (c *cluster) Original(id dsv.NodeID) (original, known bool) { return !c.replaced[id], true }
 
 func (c *cluster) KeyOf(id dsv.NodeID) []byte {
 	return ed25519.NewKeyFromSeed(crypt.Sum([]byte(id)))[32:]
@@ -131,6 +144,9 @@ func (c *cluster) Ask(ctx context.Context, id dsv.NodeID, q *auditpb.Request) (*
 	n := c.nodes[id]
 	if n.down {
 		return nil, errors.New("down")
+	}
+	if n.earlier && (q.GetInventory() != nil || q.GetPart() != nil) {
+		return nil, dsv.Invalid("question", "is not one this node knows")
 	}
 	response, err := n.Answer(ctx, c, c.scope, q)
 	if err == nil && n.lie != nil {
@@ -144,7 +160,7 @@ func (c *cluster) query() *query.Query {
 	version := func(_ dsv.Path, set dsv.ShareSet, _ uint64) (uint64, string) {
 		return uint64(set.Op), dsv.VersionCurrent
 	}
-	return query.New(query.Config{Cluster: c, Scope: c.scope, ClusterID: "c", K: 3, Keep: keep, Version: version})
+	return query.New(query.Config{Cluster: c, Scope: c.scope, ClusterID: "c", K: 3, Keep: c.keep, Version: version})
 }
 
 func readOf(caller, namespace, key string) audit.Entry {

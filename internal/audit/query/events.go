@@ -17,7 +17,8 @@ const pageTime = 2 * time.Second
 // Events returns up to limit events, the newest first. after is the Next of the page before, or empty.
 //
 // It walks back through the records of all members in one order. Each event has one record that stands for it, and is
-// listed when the walk passes that. So no event is on two pages, however its other records lie.
+// listed when the walk passes that. So no event is on two pages, however its other records lie. A page covers the time
+// through which it has walked.
 func (q *Query) Events(ctx context.Context, f dsv.AuditFilter, after string, limit int) (dsv.AuditEvents, error) {
 	var place *auditpb.Place
 	if after != "" {
@@ -26,6 +27,11 @@ func (q *Query) Events(ctx context.Context, f dsv.AuditFilter, after string, lim
 			return dsv.AuditEvents{}, err
 		}
 	}
+	covered := q.periodOf(f)
+	if place != nil {
+		covered.until = min(covered.until, place.Time)
+	}
+	q.survey(ctx, nil)
 	page := dsv.AuditEvents{Events: []dsv.AuditEvent{}}
 	for began := time.Now(); ; {
 		var records []record
@@ -46,8 +52,9 @@ func (q *Query) Events(ctx context.Context, f dsv.AuditFilter, after string, lim
 	}
 	if place != nil {
 		page.Next = encodeCursor(place)
+		covered.from = max(covered.from, place.Time)
 	}
-	page.AuditCoverage = q.coverage()
+	page.AuditCoverage = q.coverage(covered, 0)
 	return page, ctx.Err()
 }
 
@@ -61,7 +68,7 @@ func (q *Query) newest(
 	beyond := func(p *auditpb.Place) bool { return horizon != nil && audit.ComparePlaces(p, horizon) < 0 }
 	for i, response := range q.askAll(ctx, &auditpb.Request{Question: &auditpb.Request_Newest{Newest: question}}) {
 		for _, r := range response.GetRecords()[:min(len(response.GetRecords()), dsv.MaxList)] {
-			records = append(records, record{r, q.members[i]})
+			records = append(records, q.sources[i].record(r))
 		}
 		if h := response.GetHorizon(); h != nil && isBefore(h) && !beyond(h) {
 			horizon = h
@@ -69,7 +76,8 @@ func (q *Query) newest(
 	}
 	records = slices.DeleteFunc(records, func(r record) bool { return beyond(r.place()) || !isBefore(r.place()) })
 	slices.SortFunc(records, func(a, b record) int { return audit.ComparePlaces(b.place(), a.place()) })
-	return records, horizon
+	same := func(a, b record) bool { return a.id() == b.id() } // as two copies of a chain have it
+	return slices.CompactFunc(records, same), horizon
 }
 
 // maxQuestionBytes bounds the names in one question for related records.

@@ -4,79 +4,104 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit/auditpb"
-	"github.com/dsvault/dsv/internal/lists"
 )
 
-// Export returns up to limit records of each member, in the order of its chain. after is the Cursor of an earlier
+// Export returns up to limit records of each member, in the order of their chains. after is the Cursor of an earlier
 // page, or empty. Records are not joined, because a member that is away would hold up all others.
 func (q *Query) Export(ctx context.Context, f dsv.AuditFilter, after string, limit int) (dsv.AuditRecords, error) {
-	var cursor auditpb.Cursor
-	if err := decodeCursor(after, &cursor); err != nil {
+	cursor, err := parseCursor(after)
+	if err != nil {
 		return dsv.AuditRecords{}, err
 	}
-	// The bookmarks of other nodes than the members stay: this node may not have heard of a new member yet.
-	bookmarks := map[dsv.NodeID]*auditpb.Bookmark{}
-	for _, b := range cursor.Bookmarks {
-		bookmarks[dsv.NodeID(b.Node)] = b
-	}
-	responses := make([]*auditpb.Response, len(q.members))
-	lists.AtOnce(q.members, func(i int, node dsv.NodeID) {
-		question := &auditpb.Export{Filter: encodeFilter(f), After: bookmarks[node], Limit: uint32(limit)}
-		responses[i] = q.ask(ctx, node, &auditpb.Request{Question: &auditpb.Request_Export{Export: question}})
+	q.survey(ctx, cursor.heads())
+	sources := q.exportSources(cursor)
+	responses := make([]*auditpb.Response, len(sources))
+	q.eachSource(sources, func(i int, s *source) {
+		question := &auditpb.Export{Filter: encodeFilter(f), After: cursor.bookmarks[s.name], Limit: uint32(limit)}
+		responses[i] = q.ask(ctx, s, &auditpb.Request{Question: &auditpb.Request_Export{Export: question}})
 	})
 
-	page := dsv.AuditRecords{Records: []dsv.AuditRecord{}, Silent: []dsv.NodeID{}, Gaps: []dsv.AuditProblem{}}
+	page := dsv.AuditRecords{Records: []dsv.AuditRecord{}, Gaps: []dsv.AuditProblem{}}
+	silent := maps.Clone(q.silent)
 	for i, response := range responses {
-		node := q.members[i]
+		s := sources[i]
 		bookmark := response.GetBookmark()
-		if len(bookmark.GetChain()) != chainIDSize || len(response.Records) > limit {
-			page.Silent = append(page.Silent, node)
+		if string(bookmark.GetChain()) != s.name.ID || len(response.Records) > limit {
+			silent[s.member] = nil
 			continue
 		}
 		for _, r := range response.Records {
-			page.Records = append(page.Records, q.exported(record{r, node}, bookmark.Chain))
+			page.Records = append(page.Records, q.exported(s.record(r)))
 		}
-		page.Gaps = append(page.Gaps, problemsOf(node, response)...)
-		page.More = page.More || response.More
-		bookmark.Node = string(node)
-		bookmarks[node] = bookmark
+		page.Gaps = append(page.Gaps, problemsOf(s.name.Node, response)...)
+		page.More = page.More || response.More || s.isCopy
+		bookmark.Node = string(s.name.Node)
+		cursor.bookmarks[s.name] = bookmark
 	}
-	cursor.Bookmarks = q.newestBookmarks(bookmarks)
-	page.Cursor = encodeCursor(&cursor)
+	page.Silent = sortedNodes(silent)
+	page.Gaps = append(page.Gaps, q.untoldGaps(cursor, f, after == "")...)
+	page.Cursor = q.encode(cursor)
 	return page, ctx.Err()
 }
 
-const (
-	chainIDSize = 16
-	// maxFormer bounds the bookmarks of nodes that are no members, so that a cursor does not grow for ever.
-	maxFormer = 4
-)
-
-func (q *Query) newestBookmarks(all map[dsv.NodeID]*auditpb.Bookmark) (kept []*auditpb.Bookmark) {
-	var former []*auditpb.Bookmark
-	for _, node := range sortedNodes(all) {
-		if slices.Contains(q.members, node) {
-			kept = append(kept, all[node])
-		} else {
-			former = append(former, all[node])
+// exportSources returns one source for each node: its oldest ended chain with further records, or else its current one.
+// The copy of a silent member's chain waits, since that member has the newest records.
+func (q *Query) exportSources(c *cursor) (sources []*source) {
+	for _, known := range q.chains {
+		s := cmp.Or(known.current, q.best(known))
+		taken := slices.ContainsFunc(sources, func(other *source) bool { return other.name.Node == known.name.Node })
+		if s == nil || taken {
+			continue
+		}
+		if !s.isCopy || q.hasEnded(known) && c.bookmarks[s.name].GetSequence() < s.Last {
+			sources = append(sources, s)
 		}
 	}
-	slices.SortStableFunc(former, func(a, b *auditpb.Bookmark) int { return cmp.Compare(b.Time, a.Time) })
-	return append(kept, former[:min(len(former), maxFormer)]...)
+	return sources
 }
 
-func (q *Query) exported(r record, chain []byte) dsv.AuditRecord {
+// untoldGaps returns the gaps that the export has not told of yet. Records that a chain drops later are noticed when
+// the export comes to them. While a member is silent, it may have what seems to be missing.
+func (q *Query) untoldGaps(c *cursor, f dsv.AuditFilter, firstPage bool) (problems []dsv.AuditProblem) {
+	wanted := q.periodOf(f)
+	for _, g := range q.gaps() {
+		ended := g.kind == dsv.AuditEnded && len(q.silent) == 0
+		dropped := g.kind == dsv.AuditLost || g.kind == dsv.AuditExpired && !f.Since.IsZero()
+		if !ended && !(dropped && firstPage) {
+			continue
+		}
+		end := gapEnd{g.node, g.until}
+		if c.told[end] {
+			continue
+		}
+		if ended {
+			c.told[end] = true
+		}
+		if !g.overlaps(wanted) {
+			continue
+		}
+		detail := "earlier records are gone"
+		if g.from > 0 {
+			detail = fmt.Sprintf("records after %s are gone", timeOf(g.from))
+		}
+		problems = append(problems, dsv.AuditProblem{Node: g.node, Kind: g.kind, Time: timeOf(g.until), Detail: detail})
+	}
+	return problems
+}
+
+func (q *Query) exported(r record) dsv.AuditRecord {
 	role := dsv.AuditGateway
 	if r.ofHolder() {
 		role = dsv.AuditHolder
 	}
 	return dsv.AuditRecord{
 		// The time tells two records apart that have one number because a chain was set back.
-		ID:         fmt.Sprintf("%s-%x-%d-%x", r.node, chain[:4], r.Sequence, r.Time),
+		ID:         fmt.Sprintf("%s-%x-%d-%x", r.node, r.chain[:4], r.Sequence, r.Time),
 		Node:       r.node,
 		Sequence:   r.Sequence,
 		Role:       role,

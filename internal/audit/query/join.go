@@ -18,6 +18,7 @@ const skew = 20 * dsv.MicrosPerSecond
 // holders that no gateway accounts for make events of their own, for which the oldest record stands.
 type join struct {
 	q        *Query
+	gaps     []gap
 	byID     map[recordID]record
 	gateways map[audit.Subject][]record // of fetches
 	holders  map[audit.Subject][]record // the oldest first
@@ -26,14 +27,17 @@ type join struct {
 
 type recordID struct {
 	node     dsv.NodeID
+	chain    string
 	sequence uint64
+	time     int64 // tells two records apart that have one number because a chain was set back
 }
 
-func (r record) id() recordID { return recordID{r.node, r.Sequence} }
+func (r record) id() recordID { return recordID{r.node, r.chain, r.Sequence, r.Time} }
 
 func (q *Query) newJoin(records []record, related []*auditpb.Response) *join {
 	j := &join{
 		q:        q,
+		gaps:     q.gaps(),
 		byID:     map[recordID]record{},
 		gateways: map[audit.Subject][]record{},
 		holders:  map[audit.Subject][]record{},
@@ -44,10 +48,11 @@ func (q *Query) newJoin(records []record, related []*auditpb.Response) *join {
 	counts := map[recordID]*auditpb.Record{}
 	for i, response := range related {
 		for _, r := range response.GetRecords() {
+			found := q.sources[i].record(r)
 			if r.Repeats == 0 {
-				j.add(record{r, q.members[i]})
+				j.add(found)
 			} else {
-				counts[recordID{q.members[i], r.Repeats}] = r
+				counts[recordID{found.node, found.chain, r.Repeats, r.Time}] = r
 			}
 		}
 	}
@@ -144,7 +149,7 @@ func (j *join) eventOfHolders(group []record) dsv.AuditEvent {
 		return sum.mayCover(first.Time) && sum.includes(first.subject())
 	})
 	if !first.Summed && !inSum {
-		event.Mark = j.q.markFor(event.Gateway)
+		event.Mark = j.q.markFor(event.Gateway, j.gaps, first.Time, last)
 	}
 	return event
 }

@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/base64"
 	"maps"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -30,13 +29,16 @@ const (
 	Timeout = 5 * time.Minute
 )
 
-// Config configures a Query. All fields are required.
+// Config configures a Query. All fields but the two times are required.
 type Config struct {
 	Cluster   audit.Cluster // asks in the name of the caller
 	Scope     audit.Scope   // of the caller
 	ClusterID string
 	K         int
 	Keep      time.Duration
+	// CallerSince is when the caller of the filter was created, and SecretSince when its secret was, in microseconds.
+	// Gaps before that do not matter. They are 0 if that is not known.
+	CallerSince, SecretSince int64
 	// Version returns the number and the state of the version that has a share set. hint is the number that the
 	// gateway has named.
 	Version func(path dsv.Path, set dsv.ShareSet, hint uint64) (number uint64, state string)
@@ -47,59 +49,86 @@ type Query struct {
 	cfg     Config
 	members []dsv.NodeID
 
-	mu      sync.Mutex
-	silent  map[dsv.NodeID]error
-	damaged map[dsv.NodeID]bool
-	since   map[dsv.NodeID]int64
+	chains  []*knownChain // see survey
+	sources []*source
+
+	mu     sync.Mutex
+	silent map[dsv.NodeID]error
 }
 
 // New returns a Query, which serves one call of one of its methods.
 func New(cfg Config) *Query {
-	return &Query{
-		cfg:     cfg,
-		members: cfg.Cluster.Members(),
-		silent:  map[dsv.NodeID]error{},
-		damaged: map[dsv.NodeID]bool{},
-		since:   map[dsv.NodeID]int64{},
-	}
+	return &Query{cfg: cfg, members: cfg.Cluster.Members(), silent: map[dsv.NodeID]error{}}
 }
 
-// ask returns nil if the member does not answer.
-func (q *Query) ask(ctx context.Context, node dsv.NodeID, request *auditpb.Request) *auditpb.Response {
-	if !q.answers(node) {
+// askMember returns nil if the member does not answer. After an error that tolerate accepts, it is asked again.
+func (q *Query) askMember(
+	ctx context.Context, member dsv.NodeID, request *auditpb.Request, tolerate func(error) bool,
+) *auditpb.Response {
+	if !q.answers(member) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	response, err := q.cfg.Cluster.Ask(ctx, node, request)
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if err != nil {
-		q.silent[node] = err
+	response, err := q.cfg.Cluster.Ask(ctx, member, request)
+	if err == nil {
+		return response
+	}
+	if tolerate == nil || !tolerate(err) {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.silent[member] = err
+	}
+	return nil
+}
+
+// ask returns nil if the source does not answer. One goroutine at a time may ask a source.
+func (q *Query) ask(ctx context.Context, s *source, request *auditpb.Request) *auditpb.Response {
+	request = &auditpb.Request{Question: request.Question}
+	if s.isCopy {
+		request.Copy = s.Name
+	}
+	response := q.askMember(ctx, s.member, request, func(err error) bool {
+		s.deleted = s.isCopy && dsv.KindOf(err) == dsv.KindOf(audit.ErrNoCopy)
+		return s.deleted
+	})
+	if response == nil {
 		return nil
 	}
-	q.since[node] = max(q.since[node], response.Since)
-	if response.Damaged {
-		q.damaged[node] = true
+	if response.Since > s.Since {
+		s.Since = response.Since
+		s.Dropped = true
 	}
+	s.damaged = s.damaged || response.Damaged
 	return response
 }
 
-// askAll returns the answers in the order of the members.
+// eachSource calls visit with the place of each of some sources: those of one member in turn, and the members at once.
+func (q *Query) eachSource(sources []*source, visit func(i int, s *source)) {
+	lists.AtOnce(q.members, func(_ int, member dsv.NodeID) {
+		for i, s := range sources {
+			if s.member == member {
+				visit(i, s)
+			}
+		}
+	})
+}
+
+// askAll returns the answers in the order of the sources.
 func (q *Query) askAll(ctx context.Context, request *auditpb.Request) []*auditpb.Response {
-	responses := make([]*auditpb.Response, len(q.members))
-	lists.AtOnce(q.members, func(i int, node dsv.NodeID) { responses[i] = q.ask(ctx, node, request) })
+	responses := make([]*auditpb.Response, len(q.sources))
+	q.eachSource(q.sources, func(i int, s *source) { responses[i] = q.ask(ctx, s, request) })
 	return responses
 }
 
-// scan asks a member again and again, until it has gone through its chain or each returns false.
+// scan asks a source again and again, until it has gone through its chain or each returns false.
 func (q *Query) scan(
-	ctx context.Context, node dsv.NodeID, request func(from uint64) *auditpb.Request, each func(*auditpb.Response) bool,
+	ctx context.Context, s *source, request func(from uint64) *auditpb.Request, each func(*auditpb.Response) bool,
 ) {
 	ctx, cancel := context.WithTimeout(ctx, scanTimeout)
 	defer cancel()
 	for from := uint64(0); ; {
-		response := q.ask(ctx, node, request(from))
+		response := q.ask(ctx, s, request(from))
 		if response == nil || !each(response) || response.Resume <= from {
 			return
 		}
@@ -113,38 +142,6 @@ func (q *Query) answers(node dsv.NodeID) bool {
 	return slices.Contains(q.members, node) && q.silent[node] == nil
 }
 
-// markFor returns the mark of a read of which a gateway has told nothing.
-func (q *Query) markFor(gateway dsv.NodeID) string {
-	if q.answers(gateway) {
-		return dsv.AuditUnreported
-	}
-	return dsv.AuditGatewaySilent
-}
-
-func (q *Query) coverage() dsv.AuditCoverage {
-	const never = math.MaxInt64
-	starts := lists.Map(q.members, func(node dsv.NodeID) int64 {
-		if q.silent[node] != nil || q.damaged[node] {
-			return never
-		}
-		return q.since[node]
-	})
-	slices.Sort(starts)
-	withAllBut := func(lacking int) dsv.Time {
-		i := len(starts) - 1 - lacking
-		if i < 0 || starts[i] == never {
-			return dsv.Time{}
-		}
-		return timeOf(starts[i])
-	}
-	return dsv.AuditCoverage{
-		Silent:             sortedNodes(q.silent),
-		Damaged:            sortedNodes(q.damaged),
-		CompleteSince:      withAllBut(0),
-		ReadsCompleteSince: withAllBut(q.cfg.K - 1),
-	}
-}
-
 // sortedNodes never returns nil, so its result encodes as a JSON array.
 func sortedNodes[V any](m map[dsv.NodeID]V) []dsv.NodeID {
 	return append([]dsv.NodeID{}, slices.Sorted(maps.Keys(m))...)
@@ -153,11 +150,14 @@ func sortedNodes[V any](m map[dsv.NodeID]V) []dsv.NodeID {
 // timeOf keeps a member's false time from making an answer that no client can parse.
 func timeOf(micros int64) dsv.Time { return dsv.TimeOf(max(micros, 0)) }
 
-// record is a record with the node that has made it.
+// record is a record with the node that has made it, and the id of its chain.
 type record struct {
 	*auditpb.Record
-	node dsv.NodeID
+	node  dsv.NodeID
+	chain string
 }
+
+func (s *source) record(r *auditpb.Record) record { return record{r, s.name.Node, s.name.ID} }
 
 func (r record) place() *auditpb.Place  { return audit.PlaceOf(r.node, r.Record) }
 func (r record) subject() audit.Subject { return audit.SubjectOf(r.node, r.Record) }

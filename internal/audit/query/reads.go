@@ -9,7 +9,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/audit/auditpb"
-	"github.com/dsvault/dsv/internal/lists"
 )
 
 // maxSubjects bounds the memory of Reads.
@@ -31,16 +30,31 @@ func (t tally) plus(u tally) tally {
 	return tally{min(t.first, u.first), max(t.last, u.last), t.count + u.count}
 }
 
-// fetches is what all members say of one subject.
+// fetches is what all sources say of one subject.
 type fetches struct {
 	sample  *auditpb.Record
-	read    tally   // values that the gateway has handed out
-	other   tally   // comparisons and failures at the gateway
-	holders []tally // in the order of the members
+	read    tally // values that the gateway has handed out
+	other   tally // comparisons and failures at the gateway
+	holders []given
+}
+
+// given counts the shards that one holder has given.
+type given struct {
+	tally
+	node dsv.NodeID
+}
+
+// larger returns the tally with more occurrences. Two copies of a chain count the same ones.
+func (t tally) larger(u tally) tally {
+	if u.count > t.count {
+		return u
+	}
+	return t
 }
 
 // Reads sums up who has read which values.
 func (q *Query) Reads(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGrouping) (dsv.AuditReads, error) {
+	q.survey(ctx, nil)
 	subjects, sums := q.fetches(ctx, encodeFilter(f), by == dsv.AuditBySecret)
 	if len(subjects) > maxSubjects {
 		return dsv.AuditReads{}, errTooManyReads
@@ -51,9 +65,10 @@ func (q *Query) Reads(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGroupi
 		other  tally
 		mark   string
 	}
+	gaps := q.gaps()
 	rows := map[audit.Subject]row{}
 	for subject, fetched := range subjects {
-		reads, reported := fetched.reads()
+		reads, untold := fetched.reads()
 		other := fetched.other
 		if by == dsv.AuditBySecret {
 			other = tally{}
@@ -63,8 +78,8 @@ func (q *Query) Reads(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGroupi
 		}
 		mark := ""
 		inSum := func(sum record) bool { return sum.includes(subject) }
-		if !reported && !fetched.sample.Summed && !slices.ContainsFunc(sums, inSum) {
-			mark = q.markFor(subject.Gateway)
+		if len(untold) > 0 && !fetched.sample.Summed && !slices.ContainsFunc(sums, inSum) {
+			mark = q.markFor(subject.Gateway, gaps, untold...)
 		}
 		subject.Gateway = ""
 		before := rows[subject]
@@ -74,7 +89,8 @@ func (q *Query) Reads(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGroupi
 		rows[subject] = row{fetched.sample, before.reads.plus(reads), before.other.plus(other), mark}
 	}
 
-	out := dsv.AuditReads{Reads: make([]dsv.AuditUse, 0, len(rows)), AuditCoverage: q.coverage()}
+	out := dsv.AuditReads{Reads: make([]dsv.AuditUse, 0, len(rows))}
+	out.AuditCoverage = q.coverage(q.periodOf(f), q.cfg.SecretSince)
 	for subject, r := range rows {
 		times := cmp.Or(r.reads, r.other)
 		use := dsv.AuditUse{
@@ -107,58 +123,114 @@ func (q *Query) fetches(
 		return &auditpb.Request{Question: &auditpb.Request_Sum{Sum: question}}
 	}
 	var mu sync.Mutex
-	subjects = map[audit.Subject]*fetches{}
-	lists.AtOnce(q.members, func(member int, node dsv.NodeID) {
-		q.scan(ctx, node, request, func(response *auditpb.Response) bool {
+	told := map[audit.Subject]*claims{}
+	q.eachSource(q.sources, func(_ int, s *source) {
+		q.scan(ctx, s, request, func(response *auditpb.Response) bool {
 			mu.Lock()
 			defer mu.Unlock()
 			for _, r := range response.Records {
-				subject := audit.SubjectOf(node, r)
-				f := subjects[subject]
-				if f == nil {
-					f = &fetches{sample: r, holders: make([]tally, len(q.members))}
-					subjects[subject] = f
+				subject := audit.SubjectOf(s.name.Node, r)
+				if told[subject] == nil {
+					told[subject] = &claims{sample: r}
 				}
-				if r.Summed && r.GivenTo == "" && f.read.count+f.other.count == 0 {
-					sums = append(sums, record{r, node})
+				c := told[subject].of(s)
+				if r.Summed && r.GivenTo == "" && c.read.count+c.other.count == 0 {
+					sums = append(sums, s.record(r))
 				}
-				f.add(member, r)
+				c.add(r)
 			}
-			return len(subjects) <= maxSubjects
+			return len(told) <= maxSubjects
 		})
 	})
+	subjects = make(map[audit.Subject]*fetches, len(told))
+	for subject, c := range told {
+		subjects[subject] = c.total()
+	}
 	return subjects, sums
 }
 
-func (f *fetches) add(member int, r *auditpb.Record) {
+// claims has what each source says of one subject.
+type claims struct {
+	sample *auditpb.Record
+	list   []claim
+}
+
+type claim struct {
+	source             *source
+	read, other, given tally
+}
+
+func (c *claims) of(s *source) *claim {
+	i := slices.IndexFunc(c.list, func(one claim) bool { return one.source == s })
+	if i < 0 {
+		i = len(c.list)
+		c.list = append(c.list, claim{source: s})
+	}
+	return &c.list[i]
+}
+
+func (c *claim) add(r *auditpb.Record) {
 	t := tally{first: r.Time, last: r.Time + r.Span, count: max(r.Count, 1)}
 	switch {
 	case r.GivenTo != "":
-		f.holders[member] = f.holders[member].plus(t)
+		c.given = c.given.plus(t)
 	case r.Operation == string(dsv.AuditRead):
-		f.read = f.read.plus(t)
+		c.read = c.read.plus(t)
 	default:
-		f.other = f.other.plus(t)
+		c.other = c.other.plus(t)
 	}
 }
 
+// total adds up the chains, and takes for each the source that says most. So one that hides a read changes nothing.
+func (c *claims) total() *fetches {
+	var chains []claim
+	for _, one := range c.list {
+		i := slices.IndexFunc(chains, func(other claim) bool { return other.source.name == one.source.name })
+		if i < 0 {
+			chains = append(chains, one)
+			continue
+		}
+		chains[i].read = chains[i].read.larger(one.read)
+		chains[i].other = chains[i].other.larger(one.other)
+		chains[i].given = chains[i].given.larger(one.given)
+	}
+	f := &fetches{sample: c.sample}
+	for _, chain := range chains {
+		f.read = f.read.plus(chain.read)
+		f.other = f.other.plus(chain.other)
+		node := chain.source.name.Node
+		i := slices.IndexFunc(f.holders, func(h given) bool { return h.node == node })
+		if i < 0 {
+			f.holders = append(f.holders, given{chain.given, node})
+		} else {
+			f.holders[i].tally = f.holders[i].plus(chain.given)
+		}
+	}
+	slices.SortFunc(f.holders, func(a, b given) int { return cmp.Compare(a.node, b.node) })
+	return f
+}
+
 // reads returns the reads of a subject: those that the gateway tells of, and all further fetches that a holder has
-// served. reported is false if some of these lie outside the time for which the gateway has records.
-func (f *fetches) reads() (reads tally, reported bool) {
+// served. untold has the times of such fetches that lie outside the time for which the gateway has records.
+func (f *fetches) reads() (reads tally, untold []int64) {
 	told := f.read.plus(f.other)
 	from := told.first - skew
 	to := audit.MinuteOf(told.last) + audit.Minute + skew
-	reads, reported = f.read, true
+	reads = f.read
 	for _, given := range f.holders {
-		outside := given.count > 0 && (given.first < from || given.last > to)
-		if !outside && given.count <= told.count {
+		known := len(untold)
+		for _, time := range []int64{given.first, given.last} {
+			if given.count > 0 && (time < from || time > to) {
+				untold = append(untold, time)
+			}
+		}
+		if len(untold) == known && given.count <= told.count {
 			continue
 		}
-		reported = reported && !outside
-		untold := max(given.count, told.count+1) - told.count
-		count := max(reads.count, f.read.count+untold)
-		reads = reads.plus(given)
+		further := max(given.count, told.count+1) - told.count
+		count := max(reads.count, f.read.count+further)
+		reads = reads.plus(given.tally)
 		reads.count = count
 	}
-	return reads, reported
+	return reads, untold
 }

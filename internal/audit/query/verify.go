@@ -21,14 +21,21 @@ const (
 	maxProblems = 100
 )
 
-// Verify has each member read its whole chain, and compares that with the heads which the others keep.
+// Verify has each member read all its chains and copies, and compares them with the heads which the others keep.
 func (q *Query) Verify(ctx context.Context) (dsv.AuditChains, error) {
+	q.survey(ctx, nil)
 	heads := q.witnessed(ctx)
-	nodes := sortedNodes(heads)
-	chains := make([]dsv.AuditChain, len(nodes))
-	lists.AtOnce(nodes, func(i int, node dsv.NodeID) { chains[i] = q.verify(ctx, node, heads[node]) })
+	var sources []*source
+	for _, c := range q.chains {
+		sources = append(sources, c.sources...)
+		if heads[c.name.Node] == nil {
+			heads[c.name.Node] = testimony{}
+		}
+	}
+	q.eachSource(sources, func(_ int, s *source) { s.computed = q.compute(ctx, s, heads[s.name.Node]) })
+	chains := lists.Map(sortedNodes(heads), func(node dsv.NodeID) dsv.AuditChain { return q.verify(node, heads[node]) })
 	chains = slices.DeleteFunc(chains, func(c dsv.AuditChain) bool {
-		return len(c.Problems) == 0 && !slices.Contains(q.members, c.Node)
+		return len(c.Problems) == 0 && c.Records == 0 && !slices.Contains(q.members, c.Node)
 	})
 	return dsv.AuditChains{Chains: chains}, ctx.Err()
 }
@@ -43,7 +50,11 @@ func (q *Query) witnessed(ctx context.Context) map[dsv.NodeID]testimony {
 		about[node] = testimony{}
 	}
 	question := &auditpb.Request_Witnessed{Witnessed: &auditpb.Witnessed{}}
-	for i, response := range q.askAll(ctx, &auditpb.Request{Question: question}) {
+	responses := make([]*auditpb.Response, len(q.members))
+	lists.AtOnce(q.members, func(i int, member dsv.NodeID) {
+		responses[i] = q.askMember(ctx, member, &auditpb.Request{Question: question}, nil)
+	})
+	for i, response := range responses {
 		witness := q.members[i]
 		for _, h := range response.GetHeads() {
 			node, err := dsv.ParseNodeID(h.Node)
@@ -59,15 +70,18 @@ func (q *Query) witnessed(ctx context.Context) map[dsv.NodeID]testimony {
 	return about
 }
 
-// computed is what a node says of its chain after it has read it.
+// computed is what a member says of a chain or a copy after it has read it.
 type computed struct {
-	chain  []byte
-	hashes map[uint64][]byte // at the sequence numbers of the heads; nil where the record is gone
+	hashes   map[uint64][]byte // at the sequence numbers of the heads; nil where the record is gone
+	records  uint64
+	problems []dsv.AuditProblem
 }
 
-func (q *Query) verify(ctx context.Context, node dsv.NodeID, heads testimony) dsv.AuditChain {
+func (q *Query) verify(node dsv.NodeID, heads testimony) dsv.AuditChain {
 	result := dsv.AuditChain{Node: node, Witnesses: []dsv.NodeID{}, Problems: []dsv.AuditProblem{}}
-	own := q.compute(ctx, heads, &result)
+	for _, c := range q.chainsOf(node) {
+		q.addChain(&result, c)
+	}
 	if slices.Contains(q.members, node) && !q.answers(node) {
 		silent := dsv.AuditProblem{Node: node, Kind: dsv.AuditSilent, Detail: "it did not answer, so it was not checked"}
 		result.Problems = append(result.Problems, silent)
@@ -76,7 +90,7 @@ func (q *Query) verify(ctx context.Context, node dsv.NodeID, heads testimony) ds
 	disputes := map[string]testimony{dsv.AuditChanged: {}, dsv.AuditLost: {}, dsv.AuditEnded: {}}
 	for witness, list := range heads {
 		for _, h := range list {
-			kind := own.judge(h)
+			kind := q.judge(h)
 			// A node may have dropped a record on time by its own clock.
 			young := time.Since(time.UnixMicro(h.Time-skew)) < q.cfg.Keep
 			switch {
@@ -99,52 +113,92 @@ func (q *Query) verify(ctx context.Context, node dsv.NodeID, heads testimony) ds
 	return result
 }
 
-// compute has a node read its chain, and adds to the result what it finds by itself.
-func (q *Query) compute(ctx context.Context, heads testimony, result *dsv.AuditChain) computed {
-	own := computed{hashes: map[uint64][]byte{}}
+// addChain adds to the result what the members find by themselves in one chain and its copies.
+func (q *Query) addChain(result *dsv.AuditChain, c *knownChain) {
+	best := q.best(c)
+	if best == nil {
+		return
+	}
+	result.Records += best.computed.records
+	if since := timeOf(best.Since); result.Since.IsZero() || since.Before(result.Since.Time) {
+		result.Since = since
+	}
+	for _, s := range c.sources {
+		for _, p := range s.computed.problems {
+			// A copy begins later than the chain if that had lost records before, which is no second problem.
+			if s != best && p.Kind == dsv.AuditLost {
+				continue
+			}
+			if s.isCopy {
+				p.Detail = fmt.Sprintf("in the copy at %s, %s", s.member, p.Detail)
+			}
+			result.Problems = append(result.Problems, p)
+		}
+	}
+	young := time.Since(time.UnixMicro(best.Newest)) < q.cfg.Keep
+	if best.isCopy && young && !audit.IsComplete(best.Holding) && q.hasEnded(c) && c.head.GetSequence() <= best.Last {
+		detail := fmt.Sprintf("a chain has ended without a stop, and its copy may lack records after %d", best.Last)
+		problem := dsv.AuditProblem{Node: c.name.Node, Kind: dsv.AuditEnded, Time: timeOf(best.Newest), Detail: detail}
+		result.Problems = append(result.Problems, problem)
+	}
+}
+
+// compute has a member read a chain or a copy.
+func (q *Query) compute(ctx context.Context, s *source, heads testimony) computed {
+	c := computed{hashes: map[uint64][]byte{}}
 	var at []uint64
 	for _, list := range heads {
 		for _, h := range list {
-			at = append(at, h.Sequence)
-			own.hashes[h.Sequence] = nil
+			if audit.NameOfHead(h) == s.name {
+				at = append(at, h.Sequence)
+				c.hashes[h.Sequence] = nil
+			}
 		}
 	}
 	request := func(from uint64) *auditpb.Request {
 		return &auditpb.Request{Question: &auditpb.Request_Check{Check: &auditpb.Check{From: from, At: at}}}
 	}
-	q.scan(ctx, result.Node, request, func(response *auditpb.Response) bool {
-		own.chain = response.Chain
+	q.scan(ctx, s, request, func(response *auditpb.Response) bool {
 		for _, h := range response.Heads {
-			if _, asked := own.hashes[h.Sequence]; asked {
-				own.hashes[h.Sequence] = h.Hash
+			if _, asked := c.hashes[h.Sequence]; asked {
+				c.hashes[h.Sequence] = h.Hash
 			}
 		}
-		result.Records += response.Checked
-		result.Since = timeOf(response.Since)
-		result.Problems = append(result.Problems, problemsOf(result.Node, response)...)
-		result.Problems = result.Problems[max(0, len(result.Problems)-maxProblems):]
+		c.records += response.Checked
+		c.problems = append(c.problems, problemsOf(s.name.Node, response)...)
+		c.problems = c.problems[max(0, len(c.problems)-maxProblems):]
 		return true
 	})
-	return own
+	return c
 }
 
-// judge returns the kind of problem that a head shows, or "" if the chain matches it.
-func (c computed) judge(h *auditpb.Head) string {
-	switch hash := c.hashes[h.Sequence]; {
-	case !bytes.Equal(c.chain, h.Chain):
+// judge returns the kind of problem that a head shows, or "" if its chain matches it. A node must have its current
+// chain itself. Of one that has ended, a copy must have the record, and no copy another one in its place.
+func (q *Query) judge(h *auditpb.Head) string {
+	c := q.chain(audit.NameOfHead(h))
+	if c == nil {
 		return dsv.AuditEnded
-	case hash == nil:
-		return dsv.AuditLost
-	case !bytes.Equal(hash, h.Hash):
-		return dsv.AuditChanged
 	}
-	return ""
+	sources, missing := c.sources, dsv.AuditEnded
+	if c.current != nil {
+		sources, missing = []*source{c.current}, dsv.AuditLost
+	}
+	kind := missing
+	for _, s := range sources {
+		switch hash := s.computed.hashes[h.Sequence]; {
+		case bytes.Equal(hash, h.Hash) && hash != nil:
+			kind = ""
+		case hash != nil:
+			return dsv.AuditChanged
+		}
+	}
+	return kind
 }
 
 var accusations = map[string]string{
 	dsv.AuditChanged: "its records up to %d differ from the head that it gave to %s",
 	dsv.AuditLost:    "it no longer has record %d, whose head it gave to %s",
-	dsv.AuditEnded:   "a chain of at least %d records has ended; its head is kept by %s",
+	dsv.AuditEnded:   "a chain has ended, and no member has its record %d, whose head is kept by %s",
 }
 
 // accuse returns the problem that some heads show. One witness is enough only with the node's signature. Two count

@@ -171,7 +171,7 @@ func TestExportHasNoGapAndNoDuplicate(t *testing.T) {
 		n2.whileStopped(func() { n2.volume.Volume = earlier })
 		n3.whileStopped(func() { n3.volume.Volume = chain.NewMemory() })
 		round()
-		same(t, "after an old and a new disk", fmt.Sprint(len(seen), " ", gaps), "160 n3 ended;n2 changed;")
+		same(t, "after an old and a new disk", fmt.Sprint(len(seen), " ", gaps), "160 n2 changed;n3 ended;")
 
 		next := crypt.Must(c.query().Events(ctx, reads, "", 1)).Next
 		_, err := c.query().Export(ctx, reads, next, 1)

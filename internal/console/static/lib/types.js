@@ -38,7 +38,10 @@
  *   summed?: boolean}} AuditUse
  * @typedef {AuditUse & Partial<Path> & {time: string, operation: string, outcome: string, gateway: string,
  *   address?: string, detail?: string, holders?: string[]}} AuditEvent
- * @typedef {{silent: ?string[], damaged: ?string[], reads_complete_since: ?string}} Coverage
+ * @typedef {{node: string, kind: "ended" | "lost" | "expired" | "changed" | "silent", from: ?string,
+ *   until: ?string}} AuditGap
+ * @typedef {{gaps?: AuditGap[], reads_complete?: boolean, silent: ?string[], damaged: ?string[],
+ *   reads_complete_since: ?string}} Coverage
  */
 
 /**

@@ -1,6 +1,6 @@
 // The events of the audit log.
 
-/** @import {AuditEvent, AuditUse, Coverage, Visit} from "../lib/types.js" */
+/** @import {AuditEvent, AuditGap, AuditUse, Coverage, Visit} from "../lib/types.js" */
 import { pages } from "../lib/api.js";
 import { div, h } from "../lib/dom.js";
 import { field, form, input, submit } from "../lib/forms.js";
@@ -68,14 +68,18 @@ function filters(query) {
 /** @param {Record<string, string>} query @param {AbortSignal} signal */
 async function eventList(query, signal) {
   let page;
+  let lacking; // Each page tells only of the time that it covers.
   for await (page of pages("/v1/audit/events", { ...query, limit: 50 }, signal)) {
+    if (page.gaps?.length && (!lacking || !page.reads_complete)) lacking = page;
     if (page.events?.length) break; // A page can be empty, and still have a next one.
   }
   return [
-    coverageNotice(page),
+    coverageNotice(lacking ?? page),
     page.events?.length
       ? table(["Time", "Caller", "Operation", "Subject", "Outcome", "Through"], page.events, eventCells)
-      : emptyState("No events match", "Clear a filter, or choose a longer time."),
+      : lacking
+        ? emptyState("No remaining record matches", "Look for the missing ones in your export.")
+        : emptyState("No events match", "Clear a filter, or choose a longer time."),
     div(
       "heading",
       muted(page.reads_complete_since && `Every read since ${dateTime(page.reads_complete_since)} is on record.`),
@@ -110,9 +114,25 @@ export function callerOf({ caller, caller_name: name, mark, summed }) {
   );
 }
 
-/** Says which records an answer lacks, if any. @param {Coverage} coverage */
-export function coverageNotice({ silent, damaged, reads_complete_since: readsComplete }) {
+const GAP_CAUSES = {
+  ended: "a disk was lost, or the cluster was restored",
+  lost: "they were dropped early",
+  expired: "they have expired",
+  changed: "some are damaged",
+  silent: "it does not answer",
+};
+
+/** @param {AuditGap} gap */
+function gapText({ node, kind, from, until }) {
+  const period = `${from ? ` from ${dateTime(from)}` : ""}${until ? ` until ${dateTime(until)}` : ""}`;
+  return `Records of ${node} are missing${period}: ${GAP_CAUSES[kind] ?? kind}.`;
+}
+
+/** Says which records an answer lacks, if any. Earlier releases list no gaps. @param {Coverage} coverage */
+export function coverageNotice({ gaps, silent, damaged, reads_complete, reads_complete_since }) {
   const lacking = [...(silent ?? []), ...(damaged ?? [])];
+  const missing = gaps?.map(gapText) ?? lacking.map((node) => `Records of ${node} are not available.`);
+  const readsComplete = reads_complete ?? reads_complete_since;
   const reads = readsComplete ? "The other holders still show each read." : "Reads may be missing too.";
-  return lacking.length > 0 && notice("warn", `Records of ${lacking.join(", ")} are not available. ${reads}`);
+  return missing.length > 0 && notice("warn", [...missing, reads].join(" "));
 }

@@ -1,0 +1,284 @@
+package audit
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit/auditpb"
+	"github.com/dsvault/dsv/internal/audit/chain"
+	"github.com/dsvault/dsv/internal/limit"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+const (
+	// All copies together take at most copyShare times Config.MaxBytes: a node has the chain of one other member, and
+	// the ended chains of both.
+	copyShare = 2
+	// maxCopies bounds the chains of which a node has copies.
+	maxCopies = 64
+	// boundsFile follows the name of a copy.
+	boundsFile = "bounds"
+)
+
+// copies are the chains that this node keeps for other members, and those of its own earlier disks.
+type copies struct {
+	turn     limit.Queue             // is held while files change
+	extended map[ChainName]time.Time // guarded by turn
+
+	mu     sync.Mutex // It is never held during I/O.
+	byName map[ChainName]*held
+}
+
+func (c *copies) get(name ChainName) *held {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.byName[name]
+}
+
+func (c *copies) all() []*held {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Collect(maps.Values(c.byName))
+}
+
+// put lists a copy if it has records, and takes it off the list otherwise.
+func (c *copies) put(h *held) {
+	if h.chain.Durable().Sequence == 0 {
+		c.forget(h.name)
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byName == nil {
+		c.byName = map[ChainName]*held{}
+	}
+	c.byName[h.name] = h
+}
+
+func (c *copies) forget(name ChainName) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.byName, name)
+}
+
+func (c *copies) bytes() (sum int64) {
+	for _, h := range c.all() {
+		sum += int64(h.chain.Extent().Files) * chain.SegmentSize
+	}
+	return sum
+}
+
+func (c *copies) close() {
+	for _, h := range c.all() {
+		h.chain.Close()
+		c.forget(h.name)
+	}
+}
+
+// prefix returns what the names of a copy's files begin with. Earlier releases leave such files alone.
+func (n ChainName) prefix() string { return fmt.Sprintf("copy.%s.%x.", n.Node, n.ID) }
+
+func parsePrefix(file string) (ChainName, bool) {
+	fields := strings.Split(file, ".")
+	if len(fields) < 4 {
+		return ChainName{}, false
+	}
+	id, _ := hex.DecodeString(fields[2])
+	name := ChainName{dsv.NodeID(fields[1]), string(id)}
+	return name, name.Valid() && strings.HasPrefix(file, name.prefix())
+}
+
+func (l *Log) takesCopies() bool {
+	return !l.inMemory.Load() && l.writer.err() == nil && !l.cfg.Detached()
+}
+
+// loadCopies replaces the copies with what the files have. One that cannot be read is left out, so that it keeps no
+// node from recording: the other members send it again.
+func (l *Log) loadCopies() error {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	unlock, err := l.copies.turn.Lock(ctx, "")
+	if err != nil {
+		return errHangs
+	}
+	defer unlock()
+	l.copies.close()
+	files, err := l.cfg.Volume.List()
+	if err != nil {
+		return err
+	}
+	names := map[ChainName]bool{}
+	for _, file := range files {
+		if name, ok := parsePrefix(file); ok {
+			names[name] = true
+		}
+	}
+	for name := range names {
+		l.reopenCopy(name)
+	}
+	return nil
+}
+
+func (l *Log) reopenCopy(name ChainName) {
+	h, err := l.openCopy(name)
+	switch {
+	case err != nil:
+		l.copies.forget(name)
+		l.cfg.Logger.Warn("a copy of an audit log cannot be read", "files", name.prefix()+"*", "err", err)
+	case h.chain.Durable().Sequence == 0:
+		h.chain.Close()
+		l.copies.forget(name)
+	default:
+		l.copies.put(h)
+	}
+}
+
+func (l *Log) openCopy(name ChainName) (*held, error) {
+	h := &held{name: name, bounds: &auditpb.Bounds{}}
+	stored, err := l.loadSealed(name.prefix()+boundsFile, l.keys.all()...)
+	if err != nil {
+		return nil, err
+	}
+	if err := wire.Unmarshal(stored, h.bounds, 0); err != nil {
+		return nil, err
+	}
+	h.chain, err = chain.OpenCopy(chain.Config{
+		Volume:   l.cfg.Volume,
+		Keys:     l.keys.all(),
+		Describe: describe,
+		Keep:     l.cfg.Keep,
+		MaxBytes: l.cfg.MaxBytes,
+		Room:     func() bool { return l.cfg.Room() && l.copies.bytes() < copyShare*l.cfg.MaxBytes },
+	}, name.prefix())
+	return h, err
+}
+
+// errRefused makes the sender turn to another member.
+func errRefused(cause error) error {
+	return dsv.E(dsv.KindConflict, dsv.CodeNotReady, "this node takes no copy of that chain: "+cause.Error())
+}
+
+// takePart adds a part to a copy, and tells how far that goes then.
+func (l *Log) takePart(ctx context.Context, cluster Cluster, p *auditpb.Part) (*auditpb.Response, error) {
+	name := NameOf(p.Name)
+	switch {
+	case !name.Valid() || !slices.Contains(slices.Concat(cluster.Members(), cluster.Removed()), name.Node):
+		return nil, dsv.Invalid("name", "is no chain of this cluster")
+	case name == l.ownName() || p.Sender != p.Name.Node && l.sender.isLive(name):
+		return nil, dsv.Invalid("name", "is a chain that only its own node may send")
+	}
+	if p.Head != nil {
+		l.learnHeads(ctx, cluster, []*auditpb.Head{p.Head})
+	}
+	unlock, err := l.copies.turn.Lock(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	if !l.takesCopies() {
+		return nil, errRefused(errors.New("it cannot write to its disk"))
+	}
+	err = l.extendCopy(name, p)
+	response := &auditpb.Response{Diverged: errors.Is(err, chain.ErrDiverged)}
+	if err != nil && !response.Diverged && !errors.Is(err, chain.ErrMisplaced) {
+		return nil, errRefused(err)
+	}
+	if h := l.copies.get(name); h != nil {
+		response.Holdings = []*auditpb.Holding{h.holding()}
+	}
+	return response, nil
+}
+
+// extendCopy must be called with the turn.
+func (l *Log) extendCopy(name ChainName, p *auditpb.Part) (err error) {
+	h := l.copies.get(name)
+	if h == nil {
+		if len(p.Frames) == 0 {
+			return chain.ErrMisplaced
+		}
+		if len(l.copies.all()) >= maxCopies {
+			return chain.ErrNoRoom
+		}
+		if h, err = l.openCopy(name); err != nil {
+			return err
+		}
+	}
+	if len(p.Frames) > 0 {
+		part := chain.Part{Front: p.Front, Key: p.Key, First: p.First, Frames: p.Frames}
+		copy(part.Hash[:], p.Hash)
+		err = h.chain.Extend([]byte(name.ID), part)
+	}
+	refusals := []error{nil, chain.ErrMalformed, chain.ErrMisplaced, chain.ErrDiverged, chain.ErrNoRoom}
+	if !slices.Contains(refusals, err) {
+		h.chain.Close()
+		l.reopenCopy(name)
+		return err
+	}
+	l.copies.put(h)
+	if err != nil {
+		return err
+	}
+	if l.copies.extended == nil {
+		l.copies.extended = map[ChainName]time.Time{}
+	}
+	l.copies.extended[name] = time.Now()
+	return l.saveBounds(h, joinBounds(h.bounds, p.Bounds))
+}
+
+func joinBounds(a, b *auditpb.Bounds) *auditpb.Bounds {
+	return &auditpb.Bounds{First: a.GetFirst() || b.GetFirst(), CompleteAt: max(a.GetCompleteAt(), b.GetCompleteAt())}
+}
+
+func (l *Log) saveBounds(h *held, bounds *auditpb.Bounds) error {
+	if proto.Equal(bounds, h.bounds) {
+		return nil
+	}
+	if err := l.storeSealed(h.name.prefix()+boundsFile, l.keys.all()[0], wire.Marshal(bounds)); err != nil {
+		return err
+	}
+	l.copies.put(&held{name: h.name, chain: h.chain, bounds: bounds})
+	return nil
+}
+
+// trimCopies lets old records expire, and deletes the copies that are surplus and that nobody extends any more.
+func (l *Log) trimCopies(ctx context.Context, surplus func(*held) bool) {
+	unlock, err := l.copies.turn.Lock(ctx, "")
+	if err != nil {
+		return
+	}
+	defer unlock()
+	if !l.takesCopies() {
+		return
+	}
+	for _, h := range l.copies.all() {
+		idle := time.Since(l.copies.extended[h.name]) > time.Minute
+		// As in a ring, a wrong clock takes only one file at a time.
+		expired := l.expired(h) && h.chain.Extent().Files == 1
+		if expired || idle && surplus(h) {
+			l.copies.forget(h.name)
+			delete(l.copies.extended, h.name)
+			err = h.chain.Delete()
+		} else {
+			err = h.chain.Trim()
+		}
+		if err != nil {
+			l.cfg.Logger.Warn("old files of a copy of an audit log are left", "files", h.name.prefix()+"*", "err", err)
+		}
+	}
+}
+
+// expired reports whether even the last record of a chain is old. That stays a little longer than the others, because
+// it shows that nothing is missing up to the node's next chain.
+func (l *Log) expired(h *held) bool {
+	return time.Since(time.UnixMicro(h.chain.Durable().Time)) > l.cfg.Keep+l.cfg.Keep/cutShare
+}

@@ -1,0 +1,151 @@
+package audit
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit/auditpb"
+	"github.com/dsvault/dsv/internal/audit/chain"
+)
+
+// ChainName names a chain. A node begins a new one with each new disk.
+type ChainName struct {
+	Node dsv.NodeID // that has made the records
+	ID   string     // raw bytes
+}
+
+// NameOf returns the name in a message, which may be nil.
+func NameOf(m *auditpb.ChainName) ChainName {
+	return ChainName{dsv.NodeID(m.GetNode()), string(m.GetChain())}
+}
+
+// NameOfHead returns the name of a head's chain.
+func NameOfHead(h *auditpb.Head) ChainName { return ChainName{dsv.NodeID(h.Node), string(h.Chain)} }
+
+// Message is the reverse of NameOf.
+func (n ChainName) Message() *auditpb.ChainName {
+	return &auditpb.ChainName{Node: string(n.Node), Chain: []byte(n.ID)}
+}
+
+// Valid reports whether the name is well-formed.
+func (n ChainName) Valid() bool {
+	_, err := dsv.ParseNodeID(string(n.Node))
+	return err == nil && len(n.ID) == len(chain.Head{}.Chain)
+}
+
+// IsComplete reports whether a chain's node had served nothing beyond the last record of a holding.
+func IsComplete(h *auditpb.Holding) bool { return h.Last > 0 && h.Bounds.GetCompleteAt() == h.Last }
+
+// held is a chain on this node's disk: its own, or a copy.
+type held struct {
+	name   ChainName
+	chain  *chain.Chain
+	bounds *auditpb.Bounds
+}
+
+func (h *held) holding() *auditpb.Holding {
+	extent, head := h.chain.Extent(), h.chain.Durable()
+	return &auditpb.Holding{
+		Name:    h.name.Message(),
+		Bounds:  h.bounds,
+		Began:   extent.Began,
+		Since:   extent.Since,
+		Dropped: extent.Dropped,
+		Newest:  head.Time,
+		Oldest:  extent.Oldest,
+		Last:    head.Sequence,
+		Hash:    head.Hash[:],
+	}
+}
+
+func (l *Log) ownName() ChainName { return l.nameOf(l.writer.chain.Load()) }
+
+func (l *Log) nameOf(own *chain.Chain) ChainName {
+	oldest, _, _ := own.Ends()
+	return ChainName{l.cfg.Node, string(oldest.Chain[:])}
+}
+
+// own returns the chain to which this node appends.
+func (l *Log) own(cluster Cluster) *held {
+	c := l.writer.chain.Load()
+	name := l.nameOf(c)
+	return &held{name: name, chain: c, bounds: &auditpb.Bounds{First: l.originOf(name, cluster).first}}
+}
+
+func (l *Log) inventory(cluster Cluster, q *auditpb.Inventory) *auditpb.Response {
+	if q.Asker != nil && !l.sender.isLive(NameOf(q.Asker)) {
+		l.sender.stale.Store(true)
+	}
+	own := l.own(cluster)
+	r := &auditpb.Response{
+		Holdings:    []*auditpb.Holding{own.holding()},
+		Heads:       slices.Collect(maps.Values(l.witness.newestHeads())),
+		TakesCopies: l.takesCopies(),
+	}
+	r.Holdings[0].Forked = l.sender.forked.Load()
+	for _, h := range l.copies.all() {
+		r.Holdings = append(r.Holdings, h.holding())
+	}
+	if head := own.chain.Durable(); head.Sequence > 0 {
+		r.Heads = append(r.Heads, l.sign(head))
+	}
+	return r
+}
+
+// originFile has the id of the node's chain, and then a byte that is 1 if it is the first one.
+const originFile = "origin"
+
+// origin says whether this node has served anything before a chain began. It is decided once and saved, because a
+// later move of the store looks like a new disk in the log.
+type origin struct {
+	name  ChainName
+	first bool
+	saved bool
+}
+
+// UsedStore tells the log that the node's store had contents at its start. If the log begins a chain all the same, the
+// records of an earlier time are missing: after a restore, or an upgrade from a release without an audit log.
+// Call it before Open.
+func (l *Log) UsedStore() { l.usedStore = true }
+
+// originOf does not wait for the disk.
+func (l *Log) originOf(name ChainName, cluster Cluster) origin {
+	before := l.origin.Load()
+	if before != nil && before.name == name {
+		return *before
+	}
+	original, known := cluster.Original(l.cfg.Node)
+	hadChain := before != nil || l.begun.Load() && l.usedStore
+	decided := origin{name: name, first: original && !hadChain}
+	if known {
+		l.origin.CompareAndSwap(before, &decided)
+	}
+	return decided
+}
+
+func (l *Log) loadOrigin() error {
+	content, err := l.loadSealed(originFile, l.keys.all()...)
+	if len(content) > 0 {
+		id, flag := content[:len(content)-1], content[len(content)-1:]
+		stored := &origin{name: ChainName{l.cfg.Node, string(id)}, first: bytes.Equal(flag, []byte{1}), saved: true}
+		l.origin.CompareAndSwap(nil, stored)
+	}
+	return err
+}
+
+// saveOrigin leaves a failure to the next call.
+func (l *Log) saveOrigin() {
+	o := l.origin.Load()
+	if o == nil || o.saved || !l.takesCopies() {
+		return
+	}
+	content := []byte(o.name.ID + "\x00")
+	if o.first {
+		content[len(content)-1] = 1
+	}
+	if l.storeSealed(originFile, l.keys.all()[0], content) == nil {
+		l.origin.CompareAndSwap(o, &origin{name: o.name, first: o.first, saved: true})
+	}
+}

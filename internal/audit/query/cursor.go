@@ -1,0 +1,96 @@
+package query
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/audit/auditpb"
+)
+
+// maxUnknown bounds the bookmarks of chains that no member knows, and the gaps that were told, so that a cursor does
+// not grow for ever.
+const maxUnknown = 32
+
+// cursor is how far an export has come.
+//
+// Earlier releases refuse a cursor with other fields than bookmarks, and keep one bookmark for each name. So only the
+// bookmark of a node's current chain has its plain name. All others add a slash and a number, and one without a chain
+// stands for a gap that was told.
+type cursor struct {
+	bookmarks map[audit.ChainName]*auditpb.Bookmark
+	told      map[gapEnd]bool
+}
+
+type gapEnd struct {
+	node  dsv.NodeID
+	until int64
+}
+
+func parseCursor(text string) (*cursor, error) {
+	var stored auditpb.Cursor
+	if err := decodeCursor(text, &stored); err != nil {
+		return nil, err
+	}
+	c := &cursor{bookmarks: map[audit.ChainName]*auditpb.Bookmark{}, told: map[gapEnd]bool{}}
+	for _, b := range stored.Bookmarks {
+		node, _, _ := strings.Cut(b.Node, "/")
+		name := audit.ChainName{Node: dsv.NodeID(node), ID: string(b.Chain)}
+		if name.ID == "" {
+			c.told[gapEnd{name.Node, b.Time}] = true
+		} else if b.Sequence >= c.bookmarks[name].GetSequence() {
+			c.bookmarks[name] = b
+		}
+	}
+	return c, nil
+}
+
+// heads returns the bookmarks as evidence of how far each chain went.
+func (c *cursor) heads() (heads []*auditpb.Head) {
+	for name, b := range c.bookmarks {
+		heads = append(heads, &auditpb.Head{Node: string(name.Node), Chain: b.Chain, Sequence: b.Sequence, Time: b.Time})
+	}
+	return heads
+}
+
+// encode also keeps bookmarks of chains that nobody has listed: this node may not have heard of a new member yet, and
+// a silent one may have a copy. They go once their chain must have expired, or when there are too many.
+func (q *Query) encode(c *cursor) string {
+	var stored auditpb.Cursor
+	var unknown []*auditpb.Bookmark
+	expiry := time.Now().Add(-q.cfg.Keep).UnixMicro()
+	names := slices.SortedFunc(maps.Keys(c.bookmarks), func(a, b audit.ChainName) int {
+		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.ID, b.ID))
+	})
+	for i, name := range names {
+		b := c.bookmarks[name]
+		known := q.chain(name)
+		switch {
+		case known != nil && known.current != nil:
+			b.Node = string(name.Node)
+		case known != nil && q.hasEnded(known):
+			b.Node = fmt.Sprint(name.Node, "/", i)
+		}
+		switch {
+		case known != nil && (len(known.sources) > 0 || !q.hasEnded(known)):
+			stored.Bookmarks = append(stored.Bookmarks, b)
+		case b.Time > expiry || len(q.silent) > 0:
+			unknown = append(unknown, b)
+		}
+	}
+	for end := range c.told {
+		if end.until > expiry-skew {
+			unknown = append(unknown, &auditpb.Bookmark{Node: string(end.node) + "/", Time: end.until})
+		}
+	}
+	slices.SortFunc(unknown, func(a, b *auditpb.Bookmark) int {
+		return cmp.Or(cmp.Compare(b.Time, a.Time), cmp.Compare(a.Node, b.Node))
+	})
+	stored.Bookmarks = append(stored.Bookmarks, unknown[:min(len(unknown), maxUnknown)]...)
+	return encodeCursor(&stored)
+}

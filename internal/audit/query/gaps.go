@@ -1,0 +1,170 @@
+package query
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/lists"
+)
+
+// open is the end of a period that lasts until now.
+const open = math.MaxInt64
+
+// period is a span of time in microseconds, without its end.
+type period struct{ from, until int64 }
+
+func (p period) overlaps(other period) bool { return p.from < other.until && other.from < p.until }
+
+// periodOf returns the time that a filter asks about.
+func (q *Query) periodOf(f dsv.AuditFilter) period {
+	filter := encodeFilter(f)
+	return period{max(filter.Since, q.cfg.CallerSince), cmp.Or(filter.Until, open)}
+}
+
+// gap is a dsv.AuditGap.
+type gap struct {
+	period
+	node dsv.NodeID
+	kind string
+}
+
+// gaps returns for which times records are missing, as the answers so far show.
+func (q *Query) gaps() (all []gap) {
+	for _, node := range slices.Concat(q.members, q.cfg.Cluster.Removed()) {
+		all = append(all, q.gapsOf(node)...)
+	}
+	expiry := time.Now().Add(-q.cfg.Keep).UnixMicro() + skew
+	for i := range all {
+		if all[i].until <= expiry {
+			all[i].kind = dsv.AuditExpired
+		}
+	}
+	return all
+}
+
+// gapsOf walks through the chains of a node. Records are missing before its first chain unless that is known to be the
+// first, and after each chain whose copy is not known to have the last record.
+func (q *Query) gapsOf(node dsv.NodeID) (gaps []gap) {
+	add := func(kind string, from, until int64) { gaps = append(gaps, gap{period{from, until}, node, kind}) }
+	var known int64 // up to when the node is known to have served
+	var covered int64
+	missing := true
+	chains := q.chainsOf(node)
+	for i, c := range chains {
+		best := q.best(c)
+		known = max(known, c.head.GetTime())
+		if best == nil {
+			missing = true
+			continue
+		}
+		asked := slices.DeleteFunc(q.usable(c), func(s *source) bool { return s != best && !c.needs(s) })
+		earliest := slices.MinFunc(asked, func(a, b *source) int { return cmp.Compare(a.Since, b.Since) })
+		isFirst := i == 0 && best.Bounds.GetFirst()
+		if missing && !isFirst {
+			until := best.Began
+			if until <= covered { // An earlier disk is back.
+				until = max(covered, known) + audit.Minute
+			}
+			add(dsv.AuditEnded, covered, until)
+		}
+		if earliest.Dropped {
+			add(dsv.AuditLost, min(best.Began, earliest.Since-1), earliest.Since)
+		}
+		isWhole := func(s *source) bool { return !s.damaged && s.Last >= best.Last }
+		if best.damaged && !slices.ContainsFunc(asked, isWhole) {
+			until := best.Newest + 1
+			if !best.isCopy {
+				until = open
+			}
+			add(dsv.AuditChanged, best.Since, until)
+		}
+		covered = max(covered, best.Newest)
+		missing = !audit.IsComplete(best.Holding) || c.head.GetSequence() > best.Last
+	}
+	switch {
+	case q.answers(node):
+	case slices.Contains(q.members, node):
+		add(dsv.AuditSilent, covered, open)
+	case missing && len(chains) > 0: // A witness would know of any record that is a minute younger.
+		add(dsv.AuditEnded, covered, max(covered, known)+audit.Minute)
+	}
+	return gaps
+}
+
+// markFor returns the mark of fetches at some times, of which a gateway has told nothing.
+func (q *Query) markFor(gateway dsv.NodeID, gaps []gap, times ...int64) string {
+	if len(q.chainsOf(gateway)) == 0 && !q.answers(gateway) {
+		return dsv.AuditGatewaySilent
+	}
+	mark := dsv.AuditGatewayGap
+	for _, at := range times {
+		i := slices.IndexFunc(gaps, func(g gap) bool { return g.node == gateway && g.overlaps(period{at - skew, at + skew}) })
+		switch {
+		case i < 0:
+			return dsv.AuditUnreported
+		case gaps[i].kind == dsv.AuditSilent:
+			mark = dsv.AuditGatewaySilent
+		}
+	}
+	return mark
+}
+
+// coverage says what an answer about a period lacks. Records that expired before existsSince do not matter to it.
+func (q *Query) coverage(asked period, existsSince int64) dsv.AuditCoverage {
+	all := q.gaps()
+	relevant := slices.DeleteFunc(slices.Clone(all), func(g gap) bool {
+		return !g.overlaps(asked) || g.kind == dsv.AuditExpired && g.until <= existsSince
+	})
+	damaged := map[dsv.NodeID]bool{}
+	for _, s := range q.sources {
+		if s.damaged {
+			damaged[s.member] = true
+		}
+	}
+	return dsv.AuditCoverage{
+		Complete:           len(relevant) == 0,
+		ReadsComplete:      lastOverlap(relevant, q.cfg.K) == 0,
+		Gaps:               append([]dsv.AuditGap{}, lists.Map(relevant, gap.public)...),
+		Silent:             sortedNodes(q.silent),
+		Damaged:            sortedNodes(damaged),
+		CompleteSince:      q.since(lastOverlap(all, 1)),
+		ReadsCompleteSince: q.since(lastOverlap(all, q.cfg.K)),
+	}
+}
+
+func (g gap) public() dsv.AuditGap {
+	public := dsv.AuditGap{Node: g.node, Kind: g.kind, From: timeOf(g.from)}
+	if g.until != open {
+		public.Until = timeOf(g.until)
+	}
+	return public
+}
+
+// lastOverlap returns the end of the last time of which so many nodes lack records, or 0 if there is none.
+func lastOverlap(gaps []gap, nodes int) (end int64) {
+	for _, g := range gaps {
+		lacking := map[dsv.NodeID]bool{}
+		for _, other := range gaps {
+			if other.from < g.until && g.until <= other.until {
+				lacking[other.node] = true
+			}
+		}
+		if len(lacking) >= nodes {
+			end = max(end, g.until)
+		}
+	}
+	return end
+}
+
+// since returns the time from which on the records count if the last gap has an end, and otherwise zero.
+func (q *Query) since(end int64) dsv.Time {
+	if end == open || len(q.sources) == 0 {
+		return dsv.Time{}
+	}
+	oldest := slices.MinFunc(q.sources, func(a, b *source) int { return cmp.Compare(a.Since, b.Since) })
+	return timeOf(max(end, oldest.Since))
+}

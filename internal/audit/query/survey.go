@@ -1,0 +1,182 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/audit/auditpb"
+	"github.com/dsvault/dsv/internal/lists"
+)
+
+// maxHoldings is more than an honest member has.
+const maxHoldings = 128
+
+// source is a chain, or a copy of one, at a member.
+type source struct {
+	*auditpb.Holding
+	name   audit.ChainName
+	member dsv.NodeID
+	isCopy bool
+
+	damaged  bool // it could not read some records
+	deleted  bool // it was surplus, and is gone since the survey
+	computed computed
+}
+
+// knownChain is a chain of which a member has records or a head.
+type knownChain struct {
+	name    audit.ChainName
+	current *source // nil unless its node answers, and appends to it
+	sources []*source
+	head    *auditpb.Head // the newest one, or nil
+}
+
+// began returns when the chain began, or else a time at which it existed.
+func (c *knownChain) began() int64 {
+	if len(c.sources) == 0 {
+		return c.head.GetTime()
+	}
+	return c.sources[0].Began
+}
+
+// survey finds out which chains there are, and whom to ask for their records. heads are known from elsewhere.
+// Afterwards the chains of a node are in the order of their times, and its current one is the last.
+func (q *Query) survey(ctx context.Context, heads []*auditpb.Head) {
+	inventories := make([]*auditpb.Response, len(q.members))
+	lists.AtOnce(q.members, func(i int, member dsv.NodeID) { inventories[i] = q.inventory(ctx, member) })
+	nodes := slices.Concat(q.members, q.cfg.Cluster.Removed())
+	known := map[audit.ChainName]*knownChain{}
+	chainOf := func(name audit.ChainName) *knownChain {
+		if known[name] == nil && name.Valid() && slices.Contains(nodes, name.Node) {
+			known[name] = &knownChain{name: name}
+			q.chains = append(q.chains, known[name])
+		}
+		return known[name]
+	}
+	for i, inventory := range inventories {
+		for place, h := range inventory.GetHoldings() {
+			c := chainOf(audit.NameOf(h.Name))
+			if c == nil {
+				continue
+			}
+			s := &source{Holding: proto.CloneOf(h), name: c.name, member: q.members[i], isCopy: place > 0}
+			c.sources = append(c.sources, s)
+			if !s.isCopy {
+				c.current = s
+			}
+		}
+		heads = append(heads, inventory.GetHeads()...)
+	}
+	for _, h := range heads {
+		if c := chainOf(audit.NameOfHead(h)); c != nil && h.Sequence > c.head.GetSequence() {
+			c.head = h
+		}
+	}
+	last := map[bool]int{true: 1}
+	slices.SortFunc(q.chains, func(a, b *knownChain) int {
+		return cmp.Or(
+			cmp.Compare(a.name.Node, b.name.Node),
+			cmp.Compare(last[a.current != nil], last[b.current != nil]),
+			cmp.Compare(a.began(), b.began()),
+		)
+	})
+	for _, c := range q.chains {
+		q.sources = append(q.sources, lists.Pick(c.sources, func(s *source) (*source, bool) { return s, c.needs(s) })...)
+	}
+}
+
+// needs reports whether a source may have records that the chain's own node lacks. Of a chain that has ended, every
+// copy is asked, so that a member cannot hide the records in its copy.
+func (c *knownChain) needs(s *source) bool {
+	return c.current == nil || s == c.current || c.current.Forked || s.Since < c.current.Since
+}
+
+// inventory returns nil, or an answer that begins with the member's own chain.
+func (q *Query) inventory(ctx context.Context, member dsv.NodeID) *auditpb.Response {
+	request := &auditpb.Request{Question: &auditpb.Request_Inventory{Inventory: &auditpb.Inventory{}}}
+	response := q.askMember(ctx, member, request, audit.IsUnknownQuestion)
+	if response == nil {
+		response = q.inventoryOfEarlierRelease(ctx, member)
+	}
+	if response == nil {
+		return nil
+	}
+	if n := len(response.Holdings); n > 0 && n <= maxHoldings {
+		if own := audit.NameOf(response.Holdings[0].Name); own.Valid() && own.Node == member {
+			return response
+		}
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.silent[member] = dsv.Invalid("inventory", "is malformed")
+	return nil
+}
+
+// inventoryOfEarlierRelease describes the only chain of such a member. Every answer names that, and an export from its
+// first record on tells whether some are gone.
+func (q *Query) inventoryOfEarlierRelease(ctx context.Context, member dsv.NodeID) *auditpb.Response {
+	nothing := &auditpb.Request_Related{Related: &auditpb.Related{}}
+	named := q.askMember(ctx, member, &auditpb.Request{Question: nothing}, nil)
+	if named == nil {
+		return nil
+	}
+	question := &auditpb.Export{Filter: &auditpb.Filter{Until: 1}, After: &auditpb.Bookmark{Chain: named.Chain}}
+	exported := q.askMember(ctx, member, &auditpb.Request{Question: &auditpb.Request_Export{Export: question}}, nil)
+	if exported == nil {
+		return nil
+	}
+	original, _ := q.cfg.Cluster.Original(member)
+	return &auditpb.Response{Holdings: []*auditpb.Holding{{
+		Name:    &auditpb.ChainName{Node: string(member), Chain: named.Chain},
+		Bounds:  &auditpb.Bounds{First: original},
+		Began:   named.Since,
+		Since:   named.Since,
+		Dropped: len(exported.Problems) > 0,
+	}}}
+}
+
+func (q *Query) chain(name audit.ChainName) *knownChain {
+	for _, c := range q.chains {
+		if c.name == name {
+			return c
+		}
+	}
+	return nil
+}
+
+func (q *Query) chainsOf(node dsv.NodeID) []*knownChain {
+	return lists.Pick(q.chains, func(c *knownChain) (*knownChain, bool) { return c, c.name.Node == node })
+}
+
+// hasEnded reports whether a chain's node is known to append to it no more.
+func (q *Query) hasEnded(c *knownChain) bool {
+	return c.current == nil && (q.answers(c.name.Node) || !slices.Contains(q.members, c.name.Node))
+}
+
+// usable returns the sources of a chain that have answered all questions.
+func (q *Query) usable(c *knownChain) []*source {
+	return lists.Pick(c.sources, func(s *source) (*source, bool) { return s, q.answers(s.member) && !s.deleted })
+}
+
+// best returns the chain at its own node, or else the copy that goes furthest. It is nil if none answers.
+func (q *Query) best(c *knownChain) *source {
+	usable := q.usable(c)
+	if len(usable) == 0 {
+		return nil
+	}
+	if slices.Contains(usable, c.current) {
+		return c.current
+	}
+	return slices.MaxFunc(usable, func(a, b *source) int {
+		return cmp.Or(
+			cmp.Compare(a.Last, b.Last),
+			cmp.Compare(a.Bounds.GetCompleteAt(), b.Bounds.GetCompleteAt()),
+			cmp.Compare(b.Since, a.Since),
+		)
+	})
+}

@@ -1,0 +1,448 @@
+package audit
+
+// Each chain is kept on two disks. In each round a node asks all members what they have, and sends what the first two
+// in the order of placement lack. That order follows from the names alone, so no member can draw copies to itself.
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit/auditpb"
+	"github.com/dsvault/dsv/internal/audit/chain"
+	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/limit"
+	"github.com/dsvault/dsv/internal/lists"
+)
+
+const (
+	// disks is how many members keep each chain, its own node included.
+	disks = 2
+	// sendEvery is the pause between two rounds.
+	sendEvery = time.Second
+	// idleEvery is that pause while all is copied and nothing changes.
+	idleEvery = 15 * time.Second
+	// sendSlice is how long a round goes on sending one chain to one member.
+	sendSlice = time.Second
+	// partTimeout is how long a member has to store a part.
+	partTimeout = 5 * time.Second
+	// finishTimeout is how long a node that stops goes on sending.
+	finishTimeout = 5 * time.Second
+	// maxBacklog is how many records a node trusts itself to send in that time: about two files.
+	maxBacklog = 10_000
+	// refusalLasts is how long a member is passed over after it has refused a chain.
+	refusalLasts = time.Minute
+	// leaveLasts is how long a call of Leave counts.
+	leaveLasts = 30 * time.Second
+)
+
+// sender has the state of the rounds.
+type sender struct {
+	turn        limit.Queue // is held during a round, and guards the two maps
+	silentSince map[dsv.NodeID]time.Time
+	refusedAt   map[placement]time.Time
+
+	started atomic.Bool
+	ended   atomic.Bool // the chain has its last record
+	stale   atomic.Bool // a member has a chain that the last round did not know
+	forked  atomic.Bool // see auditpb.Holding
+	backlog atomic.Pointer[backlog]
+	live    atomic.Pointer[map[ChainName]bool] // the chains to which members appended in the last round
+
+	leavesUntil atomic.Int64                  // in microseconds
+	urgent      chan struct{}                 // asks for a round now
+	round       atomic.Pointer[chan struct{}] // is closed at the end of the next round that begins
+}
+
+type placement struct {
+	chain  ChainName
+	member dsv.NodeID
+}
+
+// backlog counts the records that no other member has.
+type backlog struct {
+	waiting uint64 // are being sent, or wait for a member that is away
+	refused uint64
+}
+
+func (s *sender) init() {
+	s.silentSince = map[dsv.NodeID]time.Time{}
+	s.refusedAt = map[placement]time.Time{}
+	s.urgent = make(chan struct{}, 1)
+	s.backlog.Store(&backlog{})
+	s.live.Store(&map[ChainName]bool{})
+	s.round.Store(new(make(chan struct{})))
+}
+
+func (s *sender) isLive(name ChainName) bool { return (*s.live.Load())[name] }
+
+func (s *sender) leaving() bool {
+	until := s.leavesUntil.Load()
+	return until != 0 && time.Now().UnixMicro() < until
+}
+
+// awaitRound reports whether a whole round has passed in time.
+func (s *sender) awaitRound(timeout time.Duration) bool {
+	round := s.round.Load()
+	signal(s.urgent)
+	select {
+	case <-*round:
+		return true
+	case <-time.After(timeout):
+		return false
+	}
+}
+
+// Replicate keeps the chains on this node's disk on a second one, until ctx ends.
+func (l *Log) Replicate(ctx context.Context, cluster Cluster) {
+	l.sender.started.Store(true)
+	var r *round
+	for trimmed, urgent := time.Now(), false; ctx.Err() == nil; {
+		if urgent || l.sender.stale.Swap(false) || r == nil || r.isOutdated() {
+			done := l.sender.round.Swap(new(make(chan struct{})))
+			r = l.send(ctx, cluster)
+			close(*done)
+			if r != nil && time.Since(trimmed) > time.Minute {
+				l.trimCopies(ctx, r.isSurplus)
+				trimmed = time.Now()
+			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-l.sender.urgent:
+			urgent = true
+		case <-time.After(sendEvery):
+			urgent = false
+		}
+	}
+}
+
+// isOutdated reports whether another round may find something to do.
+func (r *round) isOutdated() bool {
+	newRecords := r.log.writer.chain.Load().Durable() != r.head
+	newMembers := !slices.Equal(r.members, slices.Sorted(slices.Values(r.cluster.Members())))
+	return newRecords || newMembers || r.unfinished || time.Since(r.began) >= idleEvery
+}
+
+// Leave prepares the removal of this node, after which nobody takes its records. It returns how many have no copy yet.
+// Once those are few, the node is Leaving for a while, so that no further ones come.
+func (l *Log) Leave() (uncopied uint64) {
+	if l == nil {
+		return 0
+	}
+	if uncopied := l.Status().Uncopied; uncopied > maxBacklog {
+		return uncopied
+	}
+	l.sender.leavesUntil.Store(time.Now().Add(leaveLasts).UnixMicro())
+	l.appendAll(l.folds.end(noMinute))
+	if !l.sender.awaitRound(partTimeout) {
+		return max(l.Status().Uncopied, 1)
+	}
+	return l.Status().Uncopied
+}
+
+// Leaving reports whether the node is about to be removed. It must take no requests then, and Record refuses shards.
+func (l *Log) Leaving() bool { return l != nil && l.sender.leaving() }
+
+// Finish writes the last records, and sends what the other members lack. Only Close may follow.
+func (l *Log) Finish(cluster Cluster) {
+	if !l.sender.started.Load() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), finishTimeout)
+	defer cancel()
+	_, _ = l.keepHeads(ctx, nil, true) // The other members tell them again.
+	l.endOnce.Do(l.end)
+	l.sender.ended.Store(true)
+	for before := uint64(0); ; {
+		r := l.send(ctx, cluster)
+		if r == nil || r.backlog.waiting == 0 || r.backlog.waiting == before {
+			return
+		}
+		before = r.backlog.waiting
+	}
+}
+
+// round has the inventories of the other members.
+type round struct {
+	log     *Log
+	cluster Cluster
+	members []dsv.NodeID // sorted
+	last    bool         // the node stops or leaves, and waits for nobody who is away
+	// answers lacks the members that are silent. One of an earlier release has an empty answer.
+	answers map[dsv.NodeID]*auditpb.Response
+
+	began      time.Time
+	head       chain.Head // of the own chain
+	backlog    backlog
+	unfinished bool // a member that is to keep a chain lacks some of it
+}
+
+// send makes one round. It returns nil if it could not begin.
+func (l *Log) send(ctx context.Context, cluster Cluster) *round {
+	s := &l.sender
+	unlock, err := s.turn.Lock(ctx, "")
+	if err != nil {
+		return nil
+	}
+	defer unlock()
+	if l.writer.chain.Load() == nil {
+		return nil
+	}
+	ended := s.ended.Load()
+	r := &round{log: l, cluster: cluster, members: slices.Sorted(slices.Values(cluster.Members()))}
+	r.began = time.Now()
+	r.last = ended || s.leaving()
+	if r.last && l.writer.err() == nil {
+		l.writer.awaitSync()
+	}
+	heads := r.survey(ctx)
+
+	own := l.own(cluster)
+	_, active, _ := own.chain.Ends()
+	r.head = own.chain.Durable()
+	if r.last && r.head.Sequence == active.Next()-1 {
+		own.bounds.CompleteAt = r.head.Sequence
+	}
+	orphans := slices.DeleteFunc(l.copies.all(), func(h *held) bool { return r.isLive(h.name) || l.expired(h) })
+	r.announce(append(orphans, own))
+	r.place(ctx, own, true)
+	for _, h := range orphans {
+		r.place(ctx, h, false)
+	}
+	s.backlog.Store(&r.backlog)
+	l.saveOrigin()
+	l.learnHeads(ctx, cluster, heads)
+	return r
+}
+
+// announce raises the backlog by the chains that no other member has at all, since to send them may take a while.
+func (r *round) announce(chains []*held) {
+	s := &r.log.sender
+	before := *s.backlog.Load()
+	var alone uint64
+	for _, h := range chains {
+		has := func(member dsv.NodeID) bool { return r.holdingAt(member, h.name) != nil }
+		if mine := h.holding(); mine.Last >= mine.Oldest && !slices.ContainsFunc(r.members, has) {
+			alone += mine.Last - mine.Oldest + 1
+		}
+	}
+	takes := func(member dsv.NodeID) bool { return r.answers[member].GetTakesCopies() }
+	if before.refused == 0 && alone > max(before.waiting, maxBacklog) && slices.ContainsFunc(r.members, takes) {
+		s.backlog.Store(&backlog{waiting: alone})
+	}
+}
+
+// survey asks for the inventories, and returns the heads in them.
+func (r *round) survey(ctx context.Context) (heads []*auditpb.Head) {
+	ctx, cancel := context.WithTimeout(ctx, headTimeout)
+	defer cancel()
+	s := &r.log.sender
+	question := &auditpb.Inventory{Asker: r.log.ownName().Message()}
+	request := &auditpb.Request{Question: &auditpb.Request_Inventory{Inventory: question}}
+	answers := make([]*auditpb.Response, len(r.members))
+	lists.AtOnce(r.members, func(i int, member dsv.NodeID) {
+		if member == r.log.cfg.Node {
+			return
+		}
+		answer, err := r.cluster.Ask(ctx, member, request)
+		if IsUnknownQuestion(err) {
+			answer = &auditpb.Response{}
+		}
+		answers[i] = answer
+	})
+	r.answers = map[dsv.NodeID]*auditpb.Response{}
+	live := map[ChainName]bool{}
+	for i, member := range r.members {
+		if answers[i] == nil {
+			if s.silentSince[member].IsZero() {
+				s.silentSince[member] = time.Now()
+			}
+			continue
+		}
+		delete(s.silentSince, member)
+		r.answers[member] = answers[i]
+		heads = append(heads, answers[i].Heads...)
+		if holdings := answers[i].Holdings; len(holdings) > 0 {
+			live[ChainName{member, string(holdings[0].Name.GetChain())}] = true
+		}
+	}
+	s.live.Store(&live)
+	for p, at := range s.refusedAt {
+		if time.Since(at) > refusalLasts {
+			delete(s.refusedAt, p)
+		}
+	}
+	return heads
+}
+
+// IsUnknownQuestion reports whether err is what an earlier release answers to the question for its inventory.
+func IsUnknownQuestion(err error) bool {
+	return err != nil && (dsv.KindOf(err) == dsv.KindDenied || dsv.KindOf(err) == dsv.KindInvalid)
+}
+
+// isLive reports whether a chain's node answers, and may still append to it.
+func (r *round) isLive(name ChainName) bool {
+	answer := r.answers[name.Node]
+	return r.log.sender.isLive(name) || answer != nil && len(answer.Holdings) == 0
+}
+
+func (r *round) holdingAt(member dsv.NodeID, name ChainName) *auditpb.Holding {
+	return findHolding(r.answers[member], name)
+}
+
+func findHolding(answer *auditpb.Response, name ChainName) *auditpb.Holding {
+	for _, h := range answer.GetHoldings() {
+		if NameOf(h.Name) == name {
+			return h
+		}
+	}
+	return nil
+}
+
+// order returns the members in the order in which they keep the chains of a node: that node and those after it. The
+// chains of former members are spread by rendezvous hashing.
+func (r *round) order(node dsv.NodeID) []dsv.NodeID {
+	if i := slices.Index(r.members, node); i >= 0 {
+		return slices.Concat(r.members[i:], r.members[:i])
+	}
+	score := func(member dsv.NodeID) []byte { return crypt.Sum([]byte(node + " " + member)) }
+	return slices.SortedFunc(slices.Values(r.members), func(a, b dsv.NodeID) int { return bytes.Compare(score(a), score(b)) })
+}
+
+// waitsFor reports whether a silent member keeps its place. The larger the chain, the longer that is cheaper than to
+// send it elsewhere.
+func (r *round) waitsFor(member dsv.NodeID, h *held) bool {
+	wait := min(time.Duration(5+h.chain.Extent().Files)*time.Second, 10*time.Minute)
+	return !r.last && time.Since(r.log.sender.silentSince[member]) < wait
+}
+
+// place sends a chain to the members that are to keep it, and adds to the backlog what none of them has.
+func (r *round) place(ctx context.Context, h *held, own bool) {
+	s := &r.log.sender
+	mine := h.holding()
+	copied := max(mine.Oldest, 1) - 1
+	places, others, refused := 0, 0, false
+	for _, member := range r.order(h.name.Node) {
+		answer := r.answers[member]
+		switch {
+		case places == disks:
+		case member == r.log.cfg.Node:
+			places++
+		case answer == nil && r.waitsFor(member, h):
+			r.unfinished = true
+			places++
+			others++
+		case !answer.GetTakesCopies():
+		case !s.refusedAt[placement{h.name, member}].IsZero():
+			refused = true
+		default:
+			last, err := r.sendTo(ctx, member, h, mine, own)
+			if own && errors.Is(err, errDiverged) {
+				s.forked.Store(true)
+			}
+			if errors.Is(err, errDiverged) || dsv.KindOf(err) == dsv.KindConflict {
+				s.refusedAt[placement{h.name, member}] = time.Now()
+				refused = true
+				continue
+			}
+			copied = max(copied, last)
+			r.unfinished = r.unfinished || last < mine.Last
+			if err == nil || !r.last {
+				places++
+				others++
+			}
+		}
+	}
+	uncopied := mine.Last - min(mine.Last, copied)
+	switch {
+	case others > 0:
+		r.backlog.waiting += uncopied
+	case refused:
+		r.backlog.refused += uncopied
+	}
+}
+
+var errDiverged = errors.New("the copy has other records")
+
+// sendTo sends what a member lacks of mine, for at most a slice of time. It returns the last record that need not be
+// sent any more.
+func (r *round) sendTo(
+	ctx context.Context, member dsv.NodeID, h *held, mine *auditpb.Holding, own bool,
+) (last uint64, _ error) {
+	theirs := r.holdingAt(member, h.name)
+	isAhead := own && theirs.GetLast() > mine.Last
+	differs := theirs != nil && theirs.Last == mine.Last && !bytes.Equal(theirs.Hash, mine.Hash)
+	if isAhead || differs {
+		return 0, errDiverged
+	}
+	for began := time.Now(); time.Since(began) < sendSlice; {
+		last = theirs.GetLast()
+		knowsBounds := theirs == nil || proto.Equal(joinBounds(theirs.Bounds, h.bounds), joinBounds(theirs.Bounds, nil))
+		if last >= mine.Last && knowsBounds {
+			break
+		}
+		part, err := h.chain.PartAfter(last)
+		if err != nil {
+			return last, err
+		}
+		if len(part.Frames) == 0 && knowsBounds { // The rest is damaged.
+			return mine.Last, nil
+		}
+		head := r.log.witness.newestHeads()[h.name]
+		if own {
+			head = r.log.sign(r.head)
+		}
+		answer, err := r.ask(ctx, member, &auditpb.Part{
+			Head:   head,
+			Name:   h.name.Message(),
+			Bounds: h.bounds,
+			Front:  part.Front,
+			Key:    part.Key,
+			First:  part.First,
+			Frames: part.Frames,
+			Hash:   part.Hash[:],
+			Sender: string(r.log.cfg.Node),
+		})
+		if err != nil {
+			return last, err
+		}
+		if answer.Diverged {
+			return 0, errDiverged
+		}
+		before := theirs
+		theirs = findHolding(answer, h.name)
+		if proto.Equal(theirs, before) {
+			break
+		}
+	}
+	return theirs.GetLast(), nil
+}
+
+func (r *round) ask(ctx context.Context, member dsv.NodeID, part *auditpb.Part) (*auditpb.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, partTimeout)
+	defer cancel()
+	return r.cluster.Ask(ctx, member, &auditpb.Request{Question: &auditpb.Request_Part{Part: part}})
+}
+
+// isSurplus reports whether this node has only stood in for a member, and those that are to keep a chain have all that
+// its copy has.
+func (r *round) isSurplus(h *held) bool {
+	mine := h.holding()
+	order := r.order(h.name.Node)
+	lacks := func(member dsv.NodeID) bool {
+		theirs := r.holdingAt(member, h.name)
+		if theirs == nil || theirs.Forked || theirs.Since > mine.Since {
+			return true
+		}
+		same := theirs.Last == mine.Last && bytes.Equal(theirs.Hash, mine.Hash) && IsComplete(theirs) == IsComplete(mine)
+		return !same && theirs.Last <= mine.Last
+	}
+	return !slices.ContainsFunc(order[:min(disks, len(order))], lacks)
+}

@@ -1,0 +1,42 @@
+package setup
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/sleep"
+)
+
+// auditPatience is how many seconds the audit records of a leaving node may make no progress.
+const auditPatience = 20
+
+// awaitAuditCopies returns when other members have the audit records of a node that is about to be removed. A node
+// that does not answer does not hold up its removal: queries then say what is missing.
+func (r *Runner) awaitAuditCopies(ctx context.Context, nodes []*reported, old dsv.NodeID) error {
+	i := slices.IndexFunc(nodes, func(n *reported) bool { return n.ID == old })
+	if i < 0 {
+		return nil
+	}
+	for least, stalled := 0, 0; stalled < auditPatience; stalled++ {
+		waiting, err := nodes[i].HandOverAudit(ctx)
+		switch {
+		case ctx.Err() != nil:
+		case err != nil:
+			r.say("WARNING: %s has not handed over its audit records, since it is down or of an earlier release: "+
+				"see docs/operate/audit.md", old)
+			return nil
+		case waiting == 0:
+			return nil
+		case least == 0 || waiting < least:
+			r.say("waiting: %s has %d audit records that no other member has", old, waiting)
+			least, stalled = waiting, 0
+		}
+		if !sleep.For(ctx, time.Second) {
+			break
+		}
+	}
+	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, string(old)+" has audit records that no other member has, so it "+
+		"was not removed. Run this again, and see docs/runbooks/audit-uncopied.md")
+}
