@@ -32,7 +32,7 @@ var (
 )
 
 // few are the cases of -short.
-const few = `after-commit/.*/(panic|drop)|before-decision/.*/exit|before-answer/.*/drop|(before-sync|before-apply|amid-clear|before-refill|after-join)/holder/exit|after-apply/gateway/panic|init/operator/exit|rebuild/holder/drop`
+const few = `after-commit/.*/(panic|drop)|before-decision/.*/exit|before-answer/.*/drop|(before-sync|before-apply|amid-clear|before-refill|after-join)/holder/exit|after-apply/gateway/panic|group-amid-apply/holder/exit|init/operator/exit|rebuild/holder/drop`
 
 // trial is one case: a point of one node, and what happens there.
 type trial struct {

@@ -124,6 +124,9 @@ func (s *stage) tell(ctx context.Context, t trial, victim int) (err error) {
 		return errors.Join(s.Node(victim).Kill(), s.Node(victim).Start())
 	case destroyed:
 		return s.destroy(ctx)
+	case grouped:
+		s.writeInGroups(ctx)
+		return nil
 	case refused:
 		err = errors.Join(s.arm(t, 2, "before-store", "drop"), s.arm(t, 3, "before-store", "drop"))
 	case orphaned:
@@ -140,6 +143,21 @@ func (s *stage) tell(ctx context.Context, t trial, victim int) (err error) {
 		}
 	}
 	return err
+}
+
+// writeInGroups sends bursts of writes through the gateway until the point is hit. Timing decides which form a group.
+func (s *stage) writeInGroups(ctx context.Context) {
+	hit := s.armed[0]
+	for range 20 {
+		var burst sync.WaitGroup
+		for range 6 {
+			burst.Go(func() { _ = s.put(ctx, s.at[0]) })
+		}
+		burst.Wait()
+		if cluster.Within(ctx, time.Second/2, hit) == nil {
+			return
+		}
+	}
 }
 
 // destroy writes five versions of another secret, and destroys them. The count of shards tells if they go.

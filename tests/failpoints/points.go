@@ -30,6 +30,7 @@ const (
 	missed                 // a write that this holder fails to store
 	destroyed              // all versions of a secret are destroyed
 	restarted              // the node is killed and started
+	grouped                // several writes at once, which form a group
 )
 
 const hangUp = "if conn, _, err := c.W.(http.Hijacker).Hijack(); err == nil { _ = conn.Close() }"
@@ -68,6 +69,15 @@ var others = []point{
 	{"after-refill", holder, missed, "repair/remake.go", "return jobs\n\t}\n\treturn left", "return jobs\n\t}\n\tif HIT { return jobs }; return left"},
 	{"before-join", holder, restarted, "replica/join.go", "joinAt.Store(math.MaxInt64)", "if HIT { return }; @"},
 	{"after-join", holder, restarted, "replica/join.go", "joinAt.Store(at)", "if at > 0 && HIT { at = 0 }; @"},
+
+	// A group has a goroutine of its own. Each of these points is hit only with two writes or more.
+	{"group-before-stage", gateway, grouped, "txn/group.go", "g.stageAll()", "if len(g.members) < 2 || !HIT { @ }"},
+	{"group-amid-stage", gateway, grouped, "txn/group.go", "g.stage(holder)", "if len(g.members) > 1 && holder == g.members[0].holders[3] && HIT { break }; @"},
+	{"group-before-store", both, grouped, "replica/stage_group.go", "if err := s.store(ctx, checked...); err != nil {", "if len(checked) > 1 && HIT { return nil, fail.Err }; @"},
+	{"group-before-signature", both, grouped, "replica/stage_group.go", "acks := make([]*metapb.Ack, len(requests))", "if len(durable) > 1 && HIT { return nil, fail.Err }; @"},
+	{"group-before-commit", gateway, grouped, "txn/group.go", "g.r.rep.Append(attempts[0].tx.Partition, record, nil) != nil", "(n < 2 || !HIT) && @"},
+	{"group-after-commit", gateway, grouped, "txn/group.go", "commits = commits[n:]", "if n > 1 && HIT { return }; @"},
+	{"group-amid-apply", both, grouped, "meta/group.go", "all.Grouped[i] = m.eff.VerdictOf(0)", "if i == 0 && len(commits) > 1 && HIT { return store.ErrExpired }; @"},
 }
 
 // stops has the points where "drop" is a store that fails. The node must end by itself then.
@@ -80,6 +90,8 @@ func edits() []overlay.Edit {
 		{File: "internal/replica/decide.go", Old: "const clearAtOnce = 1000", New: "const clearAtOnce = 2"},
 		// A checkpoint whose writer has ended is given up sooner.
 		{File: "internal/replica/checkpoint.go", Old: "markAgain = 5 * time.Minute", New: "markAgain = 10 * time.Second"},
+		// The point group-amid-apply needs this import.
+		{File: "internal/meta/group.go", Old: "import (", New: `import "github.com/dsvault/dsv/internal/store"; import (`},
 		// Hundreds of nodes need less room.
 		{File: "internal/config/config.go", Old: "BallastBytes: 64 << 20", New: "BallastBytes: 1 << 20"},
 		// A node shows its newest digest, and not that of each 256th record.
