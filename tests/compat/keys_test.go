@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -75,6 +76,9 @@ func readTopology(path string) error {
 	return err
 }
 
+// keyFault matches the faults of a key or its type, and not those of a sample value that breaks some other rule.
+var keyFault = regexp.MustCompile(`^(is no key|must be (text|true or false|a (size|duration|number|whole number|list|block)))`)
+
 // refusedKeys returns the faults of the given files that say that a key is unknown or has another type. Each file
 // has other faults too, because it lacks the required keys.
 func refusedKeys(t *testing.T, files []string, read func(path string) error) []string {
@@ -88,7 +92,7 @@ func refusedKeys(t *testing.T, files []string, read func(path string) error) []s
 			t.Fatalf("%s gives no list of faults: %v", text, err)
 		}
 		for _, fault := range dsv.AsError(err).Faults {
-			if strings.HasPrefix(fault.Detail, "is no key") || strings.HasPrefix(fault.Detail, "must be ") {
+			if keyFault.MatchString(fault.Detail) {
 				breaks = append(breaks, fault.Name+": "+fault.Detail)
 			}
 		}
