@@ -22,7 +22,7 @@ func CallerSince(tx store.Txn, caller string) (micros int64, _ error) {
 	if had, err := hadBindings(tx); had || err != nil {
 		return 0, err
 	}
-	if restored, err := restoredMembers(tx); len(restored) > 0 || err != nil {
+	if restores, err := readRestores(tx); len(restores) > 0 || err != nil {
 		return 0, err
 	}
 	var oldestUnnamed int64 // Tombstones of level 1 have no name.

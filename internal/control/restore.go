@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -17,20 +18,61 @@ const restorePrefix = "restore "
 // RestoreSalt returns the salt of the first CONFIG after a restore. No other restore may have the same id.
 func RestoreSalt(id []byte) []byte { return append([]byte(restorePrefix), id...) }
 
-// LastRestore returns the id of the newest restore among the CONFIGs of the control topic, or "" if there is none.
-func LastRestore(tx store.Txn) (string, error) {
+// restore is a restore from backups, as the CONFIGs show it.
+type restore struct {
+	id      string   // empty if an earlier release has made it
+	members []string // at that time
+}
+
+// readRestores returns all restores, the oldest first. Only a restore begins a new log in which members have new keys.
+func readRestores(tx store.Txn) (restores []restore, _ error) {
 	configs, err := readConfigs(tx, configsPrefix)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	for _, c := range slices.Backward(configs) {
-		document := new(metapb.ConfigDocument)
-		if err := proto.Unmarshal(c.GetDocument(), document); err != nil {
-			return "", errRow
+	var before *metapb.ConfigDocument
+	for _, c := range configs {
+		now := new(metapb.ConfigDocument)
+		if err := proto.Unmarshal(c.GetDocument(), now); err != nil {
+			return nil, errRow
 		}
-		if id, restored := bytes.CutPrefix(document.GetSalt(), []byte(restorePrefix)); restored {
-			return string(id), nil
+		var r restore
+		if id, marked := bytes.CutPrefix(now.GetSalt(), []byte(restorePrefix)); marked {
+			r.id = string(id)
+		}
+		for _, member := range before.GetMembers() {
+			if now.Generation > before.Generation && !bytes.Equal(memberKey(before, member), memberKey(now, member)) {
+				r.members = append(r.members, member)
+			}
+		}
+		if r.id != "" || r.members != nil {
+			restores = append(restores, r)
+		}
+		before = now
+	}
+	return restores, nil
+}
+
+// LastRestore returns the id of the newest restore that has one, or "" if there is none.
+func LastRestore(tx store.Txn) (string, error) {
+	restores, err := readRestores(tx)
+	for _, r := range slices.Backward(restores) {
+		if r.id != "" {
+			return r.id, nil
 		}
 	}
-	return "", nil
+	return "", err
+}
+
+// WasRestored reports whether a node was a member when the cluster was restored from backups.
+func WasRestored(tx store.Txn, node dsv.NodeID) (bool, error) {
+	restores, err := readRestores(tx)
+	return slices.ContainsFunc(restores, func(r restore) bool { return slices.Contains(r.members, string(node)) }), err
+}
+
+func memberKey(doc *metapb.ConfigDocument, member string) []byte {
+	if i := slices.Index(doc.Members, member); i >= 0 && i < len(doc.MemberKeys) {
+		return doc.MemberKeys[i]
+	}
+	return nil
 }
