@@ -113,7 +113,7 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	for _, j := range jobs {
 		if !j.later && (owner || len(j.wrong) > 0 && !slices.ContainsFunc(j.lacks, func(i int) bool { return i < q.N && i != own })) { // else the owner of this rank can still help those who lack theirs
 			lost = append(lost, j.MissingShard)
-			r.cfg.Logger.Error(msgUnrepairable, "secret", j.Path, "version", j.Version, "again_in", wait)
+			r.cfg.Logger.Error(msgUnrepairable, "secret", j.Path, "version", r.versionOf(j.ShardRef).Public(), "again_in", wait)
 		}
 	}
 	if len(lost) > 0 {
@@ -262,7 +262,8 @@ func (r *Repairer) blame(holders []dsv.NodeID, worked []int, j *job) {
 		always := !slices.ContainsFunc(j.wrong, func(c []int) bool { return !slices.Contains(c, helper) })
 		if always && !slices.Contains(worked, helper) {
 			r.doubted.Store(holders[helper], nil)
-			r.cfg.Logger.Warn("a holder gave a wrong part of a lost shard", "holder", holders[helper], "path", j.Path, "version", j.Version)
+			r.cfg.Logger.Warn("a holder gave a wrong part of a lost shard", "holder", holders[helper], "path", j.Path,
+				"version", r.versionOf(j.ShardRef).Public())
 		}
 	}
 }

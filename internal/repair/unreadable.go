@@ -1,6 +1,11 @@
 package repair
 
-import "github.com/dsvault/dsv/internal/state"
+import (
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
+)
 
 // maxNamed is how many unreadable versions of a partition are remembered by name.
 const maxNamed = 100
@@ -27,12 +32,29 @@ func (r *Repairer) Unreadable() (n int64) {
 	return n
 }
 
-// UnreadableVersions returns the versions that Unreadable counts, but at most maxNamed of each partition.
-func (r *Repairer) UnreadableVersions() (versions []state.ShardRef) {
+// UnreadableVersions returns the versions that Unreadable counts, but at most maxNamed of each partition. It leaves
+// out those that were destroyed since the last scan.
+func (r *Repairer) UnreadableVersions() (versions []meta.Version) {
 	for p := range r.unreadable {
-		if l := r.unreadable[p].Load(); l != nil {
-			versions = append(versions, l.first...)
+		l := r.unreadable[p].Load()
+		if l == nil {
+			continue
+		}
+		for _, ref := range l.first {
+			if v := r.versionOf(ref); v.Number != 0 && !v.Destroyed {
+				versions = append(versions, v)
+			}
 		}
 	}
 	return versions
+}
+
+// versionOf returns the version of a shard, or the zero Version if the store does not tell. Messages need it because
+// a ShardRef has the stored number, and after a purge callers know the version by another one.
+func (r *Repairer) versionOf(ref state.ShardRef) meta.Version {
+	v, _ := replica.Read(r.rep, func(tx store.Txn) (meta.Version, error) {
+		v, _, err := meta.LookupVersion(tx, r.rep.PartitionOf(ref.Path.NS), ref.Path, ref.Version)
+		return v, err
+	})
+	return v
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/lists"
-	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/meta"
 )
 
 // adviceOnUnreadable is the next step for unreadable versions while every member answers.
@@ -82,19 +82,21 @@ const maxNames = 20
 
 // NameUnreadable adds to a status for one caller which versions this node cannot repair. Findings themselves never
 // name a secret, since everybody who may observe the cluster gets them.
-func NameUnreadable(st *dsv.Status, versions []state.ShardRef, mayList func(dsv.Path) bool) {
+func NameUnreadable(st *dsv.Status, versions []meta.Version, mayList func(dsv.Path) bool) {
 	i := slices.IndexFunc(st.Findings, func(f dsv.Finding) bool { return f.ID == health.Unreadable.ID() })
 	if i < 0 || st.Members[0].Unreadable <= 0 {
 		return
 	}
-	names := lists.Pick(versions, func(v state.ShardRef) (string, bool) {
-		return fmt.Sprintf("%s version %d", v.Path, v.Version), mayList(v.Path)
+	names := lists.Pick(versions, func(v meta.Version) (string, bool) {
+		return fmt.Sprintf("%s version %d", v.Path, v.Public()), mayList(v.Path)
 	})
 	slices.Sort(names)
 	names = names[:min(len(names), maxNames)]
 
 	text := fmt.Sprintf("On %s these are %s", st.Node, strings.Join(names, ", "))
 	switch more := st.Members[0].Unreadable - int64(len(names)); {
+	case len(versions) == 0:
+		return
 	case len(names) == 0:
 		text = "A token that may list their namespaces gets their names here"
 	case more > 0:
