@@ -106,7 +106,7 @@ func (rp *Reporter) survey(ctx context.Context, e effort) *report {
 
 	r.addLog(ctx, stats.Partitions, &self)
 	r.addReplicaFindings(stats)
-	self.Whole = rep.Whole() && self.State == stateAlive
+	self.Whole = rep.Whole() && !rp.cfg.Peers.LacksNotes() && self.State == stateAlive
 	self.Stalled = rep.Health().Has(health.StallsWrites)
 	r.addMembers(ctx, self)
 	r.setState()

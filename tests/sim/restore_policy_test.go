@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
 )
@@ -43,6 +45,45 @@ func TestARestoreDeletesBindingsAndKeepsRoles(t *testing.T) {
 			policy := s.replica().Tokens().Policy()
 			if len(policy.Bindings()) != 0 || len(policy.Issuers()) != 1 || len(session.Caller.Rules) != 1 {
 				w.t.Errorf("%s has the bindings %v and issuers %v, and the kept token may %v", s.id, policy.Bindings(), policy.Issuers(), session.Caller.Rules)
+			}
+		}
+	})
+}
+
+func TestARestoreEndsTheChildrenOfKeptTokens(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		ctx, parent := context.Background(), auth.NewToken()
+		s, err := auth.Issue(parent, auth.Request{Name: "kept", Prefixes: []string{"app"}, Verbs: []string{"read"}})
+		w.must(err)
+		w.administer(s)
+		as := func(node int, token dsv.Secret) (*coordinator.Session, error) {
+			return w.nodes[node].get().Coordinator().Authenticate(ctx, token)
+		}
+		child := func() dsv.Secret {
+			session, err := as(0, parent.Text())
+			w.must(err)
+			login, err := w.nodes[0].get().Coordinator().CreateChild(ctx, session, 0)
+			w.must(err)
+			return login.Token
+		}
+		revoked := child()
+		session, err := as(0, revoked)
+		w.must(err)
+		w.must(w.nodes[0].get().Coordinator().RevokeSelf(ctx, session))
+		time.Sleep(15 * time.Second)
+		w.restore(w.backUpAll(), func(*slot) {})
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Keep: []string{parent.ID}}))
+		w.restartFor(30 * time.Second)
+		later := child()
+
+		// Later CONFIGs must neither end the new child nor revive the old one.
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
+		w.restartFor(30 * time.Second)
+		for i := range w.nodes {
+			_, err := as(i, later)
+			w.must(err)
+			if _, err := as(i, revoked); dsv.KindOf(err) != dsv.KindUnauthenticated {
+				w.t.Errorf("%s answers the revoked child with %v", w.nodes[i].id, err)
 			}
 		}
 	})
