@@ -6,12 +6,24 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
 // Program returns the path of the cluster's dsvnode or dsvctl.
 func (c *Cluster) Program(name string) string {
 	return filepath.Join(c.opt.Bin, name)
+}
+
+// Use has later commands, and later starts of all processes, run the programs of another folder.
+func (c *Cluster) Use(bin string) {
+	c.opt.Bin = bin
+	for _, p := range slices.Concat(c.nodes, c.keepers) {
+		p.Use(bin)
+	}
+	if c.broker != nil {
+		c.broker.Use(bin)
+	}
 }
 
 // Ctl is a dsvctl of the operator, ready to run.

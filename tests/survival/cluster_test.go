@@ -1,0 +1,70 @@
+package survival
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/dsvault/dsv"
+)
+
+var recordsAreInNoBackup = loss{
+	page: "operate/audit.md", admits: "They are in no backup", told: "WARNING: reads are known only since",
+	ask: func(c *cell) string {
+		out, err := c.Ctl(c.ctx, "audit", "exposed", c.name).CombinedOutput()
+		if err == nil {
+			return "the command has ended without an error"
+		}
+		return string(out)
+	},
+}
+
+var clusterLines = []line{
+	{
+		name: "audit records",
+		write: func(c *cell) {
+			c.put("K", "one")
+			leaked := c.clientOf(c.issue(c.reads()).Text(), c.Endpoints()...)
+			defer leaked.Close()
+			c.ok(leaked.Get(c.ctx, c.path("K"), nil))
+		},
+		read: func(r *reader) {
+			found, err := r.api().AuditReads(r.ctx, dsv.AuditFilter{Caller: r.name}, dsv.AuditByCaller)
+			var reads []string
+			for _, use := range found.Reads {
+				reads = append(reads, fmt.Sprintf("%s read %s:%s, version %d, count %d, mark %q",
+					use.CallerName, use.Namespace, use.Key, use.Version, use.Count, use.Mark))
+			}
+			r.note("reads", fmt.Sprint(reads), err)
+		},
+		shows: []string{`:K, version 1, count 1, mark ""`},
+		lost:  map[*event]loss{restore: recordsAreInNoBackup, releaseRestore: recordsAreInNoBackup},
+	},
+	{
+		// The events use the operator's key and the custodians' keys, so they fail without them.
+		name:  "the cluster's id, quorum and operator keys",
+		kinds: []string{"record config", "row mc", "row rc", "row rn"},
+		write: func(*cell) {},
+		read: func(r *reader) {
+			status, err := r.api().Status(r.ctx)
+			r.note("the cluster", fmt.Sprintf("%s with %d members and k = %d", status.Cluster, len(status.Members), status.K), err)
+		},
+		shows: []string{"with 5 members and k = 3"},
+	},
+	{
+		// No client sees these. They are right if each node is whole, follows the log and has the state of the others.
+		name: "a whole copy on each node",
+		kinds: []string{
+			"record join", "record tick", "record mark", "record confirm", "record state",
+			"row mh", "row mj", "row mk", "row rp", "row rq",
+			"row ra", "row re", "row rf", "row rg", "row rh", "row ri", "row rk", "row rl", "row rm", "row ro",
+			"row rt", "row ru", "row rv", "row rw", "row rx", "row ry", "row rz",
+		},
+		write: func(*cell) {},
+		read: func(r *reader) {
+			status, err := r.api().Status(r.ctx)
+			r.note("status", status.State, err)
+			r.err = cmp.Or(err, healthy(status))
+		},
+		shows: []string{dsv.Healthy},
+	},
+}

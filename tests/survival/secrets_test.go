@@ -1,0 +1,218 @@
+package survival
+
+import (
+	"encoding/base64"
+	"fmt"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+)
+
+// value is how an answer shows a value.
+func value(text string) string {
+	return `"value":"` + base64.StdEncoding.EncodeToString([]byte(text)) + `"`
+}
+
+var secretLines = []line{
+	{
+		name:  "versions, with their history",
+		kinds: []string{"record commit", "op CREATE", "op UPDATE", "op PUT", "op KEEP", "row ms", "row mv", "row rs"},
+		write: func(c *cell) {
+			c.ok(c.api().Create(c.ctx, c.path("K"), secret("one"), nil))
+			c.ok(c.api().Update(c.ctx, c.path("K"), secret("two"), nil))
+			c.put("K", "three", "three")
+			c.ok(c.api().Put(c.ctx, c.path("JSON"), secret(`{"a":1}`), &client.WriteOptions{JSON: true}))
+		},
+		read:  func(r *reader) { r.secrets(3, "K", "JSON") },
+		shows: []string{value("one"), value("two"), value("three"), `"json":true`},
+	},
+	{
+		name:  "batches and concurrent writes",
+		kinds: []string{"record group"},
+		write: func(c *cell) {
+			errs := make([]error, 8)
+			var writers sync.WaitGroup
+			for i := range errs {
+				ops := []dsv.Op{
+					{Kind: dsv.OpCreate, Key: c.path(fmt.Sprint("A", i)).Key, Value: secret(fmt.Sprint("a", i))},
+					{Kind: dsv.OpCreate, Key: c.path(fmt.Sprint("B", i)).Key, Value: secret(fmt.Sprint("b", i))},
+				}
+				writers.Go(func() { _, errs[i] = c.api().Batch(c.ctx, c.ns, ops, nil) })
+			}
+			writers.Wait()
+			for _, err := range errs {
+				c.ok(nil, err)
+			}
+		},
+		read:  func(r *reader) { r.get("secrets", "secrets/A0", "secrets/B3", "secrets/A5", "secrets/B7") },
+		shows: []string{value("a0"), value("b7")},
+	},
+	{
+		name:   "writes during the event",
+		write:  (*cell).count,
+		during: (*cell).count,
+		read:   (*reader).counted,
+		shows:  []string{countedRight},
+	},
+	{
+		name: "the same under `max_versions`",
+		write: func(c *cell) {
+			c.ok(c.api().SetLimits(c.ctx, c.ns, dsv.LimitsChange{MaxVersions: new(int64(1))}, nil))
+			c.count()
+		},
+		during: (*cell).count,
+		read:   (*reader).counted,
+		shows:  []string{countedRight},
+	},
+	{
+		name:  "labels",
+		kinds: []string{"op SET_METADATA", "row ml"},
+		write: func(c *cell) {
+			labels, err := dsv.LabelsOf(map[string]string{"team": "shop"})
+			c.ok(nil, err)
+			c.put("K", "one")
+			c.ok(c.api().SetMetadata(c.ctx, c.path("K"), dsv.MetadataChange{Labels: labels}, nil))
+		},
+		read:  func(r *reader) { r.get("secrets/K/metadata", "secrets?label=team%3Dshop") },
+		shows: []string{`"team":"shop"`},
+	},
+	{
+		name:  "limits of secrets and namespaces",
+		kinds: []string{"op SET_LIMITS", "row ma"},
+		write: func(c *cell) {
+			c.ok(c.api().SetLimits(c.ctx, c.ns, dsv.LimitsChange{MaxVersions: new(int64(2))}, nil))
+			c.put("K", "one", "two", "three")
+			own := dsv.LimitsChange{CASRequired: new(true)}
+			c.ok(c.api().SetMetadata(c.ctx, c.path("K"), dsv.MetadataChange{LimitsChange: own}, nil))
+		},
+		read: func(r *reader) {
+			r.get("limits")
+			r.secrets(3, "K")
+		},
+		shows: []string{`"max_versions":2`, `"cas_required":true`, `"oldest_version":2`, value("two")},
+	},
+	{
+		name: "limits that were lifted",
+		write: func(c *cell) {
+			c.ok(c.api().SetLimits(c.ctx, c.ns, dsv.LimitsChange{MaxVersions: new(int64(1))}, nil))
+			c.ok(c.api().SetLimits(c.ctx, c.ns, dsv.LimitsChange{MaxVersions: new(int64(0))}, nil))
+		},
+		read:  func(r *reader) { r.get("limits") },
+		shows: []string{`"limits":{"max_versions":0`},
+	},
+	{
+		name:  "expiry",
+		kinds: []string{"row mx"},
+		write: func(c *cell) {
+			c.ok(c.api().Put(c.ctx, c.path("PAST"), secret("one"), &client.WriteOptions{TTL: time.Second}))
+			c.ok(c.api().Put(c.ctx, c.path("LATER"), secret("two"), &client.WriteOptions{TTL: 24 * time.Hour}))
+		},
+		read: func(r *reader) {
+			r.get("secrets/PAST")
+			r.secrets(1, "PAST", "LATER")
+			r.get("secrets?expires_by=2200-01-01T00:00:00Z")
+		},
+		shows: []string{"secrets/PAST: 404", value("two"), `"expires":"`},
+	},
+	{
+		name:  "deletions and undeletions",
+		kinds: []string{"op DELETE", "op UNDELETE", "op DELETE_VERSIONS", "op UNDELETE_VERSIONS", "row mn"},
+		write: func(c *cell) {
+			c.put("GONE", "one")
+			c.ok(c.api().Delete(c.ctx, c.path("GONE"), nil))
+			c.put("BACK", "hidden", "shown", "live")
+			c.ok(c.api().Delete(c.ctx, c.path("BACK"), nil))
+			c.ok(c.api().Undelete(c.ctx, c.path("BACK"), nil))
+			c.ok(c.api().DeleteVersions(c.ctx, c.path("BACK"), []uint64{1, 2}, nil))
+			c.ok(c.api().UndeleteVersions(c.ctx, c.path("BACK"), []uint64{2}, nil))
+		},
+		read:  func(r *reader) { r.secrets(2, "GONE", "BACK") },
+		shows: []string{"secrets/GONE: 404", "BACK?version=1: 4", value("shown"), value("live")},
+	},
+	{
+		name:  "destructions and purges",
+		kinds: []string{"op DESTROY", "op PURGE", "row rd"},
+		write: func(c *cell) {
+			for _, key := range []string{"ONE", "ALL", "PURGED"} {
+				c.put(key, "old", "new")
+			}
+			c.ok(c.api().Destroy(c.ctx, c.path("ONE"), []uint64{1}, nil))
+			c.ok(c.api().DestroyAll(c.ctx, c.path("ALL"), nil))
+			c.ok(c.api().Purge(c.ctx, c.path("PURGED"), nil))
+			c.put("PURGED", "anew")
+		},
+		read:  func(r *reader) { r.secrets(2, "ONE", "ALL", "PURGED") },
+		shows: []string{"ONE?version=1: 410", "ALL?version=2: 410", "PURGED?version=2: 404", value("anew")},
+	},
+	{
+		name:  "imports, also unfinished ones",
+		kinds: []string{"op IMPORT", "op IMPORT_DESTROYED"},
+		write: func(c *cell) {
+			year := func(y int) dsv.Time { return dsv.Time{Time: time.Date(y, 1, 1, 0, 0, 0, 0, time.UTC)} }
+			past := []dsv.Interval{{From: year(2020), To: year(2021)}}
+			add := func(key string, value dsv.Secret, v dsv.ImportedVersion) {
+				c.ok(c.api().Import(c.ctx, c.path(key), dsv.Op{Kind: dsv.OpImport, Value: value, Import: &v}, nil))
+			}
+			add("DONE", dsv.Secret{}, dsv.ImportedVersion{Version: 1, Intervals: past, Destroyed: true})
+			add("DONE", secret("two"), dsv.ImportedVersion{Version: 2, Intervals: []dsv.Interval{{From: year(2021)}}, Author: "ada", Last: true})
+			add("HALF", secret("one"), dsv.ImportedVersion{Version: 1, Intervals: past})
+		},
+		read:  func(r *reader) { r.secrets(2, "DONE", "HALF") },
+		shows: []string{value("two"), "ada", "2020-01-01", `"importing":true`},
+	},
+	{
+		name:  "outcomes and idempotency keys",
+		kinds: []string{"row mt", "row mi"},
+		write: func(c *cell) {
+			written, err := c.api().Create(c.ctx, c.path("K"), secret("one"), &client.WriteOptions{IdempotencyKey: c.name})
+			c.ok(nil, err)
+			c.memo = written.Operation
+		},
+		read: func(r *reader) {
+			id, err := dsv.ParseTxID(r.memo)
+			r.must(err)
+			outcome, err := r.api().Operation(r.ctx, id)
+			r.note("the outcome", outcome, err)
+			again, err := r.api().Create(r.ctx, r.path("K"), secret("one"), &client.WriteOptions{IdempotencyKey: r.name})
+			r.note("the same create again", again.Version, err)
+		},
+		shows: []string{`"state":"committed"`, "the same create again: 1"},
+	},
+}
+
+// counter is what a client knows that counts up in a secret.
+type counter struct {
+	tried, promised int
+	unknown         map[int]bool // A write that has failed may take effect, even after a later one.
+}
+
+const countedRight = "has the last acknowledged value, or a later one"
+
+// count writes the next number. It takes an error for an unknown outcome, and does not end the test.
+func (c *cell) count() {
+	n := &c.counter
+	n.tried++
+	_, err := c.api().Put(c.ctx, c.path("COUNT"), secret(strconv.Itoa(n.tried)), nil)
+	switch {
+	case err != nil && n.unknown == nil:
+		n.unknown = map[int]bool{n.tried: true}
+	case err != nil:
+		n.unknown[n.tried] = true
+	case !c.backingUp.Load():
+		n.promised = n.tried
+	}
+}
+
+func (r *reader) counted() {
+	found, err := r.api().Get(r.ctx, r.path("COUNT"), nil)
+	got, _ := strconv.Atoi(string(found.Value.Reveal()))
+	n := r.counter
+	if n.promised > 0 && (n.promised <= got && got <= n.tried || n.unknown[got]) {
+		r.note("COUNT", countedRight, err)
+		return
+	}
+	r.note("COUNT", fmt.Sprintf("is %d, though %d was acknowledged, and %d tried last", got, n.promised, n.tried), err)
+}
