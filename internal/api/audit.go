@@ -11,8 +11,9 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 )
 
-// Auditor is the part of a [Coordinator] that queries the audit log.
+// Auditor is the part of a [Coordinator] that serves the audit log.
 type Auditor interface {
+	RefusedCaller(token dsv.Secret) audit.Caller
 	AuditEvents(ctx context.Context, s *coordinator.Session, f dsv.AuditFilter, after string,
 		limit int) (dsv.AuditEvents, error)
 	AuditRecords(ctx context.Context, s *coordinator.Session, f dsv.AuditFilter, after string,
@@ -28,6 +29,14 @@ func (c *Call) beginTrail() {
 	c.trail = c.server.cfg.Audit.Begin(address, c.ID)
 	if c.Route.Guard == Signed { // It gets no session that could carry the trail.
 		c.R = c.R.WithContext(audit.WithTrail(c.R.Context(), c.trail))
+	}
+}
+
+// describeRefusal names the caller of a token that has expired, was revoked, or must not be sent.
+func (c *Call) describeRefusal(token dsv.Secret, err error) {
+	kind := dsv.KindOf(err)
+	if c.trail != nil && (kind == dsv.KindUnauthenticated || kind == dsv.KindDenied) {
+		c.trail.Describe(audit.Entry{Caller: c.Coord.RefusedCaller(token)})
 	}
 }
 

@@ -120,6 +120,7 @@ func (c *Call) Authenticate() (err error) {
 	defer secret.Wipe()
 	c.Session, err = c.Coord.Authenticate(c.ctx, secret)
 	if err != nil {
+		c.describeRefusal(secret, err)
 		return err
 	}
 	c.Session.Hold = c.Hold

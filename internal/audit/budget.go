@@ -11,7 +11,7 @@ const (
 	// An account may use 1/burstShare of the ring at once, and 1/steadyShare more within audit.keep.
 	burstShare  = 16
 	steadyShare = 4
-	// Unauthenticated clients together have 1/anonymousShare of what one account has.
+	// Unauthenticated clients together have 1/anonymousShare of what one account has, and so have its refused tokens.
 	anonymousShare = 64
 	// maxSums is how many records in a minute still name the caller and the namespace of an account over its budget.
 	maxSums = 8
@@ -25,10 +25,12 @@ type budgets struct {
 	accounts map[accountKey]*account
 }
 
-// accountKey gives failed logins a budget apart from that of other unauthenticated requests.
+// accountKey gives failed logins a budget apart from that of other unauthenticated requests, and the refused tokens of
+// an account one apart from its active ones.
 type accountKey struct {
-	id    string
-	login bool
+	id      string
+	login   bool
+	refused bool
 }
 
 type account struct {
@@ -41,11 +43,11 @@ type account struct {
 
 func (b *budgets) of(e *Entry) *account {
 	anonymous := e.Caller.Account == ""
-	key := accountKey{id: e.Caller.Account, login: anonymous && e.Operation == dsv.AuditLogin}
+	key := accountKey{id: e.Caller.Account, login: anonymous && e.Operation == dsv.AuditLogin, refused: e.Caller.Refused}
 	a := b.accounts[key]
 	if a == nil {
 		a = &account{capacity: float64(b.maxBytes) / burstShare, at: time.Now()}
-		if anonymous {
+		if anonymous || key.refused {
 			a.capacity /= anonymousShare
 		}
 		b.accounts[key] = a

@@ -15,6 +15,7 @@ type Caller struct {
 	ID      string
 	Name    string
 	Account string // whose budget pays for the records
+	Refused bool   // its token is genuine, and no longer counts
 }
 
 // CallerOf returns what is recorded of an authenticated caller.

@@ -204,6 +204,11 @@ func (s *TokenSet) VerifyLinks(cluster, restore string, c *Chain, nowMicros int6
 		}
 		parent = Link{Key: g.Key, EndMicros: g.ExpiresMicros}
 	}
+	return c.verifyLinksFrom(parent, cluster, restore)
+}
+
+// verifyLinksFrom is VerifyLinks for a root with a key and an end.
+func (c *Chain) verifyLinksFrom(parent Link, cluster, restore string) error {
 	for i, l := range c.Links {
 		outlives := parent.EndMicros != 0 && l.EndMicros > parent.EndMicros
 		fields := linkFields(c.lineage[i+1], restore)

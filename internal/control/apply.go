@@ -103,6 +103,9 @@ func (s *step) revoke(id string, level uint32) error {
 	if level >= meta.RevokedNamesLevel {
 		tombstone.Name = active.GetName()
 	}
+	if level >= meta.RevokedKeysLevel { // It proves that a later request has come with this very token.
+		tombstone.Key = active.GetKey()
+	}
 	if err := activeTokens.remove(s, id); err != nil {
 		return err
 	}

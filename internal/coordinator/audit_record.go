@@ -138,6 +138,30 @@ func (c *Coordinator) author(id string) audit.Caller {
 	return author
 }
 
+// RefusedCaller returns whom to record for a token that Authenticate has refused. That is nobody unless the token is
+// genuine, since anybody can present the id of another. Its records have a budget of their own, so that a revoked child
+// cannot use up that of its parent.
+func (c *Coordinator) RefusedCaller(token dsv.Secret) audit.Caller {
+	signer, err := auth.ParseSigner(c.rep.ClusterID(), token.Reveal())
+	if err != nil {
+		return audit.Caller{}
+	}
+	if chain := signer.Chain; chain != nil && chain.Pass != nil {
+		if !c.cfg.Logins.IsGenuine(signer, nil) {
+			return audit.Caller{}
+		}
+		return audit.Caller{ID: chain.CallerID(), Name: chain.LoginName(), Account: "binding:" + chain.RootID(), Refused: true}
+	}
+	root, _ := replica.Read(c.rep, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, signer.ID) })
+	if !c.cfg.Logins.IsGenuine(signer, root.GetKey()) {
+		return audit.Caller{}
+	}
+	caller := audit.Named("token", signer.ID)
+	caller.Name = root.GetName()
+	caller.Refused = true
+	return caller
+}
+
 // describeLogin tells the request's trail of a login. Of a refusal it takes only the reason's code and the name of the
 // claim, since its text may quote the JWT.
 func describeLogin(ctx context.Context, method string, l dsv.Login, err error) {

@@ -29,4 +29,7 @@ const (
 
 	// GroupLevel is the level from which a GROUP counts.
 	GroupLevel = 5
+
+	// RevokedKeysLevel is the level from which a revoked token keeps its public key.
+	RevokedKeysLevel = 6
 )

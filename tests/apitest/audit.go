@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
 )
@@ -11,6 +12,9 @@ import (
 // The audit log of this coordinator is empty and complete. Its queries are checked and authorized as real ones.
 
 var complete = dsv.AuditCoverage{
+	Complete:           true,
+	ReadsComplete:      true,
+	Gaps:               []dsv.AuditGap{},
 	Silent:             []dsv.NodeID{},
 	Damaged:            []dsv.NodeID{},
 	CompleteSince:      dsv.Time{Time: Epoch},
@@ -33,3 +37,6 @@ func (c *Coordinator) AuditReads(_ context.Context, s *coordinator.Session, f ds
 func (c *Coordinator) AuditVerify(_ context.Context, s *coordinator.Session) (dsv.AuditChains, error) {
 	return dsv.AuditChains{Chains: []dsv.AuditChain{}}, s.Authorize(coordinator.OnEverything(auth.Audit))
 }
+
+// RefusedCaller knows no token that has ended.
+func (c *Coordinator) RefusedCaller(dsv.Secret) audit.Caller { return audit.Caller{} }

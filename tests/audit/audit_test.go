@@ -24,6 +24,7 @@ func TestAuditLog(t *testing.T) {
 	t.Run("questions", w.questions)
 	t.Run("rights", w.rights)
 	t.Run("logins and secrecy", w.loginsAndSecrecy)
+	t.Run("revoked tokens", w.revokedTokens)
 	t.Run("random kills", w.randomKills)
 	t.Run("tampering", w.tampering)
 	t.Run("nodes that cannot record", w.cannotRecord)
@@ -106,6 +107,11 @@ func (w *world) loginsAndSecrecy(t *testing.T) {
 	has(t, list, `login:\w+ \(job-7\) login - - ok .* idp/jobs`, `login - - login_refused .* n2 idp/jobs: \w*audience`,
 		`\(job-7\) read deployments:K0 1 ok`, `set binding \w+ \(jobs\)`, "forged", "!^forged", "!UNREPORTED")
 	has(t, w.ctl(t, 0, "audit", "exposed", "job-7"), "deployments:K0 1 current yes")
+
+	w.expect(t, 204, 0, login.Token, "POST /v1/token/revoke")
+	w.expect(t, 401, 0, login.Token, get("deployments", 0))
+	w.expect(t, 401, 0, withoutEndorsements(t, login.Token), "GET /v1/cluster")
+	has(t, w.ctl(t, 0, "audit", "list", "--caller", "job-7"), `\(job-7\) request - - unauthenticated 1 .* GET /v1/ns/`, "!/v1/cluster")
 
 	never := []string{"!" + value, "!\x1b", "!eyJ[\\w-]{20}"}
 	for _, credential := range []string{w.token, login.Token, good, bad} {

@@ -34,6 +34,9 @@ func (m *Machine) set(s *metapb.Setting) bool {
 		if t.Id, t.CreatedUs = s.Id, old.GetCreatedUs(); m.config.Level >= 2 {
 			t.Name = old.GetName()
 		}
+		if m.config.Level >= 6 {
+			t.Key = old.GetKey()
+		}
 		m.revoked[s.Id] = t
 		delete(m.tokens, s.Id)
 	case s.Revision == 1 && old == nil && proto.Unmarshal(s.Value, t) == nil && t.Id == s.Id && t.LifeUs >= 0 && t.LifeUs <= 10_000*365*day:
