@@ -6,7 +6,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -65,9 +64,9 @@ func LastRestore(tx store.Txn) (string, error) {
 }
 
 // WasRestored reports whether a node was a member when the cluster was restored from backups.
-func WasRestored(tx store.Txn, node dsv.NodeID) (bool, error) {
+func WasRestored(tx store.Txn, node string) (bool, error) {
 	restores, err := readRestores(tx)
-	return slices.ContainsFunc(restores, func(r restore) bool { return slices.Contains(r.members, string(node)) }), err
+	return slices.ContainsFunc(restores, func(r restore) bool { return slices.Contains(r.members, node) }), err
 }
 
 func memberKey(doc *metapb.ConfigDocument, member string) []byte {

@@ -78,7 +78,7 @@ func (c auditCluster) Original(node dsv.NodeID) (original, known bool) {
 			return false, false
 		}
 	}
-	restored, err := replica.Read(rep, func(tx store.Txn) (bool, error) { return control.WasRestored(tx, node) })
+	restored, err := replica.Read(rep, func(tx store.Txn) (bool, error) { return control.WasRestored(tx, string(node)) })
 	return !restored && err == nil, err == nil
 }
 
