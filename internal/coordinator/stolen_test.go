@@ -17,6 +17,7 @@ import (
 func TestStolenMachines(t *testing.T) {
 	bubble(t, core.Options{Nodes: 8, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}, Repair: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
+		var older []string // the warnings about versions before the last
 		look := func(when string, read, near string, names ...string) {
 			t.Helper()
 			s, err := n.Coord.Status(ctx, n.Session())
@@ -28,6 +29,7 @@ func TestStolenMachines(t *testing.T) {
 			if near != "" {
 				want = append(want, "thieves have 1 shards of "+near+" secrets of app")
 			}
+			want = append(want, older...)
 			if !slices.EqualFunc(s.Warnings, want, strings.HasPrefix) {
 				t.Errorf("%s: %q, want %q", when, s.Warnings, want)
 			}
@@ -68,17 +70,27 @@ func TestStolenMachines(t *testing.T) {
 		put(t, n, "A", "new")
 		_, err := send(n, dsv.OpDestroy, n.Session(), request{Path: path("B"), All: true})
 		c.Must(err)
+		older = []string{"thieves have 1 shards of 1 older versions in app"}
 		look("one has a new value, and one is destroyed", "", "2", "C", "D")
 		stolen(4, 5)
 		look("its successor was stolen", "", "3", "A", "C", "D")
 		stolen(2, 6)
+		older = []string{"treat 1 older versions in app as read"}
 		look("another one was stolen", "3", "", "A", "C", "D")
 		put(t, n, "D", "new")
 		put(t, n, "E", "new")
+		older = []string{"treat 2 older versions in app as read"}
 		look("two have new values", "2", "", "A", "C")
 		put(t, n, "A", "newest")
 		put(t, n, "C", "new")
+		older = []string{"treat 4 older versions in app as read"}
 		look("all have new values", "", "")
+		for key, versions := range map[string][]uint64{"A": {1, 2}, "C": {1}, "D": {1}} {
+			_, err := send(n, dsv.OpDestroy, n.Session(), request{Path: path(key), Versions: versions})
+			c.Must(err)
+		}
+		older = nil
+		look("the older versions are destroyed", "", "")
 		look("all still have", "", "")
 		stolen(1, 7)
 		look("a third one was stolen", "", "4", "A", "C", "D", "E")

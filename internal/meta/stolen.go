@@ -46,7 +46,35 @@ func (t thefts) of(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.Secre
 	if err != nil || v.GetDestroyed() {
 		return 0, err
 	}
-	return lists.Count(t, func(place int64) bool { return v.GetCommittedOffset() < place }), nil
+	return t.shardsOf(v), nil
+}
+
+func (t thefts) shardsOf(v *metapb.VersionRow) int {
+	return lists.Count(t, func(place int64) bool { return v.GetCommittedOffset() < place })
+}
+
+// countOlder adds to e the versions of a secret before its last one that are not destroyed, and of which thieves
+// have k-1 shards or more.
+func (t thefts) countOlder(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.SecretRow, k int, e *Exposed) error {
+	if s.GetLastVersion() <= s.GetDestroyedTo()+1 {
+		return nil
+	}
+	page := store.Page{After: versionKey(p, path, s.GetDestroyedTo()), Limit: 16}
+	return store.Walk(tx, versionPrefix(p, path), page, func(it store.Row) (bool, error) {
+		v, err := unmarshal[metapb.VersionRow](it)
+		_, number, _ := versionOfKey(it.Key)
+		n := t.shardsOf(v)
+		switch {
+		case err != nil || n < k-1 || number >= s.GetLastVersion(): // No later version has more stolen shards.
+			return false, err
+		case v.GetDestroyed():
+		case n < k:
+			e.OlderNear++
+		default:
+			e.OlderRead++
+		}
+		return true, nil
+	})
 }
 
 // Exposed counts the secrets of a namespace of which thieves have many shards.
@@ -54,6 +82,9 @@ type Exposed struct {
 	NS   dsv.Namespace
 	Near int // they have k-1 shards of the last version
 	Read int // they have k or more
+
+	// OlderNear and OlderRead count in the same way the earlier versions that are not destroyed.
+	OlderNear, OlderRead int
 }
 
 // ListExposed returns the namespaces of a partition that have such secrets, and the place of the
@@ -76,19 +107,25 @@ func ListExposed(tx store.Txn, p dsv.Partition, k int, clean int64) (out []Expos
 		if !ok {
 			return corrupt(it.Key, "not a secret")
 		}
+		e := Exposed{NS: path.NS}
+		if len(out) > 0 && out[len(out)-1].NS == path.NS {
+			e, out = out[len(out)-1], out[:len(out)-1]
+		}
 		n, err := t.of(tx, p, path, row)
-		if err != nil || n < k-1 {
+		if err != nil {
 			return err
 		}
-		if len(out) == 0 || out[len(out)-1].NS != path.NS {
-			out = append(out, Exposed{NS: path.NS})
+		switch {
+		case n >= k:
+			e.Read++
+		case n == k-1:
+			e.Near++
 		}
-		if last := &out[len(out)-1]; n < k {
-			last.Near++
-		} else {
-			last.Read++
+		err = t.countOlder(tx, p, path, row, k, &e)
+		if e != (Exposed{NS: path.NS}) {
+			out = append(out, e)
 		}
-		return nil
+		return err
 	})
 	return out, theft, err
 }

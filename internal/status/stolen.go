@@ -114,7 +114,8 @@ func (c *theftCounter) exposedIn(p dsv.Partition) ([]meta.Exposed, error) {
 // exposures sorts the namespaces, worst first, and returns the findings about the first maxExposed of them.
 func exposures(all []meta.Exposed, k int) []*health.Finding {
 	slices.SortFunc(all, func(a, b meta.Exposed) int {
-		return cmp.Or(b.Read-a.Read, b.Near-a.Near, cmp.Compare(a.NS.String(), b.NS.String()))
+		return cmp.Or(b.Read-a.Read, b.Near-a.Near, b.OlderRead-a.OlderRead, b.OlderNear-a.OlderNear,
+			cmp.Compare(a.NS.String(), b.NS.String()))
 	})
 	var found []*health.Finding
 	for _, e := range all[:min(len(all), maxExposed)] {
@@ -126,6 +127,15 @@ func exposures(all []meta.Exposed, k int) []*health.Finding {
 		if e.Near > 0 {
 			found = append(found, health.SecretsExposed.Newf("thieves have %d shards of %d secrets of %s, "+
 				"and %d are enough to read them: give them new values: %s", k-1, e.Near, e.NS, k, advice))
+		}
+		const olderAdvice = "Make their values worthless, and destroy them: see docs/runbooks/machine-stolen.md"
+		if e.OlderRead > 0 {
+			found = append(found, health.SecretsExposed.Newf("treat %d older versions in %s as read, "+
+				"because thieves have %d shards of each or more. %s", e.OlderRead, e.NS, k, olderAdvice))
+		}
+		if e.OlderNear > 0 {
+			found = append(found, health.SecretsExposed.Newf("thieves have %d shards of %d older versions in %s, "+
+				"and %d are enough to read them. %s", k-1, e.OlderNear, e.NS, k, olderAdvice))
 		}
 	}
 	if len(all) > maxExposed {
