@@ -242,6 +242,7 @@ type DecidedOp struct {
 	AllGone     bool           // all versions above GoneAfter up to GoneThrough were destroyed; Gone is empty then
 	GoneAfter   uint64
 	GoneThrough uint64
+	HasTrimmed  bool // max_versions has destroyed a version of the secret, now or earlier
 }
 
 // finish writes out as the outcome of the transaction and reports the decision.
@@ -270,6 +271,7 @@ func (m *machine) finish(t *transaction, out *metapb.TxRow, states []*opState) (
 			o.Version, o.Gone, o.GoneAfter = out.GetResults()[i].GetVersion(), states[i].gone, states[i].goneAfter
 			o.GoneThrough = states[i].goneThrough
 			o.AllGone = o.GoneThrough > 0
+			o.HasTrimmed = states[i].secret.row.GetTrimmedTo() > 0
 		}
 	}
 	m.eff.Decided = d

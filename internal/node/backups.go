@@ -29,9 +29,10 @@ const (
 // backupLedger remembers the newest complete backup of each member, also of one that is down. Each member speaks only
 // for itself, so it takes k of them to make a set look recent. It is safe for concurrent use after init.
 type backupLedger struct {
-	mu      sync.Mutex
-	content ledgerContent
-	changed chan struct{}
+	mu       sync.Mutex
+	content  ledgerContent
+	changed  chan struct{}
+	lastTrim time.Time // see recovery.RestorableUntil
 }
 
 type ledgerContent struct {
@@ -41,8 +42,9 @@ type ledgerContent struct {
 }
 
 type storedBackup struct {
-	Micros int64  `json:"time_us"`
-	Era    uint64 `json:"era"` // see recovery.Era
+	Micros   int64  `json:"time_us"`
+	Era      uint64 `json:"era"`                // see recovery.Era
+	Coverage []byte `json:"coverage,omitempty"` // see recovery.Header
 }
 
 func inFuture(t time.Time) bool { return time.Until(t) > maxBackupLead }
@@ -87,6 +89,13 @@ func (l *backupLedger) note(node dsv.NodeID, b storedBackup) {
 	}
 }
 
+// noteTrim tells the ledger after which time max_versions has destroyed nothing.
+func (l *backupLedger) noteTrim(last time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lastTrim = last
+}
+
 func (l *backupLedger) markChanged() {
 	select {
 	case l.changed <- struct{}{}:
@@ -99,14 +108,14 @@ func (l *backupLedger) summary(conf meta.Config) status.Backups {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	era := recovery.Era(conf)
-	newest, ofEra := map[dsv.NodeID]time.Time{}, map[dsv.NodeID]time.Time{}
+	newest, ofEra := map[dsv.NodeID]time.Time{}, map[dsv.NodeID]recovery.Complete{}
 	for node, b := range l.content.Nodes {
 		newest[node] = time.UnixMicro(b.Micros).UTC()
 		if b.Era == era && !inFuture(newest[node]) {
-			ofEra[node] = newest[node]
+			ofEra[node] = recovery.Complete{Time: newest[node], Coverage: b.Coverage}
 		}
 	}
-	until := recovery.RestorableUntil(ofEra, conf)
+	until := recovery.RestorableUntil(ofEra, conf, l.lastTrim)
 	if until.After(l.content.Restorable) || inFuture(l.content.Restorable) {
 		l.content.Restorable = until
 		l.markChanged()
@@ -150,14 +159,16 @@ func (n *Node) saveBackupLedger(ctx context.Context, file string) {
 // noteBackup implements recovery.Source.Stored.
 func (n *Node) noteBackup(h recovery.Header) {
 	if conf, err := h.Config(); err == nil && h.Gap() == "" {
-		n.backups.note(h.Node, storedBackup{Micros: h.Time.UnixMicro(), Era: recovery.Era(conf)})
+		n.backups.note(h.Node, storedBackup{Micros: h.Time.UnixMicro(), Era: recovery.Era(conf), Coverage: h.Coverage})
 	}
 }
 
 func (p probe) Backups(answers map[dsv.NodeID]*wire.Info) status.Backups {
 	for node, info := range answers {
-		p.n.backups.note(node, storedBackup{Micros: info.GetBackupUs(), Era: info.GetBackupEra()})
+		told := storedBackup{Micros: info.GetBackupUs(), Era: info.GetBackupEra(), Coverage: info.GetBackupCoverage()}
+		p.n.backups.note(node, told)
 	}
+	p.n.backups.noteTrim(p.n.Replica().Shards().LastTrim())
 	b := p.n.backups.summary(p.n.Replica().Config())
 	if !p.n.dir.memory {
 		b.MaxAge = p.n.cfg.Backup.Limit()

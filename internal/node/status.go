@@ -25,6 +25,7 @@ func (n *Node) describe(info *wire.Info) {
 	info.Diskless = n.diskless()
 	backup := n.backups.of(n.cfg.Node.ID)
 	info.BackupUs, info.BackupEra = backup.Micros, backup.Era
+	info.BackupCoverage = backup.Coverage
 	n.describeStore(info)
 	if n.creds.id != nil {
 		info.Trusts = n.creds.id.Trusts()

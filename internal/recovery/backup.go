@@ -59,6 +59,8 @@ type Header struct {
 	Behind  bool     `json:"behind,omitempty"` // the node could not read the log to its end
 	Configs [][]byte `json:"configs"`          // see Report.Configs
 	Shares  []byte   `json:"shares"`           // of the node's root key, encrypted to the key custodians
+	// Coverage has a state.Coverage for each partition. Backups of earlier releases have none.
+	Coverage []byte `json:"coverage,omitempty"`
 }
 
 // Gap tells what the backup may lack, in words that follow the node's name. It is empty for a complete backup.

@@ -89,6 +89,15 @@ func (s *Source) writeBackup(w io.Writer, tx store.Txn, h *Header) error {
 		return writeReport(w, Report{}, err)
 	}
 
+	conf, _ := h.Config() // Without a CONFIG, no reader accepts the backup.
+	for p := range dsv.Partition(conf.Partitions) {
+		coverage, err := state.CoverageOf(tx, p)
+		if err != nil {
+			return err
+		}
+		h.Coverage = append(h.Coverage, state.EncodeCoverage(coverage)...)
+	}
+
 	key := s.Backup.Key
 	aead := backupCipher(key)
 	digest := sha256.New()
@@ -105,7 +114,6 @@ func (s *Source) writeBackup(w io.Writer, tx store.Txn, h *Header) error {
 	if err != nil {
 		return err
 	}
-	conf, _ := h.Config() // Without a CONFIG, no reader accepts the backup.
 	if err := state.Verify(tx, conf.Partitions); err != nil {
 		return err
 	}

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/state"
 )
 
 // receipt is the frame with which a client confirms that it has stored a backup. Earlier versions send none, and
@@ -36,15 +38,56 @@ func Era(conf meta.Config) uint64 {
 	return h.Sum64()
 }
 
-// RestorableUntil returns the latest time up to which k backups of each partition have all writes, or zero if there
-// are too few. complete has the time of each node's complete backup.
-func RestorableUntil(complete map[dsv.NodeID]time.Time, conf meta.Config) time.Time {
-	newestFirst := func(a, b dsv.NodeID) int { return complete[b].Compare(complete[a]) }
+// Complete is what a set needs to know of one complete backup.
+type Complete struct {
+	Time     time.Time
+	Coverage []byte // see Header.Coverage
+}
+
+// RestorableUntil returns the latest time up to which k backups of each partition have all writes, and the shards of
+// one state. It is zero if there is no such set.
+//
+// A backup of an earlier release does not tell which shards it has. It counts only in a set that is newer than
+// lastTrim, the time after which max_versions has destroyed nothing.
+func RestorableUntil(complete map[dsv.NodeID]Complete, conf meta.Config, lastTrim time.Time) time.Time {
+	newestFirst := func(a, b dsv.NodeID) int { return complete[b].Time.Compare(complete[a].Time) }
 	nodes := slices.SortedFunc(maps.Keys(complete), newestFirst)
+	coverage := map[dsv.NodeID][]state.Coverage{}
 	for i, node := range nodes {
-		if conf.Fewest(nodes[:i+1]) >= conf.Q.K {
-			return complete[node]
+		if list, err := state.DecodeCoverage(complete[node].Coverage, len(conf.Owners)); err == nil {
+			coverage[node] = list
+		}
+		if conf.Fewest(nodes[:i+1]) < conf.Q.K {
+			continue
+		}
+		began := complete[node].Time
+		anyUntold := len(coverage) <= i
+		trimmedSince := lastTrim.After(began.Add(-clockMargin))
+		if anyUntold && !trimmedSince || coverAllPartitions(coverage, conf) {
+			return began
 		}
 	}
 	return time.Time{}
+}
+
+// clockMargin allows for the difference between the clocks of two machines.
+const clockMargin = time.Duration(meta.MaxSkew) * time.Microsecond
+
+// coverAllPartitions reports whether in each partition k holders have the shards for the state of one of them.
+func coverAllPartitions(coverage map[dsv.NodeID][]state.Coverage, conf meta.Config) bool {
+	for p, holders := range conf.Owners {
+		held := lists.Pick(holders, func(node dsv.NodeID) (state.Coverage, bool) {
+			if coverage[node] == nil {
+				return state.Coverage{}, false
+			}
+			return coverage[node][p], true
+		})
+		covered := func(of state.Coverage) bool {
+			return lists.Count(held, func(c state.Coverage) bool { return c.Covers(of.Offset) }) >= conf.Q.K
+		}
+		if !slices.ContainsFunc(held, covered) {
+			return false
+		}
+	}
+	return true
 }

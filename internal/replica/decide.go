@@ -17,12 +17,16 @@ const sweepAtOnce = 64
 // clearAtOnce is how many versions one store transaction removes the shards of, at most.
 const clearAtOnce = 1000
 
+// bytesPerClear is about what the removal of one shard adds to a store transaction.
+const bytesPerClear = 64
+
 // lateShardGrace is how long after its COMMIT a shard may still be on its way.
 const lateShardGrace = 2 * time.Second
 
 // decide changes this node's rows for a decided transaction. Its staged shards stay if it committed, and are removed
-// otherwise. The shards of the versions that it destroys are removed. A shard that this node should hold now, and
-// has not staged, is noted as missing. All transactions of a record share one budget: see dropDestroyedBy.
+// otherwise. The shards of the versions that it destroys are removed, or kept for backups. A shard that this node
+// should hold now, and has not staged, is noted as missing. All transactions of a record share one budget: see
+// dropDestroyedBy.
 func (s *Shards) decide(tx store.Txn, d *meta.Decision, budget *int, out *shardChanges) error {
 	committed := d.Status.State == meta.TxCommitted
 	st, err := dropStagedRow(tx, d.Tx, out)
@@ -43,7 +47,7 @@ func (s *Shards) decide(tx store.Txn, d *meta.Decision, budget *int, out *shardC
 	rank := d.Config.Rank(d.Tx.Partition, s.node)
 	ops := d.Msg.GetOps()
 	for i, o := range d.Ops {
-		if err := dropDestroyedBy(tx, o, budget, out); err != nil {
+		if err := s.dropDestroyedBy(tx, d, i, budget, out); err != nil {
 			return err
 		}
 		if rank < 0 || !meta.HasShards(o.Kind) || keep {
@@ -151,19 +155,68 @@ func sweepSome(tx store.Txn, late []dsv.TxID, out *shardChanges) error {
 	return nil
 }
 
-// dropDestroyedBy removes the shards of the versions that an operation has destroyed. Of a whole range of versions it
-// removes no more than budget allows, and clearDestroyed does the rest.
-func dropDestroyedBy(tx store.Txn, o meta.DecidedOp, budget *int, out *shardChanges) error {
+// dropDestroyedBy removes the shards of the versions that operation i has destroyed, or keeps them if it has trimmed
+// them. Of a whole range of versions it handles no more than budget allows, and clearDestroyed does the rest.
+func (s *Shards) dropDestroyedBy(tx store.Txn, d *meta.Decision, i int, budget *int, out *shardChanges) error {
+	o := d.Ops[i]
 	for _, set := range o.Gone {
 		if err := dropDestroyed(tx, set, out); err != nil {
 			return err
 		}
 	}
+	if named := d.Msg.GetOps()[i].GetVersions(); o.Kind == metapb.OpKind_DESTROY && len(named) > len(o.Gone) {
+		return dropTrimmedAmong(tx, d.Tx.Partition, o.Path, named, out)
+	}
+	if !o.AllGone && o.HasTrimmed && meta.HasShards(o.Kind) { // meta.LastTrim cannot tell that this trims nothing.
+		return s.changeTrims(tx, d.Tx.Partition, func(trims *state.Coverage) error {
+			trims.Offset = d.Status.DecidedOffset
+			return nil
+		})
+	}
 	if !o.AllGone {
 		return nil
 	}
-	versions := state.Destroyed{Partition: o.ShareSet.Tx.Partition, Path: o.Path, After: o.GoneAfter, Through: o.GoneThrough}
-	return clearSome(tx, versions, budget, out)
+
+	versions := state.Destroyed{Partition: d.Tx.Partition, Path: o.Path, After: o.GoneAfter, Through: o.GoneThrough}
+	isTrim := meta.HasShards(o.Kind)
+	if isTrim {
+		versions.TrimmedAfter, versions.TrimmedBy = o.GoneAfter, d.Status.DecidedOffset
+		out.trimmed = true
+	}
+	versions, err := versions.Resume(tx)
+	if err != nil {
+		return err
+	}
+	if !isTrim && s.keepsAny(out) {
+		first, err := state.FirstKept(tx, versions.Partition, versions.Path)
+		if err != nil {
+			return err
+		}
+		if first > 0 {
+			versions.After = min(versions.After, first-1)
+		}
+	}
+	return s.clearSome(tx, versions, budget, out)
+}
+
+// keepsAny reports whether this node may keep a shard for backups, with the changes in out. clearDestroyed may have
+// committed some that it has not published yet.
+func (s *Shards) keepsAny(out *shardChanges) bool {
+	return s.clearingNow.Load() || s.kept.bytes.Load()+out.keptBytes > 0
+}
+
+// dropTrimmedAmong removes the shards of those versions that a DESTROY names, and that max_versions had destroyed.
+func dropTrimmedAmong(tx store.Txn, p dsv.Partition, path dsv.Path, named []uint64, out *shardChanges) error {
+	for _, public := range named {
+		v, ok, err := meta.LookupPublic(tx, p, path, public)
+		if err == nil && ok && v.Trimmed {
+			err = dropMaybeKept(tx, refOf(v), out)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // dropDestroyed removes the shard of a destroyed version, or the note that it is missing.
@@ -176,40 +229,78 @@ func dropDestroyed(tx store.Txn, set dsv.ShareSet, out *shardChanges) error {
 	return err
 }
 
-// clearSome removes the shards of destroyed versions, and of those that an earlier DESTROY of the secret has left. It
-// takes one from budget for each version, and stores the range that remains.
-func clearSome(tx store.Txn, versions state.Destroyed, budget *int, out *shardChanges) error {
-	versions, err := versions.Resume(tx)
+// clearSome removes or keeps the shards of as many destroyed versions as budget allows, and stores the range that
+// remains.
+func (s *Shards) clearSome(tx store.Txn, versions state.Destroyed, budget *int, out *shardChanges) error {
+	mayBeKept := s.keepsAny(out)
+	cost := 1
+	if mayBeKept || versions.TrimmedBy != 0 { // The key of a kept shard's note has the path.
+		cost = 2 + len(versions.Path.String())/bytesPerClear
+	}
+	n := int(min(uint64((max(*budget, 0)+cost-1)/cost), versions.Through-versions.After))
+	*budget -= n * cost
+
+	clearAll := func(trims *state.Coverage) error {
+		refs, err := refsOf(tx, versions, n)
+		for _, ref := range refs {
+			switch {
+			case err != nil:
+				return err
+			case versions.Trimmed(ref.Version):
+				err = s.keep(tx, ref, versions.TrimmedBy, trims, out)
+			case mayBeKept:
+				err = dropMaybeKept(tx, ref, out)
+			default:
+				err = dropDestroyed(tx, ref.Set, out)
+			}
+		}
+		return err
+	}
+	var err error
+	if versions.TrimmedBy == 0 {
+		err = clearAll(nil)
+	} else {
+		err = s.changeTrims(tx, versions.Partition, func(trims *state.Coverage) error {
+			trims.Offset = max(trims.Offset, versions.TrimmedBy)
+			return clearAll(trims)
+		})
+	}
 	if err != nil {
 		return err
 	}
-	if n := int(min(uint64(*budget), versions.Through-versions.After)); n > 0 {
-		sets, err := meta.ShareSets(tx, versions.Partition, versions.Path, versions.After, n)
-		if err != nil {
-			return err
-		}
-		if len(sets) < n {
-			return state.ErrRow
-		}
-		for _, set := range sets {
-			versions.After++
-			if err := dropDestroyed(tx, set, out); err != nil {
-				return err
-			}
-		}
-		*budget -= n
+	versions.After += uint64(n)
+	out.clearing = out.clearing || versions.After < versions.Through
+	return versions.Save(tx)
+}
+
+// refsOf returns the first n versions of a range.
+func refsOf(tx store.Txn, versions state.Destroyed, n int) (refs []state.ShardRef, err error) {
+	if n == 0 {
+		return nil, nil
 	}
-	if versions.After == versions.Through {
-		_, err := tx.Delete(versions.Key())
-		return err
+	sets, err := meta.ShareSets(tx, versions.Partition, versions.Path, versions.After, n)
+	if err != nil {
+		return nil, err
 	}
-	out.clearing = true
-	return tx.Put(versions.Key(), versions.Encode())
+	if len(sets) < n {
+		return nil, state.ErrRow
+	}
+	for i, set := range sets {
+		refs = append(refs, state.ShardRef{Path: versions.Path, Version: versions.After + uint64(i) + 1, Set: set})
+	}
+	return refs, nil
+}
+
+// mayHaveDestroyed reports whether the store may have the shard of a destroyed version. Ask before the transaction
+// that reads a shard begins.
+func (s *Shards) mayHaveDestroyed() bool {
+	return s.clearing.Load() || s.clearingNow.Load() || s.kept.bytes.Load() > 0 || !s.checked.Load()
 }
 
 // clearDestroyed removes the shards of destroyed versions that decide has left.
 func (s *Shards) clearDestroyed(ctx context.Context) error {
-	for s.clearing.Swap(false) {
+	s.clearingNow.Store(s.clearing.Load())
+	for s.clearingNow.Load() && s.clearing.Swap(false) {
 		err := s.change(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *shardChanges) error {
 			versions, more, err := state.FirstDestroyed(tx)
 			if err != nil || versions == nil {
@@ -217,12 +308,13 @@ func (s *Shards) clearDestroyed(ctx context.Context) error {
 			}
 			budget := clearAtOnce
 			out.clearing = more
-			return clearSome(tx, *versions, &budget, out)
+			return s.clearSome(tx, *versions, &budget, out)
 		})
 		if err != nil {
 			s.clearing.Store(true)
 			return err
 		}
 	}
+	s.clearingNow.Store(false)
 	return nil
 }

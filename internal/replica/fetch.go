@@ -63,10 +63,17 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 	}
 	a := Answer{Store: s.identity.ID(), Decided: -1, OwnersChangedAt: s.parts.Head(p).OwnersChangedAt}
 	a.Staged = s.staged[p].of(q.Path) // The index must be read before the snapshot is taken. See stagedIndex.
+	mayHaveDestroyed := s.mayHaveDestroyed()
 	err = s.db.View(func(tx store.Txn) (err error) {
 		a.Decided, err = decidedAt(tx, p, q)
 		if err != nil || q.Path.Key.IsZero() || q.Set.IsZero() {
 			return err
+		}
+		if mayHaveDestroyed {
+			if ok, err := s.mayServe(tx, p, q); !ok {
+				a.State = state.ShardMissing
+				return err
+			}
 		}
 		a.State, a.Shard, err = s.readShard(tx, q.Path, q.Set, rank)
 		if err != nil || a.State == state.ShardGood {
@@ -84,6 +91,26 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 		a.Shard = nil
 	}
 	return a, err
+}
+
+// mayServe reports whether the share set that is asked for is certainly not that of a destroyed version. The asker
+// may lie about the version that has it.
+func (s *Shards) mayServe(tx store.Txn, p dsv.Partition, q FetchRequest) (bool, error) {
+	if s.checked.Load() { // Then the shards of versions that were destroyed by number are gone.
+		secret, _, err := meta.LookupSecret(tx, p, q.Path)
+		if err != nil || secret.GetDestroyedTo() == 0 {
+			return err == nil, err
+		}
+	}
+	v, ok, err := meta.LookupVersion(tx, p, q.Path, q.Version)
+	if err != nil {
+		return false, err
+	}
+	if ok && v.ShareSet == q.Set {
+		return !v.Destroyed, nil
+	}
+	staged, err := state.ReadStaged(tx, q.Set.Tx) // The asker may have applied a COMMIT that this node has not.
+	return staged != nil, err
 }
 
 // decidedAt returns Answer.Decided. The secret's row may have to come from the disk, so it is read only if it could

@@ -46,9 +46,10 @@ func (s *Shards) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]*P
 	parts := make([]*Part, len(q.Lost))
 	secrets := map[dsv.Partition]map[int][]byte{}
 	scrubbed := s.knowsMissing()
+	mayKeep := s.keepsAny(new(shardChanges))
 	err = s.db.View(func(tx store.Txn) error {
 		leftover, _, err := state.FirstDestroyed(tx)
-		mayHaveDestroyed := !scrubbed || err != nil || leftover != nil
+		mayHaveDestroyed := !scrubbed || mayKeep || err != nil || leftover != nil
 		tx = meta.InOrder(tx, state.ShardRows)
 		size := 0
 		for i, ref := range q.Lost {

@@ -34,6 +34,8 @@ type Config struct {
 
 	// StagedBytes is the most bytes of staged shards. Further stages are refused.
 	StagedBytes int64
+	// KeptBytes is the most bytes of trimmed shards that are kept for backups. With 0 it is 256 MiB.
+	KeptBytes int64
 	// KeepLog is how long records stay in the log at least. With 0, this node deletes none.
 	KeepLog time.Duration
 	// ReloadMin and ReloadMax bound the pause between reloads of the settings cache. With 0 they have its defaults.

@@ -34,7 +34,7 @@ func (p pace) rest(ctx context.Context, began time.Time) {
 }
 
 // scrubber compares the stored shards with the versions. It notes those that are missing or damaged, and removes
-// those of destroyed versions and those that have long belonged to no version.
+// those of destroyed versions, unless they are kept for backups, and those that have long belonged to no version.
 type scrubber struct {
 	*env
 	db        *database
@@ -144,7 +144,8 @@ func (s *scrubber) scrubPage(
 		for _, v := range page {
 			known.tags = append(known.tags, tagOf(v.ShareSet))
 			if v.Destroyed {
-				if _, err := tx.Get(state.ShardKey(v.ShareSet)); err == nil {
+				_, err := tx.Get(state.ShardKey(v.ShareSet))
+				if err == nil && state.Absent(tx, state.KeptKey(p, v.Path, v.Number)) {
 					destroyed = append(destroyed, v.ShareSet)
 				}
 				continue

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -19,7 +20,8 @@ import (
 // concurrent use.
 //
 // A shard is staged (stage.go), kept or removed when its transaction is decided (decide.go), and fetched by reads
-// (fetch.go). One that is lost is noted (missing.go), and repaired with the help of other holders (help.go).
+// (fetch.go). One that is lost is noted (missing.go), and repaired with the help of other holders (help.go). That of a
+// trimmed version stays a while for backups (keep.go).
 type Shards struct {
 	*env
 	db       *database
@@ -37,13 +39,15 @@ type Shards struct {
 	staged    []*stagedIndex // by partition
 	maxStaged int64          // bytes
 	counts    counters
+	kept      keptShards
 
 	reported chan state.ShardRef // lost shards that reads have found, for noteMissingLoop
 	helping  limit.Queue         // one call of Help for each member at a time
 
-	clearing atomic.Bool // there may be work for clearDestroyed
-	checked  atomic.Bool // the scrub after an unclean close is done, or none was needed
-	filled   atomic.Bool // this store had all its shards once
+	clearing    atomic.Bool // there may be work for clearDestroyed
+	clearingNow atomic.Bool // clearDestroyed has taken that work, and not finished it
+	checked     atomic.Bool // the scrub after an unclean close is done, or none was needed
+	filled      atomic.Bool // this store had all its shards once
 }
 
 // counters are the figures of Stats.
@@ -58,8 +62,9 @@ type shardChanges struct {
 	unstaged []dsv.TxID  // transactions whose row is removed
 	freed    []freedRoom // what no longer counts as staged
 	clearing bool        // versions are destroyed whose shards are still here
+	trimmed  bool        // max_versions has destroyed a version
 
-	shards, missing, staged, damaged int64 // changes of the counters
+	shards, missing, staged, damaged, keptBytes int64 // changes of the counters
 }
 
 type freedRoom struct {
@@ -89,6 +94,7 @@ func newShards(
 	for range parts.data {
 		s.staged = append(s.staged, newStagedIndex())
 	}
+	s.kept.maxBytes = cmp.Or(cfg.KeptBytes, defaultKeptBytes)
 	s.clearing.Store(true)
 	return s
 }
@@ -104,6 +110,9 @@ func (s *Shards) load(tx store.Txn) error {
 	s.filled.Store(filled != nil)
 	s.counts.shards.Store(int64(shards))
 	s.counts.missing.Store(int64(missing))
+	if err := s.loadKept(tx); err != nil {
+		return err
+	}
 	return state.EachStaged(tx, s.loadStaged)
 }
 
@@ -144,6 +153,10 @@ func (s *Shards) publish(out *shardChanges) {
 	if out.clearing {
 		s.clearing.Store(true)
 	}
+	if out.trimmed {
+		s.kept.lastTrim.Store(time.Now().UnixMicro())
+	}
+	s.kept.bytes.Add(out.keptBytes)
 	s.counts.shards.Add(out.shards)
 	s.counts.missing.Add(out.missing)
 	s.counts.staged.Add(out.staged)

@@ -34,6 +34,9 @@ func (r *Replica) settleLoop(ctx context.Context) {
 		if err := r.shards.clearDestroyed(ctx); err != nil && ctx.Err() == nil {
 			r.env.logger.Warn("shards of destroyed versions could not be removed; this node tries again", "err", err)
 		}
+		if err := r.shards.evictKept(ctx, time.Now()); err != nil && ctx.Err() == nil {
+			r.env.logger.Warn("shards that were kept for backups could not be removed; this node tries again", "err", err)
+		}
 		for _, p := range r.data {
 			if p.stopped() || r.applier.isBlocked() {
 				continue

@@ -51,15 +51,15 @@ func (r *Runner) checkBackups() error {
 }
 
 // completeUntil returns the latest time up to which k complete backups of each partition have all writes. It is zero if
-// too few backups are complete.
+// the backups form no such set.
 func completeUntil(backups []Backup, conf meta.Config) time.Time {
-	complete := map[dsv.NodeID]time.Time{}
+	complete := map[dsv.NodeID]recovery.Complete{}
 	for _, b := range backups {
 		if b.Gap() == "" {
-			complete[b.Node] = b.Time
+			complete[b.Node] = recovery.Complete{Time: b.Time, Coverage: b.Coverage}
 		}
 	}
-	return recovery.RestorableUntil(complete, conf)
+	return recovery.RestorableUntil(complete, conf, time.Time{})
 }
 
 // checkBackupTopology refuses a topology under which the nodes would refuse each other, or look for shards on other
@@ -87,8 +87,9 @@ func (r *Runner) checkBackupTopology(b Backup) error {
 func (r *Runner) tellRestore() error {
 	r.tellMachines()
 	if r.asOf.IsZero() {
-		r.say("\nWARNING: too few backups are known to be complete. Where they lack shards, versions of any age may " +
-			"be lost; else the last writes. Add backups of other nodes if there are some.")
+		r.say("\nWARNING: too few backups are known to be complete, or max_versions has destroyed too much between them. " +
+			"Where they lack shards, versions of any age may be lost; else the last writes. " +
+			"Add backups of other nodes if there are some, or take ones that are closer in time.")
 	} else {
 		r.say("\nEnough backups have what was written until %s: count the rest as lost.",
 			r.asOf.Format("2006-01-02 15:04:05 MST"))

@@ -15,6 +15,9 @@
 //	'r' 'h' share-set(28)                  a shard that this node should have and lacks
 //	'r' 'a' share-set(28)                  when the shard was first found to belong to no version(8)
 //	'r' 'd' partition(2) ns 0x00 key 0x00  destroyed versions whose shards have to go: above this(8), up to this(8)
+//	'r' 'b' partition(2) 'r' ns 0x00 key 0x00  which of those were trimmed: above this(8), by this offset(8)
+//	'r' 'b' partition(2) 's' ns 0x00 key 0x00 version(8)  the shard of this trimmed version is kept for backups
+//	'r' 'b' partition(2) 'g'               the newest trim, and the offsets for whose states no shards are kept
 //	'r' 'i'                                the seeds of this store's keys, and of its earlier keys
 //	'r' 'l'                                where this store lies
 //	'r' 'o'                                the seeds that it had where it lay before

@@ -23,6 +23,7 @@ const (
 	missingRows   = "rh"
 	strayRows     = "ra"
 	destroyedRows = "rd"
+	keptRows      = "rb"
 	epochRows     = "re"
 	tailRows      = "ry"
 	spoolRows     = "rz"

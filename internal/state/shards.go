@@ -78,52 +78,97 @@ func CountShards(tx store.Txn) (int, error) { return tx.Count([]byte(ShardRows))
 // CountMissing returns how many shards this node should have and lacks.
 func CountMissing(tx store.Txn) (int, error) { return tx.Count([]byte(missingRows)) }
 
-// Destroyed is a range of destroyed versions of one secret whose shards are still to be removed.
+// Destroyed is a range of destroyed versions of one secret whose shards are still to be removed or kept.
 type Destroyed struct {
 	Partition      dsv.Partition
 	Path           dsv.Path
 	After, Through uint64 // The range has the versions above After, up to and including Through.
-}
 
-const destroyedSize = 16
+	// Unless TrimmedBy is 0, max_versions has destroyed the versions above TrimmedAfter, at or before that offset.
+	// These two have a row of their own, because earlier releases read the range's row.
+	TrimmedAfter uint64
+	TrimmedBy    int64
+
+	stored bool
+}
 
 // Key returns the key of the range's row. A secret has at most one.
 func (d Destroyed) Key() []byte { return AppendPath(partitionKey(destroyedRows, d.Partition), d.Path) }
 
-// Encode returns the value of the range's row.
-func (d Destroyed) Encode() []byte {
-	row := binary.BigEndian.AppendUint64(nil, d.After)
-	return binary.BigEndian.AppendUint64(row, d.Through)
+func (d Destroyed) trimKey() []byte { return AppendPath(keptKey(d.Partition, trimRangeKind), d.Path) }
+
+// Trimmed reports whether max_versions has destroyed a version of the range.
+func (d Destroyed) Trimmed(version uint64) bool { return d.TrimmedBy != 0 && version > d.TrimmedAfter }
+
+// Save stores the range, or removes the stored one if nothing is left of it.
+func (d Destroyed) Save(tx store.Txn) error {
+	if d.After < d.Through {
+		rangeErr := putPair(tx, d.Key(), d.After, d.Through)
+		return errors.Join(rangeErr, putPair(tx, d.trimKey(), d.TrimmedAfter, uint64(d.TrimmedBy)))
+	}
+	if !d.stored {
+		return nil
+	}
+	_, rangeErr := tx.Delete(d.Key())
+	_, trimErr := tx.Delete(d.trimKey())
+	return errors.Join(rangeErr, trimErr)
 }
 
-// Resume returns d with the lower bound of the stored range of the same secret, if there is one.
+// Resume returns d joined with the stored range of the same secret, if there is one. If d is no trim, neither is
+// any of the result: a destroy of all versions also takes those that were trimmed.
 func (d Destroyed) Resume(tx store.Txn) (Destroyed, error) {
-	row, err := store.Value(tx, d.Key())
-	if err != nil || row == nil {
+	earlier, err := readDestroyed(tx, d.Partition, d.Path)
+	if err != nil || !earlier.stored {
 		return d, err
 	}
-	if len(row) != destroyedSize {
-		return d, ErrRow
+	d.After = earlier.After
+	d.stored = true
+	if earlier.TrimmedBy != 0 {
+		d.TrimmedAfter = earlier.TrimmedAfter
 	}
-	d.After = binary.BigEndian.Uint64(row)
 	return d, nil
 }
 
+func readDestroyed(tx store.Txn, p dsv.Partition, path dsv.Path) (d Destroyed, err error) {
+	d = Destroyed{Partition: p, Path: path}
+	d.After, d.Through, err = readPair(tx, d.Key())
+	d.stored = d.Through > 0
+	if err != nil || !d.stored {
+		return d, err
+	}
+	after, by, err := readPair(tx, d.trimKey())
+	d.TrimmedAfter, d.TrimmedBy = after, int64(by)
+	return d, err
+}
+
 // FirstDestroyed returns the first stored range, or nil if there is none, and whether more follow.
-func FirstDestroyed(tx store.Txn) (d *Destroyed, more bool, err error) {
+func FirstDestroyed(tx store.Txn) (*Destroyed, bool, error) {
 	rows, more, err := tx.Scan([]byte(destroyedRows), store.Page{Limit: 1})
 	if err != nil || len(rows) == 0 {
 		return nil, false, err
 	}
-	key, value := rows[0].Key, rows[0].Value
+	key := rows[0].Key
 	path, err := decodePath(key[min(prefixLen+2, len(key)):])
-	if err != nil || len(value) != destroyedSize {
+	if err != nil {
 		return nil, false, ErrRow
 	}
-	return &Destroyed{
-		Partition: dsv.Partition(binary.BigEndian.Uint16(key[prefixLen:])),
-		Path:      path,
-		After:     binary.BigEndian.Uint64(value),
-		Through:   binary.BigEndian.Uint64(value[8:]),
-	}, more, nil
+	d, err := readDestroyed(tx, dsv.Partition(binary.BigEndian.Uint16(key[prefixLen:])), path)
+	d.stored = true
+	return &d, more, err
+}
+
+func putPair(tx store.Txn, key []byte, a, b uint64) error {
+	return tx.Put(key, binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, a), b))
+}
+
+// readPair returns what putPair has stored, or zeros.
+func readPair(tx store.Txn, key []byte) (a, b uint64, err error) {
+	row, err := store.Value(tx, key)
+	if err != nil || row == nil {
+		return 0, 0, err
+	}
+	if len(row) != 16 {
+		return 0, 0, ErrRow
+	}
+	return binary.BigEndian.Uint64(row), binary.BigEndian.Uint64(row[8:]), nil
 }

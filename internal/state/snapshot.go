@@ -100,10 +100,12 @@ func AddChunk(ctx context.Context, st store.Store, p dsv.Partition, chunk *metap
 }
 
 // DropSnapshot removes a partition's snapshot, and the node's own rows that depend on it: missing shards, destroyed
-// ranges, the tail and the leader epoch. OwnersConfirmedKey stays, or every store that was ever replaced would
-// count as one that may still run.
+// ranges, the notes of kept shards, the tail and the leader epoch. OwnersConfirmedKey stays, or every store that was
+// ever replaced would count as one that may still run.
 func DropSnapshot(ctx context.Context, st store.Store, p dsv.Partition) error {
-	own := [][]byte{MissingPrefix(p), partitionKey(destroyedRows, p), partitionKey(tailRows, p), EpochKey(p)}
+	own := [][]byte{
+		MissingPrefix(p), partitionKey(destroyedRows, p), partitionKey(keptRows, p), partitionKey(tailRows, p), EpochKey(p),
+	}
 	return dropRows(ctx, st, append(snapshotPrefixes(p), own...)...)
 }
 

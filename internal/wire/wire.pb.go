@@ -958,6 +958,7 @@ type Info struct {
 	AuditFailing    bool                   `protobuf:"varint,50,opt,name=audit_failing,json=auditFailing,proto3" json:"audit_failing,omitempty"`          // see dsv.MemberStatus
 	BackupUs        int64                  `protobuf:"varint,60,opt,name=backup_us,json=backupUs,proto3" json:"backup_us,omitempty"`                      // when its newest complete backup began, in microseconds since 1970; 0 if it knows of none
 	BackupEra       uint64                 `protobuf:"fixed64,61,opt,name=backup_era,json=backupEra,proto3" json:"backup_era,omitempty"`                  // of that backup, see recovery.Era
+	BackupCoverage  []byte                 `protobuf:"bytes,62,opt,name=backup_coverage,json=backupCoverage,proto3" json:"backup_coverage,omitempty"`     // of that backup, see recovery.Header
 	Notes           *NoteCursor            `protobuf:"bytes,40,opt,name=notes,proto3" json:"notes,omitempty"`                                             // its newest revocation note, if it has one
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -1236,6 +1237,13 @@ func (x *Info) GetBackupEra() uint64 {
 		return x.BackupEra
 	}
 	return 0
+}
+
+func (x *Info) GetBackupCoverage() []byte {
+	if x != nil {
+		return x.BackupCoverage
+	}
+	return nil
 }
 
 func (x *Info) GetNotes() *NoteCursor {
@@ -2355,7 +2363,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05parts\x18\x01 \x03(\v2\x11.dsv.wire.v1.PartR\x05parts\"0\n" +
 	"\x04Part\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\fR\x04part\"\xdc\b\n" +
+	"\x04part\x18\x02 \x01(\fR\x04part\"\x85\t\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\x03R\x06shards\x12\x14\n" +
 	"\x05holes\x18\x02 \x01(\x03R\x05holes\x12\x16\n" +
@@ -2397,7 +2405,8 @@ const file_wire_proto_rawDesc = "" +
 	"\raudit_failing\x182 \x01(\bR\fauditFailing\x12\x1b\n" +
 	"\tbackup_us\x18< \x01(\x03R\bbackupUs\x12\x1d\n" +
 	"\n" +
-	"backup_era\x18= \x01(\x06R\tbackupEra\x12-\n" +
+	"backup_era\x18= \x01(\x06R\tbackupEra\x12'\n" +
+	"\x0fbackup_coverage\x18> \x01(\fR\x0ebackupCoverage\x12-\n" +
 	"\x05notes\x18( \x01(\v2\x17.dsv.wire.v1.NoteCursorR\x05notes\"\xb8\x01\n" +
 	"\bPosition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +

@@ -27,7 +27,8 @@ type Op struct {
 	Versions  []uint64
 	Version   uint64        // KEEP
 	Asked     metapb.OpKind // KEEP
-	Unbounded bool          // DESTROY: it names no last version, as before level 3
+	Options   *metapb.OpOptions
+	Unbounded bool // DESTROY: it names no last version, as before level 3
 
 	known *uint64
 }
@@ -125,6 +126,7 @@ func (h *Hand) Prepare() *meta.Prepare {
 	p.Inherited = h.Limits
 	for i, o := range h.ops {
 		op := &metapb.Op{Key: o.Key, Kind: o.Kind, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions}
+		op.Options = o.Options
 		op.KeptVersion, op.Asked, op.KnownVersion = o.Version, o.Asked, o.known
 		if s := h.sealed[i]; s.Shards != nil {
 			op.PaddedSize = uint32(s.PaddedSize)

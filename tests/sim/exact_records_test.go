@@ -60,7 +60,8 @@ func (w *records) noOrphans(tx store.Txn, node dsv.NodeID, p dsv.Partition) erro
 	versions, _, err := meta.Versions(tx, p, nil, 1_000_000)
 	destroyed := map[string]bool{}
 	for _, v := range versions {
-		destroyed[string(v.ShareSet.AppendBinary(nil))] = v.Destroyed
+		keptForBackups := v.Trimmed && !state.Absent(tx, state.KeptKey(p, v.Path, v.Number))
+		destroyed[string(v.ShareSet.AppendBinary(nil))] = v.Destroyed && !keptForBackups
 	}
 	return errors.Join(err, state.EachShardListChunk(tx, p, func(piece *metapb.State) error {
 		for _, row := range piece.Rows {
@@ -141,9 +142,14 @@ func mostRows(e meta.Effects) int {
 	most := 16 + 4*len(e.Grouped)
 	for _, d := range e.Decisions() {
 		most += 8 * len(keys)
-		for _, o := range d.Ops {
-			if o.AllGone {
-				most += 3 * int(min(o.Version-o.GoneAfter, 1000))
+		for i, o := range d.Ops {
+			switch {
+			case o.AllGone && meta.HasShards(o.Kind): // a trim, which keeps the shards
+				most += 6 + 6*int(min(o.GoneThrough-o.GoneAfter, 1000))
+			case o.AllGone: // It also takes the kept shards of all earlier versions.
+				most += 6 + 5*int(min(o.GoneThrough, 1000))
+			case o.Kind == metapb.OpKind_DESTROY:
+				most += 6 * len(d.Msg.GetOps()[i].GetVersions())
 			}
 		}
 	}

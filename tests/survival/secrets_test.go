@@ -58,7 +58,8 @@ var secretLines = []line{
 		shows:  []string{countedRight},
 	},
 	{
-		name: "the same under `max_versions`",
+		name:  "the same under `max_versions`",
+		kinds: []string{"row rb"},
 		write: func(c *cell) {
 			c.ok(c.api().SetLimits(c.ctx, c.ns, dsv.LimitsChange{MaxVersions: new(int64(1))}, nil))
 			c.count()
