@@ -56,6 +56,8 @@ type rebuild struct {
 	moving    bool     // dir's topology has new brokers, which its file may not have yet
 	restoring bool     // dir was made by dsvctl restore, and has had no log yet
 
+	destroyed [][]meta.Ended // by partition, the versions that a restore brings back as destroyed
+
 	revocations []*auth.Setting // that the chosen settings lack, and that the new log repeats
 }
 
@@ -206,6 +208,9 @@ func (b *rebuild) run(ctx context.Context, key ed25519.PrivateKey, how Rebuildin
 	copies := badger.OpenMemory()
 	defer func() { _ = copies.Close() }()
 	if err := l.catchUp(ctx, copies, places, from); err != nil {
+		return err
+	}
+	if err := b.markDestroyed(ctx, copies, places, from); err != nil {
 		return err
 	}
 

@@ -80,6 +80,7 @@ func (b *rebuild) backupSnapshots(
 	ctx context.Context, nodes []*reported, newest bool,
 ) (places []meta.Place, from [][]*reported, err error) {
 	_, conf, _ := newestChain(nodes, b.clusterID()) // run has checked the error.
+	b.destroyed = make([][]meta.Ended, b.partitions()+1)
 	for p := range b.partitions() + 1 {
 		same, err := b.backupSnapshot(ctx, nodes, conf, p, newest)
 		if err != nil {
@@ -119,7 +120,7 @@ func (b *rebuild) backupSnapshot(
 	}
 
 	same = filter(nodes, func(n *reported) bool { return n.Places[p] == place })
-	c := b.evaluate(ctx, candidate{same: same, witnesses: same}, nodes, conf, p)
+	c := b.bestRestorable(ctx, same, nodes, conf, p)
 	newer := filter(c.rivals, func(n *reported) bool { return n.Places[p].Next > place.Next })
 	if countHolders(newer, conf, p) >= k && !newest && !b.trusts(deciding) {
 		return nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf(
@@ -128,21 +129,23 @@ func (b *rebuild) backupSnapshot(
 			ids(newer), name, ids(same)))
 	}
 
-	b.say("%s: as in the backup of %s", name, ids(same))
+	b.say("%s: as in the backup of %s", name, ids(c.same))
+	b.destroyed[p] = c.destroyed
 	for _, what := range c.changes {
 		b.say("only in other backups, and so lost: %s", what)
 	}
+	b.tellDestroyed(c.destroyed)
 	for _, path := range c.shardless {
 		b.say("lost, since too few of these backups have its shards: a version of %s", path)
 	}
 	if len(c.shardless) > 0 {
-		b.say("WARNING: such a version may also have been destroyed between the backups. " +
-			"If it is the newest, reads of its secret fail: see docs/operate/restore.md")
+		b.say("WARNING: if such a version is the newest, reads of its secret fail. " +
+			"A backup of one more node may save it: see docs/operate/restore.md")
 	}
 	for _, what := range c.unsure {
 		b.say("may be lost: %s", what)
 	}
-	return same, nil
+	return c.same, nil
 }
 
 // decidingBackup returns the node whose snapshot of a partition is restored, or nil if none is proven or trusted. Since

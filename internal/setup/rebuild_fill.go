@@ -56,8 +56,7 @@ func (l *newLog) catchUp(ctx context.Context, st store.Store, places []meta.Plac
 		if err != nil {
 			return fmt.Errorf("%s: %w", state.PartitionName(p), err)
 		}
-		copied := &reported{Node: same[0].Node, Report: recovery.Report{Places: places}, source: &recovery.Source{Store: st}}
-		from[i] = []*reported{copied}
+		from[i] = copyIn(st, same[0], places)
 	}
 	return nil
 }

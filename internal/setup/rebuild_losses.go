@@ -100,8 +100,10 @@ func limitsName(namespace string) string { return "the limits of the namespace "
 
 // shortage has the versions in a snapshot that lack shards.
 type shortage struct {
-	shardless []string // secrets with a version of which fewer than k holders have a shard
-	unsure    []string // what is lost if one holder lies, and what could not be counted
+	shardless []string            // secrets with a version of which fewer than k holders have a shard
+	fewShards map[string]dsv.Path // those versions, by share set
+	allTold   bool                // all nodes have told their shards
+	unsure    []string            // what is lost if one holder lies, and what could not be counted
 }
 
 // countShards asks nodes for their shards of the versions in c. It does so only if c comes from a backup, or if some
@@ -116,13 +118,13 @@ func (b *rebuild) countShards(ctx context.Context, c candidate, nodes []*reporte
 		return shortage{}
 	}
 
-	var s shortage
+	s := shortage{fewShards: map[string]dsv.Path{}}
 	var kept meta.Kept
 	if err := readSnapshot(ctx, c.same, p, kept.Add); err != nil {
 		s.unsure = append(s.unsure,
 			fmt.Sprintf("versions in %s, whose shards could not be counted: %v", state.PartitionName(p), err))
 	}
-	haveShard := b.listShards(ctx, nodes, p, &kept)
+	haveShard, allTold := b.listShards(ctx, nodes, p, &kept)
 	anySpare := countHolders(nodes, conf, index) > k
 	for set, path := range kept.Sets {
 		shards := countHolders(haveShard[set], conf, index)
@@ -131,19 +133,21 @@ func (b *rebuild) countShards(ctx context.Context, c candidate, nodes []*reporte
 		switch {
 		case shards < k:
 			s.shardless = append(s.shardless, path.String())
+			s.fewShards[set] = path
 		case needsEveryWord && !restored: // A restore can be repeated.
 			s.unsure = append(s.unsure, fmt.Sprintf("a version of %s, if one of %s lies: no other node has a shard of it",
 				path, ids(haveShard[set])))
 		}
 	}
-	return shortage{shardless: sortedSet(s.shardless), unsure: sortedSet(s.unsure)}
+	s.shardless, s.unsure, s.allTold = sortedSet(s.shardless), sortedSet(s.unsure), allTold
+	return s
 }
 
 // listShards returns, for each share set in kept, the nodes that claim to have a shard of it.
 func (b *rebuild) listShards(
 	ctx context.Context, nodes []*reported, p dsv.Partition, kept *meta.Kept,
-) map[string][]*reported {
-	haveShard := map[string][]*reported{}
+) (haveShard map[string][]*reported, allTold bool) {
+	haveShard, allTold = map[string][]*reported{}, true
 	for _, n := range nodes {
 		add := func(chunk *metapb.State) error {
 			for _, row := range chunk.GetRows() {
@@ -156,10 +160,11 @@ func (b *rebuild) listShards(
 		}
 		err := n.withinBudget(ctx, func(ctx context.Context) error { return n.source.Rows(ctx, recovery.Shards, p, add) })
 		if err != nil {
+			allTold = false
 			b.say("%s  has not told its shards of %s: %v", n.ID, state.PartitionName(p), err)
 		}
 	}
-	return haveShard
+	return haveShard, allTold
 }
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }

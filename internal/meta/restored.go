@@ -1,0 +1,133 @@
+package meta
+
+import (
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Ended is a version that one state has, and that a later state has destroyed.
+type Ended struct {
+	Path      dsv.Path
+	Number    uint64 // see Version.Number
+	Public    uint64 // the number by which callers know it in the earlier state
+	Set       string // its share set
+	Live      bool   // it is the current version in the earlier state
+	OnPurpose bool   // a destroy or a purge has taken it; otherwise only max_versions has
+}
+
+// Survivors has the versions of a state that are not destroyed, to find those that a later state has destroyed.
+// Give it the pieces of the state in order. The zero value is ready.
+type Survivors struct {
+	secrets secretRows
+	bySet   map[string]Ended
+}
+
+// secretRows has those rows of a state's secrets that were read so far. They come before all versions.
+type secretRows map[dsv.Path]*metapb.SecretRow
+
+// read notes the secrets in a piece, and calls visit with each version.
+func (s secretRows) read(piece *metapb.State, visit func(dsv.Path, uint64, *metapb.VersionRow)) {
+	for _, r := range piece.GetRows() {
+		key := r.GetKey()
+		if len(key) < prefixLen {
+			continue
+		}
+		switch key[prefixLen-1] {
+		case kindSecret:
+			if path, secret, _ := facts(r); secret != nil {
+				s[path] = secret
+			}
+		case kindVersion:
+			v := new(metapb.VersionRow)
+			if path, n, ok := versionOfKey(key); ok && proto.Unmarshal(r.GetValue(), v) == nil {
+				visit(path, n, v)
+			}
+		}
+	}
+}
+
+// Add takes the next piece.
+func (s *Survivors) Add(piece *metapb.State) error {
+	if s.bySet == nil {
+		s.secrets, s.bySet = secretRows{}, map[string]Ended{}
+	}
+	s.secrets.read(piece, func(path dsv.Path, n uint64, v *metapb.VersionRow) {
+		secret, set := s.secrets[path], string(v.GetShareSet())
+		if !v.GetDestroyed() && n > secret.GetDestroyedTo() {
+			live := secret.GetLive() && n == secret.GetLastVersion()
+			s.bySet[set] = Ended{Path: path, Number: n, Public: n - secret.GetPurgedTo(), Set: set, Live: live}
+		}
+	})
+	return nil
+}
+
+// EndedIn returns the survivors that a later state has destroyed. read must call its argument with the pieces of that
+// state in order, and may begin again.
+func (s *Survivors) EndedIn(read func(each func(*metapb.State) error) error) ([]Ended, error) {
+	secrets := secretRows{}
+	found := map[string]Ended{}
+	allThrough := map[dsv.Path]uint64{} // the last version that a destroy of all has taken
+	visit := func(path dsv.Path, n uint64, v *metapb.VersionRow) {
+		if v.GetDestructionOfAll() != nil {
+			allThrough[path] = max(allThrough[path], n)
+		}
+		e, ok := s.bySet[string(v.GetShareSet())]
+		if ok && e.Path == path && e.Number == n && (v.GetDestroyed() || n <= secrets[path].GetDestroyedTo()) {
+			e.OnPurpose = v.GetDestroyed()
+			found[e.Set] = e
+		}
+	}
+	err := read(func(piece *metapb.State) error {
+		secrets.read(piece, visit)
+		return nil
+	})
+
+	var ended []Ended
+	for _, e := range found {
+		secret := secrets[e.Path]
+		lastWasNoTrim := secret.GetDestroyedTo() > secret.GetTrimmedTo()
+		e.OnPurpose = e.OnPurpose || lastWasNoTrim || e.Number <= max(allThrough[e.Path], secret.GetPurgedTo())
+		ended = append(ended, e)
+	}
+	return ended, err
+}
+
+// MarkDestroyed destroys a version in the copy of a snapshot, as a DESTROY that names it would. No record says so, so
+// the result can only be the state with which a new log begins.
+func MarkDestroyed(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64) error {
+	m := &machine{tx: tx, p: p}
+	if _, err := m.loadHead(); err != nil {
+		return err
+	}
+	s, err := m.loadOp(path, &metapb.Op{Versions: []uint64{n}})
+	if err != nil {
+		return err
+	}
+	if s.secret.old == nil {
+		return fmt.Errorf("%w: %s has versions, but no row", ErrBroken, path)
+	}
+	v, err := m.version(path, n)
+	if err != nil {
+		return err
+	}
+
+	row := s.secret.row
+	oldExpiry := row.GetExpiresUs()
+	s.named = []*versionState{v}
+	if err := m.destroy(s, new(metapb.OpResult)); err != nil {
+		return err
+	}
+	if err := m.indexExpiry(path, oldExpiry, row.GetExpiresUs()); err != nil {
+		return err
+	}
+	row.ChangedOffset = m.head.GetOffset()
+	if err := m.put(s.secret.key, s.secret.old, row); err != nil {
+		return err
+	}
+	return m.storeHead()
+}

@@ -1,0 +1,186 @@
+package sim
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/long"
+)
+
+// trimStory is a cluster whose secrets have max_versions, and are written between its backups.
+type trimStory struct {
+	*world
+	kept  auth.Token
+	files []string
+}
+
+func withTrimStory(t *testing.T, f func(s *trimStory)) {
+	withPartitions(t, 1, func(w *world) {
+		s := &trimStory{world: w, kept: auth.NewToken()}
+		verbs := strings.Fields("read history create update delete destroy observe")
+		issue, err := auth.Issue(s.kept, auth.Request{Name: "kept", Prefixes: []string{""}, Verbs: verbs})
+		w.must(err)
+		w.administer(issue)
+		w.token = s.kept.Text()
+		f(s)
+	})
+}
+
+func (s *trimStory) do(key string, op dsv.Op) {
+	op.Key = simPath(key).Key
+	s.must(s.write(0, simPath(key).NS, op))
+}
+
+func (s *trimStory) limit(key string, versions int64) {
+	change := &dsv.MetadataChange{LimitsChange: dsv.LimitsChange{MaxVersions: &versions}}
+	s.do(key, dsv.Op{Kind: dsv.OpSetMetadata, Metadata: change})
+}
+
+func (s *trimStory) puts(key string, values ...string) {
+	for _, value := range values {
+		s.put(0, simPath(key), value)
+	}
+}
+
+// backUpNext backs up the first node that has no backup yet.
+func (s *trimStory) backUpNext() {
+	time.Sleep(time.Second)
+	i := len(s.files)
+	var b bytes.Buffer
+	s.must(s.askAsAdmin(i).Backup(context.Background(), func(r *recovery.Reader) error { return r.Copy(&b, nil) }))
+	s.files = append(s.files, filepath.Join(s.dir, string(s.nodes[i].id)+".dsvbackup"))
+	s.must(os.WriteFile(s.files[i], b.Bytes(), 0o600))
+	time.Sleep(time.Second)
+}
+
+// restoreAll restores from all backups, waits until no shard is missing, and returns what the rebuild has said.
+func (s *trimStory) restoreAll() string {
+	s.restore(s.files, func(*slot) {})
+	how := setup.Rebuilding{Keep: []string{s.kept.ID}}
+	for _, n := range s.nodes[:len(s.files)] {
+		how.Trust = append(how.Trust, string(n.id))
+	}
+	said := new(strings.Builder)
+	s.must(s.rebuildLog(said, how))
+	s.restartFor(30 * time.Second)
+	s.checkQuiet()
+	return said.String()
+}
+
+// wantValues compares the value of each version of a secret. That of a destroyed one is empty.
+func (s *trimStory) wantValues(key string, values ...string) {
+	s.t.Helper()
+	c, session, _ := s.session(0)
+	for i, want := range values {
+		e, err := c.Entry(context.Background(), session, simPath(key), uint64(i+1))
+		if got := string(e.Value.Reveal()); err != nil || got != want || (e.Version.State == dsv.VersionDestroyed) != (want == "") {
+			s.t.Errorf("version %d of %s is %q (%v), want %q", i+1, key, got, err, want)
+		}
+	}
+}
+
+func (s *trimStory) wantSaid(said string, lines ...string) {
+	s.t.Helper()
+	for _, line := range lines {
+		if !strings.Contains(said, line) {
+			s.t.Errorf("the rebuild does not say %q:\n%s", line, said)
+		}
+	}
+}
+
+func TestRestoreAcrossTrimsAndDestroys(t *testing.T) {
+	withTrimStory(t, func(s *trimStory) {
+		for _, key := range []string{"one", "purged", "named"} {
+			s.limit(key, 1)
+			s.puts(key, "a")
+		}
+		s.puts("lowered", "a", "b", "c")
+		s.puts("past", "a", "b")
+		s.backUpNext()
+		s.puts("one", "b", "c")
+		s.limit("lowered", 1)
+		s.puts("lowered", "d")
+		s.puts("purged", "b")
+		s.do("purged", dsv.Op{Kind: dsv.OpPurge})
+		s.do("named", dsv.Op{Kind: dsv.OpDestroy, Versions: []uint64{1}})
+		s.kill(true, s.nodes[1])
+		s.start(1)
+		s.ready(1)
+		s.backUpNext()
+		s.do("past", dsv.Op{Kind: dsv.OpDestroy, Versions: []uint64{1}})
+		s.backUpNext()
+		if s.status(0).Backup.Restorable.IsZero() {
+			s.t.Error("status counts no set")
+		}
+
+		said := s.restoreAll()
+		s.wantValues("one", "a")
+		s.wantValues("lowered", "a", "b", "c")
+		s.wantValues("past", "", "b")
+		for _, key := range []string{"purged", "named", "past"} {
+			s.wantValues(key, "")
+			s.wantSaid(said, "destroyed between the backups, and so restored as destroyed: version 1 of "+simPath(key).String())
+		}
+		if strings.Contains(said, "WARNING") {
+			s.t.Errorf("the rebuild warns:\n%s", said)
+		}
+	})
+}
+
+// missPut lets a node miss the shard of a new version, which is trimmed before the node can repair it. The other
+// nodes are backed up meanwhile.
+func (s *trimStory) missPut(i int, key string, between func()) {
+	s.stopNode(i)
+	s.puts(key, "missed")
+	between()
+	s.puts(key, "later")
+	s.start(i)
+	s.ready(i)
+	s.checkQuiet()
+}
+
+func TestBackupsThatLackATrimmedShardAreNoSet(t *testing.T) {
+	long.Only(t)
+	withTrimStory(t, func(s *trimStory) {
+		s.limit("one", 1)
+		s.missPut(2, "one", func() {
+			s.backUpNext()
+			s.backUpNext()
+		})
+		s.backUpNext()
+		if at := s.status(0).Backup.Restorable; !at.IsZero() {
+			s.t.Errorf("status counts a set from %v", at)
+		}
+		s.wantSaid(s.restoreAll(), "lost, since max_versions", simPath("one").String(), "WARNING: backups of other nodes")
+		s.wantValues("one", "")
+	})
+}
+
+// The newest three of four backups are no set, but an older state has all its shards.
+func TestRestoreTakesTheStateThatHasItsShards(t *testing.T) {
+	long.Only(t)
+	withTrimStory(t, func(s *trimStory) {
+		s.limit("one", 1)
+		s.puts("one", "a")
+		s.backUpNext()
+		s.missPut(3, "one", func() {
+			s.backUpNext()
+			s.backUpNext()
+		})
+		s.backUpNext()
+		if s.status(0).Backup.Restorable.IsZero() {
+			s.t.Error("status counts no set")
+		}
+		s.wantSaid(s.restoreAll(), "so an older one counts")
+		s.wantValues("one", "a")
+	})
+}
