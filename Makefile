@@ -78,6 +78,10 @@ demo: ## the main job: nine processes, secrets in and out, nodes killed and heal
 test-compat: ## programs and data of earlier releases still work (needs the git history)
 	DSV_TEST_COMPAT=1 $(GOTEST) -count=1 -timeout 30m ./tests/compat ./tests/upgrade
 
+.PHONY: test-survival
+test-survival: ## every kind of state outlasts every event, on real processes (needs the git history); LONG=1 for the long form
+	$(if $(LONG),DSV_TEST_LONG=1) $(GOTEST) -count=1 $(TESTFLAGS) -run TestEveryStateSurvivesEveryEvent ./tests/survival
+
 .PHONY: race
 race: ## `make test` under the race detector (gcc); PKG=./internal/txn runs one package
 	CGO_ENABLED=1 go test -race -vet=off $(TESTFLAGS) $(PKG)
