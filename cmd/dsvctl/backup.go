@@ -96,7 +96,7 @@ Exit code 6: the file is written, but may be incomplete.`,
 	verify.Flags().StringVar(&fingerprint, "fingerprint", "", "earlier fingerprint, for a backup from before an operator key was replaced")
 	c.Flags().StringVar(&cluster, "cluster", "", "file people/cluster.yaml of dsvctl init")
 	verify.Flags().AddFlag(c.Flags().Lookup("cluster"))
-	c.AddCommand(get, verify)
+	c.AddCommand(get, verify, backupExtract(a))
 	return c
 }
 

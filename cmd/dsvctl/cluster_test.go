@@ -42,6 +42,7 @@ func TestScriptsOnACluster(t *testing.T) {
 			env.Setenv("DSV_QUIET", "1") // A busy machine must not change the output.
 			env.Setenv("HOME", env.WorkDir)
 			env.Setenv("EXAMPLES", examples)
+			env.Setenv("PEOPLE", filepath.Join(dir, "people"))
 			env.Setenv("OPERATOR_KEY", filepath.Join(dir, "operator-1.key"))
 			return nil
 		},

@@ -159,6 +159,11 @@ func (o *importOptions) store(ctx context.Context, a *app, c *client.Client, in 
 	if len(objects) == 0 || dsv.KindOf(err) != dsv.KindInvalid {
 		return err
 	}
+	for _, with := range objects {
+		if with != (transfer.Attributes{JSON: true}) { // No secret comes without its expiry or its labels.
+			return err
+		}
+	}
 	a.note("note: %v\nTrying without the mark of a JSON object, which only Vault's clients need. To add it later, import again with --update", err)
 	return o.storeAll(ctx, a, c, from, in.Namespace, all, nil)
 }

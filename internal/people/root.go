@@ -37,8 +37,8 @@ func OpenRoot(text []byte, cluster string, node dsv.NodeID, keys []*Key) (*keepe
 	first := list[0]
 	if len(parts) < first.Need {
 		return nil, dsv.E(dsv.KindDenied, dsv.CodeDenied, fmt.Sprintf(
-			"it takes the keys of %d custodians, and %d of the given keys fit. Add the key that one of these had then: %s",
-			first.Need, len(parts), strings.Join(missing, ", ")))
+			"the root key of %s takes the keys of %d custodians, and %d of the given ones fit. Add the key that one of these had then: %s",
+			node, first.Need, len(parts), strings.Join(missing, ", ")))
 	}
 	check := keeper.Check{Generation: first.Generation, Value: [32]byte(first.Check)}
 	return keeper.CombineRoot(cluster, node, parts[:first.Need], check)

@@ -42,6 +42,8 @@ type Field struct {
 	Fault string // why it cannot be stored; like the next two, it continues a sentence about the field
 	Doubt string // how programs differ about it; Value is as it is written
 	Note  string // what was done to it that the user may not expect
+
+	Attributes Attributes
 }
 
 // Error says why a file cannot be read.

@@ -98,9 +98,12 @@ func (w *walker) members(object *yaml.Node, depth int) (all []member) {
 
 func (w *walker) object(object *yaml.Node, path []string) {
 	for _, m := range w.members(object, len(path)) {
-		if m.value.Kind == yaml.MappingNode {
+		switch {
+		case m.value.Tag == attributesTag:
+			w.Fields = append(w.Fields, m.fieldWithAttributes(path))
+		case m.value.Kind == yaml.MappingNode:
 			w.object(m.value, append(slices.Clip(path), m.name))
-		} else {
+		default:
 			w.Fields = append(w.Fields, m.field(path))
 		}
 	}

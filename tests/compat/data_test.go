@@ -48,6 +48,10 @@ func TestData(t *testing.T) {
 					t.Parallel()
 					old.upgrade(t)
 				})
+				t.Run("extract from backups", func(t *testing.T) {
+					t.Parallel()
+					old.extract(t)
+				})
 				t.Run("restore backups", func(t *testing.T) {
 					t.Parallel()
 					old.restore(t)

@@ -64,6 +64,7 @@ func (s *trimStory) backUpNext() {
 
 // restoreAll restores from all backups, waits until no shard is missing, and returns what the rebuild has said.
 func (s *trimStory) restoreAll() string {
+	compareWithExtract := s.extractAll()
 	s.restore(s.files, func(*slot) {})
 	how := setup.Rebuilding{Keep: []string{s.kept.ID}}
 	for _, n := range s.nodes[:len(s.files)] {
@@ -73,6 +74,7 @@ func (s *trimStory) restoreAll() string {
 	s.must(s.rebuildLog(said, how))
 	s.restartFor(30 * time.Second)
 	s.checkQuiet()
+	compareWithExtract(said.String())
 	return said.String()
 }
 

@@ -24,7 +24,7 @@ type Importer struct {
 	Note       output.NoteFunc
 
 	all        Secrets
-	objects    map[string]Attributes // of those that are marked as JSON
+	objects    map[string]Attributes // of those that have any
 	matched    map[string]bool       // patterns of Except
 	faults     []dsv.Fault
 	hidesNames bool // the file's syntax can make a name of a part of a value, so messages have only lines

@@ -47,6 +47,7 @@ func (in *Importer) ReadFile(name string, text []byte) (err error) {
 	for _, note := range content.Notes {
 		in.Note("note: %s", note)
 	}
+	in.objects = map[string]Attributes{}
 	in.hidesNames = format == secretfile.YAML || format == secretfile.INI
 	for _, f := range content.Fields {
 		in.addField(f)
@@ -74,6 +75,9 @@ func (in *Importer) addField(f secretfile.Field) {
 			in.Note("note: line %d: %s %s", f.Line, in.shownName(name), f.Note)
 		}
 		in.add(f.Line, name, []byte(f.Value))
+		if f.Attributes != (Attributes{}) {
+			in.objects[name] = f.Attributes
+		}
 	}
 }
 

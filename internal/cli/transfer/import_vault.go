@@ -26,7 +26,7 @@ func (in *Importer) ReadVault(ctx context.Context, c *vault.Client, path string)
 	in.objects = map[string]Attributes{}
 	for _, name := range names {
 		if value, live := values[name]; live {
-			in.objects[name] = Attributes{json: true}
+			in.objects[name] = Attributes{JSON: true}
 			in.add(0, name, value.Reveal())
 		} else {
 			in.Note("left out: the newest version of %s is deleted", name)

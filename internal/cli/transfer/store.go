@@ -115,14 +115,14 @@ func (p *Plan) Store(ctx context.Context) error {
 
 // storeOp returns the operation that stores a value with its attributes. Like a rollback, it drops a past expiry.
 func storeOp(note output.NoteFunc, p dsv.Path, value dsv.Secret, with Attributes) dsv.Op {
-	op := dsv.Op{Key: p.Key, Value: value, JSON: with.json}
-	if with.expires.After(time.Now()) {
-		op.Expires = with.expires
-	} else if !with.expires.IsZero() {
-		note("WARNING: the value for %s has expired at %s, and the copy does not take over that expiry", p, output.When(with.expires))
+	op := dsv.Op{Key: p.Key, Value: value, JSON: with.JSON}
+	if with.Expires.After(time.Now()) {
+		op.Expires = with.Expires
+	} else if !with.Expires.IsZero() {
+		note("WARNING: the value for %s has expired at %s, and the copy does not take over that expiry", p, output.When(with.Expires))
 	}
-	if !with.labels.IsZero() {
-		op.Metadata = &dsv.MetadataChange{Labels: with.labels}
+	if !with.Labels.IsZero() {
+		op.Metadata = &dsv.MetadataChange{Labels: with.Labels}
 	}
 	return op
 }

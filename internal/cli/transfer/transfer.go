@@ -13,21 +13,18 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/secretfile"
 )
 
 // Secrets are values on their way, by KEY, or by sub/namespace:KEY below some namespace.
 type Secrets map[string]dsv.Secret
 
 // Attributes are what a secret has beside its value, and passes on to a copy.
-type Attributes struct {
-	json    bool // Vault's clients see its fields
-	expires dsv.Time
-	labels  dsv.Labels
-}
+type Attributes = secretfile.Attributes
 
 // AttributesOf returns those of a secret that was read.
 func AttributesOf(f dsv.Found) Attributes {
-	return Attributes{json: f.JSON, expires: f.Expires, labels: f.Labels}
+	return Attributes{JSON: f.JSON, Expires: f.Expires, Labels: f.Labels}
 }
 
 // Under returns the secret that a name of Secrets means below ns.

@@ -52,7 +52,7 @@ func TestVaultImportNamesADeletedEntry(t *testing.T) {
 		t.Fatal(err)
 	}
 	all, attrs, err := in.Result("vault:kv")
-	if err != nil || len(all) != 1 || string(all["live"].Reveal()) != `{"a":"b"}` || !attrs["live"].json {
+	if err != nil || len(all) != 1 || string(all["live"].Reveal()) != `{"a":"b"}` || !attrs["live"].JSON {
 		t.Errorf("%d secrets with %v, %v", len(all), attrs, err)
 	}
 	if !strings.Contains(said.String(), "the newest version of gone is deleted") {

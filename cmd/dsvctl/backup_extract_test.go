@@ -1,0 +1,21 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/dsvault/dsv/internal/backup/extract"
+)
+
+func TestCheckOutcome(t *testing.T) {
+	for kind, want := range map[extract.Kind]error{
+		extract.Lost:      exitError(exitUnavailable),
+		extract.Behind:    exitError(exitDegraded),
+		extract.Destroyed: nil,
+		extract.LeftOut:   nil,
+	} {
+		r := extract.Report{Findings: []extract.Finding{{Kind: extract.Changed}, {Kind: kind}}}
+		if got := checkOutcome(r); got != want {
+			t.Errorf("%s gives %v, want %v", kind, got, want)
+		}
+	}
+}

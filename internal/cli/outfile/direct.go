@@ -1,0 +1,110 @@
+package outfile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"syscall"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/waiting"
+)
+
+// Direct is a pipe, or a file that only its owner can read. Unlike a File it has no temporary file, is no terminal or
+// other device, and replaces nothing.
+type Direct struct {
+	name    string
+	f       *os.File
+	opened  bool // here, and so to be closed
+	created bool // here, and so to be removed unless it is written
+}
+
+// OpenDirect makes a new file of mode 0600, or opens a pipe. The name "" or "-" stands for stdout, which may also be a
+// private file.
+func OpenDirect(ctx context.Context, name string, stdout io.Writer) (*Direct, error) {
+	if name == "" || name == "-" {
+		f, _ := stdout.(*os.File)
+		info, err := f.Stat()
+		if err != nil {
+			return nil, CannotWrite("standard output", err)
+		}
+		return &Direct{name: "standard output", f: f}, checkDirect("standard output", info, true)
+	}
+
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	d := &Direct{name: name, f: f, opened: true, created: err == nil}
+	if errors.Is(err, fs.ErrExist) {
+		d.f, err = openPipe(ctx, name)
+	} else {
+		err = CannotWrite(name, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	// A file system without modes makes a new file readable for all, and a name may lead elsewhere by now.
+	info, err := d.f.Stat()
+	if err == nil {
+		_, inherited, _ := Follow(name)
+		err = checkDirect(name, info, inherited)
+	}
+	if err != nil {
+		d.Drop()
+		return nil, err
+	}
+	return d, nil
+}
+
+func openPipe(ctx context.Context, name string) (*os.File, error) {
+	info, err := os.Stat(name)
+	if err != nil || info.Mode()&fs.ModeNamedPipe == 0 {
+		return nil, dsv.Invalid("", name+" exists, and is no pipe: name a new file")
+	}
+	_, inherited, _ := Follow(name)
+	if err := checkDirect(name, info, inherited); err != nil {
+		return nil, err
+	}
+	f, err := waiting.Await(ctx, func() (*os.File, error) { return os.OpenFile(name, os.O_WRONLY, 0) }) // It waits for a reader.
+	return f, CannotWrite(name, err)
+}
+
+// checkDirect refuses all but a private file or pipe. A pipe or socket that the process has inherited always counts,
+// since its owner and mode tell nothing of who reads it.
+func checkDirect(name string, info fs.FileInfo, inherited bool) error {
+	isPipe := info.Mode()&(fs.ModeNamedPipe|fs.ModeSocket) != 0
+	switch {
+	case isPipe && inherited:
+		return nil
+	case !isPipe && !info.Mode().IsRegular():
+		return dsv.Invalid("", name+" is a terminal or another device, and gets no value: give --out FILE, or use a pipe")
+	case info.Mode().Perm()&0o044 != 0:
+		return dsv.Invalid("", name+" can be read by others, and gets no value: give --out with a new file, or use a pipe")
+	case isPipe && int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid():
+		return dsv.Invalid("", name+" is a pipe of another user: name another one")
+	}
+	return nil
+}
+
+// Commit writes b. After an error, Drop removes a file that was made here.
+func (d *Direct) Commit(ctx context.Context, b []byte) error {
+	_, err := waiting.Await(ctx, func() (int, error) { return d.f.Write(b) }) // A pipe waits for its reader.
+	if err == nil && d.created {
+		err = cmp.Or(d.f.Sync(), d.f.Close())
+	}
+	if err == nil {
+		d.created = false
+	}
+	return CannotWrite(d.name, err)
+}
+
+// Drop closes what was opened here, and removes a new file unless it was committed.
+func (d *Direct) Drop() {
+	if d.opened {
+		_ = d.f.Close()
+	}
+	if d.created {
+		_ = os.Remove(d.name)
+	}
+}
