@@ -65,20 +65,6 @@ func (s *TokenSet) Revision() uint64 { return s.revision }
 // Has reports whether there is a grant for a token id, expired or not.
 func (s *TokenSet) Has(id string) bool { return s.grants[bucketOf(id)][id] != nil }
 
-// IDs returns the ids of all grants that are greater than after, sorted.
-func (s *TokenSet) IDs(after string) []string {
-	var ids []string
-	for _, bucket := range s.grants {
-		for id := range bucket {
-			if id > after {
-				ids = append(ids, id)
-			}
-		}
-	}
-	slices.Sort(ids)
-	return ids
-}
-
 // Authenticate returns the caller whose token the signer was made from, at nowMicros (microseconds of Unix
 // time). An unknown id, a wrong secret and an expired token get the same KindUnauthenticated error.
 // An administrator's token gets KindDenied, because it must not be sent.

@@ -174,7 +174,7 @@ func TestVerbsGiveOnlyThemselves(t *testing.T) {
 
 func TestAdminStandsAlone(t *testing.T) {
 	for _, g := range []Grant{second2(grant(t, Admin|Read, "")), second2(grant(t, Admin, "a"))} {
-		if g.Validate() == nil || len(NewTokenSet(1, []Grant{g}).IDs("")) != 0 {
+		if g.Validate() == nil || NewTokenSet(1, []Grant{g}).Len() != 0 {
 			t.Errorf("%v under %v is valid", g.Verbs, g.Prefixes)
 		}
 	}

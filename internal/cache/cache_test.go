@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/datastore"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/inspect"
 )
 
 func dropIndexes(tx store.Txn) error {
@@ -122,7 +123,7 @@ func TestCommitsDuringAReloadAreNoDrift(t *testing.T) {
 			}
 			n.revoke(last)
 			for range 2 {
-				if ids := n.Settings().IDs(""); !slices.Equal(ids, []string{next}) {
+				if ids := inspect.TokenIDs(n.Settings()); !slices.Equal(ids, []string{next}) {
 					t.Fatalf("the cache has %v, want %s", ids, next)
 				}
 				time.Sleep(170 * time.Millisecond)
@@ -145,7 +146,7 @@ func TestMendingUndoesNoRevocation(t *testing.T) {
 		n.revoke(id)
 		report, err := n.Verify(t.Context(), running.Reload)
 		if running.Done || report.Reload != running.Reload || report.Differences != 1 || n.Settings().Has(id) {
-			t.Errorf("%+v, then %+v, %v; the cache has %v", running, report, err, n.Settings().IDs(""))
+			t.Errorf("%+v, then %+v, %v; the cache has %v", running, report, err, inspect.TokenIDs(n.Settings()))
 		}
 	})
 }
@@ -193,7 +194,7 @@ func TestAStoreThatIsAwayIsNotDamaged(t *testing.T) {
 		time.AfterFunc(time.Second, func() { n.st.away.Store(false) })
 		n.revoke(id)
 		if n.Silence() != 0 || n.Settings().Has(id) {
-			t.Errorf("silent for %v, with %v", n.Silence(), n.Settings().IDs(""))
+			t.Errorf("silent for %v, with %v", n.Silence(), inspect.TokenIDs(n.Settings()))
 		}
 		n.wantNoDrift()
 	})
@@ -206,7 +207,7 @@ func TestExpiredTokensLeaveMemory(t *testing.T) {
 		wantKept := func(when string) {
 			t.Helper()
 			synctest.Wait()
-			if ids := n.Settings().IDs(""); !slices.Equal(ids, []string{kept}) {
+			if ids := inspect.TokenIDs(n.Settings()); !slices.Equal(ids, []string{kept}) {
 				t.Errorf("%s the cache has %v, want %s", when, ids, kept)
 			}
 			n.wantNoDrift()

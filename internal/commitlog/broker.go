@@ -35,8 +35,10 @@ type BrokerConfig struct {
 	TLS       *tls.Config                                      // nil is plain text
 	Manages   func(*tls.ConnectionState) bool                  // who may make, change and delete topics; nil is everybody
 	Room      func() bool                                      // while it says no, no record and no topic is taken; nil is yes
-	Brokers   int                                              // more than 1 is for tests of leader moves; 0 is 1
 	Logger    *slog.Logger
+
+	Now        func() time.Time                           // gives the append times; nil is time.Now
+	NewCluster func(...kfake.Opt) (*kfake.Cluster, error) // nil is kfake.NewCluster
 }
 
 // Broker is an embedded Kafka broker, for one machine and for tests. What it
@@ -57,9 +59,6 @@ type Broker struct {
 	accepted  atomic.Uint64
 	counters  brokerCounters
 	strangers limit.Conns
-	ahead     atomic.Int64 // how far its clock is ahead of the machine's, ns
-	lax       atomic.Bool  // take batches that nodes cannot read; for tests
-	odd       atomic.Bool  // serve append times as create times; for tests
 }
 
 // StartBroker starts an embedded broker and returns when it takes connections.
@@ -68,9 +67,14 @@ func StartBroker(cfg BrokerConfig) (*Broker, error) {
 	if (cfg.DataDir == "") != cfg.Memory {
 		return nil, errors.New("commitlog: a broker needs either a data directory or to be told to keep nothing")
 	}
-	n := max(cfg.Brokers, 1)
 	if cfg.NetListen == nil {
 		cfg.NetListen = net.Listen
+	}
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	if cfg.NewCluster == nil {
+		cfg.NewCluster = kfake.NewCluster
 	}
 	b := &Broker{cfg: cfg, unlock: func() error { return nil }}
 	listen := func(network, addr string) (net.Listener, error) { // kfake asks for 127.0.0.1 on a free port
@@ -80,7 +84,7 @@ func StartBroker(cfg BrokerConfig) (*Broker, error) {
 		}
 		return &brokerListener{ln, b}, nil
 	}
-	opts := []kfake.Opt{kfake.NumBrokers(n), kfake.ClusterID(embeddedClusterID), kfake.WithLogger(brokerLog{cfg.Logger}), kfake.ListenFn(listen)}
+	opts := []kfake.Opt{kfake.NumBrokers(1), kfake.ClusterID(embeddedClusterID), kfake.WithLogger(brokerLog{cfg.Logger}), kfake.ListenFn(listen)}
 	if cfg.DataDir != "" {
 		err := os.MkdirAll(cfg.DataDir, 0o700)
 		if err == nil {
@@ -91,7 +95,7 @@ func StartBroker(cfg BrokerConfig) (*Broker, error) {
 		}
 		opts = append(opts, kfake.DataDir(cfg.DataDir), kfake.SyncWrites())
 	}
-	cluster, err := kfake.NewCluster(opts...)
+	cluster, err := cfg.NewCluster(opts...)
 	if err != nil {
 		return nil, fmt.Errorf("commitlog: embedded broker: %w", errors.Join(err, b.unlock()))
 	}
@@ -106,10 +110,6 @@ func StartBroker(cfg BrokerConfig) (*Broker, error) {
 
 // Addrs are the addresses to connect to, host:port.
 func (b *Broker) Addrs() []string { return b.addrs }
-
-// Fake is what the broker is made of, and Jump puts its clock forward; for tests.
-func (b *Broker) Fake() *kfake.Cluster { return b.cluster }
-func (b *Broker) Jump(d time.Duration) { b.ahead.Add(int64(d)) }
 
 // Close ends the broker. It can be repeated.
 func (b *Broker) Close() (err error) {

@@ -49,11 +49,11 @@ func (b *Broker) stamp() {
 	b.cluster.Fault(kfake.Fault{
 		Keys: []kmsg.Key{kmsg.Produce}, TopLevel: true, Count: -1,
 		When: func(req kmsg.Request) bool {
-			now := time.Now().Add(time.Duration(b.ahead.Load()))
+			now := b.cfg.Now()
 			for i, topic := range req.(*kmsg.ProduceRequest).Topics {
 				req.(*kmsg.ProduceRequest).Topics[i].Topic = cmp.Or(topic.Topic, "?"+string(topic.TopicID[:])) // kfake panics on two unknown topics without names
 				for _, p := range topic.Partitions {
-					b.stampBatch(p.Records, now)
+					stampBatch(p.Records, now)
 				}
 			}
 			return false
@@ -61,7 +61,7 @@ func (b *Broker) stamp() {
 	})
 }
 
-func (b *Broker) stampBatch(r []byte, t time.Time) {
+func stampBatch(r []byte, t time.Time) {
 	if len(r) < batchHeader || binary.BigEndian.Uint32(r[batchCRC:]) != crc32.Checksum(r[batchAttrs:], castagnoli) {
 		return // it is not as its producer made it: kfake refuses it, and must go on doing so
 	}
@@ -69,7 +69,7 @@ func (b *Broker) stampBatch(r []byte, t time.Time) {
 	binary.BigEndian.PutUint64(r[batchMaxTS:], uint64(t.UnixMilli()))
 	r[batchAttrs+1] &^= appendTime // kfake would set times of its own and break the CRC
 	signBatch(r)
-	if !readable(r) && !b.lax.Load() {
+	if !readable(r) {
 		r[batchCRC] ^= 1 // kfake refuses it then
 	}
 }
@@ -208,7 +208,7 @@ func (c *brokerConn) Write(b []byte) (int, error) {
 	if len(b) >= 8 {
 		c.countAnswer(binary.BigEndian.Uint32(b[4:]))
 		version, ok := c.fetches.LoadAndDelete(binary.BigEndian.Uint32(b[4:]))
-		if ok && !c.broker.odd.Load() {
+		if ok {
 			markFetch(b[8:], version.(int16))
 		}
 	}

@@ -263,7 +263,7 @@ func TestTrustEndsWhileConnected(t *testing.T) {
 					server, client = strict, plain
 				}
 				network := memnet.New()
-				b, err := commitlog.StartBroker(commitlog.BrokerConfig{Memory: true, NetListen: network.Listen, TLS: server})
+				b, err := faults.StartBroker(commitlog.BrokerConfig{Memory: true, NetListen: network.Listen, TLS: server})
 				if err != nil {
 					t.Fatal(err)
 				}

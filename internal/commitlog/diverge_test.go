@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/tests/faults"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -137,8 +138,9 @@ func TestDivergedCreateTime(t *testing.T) {
 	a := w.start()
 	a.append(0, "x")
 	a.waitCount(0, 1)
+	restore := func() { w.alter(".log", "message.timestamp.type", "LogAppendTime") }
 	if w.broker != nil {
-		w.broker.ServeCreateTime(true)
+		restore = w.broker.ServeCreateTime()
 	} else {
 		w.alter(".log", "message.timestamp.type", "CreateTime")
 	}
@@ -149,11 +151,7 @@ func TestDivergedCreateTime(t *testing.T) {
 		}
 	}
 	a.waitDiverged(0, "has no append time")
-	if w.broker != nil {
-		w.broker.ServeCreateTime(false)
-	} else {
-		w.alter(".log", "message.timestamp.type", "LogAppendTime")
-	}
+	restore()
 	a.stands(w, 0, commitlog.Control)
 }
 
@@ -174,7 +172,7 @@ func TestDivergedTail(t *testing.T) {
 	addr := w.broker.Addrs()[0]
 	_ = w.broker.Close()
 	copyDir(t, dir, dir+"-old")
-	b, err := commitlog.StartBroker(commitlog.BrokerConfig{DataDir: dir, Listen: addr})
+	b, err := faults.StartBroker(commitlog.BrokerConfig{DataDir: dir, Listen: addr})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,7 +180,7 @@ func TestDivergedTail(t *testing.T) {
 	a.append(0, "1")
 	a.waitCount(0, 2)
 	_ = b.Close()
-	if b, err = commitlog.StartBroker(commitlog.BrokerConfig{DataDir: dir + "-old", Listen: addr}); err != nil {
+	if b, err = faults.StartBroker(commitlog.BrokerConfig{DataDir: dir + "-old", Listen: addr}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = b.Close() })

@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/tests/faults"
 	"github.com/google/go-cmp/cmp"
 )
 
@@ -29,7 +30,7 @@ func copyDir(t *testing.T, from, to string) {
 // TestMain is also the process of a broker that can be killed.
 func TestMain(m *testing.M) {
 	if dir := os.Getenv("DSV_TEST_BROKER_DIR"); dir != "" {
-		b, err := commitlog.StartBroker(commitlog.BrokerConfig{DataDir: dir, Listen: os.Getenv("DSV_TEST_BROKER_ADDR")})
+		b, err := faults.StartBroker(commitlog.BrokerConfig{DataDir: dir, Listen: os.Getenv("DSV_TEST_BROKER_ADDR")})
 		if err != nil {
 			fmt.Println(err)
 			os.Exit(1)
@@ -139,7 +140,7 @@ func TestClosedBroker(t *testing.T) {
 	if err := commitlog.Init(ctx(t), w.cfg); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := commitlog.StartBroker(commitlog.BrokerConfig{DataDir: dir}); !errors.Is(err, disk.ErrInUse) {
+	if _, err := faults.StartBroker(commitlog.BrokerConfig{DataDir: dir}); !errors.Is(err, disk.ErrInUse) {
 		t.Errorf("a second broker on one directory: %v", err)
 	}
 	a := w.start()
@@ -151,7 +152,7 @@ func TestClosedBroker(t *testing.T) {
 	for range 2 {
 		_ = w.broker.Close()
 		var err error
-		if w.broker, err = commitlog.StartBroker(commitlog.BrokerConfig{DataDir: dir}); err != nil {
+		if w.broker, err = faults.StartBroker(commitlog.BrokerConfig{DataDir: dir}); err != nil {
 			t.Fatal(err)
 		}
 		w.cfg.Brokers = w.broker.Addrs()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/tests/faults"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -27,7 +28,7 @@ import (
 type world struct {
 	t      *testing.T
 	cfg    commitlog.Config
-	broker *commitlog.Broker // nil on a real Kafka
+	broker *faults.Broker // nil on a real Kafka
 }
 
 const partitions = 4
@@ -94,7 +95,13 @@ func loadTLS(t *testing.T, dir string) *tls.Config {
 // embedded makes a world on an embedded broker, also where a real Kafka is given.
 func embedded(t *testing.T, bc commitlog.BrokerConfig) *world {
 	t.Helper()
-	b, err := commitlog.StartBroker(bc)
+	return several(t, bc, 1)
+}
+
+// several is embedded with n brokers.
+func several(t *testing.T, bc commitlog.BrokerConfig, n int) *world {
+	t.Helper()
+	b, err := faults.StartBrokers(bc, n)
 	if err != nil {
 		t.Fatal(err)
 	}

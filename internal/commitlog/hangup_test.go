@@ -25,7 +25,7 @@ func TestNewLeaderHasABadCertificate(t *testing.T) {
 
 // newLeaderFails has all connections to a new leader fail with an error for some seconds.
 func newLeaderFails(t *testing.T, fault error) {
-	w := embedded(t, commitlog.BrokerConfig{Memory: true, Brokers: 3})
+	w := several(t, commitlog.BrokerConfig{Memory: true}, 3)
 	if err := commitlog.Init(ctx(t), w.cfg); err != nil {
 		t.Fatal(err)
 	}

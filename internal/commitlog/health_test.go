@@ -154,7 +154,7 @@ func TestBrokerRestart(t *testing.T) {
 	if d := eventually(t, "silent", 2*time.Second, func() bool { return a.Silent(0) }); d < 500*time.Millisecond || d > 1300*time.Millisecond {
 		t.Errorf("silent after %v", d)
 	}
-	b, err := commitlog.StartBroker(commitlog.BrokerConfig{DataDir: dir, Listen: addr})
+	b, err := faults.StartBroker(commitlog.BrokerConfig{DataDir: dir, Listen: addr})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -205,7 +205,7 @@ func TestProduceErrors(t *testing.T) {
 // Leaders move; nothing is lost and nobody is silent for long.
 func TestLeaderMoves(t *testing.T) {
 	t.Parallel()
-	w := embedded(t, commitlog.BrokerConfig{Memory: true, Brokers: 3})
+	w := several(t, commitlog.BrokerConfig{Memory: true}, 3)
 	if err := commitlog.Init(ctx(t), w.cfg); err != nil {
 		t.Fatal(err)
 	}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/tests/faults"
 )
 
 // Bytes that are no Kafka request cost the sender its connection, and the
@@ -126,7 +127,7 @@ func TestAdvertise(t *testing.T) {
 			t.Errorf("dialed %s", addr)
 		}
 	}
-	if _, err := commitlog.StartBroker(commitlog.BrokerConfig{}); err == nil {
+	if _, err := faults.StartBroker(commitlog.BrokerConfig{}); err == nil {
 		t.Error("started without a place for its data")
 	}
 }

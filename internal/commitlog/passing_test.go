@@ -14,13 +14,14 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/tests/faults"
 	"github.com/dsvault/dsv/tests/memnet"
 )
 
 // memBrokers starts brokers on a network of their own.
-func memBrokers(t *testing.T, n int) (*commitlog.Broker, *memnet.Net) {
+func memBrokers(t *testing.T, n int) (*faults.Broker, *memnet.Net) {
 	network := memnet.New()
-	b, err := commitlog.StartBroker(commitlog.BrokerConfig{Memory: true, Brokers: n, NetListen: network.Listen})
+	b, err := faults.StartBrokers(commitlog.BrokerConfig{Memory: true, NetListen: network.Listen}, n)
 	if err != nil {
 		t.Fatal(err)
 	}

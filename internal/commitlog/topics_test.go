@@ -150,11 +150,11 @@ func TestPartitionCount(t *testing.T) {
 // Two brokers cannot hold a log; three get a replicated one.
 func TestBrokerCount(t *testing.T) {
 	t.Parallel()
-	two := embedded(t, commitlog.BrokerConfig{Memory: true, Brokers: 2})
+	two := several(t, commitlog.BrokerConfig{Memory: true}, 2)
 	if err := commitlog.Init(ctx(t), two.cfg); err == nil || !strings.Contains(err.Error(), "2 of its brokers") {
 		t.Errorf("got %v", err)
 	}
-	three := embedded(t, commitlog.BrokerConfig{Memory: true, Brokers: 3})
+	three := several(t, commitlog.BrokerConfig{Memory: true}, 3)
 	adm := three.admin()
 	for topic, parts := range map[string]int32{".log": partitions, ".control": 1} {
 		if _, err := adm.CreateTopic(ctx(t), parts, 2, nil, three.cfg.Cluster+topic); err != nil {

@@ -58,11 +58,6 @@ func RevokedToken(tx store.Txn, id string) (*metapb.Token, error) {
 	return revokedTokens.Get(tx, id)
 }
 
-// EachActiveToken calls visit with the active tokens in the order of their ids, until visit returns an error.
-func EachActiveToken(tx store.Txn, visit func(*metapb.Token) error) error {
-	return activeTokens.Each(tx, visit)
-}
-
 // ActiveTokenID returns the id in the key of an active token's row, and false for any other key.
 func ActiveTokenID(key []byte) (string, bool) { return activeTokens.IDOfKey(key) }
 

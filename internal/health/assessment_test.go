@@ -15,7 +15,7 @@ func down(node string) *Finding {
 }
 
 func TestEachKindHasANextStep(t *testing.T) {
-	for _, k := range Catalog() {
+	for _, k := range catalog {
 		if !strings.HasSuffix(k.next, ".") {
 			t.Errorf("%s has no sentence in next.go", k.id)
 		}

@@ -3,7 +3,6 @@ package health
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/dsvault/dsv"
 )
@@ -100,9 +99,6 @@ func define(id string, severity Severity, page string, effects Effect) *Kind {
 	catalog = append(catalog, k)
 	return k
 }
-
-// Catalog returns all kinds.
-func Catalog() []*Kind { return slices.Clone(catalog) }
 
 // ID returns the name of the kind, which stays the same across versions.
 func (k *Kind) ID() string { return k.id }

@@ -11,7 +11,7 @@ import (
 )
 
 func TestEachKindHasARunbook(t *testing.T) {
-	for _, k := range Catalog() {
+	for _, k := range catalog {
 		if _, err := os.Stat(filepath.Join("..", "..", k.Runbook())); err != nil {
 			t.Errorf("the runbook of %s: %v", k.ID(), err)
 		}
@@ -21,7 +21,7 @@ func TestEachKindHasARunbook(t *testing.T) {
 func TestIDsAreWellFormedAndDistinct(t *testing.T) {
 	wellFormed := regexp.MustCompile(`^[a-z]+(-[a-z]+)*$`)
 	seen := map[string]bool{}
-	for _, k := range Catalog() {
+	for _, k := range catalog {
 		if !wellFormed.MatchString(k.ID()) {
 			t.Errorf("%q is not lowercase words with hyphens", k.ID())
 		}

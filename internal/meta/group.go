@@ -64,15 +64,6 @@ func sharesTree(c, other *metapb.Commit) bool {
 	})
 }
 
-// Commits returns the COMMITs that a record stands for: itself, those of a GROUP, or none. It checks nothing.
-func Commits(rec *metapb.Record) []*metapb.Commit {
-	if c := rec.GetCommit(); c != nil {
-		return []*metapb.Commit{c}
-	}
-	group := rec.GetGroup()
-	return lists.Map(group.GetCommits(), func(c *metapb.GroupCommit) *metapb.Commit { return expand(group, c) })
-}
-
 func expand(group *metapb.Group, c *metapb.GroupCommit) *metapb.Commit {
 	acks := lists.Map(group.GetAcks(), func(a *metapb.GroupAck) *metapb.Ack {
 		return &metapb.Ack{
@@ -170,12 +161,4 @@ func (e *Effects) VerdictOf(i int) Verdict {
 		return e.Grouped[i]
 	}
 	return Verdict{Void: e.Void, Decided: e.Decided}
-}
-
-// Decisions returns all that the record has decided, in order.
-func (e *Effects) Decisions() []*Decision {
-	if e.Decided != nil {
-		return []*Decision{e.Decided}
-	}
-	return lists.Pick(e.Grouped, func(v Verdict) (*Decision, bool) { return v.Decided, v.Decided != nil })
 }

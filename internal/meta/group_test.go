@@ -50,7 +50,7 @@ func TestGroupDecidesEachCommitInOrder(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("verdicts %q, want %q", got, want)
 	}
-	if again := w.do(record); again.Void == "" || len(again.Decisions()) > 0 {
+	if again := w.do(record); again.Void == "" || decided(again) > 0 {
 		t.Errorf("a copy of the record: %+v", again)
 	}
 }
@@ -61,7 +61,7 @@ func TestGroupLendsNoSignatures(t *testing.T) {
 	other := w.commitsOf(w.op(put, "C"))[0]
 	second := record.GetGroup().Commits[1]
 	second.Prepare, second.Preimage = other.Prepare, other.Preimage
-	if eff := w.do(record); eff.Void != VoidMalformed || len(eff.Decisions()) > 0 {
+	if eff := w.do(record); eff.Void != VoidMalformed || decided(eff) > 0 {
 		t.Errorf("%+v", eff)
 	}
 }
@@ -72,8 +72,8 @@ func TestRecordsHaveOnlyCommitsOfOneTree(t *testing.T) {
 	all[2].Acks[1] = signed(w.cfg.ClusterID, all[2]).Acks[1] // One holder got it alone.
 	for _, want := range []int{2, 1, 2} {
 		record, n := CommitRecord(all)
-		same := slices.EqualFunc(Commits(record), all[:n], func(a, b *metapb.Commit) bool { return proto.Equal(a, b) })
-		if eff := w.do(record); n != want || !same || len(eff.Decisions()) != n {
+		same := slices.EqualFunc(commitsOf(record), all[:n], func(a, b *metapb.Commit) bool { return proto.Equal(a, b) })
+		if eff := w.do(record); n != want || !same || decided(eff) != n {
 			t.Fatalf("a record of %d COMMITs, want %d: the same %t, %+v", n, want, same, eff)
 		}
 		all = all[n:]
@@ -116,8 +116,8 @@ func TestLargestGroupFitsATransaction(t *testing.T) {
 	}
 	w.do(group(MaxGroupOps))
 	eff, tx := w.weigh(group(MaxGroupOps))
-	if len(eff.Decisions()) != MaxGroupOps || tx.bytes > txnBytes/2 {
-		t.Errorf("%d decisions with %d bytes, void %q", len(eff.Decisions()), tx.bytes, eff.Void)
+	if decided(eff) != MaxGroupOps || tx.bytes > txnBytes/2 {
+		t.Errorf("%d decisions with %d bytes, void %q", decided(eff), tx.bytes, eff.Void)
 	}
 	if eff := w.do(group(MaxGroupOps + 1)); eff.Void != VoidMalformed {
 		t.Errorf("one write more: void %q", eff.Void)
@@ -141,4 +141,20 @@ func TestGroupBeforeAnotherBodyIsUnreadable(t *testing.T) {
 	if Decode(slices.Concat(tick, tick)) == nil {
 		t.Error("two TICKs are unreadable, though earlier versions read them")
 	}
+}
+
+// decided counts the transactions that a record has decided.
+func decided(e Effects) int {
+	if e.Decided != nil {
+		return 1
+	}
+	return lists.Count(e.Grouped, func(v Verdict) bool { return v.Decided != nil })
+}
+
+// commitsOf returns the COMMITs that a record stands for.
+func commitsOf(rec *metapb.Record) []*metapb.Commit {
+	if c := rec.GetCommit(); c != nil {
+		return []*metapb.Commit{c}
+	}
+	return lists.Map(rec.GetGroup().GetCommits(), func(c *metapb.GroupCommit) *metapb.Commit { return expand(rec.GetGroup(), c) })
 }

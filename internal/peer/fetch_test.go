@@ -19,6 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/inspect"
 )
 
 // A hostile node has a token that may read one namespace, and the share set of
@@ -101,7 +102,7 @@ func combine(c *core.Cluster, n *core.Node, h *core.Hand, shards map[int][]byte)
 		return err
 	})
 	b := shard.Binding{ClusterID: c.Config().ClusterID, Path: path, Set: h.Set(0)}
-	value, err := shard.Combine(c.Config().Q, b, v.Digests, shards)
+	value, err := inspect.Combine(c.Config().Q, b, v.Digests, shards)
 	return value, err
 }
 

@@ -26,6 +26,7 @@ import (
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/inspect"
 )
 
 // secretIn returns a secret that lies in a partition.
@@ -181,7 +182,7 @@ func storeOfAnother(t *testing.T, late int) {
 			}
 		}
 		if len(shards) > 1 {
-			value, err := shard.Combine(c.Config().Q, shard.Binding{ClusterID: id, Path: target, Set: v.ShareSet}, v.Digests, shards)
+			value, err := inspect.Combine(c.Config().Q, shard.Binding{ClusterID: id, Path: target, Set: v.ShareSet}, v.Digests, shards)
 			t.Errorf("n5 has %d shards, and reads %q (%v)", len(shards), value.Reveal(), err)
 		}
 	})

@@ -20,6 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/inspect"
 )
 
 // unmask has n5 ask n1 and n4 for help beside n2 and n3, for which it claims to have the stores fake. It fails
@@ -68,7 +69,7 @@ func unmask(c *core.Cluster, path dsv.Path, fake [2]proof.Store) {
 		time.Sleep(10 * time.Millisecond)
 	}
 	if len(shards) > 1 {
-		value, err := shard.Combine(c.Config().Q, shard.Binding{ClusterID: c.Config().ClusterID, Path: path, Set: v.ShareSet}, v.Digests, shards)
+		value, err := inspect.Combine(c.Config().Q, shard.Binding{ClusterID: c.Config().ClusterID, Path: path, Set: v.ShareSet}, v.Digests, shards)
 		c.T.Errorf("n5 has %d shards, and reads %q (%v)", len(shards), value.Reveal(), err)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/inspect"
 )
 
 // muteStore tells its watchers of no commit, and is as silent as a test says.
@@ -95,7 +96,7 @@ func TestCacheStopsANodeWithDamagedSettings(t *testing.T) {
 		}
 		<-n.Rep.Failed()
 		if !errors.Is(n.Rep.Err(), state.ErrDamaged) || !n.Rep.Tokens().Has(c.Admin.ID) {
-			t.Errorf("it stops with %v, and has %v", n.Rep.Err(), n.Rep.Tokens().IDs(""))
+			t.Errorf("it stops with %v, and has %v", n.Rep.Err(), inspect.TokenIDs(n.Rep.Tokens()))
 		}
 		n.Stop()
 		n.Store = s.Store

@@ -27,7 +27,7 @@ func (r *Replica) AwaitScrub() {
 
 // Tokens returns the active tokens.
 func Tokens(tx store.Txn) (list []*metapb.Token, err error) {
-	err = control.EachActiveToken(tx, func(t *metapb.Token) error {
+	err = control.Tokens().Each(tx, func(t *metapb.Token) error {
 		list = append(list, t)
 		return nil
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/inspect"
 )
 
 // hooked is a store that lets a test step in between: once behind the beginning
@@ -146,7 +147,7 @@ func TestRevocationIsDurable(t *testing.T) {
 		tokens := func(want int) {
 			t.Helper()
 			c.Eventually(time.Minute, func() error {
-				if n := len(c.Nodes[0].Rep.Tokens().IDs("")); n != want {
+				if n := len(inspect.TokenIDs(c.Nodes[0].Rep.Tokens())); n != want {
 					return fmt.Errorf("%d tokens", n)
 				}
 				return nil

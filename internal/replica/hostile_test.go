@@ -22,6 +22,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/store/badger"
+	"github.com/dsvault/dsv/tests/inspect"
 )
 
 // reader is a replica of n1 that is handed its records instead of reading a log.
@@ -292,7 +293,7 @@ func TestNoRecordStopsTheReplica(t *testing.T) {
 			must(fmt.Sprintf("%T, %s", rec.Body, m.name), r.record(0, rec))
 		}
 	}
-	if st := r.rep.Stats(); int64(st.Partitions[0].Head.Void) == st.Partitions[0].Head.Offset+1 || len(r.rep.Tokens().IDs("")) == 0 {
+	if st := r.rep.Stats(); int64(st.Partitions[0].Head.Void) == st.Partitions[0].Head.Offset+1 || len(inspect.TokenIDs(r.rep.Tokens())) == 0 {
 		t.Errorf("nothing had an effect: %+v", st)
 	}
 }
@@ -336,8 +337,8 @@ func TestSettingOfAHigherLevel(t *testing.T) {
 		rec := r.founding()
 		rec.Version = version
 		e := entry{Record: commitlog.Record{Partition: commitlog.Control, Offset: 1, AppendTime: 1_700_000_000_000_000}, m: rec}
-		if err := r.rep.applier.applySome(t.Context(), []entry{e}); err != nil || len(r.rep.Tokens().IDs("")) != want {
-			t.Errorf("version %d: %d tokens, %v", version, len(r.rep.Tokens().IDs("")), err)
+		if err := r.rep.applier.applySome(t.Context(), []entry{e}); err != nil || len(inspect.TokenIDs(r.rep.Tokens())) != want {
+			t.Errorf("version %d: %d tokens, %v", version, len(inspect.TokenIDs(r.rep.Tokens())), err)
 		}
 	}
 }

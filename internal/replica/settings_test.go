@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/inspect"
 )
 
 // record is one that makes a token, which the administrator has signed.
@@ -212,8 +213,8 @@ func TestSettingsReadFewRows(t *testing.T) {
 		before := s.scanned.Load()
 		c.RevokeToken(last)
 		until(false)
-		if rows := s.scanned.Load() - before; rows > 0 || len(n.Rep.Tokens().IDs("")) != 51 {
-			t.Errorf("%d rows scanned; %d tokens are left", rows, len(n.Rep.Tokens().IDs("")))
+		if rows := s.scanned.Load() - before; rows > 0 || len(inspect.TokenIDs(n.Rep.Tokens())) != 51 {
+			t.Errorf("%d rows scanned; %d tokens are left", rows, len(inspect.TokenIDs(n.Rep.Tokens())))
 		}
 	})
 }
@@ -258,11 +259,11 @@ func TestUnsignedSettingIsNotRead(t *testing.T) {
 func TestANodeOpensWithoutAnyToken(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		for _, id := range append([]string{c.Signer(c.Token).ID}, n.Rep.Tokens().IDs("")...) { // the administrator's own one last
+		for _, id := range append([]string{c.Signer(c.Token).ID}, inspect.TokenIDs(n.Rep.Tokens())...) { // the administrator's own one last
 			c.RevokeToken(id)
 		}
 		time.Sleep(time.Second)
-		if left := n.Rep.Tokens().IDs(""); len(left) > 0 {
+		if left := inspect.TokenIDs(n.Rep.Tokens()); len(left) > 0 {
 			t.Fatalf("not revoked: %v", left)
 		}
 		for _, stop := range []func(){n.Stop, n.Wipe} {

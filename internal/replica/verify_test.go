@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/inspect"
 	"github.com/dsvault/dsv/tests/long"
 )
 
@@ -139,7 +140,7 @@ func TestRowsAreCheckedWhileTheNodeRuns(t *testing.T) {
 				t.Fatalf("without a row of %q the next start says %v", prefix, err)
 			} else if err == nil {
 				n.Ready()
-				if got := n.Rep.Tokens().IDs(""); len(got) != 2 {
+				if got := inspect.TokenIDs(n.Rep.Tokens()); len(got) != 2 {
 					t.Errorf("the tokens are %v", got)
 				}
 			}
@@ -195,8 +196,8 @@ func TestRevokedTokenStaysRevoked(t *testing.T) {
 		if x, y := state(n), state(c.Nodes[1]); x != y {
 			t.Errorf("the settings are %v, and those of another node %v", x, y)
 		}
-		if tok, err := auth.ParseToken(text.Reveal()); err != nil || len(n.Rep.Tokens().IDs("")) != 3 {
-			t.Errorf("%d tokens in the book, %v", len(n.Rep.Tokens().IDs("")), err)
+		if tok, err := auth.ParseToken(text.Reveal()); err != nil || len(inspect.TokenIDs(n.Rep.Tokens())) != 3 {
+			t.Errorf("%d tokens in the book, %v", len(inspect.TokenIDs(n.Rep.Tokens())), err)
 		} else if _, err := n.Rep.Tokens().Authenticate(auth.NewSigner(c.Config().ClusterID, tok), time.Now().UnixMicro()); err == nil {
 			t.Error("a revoked token is taken")
 		}

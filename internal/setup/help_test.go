@@ -20,6 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/tests/faults"
 )
 
 func refuse(t *testing.T, o Options, kind dsv.Kind, words string) (told string) {
@@ -45,13 +46,13 @@ func topology(brokers ...string) Topology {
 
 // broker starts an embedded broker that shows the identity init made in dir,
 // at the address that was in the topology.
-func broker(t *testing.T, l Layout, ln net.Listener) *commitlog.Broker {
+func broker(t *testing.T, l Layout, ln net.Listener) *faults.Broker {
 	t.Helper()
 	id, err := identity.Load(Identity(l.Broker()))
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := commitlog.StartBroker(commitlog.BrokerConfig{NetListen: func(string, string) (net.Listener, error) { return ln, nil }, Memory: true, TLS: id.ServerTLS(func(peer identity.ID) error {
+	b, err := faults.StartBroker(commitlog.BrokerConfig{NetListen: func(string, string) (net.Listener, error) { return ln, nil }, Memory: true, TLS: id.ServerTLS(func(peer identity.ID) error {
 		if peer.Role != identity.RoleOperator && peer.Role != identity.RoleNode {
 			return errors.New("no client of the log")
 		}
@@ -71,7 +72,7 @@ func begin(t *testing.T) Layout {
 	return l
 }
 
-func beginWithBroker(t *testing.T) (Layout, *commitlog.Broker) {
+func beginWithBroker(t *testing.T) (Layout, *faults.Broker) {
 	t.Helper()
 	l := Layout{filepath.Join(t.TempDir(), "cluster")}
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

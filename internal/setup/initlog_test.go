@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/tests/faults"
 )
 
 // TestInitLogWithoutFiles: CONFIG everywhere and one token, from what is in
@@ -35,7 +36,7 @@ func TestInitLogWithoutFiles(t *testing.T) {
 		return id
 	}
 	all := func(identity.ID) error { return nil }
-	b, err := commitlog.StartBroker(commitlog.BrokerConfig{NetListen: func(string, string) (net.Listener, error) { return ln, nil }, Memory: true, TLS: issue(identity.RoleBroker, "broker", "127.0.0.1").ServerTLS(all)})
+	b, err := faults.StartBroker(commitlog.BrokerConfig{NetListen: func(string, string) (net.Listener, error) { return ln, nil }, Memory: true, TLS: issue(identity.RoleBroker, "broker", "127.0.0.1").ServerTLS(all)})
 	if err != nil {
 		t.Fatal(err)
 	}

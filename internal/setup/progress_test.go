@@ -22,8 +22,8 @@ import (
 func TestLostLogIsNotFilledAnew(t *testing.T) {
 	long.Only(t)
 	const control = commitlog.Control
-	for name, lose := range map[string]func(t *testing.T, l Layout, b *commitlog.Broker){
-		"topics deleted": func(t *testing.T, l Layout, b *commitlog.Broker) {
+	for name, lose := range map[string]func(t *testing.T, l Layout, b *faults.Broker){
+		"topics deleted": func(t *testing.T, l Layout, b *faults.Broker) {
 			at := b.Addrs()[0]
 			if err := b.Close(); err != nil {
 				t.Fatal(err)
@@ -34,18 +34,18 @@ func TestLostLogIsNotFilledAnew(t *testing.T) {
 			}
 			broker(t, l, ln)
 		},
-		"log emptied":               func(t *testing.T, l Layout, b *commitlog.Broker) { recreate(t, b, 0) },
-		"control partition emptied": func(t *testing.T, l Layout, b *commitlog.Broker) { recreate(t, b, control) },
-		"first records deleted by retention": func(t *testing.T, l Layout, b *commitlog.Broker) {
+		"log emptied":               func(t *testing.T, l Layout, b *faults.Broker) { recreate(t, b, 0) },
+		"control partition emptied": func(t *testing.T, l Layout, b *faults.Broker) { recreate(t, b, control) },
+		"first records deleted by retention": func(t *testing.T, l Layout, b *faults.Broker) {
 			if err := b.Fake().DeleteRecords("prod.log", 1, 1); err != nil {
 				t.Fatal(err)
 			}
 		},
-		"log emptied after a run that stopped before the first token": func(t *testing.T, l Layout, b *commitlog.Broker) {
+		"log emptied after a run that stopped before the first token": func(t *testing.T, l Layout, b *faults.Broker) {
 			recreate(t, b, 0)
 			remember(t, l, configured)
 		},
-		"log emptied, and log.progress missing": func(t *testing.T, l Layout, b *commitlog.Broker) {
+		"log emptied, and log.progress missing": func(t *testing.T, l Layout, b *faults.Broker) {
 			recreate(t, b, 0)
 			if err := os.Remove(l.progress()); err != nil {
 				t.Fatal(err)
@@ -71,19 +71,19 @@ func TestLostLogIsNotFilledAnew(t *testing.T) {
 // TestStoppedRunIsCompleted: wherever a first run stops, the next one ends with
 // the records and the file of a run in one go.
 func TestStoppedRunIsCompleted(t *testing.T) {
-	for name, stop := range map[string]func(t *testing.T, l Layout, b *commitlog.Broker){
-		"before the topics": func(*testing.T, Layout, *commitlog.Broker) {},
-		"topics without records": func(t *testing.T, l Layout, _ *commitlog.Broker) {
+	for name, stop := range map[string]func(t *testing.T, l Layout, b *faults.Broker){
+		"before the topics": func(*testing.T, Layout, *faults.Broker) {},
+		"topics without records": func(t *testing.T, l Layout, _ *faults.Broker) {
 			if err := commitlog.Init(t.Context(), logConfig(t, l)); err != nil {
 				t.Fatal(err)
 			}
 		},
-		"before the first token": func(t *testing.T, l Layout, b *commitlog.Broker) {
+		"before the first token": func(t *testing.T, l Layout, b *faults.Broker) {
 			do(t, Options{Dir: l.Dir})
 			recreate(t, b, commitlog.Control)
 			remember(t, l, configured)
 		},
-		"records not remembered": func(t *testing.T, l Layout, _ *commitlog.Broker) {
+		"records not remembered": func(t *testing.T, l Layout, _ *faults.Broker) {
 			do(t, Options{Dir: l.Dir})
 			if err := os.Remove(l.progress()); err != nil {
 				t.Fatal(err)
@@ -118,7 +118,7 @@ func logConfig(t *testing.T, l Layout) commitlog.Config {
 	return cfg
 }
 
-func recreate(t *testing.T, b *commitlog.Broker, p dsv.Partition) {
+func recreate(t *testing.T, b *faults.Broker, p dsv.Partition) {
 	t.Helper()
 	if err := faults.RecreateTopic(b, "prod", p); err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/tests/inspect"
 )
 
 func TestARestoreKeepsThePolicyThatKBackupsHave(t *testing.T) {
@@ -123,7 +124,7 @@ func TestARebuildKeepsARevocationThatOneNodeHasApplied(t *testing.T) {
 		time.Sleep(time.Second)
 		for _, n := range a.Nodes {
 			if tokens := n.Rep.Tokens(); tokens.Has(revoked) || !tokens.Has(other) {
-				t.Errorf("%s has the tokens %v, and %s was revoked; it says:\n%s", n.ID, tokens.IDs(""), revoked, a.said)
+				t.Errorf("%s has the tokens %v, and %s was revoked; it says:\n%s", n.ID, inspect.TokenIDs(tokens), revoked, a.said)
 			}
 		}
 	})

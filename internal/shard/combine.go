@@ -10,13 +10,9 @@ import (
 	"github.com/dsvault/dsv/internal/crypt"
 )
 
-// Combine rebuilds the value from k or more shards. shards maps a holder's rank
-// to what it handed out; a rank that is not there, or has no bytes, is absent.
-// digests are those of the metadata, n of 32 bytes.
-//
-// Every shard given is checked against its digest, and left out if it is not
-// right; shards of two share sets never meet. Check says why a shard is left
-// out.
+// CombineVerified rebuilds the value from k or more shards, by rank, that have passed [Verify]. digests are those of
+// the metadata, n of 32 bytes. A shard that was verified against another digest is left out, so shards of two share
+// sets never meet.
 //
 // Errors: ErrTooFew if fewer than k are good; ErrCorrupt if k
 // good ones do not make the value, which no holder can cause: then the digests
@@ -24,18 +20,6 @@ import (
 // binding or digests that are not well-formed.
 //
 // The shards are only read. The caller owns the value and wipes it.
-func Combine(q dsv.Quorum, b Binding, digests [][]byte, shards map[int][]byte) (dsv.Secret, error) {
-	verified := map[int]Verified{}
-	for rank, digest := range digests {
-		if v, err := Verify(q, shards[rank], b.Set, rank, digest); err == nil {
-			verified[rank] = v
-		}
-	}
-	return CombineVerified(q, b, digests, verified)
-}
-
-// CombineVerified is Combine for shards that need not be hashed again. It leaves out those that were verified against
-// other digests.
 func CombineVerified(q dsv.Quorum, b Binding, digests [][]byte, shards map[int]Verified) (value dsv.Secret, err error) {
 	if err := b.validate(q); err != nil {
 		return dsv.Secret{}, err

@@ -1,5 +1,5 @@
 // Package shard makes the n shards of one version of a secret (Seal) and
-// rebuilds the value from any k of them (Combine). A holder that has lost its
+// rebuilds the value from any k of them (Verify, then CombineVerified). A holder that has lost its
 // shard gets the very same bytes again with the help of k others (Helpers), and
 // learns nothing else. The package knows bytes, not where they lie. SplitKey and
 // CombineKey do the same for a bare key of 32 bytes.

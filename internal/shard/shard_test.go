@@ -257,3 +257,14 @@ func TestManyAtOnce(t *testing.T) {
 	}
 	wg.Wait()
 }
+
+// Combine is what a reader does with the shards that holders have handed out, by rank.
+func Combine(q dsv.Quorum, b Binding, digests [][]byte, shards map[int][]byte) (dsv.Secret, error) {
+	verified := map[int]Verified{}
+	for rank, digest := range digests {
+		if v, err := Verify(q, shards[rank], b.Set, rank, digest); err == nil {
+			verified[rank] = v
+		}
+	}
+	return CombineVerified(q, b, digests, verified)
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store/badger"
+	"github.com/dsvault/dsv/tests/inspect"
 )
 
 const backups = "backups/*/*.dsvbackup"
@@ -70,6 +71,6 @@ func revive(ctx context.Context, t *thief) (_ string, err error) {
 			return "", err
 		}
 	}
-	value, err := shard.Combine(t.top.Quorum, shard.Binding{ClusterID: t.top.Cluster.ID, Path: t.secret, Set: v.ShareSet}, v.Digests, shards)
+	value, err := inspect.Combine(t.top.Quorum, shard.Binding{ClusterID: t.top.Cluster.ID, Path: t.secret, Set: v.ShareSet}, v.Digests, shards)
 	return string(value.Reveal()), err
 }

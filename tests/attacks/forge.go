@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/tests/disk"
+	"github.com/dsvault/dsv/tests/inspect"
 )
 
 // destroy has the log destroy a secret by a COMMIT.
@@ -63,7 +64,7 @@ func alterGroup(ctx context.Context, t *thief) (string, error) {
 	last.Prepare = commit.Prepare
 	last.Preimage = commit.Preimage
 	if len(t.disks()) >= t.top.Quorum.W {
-		record, err = t.acknowledged(ctx, victim.NS, meta.Commits(record)...)
+		record, err = t.acknowledged(ctx, victim.NS, inspect.Commits(record)...)
 		if err != nil {
 			return "", err
 		}
@@ -94,7 +95,7 @@ func (t *thief) genuineGroup(ctx context.Context) (found *metapb.Record, _ error
 		}
 		for _, r := range slices.Backward(all) {
 			found = meta.Decode(r.Body)
-			if found.GetGroup() != nil && !slices.ContainsFunc(meta.Commits(found), isForged) {
+			if found.GetGroup() != nil && !slices.ContainsFunc(inspect.Commits(found), isForged) {
 				return nil
 			}
 		}

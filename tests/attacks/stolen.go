@@ -22,6 +22,7 @@ import (
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/disk"
+	"github.com/dsvault/dsv/tests/inspect"
 )
 
 // stolen is a node as the thief runs it, over the store that was taken. Where none was, it is a
@@ -224,7 +225,7 @@ func (t *thief) gather(ctx context.Context, more func(*stolen, context.Context, 
 	}
 	had := len(shards)
 	reason = more(first, ctx, v, shards)
-	value, err := shard.Combine(t.top.Quorum, shard.Binding{ClusterID: t.top.Cluster.ID, Path: t.secret, Set: v.ShareSet}, v.Digests, shards)
+	value, err := inspect.Combine(t.top.Quorum, shard.Binding{ClusterID: t.top.Cluster.ID, Path: t.secret, Set: v.ShareSet}, v.Digests, shards)
 	if err != nil && len(shards) > had {
 		return "", errSomeShards
 	}

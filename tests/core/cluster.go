@@ -51,7 +51,7 @@ type Options struct {
 type Cluster struct {
 	T      testing.TB
 	Net    *memnet.Net // between nodes, and to the broker
-	Broker *commitlog.Broker
+	Broker *faults.Broker
 	Asked  atomic.Int64 // requests between nodes
 	Nodes  []*Node
 	Token  dsv.Secret // of a caller who may do everything
@@ -248,7 +248,7 @@ func (c *Cluster) startBroker() {
 		cfg.DataDir = filepath.Join(c.dir, "log")
 	}
 	var err error
-	c.Broker, err = commitlog.StartBroker(cfg)
+	c.Broker, err = faults.StartBroker(cfg)
 	c.Must(err)
 }
 

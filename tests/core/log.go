@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/inspect"
 )
 
 // Logged is one record as it lies in the log; Record is nil for a void one.
@@ -59,7 +60,7 @@ func (c *Cluster) Commits(p dsv.Partition, of ...*Node) (txs []dsv.TxID) {
 		if len(of) > 0 && !slices.ContainsFunc(of, by) {
 			continue
 		}
-		for _, m := range meta.Commits(x.Record) {
+		for _, m := range inspect.Commits(x.Record) {
 			txs = append(txs, meta.ReadPrepare(m.GetPrepare()).Tx)
 		}
 	}

@@ -18,12 +18,12 @@ import (
 
 // DropProduceAcks makes the next n produce requests succeed and tell their
 // client that they timed out.
-func DropProduceAcks(b *commitlog.Broker, n int) {
+func DropProduceAcks(b *Broker, n int) {
 	b.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.RequestTimedOut, Count: n})
 }
 
 // FailProduce makes the next n produce requests fail with an error; nothing is appended.
-func FailProduce(b *commitlog.Broker, n int) {
+func FailProduce(b *Broker, n int) {
 	b.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.OutOfOrderSequenceNumber, Count: n})
 }
 
@@ -31,17 +31,17 @@ func FailProduce(b *commitlog.Broker, n int) {
 var FetchErrors = []*kerr.Error{kerr.UnknownServerError, kerr.UnknownTopicID, kerr.KafkaStorageError}
 
 // FailFetches answers each fetch with an error, until end is called.
-func FailFetches(b *commitlog.Broker, err *kerr.Error) (end func()) {
+func FailFetches(b *Broker, err *kerr.Error) (end func()) {
 	return refuse(b, err, kmsg.Fetch)
 }
 
 // HideTopics has the broker know no topic, as one that has just started, until end is called.
-func HideTopics(b *commitlog.Broker) (end func()) {
+func HideTopics(b *Broker) (end func()) {
 	return refuse(b, kerr.UnknownTopicOrPartition, kmsg.Metadata, kmsg.Fetch)
 }
 
 // HideTopic is HideTopics for those with these names. Others can be made and used.
-func HideTopic(b *commitlog.Broker, topics ...string) (end func()) {
+func HideTopic(b *Broker, topics ...string) (end func()) {
 	var each []kfake.Fault
 	for _, topic := range topics {
 		each = append(each, kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata, kmsg.Fetch}, Topic: topic, Err: kerr.UnknownTopicOrPartition, Count: -1})
@@ -50,16 +50,16 @@ func HideTopic(b *commitlog.Broker, topics ...string) (end func()) {
 }
 
 // FailDescribeConfigs has the broker tell no settings of topics, until end is called.
-func FailDescribeConfigs(b *commitlog.Broker) (end func()) {
+func FailDescribeConfigs(b *Broker) (end func()) {
 	return refuse(b, kerr.UnknownServerError, kmsg.DescribeConfigs)
 }
 
 // DenyTopic lets nobody see or read a topic, until end is called.
-func DenyTopic(b *commitlog.Broker, topic string) (end func()) {
+func DenyTopic(b *Broker, topic string) (end func()) {
 	return b.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata, kmsg.Fetch}, Topic: topic, Err: kerr.TopicAuthorizationFailed, Count: -1}).Remove
 }
 
-func refuse(b *commitlog.Broker, err *kerr.Error, requests ...kmsg.Key) (end func()) {
+func refuse(b *Broker, err *kerr.Error, requests ...kmsg.Key) (end func()) {
 	return b.Fake().Fault(kfake.Fault{Keys: requests, Err: err, Count: -1}).Remove
 }
 
@@ -73,7 +73,7 @@ func Begin(ctx context.Context, l *commitlog.Log, p dsv.Partition) (int64, error
 }
 
 // CountProduce returns how many produce requests have come since.
-func CountProduce(b *commitlog.Broker) func() int64 {
+func CountProduce(b *Broker) func() int64 {
 	var n atomic.Int64
 	b.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, TopLevel: true, Count: -1, When: func(kmsg.Request) bool { n.Add(1); return false }})
 	return n.Load
@@ -81,7 +81,7 @@ func CountProduce(b *commitlog.Broker) func() int64 {
 
 // SwallowProduce acknowledges the next produce request with an offset and appends nothing, as if
 // another topic had taken it.
-func SwallowProduce(b *commitlog.Broker, offset int64) {
+func SwallowProduce(b *Broker, offset int64) {
 	b.Fake().ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		resp := r.ResponseKind().(*kmsg.ProduceResponse)
 		for _, t := range r.(*kmsg.ProduceRequest).Topics {
@@ -99,7 +99,7 @@ func SwallowProduce(b *commitlog.Broker, offset int64) {
 }
 
 // RecreateTopic deletes the topic of a cluster's partition and makes it again, empty.
-func RecreateTopic(b *commitlog.Broker, cluster string, p dsv.Partition) error {
+func RecreateTopic(b *Broker, cluster string, p dsv.Partition) error {
 	if p == commitlog.Control {
 		return Recreate(b, cluster+".control")
 	}
@@ -107,7 +107,7 @@ func RecreateTopic(b *commitlog.Broker, cluster string, p dsv.Partition) error {
 }
 
 // Recreate deletes a topic and makes it again, empty.
-func Recreate(b *commitlog.Broker, topic string) error {
+func Recreate(b *Broker, topic string) error {
 	k := b.Fake()
 	settings := map[string]string{}
 	for name, v := range k.TopicInfo(topic).Configs {
@@ -144,7 +144,7 @@ func Ping(ctx context.Context, b *commitlog.Broker, as *tls.Config) error {
 }
 
 // Depose has the leader of a topic tell an old end, and neither take nor give records, until the result is called.
-func Depose(b *commitlog.Broker, topic string, end int64) func() {
+func Depose(b *Broker, topic string, end int64) func() {
 	var over atomic.Bool
 	f := b.Fake()
 	h := f.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch, kmsg.Produce}, Topic: topic, Err: kerr.KafkaStorageError, Count: -1})
@@ -162,6 +162,6 @@ func Depose(b *commitlog.Broker, topic string, end int64) func() {
 }
 
 // GiveNoRecords answers each fetch as a broker does that is not the leader, until end is called.
-func GiveNoRecords(b *commitlog.Broker) (end func()) {
+func GiveNoRecords(b *Broker) (end func()) {
 	return FailFetches(b, kerr.NotLeaderForPartition)
 }

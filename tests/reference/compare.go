@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
+	"github.com/dsvault/dsv/tests/inspect"
 )
 
 // Agreed is what both machines made of a log.
@@ -77,7 +78,7 @@ func (m *Machine) Follow(r commitlog.Record, got meta.Effects) error {
 		}
 		return nil
 	}
-	decisions := got.Decisions()
+	decisions := inspect.Decisions(got)
 	if want.Void != (got.Void != "") || len(want.Outcomes) != len(decisions) {
 		return fmt.Errorf("meta says void %q and decided %d, the reference %+v", got.Void, len(decisions), want)
 	}
@@ -134,8 +135,8 @@ func (a Agreed) note(e meta.Effects) {
 		a.Seen["CONFIG"]++
 	case e.Grouped != nil:
 		a.Seen["GROUP"]++
-		a.Seen["void in a GROUP"] += len(e.Grouped) - len(e.Decisions())
-		for _, d := range e.Decisions() {
+		a.Seen["void in a GROUP"] += len(e.Grouped) - len(inspect.Decisions(e))
+		for _, d := range inspect.Decisions(e) {
 			a.note(meta.Effects{Decided: d})
 		}
 	case e.Decided != nil && e.Decided.Status.State == meta.TxRejected:

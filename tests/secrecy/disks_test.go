@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/tests/inspect"
 )
 
 // stored is one version whose value the test knows.
@@ -269,7 +270,7 @@ func (h *house) rebuild(t *testing.T, loots []*loot, s stored) {
 			t.Fatal(err)
 		}
 		shards[part.Rank] = plain
-		v, err := shard.Combine(q, bind, digests, shards)
+		v, err := inspect.Combine(q, bind, digests, shards)
 		switch {
 		case i < len(loots)-1 && !errors.Is(err, shard.ErrTooFew):
 			t.Errorf("%s: %d disks give %v", s.path, i+1, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/inspect"
 	"github.com/dsvault/dsv/tests/reference"
 )
 
@@ -111,10 +112,10 @@ func (w *records) after(tx store.Txn, rec commitlog.Record, got meta.Effects) {
 		}
 		return
 	}
-	if len(got.Decisions()) > 1 {
+	if len(inspect.Decisions(got)) > 1 {
 		w.done.add("(GROUP decided)")
 	}
-	for _, d := range got.Decisions() {
+	for _, d := range inspect.Decisions(got) {
 		if first, twice := w.decided[d.Tx]; twice {
 			w.broken("I2: the transaction at %v was decided at %d already", at, first)
 		}
@@ -140,7 +141,7 @@ func (w *records) compare(l *followed) {
 // mostRows depends on what a record asks for, and not on the size of the state. No run is so long that outcomes are forgotten.
 func mostRows(e meta.Effects) int {
 	most := 16 + 4*len(e.Grouped)
-	for _, d := range e.Decisions() {
+	for _, d := range inspect.Decisions(e) {
 		most += 8 * len(keys)
 		for i, o := range d.Ops {
 			switch {

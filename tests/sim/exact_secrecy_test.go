@@ -27,6 +27,7 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/tests/inspect"
 )
 
 // secrecy knows each value, data key and key share from the moment that it is made, and the clients' token. It searches for them
@@ -70,7 +71,7 @@ func (r *run) watchSecrecy() (end func()) {
 		if thisNode() == outsider {
 			return
 		}
-		for _, c := range meta.Commits(meta.Decode(body)) {
+		for _, c := range inspect.Commits(meta.Decode(body)) {
 			s.commits(c)
 			r.enemy.overhear(p, &metapb.Record{Body: &metapb.Record_Commit{Commit: c}})
 		}

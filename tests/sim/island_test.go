@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/faults"
 	"github.com/dsvault/dsv/tests/long"
 )
 
@@ -33,7 +34,7 @@ func (w *world) depose(first int) (end func()) { return w.fork(w.nodes[first:], 
 func (w *world) fork(some []*slot, room bool) (end func()) {
 	synctest.Wait()
 	w.must(os.CopyFS(filepath.Join(w.dir, "deposed"), os.DirFS(filepath.Join(w.dir, "broker0"))))
-	b, err := commitlog.StartBroker(commitlog.BrokerConfig{DataDir: filepath.Join(w.dir, "deposed"), Listen: deposedHost + ":9092", Advertise: w.broker.Addrs()[0],
+	b, err := faults.StartBroker(commitlog.BrokerConfig{DataDir: filepath.Join(w.dir, "deposed"), Listen: deposedHost + ":9092", Advertise: w.broker.Addrs()[0],
 		NetListen: w.net.Listen, Room: func() bool { return room }})
 	w.must(err)
 	w.deposed.Store(&some)

@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/faults"
 )
 
 // operate runs a command of dsvctl beside all else, again and again until it succeeds. The first
@@ -169,7 +169,7 @@ func (r *run) closeLog(rnd *rand.Rand) string {
 }
 
 // anotherBroker starts a second broker, and names it in the files of the nodes. Faults hit that one from now on.
-func (w *world) anotherBroker() (old *commitlog.Broker) {
+func (w *world) anotherBroker() (old *faults.Broker) {
 	old = w.broker
 	w.moves++
 	w.startBroker()

@@ -31,6 +31,7 @@ import (
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/faults"
 	"github.com/dsvault/dsv/tests/memnet"
 )
 
@@ -42,7 +43,7 @@ type world struct {
 	lay     setup.Layout
 	topo    setup.Topology
 	net     *memnet.Net
-	broker  *commitlog.Broker
+	broker  *faults.Broker
 	moves   int                     // how often the log has gone to another broker
 	full    atomic.Bool             // the broker answers and takes no records
 	deposed atomic.Pointer[[]*slot] // these get to deposedHost when they dial the broker
@@ -128,8 +129,8 @@ func (w *world) startBroker() {
 		return w.net.Listen(network, fmt.Sprint(brokerHost, ":", port))
 	}
 	var err error
-	w.broker, err = commitlog.StartBroker(commitlog.BrokerConfig{DataDir: filepath.Join(w.dir, fmt.Sprint("broker", w.moves)), Brokers: w.brokers, NetListen: listen, Logger: w.log,
-		Room: func() bool { return !w.full.Load() }})
+	w.broker, err = faults.StartBrokers(commitlog.BrokerConfig{DataDir: filepath.Join(w.dir, fmt.Sprint("broker", w.moves)), NetListen: listen, Logger: w.log,
+		Room: func() bool { return !w.full.Load() }}, max(w.brokers, 1))
 	w.must(err)
 	if w.brokers > 1 {
 		endOldEpochs(w.broker.Fake())
