@@ -2,11 +2,9 @@ package state
 
 import (
 	"crypto/cipher"
-	"crypto/hmac"
+	"crypto/hkdf"
 	"crypto/rand"
 	"crypto/sha256"
-	"hash"
-	"sync"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/crypt"
@@ -16,7 +14,7 @@ import (
 const ShardKeyLabel = "shard rows"
 
 // ShardCipher encrypts shard rows with AES-256-GCM. Each row has its own key,
-// HKDF-SHA256(base, salt, share set, rank), which is used once, so the nonce is zero. A
+// HKDF-Expand(base, salt, share set, rank), which is used once, so the nonce is zero. A
 // row is the version 1, the salt (16 bytes), the ciphertext and the tag. It opens only for
 // the same node, share set, rank and path.
 //
@@ -26,7 +24,6 @@ const ShardKeyLabel = "shard rows"
 type ShardCipher struct {
 	base []byte // derived from the node's root key
 	node dsv.NodeID
-	macs sync.Pool // of HMACs under base; one that is used again hashes half as much
 }
 
 // NewShardCipher returns the cipher of a node. It uses key without copying it.
@@ -41,25 +38,10 @@ func (s *ShardCipher) aead(salt []byte, path dsv.Path, set dsv.ShareSet, rank in
 	info = append(info, salt...)
 	info = set.AppendBinary(info)
 	info = append(info, byte(rank))
-	key := s.rowKey(info)
+	key := crypt.Must(hkdf.Expand(sha256.New, s.base, string(info), 32))
 	defer clear(key)
 	return crypt.GCM(key), append(AppendPath(info[saltSize:], path), s.node...)
 }
-
-// rowKey returns the first block of HKDF-Expand(base, info). The caller wipes it.
-func (s *ShardCipher) rowKey(info []byte) []byte {
-	mac, ok := s.macs.Get().(hash.Hash)
-	if !ok {
-		mac = hmac.New(sha256.New, s.base)
-	}
-	defer s.macs.Put(mac)
-	mac.Reset()
-	mac.Write(info)
-	mac.Write(firstBlock)
-	return mac.Sum(nil)
-}
-
-var firstBlock = []byte{1}
 
 var zeroNonce [12]byte
 
