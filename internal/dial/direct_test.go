@@ -71,3 +71,44 @@ func TestDirectHasTheErrorsOfPackageNet(t *testing.T) {
 		}
 	}
 }
+
+// Whatever the sizes of the calls, a direct connection and one of package net get each other's bytes, and then EOF.
+func FuzzDirectIsPackageNet(f *testing.F) {
+	f.Add([]byte{}, uint32(0), uint16(0), true)
+	f.Add([]byte{0, 1, 2, 255}, uint32(1000), uint16(6), true)
+	f.Add([]byte{255, 254}, uint32(3*maxTransfer), uint16(65535), true)
+	f.Add([]byte{255, 0, 7}, uint32(3*maxTransfer), uint16(4096), false)
+	f.Fuzz(func(t *testing.T, cuts []byte, size uint32, buffer uint16, directWrites bool) {
+		near, far := directPair(t)
+		var from, to net.Conn = near.TCPConn, far
+		if directWrites {
+			from, to = near, far.TCPConn
+		}
+		sent := make([]byte, size%(4*maxTransfer))
+		_, _ = rand.Read(sent)
+		done := make(chan error, 1)
+		go func() { done <- errors.Join(writeInPieces(from, sent, cuts), from.Close()) }()
+		var got bytes.Buffer
+		_, err := io.CopyBuffer(struct{ io.Writer }{&got}, struct{ io.Reader }{to}, make([]byte, int(buffer)+1))
+		if err := errors.Join(err, <-done); err != nil || !bytes.Equal(got.Bytes(), sent) {
+			t.Errorf("%d of %d bytes came, or others: %v", got.Len(), len(sent), err)
+		}
+	})
+}
+
+// writeInPieces writes a piece of b for each cut, and then the rest. An odd cut takes TryWrite, if conn has that.
+func writeInPieces(conn net.Conn, b, cuts []byte) error {
+	for _, cut := range cuts {
+		write := conn.Write
+		if w, ok := conn.(TryWriter); ok && cut%2 == 1 {
+			write = w.TryWrite
+		}
+		n, err := write(b[:min(len(b), int(cut)*int(cut))])
+		if err != nil {
+			return err
+		}
+		b = b[n:]
+	}
+	_, err := conn.Write(b)
+	return err
+}
