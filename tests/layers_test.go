@@ -75,7 +75,7 @@ var house = []row{
 	{pkg: "internal/policyfile", floor: installation, users: []string{"cmd/dsvctl"}, why: "what people write about roles, issuers and bindings, as settings; asks no server"},
 	{pkg: "internal/shard", floor: leaf, outside: []string{"github.com/hashicorp/vault/shamir", "github.com/klauspost/reedsolomon"},
 		why: "bytes in, n shards out: knows no names, no network, no disk"},
-	{pkg: "internal/proof", floor: leaf, outside: []string{"filippo.io/edwards25519", "github.com/hashicorp/golang-lru/v2"},
+	{pkg: "internal/proof", floor: leaf,
 		why: "who signs what, over which bytes: one place for all signatures, so that none counts for two things"},
 	{pkg: "internal/commitlog", floor: leaf, outside: []string{"github.com/twmb/franz-go", "github.com/hashicorp/golang-lru/v2", "github.com/klauspost/compress", "github.com/pierrec/lz4/v4"},
 		why: "sealed bytes in an order: knows positions, not records"},

@@ -43,11 +43,8 @@ type Root struct {
 }
 
 // Signed reports whether the store signed it.
-func (r Root) Signed(cluster string) bool { return r.Verify(cluster, proof.Verify) }
-
-// Verify is Signed with a verifier of the caller's choice.
-func (r Root) Verify(cluster string, verify proof.VerifyFunc) bool {
-	return verify(r.Store[:], r.Signature[:], proof.Stage, cluster, binary.BigEndian.AppendUint64(nil, uint64(r.Size)), r.Hash[:])
+func (r Root) Signed(cluster string) bool {
+	return proof.Verify(r.Store[:], r.Signature[:], proof.Stage, cluster, binary.BigEndian.AppendUint64(nil, uint64(r.Size)), r.Hash[:])
 }
 
 // Acknowledge returns what a store acknowledges PREPAREs with, by their SHA-256: one signature

@@ -20,6 +20,7 @@ const (
 )
 
 // signer acknowledges several stages with one signature, over the root of a Merkle tree of their PREPAREs.
+// A group brings its tree along. Stages that come alone, since no group may have them, wait here for each other.
 type signer struct {
 	keys  proof.Store
 	roots *roots // is told what is signed here, so that it need not verify it
@@ -102,20 +103,19 @@ const rememberedRoots = 8192
 // and so each signature is verified only once.
 type roots struct {
 	cluster string
-	verify  proof.VerifyFunc
 	good    *lru.Cache[meta.Root, bool]
 }
 
 func newRoots(cluster string) *roots {
 	good, _ := lru.New[meta.Root, bool](rememberedRoots) // It refuses only a size below 1.
-	return &roots{cluster: cluster, verify: proof.NewVerifier().Verify, good: good}
+	return &roots{cluster: cluster, good: good}
 }
 
 // signed reports whether a root is validly signed.
 func (r *roots) signed(root meta.Root) bool {
 	good, known := r.good.Get(root)
 	if !known {
-		good = root.Verify(r.cluster, r.verify)
+		good = root.Signed(r.cluster)
 		r.good.Add(root, good)
 	}
 	return good
