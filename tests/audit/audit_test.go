@@ -133,19 +133,20 @@ func (w *world) tampering(t *testing.T) {
 	w.expect(t, 404, 2, w.token, get("loot", 1))
 	w.ctl(t, 0, "audit", "verify")
 
-	// n5 loses its records, and the others their copies of them.
-	must(t, errors.Join(w.Node(4).Kill(), os.RemoveAll(w.auditDir(4))))
-	for node := range 4 {
-		copies := func() []string { return crypt.Must(filepath.Glob(w.auditDir(node) + "/copy.n5.*")) }
-		if len(copies()) > 0 {
-			must(t, w.Node(node).Kill())
-			for _, file := range copies() {
-				must(t, os.Remove(file))
-			}
-			must(t, errors.Join(w.Node(node).Start(), w.WaitReady(ctx, node)))
+	// n5 loses its records, and the others their copies of them. None may run meanwhile, since it would send them again.
+	for node := range 5 {
+		must(t, w.Node(node).Kill())
+	}
+	must(t, os.RemoveAll(w.auditDir(4)))
+	for node := range 5 {
+		for _, file := range crypt.Must(filepath.Glob(w.auditDir(node) + "/copy.n5.*")) {
+			must(t, os.Remove(file))
 		}
 	}
-	must(t, errors.Join(w.Node(4).Start(), w.WaitReady(ctx, 4)))
+	for node := range 5 {
+		must(t, w.Node(node).Start())
+	}
+	must(t, w.WaitAll(ctx))
 	w.healthy(t)
 	has(t, w.ctl(t, 6, "audit", "list", "loot:K0"), `\(everyday\) read loot:K0 1 ok 1 - n5 .*gateway's records are gone`)
 	has(t, w.ctl(t, 6, "audit", "readers", "loot:K0"), "!UNREPORTED", "WARNING: records of n5 are missing until")
