@@ -1,7 +1,6 @@
 package login
 
 import (
-	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/replica"
 )
@@ -15,7 +14,7 @@ type knownRestore struct {
 // lastRestore returns the id of the restore that this cluster comes from, or "". Children are signed for it, so a
 // restore ends all earlier ones. It has to, since no backup has the notes that revoke them.
 func (s *Service) lastRestore() (string, error) {
-	epoch := s.rep.ConfigOf(commitlog.Control).Epoch
+	epoch := s.rep.ControlEpoch()
 	if known := s.restore.Load(); known != nil && known.epoch == epoch {
 		return known.id, nil
 	}

@@ -127,6 +127,9 @@ func (ps *partitions) ConfigOf(p dsv.Partition) *meta.Config {
 	return cmp.Or(ps.part(p).conf.Load(), &noConfig)
 }
 
+// ControlEpoch returns the epoch of the CONFIG that is in force in the control topic.
+func (ps *partitions) ControlEpoch() uint64 { return ps.ConfigOf(commitlog.Control).Epoch }
+
 // Config returns the newest CONFIG of any partition, which is the zero Config before the first one.
 func (ps *partitions) Config() meta.Config {
 	newest := &noConfig

@@ -1,4 +1,4 @@
-package status_test
+package coordinator_test
 
 import (
 	"fmt"
