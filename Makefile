@@ -11,7 +11,7 @@ GOTEST := go test -vet=off -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN)
 FUZZTIME ?= 10000x
 
 # What runs again on a real Kafka: all that speaks to the log.
-KAFKASUITE ?= ./internal/commitlog/... ./internal/setup/... ./tests/barelog ./tests/kafka ./tests/integration
+KAFKASUITE ?= ./internal/commitlog/... ./internal/operator/setup/... ./tests/barelog ./tests/kafka ./tests/integration
 KAFKACTL := go run ./tests/kafka/kafkactl
 # go vet's and staticcheck's own module, so that linters stay out of go.mod.
 # They cannot work with -modfile in GOFLAGS. The overlay gives them the same packages, so nothing is compiled again.
@@ -66,7 +66,7 @@ generate: ## Go code of the .proto files, and the generated pages in docs/refere
 	$(PLAIN) go -C tools run ./protogen ../internal/meta/metapb policy.proto
 	$(PLAIN) go -C tools run ./protogen ../internal/wire wire.proto
 	$(PLAIN) go -C tools run ./protogen ../internal/audit/auditpb audit.proto
-	go test -count=1 -run TestReference ./internal/config ./internal/api/v1 ./cmd/dsvctl -update
+	go test -count=1 -run TestReference ./internal/config ./internal/server/api/v1 ./cmd/dsvctl -update
 
 .PHONY: demo
 demo: ## the main job: nine processes, secrets in and out, nodes killed and healed
@@ -83,7 +83,7 @@ test-survival: ## every kind of state outlasts every event, on real processes (n
 	$(if $(LONG),DSV_TEST_LONG=1) $(GOTEST) -count=1 $(TESTFLAGS) -run TestEveryStateSurvivesEveryEvent ./tests/survival
 
 .PHONY: race
-race: ## `make test` under the race detector (gcc); PKG=./internal/txn runs one package
+race: ## `make test` under the race detector (gcc); PKG=./internal/server/txn runs one package
 	CGO_ENABLED=1 go test -race -vet=off $(TESTFLAGS) $(PKG)
 
 .PHONY: fuzz
@@ -92,7 +92,7 @@ fuzz: ## every fuzz target for FUZZTIME each (10000x executions); FUZZ=Token run
 
 .PHONY: growth
 growth: ## what one more record costs after 100,000 of each kind
-	go test -count=1 -timeout 60m -run TestWorkDoesNotGrow ./internal/meta ./internal/replica -records 100000
+	go test -count=1 -timeout 60m -run TestWorkDoesNotGrow ./internal/meta ./internal/server/replica -records 100000
 
 .PHONY: vulncheck
 vulncheck: ## known vulnerabilities in the code that the programs call (needs Go's database of them); VULNFLAGS='-db URL' uses a mirror

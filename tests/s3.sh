@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Backups on a real S3 service: the tests of internal/backup, and the drill. VERSITYGW names the
+# Backups on a real S3 service: the tests of internal/operator/backup, and the drill. VERSITYGW names the
 # program; without it, it is built outside of this module, which takes minutes the first time.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -22,5 +22,5 @@ until (: <"/dev/tcp/127.0.0.1/$port") 2>/dev/null; do
 	sleep 0.1
 done
 
-go test -count=1 -v ./internal/backup
+go test -count=1 -v ./internal/operator/backup
 go run ./tests/drill -s3 s3://drill backup

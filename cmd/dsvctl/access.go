@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/cli/output"
-	"github.com/dsvault/dsv/internal/policyfile"
+	"github.com/dsvault/dsv/internal/cli/policyfile"
 )
 
 func accessCommand(a *app) *cobra.Command {

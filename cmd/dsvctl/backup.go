@@ -9,7 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/backup"
+	"github.com/dsvault/dsv/internal/operator/backup"
 	"github.com/dsvault/dsv/internal/people"
 )
 

@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/backup/extract"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/unseal"
+	"github.com/dsvault/dsv/internal/operator/backup/extract"
 	"github.com/dsvault/dsv/internal/people"
 )
 

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/dsvault/dsv/internal/backup/extract"
+	"github.com/dsvault/dsv/internal/operator/backup/extract"
 )
 
 func TestCheckOutcome(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/policyfile"
+	"github.com/dsvault/dsv/internal/cli/policyfile"
 )
 
 var bindingNoun = policyNoun{

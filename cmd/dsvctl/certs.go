@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/dsvault/dsv/internal/cli/output"
-	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 func lifeFlag(fs *pflag.FlagSet, to *time.Duration) {

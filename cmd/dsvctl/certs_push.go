@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dsvault/dsv/internal/machine"
-	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 func certsRenew(a *app) *cobra.Command {

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra/doc"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/dev"
+	"github.com/dsvault/dsv/internal/server/dev"
 )
 
 // TestScriptsOnACluster runs testdata/cluster/*.txtar against five real nodes. Each script keeps to

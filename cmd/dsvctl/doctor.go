@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv/internal/cli/output"
-	"github.com/dsvault/dsv/internal/doctor"
 	"github.com/dsvault/dsv/internal/lists"
-	"github.com/dsvault/dsv/internal/machine"
-	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/operator/doctor"
+	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 func doctorCommand(a *app) *cobra.Command {

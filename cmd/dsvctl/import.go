@@ -11,9 +11,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/migrate"
+	"github.com/dsvault/dsv/internal/cli/migrate/vault"
 	"github.com/dsvault/dsv/internal/cli/transfer"
-	"github.com/dsvault/dsv/internal/migrate"
-	"github.com/dsvault/dsv/internal/migrate/vault"
 )
 
 // maxImportFile bounds a file of names and values.

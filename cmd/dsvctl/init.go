@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/backup"
-	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/operator/backup"
+	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 // initFlags are what `dsvctl init` is told.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dsvault/dsv/internal/bundle"
-	"github.com/dsvault/dsv/internal/machine"
-	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/operator/bundle"
+	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 func installCommand(a *app) *cobra.Command {

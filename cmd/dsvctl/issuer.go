@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/policyfile"
+	"github.com/dsvault/dsv/internal/cli/policyfile"
 )
 
 var issuerNoun = policyNoun{

@@ -11,10 +11,10 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/oidc"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/run"
 	"github.com/dsvault/dsv/internal/cli/savedlogin"
-	"github.com/dsvault/dsv/internal/oidc"
 )
 
 // loginRun is one run of dsvctl login.

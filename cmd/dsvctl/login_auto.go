@@ -5,8 +5,8 @@ import (
 
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/client/spiffe"
+	"github.com/dsvault/dsv/internal/cli/oidc"
 	"github.com/dsvault/dsv/internal/cli/savedlogin"
-	"github.com/dsvault/dsv/internal/oidc"
 )
 
 // loginOptions are the keys of the configuration file that say how to log in.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/dsvault/dsv/internal/dev"
+	"github.com/dsvault/dsv/internal/server/dev"
 	"github.com/dsvault/dsv/tests/issuer"
 	"github.com/dsvault/dsv/tests/workload"
 )

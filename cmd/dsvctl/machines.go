@@ -12,8 +12,8 @@ import (
 
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/lists"
-	"github.com/dsvault/dsv/internal/machine"
-	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 // sshFlag adds --ssh to c. The function that it returns tells the command to use.

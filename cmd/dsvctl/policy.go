@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/policyfile"
 	"github.com/dsvault/dsv/internal/lists"
-	"github.com/dsvault/dsv/internal/policyfile"
 )
 
 // policyNoun is what differs between the commands role, issuer and binding.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dsvault/dsv/internal/dev"
+	"github.com/dsvault/dsv/internal/server/dev"
 	"github.com/dsvault/dsv/tests/need"
 )
 

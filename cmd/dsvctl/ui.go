@@ -18,8 +18,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/relay"
 	"github.com/dsvault/dsv/internal/cli/run"
-	"github.com/dsvault/dsv/internal/console/relay"
 )
 
 // uiRun is one run of dsvctl ui.

@@ -12,8 +12,8 @@ import (
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/unseal"
 	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/internal/setup"
 )
 
 type unsealOptions struct {

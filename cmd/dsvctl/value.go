@@ -13,9 +13,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/secretfile"
 	"github.com/dsvault/dsv/internal/cli/terminal"
 	"github.com/dsvault/dsv/internal/cli/waiting"
-	"github.com/dsvault/dsv/internal/secretfile"
 	"github.com/dsvault/dsv/internal/textfile"
 )
 

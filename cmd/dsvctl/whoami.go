@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/output"
-	"github.com/dsvault/dsv/internal/policyfile"
+	"github.com/dsvault/dsv/internal/cli/policyfile"
 )
 
 func whoamiCommand(a *app) *cobra.Command {

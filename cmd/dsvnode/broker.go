@@ -5,7 +5,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/server/node"
 )
 
 func brokerCommand(h hangups) *cobra.Command {

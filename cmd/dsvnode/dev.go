@@ -13,8 +13,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/dev"
-	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/server/dev"
+	"github.com/dsvault/dsv/internal/server/node"
 )
 
 // devPort is the first of the block of ports that `dev` takes on loopback.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/dev"
-	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/server/dev"
 )
 
 func TestMain(m *testing.M) {

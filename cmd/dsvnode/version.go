@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/server/node"
 	"github.com/dsvault/dsv/internal/version"
 )
 

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/datastore"
+	"github.com/dsvault/dsv/internal/control/datastore"
 )
 
 // kinds lists all kinds of rows that settings make. The digest, the checks of snapshots, the indexes and the settings

@@ -32,9 +32,9 @@ var pureNames = map[string][]string{
 		"TokenSet", "TokenType",
 		"BindingType", "IDPrefix", "IssuerType", "ItemPath", "ItemType", "ParseItem", "PolicyLevel", "RoleType",
 	},
-	module + "/internal/datastore": {"Codec", "Field", "Index", "ItemRows", "NewType", "Set", "Text", "Time", "Type"},
-	module + "/internal/commitlog": {"Control", "Record"},
-	module + "/internal/store":     {"ErrCorrupt", "ErrNotFound", "Event", "Page", "Row", "Scan", "Txn", "Value"},
+	module + "/internal/control/datastore": {"Codec", "Field", "Index", "ItemRows", "NewType", "Set", "Text", "Time", "Type"},
+	module + "/internal/commitlog":         {"Control", "Record"},
+	module + "/internal/store":             {"ErrCorrupt", "ErrNotFound", "Event", "Page", "Row", "Scan", "Txn", "Value"},
 }
 
 // All nodes must get the same rows from the same records. So the machine uses nothing impure, and nothing whose

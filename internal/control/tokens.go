@@ -2,7 +2,7 @@ package control
 
 import (
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/datastore"
+	"github.com/dsvault/dsv/internal/control/datastore"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 )

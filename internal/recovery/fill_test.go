@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/peer"
+	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/tests/core"
 )
 

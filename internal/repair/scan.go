@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/health"
+	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/state"
 )

@@ -2,7 +2,7 @@ package repair
 
 import (
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )

@@ -6,7 +6,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
 // The audit log of this coordinator is empty and complete. Its queries are checked and authorized as real ones.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
 // Epoch is the instant of the first write; each write is a second later.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
 // Labels, limits and expiry are rules of the log, so their tests serve a real coordinator of package core.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
 // ListPolicy returns an empty policy. Roles, issuers and bindings are tested on real nodes.

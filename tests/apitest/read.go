@@ -9,7 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
 func (c *Coordinator) Get(_ context.Context, _ *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {

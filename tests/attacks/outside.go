@@ -18,9 +18,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/gossip"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/server/gossip"
 	"github.com/dsvault/dsv/tests/cluster"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 // Newcomer returns what `dsvctl member` is told of a new node on this machine, and starts the node as soon as it

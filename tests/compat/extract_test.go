@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dsvault/dsv/internal/backup/extract"
+	"github.com/dsvault/dsv/internal/operator/backup/extract"
 	"github.com/dsvault/dsv/tests/compat/release"
 )
 

@@ -86,9 +86,9 @@ func (o object) list(key string) []any {
 
 func readOpenAPI(t *testing.T, r *release.Release) object {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(r.Source(t), "internal/api/v1/openapi.json"))
+	text, err := os.ReadFile(filepath.Join(r.Source(t), "internal/server/api/v1/openapi.json"))
 	if os.IsNotExist(err) {
-		text, err = os.ReadFile(filepath.Join(r.Source(t), "internal/api/openapi.json"))
+		text, err = os.ReadFile(filepath.Join(r.Source(t), "internal/server/api/openapi.json"))
 	}
 	must(t, err)
 	var document object

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/tests/cluster"
 )
 

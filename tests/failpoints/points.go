@@ -87,15 +87,15 @@ var stops = map[string]bool{"before-sync": true, "after-apply": true}
 func edits() []overlay.Edit {
 	list := []overlay.Edit{
 		// Five versions are cleared in three steps.
-		{File: "internal/replica/decide.go", Old: "const clearAtOnce = 1000", New: "const clearAtOnce = 2"},
+		{File: "internal/server/replica/decide.go", Old: "const clearAtOnce = 1000", New: "const clearAtOnce = 2"},
 		// A checkpoint whose writer has ended is given up sooner.
-		{File: "internal/replica/checkpoint.go", Old: "markAgain = 5 * time.Minute", New: "markAgain = 10 * time.Second"},
+		{File: "internal/server/replica/checkpoint.go", Old: "markAgain = 5 * time.Minute", New: "markAgain = 10 * time.Second"},
 		// The point group-amid-apply needs this import.
 		{File: "internal/meta/group.go", Old: "import (", New: `import "github.com/dsvault/dsv/internal/store"; import (`},
 		// Hundreds of nodes need less room.
 		{File: "internal/config/config.go", Old: "BallastBytes: 64 << 20", New: "BallastBytes: 1 << 20"},
 		// A node shows its newest digest, and not that of each 256th record.
-		{File: "internal/status/log.go", Old: "if p.DigestAt > 0 {", New: "if p.DigestAt, p.Digest = p.Head.Offset, p.Head.Digest; true {"},
+		{File: "internal/server/status/log.go", Old: "if p.DigestAt > 0 {", New: "if p.DigestAt, p.Digest = p.Head.Offset, p.Head.Digest; true {"},
 	}
 	for _, p := range slices.Concat(coordinator, others) {
 		code := strings.NewReplacer("@", p.anchor, "HIT", `fail.Hit("`+p.name+`")`).Replace(p.code)

@@ -14,8 +14,8 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/failpoints/fail"
 )
 

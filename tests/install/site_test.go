@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/internal/bundle"
-	"github.com/dsvault/dsv/internal/machine"
+	"github.com/dsvault/dsv/internal/operator/bundle"
+	"github.com/dsvault/dsv/internal/operator/machine"
 	"github.com/dsvault/dsv/tests/need"
 )
 

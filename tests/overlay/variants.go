@@ -18,22 +18,22 @@ var Variants = []Variant{
 
 	// A holder acknowledges a shard that is not on its disk yet.
 	{Name: "ack-before-sync", Seed: 77, Exact: true, Edits: []Edit{
-		{"internal/replica/stage_store.go", "s.db.update(ctx, store.ReadWrite,", "s.db.transact(ctx, store.ReadWrite, noSync,"}}},
+		{"internal/server/replica/stage_store.go", "s.db.update(ctx, store.ReadWrite,", "s.db.transact(ctx, store.ReadWrite, noSync,"}}},
 	// Coordinator and log are both content with w-1 acknowledgements.
 	{Name: "commit-below-w", Seed: 1, Edits: []Edit{
-		{"internal/txn/runner.go", "need: r.rep.Quorum().W,", "need: r.rep.Quorum().W - 1,"},
+		{"internal/server/txn/runner.go", "need: r.rep.Quorum().W,", "need: r.rep.Quorum().W - 1,"},
 		{"internal/meta/commit.go", "< conf.Q.W {", "< conf.Q.W-1 {"}}},
 	// The caller is told "nothing took effect" after COMMIT was handed to the log.
 	{Name: "no-effect-after-commit", Seed: 1, Edits: []Edit{
-		{"internal/txn/outcome.go", "if a.handed() {", "if a.handed() { return Result{Tx: a.tx}, cause }; if a.handed() {"}}},
+		{"internal/server/txn/outcome.go", "if a.handed() {", "if a.handed() { return Result{Tx: a.tx}, cause }; if a.handed() {"}}},
 	// The holders are asked to drop their shards after COMMIT was handed to the log.
 	{Name: "revoke-after-commit", Seed: 1, Edits: []Edit{
-		{"internal/txn/outcome.go", "if a.handed() {", "if a.handed() { a.revoke();"}}},
+		{"internal/server/txn/outcome.go", "if a.handed() {", "if a.handed() { a.revoke();"}}},
 	// A write does not know that its group has handed its COMMIT to the log.
 	{Name: "group-commits-unnoticed", Seed: 5, Edits: []Edit{
-		{"internal/txn/attempt.go", "return a.step >= stepCommitting }", "return a.step >= stepCommitting && !a.grouped }"},
-		{"internal/txn/attempt.go", "type attempt struct {", "type attempt struct { grouped bool;"},
-		{"internal/txn/group.go", "a.step = stepCommitting", "a.step, a.grouped = stepCommitting, true"}}},
+		{"internal/server/txn/attempt.go", "return a.step >= stepCommitting }", "return a.step >= stepCommitting && !a.grouped }"},
+		{"internal/server/txn/attempt.go", "type attempt struct {", "type attempt struct { grouped bool;"},
+		{"internal/server/txn/group.go", "a.step = stepCommitting", "a.step, a.grouped = stepCommitting, true"}}},
 
 	// What a record does.
 
@@ -54,11 +54,11 @@ var Variants = []Variant{
 		{"internal/meta/commit.go", `if p.GetIdempotencyKey() == "" {`, "if true {"}}},
 	// A node dates records by its own clock.
 	{Name: "own-clock-decides", Seed: 1, Edits: []Edit{
-		{"internal/replica/apply.go", "AppendTime: rec.AppendTime", "AppendTime: time.Now().UnixMicro()"}}},
+		{"internal/server/replica/apply.go", "AppendTime: rec.AppendTime", "AppendTime: time.Now().UnixMicro()"}}},
 	// The effect of records is committed first, and the position in a second transaction.
 	{Name: "position-apart-from-effect", Seed: 17, Exact: true, Edits: []Edit{
-		{"internal/replica/apply.go", "run := meta.NewRun(tx)", "via := &struct{ store.Txn }{tx}; run := meta.NewRun(via)"},
-		{"internal/replica/apply.go", "if err := run.Flush();", `if err = tx.CommitNoSync(); err != nil { return nil, err }
+		{"internal/server/replica/apply.go", "run := meta.NewRun(tx)", "via := &struct{ store.Txn }{tx}; run := meta.NewRun(via)"},
+		{"internal/server/replica/apply.go", "if err := run.Flush();", `if err = tx.CommitNoSync(); err != nil { return nil, err }
 			if via.Txn, err = a.db.store.Begin(ctx, store.ReadWriteReserve); err != nil { return nil, err }
 			tx = via.Txn
 			if err := run.Flush();`}}},
@@ -67,29 +67,29 @@ var Variants = []Variant{
 
 	// A node says 404 from its own state, which may lag.
 	{Name: "404-from-lagging-state", Seed: 1, Edits: []Edit{
-		{"internal/coordinator/read.go", "if r.confirmed && !r.needsShards() {", "if r.confirmed && !r.needsShards() || r.match.err == errNotFound {"}}},
+		{"internal/server/coordinator/read.go", "if r.confirmed && !r.needsShards() {", "if r.confirmed && !r.needsShards() || r.match.err == errNotFound {"}}},
 	// A reader ignores the transactions that holders have staged.
 	{Name: "reader-without-staged", Seed: 1, Edits: []Edit{
-		{"internal/coordinator/read_confirm.go", "range a.Staged {", "range a.Staged[:0] {"}}},
+		{"internal/server/coordinator/read_confirm.go", "range a.Staged {", "range a.Staged[:0] {"}}},
 	// A reader ignores the place of the newest change of the secret.
 	{Name: "reader-without-decided", Seed: 1, Edits: []Edit{
-		{"internal/coordinator/read_gather.go", "max(r.decided, answer.Decided,", "max(r.decided,"}}},
+		{"internal/server/coordinator/read_gather.go", "max(r.decided, answer.Decided,", "max(r.decided,"}}},
 	// A reader ignores the place of the newest change of owners.
 	{Name: "reader-without-owners", Seed: 49, Edits: []Edit{
-		{"internal/coordinator/read_gather.go", "r.decided, answer.Decided, answer.OwnersChangedAt", "r.decided, answer.Decided"}}},
+		{"internal/server/coordinator/read_gather.go", "r.decided, answer.Decided, answer.OwnersChangedAt", "r.decided, answer.Decided"}}},
 	// Stores acknowledge before a change of owners is known.
 	{Name: "ack-before-owners-known", Seed: 77, Edits: []Edit{
-		{"internal/replica/stage.go", "if durable {", "if false {"}}},
+		{"internal/server/replica/stage.go", "if durable {", "if false {"}}},
 	// A reader needs one answer less for each member that gossip takes for dead.
 	{Name: "gossip-decides", Seed: 7, Edits: []Edit{
-		{"internal/coordinator/read.go", "r.enough(began):", `(r.enough(began) || r.replies >= r.k-lists.Count(r.c.cfg.Probe.Members(), func(m dsv.MemberStatus) bool { return m.State == "dead" }) && r.replies < r.k):`}}},
+		{"internal/server/coordinator/read.go", "r.enough(began):", `(r.enough(began) || r.replies >= r.k-lists.Count(r.c.cfg.Probe.Members(), func(m dsv.MemberStatus) bool { return m.State == "dead" }) && r.replies < r.k):`}}},
 
 	// Shards.
 
 	// Combine takes shards of any share set. No reader gives it such, so this one keeps those of the version before.
 	{Name: "combine-ignores-share-set", Seed: 1, Edits: []Edit{
 		{"internal/shard/combine.go", "ok && bytes.Equal(v.digest, digest)", "ok && digest != nil"},
-		{"internal/coordinator/read_gather.go", "r.close()", "if r.gathering != nil { r.gathering.Close() }"}}},
+		{"internal/server/coordinator/read_gather.go", "r.close()", "if r.gathering != nil { r.gathering.Close() }"}}},
 	// A shard that a holder hands out is not checked against its digest.
 	{Name: "digest-not-checked", Seed: 2, Edits: []Edit{
 		{"internal/shard/format.go", "!bytes.Equal(Digest(encoded), digest)", "false && !bytes.Equal(Digest(encoded), digest)"}}},
@@ -98,19 +98,19 @@ var Variants = []Variant{
 		{"internal/shard/helpers.go", "!bytes.Equal(Digest(out), digest)", "false && !bytes.Equal(Digest(out), digest)"}}},
 	// What can commit no more stays staged.
 	{Name: "staged-for-ever", Seed: 1, Edits: []Edit{
-		{"internal/replica/decide.go", "if len(late) == 0 {", "if len(late) >= 0 {"}}},
+		{"internal/server/replica/decide.go", "if len(late) == 0 {", "if len(late) >= 0 {"}}},
 	// The shards of a refused write stay.
 	{Name: "refused-shards-stay", Seed: 1, Exact: true, Edits: []Edit{
-		{"internal/replica/decide.go", "dropShards(tx, out, sets...)", "dropShards(tx, out, sets[:0]...)"}}},
+		{"internal/server/replica/decide.go", "dropShards(tx, out, sets...)", "dropShards(tx, out, sets[:0]...)"}}},
 	// The shards of a destroyed version stay.
 	{Name: "destroyed-shards-stay", Seed: 1, Exact: true, Edits: []Edit{
-		{"internal/replica/decide.go", "dropShards(tx, out, set);", "dropShards(tx, out);"}}},
+		{"internal/server/replica/decide.go", "dropShards(tx, out, set);", "dropShards(tx, out);"}}},
 
 	// Secrecy, and work.
 
 	// PREPARE has the SHA-256 of a value, with which anybody can test a guess.
 	{Name: "hash-of-value-in-log", Seed: 1, Exact: true, Edits: []Edit{
-		{"internal/txn/runner.go", "a.shards[i], op.Digests, op.PaddedSize =", `p.RequestId = fmt.Sprintf("%x", shard.Digest(o.Value.Reveal())); a.shards[i], op.Digests, op.PaddedSize =`}}},
+		{"internal/server/txn/runner.go", "a.shards[i], op.Digests, op.PaddedSize =", `p.RequestId = fmt.Sprintf("%x", shard.Digest(o.Value.Reveal())); a.shards[i], op.Digests, op.PaddedSize =`}}},
 	// A row has its shard in the clear.
 	{Name: "shard-not-sealed", Seed: 1, Exact: true, Edits: []Edit{
 		{"internal/state/shard_cipher.go", "return gcm.Seal(row, zeroNonce[:], shard, aad)", "_, _ = gcm, aad; return append(row, shard...)"},
@@ -126,13 +126,13 @@ var Variants = []Variant{
 		{"internal/shard/helpers.go", "own.Set, own.Rank, rank)", "dsv.ShareSet{}, own.Rank, rank)"}}},
 	// The secret that two helpers share is wiped before it is used.
 	{Name: "masks-of-zeros", Seed: 1, Exact: true, Edits: []Edit{
-		{"internal/replica/help.go", "return id.keys.Mask.ECDH(public)", "wiped, err := id.keys.Mask.ECDH(public); clear(wiped); return wiped, err"}}},
+		{"internal/server/replica/help.go", "return id.keys.Mask.ECDH(public)", "wiped, err := id.keys.Mask.ECDH(public); clear(wiped); return wiped, err"}}},
 	// A holder logs its shards, at the level that is usually off.
 	{Name: "shard-is-logged", Seed: 1, Exact: true, Edits: []Edit{
-		{"internal/replica/stage.go", "row := s.seal.Seal(", `s.logger.Debug("staged", "shard", q.Shards[i]); row := s.seal.Seal(`}}},
+		{"internal/server/replica/stage.go", "row := s.seal.Seal(", `s.logger.Debug("staged", "shard", q.Shards[i]); row := s.seal.Seal(`}}},
 	// Holders can guess the 32 bytes of a transaction.
 	{Name: "few-random-bytes", Seed: 1, Exact: true, Edits: []Edit{
-		{"internal/txn/runner.go", "rand.Read(a.preimage)", "rand.Read(a.preimage[:4])"}}},
+		{"internal/server/txn/runner.go", "rand.Read(a.preimage)", "rand.Read(a.preimage[:4])"}}},
 	// What a holder was shown for a caller counts at all others, too.
 	{Name: "statement-counts-anywhere", Seed: 2, Exact: true, Edits: []Edit{
 		{"internal/auth/tokenset.go", "[]byte(id), store[:])", "[]byte(id))"},
@@ -154,5 +154,5 @@ var Variants = []Variant{
 		{"internal/store/badger/sync.go", "err := s.wal.sync()", "_, err := s.wal.sync(), error(nil)"}}},
 	// The nodes go on in hidden topics that show again, while the operator makes a new log of what they had.
 	{Name: "rebuild-without-leaving", Seed: 225, Exact: true, Edits: []Edit{
-		{"internal/setup/rebuild_close.go", "lists.AtOnce(nodes, func(i int, n *reported) {\n\t\tvar now", "lists.AtOnce(nodes[:0], func(i int, n *reported) {\n\t\tvar now"}}},
+		{"internal/operator/setup/rebuild_close.go", "lists.AtOnce(nodes, func(i int, n *reported) {\n\t\tvar now", "lists.AtOnce(nodes[:0], func(i int, n *reported) {\n\t\tvar now"}}},
 }

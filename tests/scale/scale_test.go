@@ -16,10 +16,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/cache"
 	"github.com/dsvault/dsv/internal/control"
-	"github.com/dsvault/dsv/internal/datastore"
+	"github.com/dsvault/dsv/internal/control/datastore"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/cache"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/stores/servers"

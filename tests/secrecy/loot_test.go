@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"

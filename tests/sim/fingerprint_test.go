@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/long"
 )

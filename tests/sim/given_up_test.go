@@ -8,8 +8,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/coordinator"
-	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/tests/long"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/tests/long"
 )
 

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/health"
-	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/tests/long"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/coordinator"
-	"github.com/dsvault/dsv/internal/health"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/history"
 	"github.com/dsvault/dsv/tests/long"

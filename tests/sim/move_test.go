@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/tests/long"
 	"github.com/dsvault/dsv/tests/memnet"
 )

@@ -12,8 +12,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/crypt"
-	"github.com/dsvault/dsv/internal/gossip"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/server/gossip"
 	"github.com/dsvault/dsv/internal/wire"
 )
 

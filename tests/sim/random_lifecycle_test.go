@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
 // lifecyclePath is the one secret of a lifecycle. No other client uses it, so it is not in the history.

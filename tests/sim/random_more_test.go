@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/tests/faults"
 )
 

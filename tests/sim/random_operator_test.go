@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/lists"
-	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/tests/faults"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/backup/extract"
+	"github.com/dsvault/dsv/internal/operator/backup/extract"
+	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/internal/setup"
 )
 
 // extractAll checks the backups and extracts from them without a cluster. The function that it returns compares that

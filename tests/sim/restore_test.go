@@ -13,10 +13,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/backup"
 	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/operator/backup"
+	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/long"
 )
 

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/coordinator"
-	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/history"

@@ -20,10 +20,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/coordinator"
-	"github.com/dsvault/dsv/internal/node"
-	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/node"
+	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/tests/memnet"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/dev"
-	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/server/dev"
 )
 
 // user calls the first node of a cluster in this process.

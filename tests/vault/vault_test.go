@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/api"
-	"github.com/dsvault/dsv/internal/api/vault"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/server/api"
+	"github.com/dsvault/dsv/internal/server/api/vault"
 	"github.com/dsvault/dsv/tests/apitest"
 	"github.com/dsvault/dsv/tests/long"
 )

@@ -17,9 +17,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/oidc"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/disk"
-	"github.com/dsvault/dsv/internal/oidc"
 	"github.com/dsvault/dsv/internal/sleep"
 )
 

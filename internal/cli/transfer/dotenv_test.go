@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/secretfile"
+	"github.com/dsvault/dsv/internal/cli/secretfile"
 )
 
 // dotenvCase is a case of testdata/dotenv.json, which tests/ui/parsers.mjs runs against the console's parser.

@@ -4,7 +4,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/dsvault/dsv/internal/secretfile"
+	"github.com/dsvault/dsv/internal/cli/secretfile"
 	"github.com/dsvault/dsv/internal/textfile"
 )
 

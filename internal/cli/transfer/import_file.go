@@ -11,9 +11,9 @@ import (
 	"github.com/dsvault/dsv/internal/cli/envplan"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/resolve"
+	"github.com/dsvault/dsv/internal/cli/secretfile"
 	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/lists"
-	"github.com/dsvault/dsv/internal/secretfile"
 	"github.com/dsvault/dsv/internal/textfile"
 )
 

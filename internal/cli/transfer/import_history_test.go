@@ -8,8 +8,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/dev"
-	"github.com/dsvault/dsv/internal/migrate"
+	"github.com/dsvault/dsv/internal/cli/migrate"
+	"github.com/dsvault/dsv/internal/server/dev"
 )
 
 // oddEntry has what no test can make a real server say: authors, a time out of order, and one that lies ahead.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"github.com/dsvault/dsv/internal/migrate"
-	"github.com/dsvault/dsv/internal/migrate/vault"
+	"github.com/dsvault/dsv/internal/cli/migrate"
+	"github.com/dsvault/dsv/internal/cli/migrate/vault"
 )
 
 // ReadVault reads all entries of a KV engine at and below a path, which begins with the mount.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/cli/output"
-	"github.com/dsvault/dsv/internal/secretfile"
+	"github.com/dsvault/dsv/internal/cli/secretfile"
 )
 
 // Secrets are values on their way, by KEY, or by sub/namespace:KEY below some namespace.

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dsvault/dsv/internal/cli/migrate/vault"
 	"github.com/dsvault/dsv/internal/cli/output"
-	"github.com/dsvault/dsv/internal/migrate/vault"
 )
 
 func notesTo(w io.Writer) output.NoteFunc {

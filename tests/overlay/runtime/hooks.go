@@ -23,17 +23,17 @@ var hooks = []overlay.Edit{
 	before("internal/state/shard_cipher.go", "const saltSize", "var OnShard = func([]byte) {}\n\n"),
 	after("internal/state/shard_cipher.go", "rank int, shard []byte) []byte {\n", "OnShard(shard)\n"),
 
-	before("internal/replica/apply.go", "type entry struct {", `var (
+	before("internal/server/replica/apply.go", "type entry struct {", `var (
 		OnTxn        = func(tx store.Txn) store.Txn { return tx }
 		BeforeRecord = func(tx store.Txn, logScope string, rec commitlog.Record) {}
 		AfterRecord  = func(store.Txn, commitlog.Record, meta.Effects) {}
 	)
 
 	`),
-	before("internal/replica/apply.go", "\tout := &applied{confs: map[dsv.Partition]meta.Config{}}\n", "tx = OnTxn(tx)\n"),
-	after("internal/replica/apply.go", "\t\tnewest[rec.Partition] = rec.Record\n", "BeforeRecord(tx, a.log.Scope, rec.Record)\n"),
-	after("internal/replica/apply.go", "\tout.heads = append(out.heads, eff.Head)\n", "defer AfterRecord(tx, rec.Record, eff)\n"),
-	after("internal/replica/apply.go", "\tout.heads = append(out.heads, setting.Head)\n", "defer AfterRecord(tx, rec.Record, meta.Effects{Head: setting.Head})\n"),
+	before("internal/server/replica/apply.go", "\tout := &applied{confs: map[dsv.Partition]meta.Config{}}\n", "tx = OnTxn(tx)\n"),
+	after("internal/server/replica/apply.go", "\t\tnewest[rec.Partition] = rec.Record\n", "BeforeRecord(tx, a.log.Scope, rec.Record)\n"),
+	after("internal/server/replica/apply.go", "\tout.heads = append(out.heads, eff.Head)\n", "defer AfterRecord(tx, rec.Record, eff)\n"),
+	after("internal/server/replica/apply.go", "\tout.heads = append(out.heads, setting.Head)\n", "defer AfterRecord(tx, rec.Record, meta.Effects{Head: setting.Head})\n"),
 
 	before("internal/state/snapshot.go", "func DropSnapshot(", "var OnDropSnapshot = func() {}\n\n"),
 	after("internal/state/snapshot.go", "func DropSnapshot(ctx context.Context, st store.Store, p dsv.Partition) error {\n", "OnDropSnapshot()\n"),

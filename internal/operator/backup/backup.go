@@ -1,0 +1,227 @@
+// Package backup keeps the backups of nodes in a directory or on S3. It has no key that opens them.
+package backup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/recovery"
+)
+
+// A whole backup is named CLUSTER-NODE-TIME.dsvbackup, and one that builds on it
+// CLUSTER-NODE-TIME.until-TIME.dsvbackup.
+const (
+	suffix = ".dsvbackup"
+	stamp  = "2006-01-02T150405.000Z"
+)
+
+var named = regexp.MustCompile(`^(.+?)(-\d{4}-\d\d-\d\dT[\d.]+Z)(\.until-[\dT.-]+Z)?\.dsvbackup$`)
+
+// Options of Make.
+type Options struct {
+	Out         string               // a directory, or s3://BUCKET[/PREFIX]
+	Together    bool                 // backups of k nodes may lie there
+	Incremental bool                 // leave out what the newest whole backup there has
+	Note, Warn  func(string, ...any) // Warn is told if the backup may lack something
+}
+
+// Make copies the store of a node into a new file, and returns its name. author signs for it with key.
+func Make(ctx context.Context, c *people.Cluster, node dsv.NodeID, author string, key ed25519.PrivateKey, o Options) (string, error) {
+	i := slices.IndexFunc(c.Nodes, func(n people.Node) bool { return n.ID == node })
+	if i < 0 {
+		return "", dsv.Invalid("NODE", fmt.Sprintf("%q is no node of the cluster", node))
+	}
+	conf, err := c.TLS(node, recovery.Protocol)
+	if err != nil {
+		return "", err
+	}
+	n := recovery.Node{ID: node, API: c.Nodes[i].API, TLS: conf, Cluster: c.ID, Author: author, Key: key}
+	return o.store(ctx, c, node, n.Backup)
+}
+
+func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, ask func(context.Context, func(*recovery.Reader) error) error) (string, error) {
+	dir := strings.TrimRight(o.Out, "/") + "/"
+	p, err := placeOf(o.Out)
+	if err != nil {
+		return "", err
+	}
+	files, err := p.list(ctx, dir)
+	if err != nil {
+		return "", fmt.Errorf("--out %s: %w", o.Out, err)
+	}
+	if len(files) == 0 {
+		o.Note("%s is new or empty: if it should have earlier backups, check its name and that it is mounted", o.Out)
+	}
+	var file string
+	if err := ask(ctx, func(r *recovery.Reader) error {
+		if r.Node != node || !r.Proves(cmp.Or(c.Fingerprint, c.ID)) || r.Cluster != c.Name {
+			return fmt.Errorf("it gave one of %q of cluster %q, which does not fit its name or the fingerprint in the file of --cluster", r.Node, r.Cluster)
+		}
+		if err := o.apart(files, r.Header); err != nil {
+			return err
+		}
+		if gap := r.Gap(); gap != "" {
+			o.Warn("%s %s: back up all other nodes too, and this one again when dsvctl status says HEALTHY", node, gap)
+		}
+		if owned, of, text := r.Owned(); owned == 0 {
+			o.Warn("%s: back up another node, see dsvctl member list", text)
+		} else if owned < of {
+			o.Note("%s", text)
+		}
+		var base recovery.Index
+		file, base = o.plan(ctx, files, dir+c.Name+"-"+string(node), r.Header)
+		return p.put(ctx, file, func(w io.Writer) error {
+			if err := r.Copy(w, base); err != nil {
+				return err
+			}
+			files, err := p.list(ctx, dir) // others may have come meanwhile
+			if err != nil {
+				return err
+			}
+			return o.apart(files, r.Header)
+		})
+	}); err != nil {
+		return "", fmt.Errorf("no backup of %s was made in %s: %w", node, o.Out, err)
+	}
+	return file, nil
+}
+
+// plan returns the name of a new backup that begins with stem, and what it builds on. The time in
+// it is that of this machine: else a node could have its older backups overwritten.
+func (o Options) plan(ctx context.Context, files []string, stem string, h recovery.Header) (file string, base recovery.Index) {
+	now, weekAgo := time.Now().UTC().Format(stamp), time.Now().UTC().AddDate(0, 0, -7).Format(stamp)
+	for _, f := range slices.Backward(files) {
+		if m := named.FindStringSubmatch(f); !o.Incremental || m == nil || m[1] != stem || m[3] != "" || m[2] < "-"+weekAgo || m[2] > "-"+now { // a rule that deletes by age relies on that week
+			continue
+		}
+		err := read(ctx, f, func(r *recovery.Reader) (err error) {
+			if !bytes.Equal(r.Shares, h.Shares) || len(r.Configs) != len(h.Configs) { // the operator will delete that one
+				return errors.New("the root key, the people, or the cluster's keys, members or log have changed since")
+			}
+			base, err = r.Index()
+			return err
+		})
+		if err == nil {
+			return strings.TrimSuffix(f, suffix) + ".until-" + now + suffix, base
+		}
+		o.Note("%v: so this backup is a whole one", err)
+		break
+	}
+	return stem + "-" + now + suffix, nil
+}
+
+// apart refuses a place that would have backups of k nodes. It goes by their names, since who may
+// write backups need not be allowed to read them.
+func (o Options) apart(files []string, h recovery.Header) error {
+	nodes := map[string]bool{string(h.Node): true}
+	for _, f := range files {
+		if name, ok := strings.CutPrefix(path.Base(f), h.Cluster+"-"); ok && named.MatchString(name) {
+			nodes[named.FindStringSubmatch(name)[1]] = true
+		}
+	}
+	if c, err := h.Config(); err != nil || o.Together || len(nodes) < c.Q.K {
+		return err
+	}
+	return dsv.E(dsv.KindConflict, dsv.CodeExists, fmt.Sprintf("with one more in %s, backups of %s would lie in one directory or bucket: with the keys of the people, that is every secret in one place. Keep them apart, or add --together",
+		o.Out, strings.Join(slices.Sorted(maps.Keys(nodes)), ", ")))
+}
+
+// read opens a backup, and the whole one that it builds on.
+func read(ctx context.Context, file string, use func(*recovery.Reader) error) (err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("%s: %w", file, err)
+		}
+	}()
+	p, err := placeOf(file)
+	if err != nil {
+		return err
+	}
+	f, err := p.open(ctx, file)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	r, err := recovery.NewReader(f)
+	if err != nil {
+		return err
+	}
+	m := named.FindStringSubmatch(file)
+	if m == nil || m[3] == "" {
+		return use(r)
+	}
+	if err := read(ctx, m[1]+m[2]+suffix, func(base *recovery.Reader) error {
+		r.Base = base
+		return use(r)
+	}); err != nil {
+		return fmt.Errorf("together with %w", err)
+	}
+	return nil
+}
+
+// Read opens a backup for use. It refuses one that does not fit fingerprint. Only the end of the Reader proves that a
+// node of that cluster has made the backup.
+func Read(ctx context.Context, file, fingerprint string, use func(*recovery.Reader) error) error {
+	if strings.ContainsFunc(file, func(r rune) bool { return !unicode.IsGraphic(r) || r == unicode.ReplacementChar || r == '\\' }) { // it is printed, and could make up lines
+		return dsv.Invalid("BACKUP", fmt.Sprintf("%q is no name that dsvctl backup gives: somebody has renamed it", file))
+	}
+	return read(ctx, file, func(r *recovery.Reader) error {
+		if !r.Proves(strings.ToLower(fingerprint)) {
+			return dsv.Invalid(file, "does not fit the fingerprint, which has 64 of 0-9 and a-f. If that is typed right, "+
+				"the backup is of another cluster, forged, or older than an operator key: "+
+				"see docs/runbooks/restore-refused.md")
+		}
+		return use(r)
+	})
+}
+
+// Verify reads all of a backup, and finds any damage. It refuses one that does not fit fingerprint.
+func Verify(ctx context.Context, file, fingerprint string) (b setup.Backup, err error) {
+	err = Read(ctx, file, fingerprint, func(r *recovery.Reader) (err error) {
+		b = setup.Backup{File: file, Header: r.Header}
+		b.SHA256, err = copyWhole(io.Discard, r)
+		return err
+	})
+	return b, err
+}
+
+// copyWhole writes a backup as one whole file, and returns the SHA-256 of that in hex.
+func copyWhole(w io.Writer, r *recovery.Reader) (string, error) {
+	h := sha256.New()
+	err := r.Copy(io.MultiWriter(w, h), nil)
+	return fmt.Sprintf("%x", h.Sum(nil)), err
+}
+
+// Get puts a backup into the data directory of a new node, as one whole file. sum is what Verify has returned for it.
+func Get(ctx context.Context, file, sum, dir string) error {
+	if has, _ := os.ReadDir(filepath.Join(dir, "store")); len(has) > 0 { // that node would refuse to start
+		return dsv.E(dsv.KindConflict, dsv.CodeExists, dir+" has the store of a node, and a backup is for an empty directory. If this node is to begin again with it, stop the node and move that directory away")
+	}
+	return read(ctx, file, func(r *recovery.Reader) error {
+		return directory{}.put(ctx, filepath.Join(dir, recovery.RestoreFile), func(w io.Writer) error {
+			got, err := copyWhole(w, r)
+			if err == nil && !strings.EqualFold(got, sum) {
+				return dsv.Invalid("--sha256", "is not that of this backup, so it is not the one that dsvctl restore has checked. If you have typed its line as it stands, somebody has put another one in its place")
+			}
+			return err
+		})
+	})
+}

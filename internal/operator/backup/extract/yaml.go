@@ -1,0 +1,20 @@
+package extract
+
+import (
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/secretfile"
+)
+
+// YAML returns secrets of a namespace, and of those below it, as the file that dsvctl secret import reads. The caller
+// wipes it.
+func YAML(ns dsv.Namespace, secrets []Secret) dsv.Secret {
+	var text []byte
+	for _, s := range secrets {
+		name := strings.TrimLeft(strings.TrimPrefix(s.Path.String(), ns.String()), "/:")
+		with := secretfile.Attributes{JSON: s.JSON, Expires: s.Expires, Labels: s.Labels}
+		text = secretfile.AppendYAML(text, name, s.Value.Reveal(), with)
+	}
+	return dsv.SecretOf(text)
+}

@@ -1,0 +1,108 @@
+package doctor
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/operator/bundle"
+	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+// serviceProbe checks that systemd can start a process, and does so after a reboot. dataDir may be empty.
+func serviceProbe(m *machine.Machine, role bundle.Role, dataDir string) probe {
+	return func(ctx context.Context) []Result {
+		service := machine.Services[role]
+		user, err := m.User(service.User)
+		if err != nil || m.UnitFiles(role) == nil {
+			return []Result{Services.warn("the machine lacks %s or its user", service.Unit).
+				advise("Run dsvctl install, unless another supervisor starts the %s.", role)}
+		}
+		for _, dir := range []string{m.Folder(role), dataDir} {
+			if path := firstUnreadable(dir, user); path != "" {
+				return []Result{Files.fail("the user %s cannot read %s", service.User, path).
+					advise("Run chown -R %s: %s", service.User, dir)}
+			}
+		}
+		if !m.Enabled(ctx, service.Unit) {
+			return []Result{Services.warn("%s is not enabled", service.Unit).
+				advise("dsvctl install without --no-start enables and starts it.")}
+		}
+		if m.Live {
+			if state, err := m.Run(ctx, "systemctl", "is-active", service.Unit); err != nil {
+				return []Result{Services.fail("%s is %s", service.Unit, state).advise("See journalctl -u %s", service.Unit)}
+			}
+		}
+		return []Result{Services.ok("%s is enabled", service.Unit)}
+	}
+}
+
+// firstUnreadable returns dir or an entry of it whose mode keeps the user out, or "".
+func firstUnreadable(dir string, user machine.Owner) string {
+	paths := []string{dir}
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		if e.Name() != "lost+found" && !strings.HasPrefix(e.Name(), ".") { // No process reads these.
+			paths = append(paths, filepath.Join(dir, e.Name()))
+		}
+	}
+	for _, path := range paths {
+		if info, err := os.Stat(path); err == nil && !readable(info, user) {
+			return path
+		}
+	}
+	return ""
+}
+
+func readable(info fs.FileInfo, user machine.Owner) bool {
+	owner := machine.OwnerOf(info)
+	switch {
+	case owner.UID == user.UID:
+		return info.Mode()&0o400 != 0
+	case owner.GID == user.GID:
+		return info.Mode()&0o040 != 0
+	}
+	return info.Mode()&0o004 != 0
+}
+
+func keeperProbe(m *machine.Machine) probe {
+	return func(ctx context.Context) []Result {
+		cfg := config.DefaultKeeperConfig()
+		cfg.Listen = m.KeeperListen()
+		cfg.Identity = setup.Identity(m.Folder(bundle.Keeper))
+		listeners := []listener{{"tcp", cfg.Listen}}
+		if m.Environment(bundle.Keeper)[identity.SocketVar] != "" {
+			return checkListeners(ctx, "the keeper", nil, listeners)
+		}
+		id, err := cfg.Load()
+		if err != nil {
+			return []Result{Files.fail("%v", err).advise("Correct that, or run dsvctl install --replace certificates.")}
+		}
+		ports := checkListeners(ctx, "keeper "+id.ID().Name, verifier(id, identity.RoleKeeper, id.ID().NodeID()), listeners)
+		return append(ports, checkExpiry(cfg.Identity.Cert))
+	}
+}
+
+// checkExpiry judges the first certificate in a file.
+func checkExpiry(path string) Result {
+	const advice = "Run dsvctl certs renew --dir DIR --push: see docs/operate/certificates.md"
+	ends, err := identity.ReadEnds(path)
+	if err != nil {
+		return Files.fail("%v", err)
+	}
+	end := ends[0]
+	day := end.At.UTC().Format(time.DateOnly)
+	switch {
+	case time.Now().After(end.At):
+		return Files.fail("the certificate of %s expired on %s", end.Who, day).advise(advice)
+	case end.Warning() != "":
+		return Files.warn("the certificate of %s expires on %s", end.Who, day).advise(advice)
+	}
+	return Files.ok("the certificate of %s is valid until %s", end.Who, day)
+}

@@ -1,0 +1,277 @@
+package machine
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/operator/bundle"
+)
+
+// The words of Options.Replace that stand for several files.
+const (
+	ReplaceAll          = "all"
+	ReplaceNone         = "none"
+	ReplaceCertificates = "certificates"
+)
+
+// Options are those of Install.
+type Options struct {
+	// NoStart leaves the units disabled and stopped.
+	NoStart bool
+	// Replace names the installed files that give way to the bundle's. All others are kept. If it is empty, a file
+	// that differs is an error.
+	Replace []string
+}
+
+// change is what an installation does to the folder of one process.
+type change struct {
+	role      bundle.Role
+	who       string // like "node n1"
+	dir       string
+	installed bundle.Folder // the files before
+	files     bundle.Folder // the files after
+	replaced  []string
+	kept      []string
+}
+
+// Install gives the machine the users, folders and units of a bundle, and starts its keeper and node. It checks all
+// that it can before it changes anything. It can be repeated, and never restarts a process.
+func (m *Machine) Install(ctx context.Context, b *bundle.Bundle, o Options) error {
+	if b.Renewal {
+		return m.renew(ctx, b)
+	}
+	changes, err := m.plan(b, o.Replace)
+	if err != nil {
+		return err
+	}
+	for _, c := range changes {
+		if err := m.apply(ctx, c, b.Manifest); err != nil {
+			return err
+		}
+	}
+	if m.Live {
+		if _, err := m.Run(ctx, "systemctl", "daemon-reload"); err != nil {
+			return err
+		}
+	}
+	if b.Folders[bundle.Node] != nil {
+		if _, err := m.NodeConfig(); err != nil {
+			m.Say("nothing is started, because the node would refuse its files")
+			return err
+		}
+	}
+	for _, c := range changes {
+		unit := Services[c.role].Unit
+		switch {
+		case c.role == bundle.Broker:
+			m.tellOfBroker(b.KafkaID)
+		case o.NoStart:
+			m.Say("%s is not started, as asked", unit)
+		case c.role == bundle.Node && b.Hold != "":
+			m.Say("%s is not started: %s", unit, b.Hold)
+		default:
+			if err := m.start(ctx, unit); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (m *Machine) tellOfBroker(kafkaID string) {
+	if exists(m.Path(bundle.BrokerDataDir, "meta.properties")) {
+		return
+	}
+	m.Say("before the first start of a new broker, run as the user %s: kafka-storage.sh format -t %s -c %s",
+		Services[bundle.Broker].User, kafkaID, filepath.Join(bundle.BrokerFolder, bundle.PropertiesFile))
+}
+
+// plan returns the changes, or the reason to make none.
+func (m *Machine) plan(b *bundle.Bundle, replace []string) ([]*change, error) {
+	if err := m.checkNode(b); err != nil {
+		return nil, err
+	}
+	var changes []*change
+	var differing, words []string
+	for _, role := range bundle.Roles {
+		if b.Folders[role] == nil {
+			continue
+		}
+		if _, err := m.program(); err != nil && role != bundle.Broker {
+			return nil, err
+		}
+		c, err := compare(role, m.Path(Services[role].Folder), b.Folders[role], replace)
+		if err != nil {
+			return nil, err
+		}
+		changes = append(changes, c)
+		for _, name := range c.kept {
+			differing = append(differing, filepath.Join(c.dir, name))
+			words = append(words, replaceWord(name))
+		}
+	}
+	if len(differing) == 0 {
+		return changes, nil
+	}
+	if len(replace) == 0 {
+		slices.Sort(words)
+		return nil, refusal("the bundle differs from %s. Add --replace %s to take the bundle's, or --replace %s to keep these",
+			strings.Join(differing, ", "), strings.Join(slices.Compact(words), ","), ReplaceNone)
+	}
+	return changes, checkReplace(changes, replace)
+}
+
+// checkReplace refuses a mistyped name, which would keep the very file that was to be replaced.
+func checkReplace(changes []*change, replace []string) error {
+	for _, word := range replace {
+		isFile := slices.ContainsFunc(changes, func(c *change) bool { return c.files[word] != nil })
+		if !isFile && word != ReplaceNone && word != ReplaceCertificates {
+			return refusal("the bundle has no file %s, which --replace names", word)
+		}
+	}
+	return nil
+}
+
+// replaceWord returns what stands for a file in Options.Replace. Certificates and keys change only together.
+func replaceWord(name string) string {
+	if bundle.IsCertificate(name) {
+		return ReplaceCertificates
+	}
+	return name
+}
+
+// compare plans the change of one folder. It refuses the folder of another process.
+func compare(role bundle.Role, dir string, offered bundle.Folder, replace []string) (*change, error) {
+	id, err := identity.FromPEM(offered[bundle.CAFile], offered[bundle.CertFile], offered[bundle.KeyFile])
+	if err != nil {
+		return nil, refusal("the %s could not use the bundle's certificate: %v", role, err)
+	}
+	installed, err := readInstalled(dir, offered)
+	if err != nil {
+		return nil, err
+	}
+	present := idOf(parseCertificates(installed[bundle.CertFile]))
+	if present != (identity.ID{}) && present != id.ID() {
+		return nil, refusal("%s belongs to %s of cluster %s, and the bundle is for %s of cluster %s. "+
+			"To reuse this machine, stop that process, and move its folder and its data away",
+			dir, describe(present), present.Cluster, describe(id.ID()), id.ID().Cluster)
+	}
+
+	c := &change{role: role, who: describe(id.ID()), dir: dir, installed: installed, files: maps.Clone(offered)}
+	for _, name := range slices.Sorted(maps.Keys(installed)) {
+		switch {
+		case bytes.Equal(installed[name], offered[name]):
+		case slices.Contains(replace, ReplaceAll), slices.Contains(replace, replaceWord(name)):
+			c.replaced = append(c.replaced, name)
+		default:
+			c.kept = append(c.kept, name)
+			c.files[name] = installed[name]
+		}
+	}
+	return c, nil
+}
+
+// checkNode refuses a faulty configuration, and a data directory that would harm the node or the machine.
+func (m *Machine) checkNode(b *bundle.Bundle) error {
+	folder := b.Folders[bundle.Node]
+	if folder == nil {
+		return nil
+	}
+	cfg, err := config.Parse(folder[bundle.ConfigFile], Services[bundle.Node].Folder, nil)
+	if err != nil {
+		return err
+	}
+	next := cmp.Or(b.DataDir, defaultDataDir)
+	if exists(m.Path(next, config.RootCheckFile)) {
+		return nil
+	}
+	for _, present := range []string{m.Environment(bundle.Node)[dataDirVar], cfg.Node.DataDir} {
+		if exists(m.Path(present, config.RootCheckFile)) {
+			return refusal("the node has its data in %s, and the bundle names %s. Set its data_dir in cluster.yaml, or move the data",
+				present, next)
+		}
+	}
+	if b.DataDir != "" && m.holdsOtherFiles(next) {
+		return refusal("data_dir %s has files of others, and would be closed to them. Name a folder of its own in cluster.yaml", next)
+	}
+	return nil
+}
+
+// holdsOtherFiles reports whether a folder is neither empty nor the node's.
+func (m *Machine) holdsOtherFiles(dir string) bool {
+	info, statErr := os.Stat(m.Path(dir))
+	user, userErr := m.User(Services[bundle.Node].User)
+	if errors.Join(statErr, userErr) == nil && OwnerOf(info).UID == user.UID {
+		return false
+	}
+	entries, _ := os.ReadDir(m.Path(dir))
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" })
+}
+
+func (m *Machine) apply(ctx context.Context, c *change, manifest bundle.Manifest) error {
+	owner, err := m.ownerFor(ctx, c)
+	if err != nil {
+		return err
+	}
+	if err := makePrivateFolder(c.dir, owner); err != nil {
+		return err
+	}
+	for _, name := range c.replaced {
+		if bundle.IsCertificate(name) {
+			continue
+		}
+		if err := writeOwned(filepath.Join(c.dir, name+".old"), c.installed[name], owner); err != nil {
+			return err
+		}
+	}
+	// Unchanged files are written too, which corrects their owners and modes.
+	if err := writeFolder(c.dir, c.files, c.installed[bundle.KeyFile], owner); err != nil {
+		return err
+	}
+	m.Say("%s has its files in %s", c.who, c.dir)
+	if len(c.replaced) > 0 {
+		m.Say("replaced %s; no process is restarted", strings.Join(c.replaced, ", "))
+	}
+	if len(c.kept) > 0 {
+		m.Say("kept the machine's own %s", strings.Join(c.kept, ", "))
+	}
+
+	switch c.role {
+	case bundle.Broker:
+		if exists(m.Path(bundle.BrokerDataDir)) {
+			return nil
+		}
+		return makePrivateFolder(m.Path(bundle.BrokerDataDir), owner)
+	case bundle.Node:
+		if err := makePrivateFolder(m.Path(cmp.Or(manifest.DataDir, defaultDataDir)), owner); err != nil {
+			return err
+		}
+	}
+	return m.writeUnit(c.role, manifest)
+}
+
+// ownerFor returns the user of a process. A broker may run as any user, so a folder that was given to one stays so.
+func (m *Machine) ownerFor(ctx context.Context, c *change) (Owner, error) {
+	info, err := os.Stat(c.dir)
+	if err == nil && c.role == bundle.Broker && OwnerOf(info).UID != 0 {
+		return OwnerOf(info), nil
+	}
+	return m.addUser(ctx, Services[c.role].User)
+}
+
+// refusal is an error that comes before any change.
+func refusal(format string, a ...any) error {
+	return dsv.E(dsv.KindConflict, dsv.CodeExists, "nothing was changed: "+fmt.Sprintf(format, a...))
+}

@@ -1,0 +1,224 @@
+package setup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/operator/bundle"
+)
+
+// Machine is a host of the topology, with the processes that run there.
+type Machine struct {
+	Host      string
+	processes []process
+}
+
+type process struct {
+	role    bundle.Role
+	name    string
+	folder  string
+	port    uint16 // of a keeper
+	dataDir string // of a node
+	broker  int    // the place in log.brokers
+}
+
+// String lists the processes, like "node n1, keeper k1".
+func (m Machine) String() string {
+	return strings.Join(lists.Map(m.processes, func(p process) string { return string(p.role) + " " + p.name }), ", ")
+}
+
+// RunsDSV reports whether the machine has a node or a keeper, and not only a broker.
+func (m Machine) RunsDSV() bool {
+	return slices.ContainsFunc(m.processes, func(p process) bool { return p.role != bundle.Broker })
+}
+
+// Machines returns the hosts of nodes and keepers, and those of brokers that use the cluster's certificates.
+func (r *Runner) Machines() []Machine {
+	var all []Machine
+	add := func(host string, p process) {
+		host = strings.ToLower(host)
+		i := slices.IndexFunc(all, func(m Machine) bool { return m.Host == host })
+		if i < 0 {
+			i = len(all)
+			all = append(all, Machine{Host: host})
+		}
+		all[i].processes = append(all[i].processes, p)
+	}
+	for _, n := range r.t.Nodes {
+		add(n.Host, process{role: bundle.Node, name: string(n.ID), folder: r.lay.Node(n.ID), dataDir: n.DataDir})
+	}
+	for _, k := range r.t.Keepers.Keepers {
+		add(hostOf(k.Addr), process{role: bundle.Keeper, name: string(k.Keeper), folder: r.lay.Keeper(k.Keeper), port: portOf(k.Addr)})
+	}
+	if r.t.Log.TLS && r.t.Log.Kafka.CA == "" {
+		for i, address := range r.t.Log.Brokers {
+			add(hostOf(address), process{role: bundle.Broker, name: strconv.Itoa(i + 1), folder: r.lay.Broker(), broker: i})
+		}
+	}
+	return all
+}
+
+// portOf returns the port of an address that Topology.Check has accepted.
+func portOf(address string) uint16 {
+	_, text, _ := net.SplitHostPort(address)
+	port, _ := strconv.ParseUint(text, 10, 16)
+	return uint16(port)
+}
+
+// Bundle returns the archive that installs a machine, from its folders as they are now. The caller wipes it.
+func (r *Runner) Bundle(m Machine) ([]byte, error) {
+	return r.archive(m, bundle.Manifest{Host: m.Host, Hold: r.hold()})
+}
+
+// Renewal is Bundle for the certificates alone.
+func (r *Runner) Renewal(m Machine) ([]byte, error) {
+	return r.archive(m, bundle.Manifest{Host: m.Host, Renewal: true})
+}
+
+func (r *Runner) archive(m Machine, manifest bundle.Manifest) ([]byte, error) {
+	b := &bundle.Bundle{Manifest: manifest, Folders: map[bundle.Role]bundle.Folder{}}
+	defer b.Wipe()
+	for _, p := range m.processes {
+		if b.Folders[p.role] != nil {
+			return nil, fmt.Errorf("it runs more than one %s, and a bundle has one: copy its folders by hand", p.role)
+		}
+		folder, err := readFolder(p.folder, b.Renewal)
+		if err != nil {
+			return nil, err
+		}
+		b.Folders[p.role] = folder
+		switch {
+		case p.role == bundle.Keeper:
+			b.KeeperPort = p.port
+		case b.Renewal:
+		case p.role == bundle.Broker:
+			folder[bundle.PropertiesFile] = r.t.brokerSettings(p.broker)
+			b.KafkaID = r.t.kafkaID()
+		case filepath.IsAbs(p.dataDir):
+			b.DataDir = filepath.Clean(p.dataDir)
+		}
+	}
+	return b.Encode()
+}
+
+// readFolder reads the files directly in dir, including those that the operator has added. It leaves out what editors
+// and interrupted writes leave behind.
+func readFolder(dir string, onlyCertificates bool) (bundle.Folder, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	folder := bundle.Folder{}
+	for _, e := range entries {
+		wanted := bundle.ValidName(e.Name()) && (!onlyCertificates || bundle.IsCertificate(e.Name()))
+		if !wanted {
+			continue
+		}
+		path := filepath.Join(dir, e.Name())
+		info, err := os.Stat(path)
+		switch {
+		case err != nil:
+			return nil, err
+		case !info.Mode().IsRegular():
+			continue
+		case info.Size() > bundle.MaxSize:
+			return nil, fmt.Errorf("%s is too large for a bundle: move it out of that folder", path)
+		}
+		folder[e.Name()], err = os.ReadFile(path)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return folder, nil
+}
+
+// hold returns why no node may start yet, or "".
+func (r *Runner) hold() string {
+	if exists(r.lay.restored()) && !exists(r.lay.known()) {
+		return "a restore is under way. Fetch the node's backup, and then run systemctl enable --now dsvnode"
+	}
+	if p, _ := r.progress(); p != complete {
+		return "the cluster has no log yet. When Kafka runs, run dsvctl init without --offline, and install again"
+	}
+	return ""
+}
+
+// RefreshBundles makes the bundles match the folders again, if the directory has bundles. It goes by the stored
+// topology, since a dry run changes the one in memory. It prints nothing.
+func (r *Runner) RefreshBundles() error {
+	if !exists(r.lay.Bundles()) {
+		return nil
+	}
+	stored, err := View(r.Dir)
+	if err != nil {
+		return err
+	}
+	return stored.writeBundles()
+}
+
+// writeBundles writes the bundle of each machine that can have one. It deletes all others, which have old keys.
+func (r *Runner) writeBundles() error {
+	var current []string
+	for _, m := range r.Machines() {
+		archive, err := r.Bundle(m)
+		if err != nil {
+			continue // Its folder may be kept elsewhere. `dsvctl install` tells the reason.
+		}
+		path := r.lay.Bundle(m.Host)
+		err = r.write(path, archive, 0o600)
+		clear(archive)
+		if err != nil {
+			return err
+		}
+		current = append(current, path)
+	}
+	entries, err := os.ReadDir(r.lay.Bundles())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	for _, e := range entries {
+		path := filepath.Join(r.lay.Bundles(), e.Name())
+		if filepath.Ext(path) == bundleExt && !slices.Contains(current, path) {
+			err = cmp.Or(err, os.Remove(path))
+		}
+	}
+	return local(r.lay.Bundles(), err)
+}
+
+// allBundled reports whether every machine with a node or a keeper has a bundle.
+func (r *Runner) allBundled() bool {
+	return !slices.ContainsFunc(r.Machines(), func(m Machine) bool { return m.RunsDSV() && !exists(r.lay.Bundle(m.Host)) })
+}
+
+// tellBundles says which bundle belongs to which machine, and how to install them.
+func (r *Runner) tellBundles() {
+	r.say("Each machine has a bundle:")
+	w := tabwriter.NewWriter(r.out, 0, 0, 2, ' ', 0)
+	for _, m := range r.Machines() {
+		if path := r.lay.Bundle(m.Host); exists(path) {
+			fmt.Fprintf(w, "  %s\t%s\n", path, m)
+		}
+	}
+	_ = w.Flush()
+	r.say("Install them through SSH: dsvctl install --dir %s\nOr on each machine, as root: dsvctl install BUNDLE\n", ShellWord(r.Dir))
+}
+
+// tellNewNode says how to start a node that joins.
+func (r *Runner) tellNewNode(n Node) {
+	if exists(r.lay.Bundle(n.Host)) {
+		r.say("Install and start %s now, in another terminal: dsvctl install --dir %s %s\nWithout SSH, its bundle is %s, and its folder %s.",
+			n.ID, ShellWord(r.Dir), ShellWord(n.Host), r.lay.Bundle(n.Host), r.lay.Node(n.ID))
+		return
+	}
+	r.say("Carry %s to %s as /etc/dsv, and start it there, unless it runs already: %s", r.lay.Node(n.ID), n.Host, n.command())
+}

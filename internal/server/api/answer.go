@@ -1,0 +1,116 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"math"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+)
+
+// Send answers with a body. It returns nil, so that a handler can end with it: a broken connection is no
+// error that anybody could be told of.
+func (c *Call) Send(status int, contentType string, body []byte) error {
+	h := c.begin(status)
+	h.Set("Content-Type", contentType)
+	h["Content-Length"] = []string{strconv.Itoa(len(body))}
+	c.W.WriteHeader(status)
+	_, _ = c.W.Write(body)
+	return nil
+}
+
+// SendEmpty is Send without a body.
+func (c *Call) SendEmpty(status int) error {
+	c.begin(status)
+	c.W.WriteHeader(status)
+	return nil
+}
+
+// BeginChunk prepares W for the next part of a streamed answer with status 200, and gives the client the
+// full time to read that part. An error that the handler returns afterwards only ends the stream.
+func (c *Call) BeginChunk(contentType string) {
+	c.begin(http.StatusOK).Set("Content-Type", contentType)
+	_ = http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(writeTimeout))
+}
+
+// EndChunk sends what was written since BeginChunk, releases the memory that the request holds, and renews
+// its deadline. It returns false if the stream must end, because the client is gone or the node is stopping.
+func (c *Call) EndChunk() (more bool) {
+	c.memory.release()
+	if http.NewResponseController(c.W).Flush() != nil || c.server.draining.Load() {
+		return false
+	}
+	c.renewDeadline()
+	return true
+}
+
+// begin records the status, and sets the headers that every answer has.
+func (c *Call) begin(status int) http.Header {
+	c.status = status
+	h := c.W.Header()
+	h.Set("Cache-Control", "no-store")
+	if h["Dsv-Code"] == nil { // An error has set its own code.
+		h.Set("Dsv-Code", "ok") // By this header, clients tell a node's answer from a proxy's login page.
+	}
+	h["X-Request-Id"] = []string{c.ID}
+	return h
+}
+
+// fail logs err if it is internal, and answers with it unless an answer has begun.
+func (c *Call) fail(err error) {
+	e := publicError(err, c.Route.Write)
+	if e.Kind == dsv.KindInternal {
+		c.server.cfg.Log.Error("request failed",
+			"request_id", c.ID, "method", c.Route.Method, "route", c.Route.Pattern, "error", err)
+	}
+	if c.status == 0 {
+		c.writeError(e)
+	}
+}
+
+// writeError sets the headers that errors have in every protocol, and has the protocol write the rest.
+func (c *Call) writeError(e *dsv.Error) {
+	h := c.W.Header()
+	h["Dsv-Code"] = []string{string(e.Code)} // An answer to HEAD has no body for the code.
+	if e.RetryAfter > 0 {
+		h["Retry-After"] = []string{strconv.Itoa(int(math.Ceil(e.RetryAfter.Seconds())))}
+	}
+	c.protocol.WriteError(c, e)
+}
+
+var (
+	errUnauthenticated = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated,
+		"no usable identity: send a token that is valid now")
+	errOutcomeUnknown = dsv.E(dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown,
+		"it is not known whether the write took effect: repeat it with its idempotency key, or read the secret first")
+	errInternal = dsv.E(dsv.KindInternal, dsv.CodeInternal,
+		"an internal error; the node's log has it under the request id")
+)
+
+// publicError returns err as the caller may see it. A refusal tells only what the caller knows, an internal
+// error loses its cause, and a request that ran out of time says what that means for a read or a write.
+func publicError(err error, write bool) *dsv.Error {
+	e := dsv.AsError(err)
+	switch {
+	case e.Kind == dsv.KindUnauthenticated:
+		return errUnauthenticated
+	case e.Code == dsv.CodeAdministration, e.Kind == dsv.KindDenied && len(e.Faults) > 0:
+		return e // These details tell nothing about secrets.
+	case errors.Is(e, auth.ErrExplained):
+		return &dsv.Error{Kind: e.Kind, Code: e.Code, Detail: e.Detail, Index: e.Index}
+	case e.Kind == dsv.KindDenied:
+		return &dsv.Error{Kind: e.Kind, Code: dsv.CodeDenied, Detail: auth.ErrDenied.Detail, Index: e.Index}
+	case e.Kind != dsv.KindInternal:
+		return e
+	case !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled):
+		return errInternal
+	case write:
+		return errOutcomeUnknown
+	}
+	return coordinator.ErrLate
+}

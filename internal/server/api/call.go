@@ -1,0 +1,90 @@
+package api
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/go-chi/chi/v5"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/tracing"
+)
+
+// Call is one request on its way through the pipeline. It is valid until its handler returns, and is not
+// safe for concurrent use. Protocols read its fields and do not change them.
+type Call struct {
+	W     http.ResponseWriter // for headers; the status goes through Send, SendEmpty or BeginChunk
+	R     *http.Request       // the body is read through ReadBody
+	ID    string              // the request's id, for answers and logs
+	Route *Route
+
+	Coord   Coordinator          // nil with the guards Public and Retired
+	Session *coordinator.Session // nil with those, and with Signed
+	Path    dsv.Path             // what Protocol.Names has returned
+
+	server   *Server
+	protocol Protocol
+	ctx      context.Context
+	cancel   context.CancelFunc
+	memory   account
+	trail    *audit.Trail  // nil with the guards Public and Retired
+	span     *tracing.Span // nil unless the request is traced
+	status   int           // 0 until the answer has begun
+}
+
+// Context returns the context for requests to the coordinator. ReadBody and EndChunk replace it with one that
+// has the full time again, so do not keep it. It is nil if Coord is.
+func (c *Call) Context() context.Context { return c.ctx }
+
+// MaxValue returns the size of the largest value that the node accepts, in bytes.
+func (c *Call) MaxValue() int { return c.server.cfg.MaxValue }
+
+// Param returns an element of the path by its name in the route's pattern, decoded once.
+func (c *Call) Param(name string) string {
+	s := chi.URLParam(c.R, name)
+	if c.R.URL.RawPath != "" { // chi has matched the escaped path.
+		s, _ = url.PathUnescape(s) // net/http has refused a path that cannot be decoded.
+	}
+	return s
+}
+
+// Header returns the request header with a canonical name, or "". A header that is given twice comes as a
+// list, which is no well-formed name, version, position or time.
+func (c *Call) Header(name string) string { return strings.Join(c.R.Header[name], ", ") }
+
+// SetCode names the outcome of a request that fails although its handler answers it.
+func (c *Call) SetCode(code dsv.Code) { c.W.Header()["Dsv-Code"] = []string{string(code)} }
+
+// renewDeadline gives the request its full time from now on.
+func (c *Call) renewDeadline() {
+	if c.cancel != nil {
+		c.cancel()
+	}
+	c.ctx, c.cancel = context.WithTimeout(tracing.NewContext(c.R.Context(), c.span), c.server.cfg.RequestTimeout)
+}
+
+const (
+	idCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+	maxIDLength  = 64
+)
+
+// requestID returns the caller's X-Request-ID if it is well-formed, and a random id otherwise.
+func requestID(r *http.Request) string {
+	given := r.Header["X-Request-Id"]
+	if len(given) == 1 && wellFormedID(given[0]) {
+		return given[0]
+	}
+	var b [10]byte
+	_, _ = rand.Read(b[:])
+	return hex.EncodeToString(b[:])
+}
+
+func wellFormedID(id string) bool {
+	return id != "" && len(id) <= maxIDLength && strings.Trim(id, idCharacters) == ""
+}

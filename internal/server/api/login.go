@@ -1,0 +1,25 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+)
+
+// Logins is the part of [Coordinator] that makes and ends short-lived tokens. A login route has the guard Signed,
+// since its credential is in the body.
+type Logins interface {
+	Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, error)
+	LoginAppRole(ctx context.Context, roleID string, secretID dsv.Secret) (dsv.Login, error)
+	CreateChild(ctx context.Context, s *coordinator.Session, life time.Duration) (dsv.Login, error)
+	RevokeSelf(ctx context.Context, s *coordinator.Session) error
+}
+
+// LoggedIn records that a login has succeeded, so that its connection is not throttled like a stranger's.
+func (c *Call) LoggedIn() {
+	if conn, ok := connOf(c.R); ok {
+		conn.authenticated.Store(true)
+	}
+}

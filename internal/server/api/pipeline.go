@@ -1,0 +1,150 @@
+package api
+
+import (
+	"log/slog"
+	"net/http"
+	"runtime/debug"
+	"strconv"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+)
+
+// maxHeaders bounds the header names of a request with a token, as Apache httpd does.
+const maxHeaders = 100
+
+// serve answers one request to an endpoint.
+func (s *Server) serve(e *endpoint, w http.ResponseWriter, r *http.Request) {
+	start := time.Now()
+	c := &Call{W: w, R: r, ID: requestID(r), Route: &e.Route, server: s, protocol: e.protocol}
+	defer func() {
+		if recover() != nil { // The panic's value is not logged, as it might hold a secret.
+			s.cfg.Log.Error("handler panicked", "request_id", c.ID, "route", e.Pattern, "stack", string(debug.Stack()))
+			c.fail(dsv.E(dsv.KindInternal, dsv.CodeInternal, ""))
+		}
+		s.record(c, time.Since(start))
+	}()
+	if s.draining.Load() {
+		w.Header().Set("Connection", "close")
+	}
+	if err := c.run(); err != nil {
+		c.fail(err)
+	}
+}
+
+// record is the last step of every request that has a route, whatever its outcome.
+func (s *Server) record(c *Call, took time.Duration) {
+	c.finishTrail()
+	c.endSpan()
+	route := c.Route
+	s.duration.WithLabelValues(route.Pattern, route.Method, strconv.Itoa(c.status)).Observe(took.Seconds())
+	if s.cfg.Log.Enabled(c.R.Context(), slog.LevelDebug) {
+		s.cfg.Log.Debug("request",
+			"request_id", c.ID, "method", route.Method, "route", route.Pattern, "status", c.status, "took", took)
+	}
+}
+
+// run takes the request through the steps of the pipeline to its handler.
+func (c *Call) run() (err error) {
+	if c.Route.Guard == Public || c.Route.Guard == Retired {
+		return c.Route.Handle(c)
+	}
+	c.beginSpan()
+	if err := c.CheckSeal(); err != nil {
+		return err
+	}
+	c.beginTrail()
+	c.renewDeadline()
+	defer func() { c.cancel() }()
+	c.memory.quotas = &c.server.quotas
+	defer c.memory.release()
+
+	// A signed request counts as unauthenticated throughout, since only the coordinator can verify it.
+	if c.Route.Guard != Signed {
+		if err := c.Authenticate(); err != nil {
+			return err
+		}
+		caller := c.Session.Caller.Account
+		c.memory.caller = caller
+		requests, total := c.server.quotas.requests(c.Route)
+		if !requests.Take(caller, 1, total) {
+			return errTooManyRequests
+		}
+		defer requests.Release(caller, 1)
+		if conn, ok := connOf(c.R); ok {
+			conn.enter()
+			defer conn.leave()
+		}
+	}
+
+	c.Path, err = c.protocol.Names(c)
+	if err != nil {
+		return err
+	}
+	if err := c.authorize(); err != nil {
+		return err
+	}
+	return c.Route.Handle(c)
+}
+
+// CheckSeal fails if the node is sealed, and sets Coord otherwise. The pipeline calls it before the handler.
+// A handler that outlives one deadline calls it again.
+func (c *Call) CheckSeal() error {
+	coord, reason := c.server.cfg.State()
+	if coord == nil {
+		return &dsv.Error{
+			Kind:       dsv.KindUnavailable,
+			Code:       dsv.CodeSealed,
+			Detail:     "the node is sealed: " + reason,
+			RetryAfter: time.Second,
+		}
+	}
+	c.Coord = coord
+	return nil
+}
+
+// Authenticate sets Session from the request's token. The pipeline calls it before the handler. A handler
+// that has waited calls it again, because the token may have expired or been revoked meanwhile.
+func (c *Call) Authenticate() (err error) {
+	token, sent := c.protocol.Token(c.R.Header)
+	switch {
+	case sent && len(c.R.Header) > maxHeaders: // So such a request is throttled like an unauthenticated one.
+		return TooLarge("the head of the request", maxHeaders, "headers")
+	case token == "":
+		return errUnauthenticated
+	}
+	secret := dsv.SecretOf([]byte(token))
+	defer secret.Wipe()
+	c.Session, err = c.Coord.Authenticate(c.ctx, secret)
+	if err != nil {
+		c.describeRefusal(secret, err)
+		return err
+	}
+	c.Session.Hold = c.Hold
+	c.Session.Trail = c.trail
+	c.Session.Span = c.span
+	c.trail.Describe(audit.Entry{Caller: audit.CallerOf(c.Session.Caller)})
+	return nil
+}
+
+// authorize checks the caller's rights for the route. It depends only on the path, the query and the headers.
+func (c *Call) authorize() error {
+	verbs := c.Route.Verbs
+	if c.Route.VerbsFor != nil {
+		verbs = c.Route.VerbsFor(c)
+	}
+	switch c.Route.Guard {
+	case Authenticated, Signed:
+		return nil
+	case Observe:
+		return c.Session.Authorize(coordinator.OnCluster())
+	case Namespace:
+		return c.Session.Authorize(coordinator.AnyOnNamespace(verbs, c.Path.NS))
+	case Secret:
+		return c.Session.Authorize(coordinator.OnSecret(verbs, c.Path))
+	}
+	return auth.ErrDenied
+}

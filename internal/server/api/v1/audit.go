@@ -1,0 +1,86 @@
+package v1
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/api"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+)
+
+// auditRoute returns a route under /v1/audit. The namespace is in the query, so the coordinator authorizes it.
+func auditRoute(name string, query func(call) (any, error), params ...string) api.Route {
+	handle := func(c call) error {
+		c.Extend(coordinator.AuditTimeout)
+		answer, err := query(c)
+		return c.reply(answer, cmp.Or(err, c.Authenticate())) // The token may have been revoked meanwhile.
+	}
+	return api.Route{
+		Method:  http.MethodGet,
+		Pattern: "/v1/audit/" + name,
+		Guard:   api.Authenticated,
+		Handle:  handler(handle, params...),
+	}
+}
+
+var (
+	auditParams     = []string{"namespace", "key", "caller", "since", "until"}
+	auditPageParams = slices.Concat(auditParams, []string{"operation", "outcome", "after", "limit"})
+	auditReadParams = slices.Concat(auditParams, []string{"by"})
+)
+
+// auditEvents is GET /v1/audit/events.
+func (c call) auditEvents() (any, error) {
+	f, filterErr := c.auditFilter()
+	limit, limitErr := c.limitParam(dsv.MaxList)
+	if err := cmp.Or(filterErr, limitErr); err != nil {
+		return nil, err
+	}
+	return c.Coord.AuditEvents(c.Context(), c.Session, f, c.query.Get("after"), cmp.Or(limit, dsv.DefaultList))
+}
+
+// auditRecords is GET /v1/audit/records.
+func (c call) auditRecords() (any, error) {
+	f, filterErr := c.auditFilter()
+	limit, limitErr := c.limitParam(dsv.MaxList)
+	if err := cmp.Or(filterErr, limitErr); err != nil {
+		return nil, err
+	}
+	return c.Coord.AuditRecords(c.Context(), c.Session, f, c.query.Get("after"), cmp.Or(limit, dsv.DefaultList))
+}
+
+// auditReads is GET /v1/audit/reads.
+func (c call) auditReads() (any, error) {
+	f, err := c.auditFilter()
+	if err != nil {
+		return nil, err
+	}
+	by := cmp.Or(dsv.AuditGrouping(c.query.Get("by")), dsv.AuditByCaller)
+	if by != dsv.AuditByCaller && by != dsv.AuditBySecret {
+		return nil, dsv.Invalid("by", "must be caller or secret")
+	}
+	return c.Coord.AuditReads(c.Context(), c.Session, f, by)
+}
+
+// auditChains is GET /v1/audit/chains.
+func (c call) auditChains() (any, error) { return c.Coord.AuditVerify(c.Context(), c.Session) }
+
+func (c call) auditFilter() (dsv.AuditFilter, error) {
+	f := dsv.AuditFilter{
+		Namespace: c.query.Get("namespace"),
+		Key:       c.query.Get("key"),
+		Caller:    c.query.Get("caller"),
+		Operation: dsv.AuditOp(c.query.Get("operation")),
+		Outcome:   c.query.Get("outcome"),
+	}
+	var sinceErr, untilErr error
+	if c.query.Has("since") {
+		f.Since, sinceErr = parseTime("since", c.query.Get("since"))
+	}
+	if c.query.Has("until") {
+		f.Until, untilErr = parseTime("until", c.query.Get("until"))
+	}
+	return f, cmp.Or(sinceErr, untilErr)
+}

@@ -1,0 +1,97 @@
+package v1
+
+import (
+	"encoding/base64"
+	"net/http"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/api"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+)
+
+// metrics is GET /metrics.
+func (c call) metrics() error { return api.Metrics(c.Call) }
+
+// cluster is GET /v1/cluster.
+func (c call) cluster() error { return c.reply(c.Coord.Status(c.Context(), c.Session)) }
+
+// operation is GET /v1/operations/{id}.
+func (c call) operation() error {
+	id, err := dsv.ParseTxID(c.Param("id"))
+	if err != nil {
+		return err
+	}
+	o, err := c.Coord.Operation(c.Context(), c.Session, id)
+	return c.replyAt(o, err, o.Position, 0, false)
+}
+
+// reshare is PUT /v1/keepers.
+func (c call) reshare() error {
+	body, err := c.ReadBody(jsonSlack, "body")
+	if err != nil {
+		return err
+	}
+	command, err := c.command(body.Reveal())
+	if err != nil {
+		return err
+	}
+	k, err := decodeKeeperSet(body.Reveal())
+	if err != nil {
+		return err
+	}
+	if err := c.Coord.Reshare(c.Context(), command, k); err != nil {
+		return err
+	}
+	return c.SendEmpty(http.StatusNoContent)
+}
+
+func decodeKeeperSet(body []byte) (k dsv.KeeperSet, err error) {
+	const maxKeepers = 64 // The node accepts fewer, and says so.
+	err = decodeObject(body, func(d *decoder, name string) error {
+		switch name {
+		case "threshold":
+			n, err := d.uint(name, 2)
+			k.Threshold = int(min(n, 255))
+			return err
+		case "keepers":
+			return d.array(name, maxKeepers, func() error {
+				var t dsv.KeeperAddress
+				err := d.object(name, into(map[string]any{"keeper": (*string)(&t.Keeper), "addr": &t.Addr}))
+				k.Keepers = append(k.Keepers, t)
+				return err
+			})
+		}
+		return errUnknown
+	})
+	return k, err
+}
+
+// rotate is POST /v1/keys/rotate.
+func (c call) rotate() error {
+	command, err := c.command(nil)
+	if err != nil {
+		return err
+	}
+	if err := c.Coord.Rotate(c.Context(), command); err != nil {
+		return err
+	}
+	return c.SendEmpty(http.StatusNoContent)
+}
+
+// command returns the signed command that the request and its body make. The header DSV-Signature has the id
+// of an administrator's token, a dot, and the signature in base64url without padding.
+func (c call) command(body []byte) (m coordinator.Command, err error) {
+	author, signature, _ := strings.Cut(c.Header("Dsv-Signature"), ".")
+	m.Author = author
+	m.Text = append([]byte(c.Route.Method+" "+c.Route.Pattern+"\n"), body...)
+	m.Signature, err = base64.RawURLEncoding.DecodeString(signature)
+	if err != nil || author == "" {
+		return m, dsv.Invalid("DSV-Signature", "is missing or malformed: dsvctl makes it")
+	}
+	if c.R.TLS == nil {
+		return m, dsv.Invalid("connection", "has no TLS, which the signature is bound to")
+	}
+	m.Connection, err = c.R.TLS.ExportKeyingMaterial(dsv.CommandExporter, nil, 32)
+	return m, err
+}

@@ -1,0 +1,125 @@
+package v1
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/api"
+	"github.com/dsvault/dsv/internal/server/envfile"
+)
+
+// The limits of a .env file.
+const (
+	maxEnvText  = 1 << 20 // bytes
+	maxEnvLines = 50_000
+)
+
+// env is POST …/env.
+func (c call) env() error {
+	req, err := c.envOptions()
+	if err != nil {
+		return err
+	}
+	q := &req.EnvRequest
+	defer func() {
+		clear(q.Text)
+		wipe(q.Values)
+	}()
+	if err := c.readEnv(q); err != nil {
+		return err
+	}
+	if !utf8.Valid(q.Text) {
+		return dsv.Invalid("text", "is not UTF-8")
+	}
+	if bytes.Count(q.Text, []byte("\n")) > maxEnvLines {
+		return api.TooLarge("text", maxEnvLines, "lines")
+	}
+	e, err := envfile.Process(c.Context(), c.Coord, c.Session, req)
+	if err != nil {
+		return err
+	}
+	return c.sendEnv(e)
+}
+
+// envOptions reads all of a request but its body.
+func (c call) envOptions() (envfile.Request, error) {
+	answer := c.query.Get("answer")
+	if !slices.Contains([]string{"", dsv.AnswerRendered, dsv.AnswerValues, dsv.AnswerNothing}, answer) {
+		return envfile.Request{}, dsv.Invalid("answer", "must be rendered, values or nothing")
+	}
+	m, metaErr := c.meta()
+	o, optionsErr := c.readOptions()
+	update, updateErr := c.boolParam("update")
+	dryRun, dryRunErr := c.boolParam("dry_run")
+	return envfile.Request{
+		EnvRequest: dsv.EnvRequest{
+			Update:      update,
+			DryRun:      dryRun,
+			Answer:      answer,
+			Dialect:     c.query.Get("dialect"),
+			At:          o.At,
+			Consistency: o.Consistency,
+		},
+		Namespace: c.Path.NS,
+		Meta:      m,
+		MaxValue:  c.MaxValue(),
+	}, cmp.Or(metaErr, optionsErr, updateErr, dryRunErr)
+}
+
+// sendEnv answers with e and wipes its values. They bypass encoding/json, whose buffers cannot be wiped.
+func (c call) sendEnv(e dsv.Env) error {
+	b := dsv.AppendList([]byte(`{"references":`), e.References, func(r dsv.Reference) dsv.Secret { return r.Value })
+	for _, r := range e.References {
+		r.Value.Wipe()
+	}
+	e.References = nil
+	rest, _ := json.Marshal(e) // Plain fields always encode.
+	all := slices.Concat(b, []byte(","), rest[1:])
+	clear(b)
+	defer clear(all)
+	return c.Send(http.StatusOK, mediaJSON, all)
+}
+
+// readEnv reads the body: JSON, or the file itself.
+func (c call) readEnv(q *dsv.EnvRequest) error {
+	if c.hasRawBody() {
+		text, err := c.ReadBody(maxEnvText, "text")
+		q.Text = text.Reveal()
+		return err
+	}
+	return c.jsonBody(dsv.MaxBatchBytes+maxEnvText, func(d *decoder, name string) error {
+		switch name {
+		case "text":
+			text, err := d.secretText(name, maxEnvText)
+			q.Text = text.Reveal()
+			return err
+		case "values":
+			return d.object(name, func(d *decoder, key string) error { return c.readEnvValue(d, key, q) })
+		}
+		return errUnknown
+	})
+}
+
+// readEnvValue reads one member of "values" into q. What it has read is in q after an error too, to be wiped.
+func (c call) readEnvValue(d *decoder, name string, q *dsv.EnvRequest) error {
+	const field = "values"
+	if len(q.Values) == dsv.MaxBatchOps {
+		return api.TooLarge(field, dsv.MaxBatchOps, "entries")
+	}
+	key, err := dsv.ParseKey(name)
+	if err != nil {
+		return err
+	}
+	r := opReader{Op: dsv.Op{Kind: dsv.OpPut, Key: key}, maxValue: c.MaxValue()}
+	err = cmp.Or(d.object(field, r.field), r.check())
+	q.Values = append(q.Values, r.Op)
+	if err == nil && r.Value.Reveal() == nil {
+		return dsv.Invalid(field, `has a name without "value" (base64) or "text"`)
+	}
+	return err
+}

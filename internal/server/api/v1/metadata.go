@@ -1,0 +1,199 @@
+package v1
+
+import (
+	"maps"
+	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/api"
+)
+
+// metadataSize is the room in a body for labels, or for the intervals of an imported version.
+const metadataSize = 256 << 10
+
+// metadata is GET …/secrets/{key}/metadata.
+func (c call) metadata() error {
+	o, err := c.readOptions()
+	if err != nil {
+		return err
+	}
+	m, err := c.Coord.Metadata(c.Context(), c.Session, c.Path, o)
+	return c.replyAt(m, err, m.Position, 0, isLocal(o))
+}
+
+// limits is GET …/limits.
+func (c call) limits() error {
+	o, err := c.readOptions()
+	if err != nil {
+		return err
+	}
+	l, err := c.Coord.Limits(c.Context(), c.Session, c.Path.NS, o)
+	return c.replyAt(l, err, l.Position, 0, isLocal(o))
+}
+
+// setLimits is PATCH …/limits.
+func (c call) setLimits() error {
+	m, err := c.meta()
+	if err != nil {
+		return err
+	}
+	var change dsv.LimitsChange
+	if err := c.jsonBody(0, into(limitFields(&change))); err != nil {
+		return err
+	}
+	l, err := c.Coord.SetLimits(c.Context(), c.Session, c.Path.NS, change, m)
+	return c.replyAt(l, err, l.Position, 0, false)
+}
+
+// listFilters reads the parameters that select secrets by their labels and expiry.
+func (c call) listFilters(o *dsv.ListOptions) (err error) {
+	selector := map[string]string{}
+	for _, label := range c.query["label"] {
+		name, value, _ := strings.Cut(label, "=")
+		if _, twice := selector[name]; twice {
+			return dsv.Invalid("label", "names one label twice")
+		}
+		selector[name] = value
+	}
+	o.Labels, err = dsv.LabelsOf(selector)
+	if err == nil && c.query.Has("expires_by") {
+		o.ExpiresBy, err = parseTime("expires_by", c.query.Get("expires_by"))
+	}
+	return err
+}
+
+// option reads a field of an operation that most requests do not have.
+func (r *opReader) option(d *decoder, name string) error {
+	switch name {
+	case "metadata":
+		r.Metadata = new(dsv.MetadataChange)
+		return d.object(name, into(metadataFields(r.Metadata)))
+	case "import":
+		r.Import = new(dsv.ImportedVersion)
+		return d.object(name, into(importFields(r.Import)))
+	}
+	return into(map[string]any{
+		"if_last_version": &r.IfLastVersion,
+		"ignore_missing":  &r.IgnoreMissing,
+		"json":            &r.JSON,
+		"force":           &r.Force,
+		"expires":         &r.Expires,
+		"ttl_seconds":     &r.TTLSeconds,
+	})(d, name)
+}
+
+func limitFields(c *dsv.LimitsChange) map[string]any {
+	return map[string]any{"max_versions": &c.MaxVersions, "ttl_seconds": &c.TTLSeconds, "cas_required": &c.CASRequired}
+}
+
+func metadataFields(c *dsv.MetadataChange) map[string]any {
+	fields := map[string]any{
+		"labels":         &c.Labels,
+		"replace_labels": &c.ReplaceLabels,
+		"if_revision":    &c.IfRevision,
+		"if_exists":      &c.IfExists,
+	}
+	maps.Copy(fields, limitFields(&c.LimitsChange))
+	return fields
+}
+
+func importFields(v *dsv.ImportedVersion) map[string]any {
+	return map[string]any{
+		"version":      &v.Version,
+		"intervals":    &v.Intervals,
+		"author":       &v.Author,
+		"requested_at": &v.RequestedAt,
+		"deleted_at":   &v.DeletedAt,
+		"deleted_by":   &v.DeletedBy,
+		"destroyed":    &v.Destroyed,
+		"destroyed_at": &v.DestroyedAt,
+		"destroyed_by": &v.DestroyedBy,
+		"skipped":      (*count)(&v.Skipped),
+		"last":         &v.Last,
+	}
+}
+
+// count is a number that may be 0, unlike a version.
+type count uint64
+
+// variable reads a field into a variable of one of the types that options have, or returns errUnknown.
+func (d *decoder) variable(name string, variable any) (err error) {
+	var n uint64
+	switch v := variable.(type) {
+	case *bool:
+		*v, err = d.bool(name)
+	case **bool:
+		*v = new(bool)
+		**v, err = d.bool(name)
+	case *count:
+		n, err = d.uint(name, 0)
+		*v = count(n)
+	case *int64:
+		n, err = d.uint(name, 0)
+		*v = int64(n)
+	case **int64:
+		n, err = d.uint(name, 0)
+		*v = new(int64(n))
+	case **uint64:
+		n, err = d.uint(name, 0)
+		*v = &n
+	case *dsv.Time:
+		*v, err = d.time(name)
+	case *dsv.Labels:
+		*v, err = d.labels(name)
+	case *[]dsv.Interval:
+		*v, err = d.intervals(name)
+	default:
+		err = errUnknown
+	}
+	return err
+}
+
+// time reads a time, or null for the zero one.
+func (d *decoder) time(field string) (t dsv.Time, _ error) {
+	if d.in.PeekKind() == jsontext.KindNull {
+		return t, d.token(field)
+	}
+	text, err := d.text(field)
+	if err == nil {
+		t.Time, err = parseTime(field, text)
+	}
+	return t, err
+}
+
+// labels reads an object of strings, in which null counts as "".
+func (d *decoder) labels(field string) (dsv.Labels, error) {
+	byName := map[string]string{}
+	err := d.object(field, func(d *decoder, name string) (err error) {
+		switch {
+		case len(byName) == dsv.MaxLabels:
+			return api.TooLarge(field, dsv.MaxLabels, "entries")
+		case d.in.PeekKind() == jsontext.KindNull:
+			byName[name] = ""
+			return d.token(field)
+		}
+		byName[name], err = d.text(field)
+		return err
+	})
+	if err != nil {
+		return dsv.Labels{}, err
+	}
+	return dsv.LabelsOf(byName)
+}
+
+func (d *decoder) intervals(field string) (list []dsv.Interval, err error) {
+	err = d.array(field, dsv.MaxImportedIntervals, func() error {
+		var iv dsv.Interval
+		err := d.object(field, into(map[string]any{
+			"valid_from":   &iv.From,
+			"valid_to":     &iv.To,
+			"undeleted_by": &iv.UndeletedBy,
+			"deleted_by":   &iv.DeletedBy,
+		}))
+		list = append(list, iv)
+		return err
+	})
+	return list, err
+}

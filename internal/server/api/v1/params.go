@@ -1,0 +1,170 @@
+package v1
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+)
+
+// repeatable lists the parameters that a query may have more than once.
+var repeatable = []string{"label", "where"}
+
+// parseQuery parses a request's query strictly: it may have only the allowed parameters, each once unless it is
+// repeatable.
+func parseQuery(r *http.Request, allowed []string) (url.Values, error) {
+	v, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return nil, dsv.Invalid("query", "is not well-formed")
+	}
+	for name, values := range v {
+		if !slices.Contains(allowed, name) {
+			return nil, dsv.Invalid(clip(strings.ToValidUTF8(name, "?")), "is no parameter of this call")
+		}
+		if len(values) > 1 && !slices.Contains(repeatable, name) {
+			return nil, dsv.Invalid(name, "is given twice")
+		}
+	}
+	return v, nil
+}
+
+// boolParam is the parameter name, false where it is absent.
+func (c call) boolParam(name string) (bool, error) {
+	v := c.query.Get(name)
+	if c.query.Has(name) && v != "true" && v != "false" {
+		return false, dsv.Invalid(name, "must be true or false")
+	}
+	return v == "true", nil
+}
+
+// limitParam is the parameter limit, 0 where it is absent.
+func (c call) limitParam(most int) (int, error) {
+	if !c.query.Has("limit") {
+		return 0, nil
+	}
+	limit, err := strconv.Atoi(c.query.Get("limit"))
+	if err != nil || limit < 1 || limit > most {
+		return 0, dsv.Invalid("limit", "must be a whole number from 1 to "+strconv.Itoa(most))
+	}
+	return limit, nil
+}
+
+// readOptions reads which version of a secret is asked for.
+func (c call) readOptions() (o dsv.ReadOptions, err error) {
+	if c.query.Has("version") {
+		v := c.query.Get("version")
+		o.Version, err = strconv.ParseUint(v, 10, 64)
+		if err != nil || v[0] == '0' {
+			return o, dsv.Invalid("version", "must be a whole number from 1")
+		}
+	}
+	if c.query.Has("at") {
+		o.At, err = parseTime("at", c.query.Get("at"))
+		if err != nil {
+			return o, err
+		}
+	}
+	o.Consistency, o.MinPosition, err = c.consistency()
+	return o, err
+}
+
+// consistency reads ?consistency= and DSV-Min-Position. The position is ignored
+// if the query names strict, which promises more.
+func (c call) consistency() (dsv.Consistency, *dsv.Position, error) {
+	how := dsv.Strict
+	if c.query.Has("consistency") {
+		how = dsv.Consistency(c.query.Get("consistency"))
+	}
+	if how != dsv.Strict && how != dsv.Index && how != dsv.Local {
+		return how, nil, dsv.Invalid("consistency", "must be strict, index or local")
+	}
+	text := c.Header("Dsv-Min-Position")
+	if text == "" {
+		return how, nil, nil
+	}
+	p, err := dsv.ParsePosition(text)
+	if err != nil {
+		return how, nil, dsv.Invalid("DSV-Min-Position", "is not PARTITION:OFFSET")
+	}
+	if c.query.Has("consistency") && how == dsv.Strict {
+		return how, nil, nil
+	}
+	return how, &p, nil
+}
+
+// parseTime reads RFC 3339; what is finer than a microsecond is cut off.
+func parseTime(field, s string) (time.Time, error) {
+	t, err := time.Parse(time.RFC3339Nano, s)
+	if err != nil || strings.Contains(s, ",") {
+		return time.Time{}, dsv.Invalid(field,
+			"is not a time: use RFC 3339 like 2026-01-31T00:00:00Z (write + as %2B in a URL)")
+	}
+	t = t.UTC().Truncate(time.Microsecond)
+	if t.Year() < 1970 || t.Year() > 9999 {
+		return time.Time{}, dsv.Invalid(field, "is before 1970 or after the year 9999")
+	}
+	return t, nil
+}
+
+// ifMatch reads If-Match: one strong entity tag that is a version.
+func (c call) ifMatch() (*uint64, error) {
+	s := c.Header("If-Match")
+	if c.R.Header["If-Match"] == nil {
+		return nil, nil
+	}
+	v, err := strconv.ParseUint(strings.Trim(s, `"`), 10, 64)
+	if err != nil || s != etag(v)[0] {
+		return nil, dsv.Invalid("If-Match", `must be one version in quotes, like "3"`)
+	}
+	return &v, nil
+}
+
+// meta reads the headers that go with every write.
+func (c call) meta() (m coordinator.Meta, err error) {
+	m = coordinator.Meta{
+		RequestID:      c.ID,
+		IdempotencyKey: c.Header("Idempotency-Key"),
+		RequestedAt:    time.Now().UTC().Truncate(time.Microsecond),
+	}
+	keys := c.R.Header["Idempotency-Key"]
+	if len(keys) > 1 || slices.Contains(keys, "") {
+		return m, dsv.Invalid("Idempotency-Key", "is empty, or given twice")
+	}
+	if c.Path.Key.IsZero() && c.R.Header["If-Match"] != nil {
+		return m, dsv.Invalid("If-Match", "is for one secret: in a batch, give if_version to each operation")
+	}
+	at := c.Header("Dsv-Requested-At")
+	if at != "" {
+		m.RequestedAt, err = parseTime("DSV-Requested-At", at)
+	}
+	return m, err
+}
+
+// listOptions reads the parameters of a list. prefix is the name of the parameter that narrows the list.
+// Its value and that of "after" must be names that parse accepts.
+func listOptions[T any](c call, prefix string, parse func(string) (T, error)) (o dsv.ListOptions, err error) {
+	v := c.query
+	o = dsv.ListOptions{Prefix: v.Get(prefix), After: v.Get("after")}
+	for _, name := range []string{prefix, "after"} {
+		if _, err := parse(v.Get(name)); err != nil && v.Get(name) != "" {
+			return o, dsv.Invalid(name, dsv.AsError(err).Detail)
+		}
+	}
+	o.Limit, err = c.limitParam(dsv.MaxList)
+	if err != nil {
+		return o, err
+	}
+	o.Limit = cmp.Or(o.Limit, dsv.DefaultList)
+	o.Deleted, err = c.boolParam("deleted")
+	if err != nil {
+		return o, err
+	}
+	o.Consistency, o.MinPosition, err = c.consistency()
+	return o, err
+}

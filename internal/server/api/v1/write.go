@@ -1,0 +1,112 @@
+package v1
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/server/api"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+)
+
+// putParams are the query parameters of a PUT.
+var putParams = []string{"upsert"}
+
+// putVerbs returns the verbs of the operation that put will choose. A malformed query needs those of an
+// update, and is refused later.
+func putVerbs(c *api.Call) auth.Verb {
+	if c.Header("If-None-Match") == "*" {
+		return coordinator.VerbsOf(dsv.OpCreate)
+	}
+	if v, err := parseQuery(c.R, putParams); err == nil && v.Get("upsert") == "true" {
+		return coordinator.VerbsOf(dsv.OpPut)
+	}
+	return coordinator.VerbsOf(dsv.OpUpdate)
+}
+
+// put is PUT …/secrets/{key}: update, with ?upsert=true put, with
+// If-None-Match: * create.
+func (c call) put() error {
+	upsert, err := c.boolParam("upsert")
+	if err != nil {
+		return err
+	}
+	noneMatch := c.Header("If-None-Match")
+	switch {
+	case noneMatch != "" && noneMatch != "*":
+		return dsv.Invalid("If-None-Match", "must be *")
+	case noneMatch == "*" && upsert:
+		return dsv.Invalid("If-None-Match", "excludes upsert=true")
+	case noneMatch == "*":
+		return c.write(dsv.OpCreate, http.StatusCreated)
+	case upsert:
+		return c.write(dsv.OpPut, http.StatusOK)
+	}
+	return c.write(dsv.OpUpdate, http.StatusOK)
+}
+
+// write does one operation on the secret of the path, and answers with the status success.
+func (c call) write(kind dsv.OpKind, success int) error {
+	m, err := c.meta()
+	if err != nil {
+		return err
+	}
+	ifMatch, err := c.ifMatch()
+	if err != nil {
+		return err
+	}
+	r := opReader{Op: dsv.Op{Kind: kind, Key: c.Path.Key}, maxValue: c.MaxValue()}
+	defer func() { r.Value.Wipe() }()
+	if err := cmp.Or(c.opBody(&r), r.check()); err != nil {
+		return err
+	}
+	if ifMatch != nil && r.IfVersion != nil && *ifMatch != *r.IfVersion {
+		return dsv.Invalid("if_version", "differs from If-Match")
+	}
+	r.IfVersion = cmp.Or(ifMatch, r.IfVersion)
+	w, err := c.Coord.Write(c.Context(), c.Session, c.Path.NS, r.Op, m)
+	if err != nil {
+		return err
+	}
+	return c.written(success, w)
+}
+
+// opBody reads the body of a write: JSON, or the value itself. A delete or undelete needs none.
+func (c call) opBody(r *opReader) (err error) {
+	switch {
+	case r.Kind == dsv.OpSetMetadata:
+		r.Metadata = new(dsv.MetadataChange)
+		err = c.jsonBody(metadataSize, into(metadataFields(r.Metadata)))
+	case r.Kind == dsv.OpImport:
+		err = c.jsonBody(r.maxValue+metadataSize, r.field)
+	case r.HasValue() && c.hasRawBody():
+		r.Value, err = c.ReadBody(r.maxValue, "value")
+	case r.HasValue():
+		err = c.jsonBody(r.maxValue, r.field)
+	case r.Kind == dsv.OpDestroy || c.R.ContentLength != 0:
+		err = c.jsonBody(0, r.field)
+	}
+	return err
+}
+
+// written answers a write.
+func (c call) written(status int, w dsv.Written) error {
+	c.setPosition(w.Position, 0, false)
+	h := c.W.Header()
+	if status == http.StatusNoContent {
+		if w.Version > 0 {
+			h["Dsv-Version"] = []string{strconv.FormatUint(w.Version, 10)}
+		}
+		setHeader(h, "Dsv-Valid-To", w.PreviousValidTo.String())
+		setHeader(h, "Dsv-Operation", w.Operation)
+		return c.SendEmpty(status)
+	}
+	if status == http.StatusCreated {
+		h["Location"] = []string{"/v1/ns/" + url.PathEscape(w.Namespace) + "/secrets/" + url.PathEscape(w.Key)}
+	}
+	h["Etag"] = etag(w.Version)
+	return c.json(status, w)
+}

@@ -1,0 +1,165 @@
+package vault
+
+import (
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/server/api"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/sleep"
+)
+
+var (
+	errCASMismatch = dsv.E(dsv.KindPrecondition, dsv.CodeVersionMismatch,
+		"check-and-set parameter did not match the current version")
+	errCASRequired = dsv.E(dsv.KindPrecondition, dsv.CodeCASRequired,
+		"check-and-set parameter required for this call")
+	errContended = &dsv.Error{
+		Kind:       dsv.KindTooMany,
+		Code:       dsv.CodeTooMany,
+		Detail:     "other writes kept changing the secret, so the patch was not applied: send it again",
+		RetryAfter: time.Second,
+	}
+)
+
+// writeKind returns the operation for a write of a value. As in Vault, a caller who may only create, or only update,
+// can do that.
+func writeKind(c *api.Call) dsv.OpKind {
+	switch {
+	case !c.Session.Can(coordinator.OnSecret(auth.Create, c.Path)):
+		return dsv.OpUpdate
+	case !c.Session.Can(coordinator.OnSecret(auth.Update, c.Path)):
+		return dsv.OpCreate
+	}
+	return dsv.OpPut
+}
+
+// write applies an operation to the request's secret.
+func (c *call) write(op dsv.Op) (dsv.Written, error) {
+	op.Key = c.Path.Key
+	return c.Coord.Write(c.Context(), c.Session, c.Path.NS, op, coordinator.Meta{RequestID: c.ID})
+}
+
+// readEntry reads the body of a write or a patch. cas is nil if it has none.
+func (c *call) readEntry() (data node, cas *uint64, err error) {
+	body, err := c.readParams(c.MaxValue() + maxParams)
+	if err != nil {
+		return node{}, nil, err
+	}
+	if !body.has("data") {
+		return node{}, nil, invalid("no data provided")
+	}
+	options := &params{node: body.object("options")}
+	if options.has("cas") {
+		cas = new(uint64(options.integer("cas"))) // A negative number becomes one that no version has.
+	}
+	if options.err != nil {
+		return node{}, nil, invalid("error parsing check-and-set parameter")
+	}
+	if names := body.unknown("data", "options", "version"); len(names) > 0 {
+		c.warn("Endpoint ignored these unrecognized parameters: [" + strings.Join(names, " ") + "]")
+	}
+	data = body.object("data")
+	return data, cas, body.err
+}
+
+// writeData is POST {mount}/data/*.
+func (c *call) writeData() error {
+	data, cas, err := c.readEntry()
+	if err != nil {
+		return err
+	}
+	err = c.store(dsv.Op{Kind: writeKind(c.Call), IfLastVersion: cas}, data)
+	if dsv.CodeOf(err) == dsv.CodeExists || isAbsent(err) {
+		// The write needed the verb that the caller lacks.
+		if denied := c.Session.Authorize(coordinator.OnSecret(auth.Create|auth.Update, c.Path)); denied != nil {
+			return denied
+		}
+	}
+	return err
+}
+
+// store writes an entry as a new version, and answers with that version.
+func (c *call) store(op dsv.Op, entry node) error {
+	op.JSON = true
+	op.Force = true
+	op.Value = dsv.SecretOf(entry.marshal())
+	defer op.Value.Wipe()
+	if op.Value.Len() > c.MaxValue() {
+		return api.TooLarge("data", c.MaxValue(), "bytes")
+	}
+	written, err := c.write(op)
+	switch {
+	case dsv.CodeOf(err) == dsv.CodeVersionMismatch:
+		return errCASMismatch
+	case dsv.CodeOf(err) == dsv.CodeCASRequired:
+		return errCASRequired
+	case err != nil:
+		return err
+	}
+	return c.reply(versionInfo{
+		versionState: versionState{Created: timestamp(written.ValidFrom), Deletion: timestamp(written.Expires)},
+		Version:      written.Version,
+		Custom:       customMetadata(written.Labels),
+	})
+}
+
+// patchData is PATCH {mount}/data/*. No node holds a value, so a patch is a read and a conditional write. If another
+// write comes between the two, it begins again.
+func (c *call) patchData() error {
+	const maxPause = 200 * time.Millisecond
+	changes, cas, err := c.readEntry()
+	if err != nil {
+		return err
+	}
+	// The last attempt keeps a quarter of the time, so that contention does not end in an unknown outcome.
+	deadline, _ := c.Context().Deadline()
+	reserve := time.Until(deadline) / 4
+	for pause := 5 * time.Millisecond; time.Until(deadline) > reserve; pause = min(2*pause, maxPause) {
+		overtaken, err := c.tryPatch(changes, cas)
+		if !overtaken {
+			return err
+		}
+		sleep.For(c.Context(), rand.N(pause))
+	}
+	return errContended
+}
+
+func (c *call) tryPatch(changes node, cas *uint64) (overtaken bool, err error) {
+	inherited, err := c.inheritedLimits()
+	if err != nil {
+		return false, err
+	}
+	e, err := c.entry(0)
+	defer e.Value.Wipe()
+	version := e.Version.Version
+	switch {
+	case isAbsent(err):
+		return false, c.nothingToPatch()
+	case err != nil:
+		return false, err
+	case cas == nil && (e.Limits.CASRequired || inherited.CASRequired):
+		// The log would take the condition below for the client's.
+		return false, errCASRequired
+	case cas != nil && *cas != version:
+		return false, errCASMismatch
+	case !e.Readable:
+		return false, c.notFound(encode(infoOf(e)))
+	}
+	old, err := c.parse(e.Value.Reveal())
+	if err != nil {
+		return false, err
+	}
+	err = c.store(dsv.Op{Kind: dsv.OpUpdate, IfVersion: &version}, mergePatch(old, changes))
+	return err == errCASMismatch || isAbsent(err), err
+}
+
+// nothingToPatch answers a patch of a secret that does not exist. Vault sends no body there.
+func (c *call) nothingToPatch() error {
+	c.SetCode(dsv.CodeNotFound)
+	return send(c.Call, http.StatusNotFound, nil)
+}

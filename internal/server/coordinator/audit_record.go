@@ -1,0 +1,183 @@
+package coordinator
+
+// This file makes the gateway's audit records. The API's pipeline records each request of which these do not tell all.
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/control"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/server/txn"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// verbOperations names what a caller is about to do by the verbs that it needs.
+var verbOperations = map[auth.Verb]dsv.AuditOp{
+	auth.Read:                 dsv.AuditRead,
+	auth.History:              dsv.AuditMetadata,
+	auth.List:                 dsv.AuditList,
+	auth.Watch:                dsv.AuditWatch,
+	auth.Create:               dsv.AuditCreate,
+	auth.Update:               dsv.AuditUpdate,
+	auth.Read | auth.Update:   dsv.AuditUpdate,
+	auth.Create | auth.Update: dsv.AuditPut,
+	auth.Delete:               dsv.AuditDelete,
+	auth.Undelete:             dsv.AuditUndelete,
+	auth.Destroy:              dsv.AuditDestroy,
+	auth.Import:               dsv.AuditImport,
+	auth.Audit:                dsv.AuditQuery,
+}
+
+// recordAccess records a denial. Of an access that is allowed it only takes note, since its outcome is still open.
+func (s *Session) recordAccess(a Access, denial error) {
+	e := audit.Entry{Operation: verbOperations[a.Verbs], Path: a.Path}
+	if a.Scope == ScopeTree {
+		e.Path.NS = a.Tree.Namespace()
+	}
+	if denial == nil {
+		s.Trail.Describe(e)
+		return
+	}
+	if e.Operation == "" {
+		e.Operation = dsv.AuditRequest
+		e.Detail = "verbs: " + a.Verbs.String()
+	}
+	e.Outcome = dsv.CodeDenied
+	s.Trail.Record(e)
+}
+
+// recordFetch records what became of the shards that the holders were last asked for, if there were any.
+func (r *quorumRead) recordFetch(err error) {
+	if r.asked.Set.IsZero() {
+		return
+	}
+	e := audit.Entry{
+		Operation: cmp.Or(r.q.purpose, dsv.AuditRead),
+		Outcome:   audit.OutcomeOf(err),
+		Path:      r.q.path,
+		Set:       r.asked.Set,
+		Version:   r.asked.Version,
+	}
+	if r.asked.Set != r.match.shareSet() {
+		e.Outcome = dsv.AuditSuperseded
+	}
+	r.q.by.Trail.Record(e)
+}
+
+// kindOperations names the operations of the log. All others change labels or limits.
+var kindOperations = map[metapb.OpKind]dsv.AuditOp{
+	metapb.OpKind_CREATE:            dsv.AuditCreate,
+	metapb.OpKind_UPDATE:            dsv.AuditUpdate,
+	metapb.OpKind_PUT:               dsv.AuditPut,
+	metapb.OpKind_DELETE:            dsv.AuditDelete,
+	metapb.OpKind_DELETE_VERSIONS:   dsv.AuditDelete,
+	metapb.OpKind_UNDELETE:          dsv.AuditUndelete,
+	metapb.OpKind_UNDELETE_VERSIONS: dsv.AuditUndelete,
+	metapb.OpKind_DESTROY:           dsv.AuditDestroy,
+	metapb.OpKind_PURGE:             dsv.AuditPurge,
+	metapb.OpKind_IMPORT:            dsv.AuditImport,
+	metapb.OpKind_IMPORT_DESTROYED:  dsv.AuditImport,
+}
+
+// recordWrites records each operation of a transaction.
+func (s *Session) recordWrites(req *txn.Request, written []dsv.Written, err error) {
+	for i, op := range req.Ops {
+		e := audit.Entry{
+			Operation: cmp.Or(kindOperations[op.Kind], dsv.AuditConfigure),
+			Outcome:   audit.OutcomeOf(err),
+			Path:      dsv.Path{NS: req.NS, Key: op.Key},
+		}
+		switch {
+		case op.All:
+			e.Detail = "all versions"
+		case len(op.Versions) > 0:
+			e.Detail = fmt.Sprint("versions ", op.Versions)
+		case i < len(written) && written[i].Unchanged:
+			e.Detail = "unchanged"
+		}
+		if i < len(written) {
+			e.Version = written[i].Version
+		}
+		s.Trail.Record(e)
+	}
+}
+
+// describeSetting tells the request's trail of a signed setting. Anybody can send one, so its author and its contents
+// count only once this node has verified them and sent it to the log.
+func (c *Coordinator) describeSetting(ctx context.Context, set *metapb.Setting, err error) {
+	e := audit.Entry{Operation: dsv.AuditAdmin, Detail: "setting"}
+	if err == nil || dsv.KindOf(err) == dsv.KindUnknownOutcome {
+		e.Caller = c.author(set.Author)
+		e.Detail = control.Summary(set)
+	}
+	audit.TrailOf(ctx).Describe(e)
+}
+
+// admitCommand authorizes a command, and tells the request's trail of it.
+func (c *Coordinator) admitCommand(ctx context.Context, m Command, name string) error {
+	e := audit.Entry{Operation: dsv.AuditAdmin, Detail: name}
+	err := c.authorizeCommand(m)
+	if err == nil {
+		e.Caller = c.author(m.Author)
+	}
+	audit.TrailOf(ctx).Describe(e)
+	return err
+}
+
+func (c *Coordinator) author(id string) audit.Caller {
+	author := audit.Author(id)
+	token, _ := replica.Read(c.rep, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, id) })
+	author.Name = token.GetName() // Without it, the id is enough.
+	return author
+}
+
+// RefusedCaller returns whom to record for a token that Authenticate has refused. That is nobody unless the token is
+// genuine, since anybody can present the id of another. Its records have a budget of their own, so that a revoked child
+// cannot use up that of its parent.
+func (c *Coordinator) RefusedCaller(token dsv.Secret) audit.Caller {
+	signer, err := auth.ParseSigner(c.rep.ClusterID(), token.Reveal())
+	if err != nil {
+		return audit.Caller{}
+	}
+	if chain := signer.Chain; chain != nil && chain.Pass != nil {
+		if !c.cfg.Logins.IsGenuine(signer, nil) {
+			return audit.Caller{}
+		}
+		return audit.Caller{ID: chain.CallerID(), Name: chain.LoginName(), Account: "binding:" + chain.RootID(), Refused: true}
+	}
+	root, _ := replica.Read(c.rep, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, signer.ID) })
+	if !c.cfg.Logins.IsGenuine(signer, root.GetKey()) {
+		return audit.Caller{}
+	}
+	caller := audit.Named("token", signer.ID)
+	caller.Name = root.GetName()
+	caller.Refused = true
+	return caller
+}
+
+// describeLogin tells the request's trail of a login. Of a refusal it takes only the reason's code and the name of the
+// claim, since its text may quote the JWT.
+func describeLogin(ctx context.Context, method string, l dsv.Login, err error) {
+	e := audit.Entry{
+		Operation: dsv.AuditLogin,
+		Caller:    audit.Caller{ID: l.Caller, Name: l.Name},
+		Detail:    strings.TrimSuffix(cmp.Or(l.Issuer, method)+"/"+l.Binding, "/"),
+	}
+	switch {
+	case err == nil && l.Binding != "":
+		e.Caller.Account = "binding:" + e.Detail
+	case err == nil:
+		e.Caller.Account = l.Caller
+	case len(dsv.AsError(err).Faults) > 0:
+		reason := dsv.AsError(err).Faults[0]
+		e.Detail += strings.TrimSpace(": " + string(reason.Code) + " " + reason.Name)
+	}
+	audit.TrailOf(ctx).Describe(e)
+}

@@ -1,0 +1,92 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"golang.org/x/sync/singleflight"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/limit"
+	"github.com/dsvault/dsv/internal/repair"
+	"github.com/dsvault/dsv/internal/server/login"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/server/status"
+	"github.com/dsvault/dsv/internal/server/txn"
+)
+
+// Config of a coordinator.
+type Config struct {
+	Replica *replica.Replica
+	Peers   *peer.Peers
+	Runner  *txn.Runner
+	Repair  *repair.Repairer
+	Logins  *login.Service
+	Probe   status.Probe                               // what Status asks of the rest of the node
+	Reshare func(context.Context, dsv.KeeperSet) error // changes the keepers of this node
+	Rotate  func(mustRun func() []string) error        // gives this node a new root key
+	Timeout time.Duration                              // of one request; 0 = 4 s
+	Logger  *slog.Logger
+
+	AuditKeep time.Duration // how long every node must keep its audit records
+
+	// Hint returns a key's live version as other nodes report it, and the offset of its newest change, or -1
+	// if they report none. Only local existence queries use it. It may be nil.
+	Hint func(dsv.Path) (f dsv.Found, offset int64)
+}
+
+// Coordinator serves the requests that reach one node.
+type Coordinator struct {
+	cfg     Config
+	rep     *replica.Replica
+	peers   *peer.Peers
+	cpu     limit.Queue // one CPU-heavy task per token at a time
+	reads   limit.Queue // bytes in transit from each holder, by token
+	writes  limit.Queue // bytes in transit to each holder, by token
+	audits  limit.Queue // queries of the audit log, by account
+	polling singleflight.Group
+	status  *status.Reporter
+	lines   limit.Lines
+
+	signers      *lru.Cache[[sha256.Size]byte, *auth.Signer] // by SHA-256 of the token's text
+	purgePending atomic.Bool                                 // a timer will empty signers
+}
+
+// New makes a coordinator.
+func New(cfg Config) *Coordinator {
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.Timeout = cmp.Or(cfg.Timeout, 4*time.Second)
+	signers, _ := lru.New[[sha256.Size]byte, *auth.Signer](maxSigners) // fails only without a size
+	reporter := status.New(status.Config{Replica: cfg.Replica, Peers: cfg.Peers, Probe: cfg.Probe, Timeout: cfg.Timeout})
+	return &Coordinator{cfg: cfg, rep: cfg.Replica, peers: cfg.Peers, status: reporter, signers: signers}
+}
+
+// ErrLate ends a request that has run out of time and has had no effect.
+var ErrLate = &dsv.Error{
+	Kind:       dsv.KindUnavailable,
+	Code:       dsv.CodeNotReady,
+	Detail:     "no answer in time",
+	RetryAfter: time.Second,
+}
+
+func (c *Coordinator) deadline(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, c.cfg.Timeout)
+}
+
+// withOp adds the operation and its path to an error, unless the error has them already.
+func withOp(err error, op string, path string) error {
+	if err == nil {
+		return nil
+	}
+	e := *dsv.AsError(err)
+	e.Op = cmp.Or(e.Op, op)
+	e.Path = cmp.Or(e.Path, path)
+	return &e
+}

@@ -1,0 +1,90 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/control"
+	"github.com/dsvault/dsv/internal/control/datastore"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// ListTokens returns one page of the tokens that are not revoked and match a query, without their text.
+func (c *Coordinator) ListTokens(ctx context.Context, s *Session, q dsv.TokenQuery) (dsv.TokenPage, error) {
+	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Detail: "tokens"})
+	if err := cmp.Or(s.Authorize(OnCluster()), c.rep.CheckIsolation()); err != nil {
+		return dsv.TokenPage{}, err
+	}
+	query, err := parseTokenQuery(q, time.Now())
+	if err != nil {
+		return dsv.TokenPage{}, err
+	}
+	query.Unindexed = !c.rep.Cache().Indexed()
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+	found, err := replica.Read(c.rep, func(tx store.Txn) (datastore.Result[*metapb.Token], error) {
+		return control.Tokens().Find(datastore.Cancelable(ctx, tx), query)
+	})
+	if err != nil {
+		return dsv.TokenPage{}, err
+	}
+
+	page := dsv.TokenPage{Tokens: []dsv.Token{}}
+	for _, t := range found.Items {
+		if err := s.Reserve(4 * proto.Size(t)); err != nil {
+			return dsv.TokenPage{}, err
+		}
+		page.Tokens = append(page.Tokens, auth.Describe(t))
+	}
+	if found.More {
+		page.Next = page.Tokens[len(page.Tokens)-1].ID
+	}
+	if q.Count {
+		page.Total = &found.Total
+	}
+	return page, nil
+}
+
+func parseTokenQuery(q dsv.TokenQuery, now time.Time) (datastore.Query, error) {
+	query := datastore.Query{After: q.After, Limit: cmp.Or(q.Limit, dsv.MaxTokenPage), Count: q.Count}
+	if q.Limit < 0 || q.Limit > dsv.MaxTokenPage {
+		return query, dsv.Invalid("limit", fmt.Sprintf("must be a whole number from 1 to %d", dsv.MaxTokenPage))
+	}
+	for _, text := range q.Where {
+		condition, err := control.Tokens().ParseCondition(text, now)
+		if err != nil {
+			return query, err
+		}
+		// A misspelt verb would match nothing, and so look like proof that no token has the right.
+		if condition.Field == "verb" && condition.Op != datastore.HasPrefix {
+			if _, err := auth.ParseVerbs(condition.Values); err != nil {
+				return query, dsv.Invalid("where", dsv.AsError(err).Detail)
+			}
+		}
+		query.Where = append(query.Where, condition)
+	}
+	return query, nil
+}
+
+// VerifyStore has this node reload its settings now. If that takes longer than a request may, the report is not Done:
+// call again with its Reload, which is 0 at first.
+func (c *Coordinator) VerifyStore(ctx context.Context, s *Session, reload uint64) (dsv.StoreReport, error) {
+	if err := s.Authorize(OnCluster()); err != nil {
+		return dsv.StoreReport{}, err
+	}
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+	end, _ := ctx.Deadline()
+	ctx, stop := context.WithTimeout(ctx, time.Until(end)/2)
+	defer stop()
+	return c.rep.VerifyStore(ctx, reload)
+}

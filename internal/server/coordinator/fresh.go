@@ -1,0 +1,63 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/replica"
+)
+
+// waitFresh waits until this node has applied as much of a partition as a read
+// asks for. It returns false for a strict read, for which no position is known
+// to be enough: that one needs the holders' answers or a barrier.
+func (c *Coordinator) waitFresh(
+	ctx context.Context, p dsv.Partition, how dsv.Consistency, from *dsv.Position,
+) (bool, error) {
+	if err := c.rep.Health().CanRead(p); err != nil {
+		return false, err
+	}
+	switch {
+	case from != nil && from.Partition != p:
+		return false, dsv.Invalid("DSV-Min-Position",
+			"comes from another namespace: send the one that a write to this namespace returned")
+	case from != nil:
+		return true, c.waitApplied(ctx, *from)
+	case how == dsv.Index:
+		return true, c.waitEnd(ctx, p, nil)
+	}
+	return how == dsv.Local, nil
+}
+
+func (c *Coordinator) waitApplied(ctx context.Context, pos dsv.Position) error {
+	err := c.rep.WaitApplied(ctx, pos)
+	if err == nil || dsv.KindOf(err) == dsv.KindUnavailable { // Such an error names its cause.
+		return err
+	}
+	return &dsv.Error{
+		Kind:       dsv.KindUnavailable,
+		Code:       dsv.CodeLogUnavailable,
+		Phase:      dsv.PhaseOrdering,
+		Detail:     "this node has not applied the position asked for in time",
+		RetryAfter: time.Second,
+		Err:        err,
+	}
+}
+
+// waitEnd waits for everything that a broker says is in the log now. It fails if k other nodes have read further.
+// It asks for the end unless ends has it.
+func (c *Coordinator) waitEnd(ctx context.Context, p dsv.Partition, ends map[dsv.Partition]int64) (err error) {
+	end, told := ends[p]
+	if !told {
+		if end, err = c.rep.Log().EndOffset(ctx, p); err != nil { // it fails at once if the log is silent
+			return replica.LogError(err)
+		}
+	}
+	if err := c.waitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1}); err != nil {
+		return err
+	}
+	if c.rep.Ended(p) || c.rep.Sync().Behind(p) {
+		return replica.ErrLogSilent
+	}
+	return nil
+}

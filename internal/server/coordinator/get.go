@@ -1,0 +1,185 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Get reads one version with its value.
+func (c *Coordinator) Get(ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
+	return c.get(ctx, s, path, o, true)
+}
+
+// Head reads one version without its value. With dsv.Local this node answers
+// alone.
+func (c *Coordinator) Head(ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
+	return c.get(ctx, s, path, o, false)
+}
+
+// clockEvery is how often questions about an instant may move the clock of a partition that
+// gets no records. However many ask, the log grows no faster.
+const clockEvery = time.Second
+
+func (c *Coordinator) get(
+	ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions, value bool,
+) (_ dsv.Found, err error) {
+	defer func() { err = withOp(err, "get", path.String()) }()
+	if err := s.Authorize(OnSecret(auth.Read, path)); err != nil {
+		return dsv.Found{}, err
+	}
+	if err := o.Check(); err != nil {
+		return dsv.Found{}, err
+	}
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+	p := c.rep.PartitionOf(path.NS)
+	fresh, err := c.waitFresh(ctx, p, o.Consistency, o.MinPosition)
+	if err != nil {
+		return dsv.Found{}, err
+	}
+	if !fresh {
+		c.moveClock(ctx, o, p)
+	}
+	mayChange := notFinal(o, c.rep.Head(p))
+	q := &query{path: path, by: s, verb: auth.Read, lookup: c.withLabels(c.version(path, o)), value: value, fresh: fresh, hold: s.Hold}
+	r, err := c.read(ctx, q)
+	if f, ok := c.hinted(q, o, r, err); ok {
+		return f, nil
+	}
+	if err != nil {
+		return dsv.Found{}, err
+	}
+	strictLatest := !fresh && asksForLatest(o)
+	if value && strictLatest && c.cfg.Repair != nil {
+		c.cfg.Repair.Observe(ctx, r.version, r.states)
+	}
+	f := found(path, r.version, o.At)
+	f.Value = r.value
+	f.Labels = r.labels
+	f.Position = r.position
+	f.NotFinal = mayChange
+	f.Lag = c.rep.Lag(p)
+	return f, nil
+}
+
+func asksForLatest(o dsv.ReadOptions) bool { return o.Version == 0 && o.At.IsZero() }
+
+// moveClock appends a TICK if the log clock has not passed the instant that a read asks for.
+func (c *Coordinator) moveClock(ctx context.Context, o dsv.ReadOptions, p dsv.Partition) {
+	if notFinal(o, c.rep.Head(p)) && c.rep.Idle(p) >= clockEvery {
+		_, _ = c.rep.Barrier(ctx, p)
+	}
+}
+
+// notFinal reports whether a read asks for an instant that the log clock, as
+// applied here, has not passed: its answer may still change. While that clock is wrong, none is
+// final.
+func notFinal(o dsv.ReadOptions, head meta.Head) bool {
+	return !o.At.IsZero() && (o.At.UnixMicro() >= head.T || replica.ClockAhead(head.T) > 0)
+}
+
+// version is the lookup of the version that o asks for.
+func (c *Coordinator) version(path dsv.Path, o dsv.ReadOptions) func(store.Txn) (match, error) {
+	p := c.rep.PartitionOf(path.NS)
+	return func(tx store.Txn) (m match, err error) {
+		var ok bool
+		switch {
+		case o.Version > 0:
+			m.version, ok, err = meta.LookupPublic(tx, p, path, o.Version)
+		case !o.At.IsZero():
+			m.version, ok, err = meta.AsOf(tx, p, path, o.At.UnixMicro())
+		default:
+			m.version, ok, err = meta.Newest(tx, p, path)
+		}
+		m.version = m.version.At(time.Now().UnixMicro())
+		switch {
+		case !ok:
+			m.err = errNotFound
+		case m.version.Destroyed:
+			m.err = errDestroyed
+		case m.version.Deleted != nil:
+			m.err = errDeleted
+		case asksForLatest(o) && !m.version.Live():
+			m.err = dsv.E(dsv.KindNotFound, dsv.CodeExpired, "the secret has expired at "+dsv.TimeOf(m.version.Expires).String())
+		}
+		return m, err
+	}
+}
+
+// stored is the lookup of a version that was found before, by its meta.Version.Number.
+func (c *Coordinator) stored(path dsv.Path, number uint64) func(store.Txn) (match, error) {
+	return func(tx store.Txn) (match, error) {
+		v, ok, err := meta.LookupVersion(tx, c.rep.PartitionOf(path.NS), path, number)
+		switch {
+		case !ok:
+			return match{err: errNotFound}, err
+		case v.Destroyed:
+			return match{version: v, err: errDestroyed}, nil
+		}
+		return match{version: v}, nil
+	}
+}
+
+var (
+	errNotFound  = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "the secret or version does not exist")
+	errDeleted   = dsv.E(dsv.KindNotFound, dsv.CodeDeleted, "the version was deleted, and can be undeleted")
+	errDestroyed = dsv.E(dsv.KindGone, dsv.CodeDestroyed, "the version was destroyed")
+)
+
+// found is the answer without its value: the version with the interval that
+// covers an instant, or with its last one.
+func found(path dsv.Path, v meta.Version, at time.Time) dsv.Found {
+	f := dsv.Found{
+		Namespace:   path.NS.String(),
+		Key:         path.Key.String(),
+		Version:     v.Public(),
+		State:       stateOf(v),
+		RequestedAt: dsv.TimeOf(v.RequestedAt),
+		Author:      v.Author,
+		PaddedSize:  v.PaddedSize,
+		JSON:        v.JSON,
+		Expires:     dsv.TimeOf(v.Expires),
+	}
+	for _, iv := range v.Intervals {
+		f.ValidFrom = dsv.TimeOf(iv.From)
+		f.ValidTo = dsv.TimeOf(iv.To)
+		if !at.IsZero() && iv.Covers(at.UnixMicro()) {
+			break
+		}
+	}
+	return f
+}
+
+func stateOf(v meta.Version) string {
+	switch {
+	case v.Destroyed:
+		return dsv.VersionDestroyed
+	case v.Live():
+		return dsv.VersionCurrent
+	}
+	return dsv.VersionPast
+}
+
+// hinted answers a local existence query from hints where that is newer than
+// what this node has applied; the answer says so.
+func (c *Coordinator) hinted(q *query, o dsv.ReadOptions, r result, err error) (dsv.Found, bool) {
+	existenceQuery := !q.value && o.Consistency == dsv.Local && asksForLatest(o)
+	answered := err == nil || dsv.KindOf(err) == dsv.KindNotFound
+	if c.cfg.Hint == nil || !existenceQuery || !answered {
+		return dsv.Found{}, false
+	}
+	f, offset := c.cfg.Hint(q.path)
+	p := c.rep.PartitionOf(q.path.NS)
+	if offset <= c.rep.Applied(p) || err == nil && r.version.Public() >= f.Version {
+		return dsv.Found{}, false
+	}
+	f.Position = r.position
+	f.Lag = c.rep.Lag(p)
+	return f, true
+}

@@ -1,0 +1,176 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/server/txn"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Metadata returns the labels and limits of a secret, also of one that is deleted or has no version.
+func (c *Coordinator) Metadata(
+	ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions,
+) (dsv.Metadata, error) {
+	return c.readMetadata(ctx, s, path, o, nil)
+}
+
+// readMetadata is Metadata. It calls also, unless that is nil, to read more from the same snapshot.
+func (c *Coordinator) readMetadata(
+	ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions, also func(store.Txn, *metapb.SecretRow) error,
+) (out dsv.Metadata, err error) {
+	defer func() { err = withOp(err, "metadata", path.String()) }()
+	if err := s.Authorize(OnSecret(auth.History, path)); err != nil {
+		return out, err
+	}
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+	p := c.rep.PartitionOf(path.NS)
+	fresh, err := c.waitFresh(ctx, p, o.Consistency, o.MinPosition)
+	if err != nil {
+		return out, err
+	}
+	lookup := func(tx store.Txn) (match, error) {
+		row, _, err := meta.LookupSecret(tx, p, path)
+		if err != nil || !meta.Exists(row) {
+			return match{err: errNotFound}, err
+		}
+		out, err = c.metadataOf(tx, path, row)
+		if err == nil && also != nil {
+			err = also(tx, row)
+		}
+		return match{}, err
+	}
+	r, err := c.read(ctx, &query{path: path, by: s, verb: auth.History, fresh: fresh, lookup: lookup})
+	if err != nil {
+		return dsv.Metadata{}, err
+	}
+	out.Position = r.position
+	return out, nil
+}
+
+func (c *Coordinator) metadataOf(tx store.Txn, path dsv.Path, row *metapb.SecretRow) (dsv.Metadata, error) {
+	p := c.rep.PartitionOf(path.NS)
+	inherited, err := meta.InheritedLimits(tx, c.rep.Partitions(), path.NS)
+	if err != nil {
+		return dsv.Metadata{}, err
+	}
+	first, hasVersion, err := meta.LookupPublic(tx, p, path, 1)
+	if err != nil {
+		return dsv.Metadata{}, err
+	}
+	created := row.GetFirstSetUs()
+	if hasVersion {
+		began := first.Intervals[0].From
+		created = min(cmp.Or(created, began), began)
+	}
+	out := dsv.Metadata{
+		Namespace:   path.NS.String(),
+		Key:         path.Key.String(),
+		Limits:      limitsOf(row.GetLimits()),
+		Effective:   limitsOf(meta.CombineLimits(row.GetLimits(), inherited)),
+		Revision:    row.GetRevision(),
+		LastVersion: meta.LastPublic(row),
+		Importing:   row.GetImporting(),
+		Created:     dsv.TimeOf(created),
+		Updated:     dsv.TimeOf(max(row.GetLastSetUs(), row.GetBoundaryUs())),
+	}
+	if row.GetTrimmedTo() > 0 {
+		out.OldestVersion = row.GetTrimmedTo() - row.GetPurgedTo() + 1
+	}
+	if row.GetLabeled() {
+		out.Labels, err = meta.LookupLabels(tx, p, path)
+	}
+	return out, err
+}
+
+func limitsOf(l *metapb.Limits) dsv.Limits {
+	return dsv.Limits{MaxVersions: int64(l.GetMaxVersions()), TTLSeconds: int64(l.GetTtlS()), CASRequired: l.GetCasRequired()}
+}
+
+// withLabels makes the lookup of a version find the labels of its secret too.
+func (c *Coordinator) withLabels(lookup func(store.Txn) (match, error)) func(store.Txn) (match, error) {
+	return func(tx store.Txn) (match, error) {
+		m, err := lookup(tx)
+		if err == nil && m.version.Labeled {
+			m.labels, err = meta.LookupLabels(tx, c.rep.PartitionOf(m.version.Path.NS), m.version.Path)
+		}
+		return m, err
+	}
+}
+
+// written returns the answers of a committed request. That of a single write has the secret's labels.
+func (c *Coordinator) written(req *txn.Request, st meta.TxStatus, tx dsv.TxID, pos dsv.Position) []dsv.Written {
+	out := results(req.NS, st, tx, pos)
+	if len(out) == 1 && st.Results[0].GetLabeled() {
+		// The write has taken effect, so it must not fail if the labels cannot be read.
+		out[0].Labels, _ = replica.Read(c.rep, func(tx store.Txn) (dsv.Labels, error) {
+			return meta.LookupLabels(tx, pos.Partition, dsv.Path{NS: req.NS, Key: req.Ops[0].Key})
+		})
+	}
+	return out
+}
+
+// Limits returns the limits of a namespace, to a caller who may list or read it. Those of the namespaces above it
+// are as this node has applied them.
+func (c *Coordinator) Limits(
+	ctx context.Context, s *Session, ns dsv.Namespace, o dsv.ReadOptions,
+) (_ dsv.NamespaceLimits, err error) {
+	defer func() { err = withOp(err, "limits", ns.String()) }()
+	verb := auth.List
+	if !s.Can(OnNamespace(verb, ns)) {
+		verb = auth.Read
+	}
+	if err := s.Authorize(OnNamespace(verb, ns)); err != nil {
+		return dsv.NamespaceLimits{}, err
+	}
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+	fresh, err := c.waitFresh(ctx, c.rep.PartitionOf(ns), o.Consistency, o.MinPosition)
+	if err != nil {
+		return dsv.NamespaceLimits{}, err
+	}
+	pos, err := c.snapshot(ctx, s, verb, ns, fresh, lookupNothing)
+	if err != nil {
+		return dsv.NamespaceLimits{}, err
+	}
+	return c.appliedLimits(ns, pos)
+}
+
+// appliedLimits returns the limits of a namespace from this node's state, which has reached pos.
+func (c *Coordinator) appliedLimits(ns dsv.Namespace, pos dsv.Position) (dsv.NamespaceLimits, error) {
+	return replica.Read(c.rep, func(tx store.Txn) (dsv.NamespaceLimits, error) {
+		own, err := meta.LookupLimits(tx, pos.Partition, ns)
+		if err != nil {
+			return dsv.NamespaceLimits{}, err
+		}
+		all, err := meta.InheritedLimits(tx, c.rep.Partitions(), ns)
+		return dsv.NamespaceLimits{Namespace: ns.String(), Limits: limitsOf(own), Effective: limitsOf(all), Position: pos}, err
+	})
+}
+
+// SetLimits changes the limits of a namespace, which hold for later writes in and below it.
+func (c *Coordinator) SetLimits(
+	ctx context.Context, s *Session, ns dsv.Namespace, change dsv.LimitsChange, m Meta,
+) (_ dsv.NamespaceLimits, err error) {
+	defer func() { err = withOp(err, "set limits", ns.String()) }()
+	if err := s.Authorize(OnNamespace(auth.VerbsOf(metapb.OpKind_SET_LIMITS), ns)); err != nil {
+		return dsv.NamespaceLimits{}, err
+	}
+	if err := cmp.Or(m.Validate(), checkLimits(change)); err != nil {
+		return dsv.NamespaceLimits{}, err
+	}
+	req := c.request(s, ns, nil, m)
+	options := &metapb.OpOptions{Metadata: s.logMetadata(ns, dsv.MetadataChange{LimitsChange: change})}
+	req.Ops = []txn.Op{{Kind: metapb.OpKind_SET_LIMITS, Options: options}}
+	_, pos, err := c.run(ctx, s, req, compareNothing)
+	if err != nil {
+		return dsv.NamespaceLimits{}, err
+	}
+	return c.appliedLimits(ns, pos)
+}

@@ -1,0 +1,68 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+var errOutcomeForgotten = dsv.E(dsv.KindGone, dsv.CodeForgotten,
+	"the operation is older than outcomes are kept; this does not mean that it had no effect")
+
+// Operation tells what became of a write. Only the write's caller and callers with the right
+// observe may ask; for anybody else it does not exist. If the write is undecided, this node first
+// applies what is in the log, so "pending" means: not decided when the question was asked. The
+// question itself writes nothing: anybody can ask about ids that never existed.
+func (c *Coordinator) Operation(ctx context.Context, s *Session, t dsv.TxID) (dsv.Outcome, error) {
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+	if int(t.Partition) >= c.rep.Partitions() {
+		return dsv.Outcome{}, dsv.Invalid("operation", "is not an operation id of this cluster")
+	}
+	if err := c.rep.Health().CanRead(t.Partition); err != nil {
+		return dsv.Outcome{}, err
+	}
+	st, err := c.lookupTx(t)
+	if err == nil && !st.State.Final() && st.State != meta.TxForgotten {
+		if err = c.waitEnd(ctx, t.Partition, nil); err == nil {
+			st, err = c.lookupTx(t)
+		}
+	}
+	asked := t
+	if err == nil && st.Code == meta.CodeDuplicate { // an earlier try under the same idempotency key was decided
+		t = st.DuplicateOf
+		st, err = c.lookupTx(t)
+		st.Code = cmp.Or(st.Code, meta.CodeDuplicate)
+	}
+	switch {
+	case err != nil:
+		return dsv.Outcome{}, withOp(err, "operation", "")
+	case st.State == meta.TxForgotten:
+		return dsv.Outcome{}, errOutcomeForgotten
+	case st.Caller != "" && st.Caller != s.Caller.ID && s.Authorize(OnCluster()) != nil:
+		return dsv.Outcome{}, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no operation of this caller has this id")
+	}
+	pos := dsv.Position{Partition: t.Partition, Offset: st.DecidedOffset}
+	out := dsv.Outcome{
+		Operation: asked.String(),
+		State:     st.State.String(),
+		Code:      st.Code,
+		Position:  pos,
+		Results:   results(dsv.Namespace{}, st, t, pos),
+	}
+	if st.State == meta.TxNone {
+		out.State = dsv.Pending
+	} else if st.Code == meta.CodeOvertaken { // no effect, and no answer either
+		out.State = dsv.Expired
+		out.Code = ""
+	}
+	return out, nil
+}
+
+func (c *Coordinator) lookupTx(t dsv.TxID) (meta.TxStatus, error) {
+	return replica.Read(c.rep, func(tx store.Txn) (meta.TxStatus, error) { return meta.LookupTx(tx, t) })
+}

@@ -1,0 +1,233 @@
+package coordinator
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/txn"
+)
+
+// checkOptions refuses options that an operation has no use for, or that are out of range.
+func checkOptions(op dsv.Op) error {
+	for _, field := range optionsOf(op) {
+		if field.kinds != nil && !slices.Contains(field.kinds, op.Kind) {
+			return dsv.Invalid(field.name, "does not belong to the operation "+string(op.Kind))
+		}
+	}
+	switch {
+	case op.JSON && op.HasValue() && !isJSONObject(op.Value.Reveal()):
+		return dsv.Invalid("value", "is marked as JSON, but is not a JSON object")
+	case op.TTLSeconds != 0 && !op.Expires.IsZero():
+		return dsv.Invalid("expires", "excludes ttl_seconds: give one of the two")
+	case !validTTL(op.TTLSeconds):
+		return errTTL
+	case op.Kind == dsv.OpSetMetadata && op.Metadata == nil:
+		return dsv.Invalid("metadata", "is missing")
+	}
+	if op.Metadata != nil {
+		if err := checkLimits(op.Metadata.LimitsChange); err != nil {
+			return err
+		}
+	}
+	if op.Kind == dsv.OpImport {
+		return checkImport(op)
+	}
+	return nil
+}
+
+func isJSONObject(b []byte) bool {
+	// With these options jsontext accepts what encoding/json does, such as escapes of lone surrogates, and is faster.
+	value := jsontext.Value(b)
+	wellFormed := value.IsValid(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	return wellFormed && value.Kind() == '{' && utf8.Valid(b)
+}
+
+var errTTL = dsv.Invalid("ttl_seconds", "must be between 0 and 100 years")
+
+func validTTL(seconds int64) bool { return seconds >= 0 && seconds <= dsv.MaxTTLSeconds }
+
+func checkLimits(c dsv.LimitsChange) error {
+	if n := c.MaxVersions; n != nil && (*n < 0 || *n > math.MaxUint32) {
+		return dsv.Invalid("max_versions", "must be between 0 and 4294967295")
+	}
+	if c.TTLSeconds != nil && !validTTL(*c.TTLSeconds) {
+		return errTTL
+	}
+	return nil
+}
+
+func checkImport(op dsv.Op) error {
+	in := op.Import
+	switch {
+	case in == nil:
+		return dsv.Invalid("import", "is missing")
+	case in.Version <= in.Skipped:
+		return dsv.Invalid("import.version", "must be at least 1, and greater than skipped")
+	case len(in.Intervals) == 0:
+		return dsv.Invalid("import.intervals", "is missing or empty")
+	case in.Destroyed && op.Value.Reveal() != nil:
+		return dsv.Invalid("value", "does not belong to a destroyed version")
+	case !in.Destroyed && stamp(in.DestroyedBy, in.DestroyedAt) != nil:
+		return dsv.Invalid("import.destroyed", "must be true with destroyed_at or destroyed_by")
+	}
+	mayBeLive := in.Last && !in.Destroyed && stamp(in.DeletedBy, in.DeletedAt) == nil
+	authors := []string{in.Author, in.DeletedBy, in.DestroyedBy}
+	for i, iv := range in.Intervals {
+		mayBeOpen := mayBeLive && i == len(in.Intervals)-1
+		if iv.From.IsZero() {
+			return dsv.Invalid("import.intervals", "has one without valid_from")
+		}
+		if iv.To.IsZero() && !mayBeOpen {
+			return dsv.Invalid("import.intervals", "has one without valid_to: only a last version that is live may end so")
+		}
+		authors = append(authors, iv.UndeletedBy, iv.DeletedBy)
+	}
+	for _, a := range authors {
+		if len(a) > dsv.MaxImportedAuthor || !utf8.ValidString(a) || strings.ContainsFunc(a, unicode.IsControl) {
+			return dsv.Invalid("import", fmt.Sprintf("has an author that is not text of up to %d bytes", dsv.MaxImportedAuthor))
+		}
+	}
+	return nil
+}
+
+// checkTotals refuses operations that together write more rows than one transaction may.
+func (s *Session) checkTotals(ns dsv.Namespace, ops ...dsv.Op) error {
+	rows, labeled := 0, 0
+	for _, op := range ops {
+		rows += len(op.Versions)
+		if op.Import != nil {
+			rows += len(op.Import.Intervals) + int(min(op.Import.Skipped, meta.MaxDestroyed))
+		}
+		if op.Metadata != nil && !op.Metadata.Labels.IsZero() {
+			labeled++
+		}
+	}
+	isNew := func(op dsv.Op) bool {
+		return logKind(op) > metapb.OpKind_KEEP || op.Key.Extended() || s.logOptions(ns, op) != nil
+	}
+	switch {
+	case len(ops) > 1 && rows > meta.MaxNamedInBatch && slices.ContainsFunc(ops, isNew):
+		return batchTooLarge(fmt.Sprintf("name more than %d versions and intervals: send several batches", meta.MaxNamedInBatch))
+	case rows > meta.MaxDestroyed:
+		return dsv.Invalid("versions", fmt.Sprintf("and intervals are more than %d in all: send several requests", meta.MaxDestroyed))
+	case labeled > meta.MaxLabeledOps:
+		return batchTooLarge(fmt.Sprintf("set the labels of more than %d secrets: send several batches", meta.MaxLabeledOps))
+	}
+	return nil
+}
+
+// checkExpiries refuses to replace a version by one that has expired already.
+func checkExpiries(req *txn.Request) error {
+	for _, op := range req.Ops {
+		expires := op.Options.GetExpiresUs()
+		if expires != 0 && op.Options.GetImported() == nil && expires <= time.Now().UnixMicro() {
+			return withOp(dsv.Invalid("expires", "lies in the past"), "", dsv.Path{NS: req.NS, Key: op.Key}.String())
+		}
+	}
+	return nil
+}
+
+func logKind(op dsv.Op) metapb.OpKind {
+	if op.Kind == dsv.OpImport && !op.HasValue() {
+		return metapb.OpKind_IMPORT_DESTROYED
+	}
+	return logKinds[op.Kind]
+}
+
+// logOp returns a checked write as a transaction has it.
+func (s *Session) logOp(ns dsv.Namespace, op dsv.Op) txn.Op {
+	return txn.Op{
+		Kind:      logKind(op),
+		Key:       op.Key,
+		Value:     op.Value,
+		IfVersion: op.IfVersion,
+		All:       op.All,
+		Versions:  op.Versions,
+		Options:   s.logOptions(ns, op),
+	}
+}
+
+// logOptions returns the options of a checked operation as the log has them. Without any it returns nil, so that
+// the operation needs no higher level.
+func (s *Session) logOptions(ns dsv.Namespace, op dsv.Op) *metapb.OpOptions {
+	o := new(metapb.OpOptions)
+	for _, field := range optionsOf(op) {
+		if field.toLog != nil {
+			field.toLog(o, callerOp{Op: op, session: s, ns: ns})
+		}
+	}
+	if proto.Size(o) == 0 {
+		return nil
+	}
+	return o
+}
+
+// logMetadata leaves it to the log whether the verb destroy is needed. Many clients send max_versions with every
+// change, and only the log knows whether it is another.
+func (s *Session) logMetadata(ns dsv.Namespace, c dsv.MetadataChange) *metapb.MetadataChange {
+	out := &metapb.MetadataChange{
+		CasRequired:   c.CASRequired,
+		ReplaceLabels: c.ReplaceLabels,
+		IfRevision:    c.IfRevision,
+		IfExists:      c.IfExists,
+	}
+	if c.MaxVersions != nil {
+		out.MaxVersions = new(uint32(*c.MaxVersions))
+		out.MayDestroy = s.Can(OnNamespace(auth.Destroy, ns))
+	}
+	if c.TTLSeconds != nil {
+		out.TtlS = new(uint32(*c.TTLSeconds))
+	}
+	for name, value := range c.Labels.All() {
+		out.Labels = append(out.Labels, &metapb.Label{Name: name, Value: value})
+	}
+	return out
+}
+
+func logImport(in *dsv.ImportedVersion) *metapb.Imported {
+	out := &metapb.Imported{
+		Version:   in.Version,
+		Skipped:   uint32(in.Skipped),
+		Last:      in.Last,
+		Written:   stamp(in.Author, in.RequestedAt),
+		Deleted:   stamp(in.DeletedBy, in.DeletedAt),
+		Destroyed: stamp(in.DestroyedBy, in.DestroyedAt),
+	}
+	for _, iv := range in.Intervals {
+		out.Intervals = append(out.Intervals, &metapb.Interval{
+			FromUs:      micros(iv.From.Time),
+			ToUs:        micros(iv.To.Time),
+			UndeletedBy: iv.UndeletedBy,
+			DeletedBy:   iv.DeletedBy,
+		})
+	}
+	return out
+}
+
+func stamp(by string, at dsv.Time) *metapb.Stamp {
+	if by == "" && at.IsZero() {
+		return nil
+	}
+	return &metapb.Stamp{By: by, AtUs: micros(at.Time)}
+}
+
+// micros returns a time as the log has it: 0 for none, and positive otherwise.
+func micros(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return max(t.UnixMicro(), 1)
+}

@@ -1,0 +1,306 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/server/txn"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// query is what a read asks of one secret, or of a namespace.
+type query struct {
+	path   dsv.Path // without a key for a namespace
+	by     *Session
+	verb   auth.Verb
+	lookup func(store.Txn) (match, error) // finds the answer in a snapshot of this node's state
+	value  bool                           // the value is wanted too
+	fresh  bool                           // this node's state is recent enough; else the holders must confirm it
+
+	hold       func(bytes int) error // charges the memory for shards and value; nil if that is done already
+	minTransit int                   // the least that the read counts against maxTransit, in bytes
+	onlySize   int                   // if positive, only a value of this padded size is combined
+
+	purpose dsv.AuditOp // of the value, if the caller does not get it
+}
+
+// lookupNothing is the lookup of a query that only wants this node's state to be confirmed.
+func lookupNothing(store.Txn) (match, error) { return match{}, nil }
+
+// match is what a lookup finds. Its err is an answer too: 404 or 410.
+type match struct {
+	version meta.Version
+	labels  dsv.Labels // only withLabels finds them
+	err     error
+}
+
+// shareSet names the shards that the value is combined from. It is zero if there is no value.
+func (m match) shareSet() dsv.ShareSet {
+	if m.err != nil || m.version.Destroyed {
+		return dsv.ShareSet{}
+	}
+	return m.version.ShareSet
+}
+
+// result is the outcome of a read.
+type result struct {
+	version  meta.Version
+	labels   dsv.Labels
+	value    dsv.Secret
+	states   map[int]state.ShardState // what the holders reported of their shards, by rank
+	position dsv.Position
+	pending  bool // see confirmation.pending
+}
+
+// quorumRead is one read in progress. It asks the holders for two things at once: shards, which go to its
+// combiner, and evidence that this node's state is the newest, which goes to its confirmation.
+type quorumRead struct {
+	c         *Coordinator
+	q         *query
+	partition dsv.Partition
+	holders   []dsv.NodeID
+	k         int
+
+	match   match
+	offset  int64 // of the snapshot in which match was found
+	applied int64 // offset applied here before match was looked up
+	held    int   // bytes of value that were charged to the caller
+
+	asked     replica.FetchRequest // of the holders, in this round
+	gathering *peer.Gathering
+	rounds    int   // how often the share set has changed under this read
+	failed    error // of a holder; a denial takes precedence
+	ahead     error // a holder knows something that this node's log lacks
+
+	confirmation
+	shards combiner
+}
+
+// bytesPerByte is how much memory a read takes for each byte of its value: as a value, and in shards.
+const bytesPerByte = 3
+
+// notLooked is below every offset.
+const notLooked = -2
+
+// maxRounds bounds how often the share set may change under one read.
+const maxRounds = 8
+
+// smallRead is the size of a shard up to which a read does not count against maxTransit. The limit on a
+// caller's requests bounds such reads.
+const smallRead = 4 << 10
+
+// read answers a query. With an error that is a 404 or 410, the result has the position.
+func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
+	p := c.rep.PartitionOf(q.path.NS)
+	err := c.rep.Health().CanRead(p)
+	if err == nil && q.verb != auth.Read { // any node answers HEAD alone
+		err = c.rep.CheckIsolation()
+	}
+	if err != nil {
+		return result{}, err
+	}
+	if q.path.Extended() && c.rep.ConfigOf(p).Level < meta.OptionsLevel { // Older holders cannot parse the name.
+		return result{}, txn.ErrLevel
+	}
+	// The token may have expired or been revoked while the request waited for a position.
+	if _, err := c.callerOf(ctx, q.by.Signer); err != nil {
+		return result{}, err
+	}
+	holders, err := c.rep.Holders(q.path.NS)
+	if err != nil {
+		return result{}, err
+	}
+	r := c.newQuorumRead(q, holders)
+	defer r.close()
+	if q.path.Key.IsZero() && !q.fresh {
+		r.applied = notLooked // A scan can take long, so it is done once, when the holders have answered.
+	} else if err := r.look(ctx); err != nil {
+		return result{}, err
+	}
+	reachable := lists.Count(holders, c.peers.Reachable)
+	if reachable < r.k && r.needsShards() {
+		return result{}, r.tooFew(reachable)
+	}
+	size := max(r.shardSize(), q.minTransit)
+	if size > smallRead {
+		release, err := acquireTransit(ctx, &c.reads, q.by, int64(size))
+		if err != nil {
+			return result{}, err
+		}
+		defer release()
+	}
+	res, err := r.run(ctx)
+	r.recordFetch(err)
+	return res, err
+}
+
+func (c *Coordinator) newQuorumRead(q *query, holders []dsv.NodeID) *quorumRead {
+	return &quorumRead{
+		c:            c,
+		q:            q,
+		partition:    c.rep.PartitionOf(q.path.NS),
+		holders:      holders,
+		k:            c.rep.Quorum().K,
+		confirmation: confirmation{confirmed: q.fresh, decided: -1, staged: map[dsv.TxID]struct{}{}},
+		shards:       newCombiner(),
+	}
+}
+
+// close abandons the requests to the holders, and wipes the shards.
+func (r *quorumRead) close() {
+	r.shards.wipe()
+	if r.gathering != nil {
+		r.gathering.Close()
+	}
+}
+
+// look evaluates the query on a new snapshot.
+func (r *quorumRead) look(ctx context.Context) error {
+	r.applied = r.c.rep.Applied(r.partition)
+	queue := r.q.by.Caller.Account
+	freeScans := 0
+	switch {
+	case r.q.verb == auth.Watch:
+		queue += " watches" // writers cause these scans, and must not hold up the token's other work
+	case r.q.verb == auth.Read || !r.q.path.Key.IsZero():
+		freeScans = 4 // for the intervals of versions that were undeleted, or a short history
+	}
+	return r.c.view(ctx, queue, freeScans, func(tx store.Txn) (err error) {
+		r.offset, err = meta.ReadOffset(tx, r.partition)
+		if err != nil {
+			return err
+		}
+		r.match, err = r.q.lookup(tx)
+		if err != nil {
+			return err
+		}
+		return r.chargeMemory()
+	})
+}
+
+// chargeMemory charges the caller for the matched value, as far as an earlier lookup has not done so.
+func (r *quorumRead) chargeMemory() error {
+	more := r.match.version.PaddedSize - r.held
+	if more <= 0 || r.q.hold == nil || !r.needsShards() {
+		return nil
+	}
+	r.held += more
+	return r.q.hold(bytesPerByte * more)
+}
+
+// needsShards reports whether the answer has a value to combine.
+func (r *quorumRead) needsShards() bool {
+	return r.wantsValue() && !r.match.shareSet().IsZero()
+}
+
+// shardSize is about how many bytes of shard each holder sends.
+func (r *quorumRead) shardSize() int {
+	if !r.needsShards() {
+		return 0
+	}
+	return r.match.version.PaddedSize / r.k
+}
+
+func (r *quorumRead) wantsValue() bool {
+	return r.q.value && (r.q.onlySize == 0 || r.match.version.PaddedSize == r.q.onlySize)
+}
+
+// run gathers answers until the match is confirmed and its value, if one is wanted, can be combined.
+func (r *quorumRead) run(ctx context.Context) (result, error) {
+	if r.confirmed && !r.needsShards() {
+		return r.result(dsv.Secret{})
+	}
+	began := time.Now()
+	r.ask(ctx)
+	var err error
+	for err == nil {
+		switch {
+		case !r.confirmed && r.enough(began):
+			err = r.confirm(ctx)
+		case r.confirmed && !r.needsShards():
+			return r.result(dsv.Secret{})
+		case r.confirmed && r.shards.count() >= r.k:
+			return r.resultWithValue()
+		default:
+			err = r.next(ctx)
+		}
+	}
+	return result{}, err
+}
+
+func (r *quorumRead) resultWithValue() (result, error) {
+	value, err := r.shards.combine(r.c.rep.Quorum(), r.c.rep.ClusterID(), r.q.path, &r.match.version)
+	if err != nil {
+		return result{}, err
+	}
+	return r.result(value)
+}
+
+func (r *quorumRead) result(value dsv.Secret) (result, error) {
+	return result{
+		version:  r.match.version,
+		labels:   r.match.labels,
+		value:    value,
+		states:   r.shards.states,
+		pending:  r.pending,
+		position: dsv.Position{Partition: r.partition, Offset: r.offset},
+	}, r.match.err
+}
+
+// tooFew is the error of a read that cannot be answered. It names the holders that did not answer.
+func (r *quorumRead) tooFew(have int) error {
+	if err := r.noFallback(); err != nil {
+		return err
+	}
+	e := &dsv.Error{
+		Kind:       dsv.KindUnavailable,
+		Code:       dsv.CodeNotEnoughShards,
+		Path:       r.q.path.String(),
+		Detail:     "too few holders answered with a good shard",
+		Have:       have,
+		Need:       r.k,
+		RetryAfter: time.Second,
+		Err:        r.failed,
+	}
+	if peer.Lagging(r.failed) && !r.confirmed {
+		e.Detail += ": " + dsv.AsError(r.failed).Detail + ". If they only lag, consistency=local reads what they have"
+	}
+	asked := r.gathering != nil
+	for rank, h := range r.holders {
+		if !r.shards.answered(rank) && (asked || !r.c.peers.Reachable(h)) {
+			e.Silent = append(e.Silent, string(h))
+		}
+	}
+	return e
+}
+
+// errOldLog refuses a read that needs the newest state.
+var errOldLog = &dsv.Error{
+	Kind:       dsv.KindUnavailable,
+	Code:       dsv.CodeLogUnavailable,
+	Detail:     "the log was rebuilt, and this node does not follow the new one yet; use another node",
+	RetryAfter: time.Second,
+}
+
+// noFallback returns why a barrier in the log cannot replace the holders' answers, nil if it can.
+func (r *quorumRead) noFallback() error {
+	switch {
+	case isDenial(r.failed):
+		return r.failed
+	case !r.confirmed:
+		return r.ahead
+	}
+	return nil
+}
+
+func isDenial(err error) bool {
+	k := dsv.KindOf(err)
+	return err != nil && (k == dsv.KindDenied || k == dsv.KindUnauthenticated)
+}

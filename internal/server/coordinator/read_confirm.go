@@ -1,0 +1,155 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/replica"
+)
+
+const (
+	decisionWait = 4 * time.Millisecond  // the decision of a staged transaction is normally on its way
+	appliedWait  = 50 * time.Millisecond // what is in the log is normally on its way to this node
+	quorumWait   = time.Second / 4       // for one more reply than k, where k replies tolerate no false one
+)
+
+// confirmation is the evidence that a read collects of whether this node's state is the newest.
+type confirmation struct {
+	confirmed bool // the match is the newest state, or as fresh as the query asks for
+
+	ownersChangedAt int64                 // the newest change of holders applied here before they were asked
+	replies         int                   // holders whose answers count
+	decided         int64                 // the largest offset of a decision or change of holders in any answer
+	staged          map[dsv.TxID]struct{} // transactions that holders have staged
+	unnamed         bool                  // a holder has staged more transactions than it has named
+	behind          bool                  // a holder has a log or a store that this node does not know
+
+	// pending is set if a holder has named a write whose decision the read did not wait for, or if one
+	// dishonest holder could have hidden a write.
+	pending bool
+}
+
+// count records what a holder's answer says of the newest state.
+func (c *confirmation) count(a replica.Answer) {
+	c.replies++
+	c.unnamed = c.unnamed || len(a.Staged) >= replica.MaxStaged
+	for _, t := range a.Staged {
+		c.staged[t] = struct{}{}
+	}
+}
+
+// toleratesLiar reports whether one of the replies may be false: any n-w+2 holders include two that have
+// staged an acknowledged write.
+func (r *quorumRead) toleratesLiar() bool {
+	return r.replies >= len(r.holders)-r.c.rep.Quorum().W+2
+}
+
+// enough reports whether the replies can confirm a state. Where k replies tolerate no false one, as with four
+// or seven nodes, they are enough only if no other comes in time and none has shown that this node is behind.
+func (r *quorumRead) enough(began time.Time) bool {
+	switch {
+	case r.replies < r.k:
+		return false
+	case r.toleratesLiar():
+		return true
+	case r.behind:
+		return false
+	}
+	return r.gathering.Left()+r.gathering.Outstanding() == 0 || time.Since(began) > quorumWait
+}
+
+// confirm makes the match the newest state, in most cases without asking the log.
+//
+// The rule (docs/design/protocol.md, "A strict read"): of every k holders, one has the newest acknowledged
+// write, staged or decided. So once this node has applied up to the largest offset that k holders call
+// decided, and knows the decision of every transaction that they have staged, its own state at that moment
+// is the newest. The read waits first and looks up afterwards. If a transaction stays undecided, the read
+// waits for one barrier instead. It also needs a barrier if this node has applied a change of holders since
+// they were asked, because the answer of a replaced store proves nothing.
+func (r *quorumRead) confirm(ctx context.Context) error {
+	simple := len(r.staged) == 0 && r.decided <= r.applied
+	if err := r.settle(ctx); err != nil {
+		return err
+	}
+	r.confirmed = true
+	r.pending = r.pending || !r.toleratesLiar()
+	if simple && r.c.rep.Applied(r.partition) == r.applied {
+		return nil // nothing was applied since the lookup
+	}
+	return r.lookAgain(ctx)
+}
+
+// settle waits until this node knows everything that the holders named.
+func (r *quorumRead) settle(ctx context.Context) error {
+	if err := r.waitDecided(ctx); err != nil {
+		return err
+	}
+	// A partition that has ended decides nothing more.
+	known := !r.unnamed && (r.c.rep.Ended(r.partition) || r.awaitDecisions(ctx))
+	if known && r.c.rep.Head(r.partition).OwnersChangedAt == r.ownersChangedAt {
+		return nil
+	}
+	return r.barrier(ctx)
+}
+
+// barrier appends a record to the log and waits until it is applied here. Staged transactions no longer
+// matter then: each is either decided here, or was not acknowledged when the read began.
+func (r *quorumRead) barrier(ctx context.Context) error {
+	_, err := r.c.rep.Barrier(ctx, r.partition)
+	if err == nil {
+		r.pending = r.pending || r.unnamed || len(r.staged) > 0
+		clear(r.staged)
+		r.unnamed = false
+	}
+	return err
+}
+
+// waitDecided waits until this node has applied the largest offset that a holder has named. It
+// does not wait long, because a holder may name an offset that no log has: a barrier proves as
+// much.
+func (r *quorumRead) waitDecided(ctx context.Context) error {
+	if r.c.rep.Applied(r.partition) >= r.decided {
+		return nil
+	}
+	short, cancel := context.WithTimeout(ctx, appliedWait)
+	defer cancel()
+	err := r.c.rep.WaitApplied(short, dsv.Position{Partition: r.partition, Offset: r.decided})
+	switch {
+	case err == nil, errors.Is(err, replica.ErrStopped):
+		return err
+	case ctx.Err() != nil:
+		return replica.ErrLogSilent
+	}
+	return r.barrier(ctx)
+}
+
+// awaitDecisions waits a few milliseconds until the decisions of all staged transactions are applied here.
+// It reports whether they are.
+func (r *quorumRead) awaitDecisions(ctx context.Context) bool {
+	if len(r.staged) == 0 {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, decisionWait)
+	defer cancel()
+	for t := range r.staged {
+		if !r.awaitDecision(ctx, t) {
+			return false
+		}
+	}
+	return true
+}
+
+func (r *quorumRead) awaitDecision(ctx context.Context, t dsv.TxID) bool {
+	for {
+		next := dsv.Position{Partition: r.partition, Offset: r.c.rep.Applied(r.partition) + 1}
+		if s, err := r.c.lookupTx(t); err != nil || s.State != meta.TxNone {
+			return err == nil
+		}
+		if ctx.Err() != nil || r.c.rep.WaitApplied(ctx, next) != nil {
+			return false
+		}
+	}
+}

@@ -1,0 +1,151 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/state"
+)
+
+// ask starts asking the holders. It requests shards only if the version that was found has a value.
+func (r *quorumRead) ask(ctx context.Context) {
+	r.close() // the round before, if there was one
+	r.recordFetch(nil)
+	clear(r.shards.states)
+	r.ownersChangedAt = r.c.rep.Head(r.partition).OwnersChangedAt
+	req := replica.FetchRequest{Path: r.q.path, Local: r.confirmed, Next: max(r.applied+1, 0)}
+	if r.wantsValue() {
+		req.Set = r.match.shareSet()
+		req.Version = r.match.version.Number
+	}
+	r.asked = req
+	r.gathering = r.c.peers.Gather(ctx, r.holders, req, r.q.by.proof(r.q.verb))
+	r.gathering.ShardSize = r.shardSize()
+	// Holders that had not acknowledged their shard at the commit come first, so that reads find missing shards.
+	had := r.match.version.Holders
+	if len(had) < len(r.holders) && !r.match.shareSet().IsZero() {
+		r.gathering.Prefer(func(rank int) bool { return !slices.Contains(had, uint32(rank)) })
+	}
+	if r.confirmed || len(r.holders)-r.c.rep.Quorum().W+2 <= r.k {
+		r.gathering.Start(r.k)
+	} else {
+		r.gathering.More(r.k + 1) // k replies would tolerate no false one.
+	}
+}
+
+// next waits for one more reply and asks more holders where it takes too long.
+func (r *quorumRead) next(ctx context.Context) error {
+	reply, ok := r.gathering.Next(ctx, r.gathering.Hedge())
+	switch {
+	case ok:
+		r.take(reply)
+	case ctx.Err() != nil:
+		return r.tooFew(r.shards.count())
+	case r.gathering.Left() > 0:
+		r.gathering.More(r.gathering.Left())
+	case r.gathering.Outstanding() == 0:
+		return r.exhausted(ctx)
+	}
+	return nil
+}
+
+// take passes a reply on to the confirmation and the combiner. For a reply that is of no use, it asks one
+// more holder.
+func (r *quorumRead) take(reply peer.Reply) {
+	if r.shards.answered(reply.Rank) {
+		return // The k replies must come from k different holders.
+	}
+	if !r.accept(reply) {
+		r.gathering.More(1)
+		return
+	}
+	answer := reply.Answer
+	if !r.confirmed {
+		r.count(answer)
+	}
+	found := r.shards.add(r.c.rep.Quorum(), &r.match.version, reply.Rank, answer.State, answer.Shard)
+	if found != answer.State && r.c.lines.Allow(string(reply.Node)) {
+		r.c.cfg.Logger.Warn("a holder's shard does not match its digest", "holder", reply.Node, "path", r.q.path)
+	}
+	withheld := found == state.ShardNotAsked && !r.asked.Set.IsZero() // The holder cannot write its audit log.
+	if found.Lost() || withheld {
+		r.gathering.More(1)
+	}
+}
+
+// accept reports whether a reply counts. It records what even a rejected reply reveals: that the log goes
+// further than this node has applied, or why the holder failed.
+func (r *quorumRead) accept(reply peer.Reply) bool {
+	answer := reply.Answer
+	newerLog := max(answer.Decided, answer.OwnersChangedAt) >= r.c.rep.Log().First()+dsv.LogPlaces
+	if newerLog {
+		r.ahead = errOldLog
+	} else {
+		// This holds for an unknown store too: this node may just not have applied its JOIN yet.
+		r.decided = max(r.decided, answer.Decided, answer.OwnersChangedAt)
+		if dsv.CodeOf(reply.Err) == dsv.CodeLogDiverged {
+			r.ahead = errDivergedAt(reply.Node)
+		}
+	}
+	if reply.Err == nil {
+		if r.confirmed || !newerLog && r.c.rep.CurrentStore(r.partition, reply.Node, answer.Store) {
+			return true
+		}
+	}
+	r.behind = r.behind || reply.Err == nil || errors.Is(reply.Err, peer.ErrOtherStore)
+	if r.failed == nil || isDenial(reply.Err) {
+		r.failed = reply.Err
+	}
+	return false
+}
+
+// errDivergedAt replaces a holder's own error, because a holder must not choose what the caller is told.
+func errDivergedAt(holder dsv.NodeID) error {
+	return dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged, string(holder)+
+		" says that the part of the log that this namespace lies in is damaged; `dsvctl status` says what to do")
+}
+
+// exhausted decides what to do once every holder has answered or failed. A
+// version that was replaced under this read is looked up again, and a
+// read without a value is answered after a barrier. Anything else is a 503,
+// never an older version.
+func (r *quorumRead) exhausted(ctx context.Context) error {
+	if !r.confirmed && (!r.q.value || r.match.shareSet().IsZero()) {
+		if err := r.noFallback(); err != nil {
+			return err
+		}
+		if err := r.barrier(ctx); err != nil {
+			return err
+		}
+		r.confirmed = true
+		return r.lookAgain(ctx)
+	}
+	before := r.match.shareSet()
+	if r.confirmed && r.waitDecided(ctx) == nil {
+		if err := r.lookAgain(ctx); err != nil || r.match.shareSet() != before {
+			return err
+		}
+	}
+	return r.tooFew(r.shards.count())
+}
+
+// lookAgain looks the answer up again. If it has other shards now, the holders
+// are asked for those.
+func (r *quorumRead) lookAgain(ctx context.Context) error {
+	before := r.match.shareSet()
+	if err := r.look(ctx); err != nil {
+		return err
+	}
+	if r.needsShards() && r.match.shareSet() != before {
+		r.rounds++
+		if r.rounds > maxRounds {
+			return r.tooFew(0)
+		}
+		r.ask(ctx)
+	}
+	return nil
+}

@@ -1,0 +1,83 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/replica"
+)
+
+// SettingScope returns what settings have to be signed for. It needs no token, as all tokens may be lost.
+func (c *Coordinator) SettingScope() (dsv.SettingScope, error) { return c.rep.SettingScope() }
+
+// settingWait is how long PutSetting waits for members that answer and have not applied the
+// setting.
+const settingWait = 2 * time.Second
+
+// PutSetting appends a signed setting to the log. Every node verifies the signature when it applies the
+// setting. PutSetting returns when all reachable members have applied it, and names the other members:
+// a revoked token still works there.
+func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.SettingApplied, error) {
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+	set := &metapb.Setting{
+		Type:      q.Type,
+		Id:        q.ID,
+		Revision:  q.Revision,
+		Value:     q.Value,
+		Author:    q.Author,
+		Signature: q.Signature,
+	}
+	revision, stray, err := c.rep.PutSetting(ctx, set)
+	c.describeSetting(ctx, set, err)
+	if err != nil {
+		return dsv.SettingApplied{}, withOp(err, q.Type, "")
+	}
+	ctx, stop := context.WithTimeout(ctx, settingWait)
+	defer stop()
+	members := append([]dsv.NodeID{}, c.rep.Config().Members...) // sorted
+	lists.AtOnce(members, func(i int, m dsv.NodeID) {
+		if m == c.rep.Node() || c.hasSettings(ctx, m, revision) {
+			members[i] = ""
+		}
+	})
+	out := dsv.SettingApplied{Missing: slices.DeleteFunc(members, func(m dsv.NodeID) bool { return m == "" })}
+	if stray {
+		detail := "no token has this id, and none can be made with it from now on"
+		if len(out.Missing) > 0 {
+			detail += fmt.Sprintf("; these nodes have not applied that: %v", out.Missing)
+		}
+		return dsv.SettingApplied{}, withOp(dsv.E(dsv.KindNotFound, dsv.CodeNotFound, detail), q.Type, "")
+	}
+	return out, nil
+}
+
+// hasSettings waits until a member has a revision of the settings. It returns false if the member
+// cannot be reached or ctx ends. All callers share one poll, because anybody can replay an old revocation.
+func (c *Coordinator) hasSettings(ctx context.Context, m dsv.NodeID, revision uint64) bool {
+	for ctx.Err() == nil {
+		said, err, _ := c.polling.Do(string(m), func() (any, error) {
+			time.Sleep(10 * time.Millisecond)
+			ctx, cancel := context.WithTimeout(context.Background(), settingWait) // its first caller may hang up
+			defer cancel()
+			info, err := c.peers.Info(ctx, m)
+			if info.GetSettingsStopped() {
+				err = replica.ErrStopped
+			}
+			return info.GetSettings(), err
+		})
+		if err != nil {
+			return false
+		}
+		has := said.(uint64)
+		if has >= revision {
+			return has/dsv.LogPlaces == revision/dsv.LogPlaces // Otherwise the member follows another log.
+		}
+	}
+	return false
+}

@@ -1,0 +1,78 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/state"
+)
+
+// holderWait is how long Shards waits for a holder that does not answer.
+const holderWait = time.Second
+
+// Shards tells, for every version of a secret, what each holder says of its
+// shard. It combines no value.
+func (c *Coordinator) Shards(ctx context.Context, s *Session, path dsv.Path) (dsv.Shards, error) {
+	out := dsv.Shards{Namespace: path.NS.String(), Key: path.Key.String(), Versions: []dsv.VersionShards{}}
+	if err := s.Authorize(OnSecret(auth.History, path)); err != nil {
+		return out, err
+	}
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+	holders, err := c.rep.Holders(path.NS)
+	if err != nil {
+		return out, err
+	}
+	strict, stop := context.WithTimeout(ctx, holderWait)
+	defer stop()
+	versions, _, err := c.versions(strict, s, path, false)
+	if err != nil && (len(versions) == 0 || dsv.KindOf(err) != dsv.KindUnavailable) {
+		return out, withOp(err, "shards", path.String())
+	}
+	// If too few holders answer, the versions that this node knows are used: operators ask in just that case.
+	// The newest come first, as the time may not be enough for all.
+	for _, v := range slices.Backward(versions) {
+		if !v.Destroyed {
+			out.Versions = append(out.Versions, c.shardsOf(ctx, s, path, v, holders))
+		}
+	}
+	slices.Reverse(out.Versions)
+	return out, nil
+}
+
+func (c *Coordinator) shardsOf(
+	ctx context.Context, s *Session, path dsv.Path, v meta.Version, holders []dsv.NodeID,
+) dsv.VersionShards {
+	out := dsv.VersionShards{Version: v.Public(), ShareSet: v.ShareSet.String()}
+	// No shard is sent, but each holder decrypts its own, so the probe counts like a read.
+	release, err := acquireTransit(ctx, &c.reads, s, int64(v.PaddedSize/c.rep.Quorum().K))
+	if err == nil {
+		defer release()
+	}
+	probe := replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number, Probe: true, Local: true}
+	g := c.peers.Gather(ctx, holders, probe, s.proof(auth.History))
+	defer g.Close()
+	if ctx.Err() == nil {
+		g.More(len(holders))
+	}
+	said := map[int]string{}
+	for r, ok := g.Next(ctx, holderWait); ok; r, ok = g.Next(ctx, holderWait) {
+		if r.Err == nil {
+			said[r.Rank] = r.Answer.State.String()
+		}
+	}
+	otherwise := "silent"
+	if ctx.Err() != nil { // The holders have not had time to answer.
+		otherwise = state.ShardNotAsked.String()
+	}
+	for rank, h := range holders {
+		out.Holders = append(out.Holders, dsv.HolderShard{Node: h, Rank: rank, State: cmp.Or(said[rank], otherwise)})
+	}
+	return out
+}

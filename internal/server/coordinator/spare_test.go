@@ -1,0 +1,67 @@
+package coordinator_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// A node hears only one other owner and a spare member, who may all read a false log. That is no confirmation, neither
+// after its start nor later. With two owners it is.
+func TestASpareMemberConfirmsNobody(t *testing.T) {
+	bubble(t, core.Options{Nodes: 6, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}, Partitions: 1}, func(t *testing.T, c *core.Cluster) {
+		time.Sleep(5 * time.Second)
+		owners := c.Nodes[0].Rep.Config().Owners[0]
+		spare := c.Nodes[slices.IndexFunc(c.Nodes, func(n *core.Node) bool { return !slices.Contains(owners, n.ID) })].ID
+		rep := c.Nodes[slices.Index(c.Members(), owners[0])].Rep
+		for i, other := range []dsv.NodeID{spare, owners[2], spare} {
+			c.Tick(0)
+			for range 25 {
+				time.Sleep(time.Second)
+				same := &wire.Info{Positions: rep.Sync().Positions()}
+				rep.Sync().Observe(map[dsv.NodeID]*wire.Info{owners[1]: same, other: same})
+			}
+			if rep.Whole() == (other == spare) {
+				t.Errorf("step %d: whole %v", i, rep.Whole())
+			}
+		}
+		rep = c.Nodes[slices.Index(c.Members(), spare)].Rep // nor does it count itself
+		said := map[dsv.NodeID]*wire.Info{}
+		for _, m := range owners[:3] {
+			said[m] = &wire.Info{Positions: rep.Sync().Positions()}
+			rep.Sync().Observe(said)
+			if rep.Sync().Observe(said); rep.Whole() != (len(said) == 3) {
+				t.Errorf("the spare member hears %d owners: whole %v", len(said), rep.Whole())
+			}
+		}
+	})
+}
+
+// A member with another state does not know that if it hears nobody. The node that is asked does, and must not count it.
+func TestAMemberWithAnotherStateSavesNothing(t *testing.T) {
+	bubble(t, core.Options{Disk: true, Repair: true}, func(t *testing.T, c *core.Cluster) {
+		n, odd := c.Nodes[0], c.Nodes[4]
+		w, err := n.Put(core.Path("app", "K"), "v")
+		c.Must(err)
+		c.Tick(0)
+		time.Sleep(time.Second)
+		c.Spoil("test.log", w.Position.Offset)
+		odd.Wipe()
+		odd.Start()
+		odd.Ready()
+		time.Sleep(10 * time.Second)
+		var others memberList
+		for _, m := range c.Nodes[1:] {
+			others = append(others, dsv.MemberStatus{Node: m.ID})
+		}
+		s, err := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: others}).Status(ctx, n.Session())
+		if c.Must(err); !odd.Rep.Whole() || s.Margin != 1 || len(s.Members[1].MustRun) == 0 {
+			t.Errorf("it says whole: %v; margin %d; n2 must run: %q", odd.Rep.Whole(), s.Margin, s.Members[1].MustRun)
+		}
+	})
+}

@@ -1,0 +1,106 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+const (
+	watchEvery = 200 * time.Millisecond // a watcher looks for changes, in memory
+	maxChanged = 10_000                 // secrets in one answer
+)
+
+var errPositionGone = dsv.E(dsv.KindGone, dsv.CodeForgotten,
+	"the changes since this position cannot be told: watch without one, then read what you need again")
+
+// Changes is Watch for a caller who is told only of the expiries during this request.
+func (c *Coordinator) Changes(
+	ctx context.Context, s *Session, ns dsv.Namespace, prefix string, from *dsv.Position,
+) (dsv.Changes, error) {
+	return c.Watch(ctx, s, ns, prefix, from, time.Time{})
+}
+
+// Watch waits for secrets of a namespace to change after from, for half the time of a request at most.
+// With from nil it returns the present position at once. No changes are kept for it: each secret's
+// row has the offset of its newest one. A position in an earlier log is KindGone, since a new log may
+// have older values; so is one after which more than 10,000 secrets have changed.
+//
+// An expiry has no position. It counts as a change once this node's clock has reached it, if it comes after asOf:
+// the AsOf of the answer before, or zero for now.
+func (c *Coordinator) Watch(
+	ctx context.Context, s *Session, ns dsv.Namespace, prefix string, from *dsv.Position, asOf time.Time,
+) (out dsv.Changes, err error) {
+	if err := s.Authorize(OnNamespace(auth.Watch, ns)); err != nil {
+		return out, err
+	}
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+	p := c.rep.PartitionOf(ns)
+	out.Changes = []dsv.Name{}
+	told := cmp.Or(micros(asOf), time.Now().UnixMicro())
+	out.AsOf = dsv.TimeOf(told)
+	if from == nil {
+		out.Position, err = c.snapshot(ctx, s, auth.Watch, ns, false, lookupNothing)
+		return out, err
+	}
+	if from.Partition != p || from.Offset < c.rep.Log().First()-1 {
+		return out, errPositionGone
+	}
+	if _, err := c.waitFresh(ctx, p, dsv.Local, from); err != nil {
+		return out, err
+	}
+	nextExpiry, err := replica.Read(c.rep, func(tx store.Txn) (int64, error) { return meta.NextExpiry(tx, p, ns, told) })
+	if err != nil {
+		return out, err
+	}
+	for end := time.Now().Add(c.cfg.Timeout / 2); ctx.Err() == nil; {
+		time.Sleep(watchEvery) // also at first: a watcher of a busy namespace does not read it all the time
+		if c.rep.Touched(ns) > from.Offset || meta.Expired(nextExpiry, time.Now().UnixMicro()) {
+			break
+		}
+		if !time.Now().After(end) {
+			continue
+		}
+		if c.rep.Lag(p) > 0 || c.rep.Ended(p) { // Another node may know of more changes.
+			return out, replica.ErrLogSilent
+		}
+		out.Position = *from
+		return out, c.rep.CheckIsolation()
+	}
+	now := time.Now().UnixMicro()
+	out.AsOf = dsv.TimeOf(now)
+	var changed []meta.Listed
+	out.Position, err = c.snapshot(ctx, s, auth.Watch, ns, true, func(tx store.Txn) (m match, err error) {
+		q := meta.ListQuery{
+			NS:           ns,
+			Prefix:       prefix,
+			Since:        from.Offset,
+			ExpiredAfter: told,
+			Now:          now,
+			Limit:        maxChanged,
+			Deleted:      true,
+			Purged:       true,
+		}
+		var more bool
+		changed, more, err = meta.List(tx, p, q)
+		if more {
+			m.err = errPositionGone
+		}
+		return m, err
+	})
+	if err = cmp.Or(err, s.Reserve(len(changed)*4*dsv.MaxKey)); err != nil {
+		return out, err
+	}
+	slices.SortStableFunc(changed, func(a, b meta.Listed) int { return cmp.Compare(a.Changed, b.Changed) })
+	out.Changes = append(out.Changes, lists.Map(changed, c.name)...)
+	return out, nil
+}

@@ -1,0 +1,19 @@
+package dev_test
+
+import (
+	"testing"
+
+	"github.com/dsvault/dsv/internal/server/dev"
+	"github.com/dsvault/dsv/tests/configtest"
+)
+
+func TestOldDirectoryIsLeftAlone(t *testing.T) {
+	dir := configtest.OldDirectory(t)
+	configtest.RefusesOld(t, dir, func() error {
+		c, err := dev.Start(t.Context(), dev.Options{Dir: dir})
+		if err == nil {
+			return c.Close()
+		}
+		return err
+	})
+}

@@ -1,0 +1,61 @@
+package envfile
+
+import (
+	"context"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+)
+
+// attempt is one pass over a file, from its reads to its write. The keys of its maps are reference IDs.
+type attempt struct {
+	*file
+
+	found  map[string]coordinator.Answer // what the reads returned
+	values map[string]dsv.Secret         // to render with: what the file stores, or else what was read
+	stores map[string]string             // the state of each enc(), as in dsv.Reference
+
+	ops           []dsv.Op
+	preconditions []coordinator.Precondition
+	out           dsv.Env
+}
+
+// try makes one attempt. It wipes the values that were read, except those that it returns.
+func (f *file) try(ctx context.Context) (dsv.Env, error) {
+	a := &attempt{
+		file:   f,
+		found:  map[string]coordinator.Answer{},
+		values: map[string]dsv.Secret{},
+		stores: map[string]string{},
+	}
+	err := a.run(ctx)
+	if err == nil && f.Answer == dsv.AnswerValues {
+		a.returnValues()
+	}
+	for _, answer := range a.found {
+		answer.Value.Wipe()
+	}
+	for _, r := range a.refs {
+		if r.Field != "" {
+			a.values[r.ValueID()].Wipe()
+		}
+	}
+	return a.out, err
+}
+
+func (a *attempt) run(ctx context.Context) error {
+	if err := a.read(ctx); err != nil {
+		return err
+	}
+	a.resolve()
+	if err := a.render(ctx); err != nil {
+		return err
+	}
+	return a.store(ctx)
+}
+
+// hasEnc reports whether the file has an enc() for a reference ID. It is valid once resolve has seen the enc().
+func (a *attempt) hasEnc(id string) bool {
+	_, ok := a.stores[id]
+	return ok
+}

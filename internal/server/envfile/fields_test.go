@@ -1,0 +1,41 @@
+package envfile_test
+
+import (
+	"testing"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/envfile"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+func TestANodeRendersFieldsAndEarlierVersions(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		put(t, n, "db", `{"password": "old"}`)
+		put(t, n, "db", `{"password": "new", "port": 5432}`)
+		got, err := envfile.Process(ctx, n.Coord, n.Session(), plain("A=secret(db#password@-1)\nB=secret(db#password)\nC=secret(db#port)\n"))
+		if err != nil || got.Rendered != "A=old\nB=new\nC=5432\n" {
+			t.Errorf("%q, %v", got.Rendered, err)
+		}
+		for text, want := range map[string]dsv.Kind{
+			"A=secret(db#user)":   dsv.KindNotFound,
+			"A=secret(db@-2)":     dsv.KindNotFound,
+			"A=secret(db | file)": dsv.KindUnprocessable,
+			"A=secret(db | raw)":  dsv.KindUnprocessable,
+		} {
+			_, err := envfile.Process(ctx, n.Coord, n.Session(), plain(text))
+			kind(t, text, err, want)
+		}
+	})
+}
+
+func TestAnOptionOfAValueIsNotIgnored(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		key, _ := dsv.ParseKey("A")
+		q := plain("A=enc(A)\n")
+		q.Values = []dsv.Op{{Key: key, Value: dsv.SecretOf([]byte("a")), TTLSeconds: 60}}
+		_, err := envfile.Process(ctx, n.Coord, n.Session(), q)
+		kind(t, "ttl_seconds", err, dsv.KindInvalid)
+	})
+}

@@ -1,0 +1,106 @@
+package envfile
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+)
+
+// maxFaults bounds the faults in one answer. Each reference of the largest file can have one.
+const maxFaults = dotenv.MaxEnc + dotenv.MaxSecret
+
+// file is what all attempts of one request share.
+type file struct {
+	Request
+	secrets Secrets
+	session *coordinator.Session
+
+	refs        []dotenv.Ref // each with its namespace
+	plan        dotenv.Plan  // holds the enc() values, so it must be wiped
+	renderSteps int          // for which memory is reserved already; see metered
+}
+
+// parse sets refs and plan, and refuses what is wrong whatever the secrets are. The plan must be wiped even
+// after an error.
+func (f *file) parse(ctx context.Context) error {
+	values := map[string]dsv.Secret{}
+	for _, op := range f.Values {
+		if err := coordinator.CheckEnvOptions(op); err != nil {
+			return err
+		}
+		values[op.Key.String()] = op.Value
+	}
+	var faults []dsv.Fault
+	err := f.metered(ctx, new(int), func(meter dotenv.Meter) error {
+		parsed, syntax := meter.Parse(f.Text)
+		if len(syntax) > 0 {
+			return refusal(syntax)
+		}
+		f.refs = parsed.References()
+		f.plan, faults = parsed.Template(values, false)
+		return cmp.Or(f.Meta.Validate(), parsed.CheckLimits())
+	})
+	if err != nil {
+		return err
+	}
+	if !f.DryRun {
+		for _, r := range f.plan.Missing {
+			faults = append(faults, faultOf(r, dsv.CodeInvalid, `has no plaintext: give it in "values"`))
+		}
+	}
+	for _, r := range f.refs {
+		if r.Back > 0 && f.storesKey(r.In(f.Namespace, f.At)) {
+			faults = append(faults, faultOf(r, dsv.CodeInvalid, "counts back from a secret that this file stores: store that first"))
+		}
+	}
+	if len(faults) > 0 {
+		return refusal(faults)
+	}
+	for i, r := range f.refs {
+		f.refs[i] = r.In(f.Namespace, f.At)
+	}
+	return f.checkStores()
+}
+
+// storesKey reports whether the file has an enc() for the secret of r.
+func (f *file) storesKey(r dotenv.Ref) bool {
+	return r.NS == f.Namespace && slices.ContainsFunc(f.plan.Stores, func(st dotenv.Store) bool { return st.Key == r.Key })
+}
+
+// checkStores refuses enc() values that are too large, or that come with options for reading old state.
+func (f *file) checkStores() error {
+	maxValue := cmp.Or(f.MaxValue, dsv.MaxValue)
+	for _, st := range f.plan.Stores {
+		if st.Value.Len() > maxValue {
+			detail := fmt.Sprintf("text has an enc() whose value is larger than %d bytes", maxValue)
+			return dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, detail)
+		}
+	}
+	readsNewest := f.At.IsZero() && cmp.Or(f.Consistency, dsv.Strict) == dsv.Strict
+	if len(f.plan.Stores) > 0 && !readsNewest {
+		return dsv.Invalid("text", "has enc(), which goes with neither at nor consistency")
+	}
+	return nil
+}
+
+// id returns the [dotenv.Ref.ID] of the latest version of a key in the request's namespace.
+func (f *file) id(key dsv.Key) string { return dotenv.Ref{NS: f.Namespace, Key: key}.ID() }
+
+func faultOf(r dotenv.Ref, code dsv.Code, detail string) dsv.Fault {
+	return dsv.Fault{Line: r.Line, Name: r.String(), Code: code, Detail: detail}
+}
+
+// refusal returns the error for the faults of a file.
+func refusal(faults []dsv.Fault) error {
+	e := dotenv.Refusal("text", faults[:min(len(faults), maxFaults)])
+	if e.Kind == dsv.KindInvalid { // The request is well-formed, but the file is not.
+		e.Kind = dsv.KindUnprocessable
+		e.Code = dsv.CodeUnprocessable
+	}
+	return e
+}

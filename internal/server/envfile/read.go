@@ -1,0 +1,123 @@
+package envfile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+)
+
+// read looks up every secret that the file refers to or would replace. A secret that the caller may not read
+// is not looked up: its answer is auth.ErrDenied.
+func (a *attempt) read(ctx context.Context) error {
+	for _, st := range a.plan.Stores {
+		a.values[a.id(st.Key)] = st.Value
+	}
+	named := map[string]bool{}
+	for _, r := range a.refs {
+		named[r.ID()] = true
+	}
+	questions := map[dsv.Namespace][]coordinator.Question{}
+	for _, r := range a.refs {
+		r.Back = 0 // readEarlier counts back from the version that is found here.
+		id := r.ID()
+		if _, seen := a.found[id]; seen {
+			continue
+		}
+		a.found[id] = coordinator.Answer{Err: auth.ErrDenied}
+		_, stored := a.values[id]
+		if !a.mayRead(r, stored) {
+			continue
+		}
+		questions[r.NS] = append(questions[r.NS], coordinator.Question{
+			Key:     r.Key,
+			Version: r.Version,
+			At:      r.At,
+			Value:   stored || a.Answer != dsv.AnswerNothing && named[id],
+		})
+	}
+	for ns, list := range questions {
+		if err := a.readNamespace(ctx, ns, list); err != nil {
+			return err
+		}
+	}
+	return a.readEarlier(ctx)
+}
+
+// mayRead reports whether the caller may read the secret of r. A secret that the file itself stores is only
+// compared, so a missing right refuses nothing there.
+func (a *attempt) mayRead(r dotenv.Ref, stored bool) bool {
+	access := coordinator.OnSecret(auth.Read, dsv.Path{NS: r.NS, Key: r.Key})
+	if stored || r.Kind != dotenv.Secret {
+		return a.session.Can(access)
+	}
+	return a.session.Authorize(access) == nil
+}
+
+func (a *attempt) readNamespace(ctx context.Context, ns dsv.Namespace, questions []coordinator.Question) error {
+	answers, err := a.ask(ctx, ns, questions)
+	if err != nil {
+		return err
+	}
+	for i, q := range questions {
+		answer := answers[i]
+		id := dotenv.Ref{NS: ns, Key: q.Key, Version: q.Version, At: q.At}.ID()
+		a.found[id] = answer
+		if _, stored := a.values[id]; !stored && answer.Err == nil {
+			a.values[id] = answer.Value
+		}
+		if ns == a.Namespace && q.Version == 0 && q.At.IsZero() {
+			a.preconditions = append(a.preconditions, coordinator.Precondition{Key: q.Key, Version: answer.Version})
+		}
+	}
+	return nil
+}
+
+// readEarlier looks up the references like NAME@-1. A version never changes its value, so they belong to
+// the same snapshot as the versions that they count back from.
+func (a *attempt) readEarlier(ctx context.Context) error {
+	questions := map[dsv.Namespace][]coordinator.Question{}
+	ids := map[dsv.Namespace][]string{}
+	for _, r := range a.refs {
+		if _, seen := a.found[r.ID()]; seen {
+			continue
+		}
+		current := a.found[dotenv.Ref{NS: r.NS, Key: r.Key, At: r.At}.ID()]
+		a.found[r.ID()] = coordinator.Answer{Err: cmp.Or(current.Err, errNoEarlier)}
+		if current.Err == nil && current.Version > r.Back {
+			q := coordinator.Question{Key: r.Key, Version: current.Version - r.Back, Value: a.Answer != dsv.AnswerNothing}
+			questions[r.NS] = append(questions[r.NS], q)
+			ids[r.NS] = append(ids[r.NS], r.ID())
+		}
+	}
+	for ns, list := range questions {
+		answers, err := a.ask(ctx, ns, list)
+		if err != nil {
+			return err
+		}
+		for i, id := range ids[ns] {
+			a.found[id] = answers[i]
+			if answers[i].Err == nil {
+				a.values[id] = answers[i].Value
+			}
+		}
+	}
+	return nil
+}
+
+var errNoEarlier error = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "the secret has no such earlier version")
+
+func (a *attempt) ask(ctx context.Context, ns dsv.Namespace, questions []coordinator.Question) ([]coordinator.Answer, error) {
+	answers, err := a.secrets.Read(ctx, a.session, ns, questions, a.Consistency)
+	if errors.Is(err, context.DeadlineExceeded) && dsv.KindOf(err) == dsv.KindInternal {
+		err = coordinator.ErrLate // Otherwise the API would report a write with an unknown outcome.
+	}
+	if err != nil {
+		return nil, dsv.AtIndex(err, 0) // The index of a question means nothing to the caller.
+	}
+	return answers, nil
+}

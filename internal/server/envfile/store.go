@@ -1,0 +1,130 @@
+package envfile
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+)
+
+// maxDerivedKeys bounds the rejected attempts, of all requests together, that one idempotency key outlasts.
+const maxDerivedKeys = 512 * maxAttempts
+
+// store writes what resolve has found, or refuses the file for its faults. It must run after the reads,
+// which bring this node up to date on the idempotency key.
+func (a *attempt) store(ctx context.Context) error {
+	m := a.Meta
+	key, committed, err := a.nextKey()
+	m.IdempotencyKey = key
+	switch {
+	case a.DryRun || err != nil:
+		return err
+	case committed && len(a.ops) == 0 && len(a.out.Faults) == 0:
+		return nil
+	case committed && a.can(auth.Read): // Without that right the operations are the same as the first time.
+		return errKeyUsed
+	case len(a.out.Faults) > 0:
+		return refusal(a.out.Faults)
+	case len(a.ops) == 0 && len(a.plan.Stores) == 0:
+		return nil
+	case len(a.ops) == 0:
+		return a.confirmUnchanged(ctx, m)
+	}
+	m.Preconditions = a.preconditions
+	result, err := a.secrets.Batch(ctx, a.session, a.Namespace, a.ops, m)
+	if err != nil {
+		return a.writeError(err)
+	}
+	for i, r := range a.refs {
+		n := slices.IndexFunc(a.ops, func(op dsv.Op) bool { return a.id(op.Key) == r.ID() })
+		if n >= 0 {
+			a.out.References[i].Version = result.Written[n].Version
+		}
+	}
+	return nil
+}
+
+// confirmUnchanged finishes a file whose enc() values are all stored already. Dishonest holders could hide a
+// write, so the log has to confirm the versions. An update that changes nothing then uses up the idempotency
+// key, so that a repetition of the request cannot undo a later change.
+func (a *attempt) confirmUnchanged(ctx context.Context, m coordinator.Meta) error {
+	questions := lists.Map(a.plan.Stores, func(st dotenv.Store) coordinator.Question {
+		return coordinator.Question{Key: st.Key}
+	})
+	now, err := a.secrets.Read(ctx, a.session, a.Namespace, questions, dsv.Index)
+	if err != nil {
+		return err
+	}
+	same := func(answer coordinator.Answer, st dotenv.Store) bool {
+		return answer.Err == nil && answer.Version == a.found[a.id(st.Key)].Version
+	}
+	if !slices.EqualFunc(now, a.plan.Stores, same) {
+		return errChanged
+	}
+	if m.IdempotencyKey == "" || !a.can(auth.Update) {
+		return nil
+	}
+	first := a.plan.Stores[0]
+	update := dsv.Op{Kind: dsv.OpUpdate, Key: first.Key, Value: first.Value, IfVersion: &now[0].Version}
+	update.JSON = now[0].JSON
+	update.Expires = now[0].Expires
+	m.KeepSame = true
+	written, err := a.secrets.Write(ctx, a.session, a.Namespace, update, m)
+	if err != nil {
+		return a.writeError(err)
+	}
+	i := slices.IndexFunc(a.refs, func(r dotenv.Ref) bool { return r.ID() == a.id(first.Key) })
+	if i >= 0 {
+		a.out.References[i].Version = written.Version // It is a new version if the values could not be compared.
+	}
+	return nil
+}
+
+// nextKey returns the idempotency key for this attempt, and whether a write under it has taken effect.
+// The log keeps a rejection under its key, so keys are derived from the request's, and an attempt uses the
+// first that was not rejected. A request without a key gets "".
+func (a *attempt) nextKey() (key string, committed bool, err error) {
+	if a.Meta.IdempotencyKey == "" {
+		return "", false, nil
+	}
+	last := maxDerivedKeys
+	if !a.can(auth.Read) { // Such a caller has one attempt, and its rejection is the answer.
+		last = 1
+	}
+	for n := 1; ; n++ {
+		key = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, n, " ", a.Meta.IdempotencyKey)))
+		state, err := a.secrets.Answered(a.session, a.Namespace, key)
+		if err != nil || state != coordinator.KeyRejected || n == last {
+			return key, state == coordinator.KeyCommitted, err
+		}
+	}
+}
+
+// writeError translates the error of a write: to errChanged if another attempt can help, or else to the
+// fault of the enc() that the log has rejected.
+func (a *attempt) writeError(err error) error {
+	code := dsv.CodeOf(err)
+	conflict := code == dsv.CodeExists || code == dsv.CodeNotFound || code == dsv.CodeExpired || code == dsv.CodeVersionMismatch
+	overtaken := code == dsv.CodeIdempotencyReuse // The same request was in progress at another node.
+	if (conflict || overtaken) && a.can(auth.Read) {
+		return errChanged // The next attempt reads what has changed.
+	}
+	if !conflict {
+		return err
+	}
+	key := a.ops[max(dsv.AsError(err).Index, 1)-1].Key
+	i := slices.IndexFunc(a.refs, func(r dotenv.Ref) bool { return r.Kind != dotenv.Secret && r.Key == key })
+	fault, _ := a.explain(a.refs[i], code)
+	return refusal([]dsv.Fault{fault})
+}
+
+// can reports whether the caller has a verb in the request's namespace.
+func (f *file) can(verb auth.Verb) bool {
+	return f.session.Can(coordinator.OnNamespace(verb, f.Namespace))
+}

@@ -1,0 +1,74 @@
+package login
+
+import (
+	"bytes"
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/jwt"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// maxEndorsing is how many proofs of one gateway a member verifies at a time.
+const maxEndorsing = 2
+
+// Endorse signs a pass for a gateway that proves to have a JWT for it. It checks everything again, by this node's
+// own settings, clock and copy of the issuer's keys.
+func (s *Service) Endorse(ctx context.Context, gateway dsv.NodeID, q *wire.Endorse) (*wire.Endorsement, error) {
+	pass, err := auth.ParsePass(q.GetPass())
+	if err != nil {
+		return nil, err
+	}
+	if err := peer.AwaitSettings(ctx, s.rep, pass.Settings); err != nil {
+		return nil, err
+	}
+	terms, ok := s.rep.Tokens().TermsOf(pass)
+	if !ok {
+		return nil, refusal(dsv.ReasonUnknownBinding, "the binding, its issuer or its role has changed")
+	}
+	t, err := jwt.ParseUnsigned(q.GetUnsignedJwt())
+	if err != nil {
+		return nil, err
+	}
+	if err := checkPass(pass, terms, t, time.Now()); err != nil {
+		return nil, err
+	}
+	key, err := s.keys.find(ctx, terms.Issuer, t, func(k *jwt.Key) bool {
+		return k.Fits(t) && bytes.Equal(k.Fingerprint[:], q.GetKey())
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	release, err := s.endorsing.Acquire(ctx, string(gateway), 1, maxEndorsing)
+	if err != nil {
+		return nil, errBusy
+	}
+	defer release()
+	if !key.VerifyProof(t, q.GetProof(), jwt.Context{Cluster: s.rep.ClusterID(), Pass: q.GetPass()}) {
+		return nil, refusal(dsv.ReasonSignature, "%s does not prove to have the JWT's signature", gateway)
+	}
+	return &wire.Endorsement{Signature: s.rep.Identity().Endorse(q.GetPass())}, nil
+}
+
+// checkPass returns nil if a JWT entitles to a pass, provided that its issuer has signed it.
+func checkPass(pass *auth.Pass, terms auth.Terms, t *jwt.Token, now time.Time) error {
+	if err := checkOrigin(terms.Issuer, t); err != nil {
+		return err
+	}
+	name, faults := checkClaims(terms, t, now)
+	switch {
+	case len(faults) > 0:
+		return dsv.LoginRefused(faults[0], faults[1:]...)
+	case name != pass.Name:
+		return refusal(dsv.ReasonClaim, "the pass has another name than the JWT")
+	case pass.EndMicros > now.Add(terms.Binding.TTL+jwt.Leeway).UnixMicro():
+		return refusal(dsv.ReasonNotYetValid, "the pass lasts longer than its binding allows: compare the clocks of the nodes")
+	case pass.EndMicros <= now.UnixMicro():
+		return refusal(dsv.ReasonExpired, "the pass has ended already: compare the clocks of the nodes")
+	}
+	return nil
+}

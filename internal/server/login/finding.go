@@ -1,0 +1,29 @@
+package login
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/server/health"
+)
+
+// Finding returns the warning about issuers whose keys this node cannot get, or nil. Its cause is in words that follow
+// the node's name.
+func (s *Service) Finding() *health.Finding {
+	failures := s.keys.failures()
+	if len(failures) == 0 {
+		return nil
+	}
+	first := failures[0]
+	effect := "so it confirms none of its logins"
+	if first.hasKeys {
+		effect = "and goes on with the last good ones"
+	}
+	var others string
+	if len(failures) > 1 {
+		names := lists.Map(failures[1:], func(f keyFailure) string { return f.issuer })
+		others = fmt.Sprintf(". Other issuers that fail: %.200s", strings.Join(names, ", "))
+	}
+	return health.IssuerKeys.Newf("cannot get the keys of the issuer %s, %s: %.300v%s", first.issuer, effect, first.err, others)
+}

@@ -1,0 +1,264 @@
+package login
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/dial"
+	"github.com/dsvault/dsv/internal/jwt"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+const (
+	// refreshEvery is how long a key still counts after its issuer has withdrawn it.
+	refreshEvery = 5 * time.Minute
+	// fetchPause is the least time between two fetches from one issuer, since anybody can show an unknown key id.
+	fetchPause = 10 * time.Second
+	// fetchPatience is how long after its start logins wait for a fetch. It goes on without them.
+	fetchPatience = 2 * time.Second
+)
+
+var errFetching = errors.New("it has not answered yet")
+
+// keyring has the keys of the issuers. It fetches them at an issuer's first login and regularly from then on, and
+// keeps the last good set in the store.
+type keyring struct {
+	rep    *replica.Replica
+	tasks  *replica.Tasks
+	dialer dial.Func
+	logger *slog.Logger
+
+	mu      sync.Mutex
+	sources map[sourceID]*keySource
+}
+
+// sourceID identifies one revision of an issuer. It covers the content too, because a rebuilt log can give up a
+// revision and use its number again.
+type sourceID = [sha256.Size]byte
+
+func sourceOf(i *auth.Issuer) sourceID {
+	content := []string{i.ID, i.Kind, i.Issuer, i.DiscoveryURL, i.JWKSURL, i.Keys, i.CA}
+	return sha256.Sum256(fmt.Appendf(nil, "%d %q", i.Revision, content))
+}
+
+// keySource is what a node knows of the keys of one revision of an issuer. keyring.mu guards it.
+type keySource struct {
+	stored   []byte        // the text in the store
+	set      *jwt.KeySet   // nil until a good set was read
+	err      error         // why set may be outdated
+	began    time.Time     // the last fetch
+	fetching chan struct{} // is closed when the running fetch ends; nil if none runs
+}
+
+func newKeyring(rep *replica.Replica, tasks *replica.Tasks, dialer dial.Func, logger *slog.Logger) *keyring {
+	return &keyring{rep: rep, tasks: tasks, dialer: dialer, logger: logger, sources: map[sourceID]*keySource{}}
+}
+
+func (r *keyring) load(tx store.Txn) error {
+	return store.Scan(tx, []byte(state.IssuerKeyRows), func(row store.Row) error {
+		var id sourceID
+		copy(id[:], row.Key[len(state.IssuerKeyRows):])
+		r.sources[id] = &keySource{stored: row.Value}
+		return nil
+	})
+}
+
+// find returns the issuer's key that fits a JWT and that signed accepts. If there is none, it asks the issuer for
+// newer keys, unless it has just done so. The error is a refusal, or KindUnavailable if the issuer cannot be asked.
+func (r *keyring) find(ctx context.Context, issuer *auth.Issuer, t *jwt.Token, signed func(*jwt.Key) bool) (*jwt.Key, error) {
+	source := r.source(issuer)
+	before, _ := r.current(source)
+	if key := keyIn(before, signed); key != nil {
+		return key, nil
+	}
+	if done, began := r.refresh(issuer, source, fetchPause); done != nil {
+		select {
+		case <-done:
+		case <-time.After(fetchPatience - time.Since(began)):
+		case <-ctx.Done():
+		}
+	}
+	set, err := r.current(source)
+	if set != before {
+		if key := keyIn(set, signed); key != nil {
+			return key, nil
+		}
+	}
+	switch {
+	case keyIn(set, func(k *jwt.Key) bool { return k.Fits(t) }) != nil:
+		return nil, refusal(dsv.ReasonSignature, "the JWT's signature is not one of the issuer %s", issuer.Name)
+	case err != nil && issuer.Keys != "":
+		return nil, refusal(dsv.ReasonKey, "the keys of the issuer %s cannot be used: %v", issuer.Name, err)
+	case err != nil || set == nil:
+		return nil, unavailable("%s cannot get the keys of the issuer %s: %.400v", r.rep.Node(), issuer.Name, err)
+	case set.Unusable[t.KeyID] != nil:
+		return nil, refusal(dsv.ReasonKey, "the key %.64q of the issuer %s cannot be used: %v", t.KeyID, issuer.Name, set.Unusable[t.KeyID])
+	}
+	return nil, refusal(dsv.ReasonKey, "the issuer %s has no key %.64q for %s", issuer.Name, t.KeyID, t.Algorithm)
+}
+
+func keyIn(set *jwt.KeySet, wanted func(*jwt.Key) bool) *jwt.Key {
+	if set == nil {
+		return nil
+	}
+	if i := slices.IndexFunc(set.Keys, wanted); i >= 0 {
+		return set.Keys[i]
+	}
+	return nil
+}
+
+// source returns the source of an issuer, with the keys that are at hand without a fetch.
+func (r *keyring) source(issuer *auth.Issuer) *keySource {
+	id := sourceOf(issuer)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	source := r.sources[id]
+	if source == nil {
+		source = new(keySource)
+		r.sources[id] = source
+	}
+	switch {
+	case source.set != nil:
+	case issuer.Keys != "":
+		source.set, source.err = parseKeySet(issuer, []byte(issuer.Keys))
+	case source.stored != nil:
+		source.set, _ = parseKeySet(issuer, source.stored) // A fetch replaces what cannot be read.
+	}
+	return source
+}
+
+// current returns the keys of a source, which may be nil, and why there may be newer ones.
+func (r *keyring) current(source *keySource) (*jwt.KeySet, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if source.fetching != nil && source.err == nil {
+		return source.set, errFetching
+	}
+	return source.set, source.err
+}
+
+// refresh starts a fetch, unless one runs or began less than pause ago. done is nil if none runs.
+func (r *keyring) refresh(issuer *auth.Issuer, source *keySource, pause time.Duration) (done <-chan struct{}, began time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	due := issuer.Keys == "" && source.fetching == nil && time.Since(source.began) >= pause
+	stored := source.stored
+	if due && r.tasks.Go(func() { r.fetch(r.tasks.Ctx, issuer, source, stored) }) {
+		source.began = time.Now()
+		source.fetching = make(chan struct{})
+	}
+	return source.fetching, source.began
+}
+
+// fetch replaces the keys of a source as a whole, or leaves them as they are.
+func (r *keyring) fetch(ctx context.Context, issuer *auth.Issuer, source *keySource, stored []byte) {
+	var set *jwt.KeySet
+	text, err := fetchKeySet(ctx, r.dialer, issuer)
+	if err == nil {
+		set, err = parseKeySet(issuer, text)
+	}
+	if err != nil && ctx.Err() == nil {
+		r.logger.Warn("cannot fetch the keys of an issuer; the last good ones stay in use", "issuer", issuer.Name, "err", err)
+	}
+	if err == nil && !bytes.Equal(text, stored) && r.save(ctx, issuer, text) {
+		stored = text
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err == nil {
+		source.set = set
+	}
+	source.stored = stored
+	source.err = err
+	close(source.fetching)
+	source.fetching = nil
+}
+
+// save reports whether it has stored a key set. If not, the next fetch tries again.
+func (r *keyring) save(ctx context.Context, issuer *auth.Issuer, text []byte) bool {
+	err := r.rep.PutOwn(ctx, store.Row{Key: state.IssuerKeysKey(sourceOf(issuer)), Value: text})
+	if err != nil && ctx.Err() == nil {
+		r.logger.Warn("cannot store the keys of an issuer", "issuer", issuer.Name, "err", err)
+	}
+	return err == nil
+}
+
+// parseKeySet reads the keys of an issuer. SPIFFE marks them in a bundle, but not behind OIDC discovery.
+func parseKeySet(issuer *auth.Issuer, text []byte) (*jwt.KeySet, error) {
+	use := jwt.UseSignature
+	if issuer.Kind == dsv.IssuerSPIFFE && issuer.DiscoveryURL == "" {
+		use = jwt.UseSVID
+	}
+	set, err := jwt.ParseKeySet(text, use)
+	if err != nil {
+		return nil, err
+	}
+	return &set, nil
+}
+
+// upkeep fetches the key sets that are due, and drops those of issuers that were changed or deleted.
+func (r *keyring) upkeep(ctx context.Context) error {
+	if r.rep.Health().CanAuthenticate() != nil { // The settings may be incomplete.
+		return nil
+	}
+	inUse, dropped := r.prune()
+	for issuer, source := range inUse {
+		r.refresh(issuer, source, refreshEvery)
+	}
+	if len(dropped) == 0 {
+		return nil
+	}
+	return r.rep.DeleteOwn(ctx, dropped...)
+}
+
+// prune forgets the sources that no issuer has any more. It returns the others, and the keys of the rows to delete.
+func (r *keyring) prune() (inUse map[*auth.Issuer]*keySource, dropped [][]byte) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	issuers := map[sourceID]*auth.Issuer{}
+	for _, issuer := range r.rep.Tokens().Policy().Issuers() {
+		issuers[sourceOf(issuer)] = issuer
+	}
+	inUse = map[*auth.Issuer]*keySource{}
+	for id, source := range r.sources {
+		if issuer := issuers[id]; issuer != nil {
+			inUse[issuer] = source
+		} else if source.fetching == nil {
+			delete(r.sources, id)
+			dropped = append(dropped, state.IssuerKeysKey(id))
+		}
+	}
+	return inUse, dropped
+}
+
+// keyFailure is a failed try to get the keys of an issuer.
+type keyFailure struct {
+	issuer  string
+	err     error
+	hasKeys bool // from an earlier try
+}
+
+// failures returns the current issuers whose keys could not be got at the last try.
+func (r *keyring) failures() (failures []keyFailure) {
+	for _, issuer := range r.rep.Tokens().Policy().Issuers() {
+		id := sourceOf(issuer)
+		r.mu.Lock()
+		if source := r.sources[id]; source != nil && source.err != nil {
+			failures = append(failures, keyFailure{issuer.Name, source.err, source.set != nil || source.stored != nil})
+		}
+		r.mu.Unlock()
+	}
+	return failures
+}

@@ -1,0 +1,77 @@
+package login
+
+import (
+	"testing"
+
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+func chainOf(binding, name string, end int64) *auth.Chain {
+	return auth.NewChain(auth.Chain{Pass: &auth.Pass{BindingID: binding, Name: name, EndMicros: end}})
+}
+
+func TestNotesAreBounded(t *testing.T) {
+	ns := newNotes(nil)
+	hasRoom := func(binding, name string) bool { return ns.roomFor(chainOf(binding, name, 1)) == nil }
+	for _, name := range []string{"first", "second"} {
+		if !hasRoom("aa", name) {
+			t.Errorf("the %s caller has no room", name)
+		}
+		for end := range int64(maxNotesOfCaller) {
+			ns.index(chainOf("aa", name, end))
+		}
+		if hasRoom("aa", name) {
+			t.Errorf("the %s caller has no limit", name)
+		}
+	}
+	if hasRoom("aa", "third") || !hasRoom("bb", "first") {
+		t.Error("the limit of a binding does not hold for that binding alone")
+	}
+	const last = maxNotesOfCaller - 1
+	ns.forget(last)
+	if !hasRoom("aa", "first") || cap(ns.entries) > 2 || !ns.hasAny(chainOf("aa", "first", last).Accessor()) {
+		t.Errorf("all but two notes have expired, and %d of %d entries are left", len(ns.entries), cap(ns.entries))
+	}
+}
+
+func TestNotesAreListedInPages(t *testing.T) {
+	ns := newNotes(nil)
+	for end := range int64(peer.MaxAccessors + 5) {
+		ns.index(chainOf("aa", "name", end))
+	}
+	cursor := &wire.NoteCursor{Process: ns.process + 1, Number: 100}
+	for _, want := range []int{peer.MaxAccessors, 5, 0} {
+		page := ns.list(cursor)
+		if len(page.Accessors) != want {
+			t.Errorf("%d after %v, want %d", len(page.Accessors), cursor, want)
+		}
+		cursor = page.Next
+		ns.forget(10)
+	}
+}
+
+func TestANodeLacksNotesUntilItHasReadThem(t *testing.T) {
+	const k = 3
+	var sources noteSources
+	some := &wire.NoteCursor{Process: 1, Number: 5}
+	want := func(when string, unread bool) {
+		t.Helper()
+		if sources.unread(k) != unread {
+			t.Errorf("%s: unread is not %v", when, unread)
+		}
+	}
+	sources.begin("n2", nil)
+	want("the only member that was heard has no notes", false)
+	sources.begin("n3", some)
+	sources.end("n3", noteProgress{cursor: &wire.NoteCursor{Process: 1, Number: 2}}, false)
+	want("a pull has broken off", true)
+	sources.begin("n3", some)
+	sources.end("n3", noteProgress{cursor: some}, true)
+	sources.begin("n3", &wire.NoteCursor{Process: 1, Number: 6})
+	want("a later note is on its way", false)
+	sources.begin("n4", some)
+	sources.begin("n5", nil)
+	want("k members were read, and another one never ends", false)
+}

@@ -1,0 +1,169 @@
+package login
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// Members tell each other once a second how far their notes reach, and each fetches those that it lacks. That
+// covers a restart, an empty disk, a broken connection and a lost request alike.
+
+const (
+	// pullTimeout bounds one pull. The next one goes on where it has ended.
+	pullTimeout = 10 * time.Second
+	// retryNotesAfter is when notes that this node could not judge or had no room for are fetched again.
+	retryNotesAfter = 30 * time.Second
+)
+
+// noteSources has how far this node has read the notes of each other member. The zero value is ready to use.
+type noteSources struct {
+	mu      sync.Mutex
+	of      map[dsv.NodeID]noteProgress
+	pulling map[dsv.NodeID]bool
+	// readOnce has an entry for each member that was heard: whether this process has ever got to the end of its notes.
+	readOnce map[dsv.NodeID]bool
+}
+
+type noteProgress struct {
+	cursor  *wire.NoteCursor
+	retryAt time.Time // when to begin again; zero if no note was passed over
+}
+
+// begin returns where to go on with a member, and false if there is nothing new or a pull runs.
+func (ns *noteSources) begin(member dsv.NodeID, newest *wire.NoteCursor) (noteProgress, bool) {
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	if ns.of == nil {
+		ns.of = map[dsv.NodeID]noteProgress{}
+		ns.pulling = map[dsv.NodeID]bool{}
+		ns.readOnce = map[dsv.NodeID]bool{}
+	}
+	progress := ns.of[member]
+	if !progress.retryAt.IsZero() && time.Now().After(progress.retryAt) {
+		progress = noteProgress{}
+	}
+	seen := progress.cursor.GetProcess() == newest.GetProcess() && progress.cursor.GetNumber() >= newest.GetNumber()
+	ns.readOnce[member] = ns.readOnce[member] || newest == nil || seen
+	if newest == nil || seen || ns.pulling[member] {
+		return progress, false
+	}
+	ns.pulling[member] = true
+	return progress, true
+}
+
+func (ns *noteSources) end(member dsv.NodeID, progress noteProgress, atEnd bool) {
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	ns.of[member] = progress
+	ns.readOnce[member] = ns.readOnce[member] || atEnd
+	delete(ns.pulling, member)
+}
+
+func (ns *noteSources) busy() bool {
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	return len(ns.pulling) > 0
+}
+
+// unread reports whether a member has notes that were never read to their end, while those of fewer than k members
+// were. Any k members have all notes, so a single one cannot keep this true.
+func (ns *noteSources) unread(k int) bool {
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	read := 0
+	for _, atEnd := range ns.readOnce {
+		if atEnd {
+			read++
+		}
+	}
+	return read < min(k, len(ns.readOnce))
+}
+
+// LacksNotes implements [peer.Logins].
+func (s *Service) LacksNotes() bool { return s.sources.unread(s.rep.Quorum().K) }
+
+// NewestNote implements [peer.Logins].
+func (s *Service) NewestNote() *wire.NoteCursor { return s.notes.newest() }
+
+// ListNotes implements [peer.Logins].
+func (s *Service) ListNotes(_ context.Context, _ dsv.NodeID, after *wire.NoteCursor) (*wire.NoteList, error) {
+	return s.notes.list(after), nil
+}
+
+// GetNotes implements [peer.Logins].
+func (s *Service) GetNotes(_ context.Context, _ dsv.NodeID, q *wire.NoteList) (*wire.Notes, error) {
+	found, err := s.notes.get(q.GetAccessors())
+	return &wire.Notes{Settings: s.rep.Tokens().Revision(), Notes: found}, err
+}
+
+// HeardOfNotes begins to fetch the notes of a member that this node has not seen.
+func (s *Service) HeardOfNotes(member dsv.NodeID, newest *wire.NoteCursor) {
+	if progress, due := s.sources.begin(member, newest); due {
+		s.tasks.Go(func() {
+			progress, atEnd := s.pull(s.tasks.Ctx, member, progress)
+			s.sources.end(member, progress, atEnd)
+		})
+	}
+}
+
+// AwaitNotes gives the pulls that are running a few seconds to end. A node calls it before it serves clients.
+func (s *Service) AwaitNotes(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
+	defer cancel()
+	for s.sources.busy() && ctx.Err() == nil {
+		sleep.For(ctx, 10*time.Millisecond)
+	}
+}
+
+// pull fetches a member's notes page by page, and returns how far it has got.
+func (s *Service) pull(ctx context.Context, member dsv.NodeID, progress noteProgress) (_ noteProgress, atEnd bool) {
+	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
+	defer cancel()
+	for {
+		page, err := s.peers.ListNotes(ctx, member, progress.cursor)
+		if err != nil {
+			return progress, false
+		}
+		passedOver, err := s.fetchNotes(ctx, member, page.GetAccessors())
+		if err != nil {
+			return progress, false
+		}
+		if passedOver && progress.retryAt.IsZero() {
+			progress.retryAt = time.Now().Add(retryNotesAfter)
+		}
+		progress.cursor = page.GetNext()
+		if len(page.GetAccessors()) < peer.MaxAccessors {
+			return progress, true
+		}
+	}
+}
+
+// fetchNotes takes those of a member's notes that this node lacks. It reports whether it has passed over one that may
+// be accepted later.
+func (s *Service) fetchNotes(ctx context.Context, member dsv.NodeID, accessors [][]byte) (passedOver bool, _ error) {
+	known := func(accessor []byte) bool { return s.notes.hasAny(accessorOf(accessor)) }
+	mayPass := func(err error) bool { return dsv.KindOf(err) != dsv.KindUnauthenticated }
+	for chunk := range slices.Chunk(accessors, peer.MaxNotes) {
+		missing := slices.DeleteFunc(chunk, known)
+		if len(missing) == 0 {
+			continue
+		}
+		fetched, err := s.peers.GetNotes(ctx, member, &wire.NoteList{Accessors: missing})
+		if err != nil {
+			return false, err
+		}
+		refused, err := s.takeNotes(ctx, fetched)
+		if err != nil {
+			return false, err
+		}
+		passedOver = passedOver || slices.ContainsFunc(refused, mayPass)
+	}
+	return passedOver, nil
+}

@@ -1,0 +1,27 @@
+package login
+
+import (
+	"github.com/dsvault/dsv/internal/control"
+	"github.com/dsvault/dsv/internal/server/replica"
+)
+
+// knownRestore is the result of control.LastRestore while the CONFIG of an epoch is in force.
+type knownRestore struct {
+	epoch uint64
+	id    string
+}
+
+// lastRestore returns the id of the restore that this cluster comes from, or "". Children are signed for it, so a
+// restore ends all earlier ones. It has to, since no backup has the notes that revoke them.
+func (s *Service) lastRestore() (string, error) {
+	epoch := s.rep.ControlEpoch()
+	if known := s.restore.Load(); known != nil && known.epoch == epoch {
+		return known.id, nil
+	}
+	id, err := replica.Read(s.rep, control.LastRestore)
+	if err != nil {
+		return "", err
+	}
+	s.restore.Store(&knownRestore{epoch, id})
+	return id, nil
+}

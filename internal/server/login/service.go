@@ -1,0 +1,93 @@
+package login
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/dial"
+	"github.com/dsvault/dsv/internal/limit"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/sleep"
+)
+
+// upkeepEvery is how often what has expired is dropped, and key sets that are due are fetched.
+const upkeepEvery = 15 * time.Second
+
+// Config configures a Service. Dial and Logger are optional.
+type Config struct {
+	Replica *replica.Replica
+	Peers   *peer.Peers
+	Dial    dial.Func // reaches issuers
+	Logger  *slog.Logger
+}
+
+// Service is the part of a node that deals with logins. It is safe for concurrent use.
+type Service struct {
+	rep    *replica.Replica
+	peers  *peer.Peers
+	logger *slog.Logger
+	tasks  *replica.Tasks
+
+	keys     *keyring
+	notes    *notes
+	sources  noteSources
+	verified *lru.Cache[string, *verifiedChain] // by the encoded chain
+	settled  atomic.Pointer[settledStores]
+	restore  atomic.Pointer[knownRestore]
+
+	issuing   limit.Queue // by binding
+	endorsing limit.Queue // by the member that asks
+}
+
+// New reads the key sets and the notes in the store, and lets cfg.Peers serve logins. Call it before the peers are
+// used, and call Close before the replica is closed.
+func New(cfg Config) (*Service, error) {
+	s := &Service{
+		rep:      cfg.Replica,
+		peers:    cfg.Peers,
+		logger:   cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
+		tasks:    replica.NewTasks(),
+		notes:    newNotes(cfg.Replica),
+		verified: crypt.Must(lru.New[string, *verifiedChain](maxVerified)),
+	}
+	s.keys = newKeyring(s.rep, s.tasks, cfg.Dial, s.logger)
+	if err := errors.Join(s.rep.View(s.keys.load), s.rep.View(s.notes.load)); err != nil {
+		return nil, err
+	}
+	cfg.Peers.Logins = s
+	s.tasks.Go(func() { s.upkeep(s.tasks.Ctx) })
+	return s, nil
+}
+
+// Close ends all background work, and waits for it.
+func (s *Service) Close() { s.tasks.Close() }
+
+func (s *Service) upkeep(ctx context.Context) {
+	for sleep.For(ctx, upkeepEvery) {
+		s.forgetExpired()
+		err := errors.Join(s.notes.sweep(ctx), s.keys.upkeep(ctx))
+		if err != nil && ctx.Err() == nil {
+			s.logger.Warn("cannot delete what expired logins have left in the store", "err", err)
+		}
+	}
+}
+
+// Stats says what a Service holds.
+type Stats struct {
+	Verified       int // passes and children whose signatures are remembered
+	Notes          int // revocation notes
+	FailingIssuers int // issuers whose keys could not be fetched at the last try
+}
+
+// Stats returns what the service holds now.
+func (s *Service) Stats() Stats {
+	return Stats{Verified: s.verified.Len(), Notes: s.notes.count(), FailingIssuers: len(s.keys.failures())}
+}

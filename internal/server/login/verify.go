@@ -1,0 +1,202 @@
+package login
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/jwt"
+	"github.com/dsvault/dsv/internal/server/peer"
+)
+
+const (
+	// maxVerified is how many chains are remembered. Each takes about 1.5 KB.
+	maxVerified = 16384
+	// settledFor is how long the gateway goes by one look at the stores of all partitions.
+	settledFor = 100 * time.Millisecond
+)
+
+// verifiedChain is a chain whose signatures are genuine. It remembers no verdict: whether the signers' stores are
+// still active, and all else that can change, is looked up at each use.
+type verifiedChain struct {
+	*auth.Chain
+	restore   string // that its links are signed for
+	signers   []signer
+	statement atomic.Pointer[verifiedStatement] // the last one
+}
+
+type signer struct {
+	member dsv.NodeID
+	store  dsv.StoreID
+}
+
+type verifiedStatement struct {
+	signature string
+	store     dsv.StoreID
+}
+
+// activeStore returns the store by which a member's signature counts, or the zero id.
+type activeStore func(member dsv.NodeID) dsv.StoreID
+
+// settledStores is a result of SettledStores, which takes too long for each request.
+type settledStores struct {
+	of map[dsv.NodeID]dsv.StoreID
+	at time.Time
+}
+
+// Authenticate returns the caller of a token that was shown to this node, and that [auth.ParseSigner] has read.
+func (s *Service) Authenticate(ctx context.Context, chain *auth.Chain) (*auth.Caller, error) {
+	err := s.verifySettled(chain)
+	if err == errUnendorsed && !s.lags() {
+		return nil, errEnded
+	}
+	if err != nil {
+		return nil, err
+	}
+	if chain.Pass != nil {
+		if err := peer.AwaitSettings(ctx, s.rep, chain.Pass.Settings); err != nil {
+			return nil, err
+		}
+	}
+	return s.callerOf(chain)
+}
+
+// Judge returns the caller for whom a gateway asks this node about a partition.
+func (s *Service) Judge(p dsv.Partition, chain, statement []byte) (*auth.Caller, error) {
+	v, err := s.verify(string(chain), func(member dsv.NodeID) dsv.StoreID {
+		if store := s.rep.StoreOf(p, member); !store.Ended {
+			return store.ID
+		}
+		return dsv.StoreID{}
+	})
+	if err != nil {
+		return nil, err
+	}
+	if !v.speaksTo(s.rep.ClusterID(), statement, s.rep.Identity().OwnStores(p)) {
+		return nil, peer.ErrOtherStore
+	}
+	return s.callerOf(v.Chain)
+}
+
+// callerOf makes the checks of a verified chain that depend on the time, the notes and the settings.
+func (s *Service) callerOf(chain *auth.Chain) (*auth.Caller, error) {
+	now := time.Now()
+	tooLong := chain.EndMicros() > now.Add(auth.MaxTTL+jwt.Leeway).UnixMicro()
+	if tooLong || s.notes.hasAny(chain.Lineage()...) {
+		return nil, errEnded
+	}
+	return s.rep.Tokens().CallerOf(chain, now.UnixMicro())
+}
+
+// verifySettled is verify where no partition is named. Only stores that are active in all of them count, so that the
+// gateway refuses what some holders would never accept.
+func (s *Service) verifySettled(chain *auth.Chain) error {
+	stores := s.settled.Load()
+	active := func(member dsv.NodeID) dsv.StoreID { return stores.of[member] }
+	if stores != nil && time.Since(stores.at) < settledFor && s.remembered(chain.Encoded(), active) != nil {
+		return nil
+	}
+	stores = &settledStores{of: s.rep.SettledStores(), at: time.Now()}
+	s.settled.Store(stores)
+	_, err := s.verify(chain.Encoded(), active)
+	return err
+}
+
+// verify checks the signatures of an encoded chain: each link, and on a pass those of k members' active stores.
+func (s *Service) verify(encoded string, active activeStore) (*verifiedChain, error) {
+	if v := s.remembered(encoded, active); v != nil {
+		return v, nil
+	}
+	chain, err := auth.ParseChain([]byte(encoded))
+	if err != nil {
+		return nil, err
+	}
+	now := time.Now().UnixMicro()
+	if now >= chain.EndMicros() || len(chain.Endorsements) > s.rep.Quorum().K+spareEndorsements {
+		return nil, errEnded
+	}
+	restore, err := s.lastRestore()
+	if err != nil {
+		return nil, err
+	}
+	v := &verifiedChain{Chain: chain, restore: restore, signers: s.signersOf(chain, active)}
+	if !v.endorsed(s.rep.Quorum().K, active) {
+		return nil, errUnendorsed
+	}
+	if err := s.rep.Tokens().VerifyLinks(s.rep.ClusterID(), restore, chain, now); err != nil {
+		return nil, err
+	}
+	s.verified.Add(chain.Encoded(), v)
+	return v, nil
+}
+
+// remembered returns a chain that was verified before and whose signers are still active, or nil.
+func (s *Service) remembered(encoded string, active activeStore) *verifiedChain {
+	v, ok := s.verified.Get(encoded)
+	if !ok || !v.endorsed(s.rep.Quorum().K, active) {
+		return nil
+	}
+	if restore, err := s.lastRestore(); err != nil || restore != v.restore {
+		return nil
+	}
+	return v
+}
+
+// signersOf returns up to k distinct members whose active stores have signed the pass of a chain.
+func (s *Service) signersOf(chain *auth.Chain, active activeStore) (signers []signer) {
+	if chain.Pass == nil {
+		return nil
+	}
+	pass := chain.Pass.Bytes()
+	for _, member := range s.rep.Config().Members {
+		store := active(member)
+		byStore := func(e auth.Endorsement) bool { return e.By(store, s.rep.ClusterID(), pass) }
+		if len(signers) < s.rep.Quorum().K && slices.ContainsFunc(chain.Endorsements, byStore) {
+			signers = append(signers, signer{member, store})
+		}
+	}
+	return signers
+}
+
+// endorsed reports whether the chain has all the signers that it needs. A child of a static token needs none.
+func (v *verifiedChain) endorsed(k int, active activeStore) bool {
+	replaced := func(s signer) bool { return active(s.member) != s.store }
+	return v.Pass == nil || len(v.signers) == k && !slices.ContainsFunc(v.signers, replaced)
+}
+
+// speaksTo reports whether the token's key has signed a statement for one of the stores.
+func (v *verifiedChain) speaksTo(cluster string, statement []byte, stores []dsv.StoreID) bool {
+	last := v.statement.Load()
+	if last != nil && last.signature == string(statement) && slices.Contains(stores, last.store) {
+		return true
+	}
+	for _, store := range stores {
+		if v.VerifyStatement(cluster, statement, store) {
+			v.statement.Store(&verifiedStatement{string(statement), store})
+			return true
+		}
+	}
+	return false
+}
+
+// lags reports whether other nodes have applied records, and so maybe a JOIN, that this one is still to apply.
+func (s *Service) lags() bool {
+	for p := range dsv.Partition(s.rep.Partitions()) {
+		if s.rep.Sync().Behind(p) && !s.rep.StopOf(p).Stopped() {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *Service) forgetExpired() {
+	now := time.Now().UnixMicro()
+	for _, v := range s.verified.Values() {
+		if now >= v.EndMicros() {
+			s.verified.Remove(v.Encoded())
+		}
+	}
+}

@@ -1,0 +1,48 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/sleep"
+)
+
+// assessEvery is how often a node looks for findings while nobody asks.
+const assessEvery = 2 * time.Second
+
+// watchFindings keeps the assessment up to date and logs its changes, until the node stops.
+func (n *Node) watchFindings(ctx context.Context) {
+	journal := cmp.Or(n.world.journal, new(health.Journal))
+	journal.Log = n.log
+	for sleep.For(ctx, assessEvery) && !n.stopping.Load() && n.Err() == nil {
+		if !n.seal.isSet() {
+			n.Coordinator().Reporter().Refresh(ctx)
+		}
+		journal.Write(n.assessment())
+	}
+}
+
+// assessment returns the latest findings: those of the cluster, or while the node is sealed those of its start.
+func (n *Node) assessment() []dsv.Finding {
+	now := time.Now()
+	f := n.sealFinding()
+	if f == nil {
+		return n.Coordinator().Reporter().Findings()
+	}
+	n.start.kind.Store(f.Kind)
+	return n.start.assessment.Update(now, append(n.raised(), f))
+}
+
+// raised returns what background work has found, whether the node is sealed or not.
+func (n *Node) raised() []*health.Finding {
+	found := n.alarms.All()
+	if o := n.opened.Load(); o != nil {
+		if topics := o.log.Gone(); topics != "" {
+			found = append(found, health.TopicsGone.Because(errLogGone(topics)))
+		}
+	}
+	return found
+}

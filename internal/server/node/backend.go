@@ -1,0 +1,181 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/driver"
+	"github.com/dsvault/dsv/internal/store/sealed"
+)
+
+const (
+	// connectWithin bounds one attempt to connect to a database and check its settings.
+	connectWithin = 30 * time.Second
+	// databaseRetry is the pause after a failed attempt on a database.
+	databaseRetry = 2 * time.Second
+)
+
+// backend opens the store that store.driver names, and removes the stores that the node had before.
+type backend struct {
+	connect driver.Open // nil for Badger and memory
+	client  driver.Config
+	owner   string
+	dir     *dataDir
+	seal    *seal
+	log     *slog.Logger
+}
+
+// newBackend contacts no database.
+func (n *Node) newBackend() (*backend, error) {
+	name := n.cfg.Store.Name()
+	b := &backend{
+		connect: n.world.Drivers[name],
+		client:  n.creds.database,
+		owner:   fmt.Sprintf("%s of cluster %s", n.cfg.Node.ID, n.cfg.Cluster.ID),
+		dir:     n.dir,
+		seal:    &n.seal,
+		log:     n.log,
+	}
+	b.client.Dir = n.dir.sqliteDir()
+	builtIn := name == config.Badger || name == config.Memory
+	if b.connect == nil && !builtIn {
+		return nil, dsv.Invalid("store.driver", name+" needs a node of `dsvnode serve`")
+	}
+	return b, nil
+}
+
+// String says where the store is, in words that follow "in".
+func (b *backend) String() string {
+	switch {
+	case b.dir.store.OnServer():
+		return fmt.Sprintf("%s on %s at %s", b.client.Namespace, b.dir.store.Driver, b.client.Addresses[0])
+	case b.dir.store.Driver == config.Memory:
+		return "memory"
+	}
+	return b.dir.localStore()
+}
+
+// open sets o.store, and o.database if the store is in a database. It waits for one that is away or full.
+func (b *backend) open(ctx context.Context, root *keeper.Root, o *opened) (err error) {
+	if b.connect == nil {
+		o.store, err = b.dir.openStore(ctx, root)
+		if err == nil && !b.dir.memory && exists(b.dir.noteFile()) {
+			err = sealed.RemoveNote(b.dir.noteFile())
+		}
+		return err
+	}
+	opt := sealed.Options{
+		Owner:         b.owner,
+		EncryptionKey: root.Derive("sealed store"),
+		Rotating:      exists(b.dir.retiredDir()),
+		Note:          b.dir.noteFile(),
+		Repairable:    state.ShardRows,
+		Room:          b.dir.hasRoom,
+		Logger:        b.log,
+	}
+	defer opt.EncryptionKey.Wipe()
+	err = b.withDatabase(ctx, func(db driver.DB) (err error) {
+		o.database, err = sealed.Open(ctx, db, opt)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	o.store = o.database
+	if !o.store.Whole() {
+		b.log.Warn("no note of a clean stop fits the database, so this node takes a new store id and checks its shards")
+	}
+	o.savedFiles, err = b.saveFiles(ctx, o.database, nil)
+	return err
+}
+
+// withDatabase connects and calls use, which owns the connection. It repeats both after errors that can pass.
+func (b *backend) withDatabase(ctx context.Context, use func(driver.DB) error) error {
+	var last lastError
+	for {
+		if err := b.dir.sameDisk(); err != nil {
+			return err
+		}
+		attempt, cancel := context.WithTimeout(ctx, connectWithin)
+		db, err := b.connect(attempt, b.client)
+		cancel()
+		if err == nil {
+			err = use(db)
+		}
+		if err == nil || needsOperator(err) {
+			return err
+		}
+		finding := health.DatabaseAway.Newf("waiting for the store in %s: %w", b, err).WithNext(health.CheckDatabaseLogin)
+		b.seal.setCause(finding)
+		if last.set(finding) {
+			b.log.Error(finding.Error())
+		}
+		if !sleep.For(ctx, databaseRetry) {
+			return ctx.Err()
+		}
+	}
+}
+
+// needsOperator reports whether a node should refuse to start after an error of its database.
+func needsOperator(err error) bool {
+	unreadable := errors.Is(err, store.ErrVersion) || errors.Is(err, store.ErrCorrupt)
+	foreign := errors.Is(err, sealed.ErrOtherOwner) || errors.Is(err, sealed.ErrOtherKey)
+	return unreadable || foreign || errors.Is(err, driver.ErrUnfit)
+}
+
+// dropEarlier waits until the replica has all its shards. Then it deletes the stores of other drivers in the data
+// directory, and the database's rows under other root keys. A node in memory deletes nothing. The end of ctx is no error.
+func (b *backend) dropEarlier(ctx context.Context, o *opened) error {
+	dirs := b.dir.earlierStores()
+	if len(dirs) == 0 && o.database == nil {
+		return nil
+	}
+	if !awaitRepair(ctx, o.rep) {
+		return nil
+	}
+	var last lastError
+	for o.database != nil {
+		err := o.database.DropOtherKeys(ctx)
+		if err == nil {
+			break
+		}
+		if !sleep.For(ctx, databaseRetry) {
+			return nil
+		}
+		if last.set(err) {
+			b.log.Warn("the rows under earlier root keys are not deleted yet; this is tried again", "err", err)
+		}
+	}
+	if b.dir.sameDisk() != nil || o.store.Gone() {
+		return nil // The directories may be the only good stores of this node.
+	}
+	for _, dir := range dirs {
+		if err := os.RemoveAll(dir); err != nil {
+			return err
+		}
+		b.log.Info("the store has all its shards, and that of the earlier driver is deleted", "dir", dir)
+	}
+	return nil
+}
+
+// awaitRepair waits until rep has all its shards, and reports false if ctx ends before.
+func awaitRepair(ctx context.Context, rep *replica.Replica) bool {
+	for !isRepaired(rep) {
+		if !sleep.For(ctx, 100*time.Millisecond) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,104 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/driver"
+	"github.com/dsvault/dsv/internal/store/sealed"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// saveFilesEvery is how soon a change of copiedFiles reaches the database.
+const saveFilesEvery = 500 * time.Millisecond
+
+// watchDatabase keeps the copies of the node's files up to date, and ends the node when its store fails.
+func (n *Node) watchDatabase(ctx context.Context, o *opened) {
+	var last lastError
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-o.database.Done():
+			if errors.Is(o.database.Err(), store.ErrFailed) {
+				n.fail(n.dir.withAdvice(o.database.Err()))
+			}
+			return
+		case <-time.After(saveFilesEvery):
+		}
+		var err error
+		o.savedFiles, err = n.backend.saveFiles(ctx, o.database, o.savedFiles)
+		if last.set(err) {
+			n.log.Warn("the database has old copies of this node's files; this is tried again", "err", err)
+		}
+	}
+}
+
+func (o *opened) databaseAway() bool { return o.database != nil && o.database.Away() != nil }
+
+// detectDatabaseAway leaves the driver's error to the log, since callers get the finding before they authenticate.
+func (o *opened) detectDatabaseAway() *health.Finding {
+	if !o.databaseAway() {
+		return nil
+	}
+	return health.DatabaseAway.Because(dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
+		"the database of this node does not answer; use another node"))
+}
+
+// describeStore tells other nodes where this one has its rows. It leaves out the default.
+func (n *Node) describeStore(info *wire.Info) {
+	if n.cfg.Store.Name() != config.Badger {
+		info.Store = n.cfg.Store.Driver
+	}
+	if o := n.parts(); o.database != nil {
+		info.StoreServer = o.database.Server()
+		info.StoreAway = o.databaseAway()
+	}
+}
+
+// reopensStore reports whether a node that has failed with err goes on by starting again: its database has gone back
+// in time, or was away at a step that cannot wait.
+func reopensStore(err error) bool {
+	return errors.Is(err, sealed.ErrRolledBack) || errors.Is(err, store.ErrAway)
+}
+
+// awaitKeepers delays a restart until the node can get its root key back.
+func (n *Node) awaitKeepers(ctx context.Context) {
+	if n.key.missingKeepers() > 0 {
+		n.log.Error(health.RootKeyAtRisk.Newf("this node starts again once enough keepers hold its root key").Error())
+	}
+	for sleep.For(ctx, time.Second) {
+		if n.key.missingKeepers() <= 0 {
+			return
+		}
+	}
+}
+
+// withDatabaseAdvice is withAdvice for a store in a database.
+func withDatabaseAdvice(err error) error {
+	switch {
+	case errors.Is(err, sealed.ErrRolledBack):
+		return health.DatabaseRolledBack.Newf("%w. This node starts again, and checks its shards", err)
+	case errors.Is(err, sealed.ErrFenced):
+		return health.StoreFenced.Newf("%w. Run only one process as this node", err)
+	case errors.Is(err, store.ErrAway):
+		return health.DatabaseAway.Newf("%w. This node starts again, and waits for it", err)
+	case errors.Is(err, driver.ErrUnfit), errors.Is(err, sealed.ErrOtherOwner):
+		return fmt.Errorf("%w. See docs/install/stores.md", err)
+	case errors.Is(err, sealed.ErrOtherKey):
+		return fmt.Errorf("%w than that of node.data_dir. They are unchanged: keep them, "+
+			"and see docs/runbooks/database-changed.md", err)
+	case errors.Is(err, store.ErrCorrupt), errors.Is(err, state.ErrDamaged):
+		return fmt.Errorf("%w: only if `dsvctl nodes may-stop` says yes to this node, give it an empty store, "+
+			"one node at a time. See docs/runbooks/database-changed.md", err)
+	}
+	return err
+}

@@ -1,0 +1,177 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/server/status"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+const (
+	// ledgerName is the file of the backupLedger in the data directory. Its loss costs only what status shows.
+	ledgerName = "backups.json"
+	// maxBackupLead is how far ahead of this node's clock a backup may be dated. A later date would hide that backups
+	// have stopped.
+	maxBackupLead = 5 * time.Minute
+)
+
+// backupLedger remembers the newest complete backup of each member, also of one that is down. Each member speaks only
+// for itself, so it takes k of them to make a set look recent. It is safe for concurrent use after init.
+type backupLedger struct {
+	mu       sync.Mutex
+	content  ledgerContent
+	changed  chan struct{}
+	lastTrim time.Time // see recovery.RestorableUntil
+}
+
+type ledgerContent struct {
+	Nodes map[dsv.NodeID]storedBackup `json:"nodes"`
+	// Restorable outlasts the entries of its set, which newer backups of another era replace one by one.
+	Restorable time.Time `json:"restorable"`
+}
+
+type storedBackup struct {
+	Micros   int64  `json:"time_us"`
+	Era      uint64 `json:"era"`                // see recovery.Era
+	Coverage []byte `json:"coverage,omitempty"` // see recovery.Header
+}
+
+func inFuture(t time.Time) bool { return time.Until(t) > maxBackupLead }
+
+// init fills the ledger with the text of its file, which may be empty. After an error it is usable, and empty.
+func (l *backupLedger) init(text []byte) (err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.changed = make(chan struct{}, 1)
+	if len(text) > 0 {
+		err = json.Unmarshal(text, &l.content)
+	}
+	if err != nil || l.content.Nodes == nil {
+		l.content = ledgerContent{Nodes: map[dsv.NodeID]storedBackup{}}
+	}
+	return err
+}
+
+func (l *backupLedger) text() ([]byte, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return json.Marshal(l.content)
+}
+
+func (l *backupLedger) of(node dsv.NodeID) storedBackup {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.content.Nodes[node]
+}
+
+// note keeps a backup if it is the newest of its node.
+func (l *backupLedger) note(node dsv.NodeID, b storedBackup) {
+	if b.Micros <= 0 || inFuture(time.UnixMicro(b.Micros)) {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	known := l.content.Nodes[node].Micros
+	if b.Micros > known || inFuture(time.UnixMicro(known)) {
+		l.content.Nodes[node] = b
+		l.markChanged()
+	}
+}
+
+// noteTrim tells the ledger after which time max_versions has destroyed nothing.
+func (l *backupLedger) noteTrim(last time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lastTrim = last
+}
+
+func (l *backupLedger) markChanged() {
+	select {
+	case l.changed <- struct{}{}:
+	default:
+	}
+}
+
+// summary returns the newest backups, and the newest set of them that can be restored.
+func (l *backupLedger) summary(conf meta.Config) status.Backups {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	era := recovery.Era(conf)
+	newest, ofEra := map[dsv.NodeID]time.Time{}, map[dsv.NodeID]recovery.Complete{}
+	for node, b := range l.content.Nodes {
+		newest[node] = time.UnixMicro(b.Micros).UTC()
+		if b.Era == era && !inFuture(newest[node]) {
+			ofEra[node] = recovery.Complete{Time: newest[node], Coverage: b.Coverage}
+		}
+	}
+	until := recovery.RestorableUntil(ofEra, conf, l.lastTrim)
+	if until.After(l.content.Restorable) || inFuture(l.content.Restorable) {
+		l.content.Restorable = until
+		l.markChanged()
+	}
+	return status.Backups{Newest: newest, Restorable: l.content.Restorable}
+}
+
+// openBackupLedger reads the ledger, and saves its changes until ctx ends.
+func (n *Node) openBackupLedger(ctx context.Context) {
+	if n.dir.memory {
+		_ = n.backups.init(nil) // Only a text can be wrong.
+		return
+	}
+	file := filepath.Join(n.dir.path, ledgerName)
+	text, err := os.ReadFile(file)
+	if err := errors.Join(err, n.backups.init(text)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		n.log.Warn("the times of earlier backups are unknown", "file", file, "err", err)
+	}
+	n.wg.Go(func() { n.saveBackupLedger(ctx, file) })
+}
+
+// saveBackupLedger has a goroutine of its own, so that a disk that hangs keeps no status waiting.
+func (n *Node) saveBackupLedger(ctx context.Context, file string) {
+	var last lastError
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-n.backups.changed:
+		}
+		text, err := n.backups.text()
+		if err = errors.Join(err, n.dir.sameDisk()); err == nil {
+			err = identity.WriteWhole(file, text, 0o600)
+		}
+		if last.set(err) {
+			n.log.Warn("the times of the backups will not outlast a restart", "file", file, "err", err)
+		}
+	}
+}
+
+// noteBackup implements recovery.Source.Stored.
+func (n *Node) noteBackup(h recovery.Header) {
+	if conf, err := h.Config(); err == nil && h.Gap() == "" {
+		n.backups.note(h.Node, storedBackup{Micros: h.Time.UnixMicro(), Era: recovery.Era(conf), Coverage: h.Coverage})
+	}
+}
+
+func (p probe) Backups(answers map[dsv.NodeID]*wire.Info) status.Backups {
+	for node, info := range answers {
+		told := storedBackup{Micros: info.GetBackupUs(), Era: info.GetBackupEra(), Coverage: info.GetBackupCoverage()}
+		p.n.backups.note(node, told)
+	}
+	p.n.backups.noteTrim(p.n.Replica().Shards().LastTrim())
+	b := p.n.backups.summary(p.n.Replica().Config())
+	if !p.n.dir.memory {
+		b.MaxAge = p.n.cfg.Backup.Limit()
+	}
+	return b
+}

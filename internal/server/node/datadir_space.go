@@ -1,0 +1,68 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"syscall"
+	"time"
+
+	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// space returns the free space and the floor, in bytes. Both are 0 if the store is not on this disk, and free is -1
+// if it cannot be read.
+func (d *dataDir) space() (free, floor int64) {
+	if d.localStore() == "" {
+		return 0, 0
+	}
+	free, err := disk.Free(d.path)
+	if err != nil {
+		free = -1
+	}
+	return free, d.floor
+}
+
+// hasRoom reports whether there is room for new writes. Unknown free space counts as enough.
+func (d *dataDir) hasRoom() bool {
+	free, floor := d.space()
+	return free < 0 || free >= floor
+}
+
+// isFull reports whether there is too little room even to apply the log.
+func (d *dataDir) isFull() bool {
+	free, floor := d.space()
+	return free >= 0 && free < floor/2
+}
+
+// roomRetry is the pause between two attempts while the disk is full.
+const roomRetry = 10 * time.Second
+
+// withRoom calls write, and repeats that while it fails because the disk is full. It is for a node that starts,
+// since it seals the node while it waits. If sameDisk fails, write is not called.
+func (d *dataDir) withRoom(ctx context.Context, write func() error) error {
+	for {
+		err := d.sameDisk()
+		if err == nil {
+			err = write()
+		}
+		if !needsRoom(err) {
+			return err
+		}
+		d.log.Error("the disk is full; the node starts once there is room", "err", err)
+		d.seal.setCause(health.DiskFull.Newf("the disk is full: %w", err))
+		if !sleep.For(ctx, roomRetry) {
+			return ctx.Err()
+		}
+	}
+}
+
+// needsRoom reports whether free space would fix err. It does not fix a store that has failed.
+func needsRoom(err error) bool {
+	if errors.Is(err, store.ErrFailed) {
+		return false
+	}
+	return errors.Is(err, store.ErrDiskFull) || errors.Is(err, syscall.ENOSPC)
+}

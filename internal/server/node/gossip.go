@@ -1,0 +1,81 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/gossip"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/version"
+)
+
+func (n *Node) startGossip(ctx context.Context) error {
+	g := gossip.New(gossip.Config{
+		Self:        n.cfg.Node.ID,
+		Incarnation: n.inc,
+		Software:    version.Software(),
+		Bind:        n.cfg.Gossip.Listen,
+		Advertise:   n.cfg.Self().Gossip,
+		Level:       meta.Level,
+		Sealed:      n.seal.isSet,
+		Waiting:     n.start.waiting,
+		Empty:       n.empty,
+		Key:         n.creds.gossipKey,
+		LogKey:      n.creds.logKey,
+		Transport:   n.world.Gossip,
+		Logger:      n.log,
+	})
+	g.SetMembers(gossipAddresses(n.members.all()))
+	if err := g.Start(ctx); err != nil {
+		return fmt.Errorf("gossip: %w", err)
+	}
+	n.gossip = g
+	return nil
+}
+
+// empty reports whether this node began with an empty disk, and does not have its shards yet.
+func (n *Node) empty() bool {
+	o := n.opened.Load()
+	sealed := n.seal.isSet()
+	if o == nil {
+		return false
+	}
+	stats := o.rep.Stats()
+	mostlyMissing := stats.Missing > stats.Shards // as in a member that has just become a holder
+	if o.rep.Health().Has(health.EmptyDisk) {
+		return true
+	}
+	return !sealed && (o.rep.Shards().Filling() || mostlyMissing)
+}
+
+// filled returns the other members that serve and have their shards.
+func (n *Node) filled() []dsv.NodeID {
+	return n.aliveMembers(func(m gossip.Member) bool { return m.Current && !m.Sealed && !m.Empty })
+}
+
+// aliveMembers returns the other members that gossip sees alive, and for which match is true.
+func (n *Node) aliveMembers(match func(gossip.Member) bool) []dsv.NodeID {
+	return lists.Pick(n.members.all(), func(m config.Member) (dsv.NodeID, bool) {
+		g := n.gossip.Member(m.ID)
+		return m.ID, g.Status == gossip.Alive && match(g)
+	})
+}
+
+// leaveTimeout is how long leave waits for the other nodes.
+const leaveTimeout = time.Second
+
+// leave tells the other nodes that this one stops on purpose, so that they show it as left. After a failure it says
+// nothing, and they show the node as dead.
+func (n *Node) leave() {
+	if n.Err() != nil || n.gossip == nil {
+		return
+	}
+	if err := n.gossip.Leave(leaveTimeout); err != nil {
+		n.log.Warn("the other nodes may show this one as dead: it could not tell them that it stops", "err", err)
+	}
+}

@@ -1,0 +1,191 @@
+package node
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/server/api"
+	"github.com/dsvault/dsv/internal/server/gossip"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/store/badger"
+)
+
+// checks returns the checks that /readyz shows. They fail only if this node cannot serve reads, has lost its store,
+// waits for its disk while others do not, or must finish something before another machine is replaced.
+//
+// A missing log, missing nodes and full disks can affect all nodes at once, and a load balancer would then drop every
+// node. So they fail a check only if need is "read" or "write".
+func (n *Node) checks(need string) []api.Check {
+	o := n.opened.Load()
+	if o == nil {
+		return nil
+	}
+	checks := []api.Check{storageCheck(o.rep), n.shardsCheck(o.rep), n.certificateCheck()}
+	if need != "" {
+		checks = append(checks, n.quorumCheck(o.rep, need))
+	}
+	return checks
+}
+
+// newCheck returns a check that fails if there is a failure. Otherwise it passes, and shows the remark if there is one.
+func newCheck(name string, failure, remark *health.Finding) api.Check {
+	switch {
+	case failure != nil:
+		return api.Check{Name: name, Reason: failure.Error()}
+	case remark != nil:
+		return api.Check{Name: name, OK: true, Reason: remark.Error()}
+	}
+	return api.Check{Name: name, OK: true}
+}
+
+func storageCheck(rep *replica.Replica) api.Check {
+	return newCheck("storage", rep.Health().Find(health.FailsReadiness), rep.Health().Find(health.LogDamaged))
+}
+
+func (n *Node) shardsCheck(rep *replica.Replica) api.Check {
+	failure := rep.Health().Find(health.StoreFilling)
+	if n.diskless() {
+		failure = health.StoreDeleted.Newf("the store was deleted, moved or mounted over. Do not restart this node yet")
+	}
+	// Missing shards fail no check: a compromised node can make all others miss some, and would then get every caller.
+	var remark *health.Finding
+	if rep.Stats().Missing > 0 {
+		remark = health.MissingShards.Newf("this node misses shards: dsvctl status counts them")
+	}
+	return newCheck("shards", failure, remark)
+}
+
+func (n *Node) certificateCheck() api.Check {
+	var failure *health.Finding
+	for _, id := range []*identity.Identity{n.creds.id, n.creds.apiID} {
+		if id != nil && id.Ended() {
+			failure = health.CertificateExpires.Newf(
+				"the certificate has expired or is not valid yet: renew it, or check the clock")
+		}
+	}
+	return newCheck("certificate", failure, nil)
+}
+
+// quorumCheck says whether this node could serve a "read" or a "write" of every secret now.
+func (n *Node) quorumCheck(rep *replica.Replica, need string) api.Check {
+	conf := rep.Config()
+	connected := lists.Pick(conf.Members, func(id dsv.NodeID) (dsv.NodeID, bool) { return id, n.peers.Reachable(id) })
+	holders := conf.Fewest(connected)
+	const tooFew = "too few holders are connected to this node: %d, and %ss need %d"
+
+	var failure *health.Finding
+	switch {
+	case holders < conf.Q.K:
+		failure = health.NoReadQuorum.Newf(tooFew, holders, "read", conf.Q.K)
+	case need != "write":
+	case holders < conf.Q.W:
+		failure = health.NoWriteQuorum.Newf(tooFew, holders, "write", conf.Q.W)
+	default:
+		failure = rep.Health().Find(health.StallsWrites, health.DiskLow)
+	}
+	return newCheck(need, failure, nil)
+}
+
+// startObstacle returns why this node might not start again, or nil. The cause is in words that follow the node's
+// name. It leaves the fault in a file to the log, because that fault may quote the file.
+func (n *Node) startObstacle() *health.Finding {
+	var refused []string
+	if slices.ContainsFunc(n.creds.ids, (*identity.Identity).Refuses) {
+		refused = append(refused, "its certificate files, or a certificate from SPIFFE")
+	}
+	if n.custodians.renewal.failed() {
+		refused = append(refused, "its file of the people")
+	}
+	free, floor := n.dir.space()
+	switch {
+	case refused != nil:
+		return health.FileRefused.Newf("cannot take %s, and goes on with what it had: its log says why. "+
+			"Fix that before it restarts", strings.Join(refused, " and "))
+	case n.files.nextStart.failed():
+		return health.FileRefused.Newf("has a fault in its configuration, or in another file that it needs: " +
+			"its log says which. Fix that before it restarts")
+	case n.key.fileDiffers() && !n.key.reshared():
+		return health.FileRefused.Newf("would ask other keepers at its next start than those that it has now: " +
+			"end dsvctl keepers reshare first, or undo the change of its configuration")
+	case n.dir.hasBadger() && floor > 0 && free >= 0 && !badger.CouldOpen(n.dir.storeDir(), free):
+		return health.NoRoomToReopen.Newf(
+			"has no room to open its store again: free bytes or inodes on its disk before it restarts")
+	}
+	return nil
+}
+
+// findings returns what is wrong with this node, besides what its replica finds.
+func (n *Node) findings() []*health.Finding {
+	found := n.raised()
+	for _, alarm := range n.key.keepers.Alarms() {
+		found = append(found, health.KeeperAlarm.Because(errors.New(alarm)))
+	}
+	if waiting := n.aliveMembers(func(m gossip.Member) bool { return m.Sealed && m.Empty }); len(waiting) > 0 {
+		found = append(found, replica.EmptyDisk(n.cfg.Quorum.K, waiting...))
+	}
+	for _, end := range n.certificateEnds() {
+		if warning := end.Warning(); warning != "" {
+			plural := "the certificates of %s are valid only until " + end.At.UTC().Format(time.DateOnly)
+			found = append(found, health.CertificateExpires.Because(errors.New(warning)).About(end.Who, plural))
+		}
+	}
+	if f := n.startObstacle(); f != nil {
+		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
+	}
+	if f := n.cacheDrift(); f != nil {
+		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
+	}
+	if f := n.failingIssuers(); f != nil {
+		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
+	}
+	for _, f := range n.auditFindings() {
+		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
+	}
+	if n.hasUnpatchedStore() {
+		found = append(found, health.BadgerUnpatched.Newf("%s %w", n.cfg.Node.ID, errUnpatched))
+	}
+	return found
+}
+
+// cacheDrift returns the finding about a recent difference between the settings cache and the store, or nil.
+func (n *Node) cacheDrift() *health.Finding {
+	o := n.opened.Load()
+	if o == nil {
+		return nil
+	}
+	return o.rep.Health().Find(health.CacheDrift)
+}
+
+// failingIssuers returns the finding about issuers whose keys this node cannot get, or nil.
+func (n *Node) failingIssuers() *health.Finding {
+	o := n.opened.Load()
+	if o == nil {
+		return nil
+	}
+	return o.logins.Finding()
+}
+
+// settled reports whether this node may call itself whole: it has compared its state with the others, and is not
+// about to stop, or to give up its store.
+func (n *Node) settled() bool {
+	leaving := n.key.rotating.Load() || n.stopping.Load() || n.diskless()
+	return !n.seal.isSet() && !leaving && !n.parts().databaseAway()
+}
+
+// diskless reports whether the store was deleted or moved. Its open files serve on, until the process ends.
+func (n *Node) diskless() bool {
+	o := n.opened.Load()
+	return o != nil && !n.key.rotating.Load() && o.store.Gone()
+}
+
+// certificateEnds returns when certificates expire: those of this node, and those that other processes have shown it
+// in the last minutes.
+func (n *Node) certificateEnds() []identity.End {
+	return slices.Concat(lists.Map(n.creds.ids, (*identity.Identity).Ends)...)
+}

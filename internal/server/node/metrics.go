@@ -1,0 +1,75 @@
+package node
+
+import (
+	"math"
+
+	"github.com/dsvault/dsv/internal/server/api"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/version"
+)
+
+// metrics gives /metrics the figures of this node alone. It may be called only once the node is open.
+func (n *Node) metrics(add api.AddMetric) {
+	o := n.opened.Load()
+	stats, findings := o.rep.Stats(), o.rep.Health()
+	count := func(name, help string, value int64) { add(name, help, float64(value), nil) }
+	flag := func(name, help string, set bool) {
+		var value int64
+		if set {
+			value = 1
+		}
+		count(name, help, value)
+	}
+
+	add("dsv_build_info", "Always 1; the label is the version that this node runs.",
+		1, map[string]string{"version": version.Software()})
+
+	flag("dsv_root_key_at_risk",
+		"1 if fewer than threshold + 1 keepers hold a share of this node's root key: one restart from needing people.",
+		n.key.atRisk())
+	count("dsv_keepers_holding", "Keepers that answer, and hold a share of this node's root key.", int64(n.key.keptBy()))
+	count("dsv_keeper_alarms", "Keepers that held a share which this node never gave them: somebody may use its identity.",
+		int64(len(n.key.keepers.Alarms())))
+
+	flag("dsv_log_available", "1 while the ordered log answers this node and takes records.",
+		!findings.Has(health.LogDown))
+	flag("dsv_log_damaged", "1 if a part of the log is damaged, and this node refuses what lies there.",
+		findings.Has(health.LogDamaged))
+	flag("dsv_log_misconfigured", "1 if somebody has changed the topics, or this node's rights on them.",
+		o.log.Wrong() != "")
+	count("dsv_log_brokers_out_of_sync", "Kafka brokers that are off, or lack records of the log.",
+		int64(len(o.log.OutOfSync())))
+	count("dsv_settings_revision",
+		"How far this node has applied the changes of tokens. Nodes differ only while one is behind.",
+		int64(o.rep.Tokens().Revision()))
+	addCacheMetrics(add, o.rep.Cache())
+
+	logins := o.logins.Stats()
+	count("dsv_login_issuers_failing", "Issuers whose keys this node could not get at the last try.",
+		int64(logins.FailingIssuers))
+	count("dsv_login_revocations", "Revoked tokens of logins that have not expired yet.", int64(logins.Notes))
+
+	n.expiries.report(add, o.rep)
+
+	count("dsv_shards", "Shards that this node has.", stats.Shards)
+	count("dsv_missing_shards", "Versions whose shard this node should have and has not.", stats.Missing)
+	count("dsv_shard_repairs_total", "Attempts of this node to make a lost shard again.",
+		o.repair.Done.Load()+o.repair.Failed.Load())
+
+	free, floor := n.dir.space()
+	if n.diskless() {
+		free = 0
+	}
+	count("dsv_disk_free_bytes",
+		"Free space where the store lies; -1 if it cannot be read, 0 if the store was deleted.", free)
+	count("dsv_disk_floor_bytes", "Free space below which the node takes no new writes.", floor)
+
+	n.auditMetrics(add)
+
+	firstEnd := math.Inf(1)
+	for _, end := range n.certificateEnds() {
+		firstEnd = min(firstEnd, float64(end.At.Unix()))
+	}
+	add("dsv_certificate_end_timestamp_seconds",
+		"When the first of the certificates ends that this node shows and sees, in Unix time.", firstEnd, nil)
+}

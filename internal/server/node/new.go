@@ -1,0 +1,169 @@
+package node
+
+import (
+	"context"
+	"crypto/tls"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/server/api"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/peer"
+)
+
+// New checks the configuration, reads the certificates and keys, and returns a sealed node that does not run yet.
+// The error lists every fault.
+func New(cfg config.Config, world World) (*Node, error) {
+	if err := cfg.Check(); err != nil { // Check also fills in the defaults.
+		return nil, err
+	}
+	world = world.withDefaults(cfg)
+	creds, kafka, err := loadCredentials(cfg, world)
+	if err != nil {
+		return nil, err
+	}
+
+	n := &Node{
+		cfg:   cfg,
+		world: world,
+		log:   world.Logger.With("node", cfg.Node.ID),
+		inc:   dsv.NewIncarnation(),
+		creds: creds,
+		peers: peer.NewPeers(cfg.Node.ID),
+		ready: make(chan struct{}),
+	}
+	n.failed, n.setCause = context.WithCancelCause(context.Background())
+	logWarnings(n.log, cfg.Warnings)
+	n.seal.set("the node is starting")
+	n.peers.Describe = n.describe
+	n.dir = &dataDir{
+		path:    cfg.Node.DataDir,
+		memory:  world.Memory,
+		store:   cfg.Store,
+		floor:   int64(cfg.Limits.FreeFloorBytes),
+		ballast: int64(cfg.Limits.BallastBytes),
+		seal:    &n.seal,
+		log:     n.log,
+	}
+	n.backend, err = n.newBackend()
+	if err != nil {
+		return nil, err
+	}
+	n.key, err = newRootKey(n.dir, cfg.Keepers, n.keeperClient())
+	if err != nil {
+		return nil, err
+	}
+	n.custodians = newCustodians(cfg, n.dir, n.key.keepers, n.log)
+	n.custodians.gate.Taken = n.recordUnseal
+	n.custodians.gate.Roster = n.roster
+	n.audit = n.newAudit()
+	n.peers.Audit = n.audit
+	n.peers.Tracer = world.Tracer
+	n.members = &membership{self: cfg.Node.ID, initial: cfg.Members, changed: n.useMembers}
+	n.monitor = &peerMonitor{members: n.members, peers: n.peers, alarms: &n.alarms}
+	n.follower = &logFollower{
+		client:     n.logClient(kafka),
+		readClient: n.readLogClient,
+		expectNew:  world.NewLog,
+		dir:        n.dir,
+		members:    n.members,
+		seal:       &n.seal,
+		alarms:     &n.alarms,
+		log:        n.log,
+	}
+	n.files = &fileWatcher{
+		started:      cfg,
+		readConfig:   world.Config,
+		creds:        creds,
+		dir:          n.dir,
+		key:          n.key,
+		custodians:   n.custodians,
+		members:      n.members,
+		seal:         &n.seal,
+		alarms:       &n.alarms,
+		log:          n.log,
+		participates: n.participates,
+		wake:         make(chan struct{}, 1),
+	}
+	n.api = n.newAPI()
+	return n, nil
+}
+
+// newAPI returns the server of the API port, which also speaks the unseal and recovery protocols.
+func (n *Node) newAPI() *api.Server {
+	return api.New(api.Config{
+		State:          n.state,
+		Checks:         n.checks,
+		Findings:       n.assessment,
+		Metrics:        n.metrics,
+		Log:            n.log,
+		Audit:          n.audit,
+		Tracer:         n.world.Tracer,
+		MaxValue:       int(n.cfg.API.MaxValueBytes),
+		MaxInFlight:    n.cfg.API.MaxInFlight,
+		RequestTimeout: n.cfg.API.RequestTimeout,
+		Protocols:      n.protocols(),
+		Other: map[string]func(*tls.Conn, func()){
+			people.Protocol: func(c *tls.Conn, authenticated func()) {
+				authenticated() // The gate has a limit of its own for unauthenticated clients.
+				n.custodians.gate.Serve(c)
+			},
+			recovery.Protocol: func(c *tls.Conn, authenticated func()) {
+				recovery.Serve(c, authenticated, n.source.Load(), n.log)
+			},
+		},
+	})
+}
+
+// keeperClient returns how the node reaches a keeper.
+func (n *Node) keeperClient() keeper.ClientConfig {
+	client := keeper.ClientConfig{
+		Cluster:   n.cfg.Cluster.ID,
+		Node:      n.cfg.Node.ID,
+		Insecure:  n.world.Insecure,
+		Logger:    n.log,
+		PollEvery: n.world.PollKeepers,
+		Dial:      n.world.Dial,
+		Bootstrap: n.world.Bootstrap,
+	}
+	if n.creds.id != nil {
+		client.TLS = n.creds.keeperTLS
+	}
+	return client
+}
+
+// logClient completes the way to a Kafka with what is this node's own.
+func (n *Node) logClient(kafka commitlog.Config) commitlog.Config {
+	kafka.Dial = n.world.Dial
+	kafka.Key = n.creds.logKey
+	kafka.Incarnation = n.inc
+	kafka.Logger = n.log
+	return kafka
+}
+
+// readLogClient implements logFollower.readClient.
+func (n *Node) readLogClient() (commitlog.Config, error) {
+	file, err := n.world.Config()
+	if err != nil {
+		return commitlog.Config{}, err
+	}
+	kafka, _, err := file.LogClient(n.creds.id)
+	if err != nil {
+		return commitlog.Config{}, err
+	}
+	return n.logClient(kafka), nil
+}
+
+// participates implements fileWatcher.participates. A replica that is unreadable only because of a damaged partition
+// still counts.
+func (n *Node) participates() bool {
+	if n.seal.isSet() {
+		return false
+	}
+	rep := n.Replica()
+	return !rep.Health().Has(health.PreventsServing) || rep.Health().Has(health.LogDamaged)
+}

@@ -1,0 +1,66 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"log/slog"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/repair"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/login"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/server/txn"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/sealed"
+)
+
+// opened has the parts of a node that need its root key.
+type opened struct {
+	rowKey, backupKey dsv.Secret
+
+	database   *sealed.Store // the same as store, or nil if that is not in a database
+	savedFiles fileCopies    // what the database has of copiedFiles
+
+	store  store.Backend
+	log    *commitlog.Log
+	rep    *replica.Replica
+	logins *login.Service
+	runner *txn.Runner
+	repair *repair.Repairer
+	coord  *coordinator.Coordinator
+}
+
+// parts returns the opened parts. All fields are nil before the store is open.
+func (n *Node) parts() *opened { return cmp.Or(n.opened.Load(), &opened{}) }
+
+// Coordinator returns the part that serves requests, nil before Ready; for tests.
+func (n *Node) Coordinator() *coordinator.Coordinator { return n.parts().coord }
+
+// Replica returns this node's copy of the data, nil before the store is open.
+func (n *Node) Replica() *replica.Replica { return n.parts().rep }
+
+// close closes the parts that exist, the store last, and wipes the keys. It also logs its error.
+func (o *opened) close(log *slog.Logger) (err error) {
+	if o.repair != nil { // The runner is made together with it.
+		o.repair.Close()
+		o.runner.Close()
+	}
+	if o.logins != nil {
+		o.logins.Close()
+	}
+	if o.rep != nil {
+		o.rep.Close()
+	}
+	err = o.log.Close() // Close accepts nil.
+	if o.store != nil {
+		err = errors.Join(err, o.store.Close())
+	}
+	o.rowKey.Wipe()
+	o.backupKey.Wipe()
+	if err != nil {
+		log.Warn("close", "err", err)
+	}
+	return err
+}

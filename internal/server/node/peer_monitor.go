@@ -1,0 +1,140 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// pollEvery is how often the other members are polled, and how long one poll may take.
+const pollEvery = time.Second
+
+// peerMonitor polls the other members for the state of their replicas, and remembers the last answer of each.
+type peerMonitor struct {
+	members *membership
+	peers   *peer.Peers
+	alarms  *health.Alarms
+
+	answers sync.Map // dsv.NodeID to *wire.Info
+}
+
+// run polls until ctx ends. It never stops earlier: the log may fall silent for this node alone, and a member that
+// knows more may answer only later.
+func (p *peerMonitor) run(ctx context.Context, rep *replica.Replica) {
+	next := sleep.NextTick(pollEvery)
+	for sleep.For(ctx, time.Until(next)) {
+		next = sleep.NextTick(pollEvery) // After a poll that took all its time, the next begins at once.
+		p.poll(ctx, rep)
+	}
+}
+
+// poll asks every other member once, and passes the answers on to rep. A member may know newer settings, such as the
+// revocation of a token that rep still accepts; see health.TokensStale.
+func (p *peerMonitor) poll(ctx context.Context, rep *replica.Replica) {
+	ctx, cancel := context.WithTimeout(ctx, pollEvery)
+	defer cancel()
+	var mu sync.Mutex
+	infos := map[dsv.NodeID]*wire.Info{}
+	// The members are asked in parallel, so that one that hangs does not hide the others.
+	lists.AtOnce(p.members.all(), func(_ int, m config.Member) {
+		if m.ID == p.members.self {
+			return
+		}
+		info, err := p.peers.Info(ctx, m.ID)
+		if err == nil {
+			p.answers.Store(m.ID, info)
+		} else { // A member that does not admit this store has still told its settings in the handshake.
+			info = &wire.Info{Settings: p.peers.Told(m.ID), SettingsStopped: true}
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		infos[m.ID] = info
+	})
+	rep.Sync().Observe(infos)
+	p.compareDigests(rep)
+}
+
+// lastAnswer returns what a member answered last, or nil.
+func (p *peerMonitor) lastAnswer(id dsv.NodeID) *wire.Info {
+	answer, _ := p.answers.Load(id)
+	info, _ := answer.(*wire.Info)
+	return info
+}
+
+// compareDigests raises an alarm while another member has a different state digest at the same offset. One of the
+// two then has wrong data or lies, and an operator must look. A node stops a partition only if k members differ.
+func (p *peerMonitor) compareDigests(rep *replica.Replica) {
+	var found []string
+	for _, m := range p.members.all() {
+		positions := p.lastAnswer(m.ID).GetPositions()
+		i := slices.IndexFunc(positions, rep.Sync().Differs)
+		if i >= 0 {
+			partition := state.PartitionName(dsv.Partition(positions[i].Partition))
+			found = append(found,
+				fmt.Sprintf("%s: the state digest differs between %s and %s", partition, p.members.self, m.ID))
+		}
+	}
+	if len(found) == 0 {
+		p.alarms.Clear(health.DigestsDiffer)
+		return
+	}
+	p.alarms.Raise(health.DigestsDiffer.Newf("%s", strings.Join(found, "; ")))
+}
+
+// hint implements coordinator.Config.Hint. It returns the newest change of path that two members report identically,
+// since one alone may lie. The offset is -1 if there is no such change, or if that change left no live version.
+func (p *peerMonitor) hint(path dsv.Path) (found dsv.Found, offset int64) {
+	var newest *wire.Change
+	firstReporter := map[string]dsv.NodeID{} // by encoded change
+	for _, m := range p.members.all() {
+		for _, c := range p.lastAnswer(m.ID).GetChanges() {
+			ofPath := c.Namespace == path.NS.String() && c.Key == path.Key.String()
+			if !ofPath || c.Offset <= newest.GetOffset() {
+				continue
+			}
+			encoded := string(wire.Marshal(c))
+			firstReporter[encoded] = cmp.Or(firstReporter[encoded], m.ID)
+			if firstReporter[encoded] != m.ID {
+				newest = c
+			}
+		}
+	}
+	if !newest.GetLive() {
+		return dsv.Found{}, -1
+	}
+	found = dsv.Found{
+		Namespace: newest.Namespace,
+		Key:       newest.Key,
+		Version:   newest.Version,
+		State:     dsv.VersionCurrent,
+		ValidFrom: dsv.TimeOf(newest.ValidFromUs),
+		FromHint:  true,
+	}
+	return found, newest.Offset
+}
+
+// awaitConnections gives the other members a second to admit this node. They do so once they have read its JOIN
+// record, and a write right after the start needs them.
+func (p *peerMonitor) awaitConnections(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for _, m := range p.members.all() {
+		for !p.peers.Reachable(m.ID) && ctx.Err() == nil {
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+}

@@ -1,0 +1,95 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dsvault/dsv/internal/server/health"
+)
+
+// stallAfter is how long a start may make no progress before the node gives advice.
+const stallAfter = time.Minute
+
+// startProgress tells a start that takes its time from one that is stuck. It is safe for concurrent use.
+type startProgress struct {
+	assessment health.Assessment
+	kind       atomic.Pointer[health.Kind] // of the finding that last explained the seal
+
+	mu       sync.Mutex
+	steps    map[string]bool // that the node has reached; going back and forth between them is no progress
+	position int64
+	advanced time.Time
+}
+
+// waiting returns the id of the finding that explained the seal at the last assessment. Gossip calls it under a lock.
+func (s *startProgress) waiting() string {
+	return cmp.Or(s.kind.Load(), health.Starting).ID()
+}
+
+// maxSteps bounds the steps that count as progress, since the text of a failure may differ with each attempt.
+const maxSteps = 1024
+
+// judge returns the finding for a start that is at a step. position changes while the node reads what it lacks.
+func (s *startProgress) judge(step string, position int64) *health.Finding {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.steps == nil {
+		s.steps = map[string]bool{}
+	}
+	if !s.steps[step] && len(s.steps) < maxSteps {
+		s.steps[step] = true
+		s.advanced = time.Now()
+	}
+	if position != s.position {
+		s.position = position
+		s.advanced = time.Now()
+	}
+	if idle := time.Since(s.advanced); idle >= stallAfter {
+		return health.StartStalled.Newf("the start has shown no progress for %v: %s", idle.Round(time.Second), step)
+	}
+	return health.Starting.Newf("starting: %s", step)
+}
+
+// sealFinding returns why the node is sealed, or nil if it serves.
+func (n *Node) sealFinding() *health.Finding {
+	cause := n.seal.cause()
+	if cause == nil {
+		return nil
+	}
+	if reason := n.key.keepers.Reason(); reason != "" {
+		return rootKeyMissing(reason, n.custodians.gate.Missing())
+	}
+	if f, ok := errors.AsType[*health.Finding](cause); ok {
+		if !isStartStep(f.Kind) {
+			return f.Kind.Because(cause)
+		}
+		if cause == error(f) {
+			cause = f.Cause
+		}
+	}
+	var position int64
+	if rep := n.Replica(); rep != nil {
+		position = rep.StartPosition()
+	}
+	return n.start.judge(cause.Error(), position)
+}
+
+// isStartStep reports whether a normal start passes through findings of a kind.
+func isStartStep(k *health.Kind) bool {
+	return k == health.Unconfigured || k == health.NoTokens || k == health.CatchingUp
+}
+
+// rootKeyMissing returns the finding of a node without its root key. people is 0 until a custodian has given a share.
+func rootKeyMissing(reason string, people int) *health.Finding {
+	const unseal = "Let the next key custodian run dsvctl unseal."
+	switch people {
+	case 0:
+		return health.RootKeyMissing.Newf("%s", reason)
+	case 1:
+		return health.RootKeyMissing.Newf("needs 1 more person to run dsvctl unseal").WithNext(unseal)
+	}
+	return health.RootKeyMissing.Newf("needs %d more people to run dsvctl unseal", people).WithNext(unseal)
+}

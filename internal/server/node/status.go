@@ -1,0 +1,142 @@
+package node
+
+import (
+	"cmp"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/status"
+	"github.com/dsvault/dsv/internal/version"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// describe adds to what the replica reports to other nodes all that the rest of this node knows.
+func (n *Node) describe(info *wire.Info) {
+	info.KeyAtRisk = n.key.atRisk()
+	info.TooFewKeepers = n.key.missingKeepers() > 0
+	info.StaleKeepers = n.key.fileDiffers() && n.key.reshared()
+	info.Keepers = n.key.keepersText()
+	info.KeeperAlarm = len(n.key.keepers.Alarms()) > 0
+	info.People = n.custodians.activeGroup()
+	info.DiskFree, info.DiskFloor = n.dir.space()
+	info.Stopping = n.stopping.Load()
+	info.Diskless = n.diskless()
+	backup := n.backups.of(n.cfg.Node.ID)
+	info.BackupUs, info.BackupEra = backup.Micros, backup.Era
+	info.BackupCoverage = backup.Coverage
+	n.describeStore(info)
+	if n.creds.id != nil {
+		info.Trusts = n.creds.id.Trusts()
+	}
+	if f := n.startObstacle(); f != nil {
+		info.Warning = f.Error()
+	}
+	n.describeAudit(info)
+	if n.hasUnpatchedStore() {
+		addUnpatchedWarning(info)
+	}
+	if f := n.cacheDrift(); f != nil {
+		addWarning(info, f)
+	}
+	if f := n.failingIssuers(); f != nil {
+		addWarning(info, f)
+	}
+
+	o := n.opened.Load()
+	if o == nil {
+		info.Whole = false
+		return
+	}
+	info.Unreadable = o.repair.Unreadable()
+	// A node that hears too few others does not know what it lacks, so it must also be current.
+	info.Whole = info.Whole && o.rep.Current() && n.settled()
+}
+
+// addWarning makes the status of other nodes, of any version, show a finding for the sender of info. The cause must be
+// in words that follow the node's name.
+//
+// It cannot use info.Warning, which also means that the node might not start again and so must not be stopped: that
+// would block the very restart that fixes the matter. info.Displaced is only shown, but instead of info.Warning. So
+// the text that would have been shown stays in front.
+func addWarning(info *wire.Info, f *health.Finding) {
+	shown := cmp.Or(info.Displaced, info.Warning)
+	if shown == "" {
+		info.Displaced = f.Error()
+		return
+	}
+	info.Displaced = shown + ". It also " + f.Error()
+}
+
+// probe implements status.Probe.
+type probe struct{ n *Node }
+
+func (p probe) Findings() []*health.Finding { return p.n.findings() }
+func (p probe) Keepers() []dsv.KeeperStatus { return p.n.key.keepers.Status() }
+func (p probe) MissingKeepers() int         { return p.n.key.missingKeepers() }
+
+func (p probe) LastAnswer(id dsv.NodeID) *wire.Info { return p.n.monitor.lastAnswer(id) }
+
+func (p probe) Start(id dsv.NodeID) status.Start {
+	heard := p.n.gossip.Member(id)
+	return status.Start{Level: heard.Level, Waiting: heard.Waiting}
+}
+
+func (p probe) Certificates() []dsv.Certificate {
+	var all []dsv.Certificate
+	for _, end := range p.n.certificateEnds() {
+		all = append(all, dsv.Certificate{Subject: end.Who, Expires: dsv.Time{Time: end.At}})
+	}
+	return all
+}
+
+func (p probe) Self() dsv.MemberStatus {
+	var info wire.Info
+	p.n.describe(&info)
+	m := dsv.MemberStatus{Addr: p.n.cfg.Self().API, Software: version.Software()}
+	peer.SetStatus(&m, &info)
+	return m
+}
+
+func (p probe) Members() []dsv.MemberStatus {
+	var others []dsv.MemberStatus
+	for _, m := range p.n.members.all() {
+		if m.ID != p.n.cfg.Node.ID {
+			others = append(others, p.member(m))
+		}
+	}
+	return others
+}
+
+// member returns what gossip and the last poll know of another member. What they do not know is -1.
+func (p probe) member(m config.Member) dsv.MemberStatus {
+	heard := p.n.gossip.Member(m.ID)
+	s := dsv.MemberStatus{
+		Node:     m.ID,
+		Addr:     m.API,
+		State:    string(heard.Status),
+		LastSeen: dsv.Time{Time: heard.LastSeen},
+		Sealed:   heard.Sealed,
+		Software: heard.Software,
+		RTT:      dsv.MillisOf(p.n.pool.RTT(m.ID)),
+		Lag:      -1,
+		Shards:   -1,
+		Holes:    -1,
+		Staged:   -1,
+		DiskFree: -1,
+	}
+	answer := p.n.monitor.lastAnswer(m.ID)
+	if answer == nil {
+		return s
+	}
+	s.Position = answer.Position
+	s.Lag = 0
+	o := p.n.opened.Load()
+	for _, at := range answer.Positions {
+		if o != nil && int(at.Partition) < o.rep.Partitions() {
+			s.Lag += max(0, o.rep.Applied(dsv.Partition(at.Partition))-at.Offset)
+		}
+	}
+	return s
+}

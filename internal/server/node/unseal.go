@@ -1,0 +1,277 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/repair"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/login"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/server/txn"
+	"github.com/dsvault/dsv/internal/state"
+)
+
+const (
+	// logPatience is how long a starting node waits for the log before it serves what it can without.
+	logPatience = 3 * time.Second
+)
+
+// unseal takes a started node through all steps until it serves: it collects the root key, opens the store and the
+// replica, and waits for the log.
+func (n *Node) unseal(ctx context.Context, opt keeper.ObtainOptions) error {
+	root, err := n.collectRootKey(ctx, opt)
+	if err != nil {
+		return err
+	}
+	o, generation, err := n.open(ctx, root)
+	if err != nil {
+		return err
+	}
+	followed := n.followLog(ctx, o, generation)
+	if err := n.awaitLog(ctx, o, followed); err != nil {
+		return err
+	}
+	return n.beginServing(ctx, o)
+}
+
+// collectRootKey returns the root key once the custodians have their shares and the data directory remembers it.
+func (n *Node) collectRootKey(ctx context.Context, opt keeper.ObtainOptions) (*keeper.Root, error) {
+	if err := n.dir.withRoom(ctx, func() error { return n.custodians.importShares(&opt) }); err != nil {
+		return nil, fmt.Errorf("node.data_dir: %w", err)
+	}
+	n.seal.set("collecting the root key from the keepers")
+	root, fresh, err := n.key.collect(ctx, opt)
+	n.custodians.gate.Done()
+	if err != nil {
+		return nil, err
+	}
+	// Keepers that restart get their shares back from now on, since the node may open much later.
+	n.wg.Go(func() { n.key.keepers.Run(ctx) })
+
+	// The shares come before remember, because a node that remembers a key never makes another one.
+	if err := n.custodians.issueShares(ctx, opt.Known, root); err != nil {
+		return nil, err
+	}
+	if !n.dir.memory {
+		n.wg.Go(func() { n.files.run(ctx, root) })
+		if err := n.key.remember(ctx, opt.Known, root.Check()); err != nil {
+			return nil, err
+		}
+	}
+	n.log.Info("root key collected", "generation", root.Check().Generation, "fresh", fresh)
+	return root, nil
+}
+
+// open makes the parts that need the root key, and publishes them in n.opened; Close closes them then. After an error
+// it has closed them itself. It also returns the generation of the log that the store follows.
+func (n *Node) open(ctx context.Context, root *keeper.Root) (_ *opened, generation state.Generation, err error) {
+	o := &opened{rowKey: root.Derive(state.ShardKeyLabel), backupKey: root.Derive(recovery.KeyLabel)}
+	defer func() {
+		if n.opened.Load() == nil {
+			o.close(n.log)
+		}
+	}()
+
+	n.seal.set("opening the store")
+	if err := n.backend.open(ctx, root, o); err != nil {
+		return nil, generation, n.dir.withAdvice(fmt.Errorf("open the store in %s: %w", n.backend, err))
+	}
+	if o.database != nil {
+		n.wg.Go(func() { n.watchDatabase(ctx, o) })
+	}
+	if err := n.dir.restoreBackup(ctx, o.store, o.backupKey); err != nil {
+		return nil, generation, n.dir.withAdvice(err)
+	}
+	n.openAudit(ctx, root, o.store)
+	n.openBackupLedger(ctx)
+	// The recovery protocol is answered from here on, since a rebuild of the log needs the stores of waiting nodes.
+	source := n.storeSource(o)
+	n.source.Store(&source)
+
+	generation, err = n.follower.chooseGeneration(ctx, o.store)
+	if err != nil {
+		return nil, generation, n.dir.withAdvice(err)
+	}
+	o.log, err = commitlog.New(n.follower.clientFor(generation))
+	if err != nil {
+		return nil, generation, err
+	}
+	if err := n.openReplica(ctx, o); err != nil {
+		return nil, generation, n.dir.withAdvice(fmt.Errorf("read the store in %s: %w", n.backend, err))
+	}
+	o.logins, err = login.New(login.Config{Replica: o.rep, Peers: n.peers, Dial: n.world.Dial, Logger: n.log})
+	if err != nil {
+		return nil, generation, n.dir.withAdvice(fmt.Errorf("read the logins in the store: %w", err))
+	}
+	o.rep.Health().Register(o.detectDatabaseAway, health.DatabaseAway)
+	n.source.Store(n.replicaSource(source, o.rep))
+	n.peers.Connect(o.rep)
+	n.openCoordinator(o)
+	n.opened.Store(o)
+	return o, generation, nil
+}
+
+// openReplica sets o.rep. If the settings in the store are damaged, it loads them from the log and tries once more.
+func (n *Node) openReplica(ctx context.Context, o *opened) error {
+	cfg := replica.Config{
+		Node:        n.cfg.Node.ID,
+		ClusterID:   n.cfg.Cluster.ID,
+		Quorum:      n.cfg.Quorum,
+		Partitions:  n.cfg.Log.Partitions,
+		Store:       o.store,
+		Log:         o.log,
+		RowKey:      o.rowKey,
+		MemberKey:   n.creds.memberKey,
+		Clean:       o.store.Whole(),
+		Checked:     o.store.Checked,
+		Home:        o.store.Home(),
+		Incarnation: n.inc,
+		StagedBytes: int64(n.cfg.Limits.StagedBytes),
+		KeepLog:     n.cfg.Log.Keep,
+		ReloadMin:   n.cfg.Cache.ReloadMin,
+		ReloadMax:   n.cfg.Cache.ReloadMax,
+		Logger:      n.log,
+		Room:        n.dir.hasRoom,
+		Hangs:       o.store.Hangs,
+		Filled:      n.filled,
+		Changed:     n.members.setConfig,
+	}
+	read := func() (err error) {
+		o.rep, err = replica.New(cfg)
+		return err
+	}
+	err := n.dir.withRoom(ctx, read)
+	if !errors.Is(err, replica.ErrSettings) {
+		return err
+	}
+	if _, err := n.follower.chooseGeneration(ctx, o.store); err != nil {
+		return err
+	}
+	return n.dir.withRoom(ctx, read)
+}
+
+// openCoordinator sets the parts of o that work on top of its replica.
+func (n *Node) openCoordinator(o *opened) {
+	o.runner = txn.New(o.rep, n.peers)
+	o.repair = repair.New(repair.Config{
+		Replica:       o.rep,
+		Peers:         n.peers,
+		TriggerBuffer: n.cfg.Repair.TriggerBuffer,
+		Deadline:      n.cfg.Repair.Deadline,
+		Logger:        n.log,
+	})
+	o.coord = coordinator.New(coordinator.Config{
+		Replica:   o.rep,
+		Peers:     n.peers,
+		Runner:    o.runner,
+		Repair:    o.repair,
+		Logins:    o.logins,
+		Hint:      n.monitor.hint,
+		Probe:     probe{n},
+		Reshare:   n.key.reshare,
+		AuditKeep: n.cfg.Audit.Keep,
+		Rotate:    n.rotate,
+		Timeout:   n.cfg.API.RequestTimeout,
+		Logger:    n.log,
+	})
+}
+
+// followLog starts the goroutines that feed the replica and watch the log. It returns a channel that is closed when
+// the replica has joined the cluster.
+func (n *Node) followLog(ctx context.Context, o *opened, generation state.Generation) <-chan struct{} {
+	n.wg.Go(func() {
+		select {
+		case <-ctx.Done():
+		case <-o.rep.Failed():
+			n.fail(n.dir.withAdvice(o.rep.Err()))
+		}
+	})
+	n.wg.Go(func() { n.follower.watchGenerations(ctx, o, generation, n) })
+	n.wg.Go(func() { n.follower.watchTopics(ctx, o.log) })
+
+	n.seal.set("reading the log and joining the cluster")
+	followed := make(chan struct{})
+	n.wg.Go(func() {
+		err := n.follower.follow(ctx, o.log, o.rep, n.peers)
+		switch {
+		case err == nil:
+			close(followed)
+		case ctx.Err() == nil:
+			n.fail(err)
+		}
+	})
+	return followed
+}
+
+// awaitLog waits until followed is closed, or until it is clear that the replica cannot follow the log for now and
+// may serve without: the log does not answer, takes no records or is partly closed, or the disk is too full to apply
+// it. Reads are then answered from what was applied before, as docs/design/protocol.md allows.
+func (n *Node) awaitLog(ctx context.Context, o *opened, followed <-chan struct{}) error {
+	var last lastError
+	for wait := logPatience; ; wait = time.Second {
+		select {
+		case <-followed:
+			return nil
+		case <-n.Failed():
+			return n.Err()
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(wait):
+		}
+		logDown := o.log.Down() || o.rep.Health().Has(health.LogClosed)
+		progressing := !o.rep.Health().Has(health.StopsApplying) && (!logDown || o.rep.ReadingBacklog())
+		if progressing || o.store.Hangs() || o.databaseAway() { // A disk that hangs may answer in a moment.
+			continue
+		}
+
+		err := o.rep.Health().Check(health.PreventsServing)
+		if err != nil && logDown {
+			err = fmt.Errorf("the log does not answer or takes no records, and this node needs it: %w", err)
+		}
+		if err == nil {
+			n.monitor.poll(ctx, o.rep)
+			err = o.rep.Health().CanAuthenticate()
+		}
+		if err == nil {
+			n.log.Warn("this node serves without the log for now: reads of what it knows, and no writes")
+			return nil
+		}
+		n.seal.waitFor(err)
+		if last.set(err) {
+			n.log.Warn("this node cannot serve yet", "err", err)
+		}
+	}
+}
+
+// beginServing admits the other members, compares the replica with theirs, and lifts the seal.
+func (n *Node) beginServing(ctx context.Context, o *opened) error {
+	n.wg.Go(func() { n.monitor.run(ctx, o.rep) })
+	n.peers.Open(o.rep)
+	n.monitor.awaitConnections(ctx)
+	n.monitor.poll(ctx, o.rep) // The node trusts what it has read only after this comparison.
+	o.logins.AwaitNotes(ctx)
+	if err := n.Err(); err != nil {
+		return err // The node has failed meanwhile, and stays sealed.
+	}
+
+	o.repair.Start()
+	n.wg.Go(func() { n.audit.Witness(ctx, n.auditCluster()) })
+	n.wg.Go(func() { n.audit.Replicate(ctx, n.auditCluster()) })
+	n.wg.Go(func() {
+		if err := errors.Join(n.backend.dropEarlier(ctx, o), n.key.dropRetired(ctx, o.rep)); err != nil {
+			n.alarms.Raise(health.RetiredStoreRemains.Newf("the store of the old root key or driver is still there (%w): "+
+				"delete it, and restart this node to end this alarm", err))
+		}
+	})
+	n.seal.lift()
+	n.log.Info("open", "store", o.rep.Identity().ID().String())
+	close(n.ready)
+	return nil
+}

@@ -1,0 +1,91 @@
+package node
+
+import (
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/dial"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/server/gossip"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/tracing"
+	"github.com/dsvault/dsv/internal/store/driver"
+)
+
+// World has the network, the keys and the logger that a node uses. The zero World is the one
+// for production. Tests replace parts of it, and can run a node in a testing/synctest bubble.
+type World struct {
+	Logger *slog.Logger
+	// Tracer gets the spans of requests; nil has none. Serve sets it from the configuration.
+	Tracer *tracing.Tracer
+	// Listen opens the listeners of the API and of the port between nodes; nil
+	// is net.Listen.
+	Listen func(network, addr string) (net.Listener, error)
+	// Dial reaches nodes, keepers and brokers; nil is the network.
+	Dial dial.Func
+	// Gossip carries the packets and streams of gossip; nil is UDP and TCP.
+	Gossip gossip.Transport
+	// Insecure turns off TLS between nodes and to keepers, and the API's port. It is for
+	// tests on a network in memory.
+	Insecure bool
+	// Hangups are the signals to reload; nil has none.
+	Hangups <-chan os.Signal
+	// Config reads the configuration again at each of them; with nil it stays as it is.
+	Config func() (config.Config, error)
+	// LogKey, GossipKey and MemberKey, if set, replace the files of Config.Keys.
+	LogKey, GossipKey, MemberKey dsv.Secret
+	// Identity, if set, replaces the files of Config.Identity.
+	Identity *identity.Identity
+	// Memory replaces the data directory: the node writes no file, and all it has ends with Close.
+	Memory bool
+	// Drivers has the drivers for databases, by their names in store.driver. Only dsvnode links them.
+	Drivers map[string]driver.Open
+	// UnpatchedBadger makes a node with a data directory warn, in its log and in status, that its Badger lacks
+	// DSV's patch. `dsvnode serve` sets it from Badger.
+	UnpatchedBadger bool
+	// NewLog says that the Node before this one may have ended to follow another log. Serve sets it.
+	NewLog bool
+	// PollKeepers is how often keepers are asked; 0 is the keeper's default.
+	PollKeepers time.Duration
+	// Bootstrap limits the first start; zero is the keeper package's default.
+	Bootstrap keeper.Limits
+
+	journal *health.Journal // outlives the restarts of Serve, so that a finding which one of them ends is logged
+}
+
+func (w World) withDefaults(c config.Config) World {
+	if w.Logger == nil {
+		w.Logger, _ = NewLogger(c.Telemetry, os.Stderr)
+	}
+	if w.Config == nil {
+		w.Config = func() (config.Config, error) { return c, nil }
+	}
+	if w.Listen == nil {
+		w.Listen = net.Listen
+	}
+	return w
+}
+
+// NewLogger returns the logger for a telemetry section, and its level, which may be changed.
+func NewLogger(t config.TelemetryConfig, out io.Writer) (*slog.Logger, *slog.LevelVar) {
+	level := new(slog.LevelVar)
+	_ = level.UnmarshalText([]byte(t.LogLevel)) // an unknown word leaves it at info
+	opts := &slog.HandlerOptions{Level: level}
+	if t.LogFormat == "text" {
+		return slog.New(slog.NewTextHandler(out, opts)), level
+	}
+	return slog.New(slog.NewJSONHandler(out, opts)), level
+}
+
+// logWarnings logs what the configuration of a process warns of, such as deprecated settings.
+func logWarnings(log *slog.Logger, warnings []string) {
+	for _, warning := range warnings {
+		log.Warn(warning)
+	}
+}

@@ -1,0 +1,151 @@
+package peer
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/audit/auditpb"
+	"github.com/dsvault/dsv/internal/control"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// fetch is the only way in which a shard gets to a reader, also if this node is the gateway. If it cannot be recorded,
+// the answer has no shard, and still tells what this holder knows of the newest state.
+func (p *Peers) fetch(
+	ctx context.Context, rep *replica.Replica, q replica.FetchRequest, caller audit.Caller, gateway dsv.NodeID,
+) (replica.Answer, error) {
+	a, err := rep.Shards().Fetch(ctx, q)
+	if err != nil || len(a.Shard) == 0 {
+		return a, err
+	}
+	given := audit.Entry{
+		Operation: dsv.AuditRead,
+		Caller:    caller,
+		Path:      q.Path,
+		Set:       q.Set,
+		Version:   q.Version,
+		GivenTo:   gateway,
+	}
+	if p.Audit.Record(given) != nil {
+		clear(a.Shard)
+		a.Shard = nil
+		a.State = state.ShardNotAsked
+	}
+	return a, nil
+}
+
+// recordHelp counts the parts that another node gets for its repair. A repair goes on without its record.
+func (p *Peers) recordHelp(to dsv.NodeID, parts []*replica.Part) {
+	n := lists.Count(parts, func(part *replica.Part) bool { return len(part.GetPart()) > 0 })
+	if n > 0 {
+		_ = p.Audit.Record(audit.Entry{Operation: dsv.AuditRepair, Caller: audit.Named("node", string(to)), Count: uint64(n)})
+	}
+}
+
+// noNamespace selects the partition by whose stores a request is authenticated that is about none.
+var noNamespace dsv.Namespace
+
+// AuditCluster returns the way to the audit logs of all members, for a caller with a scope. Each member authenticates
+// the caller itself. With the zero Proof it tells only of its chains, and takes copies.
+func (p *Peers) AuditCluster(proof Proof, scope audit.Scope) audit.Cluster {
+	return auditCluster{peers: p, proof: proof, scope: scope}
+}
+
+type auditCluster struct {
+	peers *Peers
+	proof Proof
+	scope audit.Scope
+}
+
+func (c auditCluster) Members() []dsv.NodeID { return c.peers.stores.Load().Config().Members }
+
+func (c auditCluster) Removed() []dsv.NodeID { return c.peers.stores.Load().Config().Removed }
+
+func (c auditCluster) Original(node dsv.NodeID) (original, known bool) {
+	rep := c.peers.stores.Load()
+	for p := range dsv.Partition(rep.Partitions()) {
+		s := rep.StoreOf(p, node)
+		if s.Since != 0 {
+			return false, true
+		}
+		if s.Number == 0 || node == rep.Node() && !slices.Contains(rep.Identity().OwnStores(p), s.ID) {
+			return false, false
+		}
+	}
+	restored, err := replica.Read(rep, func(tx store.Txn) (bool, error) { return control.WasRestored(tx, string(node)) })
+	return !restored && err == nil, err == nil
+}
+
+func (c auditCluster) KeyOf(node dsv.NodeID) []byte {
+	return c.peers.stores.Load().Config().KeyOf(node)
+}
+
+func (c auditCluster) Ask(ctx context.Context, to dsv.NodeID, q *auditpb.Request) (_ *auditpb.Response, err error) {
+	p := c.peers
+	if to == p.self {
+		return p.answerAudit(ctx, c.scope, q)
+	}
+	m := &wire.Audit{Request: wire.Marshal(q)}
+	if c.proof.Caller != nil {
+		m.Proof, err = p.proof(c.proof, noNamespace, to)
+		if err != nil {
+			return nil, err
+		}
+	}
+	resp, err := p.pool.Call(ctx, to, kindAudit, wire.Marshal(m))
+	if err != nil {
+		return nil, err
+	}
+	response := new(auditpb.Response)
+	if wire.Unmarshal(resp, response, audit.MaxElements) != nil {
+		return nil, errMessage
+	}
+	return response, nil
+}
+
+func (p *Peers) answerAudit(ctx context.Context, scope audit.Scope, q *auditpb.Request) (*auditpb.Response, error) {
+	return p.Audit.Answer(ctx, p.AuditCluster(Proof{}, nil), scope, q)
+}
+
+// auditsAtOnce bounds the questions of one member about this node's audit log.
+const auditsAtOnce = 4
+
+func (p *Peers) serveAudit(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) ([]byte, error) {
+	m := new(wire.Audit)
+	if wire.Unmarshal(req, m, 0) != nil {
+		return nil, errMessage
+	}
+	var scope audit.Scope
+	queue := string(from) + " heads" // A question for the heads that a node keeps waits for such questions.
+	if m.Proof != nil {
+		caller, err := p.authenticate(ctx, rep, m.Proof, noNamespace)
+		if err != nil {
+			return nil, err
+		}
+		scope = audit.ScopeOf(caller)
+		queue = string(from)
+	}
+	release, err := p.auditing.Acquire(ctx, queue, 1, auditsAtOnce)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	q := new(auditpb.Request)
+	if wire.Unmarshal(m.Request, q, audit.MaxElements) != nil {
+		return nil, errMessage
+	}
+	if part := q.GetPart(); part != nil {
+		part.Sender = string(from)
+	}
+	response, err := p.answerAudit(ctx, scope, q)
+	if err != nil {
+		return nil, err
+	}
+	return wire.Marshal(response), nil
+}

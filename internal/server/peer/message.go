@@ -1,0 +1,261 @@
+package peer
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/server/tracing"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// Kinds of requests between nodes, each with a message of package wire.
+const (
+	kindStage  = 1
+	kindRevoke = 2
+	kindFetch  = 3
+	kindInfo   = 4
+	kindHelp   = 5
+	kindRepair = 6
+
+	kindEndorse   = 7
+	kindPutNotes  = 8
+	kindListNotes = 9
+	kindGetNotes  = 10
+
+	kindAudit = 11
+
+	kindStageGroup = 12
+)
+
+// MaxLost is how many lost shards one request may name.
+const MaxLost = 512
+
+// maxSmallAnswer bounds an acknowledgement, and what an answer has beside its shard, in bytes.
+const maxSmallAnswer = 16 << 10
+
+var errMessage = dsv.Invalid("message", "is not well-formed")
+
+// Proof is what lets a holder judge a request by itself: the caller, who signs for the
+// holder's store, and the settings revision the coordinator judged by.
+type Proof struct {
+	Caller   *auth.Signer
+	Verbs    auth.Verb
+	Revision uint64
+	Reader   audit.Caller  // for the record of this node's own shard; other holders find out for themselves
+	Span     *tracing.Span // the parent of the holders' spans; nil unless the request is traced
+}
+
+// to returns the proof for one store.
+func (p Proof) to(store dsv.StoreID) *wire.Proof {
+	m := &wire.Proof{Verbs: uint32(p.Verbs), Revision: p.Revision, Span: p.Span.Bytes()}
+	if p.Caller != nil {
+		m.Token, m.Statement = p.Caller.ID, p.Caller.Statement(store)
+		if chain := p.Caller.Chain; chain != nil {
+			m.Chain = []byte(chain.Encoded())
+		}
+	}
+	return m
+}
+
+// decodeStage returns copies of the shards, for the caller to wipe, also with an error.
+func decodeStage(b []byte) (m *wire.Stage, err error) {
+	m = new(wire.Stage)
+	if wire.Unmarshal(b, m, dsv.MaxBatchOps) != nil { // and yet m may have a part
+		err = errMessage
+	}
+	return m, err
+}
+
+func encodeFetch(q replica.FetchRequest, p *wire.Proof) []byte {
+	return wire.Marshal(&wire.Fetch{
+		Proof:     p,
+		Namespace: q.Path.NS.String(),
+		Key:       q.Path.Key.String(),
+		ShareSet:  q.Set.Bytes(),
+		Version:   q.Version,
+		Probe:     q.Probe,
+		Local:     q.Local,
+		Next:      q.Next,
+	})
+}
+
+func decodeFetch(b []byte) (q replica.FetchRequest, p *wire.Proof, err error) {
+	m := new(wire.Fetch)
+	if wire.Unmarshal(b, m, 0) != nil {
+		return q, nil, errMessage
+	}
+	if q.Set, err = dsv.ShareSetFromBytes(m.ShareSet); err != nil {
+		return q, nil, errMessage
+	}
+	q.Version, q.Probe, q.Local = m.Version, m.Probe, m.Local
+	q.Next = m.Next
+	if m.Key == "" && q.Set.IsZero() {
+		q.Path.NS, err = dsv.ParseNamespace(m.Namespace)
+	} else {
+		q.Path, err = dsv.ParsePath(m.Namespace, m.Key)
+	}
+	return q, m.Proof, err
+}
+
+func encodeAnswer(a replica.Answer) []byte {
+	m := &wire.Answer{Store: a.Store[:], Decided: a.Decided, Owners: a.OwnersChangedAt, State: uint32(a.State), Shard: a.Shard}
+	m.Staged = lists.Map(a.Staged, dsv.TxID.Bytes)
+	return wire.Marshal(m)
+}
+
+// decodeAnswer wipes b: the shard is left in the answer alone, and with an error
+// nowhere. It refuses an answer that is much larger than the shard that was asked for: else a
+// hostile holder could leave a whole frame with each read.
+func decodeAnswer(b []byte, shardSize int) (a replica.Answer, err error) {
+	m := new(wire.Answer)
+	defer func() {
+		if clear(b); err != nil {
+			clear(m.Shard)
+		}
+	}()
+	if len(b) > shardSize+maxSmallAnswer || wire.Unmarshal(b, m, replica.MaxStaged) != nil || copy(a.Store[:], m.Store) != len(a.Store) {
+		return a, errMessage
+	}
+	a.Decided, a.OwnersChangedAt, a.State, a.Shard = m.Decided, m.Owners, state.ShardState(m.State), m.Shard
+	for _, b := range m.Staged {
+		t, err := dsv.TxIDFromBytes(b)
+		if err != nil {
+			return a, errMessage
+		}
+		a.Staged = append(a.Staged, t)
+	}
+	return a, nil
+}
+
+func encodeLost(l state.ShardRef) *wire.Lost {
+	return &wire.Lost{Namespace: l.Path.NS.String(), Key: l.Path.Key.String(), Version: l.Version, ShareSet: l.Set.Bytes()}
+}
+
+func decodeLost(m *wire.Lost) (l state.ShardRef, err error) {
+	l.Version = m.GetVersion()
+	l.Set, _ = dsv.ShareSetFromBytes(m.GetShareSet()) // else it is not named
+	l.Path, err = dsv.ParsePath(m.GetNamespace(), m.GetKey())
+	return l, err
+}
+
+func encodeHelp(q replica.HelpRequest) []byte {
+	m := &wire.Help{Rank: uint32(q.Rank), Lost: lists.Map(q.Lost, encodeLost)}
+	for rank, id := range q.Stores {
+		m.Helpers = append(m.Helpers, &wire.Helper{Rank: uint32(rank), Store: id[:]})
+	}
+	return wire.Marshal(m)
+}
+
+func decodeHelp(b []byte) (q replica.HelpRequest, err error) {
+	m := new(wire.Help)
+	if wire.Unmarshal(b, m, MaxLost+255) != nil {
+		return q, errMessage
+	}
+	q = replica.HelpRequest{Rank: int(m.Rank), Stores: map[int]dsv.StoreID{}, Lost: make([]state.ShardRef, len(m.Lost))}
+	for _, h := range m.Helpers {
+		if len(h.Store) != len(dsv.StoreID{}) {
+			return q, errMessage
+		}
+		q.Stores[int(h.Rank)] = dsv.StoreID(h.Store)
+	}
+	for i, l := range m.Lost {
+		if q.Lost[i], err = decodeLost(l); err != nil {
+			return q, err
+		}
+	}
+	return q, nil
+}
+
+// SetStatus sets in m what a node tells of its keys, files and disk, and that it stops.
+func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
+	m.KeyAtRisk, m.StaleKeepers, m.DiskFree, m.DiskFloor = i.KeyAtRisk, i.StaleKeepers, i.DiskFree, i.DiskFloor
+	m.People, m.Trusts, m.Keepers = fmt.Sprintf("%.40s", i.People), fmt.Sprintf("%.40s", i.Trusts), fmt.Sprintf("%.1000s", i.Keepers)
+	m.KeeperAlarm, m.Unreadable = i.KeeperAlarm, i.Unreadable
+	m.AuditFailing = i.AuditFailing
+	m.Store = fmt.Sprintf("%.20s", cmp.Or(i.Store, "badger"))
+	m.StoreServer = fmt.Sprintf("%.100s", i.StoreServer)
+	m.StoreAway = i.StoreAway
+	for p, at := range i.Positions[:max(len(i.Positions)-1, 0)] { // the last is the control topic
+		noVote := at.Offset >= 0 && bytes.Equal(at.HeadDigest, make([]byte, 32)) // See replica.SyncMonitor.Positions.
+		if i.Refusing || at.Lost || noVote {
+			m.Stopped = append(m.Stopped, dsv.Partition(p))
+		}
+	}
+	if i.Stopping {
+		m.State = "stopping"
+	}
+	if i.Diskless {
+		m.State = "diskless"
+	}
+	if i.Warning != "" {
+		m.MustRun = []string{fmt.Sprintf("it says of itself: %#q", i.Warning)}
+	}
+}
+
+// ErrOtherStore is a holder's answer to a proof that was not made for its store. The node that asks may lag behind
+// the log. Test for it with errors.Is.
+var ErrOtherStore = dsv.E(dsv.KindUnavailable, "other_store", otherStoreDetail)
+
+// otherStoreDetail must not change: older nodes send this text with the code not_ready, and recognize the cause by it.
+const otherStoreDetail = "the caller's proof is not for this node's store: the node that asks may lag behind the log"
+
+// Lagging reports whether a holder has refused because it, or the node that asked, is behind the log.
+func Lagging(err error) bool {
+	code := dsv.CodeOf(err)
+	return code == dsv.CodeNotReady || code == ErrOtherStore.Code
+}
+
+// maxText bounds each text of an error that crosses the wire, in bytes.
+const maxText = 1024
+
+func encodeError(err error) []byte {
+	e := dsv.AsError(err)
+	return wire.Marshal(&wire.Error{Kind: uint32(e.Kind), Code: clip(string(e.Code)), Field: clip(e.Field), Detail: clip(e.Detail), RetryMs: e.RetryAfter.Milliseconds()})
+}
+
+var controls = regexp.MustCompile(`\p{Cc}`)
+
+// clip bounds a text sent to or from another node. It leaves no control characters: texts
+// reach headers, logs and terminals.
+func clip(s string) string {
+	return controls.ReplaceAllString(strings.ToValidUTF8(strings.Clone(s[:min(len(s), maxText)]), ""), " ") // a part would keep the whole in memory
+}
+
+// isCode reports whether s has the form of a dsv.Code.
+var isCode = regexp.MustCompile(`^[a-z0-9_]{1,64}$`).MatchString
+
+// passedOn are the kinds that reach callers. With a code of its choice, a holder could tell them that a secret exists, or is missing.
+var passedOn = map[dsv.Kind]dsv.Code{dsv.KindUnauthenticated: dsv.CodeUnauthenticated, dsv.KindDenied: dsv.CodeDenied, dsv.KindTooMany: dsv.CodeTooMany, dsv.KindDiskFull: dsv.CodeDiskFull}
+
+// ForCaller reports whether the caller should see this error of a holder.
+func ForCaller(err error) bool { return passedOn[dsv.KindOf(err)] != "" }
+
+// decodeError never fails: what it cannot read becomes an internal error, and so
+// does a kind that it does not know. It does not trust the sender to keep the limits.
+func decodeError(p []byte) *dsv.Error {
+	m := new(wire.Error)
+	if err := wire.Unmarshal(p, m, 0); err != nil || !isCode(m.Code) {
+		return dsv.E(dsv.KindInternal, dsv.CodeInternal, "the other node's error could not be read")
+	}
+	kind := dsv.Kind(min(m.Kind, 255))
+	if kind.Status() == dsv.KindInternal.Status() {
+		kind = dsv.KindInternal
+	}
+	if kind == ErrOtherStore.Kind && m.Detail == otherStoreDetail { // An older node has no code for this cause.
+		m.Code = string(ErrOtherStore.Code)
+	}
+	return &dsv.Error{
+		Kind: kind, Code: cmp.Or(passedOn[kind], dsv.Code(m.Code)), Field: clip(m.Field), Detail: clip(m.Detail),
+		RetryAfter: time.Duration(max(0, min(m.RetryMs, 3_600_000))) * time.Millisecond,
+	}
+}

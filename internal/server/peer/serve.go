@@ -1,0 +1,236 @@
+package peer
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// serveTimeout bounds what one request of a peer may take here.
+const serveTimeout = 5 * time.Second
+
+// Serve is the Handler of the pool: it checks the caller's rights and asks the
+// replica.
+func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byte) ([]byte, error) {
+	rep := p.rep.Load()
+	if rep == nil {
+		return nil, errSealed
+	}
+	if kind == kindFetch { // only authorize may wait, and it has a limit of its own
+		return p.serveFetch(ctx, rep, from, req)
+	}
+	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
+	defer cancel()
+	switch kind {
+	case kindStage:
+		return p.serveStage(ctx, rep, from, req)
+	case kindStageGroup:
+		return p.serveStageGroup(ctx, rep, from, req)
+	case kindRevoke:
+		m := new(wire.Revoke)
+		err1 := wire.Unmarshal(req, m, 0)
+		t, err2 := dsv.TxIDFromBytes(m.Txid)
+		if err1 != nil || err2 != nil {
+			return nil, errMessage
+		}
+		return nil, rep.Shards().Abort(ctx, from, t)
+	case kindHelp:
+		q, err := decodeHelp(req)
+		if err != nil {
+			return nil, err
+		}
+		parts, err := rep.Shards().Help(ctx, from, q)
+		if err != nil {
+			return nil, err
+		}
+		p.recordHelp(from, parts)
+		return wire.Marshal(&wire.Parts{Parts: parts}), nil
+	case kindRepair:
+		m := new(wire.Lost)
+		if wire.Unmarshal(req, m, 0) != nil {
+			return nil, errMessage
+		}
+		l, err := decodeLost(m)
+		if err != nil {
+			return nil, err
+		}
+		return nil, p.Repair(ctx, l)
+	case kindEndorse, kindPutNotes, kindListNotes, kindGetNotes:
+		return p.serveLogins(ctx, from, kind, req)
+	case kindAudit:
+		return p.serveAudit(ctx, rep, from, req)
+	case kindInfo:
+		return wire.Marshal(p.info(rep)), nil
+	}
+	return nil, dsv.Invalid("kind", "is not one this node knows")
+}
+
+func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) (_ []byte, err error) {
+	m, err := decodeStage(req)
+	defer crypt.Wipe(m.Shards)
+	span := p.Tracer.Continue(m.Proof.GetSpan(), spanStage)
+	defer func() { span.End(err) }()
+	if err == nil {
+		err = AwaitSettings(ctx, rep, m.Proof.GetRevision()) // first: a PREPARE takes more memory once it is read
+	}
+	if err != nil {
+		return nil, err
+	}
+	q := replica.StageRequest{From: from, Shards: m.Shards}
+	q.Prepare, err = p.readPrepare(ctx, rep, from, m.Prepare)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.authorizeStage(ctx, rep, q.Prepare, m.Proof); err != nil {
+		return nil, err
+	}
+	ack, err := rep.Shards().Stage(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	return wire.Marshal(ack), nil
+}
+
+// authorizeStage returns an error unless the proof shows a caller who may make all operations of a PREPARE.
+func (p *Peers) authorizeStage(ctx context.Context, rep *replica.Replica, q *meta.Prepare, proof *wire.Proof) error {
+	if !namesItsCaller(q.Msg, proof) {
+		return dsv.Invalid("caller", "is not who has signed")
+	}
+	for i, o := range q.Msg.GetOps() {
+		verb := auth.VerbsOfOp(o)
+		if verb == 0 {
+			return dsv.Invalid("kind", "is not one this node knows")
+		}
+		if _, err := p.authorize(ctx, rep, proof, verb, q.Path(i)); err != nil {
+			return err
+		}
+	}
+	if len(q.Checks) > 0 {
+		if _, err := p.authorize(ctx, rep, proof, auth.Read, dsv.Path{NS: q.NS}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readPrepare decodes one PREPARE of each member at a time, because a forged one takes much time and memory.
+func (p *Peers) readPrepare(ctx context.Context, rep *replica.Replica, from dsv.NodeID, b []byte) (*meta.Prepare, error) {
+	unlock, err := p.reading.Lock(ctx, string(from))
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	if err := ctx.Err(); err != nil { // Nobody waits for the answer any more.
+		return nil, err
+	}
+	return rep.Shards().ReadPrepare(b)
+}
+
+func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) (_ []byte, err error) {
+	q, proof, err := decodeFetch(req)
+	if err != nil {
+		return nil, err
+	}
+	span := p.Tracer.Continue(proof.GetSpan(), spanFetch)
+	defer func() { span.End(err) }()
+	verbs := auth.Verb(proof.GetVerbs())
+	if !q.Set.IsZero() && !q.Probe {
+		verbs |= auth.Read
+	}
+	caller, err := p.authorize(ctx, rep, proof, verbs, q.Path)
+	if err != nil {
+		return nil, err
+	}
+	a, err := p.fetch(ctx, rep, q, audit.CallerOf(caller), from)
+	defer clear(a.Shard)
+	if err != nil {
+		return nil, err
+	}
+	return encodeAnswer(a), nil
+}
+
+// AwaitSettings waits until this node has a revision of the settings that another node has gone by.
+func AwaitSettings(ctx context.Context, rep *replica.Replica, revision uint64) error {
+	if err := rep.Health().CanAuthenticate(); err != nil || rep.Tokens().Revision() >= revision {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
+	defer cancel()
+	if err := rep.WaitApplied(ctx, dsv.Position{Partition: commitlog.Control, Offset: int64(min(revision, math.MaxInt64)) - 1}); err != nil {
+		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: string(rep.Node()) + " does not know the newest tokens yet: try again, or ask dsvctl status", Err: err}
+	}
+	return nil
+}
+
+// authorize decides whether a request may be served, by the caller's own proof, at
+// the revision the coordinator authorized by or a newer one.
+func (p *Peers) authorize(
+	ctx context.Context, rep *replica.Replica, proof *wire.Proof, verbs auth.Verb, path dsv.Path,
+) (*auth.Caller, error) {
+	if verbs == 0 {
+		return nil, auth.ErrDenied
+	}
+	caller, err := p.authenticate(ctx, rep, proof, path.NS)
+	if err != nil {
+		return nil, err
+	}
+	return caller, caller.AllowNamespace(verbs, path.NS)
+}
+
+// authenticate returns the caller whom a proof shows, for a request about a namespace.
+func (p *Peers) authenticate(
+	ctx context.Context, rep *replica.Replica, proof *wire.Proof, ns dsv.Namespace,
+) (*auth.Caller, error) {
+	if err := AwaitSettings(ctx, rep, proof.GetRevision()); err != nil {
+		return nil, err
+	}
+	caller, err := p.judge(rep, proof, rep.PartitionOf(ns))
+	if err == auth.ErrOtherStore { // errors.Is would match every error with the same code.
+		return nil, ErrOtherStore
+	}
+	return caller, err
+}
+
+// judge returns the caller whom a proof shows to this node's store in a partition.
+func (p *Peers) judge(rep *replica.Replica, proof *wire.Proof, in dsv.Partition) (*auth.Caller, error) {
+	if len(proof.GetChain()) == 0 {
+		stores := rep.Identity().OwnStores(in)
+		return rep.Tokens().Judge(rep.ClusterID(), proof.GetToken(), proof.GetStatement(), time.Now().UnixMicro(), stores...)
+	}
+	if p.Logins == nil {
+		return nil, errSealed
+	}
+	return p.Logins.Judge(in, proof.GetChain(), proof.GetStatement())
+}
+
+// namesItsCaller reports whether a PREPARE has the id and the name of the caller whom a proof claims to show.
+func namesItsCaller(m *metapb.Prepare, proof *wire.Proof) bool {
+	if len(proof.GetChain()) == 0 {
+		return m.GetCaller() == "token:"+proof.GetToken() && m.GetCallerName() == ""
+	}
+	chain, err := auth.ParseChain(proof.GetChain())
+	return err == nil && m.GetCaller() == chain.CallerID() && m.GetCallerName() == chain.LoginName()
+}
+
+// info returns what this node reports about itself.
+func (p *Peers) info(rep *replica.Replica) *wire.Info {
+	info := rep.Info()
+	info.Whole = info.Whole && !p.LacksNotes()
+	if p.Logins != nil {
+		info.Notes = p.Logins.NewestNote()
+	}
+	if p.Describe != nil {
+		p.Describe(info)
+	}
+	return info
+}

@@ -1,0 +1,130 @@
+package peer
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// StageGroup is Stage for several transactions in one message, each with its own proof. Unless the whole message
+// fails, done gets an acknowledgement for each request, or nil for one that has to be sent alone.
+func (p *Peers) StageGroup(
+	ctx context.Context, to dsv.NodeID, requests []replica.StageRequest, proofs []Proof, done func([]*metapb.Ack, error),
+) GiveUp {
+	if to == p.self {
+		if rep := p.rep.Load(); rep != nil {
+			spans := localGroupSpans(proofs)
+			acks, err := rep.Shards().StageGroup(ctx, requests)
+			spans.end(err)
+			done(acks, err)
+		} else {
+			done(nil, errSealed)
+		}
+		return answered
+	}
+	m := new(wire.StageGroup)
+	digests := make([][32]byte, len(requests))
+	for i, q := range requests {
+		stage := new(wire.Stage) // It stays empty for a store that must not get the shards.
+		if signed, err := p.proof(proofs[i], q.NS, to); err == nil {
+			stage = &wire.Stage{Proof: signed, Prepare: q.Bytes, Shards: q.Shards}
+		}
+		m.Stages = append(m.Stages, stage)
+		digests[i] = q.Digest
+	}
+	frame := wire.Marshal(m)
+	defer clear(frame) // Go copies it.
+	return p.pool.Go(to, kindStageGroup, frame, func(resp []byte, err error) {
+		if err != nil {
+			done(nil, err)
+			return
+		}
+		done(decodeStagedGroup(resp, digests))
+	})
+}
+
+// decodeStagedGroup returns the acknowledgements of the PREPAREs with these digests. It verifies no signature.
+func decodeStagedGroup(b []byte, digests [][32]byte) ([]*metapb.Ack, error) {
+	m := new(wire.StagedGroup)
+	if len(b) > maxSmallAnswer || wire.Unmarshal(b, m, 0) != nil || len(m.Staged) != len(digests) {
+		return nil, errMessage
+	}
+	acks := make([]*metapb.Ack, len(digests))
+	var staged []int
+	for i := range digests {
+		if m.Staged[i] {
+			staged = append(staged, i)
+		}
+	}
+	if len(staged) == 0 {
+		return acks, nil
+	}
+	_, paths := proof.Tree(lists.Map(staged, func(i int) [32]byte { return digests[i] }))
+	for leaf, ack := range meta.AcksOf(m.StoreId, m.Signature, paths) {
+		acks[staged[leaf]] = ack
+	}
+	return acks, nil
+}
+
+func (p *Peers) serveStageGroup(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) (_ []byte, err error) {
+	m := new(wire.StageGroup)
+	defer func() {
+		for _, stage := range m.Stages {
+			crypt.Wipe(stage.Shards)
+		}
+	}()
+	if wire.Unmarshal(req, m, 2*meta.MaxGroupOps) != nil { // Each stage counts, and each shard.
+		return nil, errMessage
+	}
+	spans := p.remoteGroupSpans(m.Stages)
+	defer func() { spans.end(err) }()
+	requests, err := p.readGroup(ctx, rep, from, m.Stages)
+	if err != nil {
+		return nil, err
+	}
+	acks, err := rep.Shards().StageGroup(ctx, requests)
+	if err != nil {
+		return nil, err
+	}
+	answer := &wire.StagedGroup{Staged: lists.Map(acks, func(ack *metapb.Ack) bool { return ack != nil })}
+	if i := slices.Index(answer.Staged, true); i >= 0 {
+		answer.StoreId = acks[i].StoreId
+		answer.Signature = acks[i].Signature
+	}
+	return wire.Marshal(answer), nil
+}
+
+// readGroup returns a request for each stage, which is empty unless the stage can be authorized at once. Like
+// readPrepare, it works on one message of each member at a time.
+func (p *Peers) readGroup(
+	ctx context.Context, rep *replica.Replica, from dsv.NodeID, stages []*wire.Stage,
+) ([]replica.StageRequest, error) {
+	unlock, err := p.reading.Lock(ctx, string(from))
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	requests := make([]replica.StageRequest, len(stages))
+	for i, m := range stages {
+		if len(m.Prepare) > meta.MaxGroupedPrepare {
+			return nil, errMessage
+		}
+		prepare, err := rep.Shards().ReadPrepare(m.Prepare)
+		if err == nil && prepare.Groupable() && p.authorizeStage(sleep.Never, rep, prepare, m.Proof) == nil {
+			requests[i] = replica.StageRequest{Prepare: prepare, From: from, Shards: m.Shards}
+		}
+	}
+	return requests, nil
+}

@@ -1,0 +1,438 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/control"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// logEvery is after how many attempts the applier logs again why it applies no record.
+const logEvery = 60
+
+// applier reads the log, applies its records to the store, and publishes their effects to the other parts.
+type applier struct {
+	*env
+	db       *database
+	parts    *partitions
+	identity *StoreIdentity
+	shards   *Shards
+	owners   *ownerTracker
+	notifier *notifier
+
+	fail     func(error)
+	onTick   func(p dsv.Partition, nonce uint64) // is called inside the transaction
+	onMark   func(context.Context, entry) error  // is called before any later record is applied
+	onConfig func(meta.Config)                   // may be nil
+
+	announced uint64                // the epoch that onConfig was last called with
+	blocked   atomic.Pointer[error] // why no record is applied for now, or nil
+}
+
+// entry is a record of the log and what it says.
+type entry struct {
+	commitlog.Record
+	m       *metapb.Record // nil if the record cannot be decoded, which makes it void
+	commits []*meta.Commit // of a COMMIT or a GROUP
+}
+
+// applied collects what one store transaction changes. publish makes it visible after the commit.
+type applied struct {
+	shards   shardChanges
+	confs    map[dsv.Partition]meta.Config
+	heads    []meta.Head     // after each record
+	joins    []dsv.Partition // where the current stores may have changed
+	newRanks []dsv.Partition // where this node has got a rank
+	events   []Event
+	fatal    error // stops the replica once the rest is published
+
+	settings bool // the settings have changed
+}
+
+// run applies the log until ctx ends or the replica fails. It does not wait for the disk, except after a setting. So
+// after a crash of the machine the store can have an earlier position, and the log is read again from there.
+func (a *applier) run(ctx context.Context) {
+	f := &feed{log: a.log, decode: a.decode, onDiverged: a.stopDiverged}
+	for ctx.Err() == nil {
+		records, err := f.next(ctx)
+		began := time.Now()
+		if err == nil {
+			err = a.applyBatch(ctx, records)
+		}
+		if err != nil {
+			if ctx.Err() == nil {
+				a.fail(err)
+			}
+			return
+		}
+		end := time.Now()
+		f.pauseUntil = end.Add(min(end.Sub(began), maxPause))
+	}
+}
+
+// decode also verifies the signatures in a COMMIT, so that the store transaction does not wait for that.
+func (a *applier) decode(rec commitlog.Record) entry {
+	e := entry{Record: rec, m: meta.Decode(rec.Body)}
+	if e.m != nil && rec.Partition != commitlog.Control {
+		e.commits = meta.ReadCommits(e.m, a.quorum.N, a.shards.roots.signed, a.shards.prepares.read)
+	}
+	return e
+}
+
+// stopDiverged stops a partition whose log does not continue what this node has applied.
+func (a *applier) stopDiverged(d commitlog.Divergence) {
+	p := a.parts.part(d.Partition)
+	stop := state.Stop{Reason: state.RecordsLost, Detail: d.Reason}
+	if d.Begin > max(p.headNow().Offset+1, a.log.First()) {
+		stop = stopTrimmed
+	}
+	p.stop.Store(&stop)
+	a.parts.leaveIfClosed()
+	a.logger.Error("the log no longer matches what this node has applied; the partition stops",
+		"partition", d.Partition, "reason", d.Reason)
+}
+
+func (a *applier) applyBatch(ctx context.Context, records []entry) error {
+	if err := a.applySome(ctx, records); err != nil {
+		return fmt.Errorf("apply: %w", err)
+	}
+	last := records[len(records)-1]
+	if last.m.GetMark() != nil && last.Partition != commitlog.Control {
+		return a.onMark(ctx, last)
+	}
+	return nil
+}
+
+// applySome applies records in one transaction. It halves them if that is too big, takes too long, or has a record
+// that this version does not understand.
+func (a *applier) applySome(ctx context.Context, records []entry) error {
+	err := a.applyWithRetry(ctx, records)
+	fewerMayPass := errors.Is(err, store.ErrTxnTooBig) || errors.Is(err, store.ErrExpired) || errors.Is(err, meta.ErrTooOld)
+	if len(records) <= 1 || !fewerMayPass {
+		return err
+	}
+	half := len(records) / 2
+	if err := a.applySome(ctx, records[:half]); err != nil {
+		return err
+	}
+	return a.applySome(ctx, records[half:])
+}
+
+// applyWithRetry tries again every second while the disk is full, or if the transaction of a single record has
+// expired because the process was paused. It never gets past a record that only a later version understands.
+func (a *applier) applyWithRetry(ctx context.Context, records []entry) error {
+	for tries := 0; ; tries++ {
+		err := a.applyLatched(ctx, records)
+		blocksAlone := errors.Is(err, store.ErrExpired) || errors.Is(err, meta.ErrTooOld)
+		retry := errors.Is(err, store.ErrDiskFull) || len(records) <= 1 && blocksAlone
+		if !retry {
+			wasBlocked := a.blocked.Swap(nil) != nil
+			if wasBlocked && err == nil {
+				a.logger.Info("the log is applied again")
+			}
+			return err
+		}
+		a.blocked.Store(&err)
+		if tries%logEvery == 0 {
+			a.logger.Error("the log is not applied for now; this node tries again every second", "err", err)
+		}
+		if !sleep.For(ctx, time.Second) {
+			return ctx.Err()
+		}
+	}
+}
+
+// isBlocked reports whether the applier is waiting to try a record again.
+func (a *applier) isBlocked() bool { return a.blocked.Load() != nil }
+
+// detectBlocked reports why no record is applied for now. Another node can serve the request, so each cause is of
+// KindUnavailable, on which clients try the next node.
+func (a *applier) detectBlocked() *health.Finding {
+	blocked := a.blocked.Load()
+	if blocked == nil {
+		return nil
+	}
+	switch err := *blocked; {
+	case errors.Is(err, store.ErrGone):
+		return health.StoreGone.Because(dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
+			fmt.Sprintf("the store of %s was deleted or moved, so it cannot follow the log; use another node", a.node)))
+	case errors.Is(err, store.ErrDiskFull):
+		return health.DiskFull.Because(errDiskFull(a.node))
+	case errors.Is(err, meta.ErrTooOld):
+		return health.VersionTooOld.Because(dsv.AsError(err))
+	default:
+		refusal := retryLater("this node cannot follow the log for now; use another node")
+		refusal.Err = err
+		return health.ApplyRetrying.Because(refusal)
+	}
+}
+
+// applyLatched applies and publishes records while it holds the latches of the transactions that they commit.
+func (a *applier) applyLatched(ctx context.Context, records []entry) error {
+	var latched []dsv.TxID
+	seen := map[dsv.TxID]bool{}
+	for _, rec := range records {
+		for _, c := range rec.commits {
+			if !seen[c.Tx] {
+				seen[c.Tx] = true
+				latched = append(latched, c.Tx)
+			}
+		}
+	}
+	defer a.shards.latch.lock(latched...)()
+	out, err := a.applyTxn(ctx, records)
+	if err != nil {
+		return err
+	}
+	a.publish(out)
+	return out.fatal
+}
+
+// applyTxn applies records, and stores their positions, in one store transaction.
+func (a *applier) applyTxn(ctx context.Context, records []entry) (*applied, error) {
+	tx, err := a.db.store.Begin(ctx, store.ReadWriteReserve)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = tx.Abort() }()
+	out := &applied{confs: map[dsv.Partition]meta.Config{}}
+	run := meta.NewRun(tx)
+	newest := map[dsv.Partition]commitlog.Record{}
+	for _, rec := range records {
+		if a.parts.part(rec.Partition).stopped() || a.ended(rec.Partition, out) {
+			continue
+		}
+		newest[rec.Partition] = rec.Record
+		if rec.Partition == commitlog.Control {
+			err = a.applySetting(tx, rec, out)
+		} else {
+			err = a.applyRecord(tx, run, rec, out)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("partition %d offset %d: %w", rec.Partition, rec.Offset, err)
+		}
+	}
+	if err := run.Flush(); err != nil {
+		return nil, err
+	}
+	commit := tx.CommitNoSync
+	if out.settings {
+		// This waits for the disk, because a node that starts without the log must know what was revoked.
+		commit = func() error { return a.parts.cache.Commit(ctx, tx) }
+	}
+	for p, rec := range newest {
+		topic := a.log.TopicID(p)
+		row := append(binary.BigEndian.AppendUint32(nil, uint32(rec.Epoch)), topic[:]...)
+		if err := tx.Put(state.EpochKey(p), row); err != nil {
+			return nil, err
+		}
+	}
+	if err := commit(); err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// ended is partitions.Ended with the CONFIGs in out, which are applied but not published yet.
+func (a *applier) ended(p dsv.Partition, out *applied) bool {
+	if conf, ok := out.confs[p]; ok {
+		return a.parts.closesLog(&conf)
+	}
+	return a.parts.Ended(p)
+}
+
+// epochRowSize is the size of the row under state.EpochKey: a leader epoch and a topic id.
+const epochRowSize = 4 + 16
+
+// Cursors returns where to continue reading each partition.
+func (r *Replica) Cursors() (map[dsv.Partition]commitlog.Cursor, error) {
+	from := map[dsv.Partition]commitlog.Cursor{}
+	err := r.View(func(tx store.Txn) error {
+		for _, p := range r.all {
+			head := p.headNow()
+			c := commitlog.Cursor{Next: head.Offset + 1, Time: head.At, Epoch: -1}
+			row, err := store.Value(tx, state.EpochKey(p.id))
+			if err != nil {
+				return err
+			}
+			if len(row) == epochRowSize { // There is no row if the state came from a checkpoint.
+				c.Epoch = int32(binary.BigEndian.Uint32(row))
+				copy(c.TopicID[:], row[4:])
+			}
+			from[p.id] = c
+		}
+		return nil
+	})
+	return from, err
+}
+
+// applySetting applies one record of the control topic.
+func (a *applier) applySetting(tx store.Txn, rec entry, out *applied) error {
+	setting, err := control.Apply(tx, a.log.Scope, rec.Record, rec.m)
+	if err != nil {
+		return err
+	}
+	if setting.Config != nil {
+		out.confs[commitlog.Control] = *setting.Config
+	}
+	out.heads = append(out.heads, setting.Head)
+	out.settings = out.settings || setting.Changed
+	return nil
+}
+
+// applyRecord applies one record of any other partition.
+func (a *applier) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *applied) error {
+	eff, err := run.Apply(meta.Input{
+		Partition:  rec.Partition,
+		Offset:     rec.Offset,
+		AppendTime: rec.AppendTime,
+		Record:     rec.m,
+		Commits:    rec.commits,
+	})
+	if err != nil {
+		return err
+	}
+	if err := a.followCommits(tx, rec, &eff, out); err != nil {
+		return err
+	}
+	if tick := rec.m.GetTick(); tick != nil {
+		a.onTick(rec.Partition, tick.GetNonce())
+	}
+	if eff.Config != nil {
+		if err := a.followConfig(tx, rec, eff, out); err != nil {
+			return err
+		}
+	}
+	if eff.Join != nil {
+		if err := a.followJoin(tx, rec, eff, out); err != nil {
+			return err
+		}
+	}
+	out.heads = append(out.heads, eff.Head)
+	return state.KeepInTail(tx, rec.Record, eff.Void != "")
+}
+
+// followCommits acts on the verdict of each COMMIT in a record.
+func (a *applier) followCommits(tx store.Txn, rec entry, eff *meta.Effects, out *applied) error {
+	pos := dsv.Position{Partition: rec.Partition, Offset: rec.Offset}
+	budget := clearAtOnce
+	for i, c := range rec.commits {
+		verdict := eff.VerdictOf(i)
+		if verdict.Decided != nil {
+			if err := a.shards.decide(tx, verdict.Decided, &budget, &out.shards); err != nil {
+				return err
+			}
+		}
+		event := Event{Tx: c.Tx, Decided: verdict.Decided, Void: verdict.Void, Digest: c.Digest, Position: pos}
+		out.events = append(out.events, event)
+	}
+	return nil
+}
+
+// followConfig acts on a CONFIG that has taken effect in a partition.
+func (a *applier) followConfig(tx store.Txn, rec entry, eff meta.Effects, out *applied) error {
+	p, conf := rec.Partition, *eff.Config
+	if err := a.parts.checkConfig(conf); err != nil {
+		return err
+	}
+	// An old CONFIG may name an old key. Only a change while this node follows the log stops it.
+	mismatch := a.identity.checkMemberKey(conf)
+	if mismatch != nil && a.parts.part(p).complete.Load() && conf.Epoch >= a.parts.Config().Epoch {
+		out.fatal = mismatch
+	}
+	out.confs[p] = conf
+	out.joins = append(out.joins, p)
+
+	// A partition that had no CONFIG has no versions, so no shards can be missing there.
+	gotRank := eff.Before.Epoch > 0 && eff.Before.Rank(p, a.node) < 0 && conf.Rank(p, a.node) >= 0
+	if gotRank {
+		out.newRanks = append(out.newRanks, p)
+		if err := tx.Put(state.NewRankKey(p), nil); err != nil {
+			return err
+		}
+	}
+	return control.NoteConfig(tx, conf.Epoch, rec.m.GetConfig())
+}
+
+// followJoin acts on a JOIN that has taken effect.
+func (a *applier) followJoin(tx store.Txn, rec entry, eff meta.Effects, out *applied) error {
+	join := eff.Join
+	out.joins = append(out.joins, rec.Partition)
+	if join.Node != a.node {
+		if eff.Head.OwnersChangedAt == rec.Offset && a.parts.part(rec.Partition).complete.Load() {
+			a.logger.Warn("a member has a new data directory: if nobody has replaced its disk, its folder was stolen",
+				"member", join.Node, "partition", rec.Partition)
+		}
+		return nil
+	}
+	if join.Replaces != a.identity.ID() {
+		return nil
+	}
+	if err := a.identity.retire(tx, rec.Partition); err != nil {
+		return err
+	}
+	out.fatal = health.StoreReplaced.Newf("store %s of this node was replaced by %s: another process runs as %s, "+
+		"or has run. If that was you and it is off, start this node again", a.identity.ID(), join.StoreID, join.Node)
+	return nil
+}
+
+// publish updates the state in memory after the commit, and wakes those who wait.
+func (a *applier) publish(out *applied) {
+	a.shards.publish(&out.shards)
+	for _, p := range out.newRanks {
+		a.parts.part(p).newRank.Store(true)
+	}
+
+	// The stores come first, then the CONFIGs, then the heads. ownerTracker.poll reads them in reverse order.
+	for _, p := range out.joins {
+		out.fatal = cmp.Or(a.reloadStores(p), out.fatal)
+	}
+	for p, c := range out.confs {
+		a.parts.part(p).conf.Store(&c)
+	}
+	if len(out.confs) > 0 {
+		a.announceConfig()
+	}
+	a.notifier.noteCommits(out.events) // Whoever has seen a head may ask Touched.
+	for _, h := range out.heads {
+		a.parts.part(h.Partition).setHead(h)
+		a.owners.headApplied(h)
+	}
+
+	a.notifier.deliver(out.events)
+	if len(out.confs) > 0 {
+		a.parts.leaveIfClosed()
+	}
+}
+
+// reloadStores reads the stores of a partition, again if the transaction expires because the process was paused.
+func (a *applier) reloadStores(p dsv.Partition) error {
+	for {
+		err := a.db.View(func(tx store.Txn) error { return a.identity.loadStores(tx, p) })
+		if !errors.Is(err, store.ErrExpired) {
+			return err
+		}
+	}
+}
+
+// announceConfig calls onConfig if there is a newer CONFIG than at its last call.
+func (a *applier) announceConfig() {
+	conf := a.parts.Config()
+	if a.onConfig != nil && conf.Epoch > a.announced {
+		a.announced = conf.Epoch
+		a.onConfig(conf)
+	}
+}

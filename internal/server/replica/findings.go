@@ -1,0 +1,245 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/state"
+)
+
+// registerDetectors lists all that a replica can find wrong with itself. The catalog of package health says which
+// gates each kind closes. Where several findings close a gate, the client gets the cause of the first one here.
+func (r *Replica) registerDetectors(cfg Config) {
+	h, log := r.health, r.env.log
+
+	// Reads and writes.
+	h.Register(r.detectFailure, health.ReplicaFailed)
+	h.RegisterPartition(r.detectStop, health.PartitionStopped)
+	h.Register(r.applier.detectBlocked, health.StoreGone, health.DiskFull, health.VersionTooOld, health.ApplyRetrying)
+	if cfg.Hangs != nil {
+		hangsAlone := func() bool { return cfg.Hangs() && r.peers.view().hangsAlone }
+		r.registerIf(health.DiskHangs, cfg.Hangs, errDiskHangs(cfg.Node))
+		r.registerIf(health.DiskHangsAlone, hangsAlone, errDiskHangs(cfg.Node))
+	}
+	if cfg.Room != nil {
+		r.registerIf(health.DiskLow, func() bool { return !cfg.Room() }, errDiskFull(cfg.Node))
+	}
+	h.RegisterPartition(r.detectSilence, health.PartitionSilent)
+
+	// The start.
+	h.Register(r.joiner.detectWrongKey, health.MemberKeyMismatch)
+	h.Register(r.joiner.detectEmptyDisk, health.EmptyDisk)
+	h.Register(r.detectNoState, health.AllPartitionsStopped, health.Unconfigured, health.NoTokens)
+	h.Register(r.detectStarting, health.NotMember, health.CatchingUp)
+
+	// Tokens.
+	h.Register(r.peers.detectLeftBehind, health.LeftBehind)
+	h.Register(r.detectSettingsDiverged, health.SettingsDiverged)
+	r.registerIf(health.ReadsOldLog, r.readsOldLog, errLeftBehind)
+	r.registerIf(health.NotJoined, r.hearsNoRevocations, errNotJoinedYet)
+	r.registerIf(health.TokensStale, r.tokensStale, errTokensStale)
+	r.registerIf(health.CacheStale, r.cacheStale, errCacheStale)
+	h.Register(r.detectDrift, health.CacheDrift)
+	r.registerIf(health.TokensUnread, func() bool { return !r.control.complete.Load() }, errTokensUnread)
+
+	// The log.
+	r.registerIf(health.LogDown, log.Down, ErrLogDown)
+	h.Register(func() *health.Finding { return health.LogDamaged.Because(r.damage()) }, health.LogDamaged)
+	r.registerIf(health.LogTruncated, r.checkpointer.logTruncated, errLogTruncated)
+	r.registerIf(health.LogClosed, r.anyEnded, errLogClosed)
+	r.registerIf(health.LogLost, r.logLost, errLogLost)
+	h.Register(r.checkpointer.detectTrimRefused, health.TrimRefused)
+
+	// The store.
+	h.Register(r.owners.detectUnconfirmed, health.OwnersUnconfirmed)
+	h.Register(r.joiner.detectReplaced, health.StoreReplaced)
+	r.registerIf(health.StoreFilling, r.shards.Filling, errFilling)
+	h.Register(r.shards.detectUndecided, health.WriteUndecided)
+}
+
+// registerIf registers a finding whose cause is always the same.
+func (r *Replica) registerIf(kind *health.Kind, holds func() bool, cause error) {
+	r.health.Register(func() *health.Finding {
+		if !holds() {
+			return nil
+		}
+		return kind.Because(cause)
+	}, kind)
+}
+
+// The causes that clients get.
+var (
+	errNotJoinedYet = retryLater("this node has a new disk or key, " +
+		"and has not joined the cluster or read its tokens yet; use another node")
+	errTokensStale = retryLater("the tokens have changed, " +
+		"and this node cannot read the change from the log; use another node")
+	errTokensUnread = retryLater("this node does not know this token, " +
+		"and has not read the newest ones from the log yet; use another node")
+)
+
+// ErrLogDown is the cause of health.LogDown.
+var ErrLogDown = errors.New("the ordered log does not answer or takes no records")
+
+// The causes that only operators see.
+var (
+	errLogTruncated = errors.New("the log has lost its first records, so a node with an empty disk could not start. " +
+		"If this stays for some minutes, run `dsvctl log rebuild --close`")
+	errLogClosed = errors.New("a part of the log is closed, and writes to it wait. " +
+		"If `dsvctl log rebuild --close` or `log move` was interrupted, run it again")
+	errLogLost = errors.New("this node no longer follows its log")
+	errFilling = errors.New("the disk is new, and this node still repairs its shards")
+)
+
+func errDiskHangs(node dsv.NodeID) error {
+	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
+		fmt.Sprintf("the disk of %s hangs, or is far too slow; use another node", node))
+}
+
+func errDiskFull(node dsv.NodeID) error {
+	return &dsv.Error{
+		Kind:       dsv.KindUnavailable,
+		Code:       dsv.CodeDiskFull,
+		RetryAfter: time.Second,
+		Detail:     fmt.Sprintf("the disk of %s is full: use another node, or make room", node),
+	}
+}
+
+func (r *Replica) detectFailure() *health.Finding {
+	err := r.Err()
+	if err == nil {
+		return nil
+	}
+	return health.ReplicaFailed.Because(errStoppedBy(err))
+}
+
+func (ps *partitions) detectStop(p dsv.Partition) *health.Finding {
+	stop := ps.StopOf(p)
+	if !stop.Stopped() {
+		return nil
+	}
+	return health.PartitionStopped.Because(dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged,
+		"the part of the log that this namespace lies in is damaged ("+stop.Detail+"); `dsvctl status` says what to do"))
+}
+
+func (ps *partitions) detectSilence(p dsv.Partition) *health.Finding {
+	if ps.env.log.Silent(p) || ps.env.log.Blocked(p) || ps.Ended(p) {
+		return health.PartitionSilent.Because(ErrLogSilent)
+	}
+	return nil
+}
+
+// damage returns an error that names the partitions that have stopped, or nil if none has.
+func (ps *partitions) damage() error {
+	var names []string
+	var detail string
+	for _, p := range ps.all {
+		stop := p.stopNow()
+		if !stop.Stopped() {
+			continue
+		}
+		name := state.PartitionName(p.id)
+		if p == ps.control {
+			name += ", so no token can be made or revoked"
+		}
+		names = append(names, name)
+		detail = stop.Detail
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the log is damaged, and this node refuses what lies there: %s (%s). "+
+		"Run `dsvctl log rebuild --close`", strings.Join(names, ", "), detail)
+}
+
+// detectNoState finds out whether this node lacks a state to answer from. It needs settings, at least one partition
+// that has not stopped, and a CONFIG in each such partition. It does not need the log.
+func (ps *partitions) detectNoState() *health.Finding {
+	unconfigured := lists.Count(ps.data, func(p *part) bool { return !p.stopped() && p.conf.Load() == nil })
+	switch {
+	case lists.Count(ps.data, (*part).stopped) == len(ps.data):
+		return health.AllPartitionsStopped.Because(ps.damage())
+	case unconfigured > 0:
+		return health.Unconfigured.Newf("reading the log, %d of %d partitions", len(ps.data)-unconfigured, len(ps.data))
+	case ps.Tokens().Revision() == 0: // With all tokens revoked the node serves, so that the operator can make one.
+		return health.NoTokens.Newf("reading the settings from the log: no token is known yet")
+	}
+	return nil
+}
+
+// detectStarting finds out whether this node has yet to read or join a partition that has not stopped.
+func (r *Replica) detectStarting() *health.Finding {
+	incomplete := lists.Count(r.data, func(p *part) bool {
+		return !p.stopped() && (!p.complete.Load() || !r.identity.joined(p.id))
+	})
+	switch {
+	case slices.ContainsFunc(r.all, func(p *part) bool { return !r.isMember(p) }):
+		return health.NotMember.Newf(
+			"the cluster does not have this node as a member yet: dsvctl member add or replace makes it one")
+	case incomplete > 0:
+		return health.CatchingUp.Newf("catching up with the log, %d of %d partitions", len(r.data)-incomplete, len(r.data))
+	case !r.control.complete.Load() && !r.control.stopped():
+		return health.CatchingUp.Newf("reading the settings from the log")
+	}
+	return nil
+}
+
+// StartPosition returns a number that changes while this node applies records of the partitions that it has not yet
+// read to their ends.
+func (r *Replica) StartPosition() (sum int64) {
+	for _, p := range r.all {
+		if !p.complete.Load() {
+			sum += r.Applied(p.id)
+		}
+	}
+	return sum
+}
+
+// detectSettingsDiverged finds out whether the control topic has stopped here, while a token may be revoked
+// elsewhere. Where fewer than k other copies go on, none can be revoked, and the cluster keeps serving.
+func (r *Replica) detectSettingsDiverged() *health.Finding {
+	stop := r.StopOf(commitlog.Control)
+	if !stop.Stopped() {
+		return nil
+	}
+	heard := r.peers.heard.Load()
+	stoppedEverywhere := heard != nil && heard.following < r.env.quorum.K
+	if stoppedEverywhere && stop.Reason != state.Outvoted {
+		return nil
+	}
+	return health.SettingsDiverged.Because(dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged,
+		"this node's copy of the settings no longer matches the log: "+stop.Detail))
+}
+
+// readsOldLog reports whether this node still follows a log that the others have left. Nobody else would read what
+// it appends there.
+func (r *Replica) readsOldLog() bool {
+	return r.peers.leftBehind.Load() && r.control.complete.Load() && !r.logLost()
+}
+
+// hearsNoRevocations reports whether this node has a new disk or key, with which it cannot know of revocations yet.
+func (r *Replica) hearsNoRevocations() bool {
+	filling := r.shards.Filling()
+	recognized := func(p *part) bool { return r.identity.recognized(p.id) }
+	if filling && !slices.ContainsFunc(r.data, recognized) { // The others do not admit it, so they tell it nothing.
+		return true
+	}
+	// A restore revokes the old tokens ahead of the CONFIG that has this node's new key.
+	conf := r.ConfigOf(commitlog.Control)
+	return conf.Generation < r.env.log.Generation() && (filling || r.identity.checkMemberKey(*conf) != nil)
+}
+
+// tokensStale reports whether other nodes have newer settings than this node may lag behind.
+func (r *Replica) tokensStale() bool {
+	heard, own := r.peers.view(), r.Tokens().Revision()
+	if heard.startRevision > own && !r.control.complete.Load() {
+		return true
+	}
+	return heard.revision > own && time.Since(heard.behindSince) >= maxBehind
+}

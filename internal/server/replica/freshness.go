@@ -1,0 +1,131 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/server/health"
+)
+
+// The methods in this file say how up to date the copy is. They look alike, but each proves something else.
+
+const (
+	// isolatedAfter is how long too few peers may vouch for the settings before CheckIsolation asks the log.
+	isolatedAfter = time.Minute
+	// freshWithin is how long Fresh takes at most.
+	freshWithin = 10 * time.Second
+)
+
+// Whole reports whether this node has all its shards, as far as it knows: it keeps up with the log, has looked for
+// its shards after an unclean close, and misses none. While a part of the log is damaged no node is whole, because
+// a replacement could not read that part.
+func (r *Replica) Whole() bool {
+	if !r.shards.knowsMissing() || r.shards.counts.missing.Load() != 0 {
+		return false
+	}
+	return !r.health.Has(health.DelaysStart, health.LogDamaged) && !slices.ContainsFunc(r.all, (*part).doubtful)
+}
+
+// Current reports whether other nodes show that this one has the cluster's present state. That also holds while
+// Kafka is down for all nodes, or has lost records that this node has.
+func (r *Replica) Current() bool {
+	if r.health.Has(health.StopsApplying) {
+		return false
+	}
+	if r.shards.Filling() && !r.shards.knowsMissing() {
+		return false
+	}
+	return r.peers.inSync()
+}
+
+// Fresh reports whether this node gets, within ten seconds, all that is in the log now.
+//
+// A deposed leader reports an old end, but takes no barrier, and a forged log takes a barrier too. So a barrier must
+// pass in each partition, and other holders must confirm the state after it. With spare, a quiet log stays as it is:
+// a barrier runs only where something is staged, since w holders have staged each write, and needs no confirmation.
+func (r *Replica) Fresh(spare bool) bool {
+	ctx, cancel := context.WithTimeout(r.tasks.Ctx, freshWithin)
+	defer cancel()
+	ends := r.env.log.Ends(ctx)
+	fresh := make([]bool, len(r.all))
+	// All partitions are tested at once, because there may be a thousand, and Kafka may be far away.
+	lists.AtOnce(r.all, func(i int, p *part) {
+		switch {
+		case spare && r.Ended(p.id):
+			fresh[i] = true
+		case p == r.control, spare && r.shards.staged[p.id].empty():
+			fresh[i] = r.reachesEnd(ctx, p, ends)
+		default:
+			fresh[i] = r.passesBarrier(ctx, p, !spare)
+		}
+	})
+	return !slices.Contains(fresh, false)
+}
+
+// reachesEnd reports whether this node applies a partition up to the end that the log has reported.
+func (r *Replica) reachesEnd(ctx context.Context, p *part, ends map[dsv.Partition]int64) bool {
+	end, known := ends[p.id]
+	if !known || r.env.log.Gone() != "" || p.stopped() {
+		return false
+	}
+	return r.await(ctx, p, end-1) == nil
+}
+
+// passesBarrier reports whether a barrier passes, and with confirm also whether other holders share the state after it.
+func (r *Replica) passesBarrier(ctx context.Context, p *part, confirm bool) bool {
+	if _, err := r.Barrier(ctx, p.id); err != nil {
+		return false
+	}
+	applied := r.Applied(p.id)
+	for confirm && p.agreedOffset() < applied {
+		time.Sleep(50 * time.Millisecond)
+		if ctx.Err() != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// CheckIsolation returns an error if this node may have missed a revocation. It is for requests that no holder
+// authorizes. Once fewer than k-1 others have vouched for this node's settings for a minute, each call asks the log,
+// for a second at most.
+func (r *Replica) CheckIsolation() error {
+	since := r.peers.view().isolatedSince
+	if since.IsZero() || time.Since(since) < isolatedAfter {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(r.running, time.Second)
+	defer cancel()
+	end, err := r.env.log.EndOffset(ctx, commitlog.Control)
+	if err == nil && r.Idle(0) >= isolatedAfter {
+		// A deposed leader reports its old end, but takes no record. The TICK goes to partition 0, because the
+		// control topic has no tail.
+		_, err = r.Barrier(ctx, 0)
+	}
+	followsLog := err == nil && !r.anyEnded() && !r.control.stopped()
+	if followsLog && r.Applied(commitlog.Control) >= end-1 {
+		return nil
+	}
+	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node does not follow the log, "+
+		"and reaches too few others to know that the token still counts; use another node")
+}
+
+// Lag returns how old an answer from this node's copy of a partition may be. It is 0 while the node follows the log
+// and keeps up with the others. Otherwise it is the time since the newest record, and at least 1 ms.
+func (r *Replica) Lag(id dsv.Partition) time.Duration {
+	p := r.part(id)
+	logAnswers := !r.env.log.Silent(id) && !r.env.log.Blocked(id)
+	applying := p.complete.Load() && !p.stopped() && !r.applier.isBlocked()
+	if logAnswers && applying && !r.peers.Behind(id) {
+		return 0
+	}
+	lag := r.Idle(id) // This counts from the start at most.
+	if t := p.headNow().T; t > 0 {
+		lag = max(lag, time.Since(time.UnixMicro(t)))
+	}
+	return max(lag, time.Millisecond)
+}

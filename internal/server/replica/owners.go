@@ -1,0 +1,286 @@
+package replica
+
+import (
+	"context"
+	"encoding/binary"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// Ask asks another member about its copy.
+type Ask func(context.Context, dsv.NodeID) (*wire.Info, error)
+
+const (
+	// While a change is not confirmed, the pause between two polls doubles from askAgain up to askRarely.
+	askAgain  = 50 * time.Millisecond
+	askRarely = time.Second
+	// askFor is how long a member may take to answer. That pause is added, because the member may be far away.
+	askFor = 300 * time.Millisecond
+	// ownersWait is how long a stage waits for the confirmation at most.
+	ownersWait = time.Second
+)
+
+// ErrOwners refuses to acknowledge a stage while a change of holders is not confirmed.
+var ErrOwners = retryLater("a disk, a member or a key has changed, and too few nodes have confirmed that: " +
+	"dsvctl status shows which are off or slow. Start those, or replace them")
+
+// ownerTracker learns when enough members have applied a change of a partition's holders or of their stores.
+//
+// The process of a replaced store may run on for a while, and answer readers that have not seen the replacement
+// either. So after a change a store acknowledges nothing until the change is confirmed: at most k-1 of the stores
+// that were current before the change have not applied it. Any k answers then include one that names the change.
+type ownerTracker struct {
+	*env
+	tasks    *Tasks
+	db       *database
+	parts    *partitions
+	identity *StoreIdentity
+
+	confirmed []atomic.Int64 // by partition: all changes up to this offset are confirmed
+	changed   chan struct{}  // has an element after a change
+}
+
+func newOwnerTracker(e *env, tasks *Tasks, db *database, parts *partitions, identity *StoreIdentity) *ownerTracker {
+	return &ownerTracker{
+		env:       e,
+		tasks:     tasks,
+		db:        db,
+		parts:     parts,
+		identity:  identity,
+		confirmed: make([]atomic.Int64, len(parts.data)),
+		changed:   make(chan struct{}, 1),
+	}
+}
+
+// load reads what was confirmed in the partition p, which has the given head.
+func (o *ownerTracker) load(tx store.Txn, head meta.Head, p dsv.Partition) error {
+	row, err := store.Value(tx, state.OwnersConfirmedKey(p))
+	if err != nil || row == nil {
+		return err
+	}
+	if len(row) != 8 {
+		return state.ErrRow
+	}
+	// The row may be ahead, if it belongs to a snapshot that was dropped since.
+	o.confirmed[p].Store(min(int64(binary.BigEndian.Uint64(row)), head.OwnersChangedAt))
+	return nil
+}
+
+// headApplied wakes run if a head has a change that is not confirmed. It does not block.
+func (o *ownerTracker) headApplied(h meta.Head) {
+	if h.Partition == commitlog.Control || h.OwnersChangedAt <= o.confirmed[h.Partition].Load() {
+		return
+	}
+	select {
+	case o.changed <- struct{}{}:
+	default:
+	}
+}
+
+func (o *ownerTracker) anyUnconfirmed() bool {
+	return slices.ContainsFunc(o.parts.data, func(p *part) bool {
+		return p.headNow().OwnersChangedAt > o.confirmed[p.id].Load()
+	})
+}
+
+func (o *ownerTracker) detectUnconfirmed() *health.Finding {
+	if !o.anyUnconfirmed() {
+		return nil
+	}
+	return health.OwnersUnconfirmed.Because(ErrOwners)
+}
+
+// await waits until every change that is applied here now is confirmed. It does not wait for later changes, or a
+// node that joins again and again would keep all others from writing. That is safe, because what is staged is on
+// the disk before this store applies them.
+func (o *ownerTracker) await(ctx context.Context, p dsv.Partition) error {
+	newest := o.parts.Head(p).OwnersChangedAt
+	deadline := time.Now().Add(ownersWait)
+	for newest > o.confirmed[p].Load() {
+		if !sleep.For(ctx, 5*time.Millisecond) || time.Now().After(deadline) {
+			return ErrOwners
+		}
+	}
+	return nil
+}
+
+// run polls the other members after each change, until the change is confirmed.
+func (o *ownerTracker) run(ctx context.Context, ask Ask) {
+	pause := askAgain
+	for {
+		var again <-chan time.Time
+		if o.anyUnconfirmed() {
+			if err := o.poll(ctx, ask, askFor+pause); err != nil && ctx.Err() == nil {
+				o.logger.Warn("what is known of new stores could not be stored; this node tries again", "err", err)
+			}
+			again = time.After(pause)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-o.changed:
+			pause = askAgain
+		case <-again:
+			pause = min(2*pause, askRarely)
+		}
+	}
+}
+
+// ownersPoll is the question about one partition: its newest change, and the holders and stores after that change.
+// A holder that leaves during the poll still counts in it.
+type ownersPoll struct {
+	newest  int64
+	owners  []dsv.NodeID
+	stores  map[dsv.NodeID]meta.Store
+	answers map[dsv.NodeID]*wire.Owners // so far
+}
+
+// poll asks all members once, and stores what is confirmed as their answers come.
+func (o *ownerTracker) poll(ctx context.Context, ask Ask, limit time.Duration) error {
+	asking, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	polls := make([]ownersPoll, len(o.parts.data))
+	for i, p := range o.parts.data {
+		// The head, the CONFIG and the stores are read in this order. See applier.publish.
+		polls[i].newest = p.headNow().OwnersChangedAt
+		if conf := p.conf.Load(); conf != nil {
+			polls[i].owners = conf.Owners[p.id]
+		}
+		polls[i].stores = *p.stores.Load()
+		polls[i].answers = map[dsv.NodeID]*wire.Owners{}
+	}
+
+	type answer struct {
+		node   dsv.NodeID
+		owners []*wire.Owners // nil, or one for each partition
+	}
+	members := o.parts.Config().Members
+	answers := make(chan answer, len(members))
+	for _, m := range members {
+		if m == o.node {
+			answers <- answer{m, o.report()}
+			continue
+		}
+		o.tasks.Go(func() {
+			info, err := ask(asking, m)
+			if err != nil || len(info.GetOwners()) != len(polls) {
+				info = nil
+			}
+			answers <- answer{m, info.GetOwners()}
+		})
+	}
+
+	for range members {
+		select {
+		case a := <-answers:
+			for i, owners := range a.owners {
+				polls[i].answers[a.node] = owners
+			}
+		case <-asking.Done():
+			return nil
+		}
+		if err := o.storeConfirmed(ctx, polls); err != nil || !o.anyUnconfirmed() {
+			return err
+		}
+	}
+	return nil
+}
+
+// report returns this node's answer to a poll, for each partition.
+func (o *ownerTracker) report() []*wire.Owners {
+	var report []*wire.Owners
+	for _, p := range o.parts.data {
+		owners := &wire.Owners{Applied: -1, Known: o.confirmed[p.id].Load()}
+		head := p.headNow() // The stores, which are read afterwards, are then at least as new.
+		if s := o.parts.StoreOf(p.id, o.node); s.ID == o.identity.ID() {
+			owners.Applied = head.OwnersChangedAt
+			owners.Since = s.Since
+		}
+		report = append(report, owners)
+	}
+	return report
+}
+
+// storeConfirmed durably notes what the answers so far confirm, and then publishes it.
+func (o *ownerTracker) storeConfirmed(ctx context.Context, polls []ownersPoll) error {
+	advanced := map[dsv.Partition]int64{}
+	members := o.parts.Config().Members
+	for _, p := range o.parts.data {
+		before := o.confirmed[p.id].Load()
+		if at := polls[p.id].confirmedUpTo(before, members, o.quorum.K); at > before {
+			advanced[p.id] = at
+		}
+	}
+	if len(advanced) == 0 {
+		return nil
+	}
+	err := o.db.update(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
+		for p, at := range advanced {
+			if err := tx.Put(state.OwnersConfirmedKey(p), binary.BigEndian.AppendUint64(nil, uint64(at))); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for p, at := range advanced {
+		o.confirmed[p].Store(at)
+	}
+	return nil
+}
+
+// confirmedUpTo returns the offset up to which all changes are confirmed, given that those up to known are. If any
+// member reports the newest change as confirmed, that is enough. Otherwise it counts the stores that could still
+// answer a read without naming the change:
+//
+// A holder is "behind" if it has not reported the newest change. A store is "replaced" if it was ended or replaced
+// after the last confirmed change: its process may still run and cannot be asked, and its successor cannot speak for
+// it. While that successor has not reported later changes, the holder counts as behind instead.
+//
+// The change is confirmed if the two counts add up to less than k. It is also confirmed if no holder is behind, or
+// replacing k stores at once would block writes for ever.
+func (q ownersPoll) confirmedUpTo(known int64, members []dsv.NodeID, k int) int64 {
+	for _, m := range members {
+		known = max(known, q.answers[m].GetKnown())
+	}
+	if known >= q.newest {
+		return q.newest // No more than this node has applied, because a lying member could name any offset.
+	}
+	behind, replaced := 0, 0
+	for m, s := range q.stores { // A node without a store answers no read.
+		if s.Ended {
+			if s.Since > known {
+				replaced++
+			}
+			continue
+		}
+		if !slices.Contains(q.owners, m) { // Readers ask only holders, and no learners.
+			continue
+		}
+		answer := q.answers[m]
+		applied := answer != nil && answer.Applied >= q.newest
+		switch {
+		case applied && answer.Since <= known:
+		case s.Since > known && (applied || s.Since == q.newest):
+			replaced++
+		default:
+			behind++
+		}
+	}
+	if behind > 0 && behind+replaced >= k {
+		return known
+	}
+	return q.newest
+}

@@ -1,0 +1,252 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/cache"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/state"
+)
+
+var errUnconfigured = retryLater("this node is still starting: it has not read the cluster's configuration from the log")
+
+// retryLater returns the refusal for a request that another node, or this one in a moment, may serve.
+func retryLater(detail string) *dsv.Error {
+	return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second, Detail: detail}
+}
+
+// partitions holds in memory what this node has applied: the head, the CONFIG and the stores of each partition, and
+// the tokens. Its methods that take a dsv.Partition also take commitlog.Control, unless they concern stores or shards.
+type partitions struct {
+	env    *env
+	life   *lifecycle
+	health *health.Monitor
+
+	data    []*part // by id
+	control *part
+	all     []*part // the control topic, and then data
+	cache   *cache.Cache
+}
+
+func newPartitions(e *env, count int, life *lifecycle, monitor *health.Monitor) *partitions {
+	ps := &partitions{env: e, life: life, health: monitor, control: &part{id: commitlog.Control}}
+	for id := range count {
+		ps.data = append(ps.data, &part{id: dsv.Partition(id)})
+	}
+	ps.all = append([]*part{ps.control}, ps.data...)
+	return ps
+}
+
+func (ps *partitions) part(p dsv.Partition) *part {
+	if p == commitlog.Control {
+		return ps.control
+	}
+	return ps.data[p]
+}
+
+// Partitions returns the number of partitions, without the control topic.
+func (ps *partitions) Partitions() int { return len(ps.data) }
+
+// PartitionOf returns the partition of a namespace.
+func (ps *partitions) PartitionOf(ns dsv.Namespace) dsv.Partition {
+	return cachedPartitionOf(ns, len(ps.data))
+}
+
+// Tokens returns the active tokens.
+func (ps *partitions) Tokens() *auth.TokenSet { return ps.cache.Settings() }
+
+// Head returns the position and the clocks of a partition.
+func (ps *partitions) Head(p dsv.Partition) meta.Head { return ps.part(p).headNow() }
+
+// Applied returns the newest applied offset of a partition, which is -1 before the first record.
+func (ps *partitions) Applied(p dsv.Partition) int64 { return ps.Head(p).Offset }
+
+// WaitApplied waits until the record at pos is applied here. While a finding stops this node from applying records,
+// it does not wait, and returns the cause of that finding.
+func (ps *partitions) WaitApplied(ctx context.Context, pos dsv.Position) error {
+	if err := ps.health.Refusal(health.StopsApplying); err != nil && ps.Applied(pos.Partition) < pos.Offset {
+		return err
+	}
+	return ps.await(ctx, ps.part(pos.Partition), pos.Offset)
+}
+
+// await waits until an offset is applied, even while this node applies no records.
+func (ps *partitions) await(ctx context.Context, p *part, offset int64) error {
+	for next := p.nextHead(offset); next != nil; next = p.nextHead(offset) {
+		select {
+		case <-next:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-ps.life.Stopped():
+			return ErrStopped
+		}
+	}
+	return nil
+}
+
+// EstimateE returns what the clock E would be after a record that is appended now: E at the newest applied record
+// plus the time since then, but at most meta.MaxStep more. So two nodes that have applied the same records differ by
+// no more than that.
+func (ps *partitions) EstimateE(id dsv.Partition) int64 {
+	p := ps.part(id)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.head.Offset < 0 {
+		return 0
+	}
+	return p.head.E + min(time.Since(p.appliedAt).Microseconds(), meta.MaxStep)
+}
+
+// Idle returns how long ago the newest record of a partition was applied here.
+func (ps *partitions) Idle(id dsv.Partition) time.Duration {
+	p := ps.part(id)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Since(p.appliedAt)
+}
+
+// Age returns how long ago, at least, the partition's clock E was at e. It includes the time since the newest
+// record, so it grows while the partition is quiet.
+func (ps *partitions) Age(p dsv.Partition, e int64) time.Duration {
+	return time.Duration(ps.Head(p).E-e)*time.Microsecond + ps.Idle(p)
+}
+
+var noConfig meta.Config
+
+// ConfigOf returns the CONFIG of a partition, which is the zero Config before the first one. The caller must not
+// change it.
+func (ps *partitions) ConfigOf(p dsv.Partition) *meta.Config {
+	return cmp.Or(ps.part(p).conf.Load(), &noConfig)
+}
+
+// ControlEpoch returns the epoch of the CONFIG that is in force in the control topic.
+func (ps *partitions) ControlEpoch() uint64 { return ps.ConfigOf(commitlog.Control).Epoch }
+
+// Config returns the newest CONFIG of any partition, which is the zero Config before the first one.
+func (ps *partitions) Config() meta.Config {
+	newest := &noConfig
+	for _, p := range ps.all {
+		if conf := ps.ConfigOf(p.id); conf.Epoch > newest.Epoch {
+			newest = conf
+		}
+	}
+	return *newest
+}
+
+// checkConfig refuses a CONFIG that differs from this node's configuration, or that removes this node.
+func (ps *partitions) checkConfig(c meta.Config) error {
+	differs := func(key string, cluster, own any) error {
+		return fmt.Errorf("this node's configuration differs from the cluster's: "+
+			"%s is %v here, but the cluster was made with %v", key, own, cluster)
+	}
+	switch {
+	case c.ClusterID != ps.env.clusterID:
+		return differs("cluster.id", c.ClusterID, ps.env.clusterID)
+	case c.Q != ps.env.quorum:
+		return differs("quorum", c.Q, ps.env.quorum)
+	case c.Partitions != len(ps.data):
+		return differs("log.partitions", c.Partitions, len(ps.data))
+	case slices.Contains(c.Removed, ps.env.node):
+		return health.MemberRemoved.Newf("%s was removed from the cluster. "+
+			"Keep its disk until dsvctl status says HEALTHY and no longer names it", ps.env.node)
+	}
+	return nil
+}
+
+// isMember reports whether the CONFIG of a partition names this node, or there is none yet.
+func (ps *partitions) isMember(p *part) bool {
+	conf := p.conf.Load()
+	return conf == nil || slices.Contains(conf.Members, ps.env.node)
+}
+
+// Holders returns the n members that hold the shards of a namespace, in rank order. It fails before the partition
+// has a CONFIG. The caller must not change the slice.
+func (ps *partitions) Holders(ns dsv.Namespace) ([]dsv.NodeID, error) {
+	p := ps.PartitionOf(ns)
+	conf := ps.ConfigOf(p)
+	if conf.Epoch == 0 {
+		return nil, errUnconfigured
+	}
+	return conf.Owners[p], nil
+}
+
+// Rank returns which shard of a namespace's secrets this node has, as a holder or as a learner. It returns
+// ErrNotHolder if the node is neither.
+func (ps *partitions) Rank(ns dsv.Namespace) (int, error) {
+	p := ps.PartitionOf(ns)
+	conf := ps.ConfigOf(p)
+	if conf.Epoch == 0 {
+		return -1, errUnconfigured
+	}
+	rank := conf.Rank(p, ps.env.node)
+	if rank < 0 {
+		return -1, ErrNotHolder
+	}
+	return rank, nil
+}
+
+// StoreOf returns the current store of a node in a partition. Its ID is zero if the node has none.
+func (ps *partitions) StoreOf(p dsv.Partition, n dsv.NodeID) meta.Store {
+	return (*ps.part(p).stores.Load())[n]
+}
+
+// CurrentStore reports whether id is the current store of a node in a partition. Only the acknowledgements and
+// answers of that store count.
+func (ps *partitions) CurrentStore(p dsv.Partition, n dsv.NodeID, id dsv.StoreID) bool {
+	s, joined := (*ps.part(p).stores.Load())[n]
+	return joined && !s.Ended && s.ID == id
+}
+
+// StopOf returns whether and why a partition has stopped.
+func (ps *partitions) StopOf(p dsv.Partition) state.Stop { return ps.part(p).stopNow() }
+
+// stopForPeers stops a partition because of what other nodes have applied, unless it has stopped already.
+func (ps *partitions) stopForPeers(p *part, stop state.Stop) {
+	if p.stop.CompareAndSwap(nil, &stop) {
+		ps.leaveIfClosed()
+		ps.env.logger.Error("a partition of the log stops", "partition", p.id, "why", stop.Detail)
+	}
+}
+
+// Ended reports whether this node has applied a partition to the end of a closed log. Later records are in
+// another log.
+func (ps *partitions) Ended(p dsv.Partition) bool { return ps.closesLog(ps.ConfigOf(p)) }
+
+// closesLog reports whether a CONFIG is the last record of the log that this node reads.
+func (ps *partitions) closesLog(c *meta.Config) bool {
+	return c.Closed && c.Generation == ps.env.log.Generation()
+}
+
+func (ps *partitions) anyEnded() bool {
+	return slices.ContainsFunc(ps.all, func(p *part) bool { return ps.Ended(p.id) })
+}
+
+// logLost reports whether this process is done with its log: the topics are gone, or every partition has stopped
+// or ended.
+func (ps *partitions) logLost() bool {
+	running := func(p *part) bool { return !p.stopped() && !ps.Ended(p.id) }
+	return ps.env.log.Gone() != "" || !slices.ContainsFunc(ps.all, running)
+}
+
+// leaveIfClosed leaves a closed log once every partition has ended or stopped. From then on it is as if the topics
+// were gone.
+func (ps *partitions) leaveIfClosed() {
+	if ps.logLost() && ps.anyEnded() {
+		ps.env.log.Leave()
+	}
+}
+
+// ReadingBacklog reports whether the log is giving this node records that it had before the start.
+func (ps *partitions) ReadingBacklog() bool {
+	return slices.ContainsFunc(ps.all, func(p *part) bool {
+		return !p.complete.Load() && !ps.env.log.Silent(p.id) && !ps.Ended(p.id)
+	})
+}

@@ -1,0 +1,125 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/control"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// SettingScope returns what settings have to be signed for now.
+func (r *Replica) SettingScope() (dsv.SettingScope, error) {
+	conf := r.control.conf.Load()
+	if conf == nil {
+		return dsv.SettingScope{}, errUnconfigured
+	}
+	return conf.Scope(), r.health.CanAuthenticate()
+}
+
+// VerifyAdmin returns nil if this node may verify tokens, id is an active token of an administrator, and signed
+// accepts its key.
+func (r *Replica) VerifyAdmin(id string, signed func(key []byte) bool) error {
+	if err := r.mayVerify(); err != nil {
+		return err
+	}
+	return r.Tokens().VerifyAdmin(id, time.Now().UnixMicro(), signed)
+}
+
+// VerifyBackup is VerifyAdmin for a token that may make backups.
+func (r *Replica) VerifyBackup(id string, signed func(key []byte) bool) error {
+	if err := r.mayVerify(); err != nil {
+		return err
+	}
+	return r.Tokens().VerifyBackup(id, time.Now().UnixMicro(), signed)
+}
+
+func (r *Replica) mayVerify() error {
+	// CheckIsolation comes first, because the tokens may be brought up to date while it waits.
+	if err := r.CheckIsolation(); err != nil {
+		return err
+	}
+	return r.health.CanAuthenticate()
+}
+
+// PutSetting appends a setting and waits until it is applied here. It returns the revision of the settings with it,
+// and whether it has revoked an id that no token ever had. A setting that would have no effect is not appended: a
+// repeated revocation or change of the policy succeeds, and any other is refused.
+func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (revision uint64, stray bool, err error) {
+	if err := r.health.Refusal(health.StopsApplying, health.LeftBehind); err != nil {
+		return 0, false, err
+	}
+	if r.control.stopped() {
+		return 0, false, dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged,
+			"the settings are damaged in the log, so no token can be made or revoked; `dsvctl status` says what to do")
+	}
+	offset, err := Read(r, func(tx store.Txn) (int64, error) { return precheckSetting(tx, s) })
+	if err != nil {
+		return 0, false, err
+	}
+	if offset < 0 {
+		var sent bool
+		offset, sent, err = r.send(ctx, commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
+		if !sent {
+			return 0, false, LogError(err)
+		}
+	}
+	if err == nil {
+		// A log that has lost what others have applied proves nothing, so this node must catch up with them too.
+		pos := dsv.Position{Partition: commitlog.Control, Offset: max(offset, r.control.ahead.Load())}
+		err = r.WaitApplied(ctx, pos)
+	}
+	tombstone, readErr := Read(r, func(tx store.Txn) (*metapb.Token, error) { return control.RevokedToken(tx, s.GetId()) })
+	tookEffect, holdsErr := Read(r, func(tx store.Txn) (bool, error) { return control.Holds(tx, s) })
+	if err := cmp.Or(err, readErr, holdsErr); err != nil {
+		return 0, false, &dsv.Error{
+			Kind: dsv.KindUnknownOutcome,
+			Code: dsv.CodeOutcomeUnknown,
+			Detail: "it is not known yet whether the change took effect; " +
+				"repeat a revocation, and revoke a new token that you cannot use",
+			Err: err,
+		}
+	}
+
+	if !tookEffect { // Its author was revoked first, or its new token is revoked already.
+		return 0, false, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch,
+			"another change of the tokens or members came first, and nothing took effect. "+
+				"Or somebody tampers with the log: so revoke a new token that you cannot use")
+	}
+	// The revision is lower than the offset suggests if another record had done the same.
+	revision = min(uint64(offset)+1, r.Tokens().Revision())
+	return revision, control.IsRevocation(s) && tombstone != nil && tombstone.GetCreatedUs() == 0, nil
+}
+
+// precheckSetting validates a setting against the applied state. It returns -1 if the setting is to be appended. For
+// a repeated setting it returns an offset that includes the first one, which the tokens in memory may still lack.
+func precheckSetting(tx store.Txn, s *metapb.Setting) (offset int64, err error) {
+	conf, _, err := meta.ReadConfig(tx, commitlog.Control)
+	if err == nil {
+		err = control.Validate(tx, conf, s, time.Now().UnixMicro())
+	}
+	if err == nil || !mayBeRepeated(s, err) {
+		return -1, err
+	}
+	if holds, readErr := control.Holds(tx, s); !holds {
+		return -1, cmp.Or(readErr, err)
+	}
+	offset, _, err = control.ReadPosition(tx)
+	return offset, err
+}
+
+// mayBeRepeated reports whether a setting would get this refusal if it had taken effect before.
+func mayBeRepeated(s *metapb.Setting, refusal error) bool {
+	if !control.IsRevocation(s) {
+		return dsv.CodeOf(refusal) == dsv.CodeVersionMismatch
+	}
+	// A token that has revoked itself has left no key to verify the repetition with.
+	byItself := dsv.KindOf(refusal) == dsv.KindDenied && s.GetAuthor() == s.GetId()
+	return byItself || dsv.KindOf(refusal) == dsv.KindNotFound
+}

@@ -1,0 +1,215 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/limit"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Shards stages, serves and removes the shards of this node, and knows which of them are missing. It is safe for
+// concurrent use.
+//
+// A shard is staged (stage.go), kept or removed when its transaction is decided (decide.go), and fetched by reads
+// (fetch.go). One that is lost is noted (missing.go), and repaired with the help of other holders (help.go). That of a
+// trimmed version stays a while for backups (keep.go).
+type Shards struct {
+	*env
+	db       *database
+	parts    *partitions
+	identity *StoreIdentity
+	owners   *ownerTracker
+	health   *health.Monitor
+
+	seal     *state.ShardCipher
+	latch    *latches
+	roots    *roots
+	signer   *signer
+	prepares prepares
+
+	staged    []*stagedIndex // by partition
+	maxStaged int64          // bytes
+	counts    counters
+	kept      keptShards
+
+	reported chan state.ShardRef // lost shards that reads have found, for noteMissingLoop
+	helping  limit.Queue         // one call of Help for each member at a time
+
+	clearing    atomic.Bool // there may be work for clearDestroyed
+	clearingNow atomic.Bool // clearDestroyed has taken that work, and not finished it
+	checked     atomic.Bool // the scrub after an unclean close is done, or none was needed
+	filled      atomic.Bool // this store had all its shards once
+}
+
+// counters are the figures of Stats.
+type counters struct {
+	shards, missing, staged, damaged atomic.Int64
+	// stagedBytes is divided by coordinator, so that one that stages without end cannot keep others from writing.
+	stagedBytes limit.Quota
+}
+
+// shardChanges collects what one store transaction does to the shards. publish makes it visible after the commit.
+type shardChanges struct {
+	unstaged []dsv.TxID  // transactions whose row is removed
+	freed    []freedRoom // what no longer counts as staged
+	clearing bool        // versions are destroyed whose shards are still here
+	trimmed  bool        // max_versions has destroyed a version
+
+	shards, missing, staged, damaged, keptBytes int64 // changes of the counters
+}
+
+type freedRoom struct {
+	coordinator string
+	bytes       uint32
+}
+
+func newShards(
+	e *env, cfg Config, db *database, parts *partitions, identity *StoreIdentity, owners *ownerTracker, h *health.Monitor,
+) *Shards {
+	roots := newRoots(e.clusterID)
+	s := &Shards{
+		env:       e,
+		db:        db,
+		parts:     parts,
+		identity:  identity,
+		owners:    owners,
+		health:    h,
+		seal:      state.NewShardCipher(cfg.RowKey, e.node),
+		latch:     &latches{last: map[dsv.TxID]chan struct{}{}},
+		roots:     roots,
+		signer:    &signer{keys: identity.keys, roots: roots},
+		prepares:  newPrepares(),
+		maxStaged: cfg.StagedBytes,
+		reported:  make(chan state.ShardRef, maxReported),
+	}
+	for range parts.data {
+		s.staged = append(s.staged, newStagedIndex())
+	}
+	s.kept.maxBytes = cmp.Or(cfg.KeptBytes, defaultKeptBytes)
+	s.clearing.Store(true)
+	return s
+}
+
+// load counts the shards, and indexes the staged transactions. The heads must be loaded already.
+func (s *Shards) load(tx store.Txn) error {
+	filled, filledErr := store.Value(tx, state.FilledKey())
+	shards, shardsErr := state.CountShards(tx)
+	missing, missingErr := state.CountMissing(tx)
+	if err := errors.Join(filledErr, shardsErr, missingErr); err != nil {
+		return err
+	}
+	s.filled.Store(filled != nil)
+	s.counts.shards.Store(int64(shards))
+	s.counts.missing.Store(int64(missing))
+	if err := s.loadKept(tx); err != nil {
+		return err
+	}
+	return state.EachStaged(tx, s.loadStaged)
+}
+
+func (s *Shards) loadStaged(t dsv.TxID, st *state.Staged) error {
+	paths, err := state.ChangedBy(st)
+	if err != nil || int(t.Partition) >= len(s.staged) {
+		return state.ErrRow
+	}
+	if t.T0 > s.parts.Head(t.Partition).E+meta.MaxSkew+meta.MaxStep {
+		// A new log has set the clock back. The transaction can neither commit nor expire, so it blocks no secret.
+		paths = nil
+	}
+	s.counts.staged.Add(1)
+	s.counts.stagedBytes.Release(st.Coordinator, -int64(st.Bytes)) // It is taken whatever the limit is.
+	// The age survives the restart, because the brokers can make a node restart.
+	s.staged[t.Partition].begin(t, paths, time.UnixMicro(st.SinceUs))
+	s.staged[t.Partition].written(t, true)
+	return nil
+}
+
+// change runs f in a transaction, and publishes what f notes in out after the commit. A change that concerns only
+// lost or repaired shards need not wait for the disk, because all shards are scrubbed after a power cut.
+func (s *Shards) change(
+	ctx context.Context, mode store.Mode, commit commitFunc, f func(tx store.Txn, out *shardChanges) error,
+) error {
+	out := new(shardChanges)
+	if err := s.db.transact(ctx, mode, commit, func(tx store.Txn) error { return f(tx, out) }); err != nil {
+		return err
+	}
+	s.publish(out)
+	return nil
+}
+
+func (s *Shards) publish(out *shardChanges) {
+	for _, t := range out.unstaged {
+		s.staged[t.Partition].remove(t)
+	}
+	if out.clearing {
+		s.clearing.Store(true)
+	}
+	if out.trimmed {
+		s.kept.lastTrim.Store(time.Now().UnixMicro())
+	}
+	s.kept.bytes.Add(out.keptBytes)
+	s.counts.shards.Add(out.shards)
+	s.counts.missing.Add(out.missing)
+	s.counts.staged.Add(out.staged)
+	s.counts.damaged.Add(out.damaged)
+	for _, f := range out.freed {
+		s.counts.stagedBytes.Release(f.coordinator, int64(f.bytes))
+	}
+}
+
+// knowsMissing reports whether this node knows which shards it lacks: it has scrubbed them if it had to, and every
+// partition has the newest CONFIG.
+func (s *Shards) knowsMissing() bool {
+	if !s.checked.Load() {
+		return false
+	}
+	epoch := max(s.parts.Config().Epoch, 1)
+	return !slices.ContainsFunc(s.parts.data, func(p *part) bool {
+		return s.parts.ConfigOf(p.id).Epoch < epoch || p.newRank.Load()
+	})
+}
+
+// Filling reports whether this store is new, and has not had its shards yet.
+func (s *Shards) Filling() bool { return !s.filled.Load() }
+
+// EndFilling durably notes that this store has had its shards, except for those that could not be repaired. It does
+// nothing before this node knows which shards it lacks.
+func (s *Shards) EndFilling(ctx context.Context) error {
+	if !s.Filling() || !s.knowsMissing() {
+		return nil
+	}
+	err := s.db.update(ctx, store.ReadWriteReserve, func(tx store.Txn) error { return tx.Put(state.FilledKey(), nil) })
+	if err != nil {
+		return err
+	}
+	s.filled.Store(true)
+	return nil
+}
+
+// Overdue returns a transaction because of which Stage refuses others with ErrOverdue, if there is one.
+func (s *Shards) Overdue() (dsv.TxID, bool) {
+	for _, index := range s.staged {
+		if t, ok := index.anyOverdue(); ok {
+			return t, true
+		}
+	}
+	return dsv.TxID{}, false
+}
+
+func (s *Shards) detectUndecided() *health.Finding {
+	t, ok := s.Overdue()
+	if !ok {
+		return nil
+	}
+	return health.WriteUndecided.Newf("this node has waited over a minute for the decision of operation %s. "+
+		"If that lasts, the brokers keep it back", t)
+}

@@ -1,0 +1,284 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+const (
+	// maxRecordsWait is how long a stage waits for records at most.
+	maxRecordsWait = 500 * time.Millisecond
+	// opBytes is what a staged operation counts besides its shard, because it takes memory until it is decided.
+	opBytes = 300
+	// abortWithin bounds the age of a stage that may be aborted. A coordinator gives up within seconds. Whoever
+	// takes it over later could otherwise destroy an acknowledged write at holders that have not read its COMMIT.
+	abortWithin = time.Minute
+)
+
+// Errors of Stage, Fetch, Help and Abort.
+var (
+	ErrNotHolder      = dsv.E(dsv.KindInvalid, "not_holder", "this node does not hold shards of the namespace")
+	ErrNotCoordinator = dsv.E(dsv.KindDenied, dsv.CodeDenied, "the transaction belongs to another coordinator")
+	ErrEpoch          = dsv.E(dsv.KindUnavailable, "epoch", "the cluster's configuration has changed; try again")
+	ErrTooLate        = dsv.E(dsv.KindConflict, "settled", "the transaction is decided or expired")
+	ErrOtherBytes     = dsv.E(dsv.KindConflict, "staged", "another transaction is stored under this id")
+
+	ErrNotJoined = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
+		"a node is still starting, or has no store: try again, or ask dsvctl status")
+	ErrTooEarly = dsv.E(dsv.KindUnavailable, "clock_ahead",
+		"this node is more than 10 s behind in reading the log; try again")
+	ErrUnknownVersion = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
+		"it has not read of a version that is to be destroyed; try again")
+
+	ErrOverdue = &dsv.Error{
+		Kind: dsv.KindUnavailable,
+		Code: "overdue",
+		Detail: "the log has not decided an earlier write to this secret: " +
+			"try again, or ask dsvctl status at a node that holds it",
+		RetryAfter: time.Second,
+	}
+	ErrStagedFull = &dsv.Error{
+		Kind:       dsv.KindTooMany,
+		Code:       dsv.CodeTooMany,
+		Detail:     "this node has too many undecided writes; try again",
+		RetryAfter: time.Second,
+	}
+)
+
+// StageRequest asks a holder to store its part of one transaction durably.
+type StageRequest struct {
+	*meta.Prepare
+	From   dsv.NodeID // the node that asks
+	Shards [][]byte   // one for each operation; empty where the operation writes no value
+}
+
+// ReadPrepare decodes a PREPARE, and refuses one that the log would never accept.
+func (s *Shards) ReadPrepare(b []byte) (*meta.Prepare, error) {
+	refuse := func(why string) error {
+		return dsv.E(dsv.KindInvalid, dsv.CodeInvalid,
+			"the cluster does not accept this request: "+why+"; nothing took effect")
+	}
+	fewElements := len(b) <= meta.MaxElements || wire.Few(b, (*metapb.Prepare)(nil), meta.MaxElements)
+	if len(b) > meta.MaxRecord || !fewElements {
+		return nil, refuse(meta.VoidOps)
+	}
+	p := meta.ReadPrepare(b)
+	if void := p.Void(meta.Config{Q: s.quorum, Partitions: len(s.staged), Level: meta.Level}); void != "" {
+		return nil, refuse(void)
+	}
+	return p, nil
+}
+
+// Stage stores this node's part of a transaction. When that is durable, it returns an acknowledgement that this store
+// has signed. It can be repeated. For a transaction that has committed already, it stores the late shards and returns
+// no acknowledgement.
+//
+// The caller must have authorized the request.
+func (s *Shards) Stage(ctx context.Context, q StageRequest) (*metapb.Ack, error) {
+	s.signer.begin()
+	durable, err := s.stage(ctx, q)
+	if durable {
+		// The wait comes after the write: reads must see the stage before this store applies another change.
+		err = s.owners.await(ctx, q.Tx.Partition)
+	}
+	if err != nil || !durable {
+		s.signer.giveUp()
+		return nil, err
+	}
+	return s.signer.acknowledge(q.Digest), nil
+}
+
+// Acknowledged reports whether an acknowledgement of the PREPARE with this digest is validly signed.
+func (s *Shards) Acknowledged(a *metapb.Ack, prepare [32]byte) bool {
+	root, ok := meta.RootOf(a, prepare)
+	return ok && s.roots.signed(root)
+}
+
+// stage is a request that has passed check.
+type stage struct {
+	StageRequest
+	rank   int
+	staged *state.Staged
+	rows   []store.Row
+
+	skipped error // why store has not written the rows
+}
+
+func (s *Shards) stage(ctx context.Context, q StageRequest) (durable bool, err error) {
+	st, err := s.check(ctx, q, nil)
+	if err != nil {
+		return false, err
+	}
+	if err := s.store(ctx, st); err != nil {
+		return false, err
+	}
+	switch st.skipped {
+	case errCommitted:
+		return false, nil
+	case errRepeated: // Its rows may not be on the disk yet.
+		err = s.db.sync(ctx)
+	default:
+		err = st.skipped
+	}
+	return err == nil, err
+}
+
+// check refuses a request that this node must not store, and else makes its rows. If ctx has ended, it waits for
+// no record. passed are the earlier requests of the same message.
+func (s *Shards) check(ctx context.Context, q StageRequest, passed []*stage) (*stage, error) {
+	if string(q.From) != q.Msg.GetCoordinator() || !q.Tx.Of(q.From) {
+		return nil, ErrNotCoordinator
+	}
+	p := q.Tx.Partition
+	// A holder need not apply the log to store a shard, so the write gate would refuse too much.
+	if err := s.health.CanRead(p); err != nil {
+		return nil, err
+	}
+	if err := s.health.Refusal(health.DiskHangs); err != nil {
+		return nil, err
+	}
+	rank, err := s.parts.Rank(q.NS)
+	if err != nil {
+		return nil, err
+	}
+	// A write to a log that this node has left may be missing in the next log.
+	if !s.identity.joined(p) || s.log.Gone() != "" {
+		return nil, ErrNotJoined
+	}
+
+	s.catchUp(ctx, q)
+	conf := s.parts.ConfigOf(p)
+	if q.Msg.GetEpoch() != conf.Epoch {
+		return nil, ErrEpoch
+	}
+	if s.lacksVersion(q) {
+		return nil, ErrUnknownVersion
+	}
+	if !slices.ContainsFunc(passed, q.hasLimitsOf) {
+		if err := s.checkLimits(ctx, q, conf.Level); err != nil {
+			return nil, err
+		}
+	}
+	st, rows, err := s.stageRows(q, rank, conf.Level)
+	if err != nil {
+		return nil, err
+	}
+	return &stage{StageRequest: q, rank: rank, staged: st, rows: rows}, nil
+}
+
+// catchUp waits a moment for the records that the coordinator has applied and this node has not. After a quiet time
+// the request can arrive before them.
+func (s *Shards) catchUp(ctx context.Context, q StageRequest) {
+	p := s.parts.part(q.Tx.Partition)
+	deadline := time.Now().Add(maxRecordsWait)
+	for s.tooEarly(q.Tx) || q.Msg.GetEpoch() > s.parts.ConfigOf(p.id).Epoch || s.lacksVersion(q) {
+		wait, cancel := context.WithDeadline(ctx, deadline)
+		err := s.parts.await(wait, p, p.headNow().Offset+1)
+		cancel()
+		if err != nil {
+			return
+		}
+	}
+}
+
+// tooEarly reports whether a transaction began too far ahead of the log's clock here.
+func (s *Shards) tooEarly(t dsv.TxID) bool {
+	return t.T0 > s.parts.EstimateE(t.Partition)+meta.MaxSkew
+}
+
+// lacksVersion reports whether a DESTROY knows of a version that this node has not applied. Its coordinator may read
+// a forged log, and in the true log a later write would get that version's number.
+func (s *Shards) lacksVersion(q StageRequest) bool {
+	for i, o := range q.Msg.GetOps() {
+		if o.KnownVersion == nil {
+			continue
+		}
+		path := q.Path(i)
+		if o.GetKnownVersion() > lastVersion(s.db, s.parts.PartitionOf(path.NS), path) {
+			return true
+		}
+	}
+	return false
+}
+
+// stageRows validates the shards, and returns the rows to store: one for each shard, encrypted, and a last one for
+// the transaction.
+func (s *Shards) stageRows(q StageRequest, rank int, level uint32) (*state.Staged, []store.Row, error) {
+	ops := q.Msg.GetOps()
+	if len(q.Shards) != len(ops) {
+		return nil, nil, dsv.Invalid("shards", "must be one for each operation")
+	}
+	st := &state.Staged{
+		Coordinator: string(q.From),
+		Prepare:     q.Digest[:],
+		Namespace:   q.NS.String(),
+		Bytes:       uint32(len(ops)) * opBytes,
+		SinceUs:     time.Now().UnixMicro(),
+	}
+	rows := make([]store.Row, 0, 1+len(ops))
+	for i, o := range ops {
+		// Without a known version, a DESTROY could be withheld, and then destroy later versions.
+		if o.GetKind() == metapb.OpKind_DESTROY && o.KnownVersion == nil && level >= meta.OvertakenLevel {
+			return nil, nil, dsv.Invalid("known_version", "is missing")
+		}
+		st.Ops = append(st.Ops, &wire.StagedOp{Key: q.Keys[i].String(), Kind: uint32(o.GetKind())})
+		if !meta.HasShards(o.GetKind()) {
+			continue
+		}
+		set := dsv.ShareSet{Tx: q.Tx, Op: uint16(i)}
+		if err := shard.Check(s.quorum, q.Shards[i], set, rank, o.GetDigests()[rank]); err != nil {
+			return nil, nil, dsv.Invalid("shard", "does not belong to this holder: "+err.Error())
+		}
+		parsed, _ := shard.Parse(q.Shards[i])            // Check has parsed it too.
+		if parsed.PaddedSize != int(o.GetPaddedSize()) { // A repair goes by this size.
+			return nil, nil, dsv.Invalid("padded_size", "does not match the size of the shard")
+		}
+		row := s.seal.Seal(q.Path(i), set, rank, q.Shards[i])
+		st.Bytes += uint32(len(row))
+		rows = append(rows, store.Row{Key: state.ShardKey(set), Value: row})
+	}
+	return st, append(rows, store.Row{Key: state.StagedKey(q.Tx), Value: wire.Marshal(st)}), nil
+}
+
+// Abort removes the shards of a transaction for which its coordinator, from, has handed no COMMIT to the log and
+// never will. Reads still name the transaction until it expires, because a compromised coordinator could commit it
+// all the same.
+func (s *Shards) Abort(ctx context.Context, from dsv.NodeID, t dsv.TxID) error {
+	if int(t.Partition) >= len(s.staged) {
+		return dsv.Invalid("txid", "names a partition that does not exist")
+	}
+	if !t.Of(from) {
+		return ErrNotCoordinator
+	}
+	defer s.latch.lock(t)()
+	return s.change(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *shardChanges) error {
+		st, err := state.ReadStaged(tx, t)
+		if err != nil || st == nil || st.Revoked { // It is decided, was never here, or is aborted already.
+			return err
+		}
+		if time.Since(time.UnixMicro(st.SinceUs)).Abs() > abortWithin {
+			return nil // It is left to expire.
+		}
+		if st.Coordinator != string(from) {
+			return ErrNotCoordinator
+		}
+		if err := dropStagedShards(tx, t, st, out); err != nil {
+			return err
+		}
+		left := min(st.Bytes, uint32(len(st.Ops))*opBytes)
+		out.freed = append(out.freed, freedRoom{st.Coordinator, st.Bytes - left})
+		st.Bytes = left
+		st.Revoked = true
+		return tx.Put(state.StagedKey(t), wire.Marshal(st))
+	})
+}

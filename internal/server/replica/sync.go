@@ -1,0 +1,222 @@
+package replica
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// SyncMonitor compares this node's copy with those of the other nodes, because Kafka may withhold records from one
+// node, or give it other ones. It stops a partition that k others contradict. In a partition only the holders count.
+// Decision 26 has the rule, and tests/model/forks.pml its model.
+type SyncMonitor struct {
+	*env
+	parts    *partitions
+	identity *StoreIdentity
+	health   *health.Monitor
+
+	heard      atomic.Pointer[peerView] // nil before the first call of Observe
+	leftBehind atomic.Bool              // k others have reported a later log
+}
+
+// peerView is what the latest reports of the other nodes say about this node as a whole. It is never changed.
+type peerView struct {
+	following int // how many others still apply the control topic
+
+	revision    uint64    // the revision of the settings that k others have
+	behindSince time.Time // since when this node has lacked that revision
+	// startRevision is the revision that n-w+1 others have, or k if that is fewer. It counts only until this node
+	// has read the log, so that so few liars cannot stop a node that runs.
+	startRevision uint64
+	// isolatedSince is since when fewer than k-1 others have vouched for this node's settings, or zero.
+	isolatedSince time.Time
+
+	diskHangs  bool // this node's disk hangs
+	hangsAlone bool // and k others take writes
+}
+
+// view returns the latest peerView, which is zero before the first reports.
+func (s *SyncMonitor) view() peerView {
+	if v := s.heard.Load(); v != nil {
+		return *v
+	}
+	return peerView{}
+}
+
+// Observe takes what the other nodes report of their copies now. Call it once a second.
+func (s *SyncMonitor) Observe(from map[dsv.NodeID]*wire.Info) {
+	conf := s.parts.Config()
+	for i, p := range s.inReportOrder() {
+		voters := conf.Members
+		if i < len(conf.Owners) {
+			voters = conf.Owners[i]
+		}
+		var others []*wire.Position
+		for _, m := range voters {
+			if positions := from[m].GetPositions(); i < len(positions) {
+				others = append(others, positions[i])
+			}
+		}
+		self := lists.Count(voters, func(m dsv.NodeID) bool { return m == s.node })
+		s.compare(p, others, electorate{k: s.quorum.K, owners: len(voters), self: self})
+	}
+
+	reports := slices.Collect(maps.Values(from))
+	if lists.Count(reports, s.followsLaterLog) >= s.quorum.K {
+		s.leftBehind.Store(true)
+	}
+	next := s.nextView(s.view(), reports)
+	s.heard.Store(&next)
+}
+
+func (s *SyncMonitor) followsLaterLog(report *wire.Info) bool {
+	return slices.ContainsFunc(report.GetPositions(), func(at *wire.Position) bool {
+		return generationOf(at.GetOffset()) > int64(s.log.Generation())
+	})
+}
+
+func (s *SyncMonitor) nextView(old peerView, reports []*wire.Info) peerView {
+	q := s.quorum
+	v := peerView{
+		following:   lists.Count(reports, func(i *wire.Info) bool { return !i.GetSettingsStopped() }),
+		behindSince: time.Now(),
+		diskHangs:   s.health.Has(health.DiskHangs),
+	}
+	if v.diskHangs && old.diskHangs { // If all disks hang, the others have noticed that by the second report.
+		takesWrites := func(i *wire.Info) bool { return !i.GetSettingsStopped() && !i.GetStalled() }
+		v.hangsAlone = lists.Count(reports, takesWrites) >= q.K
+	}
+
+	revisions := lists.Map(reports, func(i *wire.Info) int64 { return int64(i.GetSettings()) })
+	revisionOf := func(nodes int) uint64 {
+		revision := nthLargest(revisions, nodes)
+		if revision <= s.log.First() { // What an earlier log had beyond the start of this one was given up.
+			return 0
+		}
+		return uint64(revision)
+	}
+	v.revision = revisionOf(q.K)
+	v.startRevision = max(old.startRevision, revisionOf(min(q.K, q.N-q.W+1)))
+	own := s.parts.Tokens().Revision()
+	if old.revision > own {
+		v.revision = max(v.revision, old.revision)
+		v.behindSince = old.behindSince
+	}
+
+	vouches := func(i *wire.Info) bool { return len(i.GetPositions()) > 0 && i.GetSettings() <= own }
+	if lists.Count(reports, vouches) < q.K-1 {
+		v.isolatedSince = cmp.Or(old.isolatedSince, time.Now())
+	}
+	return v
+}
+
+// compare checks a partition against the positions of the other holders that have answered.
+func (s *SyncMonitor) compare(p *part, others []*wire.Position, e electorate) {
+	lost := lists.Count(others, func(at *wire.Position) bool {
+		return at.GetLost() && generationOf(at.GetOffset()) == int64(s.log.Generation())
+	})
+	recognized := func() bool { return p == s.parts.control || s.identity.recognized(p.id) }
+	outvoted := p.observe(others, e, recognized)
+	switch {
+	case lost >= e.k: // Nobody can write there, and this node does not read the newest state.
+		s.parts.stopForPeers(p, stopLostElsewhere)
+	case outvoted:
+		s.parts.stopForPeers(p, stopOutvoted)
+	}
+}
+
+// inReportOrder returns the partitions by id, and then the control topic.
+func (s *SyncMonitor) inReportOrder() []*part {
+	return append(slices.Clip(s.parts.data), s.parts.control)
+}
+
+// Positions returns how far this node is in each partition, and then in the control topic.
+func (s *SyncMonitor) Positions() []*wire.Position {
+	var positions []*wire.Position
+	for _, p := range s.inReportOrder() {
+		p.mu.Lock()
+		head, at, digest := p.head, p.digestAt, p.digests[p.digestAt]
+		p.mu.Unlock()
+		stop := p.stopNow()
+		if stop.Stopped() { // A partition that has stopped has no vote.
+			head.Digest = [32]byte{}
+			digest = [32]byte{}
+		}
+		positions = append(positions, &wire.Position{
+			Partition:    uint32(p.id),
+			Offset:       head.Offset,
+			HeadDigest:   head.Digest[:],
+			DigestOffset: at,
+			Digest:       digest[:],
+			Lost:         stop.Reason == state.RecordsLost,
+		})
+	}
+	return positions
+}
+
+// Differs reports whether another node has another state than this one at the same offset.
+func (s *SyncMonitor) Differs(at *wire.Position) bool {
+	id := dsv.Partition(at.GetPartition())
+	if id != commitlog.Control && int(id) >= len(s.parts.data) {
+		return false
+	}
+	p := s.parts.part(id)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	_, differs := p.match(at)
+	return differs
+}
+
+// Behind reports whether this node lacks what k others had applied some seconds ago, as it does at a deposed leader.
+func (s *SyncMonitor) Behind(id dsv.Partition) bool {
+	p := s.parts.part(id)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.others.toApply.missed(p.head.Offset)
+}
+
+// Confirmed reports whether so many holders have confirmed this store's state that any k others include one of them.
+// So no k nodes have versions that this store has never heard of.
+func (s *SyncMonitor) Confirmed() bool {
+	return !slices.ContainsFunc(s.parts.all, func(p *part) bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return !p.others.confirmed()
+	})
+}
+
+// inSync reports whether, in every partition, k-1 others have answered and show this node to be up to date. A
+// partition that has stopped passes only if the log has lost records that this node has.
+func (s *SyncMonitor) inSync() bool {
+	for _, p := range s.parts.all {
+		p.mu.Lock()
+		heard := len(p.others.last)
+		p.mu.Unlock()
+		if heard < s.quorum.K-1 || p.doubtful() {
+			return false
+		}
+		if stop := p.stopNow(); stop.Stopped() && stop.Reason != state.RecordsLost {
+			return false
+		}
+	}
+	return true
+}
+
+var errLeftBehind = dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged,
+	"the others follow a newer log than this node. Its own log lines say what keeps it back; else check log.brokers")
+
+func (s *SyncMonitor) detectLeftBehind() *health.Finding {
+	if !s.leftBehind.Load() {
+		return nil
+	}
+	return health.LeftBehind.Because(errLeftBehind)
+}

@@ -1,0 +1,154 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/tracing"
+)
+
+const (
+	// barrierLife is how long a barrier waits for its TICK to be applied. Kafka may have lost the TICK, and the
+	// next barrier must get its turn.
+	barrierLife = 30 * time.Second
+	// silenceCheck is how often Barrier checks whether the log still answers.
+	silenceCheck = 50 * time.Millisecond
+)
+
+// barrierQueue has the barriers of one partition. One is under way at a time, and at most one more waits.
+type barrierQueue struct {
+	nonce  atomic.Uint64 // of the TICK under way; 0 once that is applied
+	synced atomic.Bool   // SyncClock has applied what was in the log at the start
+
+	mu     sync.Mutex
+	newest *barrier
+}
+
+// barrier is a TICK that several calls of Barrier wait for.
+type barrier struct {
+	sent atomic.Bool   // later calls need another TICK
+	done chan struct{} // is closed when pos and err are set
+	pos  dsv.Position
+	err  error
+}
+
+// Barrier appends a TICK and waits until it is applied here. Then all records that were in the log when Barrier was
+// called are applied. Calls that come while a TICK is under way share the next one.
+//
+// Barrier returns ErrLogSilent if the log takes no TICK. While this node applies no records, it returns the cause
+// of that and appends nothing.
+func (a *appender) Barrier(ctx context.Context, p dsv.Partition) (_ dsv.Position, err error) {
+	span := tracing.FromContext(ctx).Child("log barrier")
+	defer func() { span.End(err) }()
+	if err := cmp.Or(a.health.CanRead(p), a.health.Refusal(health.StopsApplying)); err != nil {
+		return dsv.Position{}, err
+	}
+	b := a.nextBarrier(p)
+	for {
+		select {
+		case <-b.done:
+			return b.pos, b.err
+		case <-ctx.Done():
+			return dsv.Position{}, ErrLogSilent
+		case <-a.life.Stopped():
+			return dsv.Position{}, ErrStopped
+		case <-time.After(silenceCheck):
+			if err := a.health.Refusal(health.StopsApplying); err != nil {
+				return dsv.Position{}, err
+			}
+			if a.env.log.Silent(p) || a.env.log.Blocked(p) {
+				return dsv.Position{}, ErrLogSilent
+			}
+		}
+	}
+}
+
+// nextBarrier returns a barrier whose TICK is not appended yet. It is appended once the barrier before has ended.
+func (a *appender) nextBarrier(p dsv.Partition) *barrier {
+	q := a.barriers[p]
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	before := q.newest
+	if before != nil && !before.sent.Load() {
+		return before
+	}
+	b := &barrier{done: make(chan struct{})}
+	q.newest = b
+	// If the replica is closed, this does not run, and Barrier does not wait for it.
+	a.life.tasks.Go(func() {
+		if before != nil {
+			<-before.done
+		}
+		b.sent.Store(true)
+		b.pos, b.err = a.sendBarrier(p)
+		close(b.done)
+	})
+	return b
+}
+
+func (a *appender) sendBarrier(p dsv.Partition) (dsv.Position, error) {
+	// The barrier before may have found a loss, and more TICKs would hide that loss from other nodes.
+	if err := a.health.CanRead(p); err != nil {
+		return dsv.Position{}, err
+	}
+	before := a.parts.Applied(p)
+	tick := meta.TickRecord()
+	tick.GetTick().Nonce = rand.Uint64() | 1
+	a.barriers[p].nonce.Store(tick.GetTick().Nonce)
+	offset, _, err := a.send(a.life.tasks.Ctx, p, tick)
+	switch {
+	case a.life.tasks.Ctx.Err() != nil:
+		return dsv.Position{}, ErrStopped
+	case err != nil:
+		return dsv.Position{}, LogError(err)
+	case offset <= before: // The topic was created again a moment ago.
+		return dsv.Position{}, ErrLogSilent
+	}
+
+	pos := dsv.Position{Partition: p, Offset: offset}
+	ctx, cancel := context.WithTimeout(context.Background(), barrierLife)
+	defer cancel()
+	if err := a.parts.WaitApplied(ctx, pos); err != nil {
+		return pos, LogError(err)
+	}
+	if a.barriers[p].nonce.Load() == 0 || a.parts.Ended(p) {
+		return pos, nil
+	}
+	a.env.logger.Error("Kafka has given an offset to a record of this node, and has another record there", "partition", p)
+	return dsv.Position{}, ErrLogSilent
+}
+
+// tickApplied notes that a TICK was read, which may be that of the barrier under way.
+func (a *appender) tickApplied(p dsv.Partition, nonce uint64) {
+	a.barriers[p].nonce.CompareAndSwap(nonce, 0)
+}
+
+// SyncClock runs a barrier once after the start, and whenever k other holders are ahead. A coordinator calls it before
+// it writes: holders refuse a start time from an old clock, and a write into a log that has lost records is lost.
+func (a *appender) SyncClock(ctx context.Context, p dsv.Partition) error {
+	q := a.barriers[p]
+	if q.synced.Load() && a.parts.Applied(p) >= a.parts.part(p).ahead.Load() {
+		return nil
+	}
+	_, err := a.Barrier(ctx, p)
+	if err == nil {
+		q.synced.Store(true)
+	}
+	return err
+}
+
+// ClockAhead returns how far the log time t is ahead of this node's clock, or 0 if that is less than 10 s.
+func ClockAhead(t int64) time.Duration {
+	d := time.Until(time.UnixMicro(t))
+	if d < 10*time.Second {
+		return 0
+	}
+	return d
+}

@@ -1,0 +1,36 @@
+package status
+
+import (
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// Backups is what a node knows of the cluster's backups.
+type Backups struct {
+	Newest     map[dsv.NodeID]time.Time // the newest complete backup of each node
+	Restorable time.Time                // see dsv.BackupStatus
+	MaxAge     time.Duration            // 0 if the node expects no backups
+}
+
+// addBackups adds the ages of the backups. A node that knows of no set waits MaxAge from its start before it warns,
+// since it or the cluster may be new.
+func (r *report) addBackups(answers map[dsv.NodeID]*wire.Info) {
+	b := r.Probe.Backups(answers)
+	r.st.Backup = dsv.BackupStatus{Restorable: dsv.Time{Time: b.Restorable}, MaxAge: dsv.MillisOf(b.MaxAge)}
+	for i := range r.st.Members {
+		m := &r.st.Members[i]
+		m.LastBackup = dsv.Time{Time: b.Newest[m.Node]}
+	}
+	known := !b.Restorable.IsZero()
+	switch {
+	case b.MaxAge == 0:
+	case known && time.Since(b.Restorable) > b.MaxAge:
+		r.add(health.BackupOld.Newf("the newest set of backups that can be restored is from %s, and backup.max_age is %v",
+			b.Restorable.UTC().Format(time.RFC3339), b.MaxAge))
+	case !known && time.Since(r.started) > b.MaxAge:
+		r.add(health.BackupOld.Newf("no set of backups that can be restored is known: it takes %d nodes", r.st.K))
+	}
+}

@@ -1,0 +1,118 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/replica"
+)
+
+// addLog adds the log and its partitions to the status, and to self how far this node has applied them.
+func (r *report) addLog(ctx context.Context, partitions []replica.PartitionStats, self *dsv.MemberStatus) {
+	log := r.Replica.Log()
+	ends := r.askEnds(ctx)
+	var clockAhead time.Duration
+	for _, p := range partitions {
+		clockAhead = max(clockAhead, replica.ClockAhead(p.Head.T))
+		r.addPartition(p, ends, self)
+	}
+	self.Lag += max(0, ends[commitlog.Control]-1-r.Replica.Applied(commitlog.Control))
+
+	if clockAhead > 0 {
+		r.add(health.LogClockAhead.Newf("the log has records that are dated %v later than it is on this node. "+
+			"Check the clocks of the brokers and nodes", clockAhead.Round(time.Second)))
+	}
+	if r.effort > fromMemory && r.hasBacklog(ctx, ends) {
+		r.add(health.Lagging.Newf("this node is behind in reading the log, Kafka is slow, or a topic is gone, " +
+			"so writes and revocations wait. Ask again in ten seconds"))
+	}
+	if wrong := r.inspectTopics(ctx); wrong != "" {
+		r.add(health.TopicsChanged.Because(errors.New(wrong)))
+	}
+	if ids := log.OutOfSync(); len(ids) > 0 {
+		r.add(health.BrokersOutOfSync.Newf("the Kafka brokers with the ids %v are off, or lack records of the log: "+
+			"writes may stop if one more does, so stop no other broker now", ids))
+	}
+
+	stats := log.Stats()
+	r.st.Log.Available = !log.Down()
+	r.st.Log.RestsOnService = lists.Map(log.Reliances(), commitlog.Reliance.String)
+	r.st.Log.Good = stats.Good
+	r.st.Log.OldestWait = dsv.MillisOf(stats.Oldest)
+	r.st.Log.Brokers = append(r.st.Log.Brokers, stats.Brokers...)
+}
+
+func (r *report) addPartition(p replica.PartitionStats, ends map[dsv.Partition]int64, self *dsv.MemberStatus) {
+	ps := dsv.PartitionStatus{
+		Partition: p.Partition,
+		Begin:     p.Begin,
+		Applied:   p.Head.Offset,
+		End:       -1,
+		T:         dsv.TimeOf(p.Head.T),
+		Diverged:  p.Stop.Detail,
+		Pending:   p.Staged,
+	}
+	if end, ok := ends[p.Partition]; ok {
+		ps.End = end
+		self.Lag += max(0, end-1-p.Head.Offset)
+	}
+	if p.DigestAt > 0 {
+		ps.Digest = fmt.Sprintf("%d:%x", p.DigestAt, p.Digest[:8])
+	}
+	if p.Stop.Stopped() {
+		self.Stopped = append(self.Stopped, p.Partition)
+	}
+	self.Position += p.Head.Offset + 1
+	r.st.Log.Void += p.Head.Void
+	r.st.Log.Records += max(p.Head.Offset+1-p.Begin, 0)
+	r.st.Partitions = append(r.st.Partitions, ps)
+}
+
+// askEnds returns the end offsets of the partitions for which Kafka answers in time.
+func (r *report) askEnds(ctx context.Context) map[dsv.Partition]int64 {
+	if r.effort == fromMemory {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout/4)
+	defer cancel()
+	return r.Replica.Log().Ends(ctx)
+}
+
+// hasBacklog reports whether this node needs more than a quarter of a request's time for the records that are in the
+// log now, or cannot tell.
+func (r *report) hasBacklog(ctx context.Context, ends map[dsv.Partition]int64) bool {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout/4)
+	defer cancel()
+	rep := r.Replica
+	for _, p := range rep.Log().Partitions() {
+		if rep.StopOf(p).Stopped() || rep.Ended(p) || rep.Log().Down() {
+			continue
+		}
+		end, known := ends[p]
+		if !known {
+			return true
+		}
+		err := rep.WaitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1})
+		if errors.Is(err, context.DeadlineExceeded) {
+			return true
+		}
+	}
+	return false
+}
+
+// inspectTopics returns what is wrong with the topics now, or was when Kafka last answered in time.
+func (r *report) inspectTopics(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout*3/8) // Inspect asks several questions.
+	defer cancel()
+	log := r.Replica.Log()
+	if r.effort > fromMemory && !log.Down() {
+		_ = log.Inspect(ctx) // Wrong has the result.
+	}
+	return log.Wrong()
+}

@@ -1,0 +1,182 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// The values of dsv.MemberStatus.State that count for the verdict.
+const (
+	stateAlive    = "alive"
+	stateStopping = "stopping"
+	stateDiskless = "diskless"
+)
+
+const (
+	// askFor is how long the members have to answer. It is enough for a distant node.
+	askFor = 450 * time.Millisecond
+	// maxClockSkew is how far the clocks of two nodes may differ without a warning.
+	maxClockSkew = 10 * time.Second
+)
+
+// addMembers adds self, the other members and the keepers, and computes the margin.
+func (r *report) addMembers(ctx context.Context, self dsv.MemberStatus) {
+	others := r.Probe.Members()
+	r.st.Software = self.Software
+	r.st.Keepers = append(r.st.Keepers, r.Probe.Keepers()...)
+	r.add(r.Probe.Findings()...)
+	answers := r.askMembers(ctx, others, self.Position)
+	r.told = answers
+	r.st.Members = append([]dsv.MemberStatus{self}, others...)
+	r.st.Reachable = lists.Count(r.st.Members, r.answers)
+
+	conf := r.Replica.Config()
+	for i := range r.st.Members {
+		m := &r.st.Members[i]
+		m.Owns, m.Inherits = conf.Work(m.Node)
+		if m.Inherits > 0 {
+			r.add(health.Learner.Newf("%s is to take over from another member, "+
+				"and until then counts for no read or backup. If dsvctl member was interrupted, run it again", m.Node))
+		}
+	}
+	r.st.Margin = r.margin()
+	r.add(storeWarnings(r.st)...)
+	r.addBackups(answers)
+}
+
+// margin returns how many more holders of some secret may fail before it cannot be read.
+//
+// A positive margin counts only members that are known to have all their shards. It turns negative only for what is
+// known to be missing: a missing shard says little while it can be repaired, and with only k holders it cannot.
+func (r *report) margin() int {
+	k := r.st.K
+	repairable := r.fewest(r.answers) > k
+	usable := r.fewest(func(m dsv.MemberStatus) bool {
+		hasShards := !mostlyEmpty(m) && m.Unreadable <= 0 && (repairable || m.Holes <= 0)
+		return r.servesReaders(m) && hasShards
+	})
+	whole := r.fewest(func(m dsv.MemberStatus) bool { return r.servesReaders(m) && m.Whole })
+	return max(whole-k, min(0, usable-k))
+}
+
+// askMembers asks the other members about their copies, and updates their entries. A member that does not answer in
+// time keeps what the Probe knew. position is that of this node.
+func (r *report) askMembers(ctx context.Context, members []dsv.MemberStatus, position int64) map[dsv.NodeID]*wire.Info {
+	answers := map[dsv.NodeID]*wire.Info{}
+	infos, errs := r.infos(ctx, members)
+	for i, info := range infos {
+		m := &members[i]
+		switch {
+		case errs[i] == nil && info != nil:
+			answers[m.Node] = info
+			r.takeInfo(m, info, position)
+			r.add(r.warningsIn(m.Node, info)...)
+		case dsv.CodeOf(errs[i]) == dsv.CodeSealed:
+			m.Sealed = true
+		case r.Peers.Reachable(m.Node):
+			slow := health.MemberSlow.Newf("it has not told in time whether it could start again: ask once more")
+			m.MustRun = []string{slow.Cause.Error()}
+		}
+	}
+	return answers
+}
+
+// infos returns the answer or the error of each member. From memory, a member may have neither.
+func (r *report) infos(ctx context.Context, members []dsv.MemberStatus) ([]*wire.Info, []error) {
+	infos, errs := make([]*wire.Info, len(members)), make([]error, len(members))
+	if r.effort == fromMemory {
+		for i, m := range members {
+			if r.answers(m) {
+				infos[i] = r.Probe.LastAnswer(m.Node)
+			}
+		}
+		return infos, errs
+	}
+	ctx, cancel := context.WithTimeout(ctx, askFor)
+	defer cancel()
+	lists.AtOnce(members, func(i int, m dsv.MemberStatus) { infos[i], errs[i] = r.Peers.Info(ctx, m.Node) })
+	return infos, errs
+}
+
+// takeInfo updates a member's entry with its answer.
+func (r *report) takeInfo(m *dsv.MemberStatus, info *wire.Info, position int64) {
+	rep := r.Replica
+	m.Sealed = false
+	m.Shards, m.Holes, m.Staged = info.Shards, info.Holes, info.Staged
+	m.Position = info.Position
+	m.Lag = max(0, position-info.Position)
+	m.Stalled = info.Stalled
+	m.Level = int(info.Level)
+
+	// With an older CONFIG, the member may not know that it is a holder.
+	hasConfig := info.Epoch == 0 || info.Epoch >= rep.Config().Epoch
+	m.Whole = info.Whole && hasConfig && !slices.ContainsFunc(info.Positions, rep.Sync().Differs)
+
+	// A member that is stalled behind the tokens of this node would wait for them with each request.
+	if info.Stalled && info.Settings < rep.Tokens().Revision() {
+		info = proto.CloneOf(info) // It may be from Probe.LastAnswer.
+		info.Refusing = true
+	}
+	peer.SetStatus(m, info)
+}
+
+// warningsIn returns the warnings that follow from a member's answer.
+func (r *report) warningsIn(node dsv.NodeID, info *wire.Info) []*health.Finding {
+	var warnings []*health.Finding
+	if said := cmp.Or(info.Displaced, info.Warning); said != "" {
+		// The text is quoted, because a compromised node could give advice about others.
+		f := health.MemberWarns.Newf("%s says of itself: %#q", node, said)
+		warnings = append(warnings, f.About(string(node), fmt.Sprintf("%%s each say of themselves: %#q", said)))
+	}
+	skew := time.Since(time.Unix(info.Clock, 0)).Abs()
+	if info.Clock != 0 && skew > maxClockSkew {
+		warnings = append(warnings, health.ClockSkew.Newf("the clocks of %s and %s differ by %v. "+
+			"Set them right, since each node expires tokens and certificates by its own",
+			node, r.st.Node, skew.Truncate(time.Second)).
+			About(string(node), fmt.Sprintf("the clock of %s differs from those of %%s by over %v", r.st.Node, maxClockSkew)))
+	}
+	return warnings
+}
+
+// fewest counts, for each partition, the holders that serve it and pass a test. It returns the smallest count.
+func (r *report) fewest(passes func(dsv.MemberStatus) bool) int {
+	conf := r.Replica.Config()
+	least := conf.Q.N
+	for p, holders := range conf.Owners {
+		least = min(least, lists.Count(r.st.Members, func(m dsv.MemberStatus) bool {
+			return slices.Contains(holders, m.Node) && !slices.Contains(m.Stopped, dsv.Partition(p)) && passes(m)
+		}))
+	}
+	return least
+}
+
+// answers reports whether a member serves the requests of this node.
+func (r *report) answers(m dsv.MemberStatus) bool {
+	return m.Node == r.st.Node || !m.Sealed && r.Peers.Reachable(m.Node)
+}
+
+// allAnswer reports whether no member is down or sealed.
+func (r *report) allAnswer() bool { return r.st.Reachable == len(r.st.Members) }
+
+// servesReaders reports whether a member gives readers the shards that it has.
+func (r *report) servesReaders(m dsv.MemberStatus) bool { return r.answers(m) && !m.AuditFailing }
+
+// stalled reports whether a member takes no writes for a reason of its own. A log that is down is reported once.
+func (r *report) stalled(m dsv.MemberStatus) bool { return m.Stalled && r.st.Log.Available }
+
+// mostlyEmpty reports whether a member lacks most of its shards, as after a start with an empty disk.
+func mostlyEmpty(m dsv.MemberStatus) bool { return m.Holes > m.Shards }
+
+// diskFull reports whether a member's free space is known, and below its floor.
+func diskFull(m dsv.MemberStatus) bool { return 0 <= m.DiskFree && m.DiskFree < m.DiskFloor }

@@ -1,0 +1,38 @@
+package status
+
+import (
+	"strings"
+
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/replica"
+)
+
+// outages has the text and the next step for each cause. The addresses of the brokers follow a text.
+var outages = map[commitlog.Cause]struct{ text, next string }{
+	commitlog.TopicsRefused: {"Kafka lacks a topic, or an ACL for it",
+		"Read in the node's log what is missing, and put it back."},
+	commitlog.LoginRefused: {"Kafka refuses this node's login",
+		"Check the node's user and password for Kafka."},
+	commitlog.NoLeader: {"a partition has no leader that this node knows",
+		"Start the brokers that are down. If all run, check their in-sync replicas."},
+	commitlog.TakesNoRecords: {"the brokers answer, but acknowledge no records",
+		"Check that enough brokers are in sync, and that their disks have room."},
+	commitlog.BrokerSilent: {"Kafka does not answer at ",
+		"Check that the broker and its machine run, and the network to it."},
+	commitlog.BrokerRefuses: {"Kafka refuses connections at ",
+		"Start the broker. If it runs, open its port in the firewall."},
+	commitlog.BrokerUnnamed: {"the host name does not resolve in ",
+		"Add the broker's host to DNS."},
+	commitlog.BrokerTLS: {"the TLS handshake with Kafka fails at ",
+		"Check the certificates of the broker and of this node, and their authorities."},
+}
+
+// logDown returns the finding about a log that is down, with the cause that this node has seen.
+func logDown(o commitlog.Outage) *health.Finding {
+	seen, ok := outages[o.Cause]
+	if !ok {
+		return health.LogDown.Because(replica.ErrLogDown)
+	}
+	return health.LogDown.Newf("%w: %s%s", replica.ErrLogDown, seen.text, strings.Join(o.Brokers, ", ")).WithNext(seen.next)
+}

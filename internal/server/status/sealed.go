@@ -1,0 +1,78 @@
+package status
+
+import (
+	"fmt"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/health"
+)
+
+// Start is what a member tells of itself before it serves. It is zero for a member that has not told.
+type Start struct {
+	Level   int    // of records that it understands
+	Waiting string // the id of the finding that says why it is sealed
+}
+
+// lastSilentLevel is the highest level that a version of DSV can have which tells no Start.
+const lastSilentLevel = 5
+
+// seal explains why a member is sealed. The texts are this node's own, since a compromised member could otherwise
+// give advice about others.
+type seal struct {
+	why    string       // in words that follow "is sealed"
+	plural string       // see health.Finding.About
+	kind   *health.Kind // whose runbook and next step apply
+	next   string       // in place of the kind's
+}
+
+const askSealed = "Run dsvctl status --addr with the address of that node, which names the cause."
+
+var (
+	sealStarting = seal{", or still starting", "%s are sealed, or still starting", health.MemberSealed, ""}
+	sealSilent   = seal{", or still starting, with an earlier version of DSV that does not tell which",
+		"%s are sealed, or still starting, with an earlier version of DSV that does not tell which", health.MemberSealed,
+		"Run dsvctl status --addr with the address of that node: it shows the progress, or that its version is too old."}
+	sealTooOld = seal{", since its version of DSV is too old for the level in force",
+		"%s are sealed, since their versions of DSV are too old for the level in force", health.VersionTooOld, ""}
+	sealStuck = seal{", and cannot finish its start for now",
+		"%s are sealed, and cannot finish their starts for now", health.MemberSealed, askSealed}
+)
+
+// seals has the explanation for each Start.Waiting. All others mean sealStuck.
+var seals = map[string]seal{
+	health.Starting.ID():      sealStarting,
+	health.VersionTooOld.ID(): sealTooOld,
+	health.DatabaseAway.ID(): {", since it cannot reach its database or log in there",
+		"%s are sealed, since they cannot reach their databases or log in there", health.DatabaseAway, health.CheckDatabaseLogin},
+	health.RootKeyMissing.ID(): {", and waits for its root key", "%s are sealed, and wait for their root keys",
+		health.RootKeyMissing, ""},
+}
+
+// sealOf returns why a member is sealed.
+func (r *report) sealOf(m dsv.MemberStatus) seal {
+	return explainSeal(r.Probe.Start(m.Node), m.Software != "", r.st.Level)
+}
+
+// explainSeal takes what a sealed member has told, whether it has spoken at all, and the level in force.
+func explainSeal(start Start, spoken bool, level int) seal {
+	switch {
+	case start.Level == 0 && !spoken:
+		return sealStarting
+	case start.Level == 0 && level <= lastSilentLevel:
+		return sealSilent
+	case start.Level < level:
+		return sealTooOld
+	}
+	if known, ok := seals[start.Waiting]; ok {
+		return known
+	}
+	return sealStuck
+}
+
+func (s seal) finding(m dsv.MemberStatus) *health.Finding {
+	cause := s.kind.Because(fmt.Errorf("%s: https://%s/readyz?verbose says why", s.why, m.Addr)).WithNext(s.next)
+	return health.MemberSealed.Newf("%s is sealed%w", m.Node, cause)
+}
+
+// tooOld reports whether a member that answers does not understand the level in force.
+func (r *report) tooOld(m dsv.MemberStatus) bool { return 0 < m.Level && m.Level < r.st.Level }

@@ -1,0 +1,107 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/health"
+)
+
+// adviceOnUnreadable is the next step for unreadable versions while every member answers.
+const adviceOnUnreadable = "No node is down, so waiting will not help. Keep all disks and backups, and follow the runbook."
+
+// missingShards returns the finding about a member that lacks shards. It says to wait only if a repair can succeed.
+func (r *report) missingShards(m dsv.MemberStatus) *health.Finding {
+	counts := fmt.Sprintf("%s misses %d shards and has %d", m.Node, m.Holes, m.Shards)
+	// Shards that no holder can repair say nothing about this member's disk.
+	lostEverywhere := r.allAnswer() && m.Unreadable > 0 && m.Holes-m.Unreadable <= m.Shards
+	switch {
+	case !mostlyEmpty(m) || lostEverywhere || m.Store == storeInMemory:
+	case m.StoreServer != "":
+		inDatabase := health.DatabaseRolledBack.Newf("its database is new or has gone back in time, or it has missed most writes").
+			WithNext(r.adviceOnRepair(m, "Wait: the node repairs its shards. Restore or fail over no other database meanwhile."))
+		return health.MemberEmpty.Newf("%s: %w", counts, inDatabase)
+	default:
+		return health.MemberEmpty.Newf("%s: unless it is new, was restored or has missed most writes, "+
+			"it may run without its disk. Do not mount the disk yet", counts).WithNext(r.adviceOnRepair(m, ""))
+	}
+	if m.Unreadable > 0 {
+		cannot := health.Unreadable.Newf("cannot repair %d", m.Unreadable).WithNext(r.adviceOnRepair(m, ""))
+		return health.MissingShards.Newf("%s misses %d shards, and %w", m.Node, m.Holes, cannot)
+	}
+	return health.MissingShards.Newf("%s misses %d shards", m.Node, m.Holes).WithNext(r.adviceOnRepair(m, ""))
+}
+
+// adviceOnRepair returns the next step if something keeps a member from repairing its shards, and otherwise the usual one.
+func (r *report) adviceOnRepair(m dsv.MemberStatus, usual string) string {
+	switch {
+	case m.Unreadable > 0 && r.allAnswer():
+		return adviceOnUnreadable
+	case !r.allAnswer() && (m.Unreadable > 0 || r.fewest(r.answers) <= r.st.K):
+		return "Start the nodes that are down, and keep all disks: the repair needs their shards."
+	case diskFull(m):
+		return "Make room on that disk: the node repairs its shards only then."
+	}
+	return usual
+}
+
+// unreadable returns the finding about shards that cannot be repaired, or nil. A version that nobody can read lacks
+// two shards or more, so the word of one other node alone does not make the cluster unavailable.
+func (r *report) unreadable() *health.Finding {
+	lacking := lists.Pick(r.st.Members, func(m dsv.MemberStatus) (dsv.MemberStatus, bool) { return m, m.Unreadable > 0 })
+	if len(lacking) == 0 {
+		return nil
+	}
+	counts := lists.Map(lacking, func(m dsv.MemberStatus) string { return fmt.Sprintf("%d on %s", m.Unreadable, m.Node) })
+	text := fmt.Sprintf("some versions cannot be read: too few holders have good shards (%s)", strings.Join(counts, ", "))
+	next := adviceOnUnreadable
+	if !r.allAnswer() {
+		text += ". Start the nodes that are off, and keep all disks"
+		next = ""
+	}
+	first := lacking[0]
+	switch {
+	case first.Node == r.st.Node: // NameUnreadable adds the names.
+		return health.Unreadable.Newf("%s", text).WithNext(next)
+	case len(lacking) == 1:
+		return health.UnreadableClaimed.Newf("one node says that %s. %s", text, askForNames(first)).WithNext(next)
+	}
+	return health.Unreadable.Newf("%s. %s", text, askForNames(first)).WithNext(next)
+}
+
+func askForNames(m dsv.MemberStatus) string {
+	return fmt.Sprintf("dsvctl status --addr https://%s names those of %s", m.Addr, m.Node)
+}
+
+// maxNames is how many unreadable versions a status names.
+const maxNames = 20
+
+// NameUnreadable adds to a status for one caller which versions this node cannot repair. Findings themselves never
+// name a secret, since everybody who may observe the cluster gets them.
+func NameUnreadable(st *dsv.Status, versions []meta.Version, mayList func(dsv.Path) bool) {
+	i := slices.IndexFunc(st.Findings, func(f dsv.Finding) bool { return f.ID == health.Unreadable.ID() })
+	if i < 0 || st.Members[0].Unreadable <= 0 {
+		return
+	}
+	names := lists.Pick(versions, func(v meta.Version) (string, bool) {
+		return fmt.Sprintf("%s version %d", v.Path, v.Public()), mayList(v.Path)
+	})
+	slices.Sort(names)
+	names = names[:min(len(names), maxNames)]
+
+	text := fmt.Sprintf("On %s these are %s", st.Node, strings.Join(names, ", "))
+	switch more := st.Members[0].Unreadable - int64(len(names)); {
+	case len(versions) == 0:
+		return
+	case len(names) == 0:
+		text = "A token that may list their namespaces gets their names here"
+	case more > 0:
+		text += fmt.Sprintf(", and %d more", more)
+	}
+	st.Findings = slices.Clone(st.Findings) // The node's assessment has the same slice.
+	st.Findings[i].Text += ". " + text
+}

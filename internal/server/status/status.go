@@ -1,0 +1,185 @@
+package status
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// Config configures a Reporter. All fields are required.
+type Config struct {
+	Replica *replica.Replica
+	Peers   *peer.Peers
+	Probe   Probe
+	Timeout time.Duration // of one request; the waits of a report together stay below it
+}
+
+// Probe is what a Reporter asks of the rest of the node.
+type Probe interface {
+	// Self returns this node, without what the replica knows.
+	Self() dsv.MemberStatus
+	// Members returns the other members, as gossip and the peer connections see them.
+	Members() []dsv.MemberStatus
+	// Keepers returns the keepers of this node.
+	Keepers() []dsv.KeeperStatus
+	// Findings returns what is wrong with this node, besides what its replica finds.
+	Findings() []*health.Finding
+	// Certificates returns the certificates that this node knows of.
+	Certificates() []dsv.Certificate
+	// MissingKeepers returns how many more keepers must hold a share before this node could restart by itself.
+	MissingKeepers() int
+	// LastAnswer returns what a member answered to the last poll, or nil. The caller must not change it.
+	LastAnswer(dsv.NodeID) *wire.Info
+	// Start returns what a member has told of its start through gossip, which works while the member is sealed.
+	Start(dsv.NodeID) Start
+	// Backups takes what the members say of their backups, and returns all that this node knows of them.
+	Backups(answers map[dsv.NodeID]*wire.Info) Backups
+}
+
+// Reporter describes the cluster as this node sees it. It is safe for concurrent use.
+type Reporter struct {
+	cfg        Config
+	thefts     *theftCounter
+	started    time.Time
+	assessment health.Assessment
+}
+
+// New returns a Reporter.
+func New(cfg Config) *Reporter {
+	thefts := &theftCounter{rep: cfg.Replica, patience: cfg.Timeout / 8}
+	return &Reporter{cfg: cfg, thefts: thefts, started: time.Now()}
+}
+
+// Report asks the log and the other members, and returns the status. The error is that of ctx, and the status is
+// then as complete as time allowed.
+func (rp *Reporter) Report(ctx context.Context) (dsv.Status, error) {
+	return rp.report(ctx, countThefts)
+}
+
+func (rp *Reporter) report(ctx context.Context, e effort) (dsv.Status, error) {
+	began := time.Now()
+	r := rp.survey(ctx, e)
+	r.setMustRun()
+	r.st.Alarms = health.Messages(r.alarms)
+	r.st.Warnings = health.Messages(r.warnings)
+	r.st.Certificates = rp.cfg.Probe.Certificates()
+	assessment := &rp.assessment
+	if ctx.Err() != nil { // What a survey misses when it is cut short says nothing about the cluster.
+		assessment = new(health.Assessment)
+	}
+	r.st.Findings = assessment.Update(began, r.findings())
+	return r.st, ctx.Err()
+}
+
+// survey collects the facts and the findings.
+func (rp *Reporter) survey(ctx context.Context, e effort) *report {
+	rep := rp.cfg.Replica
+	stats := rep.Stats()
+	r := &report{
+		Config:  rp.cfg,
+		effort:  e,
+		started: rp.started,
+		st: dsv.Status{
+			Node:    rep.Node(),
+			Quorum:  rep.Quorum(),
+			Cluster: rep.ClusterID(),
+			Store:   rep.Identity().ID().String(),
+			Level:   int(stats.Level),
+			Keepers: []dsv.KeeperStatus{},
+			Log:     dsv.LogStatus{Brokers: []string{}},
+		},
+	}
+	self := rp.cfg.Probe.Self()
+	self.Node = rep.Node()
+	self.Level = meta.Level
+	self.Shards, self.Holes, self.Staged = stats.Shards, stats.Missing, stats.Staged
+	if self.State == "" {
+		self.State = stateAlive
+	}
+
+	r.addLog(ctx, stats.Partitions, &self)
+	r.addReplicaFindings(stats)
+	self.Whole = rep.Whole() && !rp.cfg.Peers.LacksNotes() && self.State == stateAlive
+	self.Stalled = rep.Health().Has(health.StallsWrites)
+	r.addMembers(ctx, self)
+	r.setState()
+	if e == countThefts {
+		r.add(rp.thefts.findings()...)
+	} else {
+		r.add(rp.thefts.lastFindings()...)
+	}
+	r.addUndecided()
+	return r
+}
+
+// report is one status while it is being made.
+type report struct {
+	Config
+	effort   effort
+	started  time.Time // of the Reporter
+	st       dsv.Status
+	told     map[dsv.NodeID]*wire.Info // the answers of the other members
+	reasons  []*health.Finding         // They explain the state, together with the alarms.
+	alarms   []*health.Finding         // They count for the state.
+	warnings []*health.Finding         // They do not.
+}
+
+func (r *report) findings() []*health.Finding { return slices.Concat(r.reasons, r.alarms, r.warnings) }
+
+// add lists findings as warnings or as alarms, by their severity. It skips nil.
+func (r *report) add(findings ...*health.Finding) {
+	for _, f := range findings {
+		switch {
+		case f == nil:
+		case f.Kind.Severity() <= health.Warning:
+			r.warnings = append(r.warnings, f)
+		default:
+			r.alarms = append(r.alarms, f.AsAlarm())
+		}
+	}
+}
+
+// alarm returns the first alarm of a kind, or nil.
+func (r *report) alarm(kind *health.Kind) *health.Finding {
+	i := slices.IndexFunc(r.alarms, func(f *health.Finding) bool { return f.Kind == kind })
+	if i < 0 {
+		return nil
+	}
+	return r.alarms[i]
+}
+
+// addReplicaFindings adds what this node's replica finds wrong.
+func (r *report) addReplicaFindings(stats replica.Stats) {
+	h := r.Replica.Health()
+	blocked := h.Find(health.StopsApplying)
+	if blocked == nil { // Otherwise the checkpoint that replaces the first records may be among the unread ones.
+		r.add(h.Find(health.LogTruncated))
+	}
+	if !h.Has(health.LogLost) {
+		r.add(h.Find(health.LogClosed))
+	}
+	r.add(h.All(health.Reported)...)
+	// AllPartitionsStopped would repeat LogDamaged.
+	if f := h.Find(health.PreventsServing); f != nil && f.Kind != health.AllPartitionsStopped {
+		r.add(f)
+	}
+	r.add(blocked)
+	if stats.Damaged > 0 {
+		r.add(health.ShardsDamaged.Newf("%d damaged shard rows were read on this node since its start", stats.Damaged))
+	}
+}
+
+// addUndecided warns of an overdue transaction, but only while enough holders follow the log to confirm its expiry.
+func (r *report) addUndecided() {
+	following := r.fewest(func(m dsv.MemberStatus) bool { return r.answers(m) && !r.stalled(m) })
+	if following >= max(r.st.K, r.st.N-r.st.K+1) {
+		r.add(r.Replica.Health().Find(health.WriteUndecided))
+	}
+}

@@ -1,0 +1,145 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/singleflight"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// maxExposed is how many namespaces a status names.
+const maxExposed = 100
+
+// theftCounter counts the secrets that the thieves of machines can read, or could read after one more theft.
+//
+// In a large store a count takes longer than a request. So one count runs at a time, and goes on without its callers.
+type theftCounter struct {
+	rep      *replica.Replica
+	patience time.Duration // how long a caller waits for a new count
+
+	counting singleflight.Group
+	latest   atomic.Pointer[theftCount]
+	clean    sync.Map // dsv.Partition to the offset of its newest theft, once that exposes no secret any more
+}
+
+// theftCount is the result of one count.
+type theftCount struct {
+	began    time.Time
+	thefts   int // that all partitions knew of
+	config   int // the thefts in the newest CONFIG, which a stopped partition never learns
+	findings []*health.Finding
+}
+
+// findings returns the result of a new count. If that takes too long, it returns the one before, and says how old it is.
+func (c *theftCounter) findings() []*health.Finding {
+	asked := time.Now()
+	thefts := len(c.rep.Config().Stolen)
+	if thefts == 0 {
+		return nil
+	}
+	counted := c.counting.DoChan("", func() (any, error) {
+		c.latest.Store(c.count())
+		return nil, nil
+	})
+	select {
+	case <-counted:
+	case <-time.After(c.patience):
+	}
+
+	latest := cmp.Or(c.latest.Load(), &theftCount{})
+	var caveat *health.Finding
+	switch age := asked.Sub(latest.began); {
+	case latest.thefts < thefts:
+		caveat = health.TheftsUncounted.Newf("machines were stolen, " +
+			"and this node has not counted all secrets that need new values yet: ask again in a minute")
+	case age >= time.Second:
+		caveat = health.TheftsUncounted.Newf(
+			"the stolen secrets were counted %v ago: ask again for a newer count", age.Round(time.Second))
+	default:
+		return latest.findings
+	}
+	return append([]*health.Finding{caveat}, latest.findings...)
+}
+
+// lastFindings returns the result of the latest count. It counts only if a theft has happened since.
+func (c *theftCounter) lastFindings() []*health.Finding {
+	latest := c.latest.Load()
+	if latest == nil || latest.config < len(c.rep.Config().Stolen) {
+		return c.findings()
+	}
+	return latest.findings
+}
+
+func (c *theftCounter) count() *theftCount {
+	count := &theftCount{began: time.Now(), thefts: math.MaxInt, config: len(c.rep.Config().Stolen)}
+	var all []meta.Exposed
+	for p := range dsv.Partition(c.rep.Partitions()) {
+		// A partition learns of a theft after the control topic.
+		count.thefts = min(count.thefts, len(c.rep.ConfigOf(p).Stolen))
+		exposed, err := c.exposedIn(p)
+		if err != nil {
+			failure := health.TheftsUncounted.Newf("the secrets whose shards were stolen could not be counted: %w", err)
+			count.findings = []*health.Finding{failure}
+			return count
+		}
+		all = append(all, exposed...)
+	}
+	count.findings = exposures(all, c.rep.Quorum().K)
+	return count
+}
+
+func (c *theftCounter) exposedIn(p dsv.Partition) ([]meta.Exposed, error) {
+	return replica.Read(c.rep, func(tx store.Txn) ([]meta.Exposed, error) {
+		clean, _ := c.clean.Load(p)
+		cleanUpTo, _ := clean.(int64)
+		exposed, theft, err := meta.ListExposed(meta.InOrder(tx), p, c.rep.Quorum().K, cleanUpTo)
+		if err == nil && len(exposed) == 0 {
+			c.clean.Store(p, theft)
+		}
+		return exposed, err
+	})
+}
+
+// exposures sorts the namespaces, worst first, and returns the findings about the first maxExposed of them.
+func exposures(all []meta.Exposed, k int) []*health.Finding {
+	slices.SortFunc(all, func(a, b meta.Exposed) int {
+		return cmp.Or(b.Read-a.Read, b.Near-a.Near, b.OlderRead-a.OlderRead, b.OlderNear-a.OlderNear,
+			cmp.Compare(a.NS.String(), b.NS.String()))
+	})
+	var found []*health.Finding
+	for _, e := range all[:min(len(all), maxExposed)] {
+		advice := fmt.Sprintf("dsvctl secret list -n %s --stolen names them", e.NS)
+		if e.Read > 0 {
+			found = append(found, health.SecretsExposed.Newf("treat %d secrets of %s as read, "+
+				"because thieves have %d shards of each or more. Change them now: %s", e.Read, e.NS, k, advice))
+		}
+		if e.Near > 0 {
+			found = append(found, health.SecretsExposed.Newf("thieves have %d shards of %d secrets of %s, "+
+				"and %d are enough to read them: give them new values: %s", k-1, e.Near, e.NS, k, advice))
+		}
+		const olderAdvice = "Make their values worthless, and destroy them: see docs/runbooks/machine-stolen.md"
+		if e.OlderRead > 0 {
+			found = append(found, health.SecretsExposed.Newf("treat %d older versions in %s as read, "+
+				"because thieves have %d shards of each or more. %s", e.OlderRead, e.NS, k, olderAdvice))
+		}
+		if e.OlderNear > 0 {
+			found = append(found, health.SecretsExposed.Newf("thieves have %d shards of %d older versions in %s, "+
+				"and %d are enough to read them. %s", k-1, e.OlderNear, e.NS, k, olderAdvice))
+		}
+	}
+	if len(all) > maxExposed {
+		found = append(found, health.SecretsExposed.Newf("%d more namespaces have such secrets", len(all)-maxExposed))
+	}
+	return found
+}

@@ -1,0 +1,256 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/health"
+)
+
+// setState sums the status up as the state of its worst finding, and lists all findings as the reasons.
+func (r *report) setState() {
+	var reasons []*health.Finding
+	for _, m := range r.st.Members {
+		reasons = append(reasons, r.memberFindings(m)...)
+	}
+	r.add(r.unreadable())
+	reasons = slices.Concat(reasons, r.keeperFindings(), r.disagreements(), r.upgradeFindings())
+	r.reasons = slices.Concat(reasons, r.quorumFindings())
+	reasons = slices.Concat(r.reasons, r.alarms)
+
+	worst := health.Notice
+	for _, f := range reasons {
+		worst = max(worst, f.Kind.Severity())
+	}
+	r.st.State = worst.State()
+	r.st.Why = health.Messages(reasons)
+}
+
+// memberFindings returns all that is wrong with one member.
+func (r *report) memberFindings(m dsv.MemberStatus) []*health.Finding {
+	var found []*health.Finding
+	if f := r.memberCondition(m); f != nil {
+		found = append(found, f)
+	}
+	if m.AuditFailing {
+		found = append(found, health.AuditFailing.Newf(
+			"%s cannot write its audit log, and gives readers no shards: its log says why", m.Node))
+	}
+	if m.StaleKeepers {
+		found = append(found, health.KeepersStale.Newf("the configuration file of %s names other keepers or another "+
+			"threshold than the active ones. If you changed them, copy keepers.yaml into that file", m.Node))
+	}
+	if m.KeeperAlarm && m.Node != r.st.Node {
+		found = append(found, health.KeeperAlarm.Newf(
+			"%s has an ALARM about its keepers: dsvctl status --addr https://%s shows it", m.Node, m.Addr))
+	}
+	if 0 <= m.DiskFree && m.DiskFree < 2*m.DiskFloor {
+		found = append(found, health.DiskFillsUp.Newf("the disk of %s fills up: %d MiB are free, "+
+			"and below %d MiB it takes no new writes", m.Node, m.DiskFree>>20, m.DiskFloor>>20))
+	}
+	found = lists.Map(found, func(f *health.Finding) *health.Finding { return f.About(string(m.Node), r.plural(m, f.Kind)) })
+	if m.KeyAtRisk {
+		found = append(found, r.keyAtRisk(m))
+	}
+	return found
+}
+
+// keyAtRisk returns the finding about a member whose root key has no spare keeper, or too few keepers.
+func (r *report) keyAtRisk(m dsv.MemberStatus) *health.Finding {
+	tooFew := r.told[m.Node].GetTooFewKeepers()
+	if m.Node == r.st.Node {
+		tooFew = r.Probe.MissingKeepers() > 0
+	}
+	if tooFew {
+		return health.RootKeyAtRisk.Newf("%s needs the key custodians if it restarts: "+
+			"too few keepers hold a share of its root key. dsvctl status --addr https://%s shows which", m.Node, m.Addr).
+			About(string(m.Node), "too few keepers hold a share of the root keys of %s: a restart needs the key custodians")
+	}
+	return health.RootKeyAtRisk.Newf("one restart from needing people for %s: "+
+		"no spare keeper holds a share of its root key. dsvctl status --addr https://%s shows which", m.Node, m.Addr).
+		About(string(m.Node), "no spare keeper holds a share of the root keys of %s")
+}
+
+// plural returns the text that shows a member's finding together with those of others, or "" if it stays by itself.
+func (r *report) plural(m dsv.MemberStatus, kind *health.Kind) string {
+	switch {
+	case kind == health.MemberSealed:
+		return r.sealOf(m).plural
+	case kind == health.MemberStalled && r.tooOld(m):
+		return "%s take no writes: their versions of DSV are too old for the level in force"
+	}
+	return plurals[kind]
+}
+
+// plurals has the texts of the findings that are shown once for all members that have them.
+var plurals = map[*health.Kind]string{
+	health.MemberDown:     "%s do not answer",
+	health.MemberStopping: "%s are stopping",
+	health.MemberDiverged: "%s give no shards of some or all secrets, since they cannot follow the log",
+	health.MemberStalled:  "%s take no writes",
+	health.MemberUnsure:   "%s cannot tell yet whether they have everything",
+	health.DatabaseAway:   "%s wait for their databases",
+	health.AuditFailing:   "%s cannot write their audit logs, and give readers no shards",
+	health.KeepersStale:   "the configuration files of %s name other keepers or another threshold than the active ones",
+}
+
+// memberCondition returns the most basic reason why a member does not do its full work, or nil if it does.
+func (r *report) memberCondition(m dsv.MemberStatus) *health.Finding {
+	other := m.Node != r.st.Node
+	switch {
+	case m.Sealed && m.State == stateAlive:
+		return r.sealOf(m).finding(m)
+	case other && !r.Peers.Reachable(m.Node):
+		return health.MemberDown.Newf("%s does not answer", m.Node)
+	case m.State == stateStopping:
+		return health.MemberStopping.Newf("%s is stopping", m.Node)
+	case m.State == stateDiskless:
+		return health.StoreDeleted.Newf(
+			"%s says that its store was deleted, moved or mounted over. Do not restart it yet", m.Node)
+	case m.StoreAway:
+		return health.DatabaseAway.Newf("%s waits for its database: its own log lines say why", m.Node)
+	case r.tooOld(m):
+		return health.MemberStalled.Newf("%s takes no writes: %w", m.Node,
+			health.VersionTooOld.Newf("its version of DSV is too old for level %d", r.st.Level))
+	case other && m.Stopped != nil:
+		return health.MemberDiverged.Newf("%s gives no shards of some or all secrets, since it cannot follow the log: "+
+			"its own log lines say why, or https://%s/readyz?verbose", m.Node, m.Addr)
+	case r.stalled(m) && !diskFull(m):
+		return health.MemberStalled.Newf("%s takes no writes: it cannot follow the log, its disk hangs, "+
+			"or it waits for nodes that are off to learn of a new store or member", m.Node)
+	case m.Holes > 0:
+		return r.missingShards(m)
+	case !m.Whole && !r.st.Log.Available:
+		return health.MemberUnsure.Newf("%s cannot tell yet whether it has everything: it waits for the log", m.Node)
+	case !m.Whole:
+		return health.MemberUnsure.Newf("%s reads the log, checks its disk, is slow to answer, "+
+			"or finds a part of the log damaged or unlike what the others have read", m.Node)
+	}
+	return nil
+}
+
+func (r *report) keeperFindings() []*health.Finding {
+	silent := "keepers %s do not answer"
+	if !slices.ContainsFunc(r.st.Keepers, func(k dsv.KeeperStatus) bool { return k.Reachable }) {
+		silent = "no keeper answers (%s)"
+	}
+	var found []*health.Finding
+	for _, k := range r.st.Keepers {
+		if k.Holds && k.Problem == "" {
+			continue
+		}
+		plural := ""
+		if !k.Reachable {
+			plural = silent
+		}
+		f := health.KeeperDown.Newf("keeper %s: %s", k.Keeper, cmp.Or(k.Problem, "holds no share of this node"))
+		if r.Probe.MissingKeepers() > 0 {
+			f = f.WithNext("Start or fix the keepers. Restart no node until then: it would need the key custodians.")
+		}
+		found = append(found, f.About(string(k.Keeper), plural))
+	}
+	return found
+}
+
+// disagreements returns the findings about settings that should be the same everywhere.
+func (r *report) disagreements() []*health.Finding {
+	custodians, keepers, authorities := groups{}, groups{}, groups{}
+	for _, m := range r.st.Members {
+		custodians.add(m.People, m.Node)
+		keepers.add(m.Keepers, m.Node)
+		authorities.add(m.Trusts, m.Node)
+	}
+	for _, k := range r.st.Keepers {
+		authorities.add(k.Trusts, k.Keeper)
+	}
+
+	var found []*health.Finding
+	if len(custodians) > 1 || custodians[dsv.Nobody] != nil {
+		found = append(found, health.CustodiansDiffer.Newf("after a power cut, "+
+			"one group of people could not open all nodes (%s): "+
+			"give each node the same people.pub, and name it in keys.people", custodians))
+	}
+	if len(keepers) > 1 {
+		found = append(found, health.KeepersDiffer.Newf("the nodes have different keepers (%s): "+
+			"stop none of them before dsvctl keepers reshare has reached all nodes", keepers))
+	}
+	if len(authorities) > 1 {
+		found = append(found, health.AuthoritiesDiffer.Newf("nodes and keepers trust different authorities (%s): "+
+			"carry the newest ca.crt to each; one that was dropped counts until then", authorities))
+	}
+	return found
+}
+
+// groups has the nodes that report each value of one setting.
+type groups map[string][]string
+
+// add ignores a value that is not known.
+func (g groups) add(value string, node dsv.NodeID) {
+	if value != "" {
+		g[value] = append(g[value], string(node))
+	}
+}
+
+// String returns a text like `n1 n2: "x"; n3: "y"`.
+func (g groups) String() string {
+	var list []string
+	for value, nodes := range g {
+		sorted := slices.Sorted(slices.Values(nodes))
+		list = append(list, fmt.Sprintf("%s: %q", strings.Join(sorted, " "), value))
+	}
+	slices.Sort(list)
+	return strings.Join(list, "; ")
+}
+
+// upgradeFindings returns what an upgrade still lacks: first that all nodes run one version, then a higher level.
+func (r *report) upgradeFindings() []*health.Finding {
+	var found []*health.Finding
+	level := meta.Level
+	for _, m := range r.st.Members {
+		if m.Software != "" && m.Software != r.st.Software {
+			found = append(found, health.VersionsDiffer.Newf(
+				"%s runs %q, and %s runs %q", m.Node, m.Software, r.st.Node, r.st.Software).
+				About(string(m.Node), fmt.Sprintf("%%s run %q, and %s runs %q", m.Software, r.st.Node, r.st.Software)))
+		}
+		level = min(level, m.Level)
+	}
+	if level > r.st.Level {
+		found = append(found, health.LevelBehind.Newf("all nodes understand records of level %d, "+
+			"and level %d is in force: once no node has to go back to an older version, run dsvctl log upgrade",
+			level, r.st.Level))
+	}
+	return found
+}
+
+// quorumFindings returns the reasons why writes or reads fail.
+func (r *report) quorumFindings() []*health.Finding {
+	var found []*health.Finding
+	writable := r.fewest(func(m dsv.MemberStatus) bool {
+		hasDisk := !diskFull(m) && m.State != stateDiskless
+		return r.answers(m) && hasDisk && !r.stalled(m)
+	})
+	if writable < r.st.W {
+		found = append(found, health.NoWriteQuorum.Newf("of some secrets only %d holders answer and are fit for writes, "+
+			"and writes need %d. Some writes may succeed all the same", writable, r.st.W))
+	}
+	if !r.st.Log.Available {
+		found = append(found, logDown(r.Replica.Log().Outage()))
+	}
+	if r.st.Margin < 0 {
+		found = append(found, health.NoReadQuorum.Newf(
+			"of some secrets only %d holders answer with a shard and reads need %d", r.st.Margin+r.st.K, r.st.K))
+	}
+	if r.allAnswer() {
+		for i, f := range found {
+			if f.Kind != health.LogDown {
+				found[i] = f.WithNext("No node is down: keep all disks, and follow the findings about single nodes.")
+			}
+		}
+	}
+	return found
+}

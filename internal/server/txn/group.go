@@ -1,0 +1,299 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/replica"
+)
+
+// groupTimeout is how long a group waits for the holders and the log. Then its members go on alone.
+const groupTimeout = 500 * time.Millisecond
+
+// errAlone is a holder's answer for a stage that it takes only outside a group.
+var errAlone = errors.New("txn: the stage has to be sent alone")
+
+// group takes several attempts through their first steps together: one message to each holder, and one record for
+// each partition. It decides no outcome. A member is released once its COMMIT is handed to the log, or as soon as
+// anything else happens to it, and goes on alone from where it is.
+type group struct {
+	r    *Runner
+	wake chan struct{} // has an element after an answer
+
+	mu      sync.Mutex // also guards all fields of the members
+	members []*attempt // not released yet, in the order in which they came
+
+	answers sync.Mutex // is held while one answer is passed to all attempts, so that the group sees it for all or none
+}
+
+func newGroup(r *Runner) *group { return &group{r: r, wake: make(chan struct{}, 1)} }
+
+// add hands an attempt over to a group that has not started.
+func (g *group) add(a *attempt) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	a.phases.enter(phaseQueue)
+	a.released = make(chan struct{})
+	a.wake = g.wake
+	g.members = append(g.members, a)
+}
+
+// await returns when an attempt belongs to its own goroutine again.
+func (g *group) await(ctx context.Context, a *attempt) {
+	select {
+	case <-a.released:
+		return
+	case <-ctx.Done():
+	case <-g.r.rep.Stopped():
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.release(func(member *attempt) bool { return member == a })
+}
+
+// release gives the chosen members back. The caller holds g.mu.
+func (g *group) release(chosen func(*attempt) bool) {
+	var staying []*attempt
+	for _, a := range g.members {
+		if chosen(a) {
+			close(a.released)
+		} else {
+			staying = append(staying, a)
+		}
+	}
+	g.members = staying
+}
+
+func everyMember(*attempt) bool { return true }
+
+// start returns the members, and does not block.
+func (g *group) start() []*attempt {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	members := g.members
+	if len(members) < 2 || !g.r.tasks.Go(g.run) {
+		g.release(everyMember)
+	}
+	return members
+}
+
+func (g *group) run() {
+	ctx, cancel := context.WithTimeout(g.r.tasks.Ctx, groupTimeout)
+	defer cancel()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.askLog()
+	g.stageAll()
+	for len(g.members) > 0 && ctx.Err() == nil {
+		g.mu.Unlock()
+		select {
+		case <-g.wake:
+		case <-ctx.Done():
+		}
+		g.mu.Lock()
+		g.takeAnswers()
+		g.commitReady()
+	}
+	g.release(everyMember)
+}
+
+// answer calls deliver, which must not block, and wakes the group.
+func (g *group) answer(deliver func()) {
+	g.answers.Lock()
+	defer g.answers.Unlock()
+	deliver()
+	notify(g.wake)
+}
+
+// notify wakes a group, and never blocks.
+func notify(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}
+
+// askLog is attempt.askLog with one TICK for each partition.
+func (g *group) askLog() {
+	if !g.r.rep.Log().Good() {
+		g.probe()
+	}
+}
+
+func (g *group) probe() {
+	for _, members := range byPartition(g.members) {
+		if members[0].probe != probeNone {
+			continue
+		}
+		logs := lists.Map(members, func(a *attempt) chan error { return a.log })
+		done := func(_ int64, err error) {
+			g.answer(func() {
+				for _, log := range logs {
+					log <- err
+				}
+			})
+		}
+		for _, a := range members {
+			a.probe = probeSent
+		}
+		if err := g.r.rep.Append(members[0].tx.Partition, meta.TickRecord(), done); err != nil {
+			done(0, err)
+		}
+	}
+}
+
+// byPartition splits attempts by their partition, and keeps their order.
+func byPartition(attempts []*attempt) (out [][]*attempt) {
+	for _, a := range attempts {
+		i := slices.IndexFunc(out, func(others []*attempt) bool { return others[0].tx.Partition == a.tx.Partition })
+		if i < 0 {
+			i = len(out)
+			out = append(out, nil)
+		}
+		out[i] = append(out[i], a)
+	}
+	return out
+}
+
+func (g *group) stageAll() {
+	if len(g.members) == 0 {
+		return
+	}
+	for _, a := range g.members {
+		a.step = stepStaging
+		a.phases.enter(phaseStage)
+	}
+	for _, holder := range g.members[0].holders {
+		g.stage(holder)
+	}
+}
+
+// stage sends one holder its parts of all members. Each gets the answer, even if it was released meanwhile.
+func (g *group) stage(to dsv.NodeID) {
+	var requests []replica.StageRequest
+	var proofs []peer.Proof
+	var ranks []int
+	var answers []chan ackMsg
+	for _, a := range g.members {
+		rank := slices.Index(a.holders, to)
+		requests = append(requests, a.stageRequest(to, rank))
+		proofs = append(proofs, a.proof())
+		ranks = append(ranks, rank)
+		answers = append(answers, a.acks)
+	}
+	done := func(acks []*metapb.Ack, err error) {
+		g.answer(func() {
+			for i, rank := range ranks {
+				m := ackMsg{rank: rank, err: errAlone} // Alone, a write that is not at fault may succeed.
+				if err == nil && acks[i] != nil {
+					m = ackMsg{rank: rank, ack: acks[i]}
+				}
+				answers[i] <- m
+			}
+		})
+	}
+	send := func() peer.GiveUp { return g.r.peers.StageGroup(g.r.tasks.Ctx, to, requests, proofs, done) }
+	if to != g.r.rep.Node() {
+		giveUp := shareGiveUp(send(), len(g.members))
+		for _, a := range g.members {
+			a.giveUps = append(a.giveUps, giveUp)
+		}
+	} else if !g.r.stageHere(send, requests...) {
+		done(nil, replica.ErrStopped)
+	}
+}
+
+// shareGiveUp returns a GiveUp that takes effect at its n-th call, since the others still wait for the answer.
+func shareGiveUp(giveUp peer.GiveUp, n int) peer.GiveUp {
+	var mu sync.Mutex
+	all := make([]func(), 0, n)
+	return func(gone func()) {
+		mu.Lock()
+		defer mu.Unlock()
+		all = append(all, gone)
+		if len(all) < n {
+			return
+		}
+		giveUp(func() {
+			for _, gone := range all {
+				gone()
+			}
+		})
+	}
+}
+
+// takeAnswers lets each member act on the answers that have come.
+func (g *group) takeAnswers() {
+	g.answers.Lock()
+	arrived := lists.Map(g.members, func(a *attempt) int { return len(a.acks) })
+	for _, a := range g.members {
+		if len(a.log) > 0 {
+			a.onProbe(<-a.log)
+		}
+	}
+	g.answers.Unlock()
+	for i, a := range g.members {
+		a.countAcks()
+		for n := arrived[i]; n > 0 && len(a.good) < a.need; n-- { // A spare signature would only cost time.
+			a.onAck(<-a.acks)
+			a.countAcks()
+		}
+	}
+}
+
+// commitReady hands the COMMITs of all members that are ready to the log. It releases those, and the members that
+// cannot become ready by the answers to the group.
+func (g *group) commitReady() {
+	g.release(func(a *attempt) bool { return a.probe == probeFailed || a.holdersInGroup() < a.need })
+	logGood := g.r.rep.Log().Good()
+	var ready []*attempt
+	for _, a := range g.members {
+		switch {
+		case len(a.good) < a.need:
+		case logGood || a.probe == probeAnswered:
+			ready = append(ready, a)
+		case a.probe == probeNone:
+			g.probe()
+		}
+	}
+	for _, members := range byPartition(ready) {
+		g.commit(members)
+	}
+	g.release(func(a *attempt) bool { return slices.Contains(ready, a) })
+}
+
+// holdersInGroup counts the holders that have acknowledged the attempt in its group, or still may.
+func (a *attempt) holdersInGroup() (n int) {
+	for rank := range a.holders {
+		if !slices.Contains(a.resent, rank) && !slices.Contains(a.refused, rank) {
+			n++
+		}
+	}
+	return n
+}
+
+// commit appends the COMMITs of attempts of one partition, in order. Those that the log does not take try again alone.
+func (g *group) commit(attempts []*attempt) {
+	commits := lists.Map(attempts, (*attempt).commit)
+	for len(commits) > 0 {
+		record, n := meta.CommitRecord(commits)
+		if g.r.rep.Append(attempts[0].tx.Partition, record, nil) != nil {
+			return
+		}
+		for _, a := range attempts[:n] {
+			a.step = stepCommitting
+			a.phases.enter(phaseCommit)
+			a.phases.current.SetGroupSize(n)
+		}
+		commits = commits[n:]
+		attempts = attempts[n:]
+	}
+}

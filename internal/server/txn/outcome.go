@@ -1,0 +1,79 @@
+package txn
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/replica"
+)
+
+// settle returns the result for an applied decision.
+func (a *attempt) settle(e replica.Event) (Result, error) {
+	s := e.Decided.Status
+	res := Result{Tx: a.tx, Status: s, Position: e.Position}
+	switch {
+	case e.Decided.Digest != a.prepare.Digest:
+		return res, errAgain // another writer has used our txid after our COMMIT was void
+	case s.State == meta.TxCommitted, !s.DuplicateOf.IsZero():
+		return res, nil
+	}
+	return res, Rejection(s, a.req)
+}
+
+// noQuorum returns an error with the holders that refused and, if the time is over, those
+// that have not answered.
+func (a *attempt) noQuorum(timeout bool) error {
+	var silent []string
+	for rank, h := range a.holders {
+		if slices.Contains(a.refused, rank) || timeout && !slices.Contains(a.good, a.acked[rank]) {
+			silent = append(silent, string(h))
+		}
+	}
+	err := quorumError(len(a.good), a.need, silent, a.failed)
+	switch {
+	case dsv.KindOf(err) == dsv.KindDiskFull:
+		dsv.AsError(err).Detail = "nothing took effect: no room, or no store, on the disk of " + strings.Join(a.full, " and of ")
+	case peer.Lagging(a.failed) && dsv.CodeOf(err) == dsv.CodeWriteQuorum:
+		dsv.AsError(err).Detail += "; " + string(a.by) + " says: " + dsv.AsError(a.failed).Detail
+	}
+	return err
+}
+
+// giveUp ends an attempt. Unless its COMMIT was handed over, it has no effect, and cause is its error.
+func (a *attempt) giveUp(cause error) (Result, error) {
+	if a.handed() {
+		return Result{Tx: a.tx}, &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Operation: a.tx.String(),
+			Detail: "it is not known yet whether the write took effect; ask for this operation to find out"}
+	}
+	a.revoke()
+	return Result{Tx: a.tx}, cause
+}
+
+// deadline ends an attempt when the caller's time is over, unless the decision has arrived
+// by now.
+func (a *attempt) deadline(events <-chan replica.Event) (Result, error) {
+	for len(events) > 0 {
+		if e := <-events; e.Decided != nil {
+			return a.settle(e)
+		}
+	}
+	if a.probe == probeSent || a.probe == probeFailed {
+		return a.giveUp(replica.ErrLogSilent)
+	}
+	return a.giveUp(a.noQuorum(true))
+}
+
+// errStopped ends an attempt because the replica has stopped.
+var errStopped = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Phase: dsv.PhaseOrdering, Detail: "this node has stopped; nothing took effect", Err: replica.ErrStopped}
+
+// revoke asks every holder to remove what it staged. It does not wait for them.
+func (a *attempt) revoke() {
+	for _, h := range slices.Concat(a.holders, a.heirs) {
+		if h != "" {
+			a.r.tasks.Go(func() { a.r.peers.Abort(a.r.tasks.Ctx, h, a.tx) })
+		}
+	}
+}

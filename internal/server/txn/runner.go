@@ -1,0 +1,248 @@
+package txn
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Runner runs transactions for one node.
+type Runner struct {
+	rep    *replica.Replica
+	peers  *peer.Peers
+	tasks  *replica.Tasks
+	queues queues
+}
+
+// New returns a runner; the caller closes it.
+func New(rep *replica.Replica, peers *peer.Peers) *Runner {
+	return &Runner{rep: rep, peers: peers, tasks: replica.NewTasks(), queues: queues{byKey: map[queueKey]*queue{}}}
+}
+
+// Close returns when all goroutines of the runner have ended.
+func (r *Runner) Close() { r.tasks.Close() }
+
+// errAgain means that the transaction has to be tried again under a new txid.
+var errAgain = errors.New("txn: the txid was refused")
+
+// errLimits is errAgain because the holders know other limits of the namespace.
+var errLimits = fmt.Errorf("%w for its limits", errAgain)
+
+// ErrLevel refuses what older nodes of the cluster might not understand.
+var ErrLevel = dsv.Invalid("", "this request needs records of level 4, as labels, limits, expiry, JSON secrets, imports "+
+	"and long or escaped names do: upgrade all nodes, then run dsvctl log upgrade")
+
+// Run runs one transaction until it is decided or ctx ends. Errors are *dsv.Error. After
+// KindUnavailable nothing took effect. After KindUnknownOutcome the transaction may still
+// take effect; the error has its id in Operation.
+func (r *Runner) Run(ctx context.Context, req *Request) (Result, error) {
+	for try := 0; ; try++ {
+		res, err := r.attempt(ctx, req)
+		for res.Status.Code == meta.CodeOvertaken { // this node knows of the later version now
+			res, err = r.attempt(ctx, req)
+		}
+		if !errors.Is(err, errAgain) {
+			return res, err
+		}
+		if try > 0 {
+			return res, &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, Phase: dsv.PhaseOrdering,
+				Detail: "this node or some holders are behind in reading the log, and dsvctl status names them; nothing took effect", RetryAfter: time.Second}
+		}
+		if err := r.catchUp(ctx, req.NS, err); err != nil {
+			return res, err
+		}
+	}
+}
+
+// catchUp applies what an attempt that ended with cause has lacked: the log's clock and CONFIG, or limits.
+func (r *Runner) catchUp(ctx context.Context, ns dsv.Namespace, cause error) error {
+	partitions := []dsv.Partition{r.rep.PartitionOf(ns)}
+	if errors.Is(cause, errLimits) {
+		partitions = lists.Map(meta.Lineage(ns), r.rep.PartitionOf)
+		slices.Sort(partitions)
+	}
+	for _, p := range slices.Compact(partitions) {
+		if _, err := r.rep.Barrier(ctx, p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Admit refuses a transaction that cannot succeed now: the log does not answer, this node does not
+// follow it, or too few holders can be reached. Run makes the same check.
+func (r *Runner) Admit(req *Request) error {
+	p, need := r.rep.PartitionOf(req.NS), r.rep.Quorum().W
+	holders, err := r.rep.Holders(req.NS)
+	if err != nil {
+		return err
+	}
+	if err := r.rep.Health().CanWrite(p); err != nil {
+		return err
+	}
+	silent := lists.Pick(holders, func(h dsv.NodeID) (string, bool) { return string(h), !r.peers.Reachable(h) })
+	if up := len(holders) - len(silent); up < need {
+		return quorumError(up, need, silent, nil)
+	}
+	return nil
+}
+
+func quorumError(have, need int, silent []string, cause error) error {
+	e := &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeWriteQuorum, Phase: dsv.PhaseWriting,
+		Detail: "too few nodes have stored the write; nothing took effect", Have: have, Need: need,
+		Silent: silent, RetryAfter: time.Second, Err: cause}
+	switch c := dsv.AsError(cause); dsv.KindOf(cause) {
+	case dsv.KindDiskFull, dsv.KindTooMany:
+		e.Kind, e.Code, e.Detail = c.Kind, c.Code, c.Detail
+	case dsv.KindDenied, dsv.KindUnauthenticated:
+		return c
+	}
+	return e
+}
+
+func (r *Runner) attempt(ctx context.Context, req *Request) (res Result, err error) {
+	if err := r.Admit(req); err != nil {
+		return Result{}, err
+	}
+	p := r.rep.PartitionOf(req.NS)
+	conf := r.rep.ConfigOf(p) // Admit has seen that there is one
+	if err := r.rep.SyncClock(ctx, p); err != nil {
+		return Result{}, err
+	}
+	a := &attempt{
+		r: r, req: req, need: r.rep.Quorum().W, holders: conf.Owners[p], heirs: conf.Heirs(p), preimage: make([]byte, 32),
+		acks:  make(chan ackMsg, conf.Q.N),
+		log:   make(chan error, 1),
+		acked: make([]*metapb.Ack, conf.Q.N),
+	}
+	_, _ = rand.Read(a.preimage)
+	a.tx = dsv.TxIDOf(p, r.rep.EstimateE(p), r.rep.Node(), a.preimage)
+	defer func() { crypt.Wipe(slices.Concat(a.shards...)) }()
+	a.phases.request = req.Proof.Span
+	a.phases.enter(phaseSplit)
+	defer func() { a.phases.end(res, err) }()
+	if err := a.seal(conf); err != nil {
+		return Result{}, err
+	}
+	return a.run(ctx, conf)
+}
+
+// seal encrypts every value, splits it into shards, and makes PREPARE, which stays the same for all
+// holders and for the log.
+func (a *attempt) seal(conf *meta.Config) error {
+	p := &metapb.Prepare{
+		Txid: a.tx.Bytes(), Coordinator: string(a.r.rep.Node()), Namespace: a.req.NS.String(), RequestedAtUs: a.req.RequestedAt.UnixMicro(),
+		Caller: a.req.Caller, RequestId: a.req.RequestID, IdempotencyKey: a.req.IdempotencyKey, Epoch: conf.Epoch, Checks: a.req.Checks,
+		CallerName: a.req.CallerName,
+	}
+	a.shards = make([][][]byte, len(a.req.Ops))
+	for i, o := range a.req.Ops {
+		op := &metapb.Op{Key: o.Key.String(), Kind: o.Kind, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions, KeptVersion: o.Version, Asked: o.Asked}
+		op.Options = o.Options
+		path := dsv.Path{NS: a.req.NS, Key: o.Key}
+		if o.Kind == metapb.OpKind_DESTROY && conf.Level >= meta.OvertakenLevel || o.Kind == metapb.OpKind_PURGE {
+			known, err := a.knownVersion(path, o.Versions)
+			if err != nil {
+				return err
+			}
+			op.KnownVersion = &known
+		}
+		if meta.HasShards(o.Kind) {
+			b := shard.Binding{ClusterID: a.r.rep.ClusterID(), Path: path, Set: dsv.ShareSet{Tx: a.tx, Op: uint16(i)}}
+			s, err := shard.Seal(a.r.rep.Quorum(), b, o.Value)
+			if err != nil {
+				return err
+			}
+			a.shards[i], op.Digests, op.PaddedSize = s.Shards, s.Digests, uint32(s.PaddedSize)
+		}
+		p.Ops = append(p.Ops, op)
+	}
+	if conf.Level >= meta.OptionsLevel && slices.ContainsFunc(p.Ops, meta.ObeysLimits) {
+		var err error
+		if p.Inherited, err = a.r.rep.Shards().InheritedLimits(a.req.NS); err != nil {
+			return err
+		}
+	}
+	b, err := proto.Marshal(p)
+	if err != nil {
+		return err
+	}
+	a.prepare, err = a.r.rep.Shards().ReadPrepare(b)
+	if err == nil && conf.Level < meta.OptionsLevel && a.prepare.NeedsOptionsLevel() {
+		return ErrLevel
+	}
+	return err
+}
+
+// knownVersion returns the last version that a destroy of the named versions, or of all, would take from a secret.
+// Holders need not have later ones.
+func (a *attempt) knownVersion(path dsv.Path, named []uint64) (uint64, error) {
+	return replica.Read(a.r.rep, func(tx store.Txn) (uint64, error) {
+		secret, _, err := meta.LookupSecret(tx, a.tx.Partition, path)
+		if len(named) == 0 {
+			return secret.GetLastVersion(), err
+		}
+		return secret.GetPurgedTo() + min(meta.LastPublic(secret), slices.Max(named)), err
+	})
+}
+
+// stage sends one node the part of a rank and calls done with the answer, once at most. It does not block.
+func (a *attempt) stage(to dsv.NodeID, rank int, done func(*metapb.Ack, error)) {
+	r := a.r
+	q := a.stageRequest(to, rank)
+	proof := a.proof()
+	send := func() peer.GiveUp { return r.peers.Stage(r.tasks.Ctx, to, q, proof, done) }
+	if to != r.rep.Node() {
+		a.giveUps = append(a.giveUps, send())
+	} else if !r.stageHere(send, q) {
+		done(nil, replica.ErrStopped)
+	}
+}
+
+// stageRequest returns the part of a rank. This node gets copies of the shards, since its stage can outlast the attempt.
+func (a *attempt) stageRequest(to dsv.NodeID, rank int) replica.StageRequest {
+	q := replica.StageRequest{Prepare: a.prepare, From: a.r.rep.Node(), Shards: make([][]byte, len(a.shards))}
+	for i, shards := range a.shards {
+		switch {
+		case shards == nil:
+		case to == q.From:
+			q.Shards[i] = bytes.Clone(shards[rank])
+		default:
+			q.Shards[i] = shards[rank]
+		}
+	}
+	return q
+}
+
+// stageHere runs send on a goroutine of its own, unless the runner is closed, and then wipes the requests.
+func (r *Runner) stageHere(send func() peer.GiveUp, requests ...replica.StageRequest) bool {
+	wipe := func() {
+		for _, q := range requests {
+			crypt.Wipe(q.Shards)
+		}
+	}
+	started := r.tasks.Go(func() {
+		defer wipe()
+		send()
+	})
+	if !started {
+		wipe()
+	}
+	return started
+}
