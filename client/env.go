@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/textfile"
+	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
 // FromEnv returns a client by the variables that dsvctl reads: DSV_ADDR, DSV_TOKEN or else DSV_TOKEN_FILE,

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
 // Between two rounds over the addresses c rests, longer each time.

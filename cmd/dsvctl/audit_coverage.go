@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
-	"github.com/dsvault/dsv/internal/lists"
 )
 
 const auditExitCodes = "The exit code is 6 if records are missing of the time that the answer covers."

@@ -8,9 +8,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/cli/export"
 	"github.com/dsvault/dsv/internal/cli/outfile"
-	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // exportEvery is how often an export that has caught up asks for new records.

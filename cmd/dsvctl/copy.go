@@ -13,10 +13,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/transfer"
-	"github.com/dsvault/dsv/internal/lists"
 )
 
 // readAll reads the secrets of a namespace, as they are or were at o.at; with below also those below it.

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/cli/run"
 	"github.com/dsvault/dsv/internal/cli/terminal"
-	"github.com/dsvault/dsv/internal/textfile"
 )
 
 type editOptions struct {

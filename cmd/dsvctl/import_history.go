@@ -7,10 +7,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/transfer"
-	"github.com/dsvault/dsv/internal/lists"
 )
 
 // importHistory checks all names, then imports them, and then compares both sides.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/policyfile"
-	"github.com/dsvault/dsv/internal/lists"
 )
 
 // policyNoun is what differs between the commands role, issuer and binding.

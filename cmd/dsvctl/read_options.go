@@ -11,8 +11,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/resolve"
-	"github.com/dsvault/dsv/internal/lists"
 )
 
 // readOptions are the flags of the commands that read secrets. Each command adds those that it takes.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/terminal"
-	"github.com/dsvault/dsv/internal/lists"
 )
 
 func secretDelete(a *app) *cobra.Command {

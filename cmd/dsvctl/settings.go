@@ -18,8 +18,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/cli/terminal"
-	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // options can be given as global flags, or in the configuration file, $XDG_CONFIG_HOME/dsv/config.yaml.

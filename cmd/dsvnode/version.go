@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/server/node"
-	"github.com/dsvault/dsv/internal/version"
 )
 
 func versionCommand() *cobra.Command {

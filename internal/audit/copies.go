@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit/auditpb"
 	"github.com/dsvault/dsv/internal/audit/chain"
-	"github.com/dsvault/dsv/internal/limit"
+	"github.com/dsvault/dsv/internal/base/limit"
 	"github.com/dsvault/dsv/internal/wire"
 )
 

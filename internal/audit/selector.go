@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/audit/auditpb"
 	"github.com/dsvault/dsv/internal/audit/chain"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // Scope has the namespaces whose records a caller may see, each with those below it. "" stands for all records, also

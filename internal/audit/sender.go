@@ -16,9 +16,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit/auditpb"
 	"github.com/dsvault/dsv/internal/audit/chain"
-	"github.com/dsvault/dsv/internal/crypt"
-	"github.com/dsvault/dsv/internal/limit"
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/base/limit"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
 const (

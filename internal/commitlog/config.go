@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/dial"
+	"github.com/dsvault/dsv/internal/base/dial"
 )
 
 // Control is the pseudo partition of the control topic's only partition. The

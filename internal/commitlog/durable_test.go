@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/tests/faults"
 	"github.com/google/go-cmp/cmp"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/awscreds"
+	"github.com/dsvault/dsv/internal/base/awscreds"
 )
 
 // The SASL mechanisms of Login.

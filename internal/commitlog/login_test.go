@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/dsvault/dsv/internal/awscreds"
+	"github.com/dsvault/dsv/internal/base/awscreds"
 	"github.com/dsvault/dsv/internal/commitlog"
 )
 

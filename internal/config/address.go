@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"strconv"
 
-	"github.com/dsvault/dsv/internal/lazy"
+	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
 // checkDial checks that others can dial address, which needs both a host and a port. If seen is not nil, the

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/awscreds"
-	"github.com/dsvault/dsv/internal/bearer"
+	"github.com/dsvault/dsv/internal/base/awscreds"
+	"github.com/dsvault/dsv/internal/base/bearer"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 )

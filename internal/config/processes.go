@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/identity"
 )
 

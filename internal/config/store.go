@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lazy"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/lazy"
 	"github.com/dsvault/dsv/internal/store/driver"
 )
 

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/lazy"
+	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
 // A secret next to other text may only have characters that no program treats specially. Otherwise

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/lazy"
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/lazy"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // doubt is one way in which readers differ about a plain value.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // Limits of a file.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"github.com/dsvault/dsv/internal/lazy"
+	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
 // Filter encodes or quotes the value of a reference. The empty Filter leaves it as it is.

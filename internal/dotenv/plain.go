@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dsvault/dsv/internal/lazy"
+	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
 var (

@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/dsvault/dsv/internal/lazy"
+	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
 // reading is what a reader makes of a value: its bytes, and the parts of them

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // written is a variable in the text of a value, or one that a back-slash protects.

@@ -15,7 +15,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/base/crypt"
 )
 
 // Names of the files of a saved CA inside its directory.

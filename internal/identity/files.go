@@ -20,8 +20,8 @@ import (
 	"github.com/google/renameio/v2"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/disk"
-	"github.com/dsvault/dsv/internal/textfile"
+	"github.com/dsvault/dsv/internal/base/disk"
+	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
 // KeySize is the length of a shared key in bytes.

@@ -8,7 +8,7 @@ import (
 	"regexp"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/lazy"
+	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
 // Role is what a process is: the middle of its SPIFFE ID.

@@ -12,7 +12,7 @@ import (
 	"filippo.io/bigmod"
 	"filippo.io/nistec"
 
-	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/base/crypt"
 )
 
 // point is what the curves of nistec have in common.

@@ -10,7 +10,7 @@ import (
 	"filippo.io/bigmod"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/proof"
 )
 

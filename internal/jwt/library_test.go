@@ -14,7 +14,7 @@ import (
 
 	"filippo.io/nistec"
 
-	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/base/crypt"
 )
 
 func plainChallenge(commitments ...[]byte) [sha256.Size]byte {

@@ -16,7 +16,7 @@ import (
 	"filippo.io/nistec"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/tests/issuer"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"filippo.io/bigmod"
 
-	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/base/crypt"
 )
 
 const (

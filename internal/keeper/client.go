@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/dial"
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/dial"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // DefaultPollEvery is how often a node asks a keeper whether it still holds the

@@ -86,7 +86,7 @@ func pureImports(t *testing.T, self source) {
 	allowed := []string{
 		"bytes", "cmp", "crypto/ed25519", "crypto/sha256", "encoding/binary", "errors", "fmt", "math/bits", "slices", "unicode/utf8",
 		"google.golang.org/protobuf/encoding/protowire",
-		"google.golang.org/protobuf/proto", rootPath, rootPath + "/internal/lists", rootPath + "/internal/meta/metapb", rootPath + "/internal/proof", rootPath + "/internal/store",
+		"google.golang.org/protobuf/proto", rootPath, rootPath + "/internal/base/lists", rootPath + "/internal/meta/metapb", rootPath + "/internal/proof", rootPath + "/internal/store",
 	}
 	for _, f := range self.files {
 		for _, imp := range f.Imports {

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // An operator's tool changes the members in two steps. Appoint names heirs for the member that

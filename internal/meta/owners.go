@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // Owners stand in a table that an operator signs. A member keeps its rank in a partition until it

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dsvault/dsv/internal/base/limit"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/keeper"
-	"github.com/dsvault/dsv/internal/limit"
-	"github.com/dsvault/dsv/internal/lists"
 )
 
 // Protocol is the name of the conversation in TLS (ALPN).

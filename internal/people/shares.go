@@ -15,10 +15,10 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
-	"github.com/dsvault/dsv/internal/lists"
 )
 
 // Share is one person's share of a node's root key, sealed to that person.

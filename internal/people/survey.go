@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // Survey is how a custodian found the present members, and how these differ from the nodes in the key's file.

@@ -16,7 +16,7 @@ import (
 	"encoding/binary"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/base/crypt"
 )
 
 // Label says what a signature is for.

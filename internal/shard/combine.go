@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/base/crypt"
 )
 
 // CombineVerified rebuilds the value from k or more shards, by rank, that have passed [Verify]. digests are those of

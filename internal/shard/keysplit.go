@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/vault/shamir"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/base/crypt"
 )
 
 // KeyShareSize is the length of a share of a 32-byte key: 32 bytes of y, then

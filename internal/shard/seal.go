@@ -11,7 +11,7 @@ import (
 	"github.com/klauspost/reedsolomon"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/base/crypt"
 )
 
 // Binding is what a value is bound to: the cluster, the secret and the share

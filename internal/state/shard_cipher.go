@@ -7,7 +7,7 @@ import (
 	"crypto/sha256"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/base/crypt"
 )
 
 // ShardKeyLabel derives the key of a ShardCipher from a node's root key.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/tests/cluster"
 )
 

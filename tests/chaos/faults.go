@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/tests/cluster"
 )
 

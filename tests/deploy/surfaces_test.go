@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/tests/cluster"
 )
 

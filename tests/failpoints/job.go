@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/failpoints/fail"
 )

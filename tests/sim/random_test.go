@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/history"
 	"github.com/dsvault/dsv/tests/long"

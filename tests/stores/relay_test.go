@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
 // relay stands between a driver and its server.

@@ -10,7 +10,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/base/crypt"
 )
 
 // The layout of a segment, in bytes.

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/identity"
 )
 

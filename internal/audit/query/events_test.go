@@ -9,8 +9,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
-	"github.com/dsvault/dsv/internal/crypt"
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 func brief(events []dsv.AuditEvent) string {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/base/crypt"
 )
 
 func TestARecordIsSyncedWithinASecond(t *testing.T) {

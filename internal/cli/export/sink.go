@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/identity"
 )
 

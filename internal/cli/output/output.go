@@ -11,7 +11,7 @@ import (
 	"unicode"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/lazy"
+	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
 // Note writes one message to w, without control characters, and without any token that is in it.

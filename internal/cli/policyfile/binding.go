@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // BindingSpec describes a binding. The fields from Repository to Group are short for claims. A JWT must satisfy

@@ -17,9 +17,9 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/cli/oidc"
 	"github.com/dsvault/dsv/internal/jwt"
-	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // RoleSpec describes a role.

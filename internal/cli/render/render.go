@@ -10,9 +10,9 @@ import (
 	"regexp"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/dotenv"
-	"github.com/dsvault/dsv/internal/lists"
-	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // Template is a text that was read without a fault.

@@ -8,10 +8,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/dotenv"
-	"github.com/dsvault/dsv/internal/lists"
-	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // Fetch makes the one request of a template: it stores plan and reads what q asks for. Afterwards Lookup finds the values.

@@ -17,10 +17,10 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/disk"
+	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/cli/oidc"
 	"github.com/dsvault/dsv/internal/cli/outfile"
-	"github.com/dsvault/dsv/internal/disk"
-	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // Entry is what dsvctl login keeps for one cluster: the token, and the way to the next one.

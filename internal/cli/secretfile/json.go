@@ -10,7 +10,7 @@ import (
 	"github.com/tailscale/hujson"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/dsvault/dsv/internal/textfile"
+	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
 // maxCommented bounds JSON with comments, whose parser does not limit its recursion.

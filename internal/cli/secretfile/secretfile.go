@@ -11,7 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/dsvault/dsv/internal/textfile"
+	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
 // Format is the syntax of a file.

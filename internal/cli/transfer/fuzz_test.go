@@ -4,8 +4,8 @@ import (
 	"io"
 	"testing"
 
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/cli/secretfile"
-	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // FuzzFiles reads any text as a file to import. What an import finds no fault in has names that can be stored.

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/cli/outfile"
-	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // ReadFolder takes each file of a folder as a secret, and each folder in it as a namespace.

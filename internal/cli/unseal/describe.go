@@ -3,7 +3,7 @@ package unseal
 import (
 	"fmt"
 
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/people"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // maxKeyPause is the longest pause between two attempts with the key. A KMS may charge for each.

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/control/datastore"
-	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/long"

@@ -5,7 +5,7 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/dsvault/dsv/internal/awscreds"
+	"github.com/dsvault/dsv/internal/base/awscreds"
 )
 
 // provider gives the client of S3 the credentials of package awscreds. Without any, it sends no request.

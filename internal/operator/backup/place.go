@@ -15,9 +15,9 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/awscreds"
-	"github.com/dsvault/dsv/internal/disk"
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/awscreds"
+	"github.com/dsvault/dsv/internal/base/disk"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // place is where backups lie. Files are named as a user would: by their path, or as s3://BUCKET/KEY.

@@ -7,7 +7,7 @@ import (
 	"path"
 	"regexp"
 
-	"github.com/dsvault/dsv/internal/lazy"
+	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
 // Role is a kind of process, and the name of its folder in a bundle.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/base/disk"
 )
 
 // slowSync is the time of a sync from which on writes are noticeably slow.

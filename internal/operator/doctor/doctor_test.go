@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/identity"
 )
 

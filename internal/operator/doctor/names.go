@@ -5,7 +5,7 @@ import (
 	"net"
 	"slices"
 
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/operator/machine"
 )
 

@@ -10,9 +10,9 @@ import (
 	"syscall"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/operator/machine"
 )
 

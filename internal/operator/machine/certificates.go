@@ -7,8 +7,8 @@ import (
 	"encoding/pem"
 	"time"
 
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // ProbeTime bounds one attempt to reach a port.

@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/operator/bundle"
-	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // Service says where a process lives on a machine. It agrees with the units and with the Debian package.

@@ -11,10 +11,10 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/operator/bundle"
-	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // reloadTime is how long a running process gets to load new certificates.

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv/deploy/systemd"
-	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
 // auditPatience is how many seconds the audit records of a leaving node may make no progress.

@@ -12,9 +12,9 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // DefaultPeople is who can open the nodes of a new cluster after everything was off.

@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/disk"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/disk"
-	"github.com/dsvault/dsv/internal/lists"
-	"github.com/dsvault/dsv/internal/textfile"
 )
 
 // The ports of a topology that names none.

@@ -6,7 +6,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/dsvault/dsv/internal/limit"
+	"github.com/dsvault/dsv/internal/base/limit"
 )
 
 // A connection counts as unauthenticated while no authenticated request runs on it.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/control/datastore"
-	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/store"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/limit"
+	"github.com/dsvault/dsv/internal/base/limit"
 	"github.com/dsvault/dsv/internal/store"
 )
 

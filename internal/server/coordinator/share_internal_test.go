@@ -8,7 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/limit"
+	"github.com/dsvault/dsv/internal/base/limit"
 )
 
 // A request whose time is over is not told that its token has too much under way, if it has nothing.

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/base/crypt"
 )
 
 // survives sends something to a node's gossip on loopback. What must not happen is a panic of memberlist, which ends all tests.

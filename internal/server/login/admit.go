@@ -8,8 +8,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/jwt"
-	"github.com/dsvault/dsv/internal/lists"
 )
 
 // maxExplained is how many bindings a refusal names.

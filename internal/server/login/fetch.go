@@ -14,7 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/dial"
+	"github.com/dsvault/dsv/internal/base/dial"
 	"github.com/dsvault/dsv/internal/jwt"
 )
 

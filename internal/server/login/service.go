@@ -10,12 +10,12 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
-	"github.com/dsvault/dsv/internal/crypt"
-	"github.com/dsvault/dsv/internal/dial"
-	"github.com/dsvault/dsv/internal/limit"
+	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/base/dial"
+	"github.com/dsvault/dsv/internal/base/limit"
+	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
-	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // upkeepEvery is how often what has expired is dropped, and key sets that are due are fetched.

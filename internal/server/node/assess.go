@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/server/health"
-	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // assessEvery is how often a node looks for findings while nobody asks.

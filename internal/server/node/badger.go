@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/store/badger"
-	"github.com/dsvault/dsv/internal/version"
 	"github.com/dsvault/dsv/internal/wire"
 )
 

@@ -3,9 +3,9 @@ package node
 import (
 	"math"
 
+	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/server/api"
 	"github.com/dsvault/dsv/internal/server/health"
-	"github.com/dsvault/dsv/internal/version"
 )
 
 // metrics gives /metrics the figures of this node alone. It may be called only once the node is open.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/recovery"
@@ -17,7 +18,6 @@ import (
 	"github.com/dsvault/dsv/internal/server/gossip"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/peer"
-	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // Node is one member of a cluster. Create it with New, then call Start once, and Close at the end.

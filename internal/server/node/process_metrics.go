@@ -6,12 +6,12 @@ import (
 	"net"
 	"time"
 
+	"github.com/dsvault/dsv/internal/base/disk"
+	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/server/api"
-	"github.com/dsvault/dsv/internal/version"
 )
 
 // processMetrics are the metrics of a keeper or of the embedded broker.

@@ -1,9 +1,9 @@
 package node
 
 import (
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/console"
-	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/server/api"
 	"github.com/dsvault/dsv/internal/server/api/ui"
 	v1 "github.com/dsvault/dsv/internal/server/api/v1"

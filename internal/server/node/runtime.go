@@ -8,7 +8,7 @@ import (
 	"runtime/metrics"
 	"time"
 
-	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
 // tuneRuntime fits Go's runtime to what the node does until ctx ends, unless GOGC or GOMAXPROCS are set. While filling

@@ -4,11 +4,11 @@ import (
 	"cmp"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/status"
-	"github.com/dsvault/dsv/internal/version"
 	"github.com/dsvault/dsv/internal/wire"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/dial"
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/dial"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/server/gossip"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
 // keepalive sends a ping each second, and ends the connection when the peer has

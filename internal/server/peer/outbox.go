@@ -4,7 +4,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/dsvault/dsv/internal/dial"
+	"github.com/dsvault/dsv/internal/base/dial"
 )
 
 // outbox lies between TLS and the socket. After hold, Write only collects the records, so it never waits. That lets any

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/dial"
-	"github.com/dsvault/dsv/internal/limit"
+	"github.com/dsvault/dsv/internal/base/dial"
+	"github.com/dsvault/dsv/internal/base/limit"
 )
 
 // Handler answers the requests of peers. It runs on a goroutine of the pool,

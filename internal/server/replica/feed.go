@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/sleep"
 )
 
 const (

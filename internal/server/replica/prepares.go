@@ -3,7 +3,7 @@ package replica
 import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
-	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/meta"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // StageGroup is Stage for several transactions, with one sync and one signature. It returns an acknowledgement for

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/tests/core"

@@ -14,8 +14,8 @@ import (
 
 	badgerdb "github.com/dgraph-io/badger/v4"
 
-	"github.com/dsvault/dsv/internal/crypt"
-	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/rowcache"
 )

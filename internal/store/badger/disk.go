@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dsvault/dsv/internal/disk"
-	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/base/disk"
+	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/store"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/dgraph-io/badger/v4/options"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/need"
 )

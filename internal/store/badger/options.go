@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/base/disk"
 )
 
 // Options are the options of Open.

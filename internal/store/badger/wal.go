@@ -11,8 +11,8 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/dsvault/dsv/internal/disk"
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/disk"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // wal syncs Badger's write-ahead logs (see ownSync). Badger itself would sync two files at

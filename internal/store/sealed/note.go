@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/base/disk"
 )
 
 // noteText is what a note says after a clean close. It names its own file, so that a note that was restored together

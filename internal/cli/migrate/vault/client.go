@@ -26,8 +26,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/sleep"
-	"github.com/dsvault/dsv/internal/textfile"
+	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
 const (

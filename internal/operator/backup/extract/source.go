@@ -8,7 +8,7 @@ import (
 	"iter"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/operator/backup"
 	"github.com/dsvault/dsv/internal/operator/setup"

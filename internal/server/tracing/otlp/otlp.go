@@ -14,8 +14,8 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/server/tracing"
-	"github.com/dsvault/dsv/internal/version"
 )
 
 // flushTimeout is how long a node that stops waits for the collector.

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/textfile"
+	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/dsvault/dsv/internal/textfile"
+	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
 // maxToken is the size of the largest token in bytes.
