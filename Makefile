@@ -11,7 +11,7 @@ GOTEST := go test -vet=off -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN)
 FUZZTIME ?= 10000x
 
 # What runs again on a real Kafka: all that speaks to the log.
-KAFKASUITE ?= ./internal/commitlog/... ./internal/operator/setup/... ./tests/barelog ./tests/kafka ./tests/integration
+KAFKASUITE ?= ./internal/commitlog/... ./internal/operator/setup/... ./tests/bench/barelog ./tests/kafka ./tests/integration
 KAFKACTL := go run ./tests/kafka/kafkactl
 # go vet's and staticcheck's own module, so that linters stay out of go.mod.
 # They cannot work with -modfile in GOFLAGS. The overlay gives them the same packages, so nothing is compiled again.
@@ -107,7 +107,7 @@ test-long: ## the long forms, and all checks that CI leaves out (root on Debian)
 .PHONY: sim
 sim: ## random faults and a hostile node on simulated time; SEEDS=20 runs that many, SEED=7 replays that one
 	@set -e; [ ! -w /dev/shm ] || export TMPDIR=$${TMPDIR:-/dev/shm}; \
-	dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; runtime=$$(go run ./tests/overlay/runtime "$$dir"); \
+	dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; runtime=$$(go run ./tests/kit/overlay/runtime "$$dir"); \
 	go test "$$runtime" -tags exact -vet=off -count=1 -timeout 0 -v -run 'TestExact|TestClocksOfMachines' ./tests/sim \
 		-seed $(or $(SEED),1) -seeds $(or $(SEEDS),$(if $(SEED),1,20)) -length 90s $(SIMFLAGS)
 
@@ -248,4 +248,4 @@ bench-audit: ## reads in turn with the revision before the audit log, and querie
 .PHONY: bench-datastore
 bench-datastore: ## up to a million identities, on every backend and in memory: docs/design/datastore-performance.md
 	tests/stores/install.sh
-	DSV_TEST_STORES=1 go test ./tests/scale -timeout 0 -bench '$(or $(BENCH),.)' $(TESTFLAGS)
+	DSV_TEST_STORES=1 go test ./tests/bench/scale -timeout 0 -bench '$(or $(BENCH),.)' $(TESTFLAGS)

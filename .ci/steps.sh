@@ -106,7 +106,7 @@ main() {
 	done
 	install_programs
 
-	export DSV_TEST_STRICT=1 # A test that lacks a program fails: see tests/need.
+	export DSV_TEST_STRICT=1 # A test that lacks a program fails: see tests/kit/need.
 	export AWS_EC2_METADATA_DISABLED=true
 	# TestPowerCutOfADisk makes its disks here: ext4 on loop devices.
 	STORE_LOOP_DIR=$(mktemp -d)

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/dsvault/dsv/tests/programs"
+	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
 // TestDevInMemoryWritesNoFile: `dsvnode dev --memory` runs a whole cluster, and

@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 time=${FUZZTIME:-10000x}
 bin=$(mktemp -d)
 trap 'rm -rf "$bin"' EXIT
-faster=$(go run ./tests/overlay/fuzzer "$(go env GOROOT)/src" "$bin")
+faster=$(go run ./tests/kit/overlay/fuzzer "$(go env GOROOT)/src" "$bin")
 [ ! -w /dev/shm ] || export TMPDIR=${TMPDIR:-/dev/shm} # some targets write each input to a file
 grep -r --exclude-dir='.?*' --exclude-dir=dist --include='*_test.go' -o '^func Fuzz[A-Za-z0-9_]*' . | sort | while IFS=': ' read -r file _ name; do
 	[[ $name =~ ${FUZZ:-.} ]] || continue

@@ -281,7 +281,7 @@ func TestLayersCanFail(t *testing.T) {
 		{"shamir outside shard", "internal/keeper", "github.com/hashicorp/vault/shamir", "belongs to internal/shard"},
 		{"the rest of vault", "internal/shard", "github.com/hashicorp/vault/helper", "only github.com/hashicorp/vault/shamir"},
 		{"a leaf with another library", "internal/shard", "github.com/spf13/cobra", "is not in its row"},
-		{"help for tests in code", "internal/server/node", own + "tests/apitest", "help for tests"},
+		{"help for tests in code", "internal/server/node", own + "tests/kit/apitest", "help for tests"},
 		{"a package without a row", "internal/utils", "fmt", "has no row"},
 		{"an import without a row", "internal/server/node", own + "internal/utils", "has no row"},
 	} {

@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/dsvault/dsv/tests/need"
-	"github.com/dsvault/dsv/tests/programs"
+	"github.com/dsvault/dsv/tests/kit/need"
+	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
 // startDevCluster runs `dsvnode dev` until the test ends, and returns the export lines that it prints.

@@ -14,8 +14,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/dsvault/dsv/internal/server/dev"
-	"github.com/dsvault/dsv/tests/issuer"
-	"github.com/dsvault/dsv/tests/workload"
+	"github.com/dsvault/dsv/tests/kit/issuer"
+	"github.com/dsvault/dsv/tests/kit/workload"
 )
 
 // TestAccessScripts runs scripts against five real nodes, each with an issuer of its own on loopback.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/tests/apitest"
+	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
 // command runs dsvctl in this process, and returns all that it has printed, and its exit code.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/server/dev"
-	"github.com/dsvault/dsv/tests/need"
+	"github.com/dsvault/dsv/tests/kit/need"
 )
 
 func TestARestartedShellKeepsTheTerminal(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"golang.org/x/term"
 
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/tests/apitest"
-	"github.com/dsvault/dsv/tests/pty"
+	"github.com/dsvault/dsv/tests/kit/apitest"
+	"github.com/dsvault/dsv/tests/kit/pty"
 )
 
 // TestKeysAtAPrompt: Ctrl-C ends every wait for input at once, and leaves a

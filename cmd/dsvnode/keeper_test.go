@@ -23,7 +23,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // A keeper that is started without any argument but its address stays within 64 MB under

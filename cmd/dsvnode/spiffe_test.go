@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/tests/workload"
+	"github.com/dsvault/dsv/tests/kit/workload"
 )
 
 // TestWorkloadAPI: a node and its keepers have no certificate files at all. They meet with what the

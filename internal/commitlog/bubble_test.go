@@ -13,9 +13,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/tests/faults"
-	"github.com/dsvault/dsv/tests/long"
-	"github.com/dsvault/dsv/tests/memnet"
+	"github.com/dsvault/dsv/tests/kit/faults"
+	"github.com/dsvault/dsv/tests/kit/long"
+	"github.com/dsvault/dsv/tests/kit/memnet"
 )
 
 // brokers is the host of the embedded brokers; each Log has a host of its own.

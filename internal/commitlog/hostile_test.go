@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/tests/faults"
+	"github.com/dsvault/dsv/tests/kit/faults"
 )
 
 // Bytes that are no Kafka request cost the sender its connection, and the

@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/tests/configtest"
+	"github.com/dsvault/dsv/tests/kit/configtest"
 )
 
 func parseWith(extra string) (Config, error) {

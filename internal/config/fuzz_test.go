@@ -12,7 +12,7 @@ import (
 // FuzzParseConfig: any text is either refused with a KindInvalid error that
 // lists faults, or gives a Config that passes its own check unchanged.
 func FuzzParseConfig(f *testing.F) {
-	good, err := os.ReadFile("../../tests/configtest/good.yaml")
+	good, err := os.ReadFile("../../tests/kit/configtest/good.yaml")
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/dsvault/dsv/tests/configtest"
+	"github.com/dsvault/dsv/tests/kit/configtest"
 )
 
 var update = flag.Bool("update", false, "write the generated tables into docs/reference/configuration.md")

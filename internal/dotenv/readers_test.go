@@ -16,7 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/tests/need"
+	"github.com/dsvault/dsv/tests/kit/need"
 )
 
 // everywhere are values that every reader gets right under smart.

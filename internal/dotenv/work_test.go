@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 var hostileFiles = flag.Int("files", long.Choose(25, 150), "how many files TestStepsBoundTimeAndMemory makes")

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dsvault/dsv/tests/workload"
+	"github.com/dsvault/dsv/tests/kit/workload"
 )
 
 // svids are identities of ca for one process: ROLE and NAME of each.

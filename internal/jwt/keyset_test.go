@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/tests/issuer"
+	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
 // jwk returns one key as an element of a set.

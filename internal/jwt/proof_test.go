@@ -17,7 +17,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/tests/issuer"
+	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
 var vectorContext = Context{Cluster: "cluster", Pass: []byte("the public part of a pass")}

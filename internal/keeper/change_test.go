@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // keepers is a changing set of keepers and the node n1 that uses them.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 func TestEmptyKeeperIsRefilledWithTheSameBytes(t *testing.T) {

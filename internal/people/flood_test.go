@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/dsvault/dsv/tests/need"
+	"github.com/dsvault/dsv/tests/kit/need"
 )
 
 // A stranger who opens conversations without end does not end that of a slow person.

@@ -20,7 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/store/badger"
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 // closeLog has a node append the last record.

@@ -18,8 +18,8 @@ import (
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/wire"
-	"github.com/dsvault/dsv/tests/core"
-	"github.com/dsvault/dsv/tests/faults"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/faults"
 )
 
 // steer has n5 give, as a helper, the part with which the asker gets the shard want(version, rank). It needs to know the

@@ -23,9 +23,9 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/internal/wire"
-	"github.com/dsvault/dsv/tests/cluster"
-	"github.com/dsvault/dsv/tests/core"
-	"github.com/dsvault/dsv/tests/faults"
+	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/faults"
 )
 
 // An administrator who was dismissed gets no backup, not even of a node that cannot read that from

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 // Somebody without any key lays a file where backups lie: a true header, and tiny parts. --incremental indexes it.

@@ -19,8 +19,8 @@ import (
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/tests/core"
-	"github.com/dsvault/dsv/tests/inspect"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/inspect"
 )
 
 // unmask has n5 ask n1 and n4 for help beside n2 and n3, for which it claims to have the stores fake. It fails

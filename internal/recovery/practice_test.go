@@ -3,7 +3,7 @@ package recovery_test
 import (
 	"testing"
 
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 // The operator has signed a whole log for a restore that was only a practice. Nodes of the living cluster would drop their state for it.

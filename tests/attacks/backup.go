@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store/badger"
-	"github.com/dsvault/dsv/tests/inspect"
+	"github.com/dsvault/dsv/tests/kit/inspect"
 )
 
 const backups = "backups/*/*.dsvbackup"

@@ -23,7 +23,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 var floodFor = flag.Duration("flood", 3*time.Second, "how long each flood of TestHostileNodeFloods lasts")

@@ -17,8 +17,8 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
-	"github.com/dsvault/dsv/tests/disk"
-	"github.com/dsvault/dsv/tests/inspect"
+	"github.com/dsvault/dsv/tests/kit/disk"
+	"github.com/dsvault/dsv/tests/kit/inspect"
 )
 
 // destroy has the log destroy a secret by a COMMIT.

@@ -21,8 +21,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/internal/wire"
-	"github.com/dsvault/dsv/tests/disk"
-	"github.com/dsvault/dsv/tests/inspect"
+	"github.com/dsvault/dsv/tests/kit/disk"
+	"github.com/dsvault/dsv/tests/kit/inspect"
 )
 
 // stolen is a node as the thief runs it, over the store that was taken. Where none was, it is a

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 var before = flag.String("before", "", "folder with dsvnode and dsvctl of a revision without the audit log")

@@ -17,9 +17,9 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/tests/barelog"
+	"github.com/dsvault/dsv/tests/bench/barelog"
 	"github.com/dsvault/dsv/tests/bench/usage"
-	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 type bench struct {

@@ -20,7 +20,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 type options struct {

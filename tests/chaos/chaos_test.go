@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/tests/need"
+	"github.com/dsvault/dsv/tests/kit/need"
 )
 
 func must(t *testing.T, err error) {

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/tests/cluster"
-	"github.com/dsvault/dsv/tests/disk"
+	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/disk"
 )
 
 // Beside the damages of package disk: files are put back as they were some seconds ago.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 // each does something to some nodes.

@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/tests/history"
+	"github.com/dsvault/dsv/tests/kit/history"
 )
 
 // Twenty keys are written at a time. A key gives way to a new one after some writes, and is only read

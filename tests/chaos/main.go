@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/tests/kafka"
-	"github.com/dsvault/dsv/tests/programs"
+	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
 var (

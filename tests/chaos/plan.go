@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dsvault/dsv/tests/disk"
+	"github.com/dsvault/dsv/tests/kit/disk"
 )
 
 // The cluster has five nodes; three shards give a secret, and a write needs four.

@@ -16,9 +16,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/tests/cluster"
-	"github.com/dsvault/dsv/tests/disk"
-	"github.com/dsvault/dsv/tests/history"
+	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/disk"
+	"github.com/dsvault/dsv/tests/kit/history"
 )
 
 // run is one cluster, from its start to the verdict.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/tests/apitest"
+	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
 // A program that was written for release 4b0478b compiles, and works with today's API.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/tests/issuer"
+	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
 // loginSite is a cluster that trusts an issuer under the names jwt, kubernetes, github and gitlab.

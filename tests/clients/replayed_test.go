@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/dsvault/dsv/tests/issuer"
+	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
 // External Secrets, vault-action and GitLab's runner do not run here. These tests make the calls that they make,

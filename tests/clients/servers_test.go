@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 // tools is the folder into which run.sh has installed the clients.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/tests/compat/release"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // restoredFlags are the flags of release.Legacy that a7c61bb1 lacked, by command. With this list, only the long form

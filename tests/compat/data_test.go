@@ -17,9 +17,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/compat/release"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/stores/servers"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/tests/compat/release"
-	"github.com/dsvault/dsv/tests/configtest"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/configtest"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // TestLegacyFixture runs the programs on a few files that release.Legacy wrote.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/compat/release"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 const metricPattern = `dsv_[a-z0-9_]+`

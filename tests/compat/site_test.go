@@ -18,7 +18,7 @@ import (
 
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 // limit is how long something may take on a busy machine that takes a second on a quiet one.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/compat/release"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 // Vault's routes have no OpenAPI document. This test compares their tables, and TestData the answers of running nodes.

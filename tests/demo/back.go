@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 // holeAfter is when a shard that is missing counts as a hole: before, it may

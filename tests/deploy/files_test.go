@@ -14,7 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/dsvault/dsv/tests/programs"
+	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
 var tools = flag.Bool("tools", false, "prometheus, promtool, helm, kubernetes-validate and systemd-analyze are in PATH")

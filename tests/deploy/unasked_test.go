@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 // backupJob returns the command of the systemd unit for a node. It has only a token with the verb backup.

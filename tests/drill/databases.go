@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/node"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 // databases: what can happen to the database of a node, and to nodes without volumes.

@@ -3,7 +3,7 @@ package main
 import (
 	"path/filepath"
 
-	"github.com/dsvault/dsv/tests/disk"
+	"github.com/dsvault/dsv/tests/kit/disk"
 )
 
 // newDisk makes a small disk and mounts it.

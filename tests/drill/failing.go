@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 // failing: the disk of n1 hangs, and later takes no more writes.

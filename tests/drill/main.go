@@ -22,9 +22,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/tests/cluster"
-	"github.com/dsvault/dsv/tests/disk"
-	"github.com/dsvault/dsv/tests/programs"
+	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/disk"
+	"github.com/dsvault/dsv/tests/kit/programs"
 	"github.com/dsvault/dsv/tests/stores/servers"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 // power: all folders lie on one disk. Its image is copied in the moment of the

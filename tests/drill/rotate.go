@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/keeper"
-	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 // rotate: nodes get new root keys. The keepers and the people open them with these.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 // enough secrets must be acknowledged in a drill.

@@ -19,8 +19,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/failpoints/fail"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 // sweep is a case in which each step of a procedure is hit, in one role and with one action.

@@ -18,8 +18,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dsvault/dsv/tests/overlay"
-	"github.com/dsvault/dsv/tests/programs"
+	"github.com/dsvault/dsv/tests/kit/overlay"
+	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
 var (
@@ -27,7 +27,7 @@ var (
 	short    = flag.Bool("short", false, "only some cases that wait for no transaction to expire, on two clusters")
 	clusters = flag.Int("clusters", 4, "how many work at once, beside those of procedures that sleep; each plays one case after the other")
 	verbose  = flag.Bool("v", false, "print each step of a procedure that was hit")
-	variant  = flag.String("variant", "", "build this wrong variant of tests/overlay in: the run should fail")
+	variant  = flag.String("variant", "", "build this wrong variant of tests/kit/overlay in: the run should fail")
 	patience = flag.Duration("patience", time.Minute, "for how long anything is waited for")
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/failpoints/fail"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 // stage is a cluster on which one case after the other is played.

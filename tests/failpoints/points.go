@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dsvault/dsv/tests/overlay"
+	"github.com/dsvault/dsv/tests/kit/overlay"
 )
 
 // point is a place between two durable actions.

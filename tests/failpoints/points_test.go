@@ -7,7 +7,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/tests/failpoints/fail"
-	"github.com/dsvault/dsv/tests/overlay"
+	"github.com/dsvault/dsv/tests/kit/overlay"
 )
 
 // Who changes an anchor learns it here, without a run of `make failpoints`.

@@ -14,8 +14,8 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/tests/kafka"
-	"github.com/dsvault/dsv/tests/long"
-	"github.com/dsvault/dsv/tests/programs"
+	"github.com/dsvault/dsv/tests/kit/long"
+	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
 var apacheKafka = flag.Bool("apache-kafka", false, "follow the guide with Apache Kafka, and not the embedded broker")

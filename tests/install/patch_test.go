@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dsvault/dsv/tests/need"
+	"github.com/dsvault/dsv/tests/kit/need"
 )
 
 const badgerModule = "github.com/dgraph-io/badger/v4"

@@ -14,7 +14,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/machine"
-	"github.com/dsvault/dsv/tests/need"
+	"github.com/dsvault/dsv/tests/kit/need"
 )
 
 // site is a workstation and some machines, each a temporary folder with a loopback address. Scripts stand in for ssh,

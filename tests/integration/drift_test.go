@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/store/sqlite"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // The owner of a node's database deletes rows under the running node: first index rows, and then the tokens.

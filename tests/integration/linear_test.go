@@ -9,7 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/tests/history"
+	"github.com/dsvault/dsv/tests/kit/history"
 )
 
 // TestLinearizable: 32 clients ask all nodes at random for everything on 50

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // A node gets a new key while it is off, Kafka loses that change, and the log is made anew. The node first reads

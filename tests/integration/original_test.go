@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // TestOriginalFaults: each of the 16 faults that the DSV of old had, as a case

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/tests/long"
-	"github.com/dsvault/dsv/tests/programs"
+	"github.com/dsvault/dsv/tests/kit/long"
+	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
 // ctl runs dsvctl as a person does, who has a file and nothing else, and demands an

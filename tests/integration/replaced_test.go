@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // TestOldProcessOfAReplacedNode: a node is paused while all keepers lose their memory, and

@@ -15,8 +15,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/tests/cluster"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // counter is a secret whose values count up.

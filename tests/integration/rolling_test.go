@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // TestRollingRestart: all nodes are restarted, one after the other, behind a balancer that

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // TestUnmountedDisks: three nodes start with empty directories in place of their disks. They must wait, and

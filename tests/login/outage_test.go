@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 func TestLoginWithoutKafkaIssuerAndTwoNodes(t *testing.T) {

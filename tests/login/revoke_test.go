@@ -11,9 +11,9 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/server/login"
 	"github.com/dsvault/dsv/internal/server/peer"
-	"github.com/dsvault/dsv/tests/core"
-	"github.com/dsvault/dsv/tests/issuer"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/issuer"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 func TestRevocationEndsATokenAndItsChildren(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dsvault/dsv/tests/overlay"
+	"github.com/dsvault/dsv/tests/kit/overlay"
 )
 
 // build compiles the tests of a trial, with a variant or none, and returns the path of the program.
@@ -35,7 +35,7 @@ func (l *lab) flags(ctx context.Context, dir string, t trial, v *overlay.Variant
 		changed, err := overlay.Write(l.root, dir, v.Edits)
 		return []string{changed}, err
 	}
-	cmd := command(ctx, l.root, "go", append([]string{"run", "./tests/overlay/runtime", dir}, strings.Fields(v.Name)...)...)
+	cmd := command(ctx, l.root, "go", append([]string{"run", "./tests/kit/overlay/runtime", dir}, strings.Fields(v.Name)...)...)
 	cmd.Stderr = os.Stderr
 	changed, err := cmd.Output()
 	return []string{"-tags=exact", strings.TrimSpace(string(changed))}, err

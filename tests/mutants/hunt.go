@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dsvault/dsv/tests/overlay"
+	"github.com/dsvault/dsv/tests/kit/overlay"
 )
 
 // lab builds variants and runs tests on them, one at a time.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/store/badger"
-	"github.com/dsvault/dsv/tests/overlay"
-	"github.com/dsvault/dsv/tests/patched"
+	"github.com/dsvault/dsv/tests/kit/overlay"
+	"github.com/dsvault/dsv/tests/kit/patched"
 )
 
 // Who changes a line that a variant replaces learns it here, without a run of `make mutants`.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/tests/core"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // A holder with too little room for its shards bothers nobody, and makes them again when there is

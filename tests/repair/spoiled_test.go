@@ -8,7 +8,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 // A hostile node has spoiled the first node's shard, and is gone. That hole keeps it from being removed. So the version

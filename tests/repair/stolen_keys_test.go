@@ -7,7 +7,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 // The keys from w opened disks sign a change of any later secret, until one of these nodes has a new store (docs/design/threats-keys.md).

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 // A read with only k good shards waits for the repair that it has caused, but not for slow helpers.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/tests/disk"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/disk"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 var seedFlag = flag.Uint64("seed", 0, "seed of TestDamage, 0 draws one")

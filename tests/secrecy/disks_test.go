@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/shard"
-	"github.com/dsvault/dsv/tests/inspect"
+	"github.com/dsvault/dsv/tests/kit/inspect"
 )
 
 // stored is one version whose value the test knows.

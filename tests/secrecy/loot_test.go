@@ -21,7 +21,7 @@ import (
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
-	"github.com/dsvault/dsv/tests/disk"
+	"github.com/dsvault/dsv/tests/kit/disk"
 )
 
 // loot is what a thief has who took one node's disk and got its root key out of

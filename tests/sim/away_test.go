@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 func withTLS(t *testing.T, f func(*world)) { withPartitions(t, 1, f) }

@@ -14,8 +14,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/state"
-	"github.com/dsvault/dsv/tests/faults"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/faults"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // Kafka comes back from a copy. n5 has seen nothing newer, and the others cannot tell it of the loss for a while.

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/tests/disk"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/disk"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 var flips = flag.Int("flips", 0, "flip so many bits in the files of nodes in each random run, instead of its other faults")

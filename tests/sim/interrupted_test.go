@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // changeMembers runs dsvctl member for at most a minute.

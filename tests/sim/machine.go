@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// exact is true if this program is built with the edits of tests/overlay/runtime, as in make sim.
+// exact is true if this program is built with the edits of tests/kit/overlay/runtime, as in make sim.
 var exact bool
 
 // machine is the wall clock and the disk of a node. They have an effect only if exact is true.

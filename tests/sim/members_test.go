@@ -14,9 +14,9 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/server/health"
-	"github.com/dsvault/dsv/tests/core"
-	"github.com/dsvault/dsv/tests/history"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/history"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // Nodes take the places of others while some follow the log late. Who was removed goes on, cut off from

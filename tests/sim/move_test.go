@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/tests/long"
-	"github.com/dsvault/dsv/tests/memnet"
+	"github.com/dsvault/dsv/tests/kit/long"
+	"github.com/dsvault/dsv/tests/kit/memnet"
 )
 
 // A move is interrupted when the old log is closed, and then a node dies. The same command must get writes going again.

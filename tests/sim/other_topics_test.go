@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/store/badger"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // kafkaAdmin is somebody who changes topics with Kafka's own tools.

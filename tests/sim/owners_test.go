@@ -21,7 +21,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // Two disks were replaced long ago. The new log begins with the state of n1, which stops. The other four take that

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/tests/history"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/history"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // The power goes for all nodes at once, in the middle of writes, and comes back before the

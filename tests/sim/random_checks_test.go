@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/tests/core"
-	"github.com/dsvault/dsv/tests/history"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/history"
 )
 
 // The numbers in this file are those of docs/design/invariants.md.

@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/server/coordinator"
-	"github.com/dsvault/dsv/tests/history"
+	"github.com/dsvault/dsv/tests/kit/history"
 )
 
 // Few secrets, so that clients meet.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/server/health"
-	"github.com/dsvault/dsv/tests/history"
+	"github.com/dsvault/dsv/tests/kit/history"
 )
 
 // replaceRunning starts a node on an empty directory while its old process goes on. That one does not read

@@ -19,7 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/tests/disk"
+	"github.com/dsvault/dsv/tests/kit/disk"
 )
 
 // enemy has one node as it runs, with its keys and no token. He writes into the log what these allow,

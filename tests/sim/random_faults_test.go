@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dsvault/dsv/tests/faults"
+	"github.com/dsvault/dsv/tests/kit/faults"
 )
 
 // fault is one thing that can go wrong. do returns what it did, or "" if this is not the time for it.

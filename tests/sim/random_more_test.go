@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/tests/faults"
+	"github.com/dsvault/dsv/tests/kit/faults"
 )
 
 // moreFaults come beside the others in make sim, in a schedule of their own. Those of clocks and disks need its build.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/tests/faults"
+	"github.com/dsvault/dsv/tests/kit/faults"
 )
 
 // operate runs a command of dsvctl beside all else, again and again until it succeeds. The first

@@ -24,8 +24,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/tests/history"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/history"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 var (

@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/tests/disk"
+	"github.com/dsvault/dsv/tests/kit/disk"
 	"github.com/dsvault/dsv/tests/reference"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/backup"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // restore makes new machines from backups and has people open them. They wait for their first log then. move may change the address of a node.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/store/badger"
-	"github.com/dsvault/dsv/tests/disk"
-	"github.com/dsvault/dsv/tests/patched"
+	"github.com/dsvault/dsv/tests/kit/disk"
+	"github.com/dsvault/dsv/tests/kit/patched"
 )
 
 // The shards in a table are zeroed under a node that runs. Badger cannot even find the checksums of their blocks, and

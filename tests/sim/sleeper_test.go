@@ -18,7 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/server/health"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 var sleepers = flag.Uint64("sleepers", 1, "how many seeds TestASleeperAndTheOperator plays")

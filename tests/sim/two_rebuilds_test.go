@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // Two copies of the directory make the log anew at once, under different numbers: one has used a number before,

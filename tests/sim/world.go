@@ -31,8 +31,8 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/server/health"
-	"github.com/dsvault/dsv/tests/faults"
-	"github.com/dsvault/dsv/tests/memnet"
+	"github.com/dsvault/dsv/tests/kit/faults"
+	"github.com/dsvault/dsv/tests/kit/memnet"
 )
 
 // world is the cluster and everything around it.

@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/drivers"
 	"github.com/dsvault/dsv/internal/store/sealed"
-	"github.com/dsvault/dsv/tests/disk"
+	"github.com/dsvault/dsv/tests/kit/disk"
 	"github.com/dsvault/dsv/tests/stores/servers"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/sealed"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // underLoad runs a fault while writers count up two rows. Each acknowledged commit must count once in both, and no

@@ -17,8 +17,8 @@ import (
 	"github.com/dsvault/dsv/internal/store/drivers"
 	"github.com/dsvault/dsv/internal/store/sealed"
 	"github.com/dsvault/dsv/internal/store/storetest"
-	"github.com/dsvault/dsv/tests/cluster"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/stores/servers"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/compat/release"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 // event is one column of the table.

@@ -29,7 +29,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/compat/release"
-	"github.com/dsvault/dsv/tests/disk"
+	"github.com/dsvault/dsv/tests/kit/disk"
 )
 
 type kinds map[string]bool

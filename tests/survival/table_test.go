@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/tests/compat/release"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // lines are the rows of the table.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/server/dev"
-	"github.com/dsvault/dsv/tests/cluster"
-	"github.com/dsvault/dsv/tests/need"
+	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/need"
 )
 
 func must(t *testing.T, err error) {

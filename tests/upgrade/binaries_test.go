@@ -11,7 +11,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/tests/compat/release"
-	"github.com/dsvault/dsv/tests/programs"
+	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
 // nextLevel builds the programs of this tree as if they understood one more level of records, and returns their

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/tests/issuer"
+	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
 // level4Path is a secret that the old release writes, and that gets labels, limits and an expiry later.

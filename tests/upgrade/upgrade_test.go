@@ -21,8 +21,8 @@ import (
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/compat/release"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/stores/servers"
 )
 

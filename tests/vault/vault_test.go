@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/server/api"
 	"github.com/dsvault/dsv/internal/server/api/vault"
-	"github.com/dsvault/dsv/tests/apitest"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/apitest"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 const (

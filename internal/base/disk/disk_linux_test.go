@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/base/disk"
-	testdisk "github.com/dsvault/dsv/tests/disk"
+	testdisk "github.com/dsvault/dsv/tests/kit/disk"
 )
 
 // Badger needs new files all the time. Without inodes a node said HEALTHY until it died.

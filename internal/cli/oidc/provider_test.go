@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/cli/oidc"
-	"github.com/dsvault/dsv/tests/issuer"
+	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
 func start(t *testing.T) (*issuer.Issuer, oidc.Config) {

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/dsvault/dsv/tests/pty"
+	"github.com/dsvault/dsv/tests/kit/pty"
 )
 
 func noError(t *testing.T, err error) {

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/dsvault/dsv/tests/pty"
+	"github.com/dsvault/dsv/tests/kit/pty"
 )
 
 // The rest of a paste may come late, and must not reach the shell.

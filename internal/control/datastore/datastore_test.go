@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/control/datastore"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // agent is a type that only these tests know.

@@ -12,8 +12,8 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/tests/core"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // Kafka loses a rotation (write, destroy version 1). n5 is hostile and has no token: it reports the state with the

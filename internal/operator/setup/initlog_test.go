@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/tests/faults"
+	"github.com/dsvault/dsv/tests/kit/faults"
 )
 
 // TestInitLogWithoutFiles: CONFIG everywhere and one token, from what is in

@@ -20,8 +20,8 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
-	"github.com/dsvault/dsv/tests/core"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 func rowsOf(n *core.Node) (all []*metapb.State) {

@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 // restoredFrom returns what a node would be after a restore from a backup that is made now.

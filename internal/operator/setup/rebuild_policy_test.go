@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/tests/inspect"
+	"github.com/dsvault/dsv/tests/kit/inspect"
 )
 
 func TestARestoreKeepsThePolicyThatKBackupsHave(t *testing.T) {

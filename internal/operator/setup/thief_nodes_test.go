@@ -20,9 +20,9 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/tests/core"
-	"github.com/dsvault/dsv/tests/faults"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/faults"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // robbed is a cluster with one secret. A thief has its second key of the operator, its log key, and all rights in Kafka.

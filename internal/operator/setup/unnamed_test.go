@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/state"
-	"github.com/dsvault/dsv/tests/core"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 func writeOp(n *core.Node, t *testing.T, k dsv.Path, kind dsv.OpKind, v ...uint64) error {

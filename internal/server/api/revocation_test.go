@@ -9,7 +9,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/server/api"
-	"github.com/dsvault/dsv/tests/apitest"
+	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
 // Who has two tokens holds bodies back, with them and without. A revocation must get through.

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/tests/apitest"
-	"github.com/dsvault/dsv/tests/need"
+	"github.com/dsvault/dsv/tests/kit/apitest"
+	"github.com/dsvault/dsv/tests/kit/need"
 )
 
 // A connection carries one request at a time, also for a client that would rather have HTTP/2.

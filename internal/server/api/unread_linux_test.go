@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/tests/apitest"
+	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
 // unsent is what the kernel keeps for the sockets of a port: in all, and for those that the server has closed.

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/tests/apitest"
+	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
 // After a request, a stranger sends half of a handshake message of 256 KiB. TLS would keep it until the rest comes.

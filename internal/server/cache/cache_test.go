@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/control/datastore"
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/tests/inspect"
+	"github.com/dsvault/dsv/tests/kit/inspect"
 )
 
 func dropIndexes(tx store.Txn) error {

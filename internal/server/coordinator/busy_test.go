@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 // A busy node asks no spare holder. If one of those that it asks hangs, that delays one read and not the later ones.

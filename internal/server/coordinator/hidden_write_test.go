@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/wire"
-	"github.com/dsvault/dsv/tests/core"
-	"github.com/dsvault/dsv/tests/faults"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/faults"
 )
 
 // changeAnswers makes a holder lie in its answers to reads.

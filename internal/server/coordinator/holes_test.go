@@ -9,9 +9,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/wire"
-	"github.com/dsvault/dsv/tests/core"
-	"github.com/dsvault/dsv/tests/faults"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/faults"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 func stateOfFirst(c *core.Cluster) dsv.Status {

@@ -15,8 +15,8 @@ import (
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
-	"github.com/dsvault/dsv/tests/core"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // A caller repeats a write whose outcome is unknown, and is refused. The first try must not take effect later.

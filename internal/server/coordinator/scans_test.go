@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/tests/core"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // slowNames stands for a large store: each scan of names takes a while. With versions, those of versions do instead.

@@ -12,9 +12,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/server/coordinator"
-	"github.com/dsvault/dsv/tests/core"
-	"github.com/dsvault/dsv/tests/faults"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/faults"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 func seenAt(n *core.Node, how int) string {

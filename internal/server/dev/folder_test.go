@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/dev"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/wire"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // thief has a store, and believes everybody.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/server/dev"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // TestListensOnLoopbackOnly asks the kernel where this process listens while a

@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/server/dev"
-	"github.com/dsvault/dsv/tests/issuer"
+	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
 // BenchmarkLogin measures logins, and reads with their tokens, over HTTPS with five nodes and 16 callers in one process.

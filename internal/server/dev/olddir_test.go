@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/server/dev"
-	"github.com/dsvault/dsv/tests/configtest"
+	"github.com/dsvault/dsv/tests/kit/configtest"
 )
 
 func TestOldDirectoryIsLeftAlone(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/server/envfile"
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 func TestANodeRendersFieldsAndEarlierVersions(t *testing.T) {

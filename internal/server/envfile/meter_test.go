@@ -12,8 +12,8 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/server/envfile"
-	"github.com/dsvault/dsv/tests/core"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // The bound on work leaves room for the largest files that people have, in every dialect.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/tests/memnet"
+	"github.com/dsvault/dsv/tests/kit/memnet"
 )
 
 var key, logKey = dsv.SecretOf(bytes.Repeat([]byte{7}, 32)), dsv.SecretOf(bytes.Repeat([]byte{9}, 32))

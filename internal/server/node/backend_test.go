@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/store/driver"
 	"github.com/dsvault/dsv/internal/store/sealed"
 	"github.com/dsvault/dsv/internal/store/sqlite"
-	"github.com/dsvault/dsv/tests/memnet"
+	"github.com/dsvault/dsv/tests/kit/memnet"
 )
 
 // bootOnServer starts a node after a power cut, as far as its first commit. The keepers are empty, so a node that

@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/wire"
-	"github.com/dsvault/dsv/tests/configtest"
+	"github.com/dsvault/dsv/tests/kit/configtest"
 )
 
 const badgerRunbook = "docs/runbooks/badger-unpatched.md"

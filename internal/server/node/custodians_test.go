@@ -17,8 +17,8 @@ import (
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/server/health"
-	"github.com/dsvault/dsv/tests/configtest"
-	"github.com/dsvault/dsv/tests/memnet"
+	"github.com/dsvault/dsv/tests/kit/configtest"
+	"github.com/dsvault/dsv/tests/kit/memnet"
 )
 
 // withPeople returns a configuration with two people.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/tests/configtest"
+	"github.com/dsvault/dsv/tests/kit/configtest"
 )
 
 // At a hangup a node looks at its configuration file: at the faults that its next start would

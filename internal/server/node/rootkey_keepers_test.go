@@ -12,8 +12,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keeper"
-	"github.com/dsvault/dsv/tests/configtest"
-	"github.com/dsvault/dsv/tests/memnet"
+	"github.com/dsvault/dsv/tests/kit/configtest"
+	"github.com/dsvault/dsv/tests/kit/memnet"
 )
 
 // startKeeper starts a keeper that holds nothing. stop ends it.

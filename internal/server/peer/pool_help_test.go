@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/wire"
-	"github.com/dsvault/dsv/tests/memnet"
+	"github.com/dsvault/dsv/tests/kit/memnet"
 )
 
 // Kinds that testHandler knows.

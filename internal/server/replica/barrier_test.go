@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/server/replica"
-	"github.com/dsvault/dsv/tests/core"
-	"github.com/dsvault/dsv/tests/faults"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/faults"
 )
 
 // A TICK that another topic of the same name took says nothing about the log.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 // fading is a store that takes only so many more commits, as if the power went after the last.

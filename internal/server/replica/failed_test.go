@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 // dying is a store whose disk fails: what is committed then is visible, and

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/server/replica"
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 // An asker has to wait for a change of its secret that it lacks, and for no other record.

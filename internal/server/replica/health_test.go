@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/wire"
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 // symptoms asks a node every question about its health, and lists the answers that a healthy node does not give.

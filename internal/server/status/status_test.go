@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 func TestPendingCountsUndecidedTransactions(t *testing.T) {

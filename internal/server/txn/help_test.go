@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/server/txn"
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 func bubble(t *testing.T, opt core.Options, f func(*testing.T, *core.Cluster)) {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 // Two holders restart while a partition is quiet. They learn the time of its

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/rowcache"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // A counter that is read back at once, by others than who wrote it, never goes

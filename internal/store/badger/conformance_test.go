@@ -5,7 +5,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/storetest"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 func TestConformance(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/tests/disk"
-	"github.com/dsvault/dsv/tests/patched"
+	"github.com/dsvault/dsv/tests/kit/disk"
+	"github.com/dsvault/dsv/tests/kit/patched"
 )
 
 // limit lowers a limit of this process until end is called. No test of this package runs beside another.

@@ -22,8 +22,8 @@ import (
 	"github.com/dgraph-io/ristretto/v2"
 
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/tests/disk"
-	"github.com/dsvault/dsv/tests/patched"
+	"github.com/dsvault/dsv/tests/kit/disk"
+	"github.com/dsvault/dsv/tests/kit/patched"
 )
 
 const rowsOfATable = 300

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/tests/long"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // drive is a disk that can lose its power: it knows what of each log was made

@@ -12,7 +12,7 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/tests/patched"
+	"github.com/dsvault/dsv/tests/kit/patched"
 )
 
 var everyByte = flag.Bool("everybyte", false, "TestDamageUnderAnOpenStore flips a bit in each byte of a table, and counts what comes of it")

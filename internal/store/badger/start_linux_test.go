@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/tests/patched"
+	"github.com/dsvault/dsv/tests/kit/patched"
 )
 
 // A directory that cannot be listed is not an empty one. A start would skip its checks and syncs, and take an empty log for damage.

@@ -20,7 +20,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dsvault/dsv/tests/programs"
+	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
 type options struct {

@@ -16,7 +16,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dsvault/dsv/tests/programs"
+	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
 // Supported lists the releases whose programs must keep working and whose data must keep opening, oldest first.

@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/store/driver"
 	"github.com/dsvault/dsv/internal/store/drivers"
-	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 const loopback = "127.0.0.1"

@@ -18,7 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/backup/extract"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 func pathOf(name string) dsv.Path {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/operator/backup/extract"
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 // The service here only serves objects, which is all that an extraction asks of it.

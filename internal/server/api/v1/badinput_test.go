@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/server/api"
-	"github.com/dsvault/dsv/tests/apitest"
+	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
 // bad is one request that must be refused before the vault is asked.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/tests/apitest"
+	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
 func TestVerifyStoreOutlastsARequest(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/api"
 	v1 "github.com/dsvault/dsv/internal/server/api/v1"
 	"github.com/dsvault/dsv/internal/server/coordinator"
-	"github.com/dsvault/dsv/tests/apitest"
+	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
 // impatient does not wait for changes. It derives the key of its one token only once: that takes longer than a request.

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dsvault/dsv/tests/apitest"
-	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/kit/apitest"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 // playMetadata holds the answers of the routes that need a real log against the document, and notes them in got.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dsvault/dsv/tests/apitest"
+	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
 var update = flag.Bool("update", false, "write docs/reference/api.md")

@@ -6,7 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/tests/apitest"
+	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
 // The requests are those of dsvctl at revision 4b0478b, which prints the detail of a problem.

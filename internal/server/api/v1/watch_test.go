@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/tests/apitest"
+	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
 // Events come as they happen, a stream can go on from an id, and it ends with its token.

@@ -30,7 +30,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/server/dev"
 	"github.com/dsvault/dsv/tests/kafka"
-	"github.com/dsvault/dsv/tests/programs"
+	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
 // Options of a cluster. Dir is required.

@@ -1,6 +1,6 @@
 package main
 
-import "github.com/dsvault/dsv/tests/overlay"
+import "github.com/dsvault/dsv/tests/kit/overlay"
 
 // speed saves work. It changes a result only for a private key that does not fit its public half.
 var speed = []overlay.Edit{

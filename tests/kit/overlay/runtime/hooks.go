@@ -1,6 +1,6 @@
 package main
 
-import "github.com/dsvault/dsv/tests/overlay"
+import "github.com/dsvault/dsv/tests/kit/overlay"
 
 // hooks are edits of the product. They show the simulation each key that is made, each message, row and record,
 // and what a record does.

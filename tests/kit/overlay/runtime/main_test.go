@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/store/badger"
-	"github.com/dsvault/dsv/tests/overlay"
-	"github.com/dsvault/dsv/tests/patched"
+	"github.com/dsvault/dsv/tests/kit/overlay"
+	"github.com/dsvault/dsv/tests/kit/patched"
 )
 
 // Who changes a line that the simulation hooks into learns it here, without a run of `make sim`.

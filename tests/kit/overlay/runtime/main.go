@@ -21,7 +21,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dsvault/dsv/tests/overlay"
+	"github.com/dsvault/dsv/tests/kit/overlay"
 )
 
 // scheduler is added to package runtime. With one processor it needs no lock.

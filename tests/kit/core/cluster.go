@@ -20,8 +20,8 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/tests/faults"
-	"github.com/dsvault/dsv/tests/memnet"
+	"github.com/dsvault/dsv/tests/kit/faults"
+	"github.com/dsvault/dsv/tests/kit/memnet"
 )
 
 const brokerHost = "10.0.1.1"

@@ -7,7 +7,7 @@ import (
 	"log"
 	"os"
 
-	"github.com/dsvault/dsv/tests/overlay"
+	"github.com/dsvault/dsv/tests/kit/overlay"
 )
 
 var edits = []overlay.Edit{

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/tests/barelog"
+	"github.com/dsvault/dsv/tests/bench/barelog"
 )
 
 // configs are five Logs of a fresh cluster on the Kafka that DSV_TEST_KAFKA

@@ -4,7 +4,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/dsvault/dsv/tests/need"
+	"github.com/dsvault/dsv/tests/kit/need"
 )
 
 // Small returns an empty directory on a tmpfs with these options, such as "size=8k". Without root it ends the test.

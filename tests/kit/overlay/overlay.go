@@ -57,7 +57,7 @@ func Choose(names []string) (chosen []Variant, err error) {
 	for _, name := range names {
 		i := slices.IndexFunc(Variants, func(v Variant) bool { return v.Name == name })
 		if i < 0 {
-			return nil, fmt.Errorf("tests/overlay/variants.go has no variant %q", name)
+			return nil, fmt.Errorf("tests/kit/overlay/variants.go has no variant %q", name)
 		}
 		chosen = append(chosen, Variants[i])
 	}

@@ -3,7 +3,7 @@ package main
 import (
 	"fmt"
 
-	"github.com/dsvault/dsv/tests/overlay"
+	"github.com/dsvault/dsv/tests/kit/overlay"
 )
 
 // machines lets each goroutine know its machine, which is that of the goroutine that has started it. A machine has a wall clock of its own.
