@@ -242,6 +242,8 @@ func TestDocumentedSteps(t *testing.T) {
 	}
 	for _, m := range named {
 		files, _ := filepath.Glob("../internal/" + m[1] + "/*.go")
+		ofServer, _ := filepath.Glob("../internal/server/" + m[1] + "/*.go")
+		files = append(files, ofServer...)
 		is := regexp.MustCompile(`(?m)^func (\(\w+ \*?\w+\) )?` + m[2] + `\(`)
 		if !slices.ContainsFunc(files, func(f string) bool { b, _ := os.ReadFile(f); return is.Match(b) }) {
 			t.Errorf("tests/model/README.md: there is no %s.%s", m[1], m[2])

@@ -86,9 +86,13 @@ func (o object) list(key string) []any {
 
 func readOpenAPI(t *testing.T, r *release.Release) object {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(r.Source(t), "internal/server/api/v1/openapi.json"))
-	if os.IsNotExist(err) {
-		text, err = os.ReadFile(filepath.Join(r.Source(t), "internal/server/api/openapi.json"))
+	var text []byte
+	var err error
+	for _, folder := range []string{"internal/server/api/v1", "internal/api/v1", "internal/api"} { // Releases differ in it.
+		text, err = os.ReadFile(filepath.Join(r.Source(t), folder, "openapi.json"))
+		if !os.IsNotExist(err) {
+			break
+		}
 	}
 	must(t, err)
 	var document object

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -42,13 +43,12 @@ var (
 // product returns the edits that put all points into the product, after some others. All lines keep their numbers.
 func product(root string, first []overlay.Edit) (list []overlay.Edit, _ error) {
 	changed, err := overlay.Apply(root, append(append(edits(), durable...), first...))
-	internal, err1 := filepath.Glob(filepath.Join(root, "internal/*/*.go"))
-	nested, err2 := filepath.Glob(filepath.Join(root, "internal/*/*/*.go"))
-	mains, err3 := filepath.Glob(filepath.Join(root, "cmd/*/*.go"))
-	if err := errors.Join(err, err1, err2, err3); err != nil {
+	sources, err1 := goFiles(filepath.Join(root, "internal"))
+	mains, err2 := goFiles(filepath.Join(root, "cmd"))
+	if err := errors.Join(err, err1, err2); err != nil {
 		return nil, err
 	}
-	for _, path := range slices.Concat(internal, nested, mains) {
+	for _, path := range slices.Concat(sources, mains) {
 		old, err1 := os.ReadFile(path)
 		file, err2 := filepath.Rel(root, path)
 		if err := errors.Join(err1, err2); err != nil {
@@ -69,4 +69,20 @@ func product(root string, first []overlay.Edit) (list []overlay.Edit, _ error) {
 		}
 	}
 	return list, nil
+}
+
+// goFiles returns the Go files at any depth below a folder, apart from test data.
+func goFiles(folder string) (paths []string, _ error) {
+	err := filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.Name() == "testdata":
+			return fs.SkipDir
+		case strings.HasSuffix(path, ".go"):
+			paths = append(paths, path)
+		}
+		return nil
+	})
+	return paths, err
 }

@@ -12,7 +12,7 @@ import (
 
 // Every size has a quorum that nodes accept, and docs/install/small-cluster.md says what it survives.
 func TestQuorumForNodes(t *testing.T) {
-	page, err := os.ReadFile("../../docs/install/small-cluster.md")
+	page, err := os.ReadFile("../../../docs/install/small-cluster.md")
 	if err != nil {
 		t.Fatal(err)
 	}

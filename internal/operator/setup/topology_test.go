@@ -166,7 +166,7 @@ func TestExamplesInDocs(t *testing.T) {
 
 // TestKeysInDocs checks that the reference has each key of a topology, in the example or in a table.
 func TestKeysInDocs(t *testing.T) {
-	text, err := os.ReadFile("../../docs/reference/topology.md")
+	text, err := os.ReadFile("../../../docs/reference/topology.md")
 	if err != nil {
 		t.Fatal(err)
 	}

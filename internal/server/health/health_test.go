@@ -12,7 +12,7 @@ import (
 
 func TestEachKindHasARunbook(t *testing.T) {
 	for _, k := range catalog {
-		if _, err := os.Stat(filepath.Join("..", "..", k.Runbook())); err != nil {
+		if _, err := os.Stat(filepath.Join("..", "..", "..", k.Runbook())); err != nil {
 			t.Errorf("the runbook of %s: %v", k.ID(), err)
 		}
 	}

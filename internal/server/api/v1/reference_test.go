@@ -18,7 +18,7 @@ var update = flag.Bool("update", false, "write docs/reference/api.md")
 
 // TestReference holds docs/reference/api.md to the OpenAPI document, from which it is made.
 func TestReference(t *testing.T) {
-	const file = "../../../docs/reference/api.md"
+	const file = "../../../../docs/reference/api.md"
 	want := fetchDoc(t, apitest.Serve(t, apitest.New(), nil)).markdown()
 	if *update {
 		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {

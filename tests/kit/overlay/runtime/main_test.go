@@ -11,7 +11,7 @@ import (
 // Who changes a line that the simulation hooks into learns it here, without a run of `make sim`.
 func TestEveryHookApplies(t *testing.T) {
 	patched.Require(t, badger.Patched())
-	t.Chdir("../../..")
+	t.Chdir("../../../..")
 	if _, err := write([]string{t.TempDir()}); err != nil {
 		t.Fatal(err)
 	}
