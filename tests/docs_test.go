@@ -186,6 +186,23 @@ func TestCitedPagesExist(t *testing.T) {
 	}
 }
 
+// TestCodeMap checks that each file and folder that the code map names exists.
+func TestCodeMap(t *testing.T) {
+	named := regexp.MustCompile("`([\\w/]*/[\\w.]*)`").FindAllStringSubmatch(documents(t)["docs/design/code-map.md"], -1)
+	if len(named) < 50 {
+		t.Errorf("only %d paths found", len(named))
+	}
+	for _, m := range named {
+		file := m[1]
+		if !path.IsAbs(file) && file != "internal/" {
+			file = "internal/" + file
+		}
+		if _, err := os.Stat(filepath.Join("..", file)); err != nil {
+			t.Errorf("the code map names %s: %v", m[1], err)
+		}
+	}
+}
+
 // TestPagesAreShort checks that no hand-written page under docs/ has outgrown one topic.
 func TestPagesAreShort(t *testing.T) {
 	const maxBytes = 14 << 10
