@@ -7,7 +7,5 @@
 //
 //	go test ./tests/survival -run Manual -update
 //
-// The test with the processes runs only if it is named, or in the long form:
-//
-//	go test -timeout 20m ./tests/survival -run TestEveryStateSurvivesEveryEvent
+// make test checks the lines and the manual, and make test-survival runs the processes.
 package survival
