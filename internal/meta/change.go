@@ -51,6 +51,11 @@ func (m *machine) changeVersions(t *transaction, s *opState, i int, res *metapb.
 	case metapb.OpKind_UNDELETE:
 		return m.reopen(s, s.named[0], res)
 	case metapb.OpKind_DESTROY:
+		if t.config.Level >= TrimmedDestroysLevel {
+			if err := m.markTrimmed(s); err != nil {
+				return err
+			}
+		}
 		return m.destroy(s, res)
 	case metapb.OpKind_DELETE_VERSIONS:
 		return m.deleteVersions(s, res)
@@ -197,6 +202,18 @@ func (m *machine) destroy(s *opState, res *metapb.OpResult) error {
 		s.gone = append(s.gone, set)
 		v.row.Destroyed, v.row.Destruction, v.row.Digests, v.row.Holders = true, by, nil, nil
 		if err := m.retire(s, v, res); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// markTrimmed notes in their rows that a DESTROY has named trimmed versions. Holders then remove the shards that they
+// keep for backups, so a restore must know that this was meant.
+func (m *machine) markTrimmed(s *opState) error {
+	for _, v := range s.trimmed {
+		v.row.Destroyed, v.row.Digests, v.row.Holders = true, nil, nil
+		if err := m.put(v.key, v.old, v.row); err != nil {
 			return err
 		}
 	}

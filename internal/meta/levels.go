@@ -32,4 +32,6 @@ const (
 
 	// RevokedKeysLevel is the level from which a revoked token keeps its public key.
 	RevokedKeysLevel = 6
+	// TrimmedDestroysLevel is the level from which the row of a trimmed version shows that a DESTROY has named it.
+	TrimmedDestroysLevel = 6
 )

@@ -13,6 +13,7 @@ type opState struct {
 	secret    secretState
 	inherited *metapb.Limits  // of its namespace
 	named     []*versionState // the versions that it names, without those that are destroyed already
+	trimmed   []*versionState // those that it names, and that max_versions has destroyed
 	highest   uint64          // the highest version that it names, also if that is destroyed
 	labels    []*metapb.Label // of the secret afterwards, if it changes them
 	gone      []dsv.ShareSet  // of the versions that it has destroyed by name
@@ -174,8 +175,11 @@ func (m *machine) loadNamed(s *opState, numbers []uint64) (dsv.Code, error) {
 			return "", err
 		}
 		s.highest = v.n
-		if !s.destroyed(v) {
+		switch {
+		case !s.destroyed(v):
 			s.named = append(s.named, v)
+		case v.n <= row.GetTrimmedTo() && !v.row.GetDestroyed():
+			s.trimmed = append(s.trimmed, v)
 		}
 	}
 	return "", nil

@@ -192,6 +192,11 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 		}
 		s.destroyedTo = s.last()
 	case is(op, destroy, hide):
+		for _, n := range named {
+			if v := s.versions[n-1]; is(op, destroy) && n <= s.trimmedTo && m.config.Level >= 6 {
+				v.Destroyed, v.Digests, v.Holders = true, nil, nil
+			}
+		}
 		for _, n := range slices.DeleteFunc(named, s.destroyed) {
 			if n == s.live() {
 				end(by)

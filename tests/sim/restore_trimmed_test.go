@@ -101,7 +101,7 @@ func (s *trimStory) wantSaid(said string, lines ...string) {
 
 func TestRestoreAcrossTrimsAndDestroys(t *testing.T) {
 	withTrimStory(t, func(s *trimStory) {
-		for _, key := range []string{"one", "purged", "named"} {
+		for _, key := range []string{"one", "purged", "named", "trimmed"} {
 			s.limit(key, 1)
 			s.puts(key, "a")
 		}
@@ -114,6 +114,8 @@ func TestRestoreAcrossTrimsAndDestroys(t *testing.T) {
 		s.puts("purged", "b")
 		s.do("purged", dsv.Op{Kind: dsv.OpPurge})
 		s.do("named", dsv.Op{Kind: dsv.OpDestroy, Versions: []uint64{1}})
+		s.puts("trimmed", "b")
+		s.do("trimmed", dsv.Op{Kind: dsv.OpDestroy, Versions: []uint64{1}})
 		s.kill(true, s.nodes[1])
 		s.start(1)
 		s.ready(1)
@@ -128,7 +130,7 @@ func TestRestoreAcrossTrimsAndDestroys(t *testing.T) {
 		s.wantValues("one", "a")
 		s.wantValues("lowered", "a", "b", "c")
 		s.wantValues("past", "", "b")
-		for _, key := range []string{"purged", "named", "past"} {
+		for _, key := range []string{"purged", "named", "trimmed", "past"} {
 			s.wantValues(key, "")
 			s.wantSaid(said, "destroyed between the backups, and so restored as destroyed: version 1 of "+simPath(key).String())
 		}
