@@ -13,16 +13,23 @@ import (
 // LimitRows has the limits of the namespaces in a state. They have no history, so only the outcomes of the last day
 // tell which of two states has the later ones. The zero LimitRows is ready.
 type LimitRows struct {
-	encoded map[string]string   // by namespace
-	changes map[dsv.TxID]string // the namespace of each committed SET_LIMITS that still has its outcome
-	cleared int64               // HeadRow.ClearedUs
+	encoded    map[string]string // by namespace
+	namespaces []string          // the keys of encoded
+	changes    []limitsChange    // each committed SET_LIMITS that still has its outcome
+	applied    map[dsv.TxID]bool // the transactions of changes
+	cleared    int64             // HeadRow.ClearedUs
+}
+
+type limitsChange struct {
+	tx        dsv.TxID
+	namespace string
 }
 
 // Add takes a piece of the state.
 func (l *LimitRows) Add(piece *metapb.State) {
 	if l.encoded == nil {
 		l.encoded = map[string]string{}
-		l.changes = map[dsv.TxID]string{}
+		l.applied = map[dsv.TxID]bool{}
 	}
 	for _, r := range piece.GetRows() {
 		key := r.GetKey()
@@ -33,6 +40,7 @@ func (l *LimitRows) Add(piece *metapb.State) {
 		case kindLimits:
 			if ns, err := dsv.ParseNamespace(string(bytes.TrimSuffix(key[prefixLen:], []byte{0}))); err == nil {
 				l.encoded[ns.String()] = string(r.GetValue())
+				l.namespaces = append(l.namespaces, ns.String())
 			}
 		case kindTx:
 			l.addOutcome(r)
@@ -52,28 +60,24 @@ func (l *LimitRows) addOutcome(r *metapb.Row) {
 	}
 	setsLimits := func(result *metapb.OpResult) bool { return result.GetKind() == metapb.OpKind_SET_LIMITS }
 	if slices.ContainsFunc(outcome.GetResults(), setsLimits) {
-		l.changes[id] = outcome.GetNamespace()
+		l.changes = append(l.changes, limitsChange{id, outcome.GetNamespace()})
+		l.applied[id] = true
 	}
 }
 
 // Len returns how many rows are kept in memory.
-func (l *LimitRows) Len() int { return len(l.encoded) + len(l.changes) }
+func (l *LimitRows) Len() int { return len(l.namespaces) + len(l.changes) }
 
 // Compare returns the namespaces whose limits differ in another state, in order. In those of lacked, that state has
 // applied a change which l has not. In those of differing, it may just be behind.
 func (l *LimitRows) Compare(other *LimitRows) (lacked, differing []string) {
 	ahead := map[string]bool{}
-	for id, ns := range other.changes {
-		if _, applied := l.changes[id]; !applied && id.T0 >= l.cleared {
-			ahead[ns] = true
+	for _, change := range other.changes {
+		if !l.applied[change.tx] && change.tx.T0 >= l.cleared {
+			ahead[change.namespace] = true
 		}
 	}
-	var namespaces []string
-	for _, rows := range []map[string]string{l.encoded, other.encoded} {
-		for ns := range rows {
-			namespaces = append(namespaces, ns)
-		}
-	}
+	namespaces := slices.Concat(l.namespaces, other.namespaces)
 	slices.Sort(namespaces)
 	for _, ns := range slices.Compact(namespaces) {
 		switch {

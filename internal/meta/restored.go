@@ -70,16 +70,20 @@ func (s *Survivors) Add(piece *metapb.State) error {
 // state in order, and may begin again.
 func (s *Survivors) EndedIn(read func(each func(*metapb.State) error) error) ([]Ended, error) {
 	secrets := secretRows{}
-	found := map[string]Ended{}
+	var ended []Ended
+	found := map[string]bool{}          // the share sets in ended
 	allThrough := map[dsv.Path]uint64{} // the last version that a destroy of all has taken
 	visit := func(path dsv.Path, n uint64, v *metapb.VersionRow) {
 		if v.GetDestructionOfAll() != nil {
 			allThrough[path] = max(allThrough[path], n)
 		}
 		e, ok := s.bySet[string(v.GetShareSet())]
-		if ok && e.Path == path && e.Number == n && (v.GetDestroyed() || n <= secrets[path].GetDestroyedTo()) {
+		same := ok && e.Path == path && e.Number == n
+		destroyed := v.GetDestroyed() || n <= secrets[path].GetDestroyedTo()
+		if same && destroyed && !found[e.Set] {
 			e.OnPurpose = v.GetDestroyed()
-			found[e.Set] = e
+			ended = append(ended, e)
+			found[e.Set] = true
 		}
 	}
 	err := read(func(piece *metapb.State) error {
@@ -87,12 +91,10 @@ func (s *Survivors) EndedIn(read func(each func(*metapb.State) error) error) ([]
 		return nil
 	})
 
-	var ended []Ended
-	for _, e := range found {
+	for i, e := range ended {
 		secret := secrets[e.Path]
 		lastWasNoTrim := secret.GetDestroyedTo() > secret.GetTrimmedTo()
-		e.OnPurpose = e.OnPurpose || lastWasNoTrim || e.Number <= max(allThrough[e.Path], secret.GetPurgedTo())
-		ended = append(ended, e)
+		ended[i].OnPurpose = e.OnPurpose || lastWasNoTrim || e.Number <= max(allThrough[e.Path], secret.GetPurgedTo())
 	}
 	return ended, err
 }

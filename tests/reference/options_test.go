@@ -12,10 +12,14 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-func TestRandomLogsOfLevel4(t *testing.T) {
+func TestRandomLogsOfLevel4(t *testing.T) { testRandomOptions(t, meta.OptionsLevel) }
+
+func TestRandomLogsOfTheNewestLevel(t *testing.T) { testRandomOptions(t, meta.Level) }
+
+func testRandomOptions(t *testing.T, level uint32) {
 	seen := map[string]int{}
 	for seed := range long.Choose(1, *seeds) {
-		a := newAuthorAt(seed, 4)
+		a := newAuthorAt(seed, level)
 		a.options = true
 		a.write(long.Choose(300, 2000))
 		for what, n := range agree(t, a.log).Seen {
