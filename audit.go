@@ -156,7 +156,7 @@ type AuditCoverage struct {
 // AuditGap is a time of which records of a node are missing.
 type AuditGap struct {
 	Node  NodeID `json:"node"`
-	Kind  string `json:"kind"`  // AuditEnded, AuditLost, AuditExpired, AuditChanged or AuditSilent
+	Kind  string `json:"kind"`  // AuditEnded, AuditLost, AuditExpired, AuditChanged, AuditSilent or AuditUnrecorded
 	From  Time   `json:"from"`  // zero if it is not known how far back the gap reaches
 	Until Time   `json:"until"` // zero if it lasts until now
 }
@@ -233,6 +233,8 @@ const (
 	AuditEnded   = "ended"   // a chain has ended, and no member has its last records
 	AuditExpired = "expired" // records were older than audit.keep; only for gaps
 	AuditSilent  = "silent"  // the node did not answer
+
+	AuditUnrecorded = "unrecorded" // the node served requests while it could not write its records
 )
 
 // AuditProblem is one thing that is wrong with a node's records.

@@ -101,6 +101,8 @@ func (a *app) tellGaps(gaps []dsv.AuditGap) {
 		dsv.AuditLost:    "they were dropped early",
 		dsv.AuditChanged: "some are damaged",
 		dsv.AuditSilent:  "it does not answer",
+
+		dsv.AuditUnrecorded: "it could not write its audit log",
 	}
 	for _, g := range gaps {
 		if g.Kind != dsv.AuditExpired {

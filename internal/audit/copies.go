@@ -236,7 +236,11 @@ func (l *Log) extendCopy(name ChainName, p *auditpb.Part) (err error) {
 }
 
 func joinBounds(a, b *auditpb.Bounds) *auditpb.Bounds {
-	return &auditpb.Bounds{First: a.GetFirst() || b.GetFirst(), CompleteAt: max(a.GetCompleteAt(), b.GetCompleteAt())}
+	return &auditpb.Bounds{
+		First:      a.GetFirst() || b.GetFirst(),
+		CompleteAt: max(a.GetCompleteAt(), b.GetCompleteAt()),
+		Unrecorded: JoinPeriods(a.GetUnrecorded(), b.GetUnrecorded()),
+	}
 }
 
 func (l *Log) saveBounds(h *held, bounds *auditpb.Bounds) error {

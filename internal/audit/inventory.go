@@ -71,7 +71,8 @@ func (l *Log) nameOf(own *chain.Chain) ChainName {
 func (l *Log) own(cluster Cluster) *held {
 	c := l.writer.chain.Load()
 	name := l.nameOf(c)
-	return &held{name: name, chain: c, bounds: &auditpb.Bounds{First: l.originOf(name, cluster).first}}
+	bounds := &auditpb.Bounds{First: l.originOf(name, c.Extent().Began, cluster).first, Unrecorded: l.unrecorded.all()}
+	return &held{name: name, chain: c, bounds: bounds}
 }
 
 func (l *Log) inventory(cluster Cluster, q *auditpb.Inventory) *auditpb.Response {
@@ -110,15 +111,33 @@ type origin struct {
 // Call it before Open.
 func (l *Log) UsedStore() { l.usedStore = true }
 
-// originOf does not wait for the disk.
-func (l *Log) originOf(name ChainName, cluster Cluster) origin {
+// WasFirst judges a chain whose origin was not saved when it began. Since then, a store move, a new root key or a kill
+// on a SQL store may have looked like a new disk in the log. But a chain that is older than every secret has missed no
+// read.
+func WasFirst(cluster Cluster, node dsv.NodeID, began int64) (first, known bool) {
+	original, known := cluster.Original(node)
+	if original || !known {
+		return original, known
+	}
+	written, known := cluster.FirstWrite()
+	return known && began < written, known
+}
+
+// originOf does not wait for the files of the log.
+func (l *Log) originOf(name ChainName, began int64, cluster Cluster) origin {
 	before := l.origin.Load()
 	if before != nil && before.name == name {
 		return *before
 	}
-	original, known := cluster.Original(l.cfg.Node)
-	hadChain := before != nil || l.begun.Load() && l.usedStore
-	decided := origin{name: name, first: original && !hadChain}
+	decided := origin{name: name}
+	known := true
+	switch {
+	case before != nil: // The node had another chain.
+	case !l.begun.Load():
+		decided.first, known = WasFirst(cluster, l.cfg.Node, began)
+	case !l.usedStore:
+		decided.first, known = cluster.Original(l.cfg.Node)
+	}
 	if known {
 		l.origin.CompareAndSwap(before, &decided)
 	}

@@ -47,6 +47,8 @@ type Log struct {
 	begun     atomic.Bool // the chain had no record when it was opened
 	usedStore bool        // see UsedStore
 
+	unrecorded unrecorded
+
 	inMemory atomic.Bool
 	missed   atomic.Int64
 	summed   atomic.Int64
@@ -80,6 +82,10 @@ func (l *Log) Record(e Entry) error {
 		return errClosed
 	}
 	sequence, err := l.foldOrWrite(e)
+	if err != nil && err != errClosed && e.GivenTo == "" { // A holder that cannot record gives no shard.
+		now := time.Now().UnixMicro()
+		l.unrecorded.add(&auditpb.Period{From: now - patience.Microseconds(), Until: now + 1})
+	}
 	if err == nil && l.cfg.Sync {
 		err = l.writer.awaitDurable(sequence)
 	}

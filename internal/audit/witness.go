@@ -42,6 +42,9 @@ type Cluster interface {
 	// Original reports whether a member still has the store with which it has joined: that was never replaced, and the
 	// cluster was not restored since. known is false while the log does not tell.
 	Original(dsv.NodeID) (original, known bool)
+	// FirstWrite returns when the first version of any secret was committed, in microseconds, or math.MaxInt64 if
+	// there is none. known is false while this node may lack that version.
+	FirstWrite() (micros int64, known bool)
 	// KeyOf returns the public key of a member, and nil for any other node.
 	KeyOf(dsv.NodeID) []byte
 	Ask(context.Context, dsv.NodeID, *auditpb.Request) (*auditpb.Response, error)

@@ -190,6 +190,7 @@ func (w *world) cannotRecord(t *testing.T) {
 	}
 	w.healthy(t)
 	w.expect(t, 200, 0, w.token, get("busy", 2))
+	has(t, w.ctl(t, 6, "audit", "list", "-n", "busy"), "WARNING: records of n1 are missing from .* until .*: it could not write its audit log")
 }
 
 func TestRecordsOutliveARotationAndAPowerCut(t *testing.T) {

@@ -1,6 +1,9 @@
 package compat
 
 import (
+	"errors"
+	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -8,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/tests/compat/release"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 // watchAuditLog exports the audit logs of the old nodes. The check is that the tree's nodes have each record unchanged
@@ -54,6 +58,55 @@ func (old *oldCluster) watchAuditLog(t *testing.T) check {
 		s.mustCtl(t, release.Tree.Bin(t), "audit", "verify")
 		t.Logf("%d audit records are unchanged", len(before))
 	}}
+}
+
+// The nodes of an earlier release keep no copies, so a new disk loses its records. A new root key loses none, though
+// both look alike in the log.
+func TestAuditGapsFromBeforeAnUpgrade(t *testing.T) {
+	release.Require(t)
+	t.Parallel()
+	for _, r := range release.Supported {
+		if !r.Extended() {
+			continue
+		}
+		t.Run(r.Name, func(t *testing.T) {
+			old := &oldCluster{bin: r.Bin(t)}
+			old.Cluster, old.site = startCluster(t, cluster.Options{Bin: old.bin})
+			writeSample(t, old.site, old.bin, "first")
+			restart := func(i int, change func() error) {
+				must(t, errors.Join(old.Node(i).Stop(), change(), old.Node(i).Start(), old.WaitReady(t.Context(), i)))
+				old.settle(t)
+			}
+			upgrade := func(i int) {
+				restart(i, func() error {
+					old.Node(i).Use(release.Tree.Bin(t))
+					return nil
+				})
+			}
+			old.settle(t)
+			old.site.mustCtl(t, old.bin, "keys", "rotate", "n2")
+			old.settle(t)
+			for _, i := range []int{0, 2, 3, 4} {
+				restart(i, func() error { return os.RemoveAll(old.DataDir(i)) })
+			}
+			// Without the heads that n2 has witnessed, nobody knows of the first chain of n1.
+			restart(1, func() error { return os.RemoveAll(old.DataDir(1) + "/audit/heads") })
+
+			for i := range old.Nodes() {
+				upgrade(i)
+				c := old.site.client(t, old.Layout().Token(), old.Endpoint(0))
+				reads, err := c.AuditReads(t.Context(), dsv.AuditFilter{}, dsv.AuditByCaller)
+				must(t, err)
+				var lacking []dsv.NodeID
+				for _, gap := range reads.Gaps {
+					lacking = append(lacking, gap.Node)
+				}
+				if !slices.Equal(slices.Compact(lacking), []dsv.NodeID{"n1", "n3", "n4", "n5"}) || reads.ReadsComplete {
+					t.Errorf("with %d nodes upgraded: %+v", i+1, reads.AuditCoverage)
+				}
+			}
+		})
+	}
 }
 
 // exportAudit returns the records of all nodes after a cursor, by their ids, and the cursor after them.

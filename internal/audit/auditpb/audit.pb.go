@@ -1276,11 +1276,12 @@ func (x *ChainName) GetChain() []byte {
 	return nil
 }
 
-// Bounds is what is known of the time before and after a chain.
+// Bounds is what is known of the times that a chain does not cover.
 type Bounds struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	First         bool                   `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`                             // the node has served nothing before it
 	CompleteAt    uint64                 `protobuf:"varint,2,opt,name=complete_at,json=completeAt,proto3" json:"complete_at,omitempty"` // the node served nothing more while this record was the last one of a copy
+	Unrecorded    []*Period              `protobuf:"bytes,3,rep,name=unrecorded,proto3" json:"unrecorded,omitempty"`                    // the node served requests that it could not record; the oldest first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1329,6 +1330,66 @@ func (x *Bounds) GetCompleteAt() uint64 {
 	return 0
 }
 
+func (x *Bounds) GetUnrecorded() []*Period {
+	if x != nil {
+		return x.Unrecorded
+	}
+	return nil
+}
+
+// Period is a span of time, without its end.
+type Period struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          int64                  `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
+	Until         int64                  `protobuf:"varint,2,opt,name=until,proto3" json:"until,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Period) Reset() {
+	*x = Period{}
+	mi := &file_audit_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Period) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Period) ProtoMessage() {}
+
+func (x *Period) ProtoReflect() protoreflect.Message {
+	mi := &file_audit_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Period.ProtoReflect.Descriptor instead.
+func (*Period) Descriptor() ([]byte, []int) {
+	return file_audit_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Period) GetFrom() int64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *Period) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
 // Holding describes what a node has of a chain.
 type Holding struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1348,7 +1409,7 @@ type Holding struct {
 
 func (x *Holding) Reset() {
 	*x = Holding{}
-	mi := &file_audit_proto_msgTypes[18]
+	mi := &file_audit_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1360,7 +1421,7 @@ func (x *Holding) String() string {
 func (*Holding) ProtoMessage() {}
 
 func (x *Holding) ProtoReflect() protoreflect.Message {
-	mi := &file_audit_proto_msgTypes[18]
+	mi := &file_audit_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1373,7 +1434,7 @@ func (x *Holding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holding.ProtoReflect.Descriptor instead.
 func (*Holding) Descriptor() ([]byte, []int) {
-	return file_audit_proto_rawDescGZIP(), []int{18}
+	return file_audit_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Holding) GetName() *ChainName {
@@ -1465,7 +1526,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_audit_proto_msgTypes[19]
+	mi := &file_audit_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1477,7 +1538,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_audit_proto_msgTypes[19]
+	mi := &file_audit_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1490,7 +1551,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_audit_proto_rawDescGZIP(), []int{19}
+	return file_audit_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Part) GetName() *ChainName {
@@ -1578,7 +1639,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_audit_proto_msgTypes[20]
+	mi := &file_audit_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1590,7 +1651,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_audit_proto_msgTypes[20]
+	mi := &file_audit_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1603,7 +1664,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_audit_proto_rawDescGZIP(), []int{20}
+	return file_audit_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Response) GetChain() []byte {
@@ -1716,7 +1777,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_audit_proto_msgTypes[21]
+	mi := &file_audit_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1728,7 +1789,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_audit_proto_msgTypes[21]
+	mi := &file_audit_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1741,7 +1802,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_audit_proto_rawDescGZIP(), []int{21}
+	return file_audit_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Problem) GetKind() string {
@@ -1859,11 +1920,17 @@ const file_audit_proto_rawDesc = "" +
 	"\x05asker\x18\x01 \x01(\v2\x17.dsv.audit.v1.ChainNameR\x05asker\"5\n" +
 	"\tChainName\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
-	"\x05chain\x18\x02 \x01(\fR\x05chain\"?\n" +
+	"\x05chain\x18\x02 \x01(\fR\x05chain\"u\n" +
 	"\x06Bounds\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\bR\x05first\x12\x1f\n" +
 	"\vcomplete_at\x18\x02 \x01(\x04R\n" +
-	"completeAt\"\x9a\x02\n" +
+	"completeAt\x124\n" +
+	"\n" +
+	"unrecorded\x18\x03 \x03(\v2\x14.dsv.audit.v1.PeriodR\n" +
+	"unrecorded\"2\n" +
+	"\x06Period\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\x03R\x04from\x12\x14\n" +
+	"\x05until\x18\x02 \x01(\x03R\x05until\"\x9a\x02\n" +
 	"\aHolding\x12+\n" +
 	"\x04name\x18\x01 \x01(\v2\x17.dsv.audit.v1.ChainNameR\x04name\x12,\n" +
 	"\x06bounds\x18\x02 \x01(\v2\x14.dsv.audit.v1.BoundsR\x06bounds\x12\x14\n" +
@@ -1919,7 +1986,7 @@ func file_audit_proto_rawDescGZIP() []byte {
 	return file_audit_proto_rawDescData
 }
 
-var file_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_audit_proto_goTypes = []any{
 	(*Record)(nil),    // 0: dsv.audit.v1.Record
 	(*Head)(nil),      // 1: dsv.audit.v1.Head
@@ -1939,10 +2006,11 @@ var file_audit_proto_goTypes = []any{
 	(*Inventory)(nil), // 15: dsv.audit.v1.Inventory
 	(*ChainName)(nil), // 16: dsv.audit.v1.ChainName
 	(*Bounds)(nil),    // 17: dsv.audit.v1.Bounds
-	(*Holding)(nil),   // 18: dsv.audit.v1.Holding
-	(*Part)(nil),      // 19: dsv.audit.v1.Part
-	(*Response)(nil),  // 20: dsv.audit.v1.Response
-	(*Problem)(nil),   // 21: dsv.audit.v1.Problem
+	(*Period)(nil),    // 18: dsv.audit.v1.Period
+	(*Holding)(nil),   // 19: dsv.audit.v1.Holding
+	(*Part)(nil),      // 20: dsv.audit.v1.Part
+	(*Response)(nil),  // 21: dsv.audit.v1.Response
+	(*Problem)(nil),   // 22: dsv.audit.v1.Problem
 }
 var file_audit_proto_depIdxs = []int32{
 	1,  // 0: dsv.audit.v1.Heads.heads:type_name -> dsv.audit.v1.Head
@@ -1955,7 +2023,7 @@ var file_audit_proto_depIdxs = []int32{
 	13, // 7: dsv.audit.v1.Request.witnessed:type_name -> dsv.audit.v1.Witnessed
 	14, // 8: dsv.audit.v1.Request.own_head:type_name -> dsv.audit.v1.OwnHead
 	15, // 9: dsv.audit.v1.Request.inventory:type_name -> dsv.audit.v1.Inventory
-	19, // 10: dsv.audit.v1.Request.part:type_name -> dsv.audit.v1.Part
+	20, // 10: dsv.audit.v1.Request.part:type_name -> dsv.audit.v1.Part
 	16, // 11: dsv.audit.v1.Request.copy:type_name -> dsv.audit.v1.ChainName
 	3,  // 12: dsv.audit.v1.Newest.filter:type_name -> dsv.audit.v1.Filter
 	4,  // 13: dsv.audit.v1.Newest.before:type_name -> dsv.audit.v1.Place
@@ -1964,22 +2032,23 @@ var file_audit_proto_depIdxs = []int32{
 	3,  // 16: dsv.audit.v1.Export.filter:type_name -> dsv.audit.v1.Filter
 	5,  // 17: dsv.audit.v1.Export.after:type_name -> dsv.audit.v1.Bookmark
 	16, // 18: dsv.audit.v1.Inventory.asker:type_name -> dsv.audit.v1.ChainName
-	16, // 19: dsv.audit.v1.Holding.name:type_name -> dsv.audit.v1.ChainName
-	17, // 20: dsv.audit.v1.Holding.bounds:type_name -> dsv.audit.v1.Bounds
-	16, // 21: dsv.audit.v1.Part.name:type_name -> dsv.audit.v1.ChainName
-	17, // 22: dsv.audit.v1.Part.bounds:type_name -> dsv.audit.v1.Bounds
-	1,  // 23: dsv.audit.v1.Part.head:type_name -> dsv.audit.v1.Head
-	0,  // 24: dsv.audit.v1.Response.records:type_name -> dsv.audit.v1.Record
-	4,  // 25: dsv.audit.v1.Response.horizon:type_name -> dsv.audit.v1.Place
-	5,  // 26: dsv.audit.v1.Response.bookmark:type_name -> dsv.audit.v1.Bookmark
-	21, // 27: dsv.audit.v1.Response.problems:type_name -> dsv.audit.v1.Problem
-	1,  // 28: dsv.audit.v1.Response.heads:type_name -> dsv.audit.v1.Head
-	18, // 29: dsv.audit.v1.Response.holdings:type_name -> dsv.audit.v1.Holding
-	30, // [30:30] is the sub-list for method output_type
-	30, // [30:30] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	18, // 19: dsv.audit.v1.Bounds.unrecorded:type_name -> dsv.audit.v1.Period
+	16, // 20: dsv.audit.v1.Holding.name:type_name -> dsv.audit.v1.ChainName
+	17, // 21: dsv.audit.v1.Holding.bounds:type_name -> dsv.audit.v1.Bounds
+	16, // 22: dsv.audit.v1.Part.name:type_name -> dsv.audit.v1.ChainName
+	17, // 23: dsv.audit.v1.Part.bounds:type_name -> dsv.audit.v1.Bounds
+	1,  // 24: dsv.audit.v1.Part.head:type_name -> dsv.audit.v1.Head
+	0,  // 25: dsv.audit.v1.Response.records:type_name -> dsv.audit.v1.Record
+	4,  // 26: dsv.audit.v1.Response.horizon:type_name -> dsv.audit.v1.Place
+	5,  // 27: dsv.audit.v1.Response.bookmark:type_name -> dsv.audit.v1.Bookmark
+	22, // 28: dsv.audit.v1.Response.problems:type_name -> dsv.audit.v1.Problem
+	1,  // 29: dsv.audit.v1.Response.heads:type_name -> dsv.audit.v1.Head
+	19, // 30: dsv.audit.v1.Response.holdings:type_name -> dsv.audit.v1.Holding
+	31, // [31:31] is the sub-list for method output_type
+	31, // [31:31] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_audit_proto_init() }
@@ -2004,7 +2073,7 @@ func file_audit_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_audit_proto_rawDesc), len(file_audit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

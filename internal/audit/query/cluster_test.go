@@ -100,6 +100,7 @@ type cluster struct {
 	keep     time.Duration
 	removed  []dsv.NodeID
 	replaced map[dsv.NodeID]bool // members with a new store
+	written  time.Time           // of the first secret
 }
 
 const keep = 48 * time.Hour
@@ -135,6 +136,8 @@ func (c *cluster) Members() []dsv.NodeID {
 func (c *cluster) Removed() []dsv.NodeID { return c.removed }
 
 func (c *cluster) Original(id dsv.NodeID) (original, known bool) { return !c.replaced[id], true }
+
+func (c *cluster) FirstWrite() (micros int64, known bool) { return c.written.UnixMicro(), true }
 
 func (c *cluster) KeyOf(id dsv.NodeID) []byte {
 	return ed25519.NewKeyFromSeed(crypt.Sum([]byte(id)))[32:]

@@ -262,6 +262,80 @@ func TestAMovedStoreIsNoGap(t *testing.T) {
 	})
 }
 
+// Without Replicate, the nodes save no origin, like those of an earlier release.
+func TestTheOriginOfAnEarlierReleasesChain(t *testing.T) {
+	for _, newDisks := range []bool{false, true} {
+		bubble(t, func(n *node) { n.earlier = true }, func(t *testing.T, c *cluster) {
+			time.Sleep(time.Second)
+			c.written = time.Now()
+			want := whole
+			for id, n := range c.nodes {
+				c.replaced[id] = true
+				if newDisks {
+					n.whileStopped(func() { n.volume.Volume = chain.NewMemory() })
+					want = "complete false, reads false, n1 ended, n2 ended, n3 ended, n4 ended, n5 ended"
+				}
+			}
+			same(t, "before the upgrade", c.summary(dsv.AuditFilter{}), want)
+			for _, n := range c.nodes {
+				n.whileStopped(func() { n.earlier = false })
+				same(t, "after the upgrade of a node", c.summary(dsv.AuditFilter{}), want)
+			}
+		})
+	}
+}
+
+func TestATimeWithoutRecordsIsTold(t *testing.T) {
+	withCopies(t, nil, func(t *testing.T, r *replicating) {
+		read := readOf("app", "a", "K")
+		given := read
+		given.GivenTo = "n2"
+		failing := []dsv.NodeID{"n1", "n3", "n5"}
+		for _, id := range failing {
+			r.nodes[id].volume.fails.Store(true)
+			same(t, "a shard is refused", r.nodes[id].Record(given) != nil, true)
+		}
+		same(t, "if only shards were refused", r.summary(dsv.AuditFilter{}), whole)
+
+		export := newExporter()
+		for range 2 {
+			for _, id := range failing {
+				same(t, "an event is missed", r.nodes[id].Record(read) != nil, true)
+			}
+			same(t, "an export tells it once", export.catchUp(r.cluster), "0 n1 unrecorded n3 unrecorded n5 unrecorded")
+			pause(20 * time.Second)
+		}
+		const told = "complete false, reads true, n1 unrecorded, n3 unrecorded, n5 unrecorded"
+		same(t, "meanwhile", r.summary(dsv.AuditFilter{}), told)
+
+		r.kill("n1") // Only its copy knows.
+		for _, id := range failing {
+			r.nodes[id].volume.fails.Store(false)
+		}
+		r.start("n1")
+		r.kill("n3") // Only its own file knows.
+		r.kill("n4")
+		r.start("n3")
+		same(t, "after restarts", r.summary(dsv.AuditFilter{}), strings.Replace(told, "n5", "n4 silent, n5", 1))
+		r.start("n4")
+		same(t, "a later time", r.summary(dsv.AuditFilter{Since: time.Now()}), whole)
+
+		pause(2 * time.Minute)
+		r.nodes["n1"].volume.fails.Store(true)
+		same(t, "another event is missed", r.nodes["n1"].Record(read) != nil, true)
+		same(t, "the export", export.catchUp(r.cluster), "0 n1 unrecorded n3 unrecorded n5 unrecorded n1 unrecorded")
+	})
+}
+
+func TestManyPeriodsStayCovered(t *testing.T) {
+	var periods []*auditpb.Period
+	for i := range int64(100) {
+		periods = audit.JoinPeriods(periods, []*auditpb.Period{{From: 2 * i * audit.Minute, Until: 2*i*audit.Minute + 1}})
+	}
+	same(t, "periods", len(periods), 64)
+	same(t, "the oldest", [2]int64{periods[0].From, periods[0].Until}, [2]int64{0, 72*audit.Minute + 1})
+}
+
 func TestACopyKeepsWhatAnOldDiskLacks(t *testing.T) {
 	withCopies(t, nil, func(t *testing.T, r *replicating) {
 		earlier := r.nodes["n1"].snapshot()

@@ -32,6 +32,23 @@ type gapEnd struct {
 	until int64
 }
 
+// advanceUnrecorded notes a time that a node could not record, and reports whether the export has yet to tell of it.
+// Such a gap grows while the fault lasts, and there may be many. So the cursor has only the latest end for each node,
+// under a name that no node can have.
+func (c *cursor) advanceUnrecorded(g gap) (untold bool) {
+	latest := gapEnd{g.node + " " + dsv.AuditUnrecorded, g.until}
+	untold = true
+	for end := range c.told {
+		if end.node == latest.node {
+			untold = end.until <= g.from
+			latest.until = max(latest.until, end.until)
+			delete(c.told, end)
+		}
+	}
+	c.told[latest] = true
+	return untold
+}
+
 func parseCursor(text string) (*cursor, error) {
 	var stored auditpb.Cursor
 	if err := decodeCursor(text, &stored); err != nil {

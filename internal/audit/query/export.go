@@ -70,6 +70,10 @@ func (q *Query) exportSources(c *cursor) (sources []*source) {
 func (q *Query) untoldGaps(c *cursor, f dsv.AuditFilter, firstPage bool) (problems []dsv.AuditProblem) {
 	wanted := q.periodOf(f)
 	for _, g := range q.gaps() {
+		if g.kind == dsv.AuditUnrecorded && c.advanceUnrecorded(g) && g.overlaps(wanted) {
+			detail := fmt.Sprintf("it could not record some events from %s on", timeOf(g.from))
+			problems = append(problems, dsv.AuditProblem{Node: g.node, Kind: g.kind, Time: timeOf(g.until), Detail: detail})
+		}
 		ended := g.kind == dsv.AuditEnded && len(q.silent) == 0
 		dropped := g.kind == dsv.AuditLost || g.kind == dsv.AuditExpired && !f.Since.IsZero()
 		if !ended && !(dropped && firstPage) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/audit/auditpb"
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
@@ -38,6 +39,7 @@ func (q *Query) gaps() (all []gap) {
 		all = append(all, q.gapsOf(node)...)
 	}
 	expiry := time.Now().Add(-q.cfg.Keep).UnixMicro() + skew
+	all = slices.DeleteFunc(all, func(g gap) bool { return g.kind == dsv.AuditUnrecorded && g.until <= expiry })
 	for i := range all {
 		if all[i].until <= expiry {
 			all[i].kind = dsv.AuditExpired
@@ -85,6 +87,9 @@ func (q *Query) gapsOf(node dsv.NodeID) (gaps []gap) {
 		covered = max(covered, best.Newest)
 		missing = !audit.IsComplete(best.Holding) || c.head.GetSequence() > best.Last
 	}
+	for _, p := range unrecordedIn(chains) {
+		add(dsv.AuditUnrecorded, p.From, p.Until)
+	}
 	switch {
 	case q.answers(node):
 	case slices.Contains(q.members, node):
@@ -93,6 +98,21 @@ func (q *Query) gapsOf(node dsv.NodeID) (gaps []gap) {
 		add(dsv.AuditEnded, covered, max(covered, known)+audit.Minute)
 	}
 	return gaps
+}
+
+// unrecordedIn asks the copies too, since a node that has ended with a failing disk has not saved its periods.
+func unrecordedIn(chains []*knownChain) (periods []*auditpb.Period) {
+	for _, c := range chains {
+		for _, s := range c.sources {
+			periods = audit.JoinPeriods(periods, s.Bounds.GetUnrecorded())
+		}
+	}
+	return periods
+}
+
+// ofShards returns the gaps in which a node may have given shards. It gives none that it cannot record.
+func ofShards(gaps []gap) []gap {
+	return lists.Pick(gaps, func(g gap) (gap, bool) { return g, g.kind != dsv.AuditUnrecorded })
 }
 
 // markFor returns the mark of fetches at some times, of which a gateway has told nothing.
@@ -127,12 +147,12 @@ func (q *Query) coverage(asked period, existsSince int64) dsv.AuditCoverage {
 	}
 	return dsv.AuditCoverage{
 		Complete:           len(relevant) == 0,
-		ReadsComplete:      lastOverlap(relevant, q.cfg.K) == 0,
+		ReadsComplete:      lastOverlap(ofShards(relevant), q.cfg.K) == 0,
 		Gaps:               append([]dsv.AuditGap{}, lists.Map(relevant, gap.public)...),
 		Silent:             sortedNodes(q.silent),
 		Damaged:            sortedNodes(damaged),
 		CompleteSince:      q.since(lastOverlap(all, 1)),
-		ReadsCompleteSince: q.since(lastOverlap(all, q.cfg.K)),
+		ReadsCompleteSince: q.since(lastOverlap(ofShards(all), q.cfg.K)),
 	}
 }
 

@@ -130,10 +130,10 @@ func (q *Query) inventoryOfEarlierRelease(ctx context.Context, member dsv.NodeID
 	if exported == nil {
 		return nil
 	}
-	original, _ := q.cfg.Cluster.Original(member)
+	first, _ := audit.WasFirst(q.cfg.Cluster, member, named.Since)
 	return &auditpb.Response{Holdings: []*auditpb.Holding{{
 		Name:    &auditpb.ChainName{Node: string(member), Chain: named.Chain},
-		Bounds:  &auditpb.Bounds{First: original},
+		Bounds:  &auditpb.Bounds{First: first},
 		Began:   named.Since,
 		Since:   named.Since,
 		Dropped: len(exported.Problems) > 0,

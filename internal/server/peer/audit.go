@@ -2,7 +2,6 @@ package peer
 
 import (
 	"context"
-	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
@@ -74,7 +73,7 @@ func (c auditCluster) Original(node dsv.NodeID) (original, known bool) {
 		if s.Since != 0 {
 			return false, true
 		}
-		if s.Number == 0 || node == rep.Node() && !slices.Contains(rep.Identity().OwnStores(p), s.ID) {
+		if s.Number == 0 || node == rep.Node() && !hasJoined(rep, p) {
 			return false, false
 		}
 	}

@@ -41,6 +41,8 @@ type Peers struct {
 	auditing limit.Queue                     // by member: see serveAudit
 	lacking  sync.Map                        // dsv.NodeID -> true while it says that it lacks shards
 	stores   atomic.Pointer[replica.Replica] // rep, and before that what is not served yet
+
+	firstWrite firstWrite
 }
 
 // NewPeers makes the Peers of a node. Its pool is set by Use, because the pool's

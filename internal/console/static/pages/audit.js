@@ -120,6 +120,7 @@ const GAP_CAUSES = {
   expired: "they have expired",
   changed: "some are damaged",
   silent: "it does not answer",
+  unrecorded: "it could not write its audit log",
 };
 
 /** @param {AuditGap} gap */

@@ -1,0 +1,81 @@
+package peer
+
+import (
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// firstWrite remembers when the cluster's first version was committed, since it takes all versions to find that out.
+type firstWrite struct {
+	mu     sync.Mutex
+	micros int64
+	found  bool
+}
+
+func (c auditCluster) FirstWrite() (micros int64, known bool) {
+	first := &c.peers.firstWrite
+	first.mu.Lock()
+	defer first.mu.Unlock()
+	if first.found {
+		return first.micros, true
+	}
+	rep := c.peers.stores.Load()
+	for p := range dsv.Partition(rep.Partitions()) {
+		if !hasJoined(rep, p) { // A new store may still lack the oldest versions.
+			return 0, false
+		}
+	}
+	micros = math.MaxInt64
+	for p := range dsv.Partition(rep.Partitions()) {
+		at, err := firstWriteIn(rep, p)
+		if err != nil {
+			return 0, false
+		}
+		micros = min(micros, at)
+	}
+	first.micros = micros
+	first.found = micros != math.MaxInt64
+	return micros, true
+}
+
+// hasJoined reports whether this node has applied a partition up to the JOIN of its present store.
+func hasJoined(rep *replica.Replica, p dsv.Partition) bool {
+	return slices.Contains(rep.Identity().OwnStores(p), rep.StoreOf(p, rep.Node()).ID)
+}
+
+// firstWriteIn also counts destroyed and purged versions, whose rows stay.
+func firstWriteIn(rep *replica.Replica, p dsv.Partition) (int64, error) {
+	first := int64(math.MaxInt64)
+	var after []byte
+	for {
+		var next []byte
+		page, err := replica.Read(rep, func(tx store.Txn) (page []meta.Version, err error) {
+			page, next, err = meta.Versions(tx, p, after, store.PageRows)
+			return page, err
+		})
+		for _, v := range page {
+			first = min(first, committedAt(v))
+		}
+		if err != nil || next == nil {
+			return first, err
+		}
+		after = next
+	}
+}
+
+// committedAt returns when a version came into this cluster. The intervals of an imported one lie before that.
+func committedAt(v meta.Version) int64 {
+	switch {
+	case v.Imported != nil:
+		return v.Imported.GetAtUs()
+	case len(v.Intervals) > 0:
+		return v.Intervals[0].From
+	}
+	return v.ShareSetE
+}
