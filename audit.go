@@ -230,7 +230,7 @@ type AuditRecords struct {
 const (
 	AuditChanged = "changed" // records are not as they were written
 	AuditLost    = "lost"    // records that are younger than audit.keep are gone
-	AuditEnded   = "ended"   // a chain has ended, and no member has its last records
+	AuditEnded   = "ended"   // a chain has ended or was set back, and its last records may be gone
 	AuditExpired = "expired" // records were older than audit.keep; only for gaps
 	AuditSilent  = "silent"  // the node did not answer
 

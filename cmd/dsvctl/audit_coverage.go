@@ -97,7 +97,7 @@ func (a *app) tellGaps(gaps []dsv.AuditGap) {
 		a.note("WARNING: records before %s have expired (audit.keep)", output.When(until))
 	}
 	causes := map[string]string{
-		dsv.AuditEnded:   "a disk was lost, or the cluster was restored",
+		dsv.AuditEnded:   "a disk was lost or set back, or the cluster was restored",
 		dsv.AuditLost:    "they were dropped early",
 		dsv.AuditChanged: "some are damaged",
 		dsv.AuditSilent:  "it does not answer",

@@ -24,8 +24,9 @@ const (
 	// All copies together take at most copyShare times Config.MaxBytes: a node has the chain of one other member, and
 	// the ended chains of both.
 	copyShare = 2
-	// maxCopies bounds the chains of which a node has copies.
-	maxCopies = 64
+	// MaxCopies bounds the chains of which a node has copies, so that its inventory fits into a message. Each takes a
+	// file, so with the default of Config.MaxBytes the bytes run out no later.
+	MaxCopies = 8192
 	// boundsFile follows the name of a copy.
 	boundsFile = "bounds"
 )
@@ -206,7 +207,7 @@ func (l *Log) extendCopy(name ChainName, p *auditpb.Part) (err error) {
 		if len(p.Frames) == 0 {
 			return chain.ErrMisplaced
 		}
-		if len(l.copies.all()) >= maxCopies {
+		if len(l.copies.all()) >= MaxCopies {
 			return chain.ErrNoRoom
 		}
 		if h, err = l.openCopy(name); err != nil {
@@ -240,6 +241,7 @@ func joinBounds(a, b *auditpb.Bounds) *auditpb.Bounds {
 		First:      a.GetFirst() || b.GetFirst(),
 		CompleteAt: max(a.GetCompleteAt(), b.GetCompleteAt()),
 		Unrecorded: JoinPeriods(a.GetUnrecorded(), b.GetUnrecorded()),
+		RolledBack: JoinPeriods(a.GetRolledBack(), b.GetRolledBack()),
 	}
 }
 
@@ -255,7 +257,7 @@ func (l *Log) saveBounds(h *held, bounds *auditpb.Bounds) error {
 }
 
 // trimCopies lets old records expire, and deletes the copies that are surplus and that nobody extends any more.
-func (l *Log) trimCopies(ctx context.Context, surplus func(*held) bool) {
+func (l *Log) trimCopies(ctx context.Context, expired, surplus func(*held) bool) {
 	unlock, err := l.copies.turn.Lock(ctx, "")
 	if err != nil {
 		return
@@ -267,8 +269,7 @@ func (l *Log) trimCopies(ctx context.Context, surplus func(*held) bool) {
 	for _, h := range l.copies.all() {
 		idle := time.Since(l.copies.extended[h.name]) > time.Minute
 		// As in a ring, a wrong clock takes only one file at a time.
-		expired := l.expired(h) && h.chain.Extent().Files == 1
-		if expired || idle && surplus(h) {
+		if h.chain.Extent().Files == 1 && expired(h) || idle && surplus(h) {
 			l.copies.forget(h.name)
 			delete(l.copies.extended, h.name)
 			err = h.chain.Delete()
@@ -279,10 +280,4 @@ func (l *Log) trimCopies(ctx context.Context, surplus func(*held) bool) {
 			l.cfg.Logger.Warn("old files of a copy of an audit log are left", "files", h.name.prefix()+"*", "err", err)
 		}
 	}
-}
-
-// expired reports whether even the last record of a chain is old. That stays a little longer than the others, because
-// it shows that nothing is missing up to the node's next chain.
-func (l *Log) expired(h *held) bool {
-	return time.Since(time.UnixMicro(h.chain.Durable().Time)) > l.cfg.Keep+l.cfg.Keep/cutShare
 }

@@ -71,7 +71,8 @@ func (l *Log) nameOf(own *chain.Chain) ChainName {
 func (l *Log) own(cluster Cluster) *held {
 	c := l.writer.chain.Load()
 	name := l.nameOf(c)
-	bounds := &auditpb.Bounds{First: l.originOf(name, c.Extent().Began, cluster).first, Unrecorded: l.unrecorded.all()}
+	bounds := l.periodsAsBounds()
+	bounds.First = l.originOf(name, c.Extent().Began, cluster).first
 	return &held{name: name, chain: c, bounds: bounds}
 }
 
@@ -85,6 +86,7 @@ func (l *Log) inventory(cluster Cluster, q *auditpb.Inventory) *auditpb.Response
 		Heads:       slices.Collect(maps.Values(l.witness.newestHeads())),
 		TakesCopies: l.takesCopies(),
 	}
+	r.Heads = append(r.Heads, l.witness.earlierRuns(NameOf(q.Asker))...)
 	r.Holdings[0].Forked = l.sender.forked.Load()
 	for _, h := range l.copies.all() {
 		r.Holdings = append(r.Holdings, h.holding())

@@ -53,7 +53,7 @@ func (l *Log) end() {
 	l.stop()
 	l.wg.Wait()
 	l.appendAll(append(l.folds.end(noMinute), l.ownRecord(dsv.AuditStop, "")))
-	l.saveUnrecorded()
+	l.savePeriods()
 	l.writer.close()
 }
 
@@ -124,7 +124,7 @@ func (l *Log) load() (_ *chain.Chain, err error) {
 		cfg.Room = func() bool { return true }
 	} else if err := l.loadKeys(); err != nil {
 		return nil, err
-	} else if err := errors.Join(l.loadOrigin(), l.loadUnrecorded(), l.loadCopies()); err != nil {
+	} else if err := errors.Join(l.loadOrigin(), l.loadPeriods(), l.loadCopies()); err != nil {
 		return nil, err
 	}
 	cfg.Keys = l.keys.all()
@@ -156,7 +156,7 @@ func (l *Log) run(ctx context.Context) {
 		if !l.recover(ctx) {
 			return
 		}
-		l.saveUnrecorded()
+		l.savePeriods()
 		share := min(1, float64(time.Since(began))/float64(reserveOver))
 		// Without a spare file, Append looks for one itself, and its error becomes the finding.
 		_ = l.writer.chain.Load().Reserve(int64(share * float64(l.cfg.ReserveBytes)))

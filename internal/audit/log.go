@@ -47,7 +47,8 @@ type Log struct {
 	begun     atomic.Bool // the chain had no record when it was opened
 	usedStore bool        // see UsedStore
 
-	unrecorded unrecorded
+	unrecorded periodList // this node served requests that it could not record
+	rolledBack periodList // see checkOwnHeads
 
 	inMemory atomic.Bool
 	missed   atomic.Int64
@@ -184,7 +185,7 @@ type Status struct {
 	CopyBytes int64  // of the copies of other chains
 	Uncopied  uint64 // records on this disk that no other member is known to have
 	Copying   bool   // more of those are on their way than a stop could still send
-	Refused   bool   // as many are left because no member has room for them
+	Refused   bool   // no member takes some of them: as many, or for refusalLasts by now
 }
 
 // Status does not wait for the disk.
@@ -194,7 +195,7 @@ func (l *Log) Status() Status {
 	backlog := l.sender.backlog.Load()
 	s.Uncopied = backlog.waiting + backlog.refused
 	s.Copying = backlog.waiting > maxBacklog
-	s.Refused = backlog.refused > maxBacklog
+	s.Refused = backlog.refused > maxBacklog || backlog.refused > 0 && time.Since(backlog.refusedSince) >= refusalLasts
 	if err := l.writer.err(); err != errClosed {
 		s.Failure = err
 	}

@@ -5,6 +5,7 @@ package audit
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -44,9 +45,10 @@ const (
 
 // sender has the state of the rounds.
 type sender struct {
-	turn        limit.Queue // is held during a round, and guards the two maps
+	turn        limit.Queue // is held during a round, and guards the three maps
 	silentSince map[dsv.NodeID]time.Time
 	refusedAt   map[placement]time.Time
+	checked     map[string]bool // the signatures of the heads that checkOwnHeads has judged
 
 	started atomic.Bool
 	ended   atomic.Bool // the chain has its last record
@@ -69,11 +71,14 @@ type placement struct {
 type backlog struct {
 	waiting uint64 // are being sent, or wait for a member that is away
 	refused uint64
+
+	refusedSince time.Time // from when on every round has left refused records
 }
 
 func (s *sender) init() {
 	s.silentSince = map[dsv.NodeID]time.Time{}
 	s.refusedAt = map[placement]time.Time{}
+	s.checked = map[string]bool{}
 	s.urgent = make(chan struct{}, 1)
 	s.backlog.Store(&backlog{})
 	s.live.Store(&map[ChainName]bool{})
@@ -109,7 +114,7 @@ func (l *Log) Replicate(ctx context.Context, cluster Cluster) {
 			r = l.send(ctx, cluster)
 			close(*done)
 			if r != nil && time.Since(trimmed) > time.Minute {
-				l.trimCopies(ctx, r.isSurplus)
+				l.trimCopies(ctx, r.isExpired, r.isSurplus)
 				trimmed = time.Now()
 			}
 		}
@@ -203,6 +208,7 @@ func (l *Log) send(ctx context.Context, cluster Cluster) *round {
 		l.writer.awaitSync()
 	}
 	heads := r.survey(ctx)
+	l.checkOwnHeads(cluster, heads)
 
 	own := l.own(cluster)
 	_, active, _ := own.chain.Ends()
@@ -210,11 +216,14 @@ func (l *Log) send(ctx context.Context, cluster Cluster) *round {
 	if r.last && r.head.Sequence == active.Next()-1 {
 		own.bounds.CompleteAt = r.head.Sequence
 	}
-	orphans := slices.DeleteFunc(l.copies.all(), func(h *held) bool { return r.isLive(h.name) || l.expired(h) })
+	orphans := slices.DeleteFunc(l.copies.all(), func(h *held) bool { return r.isLive(h.name) || r.isExpired(h) })
 	r.announce(append(orphans, own))
 	r.place(ctx, own, true)
 	for _, h := range orphans {
 		r.place(ctx, h, false)
+	}
+	if r.backlog.refused > 0 {
+		r.backlog.refusedSince = cmp.Or(s.backlog.Load().refusedSince, r.began)
 	}
 	s.backlog.Store(&r.backlog)
 	l.saveOrigin()
@@ -429,6 +438,37 @@ func (r *round) ask(ctx context.Context, member dsv.NodeID, part *auditpb.Part) 
 	ctx, cancel := context.WithTimeout(ctx, partTimeout)
 	defer cancel()
 	return r.cluster.Ask(ctx, member, &auditpb.Request{Question: &auditpb.Request_Part{Part: part}})
+}
+
+// isExpired reports whether even the last record of a chain is old. That of a complete chain shows that nothing is
+// missing up to the node's next chain, so it stays until the beginning of that one is old too.
+func (r *round) isExpired(h *held) bool {
+	l := r.log
+	isOld := func(micros int64) bool { return time.Since(time.UnixMicro(micros)) > l.cfg.Keep+l.cfg.Keep/cutShare }
+	mine := h.holding()
+	if !isOld(mine.Newest) || !IsComplete(mine) {
+		return isOld(mine.Newest)
+	}
+	if began, ok := r.nextBegan(mine); ok {
+		return isOld(began)
+	}
+	node := h.name.Node
+	mayReturn := node != l.cfg.Node && slices.Contains(r.members, node) && r.answers[node] == nil
+	return !mayReturn
+}
+
+// nextBegan returns when the chain began that follows one of the same node, if a member has it.
+func (r *round) nextBegan(before *auditpb.Holding) (began int64, ok bool) {
+	all := lists.Map(append(r.log.copies.all(), r.log.own(r.cluster)), (*held).holding)
+	for _, answer := range r.answers {
+		all = append(all, answer.Holdings...)
+	}
+	for _, h := range all {
+		if h.Name.GetNode() == before.Name.Node && h.Began > before.Began && (!ok || h.Began < began) {
+			began, ok = h.Began, true
+		}
+	}
+	return began, ok
 }
 
 // isSurplus reports whether this node has only stood in for a member, and those that are to keep a chain have all that

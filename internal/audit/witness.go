@@ -31,7 +31,9 @@ const (
 	// maxRuns bounds the heads of one node in one period, so that restarts push no earlier head out.
 	maxRuns = 8
 	// maxChains bounds the chains of which a witness learns from others.
-	maxChains = 1024
+	maxChains = MaxCopies
+	// maxRunsTold bounds the earlier runs of which a witness reminds a node.
+	maxRunsTold = 16
 )
 
 // Cluster is the way to the audit logs of all members, this node included.
@@ -55,7 +57,8 @@ type Cluster interface {
 // A head covers all records before it, so it replaces an earlier one of the same run. The last head of an earlier run
 // stays, because the files may have been rewritten while the node was stopped.
 type witness struct {
-	newest atomic.Pointer[map[ChainName]*auditpb.Head] // of each chain; the map is never changed
+	newest atomic.Pointer[map[ChainName]*auditpb.Head]   // of each chain; the map is never changed
+	runs   atomic.Pointer[map[ChainName][]*auditpb.Head] // see earlierRuns; likewise
 
 	turn    limit.Queue // guards the fields below, also during I/O
 	heads   []*auditpb.Head
@@ -110,7 +113,24 @@ func (w *witness) publish() {
 			newest[name] = h
 		}
 	}
+	runs := map[ChainName][]*auditpb.Head{}
+	for _, h := range slices.Backward(w.heads) {
+		name := NameOfHead(h)
+		sameRun := func(other *auditpb.Head) bool { return bytes.Equal(other.GetRun(), h.Run) }
+		if len(runs[name]) < maxRunsTold && !sameRun(newest[name]) && !slices.ContainsFunc(runs[name], sameRun) {
+			runs[name] = append(runs[name], h)
+		}
+	}
 	w.newest.Store(&newest)
+	w.runs.Store(&runs)
+}
+
+// earlierRuns returns the last head of each recent run of a chain, besides that of its newest head.
+func (w *witness) earlierRuns(name ChainName) []*auditpb.Head {
+	if runs := w.runs.Load(); runs != nil {
+		return (*runs)[name]
+	}
+	return nil
 }
 
 func (w *witness) newestHeads() map[ChainName]*auditpb.Head {

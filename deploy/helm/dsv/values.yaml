@@ -22,7 +22,7 @@ stores: {}
 #  n1:
 #    driver: postgres   # or etcd or mysql
 #    secret: prod-n1-db # optional: a Secret with the password and the certificates, mounted at /etc/dsv-store
-#    volume: false      # an emptyDir in place of the volume. The node's audit log then ends with each pod
+#    volume: false      # an emptyDir in place of the volume. The audit log then lasts only while pods are replaced one at a time
 
 keeper:
   metrics:

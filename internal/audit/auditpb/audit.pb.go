@@ -1178,7 +1178,8 @@ func (*OwnHead) Descriptor() ([]byte, []int) {
 	return file_audit_proto_rawDescGZIP(), []int{14}
 }
 
-// Inventory asks which chains a node has, and for the newest head that it knows of each chain. It needs no caller.
+// Inventory asks which chains a node has, and for the newest head that it knows of each chain. Of the asker's chain,
+// the answer also has the last heads of earlier runs. It needs no caller.
 type Inventory struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Asker         *ChainName             `protobuf:"bytes,1,opt,name=asker,proto3" json:"asker,omitempty"` // its own chain, if it asks in order to send copies
@@ -1282,6 +1283,7 @@ type Bounds struct {
 	First         bool                   `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`                             // the node has served nothing before it
 	CompleteAt    uint64                 `protobuf:"varint,2,opt,name=complete_at,json=completeAt,proto3" json:"complete_at,omitempty"` // the node served nothing more while this record was the last one of a copy
 	Unrecorded    []*Period              `protobuf:"bytes,3,rep,name=unrecorded,proto3" json:"unrecorded,omitempty"`                    // the node served requests that it could not record; the oldest first
+	RolledBack    []*Period              `protobuf:"bytes,4,rep,name=rolled_back,json=rolledBack,proto3" json:"rolled_back,omitempty"`  // the chain has lost its records, since its disk went back to an earlier state
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1333,6 +1335,13 @@ func (x *Bounds) GetCompleteAt() uint64 {
 func (x *Bounds) GetUnrecorded() []*Period {
 	if x != nil {
 		return x.Unrecorded
+	}
+	return nil
+}
+
+func (x *Bounds) GetRolledBack() []*Period {
+	if x != nil {
+		return x.RolledBack
 	}
 	return nil
 }
@@ -1920,14 +1929,16 @@ const file_audit_proto_rawDesc = "" +
 	"\x05asker\x18\x01 \x01(\v2\x17.dsv.audit.v1.ChainNameR\x05asker\"5\n" +
 	"\tChainName\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
-	"\x05chain\x18\x02 \x01(\fR\x05chain\"u\n" +
+	"\x05chain\x18\x02 \x01(\fR\x05chain\"\xac\x01\n" +
 	"\x06Bounds\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\bR\x05first\x12\x1f\n" +
 	"\vcomplete_at\x18\x02 \x01(\x04R\n" +
 	"completeAt\x124\n" +
 	"\n" +
 	"unrecorded\x18\x03 \x03(\v2\x14.dsv.audit.v1.PeriodR\n" +
-	"unrecorded\"2\n" +
+	"unrecorded\x125\n" +
+	"\vrolled_back\x18\x04 \x03(\v2\x14.dsv.audit.v1.PeriodR\n" +
+	"rolledBack\"2\n" +
 	"\x06Period\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x03R\x04from\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\"\x9a\x02\n" +
@@ -2033,22 +2044,23 @@ var file_audit_proto_depIdxs = []int32{
 	5,  // 17: dsv.audit.v1.Export.after:type_name -> dsv.audit.v1.Bookmark
 	16, // 18: dsv.audit.v1.Inventory.asker:type_name -> dsv.audit.v1.ChainName
 	18, // 19: dsv.audit.v1.Bounds.unrecorded:type_name -> dsv.audit.v1.Period
-	16, // 20: dsv.audit.v1.Holding.name:type_name -> dsv.audit.v1.ChainName
-	17, // 21: dsv.audit.v1.Holding.bounds:type_name -> dsv.audit.v1.Bounds
-	16, // 22: dsv.audit.v1.Part.name:type_name -> dsv.audit.v1.ChainName
-	17, // 23: dsv.audit.v1.Part.bounds:type_name -> dsv.audit.v1.Bounds
-	1,  // 24: dsv.audit.v1.Part.head:type_name -> dsv.audit.v1.Head
-	0,  // 25: dsv.audit.v1.Response.records:type_name -> dsv.audit.v1.Record
-	4,  // 26: dsv.audit.v1.Response.horizon:type_name -> dsv.audit.v1.Place
-	5,  // 27: dsv.audit.v1.Response.bookmark:type_name -> dsv.audit.v1.Bookmark
-	22, // 28: dsv.audit.v1.Response.problems:type_name -> dsv.audit.v1.Problem
-	1,  // 29: dsv.audit.v1.Response.heads:type_name -> dsv.audit.v1.Head
-	19, // 30: dsv.audit.v1.Response.holdings:type_name -> dsv.audit.v1.Holding
-	31, // [31:31] is the sub-list for method output_type
-	31, // [31:31] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	18, // 20: dsv.audit.v1.Bounds.rolled_back:type_name -> dsv.audit.v1.Period
+	16, // 21: dsv.audit.v1.Holding.name:type_name -> dsv.audit.v1.ChainName
+	17, // 22: dsv.audit.v1.Holding.bounds:type_name -> dsv.audit.v1.Bounds
+	16, // 23: dsv.audit.v1.Part.name:type_name -> dsv.audit.v1.ChainName
+	17, // 24: dsv.audit.v1.Part.bounds:type_name -> dsv.audit.v1.Bounds
+	1,  // 25: dsv.audit.v1.Part.head:type_name -> dsv.audit.v1.Head
+	0,  // 26: dsv.audit.v1.Response.records:type_name -> dsv.audit.v1.Record
+	4,  // 27: dsv.audit.v1.Response.horizon:type_name -> dsv.audit.v1.Place
+	5,  // 28: dsv.audit.v1.Response.bookmark:type_name -> dsv.audit.v1.Bookmark
+	22, // 29: dsv.audit.v1.Response.problems:type_name -> dsv.audit.v1.Problem
+	1,  // 30: dsv.audit.v1.Response.heads:type_name -> dsv.audit.v1.Head
+	19, // 31: dsv.audit.v1.Response.holdings:type_name -> dsv.audit.v1.Holding
+	32, // [32:32] is the sub-list for method output_type
+	32, // [32:32] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_audit_proto_init() }

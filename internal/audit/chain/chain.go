@@ -32,9 +32,10 @@ type Head struct {
 // Chain is an open chain. One goroutine at a time may call Append and Cut, and one other Sync, Reserve and Expire.
 // Any number may read. After an error of Append or Sync, close the chain and open it again.
 type Chain struct {
-	cfg   Config
-	run   [8]byte
-	frame []byte // Append's buffer
+	cfg    Config
+	run    [8]byte
+	opened Head
+	frame  []byte // Append's buffer
 
 	copyName string // empty for the node's own chain: see OpenCopy
 
@@ -172,6 +173,9 @@ func (c *Chain) Durable() Head {
 	defer c.mu.Unlock()
 	return c.durable
 }
+
+// Opened returns the last record that Open has found, with the run that began then and the time at which it did.
+func (c *Chain) Opened() Head { return c.opened }
 
 // Segments returns copies of all segments, the oldest first. There is at least one.
 func (c *Chain) Segments() []Segment {

@@ -19,6 +19,8 @@ func Open(cfg Config) (*Chain, error) {
 		c.Close()
 		return nil, err
 	}
+	_, c.opened = c.unfinished()
+	c.opened.Time = time.Now().UnixMicro()
 	return c, nil
 }
 

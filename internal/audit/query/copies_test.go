@@ -347,7 +347,7 @@ func TestACopyKeepsWhatAnOldDiskLacks(t *testing.T) {
 			r.record("n1", readOf("app", "b", fmt.Sprint("K", i)))
 		}
 		pause(3 * time.Minute)
-		same(t, "reads", r.summary(dsv.AuditFilter{Namespace: "a"}), "BETWEEN*1 "+whole)
+		same(t, "reads", r.summary(dsv.AuditFilter{Namespace: "a"}), "BETWEEN*1 complete false, reads true, n1 ended")
 		same(t, "both branches have a copy", fmt.Sprint(r.copiesOf("n1")), "[n2 n3]")
 		same(t, "problems", r.problems(), "n1 changed")
 	})

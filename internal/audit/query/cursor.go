@@ -17,14 +17,18 @@ import (
 // not grow for ever.
 const maxUnknown = 32
 
+// recentChains is how many of a node's last chains keep their bookmarks in any case, since their disks may come back.
+const recentChains = 4
+
 // cursor is how far an export has come.
 //
 // Earlier releases refuse a cursor with other fields than bookmarks, and keep one bookmark for each name. So only the
 // bookmark of a node's current chain has its plain name. All others add a slash and a number, and one without a chain
-// stands for a gap that was told.
+// stands for a gap that was told, or with a sequence number for an entry of passed.
 type cursor struct {
 	bookmarks map[audit.ChainName]*auditpb.Bookmark
 	told      map[gapEnd]bool
+	passed    map[dsv.NodeID]int64 // Ended chains that began up to then, and have no bookmark, were exported whole.
 }
 
 type gapEnd struct {
@@ -55,10 +59,13 @@ func parseCursor(text string) (*cursor, error) {
 		return nil, err
 	}
 	c := &cursor{bookmarks: map[audit.ChainName]*auditpb.Bookmark{}, told: map[gapEnd]bool{}}
+	c.passed = map[dsv.NodeID]int64{}
 	for _, b := range stored.Bookmarks {
 		node, _, _ := strings.Cut(b.Node, "/")
 		name := audit.ChainName{Node: dsv.NodeID(node), ID: string(b.Chain)}
-		if name.ID == "" {
+		if name.ID == "" && b.Sequence > 0 {
+			c.passed[name.Node] = b.Time
+		} else if name.ID == "" {
 			c.told[gapEnd{name.Node, b.Time}] = true
 		} else if b.Sequence >= c.bookmarks[name].GetSequence() {
 			c.bookmarks[name] = b
@@ -73,6 +80,39 @@ func (c *cursor) heads() (heads []*auditpb.Head) {
 		heads = append(heads, &auditpb.Head{Node: string(name.Node), Chain: b.Chain, Sequence: b.Sequence, Time: b.Time})
 	}
 	return heads
+}
+
+func (c *cursor) hasPassed(known *knownChain) bool {
+	upTo, ok := c.passed[known.name.Node]
+	return ok && known.current == nil && c.bookmarks[known.name] == nil && known.began() <= upTo
+}
+
+// shorten replaces the bookmarks of old chains that were exported whole with one time for each node. A cursor must fit
+// into a URL, and a node without a volume begins a chain at each start.
+func (q *Query) shorten(c *cursor) {
+	if len(q.silent) > 1 { // They may have both copies of a chain.
+		return
+	}
+	for _, node := range slices.Concat(q.members, q.cfg.Cluster.Removed()) {
+		chains := q.chainsOf(node)
+		for _, known := range chains[:max(0, len(chains)-recentChains)] {
+			best := q.best(known)
+			if c.hasPassed(known) || best == nil && len(q.silent) == 0 {
+				continue
+			}
+			exported := c.bookmarks[known.name].GetSequence()
+			if best == nil || exported < best.Last || len(q.silent) > 0 && !audit.IsComplete(best.Holding) {
+				break
+			}
+			if known.began() > time.Now().UnixMicro() { // Its clock was wrong, so later chains may seem to be older.
+				break
+			}
+			c.passed[node] = max(c.passed[node], known.began())
+			if exported == best.Last {
+				delete(c.bookmarks, known.name)
+			}
+		}
+	}
 }
 
 // encode also keeps bookmarks of chains that nobody has listed: this node may not have heard of a new member yet, and
@@ -99,6 +139,10 @@ func (q *Query) encode(c *cursor) string {
 		case b.Time > expiry || len(q.silent) > 0:
 			unknown = append(unknown, b)
 		}
+	}
+	for _, node := range sortedNodes(c.passed) {
+		b := &auditpb.Bookmark{Node: string(node) + "/passed", Sequence: 1, Time: c.passed[node]}
+		stored.Bookmarks = append(stored.Bookmarks, b)
 	}
 	for end := range c.told {
 		if end.until > expiry-skew {

@@ -54,7 +54,7 @@ func (q *Query) Events(ctx context.Context, f dsv.AuditFilter, after string, lim
 		page.Next = encodeCursor(place)
 		covered.from = max(covered.from, place.Time)
 	}
-	page.AuditCoverage = q.coverage(covered, 0)
+	page.AuditCoverage = q.coverage(covered, q.cfg.SecretSince)
 	return page, ctx.Err()
 }
 

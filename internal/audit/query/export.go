@@ -45,6 +45,7 @@ func (q *Query) Export(ctx context.Context, f dsv.AuditFilter, after string, lim
 	}
 	page.Silent = sortedNodes(silent)
 	page.Gaps = append(page.Gaps, q.untoldGaps(cursor, f, after == "")...)
+	q.shorten(cursor)
 	page.Cursor = q.encode(cursor)
 	return page, ctx.Err()
 }
@@ -55,7 +56,7 @@ func (q *Query) exportSources(c *cursor) (sources []*source) {
 	for _, known := range q.chains {
 		s := cmp.Or(known.current, q.best(known))
 		taken := slices.ContainsFunc(sources, func(other *source) bool { return other.name.Node == known.name.Node })
-		if s == nil || taken {
+		if s == nil || taken || c.hasPassed(known) {
 			continue
 		}
 		if !s.isCopy || q.hasEnded(known) && c.bookmarks[s.name].GetSequence() < s.Last {

@@ -87,7 +87,10 @@ func (q *Query) gapsOf(node dsv.NodeID) (gaps []gap) {
 		covered = max(covered, best.Newest)
 		missing = !audit.IsComplete(best.Holding) || c.head.GetSequence() > best.Last
 	}
-	for _, p := range unrecordedIn(chains) {
+	for _, p := range periodsIn(chains, (*auditpb.Bounds).GetRolledBack) {
+		add(dsv.AuditEnded, p.From, p.Until)
+	}
+	for _, p := range periodsIn(chains, (*auditpb.Bounds).GetUnrecorded) {
 		add(dsv.AuditUnrecorded, p.From, p.Until)
 	}
 	switch {
@@ -100,11 +103,11 @@ func (q *Query) gapsOf(node dsv.NodeID) (gaps []gap) {
 	return gaps
 }
 
-// unrecordedIn asks the copies too, since a node that has ended with a failing disk has not saved its periods.
-func unrecordedIn(chains []*knownChain) (periods []*auditpb.Period) {
+// periodsIn asks the copies too, since a node that has ended with a failing disk has not saved its periods.
+func periodsIn(chains []*knownChain, of func(*auditpb.Bounds) []*auditpb.Period) (periods []*auditpb.Period) {
 	for _, c := range chains {
 		for _, s := range c.sources {
-			periods = audit.JoinPeriods(periods, s.Bounds.GetUnrecorded())
+			periods = audit.JoinPeriods(periods, of(s.Bounds))
 		}
 	}
 	return periods

@@ -14,7 +14,7 @@ import (
 )
 
 // maxHoldings is more than an honest member has.
-const maxHoldings = 128
+const maxHoldings = 2 * audit.MaxCopies
 
 // source is a chain, or a copy of one, at a member.
 type source struct {

@@ -115,7 +115,7 @@ export function callerOf({ caller, caller_name: name, mark, summed }) {
 }
 
 const GAP_CAUSES = {
-  ended: "a disk was lost, or the cluster was restored",
+  ended: "a disk was lost or set back, or the cluster was restored",
   lost: "they were dropped early",
   expired: "they have expired",
   changed: "some are damaged",
