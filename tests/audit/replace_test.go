@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -56,7 +57,9 @@ func TestHistoryOutlastsReplacements(t *testing.T) {
 			w.changeMembers(t, fresh, "replace", string(old))
 		}
 		must(t, w.Leave(old))
+		w.client = crypt.Must(w.Client())
 		w.healthy(t)
+		w.awaitTwoCopies(t, old)
 	}
 	allIsKept()
 	exportedOnce(t, out, reads)
@@ -71,6 +74,23 @@ func TestHistoryOutlastsReplacements(t *testing.T) {
 	has(t, w.ctl(t, 0, export...), "!WARNING")
 	w.issue(t, "younger", "app", "read")
 	has(t, w.ctl(t, 0, "audit", "exposed", "younger"), "no read by younger", "!WARNING")
+}
+
+// awaitTwoCopies waits until two members have each chain of a former one. Until then, one disk can take a chain with it.
+func (w *world) awaitTwoCopies(t *testing.T, former dsv.NodeID) {
+	t.Helper()
+	eventually(t, func() error {
+		disks := map[string]int{}
+		for node := range w.Nodes() {
+			for _, file := range crypt.Must(filepath.Glob(fmt.Sprintf("%s/copy.%s.*.bounds", w.auditDir(node), former))) {
+				disks[filepath.Base(file)]++
+			}
+		}
+		if len(disks) == 0 || slices.Contains(slices.Collect(maps.Values(disks)), 1) {
+			return fmt.Errorf("the copies of %s: %v", former, disks)
+		}
+		return nil
+	})
 }
 
 func (w *world) replaceDisk(t *testing.T, node int, end func() error) {
@@ -123,9 +143,10 @@ func TestARestoreIsTold(t *testing.T) {
 	w.expect(t, 200, 0, w.issue(t, "leaked", "app", "read"), get("app", 0))
 	dir := t.TempDir()
 	for _, node := range []string{"n1", "n2", "n3"} {
-		w.ctl(t, 0, "backup", node, "--out", dir, "--cluster", w.Layout().PeopleCluster())
+		must(t, os.Mkdir(filepath.Join(dir, node), 0o700))
+		w.ctl(t, 0, "backup", node, "--out", filepath.Join(dir, node), "--cluster", w.Layout().PeopleCluster())
 	}
-	restored := w.restore(t, crypt.Must(filepath.Glob(dir+"/*.dsvbackup")))
+	restored := w.restore(t, crypt.Must(filepath.Glob(dir+"/*/*.dsvbackup")))
 	has(t, restored.ctl(t, 6, "audit", "exposed", "leaked", "--current"), "!no read by", "WARNING: reads are known only since",
 		"records of n1 are missing until .* restored", "records of n5 are missing until")
 	has(t, restored.ctl(t, 6, "audit", "readers", "app:K0"), "WARNING: reads are known only since")
