@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -96,6 +97,7 @@ type cluster struct {
 	t     testing.TB
 	nodes map[dsv.NodeID]*node
 	scope audit.Scope
+	mu    sync.Mutex // see set
 
 	keep     time.Duration
 	removed  []dsv.NodeID
@@ -128,14 +130,29 @@ func bubble(t *testing.T, change func(*node), test func(*testing.T, *cluster)) {
 	synctest.Test(t, func(t *testing.T) { test(t, newCluster(t, change)) })
 }
 
-func (c *cluster) Members() []dsv.NodeID {
-	all := []dsv.NodeID{"n1", "n2", "n3", "n4", "n5"}
-	return slices.DeleteFunc(all, func(id dsv.NodeID) bool { return slices.Contains(c.removed, id) })
+// set changes the cluster, or how a node answers, while the nodes ask each other.
+func (c *cluster) set(change func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	change()
 }
 
-func (c *cluster) Removed() []dsv.NodeID { return c.removed }
+func (c *cluster) Members() []dsv.NodeID {
+	all := []dsv.NodeID{"n1", "n2", "n3", "n4", "n5"}
+	return slices.DeleteFunc(all, func(id dsv.NodeID) bool { return slices.Contains(c.Removed(), id) })
+}
 
-func (c *cluster) Original(id dsv.NodeID) (original, known bool) { return !c.replaced[id], true }
+func (c *cluster) Removed() []dsv.NodeID {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.removed
+}
+
+func (c *cluster) Original(id dsv.NodeID) (original, known bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.replaced[id], true
+}
 
 func (c *cluster) FirstWrite() (micros int64, known bool) { return c.written.UnixMicro(), true }
 
@@ -145,16 +162,19 @@ func (c *cluster) KeyOf(id dsv.NodeID) []byte {
 
 func (c *cluster) Ask(ctx context.Context, id dsv.NodeID, q *auditpb.Request) (*auditpb.Response, error) {
 	n := c.nodes[id]
-	if n.down {
+	c.mu.Lock()
+	down, lie := n.down, n.lie
+	c.mu.Unlock()
+	if down {
 		return nil, errors.New("down")
 	}
 	if n.earlier && (q.GetInventory() != nil || q.GetPart() != nil) {
 		return nil, dsv.Invalid("question", "is not one this node knows")
 	}
 	response, err := n.Answer(ctx, c, c.scope, q)
-	if err == nil && n.lie != nil {
+	if err == nil && lie != nil {
 		response = proto.CloneOf(response)
-		n.lie(response)
+		lie(response)
 	}
 	return response, err
 }

@@ -52,7 +52,7 @@ func pause(d time.Duration) { time.Sleep(d + 7*time.Millisecond) }
 
 func (r *replicating) kill(id dsv.NodeID) {
 	r.stops[id]()
-	r.nodes[id].down = true
+	r.set(func() { r.nodes[id].down = true })
 	r.nodes[id].Close()
 }
 
@@ -64,7 +64,7 @@ func (r *replicating) stop(id dsv.NodeID) {
 func (r *replicating) start(id dsv.NodeID) {
 	pause(time.Second)
 	r.nodes[id].start()
-	r.nodes[id].down = false
+	r.set(func() { r.nodes[id].down = false })
 	r.replicate(id)
 	pause(3 * time.Second)
 }
@@ -72,7 +72,7 @@ func (r *replicating) start(id dsv.NodeID) {
 func (r *replicating) startWithNewDisk(id dsv.NodeID) {
 	r.nodes[id].volume.Volume = chain.NewMemory()
 	r.nodes[id].key++
-	r.replaced[id] = true
+	r.set(func() { r.replaced[id] = true })
 	r.start(id)
 }
 
@@ -150,8 +150,8 @@ func TestRecordsOutlastEveryDisk(t *testing.T) {
 			same(t, name+" in the clear", bytes.Contains(crypt.Must(r.nodes["n2"].volume.Load(name)), []byte("token:")), false)
 		}
 
-		r.nodes["n1"].lie = func(response *auditpb.Response) { response.Records = nil }
-		r.nodes["n3"].lie = r.nodes["n1"].lie
+		r.set(func() { r.nodes["n1"].lie = func(response *auditpb.Response) { response.Records = nil } })
+		r.set(func() { r.nodes["n3"].lie = r.nodes["n1"].lie })
 		same(t, "if two members hide their copies", r.summary(dsv.AuditFilter{}), "Kn1*2 Kn2*2 Kn3*2 Kn4*2 Kn5*2 "+whole)
 	})
 }
@@ -195,7 +195,7 @@ func TestARemovedMemberLeavesItsRecords(t *testing.T) {
 		given.GivenTo = "n2"
 		same(t, "it refuses shards", r.nodes["n1"].Record(given) != nil, true)
 		r.kill("n1")
-		r.removed = []dsv.NodeID{"n1"}
+		r.set(func() { r.removed = []dsv.NodeID{"n1"} })
 		pause(3 * time.Second)
 		for _, id := range r.Members() {
 			r.stop(id)
@@ -256,7 +256,7 @@ func TestTheLossOfAllDisksIsTold(t *testing.T) {
 func TestAMovedStoreIsNoGap(t *testing.T) {
 	withCopies(t, nil, func(t *testing.T, r *replicating) {
 		r.stop("n1")
-		r.replaced["n1"] = true
+		r.set(func() { r.replaced["n1"] = true })
 		r.start("n1")
 		same(t, "reads", r.summary(dsv.AuditFilter{}), whole)
 	})

@@ -74,25 +74,25 @@ func TestAChainHasOutgrownItsLostHead(t *testing.T) {
 		goBack()
 		setLie := func(lie func(*auditpb.Response)) {
 			for _, id := range r.Members()[1:] {
-				r.nodes[id].lie = lie
+				r.set(func() { r.nodes[id].lie = lie })
 			}
 		}
 		hideHeads := func(response *auditpb.Response) { response.Heads = nil }
 		setLie(hideHeads)
 		r.start("n2")
 		r.start("n1")
+		started := time.Now()
 		for i := range 5 {
 			r.record("n1", readOf("app", "b", fmt.Sprint("K", i)))
 		}
-		pause(20 * time.Second)
+		pause(2 * time.Minute)
 		r.stop("n1")
 		setLie(nil)
-		restarted := time.Now()
 		r.start("n1")
 		const want = "complete false, reads true, n1 ended"
 		same(t, "reads", r.summary(inA), want)
-		gap := crypt.Must(r.query().Reads(ctx, inA, dsv.AuditByCaller)).Gaps[0]
-		same(t, "it ends with the first start", gap.Until.Before(restarted), true)
+		since := dsv.AuditFilter{Namespace: "a", Since: started.Add(time.Minute)}
+		same(t, "it ends with the first start", r.summary(since), whole)
 
 		r.kill("n1")
 		r.kill("n2")
@@ -112,7 +112,7 @@ func TestAPowerCutIsNoGap(t *testing.T) {
 			r.record("n1", readOf("app", "b", "UNSYNCED"))
 			pause(20 * time.Second)
 			r.stops["n1"]()
-			r.nodes["n1"].down = true
+			r.set(func() { r.nodes["n1"].down = true })
 			r.nodes["n1"].volume.syncHangs.Store(false)
 			cutPower()
 			r.start("n1")
@@ -124,13 +124,14 @@ func TestAPowerCutIsNoGap(t *testing.T) {
 func TestAForgedHeadIsNoGap(t *testing.T) {
 	withCopies(t, nil, func(t *testing.T, r *replicating) {
 		r.stop("n1")
-		r.nodes["n3"].lie = func(response *auditpb.Response) {
+		forge := func(response *auditpb.Response) {
 			for _, h := range response.Heads {
 				if h.Node == "n1" {
 					h.Sequence += 100
 				}
 			}
 		}
+		r.set(func() { r.nodes["n3"].lie = forge })
 		r.start("n1")
 		same(t, "reads", r.summary(inA), whole)
 	})
