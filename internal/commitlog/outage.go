@@ -74,9 +74,13 @@ func (l *Log) Outage() Outage {
 
 // noteDial remembers how the last connection to a broker has ended.
 func (h *health) noteDial(addr string, err error) {
+	before, _ := h.dialed.Load(addr)
+	failed, network := errors.AsType[*net.OpError](err)
+	hungUp := network && failed.Op != "dial" && !failed.Timeout()
 	switch {
 	case err == nil:
 		h.dialed.Delete(addr)
+	case hungUp && before == BrokerTLS: // A broker that refuses a certificate may hang up before its alert is read.
 	case !errors.Is(err, context.Canceled): // A request that was given up says nothing about the broker.
 		h.dialed.Store(addr, causeOf(err))
 	}
