@@ -166,7 +166,7 @@ func storeOfAnother(t *testing.T, late int) {
 			v, _, err = meta.Newest(tx, 0, target)
 			return err
 		})
-		own, err := liar.Rep.Shards().Fetch(ctx, replica.FetchRequest{Path: target, Set: v.ShareSet, Local: true})
+		own, err := liar.Rep.Shards().Fetch(ctx, replica.FetchRequest{Path: target, Set: v.ShareSet, Version: v.Number, Local: true})
 		c.Must(err)
 		shards := map[int][]byte{4: own.Shard}
 		for i, n := range c.Nodes[:2] {
@@ -174,7 +174,7 @@ func storeOfAnother(t *testing.T, late int) {
 			if !ok {
 				continue
 			}
-			q := &wire.Fetch{Proof: seen.(*wire.Proof), Namespace: target.NS.String(), Key: "K", ShareSet: v.ShareSet.Bytes(), Local: true}
+			q := &wire.Fetch{Proof: seen.(*wire.Proof), Namespace: target.NS.String(), Key: "K", ShareSet: v.ShareSet.Bytes(), Version: v.Number, Local: true}
 			if b, err := liar.Pool.Call(ctx, n.ID, 3, wire.Marshal(q)); err == nil {
 				a := new(wire.Answer)
 				c.Must(proto.Unmarshal(b, a))
@@ -207,7 +207,7 @@ func TestMaskOfAnotherInAState(t *testing.T) {
 			v, _, err = meta.Newest(tx, 0, path)
 			return err
 		})
-		has, err := n1.Rep.Shards().Fetch(ctx, replica.FetchRequest{Path: path, Set: v.ShareSet})
+		has, err := n1.Rep.Shards().Fetch(ctx, replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number})
 		c.Must(err)
 		third, err := shard.Parse(has.Shard)
 		c.Must(err)

@@ -169,8 +169,7 @@ func (r *run) checkHeld(s *slot, rep *replica.Replica, p dsv.Partition) {
 		return err
 	}))
 	for _, v := range list {
-		// Without the version's number the node does not learn from this question what it has lost.
-		a, err1 := rep.Shards().Fetch(r.ctx, replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Local: true})
+		a, err1 := r.peek(rep, v)
 		rank, err2 := rep.Rank(v.Path.NS)
 		switch sum := shard.Digest(a.Shard); {
 		case err1 != nil || err2 != nil || v.Destroyed:
@@ -214,4 +213,20 @@ func (r *run) places() (all string) {
 		}
 	}
 	return all
+}
+
+// peek fetches a node's shard of a version. It leaves out the version's number, so that the node does not learn from
+// the question what it has lost. But a node that may have shards of destroyed versions gives none without the number.
+func (r *run) peek(rep *replica.Replica, v meta.Version) (replica.Answer, error) {
+	q := replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Local: true}
+	a, err := rep.Shards().Fetch(r.ctx, q)
+	if err != nil || a.State != state.ShardMissing {
+		return a, err
+	}
+	absent, err := replica.Read(rep, func(tx store.Txn) (bool, error) { return state.Absent(tx, state.ShardKey(v.ShareSet)), nil })
+	if err != nil || absent {
+		return a, err
+	}
+	q.Version = v.Number
+	return rep.Shards().Fetch(r.ctx, q)
 }

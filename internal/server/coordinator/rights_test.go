@@ -142,7 +142,7 @@ func TestHoldersJudgeTheCaller(t *testing.T) {
 				}
 			}
 		}
-		shard := replica.FetchRequest{Path: path("K"), Set: v.ShareSet}
+		shard := replica.FetchRequest{Path: path("K"), Set: v.ShareSet, Version: v.Number}
 		c.Eventually(time.Minute, func() error { // the write has waited only for w holders
 			if got := fetch(liar, peer.Proof{Caller: c.Signer(c.Token), Verbs: auth.Read}, shard); got[254] > 0 {
 				return errors.New("a holder has no shard yet")
@@ -172,7 +172,7 @@ func TestHoldersJudgeTheCaller(t *testing.T) {
 				t.Errorf("%s: %v, want only kind %d", name, got, x.want)
 			}
 		}
-		if got := fetch(liar, peer.Proof{Caller: c.Signer(reader), Verbs: auth.History}, replica.FetchRequest{Path: path("K"), Set: v.ShareSet, Probe: true}); got[254] != 4 {
+		if got := fetch(liar, peer.Proof{Caller: c.Signer(reader), Verbs: auth.History}, replica.FetchRequest{Path: path("K"), Set: v.ShareSet, Version: v.Number, Probe: true}); got[254] != 4 {
 			t.Errorf("a probe for who may see the history: %v", got)
 		}
 
