@@ -144,7 +144,7 @@ var house = []row{
 	{pkg: "internal/config", floor: controlFloor, never: []string{"internal/store", "internal/meta", "internal/server/gossip"},
 		why: "reads and checks configuration files; dsvctl init writes them without linking a node"},
 	{pkg: "internal/audit/auditpb", floor: leaf, outside: []string{"google.golang.org/protobuf"}, why: "generated data: audit records, and the questions about them"},
-	{pkg: "internal/cli/export", floor: backends, users: []string{"cmd/dsvctl"}, why: "audit records as lines in a file, with a cursor"},
+	{pkg: "internal/cli/auditexport", floor: backends, users: []string{"cmd/dsvctl"}, why: "audit records as lines in a file, with a cursor"},
 	{pkg: "internal/audit/chain", floor: backends, why: "sealed bytes in a hash chain, in a ring of files: knows nothing of what they say"},
 	{pkg: "internal/audit", floor: machine, never: []string{"internal/store", "internal/commitlog", "internal/shard", "internal/keeper"},
 		why: "one node's audit log: it waits for no store and no Kafka, and sees no shard"},
@@ -195,7 +195,7 @@ var house = []row{
 		why: "secrets out of backups, without a cluster: no node may be able to do that"},
 	{pkg: "internal/server/dev", floor: development, why: "a whole cluster in one process for `dsvnode dev` and tests: sets up, then runs the same nodes"},
 
-	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "client/spiffe", "internal/cli/output", "internal/cli/outfile", "internal/cli/terminal", "internal/cli/waiting", "internal/cli/resolve", "internal/cli/envplan", "internal/cli/run", "internal/cli/savedlogin", "internal/cli/unseal", "internal/cli/transfer", "internal/cli/migrate/vault", "internal/cli/oidc", "internal/cli/relay", "internal/cli/export", "internal/cli/policyfile", "internal/dotenv", "internal/base/textfile", "internal/cli/secretfile", "internal/cli/render", "internal/cli/migrate", "internal/operator/bundle", "internal/operator/machine", "internal/operator/doctor", "internal/operator/setup", "internal/operator/backup", "internal/operator/backup/extract", "internal/people", "internal/auth", "internal/base/sleep", "internal/base/lists"},
+	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "client/spiffe", "internal/cli/output", "internal/cli/outfile", "internal/cli/terminal", "internal/cli/waiting", "internal/cli/resolve", "internal/cli/envplan", "internal/cli/run", "internal/cli/savedlogin", "internal/cli/unseal", "internal/cli/transfer", "internal/cli/migrate/vault", "internal/cli/oidc", "internal/cli/relay", "internal/cli/auditexport", "internal/cli/policyfile", "internal/dotenv", "internal/base/textfile", "internal/cli/secretfile", "internal/cli/render", "internal/cli/migrate", "internal/operator/bundle", "internal/operator/machine", "internal/operator/doctor", "internal/operator/setup", "internal/operator/backup", "internal/operator/backup/extract", "internal/people", "internal/auth", "internal/base/sleep", "internal/base/lists"},
 		why: "what a user meets goes over the HTTP API; init is done before there is a cluster, unseal while it cannot open, and an administrator signs on his own machine"},
 	{pkg: "cmd/dsvnode", floor: commands, never: []string{"internal/store", "internal/shard", "internal/meta", "internal/server/coordinator", "internal/server/replica"},
 		why: "flags and environment -> a Config -> Run"},

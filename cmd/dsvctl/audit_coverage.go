@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
-const auditExitCodes = "The exit code is 6 if records are missing of the time that the answer covers."
+const auditExitCodes = "The exit code is 6 if the audit log has a gap in the time that the answer covers."
 
 // isComplete also judges the answer of an earlier release, which lists no gaps.
 func isComplete(c dsv.AuditCoverage) bool {

@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/internal/cli/export"
+	"github.com/dsvault/dsv/internal/cli/auditexport"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 )
 
@@ -19,7 +19,7 @@ const exportEvery = time.Second
 func auditExport(a *app) *cobra.Command {
 	var flags auditFlags
 	var follow bool
-	var cfg export.Config
+	var cfg auditexport.Config
 	cmd := a.remote(&cobra.Command{
 		Use: "export", Short: "Write the records of all nodes as JSON lines or OCSF", Args: args(0, 0),
 		Long: `Write one line for each record of each node. A read has a record of its gateway,
@@ -40,7 +40,7 @@ Without --follow, the exit code is 6 if a node did not answer or has lost record
 		switch {
 		case err != nil:
 			return err
-		case cfg.Format != export.JSON && cfg.Format != export.OCSF:
+		case cfg.Format != auditexport.JSON && cfg.Format != auditexport.OCSF:
 			return usage("--format must be json or ocsf")
 		case cfg.File != "" && cfg.CursorFile != "" && outfile.Same(cfg.File, cfg.CursorFile):
 			return usage("--out and --cursor name the same file")
@@ -48,7 +48,7 @@ Without --follow, the exit code is 6 if a node did not answer or has lost record
 			return usage("--until would skip later records for good, so it does not go with --follow or --cursor")
 		}
 		cfg.Stream = a.stdout
-		sink, err := export.Open(cfg)
+		sink, err := auditexport.Open(cfg)
 		if err != nil {
 			return err
 		}
@@ -67,10 +67,10 @@ Without --follow, the exit code is 6 if a node did not answer or has lost record
 	})
 	flags.register(cmd)
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "keep running, and write new records as they come")
-	cmd.Flags().StringVar((*string)(&cfg.Format), "format", string(export.JSON), "json or ocsf")
+	cmd.Flags().StringVar((*string)(&cfg.Format), "format", string(auditexport.JSON), "json or ocsf")
 	cmd.Flags().StringVar(&cfg.File, "out", "", "append to this file instead of standard output")
 	cmd.Flags().StringVar(&cfg.CursorFile, "cursor", "", "keep the progress in this file; --since counts only for its first run")
-	completes(cmd, "format", string(export.JSON), string(export.OCSF))
+	completes(cmd, "format", string(auditexport.JSON), string(auditexport.OCSF))
 	return cmd
 }
 
@@ -78,7 +78,7 @@ type exporter struct {
 	app    *app
 	client *client.Client
 	filter dsv.AuditFilter
-	sink   *export.Sink
+	sink   *auditexport.Sink
 
 	lost    bool   // a node had lost records
 	trouble string // why records are held up now

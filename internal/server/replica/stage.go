@@ -28,7 +28,7 @@ const (
 // Errors of Stage, Fetch, Help and Abort.
 var (
 	ErrNotHolder      = dsv.E(dsv.KindInvalid, "not_holder", "this node does not hold shards of the namespace")
-	ErrNotCoordinator = dsv.E(dsv.KindDenied, dsv.CodeDenied, "the transaction belongs to another coordinator")
+	ErrNotCoordinator = dsv.E(dsv.KindDenied, dsv.CodeDenied, "the transaction belongs to another gateway")
 	ErrEpoch          = dsv.E(dsv.KindUnavailable, "epoch", "the cluster's configuration has changed; try again")
 	ErrTooLate        = dsv.E(dsv.KindConflict, "settled", "the transaction is decided or expired")
 	ErrOtherBytes     = dsv.E(dsv.KindConflict, "staged", "another transaction is stored under this id")

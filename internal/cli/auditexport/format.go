@@ -1,5 +1,5 @@
-// Package export writes audit records as lines for a collector, and remembers how far it has come.
-package export
+// Package auditexport writes audit records as lines for a collector, and remembers how far it has come.
+package auditexport
 
 import (
 	"cmp"
