@@ -136,7 +136,7 @@ type AuditEvent struct {
 
 // AuditCoverage says what an answer may lack.
 type AuditCoverage struct {
-	// Complete means that no record is missing of the time that the answer covers. Otherwise Gaps says which are.
+	// Complete means that the audit log has no gap in the time that the answer covers. Otherwise Gaps lists them.
 	// Nodes of earlier releases leave Complete and ReadsComplete false, and Gaps nil.
 	Complete bool `json:"complete"`
 	// ReadsComplete means that every read of a value in that time shows, since fewer than k nodes lack their records.
