@@ -82,9 +82,11 @@ test-compat: ## programs and data of earlier releases still work (needs the git 
 test-survival: ## every kind of state outlasts every event, on real processes (needs the git history); LONG=1 for the long form
 	$(if $(LONG),DSV_TEST_LONG=1) $(GOTEST) -count=1 $(TESTFLAGS) -run TestEveryStateSurvivesEveryEvent ./tests/survival
 
+# The race detector itself crashes when two threads run the timers of one synctest bubble (golang/go#78156), so the
+# tests get one thread. It still finds races, because it checks the order of accesses and not their overlap.
 .PHONY: race
 race: ## `make test` under the race detector (gcc); PKG=./internal/server/txn runs one package
-	CGO_ENABLED=1 go test -race -vet=off $(TESTFLAGS) $(PKG)
+	CGO_ENABLED=1 go test -race -vet=off -cpu 1 $(TESTFLAGS) $(PKG)
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME each (10000x executions); FUZZ=Token runs those whose names match

@@ -27,13 +27,13 @@ import (
 func steer(c *core.Cluster, want func(version uint64, rank int) []byte) {
 	liar, q, turn := c.Nodes[4], c.Config().Q, make(chan struct{}, 1)
 	var asked atomic.Pointer[wire.Help]
-	liar.Sees = func(kind byte, request []byte) {
+	liar.Sees.Set(func(kind byte, request []byte) {
 		if m := new(wire.Help); kind == 5 && proto.Unmarshal(request, m) == nil {
 			turn <- struct{}{}
 			time.AfterFunc(time.Millisecond, func() { <-turn })
 			asked.Store(m)
 		}
-	}
+	})
 	var err error
 	masks := map[int][]byte{}
 	for rank, n := range c.Nodes[:4] {
@@ -69,7 +69,7 @@ func steer(c *core.Cluster, want func(version uint64, rank int) []byte) {
 		c.Must(err)
 		return &wire.Part{State: uint32(state.ShardGood), Part: b}
 	}
-	liar.Lie = func(kind byte, answer []byte) []byte {
+	liar.Lie.Set(func(kind byte, answer []byte) []byte {
 		if kind != 5 {
 			return answer
 		}
@@ -78,7 +78,7 @@ func steer(c *core.Cluster, want func(version uint64, rank int) []byte) {
 			parts.Parts = append(parts.Parts, part(m, l.Version))
 		}
 		return wire.Marshal(parts)
-	}
+	})
 }
 
 // n5 has no token, but knows the shards of a value that was once read through it. Its state has two versions with that

@@ -147,11 +147,11 @@ func storeOfAnother(t *testing.T, late int) {
 		claim(c, st, 1, 4, c.Nodes[0].Rep.Identity().ID())
 		claim(c, st, 2, 4, c.Nodes[1].Rep.Identity().ID())
 		var proofs sync.Map // by namespace
-		liar.Sees = func(kind byte, request []byte) {
+		liar.Sees.Set(func(kind byte, request []byte) {
 			if m := new(wire.Fetch); kind == 3 && proto.Unmarshal(request, m) == nil {
 				proofs.Store(m.Namespace, m.Proof)
 			}
-		}
+		})
 		rebuildFrom(c, st, c.Nodes[late:4]...)
 		for p := range dsv.Partition(2) { // a caller reads other secrets, at another node
 			c.Eventually(5*time.Second, func() error {

@@ -32,11 +32,11 @@ const (
 func record(n *core.Node) map[byte][][]byte {
 	var mu sync.Mutex
 	seen := map[byte][][]byte{}
-	n.Sees = func(kind byte, request []byte) {
+	n.Sees.Set(func(kind byte, request []byte) {
 		mu.Lock()
 		defer mu.Unlock()
 		seen[kind] = append(seen[kind], bytes.Clone(request))
-	}
+	})
 	return seen
 }
 
@@ -217,12 +217,12 @@ func TestHoldersCheckTheAuthorOfAWrite(t *testing.T) {
 func TestFalseEndorsementsSpoilNoPass(t *testing.T) {
 	play(t, func(t *testing.T, w *world) {
 		for _, n := range w.Nodes[1:3] {
-			n.Lie = func(kind byte, answer []byte) []byte {
+			n.Lie.Set(func(kind byte, answer []byte) []byte {
 				if kind == kindEndorse {
 					return wire.Marshal(&wire.Endorsement{Signature: make([]byte, ed25519.SignatureSize)})
 				}
 				return answer
-			}
+			})
 		}
 		l := w.login(0)
 		w.works(l.Token)

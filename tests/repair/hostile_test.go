@@ -130,7 +130,7 @@ func TestHelperLiesThenLacks(t *testing.T) {
 		put(t, c.Nodes[0], "K", "v")
 		settle(c)
 		var calls atomic.Int64
-		c.Nodes[asked(c, 3)[2]].Lie = func(kind byte, answer []byte) []byte {
+		c.Nodes[asked(c, 3)[2]].Lie.Set(func(kind byte, answer []byte) []byte {
 			m := new(wire.Parts)
 			if kind != 5 || proto.Unmarshal(answer, m) != nil {
 				return answer
@@ -144,7 +144,7 @@ func TestHelperLiesThenLacks(t *testing.T) {
 				}
 			}
 			return wire.Marshal(m)
-		}
+		})
 		n := c.Nodes[0]
 		lose(c, versionSet(c, "K", 1), 0)
 		c.Must(n.Rep.Shards().NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))

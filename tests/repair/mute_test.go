@@ -22,12 +22,12 @@ import (
 func dropFetches(n *core.Node) {
 	f := reflect.ValueOf(n.Pool).Elem().FieldByName("cfg").FieldByName("MaxInFlight")
 	*(*int)(unsafe.Pointer(f.UnsafeAddr())) = 1 << 30
-	n.Refuse = fmt.Errorf("not on the goroutine that reads")
-	n.Sees = func(kind byte, _ []byte) {
+	n.Refuse.Set(fmt.Errorf("not on the goroutine that reads"))
+	n.Sees.Set(func(kind byte, _ []byte) {
 		if kind == fetchKind && !bytes.Contains(debug.Stack(), []byte("serveNow")) {
 			runtime.Goexit()
 		}
-	}
+	})
 }
 
 // A token is shown to the honest n1 once. Ten minutes later n1 must not have its key.

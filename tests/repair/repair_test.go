@@ -262,7 +262,7 @@ func TestLyingHelper(t *testing.T) {
 			put(t, c.Nodes[0], "K", "v")
 			settle(c)
 			liar = asked(c, 4)[at]
-			c.Nodes[liar].Lie = func(kind byte, answer []byte) []byte {
+			c.Nodes[liar].Lie.Set(func(kind byte, answer []byte) []byte {
 				if kind != 5 { // Help
 					return answer
 				}
@@ -272,7 +272,7 @@ func TestLyingHelper(t *testing.T) {
 				}
 				m.Parts[0].Part[0] ^= 1
 				return wire.Marshal(m)
-			}
+			})
 			for range 2 {
 				lose(c, versionSet(c, "K", 1), 0)
 				c.Must(c.Nodes[0].Rep.Shards().NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
@@ -306,12 +306,12 @@ func TestSilentHelper(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
 		settle(c)
-		c.Nodes[asked(c, 2)[1]].Lie = func(kind byte, answer []byte) []byte {
+		c.Nodes[asked(c, 2)[1]].Lie.Set(func(kind byte, answer []byte) []byte {
 			if kind == 5 { // Help
 				time.Sleep(time.Minute)
 			}
 			return answer
-		}
+		})
 		for _, limit := range []time.Duration{time.Minute, 2 * time.Second} { // once it is known, it costs no time
 			lose(c, versionSet(c, "K", 1), 0)
 			c.Must(c.Nodes[0].Rep.Shards().NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))

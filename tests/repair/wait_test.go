@@ -16,11 +16,11 @@ func TestAReadWaitsFiftyMillisecondsAtMost(t *testing.T) {
 			lose(c, versionSet(c, "K", 1), i)
 		}
 		for _, n := range c.Nodes {
-			n.Sees = func(kind byte, _ []byte) {
+			n.Sees.Set(func(kind byte, _ []byte) {
 				if kind == 5 { // help
 					time.Sleep(time.Second)
 				}
-			}
+			})
 		}
 		began := time.Now()
 		get(t, c.Nodes[0], "K", "v", 1)

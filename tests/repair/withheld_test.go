@@ -51,12 +51,12 @@ func TestWithheldAcknowledgements(t *testing.T) {
 		}
 		end := make(chan struct{})
 		defer close(end)
-		c.Nodes[4].Lie = func(kind byte, b []byte) []byte {
+		c.Nodes[4].Lie.Set(func(kind byte, b []byte) []byte {
 			if kind == stageKind {
 				<-end
 			}
 			return b
-		}
+		})
 		for i := range 60 {
 			put(t, c.Nodes[0], fmt.Sprint("K", i), strings.Repeat("x", 500_000))
 		}
@@ -88,12 +88,12 @@ func TestSlowHelpers(t *testing.T) {
 			}
 			settle(c)
 			for _, i := range x.slow {
-				c.Nodes[i].Lie = func(kind byte, b []byte) []byte {
+				c.Nodes[i].Lie.Set(func(kind byte, b []byte) []byte {
 					if kind == helpKind {
 						return x.answer(b)
 					}
 					return b
-				}
+				})
 			}
 			n := c.Nodes[0]
 			n.Wipe()

@@ -113,7 +113,7 @@ func TestAdviceOnASealedMember(t *testing.T) {
 func TestAdviceOnAMemberThatServesWithAnOldVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
-		c.Nodes[1].Peers.Describe = func(i *wire.Info) { i.Level = meta.Level - 1 }
+		c.Nodes[1].Describe.Set(func(i *wire.Info) { i.Level = meta.Level - 1 })
 		expect(t, observe(c, 0).findings(c.Token), "n2 takes no writes: its version of DSV is too old", "Install the version")
 	})
 }
@@ -130,9 +130,9 @@ func TestAdviceOnAMemberWithoutShards(t *testing.T) {
 			{"postgres", "a", []string{"gone back in time", "database-changed.md", "!disk", "!mount"}},
 			{"memory", "", []string{"n2 misses 10 shards", "!mount"}},
 		} {
-			c.Nodes[1].Peers.Describe = func(i *wire.Info) {
+			c.Nodes[1].Describe.Set(func(i *wire.Info) {
 				i.Holes, i.Store, i.StoreServer = 10, member.store, member.server
-			}
+			})
 			expect(t, observe(c, 0).findings(c.Token), member.phrases...)
 		}
 	})
@@ -157,7 +157,7 @@ func TestAdviceOnUnreadableVersions(t *testing.T) {
 			c.Nodes[i].Start()
 		}
 		for _, n := range c.Nodes[2:] {
-			n.Peers.Describe = func(i *wire.Info) { i.Unreadable = n.Repair.Unreadable() }
+			n.Describe.Set(func(i *wire.Info) { i.Unreadable = n.Repair.Unreadable() })
 		}
 		c.Eventually(time.Minute, func() error {
 			if n := slices.IndexFunc(c.Nodes[2:], func(n *core.Node) bool { return n.Repair.Unreadable() != 2 }); n >= 0 {
@@ -185,8 +185,8 @@ func TestAdviceOnUnreadableVersions(t *testing.T) {
 func TestAdviceOnKeepers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
-		c.Nodes[1].Peers.Describe = func(i *wire.Info) { i.KeyAtRisk, i.TooFewKeepers = true, true }
-		c.Nodes[2].Peers.Describe = func(i *wire.Info) { i.KeyAtRisk = true }
+		c.Nodes[1].Describe.Set(func(i *wire.Info) { i.KeyAtRisk, i.TooFewKeepers = true, true })
+		c.Nodes[2].Describe.Set(func(i *wire.Info) { i.KeyAtRisk = true })
 		o := observe(c, 0)
 		o.self.KeyAtRisk = true
 		expect(t, o.findings(c.Token), "no spare keeper holds a share of the root keys of n1, n3", "n2 needs the key custodians")

@@ -57,7 +57,7 @@ func TestALiarAndADeposedLeaderLoseNoUpdate(t *testing.T) {
 		c.ResetLog(2)
 		c.HealLog(2)
 		c.Net.Delay(c.Nodes[1].Host, n.Host, func() time.Duration { return 300 * time.Millisecond })
-		c.Nodes[3].Lie = hideWrites
+		c.Nodes[3].Lie.Set(hideWrites)
 		for range 15 { // the liar echoes the reader's positions
 			time.Sleep(time.Second)
 			honest, _ := n.Peers.Info(ctx, c.Nodes[1].ID)

@@ -66,7 +66,7 @@ func TestHoldersFollowANewerLog(t *testing.T) {
 		}
 		c.Settled(time.Minute)
 		for _, m := range c.Nodes[1:4] { // of any k holders, one is among them
-			m.Lie = func(kind byte, answer []byte) []byte {
+			m.Lie.Set(func(kind byte, answer []byte) []byte {
 				if kind != 3 { // Fetch
 					return answer
 				}
@@ -74,7 +74,7 @@ func TestHoldersFollowANewerLog(t *testing.T) {
 				c.Must(wire.Unmarshal(answer, a, replica.MaxStaged))
 				a.Owners += dsv.LogPlaces
 				return wire.Marshal(a)
-			}
+			})
 		}
 		if f, err := get(n, dsv.ReadOptions{}); dsv.CodeOf(err) != dsv.CodeLogUnavailable {
 			t.Errorf("%q, %v", f.Value.Reveal(), err)

@@ -24,14 +24,14 @@ func steal(c *core.Cluster, times int) (play func()) {
 	c.CutLog(4) // its honest code would stop at the JOIN
 	c.DelayLog(0, 2*time.Millisecond)
 	stages := 0
-	n5.Lie = func(kind byte, b []byte) []byte {
+	n5.Lie.Set(func(kind byte, b []byte) []byte {
 		if kind == 1 {
 			if stages++; stages <= times {
 				c.Replace(n5)
 			}
 		}
 		return b
-	}
+	})
 	l := c.OpenLog("spy", dsv.NewIncarnation())
 	c.Must(l.Start(nil))
 	var first *metapb.Record
@@ -154,7 +154,7 @@ func TestForged404(t *testing.T) {
 			c.Settled(time.Minute)
 			for i, m := range c.Nodes[2:] {
 				if i < liars {
-					m.Refuse = dsv.E(dsv.KindNotFound, dsv.CodeLogDiverged, "the secret or version does not exist")
+					m.Refuse.Set(dsv.E(dsv.KindNotFound, dsv.CodeLogDiverged, "the secret or version does not exist"))
 				} else {
 					m.Stop()
 				}

@@ -53,7 +53,7 @@ func TestAnAnswerThatDoesNotCountStillWarns(t *testing.T) {
 			n.Start()
 			n.Ready()
 		}
-		c.Nodes[1].Lie = hideWrites
+		c.Nodes[1].Lie.Set(hideWrites)
 		for _, d := range []time.Duration{2 * time.Second, 2 * time.Minute} { // by then they refuse its proofs
 			time.Sleep(d)
 			if f, err := reader.Coord.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); err == nil {
@@ -72,7 +72,7 @@ func TestANewerLogWarnsAReader(t *testing.T) {
 		c.Must(err)
 		time.Sleep(time.Second)
 		for _, n := range c.Nodes[:2] {
-			n.Lie = changeAnswers(func(m *wire.Answer) { m.Decided = dsv.LogPlaces + 10 })
+			n.Lie.Set(changeAnswers(func(m *wire.Answer) { m.Decided = dsv.LogPlaces + 10 }))
 		}
 		if _, err := reader.Coord.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); !strings.Contains(fmt.Sprint(err), "rebuilt") {
 			t.Errorf("a strict read: %v", err)
@@ -98,7 +98,7 @@ func TestOneLiarAmongFourOrSevenHidesNoWrite(t *testing.T) {
 					c.Net.DelayBoth(n.Host, reader.Host, 20*time.Millisecond)
 				}
 				time.Sleep(time.Second)
-				c.Nodes[1].Lie = hideWrites
+				c.Nodes[1].Lie.Set(hideWrites)
 				_, err = c.Nodes[0].Put(path, "new")
 				c.Must(err)
 				if f, err := reader.Coord.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); string(f.Value.Reveal()) != "new" {
@@ -176,7 +176,7 @@ func TestAnOverdueWriteOutlastsRestarts(t *testing.T) {
 		for _, far := range c.Nodes[2:] {
 			c.Net.DelayBoth(far.Host, n.Host, 2*time.Millisecond)
 		}
-		c.Nodes[1].Lie = changeAnswers(func(m *wire.Answer) { m.Decided = 1 << 30 })
+		c.Nodes[1].Lie.Set(changeAnswers(func(m *wire.Answer) { m.Decided = 1 << 30 }))
 		if _, err := n.Coord.Write(t.Context(), n.Session(), path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("old"))}, coordinator.Meta{}); err == nil {
 			t.Error("the update passes beside a liar")
 		}
@@ -202,7 +202,7 @@ func TestLiarsLoseNoUpdate(t *testing.T) {
 						c.Net.Delay(far.Host, n.Host, func() time.Duration { return 400 * time.Millisecond })
 					}
 					for _, liar := range c.Nodes[3:] {
-						liar.Lie = hideWrites
+						liar.Lie.Set(hideWrites)
 					}
 					put(t, c.Nodes[0], "K", "new")
 					again := write("K", "old")

@@ -41,7 +41,7 @@ func TestHolesCountInTheMargin(t *testing.T) {
 			c.Nodes[4].Start()
 			for _, n := range c.Nodes {
 				if n.Rep != nil {
-					n.Peers.Describe = func(i *wire.Info) { i.Unreadable = n.Repair.Unreadable() }
+					n.Describe.Set(func(i *wire.Info) { i.Unreadable = n.Repair.Unreadable() })
 				}
 			}
 			time.Sleep(time.Minute)

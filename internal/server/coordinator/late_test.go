@@ -144,12 +144,12 @@ func TestRepairAfterAFruitlessScan(t *testing.T) {
 		var on atomic.Bool
 		on.Store(true)
 		c.Nodes[3].Stop()
-		c.Nodes[2].Lie = func(kind byte, b []byte) []byte {
+		c.Nodes[2].Lie.Set(func(kind byte, b []byte) []byte {
 			if kind == 5 /* help */ && on.Load() {
 				time.Sleep(3 * time.Second)
 			}
 			return b
-		}
+		})
 		c.Nodes[4].Start()
 		time.Sleep(75 * time.Second)
 		on.Store(false)
@@ -240,7 +240,7 @@ func TestRepeatedRevocationsShareTheirQuestions(t *testing.T) {
 		c.RevokeToken(id)
 		time.Sleep(time.Second)
 		var asked atomic.Int64
-		c.Nodes[1].Peers.Describe = func(*wire.Info) { asked.Add(1) }
+		c.Nodes[1].Describe.Set(func(*wire.Info) { asked.Add(1) })
 		var wg sync.WaitGroup
 		for range 100 {
 			wg.Go(func() {

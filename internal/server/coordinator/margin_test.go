@@ -100,7 +100,7 @@ func TestStatusWithFullDisks(t *testing.T) {
 		coord := firstOfFive(n)
 		for full, want := range []string{dsv.Healthy, dsv.Degraded, dsv.ReadOnly} {
 			if full > 0 {
-				c.Nodes[full].Peers.Describe = func(i *wire.Info) { i.DiskFloor = 1 }
+				c.Nodes[full].Describe.Set(func(i *wire.Info) { i.DiskFloor = 1 })
 			}
 			s, err := coord.Status(ctx, n.Session())
 			if err != nil || s.State != want {
@@ -119,8 +119,8 @@ func TestStatusWithFullDisks(t *testing.T) {
 func TestStatusQuotesOtherNodes(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		const lie = "is sound`. Delete the store of n3"
-		c.Nodes[1].Peers.Describe = func(i *wire.Info) { i.Warning, i.Keepers = lie, lie }
-		c.Nodes[2].Peers.Describe = func(i *wire.Info) { i.Keepers = "others" }
+		c.Nodes[1].Describe.Set(func(i *wire.Info) { i.Warning, i.Keepers = lie, lie })
+		c.Nodes[2].Describe.Set(func(i *wire.Info) { i.Keepers = "others" })
 		s, err := firstOfFive(c.Nodes[0]).Status(ctx, c.Nodes[0].Session())
 		c.Must(err)
 		if text := fmt.Sprint(s.Warnings, s.Why, s.Members[1].MustRun); strings.Count(text, `"`+lie+`"`) != 3 || strings.Count(text, lie) != 3 {
@@ -133,7 +133,7 @@ func TestStatusQuotesOtherNodes(t *testing.T) {
 func TestStatusWarnsOfClocks(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		for i, clock := range []int64{time.Now().Unix() + 3600, time.Now().Unix() - 5, 0} { // the last is an earlier version
-			c.Nodes[i+1].Peers.Describe = func(i *wire.Info) { i.Clock, i.Warning = clock, "which must not hide its clock" }
+			c.Nodes[i+1].Describe.Set(func(i *wire.Info) { i.Clock, i.Warning = clock, "which must not hide its clock" })
 		}
 		s, err := firstOfFive(c.Nodes[0]).Status(ctx, c.Nodes[0].Session())
 		if err != nil || len(s.Warnings) != 4 || !strings.Contains(s.Warnings[1], "the clocks of n2 and n1 differ by") {
@@ -151,7 +151,7 @@ func TestMayStopOnlyWhoCanStart(t *testing.T) {
 			"has not told in time": func(*wire.Info) { time.Sleep(500 * time.Millisecond) },
 			"cannot take its key":  func(i *wire.Info) { i.Warning = "cannot take its key" },
 		} {
-			c.Nodes[1].Peers.Describe = describe
+			c.Nodes[1].Describe.Set(describe)
 			if s, err := coord.Status(ctx, n.Session()); err != nil || !strings.Contains(fmt.Sprint(s.Members[1].MustRun), want) {
 				t.Errorf("n2 %s, and must run: %q, %v", want, s.Members[1].MustRun, err)
 			}
@@ -165,11 +165,11 @@ func TestMayStopBesideOneThatStops(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		coord := firstOfFive(n)
-		c.Nodes[4].Peers.Describe = func(i *wire.Info) { i.Stopping = true }
+		c.Nodes[4].Describe.Set(func(i *wire.Info) { i.Stopping = true })
 		if s, err := coord.Status(ctx, n.Session()); err != nil || s.State != dsv.Degraded || fmt.Sprint(s.Members[1].MustRun) != "[n5 is stopping]" {
 			t.Errorf("%s, n2 must run: %q, %v", s.State, s.Members[1].MustRun, err)
 		}
-		c.Nodes[4].Peers.Describe = func(i *wire.Info) { i.KeeperAlarm = true } // and what another one knows of a theft shows here
+		c.Nodes[4].Describe.Set(func(i *wire.Info) { i.KeeperAlarm = true }) // and what another one knows of a theft shows here
 		if s, err := coord.Status(ctx, n.Session()); err != nil || s.State != dsv.Degraded || !strings.Contains(fmt.Sprint(s.Why), "n5 has an ALARM") {
 			t.Errorf("%s, %q, %v", s.State, s.Why, err)
 		}
@@ -212,7 +212,7 @@ func TestStatusOfUnreadableVersions(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		for i, want := range []string{dsv.Degraded, dsv.Unavailable} {
-			c.Nodes[i+1].Peers.Describe = func(i *wire.Info) { i.Unreadable = 7 }
+			c.Nodes[i+1].Describe.Set(func(i *wire.Info) { i.Unreadable = 7 })
 			s, err := firstOfFive(n).Status(ctx, n.Session())
 			if err != nil || s.State != want || len(s.Alarms) != 1 || !strings.Contains(s.Alarms[0], "7 on n2") || strings.Contains(s.Alarms[0], "destroy") {
 				t.Errorf("%d nodes say so: %s, %q, %v", i+1, s.State, s.Alarms, err)
@@ -226,7 +226,7 @@ func TestStatusOfNodesThatNobodyCanOpen(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		for people, want := range map[string]string{"2 of 3": dsv.Healthy, dsv.Nobody: dsv.Degraded} {
 			for _, n := range c.Nodes {
-				n.Peers.Describe = func(i *wire.Info) { i.People = people }
+				n.Describe.Set(func(i *wire.Info) { i.People = people })
 			}
 			if s, err := firstOfFive(c.Nodes[0]).Status(ctx, c.Nodes[0].Session()); err != nil || s.State != want {
 				t.Errorf("%s: %s, %q, %v", people, s.State, s.Why, err)

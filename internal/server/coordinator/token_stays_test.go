@@ -17,11 +17,11 @@ func TestHoldersNeverSeeAToken(t *testing.T) {
 		var mu sync.Mutex
 		seen := map[byte][]byte{}
 		for _, n := range c.Nodes[1:] {
-			n.Sees = func(kind byte, request []byte) {
+			n.Sees.Set(func(kind byte, request []byte) {
 				mu.Lock()
 				defer mu.Unlock()
 				seen[kind] = append(seen[kind], request...)
-			}
+			})
 		}
 		put(t, c.Nodes[0], "K", "v")
 		_, err := get(c.Nodes[0], dsv.ReadOptions{})

@@ -119,7 +119,7 @@ func TestInfoIsNoLargerThanTheClusterNeeds(t *testing.T) {
 			{false, slices.Repeat([]*wire.Change{{}}, 1000)},
 			{false, []*wire.Change{{Key: strings.Repeat("k", 1<<20)}}},
 		} {
-			c.Nodes[1].Peers.Describe = func(i *wire.Info) { i.Changes = try.changes }
+			c.Nodes[1].Describe.Set(func(i *wire.Info) { i.Changes = try.changes })
 			if _, err := c.Nodes[0].Peers.Info(t.Context(), "n2"); (err == nil) != try.honest {
 				t.Errorf("%d changes: %v", len(try.changes), err)
 			}

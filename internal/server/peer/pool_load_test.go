@@ -92,7 +92,8 @@ func TestFullQueue(t *testing.T) {
 		if busy < 10 {
 			t.Errorf("%d of 20 refused", busy)
 		}
-		time.Sleep(hungAfter + 2*pingEvery)
+		// If n2 gives up first, its buffer is freed, the blocked write moves on, and n1 waits for hungAfter once more.
+		time.Sleep(2*hungAfter + 2*pingEvery)
 		synctest.Wait()
 		if busy+other != 20 {
 			t.Errorf("%d of 20 answered in the end", busy+other)

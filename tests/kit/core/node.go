@@ -55,11 +55,13 @@ type Node struct {
 	endHearing func()
 
 	// Lie changes what the node answers to others, if it is set.
-	Lie func(kind byte, answer []byte) []byte
+	Lie Hook[func(kind byte, answer []byte) []byte]
 	// Sees gets what others ask of the node, if it is set.
-	Sees func(kind byte, request []byte)
+	Sees Hook[func(kind byte, request []byte)]
 	// Refuse is what the node answers to every fetch, if it is set.
-	Refuse error
+	Refuse Hook[error]
+	// Describe adds to what the node reports about itself, if it is set.
+	Describe Hook[func(*wire.Info)]
 }
 
 // Config is the replica's configuration, to be changed before Open.
@@ -125,6 +127,7 @@ func (n *Node) Open(rc replica.Config) error {
 		return err
 	}
 	n.Peers = peer.NewPeers(n.ID)
+	n.Peers.Describe = n.describe
 	members := map[dsv.NodeID]string{}
 	for _, m := range c.Nodes {
 		members[m.ID] = m.Host + ":1"
@@ -160,17 +163,23 @@ func (n *Node) Open(rc replica.Config) error {
 
 func (n *Node) serve(ctx context.Context, from dsv.NodeID, kind byte, req []byte) ([]byte, error) {
 	n.c.Asked.Add(1)
-	if n.Sees != nil {
-		n.Sees(kind, req)
+	if sees := n.Sees.get(); sees != nil {
+		sees(kind, req)
 	}
-	if n.Refuse != nil && kind == 3 {
-		return nil, n.Refuse
+	if err := n.Refuse.get(); err != nil && kind == 3 {
+		return nil, err
 	}
 	answer, err := n.Peers.Serve(ctx, from, kind, req)
-	if n.Lie != nil && err == nil {
-		answer = n.Lie(kind, answer)
+	if lie := n.Lie.get(); lie != nil && err == nil {
+		answer = lie(kind, answer)
 	}
 	return answer, err
+}
+
+func (n *Node) describe(info *wire.Info) {
+	if describe := n.Describe.get(); describe != nil {
+		describe(info)
+	}
 }
 
 func (n *Node) openStore() {
