@@ -54,6 +54,7 @@ type sender struct {
 	ended   atomic.Bool // the chain has its last record
 	stale   atomic.Bool // a member has a chain that the last round did not know
 	forked  atomic.Bool // see auditpb.Holding
+	outrun  atomic.Bool // records came during the last round of a node that leaves, so its copy is not marked complete
 	backlog atomic.Pointer[backlog]
 	live    atomic.Pointer[map[ChainName]bool] // the chains to which members appended in the last round
 
@@ -146,10 +147,15 @@ func (l *Log) Leave() (uncopied uint64) {
 	}
 	l.sender.leavesUntil.Store(time.Now().Add(leaveLasts).UnixMicro())
 	l.appendAll(l.folds.end(noMinute))
-	if !l.sender.awaitRound(partTimeout) {
-		return max(l.Status().Uncopied, 1)
+	for began := time.Now(); ; {
+		if !l.sender.awaitRound(partTimeout) {
+			return max(l.Status().Uncopied, 1)
+		}
+		// Requests that were under way end now, and their records may have come too late for that round.
+		if !l.sender.outrun.Load() || time.Since(began) > sendSlice {
+			return l.Status().Uncopied
+		}
 	}
-	return l.Status().Uncopied
 }
 
 // Leaving reports whether the node is about to be removed. It must take no requests then, and Record refuses shards.
@@ -219,6 +225,11 @@ func (l *Log) send(ctx context.Context, cluster Cluster) *round {
 	orphans := slices.DeleteFunc(l.copies.all(), func(h *held) bool { return r.isLive(h.name) || r.isExpired(h) })
 	r.announce(append(orphans, own))
 	r.place(ctx, own, true)
+	_, active, _ = own.chain.Ends()
+	s.outrun.Store(r.last && l.writer.err() == nil && r.head.Sequence != active.Next()-1)
+	if s.outrun.Load() {
+		signal(s.urgent) // The node may be removed before the next regular round.
+	}
 	for _, h := range orphans {
 		r.place(ctx, h, false)
 	}
