@@ -64,7 +64,7 @@ func TestLongCallerNamesStayApart(t *testing.T) {
 
 func TestRulesAddUp(t *testing.T) {
 	shop, dev := Prefix{ns: ns(t, "shop")}, Prefix{ns: ns(t, "shop/dev")}
-	c := &Caller{ID: "token:1", Name: "ci", Rules: []Rule{{shop, Update}, {dev, Create}, {Prefix{ns: ns(t, "other")}, Create}}}
+	c := &Caller{ID: "token:1", Name: "ci", Rights: rights(t, "shop=update", "shop/dev=create", "other=create")}
 	for name, want := range map[string]bool{"shop/dev": true, "shop/dev/a": true, "shop": false, "shop/devil": false, "other": false} {
 		if err := c.AllowNamespace(Create|Update, ns(t, name)); (err == nil) != want {
 			t.Errorf("%s: %v", name, err)

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/dsvault/dsv"
@@ -10,14 +11,14 @@ import (
 // Caller is an authenticated caller, with its rights at one revision of the settings. A nil or zero Caller
 // may do nothing.
 type Caller struct {
-	ID              string // "token:<id>" or "login:<hash>", as records carry it
-	Account         string // what limits count for: the ID of a token, or "binding:<id>" for all logins of a binding
-	Name            string // for people
-	Revision        uint64 // of the settings that authenticated the caller
-	Role            string // the name of the role that the rules come from, or ""
-	Issuer, Binding string // their names for a login, or ""
-	ExpiresMicros   int64  // 0 = never
-	Rules           []Rule // shared, so nobody may change them
+	ID              string    // "token:<id>" or "login:<hash>", as records carry it
+	Account         string    // what limits count for: the ID of a token, or "binding:<id>" for all logins of a binding
+	Name            string    // for people
+	Revision        uint64    // of the settings that authenticated the caller
+	Role            string    // the name of the role that the rules come from, or ""
+	Issuer, Binding string    // their names for a login, or ""
+	ExpiresMicros   int64     // 0 = never
+	Rights          []RuleSet // one for each role, and they add up
 }
 
 // ErrDenied refuses a caller who lacks a right. It names nothing, and is the same whether a secret exists or not.
@@ -26,65 +27,123 @@ var ErrDenied = dsv.E(dsv.KindDenied, dsv.CodeDenied, "this token lacks the righ
 // Allow returns nil if the caller has every verb of v on the secret key in ns, and [ErrDenied] otherwise.
 // It never allows [Admin].
 func (c *Caller) Allow(v Verb, ns dsv.Namespace, key dsv.Key) error {
-	if key.IsZero() {
-		return ErrDenied
-	}
-	return c.AllowNamespace(v, ns)
+	return deniedUnless(c.VerbsOn(dsv.Path{NS: ns, Key: key}).Has(v))
 }
 
-// AllowNamespace is Allow for the namespace ns and all its secrets, as a list or a watch needs it.
+// AllowNamespace is Allow for every key that the namespace ns can have.
 func (c *Caller) AllowNamespace(v Verb, ns dsv.Namespace) error {
-	if !c.VerbsIn(ns).Has(v) {
+	return deniedUnless(!ns.IsZero() && c.verbsOnAll(v, namespaceGlob(ns)).Has(v))
+}
+
+// AllowTree is Allow for every secret that can lie under a prefix.
+func (c *Caller) AllowTree(v Verb, tree Prefix) error {
+	return deniedUnless(tree != Prefix{} && c.verbsOnAll(v, tree.glob()).Has(v))
+}
+
+func deniedUnless(allowed bool) error {
+	if !allowed {
 		return ErrDenied
 	}
 	return nil
 }
 
-// VerbsIn returns all verbs that the caller has in a namespace.
-func (c *Caller) VerbsIn(ns dsv.Namespace) Verb { return c.verbsUnder(Prefix{ns: ns}) }
+// VerbsOn returns all verbs that the caller has on a secret.
+func (c *Caller) VerbsOn(path dsv.Path) Verb {
+	if path.NS.IsZero() || path.Key.IsZero() {
+		return 0
+	}
+	var verbs Verb
+	sets := c.rights()
+	for i := range sets {
+		verbs |= sets[i].verbsOn(secretGlob(path))
+	}
+	return verbs
+}
+
+// SomeIn reports whether the caller has one of the verbs on some key of a namespace. That decides whether a request
+// may begin, and never which secrets it reaches.
+func (c *Caller) SomeIn(v Verb, ns dsv.Namespace) bool {
+	return !ns.IsZero() && c.meets(v, namespaceGlob(ns))
+}
+
+// SomeUnder is SomeIn for all namespaces under a prefix.
+func (c *Caller) SomeUnder(v Verb, tree Prefix) bool {
+	return tree != Prefix{} && c.meets(v, tree.glob())
+}
+
+func (c *Caller) meets(v Verb, g glob) bool {
+	for p := range c.patterns(v) {
+		if p.meets(g) {
+			return true
+		}
+	}
+	return false
+}
+
+// verbsOnAll returns those of the verbs that the caller has on every secret of g.
+func (c *Caller) verbsOnAll(v Verb, g glob) Verb {
+	var verbs Verb
+	for verb := range v.each() {
+		if coverAll(slices.Collect(c.patterns(verb)), g, maxPatches) {
+			verbs |= verb
+		}
+	}
+	return verbs
+}
 
 // AllowObserve returns nil if the caller may see the state of the cluster, which belongs to no namespace.
 func (c *Caller) AllowObserve() error {
-	for _, r := range c.rules() {
-		if r.Verbs.Has(Observe) {
-			return nil
-		}
+	for range c.patterns(Observe) {
+		return nil
 	}
 	return dsv.E(dsv.KindDenied, dsv.CodeAdministration,
 		fmt.Sprintf("%v lacks the right observe, which is needed to look at the cluster; "+
 			"an administrator can make a token that has it: dsvctl token create", c))
 }
 
-// Below returns prefixes that cover exactly those namespaces under a prefix in which the caller has v.
+// Below returns prefixes under a prefix in which the caller has v on every secret.
 func (c *Caller) Below(v Verb, under Prefix) []Prefix {
-	if c.verbsUnder(under).Has(v) {
+	if c.AllowTree(v, under) == nil {
 		return []Prefix{under}
 	}
 	var list []Prefix
-	for _, r := range c.rules() {
-		if under.contains(r.Prefix) && c.verbsUnder(r.Prefix).Has(v) && !slices.Contains(list, r.Prefix) {
-			list = append(list, r.Prefix)
+	for p := range c.patterns(v) {
+		if root := p.Root(); under.contains(root) && c.AllowTree(v, root) == nil && !slices.Contains(list, root) {
+			list = append(list, root)
 		}
 	}
 	return list
 }
 
-// verbsUnder returns the verbs that the caller has in every namespace under a prefix.
-func (c *Caller) verbsUnder(p Prefix) Verb {
-	var verbs Verb
-	for _, r := range c.rules() {
-		if r.Prefix.contains(p) {
-			verbs |= r.Verbs
+// Rules returns the rules of all the caller's roles, as [RuleSet.All] yields them.
+func (c *Caller) Rules() []Rule {
+	var rules []Rule
+	for _, set := range c.rights() {
+		for _, r := range set.All() {
+			rules = append(rules, r)
 		}
 	}
-	return verbs & AllVerbs
+	return rules
 }
 
-func (c *Caller) rules() []Rule {
+// patterns yields the patterns of the rules that allow one of the verbs on anything.
+func (c *Caller) patterns(v Verb) iter.Seq[Pattern] {
+	return func(yield func(Pattern) bool) {
+		for _, set := range c.rights() {
+			for _, r := range set.Keep(v).All() {
+				if r.Pattern.counts() && !yield(r.Pattern) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (c *Caller) rights() []RuleSet {
 	if c == nil {
 		return nil
 	}
-	return c.Rules
+	return c.Rights
 }
 
 // String names the caller in a message.
@@ -106,7 +165,7 @@ func (c *Caller) Describe() dsv.Identity {
 		Role:    c.Role,
 		Issuer:  c.Issuer,
 		Binding: c.Binding,
-		Rules:   describeRules(c.Rules),
+		Rules:   describeRules(c.Rules()),
 		Expires: dsv.TimeOf(c.ExpiresMicros),
 	}
 }

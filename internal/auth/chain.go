@@ -248,6 +248,6 @@ func (s *TokenSet) CallerOf(c *Chain, nowMicros int64) (*Caller, error) {
 		Issuer:        terms.Issuer.Name,
 		Binding:       terms.Binding.Name,
 		ExpiresMicros: c.EndMicros(),
-		Rules:         terms.Role.Rules,
+		Rights:        []RuleSet{terms.Role.RuleSet()},
 	}, nil
 }

@@ -15,7 +15,7 @@ var ErrExplained = errors.New("no rule allows it")
 // Denial is [ErrDenied] with a text that names the caller, those of the verbs that it lacks, and the namespace.
 // The zero namespace stands for all of them.
 func (c *Caller) Denial(v Verb, ns dsv.Namespace) error {
-	lacking := (v &^ c.VerbsIn(ns)).Names()
+	lacking := (v &^ c.verbsOnAll(v, glob{ns: ns.String()})).Names()
 	if len(lacking) == 0 {
 		return ErrDenied
 	}
@@ -28,7 +28,7 @@ func (c *Caller) Denial(v Verb, ns dsv.Namespace) error {
 		where = "every namespace"
 	}
 	detail := fmt.Sprintf("%v lacks the %s %s in %s", c, rights, strings.Join(lacking, ", "), where)
-	if c != nil && c.Role != "" && len(c.Rules) == 0 {
+	if c != nil && c.Role != "" && len(c.Rights) == 0 {
 		detail += ", because its role was deleted"
 	}
 	return &dsv.Error{Kind: dsv.KindDenied, Code: dsv.CodeDenied, Detail: detail, Err: ErrExplained}

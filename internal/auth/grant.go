@@ -122,12 +122,14 @@ func (g *Grant) Caller(revision uint64, policy *Policy) *Caller {
 	c := &Caller{ID: "token:" + g.ID, Name: g.Name, Revision: revision, Role: g.Role, ExpiresMicros: g.ExpiresMicros}
 	c.Account = c.ID
 	if role := policy.Role(g.RoleID); role != nil {
-		c.Rules = role.Rules
-		return c
+		c.Rights = []RuleSet{role.RuleSet()}
 	}
-	c.Rules = make([]Rule, len(g.Prefixes))
-	for i, p := range g.Prefixes {
-		c.Rules[i] = Rule{Prefix: p, Verbs: g.Verbs}
+	if len(g.Prefixes) > 0 {
+		rules := make([]Rule, len(g.Prefixes))
+		for i, p := range g.Prefixes {
+			rules[i] = Rule{Pattern: p.Pattern(), Verbs: g.Verbs}
+		}
+		c.Rights = []RuleSet{NewRuleSet(rules...)}
 	}
 	return c
 }

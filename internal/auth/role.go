@@ -1,34 +1,39 @@
 package auth
 
 import (
+	"fmt"
+	"slices"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// MaxRules is the most rules of one role.
-const MaxRules = 64
-
-// Rule allows verbs under a prefix. The zero Rule allows nothing.
-type Rule struct {
-	Prefix Prefix
-	Verbs  Verb
-}
+// Limits of a role.
+const (
+	MaxRules    = 64
+	maxPatterns = 48 << 10 // bytes of all its patterns, so that it fits into a setting
+)
 
 // Role is a named list of rules.
 type Role struct {
 	Item
 	Rules []Rule
+
+	set RuleSet
 }
+
+// RuleSet returns the rules as a caller gets them.
+func (r *Role) RuleSet() RuleSet { return r.set }
 
 // RoleSetting returns the setting that creates a role. If r has an id, the setting follows r's revision instead.
 func RoleSetting(r dsv.Role) (*Setting, error) {
 	body := new(metapb.Role)
-	for _, rule := range r.Rules {
-		verbs, err := ParseVerbs(rule.Verbs)
+	for i, rule := range r.Rules {
+		parsed, err := parseRule(i, rule.Prefix, rule.Verbs)
 		if err != nil {
 			return nil, err
 		}
-		body.Rules = append(body.Rules, &metapb.Role_Rule{Prefix: rule.Prefix, Verbs: verbs.Names()})
+		body.Rules = append(body.Rules, &metapb.Role_Rule{Prefix: parsed.Pattern.String(), Verbs: parsed.Verbs.Names()})
 	}
 	return itemSetting(r.PolicyItem, &metapb.PolicyItem{Name: r.Name, Body: &metapb.PolicyItem_Role{Role: body}})
 }
@@ -39,24 +44,56 @@ func parseRole(m *metapb.PolicyItem) (*Role, error) {
 	}
 	rules := m.GetRole().GetRules()
 	if len(rules) == 0 || len(rules) > MaxRules {
-		return nil, dsv.Invalid("rules", "must be 1 to 64 rules")
+		return nil, dsv.Invalid("rules", fmt.Sprintf("must be 1 to %d rules, and are %d", MaxRules, len(rules)))
 	}
 	role := &Role{Item: itemOf(m)}
-	for _, rule := range rules {
-		prefix, err := ParsePrefix(rule.GetPrefix())
-		if err != nil {
-			return nil, dsv.Invalid("rules", dsv.AsError(err).Detail)
-		}
-		verbs, err := ParseVerbs(rule.GetVerbs())
+	size := 0
+	for i, rule := range rules {
+		parsed, err := parseRule(i, rule.GetPrefix(), rule.GetVerbs())
 		if err != nil {
 			return nil, err
 		}
-		if !AllVerbs.Has(verbs) {
-			return nil, dsv.Invalid("verbs", "of a role must be one or more of "+AllVerbs.String())
+		if size += len(rule.GetPrefix()); size > maxPatterns {
+			return nil, dsv.Invalid("rules", fmt.Sprintf("exceed %d KiB at rule %d: divide them among several roles", maxPatterns>>10, i+1))
 		}
-		role.Rules = append(role.Rules, Rule{Prefix: prefix, Verbs: verbs})
+		role.Rules = append(role.Rules, parsed)
 	}
+	role.set = NewRuleSet(role.Rules...).indexed()
+	role.set.Role = role.Name
+	role.set.RoleID = role.ID
 	return role, nil
+}
+
+// parseRule reads the rule with the index i. The error names it.
+func parseRule(i int, text string, verbNames []string) (Rule, error) {
+	place := fmt.Sprintf("rule %d (%.80q)", i+1, text)
+	pattern, err := ParsePattern(text)
+	if err != nil {
+		return Rule{}, dsv.Invalid("rules", fmt.Sprintf("have a fault in %s: %v", place, err))
+	}
+	verbs, err := ParseVerbs(verbNames)
+	if err != nil {
+		fault := dsv.AsError(err)
+		fault.Detail = "of " + place + " " + fault.Detail
+		return Rule{}, fault
+	}
+	if !AllVerbs.Has(verbs) {
+		return Rule{}, dsv.Invalid("verbs", "of "+place+" must be one or more of "+AllVerbs.String())
+	}
+	return Rule{pattern, verbs}, nil
+}
+
+// CheckRulesAt refuses a role with a rule that nodes of a level cannot read. It passes all other items.
+func CheckRulesAt(level uint32, m *metapb.PolicyItem) error {
+	i := slices.IndexFunc(m.GetRole().GetRules(), func(r *metapb.Role_Rule) bool {
+		_, err := ParsePrefix(r.GetPrefix())
+		return err != nil
+	})
+	if i < 0 || level >= PatternLevel {
+		return nil
+	}
+	return dsv.Invalid("rules", fmt.Sprintf("have a key, a wildcard, a variable or an exception in rule %d, which needs level %d: "+
+		"upgrade all nodes, then run dsvctl log upgrade", i+1, PatternLevel))
 }
 
 // Describe is what people see of a role.
@@ -67,7 +104,7 @@ func (r *Role) Describe() dsv.Role {
 func describeRules(rules []Rule) []dsv.Rule {
 	list := make([]dsv.Rule, len(rules))
 	for i, r := range rules {
-		list[i] = dsv.Rule{Prefix: r.Prefix.String(), Verbs: r.Verbs.Names()}
+		list[i] = dsv.Rule{Prefix: r.Pattern.String(), Verbs: r.Verbs.Names()}
 	}
 	return list
 }

@@ -184,7 +184,7 @@ func second2(_ Token, g Grant) Grant { return g }
 
 func TestZeroValuesDeny(t *testing.T) {
 	n, k := ns(t, "a"), key(t, "K")
-	for _, c := range []*Caller{nil, {}, {Rules: []Rule{{}}}, {Rules: []Rule{{Verbs: AllVerbs}}}, {Rules: []Rule{{Prefix: Prefix{all: true}}}}} {
+	for _, c := range []*Caller{nil, {}, {Rights: []RuleSet{{}}}, {Rights: []RuleSet{NewRuleSet(Rule{Verbs: AllVerbs}, Rule{Pattern: Prefix{all: true}.Pattern()})}}} {
 		for _, err := range []error{c.Allow(Read, n, k), c.AllowNamespace(List, n)} {
 			if dsv.KindOf(err) != dsv.KindDenied || err == nil || err.Error() != ErrDenied.Error() {
 				t.Errorf("%+v: %v", c, err)

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"iter"
 	"slices"
 	"strings"
 
@@ -117,6 +118,17 @@ func (v Verb) String() string { return strings.Join(v.Names(), ", ") }
 
 // Has reports whether every verb of w is in v; false for the empty w.
 func (v Verb) Has(w Verb) bool { return w != 0 && v&w == w }
+
+// each yields the verbs of the set one by one.
+func (v Verb) each() iter.Seq[Verb] {
+	return func(yield func(Verb) bool) {
+		for i := range verbNames {
+			if v.Has(1<<i) && !yield(1<<i) {
+				return
+			}
+		}
+	}
+}
 
 // shown is a word for an error message. A long one may be a secret that was put
 // into the wrong place.

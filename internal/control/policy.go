@@ -87,6 +87,9 @@ func validateItem(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (
 	if err != nil {
 		return nil, err
 	}
+	if err := auth.CheckRulesAt(conf.Level, item); err != nil {
+		return nil, err
+	}
 	item.UpdatedUs = at
 	if err := checkPath(tx, k, item, last); err != nil {
 		return nil, err

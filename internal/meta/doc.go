@@ -40,6 +40,7 @@
 // docs/design/protocol-lifecycle.md. In package control it brought roles, issuers, bindings and two verbs.
 // Level 5 brought GROUP, which has several COMMITs, and the verb backup.
 // Level 6 brought the public keys of revoked tokens, and the mark of a trimmed version that a DESTROY names.
+// It also brought rules with keys, wildcards, variables and exceptions.
 //
 // A node stops in front of a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and
 // goes on from there once a later version runs. Only the operator can stop a node in this way.

@@ -43,8 +43,8 @@ func TestARestoreDeletesBindingsAndKeepsRoles(t *testing.T) {
 			session, err := s.get().Coordinator().Authenticate(context.Background(), kept.Text())
 			w.must(err)
 			policy := s.replica().Tokens().Policy()
-			if len(policy.Bindings()) != 0 || len(policy.Issuers()) != 1 || len(session.Caller.Rules) != 1 {
-				w.t.Errorf("%s has the bindings %v and issuers %v, and the kept token may %v", s.id, policy.Bindings(), policy.Issuers(), session.Caller.Rules)
+			if len(policy.Bindings()) != 0 || len(policy.Issuers()) != 1 || len(session.Caller.Rules()) != 1 {
+				w.t.Errorf("%s has the bindings %v and issuers %v, and the kept token may %v", s.id, policy.Bindings(), policy.Issuers(), session.Caller.Rules())
 			}
 		}
 	})

@@ -142,7 +142,7 @@ func TestRightsOfLimitsAndImports(t *testing.T) {
 		// Holders decide for themselves, whatever rights the coordinator grants.
 		generous := *writer
 		generous.Caller = new(*writer.Caller)
-		generous.Caller.Rules = n.Session().Caller.Rules
+		generous.Caller.Rights = n.Session().Caller.Rights
 		past := &dsv.ImportedVersion{Version: 1, Last: true, Intervals: []dsv.Interval{{From: dsv.TimeOf(1)}}}
 		for _, op := range []dsv.Op{
 			keep(1), {Kind: dsv.OpPurge}, {Kind: dsv.OpDeleteVersions}, {Kind: dsv.OpUndeleteVersions}, {Kind: dsv.OpImport, Import: past},

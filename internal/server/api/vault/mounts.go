@@ -94,8 +94,8 @@ func (c *call) mounts() (object, error) {
 			return nil, err
 		}
 	}
-	for _, rule := range c.Session.Caller.Rules {
-		if below, ok := strings.CutPrefix(rule.Prefix.String(), root+"/"); ok || root == "" {
+	for _, rule := range c.Session.Caller.Rules() {
+		if below, ok := strings.CutPrefix(rule.Pattern.Root().String(), root+"/"); ok || root == "" {
 			paths = append(paths, dsv.Unescape(below))
 		}
 	}

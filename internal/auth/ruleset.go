@@ -1,0 +1,132 @@
+package auth
+
+import (
+	"iter"
+	"slices"
+	"strings"
+)
+
+// Rule allows verbs on the secrets of a pattern. The zero Rule allows nothing.
+type Rule struct {
+	Pattern Pattern
+	Verbs   Verb
+}
+
+// RuleSet is the rules of one role, or of a token without a role, as one caller has them. A copy shares the rules, so
+// it is cheap to make one for each request. The zero RuleSet allows nothing.
+type RuleSet struct {
+	Role, RoleID string // "" for a token's own prefixes
+
+	rules  []Rule
+	index  map[glob][]int // the rules by their anchors, or nil to try all
+	verbs  Verb           // those that count
+	values map[string]string
+}
+
+// NewRuleSet returns the set of some rules, which nobody may change afterwards.
+func NewRuleSet(rules ...Rule) RuleSet { return RuleSet{rules: rules, verbs: AllVerbs} }
+
+// indexed returns s with an index, so that a decision about a secret tries only the rules along its path.
+func (s RuleSet) indexed() RuleSet {
+	s.index = map[glob][]int{}
+	for i, r := range s.rules {
+		base := r.Pattern.base
+		anchor := glob{ns: base.root()}
+		if !strings.ContainsAny(base.ns+base.key, "*{") {
+			anchor = base
+		}
+		s.index[anchor] = append(s.index[anchor], i)
+	}
+	return s
+}
+
+// Fill returns s with values for the variables of its rules: see [Pattern.Fill]. Nobody may change them afterwards.
+func (s RuleSet) Fill(values map[string]string) RuleSet {
+	s.values = values
+	return s
+}
+
+// Keep returns s without any verbs but these.
+func (s RuleSet) Keep(verbs Verb) RuleSet {
+	s.verbs &= verbs
+	return s
+}
+
+// All yields each rule with its index, with its variables filled and only the verbs that count. It leaves out a rule
+// that has none of those.
+func (s RuleSet) All() iter.Seq2[int, Rule] {
+	return func(yield func(int, Rule) bool) {
+		for i, r := range s.rules {
+			if r.Verbs&s.verbs != 0 && !yield(i, Rule{r.Pattern.Fill(s.values), r.Verbs & s.verbs}) {
+				return
+			}
+		}
+	}
+}
+
+// verbsOn returns the verbs that the rules allow on one secret.
+func (s *RuleSet) verbsOn(secret glob) Verb {
+	var verbs Verb
+	try := func(i int) {
+		r := &s.rules[i]
+		pattern := &r.Pattern
+		if len(pattern.variables) > 0 {
+			filled := pattern.Fill(s.values)
+			pattern = &filled
+		}
+		if pattern.coversSecret(secret) {
+			verbs |= r.Verbs & s.verbs
+		}
+	}
+	if s.index == nil {
+		for i := range s.rules {
+			try(i)
+		}
+		return verbs
+	}
+	for anchor := secret; ; anchor = anchor.parent() {
+		for _, i := range s.index[anchor] {
+			try(i)
+		}
+		if anchor == (glob{}) {
+			return verbs
+		}
+	}
+}
+
+// parent returns the namespace of a secret, or the one above a namespace.
+func (g glob) parent() glob {
+	if g.key != "" {
+		return glob{ns: g.ns}
+	}
+	return glob{ns: g.ns[:max(strings.LastIndexByte(g.ns, '/'), 0)]}
+}
+
+// maxPatches bounds the work of coverAll: a second pattern may cover an exception of the first, and a third one of the second.
+const maxPatches = 2
+
+// coverAll reports whether the patterns together cover all of g. It says no where more than patches patterns in a row
+// would have to make up for exceptions, or where only several together have all of one glob.
+func coverAll(patterns []Pattern, g glob, patches int) bool {
+	best, bestGaps := -1, []glob(nil)
+	for i := range patterns {
+		p := &patterns[i]
+		if !p.base.contains(g) || p.excepts(g) {
+			continue
+		}
+		var gaps []glob
+		for _, e := range p.except {
+			if gap, some := e.intersect(g); some {
+				gaps = append(gaps, gap)
+			}
+		}
+		if len(gaps) == 0 {
+			return true
+		}
+		if best < 0 || len(gaps) < len(bestGaps) {
+			best, bestGaps = i, gaps
+		}
+	}
+	open := func(gap glob) bool { return !coverAll(patterns, gap, patches-1) }
+	return best >= 0 && patches > 0 && !slices.ContainsFunc(bestGaps, open)
+}
