@@ -63,6 +63,7 @@ func replaced(t *testing.T, late bool) {
 			n.Ready()
 		}
 		write(10)
+		c.Settled(time.Second) // A write returns before each holder has applied its commit.
 		if n := fresh.Rep.Stats(); n.Shards != 110 || n.Missing > 0 {
 			t.Errorf("the heir did not get the newest shards: %+v", n)
 		}
