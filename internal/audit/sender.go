@@ -39,6 +39,8 @@ const (
 	maxBacklog = 10_000
 	// refusalLasts is how long a member is passed over after it has refused a chain.
 	refusalLasts = time.Minute
+	// leaveRetries is how long Leave makes further rounds for records that came late.
+	leaveRetries = time.Second
 	// leaveLasts is how long a call of Leave counts.
 	leaveLasts = 30 * time.Second
 )
@@ -152,7 +154,7 @@ func (l *Log) Leave() (uncopied uint64) {
 			return max(l.Status().Uncopied, 1)
 		}
 		// Requests that were under way end now, and their records may have come too late for that round.
-		if !l.sender.outrun.Load() || time.Since(began) > sendSlice {
+		if !l.sender.outrun.Load() || time.Since(began) > leaveRetries {
 			return l.Status().Uncopied
 		}
 	}
@@ -217,16 +219,14 @@ func (l *Log) send(ctx context.Context, cluster Cluster) *round {
 	l.checkOwnHeads(cluster, heads)
 
 	own := l.own(cluster)
-	_, active, _ := own.chain.Ends()
 	r.head = own.chain.Durable()
-	if r.last && r.head.Sequence == active.Next()-1 {
+	if r.last && own.chain.EndsAt(r.head) {
 		own.bounds.CompleteAt = r.head.Sequence
 	}
 	orphans := slices.DeleteFunc(l.copies.all(), func(h *held) bool { return r.isLive(h.name) || r.isExpired(h) })
 	r.announce(append(orphans, own))
 	r.place(ctx, own, true)
-	_, active, _ = own.chain.Ends()
-	s.outrun.Store(r.last && l.writer.err() == nil && r.head.Sequence != active.Next()-1)
+	s.outrun.Store(r.last && l.writer.err() == nil && !own.chain.EndsAt(r.head))
 	if s.outrun.Load() {
 		signal(s.urgent) // The node may be removed before the next regular round.
 	}

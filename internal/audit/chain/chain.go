@@ -174,6 +174,13 @@ func (c *Chain) Durable() Head {
 	return c.durable
 }
 
+// EndsAt reports whether no record has been appended after head.
+func (c *Chain) EndsAt(head Head) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.segments[len(c.segments)-1].Next() == head.Sequence+1
+}
+
 // Opened returns the last record that Open has found, with the run that began then and the time at which it did.
 func (c *Chain) Opened() Head { return c.opened }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -205,6 +206,24 @@ func TestARemovedMemberLeavesItsRecords(t *testing.T) {
 		same(t, "problems", r.problems(), "")
 		former := crypt.Must(r.query().Verify(ctx)).Chains[0]
 		same(t, "its chain has witnesses", fmt.Sprint(former.Node, former.Witnesses), "n1[n2 n3 n4 n5]")
+	})
+}
+
+func TestARecordDuringTheLastRoundIsCopiedToo(t *testing.T) {
+	withCopies(t, nil, func(t *testing.T, r *replicating) {
+		pause(3 * time.Second)
+		var once sync.Once
+		r.set(func() {
+			r.nodes["n2"].lie = func(*auditpb.Response) {
+				once.Do(func() { r.record("n1", readOf("app", "a", "LATE")) })
+			}
+		})
+		same(t, "records without a copy", r.nodes["n1"].Leave(), 0)
+		r.kill("n1")
+		r.set(func() { r.removed = []dsv.NodeID{"n1"} })
+		pause(3 * time.Second)
+		same(t, "reads", r.summary(dsv.AuditFilter{}), "LATE*1 "+whole)
+		same(t, "problems", r.problems(), "")
 	})
 }
 
