@@ -119,6 +119,9 @@ var house = []row{
 	{pkg: "internal/base/dial", floor: ground, why: "TCP connections by name; nodes, keepers and brokers must all be reached while a name server is silent"},
 	{pkg: "internal/base/awscreds", floor: ground, outside: []string{"gopkg.in/ini.v1"}, why: "finds AWS credentials; backups and the login to Kafka look in the same places"},
 	{pkg: "internal/base/lists", floor: ground, why: "what package slices lacks"},
+	{pkg: "internal/base/parse", floor: ground, why: "numbers, durations and times; flags, files and HTTP parameters spell them alike"},
+	{pkg: "internal/base/flags", floor: leaf, outside: []string{"github.com/spf13/cobra", "github.com/spf13/pflag"}, why: "both programs read their flags alike"},
+	{pkg: "internal/base/yamlfile", floor: leaf, outside: []string{"go.yaml.in/yaml/v3"}, why: "limits, lines and causes for every YAML file that people write"},
 	{pkg: "internal/base/lazy", floor: ground, why: "regular expressions that a start of dsvctl does not pay for"},
 	{pkg: "internal/base/sleep", floor: ground, why: "a pause that ends with its context; every loop that tries again needs one"},
 	{pkg: "internal/meta/metapb", floor: leaf, outside: []string{"google.golang.org/protobuf"},
@@ -195,7 +198,7 @@ var house = []row{
 		why: "secrets out of backups, without a cluster: no node may be able to do that"},
 	{pkg: "internal/server/dev", floor: development, why: "a whole cluster in one process for `dsvnode dev` and tests: sets up, then runs the same nodes"},
 
-	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "client/spiffe", "internal/cli/output", "internal/cli/outfile", "internal/cli/terminal", "internal/cli/waiting", "internal/cli/resolve", "internal/cli/envplan", "internal/cli/run", "internal/cli/savedlogin", "internal/cli/unseal", "internal/cli/transfer", "internal/cli/migrate/vault", "internal/cli/oidc", "internal/cli/relay", "internal/cli/auditexport", "internal/cli/policyfile", "internal/dotenv", "internal/base/textfile", "internal/cli/secretfile", "internal/cli/render", "internal/cli/migrate", "internal/operator/bundle", "internal/operator/machine", "internal/operator/doctor", "internal/operator/setup", "internal/operator/backup", "internal/operator/backup/extract", "internal/people", "internal/auth", "internal/base/sleep", "internal/base/lists"},
+	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "client/spiffe", "internal/cli/output", "internal/cli/outfile", "internal/cli/terminal", "internal/cli/waiting", "internal/cli/resolve", "internal/cli/envplan", "internal/cli/run", "internal/cli/savedlogin", "internal/cli/unseal", "internal/cli/transfer", "internal/cli/migrate/vault", "internal/cli/oidc", "internal/cli/relay", "internal/cli/auditexport", "internal/cli/policyfile", "internal/dotenv", "internal/base/textfile", "internal/base/flags", "internal/base/parse", "internal/base/yamlfile", "internal/cli/secretfile", "internal/cli/render", "internal/cli/migrate", "internal/operator/bundle", "internal/operator/machine", "internal/operator/doctor", "internal/operator/setup", "internal/operator/backup", "internal/operator/backup/extract", "internal/people", "internal/auth", "internal/base/sleep", "internal/base/lists"},
 		why: "what a user meets goes over the HTTP API; init is done before there is a cluster, unseal while it cannot open, and an administrator signs on his own machine"},
 	{pkg: "cmd/dsvnode", floor: commands, never: []string{"internal/store", "internal/shard", "internal/meta", "internal/server/coordinator", "internal/server/replica"},
 		why: "flags and environment -> a Config -> Run"},

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
@@ -32,7 +33,7 @@ type auditFlags struct {
 type bound struct{ instant }
 
 func (b *bound) Set(s string) (err error) {
-	b.Time, err = parseInstant(s, time.Now())
+	b.Time, err = parse.Time(s, time.Now(), parse.Past)
 	return err
 }
 

@@ -186,7 +186,7 @@ type unusedSecret struct {
 }
 
 func auditUnused(a *app) *cobra.Command {
-	span := days(90 * 24 * time.Hour)
+	var span time.Duration
 	cmd := a.remote(&cobra.Command{
 		Use: "unused", Short: "List the secrets that nobody has read for 90 days", Args: args(0, 0),
 		Long: `List the live secrets of which nobody has read any version, in the namespace -n
@@ -201,7 +201,7 @@ start, and a new secret is listed until its first read.
 		if span <= 0 {
 			return usage("--for must be a positive time, like 90d")
 		}
-		since := time.Now().Add(-time.Duration(span))
+		since := time.Now().Add(-span)
 		unused, coverage, err := a.findUnused(cmd.Context(), c, since)
 		if err != nil {
 			return err
@@ -227,7 +227,7 @@ start, and a new secret is listed until its first read.
 		}
 		return err
 	})
-	cmd.Flags().Var(&span, "for", "how long nobody has read them")
+	cmd.Flags().DurationVar(&span, "for", 90*24*time.Hour, "how long nobody has read them")
 	return cmd
 }
 

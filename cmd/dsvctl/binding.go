@@ -53,8 +53,7 @@ func newBindingFlags(f *pflag.FlagSet) policyfile.Spec {
 	f.StringArrayVar(&flags.claims, "claim", nil, "any other claim, as NAME=VALUE or /JSON/POINTER=VALUE")
 	values(&s.Audience, "audience", "the claim aud; for people, the client ID (default "+client.DefaultAudience+")")
 	f.StringVar(&s.NameClaim, "name-claim", "", "claim that names the caller (default sub, or email with --email)")
-	s.TTL = auth.DefaultTTL
-	f.Var((*days)(&s.TTL), "ttl", "how long a login lasts; 24h at most")
+	f.DurationVar(&s.TTL, "ttl", auth.DefaultTTL, "how long a login lasts; 24h at most")
 	f.DurationVar(&s.MaxAge, "max-age", 0, "refuse a JWT that was issued longer ago (default 2h for Kubernetes)")
 	return flags
 }

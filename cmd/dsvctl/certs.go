@@ -1,11 +1,7 @@
 package main
 
 import (
-	"errors"
-	"fmt"
 	"io"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,32 +12,7 @@ import (
 )
 
 func lifeFlag(fs *pflag.FlagSet, to *time.Duration) {
-	*to = setup.DefaultCertificateLife
-	fs.Var((*days)(to), "certificate-life", "for how long new certificates are valid")
-}
-
-// days is a flag for a duration that may be whole days, too.
-type days time.Duration
-
-func (*days) Type() string { return "duration" }
-
-func (d *days) String() string {
-	const day = 24 * time.Hour
-	length := time.Duration(*d)
-	if length%day != 0 {
-		return length.String()
-	}
-	return fmt.Sprintf("%dd", length/day)
-}
-
-func (d *days) Set(s string) (err error) {
-	if n, bad := strconv.ParseUint(strings.TrimSuffix(s, "d"), 10, 16); bad == nil && strings.HasSuffix(s, "d") {
-		s = fmt.Sprintf("%dh", 24*n)
-	}
-	if *(*time.Duration)(d), err = time.ParseDuration(s); err != nil {
-		return errors.New("write it like 30d, 12h or 90m")
-	}
-	return nil
+	fs.DurationVar(to, "certificate-life", setup.DefaultCertificateLife, "for how long new certificates are valid")
 }
 
 // certsCommand works on the directory that init made, not on a running cluster.

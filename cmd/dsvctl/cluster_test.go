@@ -93,20 +93,6 @@ func asWritten(cmd *cobra.Command) {
 	}
 }
 
-func TestInstants(t *testing.T) {
-	now := time.Date(2026, 12, 24, 9, 30, 0, 0, time.FixedZone("", 3600)) // a Thursday
-	for text, want := range map[string]string{
-		"yesterday": "2026-12-23T08:30:00Z", "last Tuesday": "2026-12-22T08:30:00Z", "thursday": "2026-12-17T08:30:00Z",
-		"48h": "2026-12-22T08:30:00Z", "7d": "2026-12-17T08:30:00Z", "90m ago": "2026-12-24T07:00:00Z",
-		"2026-12-15": "2026-12-14T23:00:00Z", "2026-12-15 14:30": "2026-12-15T13:30:00Z", "2026-12-15T14:30:00Z": "2026-12-15T14:30:00Z",
-		"7": "", "6M": "", "-1h": "", "0d": "", "12/15": "", "0001-01-01": "", "tomorrow": "",
-	} {
-		if got, err := parseInstant(text, now); (err != nil) != (want == "") || err == nil && got.UTC().Format(time.RFC3339) != want {
-			t.Errorf("%s is %v, want %q: %v", text, got, want, err)
-		}
-	}
-}
-
 func TestDraw(t *testing.T) {
 	at := func(minute int64) dsv.Time { return dsv.TimeOf((1800000000 + 60*minute) * dsv.MicrosPerSecond) }
 	var got strings.Builder

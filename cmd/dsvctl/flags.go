@@ -2,10 +2,11 @@ package main
 
 import (
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/internal/base/parse"
 )
 
 // updateFlag adds --update to a command that makes secrets.
@@ -33,28 +34,9 @@ func (t *instant) String() string {
 }
 
 func (t *instant) Set(s string) (err error) {
-	if t.Time, err = parseInstant(s, time.Now()); time.Until(t.Time) > time.Minute {
+	if t.Time, err = parse.Time(s, time.Now(), parse.Past); time.Until(t.Time) > time.Minute {
 		return errors.New("that time has not come yet. Leave out --at for the current value")
 	}
 	t.Time = t.Truncate(time.Microsecond).UTC()
 	return err
-}
-
-// parseInstant takes a word for the same time of day as now, and a date for its beginning.
-func parseInstant(s string, now time.Time) (time.Time, error) {
-	for _, layout := range []string{time.RFC3339Nano, time.DateOnly, time.DateTime, "2006-01-02 15:04", "2006-01-02T15:04:05", "2006-01-02T15:04"} {
-		if t, err := time.ParseInLocation(layout, s, now.Location()); err == nil && t.Year() >= 1970 {
-			return t, nil
-		}
-	}
-	s = strings.TrimPrefix(strings.TrimSuffix(s, " ago"), "last ")
-	for back := 1; back <= 7; back++ {
-		if day := now.AddDate(0, 0, -back); strings.EqualFold(s, day.Weekday().String()) || strings.EqualFold(s, "yesterday") {
-			return day, nil
-		}
-	}
-	if ago := days(0); ago.Set(s) == nil && ago > 0 {
-		return now.Add(-time.Duration(ago)), nil
-	}
-	return time.Time{}, errors.New("write a time like " + instants)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
@@ -42,6 +43,7 @@ func execute() int {
 			context.AfterFunc(ctx, stop) // a second Ctrl-C ends what does not hear the first
 		}
 	}
+	context.AfterFunc(ctx, textfile.Interrupt)
 	a := &app{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, getenv: os.Getenv}
 	return a.report(ctx, newRoot(a).ExecuteContext(ctx))
 }

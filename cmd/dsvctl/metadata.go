@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
@@ -154,20 +155,20 @@ func nsLimits(a *app) *cobra.Command {
 
 // limitFlags adds the flags that set limits. The function that it returns tells which were given.
 func limitFlags(cmd *cobra.Command) func() (dsv.LimitsChange, error) {
-	var ttl days
+	var ttl time.Duration
 	flags := cmd.Flags()
 	maxVersions := flags.Uint32("max-versions", 0, "a write destroys all but the newest so many versions; 0 removes the limit")
-	flags.Var(&ttl, "ttl", "new versions expire after this time at the latest, such as 90d; 0 removes the limit")
+	flags.DurationVar(&ttl, "ttl", 0, "new versions expire after this time at the latest, such as 90d; 0 removes the limit")
 	casRequired := flags.Bool("cas-required", false, "an update or put must give --if-version; --cas-required=false ends that")
 	return func() (c dsv.LimitsChange, _ error) {
-		if ttl < 0 || time.Duration(ttl)%time.Second != 0 {
+		if ttl < 0 || ttl%time.Second != 0 {
 			return c, usage("--ttl must be whole seconds, and not negative")
 		}
 		if flags.Changed("max-versions") {
 			c.MaxVersions = new(int64(*maxVersions))
 		}
 		if flags.Changed("ttl") {
-			c.TTLSeconds = new(int64(time.Duration(ttl) / time.Second))
+			c.TTLSeconds = new(int64(ttl / time.Second))
 		}
 		if flags.Changed("cas-required") {
 			c.CASRequired = casRequired
@@ -190,14 +191,10 @@ func limitRows(w io.Writer, own, effective dsv.Limits) {
 }
 
 func ttlText(seconds int64) string {
-	const day = 24 * 3600
-	switch {
-	case seconds == 0:
+	if seconds == 0 {
 		return "-"
-	case seconds%day == 0:
-		return output.Count(seconds/day) + "d"
 	}
-	return (time.Duration(seconds) * time.Second).String()
+	return parse.FormatDuration(time.Duration(seconds) * time.Second)
 }
 
 // expiry is a flag for a time that lies ahead: a duration from now, or a date.
@@ -213,14 +210,16 @@ func (*expiry) Type() string { return "when" }
 func (e *expiry) String() string { return dsv.Time{Time: e.time()}.String() }
 
 func (e *expiry) Set(s string) error {
-	var after days
-	if after.Set(s) == nil && after > 0 {
-		*e = expiry{after: time.Duration(after)}
+	if after, err := parse.Duration(s); err == nil && after > 0 {
+		*e = expiry{after: after}
 		return nil
 	}
 	now := time.Now()
-	at, err := parseInstant(s, now)
-	if err != nil || !at.After(now) {
+	at, err := parse.Time(s, now, parse.Future)
+	if err != nil {
+		return err
+	}
+	if !at.After(now) {
 		return errors.New("write a time that lies ahead, like " + expiryForms)
 	}
 	*e = expiry{at: at}

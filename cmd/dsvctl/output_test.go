@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"strings"
 	"testing"
-	"time"
 
 	"go.yaml.in/yaml/v3"
 
@@ -31,15 +30,6 @@ func TestNodesDoNotCommandTheTerminal(t *testing.T) {
 	}
 	if want := lines("x"); lines(evil) != want || bytes.ContainsRune(out.Bytes(), 0x1b) {
 		t.Errorf("status shows %q, want %d lines", out.String(), want)
-	}
-}
-
-func TestDays(t *testing.T) {
-	for text, want := range map[string]time.Duration{"30d": 720 * time.Hour, "90m": 90 * time.Minute, "0": 0, "30": -1, "d": -1, "-1d": -1, "1.5d": -1, "200000d": -1} {
-		var got days
-		if err := got.Set(text); (err != nil) != (want < 0) || err == nil && time.Duration(got) != want {
-			t.Errorf("%s: %v, %v", text, time.Duration(got), err)
-		}
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/flags"
 	"github.com/dsvault/dsv/internal/cli/waiting"
 )
 
@@ -44,6 +45,9 @@ func newRoot(a *app) *cobra.Command {
 			if err := a.load(cmd); err != nil {
 				return err
 			}
+			for _, note := range flags.Notes(cmd) {
+				a.note("note: %s", note)
+			}
 			cmd.SetContext(a.startWaitNotice(cmd.Context()))
 			return nil
 		},
@@ -72,6 +76,7 @@ func newRoot(a *app) *cobra.Command {
 	root.SetHelpCommandGroupID(other)
 	root.SetCompletionCommandGroupID(other)
 	a.wrapHelp(root)
+	flags.Adopt(root)
 	return root
 }
 

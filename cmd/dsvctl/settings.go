@@ -1,10 +1,8 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -19,6 +17,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/base/yamlfile"
 	"github.com/dsvault/dsv/internal/cli/terminal"
 )
 
@@ -50,7 +49,8 @@ func (a *addrs) UnmarshalYAML(n *yaml.Node) error {
 		*a = strings.Split(n.Value, ",")
 		return nil
 	}
-	return n.Decode((*[]string)(a))
+	d := yamlfile.Decoder{SkipNull: true}
+	return d.Decode(n, (*[]string)(a))
 }
 
 // settings is what counts: flags before the environment before the file.
@@ -149,14 +149,9 @@ func (a *app) configFile() string {
 // readSettings reads the file. A missing file, or no path, gives empty settings.
 func readSettings(path string) (options, error) {
 	var s options
-	b, err := textfile.Read(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	d := yamlfile.Decoder{SkipNull: true}
+	if err := d.Read(path, &s); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return s, err
-	}
-	d := yaml.NewDecoder(bytes.NewReader(b))
-	d.KnownFields(true)
-	if err := d.Decode(&s); err != nil && !errors.Is(err, io.EOF) {
-		return s, usage(path + ": " + err.Error())
 	}
 	return s, nil
 }
@@ -183,7 +178,7 @@ func (a *app) client() (*client.Client, error) {
 }
 
 func (a *app) readToken(path string) (dsv.Secret, error) {
-	b, err := os.ReadFile(path)
+	b, err := textfile.ReadBytes(path, textfile.MaxSize)
 	if err != nil {
 		return dsv.Secret{}, usage("token file: " + err.Error())
 	}

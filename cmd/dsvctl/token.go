@@ -99,7 +99,7 @@ Only an operator key can create an administrator's token:
 	f.StringSliceVar(&r.Verbs, "verb", nil, auth.AllVerbs.String()+"; or admin or backup alone")
 	completes(cmd, "verb", (auth.AllVerbs | auth.Admin | auth.Backup).Names()...)
 	_ = cmd.RegisterFlagCompletionFunc("prefix", a.completeNamespaces) // the flag exists
-	f.Var((*days)(&r.Life), "ttl", "lifetime, like 30d or 12h; 0d never expires")
+	f.DurationVar(&r.Life, "ttl", r.Life, "lifetime, like 30d or 12h; 0d never expires")
 	f.StringVar(&out, "out", "", "write the text to this file and not to standard output")
 	return cmd
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/flags"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/keeper"
 )
 
@@ -28,6 +30,7 @@ func main() { os.Exit(run()) }
 func run() int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	context.AfterFunc(ctx, textfile.Interrupt)
 	if err := keeper.Harden(); err != nil {
 		fmt.Fprintln(os.Stderr, "dsvnode: memory is not protected from core files:", err)
 	}
@@ -49,6 +52,11 @@ func newRoot(h hangups) *cobra.Command {
 		Version:       versionText(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
+		PersistentPreRun: func(cmd *cobra.Command, _ []string) {
+			for _, note := range flags.Notes(cmd) {
+				cmd.PrintErrln("note:", note)
+			}
+		},
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return dsv.Invalid("", err.Error()) })
 	root.AddCommand(
@@ -60,5 +68,6 @@ func newRoot(h hangups) *cobra.Command {
 		probeCommand(),
 		versionCommand(),
 	)
+	flags.Adopt(root)
 	return root
 }

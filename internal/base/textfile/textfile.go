@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"os"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -71,13 +70,6 @@ func Decode(text []byte) []byte {
 		text = converted
 	}
 	return bytes.TrimPrefix(text, []byte(byteOrderMark))
-}
-
-// Read is os.ReadFile followed by Decode. It leaves no other copy of the text in memory.
-func Read(name string) ([]byte, error) {
-	saved, err := os.ReadFile(name)
-	defer clear(saved)
-	return bytes.Clone(Decode(saved)), err
 }
 
 // PEM is Decode for certificates. It also removes the marks inside a bundle that was joined from several

@@ -1,0 +1,113 @@
+package yamlfile
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"strings"
+	"unicode/utf8"
+)
+
+const (
+	tooDeep = "values are nested too deeply"
+	notUTF8 = "the line is not in UTF-8: save the file as UTF-8"
+)
+
+// causes has what a message of the parser means for the writer of a text. The first match counts.
+var causes = [][2]string{
+	{"unknown anchor", "an alias names no anchor: put a value that begins with * in quotes"},
+	{"tab character", "a tab is used to indent: use blanks"},
+	{"cannot start any token", "a tab is used to indent, or a value that begins with @, % or ` lacks quotes"},
+	{"mapping values are not allowed", "the indentation is wrong, or a value with a colon lacks quotes"},
+	{"escape", `a \ in double quotes begins no escape: use single quotes`},
+	{"hexdecimal", `a \ in double quotes begins no escape: use single quotes`},
+	{"unexpected end of stream", "a quote is never closed"},
+	{"unexpected document indicator", "a quote is never closed"},
+	{"expected ':'", "a name lacks its colon, or the blank after it"},
+	{"expected ','", "a comma or a closing bracket is missing, or a value that begins with a bracket lacks quotes"},
+	{"expected node content", "a closing bracket is missing, or a value that begins with a sign lacks quotes"},
+	{"expected key", "the indentation is wrong, or text follows a closing quote"},
+	{"expected alphabetic or numeric", "a value that begins with * or & lacks quotes"},
+	{"control characters", "the line has a control character"},
+	{"UTF-", notUTF8},
+	{"invalid Unicode", notUTF8},
+	{"incompatible YAML", "the %YAML directive names a version other than 1.1 and 1.2"},
+	{"max depth", tooDeep},
+}
+
+func explain(err error) string {
+	for _, c := range causes {
+		if strings.Contains(err.Error(), c[0]) {
+			return c[1]
+		}
+	}
+	return "the indentation is wrong, or a value that begins with a sign lacks quotes"
+}
+
+// lineReader gives out at most one line at a time, so that its offset tells how far the parser has come.
+type lineReader struct {
+	text   []byte
+	offset int
+}
+
+func (r *lineReader) Read(p []byte) (int, error) {
+	if r.offset == len(r.text) {
+		return 0, io.EOF
+	}
+	next := r.text[r.offset:min(r.offset+len(p), len(r.text))]
+	if end := bytes.IndexByte(next, '\n'); end >= 0 {
+		next = next[:end+1]
+	}
+	r.offset += len(next)
+	return copy(p, next), nil
+}
+
+// searchBytes is how much faultLine may parse again, beyond a few times the text.
+const searchBytes = 1 << 20
+
+// faultLine returns the first line up to which a malformed text has the error that all of it has. The parser
+// itself names the beginning of the enclosing block, or no line. It had read so many bytes when it gave up.
+func faultLine(text []byte, read int, fault error) int {
+	ends := []int{0} // by line
+	for line := range bytes.Lines(text) {
+		if !utf8.Valid(line) && explain(fault) == notUTF8 {
+			return len(ends)
+		}
+		if ends[len(ends)-1] >= read {
+			break
+		}
+		ends = append(ends, ends[len(ends)-1]+len(line))
+	}
+	good, bad := 0, len(ends)-1
+	if bad <= 1 || strings.Contains(fault.Error(), "max depth") {
+		return max(bad, 1)
+	}
+	budget := searchBytes + 4*read
+	faultUpTo := func(line int) string {
+		budget -= ends[line]
+		// The parser words errors differently for a block in its first line.
+		_, err := parseAll(&lineReader{text: append([]byte("\n"), text[:ends[line]]...)})
+		return fmt.Sprint(err)
+	}
+	whole := faultUpTo(bad)
+	try := func(line int) {
+		switch {
+		case line <= good || line >= bad:
+		case faultUpTo(line) == whole:
+			bad = line
+		default:
+			good = line
+		}
+	}
+	// Most faults lie just before the place where the parser gave up. An open quote lies in the line that it names.
+	try(bad - 1)
+	named := 0
+	if _, err := fmt.Sscanf(whole, "yaml: line %d:", &named); err == nil {
+		good = max(good, min(named-2, bad-1))
+		try(named - 1)
+	}
+	for step := 1; bad-good > 1 && budget > 0; step *= 2 {
+		try(max(bad-step, (good+bad)/2))
+	}
+	return bad
+}
