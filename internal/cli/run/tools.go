@@ -13,11 +13,17 @@ import (
 
 // Shell runs a line of the shell, which gets neither dsvctl's variables nor standard input.
 func Shell(ctx context.Context, line string, stdout, stderr io.Writer) error {
+	shell := ShellCommand(ctx, line)
+	shell.Stdout, shell.Stderr = stdout, stderr
+	return shell.Run()
+}
+
+// ShellCommand prepares a line of the shell that does not get dsvctl's variables.
+func ShellCommand(ctx context.Context, line string) *exec.Cmd {
 	shell := exec.CommandContext(ctx, "sh", "-c", line)
 	shell.Env = withoutOurs(os.Environ())
-	shell.Stdout, shell.Stderr = stdout, stderr
 	shell.SysProcAttr = asParent()
-	return shell.Run()
+	return shell
 }
 
 // Editor opens a file in the user's editor, and waits for that.
