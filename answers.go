@@ -212,7 +212,8 @@ type Token struct {
 	Name      string   `json:"name"`
 	Prefixes  []string `json:"prefixes"`
 	Verbs     []string `json:"verbs"`
-	Role      string   `json:"role,omitempty"` // in place of prefixes and verbs
+	Role      string   `json:"role,omitempty"`  // the role, if Roles has only one
+	Roles     []string `json:"roles,omitempty"` // in place of prefixes and verbs
 	Created   Time     `json:"created"`
 	CreatedBy string   `json:"created_by"`
 	Expires   Time     `json:"expires"`

@@ -6,7 +6,7 @@ const MaxJWT = 16 << 10
 // LoginRequest asks for a short-lived token in exchange for a JWT.
 type LoginRequest struct {
 	Issuer  string // the issuer's name in the cluster; "" selects it by the JWT
-	Binding string // the binding's name; "" selects the one binding that admits the JWT
+	Binding string // the binding's name; "" selects all bindings that admit the JWT
 	JWT     Secret
 }
 
@@ -16,10 +16,14 @@ type Login struct {
 	Accessor string `json:"accessor"` // identifies this one token, and is no secret
 	Caller   string `json:"caller"`   // as history has it; the same for all logins of one name through one binding
 	Name     string `json:"name"`
-	Role     string `json:"role,omitempty"`
+	Role     string `json:"role,omitempty"` // the role, if Roles has only one
 	Issuer   string `json:"issuer,omitempty"`
-	Binding  string `json:"binding,omitempty"`
+	Binding  string `json:"binding,omitempty"` // the first of Bindings
 	Expires  Time   `json:"expires"`
+	// Roles has the names of all roles, whose rights add up.
+	Roles []string `json:"roles,omitempty"`
+	// Bindings has the names of all bindings that have admitted the login. The first gives the Caller.
+	Bindings []string `json:"bindings,omitempty"`
 	// IssuerKind is the Kind of the issuer, after a login with a JWT.
 	IssuerKind string `json:"issuer_kind,omitempty"`
 	// TTL is the seconds that are left by the node's clock. It is 0 only for a token that never expires.
@@ -37,7 +41,7 @@ const (
 	ReasonAlgorithm      Code = "unsupported_algorithm"
 	ReasonUnknownIssuer  Code = "unknown_issuer"
 	ReasonUnknownBinding Code = "unknown_binding"
-	ReasonAmbiguous      Code = "ambiguous_binding" // several bindings admit the JWT, and none was named
+	ReasonAmbiguous      Code = "ambiguous_binding" // the bindings that admit the JWT cannot add up: name one
 	ReasonIssuer         Code = "wrong_issuer"
 	ReasonKey            Code = "unknown_key"
 	ReasonSignature      Code = "wrong_signature"
@@ -47,6 +51,7 @@ const (
 	ReasonAudience       Code = "wrong_audience"
 	ReasonClaimMissing   Code = "claim_missing"
 	ReasonClaim          Code = "claim_mismatch"
+	ReasonLoggedOut      Code = "logged_out"        // an administrator has logged the caller out since the JWT was issued
 	ReasonCredentials    Code = "wrong_credentials" // of AppRole
 )
 

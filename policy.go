@@ -46,13 +46,16 @@ type Issuer struct {
 	CA           string `json:"ca,omitempty"`            // PEM, trusted for the URLs in place of the system's roots
 }
 
-// Binding gives a role to certain JWTs of an issuer. Its name is unique among the bindings of that issuer.
+// Binding gives roles to certain JWTs of an issuer. Its name is unique among the bindings of that issuer.
 type Binding struct {
 	PolicyItem
 	Issuer        string              `json:"issuer"`
 	IssuerID      string              `json:"issuer_id"`
-	Role          string              `json:"role"`
+	Role          string              `json:"role"` // the role, if Roles has only one
 	RoleID        string              `json:"role_id"`
+	Roles         []string            `json:"roles"`                     // Their rights add up.
+	RoleIDs       []string            `json:"role_ids"`                  // one for each of Roles
+	Variables     map[string]string   `json:"variables,omitempty"`       // the claim that fills each {name} in the rules of Roles
 	Audiences     []string            `json:"audiences"`                 // A JWT needs one of them.
 	Claims        map[string][]string `json:"claims"`                    // A JWT needs each claim, with one of its values.
 	NameClaim     string              `json:"name_claim,omitempty"`      // names the caller; "" for sub
@@ -62,11 +65,14 @@ type Binding struct {
 
 // Identity describes the caller of a request.
 type Identity struct {
-	Caller  string `json:"caller"` // as histories name it
-	Name    string `json:"name"`
-	Role    string `json:"role,omitempty"`
-	Issuer  string `json:"issuer,omitempty"`  // of a login
-	Binding string `json:"binding,omitempty"` // of a login
-	Rules   []Rule `json:"rules"`
-	Expires Time   `json:"expires"`
+	Caller   string   `json:"caller"` // as histories name it
+	Name     string   `json:"name"`
+	Role     string   `json:"role,omitempty"` // the role, if Roles has only one
+	Roles    []string `json:"roles,omitempty"`
+	Issuer   string   `json:"issuer,omitempty"`   // of a login
+	Binding  string   `json:"binding,omitempty"`  // the first of Bindings
+	Bindings []string `json:"bindings,omitempty"` // of a login
+	Accessor string   `json:"accessor,omitempty"` // of the token, as in a Login
+	Rules    []Rule   `json:"rules"`
+	Expires  Time     `json:"expires"`
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -13,7 +14,7 @@ import (
 
 var bindingNoun = policyNoun{
 	name: auth.BindingType, one: "a binding", arg: "ISSUER/NAME",
-	short: "Manage bindings, which give a role to certain JWTs of an issuer",
+	short: "Manage bindings, which give roles to certain JWTs of an issuer",
 	long: `Create a binding. A JWT must satisfy every flag. Repeat a flag to accept any of
 several values. A * at the start or the end of a value stands for any text.
 For Vault's clients, NAME is the "role" of a login.
@@ -34,13 +35,15 @@ admit every user of the issuer, and is refused.`,
 type bindingFlags struct {
 	spec   policyfile.BindingSpec
 	claims []string
+	vars   []string
 }
 
 func newBindingFlags(f *pflag.FlagSet) policyfile.Spec {
 	flags := new(bindingFlags)
 	s := &flags.spec
 	values := func(v *policyfile.Values, name, usage string) { f.StringArrayVar((*[]string)(v), name, nil, usage) }
-	f.StringVar(&s.Role, "role", "", "role that the logins get")
+	f.StringSliceVar((*[]string)(&s.Role), "role", nil, "role that the logins get; repeat for more")
+	f.StringArrayVar(&flags.vars, "var", nil, "fill {NAME} in the rules of the roles with a claim, as NAME=CLAIM")
 	values(&s.Repository, "repository", "GitHub repository: OWNER/NAME, OWNER/* or its id")
 	values(&s.Project, "project", "GitLab project: GROUP/NAME, GROUP/* or its id")
 	values(&s.Branch, "branch", "branch of the repository or project")
@@ -66,6 +69,17 @@ func (f *bindingFlags) Item(path string) (policyfile.Item, error) {
 			return policyfile.Item{}, errors.New("write a claim like --claim ref_protected=true")
 		}
 		f.spec.Claims[claim] = append(f.spec.Claims[claim], value)
+	}
+	f.spec.Vars = map[string]string{}
+	for _, text := range f.vars {
+		name, claim, ok := strings.Cut(text, "=")
+		if !ok {
+			return policyfile.Item{}, errors.New("write a variable like --var namespace=" + auth.NamespaceClaim)
+		}
+		if _, twice := f.spec.Vars[name]; twice {
+			return policyfile.Item{}, fmt.Errorf("--var %.40s is given twice: one claim fills a variable", name)
+		}
+		f.spec.Vars[name] = claim
 	}
 	return f.spec.Item(path)
 }

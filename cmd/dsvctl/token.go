@@ -39,7 +39,7 @@ Only an operator key can create an administrator's token:
 		if forBackups && len(r.Prefixes) == 0 {
 			r.Prefixes = []string{"/"}
 		}
-		if len(r.Prefixes) == 0 && r.Role == "" {
+		if len(r.Prefixes) == 0 && len(r.Roles) == 0 {
 			return usage("--prefix is missing: name a namespace, or / for all of them. Or give --role")
 		}
 		for i, p := range r.Prefixes {
@@ -94,7 +94,7 @@ Only an operator key can create an administrator's token:
 	})
 	f := cmd.Flags()
 	f.StringVar(&r.Name, "name", "", "name of the token, shown in lists and histories")
-	f.StringVar(&r.Role, "role", "", "role whose rights the token follows, in place of --prefix and --verb")
+	f.StringSliceVar(&r.Roles, "role", nil, "role whose rights the token follows, in place of --prefix and --verb; repeat for more")
 	f.StringArrayVar(&r.Prefixes, "prefix", nil, `namespace, with all below it; repeat for more; / for all`)
 	f.StringSliceVar(&r.Verbs, "verb", nil, auth.AllVerbs.String()+"; or admin or backup alone")
 	completes(cmd, "verb", (auth.AllVerbs | auth.Admin | auth.Backup).Names()...)
@@ -208,9 +208,10 @@ func (a *app) printNewToken(id string, r auth.Request, text dsv.Secret, file str
 		Prefixes []string `json:"prefixes"`
 		Verbs    []string `json:"verbs"`
 		Role     string   `json:"role,omitempty"`
+		Roles    []string `json:"roles,omitempty"`
 		Text     string   `json:"token,omitempty"`
 		File     string   `json:"file,omitempty"`
-	}{ID: id, Name: r.Name, Prefixes: r.Prefixes, Verbs: r.Verbs, Role: r.Role, File: file}
+	}{ID: id, Name: r.Name, Prefixes: r.Prefixes, Verbs: r.Verbs, Role: auth.Only(r.Roles), Roles: r.Roles, File: file}
 	if file == "" {
 		v.Text = string(text.Reveal())
 	}

@@ -70,7 +70,7 @@ func (a *app) tokenTable(w io.Writer, list []dsv.Token) {
 		prefixes := strings.Join(lists.Map(t.Prefixes, func(p string) string { return cmp.Or(p, "(all)") }), ",")
 		verbs := strings.Join(t.Verbs, ",")
 		if len(t.Verbs) == 0 {
-			prefixes, verbs = "-", "role:"+t.Role
+			prefixes, verbs = "-", "role:"+strings.Join(listOr(t.Roles, t.Role), ",")
 		}
 		output.Row(w, t.ID, t.Name, prefixes, verbs, date(t.Created), t.CreatedBy, date(t.Expires))
 	}

@@ -23,11 +23,14 @@ func whoamiCommand(a *app) *cobra.Command {
 		return a.print(id, func(w io.Writer) {
 			output.Row(w, "name", id.Name)
 			output.Row(w, "caller", id.Caller)
-			if id.Binding != "" {
-				output.Row(w, "binding", auth.BindingPath(id.Issuer, id.Binding))
+			if auth.IsAccessor(id.Accessor) { // That of a static token is in the line above.
+				output.Row(w, "accessor", id.Accessor)
 			}
-			if id.Role != "" {
-				output.Row(w, "role", id.Role)
+			for _, binding := range listOr(id.Bindings, id.Binding) {
+				output.Row(w, "binding", auth.BindingPath(id.Issuer, binding))
+			}
+			for _, role := range listOr(id.Roles, id.Role) {
+				output.Row(w, "role", role)
 			}
 			for _, rule := range id.Rules {
 				output.Row(w, "rule", policyfile.FormatRule(rule))
@@ -38,6 +41,14 @@ func whoamiCommand(a *app) *cobra.Command {
 			output.Row(w, "expires", describeEnd(id.Expires))
 		})
 	})
+}
+
+// listOr returns a list of roles or bindings, or else the single one with which an older node answers.
+func listOr(list []string, single string) []string {
+	if len(list) == 0 && single != "" {
+		return []string{single}
+	}
+	return list
 }
 
 func describeEnd(t dsv.Time) string {

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
@@ -22,11 +24,13 @@ const (
 	maxValues     = 64 // of one condition, and audiences
 )
 
-// Binding gives a role to certain JWTs of an issuer. It counts only while both exist under their ids.
+// Binding gives roles to certain JWTs of an issuer. It counts only while the issuer and one of the roles exist under
+// their ids.
 type Binding struct {
 	Item
 	Issuer, IssuerID string
-	Role, RoleID     string
+	Roles            []RoleRef
+	Variables        []Variable // sorted by name
 	Audiences        []string
 	Conditions       []Condition
 	NameClaim        string // "" for sub
@@ -40,6 +44,10 @@ func BindingPath(issuer, name string) string { return issuer + "/" + name }
 // Path returns ISSUER/NAME.
 func (b *Binding) Path() string { return BindingPath(b.Issuer, b.Name) }
 
+// MustBeNamed reports whether a binding counts only for a login that names it. That holds for the bindings of a prefix's
+// administrator, who could otherwise shorten or end the logins of everybody.
+func (b *Binding) MustBeNamed() bool { return strings.Contains(b.Name, ":") }
+
 // AgeLimit returns how long after its iat a JWT of the binding's issuer is accepted, or 0 for no limit.
 func (b *Binding) AgeLimit(issuer *Issuer) time.Duration {
 	if b.MaxAge == 0 && issuer.Kind == dsv.IssuerKubernetes {
@@ -49,15 +57,25 @@ func (b *Binding) AgeLimit(issuer *Issuer) time.Duration {
 }
 
 // BindingSetting returns the setting that creates a binding. If b has an id, the setting follows b's revision
-// instead. It names role and issuer, and the log looks up their ids.
+// instead. It names roles and issuer, and the log looks up their ids.
 func BindingSetting(b dsv.Binding) (*Setting, error) {
 	body := &metapb.Binding{
 		Issuer:    b.Issuer,
-		Role:      b.Role,
 		Audiences: b.Audiences,
 		NameClaim: b.NameClaim,
 		TtlS:      cmp.Or(b.TTLSeconds, seconds(DefaultTTL)),
 		MaxAgeS:   b.MaxAgeSeconds,
+	}
+	body.Roles = sortedSet(b.Roles)
+	if b.Role != "" {
+		body.Roles = sortedSet(append(body.Roles, b.Role))
+	}
+	for _, name := range slices.Sorted(maps.Keys(b.Variables)) {
+		body.Variables = append(body.Variables, &metapb.Binding_Variable{Name: name, Claim: b.Variables[name]})
+	}
+	if len(body.Roles) == 1 && len(body.Variables) == 0 { // Every level has this form.
+		body.Role = body.Roles[0]
+		body.Roles = nil
 	}
 	for _, claim := range slices.Sorted(maps.Keys(b.Claims)) {
 		body.Conditions = append(body.Conditions, &metapb.Binding_Condition{Claim: claim, Values: b.Claims[claim]})
@@ -77,20 +95,25 @@ func parseBinding(m *metapb.PolicyItem) (*Binding, error) {
 		Item:      itemOf(m),
 		Issuer:    body.GetIssuer(),
 		IssuerID:  body.GetIssuerId(),
-		Role:      body.GetRole(),
-		RoleID:    body.GetRoleId(),
+		Roles:     RolesOf(body),
+		Variables: variablesOf(body),
 		Audiences: body.GetAudiences(),
 		NameClaim: body.GetNameClaim(),
 		TTL:       time.Duration(body.GetTtlS()) * time.Second,
 		MaxAge:    time.Duration(body.GetMaxAgeS()) * time.Second,
 	}
 	for _, c := range body.GetConditions() {
-		b.Conditions = append(b.Conditions, Condition{Claim: c.GetClaim(), Values: c.GetValues()})
+		b.Conditions = append(b.Conditions, Condition{
+			Claim:             c.GetClaim(),
+			Values:            c.GetValues(),
+			ignoresDomainCase: body.GetIgnoresDomainCase() && isEmail(c.GetClaim()),
+		})
 	}
 	err := cmp.Or(
 		CheckName("name", b.Name),
 		CheckName("issuer", b.Issuer),
-		CheckName("role", b.Role),
+		checkRoles(b.Roles),
+		checkVariables(b.Variables),
 		checkValues("audiences", b.Audiences),
 		checkText("name_claim", b.nameClaim()),
 		checkConditions(b.Conditions),
@@ -98,7 +121,7 @@ func parseBinding(m *metapb.PolicyItem) (*Binding, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(b.Conditions, b.excludesStrangers) {
+	if b.admitsStrangers() {
 		return nil, errStrangers
 	}
 	return b, nil
@@ -142,12 +165,24 @@ func (b *Binding) Describe() dsv.Binding {
 	for _, c := range b.Conditions {
 		claims[c.Claim] = c.Values
 	}
+	var variables map[string]string
+	if len(b.Variables) > 0 {
+		variables = map[string]string{}
+	}
+	for _, v := range b.Variables {
+		variables[v.Name] = v.Claim
+	}
+	names := RoleNames(b.Roles)
+	ids := lists.Map(b.Roles, func(r RoleRef) string { return r.ID })
 	return dsv.Binding{
 		PolicyItem:    b.Item,
 		Issuer:        b.Issuer,
 		IssuerID:      b.IssuerID,
-		Role:          b.Role,
-		RoleID:        b.RoleID,
+		Role:          Only(names),
+		RoleID:        Only(ids),
+		Roles:         names,
+		RoleIDs:       ids,
+		Variables:     variables,
 		Audiences:     b.Audiences,
 		Claims:        claims,
 		NameClaim:     b.NameClaim,

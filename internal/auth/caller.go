@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/dsvault/dsv"
 )
@@ -11,14 +12,16 @@ import (
 // Caller is an authenticated caller, with its rights at one revision of the settings. A nil or zero Caller
 // may do nothing.
 type Caller struct {
-	ID              string    // "token:<id>" or "login:<hash>", as records carry it
-	Account         string    // what limits count for: the ID of a token, or "binding:<id>" for all logins of a binding
-	Name            string    // for people
-	Revision        uint64    // of the settings that authenticated the caller
-	Role            string    // the name of the role that the rules come from, or ""
-	Issuer, Binding string    // their names for a login, or ""
-	ExpiresMicros   int64     // 0 = never
-	Rights          []RuleSet // one for each role, and they add up
+	ID            string    // "token:<id>" or "login:<hash>", as records carry it
+	Account       string    // what limits count for: the ID of a token, or "binding:<id>" for all logins of a binding
+	Name          string    // for people
+	Revision      uint64    // of the settings that authenticated the caller
+	Issuer        string    // its name for a login, or ""
+	Bindings      []string  // their names for a login; the first gives the ID
+	ExpiresMicros int64     // 0 = never
+	Rights        []RuleSet // one for each role, and they add up
+
+	deletedRoles []string
 }
 
 // ErrDenied refuses a caller who lacks a right. It names nothing, and is the same whether a secret exists or not.
@@ -151,21 +154,26 @@ func (c *Caller) String() string {
 	switch {
 	case c == nil:
 		return "this token"
-	case c.Role != "":
-		return fmt.Sprintf("%s (%s, role %s)", c.Name, c.ID, c.Role)
+	case len(c.RoleNames()) > 0:
+		return fmt.Sprintf("%s (%s, role %s)", c.Name, c.ID, strings.Join(c.RoleNames(), " and "))
 	}
 	return fmt.Sprintf("%s (%s)", c.Name, c.ID)
 }
 
 // Describe is what callers see of themselves.
 func (c *Caller) Describe() dsv.Identity {
-	return dsv.Identity{
-		Caller:  c.ID,
-		Name:    c.Name,
-		Role:    c.Role,
-		Issuer:  c.Issuer,
-		Binding: c.Binding,
-		Rules:   describeRules(c.Rules()),
-		Expires: dsv.TimeOf(c.ExpiresMicros),
+	id := dsv.Identity{
+		Caller:   c.ID,
+		Name:     c.Name,
+		Role:     Only(c.RoleNames()),
+		Roles:    c.RoleNames(),
+		Issuer:   c.Issuer,
+		Bindings: c.Bindings,
+		Rules:    describeRules(c.Rules()),
+		Expires:  dsv.TimeOf(c.ExpiresMicros),
 	}
+	if len(c.Bindings) > 0 {
+		id.Binding = c.Bindings[0]
+	}
+	return id
 }

@@ -48,7 +48,7 @@ type Link struct {
 type Accessor [sha256.Size]byte
 
 // String returns enough of the accessor to tell tokens apart.
-func (a Accessor) String() string { return hex.EncodeToString(a[:12]) }
+func (a Accessor) String() string { return hex.EncodeToString(a[:accessorSize/2]) }
 
 func (l Link) accessor(parent Accessor) Accessor {
 	const tag = 3 // It differs from those of the roots.
@@ -226,6 +226,9 @@ func (s *TokenSet) CallerOf(c *Chain, nowMicros int64) (*Caller, error) {
 	if nowMicros >= c.EndMicros() {
 		return nil, errRefused
 	}
+	if s.Policy().HasLoggedOut(c) {
+		return nil, errLoggedOut
+	}
 	if c.Pass == nil {
 		g, err := s.active(c.Static, nowMicros)
 		if err != nil {
@@ -239,15 +242,5 @@ func (s *TokenSet) CallerOf(c *Chain, nowMicros int64) (*Caller, error) {
 	if !ok {
 		return nil, errRefused
 	}
-	return &Caller{
-		ID:            c.callerID,
-		Account:       "binding:" + c.Pass.BindingID,
-		Name:          c.Pass.Name,
-		Revision:      s.revision,
-		Role:          terms.Role.Name,
-		Issuer:        terms.Issuer.Name,
-		Binding:       terms.Binding.Name,
-		ExpiresMicros: c.EndMicros(),
-		Rights:        []RuleSet{terms.Role.RuleSet()},
-	}, nil
+	return terms.Caller(s, c), nil
 }

@@ -48,10 +48,15 @@ func ParseSigner(cluster string, text []byte) (*Signer, error) {
 }
 
 // Text returns the token of the chain, whose key follows from secret. The caller wipes it. Endorsements beyond the
-// first k are left out where they would make it longer than 1,024 characters.
+// first k are left out where they would make it longer than 1,024 characters. Further bindings and the values of
+// variables do not count there, so that they cost a pass none of its spare endorsements.
 func (c *Chain) Text(secret dsv.Secret, k int) dsv.Secret {
 	size := len(chainScheme) + base64.RawURLEncoding.EncodedLen(secretSize+len(c.encoded))
-	if size > shortText && len(c.Endorsements) > k {
+	limit := shortText
+	if c.Pass != nil {
+		limit += base64.RawURLEncoding.EncodedLen(len(c.Pass.extension()))
+	}
+	if size > limit && len(c.Endorsements) > k {
 		shorter := *c
 		shorter.Endorsements = c.Endorsements[:len(c.Endorsements)-1]
 		return NewChain(shorter).Text(secret, k)

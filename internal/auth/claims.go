@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
 // Condition demands that a claim of a JWT has one of some values.
@@ -20,6 +21,35 @@ import (
 type Condition struct {
 	Claim  string
 	Values []string
+
+	ignoresDomainCase bool
+}
+
+// DomainCaseLevel is the level of records from which a binding that is stored ignores the letter case of the domain in
+// the claim email. One that was stored before keeps its meaning.
+const DomainCaseLevel = 6
+
+// BindsEmail reports whether a binding has a condition on the claim email.
+func BindsEmail(m *metapb.Binding) bool {
+	return slices.ContainsFunc(m.GetConditions(), func(c *metapb.Binding_Condition) bool { return isEmail(c.GetClaim()) })
+}
+
+func isEmail(claim string) bool { return claim == "email" || claim == "/email" }
+
+// lowerDomain returns an address with its domain in lower case. It changes only A to Z, since Unicode's rules would turn
+// other domains into this one.
+func lowerDomain(address string) string {
+	at := strings.LastIndexByte(address, '@')
+	if at < 0 {
+		return address
+	}
+	lower := []byte(address)
+	for i := at; i < len(lower); i++ {
+		if 'A' <= lower[i] && lower[i] <= 'Z' {
+			lower[i] += 'a' - 'A'
+		}
+	}
+	return string(lower)
 }
 
 // ClaimError says which claim of a JWT a binding refuses. It does not reveal what the binding expects.
@@ -68,14 +98,18 @@ func shortName(name string) string {
 // Accepts reports whether one value of the claim satisfies the condition.
 func (c Condition) Accepts(value string) bool {
 	return slices.ContainsFunc(c.Values, func(pattern string) bool {
-		if prefix, open := strings.CutSuffix(pattern, "*"); open {
-			return strings.HasPrefix(value, prefix)
-		}
-		if suffix, open := strings.CutPrefix(pattern, "*"); open {
-			return strings.HasSuffix(value, suffix)
-		}
-		return value == pattern
+		return valueMatches(pattern, value) || c.ignoresDomainCase && valueMatches(lowerDomain(pattern), lowerDomain(value))
 	})
+}
+
+func valueMatches(pattern, value string) bool {
+	if prefix, open := strings.CutSuffix(pattern, "*"); open {
+		return strings.HasPrefix(value, prefix)
+	}
+	if suffix, open := strings.CutPrefix(pattern, "*"); open {
+		return strings.HasSuffix(value, suffix)
+	}
+	return value == pattern
 }
 
 func malformedPattern(pattern string) bool {
@@ -84,8 +118,8 @@ func malformedPattern(pattern string) bool {
 
 var pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")
 
-// ClaimValues returns the texts that a [Condition] on a claim is compared with.
-func ClaimValues(claims map[string]any, claim string) []string {
+// claimValue returns a claim as JSON has it, or nil.
+func claimValue(claims map[string]any, claim string) any {
 	value := claims[claim]
 	if pointer, ok := strings.CutPrefix(claim, "/"); ok {
 		value = claims
@@ -94,6 +128,12 @@ func ClaimValues(claims map[string]any, claim string) []string {
 			value = object[pointerEscapes.Replace(name)]
 		}
 	}
+	return value
+}
+
+// ClaimValues returns the texts that a [Condition] on a claim is compared with.
+func ClaimValues(claims map[string]any, claim string) []string {
+	value := claimValue(claims, claim)
 	elements, isList := value.([]any)
 	if !isList {
 		elements = []any{value}

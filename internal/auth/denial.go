@@ -28,7 +28,7 @@ func (c *Caller) Denial(v Verb, ns dsv.Namespace) error {
 		where = "every namespace"
 	}
 	detail := fmt.Sprintf("%v lacks the %s %s in %s", c, rights, strings.Join(lacking, ", "), where)
-	if c != nil && c.Role != "" && len(c.Rights) == 0 {
+	if c != nil && c.lostAllRoles() {
 		detail += ", because its role was deleted"
 	}
 	return &dsv.Error{Kind: dsv.KindDenied, Code: dsv.CodeDenied, Detail: detail, Err: ErrExplained}

@@ -60,8 +60,8 @@ type Grant struct {
 	Key           [ed25519.PublicKeySize]byte // the public half of Token.Key
 	Prefixes      []Prefix
 	Verbs         Verb
-	Role, RoleID  string // A token has a role, or else prefixes and verbs.
-	ExpiresMicros int64  // first microsecond in which it no longer counts; 0 = never
+	Roles         []RoleRef // A token has roles, or else prefixes and verbs.
+	ExpiresMicros int64     // first microsecond in which it no longer counts; 0 = never
 	CreatedMicros int64
 	CreatedBy     string
 }
@@ -82,15 +82,15 @@ func (g Grant) Validate() error {
 	if !printable(g.CreatedBy) {
 		bad("created_by", "is longer than 128 bytes or not printable text")
 	}
-	if len(g.Prefixes) == 0 && g.Role == "" || len(g.Prefixes) > MaxPrefixes {
+	if len(g.Prefixes) == 0 && len(g.Roles) == 0 || len(g.Prefixes) > MaxPrefixes {
 		bad("prefixes", "must be 1 to 64 prefixes")
 	}
 	if slices.Contains(g.Prefixes, Prefix{}) {
 		bad("prefixes", "has a prefix that covers nothing")
 	}
 	switch {
-	case g.Role != "":
-		faults = append(faults, CheckName("role", g.Role))
+	case len(g.Roles) > 0:
+		faults = append(faults, checkRoles(g.Roles))
 	case g.Verbs&Admin != 0 && g.Verbs != Admin:
 		bad("verbs", "has admin with others: an administrator's token does nothing else, so make a second token for them")
 	case g.Verbs&Backup != 0 && g.Verbs != Backup:
@@ -111,19 +111,20 @@ func (g Grant) Validate() error {
 
 // CountsAt reports whether a grant uses only what a level of records has.
 func (g Grant) CountsAt(level uint32) bool {
-	if g.Role != "" {
+	if len(g.Roles) > 1 {
+		return level >= SeveralRolesLevel
+	}
+	if len(g.Roles) == 1 {
 		return level >= PolicyLevel
 	}
 	return VerbsAt(level).Has(g.Verbs)
 }
 
-// Caller returns the bearer of the token at a revision of the settings. It has no rights if its role is deleted.
+// Caller returns the bearer of the token at a revision of the settings. A deleted role gives it no rights.
 func (g *Grant) Caller(revision uint64, policy *Policy) *Caller {
-	c := &Caller{ID: "token:" + g.ID, Name: g.Name, Revision: revision, Role: g.Role, ExpiresMicros: g.ExpiresMicros}
+	c := &Caller{ID: "token:" + g.ID, Name: g.Name, Revision: revision, ExpiresMicros: g.ExpiresMicros}
 	c.Account = c.ID
-	if role := policy.Role(g.RoleID); role != nil {
-		c.Rights = []RuleSet{role.RuleSet()}
-	}
+	c.addRoles(policy, g.Roles, nil)
 	if len(g.Prefixes) > 0 {
 		rules := make([]Rule, len(g.Prefixes))
 		for i, p := range g.Prefixes {
@@ -143,12 +144,12 @@ func FromProto(m *metapb.Token) (Grant, error) {
 		ExpiresMicros: m.GetExpiresUs(),
 		CreatedMicros: m.GetCreatedUs(),
 		CreatedBy:     m.GetCreatedBy(),
-	}
-	if len(m.GetPrefixes()) == 0 && len(m.GetVerbs()) == 0 { // Nodes below PolicyLevel ignore a role beside them too.
-		g.Role = m.GetRole()
-		g.RoleID = m.GetRoleId()
+		Roles:         TokenRoles(m),
 	}
 	var faults []error
+	if len(g.Roles) == 1 && m.GetRole() == "" {
+		faults = append(faults, dsv.Invalid("roles", "must be two or more"))
+	}
 	if len(m.GetKey()) == len(g.Key) {
 		copy(g.Key[:], m.GetKey())
 	}
@@ -164,10 +165,20 @@ func FromProto(m *metapb.Token) (Grant, error) {
 	return g, nil
 }
 
+// TokenRoles returns the roles of a token setting. It ignores any beside prefixes or verbs, as nodes below PolicyLevel do.
+func TokenRoles(m *metapb.Token) []RoleRef {
+	if len(m.GetPrefixes())+len(m.GetVerbs()) > 0 {
+		return nil
+	}
+	return RolesOf(m)
+}
+
 // Describe is what people see of a token setting.
 func Describe(m *metapb.Token) dsv.Token {
 	verbs, _ := ParseVerbs(m.GetVerbs()) // a setting may repeat them
-	return dsv.Token{ID: m.GetId(), Name: m.GetName(), Prefixes: append([]string{}, m.GetPrefixes()...), Verbs: verbs.Names(), Role: m.GetRole(),
+	roles := RoleNames(TokenRoles(m))
+	return dsv.Token{ID: m.GetId(), Name: m.GetName(), Prefixes: append([]string{}, m.GetPrefixes()...), Verbs: verbs.Names(),
+		Role: Only(roles), Roles: roles,
 		Created: dsv.TimeOf(m.GetCreatedUs()), CreatedBy: m.GetCreatedBy(), Expires: dsv.TimeOf(m.GetExpiresUs())}
 }
 

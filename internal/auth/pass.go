@@ -18,8 +18,10 @@ const LoginPrefix = "login:"
 
 // Pass is the public part of the token that a login gives. It counts once k members have signed it for the cluster.
 type Pass struct {
-	BindingID, RoleID               string
+	BindingID, RoleID               string // of the binding with the lowest id, and of its first role
 	BindingRevision, IssuerRevision uint64
+	Values                          []string    // of that binding's variables
+	Others                          []Admission // of the other bindings
 
 	Settings  uint64 // a revision of the settings that has all of the above; a node that lacks it lags
 	Name      string // of the caller
@@ -35,6 +37,7 @@ func (p *Pass) Bytes() []byte {
 	b.AddUint64(p.BindingRevision)
 	b.AddUint64(p.IssuerRevision)
 	b.AddUint64(p.Settings)
+	b.AddBytes(p.extension())
 	b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(p.Name)) })
 	b.AddBytes(p.Key[:])
 	b.AddUint64(uint64(p.EndMicros))
@@ -58,6 +61,7 @@ func (p *Pass) read(s *cryptobyte.String) bool {
 		s.ReadUint64(&p.BindingRevision) &&
 		s.ReadUint64(&p.IssuerRevision) &&
 		s.ReadUint64(&p.Settings) &&
+		p.readExtension(s) &&
 		s.ReadUint8LengthPrefixed(&name) &&
 		s.CopyBytes(p.Key[:]) &&
 		readEnd(s, &p.EndMicros)
@@ -70,24 +74,6 @@ func (p *Pass) CallerID() string {
 	const characters = 26 // With the prefix, this is the longest author that history keeps.
 	sum := crypt.Sum([]byte(p.BindingID + p.Name))
 	return LoginPrefix + strings.ToLower(base32.StdEncoding.EncodeToString(sum)[:characters])
-}
-
-// Terms are the settings that a pass rests on.
-type Terms struct {
-	Issuer  *Issuer
-	Binding *Binding
-	Role    *Role
-}
-
-// TermsOf returns the settings of a pass. It returns false if one is deleted, or if binding or issuer have changed.
-func (s *TokenSet) TermsOf(p *Pass) (Terms, bool) {
-	policy := s.Policy()
-	binding := policy.Binding(p.BindingID)
-	if binding == nil || binding.Revision != p.BindingRevision || binding.RoleID != p.RoleID {
-		return Terms{}, false
-	}
-	t := Terms{Issuer: policy.Issuer(binding.IssuerID), Binding: binding, Role: policy.Role(p.RoleID)}
-	return t, t.Role != nil && t.Issuer != nil && t.Issuer.Revision == p.IssuerRevision
 }
 
 // Endorsement is the signature of a member's store on a pass.

@@ -26,7 +26,7 @@ type Request struct {
 	Name     string        // for people
 	Prefixes []string      // namespaces, each with all below it; "" = all
 	Verbs    []string      // see AllVerbs, or admin alone
-	Role     string        // in place of Prefixes and Verbs
+	Roles    []string      // in place of Prefixes and Verbs
 	Life     time.Duration // from when the log has it; 0 = for ever
 }
 
@@ -36,17 +36,22 @@ func Issue(t Token, r Request) (*metapb.Setting, error) {
 	switch {
 	case r.Name == "":
 		return nil, dsv.Invalid("name", "is missing: say what the token is for")
-	case r.Role != "" && len(r.Prefixes)+len(r.Verbs) > 0:
+	case len(r.Roles) > 0 && len(r.Prefixes)+len(r.Verbs) > 0:
 		return nil, dsv.Invalid("role", "says what the token may do: give no prefixes or verbs with it")
-	case r.Role == "" && len(r.Prefixes) == 0:
+	case len(r.Roles) == 0 && len(r.Prefixes) == 0:
 		return nil, dsv.Invalid("prefixes", `is missing: name the namespaces, or "" for all`)
-	case r.Role == "" && len(r.Verbs) == 0:
+	case len(r.Roles) == 0 && len(r.Verbs) == 0:
 		return nil, dsv.Invalid("verbs", "is missing: name one or more of "+AllVerbs.String())
 	case r.Life != 0 && r.Life < time.Second:
 		return nil, dsv.Invalid("life", "must be at least 1s")
 	}
 	key := t.Public()
-	row := &metapb.Token{Id: t.ID, Key: key[:], Name: r.Name, Prefixes: r.Prefixes, Verbs: r.Verbs, Role: r.Role, LifeUs: r.Life.Microseconds()}
+	row := &metapb.Token{Id: t.ID, Key: key[:], Name: r.Name, Prefixes: r.Prefixes, Verbs: r.Verbs, LifeUs: r.Life.Microseconds()}
+	if roles := sortedSet(r.Roles); len(roles) == 1 {
+		row.Role = roles[0]
+	} else {
+		row.Roles = roles
+	}
 	if _, err := FromProto(row); err != nil {
 		first := dsv.AsError(err)
 		return nil, dsv.Invalid(first.Field, first.Detail)

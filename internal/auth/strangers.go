@@ -12,12 +12,15 @@ import (
 var errStrangers = dsv.Invalid("claims", "would admit strangers: bind one that says who the caller is, such as sub, "+
 	"repository, project_path, groups, a verified email, or the name claim. A * may only follow a whole owner, as in acme/*")
 
+// NamespaceClaim is the claim with the Kubernetes namespace of a pod.
+const NamespaceClaim = "/kubernetes.io/namespace"
+
 // identityClaims name a caller, or an organization that it belongs to.
 var identityClaims = []string{
 	"sub", "oid", "tid", "hd",
 	"repository", "repository_id", "repository_owner", "repository_owner_id", "enterprise_id", "workflow_ref",
 	"project_path", "project_id", "namespace_path", "namespace_id", "job_project_path", "job_project_id",
-	"/kubernetes.io/namespace", "/kubernetes.io/serviceaccount/uid",
+	NamespaceClaim, "/kubernetes.io/serviceaccount/uid",
 }
 
 // commonClaims have values that any user of an issuer can get. They name nobody, even as the name claim.
@@ -25,6 +28,13 @@ var commonClaims = []string{
 	"iss", "aud", "azp", "exp", "nbf", "iat", "nonce", "scope", "name", "email_verified",
 	"ref", "ref_path", "ref_type", "ref_protected", "environment", "event_name", "workflow", "job_workflow_ref",
 	"pipeline_source", "/kubernetes.io/serviceaccount/name", "/kubernetes.io/pod/name",
+}
+
+// admitsStrangers reports whether other users of a shared issuer could log in. A variable for a pod's namespace counts
+// as a condition does, since it keeps each namespace to its own secrets.
+func (b *Binding) admitsStrangers() bool {
+	isNamespace := func(v Variable) bool { return v.Claim == NamespaceClaim }
+	return !slices.ContainsFunc(b.Conditions, b.excludesStrangers) && !slices.ContainsFunc(b.Variables, isNamespace)
 }
 
 // excludesStrangers reports whether a condition alone keeps out the other users of a shared issuer.

@@ -1,5 +1,5 @@
 // Package control is the state machine of the control topic, which holds the cluster's CONFIGs and its settings.
-// A setting creates or revokes a token, or changes a role, an issuer or a binding.
+// A setting creates or revokes a token, changes a role, an issuer or a binding, or logs somebody out.
 //
 // The machine is deterministic, like package meta: [Apply] depends only on the rows of a store transaction and on
 // the record, so all nodes that apply the same records have the same rows. It reads no clock, draws nothing at
@@ -14,6 +14,7 @@
 //	"dremoved-token:" id       a revoked token
 //	"drole:" id                a role; likewise "dissuer:" and "dbinding:"
 //	"dremoved-item:" type:id   a deleted role, issuer or binding
+//	"dlogout:" id              the last logout of an accessor or a name
 //	'r' 'c' epoch(8)           a signed CONFIG that took effect in the control topic
 //	'r' 'n' epoch(8)           a signed CONFIG that took effect in another partition
 //	'r' 'p'                    the newest applied offset(8), and the revision(8)

@@ -31,6 +31,8 @@ var pureNames = map[string][]string{
 		"Admin", "Backup", "Change", "FromProto", "Grant", "IsID", "NewTokenSet", "Operator", "Scope", "Signed", "SignedByAny",
 		"TokenSet", "TokenType",
 		"BindingType", "IDPrefix", "IssuerType", "ItemPath", "ItemType", "ParseItem", "PolicyLevel", "RoleType",
+		"BindsEmail", "CheckRulesAt", "DomainCaseLevel", "RoleNames", "RolesOf", "SeveralRolesLevel",
+		"IsLogoutID", "LogoutLevel", "LogoutType", "ParseLogout",
 	},
 	module + "/internal/control/datastore": {"Codec", "Field", "Index", "ItemRows", "NewType", "Set", "Text", "Time", "Type"},
 	module + "/internal/commitlog":         {"Control", "Record"},

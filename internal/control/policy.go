@@ -95,12 +95,7 @@ func validateItem(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (
 		return nil, err
 	}
 	if b := item.GetBinding(); b != nil {
-		if b.IssuerId, err = idOfName(tx, issuers, b.GetIssuer()); err != nil {
-			return nil, err
-		}
-		if b.RoleId, err = idOfName(tx, roles, b.GetRole()); err != nil {
-			return nil, err
-		}
+		return item, completeBinding(tx, conf.Level, b)
 	}
 	return item, nil
 }
@@ -181,6 +176,8 @@ func itemHolds(tx store.Txn, k *itemKind, s *metapb.Setting) (bool, error) {
 	if b := item.GetBinding(); b != nil {
 		b.IssuerId = stored.GetBinding().GetIssuerId()
 		b.RoleId = stored.GetBinding().GetRoleId()
+		b.RoleIds = stored.GetBinding().GetRoleIds()
+		b.IgnoresDomainCase = stored.GetBinding().GetIgnoresDomainCase()
 	}
 	return proto.Equal(item, stored), nil
 }

@@ -13,6 +13,8 @@ import (
 func Summary(s *metapb.Setting) string {
 	what := s.GetType() + " " + s.GetId()
 	switch {
+	case s.GetType() == auth.LogoutType:
+		return logoutSummary(s)
 	case IsRevocation(s) && s.GetType() == auth.TokenType:
 		return "revoke " + what
 	case IsRevocation(s):

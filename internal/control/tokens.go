@@ -12,7 +12,7 @@ var activeTokens = &kind[*metapb.Token]{
 		datastore.Text("name", (*metapb.Token).GetName),
 		datastore.Set("prefix", indexedPrefixes),
 		datastore.Set("verb", (*metapb.Token).GetVerbs),
-		datastore.Text("role", (*metapb.Token).GetRole),
+		datastore.Set("role", indexedRoles),
 		datastore.Text("created_by", (*metapb.Token).GetCreatedBy),
 		datastore.Time("created", (*metapb.Token).GetCreatedUs),
 		datastore.Time("expires", (*metapb.Token).GetExpiresUs),
@@ -32,6 +32,14 @@ func indexedPrefixes(t *metapb.Token) []string {
 		prefixes = append(prefixes, prefix)
 	}
 	return prefixes
+}
+
+// indexedRoles has the empty name for a token without a role, so that a query can find those.
+func indexedRoles(t *metapb.Token) []string {
+	if roles := auth.RolesOf(t); len(roles) > 0 {
+		return auth.RoleNames(roles)
+	}
+	return []string{""}
 }
 
 // Tokens returns the type of the tokens that are not revoked, for queries. Only Apply may write them.

@@ -45,6 +45,9 @@ func decide(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (write 
 	if err := verifySigner(tx, conf, s, at); err != nil {
 		return nil, err
 	}
+	if s.GetType() == auth.LogoutType {
+		return decideLogout(tx, conf, s, at)
+	}
 	if k := itemKindOf(s.GetType()); k != nil {
 		item, err := validateItem(tx, conf, s, at)
 		if item == nil {
@@ -61,6 +64,9 @@ func decide(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (write 
 
 // Holds reports whether the rows are as a setting would leave them. It does not verify the signature.
 func Holds(tx store.Txn, s *metapb.Setting) (bool, error) {
+	if s.GetType() == auth.LogoutType {
+		return logoutHolds(tx, s)
+	}
 	if k := itemKindOf(s.GetType()); k != nil {
 		return itemHolds(tx, k, s)
 	}
@@ -115,6 +121,9 @@ func isExtended(prefix string) bool {
 
 // checkForm refuses a setting of an unknown type, or with a revision that its type cannot have.
 func checkForm(s *metapb.Setting) error {
+	if s.GetType() == auth.LogoutType {
+		return checkLogoutForm(s)
+	}
 	isItem := itemKindOf(s.GetType()) != nil
 	knownType := isItem || s.GetType() == auth.TokenType
 	if !auth.IsID(s.GetId()) || !knownType || len(s.GetValue()) > MaxSetting {
@@ -148,11 +157,14 @@ func tokenOf(tx store.Txn, level uint32, s *metapb.Setting, at int64) (*metapb.T
 	if grant.Verbs == auth.Backup && !grant.CountsAt(level) {
 		return nil, dsv.Invalid("", "the verb backup needs level 5: upgrade all nodes, then run dsvctl log upgrade")
 	}
+	if len(grant.Roles) > 1 && !grant.CountsAt(level) {
+		return nil, errSeveralRolesLevel
+	}
 	if !grant.CountsAt(level) {
 		return nil, errPolicyLevel
 	}
-	if grant.Role != "" {
-		if t.RoleId, err = idOfName(tx, roles, grant.Role); err != nil {
+	if len(grant.Roles) > 0 {
+		if err := findRoles(tx, t.GetRole(), &t.RoleId, t.GetRoles(), &t.RoleIds); err != nil {
 			return nil, err
 		}
 	}

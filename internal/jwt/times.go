@@ -44,6 +44,9 @@ func (t *Token) CheckTimes(now time.Time, maxAge time.Duration) (faults []dsv.Fa
 	return faults
 }
 
+// IssuedAt returns the time of the claim iat, and false if the JWT has none.
+func (t *Token) IssuedAt() (time.Time, bool) { return numericDate(t.Claims["iat"]) }
+
 // numericDate reads seconds since 1970, which may have a fraction.
 func numericDate(value any) (time.Time, bool) {
 	number, _ := value.(json.Number)

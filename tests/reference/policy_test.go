@@ -41,7 +41,7 @@ func (a *author) policySetting(now *auth.Policy) (*auth.Setting, error) {
 		claims := map[string][]string{"sub": {name()}}
 		return auth.BindingSetting(dsv.Binding{PolicyItem: item, Issuer: name(), Role: name(), Audiences: []string{"dsv"}, Claims: claims})
 	}
-	return auth.Issue(auth.NewToken(), auth.Request{Name: "t", Role: name()})
+	return auth.Issue(auth.NewToken(), auth.Request{Name: "t", Roles: []string{name()}})
 }
 
 // A node has the digest of the reference after each change of the policy, also after wrong and replayed ones.

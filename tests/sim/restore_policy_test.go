@@ -29,7 +29,7 @@ func TestARestoreDeletesBindingsAndKeepsRoles(t *testing.T) {
 		put(auth.RoleSetting(dsv.Role{PolicyItem: item, Rules: []dsv.Rule{{Verbs: []string{"read"}}}}))
 		put(auth.IssuerSetting(dsv.Issuer{PolicyItem: item, Kind: dsv.IssuerJWT, Issuer: "a", Keys: "{}"}))
 		put(auth.BindingSetting(binding))
-		put(auth.Issue(kept, auth.Request{Name: "kept", Role: "a"}))
+		put(auth.Issue(kept, auth.Request{Name: "kept", Roles: []string{"a"}}))
 		time.Sleep(15 * time.Second)
 		w.restore(w.backUpAll(), func(*slot) {})
 		var said strings.Builder

@@ -92,7 +92,7 @@ var accessLines = []line{
 		write: func(c *cell) {
 			c.put("K", "one")
 			c.role()
-			c.tokens["token"] = c.issue(auth.Request{Name: c.name, Role: c.name}).Text()
+			c.tokens["token"] = c.issue(auth.Request{Name: c.name, Roles: []string{c.name}}).Text()
 		},
 		read: func(r *reader) {
 			r.try("token")
@@ -126,7 +126,7 @@ var accessLines = []line{
 			c.put("K", "one")
 			role, from, binding := c.binding()
 			c.login("pass")
-			c.tokens["token"] = c.issue(auth.Request{Name: c.name, Role: c.name}).Text()
+			c.tokens["token"] = c.issue(auth.Request{Name: c.name, Roles: []string{c.name}}).Text()
 			c.set(auth.Deletion(auth.BindingType, binding), nil)
 			c.set(auth.Deletion(auth.IssuerType, from), nil)
 			c.set(auth.Deletion(auth.RoleType, role), nil)

@@ -17,7 +17,8 @@ import (
 // BindingSpec describes a binding. The fields from Repository to Group are short for claims. A JWT must satisfy
 // every field that is set, with any one of its values.
 type BindingSpec struct {
-	Role string `yaml:"role"`
+	Role Values            `yaml:"role"`
+	Vars map[string]string `yaml:"vars"` // the claim that fills each {name} in the rules of the roles
 
 	Repository     Values `yaml:"repository"` // GitHub: OWNER/NAME, or the id
 	Project        Values `yaml:"project"`    // GitLab: GROUP/NAME, or the id
@@ -58,7 +59,8 @@ func (s BindingSpec) Item(path string) (Item, error) {
 	return bindingItem(dsv.Binding{
 		PolicyItem:    dsv.PolicyItem{Name: name},
 		Issuer:        issuer,
-		Role:          s.Role,
+		Roles:         sortedSet(s.Role),
+		Variables:     s.Vars,
 		Audiences:     sortedSet(s.Audience),
 		Claims:        claims,
 		NameClaim:     s.NameClaim,

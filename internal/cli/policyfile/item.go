@@ -21,9 +21,11 @@ type Item struct {
 	Ref
 	Value  any     // a dsv.Role, dsv.Issuer or dsv.Binding
 	Fields []Field // the content, for people
-	Needs  []Ref   // the issuer and the role of a binding
-	// Orphan marks a binding of a cluster whose role or issuer was deleted, even if its name is in use again.
+	Needs  []Ref   // the issuer and then the roles of a binding
+	// Orphan marks a binding of a cluster whose issuer or last role was deleted, even if its name is in use again.
 	Orphan bool
+	// DeletedRoles are those roles of a cluster's binding that were deleted.
+	DeletedRoles []string
 
 	setting func(dsv.PolicyItem) (*auth.Setting, error)
 	// mayReplace, if set, refuses to take the place of an item by mistake.
@@ -63,8 +65,17 @@ func Items(p dsv.Policy) ([]Item, error) {
 		exists[i.Type+i.ID] = true
 	}
 	for _, b := range p.Bindings {
+		if len(b.Roles) == 0 { // Older nodes list the single role alone.
+			b.Roles = []string{b.Role}
+			b.RoleIDs = []string{b.RoleID}
+		}
 		i := bindingItem(b)
-		i.Orphan = !exists[auth.RoleType+b.RoleID] || !exists[auth.IssuerType+b.IssuerID]
+		for n, role := range b.Roles {
+			if n >= len(b.RoleIDs) || !exists[auth.RoleType+b.RoleIDs[n]] {
+				i.DeletedRoles = append(i.DeletedRoles, role)
+			}
+		}
+		i.Orphan = len(i.DeletedRoles) == len(b.Roles) || !exists[auth.IssuerType+b.IssuerID]
 		items = append(items, i)
 	}
 	for _, i := range items {
@@ -116,7 +127,16 @@ func issuerItem(i dsv.Issuer) Item {
 }
 
 func bindingItem(b dsv.Binding) Item {
-	fields := []Field{{"role", b.Role}, {"audience", strings.Join(b.Audiences, ", ")}}
+	var fields []Field
+	needs := []Ref{{auth.IssuerType, b.Issuer}}
+	for _, role := range b.Roles {
+		fields = append(fields, Field{"role", role})
+		needs = append(needs, Ref{auth.RoleType, role})
+	}
+	for _, name := range slices.Sorted(maps.Keys(b.Variables)) {
+		fields = append(fields, Field{"var", name + "=" + b.Variables[name]})
+	}
+	fields = append(fields, Field{"audience", strings.Join(b.Audiences, ", ")})
 	for _, claim := range slices.Sorted(maps.Keys(b.Claims)) {
 		fields = append(fields, Field{"claim", claim + "=" + strings.Join(b.Claims[claim], "|")})
 	}
@@ -130,7 +150,7 @@ func bindingItem(b dsv.Binding) Item {
 		Ref:        Ref{auth.BindingType, auth.BindingPath(b.Issuer, b.Name)},
 		Value:      b,
 		Fields:     withValues(fields),
-		Needs:      []Ref{{auth.IssuerType, b.Issuer}, {auth.RoleType, b.Role}},
+		Needs:      needs,
 		setting: func(at dsv.PolicyItem) (*auth.Setting, error) {
 			b.PolicyItem = at
 			return auth.BindingSetting(b)

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // The actions of a Change.
@@ -78,7 +77,7 @@ func Plan(f *File, current []Item) ([]Change, error) {
 		if err != nil {
 			return nil, err
 		}
-		differs := !exists || old.Orphan || !old.hasValue(change.Setting.Value)
+		differs := !exists || old.Orphan || len(old.DeletedRoles) > 0 || !old.hasValue(change.Setting.Value)
 		onlyLosesRules := item.Type == auth.RoleType && len(change.Added) == 0
 		risky[item.Ref] = differs && !onlyLosesRules
 		if old.mixesTerms(risky) {
@@ -95,11 +94,16 @@ func Plan(f *File, current []Item) ([]Change, error) {
 	return slices.Concat(first, changes, last), nil
 }
 
-// mixesTerms reports whether more than one of a binding, its role and its issuer are updated. In either order, the old
+// mixesTerms reports whether more than one of a binding, its roles and its issuer are updated. In either order, the old
 // callers might then get the new rights or the new callers the old ones, so the binding must be away meanwhile.
 func (i Item) mixesTerms(risky map[Ref]bool) bool {
-	terms := append([]Ref{i.Ref}, i.Needs...)
-	return !i.Orphan && lists.Count(terms, func(r Ref) bool { return risky[r] }) > 1
+	updated := map[string]bool{} // by type, since roles only add up among themselves
+	for _, r := range append([]Ref{i.Ref}, i.Needs...) {
+		if risky[r] {
+			updated[r.Type] = true
+		}
+	}
+	return !i.Orphan && len(updated) > 1
 }
 
 // hasValue reports whether the item's content is that of a setting.

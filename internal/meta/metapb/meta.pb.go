@@ -2312,9 +2312,11 @@ type Token struct {
 	ExpiresUs     int64                  `protobuf:"varint,6,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"` // 0 = never. The machine sets this and the next two
 	CreatedUs     int64                  `protobuf:"varint,7,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"`
 	CreatedBy     string                 `protobuf:"bytes,8,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
-	LifeUs        int64                  `protobuf:"varint,9,opt,name=life_us,json=lifeUs,proto3" json:"life_us,omitempty"` // from the append time on; 0 = for ever
-	Role          string                 `protobuf:"bytes,10,opt,name=role,proto3" json:"role,omitempty"`                   // level 4: the name of a role, in place of prefixes and verbs
-	RoleId        string                 `protobuf:"bytes,11,opt,name=role_id,json=roleId,proto3" json:"role_id,omitempty"` // The machine sets it
+	LifeUs        int64                  `protobuf:"varint,9,opt,name=life_us,json=lifeUs,proto3" json:"life_us,omitempty"`    // from the append time on; 0 = for ever
+	Role          string                 `protobuf:"bytes,10,opt,name=role,proto3" json:"role,omitempty"`                      // level 4: the name of a role, in place of prefixes and verbs
+	RoleId        string                 `protobuf:"bytes,11,opt,name=role_id,json=roleId,proto3" json:"role_id,omitempty"`    // The machine sets it
+	Roles         []string               `protobuf:"bytes,12,rep,name=roles,proto3" json:"roles,omitempty"`                    // level 6: two or more names. They count only without a role, which older nodes refuse
+	RoleIds       []string               `protobuf:"bytes,13,rep,name=role_ids,json=roleIds,proto3" json:"role_ids,omitempty"` // The machine sets them, one for each of roles
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2424,6 +2426,20 @@ func (x *Token) GetRoleId() string {
 		return x.RoleId
 	}
 	return ""
+}
+
+func (x *Token) GetRoles() []string {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
+func (x *Token) GetRoleIds() []string {
+	if x != nil {
+		return x.RoleIds
+	}
+	return nil
 }
 
 type HeadRow struct {
@@ -3873,7 +3889,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x16\n" +
 	"\x06author\x18\x04 \x01(\tR\x06author\x12\x1a\n" +
 	"\brevision\x18\x05 \x01(\x04R\brevision\x12\x1c\n" +
-	"\tsignature\x18\x06 \x01(\fR\tsignature\"\x92\x02\n" +
+	"\tsignature\x18\x06 \x01(\fR\tsignature\"\xc3\x02\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x12\n" +
@@ -3889,7 +3905,9 @@ const file_meta_proto_rawDesc = "" +
 	"\alife_us\x18\t \x01(\x03R\x06lifeUs\x12\x12\n" +
 	"\x04role\x18\n" +
 	" \x01(\tR\x04role\x12\x17\n" +
-	"\arole_id\x18\v \x01(\tR\x06roleId\"\x97\x02\n" +
+	"\arole_id\x18\v \x01(\tR\x06roleId\x12\x14\n" +
+	"\x05roles\x18\f \x03(\tR\x05roles\x12\x19\n" +
+	"\brole_ids\x18\r \x03(\tR\aroleIds\"\x97\x02\n" +
 	"\aHeadRow\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x11\n" +
 	"\x04t_us\x18\x02 \x01(\x03R\x03tUs\x12\x11\n" +

@@ -292,18 +292,23 @@ func (x *Issuer) GetCa() string {
 }
 
 type Binding struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Issuer        string                 `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"` // a name
-	Role          string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`     // a name
-	Audiences     []string               `protobuf:"bytes,3,rep,name=audiences,proto3" json:"audiences,omitempty"`
-	Conditions    []*Binding_Condition   `protobuf:"bytes,4,rep,name=conditions,proto3" json:"conditions,omitempty"` // sorted by claim
-	NameClaim     string                 `protobuf:"bytes,5,opt,name=name_claim,json=nameClaim,proto3" json:"name_claim,omitempty"`
-	TtlS          int64                  `protobuf:"varint,6,opt,name=ttl_s,json=ttlS,proto3" json:"ttl_s,omitempty"`
-	MaxAgeS       int64                  `protobuf:"varint,7,opt,name=max_age_s,json=maxAgeS,proto3" json:"max_age_s,omitempty"` // 0 = the default of the issuer's kind
-	IssuerId      string                 `protobuf:"bytes,8,opt,name=issuer_id,json=issuerId,proto3" json:"issuer_id,omitempty"` // The machine sets this and the next
-	RoleId        string                 `protobuf:"bytes,9,opt,name=role_id,json=roleId,proto3" json:"role_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Issuer     string                 `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"` // a name
+	Role       string                 `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`     // a name
+	Audiences  []string               `protobuf:"bytes,3,rep,name=audiences,proto3" json:"audiences,omitempty"`
+	Conditions []*Binding_Condition   `protobuf:"bytes,4,rep,name=conditions,proto3" json:"conditions,omitempty"` // sorted by claim
+	NameClaim  string                 `protobuf:"bytes,5,opt,name=name_claim,json=nameClaim,proto3" json:"name_claim,omitempty"`
+	TtlS       int64                  `protobuf:"varint,6,opt,name=ttl_s,json=ttlS,proto3" json:"ttl_s,omitempty"`
+	MaxAgeS    int64                  `protobuf:"varint,7,opt,name=max_age_s,json=maxAgeS,proto3" json:"max_age_s,omitempty"` // 0 = the default of the issuer's kind
+	IssuerId   string                 `protobuf:"bytes,8,opt,name=issuer_id,json=issuerId,proto3" json:"issuer_id,omitempty"` // The machine sets this and the next
+	RoleId     string                 `protobuf:"bytes,9,opt,name=role_id,json=roleId,proto3" json:"role_id,omitempty"`
+	// Level 6. Roles and variables count only in a binding without a role, which older nodes refuse.
+	Roles             []string            `protobuf:"bytes,10,rep,name=roles,proto3" json:"roles,omitempty"`
+	Variables         []*Binding_Variable `protobuf:"bytes,11,rep,name=variables,proto3" json:"variables,omitempty"`                                             // sorted by name
+	RoleIds           []string            `protobuf:"bytes,12,rep,name=role_ids,json=roleIds,proto3" json:"role_ids,omitempty"`                                  // The machine sets this, one for each of roles, and the next
+	IgnoresDomainCase bool                `protobuf:"varint,13,opt,name=ignores_domain_case,json=ignoresDomainCase,proto3" json:"ignores_domain_case,omitempty"` // in the claim email
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Binding) Reset() {
@@ -399,6 +404,143 @@ func (x *Binding) GetRoleId() string {
 	return ""
 }
 
+func (x *Binding) GetRoles() []string {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
+func (x *Binding) GetVariables() []*Binding_Variable {
+	if x != nil {
+		return x.Variables
+	}
+	return nil
+}
+
+func (x *Binding) GetRoleIds() []string {
+	if x != nil {
+		return x.RoleIds
+	}
+	return nil
+}
+
+func (x *Binding) GetIgnoresDomainCase() bool {
+	if x != nil {
+		return x.IgnoresDomainCase
+	}
+	return false
+}
+
+// The value of a setting of the type "logout", and its row. It counts from level 6 on.
+type Logout struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Accessor      string                 `protobuf:"bytes,1,opt,name=accessor,proto3" json:"accessor,omitempty"` // Either this is set, or the next two
+	Issuer        string                 `protobuf:"bytes,2,opt,name=issuer,proto3" json:"issuer,omitempty"`     // a name
+	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`         // of the caller
+	Nonce         []byte                 `protobuf:"bytes,4,opt,name=nonce,proto3" json:"nonce,omitempty"`       // tells a repeated request from a new logout
+	Id            string                 `protobuf:"bytes,5,opt,name=id,proto3" json:"id,omitempty"`             // The machine sets this and the rest
+	Revision      uint64                 `protobuf:"varint,6,opt,name=revision,proto3" json:"revision,omitempty"`
+	UpdatedUs     int64                  `protobuf:"varint,7,opt,name=updated_us,json=updatedUs,proto3" json:"updated_us,omitempty"`
+	UpdatedBy     string                 `protobuf:"bytes,8,opt,name=updated_by,json=updatedBy,proto3" json:"updated_by,omitempty"`
+	Settings      uint64                 `protobuf:"varint,9,opt,name=settings,proto3" json:"settings,omitempty"` // the revision of the settings before it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Logout) Reset() {
+	*x = Logout{}
+	mi := &file_policy_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Logout) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Logout) ProtoMessage() {}
+
+func (x *Logout) ProtoReflect() protoreflect.Message {
+	mi := &file_policy_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Logout.ProtoReflect.Descriptor instead.
+func (*Logout) Descriptor() ([]byte, []int) {
+	return file_policy_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Logout) GetAccessor() string {
+	if x != nil {
+		return x.Accessor
+	}
+	return ""
+}
+
+func (x *Logout) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
+func (x *Logout) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Logout) GetNonce() []byte {
+	if x != nil {
+		return x.Nonce
+	}
+	return nil
+}
+
+func (x *Logout) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Logout) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *Logout) GetUpdatedUs() int64 {
+	if x != nil {
+		return x.UpdatedUs
+	}
+	return 0
+}
+
+func (x *Logout) GetUpdatedBy() string {
+	if x != nil {
+		return x.UpdatedBy
+	}
+	return ""
+}
+
+func (x *Logout) GetSettings() uint64 {
+	if x != nil {
+		return x.Settings
+	}
+	return 0
+}
+
 type Role_Rule struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // a namespace with all below it; "" = all
@@ -409,7 +551,7 @@ type Role_Rule struct {
 
 func (x *Role_Rule) Reset() {
 	*x = Role_Rule{}
-	mi := &file_policy_proto_msgTypes[4]
+	mi := &file_policy_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -421,7 +563,7 @@ func (x *Role_Rule) String() string {
 func (*Role_Rule) ProtoMessage() {}
 
 func (x *Role_Rule) ProtoReflect() protoreflect.Message {
-	mi := &file_policy_proto_msgTypes[4]
+	mi := &file_policy_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -461,7 +603,7 @@ type Binding_Condition struct {
 
 func (x *Binding_Condition) Reset() {
 	*x = Binding_Condition{}
-	mi := &file_policy_proto_msgTypes[5]
+	mi := &file_policy_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -473,7 +615,7 @@ func (x *Binding_Condition) String() string {
 func (*Binding_Condition) ProtoMessage() {}
 
 func (x *Binding_Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_policy_proto_msgTypes[5]
+	mi := &file_policy_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -501,6 +643,58 @@ func (x *Binding_Condition) GetValues() []string {
 		return x.Values
 	}
 	return nil
+}
+
+type Binding_Variable struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Claim         string                 `protobuf:"bytes,2,opt,name=claim,proto3" json:"claim,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Binding_Variable) Reset() {
+	*x = Binding_Variable{}
+	mi := &file_policy_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Binding_Variable) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Binding_Variable) ProtoMessage() {}
+
+func (x *Binding_Variable) ProtoReflect() protoreflect.Message {
+	mi := &file_policy_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Binding_Variable.ProtoReflect.Descriptor instead.
+func (*Binding_Variable) Descriptor() ([]byte, []int) {
+	return file_policy_proto_rawDescGZIP(), []int{3, 1}
+}
+
+func (x *Binding_Variable) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Binding_Variable) GetClaim() string {
+	if x != nil {
+		return x.Claim
+	}
+	return ""
 }
 
 var File_policy_proto protoreflect.FileDescriptor
@@ -532,7 +726,7 @@ const file_policy_proto_rawDesc = "" +
 	"\rdiscovery_url\x18\x03 \x01(\tR\fdiscoveryUrl\x12\x19\n" +
 	"\bjwks_url\x18\x04 \x01(\tR\ajwksUrl\x12\x12\n" +
 	"\x04keys\x18\x05 \x01(\tR\x04keys\x12\x0e\n" +
-	"\x02ca\x18\x06 \x01(\tR\x02ca\"\xd4\x02\n" +
+	"\x02ca\x18\x06 \x01(\tR\x02ca\"\xa8\x04\n" +
 	"\aBinding\x12\x16\n" +
 	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x1c\n" +
@@ -545,10 +739,30 @@ const file_policy_proto_rawDesc = "" +
 	"\x05ttl_s\x18\x06 \x01(\x03R\x04ttlS\x12\x1a\n" +
 	"\tmax_age_s\x18\a \x01(\x03R\amaxAgeS\x12\x1b\n" +
 	"\tissuer_id\x18\b \x01(\tR\bissuerId\x12\x17\n" +
-	"\arole_id\x18\t \x01(\tR\x06roleId\x1a9\n" +
+	"\arole_id\x18\t \x01(\tR\x06roleId\x12\x14\n" +
+	"\x05roles\x18\n" +
+	" \x03(\tR\x05roles\x12;\n" +
+	"\tvariables\x18\v \x03(\v2\x1d.dsv.meta.v1.Binding.VariableR\tvariables\x12\x19\n" +
+	"\brole_ids\x18\f \x03(\tR\aroleIds\x12.\n" +
+	"\x13ignores_domain_case\x18\r \x01(\bR\x11ignoresDomainCase\x1a9\n" +
 	"\tCondition\x12\x14\n" +
 	"\x05claim\x18\x01 \x01(\tR\x05claim\x12\x16\n" +
-	"\x06values\x18\x02 \x03(\tR\x06valuesB-Z+github.com/dsvault/dsv/internal/meta/metapbb\x06proto3"
+	"\x06values\x18\x02 \x03(\tR\x06values\x1a4\n" +
+	"\bVariable\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05claim\x18\x02 \x01(\tR\x05claim\"\xec\x01\n" +
+	"\x06Logout\x12\x1a\n" +
+	"\baccessor\x18\x01 \x01(\tR\baccessor\x12\x16\n" +
+	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x14\n" +
+	"\x05nonce\x18\x04 \x01(\fR\x05nonce\x12\x0e\n" +
+	"\x02id\x18\x05 \x01(\tR\x02id\x12\x1a\n" +
+	"\brevision\x18\x06 \x01(\x04R\brevision\x12\x1d\n" +
+	"\n" +
+	"updated_us\x18\a \x01(\x03R\tupdatedUs\x12\x1d\n" +
+	"\n" +
+	"updated_by\x18\b \x01(\tR\tupdatedBy\x12\x1a\n" +
+	"\bsettings\x18\t \x01(\x04R\bsettingsB-Z+github.com/dsvault/dsv/internal/meta/metapbb\x06proto3"
 
 var (
 	file_policy_proto_rawDescOnce sync.Once
@@ -562,26 +776,29 @@ func file_policy_proto_rawDescGZIP() []byte {
 	return file_policy_proto_rawDescData
 }
 
-var file_policy_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_policy_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_policy_proto_goTypes = []any{
 	(*PolicyItem)(nil),        // 0: dsv.meta.v1.PolicyItem
 	(*Role)(nil),              // 1: dsv.meta.v1.Role
 	(*Issuer)(nil),            // 2: dsv.meta.v1.Issuer
 	(*Binding)(nil),           // 3: dsv.meta.v1.Binding
-	(*Role_Rule)(nil),         // 4: dsv.meta.v1.Role.Rule
-	(*Binding_Condition)(nil), // 5: dsv.meta.v1.Binding.Condition
+	(*Logout)(nil),            // 4: dsv.meta.v1.Logout
+	(*Role_Rule)(nil),         // 5: dsv.meta.v1.Role.Rule
+	(*Binding_Condition)(nil), // 6: dsv.meta.v1.Binding.Condition
+	(*Binding_Variable)(nil),  // 7: dsv.meta.v1.Binding.Variable
 }
 var file_policy_proto_depIdxs = []int32{
 	1, // 0: dsv.meta.v1.PolicyItem.role:type_name -> dsv.meta.v1.Role
 	2, // 1: dsv.meta.v1.PolicyItem.issuer:type_name -> dsv.meta.v1.Issuer
 	3, // 2: dsv.meta.v1.PolicyItem.binding:type_name -> dsv.meta.v1.Binding
-	4, // 3: dsv.meta.v1.Role.rules:type_name -> dsv.meta.v1.Role.Rule
-	5, // 4: dsv.meta.v1.Binding.conditions:type_name -> dsv.meta.v1.Binding.Condition
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	5, // 3: dsv.meta.v1.Role.rules:type_name -> dsv.meta.v1.Role.Rule
+	6, // 4: dsv.meta.v1.Binding.conditions:type_name -> dsv.meta.v1.Binding.Condition
+	7, // 5: dsv.meta.v1.Binding.variables:type_name -> dsv.meta.v1.Binding.Variable
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_policy_proto_init() }
@@ -600,7 +817,7 @@ func file_policy_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_policy_proto_rawDesc), len(file_policy_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

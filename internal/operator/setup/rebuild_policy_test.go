@@ -75,7 +75,9 @@ func TestARestoreEndsWhatAnyBackupHasRevoked(t *testing.T) {
 		role := func(item auth.Item, prefix string) string {
 			return put(auth.RoleSetting(dsv.Role{PolicyItem: item, Rules: []dsv.Rule{{Prefix: prefix, Verbs: []string{"read"}}}}))
 		}
-		token := func() string { return put(auth.Issue(auth.NewToken(), auth.Request{Name: "app", Role: "widened"})) }
+		token := func() string {
+			return put(auth.Issue(auth.NewToken(), auth.Request{Name: "app", Roles: []string{"widened"}}))
+		}
 		deleted := role(auth.Item{Name: "deleted"}, "shop")
 		narrowed := role(auth.Item{Name: "narrowed"}, "shop")
 		widened := role(auth.Item{Name: "widened"}, "shop/dev")

@@ -102,13 +102,16 @@ func (c *Coordinator) checkLoginLevel() error {
 
 // Describe returns the session's token without its text. This also answers a renewal, which extends nothing.
 func (s *Session) Describe() dsv.Login {
+	id := s.Caller.Describe()
 	l := dsv.Login{
 		Accessor: s.Signer.ID,
 		Caller:   s.Caller.ID,
 		Name:     s.Caller.Name,
-		Role:     s.Caller.Role,
+		Role:     id.Role,
+		Roles:    id.Roles,
 		Issuer:   s.Caller.Issuer,
-		Binding:  s.Caller.Binding,
+		Binding:  id.Binding,
+		Bindings: id.Bindings,
 	}
 	if s.Signer.Chain != nil {
 		l.Accessor = s.Signer.Chain.Accessor().String()

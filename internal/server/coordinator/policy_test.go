@@ -47,7 +47,7 @@ func TestPolicyNeedsItsLevel(t *testing.T) {
 		conf.Level = 3
 		for _, s := range []*auth.Setting{
 			must(auth.RoleSetting(dsv.Role{PolicyItem: auth.Item{Name: "r"}, Rules: []dsv.Rule{{Verbs: []string{"read"}}}})),
-			must(auth.Issue(auth.NewToken(), auth.Request{Name: "t", Role: "r"})),
+			must(auth.Issue(auth.NewToken(), auth.Request{Name: "t", Roles: []string{"r"}})),
 			must(auth.Issue(auth.NewToken(), auth.Request{Name: "t", Prefixes: []string{""}, Verbs: []string{"read", "audit"}})),
 			must(auth.Issue(auth.NewToken(), auth.Request{Name: "t", Prefixes: []string{""}, Verbs: []string{"import"}})),
 			must(auth.Issue(auth.NewToken(), auth.Request{Name: "t", Prefixes: []string{""}, Verbs: []string{"backup"}})),

@@ -1,7 +1,9 @@
 package login
 
 import (
+	"cmp"
 	"context"
+	"crypto/ed25519"
 	"slices"
 	"strings"
 	"time"
@@ -17,20 +19,23 @@ const maxExplained = 3
 
 // candidate is a binding whose issuer has signed a JWT, with its verdict on that JWT.
 type candidate struct {
-	auth.Terms
-	key    *jwt.Key
-	name   string
-	faults []dsv.Fault
+	verdict
+	issuer  *auth.Issuer
+	binding *auth.Binding
+	key     *jwt.Key
 }
 
-// admit returns the one binding that admits a JWT. Bindings are looked at only once the signature is verified, so a
-// stranger to the issuer learns nothing of them. With an error, the candidate is filled as far as it is known.
+// admitted is the bindings that admit a JWT, in the order of their ids.
+type admitted []candidate
+
+// admit returns the bindings that admit a JWT. Bindings are looked at only once the signature is verified, so a
+// stranger to the issuer learns nothing of them. With an error, it returns one candidate, filled as far as it is known.
 func (s *Service) admit(
 	ctx context.Context, policy *auth.Policy, named *auth.Issuer, bindingName string, t *jwt.Token, signature dsv.Secret,
-) (candidate, error) {
+) (admitted, error) {
 	issuers, err := issuersFor(named, policy, t)
 	if err != nil {
-		return candidate{Terms: auth.Terms{Issuer: named}}, err
+		return admitted{{issuer: named}}, err
 	}
 	keys := make([]*jwt.Key, len(issuers))
 	errs := make([]error, len(issuers))
@@ -41,7 +46,7 @@ func (s *Service) admit(
 	if signer < 0 {
 		// An issuer that cannot be asked may be the right one, so its error comes first.
 		i := max(0, slices.IndexFunc(errs, func(err error) bool { return dsv.KindOf(err) == dsv.KindUnavailable }))
-		return candidate{Terms: auth.Terms{Issuer: issuers[i]}}, errs[i]
+		return admitted{{issuer: issuers[i]}}, errs[i]
 	}
 
 	var candidates []candidate
@@ -50,15 +55,18 @@ func (s *Service) admit(
 			continue
 		}
 		for _, binding := range bindingsOf(policy, issuer, bindingName) {
-			c := candidate{Terms: auth.Terms{Issuer: issuer, Binding: binding, Role: policy.Role(binding.RoleID)}, key: keys[i]}
-			c.name, c.faults = checkClaims(c.Terms, t, time.Now())
-			candidates = append(candidates, c)
+			v := checkClaims(policy, issuer, binding, t, time.Now())
+			candidates = append(candidates, candidate{verdict: v, issuer: issuer, binding: binding, key: keys[i]})
 		}
 	}
 	if len(candidates) == 0 {
-		return candidate{Terms: auth.Terms{Issuer: issuers[signer]}}, errNoBinding(issuers[signer], bindingName)
+		return admitted{{issuer: issuers[signer]}}, errNoBinding(issuers[signer], bindingName)
 	}
-	return choose(candidates, t)
+	chosen, err := choose(candidates, t, s.rep.Config().Level)
+	if err != nil {
+		return chosen, err
+	}
+	return chosen, checkLogout(policy, chosen[0].issuer, chosen[0].name, t, time.Now())
 }
 
 // issuersFor returns the named issuer, or if that is nil all that the JWT claims to come from. Kubernetes clusters
@@ -75,10 +83,12 @@ func issuersFor(named *auth.Issuer, policy *auth.Policy, t *jwt.Token) ([]*auth.
 	return issuers, nil
 }
 
-// bindingsOf returns the named binding of an issuer, or without a name all of them.
+// bindingsOf returns the named binding of an issuer, or without a name all that need not be named.
 func bindingsOf(policy *auth.Policy, issuer *auth.Issuer, name string) []*auth.Binding {
 	if name == "" {
-		return lists.Pick(policy.Bindings(), func(b *auth.Binding) (*auth.Binding, bool) { return b, b.IssuerID == issuer.ID })
+		return lists.Pick(policy.Bindings(), func(b *auth.Binding) (*auth.Binding, bool) {
+			return b, b.IssuerID == issuer.ID && !b.MustBeNamed()
+		})
 	}
 	if b := policy.BindingNamed(issuer.Name, name); b != nil && b.IssuerID == issuer.ID {
 		return []*auth.Binding{b}
@@ -93,19 +103,20 @@ func errNoBinding(issuer *auth.Issuer, name string) error {
 	return refusal(dsv.ReasonUnknownBinding, "the issuer %s has no binding %.64q: see dsvctl binding list", issuer.Name, name)
 }
 
-// choose returns the only candidate without faults. If all have faults, it returns those of the closest ones.
-func choose(candidates []candidate, t *jwt.Token) (candidate, error) {
-	admitting := lists.Pick(candidates, func(c candidate) (candidate, bool) { return c, len(c.faults) == 0 })
-	if len(admitting) == 1 {
-		return admitting[0], nil
-	}
-	if len(admitting) > 1 {
-		paths := lists.Map(admitting, func(c candidate) string { return c.Binding.Path() })
-		return admitting[0], refusal(dsv.ReasonAmbiguous,
-			"%d bindings admit the JWT, so name one of them: %.1000s", len(paths), strings.Join(paths, ", "))
+// choose returns the candidates without faults. If all have faults, it returns those of the closest ones.
+func choose(candidates []candidate, t *jwt.Token, level uint32) (admitted, error) {
+	admitting := admitted(lists.Pick(candidates, func(c candidate) (candidate, bool) { return c, len(c.faults) == 0 }))
+	if len(admitting) > 0 {
+		paths := lists.Map(admitting, func(c candidate) string { return c.binding.Path() })
+		slices.SortFunc(admitting, func(a, b candidate) int { return cmp.Compare(a.binding.ID, b.binding.ID) })
+		if err := admitting.terms().CheckTogether(level); err != nil {
+			return admitting[:1], refusal(dsv.ReasonAmbiguous, "%d bindings admit the JWT, and cannot add up: %v. Name one of them: %.1000s",
+				len(paths), err, strings.Join(paths, ", "))
+		}
+		return admitting, nil
 	}
 
-	distance := func(c candidate) int { return len(unmetConditions(c.Binding, t)) }
+	distance := func(c candidate) int { return len(unmetConditions(c.binding, t)) }
 	fewest := slices.Min(lists.Map(candidates, distance))
 	closest := slices.DeleteFunc(candidates, func(c candidate) bool { return distance(c) > fewest })
 	var faults []dsv.Fault
@@ -116,19 +127,43 @@ func choose(candidates []candidate, t *jwt.Token) (candidate, error) {
 			}
 		}
 	}
-	return closest[0], dsv.LoginRefused(faults[0], faults[1:]...)
+	return closest[:1], dsv.LoginRefused(faults[0], faults[1:]...)
 }
 
-// describe returns what is known of the caller.
-func (c candidate) describe() dsv.Login {
-	l := dsv.Login{Name: c.name}
-	if c.Issuer != nil {
-		l.Issuer = c.Issuer.Name
-		l.IssuerKind = c.Issuer.Kind
+func (a admitted) terms() auth.Terms {
+	return auth.Terms{Issuer: a[0].issuer, Bindings: lists.Map(a, func(c candidate) *auth.Binding { return c.binding })}
+}
+
+// pass returns the pass that the bindings give at a revision of the settings.
+func (a admitted) pass(settings uint64, key [ed25519.PublicKeySize]byte) *auth.Pass {
+	first := a[0]
+	return &auth.Pass{
+		BindingID:       first.binding.ID,
+		RoleID:          first.binding.Roles[0].ID,
+		BindingRevision: first.binding.Revision,
+		IssuerRevision:  first.issuer.Revision,
+		Values:          first.values,
+		Others: lists.Map(a[1:], func(c candidate) auth.Admission {
+			return auth.Admission{BindingID: c.binding.ID, Revision: c.binding.Revision, Values: c.values}
+		}),
+		Settings:  settings,
+		Name:      first.name,
+		Key:       key,
+		EndMicros: time.Now().Add(a.terms().TTL()).UnixMicro(),
 	}
-	if c.Binding != nil {
-		l.Binding = c.Binding.Name
-		l.Role = c.Binding.Role
+}
+
+// describe returns what is known of the caller before there is a pass.
+func (a admitted) describe() dsv.Login {
+	first := a[0]
+	l := dsv.Login{Name: first.name}
+	if first.issuer != nil {
+		l.Issuer = first.issuer.Name
+		l.IssuerKind = first.issuer.Kind
+	}
+	if first.binding != nil {
+		l.Binding = first.binding.Name
+		l.Bindings = a.terms().BindingNames()
 	}
 	return l
 }

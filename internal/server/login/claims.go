@@ -32,26 +32,36 @@ func checkOrigin(issuer *auth.Issuer, t *jwt.Token) error {
 	})
 }
 
-// checkClaims returns the caller's name, or the reasons for which a binding does not admit a JWT now.
-func checkClaims(terms auth.Terms, t *jwt.Token, now time.Time) (name string, faults []dsv.Fault) {
-	faults = t.CheckTimes(now, terms.Binding.AgeLimit(terms.Issuer))
-	name, err := terms.Binding.Match(t.Claims)
-	if err != nil {
-		first := mismatch(terms.Binding, err)
-		faults = append(faults, first)
-		for _, e := range unmetConditions(terms.Binding, t) {
+// verdict is what a binding makes of a JWT.
+type verdict struct {
+	name   string      // of the caller
+	values []string    // of the binding's variables
+	faults []dsv.Fault // the reasons for which the binding does not admit the JWT
+}
+
+// checkClaims returns the verdict of a binding on a JWT at a time.
+func checkClaims(policy *auth.Policy, issuer *auth.Issuer, binding *auth.Binding, t *jwt.Token, now time.Time) verdict {
+	v := verdict{faults: t.CheckTimes(now, binding.AgeLimit(issuer))}
+	var err error
+	if v.name, err = binding.Match(t.Claims); err != nil {
+		first := mismatch(binding, err)
+		v.faults = append(v.faults, first)
+		for _, e := range unmetConditions(binding, t) {
 			if e.Claim != first.Name {
-				faults = append(faults, mismatch(terms.Binding, e))
+				v.faults = append(v.faults, mismatch(binding, e))
 			}
 		}
 	}
-	if terms.Role == nil {
-		faults = append(faults, dsv.Fault{
+	if v.values, err = binding.Values(t.Claims); err != nil {
+		v.faults = append(v.faults, mismatch(binding, err))
+	}
+	if !policy.HasAnyRole(binding.Roles) {
+		v.faults = append(v.faults, dsv.Fault{
 			Code:   dsv.ReasonUnknownBinding,
-			Detail: fmt.Sprintf("binding %s: its role was deleted", terms.Binding.Path()),
+			Detail: fmt.Sprintf("binding %s: its role was deleted", binding.Path()),
 		})
 	}
-	return name, faults
+	return v
 }
 
 // unmetConditions returns all bound claims that a JWT does not satisfy. [auth.Binding.Match] stops at the first.
@@ -65,7 +75,7 @@ func unmetConditions(binding *auth.Binding, t *jwt.Token) (unmet []*auth.ClaimEr
 	return unmet
 }
 
-// mismatch returns the reason for an error of [auth.Binding.Match].
+// mismatch returns the reason for an error of [auth.Binding.Match] or [auth.Binding.Values].
 func mismatch(binding *auth.Binding, err error) dsv.Fault {
 	fault := dsv.Fault{Code: dsv.ReasonClaim, Detail: fmt.Sprintf("binding %s: %v", binding.Path(), err)}
 	if e, ok := errors.AsType[*auth.ClaimError](err); ok {
@@ -73,6 +83,12 @@ func mismatch(binding *auth.Binding, err error) dsv.Fault {
 		if e.Claim == "aud" {
 			fault.Code = dsv.ReasonAudience
 		} else if len(e.Got) == 0 {
+			fault.Code = dsv.ReasonClaimMissing
+		}
+	}
+	if e, ok := errors.AsType[*auth.VariableError](err); ok {
+		fault.Name = e.Claim
+		if len(e.Got) == 0 {
 			fault.Code = dsv.ReasonClaimMissing
 		}
 	}

@@ -3,6 +3,7 @@ package login
 import (
 	"bytes"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -25,15 +26,19 @@ func (s *Service) Endorse(ctx context.Context, gateway dsv.NodeID, q *wire.Endor
 	if err := peer.AwaitSettings(ctx, s.rep, pass.Settings); err != nil {
 		return nil, err
 	}
-	terms, ok := s.rep.Tokens().TermsOf(pass)
+	settings := s.rep.Tokens()
+	terms, ok := settings.TermsOf(pass)
 	if !ok {
 		return nil, refusal(dsv.ReasonUnknownBinding, "the binding, its issuer or its role has changed")
+	}
+	if err := terms.CheckTogether(s.rep.Config().Level); err != nil {
+		return nil, refusal(dsv.ReasonAmbiguous, "the bindings of the pass cannot add up: %v", err)
 	}
 	t, err := jwt.ParseUnsigned(q.GetUnsignedJwt())
 	if err != nil {
 		return nil, err
 	}
-	if err := checkPass(pass, terms, t, time.Now()); err != nil {
+	if err := checkPass(settings.Policy(), pass, terms, t, time.Now()); err != nil {
 		return nil, err
 	}
 	key, err := s.keys.find(ctx, terms.Issuer, t, func(k *jwt.Key) bool {
@@ -55,20 +60,25 @@ func (s *Service) Endorse(ctx context.Context, gateway dsv.NodeID, q *wire.Endor
 }
 
 // checkPass returns nil if a JWT entitles to a pass, provided that its issuer has signed it.
-func checkPass(pass *auth.Pass, terms auth.Terms, t *jwt.Token, now time.Time) error {
+func checkPass(policy *auth.Policy, pass *auth.Pass, terms auth.Terms, t *jwt.Token, now time.Time) error {
 	if err := checkOrigin(terms.Issuer, t); err != nil {
 		return err
 	}
-	name, faults := checkClaims(terms, t, now)
+	for i, admission := range pass.Admissions() {
+		switch v := checkClaims(policy, terms.Issuer, terms.Bindings[i], t, now); {
+		case len(v.faults) > 0:
+			return dsv.LoginRefused(v.faults[0], v.faults[1:]...)
+		case v.name != pass.Name:
+			return refusal(dsv.ReasonClaim, "the pass has another name than the JWT")
+		case !slices.Equal(v.values, admission.Values):
+			return refusal(dsv.ReasonClaim, "the pass fills a variable otherwise than the JWT")
+		}
+	}
 	switch {
-	case len(faults) > 0:
-		return dsv.LoginRefused(faults[0], faults[1:]...)
-	case name != pass.Name:
-		return refusal(dsv.ReasonClaim, "the pass has another name than the JWT")
-	case pass.EndMicros > now.Add(terms.Binding.TTL+jwt.Leeway).UnixMicro():
+	case pass.EndMicros > now.Add(terms.TTL()+jwt.Leeway).UnixMicro():
 		return refusal(dsv.ReasonNotYetValid, "the pass lasts longer than its binding allows: compare the clocks of the nodes")
 	case pass.EndMicros <= now.UnixMicro():
 		return refusal(dsv.ReasonExpired, "the pass has ended already: compare the clocks of the nodes")
 	}
-	return nil
+	return checkLogout(policy, terms.Issuer, pass.Name, t, now)
 }

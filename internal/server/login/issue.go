@@ -27,44 +27,38 @@ func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, err
 	}
 	t, signature, err := jwt.Parse(q.JWT.Reveal())
 	if err != nil {
-		return candidate{Terms: auth.Terms{Issuer: named}}.describe(), err
+		return admitted{{issuer: named}}.describe(), err
 	}
 	defer signature.Wipe()
-	c, err := s.admit(ctx, settings.Policy(), named, q.Binding, t, signature)
+	bindings, err := s.admit(ctx, settings.Policy(), named, q.Binding, t, signature)
 	if err != nil {
-		return c.describe(), err
+		return bindings.describe(), err
 	}
-	release, err := s.issuing.Acquire(ctx, c.Binding.ID, 1, maxIssuing)
+	first := bindings[0]
+	release, err := s.issuing.Acquire(ctx, first.binding.ID, 1, maxIssuing)
 	if err != nil {
-		return c.describe(), errBusy
+		return bindings.describe(), errBusy
 	}
 	defer release()
 
 	fresh := auth.NewToken()
 	defer fresh.Secret.Wipe()
-	pass := &auth.Pass{
-		BindingID:       c.Binding.ID,
-		RoleID:          c.Role.ID,
-		BindingRevision: c.Binding.Revision,
-		IssuerRevision:  c.Issuer.Revision,
-		Settings:        settings.Revision(),
-		Name:            c.name,
-		Key:             fresh.Public(),
-		EndMicros:       time.Now().Add(c.Binding.TTL).UnixMicro(),
-	}
-	request := &wire.Endorse{Pass: pass.Bytes(), UnsignedJwt: t.Unsigned, Key: c.key.Fingerprint[:]}
-	request.Proof = c.key.Prove(t, signature, jwt.Context{Cluster: s.rep.ClusterID(), Pass: request.Pass})
+	pass := bindings.pass(settings.Revision(), fresh.Public())
+	request := &wire.Endorse{Pass: pass.Bytes(), UnsignedJwt: t.Unsigned, Key: first.key.Fingerprint[:]}
+	request.Proof = first.key.Prove(t, signature, jwt.Context{Cluster: s.rep.ClusterID(), Pass: request.Pass})
 	endorsements, err := s.collectEndorsements(ctx, request)
 	if err != nil {
-		return c.describe(), err
+		return bindings.describe(), err
 	}
 
 	chain := auth.NewChain(auth.Chain{Pass: pass, Endorsements: endorsements})
-	l := c.describe()
+	l := bindings.describe()
+	l.Roles = bindings.terms().Caller(settings, chain).RoleNames()
+	l.Role = auth.Only(l.Roles)
 	l.Token = chain.Text(fresh.Secret, s.rep.Quorum().K)
 	l.Accessor = chain.Accessor().String()
 	l.Caller = chain.CallerID()
-	l.Metadata = metadataOf(c.Issuer, t)
+	l.Metadata = metadataOf(first.issuer, t)
 	l.Expires, l.TTL = Lifetime(pass.EndMicros)
 	return l, nil
 }

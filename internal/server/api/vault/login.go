@@ -107,6 +107,8 @@ func jwtRefusal(reason dsv.Fault, role string) (dsv.Kind, string) {
 		text = fmt.Sprintf("error validating claims: claim %q does not match any associated bound claim values", reason.Name)
 	case code == dsv.ReasonClaimMissing:
 		text = fmt.Sprintf("error validating claims: claim %q is missing", reason.Name)
+	case code == dsv.ReasonLoggedOut:
+		text = "error validating token: " + reason.Detail
 	case validationTexts[code] != "":
 		text = "error validating token: " + validationTexts[code]
 	default:
@@ -125,6 +127,8 @@ func kubernetesRefusal(reason dsv.Fault, role string) (dsv.Kind, string) {
 		return dsv.KindDenied, "namespace not authorized"
 	case code == dsv.ReasonClaim:
 		return dsv.KindDenied, "service account name not authorized"
+	case code == dsv.ReasonLoggedOut:
+		return dsv.KindDenied, permissionDenied + ": " + reason.Detail
 	case code == dsv.ReasonAudience, code == dsv.ReasonExpired:
 		return dsv.KindDenied, validationTexts[code]
 	}

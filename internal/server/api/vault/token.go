@@ -13,9 +13,9 @@ import (
 
 const defaultPolicy = "default"
 
-// policiesOf shows a token's role as a policy. Some clients fail on a token that has none.
+// policiesOf shows a token's roles as policies. Some clients fail on a token that has none.
 func policiesOf(token dsv.Login) []string {
-	policies := []string{defaultPolicy, cmp.Or(token.Role, defaultPolicy)}
+	policies := append([]string{defaultPolicy}, token.Roles...)
 	slices.Sort(policies)
 	return slices.Compact(policies)
 }
@@ -153,7 +153,8 @@ func (c *call) createChild() error {
 func checkChild(body *params, parent dsv.Login) error {
 	asked := body.list("policies")
 	isOther := func(policy string) bool { return !slices.Contains(policiesOf(parent), policy) }
-	sameRights := parent.Role != "" && slices.Contains(asked, parent.Role) && !slices.ContainsFunc(asked, isOther)
+	leftOut := func(role string) bool { return !slices.Contains(asked, role) }
+	sameRights := len(parent.Roles) > 0 && !slices.ContainsFunc(parent.Roles, leftOut) && !slices.ContainsFunc(asked, isOther)
 	switch {
 	case len(asked) > 0 && !sameRights:
 		return invalid("a child token of DSV has its parent's rights: leave policies out, or use dsvctl token create")

@@ -1,0 +1,110 @@
+package auth
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/hex"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// LogoutType is the type of the settings by which an administrator ends logins. Their value is a metapb.Logout.
+const LogoutType = "logout"
+
+// LogoutLevel is the level of records from which logouts count.
+const LogoutLevel = 6
+
+// The lengths of a logout's id. The id of an accessor's logout is that accessor, and a name's is a hash.
+const (
+	accessorSize     = 24
+	nameLogoutIDSize = 32
+)
+
+var errLoggedOut = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "an administrator has ended this login")
+
+// Logout ends one pass or child with its children, or all earlier passes of one name.
+type Logout struct {
+	AtMicros int64  // A JWT that was issued earlier no longer logs in under the name.
+	Settings uint64 // Passes of the name with at most this revision of the settings have ended.
+}
+
+// IsAccessor reports whether s has the form of [Accessor.String].
+func IsAccessor(s string) bool { return len(s) == accessorSize && IsLogoutID(s) }
+
+// IsLogoutID reports whether s has the form of a logout's id.
+func IsLogoutID(s string) bool {
+	return (len(s) == accessorSize || len(s) == nameLogoutIDSize) && strings.Trim(s, "0123456789abcdef") == ""
+}
+
+// nameLogoutID has the issuer's name and not its id, so that a logout still holds if the issuer is made anew.
+func nameLogoutID(issuer, name string) string {
+	return hex.EncodeToString(crypt.Sum([]byte(issuer + "/" + lowerDomain(name))))[:nameLogoutIDSize]
+}
+
+func logoutID(m *metapb.Logout) string {
+	return cmp.Or(m.GetAccessor(), nameLogoutID(m.GetIssuer(), m.GetName()))
+}
+
+// LogoutSetting returns a new logout for the accessor of last, or for its issuer and name. It follows last's revision.
+func LogoutSetting(last *metapb.Logout) (*Setting, error) {
+	m := &metapb.Logout{Accessor: last.GetAccessor(), Issuer: last.GetIssuer(), Name: shortName(last.GetName()), Nonce: make([]byte, 8)}
+	_, _ = rand.Read(m.Nonce)
+	if err := checkLogout(m); err != nil {
+		return nil, err
+	}
+	value, err := proto.Marshal(m)
+	return &Setting{Type: LogoutType, Id: logoutID(m), Revision: last.GetRevision() + 1, Value: value}, err
+}
+
+// ParseLogout reads the row of a logout. The error is KindInvalid.
+func ParseLogout(m *metapb.Logout) (*Logout, error) {
+	if err := checkLogout(m); err != nil {
+		return nil, err
+	}
+	if m.GetId() != logoutID(m) {
+		return nil, dsv.Invalid("value", "is not the logout with this id")
+	}
+	return &Logout{AtMicros: m.GetUpdatedUs(), Settings: m.GetSettings()}, nil
+}
+
+func checkLogout(m *metapb.Logout) error {
+	byAccessor := m.GetAccessor() != ""
+	switch {
+	case byAccessor && m.GetIssuer()+m.GetName() != "":
+		return dsv.Invalid("accessor", "goes with no issuer and no name")
+	case byAccessor && !IsAccessor(m.GetAccessor()):
+		return dsv.Invalid("accessor", "must be 24 characters of [0-9a-f]")
+	case byAccessor:
+		return nil
+	case m.GetName() == "" || !printable(m.GetName()):
+		return dsv.Invalid("name", "must be printable text")
+	}
+	return CheckName("issuer", m.GetIssuer())
+}
+
+// LogoutOf returns the last logout of a caller's name, or nil.
+func (p *Policy) LogoutOf(issuer, name string) *Logout {
+	return byID[Logout](p, LogoutType, nameLogoutID(issuer, name))
+}
+
+// HasLoggedOut reports whether a logout has ended a token or one of its ancestors.
+func (p *Policy) HasLoggedOut(c *Chain) bool {
+	if len(p.others[LogoutType]) == 0 {
+		return false
+	}
+	if slices.ContainsFunc(c.lineage, func(a Accessor) bool { return byID[Logout](p, LogoutType, a.String()) != nil }) {
+		return true
+	}
+	binding := p.Binding(c.RootID())
+	if c.Pass == nil || binding == nil {
+		return false
+	}
+	logout := p.LogoutOf(binding.Issuer, c.Pass.Name)
+	return logout != nil && c.Pass.Settings <= logout.Settings
+}

@@ -1,0 +1,108 @@
+package auth
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+)
+
+// MaxRoles is the most roles of one token or binding.
+const MaxRoles = 16
+
+// SeveralRolesLevel is the level of records from which a token or a binding can have several roles, a binding
+// variables, and a pass several bindings.
+const SeveralRolesLevel = 6
+
+// RoleRef names a role of a token or a binding. It stands for no later role of the same name.
+type RoleRef struct {
+	Name string
+	ID   string // "" until the log has looked it up
+}
+
+// roleRecord is a token or a binding as the log has it.
+type roleRecord interface {
+	GetRole() string
+	GetRoleId() string
+	GetRoles() []string
+	GetRoleIds() []string
+}
+
+// RolesOf returns the roles of a metapb.Token or a metapb.Binding. It ignores the list beside a single role, as nodes
+// below SeveralRolesLevel do.
+func RolesOf(m roleRecord) []RoleRef {
+	if m.GetRole() != "" {
+		return []RoleRef{{Name: m.GetRole(), ID: m.GetRoleId()}}
+	}
+	var refs []RoleRef
+	for i, name := range m.GetRoles() {
+		ref := RoleRef{Name: name}
+		if i < len(m.GetRoleIds()) {
+			ref.ID = m.GetRoleIds()[i]
+		}
+		refs = append(refs, ref)
+	}
+	return refs
+}
+
+// RoleNames returns the names of roles.
+func RoleNames(refs []RoleRef) []string {
+	return lists.Map(refs, func(r RoleRef) string { return r.Name })
+}
+
+// Only returns the element of a list that has just one, and else "". It fills the fields that name a single role.
+func Only(list []string) string {
+	if len(list) != 1 {
+		return ""
+	}
+	return list[0]
+}
+
+// sortedSet keeps the order and the repetitions of names out of a record.
+func sortedSet(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
+
+func checkRoles(refs []RoleRef) error {
+	if len(refs) == 0 {
+		return dsv.Invalid("role", "is missing")
+	}
+	if len(refs) > MaxRoles {
+		return dsv.Invalid("role", fmt.Sprintf("is given %d times, and %d is the most: put the rules into fewer roles", len(refs), MaxRoles))
+	}
+	for i, ref := range refs {
+		if err := CheckName("role", ref.Name); err != nil {
+			return err
+		}
+		if i > 0 && refs[i-1].Name >= ref.Name {
+			return dsv.Invalid("roles", "must be sorted, and each be named once")
+		}
+	}
+	return nil
+}
+
+// HasAnyRole reports whether at least one of the roles exists.
+func (p *Policy) HasAnyRole(refs []RoleRef) bool {
+	return slices.ContainsFunc(refs, func(r RoleRef) bool { return p.Role(r.ID) != nil })
+}
+
+// addRoles gives the caller the rights of roles, with values for their variables.
+func (c *Caller) addRoles(policy *Policy, refs []RoleRef, values map[string]string) {
+	c.Rights = slices.Grow(c.Rights, len(refs))
+	for _, ref := range refs {
+		if role := policy.Role(ref.ID); role != nil {
+			c.Rights = append(c.Rights, role.RuleSet().Fill(values))
+		} else {
+			c.deletedRoles = append(c.deletedRoles, ref.Name)
+		}
+	}
+}
+
+// RoleNames returns the sorted names of the caller's roles. It leaves out the deleted ones, unless there are no others.
+func (c *Caller) RoleNames() []string {
+	if c.lostAllRoles() {
+		return sortedSet(c.deletedRoles)
+	}
+	return sortedSet(lists.Pick(c.Rights, func(s RuleSet) (string, bool) { return s.Role, s.Role != "" }))
+}
+
+func (c *Caller) lostAllRoles() bool { return len(c.Rights) == 0 && len(c.deletedRoles) > 0 }

@@ -1,0 +1,40 @@
+package control
+
+import (
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+var errSeveralRolesLevel = dsv.Invalid("", "several roles and variables need level 6: "+
+	"upgrade all nodes, then run dsvctl log upgrade")
+
+// completeBinding sets those fields of a well-formed binding that follow from the rows and the level.
+func completeBinding(tx store.Txn, level uint32, b *metapb.Binding) (err error) {
+	if b.GetRole() == "" && level < auth.SeveralRolesLevel {
+		return errSeveralRolesLevel
+	}
+	if level >= auth.DomainCaseLevel {
+		b.IgnoresDomainCase = auth.BindsEmail(b)
+	}
+	if b.IssuerId, err = idOfName(tx, issuers, b.GetIssuer()); err != nil {
+		return err
+	}
+	return findRoles(tx, b.GetRole(), &b.RoleId, b.GetRoles(), &b.RoleIds)
+}
+
+// findRoles sets the id of the single role of a token or a binding, or else the ids of its list. All must exist.
+func findRoles(tx store.Txn, single string, id *string, list []string, ids *[]string) (err error) {
+	if single != "" {
+		*id, err = idOfName(tx, roles, single)
+		return err
+	}
+	*ids = make([]string, len(list))
+	for i, name := range list {
+		if (*ids)[i], err = idOfName(tx, roles, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}

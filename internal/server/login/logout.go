@@ -1,0 +1,32 @@
+package login
+
+import (
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/jwt"
+)
+
+// undatedFor is how long after a logout the JWTs that do not tell their age are refused. There has to be an end, since
+// a logout cannot be deleted.
+const undatedFor = 24 * time.Hour
+
+// checkLogout refuses a JWT that may have been issued before the last logout of its caller.
+func checkLogout(policy *auth.Policy, issuer *auth.Issuer, name string, t *jwt.Token, now time.Time) error {
+	logout := policy.LogoutOf(issuer.Name, name)
+	if logout == nil {
+		return nil
+	}
+	at := time.UnixMicro(logout.AtMicros).UTC()
+	issued, dated := t.IssuedAt()
+	switch {
+	case dated && !issued.After(at):
+		return refusal(dsv.ReasonLoggedOut, "an administrator has logged %s out at %s, and the JWT is older: get a new one from the issuer",
+			name, at.Format(time.RFC3339))
+	case !dated && now.Before(at.Add(undatedFor)):
+		return refusal(dsv.ReasonLoggedOut, "an administrator has logged %s out, and the JWT has no claim iat that shows it to be newer: "+
+			"get one that has it, or wait until %s", name, at.Add(undatedFor).Format(time.RFC3339))
+	}
+	return nil
+}
