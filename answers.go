@@ -58,6 +58,16 @@ type Written struct {
 
 	Expires Time   `json:"expires,omitzero"` // of the version that was written or undeleted
 	Labels  Labels `json:"labels,omitzero"`  // of the secret; not in a batch
+
+	Due      Time     `json:"due,omitzero"`      // of the version that was written, undeleted or given a due date
+	Replaced Replaced `json:"replaced,omitzero"` // of a write of a value
+}
+
+// Replaced is what the version had whose place a new one has taken. A new version inherits none of it.
+type Replaced struct {
+	JSON    bool `json:"json,omitempty"`
+	Expires Time `json:"expires,omitzero"`
+	Due     Time `json:"due,omitzero"`
 }
 
 // BatchResult answers a batch in the order of its operations: Written for
@@ -88,6 +98,7 @@ type Version struct {
 
 	JSON       bool   `json:"json,omitempty"`      // as in Op
 	Expires    Time   `json:"expires,omitzero"`    // it is not current from then on
+	Due        Time   `json:"due,omitzero"`        // as in Op
 	DeletedAt  Time   `json:"deleted_at,omitzero"` // since then, OpDeleteVersions hides its value
 	DeletedBy  string `json:"deleted_by,omitempty"`
 	ImportedAt Time   `json:"imported_at,omitzero"` // times and authors before this are what the importer said
@@ -125,6 +136,11 @@ type Found struct {
 	JSON    bool   `json:"json,omitempty"`   // as in Op
 	Expires Time   `json:"expires,omitzero"` // as in Version
 	Labels  Labels `json:"labels,omitzero"`  // of the secret, as they are now; not in a batch
+	Due     Time   `json:"due,omitzero"`     // as in Op
+
+	// TTLSeconds is the limit that has set Expires, or 0 if none has. Such an expiry does not belong to the value:
+	// leave it out of the next write, which then gets the whole time again.
+	TTLSeconds int64 `json:"ttl_seconds,omitempty"`
 }
 
 // Name is one secret of a list.
@@ -137,6 +153,7 @@ type Name struct {
 
 	Expires Time   `json:"expires,omitzero"` // of its last version; with Deleted, it has expired
 	Labels  Labels `json:"labels,omitzero"`  // not in Changes
+	Due     Time   `json:"due,omitzero"`     // of its last version, unless it was deleted
 }
 
 // Names is one page of a list, in byte order.
@@ -179,6 +196,11 @@ type Reference struct {
 	Version   uint64 `json:"version,omitempty"`   // that was read or stored
 	NotFinal  bool   `json:"not_final,omitempty"` // as in Found
 	Value     Secret `json:"-"`                   // with AnswerValues, in the first secret() that names it; before filters
+
+	// These are as in Written, for an enc() that was stored.
+	Expires  Time     `json:"expires,omitzero"`
+	Due      Time     `json:"due,omitzero"`
+	Replaced Replaced `json:"replaced,omitzero"`
 }
 
 // Env is the answer to a .env file.

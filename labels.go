@@ -121,3 +121,7 @@ func (l *Labels) UnmarshalJSON(b []byte) (err error) {
 	*l, err = LabelsOf(m)
 	return err
 }
+
+// RenewedByLabel names the program that gives a secret its new values. The metrics count the due date of a secret with
+// this label only once it has passed, since nobody has to act before.
+const RenewedByLabel = "renewed-by"

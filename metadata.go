@@ -18,12 +18,13 @@ type Metadata struct {
 	Labels        Labels `json:"labels"`
 	Limits        Limits `json:"limits"`              // its own
 	Effective     Limits `json:"effective"`           // together with those of its namespaces
-	Revision      uint64 `json:"revision"`            // how often labels or limits were set
+	Revision      uint64 `json:"revision"`            // how often labels, limits or the due date were set
 	LastVersion   uint64 `json:"last_version"`        // live or not; 0 = there is none
 	OldestVersion uint64 `json:"oldest_version"`      // the first that MaxVersions has left; 0 before it has taken any
 	Importing     bool   `json:"importing,omitempty"` // an import has begun, and its last version is not in
 	Created       Time   `json:"created"`
-	Updated       Time   `json:"updated"` // when it was last written, deleted, undeleted, labeled or limited
+	Updated       Time   `json:"updated"`      // when it was last written, deleted, undeleted, labeled or limited
+	Due           Time   `json:"due,omitzero"` // of its last version, unless it is deleted
 
 	Position Position `json:"-"`
 }
@@ -44,13 +45,17 @@ type LimitsChange struct {
 	CASRequired *bool  `json:"cas_required,omitempty"`
 }
 
-// MetadataChange changes the labels and limits of a secret.
+// MetadataChange changes the labels, limits and due date of a secret.
 type MetadataChange struct {
 	LimitsChange
 	Labels        Labels  `json:"labels,omitzero"`          // are set; one with an empty value is removed
 	ReplaceLabels bool    `json:"replace_labels,omitempty"` // all other labels are removed
 	IfRevision    *uint64 `json:"if_revision,omitempty"`    // Metadata.Revision must be this
 	IfExists      bool    `json:"if_exists,omitempty"`      // the secret must have a version or metadata already
+
+	// Due replaces the due date of the last version, and the zero Time removes it. The secret must not be deleted.
+	// A write of a value has Op.Due instead.
+	Due *Time `json:"due,omitempty"`
 }
 
 // Limits of an import.

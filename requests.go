@@ -22,7 +22,7 @@ const (
 
 	OpDeleteVersions   OpKind = "delete_versions"   // hides the values of Versions; without any, of the last version
 	OpUndeleteVersions OpKind = "undelete_versions" // undoes that, and an expiry
-	OpSetMetadata      OpKind = "set_metadata"      // changes labels and limits, and no version
+	OpSetMetadata      OpKind = "set_metadata"      // changes labels, limits and the due date, and makes no version
 	OpPurge            OpKind = "purge"             // destroys all versions, and removes history and metadata
 	OpImport           OpKind = "import"            // adds a version that was written elsewhere
 )
@@ -43,6 +43,7 @@ type Op struct {
 	Force         bool             `json:"force,omitempty"`           // a new version is made even if the value is current already
 	Expires       Time             `json:"expires,omitzero"`          // when the version that is written or undeleted expires
 	TTLSeconds    int64            `json:"ttl_seconds,omitempty"`     // the same, counted from the write
+	Due           Time             `json:"due,omitzero"`              // by when the value needs a successor; reads go on after it
 	Metadata      *MetadataChange  `json:"metadata,omitempty"`        // of set_metadata; a create, update, put or import may have it too
 	Import        *ImportedVersion `json:"import,omitempty"`          // of an import
 }
@@ -124,7 +125,7 @@ type ListOptions struct {
 	MinPosition *Position // as in ReadOptions
 
 	Labels    Labels    // only secrets that match these
-	ExpiresBy time.Time // only secrets that expire by then, or have expired and are not deleted; zero = all
+	ExpiresBy time.Time // only secrets that expire or are due by then, also expired ones that are not deleted; zero = all
 }
 
 // Page sizes of a list.
@@ -143,7 +144,7 @@ const (
 // EnvRequest has the enc()s of a .env file stored and its secret()s read: all or none.
 type EnvRequest struct {
 	Text        []byte
-	Values      []Op      // plaintexts of enc(): Key, Value, IfVersion, JSON, Expires and Metadata count
+	Values      []Op      // plaintexts of enc(): Key, Value, IfVersion, JSON, Expires, Due and Metadata count
 	Update      bool      // an enc() may change a secret that exists
 	DryRun      bool      // nothing is stored, and faults of references are part of the answer
 	Answer      string    // "" = AnswerRendered

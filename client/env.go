@@ -53,7 +53,7 @@ func TokenOf(text []byte) dsv.Secret {
 // Env stores the enc()s of a .env file in a namespace and reads its secret()s, all or none. The error has
 // a Fault for each line that is wrong. A file has 1 MiB, 256 enc() and 2,000 secret() at most. Its refusals are not kept
 // under the idempotency key: after a try without an answer, one is KindUnknownOutcome.
-// JSON, Expires and Metadata of a value go with the version that it makes.
+// JSON, Expires, Due and Metadata of a value go with the version that it makes.
 func (c *Client) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o *WriteOptions) (dsv.Env, error) {
 	q := &call{op: "env", name: ns.String(), method: http.MethodPost, url: nsURL(ns) + "/env", header: http.Header{"Content-Type": {"application/json"}}}
 	if q.read = r.DryRun || !bytes.Contains(r.Text, []byte("enc(")); !q.read {
@@ -95,5 +95,5 @@ func (c *Client) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o 
 
 // envOptions returns what counts of a value of an enc(), beside its key and bytes.
 func envOptions(v dsv.Op) dsv.Op {
-	return dsv.Op{IfVersion: v.IfVersion, JSON: v.JSON, Expires: v.Expires, Metadata: v.Metadata}
+	return dsv.Op{IfVersion: v.IfVersion, JSON: v.JSON, Expires: v.Expires, Due: v.Due, Metadata: v.Metadata}
 }

@@ -13,11 +13,11 @@ import (
 // maxSkipped bounds the versions that ImportHistory makes up for one secret, because each takes a row at every node.
 const maxSkipped = 100_000
 
-// Import adds one version that was written elsewhere. Of op, Import, Value, JSON, Expires and Metadata count.
+// Import adds one version that was written elsewhere. Of op, Import, Value, JSON, Expires, Due and Metadata count.
 // [Client.ImportHistory] is easier to use.
 func (c *Client) Import(ctx context.Context, p dsv.Path, op dsv.Op, o *WriteOptions) (dsv.Written, error) {
 	op.Kind = dsv.OpImport
-	body := dsv.Op{Import: op.Import, JSON: op.JSON, Expires: op.Expires, Metadata: op.Metadata}
+	body := dsv.Op{Import: op.Import, JSON: op.JSON, Expires: op.Expires, Due: op.Due, Metadata: op.Metadata}
 	return c.writeJSON(ctx, c.change("import", http.MethodPost, p, "/import", o), body, valueOf(op))
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// Metadata returns the labels and limits of a secret. Only the consistency and the position of the options count.
+// Metadata returns the labels, limits and due date of a secret. Only the consistency and the position of the options count.
 // The token needs the verb history.
 func (c *Client) Metadata(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (m dsv.Metadata, err error) {
 	a, err := c.fetch(ctx, read("metadata", http.MethodGet, p, "/metadata", o), &m)
@@ -16,7 +16,7 @@ func (c *Client) Metadata(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (
 	return m, err
 }
 
-// SetMetadata changes the labels and limits of a secret, which need not have a version yet. It makes no version.
+// SetMetadata changes the labels, limits and due date of a secret. It makes no version, and only a due date needs one.
 func (c *Client) SetMetadata(ctx context.Context, p dsv.Path, change dsv.MetadataChange, o *WriteOptions) (dsv.Written, error) {
 	if o.givesOptions() {
 		return dsv.Written{}, dsv.Invalid("options", "has fields that do not go with a change of metadata")

@@ -34,6 +34,7 @@ type WriteOptions struct {
 	Expires       time.Time
 	TTL           time.Duration // is rounded up to seconds
 	Metadata      *dsv.MetadataChange
+	Due           time.Time
 }
 
 // givesOptions reports whether o has fields that only a JSON body can carry.
@@ -55,6 +56,7 @@ func (o *WriteOptions) addTo(op dsv.Op) dsv.Op {
 		op.TTLSeconds = -1 // The node refuses it. Rounding could make it 0, which never expires.
 	}
 	op.Metadata = o.Metadata
+	op.Due = dsv.Time{Time: o.Due}
 	return op
 }
 
@@ -246,11 +248,12 @@ func (c *Client) Head(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (dsv.
 		Namespace: p.NS.String(), Key: p.Key.String(), State: h.Get("DSV-State"), Author: h.Get("DSV-Author"),
 		ValidFrom: headerTime(h, "DSV-Valid-From"), ValidTo: headerTime(h, "DSV-Valid-To"), RequestedAt: headerTime(h, "DSV-Requested-At"),
 		NotFinal: h.Get("DSV-Not-Final") != "", FromHint: h.Get("DSV-From-Hint") != "",
-		JSON: h.Get("DSV-JSON") != "", Expires: headerTime(h, "DSV-Expires"),
+		JSON: h.Get("DSV-JSON") != "", Expires: headerTime(h, "DSV-Expires"), Due: headerTime(h, "DSV-Due"),
 		Position: a.position, Lag: a.lag,
 	}
 	f.Version, _ = strconv.ParseUint(h.Get("DSV-Version"), 10, 64)
 	f.PaddedSize, _ = strconv.Atoi(h.Get("DSV-Padded-Size"))
+	f.TTLSeconds, _ = strconv.ParseInt(h.Get("DSV-TTL-Seconds"), 10, 64)
 	return f, nil
 }
 

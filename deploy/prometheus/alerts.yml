@@ -185,7 +185,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: 'Secrets expire within a week: {{ $value }}.'
+          summary: 'Secrets expire or are due within a week, or are overdue: {{ $value }}.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/reference/alerts.md#dsvsecretsexpiresoon
       - alert: DSVAuditDropping
         expr: max by (job, cluster, instance) (dsv_audit_dropping == 1)

@@ -22,14 +22,14 @@ func (m *machine) change(t *transaction, states []*opState, out *metapb.TxRow) e
 		if t.config.Level >= AuthorsLevel && len(t.Msg.GetCaller()) <= maxAuthor {
 			s.author = t.Msg.GetCaller()
 		}
-		oldExpiry := row.GetExpiresUs()
+		before := datesOf(row)
 		if err := m.setMetadata(s); err != nil {
 			return err
 		}
 		if err := m.changeVersions(t, s, i, res); err != nil {
 			return err
 		}
-		if err := m.indexExpiry(s.path, oldExpiry, row.GetExpiresUs()); err != nil {
+		if err := m.indexDates(s.path, before, datesOf(row)); err != nil {
 			return err
 		}
 		res.Labeled = row.GetLabeled()
@@ -67,7 +67,7 @@ func (m *machine) changeVersions(t *transaction, s *opState, i int, res *metapb.
 		return m.importVersion(t, s, i, res)
 	case metapb.OpKind_SET_METADATA:
 		res.Version = s.secret.row.GetLastVersion()
-		return nil
+		return m.setDue(s, res)
 	}
 	return fmt.Errorf("%w: operation kind %d", ErrBroken, s.op.GetKind())
 }
@@ -82,7 +82,14 @@ func (m *machine) boundary(s *opState) int64 {
 func (m *machine) addVersion(t *transaction, s *opState, i int, res *metapb.OpResult) error {
 	from, row := m.boundary(s), s.secret.row
 	if row.GetLive() {
-		if err := m.closeAt(s, nil, from, ""); err != nil {
+		old, err := m.version(s.path, row.GetLastVersion())
+		if err != nil {
+			return err
+		}
+		if t.config.Level >= DueLevel {
+			res.Replaced = replaced(old.row)
+		}
+		if err := m.closeAt(s, old, from, ""); err != nil {
 			return err
 		}
 	}
@@ -93,6 +100,14 @@ func (m *machine) addVersion(t *transaction, s *opState, i int, res *metapb.OpRe
 	s.open(v, res)
 	s.trim()
 	return m.put(versionKey(m.p, s.path, row.GetLastVersion()), nil, v)
+}
+
+// replaced returns what a new version does not inherit from v, or nil if that is nothing.
+func replaced(v *metapb.VersionRow) *metapb.Replaced {
+	if !v.GetJson() && v.GetExpiresUs() == 0 && v.GetDueUs() == 0 {
+		return nil
+	}
+	return &metapb.Replaced{Json: v.GetJson(), ExpiresUs: v.GetExpiresUs(), DueUs: v.GetDueUs()}
 }
 
 // newVersion returns the row of the version that operation i adds, still without an interval.
@@ -108,6 +123,7 @@ func (m *machine) newVersion(t *transaction, i int) *metapb.VersionRow {
 		ShareSetEUs:     m.head.GetEUs(),
 		Holders:         t.acked,
 		Json:            op.GetOptions().GetJson(),
+		DueUs:           op.GetOptions().GetDueUs(),
 	}
 }
 
@@ -116,6 +132,8 @@ func (s *opState) open(v *metapb.VersionRow, res *metapb.OpResult) {
 	row, from := s.secret.row, v.GetInterval().GetFromUs()
 	row.Live, row.BoundaryUs, row.ExpiresUs = true, from, v.GetExpiresUs()
 	res.Version, res.ValidFromUs, res.ExpiresUs = row.GetLastVersion(), from, v.GetExpiresUs()
+	row.DueUs = v.GetDueUs()
+	res.DueUs = v.GetDueUs()
 }
 
 // retire stores a version that was deleted or destroyed. If it is the live one, its interval ends.
@@ -136,6 +154,7 @@ func (m *machine) closeLive(s *opState, v *versionState, res *metapb.OpResult) e
 	}
 	res.Version, res.ValidToUs = row.GetLastVersion(), minSet(to, row.GetExpiresUs())
 	row.Live, row.BoundaryUs, row.ExpiresUs = false, to, 0
+	row.DueUs = 0
 	return nil
 }
 

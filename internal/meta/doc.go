@@ -41,6 +41,7 @@
 // Level 5 brought GROUP, which has several COMMITs, and the verb backup.
 // Level 6 brought the public keys of revoked tokens, and the mark of a trimmed version that a DESTROY names.
 // It also brought rules with keys, wildcards, variables and exceptions.
+// In this package it brought due dates and OpResult.replaced too.
 //
 // A node stops in front of a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and
 // goes on from there once a later version runs. Only the operator can stop a node in this way.
@@ -79,6 +80,7 @@
 //	l ns 00 key                 LabelsRow, if the secret has labels
 //	a ns 00                     Limits of the namespace, if it has any
 //	x ns 00 time key            the index of SecretRow.expires_us; value: the byte 1
+//	d ns 00 time key            the same for SecretRow.due_us
 //
 // The hash of an i row is over each part, preceded by its length (4 bytes).
 //

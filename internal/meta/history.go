@@ -29,6 +29,7 @@ type Version struct {
 
 	JSON     bool
 	Expires  int64          // µs; 0 = never. Intervals and Live do not heed it: see At
+	Due      int64          // µs; 0 = none
 	Deleted  *metapb.Stamp  // not nil if its value is hidden
 	Imported *metapb.Stamp  // not nil if it was written elsewhere
 	Trimmed  bool           // it fell to max_versions
@@ -120,7 +121,7 @@ func versionOfRow(s *metapb.SecretRow, tx store.Txn, p dsv.Partition, it store.R
 		PaddedSize: int(row.GetPaddedSize()), Digests: row.GetDigests(), Destroyed: row.GetDestroyed(),
 		CommittedOffset: row.GetCommittedOffset(), ShareSetE: row.GetShareSetEUs(), Holders: row.GetHolders(),
 		Destruction: row.GetDestruction(), ofAll: row.GetDestructionOfAll(),
-		JSON: row.GetJson(), Expires: row.GetExpiresUs(), Deleted: row.GetDeleted(), Imported: row.GetImported(),
+		JSON: row.GetJson(), Expires: row.GetExpiresUs(), Due: row.GetDueUs(), Deleted: row.GetDeleted(), Imported: row.GetImported(),
 		Trimmed: n <= s.GetTrimmedTo(), Last: n == s.GetLastVersion() && !s.GetImporting(),
 		Labeled: s.GetLabeled(), Limits: s.GetLimits(), purgedTo: s.GetPurgedTo(),
 	}

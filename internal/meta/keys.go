@@ -22,6 +22,7 @@ const (
 	kindLimits   = 'a'
 	kindCaller   = 'u'
 	kindExpiry   = 'x'
+	kindDue      = 'd'
 
 	kindCheckpoint = 'k'
 )
@@ -113,13 +114,13 @@ func limitsKey(p dsv.Partition, ns dsv.Namespace) []byte {
 	return withKind(secretPrefix(p, ns, 0), kindLimits)
 }
 
-// expiryPrefix is the prefix of a namespace in the index of expiries.
-func expiryPrefix(p dsv.Partition, ns dsv.Namespace) []byte {
-	return withKind(secretPrefix(p, ns, 0), kindExpiry)
+// datePrefix is the prefix of a namespace in an index of dates, which has the kind kindExpiry or kindDue.
+func datePrefix(p dsv.Partition, kind byte, ns dsv.Namespace) []byte {
+	return withKind(secretPrefix(p, ns, 0), kind)
 }
 
-func expiryKey(p dsv.Partition, path dsv.Path, expires int64) []byte {
-	b := binary.BigEndian.AppendUint64(expiryPrefix(p, path.NS), uint64(expires)^signBit)
+func dateKey(p dsv.Partition, kind byte, path dsv.Path, date int64) []byte {
+	b := binary.BigEndian.AppendUint64(datePrefix(p, kind, path.NS), uint64(date)^signBit)
 	return append(b, path.Key.String()...)
 }
 

@@ -34,4 +34,6 @@ const (
 	RevokedKeysLevel = 6
 	// TrimmedDestroysLevel is the level from which the row of a trimmed version shows that a DESTROY has named it.
 	TrimmedDestroysLevel = 6
+	// DueLevel is the level from which a version may have a due date, and a result tells what a write has replaced.
+	DueLevel = 6
 )

@@ -204,7 +204,7 @@ func TestLargestRecordsFitATransaction(t *testing.T) {
 	}
 	largest("destroy some of one, and all of others", append(batch(1, destroy, named(numbers...)), batch(dsv.MaxBatchOps, destroy, all)[1:]...))
 
-	// Imported versions have the largest rows. Each put on them also moves an expiry, and trims versions.
+	// Imported versions have the largest rows. Each put on them also moves an expiry and a due date, and trims versions.
 	author := strings.Repeat("a", dsv.MaxImportedAuthor)
 	imported := func(n, last int) func(*metapb.Op) {
 		return func(op *metapb.Op) {
@@ -214,7 +214,7 @@ func TestLargestRecordsFitATransaction(t *testing.T) {
 				iv.ToUs, in.Deleted = w.now, in.Written
 			}
 			limits := &metapb.MetadataChange{MaxVersions: new(uint32(1)), TtlS: new(uint32(dsv.MaxTTLSeconds)), MayDestroy: true}
-			op.Kind, op.Options = metapb.OpKind_IMPORT, &metapb.OpOptions{Imported: in, ExpiresUs: maxAppend, Metadata: limits}
+			op.Kind, op.Options = metapb.OpKind_IMPORT, &metapb.OpOptions{Imported: in, ExpiresUs: maxAppend, DueUs: new(int64(maxAppend)), Metadata: limits}
 		}
 	}
 	importAll := func() {
@@ -240,7 +240,7 @@ func TestLargestRecordsFitATransaction(t *testing.T) {
 	for i := range dsv.MaxLabels {
 		labels.Labels = append(labels.Labels, &metapb.Label{Name: fmt.Sprintf("%0*d", dsv.MaxLabelName, i), Value: strings.Repeat("v", dsv.MaxLabelValue)})
 	}
-	puts := batch(dsv.MaxBatchOps, put, func(op *metapb.Op) { op.Options = &metapb.OpOptions{Json: true} })[1:]
+	puts := batch(dsv.MaxBatchOps, put, func(op *metapb.Op) { op.Options = &metapb.OpOptions{Json: true, DueUs: new(int64(maxAppend - 1))} })[1:]
 	for _, op := range puts[:MaxLabeledOps] {
 		op.Options.Metadata = labels
 	}

@@ -17,6 +17,7 @@ type Listed struct {
 	Changed int64 // offset of the record that decided its newest change
 	Stolen  int   // how many different shards of that version thieves have
 	Expires int64
+	Due     int64
 	Labels  dsv.Labels // if the query asks for them
 }
 
@@ -31,7 +32,7 @@ type ListQuery struct {
 
 	Now          int64      // a secret that has expired by then is not live
 	ExpiredAfter int64      // if not 0, an expiry after this and by Now counts as a change
-	ExpiresBy    int64      // if not 0, only secrets that expire by then, also if they have expired
+	ExpiresBy    int64      // if not 0, only secrets that expire or are due by then, also if they have expired
 	Purged       bool       // with Deleted, also secrets that were purged
 	WithLabels   bool       // labels are read
 	Labels       dsv.Labels // with WithLabels, only secrets that match these
@@ -46,7 +47,7 @@ func (q ListQuery) selects(row *metapb.SecretRow) bool {
 	case row.GetChangedOffset() <= q.Since && !justExpired, !Exists(row) && !q.Purged:
 		return false
 	case q.ExpiresBy != 0:
-		return Expired(expires, q.ExpiresBy)
+		return Expired(minSet(expires, row.GetDueUs()), q.ExpiresBy)
 	}
 	return q.Deleted || row.GetLive() && !expired
 }
@@ -80,6 +81,7 @@ func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool
 			return true, nil
 		}
 		l := Listed{Key: key, Version: LastPublic(row), Changed: row.GetChangedOffset(), Expires: row.GetExpiresUs()}
+		l.Due = row.GetDueUs()
 		l.Live = row.GetLive() && !Expired(l.Expires, q.Now)
 		if q.WithLabels && row.GetLabeled() {
 			if l.Labels, err = LookupLabels(tx, p, dsv.Path{NS: q.NS, Key: key}); err != nil {

@@ -102,7 +102,7 @@ func (m *machine) maySetMetadata(s *opState) (_ dsv.Code, err error) {
 	switch {
 	case c == nil:
 		return "", nil
-	case c.GetIfExists() && !Exists(row):
+	case c.GetIfExists() && !Exists(row), changesDue(s.op) && !row.GetLive():
 		return dsv.CodeNotFound, nil
 	case c.IfRevision != nil && c.GetIfRevision() != row.GetRevision():
 		return dsv.CodeRevisionMismatch, nil
@@ -132,6 +132,25 @@ func (m *machine) setMetadata(s *opState) error {
 		return nil
 	}
 	return m.setLabels(s, s.labels)
+}
+
+// changesDue reports whether an operation changes the due date of a version that exists.
+func changesDue(op *metapb.Op) bool { return op.GetKind() == metapb.OpKind_SET_METADATA && hasDue(op) }
+
+// setDue makes an operation's change of the last version's due date, if it has one.
+func (m *machine) setDue(s *opState, res *metapb.OpResult) error {
+	if !changesDue(s.op) {
+		return nil
+	}
+	v, err := m.version(s.path, s.secret.row.GetLastVersion())
+	if err != nil {
+		return err
+	}
+	due := s.op.GetOptions().GetDueUs()
+	v.row.DueUs = due
+	s.secret.row.DueUs = due
+	res.DueUs = due
+	return m.put(v.key, v.old, v.row)
 }
 
 // touch notes a change of metadata or flags, or a purge. The time only rises, so a Diff can tell that a state lacks one.

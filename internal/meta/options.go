@@ -38,6 +38,11 @@ func (p *Prepare) NeedsOptionsLevel() bool {
 	return newFields || newNames || p.hasNewOp()
 }
 
+// NeedsDueLevel reports whether the PREPARE is void below DueLevel.
+func (p *Prepare) NeedsDueLevel() bool { return slices.ContainsFunc(p.Msg.GetOps(), hasDue) }
+
+func hasDue(op *metapb.Op) bool { return op.GetOptions() != nil && op.GetOptions().DueUs != nil }
+
 func (p *Prepare) hasNewOp() bool {
 	isNew := func(op *metapb.Op) bool { return op.GetKind() > metapb.OpKind_KEEP || op.GetOptions() != nil }
 	return slices.ContainsFunc(p.Msg.GetOps(), isNew) || slices.ContainsFunc(p.Keys, dsv.Key.Extended)
@@ -78,6 +83,8 @@ func validOptions(op *metapb.Op) bool {
 		o.GetTtlS() != 0 && !ObeysLimits(op),
 		o.GetExpiresUs() != 0 && !ObeysLimits(op) && !isImport(k) && k != metapb.OpKind_KEEP,
 		o.GetExpiresUs() < 0,
+		hasDue(op) && !addsVersion && k != metapb.OpKind_KEEP && k != metapb.OpKind_SET_METADATA,
+		o.GetDueUs() < 0,
 		o.GetMetadata() == nil && onlyMetadata,
 		o.GetMetadata() != nil && !onlyMetadata && !addsVersion,
 		isImport(k) != (o.GetImported() != nil),

@@ -65,7 +65,7 @@ func (p *Prepare) Void(c Config) string {
 		return VoidPartition
 	case len(p.Keys)*c.Q.N > maxShards, len(p.Checks) > MaxChecks, len(p.Checks) > 0 && c.Level < ChecksLevel:
 		return VoidOps
-	case c.Level < OptionsLevel && p.NeedsOptionsLevel():
+	case c.Level < OptionsLevel && p.NeedsOptionsLevel(), c.Level < DueLevel && p.NeedsDueLevel():
 		return VoidMalformed
 	case p.flaggedVersions()*c.Q.N > maxFlaggedShards:
 		return VoidFlagged

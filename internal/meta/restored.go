@@ -119,12 +119,12 @@ func MarkDestroyed(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64) error
 	}
 
 	row := s.secret.row
-	oldExpiry := row.GetExpiresUs()
+	before := datesOf(row)
 	s.named = []*versionState{v}
 	if err := m.destroy(s, new(metapb.OpResult)); err != nil {
 		return err
 	}
-	if err := m.indexExpiry(path, oldExpiry, row.GetExpiresUs()); err != nil {
+	if err := m.indexDates(path, before, datesOf(row)); err != nil {
 		return err
 	}
 	row.ChangedOffset = m.head.GetOffset()

@@ -127,6 +127,7 @@ func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 		ok = ok && isKey(check.Key)
 	}
 	ok = ok && flagged*int(m.config.N) <= 16000
+	ok = ok && (m.config.Level >= 6 || !slices.ContainsFunc(p.Ops, hasDue))
 	return ok && named <= 1000 && labeled <= 8 && (named <= 256 || len(p.Ops) == 1 || !slices.ContainsFunc(p.Ops, ofLevel4))
 }
 

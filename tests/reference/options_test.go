@@ -126,6 +126,8 @@ func (a *author) tryOption(op *metapb.Op, s *secret) {
 		func() { o.IgnoreMissing = true },
 		func() { o.Json = true },
 		func() { o.ExpiresUs = a.around() },
+		func() { o.DueUs = new(a.around()) },
+		func() { o.DueUs = new(int64(0)) },
 		func() { o.TtlS = pick[uint32](a, 1, 1000) },
 		func() { o.Metadata = a.metadataChange() })()
 	if !optionsFit(op) && !a.odds(20) {

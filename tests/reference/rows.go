@@ -52,7 +52,10 @@ func (m *Machine) Rows() map[string][]byte {
 		path := []byte(n.namespace + "\x00" + n.key)
 		add(m.key('s', path), &metapb.SecretRow{LastVersion: s.last(), Live: s.live() != 0, BoundaryUs: s.boundary, ChangedOffset: s.changed, DestroyedTo: s.destroyedTo,
 			PurgedTo: s.purgedTo, TrimmedTo: s.trimmedTo, ExpiresUs: s.expires(), Limits: s.limits, Labeled: len(s.labels) > 0,
-			Revision: s.revision, FirstSetUs: s.firstSet, LastSetUs: s.lastSet, Importing: s.importing})
+			Revision: s.revision, FirstSetUs: s.firstSet, LastSetUs: s.lastSet, Importing: s.importing, DueUs: s.due()})
+		if s.due() != 0 {
+			rows[m.key('d', []byte(n.namespace+"\x00"), eight(s.due()^math.MinInt64), []byte(n.key))] = []byte{1}
+		}
 		if s.expires() != 0 {
 			rows[m.key('x', []byte(n.namespace+"\x00"), eight(s.expires()^math.MinInt64), []byte(n.key))] = []byte{1}
 		}

@@ -58,6 +58,14 @@ func (s *secret) expires() int64 {
 	return s.newest().ExpiresUs
 }
 
+// due is the due date of the version whose interval is open.
+func (s *secret) due() int64 {
+	if s.live() == 0 {
+		return 0
+	}
+	return s.newest().DueUs
+}
+
 // current is the number by which callers know the version that is live at t, 0 if none is.
 func (s *secret) current(t int64) uint64 {
 	if s.live() == 0 || s.expires() != 0 && s.expires() <= t {
@@ -107,7 +115,7 @@ func (s *secret) refuses(p *metapb.Prepare, op *metapb.Op, t int64) dsv.Code {
 	case is(op, update, put) && op.IfVersion == nil && o.IfLastVersion == nil && (s.limits.GetCasRequired() || p.Inherited.GetCasRequired()):
 		return dsv.CodeCASRequired
 	case c == nil:
-	case c.IfExists && !exists:
+	case c.IfExists && !exists, is(op, setMetadata) && hasDue(op) && s.live() == 0:
 		return dsv.CodeNotFound
 	case c.IfRevision != nil && *c.IfRevision != s.revision:
 		return dsv.CodeRevisionMismatch
@@ -158,6 +166,7 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 		v.intervals = append(v.intervals, &metapb.Interval{FromUs: now, UndeletedBy: by})
 		v.Deleted, v.ExpiresUs = nil, s.expiry(p, op, now, v.ExpiresUs)
 		s.boundary, r.ValidFromUs, r.ExpiresUs = now, now, v.ExpiresUs
+		r.DueUs = v.DueUs
 		r.ValidToUs = 0 // only a DELETE or DESTROY tells it
 	}
 	var destruction *metapb.Destruction
@@ -166,9 +175,13 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 	}
 	added := &version{VersionRow: &metapb.VersionRow{
 		ShareSet: slices.Concat(p.Txid, two(i)), RequestedAtUs: p.RequestedAtUs, Author: p.Caller, PaddedSize: op.PaddedSize,
-		Digests: op.Digests, CommittedOffset: m.head.Offset, ShareSetEUs: m.head.EUs, Holders: holders, Json: options(op).Json}}
+		Digests: op.Digests, CommittedOffset: m.head.Offset, ShareSetEUs: m.head.EUs, Holders: holders, Json: options(op).Json,
+		DueUs: options(op).GetDueUs()}}
 	switch {
 	case is(op, create, update, put):
+		if s.live() != 0 && m.config.Level >= 6 && (s.newest().Json || s.expires() != 0 || s.due() != 0) {
+			r.Replaced = &metapb.Replaced{Json: s.newest().Json, ExpiresUs: s.expires(), DueUs: s.due()}
+		}
 		begin(added, "")
 		s.versions = append(s.versions, added)
 		r.Version = s.last()
@@ -179,8 +192,10 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 		s.bring(p, op, added, m.head.TUs)
 		r.Version = s.last()
 		if s.live() != 0 {
-			r.ValidFromUs, r.ExpiresUs = s.boundary, s.expires()
+			r.ValidFromUs, r.ExpiresUs, r.DueUs = s.boundary, s.expires(), s.due()
 		}
+	case is(op, setMetadata) && hasDue(op):
+		s.newest().DueUs, r.DueUs = *op.Options.DueUs, *op.Options.DueUs
 	case is(op, remove):
 		end(by)
 	case is(op, purge) && s.count() == 0:

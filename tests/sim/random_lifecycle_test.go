@@ -13,7 +13,7 @@ import (
 // lifecyclePath is the one secret of a lifecycle. No other client uses it, so it is not in the history.
 var lifecyclePath = pathOf("life/cycle", "K")
 
-// lifecycle is a client that uses labels, limits, expiry, flags, purges and imports, one request after the other.
+// lifecycle is a client that uses labels, limits, expiry, due dates, flags, purges and imports, one request after the other.
 // It knows what its secret must be, and reads it at a random node after each write.
 type lifecycle struct {
 	*run
@@ -28,6 +28,7 @@ type lifecycleVersion struct {
 	value   string // "" if it is destroyed
 	deleted bool
 	expires dsv.Time
+	due     dsv.Time
 }
 
 func (r *run) lifecycleClient(ctx context.Context) {
@@ -101,8 +102,15 @@ func (l *lifecycle) step(m coordinator.Meta) {
 		l.write(dsv.Op{Kind: kind, Versions: []uint64{uint64(n + 1)}, IgnoreMissing: true}, m)
 		v.deleted, v.expires = !v.deleted, dsv.Time{}
 	default:
-		w := l.write(dsv.Op{Kind: dsv.OpPut, Value: value, TTLSeconds: l.rnd.Int64N(3)}, m)
-		l.versions = append(l.versions, lifecycleVersion{value: text, expires: w.Expires})
+		due := dsv.TimeOf(int64(choice % 3))
+		w := l.write(dsv.Op{Kind: dsv.OpPut, Value: value, TTLSeconds: l.rnd.Int64N(3), Due: due}, m)
+		l.versions = append(l.versions, lifecycleVersion{value: text, expires: w.Expires, due: due})
+		if choice > 9 { // Even a version that has expired meanwhile takes another date.
+			due = dsv.TimeOf(int64(choice - 10))
+			m.IdempotencyKey += "-due"
+			l.write(dsv.Op{Kind: dsv.OpSetMetadata, Metadata: &dsv.MetadataChange{Due: &due}}, m)
+			l.versions[len(l.versions)-1].due = due
+		}
 		if l.keep > 0 {
 			l.trimmed = max(l.trimmed, len(l.versions)-l.keep)
 		}
@@ -130,7 +138,7 @@ func (l *lifecycle) check() {
 func (v lifecycleVersion) fits(e coordinator.Entry, asked time.Time) bool {
 	expired := func(at time.Time) bool { return !e.Expires.IsZero() && !at.Before(e.Expires.Time) }
 	switch {
-	case !v.expires.IsZero() && e.Expires != v.expires:
+	case !v.expires.IsZero() && e.Expires != v.expires, e.Due != v.due:
 		return false
 	case v.value == "" || v.deleted || expired(asked):
 		return !e.Readable

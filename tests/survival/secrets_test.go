@@ -119,6 +119,23 @@ var secretLines = []line{
 		shows: []string{"secrets/PAST: 404", value("two"), `"expires":"`},
 	},
 	{
+		name:  "due dates",
+		kinds: []string{"row md"},
+		write: func(c *cell) {
+			due := time.Date(2100, 1, 2, 0, 0, 0, 0, time.UTC)
+			for _, key := range []string{"WRITTEN", "MOVED", "REMOVED"} {
+				c.ok(c.api().Put(c.ctx, c.path(key), secret("one"), &client.WriteOptions{Due: due}))
+			}
+			c.ok(c.api().SetMetadata(c.ctx, c.path("MOVED"), dsv.MetadataChange{Due: &dsv.Time{Time: due.AddDate(-90, 0, 0)}}, nil))
+			c.ok(c.api().SetMetadata(c.ctx, c.path("REMOVED"), dsv.MetadataChange{Due: new(dsv.Time)}, nil))
+		},
+		read: func(r *reader) {
+			r.secrets(1, "WRITTEN", "MOVED", "REMOVED")
+			r.get("secrets?expires_by=2200-01-01T00:00:00Z")
+		},
+		shows: []string{value("one"), `"due":"2100-01-02T`, `"due":"2010-01-02T`},
+	},
+	{
 		name:  "deletions and undeletions",
 		kinds: []string{"op DELETE", "op UNDELETE", "op DELETE_VERSIONS", "op UNDELETE_VERSIONS", "row mn"},
 		write: func(c *cell) {

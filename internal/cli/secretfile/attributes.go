@@ -24,6 +24,7 @@ const attributesTag = "!dsv/secret"
 type Attributes struct {
 	JSON    bool // Vault's clients see its fields
 	Expires dsv.Time
+	Due     dsv.Time
 	Labels  dsv.Labels
 }
 
@@ -38,6 +39,9 @@ func AppendYAML(text []byte, name string, value []byte, with Attributes) []byte 
 	text = fmt.Appendf(text, ", {json: %t", with.JSON)
 	if !with.Expires.IsZero() {
 		text = fmt.Appendf(text, ", expires: %q", with.Expires.String())
+	}
+	if !with.Due.IsZero() {
+		text = fmt.Appendf(text, ", due: %q", with.Due.String())
 	}
 	if !with.Labels.IsZero() {
 		text = append(text, ", labels: {"...)
@@ -73,7 +77,7 @@ func (m member) fieldWithAttributes(path []string) Field {
 	var ok bool
 	f.Attributes, ok = readAttributes(list[1])
 	if !ok {
-		f.Fault = "has attributes that cannot be read: there are json (true or false), expires (RFC 3339) and labels"
+		f.Fault = "has attributes that cannot be read: there are json (true or false), expires and due (RFC 3339), and labels"
 	}
 	return f
 }
@@ -82,6 +86,7 @@ func readAttributes(object *yaml.Node) (with Attributes, ok bool) {
 	var given struct {
 		JSON    bool
 		Expires string
+		Due     string
 		Labels  map[string]string
 		Unknown map[string]yaml.Node `yaml:",inline"`
 	}
@@ -89,12 +94,15 @@ func readAttributes(object *yaml.Node) (with Attributes, ok bool) {
 		return with, false
 	}
 	with.JSON = given.JSON
-	if given.Expires != "" {
-		expires, err := time.Parse(time.RFC3339, given.Expires)
+	for date, text := range map[*dsv.Time]string{&with.Expires: given.Expires, &with.Due: given.Due} {
+		if text == "" {
+			continue
+		}
+		at, err := time.Parse(time.RFC3339, text)
 		if err != nil {
 			return with, false
 		}
-		with.Expires = dsv.Time{Time: expires.UTC()}
+		date.Time = at.UTC()
 	}
 	labels, err := dsv.LabelsOf(given.Labels)
 	with.Labels = labels

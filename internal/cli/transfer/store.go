@@ -115,7 +115,7 @@ func (p *Plan) Store(ctx context.Context) error {
 
 // storeOp returns the operation that stores a value with its attributes. Like a rollback, it drops a past expiry.
 func storeOp(note output.NoteFunc, p dsv.Path, value dsv.Secret, with Attributes) dsv.Op {
-	op := dsv.Op{Key: p.Key, Value: value, JSON: with.JSON}
+	op := dsv.Op{Key: p.Key, Value: value, JSON: with.JSON, Due: with.Due}
 	if with.Expires.After(time.Now()) {
 		op.Expires = with.Expires
 	} else if !with.Expires.IsZero() {

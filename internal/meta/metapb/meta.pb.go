@@ -1288,6 +1288,7 @@ type OpOptions struct {
 	TtlS          uint32                 `protobuf:"varint,5,opt,name=ttl_s,json=ttlS,proto3" json:"ttl_s,omitempty"`
 	Metadata      *MetadataChange        `protobuf:"bytes,6,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	Imported      *Imported              `protobuf:"bytes,7,opt,name=imported,proto3" json:"imported,omitempty"`
+	DueUs         *int64                 `protobuf:"varint,8,opt,name=due_us,json=dueUs,proto3,oneof" json:"due_us,omitempty"` // from level 6 on; with SET_METADATA, 0 removes the due date
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1369,6 +1370,13 @@ func (x *OpOptions) GetImported() *Imported {
 		return x.Imported
 	}
 	return nil
+}
+
+func (x *OpOptions) GetDueUs() int64 {
+	if x != nil && x.DueUs != nil {
+		return *x.DueUs
+	}
+	return 0
 }
 
 // Ack is a holder's acknowledgement: its store has signed the root of a tree (see package proof)
@@ -3095,16 +3103,19 @@ func (x *OpShape) GetOptions() []byte {
 }
 
 type OpResult struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Kind          OpKind                 `protobuf:"varint,2,opt,name=kind,proto3,enum=dsv.meta.v1.OpKind" json:"kind,omitempty"`
-	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
-	ValidFromUs   int64                  `protobuf:"varint,4,opt,name=valid_from_us,json=validFromUs,proto3" json:"valid_from_us,omitempty"` // of the interval opened, or 0
-	ValidToUs     int64                  `protobuf:"varint,5,opt,name=valid_to_us,json=validToUs,proto3" json:"valid_to_us,omitempty"`       // of the interval closed, or 0
-	Unchanged     bool                   `protobuf:"varint,6,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
-	ExpiresUs     int64                  `protobuf:"varint,7,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"` // of the version whose interval was opened
-	PurgedTo      uint64                 `protobuf:"varint,8,opt,name=purged_to,json=purgedTo,proto3" json:"purged_to,omitempty"`    // as in SecretRow, before the operation
-	Labeled       bool                   `protobuf:"varint,9,opt,name=labeled,proto3" json:"labeled,omitempty"`                      // as in SecretRow, after it
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Key         string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Kind        OpKind                 `protobuf:"varint,2,opt,name=kind,proto3,enum=dsv.meta.v1.OpKind" json:"kind,omitempty"`
+	Version     uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	ValidFromUs int64                  `protobuf:"varint,4,opt,name=valid_from_us,json=validFromUs,proto3" json:"valid_from_us,omitempty"` // of the interval opened, or 0
+	ValidToUs   int64                  `protobuf:"varint,5,opt,name=valid_to_us,json=validToUs,proto3" json:"valid_to_us,omitempty"`       // of the interval closed, or 0
+	Unchanged   bool                   `protobuf:"varint,6,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
+	ExpiresUs   int64                  `protobuf:"varint,7,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"` // of the version whose interval was opened
+	PurgedTo    uint64                 `protobuf:"varint,8,opt,name=purged_to,json=purgedTo,proto3" json:"purged_to,omitempty"`    // as in SecretRow, before the operation
+	Labeled     bool                   `protobuf:"varint,9,opt,name=labeled,proto3" json:"labeled,omitempty"`                      // as in SecretRow, after it
+	// From level 6 on.
+	DueUs         int64     `protobuf:"varint,10,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"` // of the version whose interval was opened, or whose due date was set
+	Replaced      *Replaced `protobuf:"bytes,11,opt,name=replaced,proto3" json:"replaced,omitempty"`         // if a new version has ended the open interval of one that has any of this
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3202,6 +3213,81 @@ func (x *OpResult) GetLabeled() bool {
 	return false
 }
 
+func (x *OpResult) GetDueUs() int64 {
+	if x != nil {
+		return x.DueUs
+	}
+	return 0
+}
+
+func (x *OpResult) GetReplaced() *Replaced {
+	if x != nil {
+		return x.Replaced
+	}
+	return nil
+}
+
+// As in VersionRow.
+type Replaced struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Json          bool                   `protobuf:"varint,1,opt,name=json,proto3" json:"json,omitempty"`
+	ExpiresUs     int64                  `protobuf:"varint,2,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`
+	DueUs         int64                  `protobuf:"varint,3,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Replaced) Reset() {
+	*x = Replaced{}
+	mi := &file_meta_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Replaced) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Replaced) ProtoMessage() {}
+
+func (x *Replaced) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Replaced.ProtoReflect.Descriptor instead.
+func (*Replaced) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *Replaced) GetJson() bool {
+	if x != nil {
+		return x.Json
+	}
+	return false
+}
+
+func (x *Replaced) GetExpiresUs() int64 {
+	if x != nil {
+		return x.ExpiresUs
+	}
+	return 0
+}
+
+func (x *Replaced) GetDueUs() int64 {
+	if x != nil {
+		return x.DueUs
+	}
+	return 0
+}
+
 type Interval struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	FromUs        int64                  `protobuf:"varint,1,opt,name=from_us,json=fromUs,proto3" json:"from_us,omitempty"`
@@ -3214,7 +3300,7 @@ type Interval struct {
 
 func (x *Interval) Reset() {
 	*x = Interval{}
-	mi := &file_meta_proto_msgTypes[36]
+	mi := &file_meta_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3226,7 +3312,7 @@ func (x *Interval) String() string {
 func (*Interval) ProtoMessage() {}
 
 func (x *Interval) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[36]
+	mi := &file_meta_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3239,7 +3325,7 @@ func (x *Interval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Interval.ProtoReflect.Descriptor instead.
 func (*Interval) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{36}
+	return file_meta_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Interval) GetFromUs() int64 {
@@ -3282,7 +3368,7 @@ type Destruction struct {
 
 func (x *Destruction) Reset() {
 	*x = Destruction{}
-	mi := &file_meta_proto_msgTypes[37]
+	mi := &file_meta_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3294,7 +3380,7 @@ func (x *Destruction) String() string {
 func (*Destruction) ProtoMessage() {}
 
 func (x *Destruction) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[37]
+	mi := &file_meta_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3307,7 +3393,7 @@ func (x *Destruction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destruction.ProtoReflect.Descriptor instead.
 func (*Destruction) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{37}
+	return file_meta_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Destruction) GetBy() string {
@@ -3348,13 +3434,14 @@ type SecretRow struct {
 	FirstSetUs    int64   `protobuf:"varint,12,opt,name=first_set_us,json=firstSetUs,proto3" json:"first_set_us,omitempty"` // time of the first of them
 	LastSetUs     int64   `protobuf:"varint,13,opt,name=last_set_us,json=lastSetUs,proto3" json:"last_set_us,omitempty"`    // and of the last
 	Importing     bool    `protobuf:"varint,14,opt,name=importing,proto3" json:"importing,omitempty"`
+	DueUs         int64   `protobuf:"varint,15,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"` // from level 6 on: of the last version while live is set
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SecretRow) Reset() {
 	*x = SecretRow{}
-	mi := &file_meta_proto_msgTypes[38]
+	mi := &file_meta_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3366,7 +3453,7 @@ func (x *SecretRow) String() string {
 func (*SecretRow) ProtoMessage() {}
 
 func (x *SecretRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[38]
+	mi := &file_meta_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3379,7 +3466,7 @@ func (x *SecretRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRow.ProtoReflect.Descriptor instead.
 func (*SecretRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{38}
+	return file_meta_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SecretRow) GetLastVersion() uint64 {
@@ -3480,6 +3567,13 @@ func (x *SecretRow) GetImporting() bool {
 	return false
 }
 
+func (x *SecretRow) GetDueUs() int64 {
+	if x != nil {
+		return x.DueUs
+	}
+	return 0
+}
+
 type LabelsRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Labels        []*Label               `protobuf:"bytes,1,rep,name=labels,proto3" json:"labels,omitempty"` // ascending by name
@@ -3489,7 +3583,7 @@ type LabelsRow struct {
 
 func (x *LabelsRow) Reset() {
 	*x = LabelsRow{}
-	mi := &file_meta_proto_msgTypes[39]
+	mi := &file_meta_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3501,7 +3595,7 @@ func (x *LabelsRow) String() string {
 func (*LabelsRow) ProtoMessage() {}
 
 func (x *LabelsRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[39]
+	mi := &file_meta_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3514,7 +3608,7 @@ func (x *LabelsRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelsRow.ProtoReflect.Descriptor instead.
 func (*LabelsRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{39}
+	return file_meta_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *LabelsRow) GetLabels() []*Label {
@@ -3544,13 +3638,14 @@ type VersionRow struct {
 	ExpiresUs     int64  `protobuf:"varint,16,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`
 	Deleted       *Stamp `protobuf:"bytes,17,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	Imported      *Stamp `protobuf:"bytes,18,opt,name=imported,proto3" json:"imported,omitempty"`
+	DueUs         int64  `protobuf:"varint,19,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"` // from level 6 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VersionRow) Reset() {
 	*x = VersionRow{}
-	mi := &file_meta_proto_msgTypes[40]
+	mi := &file_meta_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3562,7 +3657,7 @@ func (x *VersionRow) String() string {
 func (*VersionRow) ProtoMessage() {}
 
 func (x *VersionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[40]
+	mi := &file_meta_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3575,7 +3670,7 @@ func (x *VersionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRow.ProtoReflect.Descriptor instead.
 func (*VersionRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{40}
+	return file_meta_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *VersionRow) GetShareSet() []byte {
@@ -3697,6 +3792,13 @@ func (x *VersionRow) GetImported() *Stamp {
 	return nil
 }
 
+func (x *VersionRow) GetDueUs() int64 {
+	if x != nil {
+		return x.DueUs
+	}
+	return 0
+}
+
 var File_meta_proto protoreflect.FileDescriptor
 
 const file_meta_proto_rawDesc = "" +
@@ -3800,7 +3902,7 @@ const file_meta_proto_rawDesc = "" +
 	" \x01(\x04H\x01R\fknownVersion\x88\x01\x01\x120\n" +
 	"\aoptions\x18\v \x01(\v2\x16.dsv.meta.v1.OpOptionsR\aoptionsB\r\n" +
 	"\v_if_versionB\x10\n" +
-	"\x0e_known_version\"\xa7\x02\n" +
+	"\x0e_known_version\"\xce\x02\n" +
 	"\tOpOptions\x12+\n" +
 	"\x0fif_last_version\x18\x01 \x01(\x04H\x00R\rifLastVersion\x88\x01\x01\x12%\n" +
 	"\x0eignore_missing\x18\x02 \x01(\bR\rignoreMissing\x12\x12\n" +
@@ -3809,8 +3911,10 @@ const file_meta_proto_rawDesc = "" +
 	"expires_us\x18\x04 \x01(\x03R\texpiresUs\x12\x13\n" +
 	"\x05ttl_s\x18\x05 \x01(\rR\x04ttlS\x127\n" +
 	"\bmetadata\x18\x06 \x01(\v2\x1b.dsv.meta.v1.MetadataChangeR\bmetadata\x121\n" +
-	"\bimported\x18\a \x01(\v2\x15.dsv.meta.v1.ImportedR\bimportedB\x12\n" +
-	"\x10_if_last_version\"\x94\x01\n" +
+	"\bimported\x18\a \x01(\v2\x15.dsv.meta.v1.ImportedR\bimported\x12\x1a\n" +
+	"\x06due_us\x18\b \x01(\x03H\x01R\x05dueUs\x88\x01\x01B\x12\n" +
+	"\x10_if_last_versionB\t\n" +
+	"\a_due_us\"\x94\x01\n" +
 	"\x03Ack\x12\x16\n" +
 	"\x06holder\x18\x01 \x01(\rR\x06holder\x12\x19\n" +
 	"\bstore_id\x18\x02 \x01(\fR\astoreId\x12\x14\n" +
@@ -3969,7 +4073,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x03all\x18\x04 \x01(\bR\x03all\x12\x1a\n" +
 	"\bversions\x18\x05 \x03(\x04R\bversions\x12\x18\n" +
 	"\aoptions\x18\x06 \x01(\fR\aoptionsB\r\n" +
-	"\v_if_version\"\x97\x02\n" +
+	"\v_if_version\"\xe1\x02\n" +
 	"\bOpResult\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.dsv.meta.v1.OpKindR\x04kind\x12\x18\n" +
@@ -3980,7 +4084,15 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"expires_us\x18\a \x01(\x03R\texpiresUs\x12\x1b\n" +
 	"\tpurged_to\x18\b \x01(\x04R\bpurgedTo\x12\x18\n" +
-	"\alabeled\x18\t \x01(\bR\alabeled\"z\n" +
+	"\alabeled\x18\t \x01(\bR\alabeled\x12\x15\n" +
+	"\x06due_us\x18\n" +
+	" \x01(\x03R\x05dueUs\x121\n" +
+	"\breplaced\x18\v \x01(\v2\x15.dsv.meta.v1.ReplacedR\breplaced\"T\n" +
+	"\bReplaced\x12\x12\n" +
+	"\x04json\x18\x01 \x01(\bR\x04json\x12\x1d\n" +
+	"\n" +
+	"expires_us\x18\x02 \x01(\x03R\texpiresUs\x12\x15\n" +
+	"\x06due_us\x18\x03 \x01(\x03R\x05dueUs\"z\n" +
 	"\bInterval\x12\x17\n" +
 	"\afrom_us\x18\x01 \x01(\x03R\x06fromUs\x12\x13\n" +
 	"\x05to_us\x18\x02 \x01(\x03R\x04toUs\x12!\n" +
@@ -3990,7 +4102,7 @@ const file_meta_proto_rawDesc = "" +
 	"\vDestruction\x12\x0e\n" +
 	"\x02by\x18\x01 \x01(\tR\x02by\x12\x13\n" +
 	"\x05at_us\x18\x02 \x01(\x03R\x04atUs\x12\x14\n" +
-	"\x05after\x18\x03 \x01(\x04R\x05after\"\xcb\x03\n" +
+	"\x05after\x18\x03 \x01(\x04R\x05after\"\xe2\x03\n" +
 	"\tSecretRow\x12!\n" +
 	"\flast_version\x18\x01 \x01(\x04R\vlastVersion\x12\x12\n" +
 	"\x04live\x18\x02 \x01(\bR\x04live\x12\x1f\n" +
@@ -4010,9 +4122,10 @@ const file_meta_proto_rawDesc = "" +
 	"\ffirst_set_us\x18\f \x01(\x03R\n" +
 	"firstSetUs\x12\x1e\n" +
 	"\vlast_set_us\x18\r \x01(\x03R\tlastSetUs\x12\x1c\n" +
-	"\timporting\x18\x0e \x01(\bR\timporting\"7\n" +
+	"\timporting\x18\x0e \x01(\bR\timporting\x12\x15\n" +
+	"\x06due_us\x18\x0f \x01(\x03R\x05dueUs\"7\n" +
 	"\tLabelsRow\x12*\n" +
-	"\x06labels\x18\x01 \x03(\v2\x12.dsv.meta.v1.LabelR\x06labels\"\x8e\x05\n" +
+	"\x06labels\x18\x01 \x03(\v2\x12.dsv.meta.v1.LabelR\x06labels\"\xa5\x05\n" +
 	"\n" +
 	"VersionRow\x12\x1b\n" +
 	"\tshare_set\x18\x01 \x01(\fR\bshareSet\x121\n" +
@@ -4034,7 +4147,8 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"expires_us\x18\x10 \x01(\x03R\texpiresUs\x12,\n" +
 	"\adeleted\x18\x11 \x01(\v2\x12.dsv.meta.v1.StampR\adeleted\x12.\n" +
-	"\bimported\x18\x12 \x01(\v2\x12.dsv.meta.v1.StampR\bimported*\xee\x01\n" +
+	"\bimported\x18\x12 \x01(\v2\x12.dsv.meta.v1.StampR\bimported\x12\x15\n" +
+	"\x06due_us\x18\x13 \x01(\x03R\x05dueUs*\xee\x01\n" +
 	"\x06OpKind\x12\x17\n" +
 	"\x13OP_KIND_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
@@ -4075,7 +4189,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_meta_proto_goTypes = []any{
 	(OpKind)(0),            // 0: dsv.meta.v1.OpKind
 	(TxState)(0),           // 1: dsv.meta.v1.TxState
@@ -4115,11 +4229,12 @@ var file_meta_proto_goTypes = []any{
 	(*TxRow)(nil),          // 35: dsv.meta.v1.TxRow
 	(*OpShape)(nil),        // 36: dsv.meta.v1.OpShape
 	(*OpResult)(nil),       // 37: dsv.meta.v1.OpResult
-	(*Interval)(nil),       // 38: dsv.meta.v1.Interval
-	(*Destruction)(nil),    // 39: dsv.meta.v1.Destruction
-	(*SecretRow)(nil),      // 40: dsv.meta.v1.SecretRow
-	(*LabelsRow)(nil),      // 41: dsv.meta.v1.LabelsRow
-	(*VersionRow)(nil),     // 42: dsv.meta.v1.VersionRow
+	(*Replaced)(nil),       // 38: dsv.meta.v1.Replaced
+	(*Interval)(nil),       // 39: dsv.meta.v1.Interval
+	(*Destruction)(nil),    // 40: dsv.meta.v1.Destruction
+	(*SecretRow)(nil),      // 41: dsv.meta.v1.SecretRow
+	(*LabelsRow)(nil),      // 42: dsv.meta.v1.LabelsRow
+	(*VersionRow)(nil),     // 43: dsv.meta.v1.VersionRow
 }
 var file_meta_proto_depIdxs = []int32{
 	17, // 0: dsv.meta.v1.Record.commit:type_name -> dsv.meta.v1.Commit
@@ -4136,7 +4251,7 @@ var file_meta_proto_depIdxs = []int32{
 	13, // 11: dsv.meta.v1.Prepare.checks:type_name -> dsv.meta.v1.Check
 	8,  // 12: dsv.meta.v1.Prepare.inherited:type_name -> dsv.meta.v1.Limits
 	9,  // 13: dsv.meta.v1.MetadataChange.labels:type_name -> dsv.meta.v1.Label
-	38, // 14: dsv.meta.v1.Imported.intervals:type_name -> dsv.meta.v1.Interval
+	39, // 14: dsv.meta.v1.Imported.intervals:type_name -> dsv.meta.v1.Interval
 	11, // 15: dsv.meta.v1.Imported.written:type_name -> dsv.meta.v1.Stamp
 	11, // 16: dsv.meta.v1.Imported.deleted:type_name -> dsv.meta.v1.Stamp
 	11, // 17: dsv.meta.v1.Imported.destroyed:type_name -> dsv.meta.v1.Stamp
@@ -4157,18 +4272,19 @@ var file_meta_proto_depIdxs = []int32{
 	36, // 32: dsv.meta.v1.TxRow.shapes:type_name -> dsv.meta.v1.OpShape
 	0,  // 33: dsv.meta.v1.OpShape.kind:type_name -> dsv.meta.v1.OpKind
 	0,  // 34: dsv.meta.v1.OpResult.kind:type_name -> dsv.meta.v1.OpKind
-	8,  // 35: dsv.meta.v1.SecretRow.limits:type_name -> dsv.meta.v1.Limits
-	9,  // 36: dsv.meta.v1.LabelsRow.labels:type_name -> dsv.meta.v1.Label
-	38, // 37: dsv.meta.v1.VersionRow.interval:type_name -> dsv.meta.v1.Interval
-	39, // 38: dsv.meta.v1.VersionRow.destruction:type_name -> dsv.meta.v1.Destruction
-	39, // 39: dsv.meta.v1.VersionRow.destruction_of_all:type_name -> dsv.meta.v1.Destruction
-	11, // 40: dsv.meta.v1.VersionRow.deleted:type_name -> dsv.meta.v1.Stamp
-	11, // 41: dsv.meta.v1.VersionRow.imported:type_name -> dsv.meta.v1.Stamp
-	42, // [42:42] is the sub-list for method output_type
-	42, // [42:42] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	38, // 35: dsv.meta.v1.OpResult.replaced:type_name -> dsv.meta.v1.Replaced
+	8,  // 36: dsv.meta.v1.SecretRow.limits:type_name -> dsv.meta.v1.Limits
+	9,  // 37: dsv.meta.v1.LabelsRow.labels:type_name -> dsv.meta.v1.Label
+	39, // 38: dsv.meta.v1.VersionRow.interval:type_name -> dsv.meta.v1.Interval
+	40, // 39: dsv.meta.v1.VersionRow.destruction:type_name -> dsv.meta.v1.Destruction
+	40, // 40: dsv.meta.v1.VersionRow.destruction_of_all:type_name -> dsv.meta.v1.Destruction
+	11, // 41: dsv.meta.v1.VersionRow.deleted:type_name -> dsv.meta.v1.Stamp
+	11, // 42: dsv.meta.v1.VersionRow.imported:type_name -> dsv.meta.v1.Stamp
+	43, // [43:43] is the sub-list for method output_type
+	43, // [43:43] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -4197,7 +4313,7 @@ func file_meta_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   41,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -75,7 +75,7 @@ func (c *Coordinator) Read(
 	}
 	head := c.rep.Head(p) // before the snapshot
 	out := make([]Answer, len(asked))
-	numbers := make([]uint64, len(asked)) // A purge may give the public numbers to other versions meanwhile.
+	versions := make([]meta.Version, len(asked)) // A purge may give the public numbers to other versions meanwhile.
 	size := 0
 	lookup := func(tx store.Txn) (match, error) {
 		size = 0
@@ -90,7 +90,7 @@ func (c *Coordinator) Read(
 				m.version = meta.Version{} // For a precondition, no version of an expired secret is live.
 			}
 			out[i] = Answer{found(path, m.version, q.At), m.err}
-			numbers[i] = m.version.Number
+			versions[i] = m.version
 			out[i].NotFinal = notFinal(o, head)
 			if q.Value && m.err == nil {
 				size += m.version.PaddedSize
@@ -118,9 +118,10 @@ func (c *Coordinator) Read(
 	group.SetLimit(getsAtOnce)
 	for i, q := range asked {
 		out[i].Position = pos
+		out[i].TTLSeconds = c.limitTTL(versions[i])
 		if q.Value && out[i].Err == nil {
 			group.Go(func() error {
-				return c.readValue(ctx, s, dsv.Path{NS: ns, Key: q.Key}, numbers[i], &out[i].Found, i+1)
+				return c.readValue(ctx, s, dsv.Path{NS: ns, Key: q.Key}, versions[i].Number, &out[i].Found, i+1)
 			})
 		}
 	}

@@ -62,6 +62,7 @@ func (c *Coordinator) get(
 	f := found(path, r.version, o.At)
 	f.Value = r.value
 	f.Labels = r.labels
+	f.TTLSeconds = c.limitTTL(r.version)
 	f.Position = r.position
 	f.NotFinal = mayChange
 	f.Lag = c.rep.Lag(p)
@@ -145,6 +146,7 @@ func found(path dsv.Path, v meta.Version, at time.Time) dsv.Found {
 		PaddedSize:  v.PaddedSize,
 		JSON:        v.JSON,
 		Expires:     dsv.TimeOf(v.Expires),
+		Due:         dsv.TimeOf(v.Due),
 	}
 	for _, iv := range v.Intervals {
 		f.ValidFrom = dsv.TimeOf(iv.From)

@@ -55,6 +55,7 @@ func describe(v meta.Version) dsv.Version {
 		DestroyedAt: dsv.TimeOf(v.Destruction.GetAtUs()),
 		JSON:        v.JSON,
 		Expires:     dsv.TimeOf(v.Expires),
+		Due:         dsv.TimeOf(v.Due),
 		DeletedAt:   dsv.TimeOf(v.Deleted.GetAtUs()),
 		DeletedBy:   v.Deleted.GetBy(),
 		ImportedAt:  dsv.TimeOf(v.Imported.GetAtUs()),

@@ -55,6 +55,7 @@ func (c *Coordinator) name(n meta.Listed) dsv.Name {
 		Deleted: !n.Live,
 		Stolen:  n.Stolen >= c.rep.Quorum().K-1,
 		Expires: dsv.TimeOf(n.Expires),
+		Due:     dsv.TimeOf(n.Due),
 		Labels:  n.Labels,
 	}
 }

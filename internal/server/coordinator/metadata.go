@@ -79,6 +79,7 @@ func (c *Coordinator) metadataOf(tx store.Txn, path dsv.Path, row *metapb.Secret
 		Importing:   row.GetImporting(),
 		Created:     dsv.TimeOf(created),
 		Updated:     dsv.TimeOf(max(row.GetLastSetUs(), row.GetBoundaryUs())),
+		Due:         dsv.TimeOf(row.GetDueUs()),
 	}
 	if row.GetTrimmedTo() > 0 {
 		out.OldestVersion = row.GetTrimmedTo() - row.GetPurgedTo() + 1
@@ -91,6 +92,19 @@ func (c *Coordinator) metadataOf(tx store.Txn, path dsv.Path, row *metapb.Secret
 
 func limitsOf(l *metapb.Limits) dsv.Limits {
 	return dsv.Limits{MaxVersions: int64(l.GetMaxVersions()), TTLSeconds: int64(l.GetTtlS()), CASRequired: l.GetCasRequired()}
+}
+
+// limitTTL returns the time to live of the limit that has set a version's expiry, or 0 if no limit in force has.
+func (c *Coordinator) limitTTL(v meta.Version) int64 {
+	if v.Expires == 0 || len(v.Intervals) == 0 {
+		return 0
+	}
+	inherited, _ := c.rep.Shards().InheritedLimits(v.Path.NS) // Without them, the expiry counts as the writer's own.
+	ttl := int64(meta.CombineLimits(v.Limits, inherited).GetTtlS())
+	if v.Expires != v.Intervals[len(v.Intervals)-1].From+ttl*dsv.MicrosPerSecond {
+		return 0
+	}
+	return ttl
 }
 
 // withLabels makes the lookup of a version find the labels of its secret too.

@@ -83,12 +83,24 @@ var opFields = []opField{
 		toLog:  func(o *metapb.OpOptions, op callerOp) { o.TtlS = uint32(op.TTLSeconds) },
 	},
 	{
+		name:  "due",
+		given: func(op dsv.Op) bool { return !op.Due.IsZero() },
+		kinds: putsAnd(dsv.OpImport),
+		inEnv: true,
+		toLog: func(o *metapb.OpOptions, op callerOp) { o.DueUs = new(micros(op.Due.Time)) },
+	},
+	{
 		name:   "metadata",
 		given:  func(op dsv.Op) bool { return op.Metadata != nil },
 		kinds:  putsAnd(dsv.OpImport, dsv.OpSetMetadata),
 		inEnv:  true,
 		forces: true,
-		toLog:  func(o *metapb.OpOptions, op callerOp) { o.Metadata = op.session.logMetadata(op.ns, *op.Metadata) },
+		toLog: func(o *metapb.OpOptions, op callerOp) {
+			o.Metadata = op.session.logMetadata(op.ns, *op.Metadata)
+			if due := op.Metadata.Due; due != nil {
+				o.DueUs = new(micros(due.Time))
+			}
+		},
 	},
 	{
 		name:  "import",

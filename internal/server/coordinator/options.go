@@ -36,6 +36,8 @@ func checkOptions(op dsv.Op) error {
 		return errTTL
 	case op.Kind == dsv.OpSetMetadata && op.Metadata == nil:
 		return dsv.Invalid("metadata", "is missing")
+	case op.Kind != dsv.OpSetMetadata && op.Metadata != nil && op.Metadata.Due != nil:
+		return dsv.Invalid("metadata.due", "is for a version that exists: give the due date of a new one as due, beside its value")
 	}
 	if op.Metadata != nil {
 		if err := checkLimits(op.Metadata.LimitsChange); err != nil {

@@ -63,7 +63,7 @@ type comparison uint8
 const (
 	compareNothing comparison = iota // it is never left out
 	compareValue
-	compareVersion // the value and its mark, and nothing expires
+	compareVersion // the value, its mark and a due date that is given, and nothing expires
 )
 
 func comparisonOf(op dsv.Op, m Meta) comparison {
@@ -219,6 +219,8 @@ func results(ns dsv.Namespace, st meta.TxStatus, tx dsv.TxID, pos dsv.Position) 
 		out[i] = dsv.Written{
 			Version:         meta.PublicOf(r),
 			Expires:         dsv.TimeOf(r.ExpiresUs),
+			Due:             dsv.TimeOf(r.DueUs),
+			Replaced:        replacedOf(r.Replaced),
 			ValidFrom:       dsv.TimeOf(r.ValidFromUs),
 			PreviousValidTo: dsv.TimeOf(r.ValidToUs),
 			Unchanged:       r.Unchanged,
@@ -231,6 +233,10 @@ func results(ns dsv.Namespace, st meta.TxStatus, tx dsv.TxID, pos dsv.Position) 
 		}
 	}
 	return out
+}
+
+func replacedOf(r *metapb.Replaced) dsv.Replaced {
+	return dsv.Replaced{JSON: r.GetJson(), Expires: dsv.TimeOf(r.GetExpiresUs()), Due: dsv.TimeOf(r.GetDueUs())}
 }
 
 // compareTimeout bounds a read whose value is only compared.
@@ -285,5 +291,7 @@ func (c *Coordinator) sameOptions(v meta.Version, op txn.Op) bool {
 	limits := meta.CombineLimits(v.Limits, inherited)
 	expires := v.Expires != 0 || limits.GetTtlS() != 0
 	refused := limits.GetCasRequired() && op.IfVersion == nil
-	return err == nil && !expires && !refused && v.JSON == op.Options.GetJson()
+	due := op.Options.GetDueUs()
+	sameDue := due == 0 || due == v.Due // The same value is no younger, so its due date stays.
+	return err == nil && !expires && !refused && sameDue && v.JSON == op.Options.GetJson()
 }

@@ -93,10 +93,11 @@ func (a *attempt) resolveEnc(r dotenv.Ref) string {
 	return dsv.RefChanged
 }
 
-// lacksOptions reports whether a version lacks the mark that comes with a value, or outlives its expiry.
+// lacksOptions reports whether a version lacks the mark or due date that comes with a value, or outlives its expiry.
 func lacksOptions(old dsv.Found, given dsv.Op) bool {
 	outlives := !given.Expires.IsZero() && (old.Expires.IsZero() || old.Expires.After(given.Expires.Time))
-	return given.JSON && !old.JSON || outlives
+	otherDue := !given.Due.IsZero() && given.Due.UnixMicro() != old.Due.UnixMicro()
+	return given.JSON && !old.JSON || outlives || otherDue
 }
 
 // given returns what the request says about a key beside its text, or the zero Op.

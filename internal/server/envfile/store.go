@@ -44,7 +44,8 @@ func (a *attempt) store(ctx context.Context) error {
 	for i, r := range a.refs {
 		n := slices.IndexFunc(a.ops, func(op dsv.Op) bool { return a.id(op.Key) == r.ID() })
 		if n >= 0 {
-			a.out.References[i].Version = result.Written[n].Version
+			ref, w := &a.out.References[i], result.Written[n]
+			ref.Version, ref.Expires, ref.Due, ref.Replaced = w.Version, w.Expires, w.Due, w.Replaced
 		}
 	}
 	return nil
@@ -74,6 +75,7 @@ func (a *attempt) confirmUnchanged(ctx context.Context, m coordinator.Meta) erro
 	update := dsv.Op{Kind: dsv.OpUpdate, Key: first.Key, Value: first.Value, IfVersion: &now[0].Version}
 	update.JSON = now[0].JSON
 	update.Expires = now[0].Expires
+	update.Due = now[0].Due
 	m.KeepSame = true
 	written, err := a.secrets.Write(ctx, a.session, a.Namespace, update, m)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 // expiryDays are the horizons of the metric dsv_secrets_expiring.
 var expiryDays = [...]int{1, 7, 30}
 
-// expiryMetrics counts the secrets that have expired or soon will. The zero value is ready.
+// expiryMetrics counts the secrets that have expired or are overdue, or soon will be. The zero value is ready.
 type expiryMetrics struct {
 	mu     sync.Mutex
 	counts expiryCounts
@@ -24,6 +24,7 @@ type expiryMetrics struct {
 
 type expiryCounts struct {
 	expired  int
+	overdue  int
 	expiring [len(expiryDays)]int
 }
 
@@ -43,8 +44,9 @@ func (m *expiryMetrics) report(add api.AddMetric, rep *replica.Replica) {
 		m.until = now.Add(100 * time.Since(now))
 	}
 	add("dsv_secrets_expired", "Secrets that have expired, and are neither replaced nor deleted.", float64(m.counts.expired), nil)
+	add("dsv_secrets_overdue", "Live secrets whose due date has passed.", float64(m.counts.overdue), nil)
 	for i, days := range expiryDays {
-		add("dsv_secrets_expiring", "Live secrets that expire within the time in the label.",
+		add("dsv_secrets_expiring", "Live secrets that expire or are due within the time in the label, or are overdue.",
 			float64(m.counts.expiring[i]), map[string]string{"within": strconv.Itoa(days) + "d"})
 	}
 }
@@ -52,6 +54,9 @@ func (m *expiryMetrics) report(add api.AddMetric, rep *replica.Replica) {
 func countExpiries(tx store.Txn, partitions int, now time.Time) (counts expiryCounts, _ error) {
 	for p := range dsv.Partition(partitions) {
 		if err := meta.EachExpiry(tx, p, func(expires int64) { counts.add(time.UnixMicro(expires).Sub(now)) }); err != nil {
+			return counts, err
+		}
+		if err := meta.EachDue(tx, p, func(path dsv.Path, due int64) error { return counts.addDue(tx, p, path, due, now) }); err != nil {
 			return counts, err
 		}
 	}
@@ -65,8 +70,37 @@ func (c *expiryCounts) add(left time.Duration) {
 		return
 	}
 	for i, days := range expiryDays {
-		if left <= time.Duration(days)*24*time.Hour {
+		if within(left, days) {
 			c.expiring[i]++
 		}
 	}
 }
+
+// addDue counts a secret with a due date wherever add does not count it for its expiry.
+func (c *expiryCounts) addDue(tx store.Txn, p dsv.Partition, path dsv.Path, due int64, now time.Time) error {
+	left := time.UnixMicro(due).Sub(now)
+	if !within(left, expiryDays[len(expiryDays)-1]) {
+		return nil
+	}
+	row, _, err := meta.LookupSecret(tx, p, path)
+	if err != nil || meta.Expired(row.GetExpiresUs(), now.UnixMicro()) {
+		return err
+	}
+	if left <= 0 {
+		c.overdue++
+	} else if row.GetLabeled() {
+		labels, err := meta.LookupLabels(tx, p, path)
+		if err != nil || labels.Get(dsv.RenewedByLabel) != "" {
+			return err
+		}
+	}
+	for i, days := range expiryDays {
+		counted := row.GetExpiresUs() != 0 && within(time.UnixMicro(row.GetExpiresUs()).Sub(now), days)
+		if within(left, days) && !counted {
+			c.expiring[i]++
+		}
+	}
+	return nil
+}
+
+func within(left time.Duration, days int) bool { return left <= time.Duration(days)*24*time.Hour }

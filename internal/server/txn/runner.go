@@ -48,6 +48,9 @@ var errLimits = fmt.Errorf("%w for its limits", errAgain)
 var ErrLevel = dsv.Invalid("", "this request needs records of level 4, as labels, limits, expiry, JSON secrets, imports "+
 	"and long or escaped names do: upgrade all nodes, then run dsvctl log upgrade")
 
+// errDueLevel is ErrLevel for a due date. Clients tell it by its field.
+var errDueLevel = dsv.Invalid("due", "needs records of level 6: upgrade all nodes, then run dsvctl log upgrade")
+
 // Run runs one transaction until it is decided or ctx ends. Errors are *dsv.Error. After
 // KindUnavailable nothing took effect. After KindUnknownOutcome the transaction may still
 // take effect; the error has its id in Operation.
@@ -184,6 +187,9 @@ func (a *attempt) seal(conf *meta.Config) error {
 		return err
 	}
 	a.prepare, err = a.r.rep.Shards().ReadPrepare(b)
+	if err == nil && conf.Level < meta.DueLevel && a.prepare.NeedsDueLevel() {
+		return errDueLevel
+	}
 	if err == nil && conf.Level < meta.OptionsLevel && a.prepare.NeedsOptionsLevel() {
 		return ErrLevel
 	}

@@ -76,6 +76,7 @@ type Secret struct {
 	Value   dsv.Secret
 	JSON    bool // Vault's clients see its fields
 	Expires dsv.Time
+	Due     dsv.Time
 	Labels  dsv.Labels
 }
 

@@ -46,6 +46,7 @@ type version struct {
 	live      bool // even if it has expired
 	validFrom int64
 	expires   int64
+	due       int64
 	json      bool
 	fate      fate
 	witness   *source // whose backup contradicts it
@@ -88,6 +89,7 @@ func (s *snapshot) versionOf(stored meta.Version) *version {
 		state:   stateOf(stored, s.base.Time.UnixMicro()),
 		live:    stored.Live(),
 		expires: stored.Expires,
+		due:     stored.Due,
 		json:    stored.JSON,
 	}
 	if len(stored.Intervals) > 0 {
@@ -176,6 +178,7 @@ func (sec *secret) export(v *version) Secret {
 		Value:   dsv.SecretOf(bytes.Clone(v.value.Reveal())),
 		JSON:    v.json,
 		Expires: dsv.TimeOf(v.expires),
+		Due:     dsv.TimeOf(v.due),
 		Labels:  sec.labels,
 	}
 }

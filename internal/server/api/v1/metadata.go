@@ -81,6 +81,7 @@ func (r *opReader) option(d *decoder, name string) error {
 		"force":           &r.Force,
 		"expires":         &r.Expires,
 		"ttl_seconds":     &r.TTLSeconds,
+		"due":             &r.Due,
 	})(d, name)
 }
 
@@ -94,6 +95,7 @@ func metadataFields(c *dsv.MetadataChange) map[string]any {
 		"replace_labels": &c.ReplaceLabels,
 		"if_revision":    &c.IfRevision,
 		"if_exists":      &c.IfExists,
+		"due":            &c.Due,
 	}
 	maps.Copy(fields, limitFields(&c.LimitsChange))
 	return fields
@@ -141,6 +143,9 @@ func (d *decoder) variable(name string, variable any) (err error) {
 		*v = &n
 	case *dsv.Time:
 		*v, err = d.time(name)
+	case **dsv.Time:
+		*v = new(dsv.Time)
+		**v, err = d.time(name)
 	case *dsv.Labels:
 		*v, err = d.labels(name)
 	case *[]dsv.Interval:

@@ -56,6 +56,15 @@ func playMetadata(t *testing.T, d doc, got map[string]bool) {
 		{"POST", secret + "/import", `{"text":"x","import":{"version":1,` + past + `}}`, 400, "valid_to"},
 		{"POST", secret + "/import", `{"text":"x","import":{"version":3,"skipped":2,"last":true,` + past + `}}`, 200, "2020-01-01"},
 		{"GET", secret + "/versions", "", 200, "imported_by"},
+		{"PATCH", secret + "/metadata", `{"due":"2021-01-01T00:00:00Z"}`, 200, `"due":"2021-01-01T`},
+		{"PATCH", secret + "/metadata", `{"due":"soon"}`, 400, "due"},
+		{"GET", secret + "/metadata", "", 200, `"due":"2021-01-01T`},
+		{"GET", list + "?expires_by=2022-01-01T00:00:00Z", "", 200, `"due":"2021-01-01T`},
+		{"PUT", secret, `{"text":"z","metadata":{"due":null}}`, 400, "beside its value"},
+		{"PUT", secret, `{"text":"z","if_last_version":3,"due":"2100-01-01T00:00:00Z"}`, 200, `"replaced":{"due":"2021-01-01T`},
+		{"GET", secret, "", 200, `"due":"2100-01-01T`},
+		{"PATCH", secret + "/metadata", `{"due":null}`, 200, `"version":4`},
+		{"GET", list + "?expires_by=2200-01-01T00:00:00Z", "", 200, `"names":[]`},
 	} {
 		url := strings.NewReplacer("{ns}", "team-a%2Fapp", "{key}", "K").Replace(s.target)
 		r := apitest.Call(t, n, s.method, url, string(c.Token.Reveal()), s.body)

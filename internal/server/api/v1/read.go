@@ -112,6 +112,10 @@ func setFound(h http.Header, f dsv.Found) {
 	h["Dsv-Padded-Size"] = []string{strconv.Itoa(f.PaddedSize)}
 	h["Dsv-State"] = []string{f.State}
 	setHeader(h, "Dsv-Expires", f.Expires.String())
+	setHeader(h, "Dsv-Due", f.Due.String())
+	if f.TTLSeconds != 0 {
+		h["Dsv-Ttl-Seconds"] = []string{strconv.FormatInt(f.TTLSeconds, 10)}
+	}
 	if f.JSON {
 		h["Dsv-Json"] = []string{"true"}
 	}
