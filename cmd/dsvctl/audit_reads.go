@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -69,7 +68,7 @@ const historyPatience = 6 * time.Second
 func (a *app) readersFor(ctx context.Context, c *client.Client, p dsv.Path) []dsv.AuditUse {
 	ctx, cancel := context.WithTimeout(ctx, historyPatience)
 	defer cancel()
-	if mayAudit, err := auditRights(ctx, c); err != nil || !mayAudit(p.NS.String()) {
+	if me, err := rightsOf(ctx, c); err != nil || !me.VerbsOn(p).Has(auth.Audit) {
 		return nil
 	}
 	found, err := c.AuditReads(ctx, dsv.AuditFilter{Namespace: p.NS.String(), Key: p.Key.String()}, dsv.AuditByCaller)
@@ -92,25 +91,21 @@ func (a *app) noteReaders(reads []dsv.AuditUse) {
 	})
 }
 
-// auditRights returns a function that reports whether the client has the verb audit in a namespace and all below it.
-// "" stands for all namespaces.
-func auditRights(ctx context.Context, c *client.Client) (func(namespace string) bool, error) {
+// rightsOf returns a caller with the client's rights.
+func rightsOf(ctx context.Context, c *client.Client) (*auth.Caller, error) {
 	me, err := c.WhoAmI(ctx)
-	return func(namespace string) bool {
-		return slices.ContainsFunc(me.Rules, func(r dsv.Rule) bool {
-			covers := r.Prefix == "" || strings.HasPrefix(namespace+"/", r.Prefix+"/")
-			return covers && slices.Contains(r.Verbs, auth.Audit.String())
-		})
-	}, err
+	return auth.CallerWith(me.Rules), err
 }
 
-// warnOfPart is auditRights for a question whose answer misleads if it covers only a part of a namespace.
-func (a *app) warnOfPart(ctx context.Context, c *client.Client, namespace string) (func(string) bool, error) {
-	mayAudit, err := auditRights(ctx, c)
-	if err == nil && !mayAudit(namespace) {
-		a.note("WARNING: this token may audit only a part of %s, and the rest is left out", cmp.Or(namespace, "/"))
+// warnOfPart is rightsOf for a question whose answer misleads if it covers only a part of a namespace.
+func (a *app) warnOfPart(ctx context.Context, c *client.Client, f dsv.AuditFilter) (*auth.Caller, error) {
+	me, err := rightsOf(ctx, c)
+	tree, _ := auth.ParsePrefix(f.Namespace)
+	isOneSecret := f.Key != ""
+	if err == nil && !isOneSecret && me.AllowTree(auth.Audit, tree) != nil {
+		a.note("WARNING: this token may audit only a part of %s, and the rest is left out", cmp.Or(f.Namespace, "/"))
 	}
-	return mayAudit, err
+	return me, err
 }
 
 func auditExposed(a *app) *cobra.Command {
@@ -139,7 +134,7 @@ copy stores the same value again.
 		if err != nil {
 			return err
 		}
-		if _, err := a.warnOfPart(cmd.Context(), c, f.Namespace); err != nil {
+		if _, err := a.warnOfPart(cmd.Context(), c, f); err != nil {
 			return err
 		}
 		if len(found.Reads) == 0 && readsAreComplete(found.AuditCoverage) {
@@ -249,12 +244,15 @@ func (a *app) findUnused(
 			"without all records of "+missing+", nobody can tell what is unused: see dsvctl audit verify")
 	}
 	found.AuditCoverage = coverageSince(found.AuditCoverage, since)
-	mayAudit, err := a.warnOfPart(ctx, c, f.Namespace)
+	me, err := a.warnOfPart(ctx, c, f)
 	if err != nil {
 		return nil, none, err
 	}
 	names, err := a.names(ctx, c, f.Namespace, true, dsv.ListOptions{})
-	names = slices.DeleteFunc(names, func(n dsv.Name) bool { return !mayAudit(n.Namespace) })
+	names = slices.DeleteFunc(names, func(n dsv.Name) bool {
+		path, _ := dsv.ParsePath(n.Namespace, n.Key)
+		return !me.VerbsOn(path).Has(auth.Audit)
+	})
 	if err == nil && len(names) == 0 {
 		a.note("no live secret was found in %s", cmp.Or(f.Namespace, "/"))
 	}

@@ -32,7 +32,7 @@ var ErrNoCopy = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "this node has no copy
 func (l *Log) Answer(ctx context.Context, cluster Cluster, scope Scope, q *auditpb.Request) (*auditpb.Response, error) {
 	needsAll := q.GetCheck() != nil || q.GetWitnessed() != nil
 	needsCaller := q.GetOwnHead() == nil && q.GetInventory() == nil && q.GetPart() == nil
-	if needsCaller && len(scope) == 0 || needsAll && !scope.All() {
+	if needsCaller && len(scope.trees) == 0 || needsAll && !scope.All() {
 		return nil, auth.ErrDenied
 	}
 	if l == nil || l.writer.chain.Load() == nil {

@@ -9,22 +9,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit/auditpb"
 	"github.com/dsvault/dsv/internal/audit/chain"
-	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 )
-
-// Scope has the namespaces whose records a caller may see, each with those below it. "" stands for all records, also
-// those without a namespace. The zero Scope sees nothing.
-type Scope []string
-
-// ScopeOf returns where a caller has the verb audit.
-func ScopeOf(c *auth.Caller) Scope {
-	all, _ := auth.ParsePrefix("")
-	return lists.Map(c.Below(auth.Audit, all), auth.Prefix.String)
-}
-
-// All reports whether the scope has every record.
-func (s Scope) All() bool { return slices.Contains(s, "") }
 
 func under(namespace, tree string) bool {
 	rest, begins := strings.CutPrefix(namespace, tree)
@@ -50,7 +36,7 @@ func newSelector(f *auditpb.Filter, scope Scope) *selector {
 		since:  MinuteOf(f.Since),
 		until:  cmp.Or(f.Until, math.MaxInt64),
 		path:   pattern{}.withTree(f.Namespace),
-		trees:  lists.Map(scope, pattern{}.withTree),
+		trees:  lists.Map(scope.trees, pattern{}.withTree),
 	}
 	if f.Key != "" {
 		s.path = s.path.withSecret(f.Namespace, f.Key)
@@ -109,7 +95,7 @@ func (s *selector) matchesPath(r *auditpb.Record) bool {
 	switch {
 	case mayHaveReadAnything:
 		return true
-	case !slices.ContainsFunc(s.scope, func(tree string) bool { return under(r.Namespace, tree) }):
+	case !s.scope.has(r):
 		return false
 	case s.filter.Key == "":
 		return under(r.Namespace, s.filter.Namespace)

@@ -70,10 +70,10 @@ func TestRulesAddUp(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if got := c.Below(Create|Update, Prefix{all: true}); len(got) != 1 || got[0] != dev {
-		t.Errorf("both verbs hold below %v", got)
+	if got := c.Roots(Create|Update, shop); len(got) != 1 || got[0] != shop || c.AllowTree(Create|Update, dev) != nil {
+		t.Errorf("the verbs hold below %v", got)
 	}
-	if got := dsv.AsError(c.Denial(Create|Update, shop.ns)).Detail; got != "ci (token:1) lacks the right create in namespace shop" {
+	if got := dsv.AsError(c.Denial(Create|Update, dsv.Path{NS: shop.ns})).Detail; got != "ci (token:1) lacks the right create in namespace shop" {
 		t.Error(got)
 	}
 }

@@ -43,6 +43,15 @@ func (c *Caller) AllowTree(v Verb, tree Prefix) error {
 	return deniedUnless(tree != Prefix{} && c.verbsOnAll(v, tree.glob()).Has(v))
 }
 
+// AllowFetch is Allow for a question to a holder. One without a key gets no shard, so one of the verbs on any secret in
+// or below the namespace is enough.
+func (c *Caller) AllowFetch(v Verb, path dsv.Path) error {
+	if path.Key.IsZero() {
+		return deniedUnless(c.SomeUnder(v, PrefixOf(path.NS)))
+	}
+	return c.Allow(v, path.NS, path.Key)
+}
+
 func deniedUnless(allowed bool) error {
 	if !allowed {
 		return ErrDenied
@@ -104,18 +113,19 @@ func (c *Caller) AllowObserve() error {
 			"an administrator can make a token that has it: dsvctl token create", c))
 }
 
-// Below returns prefixes under a prefix in which the caller has v on every secret.
-func (c *Caller) Below(v Verb, under Prefix) []Prefix {
-	if c.AllowTree(v, under) == nil {
-		return []Prefix{under}
-	}
-	var list []Prefix
+// Roots returns where to look for the secrets under a prefix on which the caller has one of the verbs. No root lies
+// under another. The caller need not have a right to all that lies under them.
+func (c *Caller) Roots(v Verb, under Prefix) []Prefix {
+	var roots []Prefix
 	for p := range c.patterns(v) {
-		if root := p.Root(); under.contains(root) && c.AllowTree(v, root) == nil && !slices.Contains(list, root) {
-			list = append(list, root)
+		both, _ := p.base.intersect(under.glob())
+		root, _ := ParsePrefix(both.root())
+		known := func(other Prefix) bool { return other.contains(root) }
+		if under.contains(root) && p.meets(under.glob()) && !slices.ContainsFunc(roots, known) {
+			roots = append(slices.DeleteFunc(roots, root.contains), root)
 		}
 	}
-	return list
+	return roots
 }
 
 // Rules returns the rules of all the caller's roles, as [RuleSet.All] yields them.

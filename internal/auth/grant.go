@@ -24,12 +24,15 @@ type Prefix struct {
 	ns  dsv.Namespace
 }
 
+// Everything is the prefix that covers all namespaces.
+var Everything = Prefix{all: true}
+
 // ParsePrefix reads a prefix: "" covers every namespace, anything else must
 // be a well-formed namespace and covers it and all below it. The error is
 // KindInvalid (field "prefixes").
 func ParsePrefix(s string) (Prefix, error) {
 	if s == "" {
-		return Prefix{all: true}, nil
+		return Everything, nil
 	}
 	ns, err := dsv.ParseNamespace(s)
 	if err != nil {
@@ -43,6 +46,9 @@ func (p Prefix) Covers(ns dsv.Namespace) bool {
 	rest, begins := strings.CutPrefix(ns.String(), p.ns.String()) // no namespace begins with a /, so the zero Prefix covers none
 	return !ns.IsZero() && (p.all || begins && (rest == "" || rest[0] == '/'))
 }
+
+// PrefixOf returns the prefix that covers a namespace and all below it.
+func PrefixOf(ns dsv.Namespace) Prefix { return Prefix{ns: ns} }
 
 // contains reports whether p covers all that q covers; false for the zero q.
 func (p Prefix) contains(q Prefix) bool { return p.all && q.all || p.Covers(q.ns) }

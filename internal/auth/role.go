@@ -108,3 +108,15 @@ func describeRules(rules []Rule) []dsv.Rule {
 	}
 	return list
 }
+
+// CallerWith returns a caller with the rights that [Caller.Describe] has told, for a client that wants to know what to
+// ask for. It leaves out the rules that this release cannot read.
+func CallerWith(rules []dsv.Rule) *Caller {
+	var parsed []Rule
+	for i, r := range rules {
+		if rule, err := parseRule(i, r.Prefix, r.Verbs); err == nil {
+			parsed = append(parsed, rule)
+		}
+	}
+	return &Caller{Rights: []RuleSet{NewRuleSet(parsed...).indexed()}}
+}

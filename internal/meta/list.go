@@ -36,6 +36,9 @@ type ListQuery struct {
 	Purged       bool       // with Deleted, also secrets that were purged
 	WithLabels   bool       // labels are read
 	Labels       dsv.Labels // with WithLabels, only secrets that match these
+
+	// Hides is nil, or reports whether a key is left out. Such a key counts for no limit.
+	Hides func(dsv.Key) bool
 }
 
 // selects reports whether the query takes a secret, whatever its labels.
@@ -77,7 +80,7 @@ func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool
 		if err != nil {
 			return false, corrupt(it.Key, err)
 		}
-		if !q.selects(row) {
+		if !q.selects(row) || q.Hides != nil && q.Hides(key) {
 			return true, nil
 		}
 		l := Listed{Key: key, Version: LastPublic(row), Changed: row.GetChangedOffset(), Expires: row.GetExpiresUs()}

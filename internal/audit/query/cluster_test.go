@@ -21,6 +21,7 @@ import (
 	"github.com/dsvault/dsv/internal/audit/auditpb"
 	"github.com/dsvault/dsv/internal/audit/chain"
 	"github.com/dsvault/dsv/internal/audit/query"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
 )
 
@@ -108,7 +109,7 @@ type cluster struct {
 const keep = 48 * time.Hour
 
 func newCluster(t testing.TB, change func(*node)) *cluster {
-	c := &cluster{t: t, nodes: map[dsv.NodeID]*node{}, scope: audit.Scope{""}, keep: keep, replaced: map[dsv.NodeID]bool{}}
+	c := &cluster{t: t, nodes: map[dsv.NodeID]*node{}, scope: scopeOf(""), keep: keep, replaced: map[dsv.NodeID]bool{}}
 	for _, id := range c.Members() {
 		n := &node{volume: &faulty{Volume: chain.NewMemory()}}
 		n.cfg = audit.Config{
@@ -233,4 +234,9 @@ func same[T comparable](t testing.TB, what string, got, want T) {
 	if got != want {
 		t.Errorf("%s:\n got %v\nwant %v", what, got, want)
 	}
+}
+
+// scopeOf returns the scope of a caller who may audit what a pattern covers.
+func scopeOf(pattern string) audit.Scope {
+	return audit.ScopeOf(auth.CallerWith([]dsv.Rule{{Prefix: pattern, Verbs: auth.Audit.Names()}}))
 }

@@ -143,11 +143,15 @@ func TestFiltersAndScopes(t *testing.T) {
 		} {
 			same(t, fmt.Sprint(f), keys(f), want)
 		}
-		c.scope = audit.Scope{"a/b"}
+		c.scope = scopeOf("a/b")
 		same(t, "events in a scope", keys(dsv.AuditFilter{}), "2,1")
 		same(t, "reads in a scope", c.uses(dsv.AuditFilter{}, dsv.AuditBySecret), "a/b:1/*1")
 		same(t, "records in a scope", len(crypt.Must(c.query().Export(ctx, dsv.AuditFilter{}, "", 100)).Records), 8)
-		c.scope = nil
+		for pattern, want := range map[string]string{"a/b:1": "1", "a:1": "", "a/*:*": "1", "a* except a/b": "3,0", "/ except a/b:1": "3,2,0"} {
+			c.scope = scopeOf(pattern)
+			same(t, "events in "+pattern, keys(dsv.AuditFilter{}), want)
+		}
+		c.scope = audit.Scope{}
 		same(t, "without a scope", keys(dsv.AuditFilter{}), "")
 	})
 }
@@ -192,7 +196,7 @@ func TestASumOfEverythingNamesNobodyToATeam(t *testing.T) {
 		}
 		f := dsv.AuditFilter{Namespace: "team"}
 		for scope, named := range map[string]bool{"": true, "team": false} {
-			c.scope = audit.Scope{scope}
+			c.scope = scopeOf(scope)
 			for what, answer := range map[string]any{
 				"events":  c.events(f, 100),
 				"reads":   crypt.Must(c.query().Reads(ctx, f, dsv.AuditByCaller)),

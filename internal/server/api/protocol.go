@@ -77,7 +77,7 @@ const (
 	Authenticated              // any valid token; the coordinator authorizes the rest
 	Observe                    // tokens with the verb observe
 	Signed                     // anybody, without a token; the coordinator verifies an administrator's signature
-	Namespace                  // tokens with one of the route's verbs in the named namespace
+	Namespace                  // tokens with one of the route's verbs on some key of the named namespace
 	Secret                     // tokens with all of the route's verbs on the named secret
 
 	// Retired marks a route of an earlier release, whose handler only names the replacement. No token is

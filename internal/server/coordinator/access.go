@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"context"
 	"slices"
 
 	"github.com/dsvault/dsv"
@@ -18,7 +19,7 @@ type Access struct {
 	Scope Scope
 	Verbs auth.Verb
 	Path  dsv.Path    // has a key only with ScopeSecret; is zero from ScopeTree on
-	Tree  auth.Prefix // only with ScopeTree
+	Tree  auth.Prefix // only with ScopeTree and ScopeWholeTree
 }
 
 // Scope says what an Access is about, and how its verbs count.
@@ -28,10 +29,10 @@ type Scope uint8
 const (
 	ScopeSecret       Scope = iota + 1 // all of the verbs, on one secret
 	ScopeNamespace                     // all of the verbs, on a namespace and all its secrets
-	ScopeNamespaceAny                  // at least one of the verbs, on a namespace
-	ScopeTree                          // all of the verbs, on at least one namespace under a prefix
+	ScopeNamespaceAny                  // one of the verbs, on some key of a namespace
+	ScopeTree                          // one of the verbs, on some secret under a prefix
 	ScopeCluster                       // the verb observe
-	ScopeEverything                    // all of the verbs, on all namespaces
+	ScopeWholeTree                     // all of the verbs, on all secrets under a prefix
 )
 
 // OnSecret describes an access to one secret that needs all of the verbs.
@@ -44,7 +45,8 @@ func OnNamespace(verbs auth.Verb, ns dsv.Namespace) Access {
 	return Access{Scope: ScopeNamespace, Verbs: verbs, Path: dsv.Path{NS: ns}}
 }
 
-// AnyOnNamespace describes an access to a namespace for which one of the verbs is enough.
+// AnyOnNamespace describes an access to a namespace for which one of the verbs on one key is enough.
+// What it reaches must then be decided key by key.
 func AnyOnNamespace(verbs auth.Verb, ns dsv.Namespace) Access {
 	return Access{Scope: ScopeNamespaceAny, Verbs: verbs, Path: dsv.Path{NS: ns}}
 }
@@ -54,9 +56,29 @@ func OnCluster() Access {
 	return Access{Scope: ScopeCluster, Verbs: auth.Observe}
 }
 
+// OnWholeTree describes an access that needs all of the verbs on all secrets under a prefix.
+func OnWholeTree(verbs auth.Verb, tree auth.Prefix) Access {
+	return Access{Scope: ScopeWholeTree, Verbs: verbs, Tree: tree}
+}
+
 // OnEverything describes an access that needs all of the verbs on all namespaces.
-func OnEverything(verbs auth.Verb) Access {
-	return Access{Scope: ScopeEverything, Verbs: verbs}
+func OnEverything(verbs auth.Verb) Access { return OnWholeTree(verbs, auth.Everything) }
+
+// onMetadata describes an access to the labels and limits of a secret. Without a key those are the limits of the
+// namespace, which all below it inherit.
+func onMetadata(verbs auth.Verb, path dsv.Path) Access {
+	if path.Key.IsZero() {
+		return OnWholeTree(verbs, auth.PrefixOf(path.NS))
+	}
+	return OnSecret(verbs, path)
+}
+
+// place returns the secret or the namespace that an access names.
+func (a Access) place() dsv.Path {
+	if a.Path.NS.IsZero() {
+		return dsv.Path{NS: a.Tree.Namespace()}
+	}
+	return a.Path
 }
 
 // Authorize returns nil if the caller may have the access, and a KindDenied error otherwise. The error is
@@ -73,10 +95,10 @@ func (s *Session) explain(a Access, err error) error {
 	switch {
 	case dsv.CodeOf(err) != dsv.CodeDenied:
 		return err
-	case a.Scope == ScopeTree:
-		return s.Caller.Denial(a.Verbs, a.Tree.Namespace())
+	case a.Scope == ScopeWholeTree:
+		return s.Caller.TreeDenial(a.Verbs, a.Tree)
 	}
-	return s.Caller.Denial(a.Verbs, a.Path.NS)
+	return s.Caller.Denial(a.Verbs, a.place())
 }
 
 // Can reports whether Authorize would allow the access. Use it where the answer only selects how a request
@@ -92,20 +114,15 @@ func (s *Session) decide(a Access) error {
 	case ScopeNamespace:
 		return s.Caller.AllowNamespace(a.Verbs, a.Path.NS)
 	case ScopeNamespaceAny:
-		for verb := auth.Verb(1); verb <= auth.AllVerbs; verb <<= 1 {
-			if a.Verbs.Has(verb) && s.Caller.AllowNamespace(verb, a.Path.NS) == nil {
-				return nil
-			}
+		if s.Caller.SomeIn(a.Verbs, a.Path.NS) {
+			return nil
 		}
 	case ScopeTree:
-		if len(s.Caller.Below(a.Verbs, a.Tree)) > 0 {
+		if s.Caller.SomeUnder(a.Verbs, a.Tree) {
 			return nil
 		}
-	case ScopeEverything:
-		all, _ := auth.ParsePrefix("")
-		if slices.Contains(s.Caller.Below(a.Verbs, all), all) {
-			return nil
-		}
+	case ScopeWholeTree:
+		return s.Caller.AllowTree(a.Verbs, a.Tree)
 	case ScopeCluster:
 		return s.Caller.AllowObserve()
 	}
@@ -113,7 +130,7 @@ func (s *Session) decide(a Access) error {
 }
 
 // Listable authorizes a listing of the namespaces at and below one ("" for all). It returns the prefixes
-// that the listing must keep to.
+// under which the listing can find something.
 func (s *Session) Listable(below string) ([]auth.Prefix, error) {
 	tree, err := auth.ParsePrefix(below)
 	if err != nil {
@@ -122,7 +139,43 @@ func (s *Session) Listable(below string) ([]auth.Prefix, error) {
 	if err := s.Authorize(Access{Scope: ScopeTree, Verbs: auth.List, Tree: tree}); err != nil {
 		return nil, err
 	}
-	return s.Caller.Below(auth.List, tree), nil
+	return s.Reach(auth.List, tree), nil
+}
+
+// Reach returns where under a prefix the caller's rules with one of the verbs begin. It allows nothing.
+func (s *Session) Reach(verbs auth.Verb, tree auth.Prefix) []auth.Prefix {
+	return s.Caller.Roots(verbs, tree)
+}
+
+// authorizeKeys is Authorize for several secrets of one namespace.
+func (s *Session) authorizeKeys(verbs auth.Verb, ns dsv.Namespace, keys []dsv.Key) error {
+	if i := slices.IndexFunc(keys, s.hides(verbs, ns)); i >= 0 {
+		return s.Authorize(OnSecret(verbs, dsv.Path{NS: ns, Key: keys[i]}))
+	}
+	return s.Authorize(AnyOnNamespace(verbs, ns))
+}
+
+// hides returns a function that reports whether the caller lacks a verb on a key of a namespace.
+func (s *Session) hides(verb auth.Verb, ns dsv.Namespace) func(dsv.Key) bool {
+	return func(key dsv.Key) bool { return !s.Can(OnSecret(verb, dsv.Path{NS: ns, Key: key})) }
+}
+
+// reauthorize is Authorize after a wait, in which the token may have ended or its rights changed. It returns the
+// session with the rights of now.
+func (c *Coordinator) reauthorize(ctx context.Context, s *Session, a Access) (*Session, error) {
+	caller, err := c.callerOf(ctx, s.Signer)
+	if err != nil {
+		return nil, err
+	}
+	if caller.Revision == s.Caller.Revision {
+		return s, nil
+	}
+	now := *s
+	now.Caller = caller
+	if now.Can(a) {
+		return &now, nil
+	}
+	return nil, now.Authorize(a)
 }
 
 // logKinds maps the operations that change a secret to their kinds in the log.

@@ -37,10 +37,7 @@ var verbOperations = map[auth.Verb]dsv.AuditOp{
 
 // recordAccess records a denial. Of an access that is allowed it only takes note, since its outcome is still open.
 func (s *Session) recordAccess(a Access, denial error) {
-	e := audit.Entry{Operation: verbOperations[a.Verbs], Path: a.Path}
-	if a.Scope == ScopeTree {
-		e.Path.NS = a.Tree.Namespace()
-	}
+	e := audit.Entry{Operation: verbOperations[a.Verbs], Path: a.place()}
 	if denial == nil {
 		s.Trail.Describe(e)
 		return

@@ -59,7 +59,7 @@ func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace
 func (c *Coordinator) Read(
 	ctx context.Context, s *Session, ns dsv.Namespace, asked []Question, how dsv.Consistency,
 ) ([]Answer, error) {
-	if err := s.Authorize(OnNamespace(auth.Read, ns)); err != nil {
+	if err := s.authorizeKeys(auth.Read, ns, lists.Map(asked, func(q Question) dsv.Key { return q.Key })); err != nil {
 		return nil, err
 	}
 	ctx, cancel := c.deadline(ctx)

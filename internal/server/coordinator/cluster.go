@@ -39,7 +39,7 @@ func (c *Coordinator) Status(ctx context.Context, s *Session) (dsv.Status, error
 	}
 	st, err := c.status.Report(ctx)
 	if c.cfg.Repair != nil {
-		mayList := func(path dsv.Path) bool { return s.Can(OnNamespace(auth.List, path.NS)) }
+		mayList := func(path dsv.Path) bool { return s.Can(OnSecret(auth.List, path)) }
 		status.NameUnreadable(&st, c.cfg.Repair.UnreadableVersions(), mayList)
 	}
 	return st, err

@@ -14,15 +14,20 @@ import (
 )
 
 // List returns one page of the names of a namespace, all from one snapshot. o.Limit must be set.
+// Keys on which the caller lacks the verb list are left out.
 func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o dsv.ListOptions) (dsv.Names, error) {
 	out := dsv.Names{Namespace: ns.String()}
-	if err := s.Authorize(OnNamespace(auth.List, ns)); err != nil {
+	access := AnyOnNamespace(auth.List, ns)
+	if err := s.Authorize(access); err != nil {
 		return out, err
 	}
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
 	p := c.rep.PartitionOf(ns)
 	fresh, err := c.waitFresh(ctx, p, o.Consistency, o.MinPosition)
+	if err == nil {
+		s, err = c.reauthorize(ctx, s, access)
+	}
 	if err == nil {
 		out.Position, err = c.snapshot(ctx, s, auth.List, ns, fresh, func(tx store.Txn) (match, error) {
 			names, more, err := meta.List(tx, p, meta.ListQuery{
@@ -35,6 +40,7 @@ func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o 
 				ExpiresBy:  micros(o.ExpiresBy),
 				WithLabels: true,
 				Labels:     o.Labels,
+				Hides:      s.hides(auth.List, ns),
 			})
 			out.Names = append([]dsv.Name{}, lists.Map(names, c.name)...)
 			out.Next = ""
@@ -60,7 +66,7 @@ func (c *Coordinator) name(n meta.Listed) dsv.Name {
 	}
 }
 
-// Namespaces returns one page of the namespaces that the caller may list. o.Limit must be set.
+// Namespaces returns one page of the namespaces in which the caller may list a secret. o.Limit must be set.
 // Namespaces lie in all partitions, so unless o asks for a local answer, it waits for the end of each.
 func (c *Coordinator) Namespaces(ctx context.Context, s *Session, o dsv.ListOptions) (out dsv.Namespaces, err error) {
 	roots, err := s.Listable(o.Prefix)
@@ -84,7 +90,7 @@ func (c *Coordinator) Namespaces(ctx context.Context, s *Session, o dsv.ListOpti
 		for _, root := range roots {
 			var found []string
 			err := c.view(ctx, s.Caller.Account, 0, func(tx store.Txn) (err error) {
-				found, err = namespacesOf(ctx, tx, p, root, o)
+				found, err = namespacesOf(ctx, s, tx, p, root, o)
 				return err
 			})
 			if err != nil {
@@ -103,7 +109,7 @@ func (c *Coordinator) Namespaces(ctx context.Context, s *Session, o dsv.ListOpti
 
 // namespacesOf returns the first namespaces of a partition under root, one more than a page at most.
 func namespacesOf(
-	ctx context.Context, tx store.Txn, p dsv.Partition, root auth.Prefix, o dsv.ListOptions,
+	ctx context.Context, s *Session, tx store.Txn, p dsv.Partition, root auth.Prefix, o dsv.ListOptions,
 ) (found []string, _ error) {
 	for len(found) <= o.Limit {
 		ns, err := meta.NextNamespace(tx, p, root.String(), o.After)
@@ -111,10 +117,11 @@ func namespacesOf(
 			return found, err
 		}
 		o.After = ns.String()
-		if !root.Covers(ns) {
+		if !root.Covers(ns) || !s.Can(AnyOnNamespace(auth.List, ns)) {
 			continue
 		}
-		names, _, err := meta.List(tx, p, meta.ListQuery{NS: ns, Limit: 1, Deleted: o.Deleted, Now: time.Now().UnixMicro()})
+		q := meta.ListQuery{NS: ns, Limit: 1, Deleted: o.Deleted, Now: time.Now().UnixMicro(), Hides: s.hides(auth.List, ns)}
+		names, _, err := meta.List(tx, p, q)
 		if err != nil {
 			return nil, err
 		}

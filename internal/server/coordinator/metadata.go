@@ -130,17 +130,17 @@ func (c *Coordinator) written(req *txn.Request, st meta.TxStatus, tx dsv.TxID, p
 	return out
 }
 
-// Limits returns the limits of a namespace, to a caller who may list or read it. Those of the namespaces above it
-// are as this node has applied them.
+// Limits returns the limits of a namespace, to a caller who may list or read a key of it. Those of the namespaces
+// above it are as this node has applied them.
 func (c *Coordinator) Limits(
 	ctx context.Context, s *Session, ns dsv.Namespace, o dsv.ReadOptions,
 ) (_ dsv.NamespaceLimits, err error) {
 	defer func() { err = withOp(err, "limits", ns.String()) }()
 	verb := auth.List
-	if !s.Can(OnNamespace(verb, ns)) {
+	if !s.Can(AnyOnNamespace(verb, ns)) {
 		verb = auth.Read
 	}
-	if err := s.Authorize(OnNamespace(verb, ns)); err != nil {
+	if err := s.Authorize(AnyOnNamespace(verb, ns)); err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
 	ctx, cancel := c.deadline(ctx)
@@ -173,14 +173,14 @@ func (c *Coordinator) SetLimits(
 	ctx context.Context, s *Session, ns dsv.Namespace, change dsv.LimitsChange, m Meta,
 ) (_ dsv.NamespaceLimits, err error) {
 	defer func() { err = withOp(err, "set limits", ns.String()) }()
-	if err := s.Authorize(OnNamespace(auth.VerbsOf(metapb.OpKind_SET_LIMITS), ns)); err != nil {
+	if err := s.Authorize(onMetadata(auth.VerbsOf(metapb.OpKind_SET_LIMITS), dsv.Path{NS: ns})); err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
 	if err := cmp.Or(m.Validate(), checkLimits(change)); err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
 	req := c.request(s, ns, nil, m)
-	options := &metapb.OpOptions{Metadata: s.logMetadata(ns, dsv.MetadataChange{LimitsChange: change})}
+	options := &metapb.OpOptions{Metadata: s.logMetadata(dsv.Path{NS: ns}, dsv.MetadataChange{LimitsChange: change})}
 	req.Ops = []txn.Op{{Kind: metapb.OpKind_SET_LIMITS, Options: options}}
 	_, pos, err := c.run(ctx, s, req, compareNothing)
 	if err != nil {

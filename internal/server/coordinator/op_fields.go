@@ -96,7 +96,7 @@ var opFields = []opField{
 		inEnv:  true,
 		forces: true,
 		toLog: func(o *metapb.OpOptions, op callerOp) {
-			o.Metadata = op.session.logMetadata(op.ns, *op.Metadata)
+			o.Metadata = op.session.logMetadata(dsv.Path{NS: op.ns, Key: op.Key}, *op.Metadata)
 			if due := op.Metadata.Due; due != nil {
 				o.DueUs = new(micros(due.Time))
 			}

@@ -179,7 +179,7 @@ func (s *Session) logOptions(ns dsv.Namespace, op dsv.Op) *metapb.OpOptions {
 
 // logMetadata leaves it to the log whether the verb destroy is needed. Many clients send max_versions with every
 // change, and only the log knows whether it is another.
-func (s *Session) logMetadata(ns dsv.Namespace, c dsv.MetadataChange) *metapb.MetadataChange {
+func (s *Session) logMetadata(path dsv.Path, c dsv.MetadataChange) *metapb.MetadataChange {
 	out := &metapb.MetadataChange{
 		CasRequired:   c.CASRequired,
 		ReplaceLabels: c.ReplaceLabels,
@@ -188,7 +188,7 @@ func (s *Session) logMetadata(ns dsv.Namespace, c dsv.MetadataChange) *metapb.Me
 	}
 	if c.MaxVersions != nil {
 		out.MaxVersions = new(uint32(*c.MaxVersions))
-		out.MayDestroy = s.Can(OnNamespace(auth.Destroy, ns))
+		out.MayDestroy = s.Can(onMetadata(auth.Destroy, path))
 	}
 	if c.TTLSeconds != nil {
 		out.TtlS = new(uint32(*c.TTLSeconds))

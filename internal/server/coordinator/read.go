@@ -31,6 +31,14 @@ type query struct {
 	purpose dsv.AuditOp // of the value, if the caller does not get it
 }
 
+// access returns the least that the caller of a query needs.
+func (q *query) access() Access {
+	if q.path.Key.IsZero() {
+		return AnyOnNamespace(q.verb, q.path.NS)
+	}
+	return OnSecret(q.verb, q.path)
+}
+
 // lookupNothing is the lookup of a query that only wants this node's state to be confirmed.
 func lookupNothing(store.Txn) (match, error) { return match{}, nil }
 
@@ -109,8 +117,7 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	if q.path.Extended() && c.rep.ConfigOf(p).Level < meta.OptionsLevel { // Older holders cannot parse the name.
 		return result{}, txn.ErrLevel
 	}
-	// The token may have expired or been revoked while the request waited for a position.
-	if _, err := c.callerOf(ctx, q.by.Signer); err != nil {
+	if _, err := c.reauthorize(ctx, q.by, q.access()); err != nil { // The request may have waited for a position.
 		return result{}, err
 	}
 	holders, err := c.rep.Holders(q.path.NS)

@@ -30,6 +30,7 @@ func (c *Coordinator) Changes(
 }
 
 // Watch waits for secrets of a namespace to change after from, for half the time of a request at most.
+// It tells only of keys on which the caller has the verb watch, and ends when there is none any more.
 // With from nil it returns the present position at once. No changes are kept for it: each secret's
 // row has the offset of its newest one. A position in an earlier log is KindGone, since a new log may
 // have older values; so is one after which more than 10,000 secrets have changed.
@@ -39,7 +40,8 @@ func (c *Coordinator) Changes(
 func (c *Coordinator) Watch(
 	ctx context.Context, s *Session, ns dsv.Namespace, prefix string, from *dsv.Position, asOf time.Time,
 ) (out dsv.Changes, err error) {
-	if err := s.Authorize(OnNamespace(auth.Watch, ns)); err != nil {
+	access := AnyOnNamespace(auth.Watch, ns)
+	if err := s.Authorize(access); err != nil {
 		return out, err
 	}
 	ctx, cancel := c.deadline(ctx)
@@ -64,6 +66,9 @@ func (c *Coordinator) Watch(
 	}
 	for end := time.Now().Add(c.cfg.Timeout / 2); ctx.Err() == nil; {
 		time.Sleep(watchEvery) // also at first: a watcher of a busy namespace does not read it all the time
+		if s, err = c.reauthorize(ctx, s, access); err != nil {
+			return out, err
+		}
 		if c.rep.Touched(ns) > from.Offset || meta.Expired(nextExpiry, time.Now().UnixMicro()) {
 			break
 		}
@@ -83,6 +88,7 @@ func (c *Coordinator) Watch(
 		q := meta.ListQuery{
 			NS:           ns,
 			Prefix:       prefix,
+			Hides:        s.hides(auth.Watch, ns),
 			Since:        from.Offset,
 			ExpiredAfter: told,
 			Now:          now,
@@ -100,6 +106,11 @@ func (c *Coordinator) Watch(
 	if err = cmp.Or(err, s.Reserve(len(changed)*4*dsv.MaxKey)); err != nil {
 		return out, err
 	}
+	if s, err = c.reauthorize(ctx, s, access); err != nil { // The scan may have waited too.
+		return out, err
+	}
+	hides := s.hides(auth.Watch, ns)
+	changed = slices.DeleteFunc(changed, func(l meta.Listed) bool { return hides(l.Key) })
 	slices.SortStableFunc(changed, func(a, b meta.Listed) int { return cmp.Compare(a.Changed, b.Changed) })
 	out.Changes = append(out.Changes, lists.Map(changed, c.name)...)
 	return out, nil

@@ -43,7 +43,8 @@ var (
 //
 // Each namespace is read as of one point in the log. What is read in the request's own namespace is a
 // precondition of the write, so those reads and the write are one point. An enc() whose secret already has
-// the value changes nothing, so a request can be repeated. The caller wipes the values in the result.
+// the value changes nothing, so a request can be repeated. Both need the verb read on all secrets that the file
+// stores. The caller wipes the values in the result.
 func Process(ctx context.Context, secrets Secrets, s *coordinator.Session, req Request) (dsv.Env, error) {
 	f := &file{Request: req, secrets: secrets, session: s}
 	err := f.parse(ctx)

@@ -21,6 +21,7 @@ func (a *attempt) read(ctx context.Context) error {
 	for _, r := range a.refs {
 		named[r.ID()] = true
 	}
+	compares := a.compares()
 	questions := map[dsv.Namespace][]coordinator.Question{}
 	for _, r := range a.refs {
 		r.Back = 0 // readEarlier counts back from the version that is found here.
@@ -30,7 +31,7 @@ func (a *attempt) read(ctx context.Context) error {
 		}
 		a.found[id] = coordinator.Answer{Err: auth.ErrDenied}
 		_, stored := a.values[id]
-		if !a.mayRead(r, stored) {
+		if stored && !compares || !a.mayRead(r, stored) {
 			continue
 		}
 		questions[r.NS] = append(questions[r.NS], coordinator.Question{

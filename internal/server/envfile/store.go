@@ -27,7 +27,7 @@ func (a *attempt) store(ctx context.Context) error {
 		return err
 	case committed && len(a.ops) == 0 && len(a.out.Faults) == 0:
 		return nil
-	case committed && a.can(auth.Read): // Without that right the operations are the same as the first time.
+	case committed && a.compares(): // Otherwise the operations are the same as the first time.
 		return errKeyUsed
 	case len(a.out.Faults) > 0:
 		return refusal(a.out.Faults)
@@ -36,7 +36,9 @@ func (a *attempt) store(ctx context.Context) error {
 	case len(a.ops) == 0:
 		return a.confirmUnchanged(ctx, m)
 	}
-	m.Preconditions = a.preconditions
+	if a.compares() { // A write with preconditions cannot be repeated, and only a comparison spares the repetition.
+		m.Preconditions = a.preconditions
+	}
 	result, err := a.secrets.Batch(ctx, a.session, a.Namespace, a.ops, m)
 	if err != nil {
 		return a.writeError(err)
@@ -68,14 +70,15 @@ func (a *attempt) confirmUnchanged(ctx context.Context, m coordinator.Meta) erro
 	if !slices.EqualFunc(now, a.plan.Stores, same) {
 		return errChanged
 	}
-	if m.IdempotencyKey == "" || !a.can(auth.Update) {
+	n := slices.IndexFunc(a.plan.Stores, func(st dotenv.Store) bool { return a.can(auth.Update, st.Key) })
+	if m.IdempotencyKey == "" || n < 0 {
 		return nil
 	}
-	first := a.plan.Stores[0]
-	update := dsv.Op{Kind: dsv.OpUpdate, Key: first.Key, Value: first.Value, IfVersion: &now[0].Version}
-	update.JSON = now[0].JSON
-	update.Expires = now[0].Expires
-	update.Due = now[0].Due
+	first := a.plan.Stores[n]
+	update := dsv.Op{Kind: dsv.OpUpdate, Key: first.Key, Value: first.Value, IfVersion: &now[n].Version}
+	update.JSON = now[n].JSON
+	update.Expires = now[n].Expires
+	update.Due = now[n].Due
 	m.KeepSame = true
 	written, err := a.secrets.Write(ctx, a.session, a.Namespace, update, m)
 	if err != nil {
@@ -96,7 +99,7 @@ func (a *attempt) nextKey() (key string, committed bool, err error) {
 		return "", false, nil
 	}
 	last := maxDerivedKeys
-	if !a.can(auth.Read) { // Such a caller has one attempt, and its rejection is the answer.
+	if !a.compares() { // Such a caller has one attempt, and its rejection is the answer.
 		last = 1
 	}
 	for n := 1; ; n++ {
@@ -114,7 +117,7 @@ func (a *attempt) writeError(err error) error {
 	code := dsv.CodeOf(err)
 	conflict := code == dsv.CodeExists || code == dsv.CodeNotFound || code == dsv.CodeExpired || code == dsv.CodeVersionMismatch
 	overtaken := code == dsv.CodeIdempotencyReuse // The same request was in progress at another node.
-	if (conflict || overtaken) && a.can(auth.Read) {
+	if (conflict || overtaken) && a.compares() {
 		return errChanged // The next attempt reads what has changed.
 	}
 	if !conflict {
@@ -126,7 +129,13 @@ func (a *attempt) writeError(err error) error {
 	return refusal([]dsv.Fault{fault})
 }
 
-// can reports whether the caller has a verb in the request's namespace.
-func (f *file) can(verb auth.Verb) bool {
-	return f.session.Can(coordinator.OnNamespace(verb, f.Namespace))
+// can reports whether the caller has a verb on a key of the request's namespace.
+func (f *file) can(verb auth.Verb, key dsv.Key) bool {
+	return f.session.Can(coordinator.OnSecret(verb, dsv.Path{NS: f.Namespace, Key: key}))
+}
+
+// compares reports whether the enc() values are compared with what is stored. That needs the verb read on all of their
+// keys: if some were compared, a repeated request would have other operations than the first, and be refused.
+func (f *file) compares() bool {
+	return !slices.ContainsFunc(f.plan.Stores, func(st dotenv.Store) bool { return !f.can(auth.Read, st.Key) })
 }

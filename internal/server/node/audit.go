@@ -53,7 +53,7 @@ func (n *Node) openAudit(ctx context.Context, root *keeper.Root, st store.Store)
 }
 
 // auditCluster returns the way to the other members for this node itself, which reads none of their records.
-func (n *Node) auditCluster() audit.Cluster { return n.peers.AuditCluster(peer.Proof{}, nil) }
+func (n *Node) auditCluster() audit.Cluster { return n.peers.AuditCluster(peer.Proof{}, audit.Scope{}) }
 
 // detached reports whether the node must write no files. One whose directory was deleted or mounted over may have the
 // last shards of some secrets, so it has to go on giving them.

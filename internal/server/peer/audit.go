@@ -109,7 +109,7 @@ func (c auditCluster) Ask(ctx context.Context, to dsv.NodeID, q *auditpb.Request
 }
 
 func (p *Peers) answerAudit(ctx context.Context, scope audit.Scope, q *auditpb.Request) (*auditpb.Response, error) {
-	return p.Audit.Answer(ctx, p.AuditCluster(Proof{}, nil), scope, q)
+	return p.Audit.Answer(ctx, p.AuditCluster(Proof{}, audit.Scope{}), scope, q)
 }
 
 // auditsAtOnce bounds the questions of one member about this node's audit log.

@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -26,7 +27,7 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 	if rep == nil {
 		return nil, errSealed
 	}
-	if kind == kindFetch { // only authorize may wait, and it has a limit of its own
+	if kind == kindFetch { // only authorizeFetch may wait, and it has a limit of its own
 		return p.serveFetch(ctx, rep, from, req)
 	}
 	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
@@ -106,17 +107,25 @@ func (p *Peers) authorizeStage(ctx context.Context, rep *replica.Replica, q *met
 	if !namesItsCaller(q.Msg, proof) {
 		return dsv.Invalid("caller", "is not who has signed")
 	}
+	unknown := func(o *metapb.Op) bool { return auth.VerbsOfOp(o) == 0 }
+	if slices.ContainsFunc(q.Msg.GetOps(), unknown) {
+		return dsv.Invalid("kind", "is not one this node knows")
+	}
+	caller, err := p.authenticate(ctx, rep, proof, q.NS)
+	if err != nil {
+		return err
+	}
 	for i, o := range q.Msg.GetOps() {
-		verb := auth.VerbsOfOp(o)
-		if verb == 0 {
-			return dsv.Invalid("kind", "is not one this node knows")
+		err := caller.Allow(auth.VerbsOfOp(o), q.NS, q.Keys[i])
+		if o.GetKind() == metapb.OpKind_SET_LIMITS { // The namespaces below inherit them.
+			err = caller.AllowTree(auth.VerbsOfOp(o), auth.PrefixOf(q.NS))
 		}
-		if _, err := p.authorize(ctx, rep, proof, verb, q.Path(i)); err != nil {
+		if err != nil {
 			return err
 		}
 	}
-	if len(q.Checks) > 0 {
-		if _, err := p.authorize(ctx, rep, proof, auth.Read, dsv.Path{NS: q.NS}); err != nil {
+	for _, key := range q.Checks {
+		if err := caller.Allow(auth.Read, q.NS, key); err != nil {
 			return err
 		}
 	}
@@ -147,7 +156,7 @@ func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, from dsv.N
 	if !q.Set.IsZero() && !q.Probe {
 		verbs |= auth.Read
 	}
-	caller, err := p.authorize(ctx, rep, proof, verbs, q.Path)
+	caller, err := p.authorizeFetch(ctx, rep, proof, verbs, q.Path)
 	if err != nil {
 		return nil, err
 	}
@@ -172,9 +181,9 @@ func AwaitSettings(ctx context.Context, rep *replica.Replica, revision uint64) e
 	return nil
 }
 
-// authorize decides whether a request may be served, by the caller's own proof, at
+// authorizeFetch decides whether a fetch may be served, by the caller's own proof, at
 // the revision the coordinator authorized by or a newer one.
-func (p *Peers) authorize(
+func (p *Peers) authorizeFetch(
 	ctx context.Context, rep *replica.Replica, proof *wire.Proof, verbs auth.Verb, path dsv.Path,
 ) (*auth.Caller, error) {
 	if verbs == 0 {
@@ -184,7 +193,7 @@ func (p *Peers) authorize(
 	if err != nil {
 		return nil, err
 	}
-	return caller, caller.AllowNamespace(verbs, path.NS)
+	return caller, caller.AllowFetch(verbs, path)
 }
 
 // authenticate returns the caller whom a proof shows, for a request about a namespace.

@@ -145,7 +145,7 @@ func (c *Coordinator) Namespaces(_ context.Context, s *coordinator.Session, o ds
 	defer c.mu.Unlock()
 	all := []string{}
 	for p, list := range c.secrets {
-		if slices.ContainsFunc(roots, func(r auth.Prefix) bool { return r.Covers(p.NS) }) && p.NS.String() > o.After && (o.Deleted || live(list)) {
+		if slices.ContainsFunc(roots, func(r auth.Prefix) bool { return r.Covers(p.NS) }) && s.Can(coordinator.OnSecret(auth.List, p)) && p.NS.String() > o.After && (o.Deleted || live(list)) {
 			all = append(all, p.NS.String())
 		}
 	}

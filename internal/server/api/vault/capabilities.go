@@ -72,6 +72,8 @@ func (c *call) passes(route api.Route, t target) bool {
 		return false
 	case route.Guard == api.Secret:
 		return c.Session.Can(coordinator.OnNamespace(route.Verbs, ns))
+	case route.Guard == api.Namespace && route.Write:
+		return c.Session.Can(coordinator.OnWholeTree(route.Verbs, auth.PrefixOf(ns)))
 	case route.Guard == api.Namespace:
 		return c.Session.Can(coordinator.AnyOnNamespace(route.Verbs, ns))
 	}

@@ -4,6 +4,8 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
 // listNames is LIST and SCAN {mount}/metadata/*.
@@ -15,7 +17,7 @@ func (c *call) listNames() error {
 	return c.replyListing(names, object{"keys": names})
 }
 
-// listDetails is LIST and SCAN {mount}/detailed-metadata/*.
+// listDetails is LIST and SCAN {mount}/detailed-metadata/*. A name has details if the caller may see its history.
 func (c *call) listDetails() error {
 	names, err := c.listing()
 	if err != nil {
@@ -30,6 +32,9 @@ func (c *call) listDetails() error {
 		path, err := secretAt(dsv.Unescape(c.Path.NS.String()) + "/" + name)
 		if err != nil {
 			return err
+		}
+		if !c.Session.Can(coordinator.OnSecret(auth.History, path)) {
+			continue
 		}
 		metadata, err := c.metadataOf(path)
 		if err == nil {

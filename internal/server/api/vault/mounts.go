@@ -94,9 +94,9 @@ func (c *call) mounts() (object, error) {
 			return nil, err
 		}
 	}
-	for _, rule := range c.Session.Caller.Rules() {
-		if below, ok := strings.CutPrefix(rule.Pattern.Root().String(), root+"/"); ok || root == "" {
-			paths = append(paths, dsv.Unescape(below))
+	for verb := auth.Create; verb <= auth.Destroy; verb <<= 1 {
+		for _, tree := range c.Session.Reach(verb, listing.Tree) {
+			paths = append(paths, dsv.Unescape(strings.TrimPrefix(tree.String()[len(root):], "/")))
 		}
 	}
 	mounts := object{}

@@ -75,7 +75,7 @@ func (t *tree) folders(root string, deep bool) ([]string, error) {
 
 // keys returns the keys of a namespace, also those of deleted secrets, each with dir in front.
 func (t *tree) keys(ns dsv.Namespace, dir string, consistency dsv.Consistency) ([]string, error) {
-	if !t.Session.Can(coordinator.OnNamespace(auth.List, ns)) {
+	if !t.Session.Can(coordinator.AnyOnNamespace(auth.List, ns)) {
 		return nil, nil
 	}
 	var keys []string

@@ -1,0 +1,156 @@
+package rights
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/tests/kit/core"
+)
+
+var (
+	mine    = core.Path("shop", "DB")
+	sibling = core.Path("shop", "OTHER")
+	dev     = core.Path("shop/dev", "DB")
+	prod    = core.Path("shop/prod", "DB")
+)
+
+// Each refusal is also that of the holders, since a gateway without checks gets it too.
+func TestMembersRefuseByThemselves(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c cluster) {
+		c.put(mine, sibling, prod)
+		one, _ := c.TokenWith("one", core.Rules("shop:DB=read,create,update,destroy"))
+		most, _ := c.TokenWith("most", core.Rules("shop except shop/prod=update,destroy"))
+		mixed, _ := c.TokenWith("mixed", core.Rules("shop=update", "shop except shop/prod=destroy"))
+		const (
+			limits = `PATCH /v1/ns/NS/limits {"max_versions":1}`
+			config = `POST /v1/MOUNT/config {"max_versions":1}`
+		)
+		for _, lax := range []bool{false, true} {
+			as := func(token dsv.Secret) client {
+				if lax {
+					return newClient(t, unchecked{c.gateway.Coord}, token)
+				}
+				return newClient(t, c.gateway.Coord, token)
+			}
+			as(one).want("GET "+native, mine, 200, "")
+			as(one).want("GET "+native, sibling, 403, "")
+			as(one).want(batch+`{"operations":[{"op":"get","key":"DB"},{"op":"get","key":"OTHER"}]}`, mine, 403, "")
+			as(one).want(batch+`{"operations":[{"op":"put","key":"DB","text":"x"},{"op":"put","key":"OTHER","text":"x"}]}`, mine, 403, "")
+			as(one).want("PATCH "+native+`/metadata {"max_versions":3}`, mine, 200, "")
+			as(one).want(limits, mine, 403, "")
+			as(most).want(limits, mine, 403, "")
+			as(most).want(config, mine, 403, "")
+			as(most).want(limits, dev, 200, "")
+			as(mixed).want(limits, mine, 403, "")
+			as(mixed).want(`PATCH /v1/ns/NS/limits {"cas_required":false}`, mine, 200, "")
+		}
+
+		// A precondition tells the version of its secret.
+		s, err := unchecked{c.gateway.Coord}.Authenticate(t.Context(), one)
+		c.Must(err)
+		op := dsv.Op{Kind: dsv.OpPut, Key: mine.Key, Value: dsv.SecretOf([]byte("guess"))}
+		guess := coordinator.Meta{Preconditions: []coordinator.Precondition{{Key: sibling.Key, Version: 1}}}
+		if _, err := c.gateway.Coord.Batch(t.Context(), s, mine.NS, []dsv.Op{op}, guess); dsv.KindOf(err) != dsv.KindDenied {
+			t.Errorf("a precondition on a sibling: %v", err)
+		}
+		owner := newClient(t, c.gateway.Coord, c.Token)
+		owner.want("GET "+native, mine, 200, `"version":1`)
+		owner.want("GET /v1/ns/NS/limits", prod, 200, "")
+	})
+}
+
+func TestRefusalsSayWhatIsMissing(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c cluster) {
+		token, _ := c.TokenWith("r", core.Rules("shop:DB=read", "shop except shop/prod=update"))
+		as := newClient(t, c.gateway.Coord, token)
+		as.want("GET "+native, sibling, 403, "lacks the right read on shop:OTHER")
+		as.want("GET "+native, prod, 403, "lacks the right read in namespace shop/prod")
+		as.want(`PATCH /v1/ns/NS/limits {"ttl_seconds":60}`, mine, 403, "update on a part of what lies in and below namespace shop")
+		as.want(`POST /v1/sys/capabilities-self {"path":"shop/config"}`, mine, 200, `"capabilities":["read"]`)
+		as.want("GET /v1/sys/mounts", mine, 200, `"shop/"`)
+	})
+}
+
+func TestEnvFilesAreCheckedKeyByKey(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c cluster) {
+		c.put(mine, sibling)
+		token, _ := c.TokenWith("r", core.Rules("shop:DB=read", "shop:NEW*=create,update", "shop:NEW1=read"))
+		as := newClient(t, c.gateway.Coord, token)
+		as.want(env+`{"text":"A=secret(DB)\nB=secret(OTHER)"}`, mine, 403, "OTHER")
+		as.want(env+`{"text":"NEW1=enc('x')\nOTHER=enc('x')"}`, mine, 403, "OTHER")
+		as.want("GET "+native, core.Path("shop", "NEW1"), 404, "")
+		for range 2 { // The caller may read only one of the two values, and can still repeat the request.
+			as.want(env+`{"text":"A=secret(DB)\nNEW1=enc('x')\nNEW2=enc('y')"}`, mine, 200, "value", "Idempotency-Key", "once")
+		}
+		as.want("GET "+native, core.Path("shop", "NEW1"), 200, `"version":1`)
+	})
+}
+
+func TestAWatchFollowsItsRights(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c cluster) {
+		token, role := c.TokenWith("r", core.Rules("shop=watch"))
+		stream := make(chan string)
+		go func() {
+			stream <- newClient(t, c.gateway.Coord, token).send("GET /v1/ns/NS/watch", mine, "Accept", "text/event-stream").Body.String()
+		}()
+		change := func(rule string, keys ...string) {
+			role = c.PutRole(role, core.Rules(rule))
+			for _, key := range keys {
+				c.put(core.Path("shop", key))
+			}
+			time.Sleep(time.Second)
+		}
+		change("shop=watch")
+		change("shop=watch", "FIRST")
+		change("shop:SEEN*=watch", "HIDDEN1", "SEEN1")
+		change("other=watch", "HIDDEN2")
+		got := <-stream
+		if !strings.Contains(got, "FIRST") || !strings.Contains(got, "SEEN1") || strings.Contains(got, "HIDDEN") {
+			t.Error(got)
+		}
+	})
+}
+
+func TestAListThatWaitsHasTheNewRights(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c cluster) {
+		token, role := c.TokenWith("r", core.Rules("shop=list"))
+		written, err := c.gateway.Put(mine, "value")
+		c.Must(err)
+		s, next := c.gateway.As(token), written.Position
+		next.Offset++
+		listed := make(chan dsv.Names)
+		go func() {
+			names, _ := c.gateway.Coord.List(t.Context(), s, mine.NS, dsv.ListOptions{Limit: 9, MinPosition: &next})
+			listed <- names
+		}()
+		c.PutRole(role, core.Rules("shop:DB=list"))
+		c.put(sibling)
+		if got := (<-listed).Names; len(got) != 1 || got[0].Key != "DB" {
+			t.Error(got)
+		}
+	})
+}
+
+// Nodes of an earlier release cannot read such a rule, so it has no effect on any node until the level is raised.
+func TestPatternsNeedTheirLevel(t *testing.T) {
+	bubble(t, core.Options{Level: auth.PatternLevel - 1}, func(t *testing.T, c cluster) {
+		for _, rule := range []string{"shop:DB=read", "shop/*=read", "shop except shop/prod=read", "apps/{a}=read"} {
+			s, err := auth.RoleSetting(dsv.Role{PolicyItem: dsv.PolicyItem{Name: "r"}, Rules: core.Rules("/=list", rule)})
+			c.Must(err)
+			record := c.Signed(s)
+			_, err = c.gateway.Coord.PutSetting(t.Context(), auth.ToSend(s))
+			if dsv.KindOf(err) != dsv.KindInvalid || !strings.Contains(err.Error(), "rule 2, which needs level 6") {
+				t.Errorf("%s: %v", rule, err)
+			}
+			c.gateway.Applied(commitlog.Control, c.Append(commitlog.Control, record))
+			if roles := c.gateway.Rep.Tokens().Policy().Roles(); len(roles) > 0 {
+				t.Errorf("%s is in force", rule)
+			}
+		}
+	})
+}
