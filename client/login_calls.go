@@ -35,14 +35,54 @@ func (c *Client) LoginAppRole(ctx context.Context, roleID string, secretID dsv.S
 // CreateChildToken returns a token with the client's identity and rights, which ends when the client's token does.
 // It lasts for life, or an hour if that is 0, and for 24 hours at most.
 func (c *Client) CreateChildToken(ctx context.Context, life time.Duration) (dsv.Login, error) {
-	if life < 0 {
+	return c.CreateChild(ctx, dsv.ChildRequest{Life: life})
+}
+
+// CreateChild is CreateChildToken for a child that may have fewer roles and verbs.
+func (c *Client) CreateChild(ctx context.Context, r dsv.ChildRequest) (dsv.Login, error) {
+	if r.Life < 0 {
 		return dsv.Login{}, dsv.Invalid("life", "is negative")
 	}
 	q := reading("token child", http.MethodPost, "", "/v1/token/children")
-	if life > 0 {
-		q.json(map[string]int64{"ttl_seconds": int64(math.Ceil(life.Seconds()))})
-	}
+	q.json(struct {
+		TTL   int64    `json:"ttl_seconds,omitempty"`
+		Roles []string `json:"roles,omitempty"`
+		Verbs []string `json:"verbs,omitempty"`
+	}{int64(math.Ceil(r.Life.Seconds())), r.Roles, r.Verbs})
 	return q.newToken(c.do(ctx, q))
+}
+
+// LookupChild describes a child of the client's token by its accessor, or any token by its text. The error is
+// KindNotFound if that token has ended, and KindDenied for the accessor of another's child.
+func (c *Client) LookupChild(ctx context.Context, ref dsv.TokenRef) (info dsv.TokenInfo, err error) {
+	err = c.askAboutToken(ctx, "lookup", ref, &info)
+	return info, err
+}
+
+// RevokeChild ends a child of the client's token by its accessor, or any child or login by its text. Its children end
+// too. It can be repeated.
+func (c *Client) RevokeChild(ctx context.Context, ref dsv.TokenRef) error {
+	return c.askAboutToken(ctx, "revoke", ref, nil)
+}
+
+// askAboutToken sends a request that names a token, and reads the answer unless result is nil.
+func (c *Client) askAboutToken(ctx context.Context, action string, ref dsv.TokenRef, result any) (err error) {
+	text := string(ref.Token.Reveal())
+	if fault := tokenFault(text); fault != "" {
+		return dsv.Invalid("token", fault)
+	}
+	q := reading("token "+action, http.MethodPost, "", "/v1/token/children/"+action)
+	q.json(struct {
+		Token    string `json:"token,omitempty"`
+		Accessor string `json:"accessor,omitempty"`
+	}{text, ref.Accessor})
+	defer clear(q.body)
+	if result == nil {
+		_, err = c.do(ctx, q)
+	} else {
+		_, err = c.fetch(ctx, q, result)
+	}
+	return err
 }
 
 // RevokeSelf ends the client's token and its children. That token must come from a login, or be a child.

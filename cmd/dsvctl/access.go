@@ -16,6 +16,7 @@ import (
 
 func accessCommand(a *app) *cobra.Command {
 	var dryRun bool
+	var prefix string
 	apply := a.signed(&cobra.Command{
 		Use: "apply FILE", Short: "Make roles, issuers and bindings match a file", Args: args(1, 1),
 		Long: `Make roles, issuers and bindings match a file. What the file does not have is
@@ -33,42 +34,32 @@ The keys of issuers and bindings are the flags of create, with _ for -:
   bindings:
     github/deploy: {role: shop, repository: acme/shop, branch: main}
 
+A team's file, applied with --prefix shop, has only the roles and bindings named
+shop:NAME. The cluster's file leaves those alone, unless it has one of them.
+
 It needs a token with the verb observe and, without --dry-run, an administrator's.`,
 		Example: "  dsvctl access apply access.yaml --dry-run",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		file, err := policyfile.Read(list[0])
-		if err != nil {
-			return err
-		}
-		current, err := a.policyItems(cmd.Context())
-		if err != nil {
-			return err
-		}
-		changes, err := policyfile.Plan(file, current)
-		if err != nil {
-			return err
-		}
-		if dryRun || len(changes) == 0 {
-			return a.printChanges(changes, dryRun)
-		}
-		return a.applyChanges(cmd.Context(), c, changes...)
+		return a.applyFile(cmd, c, list[0], prefix, dryRun)
 	})
+	apply.Flags().StringVar(&prefix, "prefix", "", "keep to the roles and bindings that are named PREFIX:NAME")
 	apply.Flags().BoolVar(&dryRun, "dry-run", false, "show the difference, and change nothing")
 	return group("access", "Keep roles, issuers and bindings in a file", apply)
 }
 
 // applyChanges signs and sends changes until one fails, and prints those that were made.
 func (a *app) applyChanges(ctx context.Context, c *client.Client, changes ...policyfile.Change) error {
+	return a.withSigner(func(sign signer) error { return a.applySigned(ctx, c, sign, changes) })
+}
+
+func (a *app) applySigned(ctx context.Context, c *client.Client, sign signer, changes []policyfile.Change) (err error) {
 	done := 0
-	err := a.withSigner(func(sign signer) error {
-		for _, change := range changes {
-			if err := a.applyChange(ctx, c, change, sign); err != nil {
-				return err
-			}
-			done++
+	for _, change := range changes {
+		if err = a.applyChange(ctx, c, change, sign); err != nil {
+			break
 		}
-		return nil
-	})
+		done++
+	}
 	if done == 0 {
 		return err
 	}

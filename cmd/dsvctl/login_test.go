@@ -13,20 +13,22 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/server/dev"
 	"github.com/dsvault/dsv/tests/kit/issuer"
 	"github.com/dsvault/dsv/tests/kit/workload"
 )
 
 // TestAccessScripts runs scripts against five real nodes, each with an issuer of its own on loopback.
-// Those in testdata/policy come first, because access apply deletes what others have made.
+// Those in testdata/policy and testdata/team run by themselves, because access apply deletes what others have made.
 func TestAccessScripts(t *testing.T) {
-	c, err := dev.Start(t.Context(), dev.Options{Dir: t.TempDir()})
+	clusterDir := t.TempDir()
+	c, err := dev.Start(t.Context(), dev.Options{Dir: clusterDir})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
-	for _, dir := range []string{"policy", "login"} {
+	for _, dir := range []string{"policy", "team", "login"} {
 		t.Run(dir, func(t *testing.T) {
 			testscript.Run(t, testscript.Params{
 				Dir: filepath.Join("testdata", dir), RequireExplicitExec: true,
@@ -37,6 +39,7 @@ func TestAccessScripts(t *testing.T) {
 					}
 					env.Setenv("HOME", env.WorkDir)
 					env.Setenv("EVERYDAY", "--token-file="+env.Getenv("DSV_TOKEN_FILE"))
+					env.Setenv("OPERATOR", "--admin-token-file="+setup.Layout{Dir: clusterDir}.OperatorKey(1))
 					return startIssuers(t, env)
 				},
 				Cmds: map[string]func(*testscript.TestScript, bool, []string){

@@ -154,6 +154,10 @@ func (a *app) policyItems(ctx context.Context) ([]policyfile.Item, error) {
 	if err != nil {
 		return nil, err
 	}
+	return listItems(ctx, c)
+}
+
+func listItems(ctx context.Context, c *client.Client) ([]policyfile.Item, error) {
 	policy, err := c.Policy(ctx)
 	if err != nil {
 		return nil, err

@@ -62,7 +62,7 @@ func newRoot(a *app) *cobra.Command {
 		group("env", "Store what a .env file holds, and render it back", envRender(a), envEncrypt(a), envCheck(a), envDiff(a), envEdit(a)))
 	addSection(root, "Your login:", loginCommand(a), logoutCommand(a), whoamiCommand(a), uiCommand(a))
 	addSection(root, "Access and audit:",
-		group("token", "Create, list and revoke tokens", tokenCreate(a), tokenList(a), tokenRevoke(a)),
+		group("token", "Create, list and revoke tokens", tokenCreate(a), tokenChild(a), tokenList(a), tokenLookup(a), tokenRevoke(a)),
 		roleNoun.command(a), issuerNoun.command(a), bindingNoun.command(a), accessCommand(a), auditCommand(a))
 	addSection(root, "Setting up and running a cluster:",
 		initCommand(a), installCommand(a), statusCommand(a), doctorCommand(a), memberCommand(a), storeCommand(a), shardsCommand(a),

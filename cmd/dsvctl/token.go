@@ -30,7 +30,8 @@ func tokenCreate(a *app) *cobra.Command {
 		Long: `Create a token. An administrator's token signs the change on this machine, and
 is never sent. Name it with --admin-token-file or DSV_ADMIN_TOKEN_FILE.
 
-Only an operator key can create an administrator's token:
+Only an operator key can create an administrator's token, or with --verb manage
+that of an admin for one prefix:
   dsvctl token create --name NAME --verb admin --prefix / \
       --admin-token-file operator-1.key`,
 		Example: "  dsvctl token create --name ci --prefix team-a --verb read,list --ttl 30d --out ci.token",
@@ -52,18 +53,11 @@ Only an operator key can create an administrator's token:
 				r.Prefixes[i] = ""
 			}
 		}
-		var file *outfile.File
-		if out != "" {
-			err := outfile.Private(out, "")
-			if info, there := os.Stat(out); there == nil && info.Mode().IsRegular() && info.Size() > 0 && !outfile.Same(out, "/dev/stdout") {
-				err = cmp.Or(err, usage(out+" is there already, and may be a token in use: name another file, or remove it first"))
-			}
-			if err == nil {
-				file, err = outfile.Prepare(cmd.Context(), out, 128, 0)
-			}
-			if err != nil {
-				return err
-			}
+		file, err := prepareTokenFile(cmd.Context(), out)
+		if err != nil {
+			return err
+		}
+		if file != nil {
 			defer file.Drop()
 		}
 		t := auth.NewToken()
@@ -76,7 +70,7 @@ Only an operator key can create an administrator's token:
 			return err
 		}
 		textOf := t.Text
-		if forBackups || slices.Contains(r.Verbs, auth.Admin.String()) {
+		if verbs, _ := auth.ParseVerbs(r.Verbs); verbs.SignsOnly() { // Issue has checked them.
 			textOf = t.AdminText
 		}
 		text := textOf()
@@ -84,7 +78,7 @@ Only an operator key can create an administrator's token:
 		a.warnOfOutput(file)
 		if file == nil {
 			err = a.printNewToken(t.ID, r, text, out)
-		} else if err = file.Commit(append(bytes.Clone(text.Reveal()), '\n')); err == nil {
+		} else if err = commitToken(file, text); err == nil {
 			return a.printNewToken(t.ID, r, text, out)
 		}
 		if err != nil {
@@ -96,12 +90,32 @@ Only an operator key can create an administrator's token:
 	f.StringVar(&r.Name, "name", "", "name of the token, shown in lists and histories")
 	f.StringSliceVar(&r.Roles, "role", nil, "role whose rights the token follows, in place of --prefix and --verb; repeat for more")
 	f.StringArrayVar(&r.Prefixes, "prefix", nil, `namespace, with all below it; repeat for more; / for all`)
-	f.StringSliceVar(&r.Verbs, "verb", nil, auth.AllVerbs.String()+"; or admin or backup alone")
-	completes(cmd, "verb", (auth.AllVerbs | auth.Admin | auth.Backup).Names()...)
+	f.StringSliceVar(&r.Verbs, "verb", nil, auth.AllVerbs.String()+"; or admin, manage or backup alone")
+	completes(cmd, "verb", (auth.AllVerbs | auth.SigningVerbs).Names()...)
 	_ = cmd.RegisterFlagCompletionFunc("prefix", a.completeNamespaces) // the flag exists
 	f.DurationVar(&r.Life, "ttl", r.Life, "lifetime, like 30d or 12h; 0d never expires")
 	f.StringVar(&out, "out", "", "write the text to this file and not to standard output")
 	return cmd
+}
+
+// prepareTokenFile returns the file that a new token will go to, or nil for no name. It never replaces another token.
+func prepareTokenFile(ctx context.Context, name string) (*outfile.File, error) {
+	if name == "" {
+		return nil, nil
+	}
+	if err := outfile.Private(name, ""); err != nil {
+		return nil, err
+	}
+	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() && info.Size() > 0 && !outfile.Same(name, "/dev/stdout") {
+		return nil, usage(name + " is there already, and may be a token in use: name another file, or remove it first")
+	}
+	return outfile.Prepare(ctx, name, 128, 0)
+}
+
+func commitToken(file *outfile.File, text dsv.Secret) error {
+	line := append(bytes.Clone(text.Reveal()), '\n')
+	defer clear(line)
+	return file.Commit(line)
 }
 
 // signed is remote for a command that an administrator's signature is enough for. It sends no
@@ -226,7 +240,8 @@ func (a *app) printNewToken(id string, r auth.Request, text dsv.Secret, file str
 }
 
 func tokenRevoke(a *app) *cobra.Command {
-	return a.signed(&cobra.Command{Use: "revoke ID|NAME", Short: "Revoke a token",
+	var file string
+	cmd := a.signed(&cobra.Command{Use: "revoke {ID | NAME | ACCESSOR | --file FILE}", Short: "Revoke a token",
 		Long: `Revoke a token. If --addr names several nodes, two must confirm the revocation,
 so that one compromised node cannot drop it. Name each node once, and no load
 balancer. The exit code is 6 if only one node confirms.
@@ -235,9 +250,15 @@ A name must be unique. To look it up takes a token with the verb observe.
 
 A write that began with the token can still take effect for 20 seconds of log
 time. If a node is compromised, remove that node first: that stops such writes
-at once.`,
-		Args: args(1, 1)},
+at once.
+
+A child token needs no administrator. Its parent revokes it by its accessor, and
+anybody by its text in --file.`,
+		Args: args(0, 1)},
 		func(cmd *cobra.Command, _ *client.Client, list []string) error {
+			if len(list) == 0 || file != "" || isChildAccessor(list[0]) {
+				return a.revokeChild(cmd.Context(), list, file)
+			}
 			id, err := a.tokenID(cmd.Context(), list[0])
 			if err != nil {
 				return err
@@ -249,8 +270,14 @@ at once.`,
 			if s.GetAuthor() == id {
 				a.note("that was the administrator's token that signed this. If there is no other, see dsvctl token create --help")
 			}
-			return a.print(map[string]string{"revoked": id}, func(w io.Writer) { output.Row(w, "revoked "+id) })
+			return a.printRevoked(id)
 		})
+	cmd.Flags().StringVar(&file, "file", "", "file with the text of a child token or a login")
+	return cmd
+}
+
+func (a *app) printRevoked(what string) error {
+	return a.print(map[string]string{"revoked": what}, func(w io.Writer) { output.Row(w, "revoked "+what) })
 }
 
 // administerConfirmed sends a setting to one address after the other, until two say that it holds, or two that its

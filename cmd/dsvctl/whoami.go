@@ -20,27 +20,29 @@ func whoamiCommand(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.print(id, func(w io.Writer) {
-			output.Row(w, "name", id.Name)
-			output.Row(w, "caller", id.Caller)
-			if auth.IsAccessor(id.Accessor) { // That of a static token is in the line above.
-				output.Row(w, "accessor", id.Accessor)
-			}
-			for _, binding := range listOr(id.Bindings, id.Binding) {
-				output.Row(w, "binding", auth.BindingPath(id.Issuer, binding))
-			}
-			for _, role := range listOr(id.Roles, id.Role) {
-				output.Row(w, "role", role)
-			}
-			for _, rule := range id.Rules {
-				output.Row(w, "rule", policyfile.FormatRule(rule))
-			}
-			if len(id.Rules) == 0 {
-				output.Row(w, "rule", "none: the role was deleted")
-			}
-			output.Row(w, "expires", describeEnd(id.Expires))
-		})
+		return a.print(id, func(w io.Writer) { identityRows(w, id) })
 	})
+}
+
+func identityRows(w io.Writer, id dsv.Identity) {
+	output.Row(w, "name", id.Name)
+	output.Row(w, "caller", id.Caller)
+	if auth.IsAccessor(id.Accessor) { // That of a static token is in the line above.
+		output.Row(w, "accessor", id.Accessor)
+	}
+	for _, binding := range listOr(id.Bindings, id.Binding) {
+		output.Row(w, "binding", auth.BindingPath(id.Issuer, binding))
+	}
+	for _, role := range listOr(id.Roles, id.Role) {
+		output.Row(w, "role", role)
+	}
+	for _, rule := range id.Rules {
+		output.Row(w, "rule", policyfile.FormatRule(rule))
+	}
+	if len(id.Rules) == 0 {
+		output.Row(w, "rule", "none: the role was deleted")
+	}
+	output.Row(w, "expires", describeEnd(id.Expires))
 }
 
 // listOr returns a list of roles or bindings, or else the single one with which an older node answers.

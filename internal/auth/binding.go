@@ -111,7 +111,7 @@ func parseBinding(m *metapb.PolicyItem) (*Binding, error) {
 	}
 	err := cmp.Or(
 		CheckName("name", b.Name),
-		CheckName("issuer", b.Issuer),
+		checkPlainName("issuer", b.Issuer),
 		checkRoles(b.Roles),
 		checkVariables(b.Variables),
 		checkValues("audiences", b.Audiences),

@@ -1,10 +1,7 @@
 package auth
 
 import (
-	"crypto/ed25519"
 	"crypto/sha256"
-	"encoding/binary"
-	"encoding/hex"
 	"slices"
 
 	"golang.org/x/crypto/cryptobyte"
@@ -36,34 +33,6 @@ type Chain struct {
 	lineage  []Accessor // of the root, and then of each link
 }
 
-// Link makes a key the child of the key before it in a chain.
-type Link struct {
-	Key       [ed25519.PublicKeySize]byte
-	EndMicros int64
-	Signature [ed25519.SignatureSize]byte // by the parent, of linkFields
-}
-
-// Accessor identifies a pass or a child with all its ancestors. It leaves out the signatures, so the bearer cannot
-// escape a revocation by dropping or reordering them.
-type Accessor [sha256.Size]byte
-
-// String returns enough of the accessor to tell tokens apart.
-func (a Accessor) String() string { return hex.EncodeToString(a[:accessorSize/2]) }
-
-func (l Link) accessor(parent Accessor) Accessor {
-	const tag = 3 // It differs from those of the roots.
-	return sha256.Sum256(binary.BigEndian.AppendUint64(slices.Concat([]byte{tag}, parent[:], l.Key[:]), uint64(l.EndMicros)))
-}
-
-// linkFields returns what the parent of a child signs. A cluster that was never restored has no second field, so
-// nodes of all versions accept its children.
-func linkFields(child Accessor, restore string) [][]byte {
-	if restore == "" {
-		return [][]byte{child[:]}
-	}
-	return [][]byte{child[:], []byte(restore)}
-}
-
 // NewChain completes a chain of which the exported fields are set.
 func NewChain(c Chain) *Chain {
 	var b cryptobyte.Builder
@@ -83,13 +52,18 @@ func NewChain(c Chain) *Chain {
 		b.AddBytes(e.Signature[:])
 	}
 	for _, l := range c.Links {
-		b.AddBytes(l.Key[:])
-		b.AddUint64(uint64(l.EndMicros))
-		b.AddBytes(l.Signature[:])
+		l.write(&b)
 		c.lineage = append(c.lineage, l.accessor(c.Accessor()))
 	}
 	c.encoded = string(b.BytesOrPanic())
 	return &c
+}
+
+// with returns the chain of a child.
+func (c *Chain) with(l Link) *Chain {
+	child := *c
+	child.Links = append(slices.Clip(c.Links), l)
+	return NewChain(child)
 }
 
 // ParseChain accepts exactly what [Chain.Encoded] returns, and does not keep b. The error is KindUnauthenticated.
@@ -132,7 +106,7 @@ func (c *Chain) readEndorsements(s *cryptobyte.String) bool {
 func (c *Chain) readLinks(s *cryptobyte.String) bool {
 	for !s.Empty() && len(c.Links) < MaxLinks {
 		var l Link
-		if !s.CopyBytes(l.Key[:]) || !readEnd(s, &l.EndMicros) || !s.CopyBytes(l.Signature[:]) {
+		if !l.read(s) {
 			return false
 		}
 		c.Links = append(c.Links, l)
@@ -185,26 +159,42 @@ func (c *Chain) VerifyStatement(cluster string, statement []byte, store dsv.Stor
 	return proof.Verify(key[:], statement, proof.Caller, cluster, []byte(c.RootID()), store[:])
 }
 
-// VerifyRevocation reports whether signature is the [Signer.Revocation] of the token.
-func (c *Chain) VerifyRevocation(cluster string, signature []byte) bool {
-	key, accessor := c.last().Key, c.Accessor()
-	return proof.Verify(key[:], signature, proof.Revoke, cluster, accessor[:])
+// VerifyRevocation reports whether signature is a [Signer.Revocation] of a chain, by its own token or by its parent.
+func (s *TokenSet) VerifyRevocation(cluster string, c *Chain, signature []byte) bool {
+	accessor := c.Accessor()
+	by := func(l Link) bool { return proof.Verify(l.Key[:], signature, proof.Revoke, cluster, accessor[:]) }
+	switch n := len(c.Links); {
+	case by(c.last()):
+		return true
+	case n == 0:
+		return false
+	case n > 1:
+		return by(c.Links[n-2])
+	}
+	root, err := s.rootOf(c, 0)
+	return err == nil && by(root)
+}
+
+// rootOf returns the key and the end of the token at the root of a chain.
+func (s *TokenSet) rootOf(c *Chain, nowMicros int64) (Link, error) {
+	if c.Pass != nil {
+		return Link{Key: c.Pass.Key, EndMicros: c.Pass.EndMicros}, nil
+	}
+	g, err := s.active(c.Static, nowMicros)
+	if err != nil || g.Verbs.SignsOnly() {
+		return Link{}, errRefused
+	}
+	return Link{Key: g.Key, EndMicros: g.ExpiresMicros}, nil
 }
 
 // VerifyLinks returns nil if each child in the chain was signed by its parent since the cluster's last restore, and
 // ends no later. That stays true until the next restore, since no token ever changes its key.
 func (s *TokenSet) VerifyLinks(cluster, restore string, c *Chain, nowMicros int64) error {
-	var parent Link
-	if c.Pass != nil {
-		parent = Link{Key: c.Pass.Key, EndMicros: c.Pass.EndMicros}
-	} else {
-		g, err := s.active(c.Static, nowMicros)
-		if err != nil || g.Verbs.SignsOnly() {
-			return errRefused
-		}
-		parent = Link{Key: g.Key, EndMicros: g.ExpiresMicros}
+	root, err := s.rootOf(c, nowMicros)
+	if err != nil {
+		return err
 	}
-	return c.verifyLinksFrom(parent, cluster, restore)
+	return c.verifyLinksFrom(root, cluster, restore)
 }
 
 // verifyLinksFrom is VerifyLinks for a root with a key and an end.
@@ -220,9 +210,8 @@ func (c *Chain) verifyLinksFrom(parent Link, cluster, restore string) error {
 	return nil
 }
 
-// CallerOf returns the caller of a chain whose signatures are verified, with the rights that its root has now.
-// The error is KindUnauthenticated: the token has expired, or the settings have ended it.
-func (s *TokenSet) CallerOf(c *Chain, nowMicros int64) (*Caller, error) {
+// rootCaller is [TokenSet.CallerOf] with all rights of the chain's root.
+func (s *TokenSet) rootCaller(c *Chain, nowMicros int64) (*Caller, error) {
 	if nowMicros >= c.EndMicros() {
 		return nil, errRefused
 	}

@@ -13,6 +13,7 @@ func FuzzParseChain(f *testing.F) {
 	for _, c := range []Chain{
 		{Static: id},
 		{Static: id, Links: []Link{link}},
+		{Static: id, Links: []Link{{EndMicros: 1, Keeps: Narrowing{Verbs: Read, RoleIDs: []string{id}}}, link}},
 		{Static: id, Links: []Link{link, link, link, link}},
 		{Pass: pass, Endorsements: make([]Endorsement, 3), Links: []Link{link}},
 	} {
@@ -36,7 +37,7 @@ func TestNoCharacterOfAChildIsFree(t *testing.T) {
 		s, err := ParseSigner(cluster, text)
 		return err == nil && set.VerifyLinks(cluster, "", s.Chain, 0) == nil
 	}
-	chain, secret, err := NewSigner("cluster", parent).Child("", 1000)
+	chain, secret, err := NewSigner("cluster", parent).Child("", 1000, Narrowing{Verbs: Read, RoleIDs: []string{parent.ID}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +59,7 @@ func TestAChildCountsUntilTheNextRestore(t *testing.T) {
 	set := NewTokenSet(1, []Grant{{ID: parent.ID, Key: parent.Public(), Prefixes: []Prefix{{all: true}}, Verbs: Read}})
 	restores := []string{"", "first", "second"}
 	for _, made := range restores {
-		chain, _, err := NewSigner("cluster", parent).Child(made, 1000)
+		chain, _, err := NewSigner("cluster", parent).Child(made, 1000, Narrowing{})
 		if err != nil {
 			t.Fatal(err)
 		}

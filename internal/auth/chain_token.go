@@ -48,11 +48,11 @@ func ParseSigner(cluster string, text []byte) (*Signer, error) {
 }
 
 // Text returns the token of the chain, whose key follows from secret. The caller wipes it. Endorsements beyond the
-// first k are left out where they would make it longer than 1,024 characters. Further bindings and the values of
-// variables do not count there, so that they cost a pass none of its spare endorsements.
+// first k are left out where they would make it longer than 1,024 characters. Further bindings, the values of
+// variables and narrowings do not count there, so that they cost a pass none of its spare endorsements.
 func (c *Chain) Text(secret dsv.Secret, k int) dsv.Secret {
 	size := len(chainScheme) + base64.RawURLEncoding.EncodedLen(secretSize+len(c.encoded))
-	limit := shortText
+	limit := shortText + base64.RawURLEncoding.EncodedLen(len(c.Narrowings()))
 	if c.Pass != nil {
 		limit += base64.RawURLEncoding.EncodedLen(len(c.Pass.extension()))
 	}
@@ -69,27 +69,30 @@ func (c *Chain) Text(secret dsv.Secret, k int) dsv.Secret {
 
 // Child returns the chain of a new child of the signer's token, and its secret, which the caller wipes. restore is
 // the id of the cluster's last restore, or "" if it has had none.
-func (s *Signer) Child(restore string, endMicros int64) (*Chain, dsv.Secret, error) {
-	parent := s.Chain
-	if parent == nil {
-		parent = NewChain(Chain{Static: s.ID})
-	}
+func (s *Signer) Child(restore string, endMicros int64, keeps Narrowing) (*Chain, dsv.Secret, error) {
+	parent := s.ownChain()
 	if len(parent.Links) == MaxLinks {
 		return nil, dsv.Secret{}, dsv.Invalid("token",
 			fmt.Sprintf("is a child in generation %d, which can have no children: use one of its ancestors", MaxLinks))
 	}
 	fresh := NewToken()
-	link := Link{Key: fresh.Public(), EndMicros: endMicros}
+	link := Link{Key: fresh.Public(), EndMicros: endMicros, Keeps: keeps}
 	accessor := link.accessor(parent.Accessor())
 	copy(link.Signature[:], s.sign(proof.Child, linkFields(accessor, restore)...))
-	child := *parent
-	child.Links = append(slices.Clip(parent.Links), link)
-	return NewChain(child), fresh.Secret, nil
+	return parent.with(link), fresh.Secret, nil
 }
 
-// Revocation returns the signature that ends the signer's token, which must have a Chain.
-func (s *Signer) Revocation() []byte {
-	accessor := s.Chain.Accessor()
+// ownChain returns the chain that the signer's children extend.
+func (s *Signer) ownChain() *Chain {
+	if s.Chain == nil {
+		return NewChain(Chain{Static: s.ID})
+	}
+	return s.Chain
+}
+
+// Revocation returns the signature that ends a chain: the signer's own, or that of one of its children.
+func (s *Signer) Revocation(c *Chain) []byte {
+	accessor := c.Accessor()
 	return s.sign(proof.Revoke, accessor[:])
 }
 

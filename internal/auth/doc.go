@@ -33,7 +33,8 @@
 //
 // Whoever has the verb admin signs settings ([Token.Sign]), and every node verifies the
 // signature where the setting stands in the log. The token itself is never sent. So it has no
-// other verb, and a node that is shown it refuses it.
+// other verb, and a node that is shown it refuses it. The verb manage is the same for one prefix: see [Prefix.Owns]
+// and [Grant.Excess].
 //
 // # Refusals
 //

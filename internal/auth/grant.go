@@ -101,6 +101,8 @@ func (g Grant) Validate() error {
 		bad("verbs", "has admin with others: an administrator's token does nothing else, so make a second token for them")
 	case g.Verbs&Backup != 0 && g.Verbs != Backup:
 		bad("verbs", "has backup with others: a token for backups does nothing else, so make a second token for them")
+	case g.Verbs&Manage != 0:
+		faults = append(faults, g.checkManage())
 	case g.Verbs.SignsOnly() && !slices.Contains(g.Prefixes, Prefix{all: true}):
 		bad("verbs", "has "+g.Verbs.String()+", which is for all namespaces: it goes with no other prefix")
 	case g.Verbs == 0 || g.Verbs&^(AllVerbs|Admin|Backup) != 0:

@@ -68,11 +68,11 @@ func IDPrefix(path string) string {
 func ParseItem(m *metapb.PolicyItem) (any, error) {
 	switch ItemType(m) {
 	case RoleType:
-		return parseRole(m)
+		return withinOwner(parseRole(m))
 	case IssuerType:
 		return parseIssuer(m)
 	case BindingType:
-		return parseBinding(m)
+		return withinOwner(parseBinding(m))
 	}
 	return nil, dsv.Invalid("value", "is not a role, an issuer or a binding")
 }
@@ -95,8 +95,20 @@ func itemSetting(last Item, m *metapb.PolicyItem) (*Setting, error) {
 	return &Setting{Type: ItemType(m), Id: id, Revision: last.Revision + 1, Value: value}, nil
 }
 
-// CheckName returns a KindInvalid error for a field unless name can be that of a role, an issuer or a binding.
+// CheckName returns a KindInvalid error for a field unless name can be that of a role or a binding: NAME, or
+// PREFIX:NAME for one that belongs to a prefix.
 func CheckName(field, name string) error {
+	prefix, rest, hasPrefix := strings.Cut(name, ":")
+	if !hasPrefix {
+		return checkPlainName(field, name)
+	}
+	if _, err := dsv.ParseNamespace(prefix); err != nil {
+		return dsv.Invalid(field, "has a prefix before its : that "+dsv.AsError(err).Detail)
+	}
+	return checkPlainName(field, rest)
+}
+
+func checkPlainName(field, name string) error {
 	const (
 		alphanumeric = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 		all          = alphanumeric + "-_."

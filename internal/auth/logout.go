@@ -85,7 +85,7 @@ func checkLogout(m *metapb.Logout) error {
 	case m.GetName() == "" || !printable(m.GetName()):
 		return dsv.Invalid("name", "must be printable text")
 	}
-	return CheckName("issuer", m.GetIssuer())
+	return checkPlainName("issuer", m.GetIssuer())
 }
 
 // LogoutOf returns the last logout of a caller's name, or nil.

@@ -73,7 +73,7 @@ func (s *TokenSet) Authenticate(signer *Signer, nowMicros int64) (*Caller, error
 	if err != nil || subtle.ConstantTimeCompare(signer.public[:], g.Key[:]) != 1 {
 		return nil, errRefused
 	}
-	if g.Verbs == Admin {
+	if g.Verbs == Admin || g.Verbs == Manage {
 		return nil, errAdminSent(g.ID)
 	}
 	if g.Verbs == Backup {

@@ -135,6 +135,9 @@ func TestVerbsGiveOnlyThemselves(t *testing.T) {
 	n, k := ns(t, "a"), key(t, "K")
 	for i := range verbNames {
 		tok, g := grant(t, 1<<i, "")
+		if g.Verbs == Manage {
+			tok, g = grant(t, Manage, "a")
+		}
 		if Verb(1 << i).SignsOnly() {
 			if _, err := NewTokenSet(7, []Grant{g}).Authenticate(signer(tok), 1); dsv.CodeOf(err) != dsv.CodeAdministration || !strings.Contains(err.Error(), tok.ID) {
 				t.Errorf("an administrator's token is shown: %v", err)

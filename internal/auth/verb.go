@@ -33,13 +33,22 @@ const (
 	Admin = AllVerbs + 1
 	// Backup is the right to make backups, which Admin includes. It stands alone too, and its token is never sent.
 	Backup = Admin << 1
+	// Manage is the right to sign the roles, bindings and tokens of one prefix. It too stands alone, and only signs.
+	Manage = Backup << 1
+
+	// SigningVerbs are the verbs that stand alone.
+	SigningVerbs = Admin | Backup | Manage
 )
 
-// BackupLevel is the level of records from which a token can have the verb Backup.
-const BackupLevel = 5
+const (
+	// BackupLevel is the level of records from which a token can have the verb Backup.
+	BackupLevel = 5
+	// ManageLevel is the level from which a token can have the verb Manage, and a role or a binding a name with a prefix.
+	ManageLevel = 6
+)
 
 // SignsOnly reports whether a token with these verbs only signs, and so must never be sent to a node.
-func (v Verb) SignsOnly() bool { return v&(Admin|Backup) != 0 }
+func (v Verb) SignsOnly() bool { return v&SigningVerbs != 0 }
 
 // VerbsAt returns the verbs that a new token can have at a level of records.
 func VerbsAt(level uint32) Verb {
@@ -49,13 +58,16 @@ func VerbsAt(level uint32) Verb {
 	if level < BackupLevel {
 		return AllVerbs | Admin
 	}
-	return AllVerbs | Admin | Backup
+	if level < ManageLevel {
+		return AllVerbs | Admin | Backup
+	}
+	return AllVerbs | SigningVerbs
 }
 
 // verbNames is in the order of the bits.
 var verbNames = [...]string{
 	"create", "update", "read", "list", "history", "delete", "undelete", "destroy", "watch", "observe",
-	"audit", "import", "admin", "backup",
+	"audit", "import", "admin", "backup", "manage",
 }
 
 var verbsOf = map[metapb.OpKind]Verb{

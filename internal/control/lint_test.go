@@ -22,7 +22,7 @@ var purePackages = []string{
 
 // pureNames lists what may be used of the packages that can also read a clock, draw at random or do I/O.
 var pureNames = map[string][]string{
-	"fmt": {"Errorf"},
+	"fmt": {"Errorf", "Sprintf"},
 	module: {
 		"E", "Error", "Invalid", "LogPlaces", "MicrosPerSecond", "KindConflict", "KindDenied", "KindNotFound",
 		"CodeAdministration", "CodeExists", "CodeNotFound", "CodeVersionMismatch", "ParseNamespace",
@@ -33,6 +33,7 @@ var pureNames = map[string][]string{
 		"BindingType", "IDPrefix", "IssuerType", "ItemPath", "ItemType", "ParseItem", "PolicyLevel", "RoleType",
 		"BindsEmail", "CheckRulesAt", "DomainCaseLevel", "RoleNames", "RolesOf", "SeveralRolesLevel",
 		"IsLogoutID", "LogoutLevel", "LogoutType", "ParseLogout",
+		"Manage", "ManageLevel", "OwnerOf", "ParsePrefix", "Prefix",
 	},
 	module + "/internal/control/datastore": {"Codec", "Field", "Index", "ItemRows", "NewType", "Set", "Text", "Time", "Type"},
 	module + "/internal/commitlog":         {"Control", "Record"},

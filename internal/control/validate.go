@@ -23,6 +23,8 @@ const (
 	revokeRevision = 2
 )
 
+var errNoToken = dsv.Invalid("value", "is not a token")
+
 // IsRevocation reports whether a setting revokes a token, or deletes a role, an issuer or a binding.
 func IsRevocation(s *metapb.Setting) bool { return len(s.GetValue()) == 0 }
 
@@ -30,7 +32,7 @@ func IsRevocation(s *metapb.Setting) bool { return len(s.GetValue()) == 0 }
 //
 // A setting has an effect if an active key of the operator or of an administrator has signed it, and if its revision
 // follows the last one of its id. So a copy of an old record does nothing. A token can be revoked before it is
-// created, because a node may have withheld the record that creates it.
+// created, because a node may have withheld the record that creates it. A prefix admin signs within its prefix alone.
 func Validate(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) error {
 	_, err := decide(tx, conf, s, at)
 	return err
@@ -42,7 +44,11 @@ func decide(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (write 
 		return nil, err
 	}
 	// The signature comes first, because the later errors can be long, and reveal which tokens exist.
-	if err := verifySigner(tx, conf, s, at); err != nil {
+	prefix, err := verifySigner(tx, conf, s, at)
+	if err == nil && !prefix.IsAll() {
+		err = checkBounds(tx, prefix, s)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if s.GetType() == auth.LogoutType {
@@ -93,6 +99,10 @@ func validateToken(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) 
 	if conf.Level >= meta.OperatorAdminsLevel && createsAdmin && s.GetAuthor() != auth.Operator {
 		return nil, dsv.E(dsv.KindDenied, dsv.CodeAdministration,
 			"only a key of the operator makes an administrator's token: give --admin-token-file operator-1.key")
+	}
+	if slices.Contains(created.GetVerbs(), auth.Manage.String()) && s.GetAuthor() != auth.Operator {
+		return nil, dsv.E(dsv.KindDenied, dsv.CodeAdministration,
+			"only a key of the operator makes a prefix admin's token: give --admin-token-file operator-1.key")
 	}
 	active, err := activeTokens.Get(tx, s.GetId())
 	if err != nil {
@@ -148,7 +158,7 @@ func tokenOf(tx store.Txn, level uint32, s *metapb.Setting, at int64) (*metapb.T
 	err := proto.Unmarshal(s.GetValue(), t)
 	validLife := 0 <= t.GetLifeUs() && t.GetLifeUs() <= maxLife
 	if err != nil || t.GetId() != s.GetId() || !validLife {
-		return nil, dsv.Invalid("value", "is not a token")
+		return nil, errNoToken
 	}
 	grant, err := auth.FromProto(t)
 	if err != nil {
@@ -159,6 +169,9 @@ func tokenOf(tx store.Txn, level uint32, s *metapb.Setting, at int64) (*metapb.T
 	}
 	if len(grant.Roles) > 1 && !grant.CountsAt(level) {
 		return nil, errSeveralRolesLevel
+	}
+	if grant.Verbs == auth.Manage && !grant.CountsAt(level) {
+		return nil, errManageLevel
 	}
 	if !grant.CountsAt(level) {
 		return nil, errPolicyLevel
@@ -185,26 +198,27 @@ func authorOf(s *metapb.Setting) string {
 	return "token:" + s.GetAuthor()
 }
 
-// verifySigner returns nil if the author of a setting has signed it, and is the operator or an administrator.
-func verifySigner(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) error {
+// verifySigner fails unless the author of a setting has signed it, and is the operator, an administrator or a prefix
+// admin. It returns the prefix that the author may sign for.
+func verifySigner(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (none auth.Prefix, _ error) {
 	scope := auth.Scope(s, conf.Scope())
 	if s.GetAuthor() == auth.Operator {
 		if !auth.SignedByAny(conf.Operators, scope, s) {
-			return dsv.E(dsv.KindDenied, dsv.CodeAdministration, "no key of the operator that is in force has signed this")
+			return none, dsv.E(dsv.KindDenied, dsv.CodeAdministration, "no key of the operator that is in force has signed this")
 		}
-		return nil
+		return auth.ParsePrefix("")
 	}
 	if !auth.IsID(s.GetAuthor()) {
-		return dsv.Invalid("author", "is not a token id")
+		return none, dsv.Invalid("author", "is not a token id")
 	}
 	author, err := activeTokens.Get(tx, s.GetAuthor())
 	if err != nil {
-		return err
+		return none, err
 	}
 	var grants []auth.Grant // It stays empty if the author is revoked or unknown.
 	if g, err := auth.FromProto(author); err == nil {
 		grants = append(grants, g)
 	}
 	signed := func(key []byte) bool { return auth.Signed(key, scope, s) }
-	return auth.NewTokenSet(0, grants).VerifyAdmin(s.GetAuthor(), at, signed)
+	return auth.NewTokenSet(0, grants).VerifySigner(s.GetAuthor(), at, signed)
 }

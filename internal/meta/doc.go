@@ -40,6 +40,7 @@
 // docs/design/protocol-lifecycle.md. In package control it brought roles, issuers, bindings and two verbs.
 // Level 5 brought GROUP, which has several COMMITs, and the verb backup.
 // Level 6 brought the public keys of revoked tokens, and the mark of a trimmed version that a DESTROY names.
+// It also brought the verb manage, names of roles and bindings with a prefix, and children with fewer rights.
 // It also brought rules with keys, wildcards, variables and exceptions.
 // In this package it brought due dates and OpResult.replaced too.
 //

@@ -36,6 +36,7 @@ type TxStatus struct {
 	Results       []*metapb.OpResult // committed: one per operation. The version of a DESTROY is the highest named
 	DecidedOffset int64              // of the record that decided it; 0 if none did
 	Caller        string             // "" if no record decided it
+	Namespace     string             // likewise
 	Shapes        []*metapb.OpShape  // a kept outcome under an idempotency key: the request's shape
 }
 
@@ -68,6 +69,7 @@ func statusOf(key []byte, row *metapb.TxRow) (s TxStatus, err error) {
 	s = TxStatus{
 		State: TxState(row.GetState()), Code: dsv.Code(row.GetCode()), FailedOp: int(row.GetFailedOp()),
 		DecidedOffset: row.GetDecidedOffset(), Caller: row.GetCaller(), Results: row.GetResults(), Shapes: row.GetShapes(),
+		Namespace: row.GetNamespace(),
 	}
 	if s.State != TxCommitted && s.State != TxRejected {
 		return s, corrupt(key, "no state")

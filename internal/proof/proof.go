@@ -37,7 +37,7 @@ const (
 	Answer  Label = "answer"  // the member's key: the fields of the operator's Command that it answers on this connection
 	Pass    Label = "pass"    // the store's key: the public part of a pass
 	Child   Label = "child"   // the parent token's key: the child's accessor
-	Revoke  Label = "revoke"  // the key of a pass or child: its accessor
+	Revoke  Label = "revoke"  // the key of a pass or child, or of a child's parent: its accessor
 
 	// Challenge is hashed, not signed: the public part of a pass, the fingerprint of the issuer's key, the JWT's
 	// header.payload, and the commitments of a proof.

@@ -24,7 +24,7 @@ func TestThreeGenerationsFitAToken(t *testing.T) {
 			}
 			w.works(l.Token)
 		}
-		_, err = w.Nodes[0].Coord.CreateChild(t.Context(), w.Nodes[0].As(l.Token), 0)
+		_, err = w.Nodes[0].Coord.CreateChild(t.Context(), w.Nodes[0].As(l.Token), dsv.ChildRequest{})
 		w.wantKind(err, dsv.KindInvalid)
 	})
 }
@@ -33,7 +33,7 @@ func TestThreeGenerationsFitAToken(t *testing.T) {
 func TestChildrenThatNoNodeWouldMake(t *testing.T) {
 	play(t, func(t *testing.T, w *world) {
 		child := func(parent dsv.Secret, life time.Duration) dsv.Secret {
-			chain, secret, err := w.signer(parent).Child("", time.Now().Add(life).UnixMicro())
+			chain, secret, err := w.signer(parent).Child("", time.Now().Add(life).UnixMicro(), auth.Narrowing{})
 			w.Must(err)
 			return chain.Text(secret, 3)
 		}

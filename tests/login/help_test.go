@@ -112,7 +112,7 @@ func (w *world) login(node int) dsv.Login {
 
 func (w *world) child(parent dsv.Secret, life time.Duration) dsv.Login {
 	w.t.Helper()
-	l, err := w.Nodes[0].Coord.CreateChild(w.t.Context(), w.Nodes[0].As(parent), life)
+	l, err := w.Nodes[0].Coord.CreateChild(w.t.Context(), w.Nodes[0].As(parent), dsv.ChildRequest{Life: life})
 	w.Must(err)
 	return l
 }

@@ -83,10 +83,10 @@ func TestAMemberCannotUseWhatItSees(t *testing.T) {
 
 			impostor := auth.NewSigner(w.Config().ClusterID, own)
 			impostor.Chain = chain
-			child, childSecret, err := impostor.Child("", chain.EndMicros())
+			child, childSecret, err := impostor.Child("", chain.EndMicros(), auth.Narrowing{})
 			w.Must(err)
 			w.ended(child.Text(childSecret, 3), dsv.KindUnauthenticated)
-			w.wantKind(member.Logins.Revoke(t.Context(), impostor), dsv.KindUnavailable)
+			w.wantKind(member.Logins.Revoke(t.Context(), impostor, impostor.Chain), dsv.KindUnavailable)
 			w.works(l.Token)
 		})
 	}
@@ -113,7 +113,7 @@ func TestFewerThanKMembersMakeNoToken(t *testing.T) {
 		for _, more := range [][]auth.Endorsement{nil, {by(0), by(1)}, {formerStore}, {relabelled}, {{}}, genuine.Endorsements[:3]} {
 			made := token(slices.Concat([]auth.Endorsement{by(0), by(1)}, more)...)
 			w.ended(made, dsv.KindUnavailable)
-			w.wantKind(w.Nodes[0].Logins.Revoke(t.Context(), w.signer(made)), dsv.KindUnavailable)
+			w.wantKind(w.Nodes[0].Logins.Revoke(t.Context(), w.signer(made), w.signer(made).Chain), dsv.KindUnavailable)
 		}
 		w.works(token(by(0), by(1), by(2)))
 	})
@@ -145,7 +145,7 @@ func TestLoginsNeedTheirLevel(t *testing.T) {
 		time.Sleep(time.Second)
 		n := c.Nodes[0]
 		_, loginErr := n.Coord.Login(t.Context(), dsv.LoginRequest{})
-		_, childErr := n.Coord.CreateChild(t.Context(), n.As(token), 0)
+		_, childErr := n.Coord.CreateChild(t.Context(), n.As(token), dsv.ChildRequest{})
 		for _, err := range []error{loginErr, childErr} {
 			if err == nil || !strings.Contains(err.Error(), "dsvctl log upgrade") {
 				t.Errorf("got %v", err)

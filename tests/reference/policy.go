@@ -37,6 +37,9 @@ func (m *Machine) setItem(s *metapb.Setting) bool {
 	if _, err := auth.ParseItem(item); err != nil || auth.ItemType(item) != s.Type {
 		return false
 	}
+	if strings.Contains(item.Name, ":") && m.config.Level < 6 {
+		return false
+	}
 	path := auth.ItemPath(item)
 	if s.Id[:8] != hex.EncodeToString(sum([]byte(path))[:4]) || m.itemID(s.Type, path) != old.GetId() {
 		return false

@@ -14,10 +14,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// policySetting creates, updates or deletes an item with one of few names, whether or not that is possible now.
-func (a *author) policySetting(now *auth.Policy) (*auth.Setting, error) {
-	name := func() string { return pick(a, "a", "a", "b") }
-	settingType := pick(a, auth.RoleType, auth.IssuerType, auth.BindingType, auth.TokenType)
+// itemsOf returns the roles, issuers and bindings by their type.
+func itemsOf(now *auth.Policy) map[string][]auth.Item {
 	existing := map[string][]auth.Item{}
 	for _, r := range now.Roles() {
 		existing[auth.RoleType] = append(existing[auth.RoleType], r.Item)
@@ -28,7 +26,14 @@ func (a *author) policySetting(now *auth.Policy) (*auth.Setting, error) {
 	for _, b := range now.Bindings() {
 		existing[auth.BindingType] = append(existing[auth.BindingType], b.Item)
 	}
-	item := pick(a, append(existing[settingType], auth.Item{Name: name()})...)
+	return existing
+}
+
+// policySetting creates, updates or deletes an item with one of few names, whether or not that is possible now.
+func (a *author) policySetting(now *auth.Policy) (*auth.Setting, error) {
+	name := func() string { return pick(a, "a", "a", "b") }
+	settingType := pick(a, auth.RoleType, auth.IssuerType, auth.BindingType, auth.TokenType)
+	item := pick(a, append(itemsOf(now)[settingType], auth.Item{Name: name()})...)
 	a.sometimes(6, func() { item.Name = name() })
 	switch {
 	case item.ID != "" && a.odds(3):

@@ -43,6 +43,9 @@ func (m *Machine) set(s *metapb.Setting) bool {
 		if _, err := auth.FromProto(t); err != nil || isAdmin(t) && s.Author != auth.Operator && m.config.Level >= 2 {
 			return false
 		}
+		if isPrefixAdmin(t) && (s.Author != auth.Operator || m.config.Level < 6) {
+			return false
+		}
 		for _, prefix := range t.Prefixes {
 			if ns, _ := dsv.ParseNamespace(prefix); ns.Extended() && m.config.Level < 4 {
 				return false
@@ -67,8 +70,8 @@ func (m *Machine) set(s *metapb.Setting) bool {
 
 func isAdmin(t *metapb.Token) bool { return slices.Contains(t.GetVerbs(), "admin") }
 
-// maySet reports whether the operator or an administrator has signed a setting. A new token is signed for the
-// CONFIG in force, and a revocation for the cluster. Before the CONFIG of a new log only the operator's revocations count.
+// maySet reports whether the operator, an administrator or the prefix's admin has signed a setting. A new token is signed
+// for the CONFIG in force, and a revocation for the cluster. Before the CONFIG of a new log only the operator's revocations count.
 func (m *Machine) maySet(s *metapb.Setting) bool {
 	scope, revokes := hex.EncodeToString(sum(m.configRow.Document)), len(s.Value) == 0
 	if revokes {
@@ -81,7 +84,8 @@ func (m *Machine) maySet(s *metapb.Setting) bool {
 		return revokes && (operator(scope) || operator(m.logScope))
 	}
 	by := m.tokens[s.Author]
-	return operator(scope) || isAdmin(by) && (by.ExpiresUs == 0 || m.head.LastAppendUs < by.ExpiresUs) && auth.Signed(by.Key, scope, s)
+	entitled := isAdmin(by) || isPrefixAdmin(by) && m.staysWithin(by.Prefixes[0], s)
+	return operator(scope) || entitled && (by.ExpiresUs == 0 || m.head.LastAppendUs < by.ExpiresUs) && auth.Signed(by.Key, scope, s)
 }
 
 // settingsDigest is the XOR of the hashes of CONFIG, revision, tokens and policy. It is zero before the first CONFIG.

@@ -62,7 +62,7 @@ func TestARestoreEndsTheChildrenOfKeptTokens(t *testing.T) {
 		child := func() dsv.Secret {
 			session, err := as(0, parent.Text())
 			w.must(err)
-			login, err := w.nodes[0].get().Coordinator().CreateChild(ctx, session, 0)
+			login, err := w.nodes[0].get().Coordinator().CreateChild(ctx, session, dsv.ChildRequest{})
 			w.must(err)
 			return login.Token
 		}

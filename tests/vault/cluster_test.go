@@ -118,7 +118,8 @@ func (u user) want(t testing.TB, request string, status int, part string, header
 type envelope struct {
 	Data struct{ Keys []string }
 	Auth struct {
-		Token string `json:"client_token"`
+		Token    string `json:"client_token"`
+		Accessor string
 	}
 }
 

@@ -279,6 +279,28 @@ func testVersionsAndExpiry(t *testing.T, u user) {
 	u.want(t, "GET expiry/data/k", 200, `"deletion_time":""`)
 }
 
+func testRevocationByTheParent(t *testing.T, parent, stranger user) {
+	for _, by := range []struct{ suffix, field, refusal string }{{"", "token", "bad token"}, {"-accessor", "accessor", "invalid accessor"}} {
+		child := decode(t, parent.want(t, "POST auth/token/create", 200, ""))
+		name := map[string]string{"token": child.Auth.Token, "accessor": child.Auth.Accessor}[by.field]
+		request := func(action string) string {
+			return "POST auth/token/" + action + by.suffix + ` {"` + by.field + `":"` + name + `"}`
+		}
+		if by.field == "token" {
+			stranger.want(t, request("renew"), 200, child.Auth.Token)
+		} else {
+			stranger.want(t, request("lookup"), 403, "permission denied")
+			stranger.want(t, request("revoke"), 403, "permission denied")
+		}
+		parent.want(t, request("lookup"), 200, child.Auth.Accessor)
+		parent.want(t, request("revoke"), 204, "")
+		parent.want(t, request("revoke"), 204, "")
+		parent.want(t, request("lookup"), 403, by.refusal)
+		parent.with(child.Auth.Token).want(t, "GET auth/token/lookup-self", 403, "")
+		parent.want(t, "POST auth/token/revoke"+by.suffix, 400, "missing "+by.field)
+	}
+}
+
 func testChildTokens(t *testing.T, u user) {
 	create := func(parent user, body, want string) user {
 		return u.with(decode(t, parent.want(t, "POST auth/token/create "+body, 200, want)).Auth.Token)
@@ -292,6 +314,7 @@ func testChildTokens(t *testing.T, u user) {
 		`{"no_parent":true}`, `{"period":"1h"}`, `{"id":"mine"}`, `{"ttl":-1}`, `{"ttl":"soon"}`} {
 		u.want(t, "POST auth/token/create "+body, 400, "errors")
 	}
+	testRevocationByTheParent(t, child, u)
 	child.want(t, "POST auth/token/revoke-self", 204, "")
 	child.want(t, "GET auth/token/lookup-self", 403, "")
 	grandchild.want(t, "GET auth/token/lookup-self", 403, "")

@@ -2,6 +2,7 @@ package policyfile
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -17,11 +18,14 @@ import (
 
 const maxFile = 4 << 20
 
-// File is the whole policy that a cluster is to have.
+// File is the policy that a cluster, or one prefix in it, is to have.
 type File struct {
 	Items []Item // roles, issuers and then bindings, each sorted
 	// sections tells for each type whether the file has its section, be it empty.
 	sections map[string]bool
+
+	prefix auth.Prefix
+	owners map[auth.Prefix]bool // of the items that the file governs
 }
 
 type document struct {
@@ -42,8 +46,9 @@ func (v *Values) UnmarshalYAML(n *yaml.Node) error {
 	return n.Decode((*[]string)(v))
 }
 
-// Read reads a file in YAML or JSON. The error names every item that is wrong.
-func Read(name string) (*File, error) {
+// Read reads the file of a prefix, in YAML or JSON. The cluster's file has the prefix of all namespaces. The error
+// names every item that is wrong.
+func Read(name string, prefix auth.Prefix) (*File, error) {
 	text, err := readFile(name, maxFile)
 	if err != nil {
 		return nil, err
@@ -56,14 +61,14 @@ func Read(name string) (*File, error) {
 		spec.dir = filepath.Dir(name)
 		doc.Issuers[issuer] = spec
 	}
-	f := &File{sections: map[string]bool{}}
+	f := &File{sections: map[string]bool{}, prefix: prefix}
 	err = errors.Join(
 		addSection(f, auth.RoleType, doc.Roles),
 		addSection(f, auth.IssuerType, doc.Issuers),
 		addSection(f, auth.BindingType, doc.Bindings),
 	)
 	if err == nil {
-		err = f.checkReferences()
+		err = cmp.Or(f.setOwners(), f.checkReferences())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
@@ -136,8 +141,8 @@ func (f *File) checkReferences() error {
 	var faults []error
 	for _, item := range f.Items {
 		for _, needed := range item.Needs {
-			if _, ok := declared[needed]; !ok {
-				faults = append(faults, fmt.Errorf("%v: the file has no %v", item.Ref, needed))
+			if _, ok := declared[needed]; !ok && f.governs(needed) {
+				faults = append(faults, fmt.Errorf("%v: the file has no %v%s", item.Ref, needed, f.hint()))
 			}
 		}
 	}

@@ -19,7 +19,7 @@ func read(t *testing.T, text string) (*File, error) {
 			t.Fatal(err)
 		}
 	}
-	return Read(filepath.Join(dir, "access.yaml"))
+	return Read(filepath.Join(dir, "access.yaml"), crypt.Must(auth.ParsePrefix("")))
 }
 
 func withBinding(keys string) string {

@@ -59,10 +59,10 @@ func Plan(f *File, current []Item) ([]Change, error) {
 	var first, changes, last []Change
 	for _, item := range current {
 		switch _, keep := wanted[item.Ref]; {
-		case keep:
+		case keep, !f.governs(item.Ref):
 		case !f.sections[item.Type]:
 			return nil, fmt.Errorf("the cluster has %[1]ss, and the file has no such section. "+
-				"To delete them all, write %[1]ss: {}", item.Type)
+				"To delete them all, write %[1]ss: {}%s", item.Type, f.hint())
 		case item.Type == auth.BindingType:
 			first = append(first, Remove(item))
 		default:
@@ -70,6 +70,9 @@ func Plan(f *File, current []Item) ([]Change, error) {
 		}
 	}
 	existing := byRef(current)
+	if err := f.checkBorrowed(existing); err != nil {
+		return nil, err
+	}
 	risky := map[Ref]bool{} // the items whose update may let a login do more
 	for _, item := range f.Items {
 		old, exists := existing[item.Ref]

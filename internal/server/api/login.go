@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/server/coordinator"
@@ -13,7 +12,9 @@ import (
 type Logins interface {
 	Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, error)
 	LoginAppRole(ctx context.Context, roleID string, secretID dsv.Secret) (dsv.Login, error)
-	CreateChild(ctx context.Context, s *coordinator.Session, life time.Duration) (dsv.Login, error)
+	CreateChild(ctx context.Context, s *coordinator.Session, q dsv.ChildRequest) (dsv.Login, error)
+	LookupToken(ctx context.Context, s *coordinator.Session, ref dsv.TokenRef) (coordinator.Bearer, error)
+	RevokeToken(ctx context.Context, s *coordinator.Session, ref dsv.TokenRef) error
 	RevokeSelf(ctx context.Context, s *coordinator.Session) error
 }
 

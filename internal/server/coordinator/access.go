@@ -163,7 +163,7 @@ func (s *Session) hides(verb auth.Verb, ns dsv.Namespace) func(dsv.Key) bool {
 // reauthorize is Authorize after a wait, in which the token may have ended or its rights changed. It returns the
 // session with the rights of now.
 func (c *Coordinator) reauthorize(ctx context.Context, s *Session, a Access) (*Session, error) {
-	caller, err := c.callerOf(ctx, s.Signer)
+	caller, err := c.callerOf(ctx, s.Signer, s.Signer.Chain)
 	if err != nil {
 		return nil, err
 	}

@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"strings"
-	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/login"
@@ -55,32 +53,7 @@ func (c *Coordinator) LoginAppRole(ctx context.Context, roleID string, secretID 
 	if err != nil {
 		return dsv.Login{}, err
 	}
-	return c.CreateChild(ctx, s, 0)
-}
-
-// CreateChild returns a new token with the caller's identity and rights, which the caller wipes. It lasts for life,
-// or an hour if that is 0, but never longer than 24 hours or its parent.
-func (c *Coordinator) CreateChild(_ context.Context, s *Session, life time.Duration) (dsv.Login, error) {
-	s.Trail.Describe(audit.Entry{Operation: dsv.AuditLogin, Detail: "child token"})
-	if life < 0 {
-		return dsv.Login{}, dsv.Invalid("ttl", "is negative")
-	}
-	if err := cmp.Or(c.checkLoginLevel(), c.rep.CheckIsolation()); err != nil {
-		return dsv.Login{}, err
-	}
-	end := time.Now().Add(min(cmp.Or(life, auth.DefaultTTL), auth.MaxTTL)).UnixMicro()
-	if s.Caller.ExpiresMicros != 0 {
-		end = min(end, s.Caller.ExpiresMicros)
-	}
-	token, accessor, err := c.cfg.Logins.Child(s.Signer, end)
-	if err != nil {
-		return dsv.Login{}, err
-	}
-	l := s.Describe()
-	l.Token = token
-	l.Accessor = accessor.String()
-	l.Expires, l.TTL = login.Lifetime(end)
-	return l, nil
+	return c.CreateChild(ctx, s, dsv.ChildRequest{})
 }
 
 // RevokeSelf ends the session's pass or child, and all its children. Other logins of the same caller go on.
@@ -90,7 +63,7 @@ func (c *Coordinator) RevokeSelf(ctx context.Context, s *Session) error {
 	}
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
-	return c.cfg.Logins.Revoke(ctx, s.Signer)
+	return c.cfg.Logins.Revoke(ctx, s.Signer, s.Signer.Chain)
 }
 
 func (c *Coordinator) checkLoginLevel() error {
@@ -102,20 +75,36 @@ func (c *Coordinator) checkLoginLevel() error {
 
 // Describe returns the session's token without its text. This also answers a renewal, which extends nothing.
 func (s *Session) Describe() dsv.Login {
-	id := s.Caller.Describe()
+	return bearerOf(s.Caller, s.Signer, s.Signer.Chain).Describe()
+}
+
+// Bearer is the caller of one token. Unlike a [Session], it cannot act for that caller.
+type Bearer struct {
+	Caller   *auth.Caller
+	Accessor string
+}
+
+// bearerOf returns the bearer of a chain, or without one that of the signer's static token.
+func bearerOf(caller *auth.Caller, signer *auth.Signer, chain *auth.Chain) Bearer {
+	if chain == nil {
+		return Bearer{caller, signer.ID}
+	}
+	return Bearer{caller, chain.AccessorText()}
+}
+
+// Describe returns the token without its text.
+func (b Bearer) Describe() dsv.Login {
+	id := b.Caller.Describe()
 	l := dsv.Login{
-		Accessor: s.Signer.ID,
-		Caller:   s.Caller.ID,
-		Name:     s.Caller.Name,
+		Accessor: b.Accessor,
+		Caller:   b.Caller.ID,
+		Name:     b.Caller.Name,
 		Role:     id.Role,
 		Roles:    id.Roles,
-		Issuer:   s.Caller.Issuer,
+		Issuer:   b.Caller.Issuer,
 		Binding:  id.Binding,
 		Bindings: id.Bindings,
 	}
-	if s.Signer.Chain != nil {
-		l.Accessor = s.Signer.Chain.Accessor().String()
-	}
-	l.Expires, l.TTL = login.Lifetime(s.Caller.ExpiresMicros)
+	l.Expires, l.TTL = login.Lifetime(b.Caller.ExpiresMicros)
 	return l
 }

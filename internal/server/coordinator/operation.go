@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
@@ -43,7 +44,7 @@ func (c *Coordinator) Operation(ctx context.Context, s *Session, t dsv.TxID) (ds
 		return dsv.Outcome{}, withOp(err, "operation", "")
 	case st.State == meta.TxForgotten:
 		return dsv.Outcome{}, errOutcomeForgotten
-	case st.Caller != "" && st.Caller != s.Caller.ID && s.Authorize(OnCluster()) != nil:
+	case st.Caller != "" && !s.mayHaveWritten(st) && s.Authorize(OnCluster()) != nil:
 		return dsv.Outcome{}, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no operation of this caller has this id")
 	}
 	pos := dsv.Position{Partition: t.Partition, Offset: st.DecidedOffset}
@@ -61,6 +62,17 @@ func (c *Coordinator) Operation(ctx context.Context, s *Session, t dsv.TxID) (ds
 		out.Code = ""
 	}
 	return out, nil
+}
+
+// mayHaveWritten reports whether a write is the caller's. A child with fewer rights has its parent's id, so it must
+// also be able to write in that namespace.
+func (s *Session) mayHaveWritten(st meta.TxStatus) bool {
+	if st.Caller != s.Caller.ID {
+		return false
+	}
+	const writes = auth.Create | auth.Update | auth.Delete | auth.Undelete | auth.Destroy | auth.Import
+	ns, _ := dsv.ParseNamespace(st.Namespace) // The zero namespace allows nothing.
+	return len(s.Signer.Chain.Narrowings()) == 0 || s.Can(AnyOnNamespace(writes, ns))
 }
 
 func (c *Coordinator) lookupTx(t dsv.TxID) (meta.TxStatus, error) {

@@ -39,7 +39,7 @@ const (
 
 // Answered returns the state of one of the caller's idempotency keys, as far as this node has applied the log.
 func (c *Coordinator) Answered(s *Session, ns dsv.Namespace, key string) (KeyState, error) {
-	first, ok, err := c.answered(&txn.Request{NS: ns, Caller: s.Caller.ID, IdempotencyKey: key})
+	first, ok, err := c.answered(&txn.Request{NS: ns, Caller: s.Caller.ID, IdempotencyKey: s.idempotencyKey(key)})
 	if !ok {
 		return KeyOpen, err
 	}

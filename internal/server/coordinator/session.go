@@ -63,7 +63,7 @@ func (c *Coordinator) Authenticate(ctx context.Context, token dsv.Secret) (*Sess
 			return nil, err
 		}
 	}
-	caller, err := c.callerOf(ctx, signer)
+	caller, err := c.callerOf(ctx, signer, signer.Chain)
 	if err != nil {
 		return nil, cmp.Or(c.rep.Health().Refusal(health.TokensUnread), err)
 	}
@@ -73,9 +73,10 @@ func (c *Coordinator) Authenticate(ctx context.Context, token dsv.Secret) (*Sess
 	return &Session{Caller: caller, Signer: signer}, nil
 }
 
-func (c *Coordinator) callerOf(ctx context.Context, signer *auth.Signer) (*auth.Caller, error) {
-	if signer.Chain != nil {
-		return c.cfg.Logins.Authenticate(ctx, signer.Chain)
+// callerOf returns the caller of a chain, or without one that of the signer's static token.
+func (c *Coordinator) callerOf(ctx context.Context, signer *auth.Signer, chain *auth.Chain) (*auth.Caller, error) {
+	if chain != nil {
+		return c.cfg.Logins.Authenticate(ctx, chain)
 	}
 	return c.rep.Tokens().Authenticate(signer, time.Now().UnixMicro())
 }

@@ -113,7 +113,7 @@ func (c *Coordinator) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta
 		CallerName:     s.Signer.Chain.LoginName(),
 		Proof:          s.proof(0),
 		RequestID:      m.RequestID,
-		IdempotencyKey: m.IdempotencyKey,
+		IdempotencyKey: s.idempotencyKey(m.IdempotencyKey),
 		RequestedAt:    m.RequestedAt,
 		Sent:           new(sync.WaitGroup),
 	}

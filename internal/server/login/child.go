@@ -7,21 +7,21 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 )
 
-// Child returns the text and the accessor of a new child of an authenticated token. It asks no other node.
-func (s *Service) Child(parent *auth.Signer, endMicros int64) (dsv.Secret, auth.Accessor, error) {
+// Child returns the text and the chain of a new child of an authenticated token. It asks no other node.
+func (s *Service) Child(parent *auth.Signer, endMicros int64, keeps auth.Narrowing) (dsv.Secret, *auth.Chain, error) {
 	restore, err := s.lastRestore()
 	if err != nil {
-		return dsv.Secret{}, auth.Accessor{}, err
+		return dsv.Secret{}, nil, err
 	}
-	chain, secret, err := parent.Child(restore, endMicros)
+	chain, secret, err := parent.Child(restore, endMicros, keeps)
 	if err != nil {
-		return dsv.Secret{}, auth.Accessor{}, err
+		return dsv.Secret{}, nil, err
 	}
 	defer secret.Wipe()
 	if chain.Pass != nil {
 		chain = s.withoutDeadEndorsements(*chain)
 	}
-	return chain.Text(secret, s.rep.Quorum().K), chain.Accessor(), nil
+	return chain.Text(secret, s.rep.Quorum().K), chain, nil
 }
 
 // withoutDeadEndorsements drops the signatures of replaced stores. A text that has room for only some signatures

@@ -13,6 +13,9 @@ var (
 	// errUnendorsed is no refusal, because this node may not have read the JOIN of a signer yet.
 	errUnendorsed = unavailable("too few members have signed the token, as far as this node has read the log")
 
+	// errNarrowTooEarly keeps notes out of the store that the release before could not read after a rollback.
+	errNarrowTooEarly = unavailable("a child with fewer rights needs level 6, which is not in force as far as this node has read the log")
+
 	errBusy = &dsv.Error{
 		Kind:       dsv.KindTooMany,
 		Code:       dsv.CodeTooMany,

@@ -56,7 +56,7 @@ func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, err
 	l.Roles = bindings.terms().Caller(settings, chain).RoleNames()
 	l.Role = auth.Only(l.Roles)
 	l.Token = chain.Text(fresh.Secret, s.rep.Quorum().K)
-	l.Accessor = chain.Accessor().String()
+	l.Accessor = chain.AccessorText()
 	l.Caller = chain.CallerID()
 	l.Metadata = metadataOf(first.issuer, t)
 	l.Expires, l.TTL = Lifetime(pass.EndMicros)

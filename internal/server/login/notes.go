@@ -96,10 +96,19 @@ func (ns *notes) hasAny(accessors ...auth.Accessor) bool {
 func (ns *notes) roomFor(chain *auth.Chain) error {
 	ns.mu.RLock()
 	defer ns.mu.RUnlock()
-	if ns.held[chain.CallerID()] >= maxNotesOfCaller || ns.held[chain.RootID()] >= maxNotesOfBinding {
+	if ns.held[chain.CallerID()] >= maxNotesOfCaller || ns.held[rootOf(chain)] >= maxNotesOfBinding {
 		return errTooManyNotes
 	}
 	return nil
+}
+
+// rootOf names the binding or the static token of a chain. A prefix admin can give its token the id of another's
+// binding, so the two must not share a name.
+func rootOf(chain *auth.Chain) string {
+	if chain.Pass != nil {
+		return "binding:" + chain.RootID()
+	}
+	return chain.RootID()
 }
 
 // add durably stores verified notes.
@@ -121,7 +130,7 @@ func (ns *notes) index(chain *auth.Chain) {
 	defer ns.mu.Unlock()
 	if !ns.revoked[chain.Accessor()] {
 		ns.last++
-		ns.enter(noteEntry{ns.last, chain.Accessor(), chain.EndMicros(), chain.CallerID(), chain.RootID()})
+		ns.enter(noteEntry{ns.last, chain.Accessor(), chain.EndMicros(), chain.CallerID(), rootOf(chain)})
 	}
 }
 

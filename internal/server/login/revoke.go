@@ -9,15 +9,15 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// Revoke ends an authenticated pass or child, and all its children. It succeeds once all but k-1 members have stored
-// the note, so that every k holders include one of them.
-func (s *Service) Revoke(ctx context.Context, token *auth.Signer) error {
-	if err := s.notes.roomFor(token.Chain); err != nil {
+// Revoke ends an authenticated pass or child, and all its children. by is the token itself or its parent. It succeeds
+// once all but k-1 members have stored the note, so that every k holders include one of them.
+func (s *Service) Revoke(ctx context.Context, by *auth.Signer, chain *auth.Chain) error {
+	if err := s.notes.roomFor(chain); err != nil {
 		return err
 	}
 	request := &wire.Notes{
 		Settings: s.rep.Tokens().Revision(),
-		Notes:    []*wire.Note{{Chain: []byte(token.Chain.Encoded()), Signature: token.Revocation()}},
+		Notes:    []*wire.Note{{Chain: []byte(chain.Encoded()), Signature: by.Revocation(chain)}},
 	}
 	members := s.rep.Config().Members
 	q := quorum{need: len(members) - (s.rep.Quorum().K - 1), want: len(members), verb: "store the revocation"}
@@ -35,6 +35,9 @@ func (s *Service) Revoke(ctx context.Context, token *auth.Signer) error {
 	}
 	return err
 }
+
+// HasNote reports whether this node has a note that revokes a token or one of its ancestors.
+func (s *Service) HasNote(chain *auth.Chain) bool { return s.notes.hasAny(chain.Lineage()...) }
 
 // PutNotes verifies and stores notes. It fails unless this node refuses all their tokens from now on.
 func (s *Service) PutNotes(ctx context.Context, _ dsv.NodeID, q *wire.Notes) (*wire.NoteCursor, error) {
@@ -56,7 +59,7 @@ func (s *Service) takeNotes(ctx context.Context, q *wire.Notes) (refused []error
 	var taken []note
 	for _, m := range q.GetNotes() {
 		n, err := parseNote(m)
-		if err == nil && s.notes.hasAny(n.chain.Lineage()...) {
+		if err == nil && s.HasNote(n.chain) {
 			continue
 		}
 		if err == nil {
@@ -71,16 +74,16 @@ func (s *Service) takeNotes(ctx context.Context, q *wire.Notes) (refused []error
 	return refused, s.notes.add(ctx, taken)
 }
 
-// checkNote accepts only a note that a valid token has signed. So no member can revoke a token that it has not been
-// shown, or fill the stores of the others.
+// checkNote accepts only a note that a valid token or its parent has signed. So no member can revoke a token unless it
+// was shown one of the two, or fill the stores of the others.
 func (s *Service) checkNote(n note) error {
-	if !n.chain.VerifyRevocation(s.rep.ClusterID(), n.signature) {
+	if !s.rep.Tokens().VerifyRevocation(s.rep.ClusterID(), n.chain, n.signature) {
 		return errEnded
 	}
 	if err := s.verifySettled(n.chain); err != nil {
 		return err
 	}
-	if _, err := s.callerOf(n.chain); err != nil && !s.notes.hasAny(n.chain.Lineage()...) {
+	if _, err := s.callerOf(n.chain); err != nil && !s.HasNote(n.chain) {
 		return err
 	}
 	return s.notes.roomFor(n.chain)

@@ -118,6 +118,9 @@ func (s *Service) verify(encoded string, active activeStore) (*verifiedChain, er
 	if now >= chain.EndMicros() || len(chain.Endorsements) > s.rep.Quorum().K+spareEndorsements {
 		return nil, errEnded
 	}
+	if len(chain.Narrowings()) > 0 && s.rep.Config().Level < auth.ChildrenLevel {
+		return nil, errNarrowTooEarly
+	}
 	restore, err := s.lastRestore()
 	if err != nil {
 		return nil, err

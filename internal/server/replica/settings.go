@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
@@ -94,7 +95,8 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (revision u
 	}
 	// The revision is lower than the offset suggests if another record had done the same.
 	revision = min(uint64(offset)+1, r.Tokens().Revision())
-	return revision, control.IsRevocation(s) && tombstone != nil && tombstone.GetCreatedUs() == 0, nil
+	revokesToken := control.IsRevocation(s) && s.GetType() == auth.TokenType
+	return revision, revokesToken && tombstone != nil && tombstone.GetCreatedUs() == 0, nil
 }
 
 // precheckSetting validates a setting against the applied state. It returns -1 if the setting is to be appended. For

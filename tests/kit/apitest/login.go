@@ -30,10 +30,10 @@ func (c *Coordinator) logIn(ctx context.Context, credential dsv.Secret, otherwis
 	if string(credential.Reveal()) != Credential {
 		return dsv.Login{}, dsv.LoginRefused(dsv.Fault{Code: otherwise, Detail: "the credential is wrong"})
 	}
-	return c.CreateChild(ctx, nil, 0)
+	return c.CreateChild(ctx, nil, dsv.ChildRequest{})
 }
 
-func (c *Coordinator) CreateChild(ctx context.Context, _ *coordinator.Session, life time.Duration) (dsv.Login, error) {
+func (c *Coordinator) CreateChild(ctx context.Context, _ *coordinator.Session, q dsv.ChildRequest) (dsv.Login, error) {
 	token := dsv.SecretOf([]byte(c.Token(auth.AllVerbs, "")))
 	s, err := c.Authenticate(ctx, token)
 	if err != nil {
@@ -41,7 +41,7 @@ func (c *Coordinator) CreateChild(ctx context.Context, _ *coordinator.Session, l
 	}
 	l := s.Describe()
 	l.Token = token
-	l.Expires, l.TTL = login.Lifetime(time.Now().Add(cmp.Or(life, auth.DefaultTTL)).UnixMicro())
+	l.Expires, l.TTL = login.Lifetime(time.Now().Add(cmp.Or(q.Life, auth.DefaultTTL)).UnixMicro())
 	return l, nil
 }
 
@@ -50,4 +50,19 @@ func (c *Coordinator) RevokeSelf(context.Context, *coordinator.Session) error {
 	err := c.enter("revoke-self")
 	defer c.mu.Unlock()
 	return err
+}
+
+// LookupToken knows a token by its text, and takes every accessor for the session's own.
+func (c *Coordinator) LookupToken(ctx context.Context, s *coordinator.Session, ref dsv.TokenRef) (_ coordinator.Bearer, err error) {
+	if ref.Accessor == "" {
+		if s, err = c.Authenticate(ctx, ref.Token); err != nil {
+			return coordinator.Bearer{}, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no such token")
+		}
+	}
+	return coordinator.Bearer{Caller: s.Caller, Accessor: s.Signer.ID}, nil
+}
+
+// RevokeToken only counts the call.
+func (c *Coordinator) RevokeToken(ctx context.Context, s *coordinator.Session, _ dsv.TokenRef) error {
+	return c.RevokeSelf(ctx, s)
 }

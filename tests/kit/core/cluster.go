@@ -164,7 +164,8 @@ func (c *Cluster) Grant(name string, verbs auth.Verb, prefixes ...string) (text 
 // Signed is the record of a setting that the administrator has signed; the operator, if it makes an administrator.
 func (c *Cluster) Signed(s *metapb.Setting) *metapb.Record {
 	c.Admin.Sign(auth.Scope(s, c.conf.Scope()), s)
-	if t := new(metapb.Token); proto.Unmarshal(s.Value, t) == nil && slices.Contains(t.Verbs, auth.Admin.String()) {
+	appoints := func(verb string) bool { return verb == auth.Admin.String() || verb == auth.Manage.String() }
+	if t := new(metapb.Token); proto.Unmarshal(s.Value, t) == nil && slices.ContainsFunc(t.Verbs, appoints) {
 		auth.SignAs(auth.Operator, c.Operator, auth.Scope(s, c.conf.Scope()), s)
 	}
 	return &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}}

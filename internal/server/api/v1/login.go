@@ -4,10 +4,8 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
 )
 
 // login is POST /v1/login.
@@ -29,26 +27,6 @@ func (c call) loginAppRole() error {
 		return err
 	}
 	return c.replyToken(c.Coord.LoginAppRole(c.Context(), roleID, secretID))
-}
-
-// createChild is POST /v1/token/children.
-func (c call) createChild() error {
-	var seconds uint64
-	if c.R.ContentLength != 0 {
-		if err := c.jsonBody(0, into(map[string]any{"ttl_seconds": &seconds})); err != nil {
-			return err
-		}
-	}
-	life := min(time.Duration(seconds), auth.MaxTTL/time.Second) * time.Second
-	return c.replyToken(c.Coord.CreateChild(c.Context(), c.Session, life))
-}
-
-// revokeSelf is POST /v1/token/revoke.
-func (c call) revokeSelf() error {
-	if err := c.Coord.RevokeSelf(c.Context(), c.Session); err != nil {
-		return err
-	}
-	return c.SendEmpty(http.StatusNoContent)
 }
 
 // credentialBody reads a JSON body that must have one secret field, which the caller wipes. others is as in into.

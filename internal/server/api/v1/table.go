@@ -59,6 +59,11 @@ func (Protocol) Routes() []api.Route {
 		{Method: post, Pattern: "/v1/login", Guard: api.Signed, Handle: handler(call.login)},
 		{Method: post, Pattern: "/v1/login/approle", Guard: api.Signed, Handle: handler(call.loginAppRole)},
 		{Method: post, Pattern: "/v1/token/children", Guard: api.Authenticated, Handle: handler(call.createChild)},
+		{Method: post, Pattern: "/v1/token/children/lookup", Guard: api.Authenticated, Handle: handler(call.lookupChild)},
+		{
+			Method: post, Pattern: "/v1/token/children/revoke", Guard: api.Authenticated, Write: true,
+			Handle: handler(call.revokeChild),
+		},
 		{Method: post, Pattern: "/v1/token/revoke", Guard: api.Authenticated, Write: true, Handle: handler(call.revokeSelf)},
 
 		// The audit log.

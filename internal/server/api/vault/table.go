@@ -91,6 +91,11 @@ func (p *Protocol) table() []api.Route {
 		reads(post, "/v1/auth/token/renew-self", api.Authenticated, 0, (*call).renewSelf),
 		reads(post, "/v1/auth/token/create", api.Authenticated, 0, (*call).createChild),
 		writes(post, "/v1/auth/token/revoke-self", api.Authenticated, 0, (*call).revokeSelf),
+		reads(post, "/v1/auth/token/lookup", api.Authenticated, 0, onToken(byText, (*call).lookupToken)),
+		reads(post, "/v1/auth/token/renew", api.Authenticated, 0, onToken(byText, (*call).renewToken)),
+		writes(post, "/v1/auth/token/revoke", api.Authenticated, 0, onToken(byText, (*call).revokeToken)),
+		reads(post, "/v1/auth/token/lookup-accessor", api.Authenticated, 0, onToken(byAccessor, (*call).lookupToken)),
+		writes(post, "/v1/auth/token/revoke-accessor", api.Authenticated, 0, onToken(byAccessor, (*call).revokeToken)),
 		reads(post, login, api.Signed, 0, (*call).login),
 
 		// The node.

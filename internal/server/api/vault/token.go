@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 const defaultPolicy = "default"
@@ -45,33 +46,35 @@ func withToken(name string, token dsv.Secret, rest object) []byte {
 	return withMember(name, quoted, rest)
 }
 
-// lookupSelf is GET auth/token/lookup-self. A token tells its end and not its beginning, so the answer counts
+// lookupSelf is GET auth/token/lookup-self.
+func (c *call) lookupSelf() error { return c.sendLookup(c.self()) }
+
+// sendLookup describes a token, and wipes it. A token tells its end and not its beginning, so the answer counts
 // from now. Clients that add creation_ttl to creation_time then get the right end.
-func (c *call) lookupSelf() error {
-	self := c.self()
-	defer self.Token.Wipe()
+func (c *call) sendLookup(token dsv.Login) error {
+	defer token.Token.Wipe()
 	path := "auth/token/create"
-	if self.Issuer != "" {
-		path = "auth/" + self.Issuer + "/login"
+	if token.Issuer != "" {
+		path = "auth/" + token.Issuer + "/login"
 	}
 	now := time.Now().UTC()
-	data := withToken("id", self.Token, object{
-		"accessor":         self.Accessor,
-		"display_name":     self.Name,
+	data := withToken("id", token.Token, object{
+		"accessor":         token.Accessor,
+		"display_name":     token.Name,
 		"entity_id":        "",
 		"path":             path,
 		"type":             "service",
-		"policies":         policiesOf(self),
-		"meta":             tokenMetadata(self),
+		"policies":         policiesOf(token),
+		"meta":             tokenMetadata(token),
 		"orphan":           true,
 		"num_uses":         0,
-		"renewable":        self.TTL > 0,
-		"ttl":              self.TTL,
-		"expire_time":      self.Expires,
+		"renewable":        token.TTL > 0,
+		"ttl":              token.TTL,
+		"expire_time":      token.Expires,
 		"explicit_max_ttl": 0,
 		"issue_time":       now,
 		"creation_time":    now.Unix(),
-		"creation_ttl":     self.TTL,
+		"creation_ttl":     token.TTL,
 	})
 	defer clear(data)
 	return c.sendEnvelope(http.StatusOK, data, null)
@@ -98,24 +101,28 @@ func (c *call) sendToken(token dsv.Login, orphan bool) error {
 	return c.sendEnvelope(http.StatusOK, null, auth)
 }
 
-// renewSelf is POST auth/token/renew-self. It answers with the time that is left, as Vault does at a token's maximum.
-// Clients then log in again in time.
+// renewSelf is POST auth/token/renew-self.
 func (c *call) renewSelf() error {
 	body, err := c.readParams(maxParams)
 	if err != nil {
 		return err
 	}
+	return c.renew(body, c.self())
+}
+
+// renew answers with the time that is left, as Vault does at a token's maximum. Clients then log in again in time.
+// It wipes the token.
+func (c *call) renew(body *params, token dsv.Login) error {
 	increment := body.duration("increment")
-	self := c.self()
-	defer self.Token.Wipe()
+	defer token.Token.Wipe()
 	switch {
 	case body.err != nil:
 		return body.err
-	case self.TTL == 0:
+	case token.TTL == 0:
 		return invalid("lease is not renewable")
 	}
-	c.warnIfCapped(increment, self)
-	return c.sendToken(self, true)
+	c.warnIfCapped(increment, token)
+	return c.sendToken(token, true)
 }
 
 func (c *call) warnIfCapped(asked time.Duration, token dsv.Login) {
@@ -137,10 +144,11 @@ func (c *call) createChild() error {
 	if life < 0 {
 		return invalid("ttl must be positive")
 	}
-	if err := checkChild(body, c.Session.Describe()); err != nil {
+	roles, err := childRoles(body.list("policies"), c.Session.Describe())
+	if err := cmp.Or(err, checkChild(body)); err != nil {
 		return err
 	}
-	child, err := c.Coord.CreateChild(c.Context(), c.Session, life)
+	child, err := c.Coord.CreateChild(c.Context(), c.Session, dsv.ChildRequest{Life: life, Roles: roles})
 	if err != nil {
 		return err
 	}
@@ -148,16 +156,31 @@ func (c *call) createChild() error {
 	return c.sendToken(child, false)
 }
 
-// checkChild refuses a request for a token that a child is not. Above all, nobody who asks for fewer rights may get
-// all of the parent's.
-func checkChild(body *params, parent dsv.Login) error {
-	asked := body.list("policies")
-	isOther := func(policy string) bool { return !slices.Contains(policiesOf(parent), policy) }
-	leftOut := func(role string) bool { return !slices.Contains(asked, role) }
-	sameRights := len(parent.Roles) > 0 && !slices.ContainsFunc(parent.Roles, leftOut) && !slices.ContainsFunc(asked, isOther)
+// childRoles returns the roles that a child with some policies keeps, or nil for all. Nobody who asks for fewer rights
+// may get all of the parent's.
+func childRoles(asked []string, parent dsv.Login) ([]string, error) {
+	var kept []string
+	for _, policy := range asked {
+		switch {
+		case slices.Contains(parent.Roles, policy):
+			kept = append(kept, policy)
+		case policy != defaultPolicy:
+			return nil, invalid("child policies must be subset of parent: %.80q is no role of the parent token", policy)
+		}
+	}
+	isKept := func(role string) bool { return slices.Contains(kept, role) }
 	switch {
-	case len(asked) > 0 && !sameRights:
-		return invalid("a child token of DSV has its parent's rights: leave policies out, or use dsvctl token create")
+	case len(asked) > 0 && len(kept) == 0:
+		return nil, invalid("the policy default grants nothing in DSV: name roles of the parent token, or leave policies out")
+	case lists.Count(parent.Roles, isKept) == len(parent.Roles): // A cluster below level 6 can make this child too.
+		return nil, nil
+	}
+	return kept, nil
+}
+
+// checkChild refuses a request for a token that a child is not.
+func checkChild(body *params) error {
+	switch {
 	case body.integer("num_uses") != 0:
 		return invalid("DSV does not count the uses of a token: leave num_uses out, and give a short ttl")
 	case body.boolean("no_parent"), body.duration("period") != 0:

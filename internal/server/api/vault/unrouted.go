@@ -21,7 +21,7 @@ var lacking = []struct{ prefix, reason string }{
 	{"sys/mounts/", "a mount of DSV is a part of the names of its secrets: delete those"},
 	{"sys/auth", "logins are configured with dsvctl issuer and dsvctl binding"},
 	{"sys/", "DSV is operated with dsvctl"},
-	{"auth/token/", "a token can look up, renew and revoke itself, and create children: see dsvctl token for the rest"},
+	{"auth/token/", "a token can look up, renew and revoke itself, and create, look up and revoke its children: see dsvctl token for the rest"},
 	{"auth/", "DSV has the logins kubernetes, jwt and approle: see dsvctl issuer and dsvctl binding"},
 }
 

@@ -1,0 +1,135 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+func tokenChild(a *app) *cobra.Command {
+	var r dsv.ChildRequest
+	var out string
+	cmd := a.remote(&cobra.Command{
+		Use: "child", Short: "Make a short-lived token with some of your rights", Args: args(0, 0),
+		Long: `Make a child of your token, and show its text once. It needs no administrator.
+The child acts under your name, and ends with your token at the latest.
+
+Keep its accessor, which is no secret. With that you can look the child up or
+revoke it. No node can list children.`,
+		Example: "  dsvctl token child --role shop-dev --verb read --ttl 15m --out job.token",
+	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
+		for name, values := range map[string][]string{"role": r.Roles, "verb": r.Verbs} {
+			if cmd.Flags().Changed(name) && len(values) == 0 { // A variable that is not set must not keep all rights.
+				return usage("--" + name + " is empty: name one, or leave the flag out to keep all")
+			}
+		}
+		file, err := prepareTokenFile(cmd.Context(), out)
+		if err != nil {
+			return err
+		}
+		if file != nil {
+			defer file.Drop()
+		}
+		child, err := c.CreateChild(cmd.Context(), r)
+		if err != nil {
+			return err
+		}
+		defer child.Token.Wipe()
+		v := struct {
+			dsv.Login
+			Text string `json:"token,omitempty"`
+			File string `json:"file,omitempty"`
+		}{Login: child, File: out}
+		a.warnOfOutput(file)
+		if file == nil {
+			v.Text = string(child.Token.Reveal())
+		} else if err := commitToken(file, child.Token); err != nil {
+			return err
+		}
+		if a.set.Output == "table" {
+			a.note("accessor %s\nexpires %s", child.Accessor, describeEnd(child.Expires))
+		}
+		return a.print(v, func(w io.Writer) {
+			if file == nil {
+				output.Row(w, v.Text)
+			}
+		})
+	})
+	f := cmd.Flags()
+	f.StringSliceVar(&r.Roles, "role", nil, "role of yours that the child keeps; repeat for more (default all)")
+	f.StringSliceVar(&r.Verbs, "verb", nil, "the only verbs that the child's rules allow (default all of yours)")
+	completes(cmd, "verb", auth.AllVerbs.Names()...)
+	f.DurationVar(&r.Life, "ttl", 0, "lifetime, of at most 24h (default 1h)")
+	f.StringVar(&out, "out", "", "write the text to this file and not to standard output")
+	return cmd
+}
+
+func tokenLookup(a *app) *cobra.Command {
+	var file string
+	cmd := a.remote(&cobra.Command{
+		Use: "lookup {ACCESSOR | --file FILE}", Short: "Show a child token's rights and expiry", Args: args(0, 1),
+		Long: `Show a child of your token by its accessor, or any token by its text. The exit
+code is 3 if it has ended.`,
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		ref, err := a.tokenRef(list, file)
+		if err != nil {
+			return err
+		}
+		defer ref.Token.Wipe()
+		info, err := c.LookupChild(cmd.Context(), ref)
+		if err != nil {
+			return err
+		}
+		return a.print(info, func(w io.Writer) {
+			identityRows(w, info.Identity)
+			output.Row(w, "accessor", info.Accessor)
+		})
+	})
+	cmd.Flags().StringVar(&file, "file", "", "file with the text of the token to look up")
+	return cmd
+}
+
+// tokenRef returns the token that an argument or else a file names. The caller wipes its text.
+func (a *app) tokenRef(list []string, file string) (ref dsv.TokenRef, err error) {
+	switch {
+	case (len(list) == 0) == (file == ""):
+		return ref, usage("name the token by an argument or by --file, and not by both")
+	case file != "":
+		ref.Token, err = a.readToken(file)
+		return ref, err
+	case output.HasToken(list[0]):
+		return ref, usage("the text of a token does not belong on a command line: put it into a file, and give --file")
+	}
+	return dsv.TokenRef{Accessor: list[0]}, nil
+}
+
+// isChildAccessor reports whether an argument begins like the accessor of a child, even if the rest is damaged.
+func isChildAccessor(arg string) bool {
+	short, _, hasLink := strings.Cut(arg, ".")
+	return hasLink && auth.IsAccessor(short)
+}
+
+// revokeChild ends a child or a login with the ordinary token.
+func (a *app) revokeChild(ctx context.Context, list []string, file string) error {
+	ref, err := a.tokenRef(list, file)
+	if err != nil {
+		return err
+	}
+	defer ref.Token.Wipe()
+	c, err := a.observer().client()
+	if err != nil {
+		return err
+	}
+	if err := c.RevokeChild(ctx, ref); err != nil {
+		return err
+	}
+	return a.printRevoked(cmp.Or(ref.Accessor, "the token in "+file))
+}

@@ -1,0 +1,118 @@
+package auth
+
+import (
+	"crypto/ed25519"
+	"crypto/sha256"
+	"slices"
+
+	"golang.org/x/crypto/cryptobyte"
+)
+
+// ChildrenLevel is the level of records from which a child can have fewer rights, and its parent can revoke it.
+const ChildrenLevel = 6
+
+// narrowBit marks the end of a link that a Narrowing follows. Nodes of earlier releases read such an end as negative,
+// and so refuse the token.
+const narrowBit = 1 << 63
+
+// Link makes a key the child of the key before it in a chain.
+type Link struct {
+	Key       [ed25519.PublicKeySize]byte
+	EndMicros int64
+	Keeps     Narrowing
+	Signature [ed25519.SignatureSize]byte // by the parent, of linkFields
+}
+
+// Narrowing says which of its parent's rights a child keeps. The zero Narrowing keeps all.
+type Narrowing struct {
+	Verbs   Verb     // 0 for all
+	RoleIDs []string // sorted; none for all
+}
+
+// IsZero reports whether n keeps all rights.
+func (n Narrowing) IsZero() bool { return n.Verbs == 0 && len(n.RoleIDs) == 0 }
+
+func (n Narrowing) write(b *cryptobyte.Builder) {
+	b.AddUint16(uint16(n.Verbs))
+	b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) {
+		for _, id := range n.RoleIDs {
+			addID(b, id)
+		}
+	})
+}
+
+// read accepts only a Narrowing that is not zero, with known verbs and with ascending ids.
+func (n *Narrowing) read(s *cryptobyte.String) bool {
+	var ids cryptobyte.String
+	if !s.ReadUint16((*uint16)(&n.Verbs)) || !s.ReadUint8LengthPrefixed(&ids) {
+		return false
+	}
+	for last := ""; !ids.Empty(); {
+		var id string
+		if !readID(&ids, &id) || id <= last {
+			return false
+		}
+		n.RoleIDs = append(n.RoleIDs, id)
+		last = id
+	}
+	return !n.IsZero() && n.Verbs&^AllVerbs == 0 && len(n.RoleIDs) <= MaxRoles
+}
+
+// writeSigned writes all of a link but its signature.
+func (l Link) writeSigned(b *cryptobyte.Builder) {
+	b.AddBytes(l.Key[:])
+	if l.Keeps.IsZero() {
+		b.AddUint64(uint64(l.EndMicros))
+		return
+	}
+	b.AddUint64(uint64(l.EndMicros) | narrowBit)
+	l.Keeps.write(b)
+}
+
+func (l Link) write(b *cryptobyte.Builder) {
+	l.writeSigned(b)
+	b.AddBytes(l.Signature[:])
+}
+
+func (l *Link) read(s *cryptobyte.String) bool {
+	var end uint64
+	if !s.CopyBytes(l.Key[:]) || !s.ReadUint64(&end) {
+		return false
+	}
+	if end&narrowBit != 0 && !l.Keeps.read(s) {
+		return false
+	}
+	l.EndMicros = int64(end &^ narrowBit)
+	return l.EndMicros > 0 && s.CopyBytes(l.Signature[:])
+}
+
+func (l Link) accessor(parent Accessor) Accessor {
+	const tag = 3 // It differs from those of the roots.
+	b := cryptobyte.NewBuilder(slices.Concat([]byte{tag}, parent[:]))
+	l.writeSigned(b)
+	return sha256.Sum256(b.BytesOrPanic())
+}
+
+// linkFields returns what the parent of a child signs. A cluster that was never restored has no second field, so
+// nodes of all versions accept its children.
+func linkFields(child Accessor, restore string) [][]byte {
+	if restore == "" {
+		return [][]byte{child[:]}
+	}
+	return [][]byte{child[:], []byte(restore)}
+}
+
+// Narrowings returns the encoded narrowings of all links, or nil if the token has all rights of its root. Tokens of
+// one root for which it is the same have the same rights. A nil Chain has none.
+func (c *Chain) Narrowings() []byte {
+	if c == nil {
+		return nil
+	}
+	var b cryptobyte.Builder
+	for _, l := range c.Links {
+		if !l.Keeps.IsZero() {
+			l.Keeps.write(&b)
+		}
+	}
+	return b.BytesOrPanic()
+}

@@ -1,0 +1,67 @@
+package auth
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dsvault/dsv"
+)
+
+// CallerOf returns the caller of a chain whose signatures are verified, with those of its root's current rights that
+// every link keeps. The error is KindUnauthenticated: the token has expired, or the settings have ended it.
+func (s *TokenSet) CallerOf(c *Chain, nowMicros int64) (*Caller, error) {
+	caller, err := s.rootCaller(c, nowMicros)
+	if err != nil {
+		return nil, err
+	}
+	for _, l := range c.Links {
+		if !l.Keeps.IsZero() {
+			caller = caller.Narrowed(l.Keeps)
+		}
+	}
+	return caller, nil
+}
+
+// Narrowed returns the caller of a child that keeps only some of c's rights.
+func (c *Caller) Narrowed(n Narrowing) *Caller {
+	child := *c
+	child.Rights = nil
+	for _, set := range c.Rights {
+		if len(n.RoleIDs) > 0 && !slices.Contains(n.RoleIDs, set.RoleID) {
+			continue
+		}
+		if n.Verbs != 0 {
+			set = set.Keep(n.Verbs)
+		}
+		child.Rights = append(child.Rights, set)
+	}
+	return &child
+}
+
+// Narrowing returns what a child of c keeps that is to have only the named roles and verbs. An empty list stands for
+// all, also for those that c gains later. The error is KindInvalid, and names a role or a verb that c lacks.
+func (c *Caller) Narrowing(roles, verbs []string) (n Narrowing, err error) {
+	for _, name := range roles {
+		i := slices.IndexFunc(c.Rights, func(set RuleSet) bool { return set.Role == name && set.RoleID != "" })
+		if i < 0 {
+			return n, dsv.Invalid("roles", fmt.Sprintf("has %.80q, which is no role of %v: a child has no more than its parent", name, c))
+		}
+		n.RoleIDs = append(n.RoleIDs, c.Rights[i].RoleID)
+	}
+	slices.Sort(n.RoleIDs)
+	n.RoleIDs = slices.Compact(n.RoleIDs)
+	if len(n.RoleIDs) > MaxRoles {
+		return n, dsv.Invalid("roles", fmt.Sprintf("must be at most %d", MaxRoles))
+	}
+	if n.Verbs, err = ParseVerbs(verbs); err != nil {
+		return n, err
+	}
+	lacking := n.Verbs
+	for _, rule := range c.Narrowed(n).Rules() {
+		lacking &^= rule.Verbs
+	}
+	if lacking != 0 {
+		return n, dsv.Invalid("verbs", fmt.Sprintf("has %v, which none of the child's rules allows: a child has no more than its parent", lacking))
+	}
+	return n, nil
+}

@@ -1,0 +1,79 @@
+package policyfile
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv/internal/auth"
+)
+
+// Owner returns the prefix in the name of a role or a binding. It is zero for an item of the whole cluster.
+func (r Ref) Owner() auth.Prefix { return auth.OwnerOf(r.name()) }
+
+// Within reports whether the admin of a prefix may change the item.
+func (r Ref) Within(prefix auth.Prefix) bool { return prefix.IsAll() || prefix.Owns(r.name()) }
+
+func (r Ref) name() string {
+	if r.Type != auth.BindingType {
+		return r.Path
+	}
+	_, name, _ := strings.Cut(r.Path, "/")
+	return name
+}
+
+// setOwners refuses the items outside the file's prefix, and notes whose items the file has.
+func (f *File) setOwners() error {
+	own := f.prefix
+	if own.IsAll() {
+		own = auth.Prefix{}
+	}
+	f.owners = map[auth.Prefix]bool{own: true}
+	var faults []error
+	for _, item := range f.Items {
+		if !item.Within(f.prefix) {
+			faults = append(faults, fmt.Errorf("%v: a file for the prefix %v has only roles and bindings that are named %[2]v:NAME", item.Ref, f.prefix))
+		}
+		f.owners[item.Owner()] = true
+	}
+	return errors.Join(faults...)
+}
+
+// governs reports whether the file decides if an item exists. It does for the items of its own prefix, and of each
+// prefix of which it has one. So the cluster's file deletes nothing that a team's own admin has made.
+func (f *File) governs(r Ref) bool { return f.owners[r.Owner()] }
+
+// LeavesAlone returns the sorted prefixes below the file's own that have items, and that the file does not govern.
+func (f *File) LeavesAlone(current []Item) []string {
+	var prefixes []string
+	for _, item := range current {
+		if item.Within(f.prefix) && !f.governs(item.Ref) {
+			prefixes = append(prefixes, item.Owner().String())
+		}
+	}
+	slices.Sort(prefixes)
+	return slices.Compact(prefixes)
+}
+
+// checkBorrowed refuses a binding whose issuer or role is up to another file, and missing in the cluster.
+func (f *File) checkBorrowed(existing map[Ref]Item) error {
+	var faults []error
+	for _, item := range f.Items {
+		for _, needed := range item.Needs {
+			if _, exists := existing[needed]; !exists && !f.governs(needed) {
+				faults = append(faults, fmt.Errorf("%v: the cluster has no %v", item.Ref, needed))
+			}
+		}
+	}
+	return errors.Join(faults...)
+}
+
+// hint ends an error that a team's file gets if it is taken for the cluster's.
+func (f *File) hint() string {
+	ofCluster := func(i Item) bool { return i.Owner() == auth.Prefix{} }
+	if !f.prefix.IsAll() || len(f.Items) == 0 || slices.ContainsFunc(f.Items, ofCluster) {
+		return ""
+	}
+	return ". If this is a team's file, give --prefix"
+}

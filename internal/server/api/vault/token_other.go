@@ -1,0 +1,78 @@
+package vault
+
+import (
+	"github.com/dsvault/dsv"
+)
+
+// The parameters by which a request names another token than its own.
+const (
+	byText     = "token"
+	byAccessor = "accessor"
+)
+
+// onToken returns the handler of a route whose body names a token by one parameter.
+func onToken(parameter string, handle func(*call, *params, dsv.TokenRef) error) func(*call) error {
+	return func(c *call) error {
+		body, err := c.readParams(maxParams)
+		if err != nil {
+			return err
+		}
+		var ref dsv.TokenRef
+		refusal := "invalid accessor"
+		if parameter == byAccessor {
+			ref.Accessor = body.text(parameter)
+		} else {
+			ref.Token = body.credential(parameter)
+			refusal = "bad token"
+		}
+		defer ref.Token.Wipe()
+		switch {
+		case body.err != nil:
+			return body.err
+		case ref.Token.Len() == 0 && ref.Accessor == "":
+			return invalid("missing %s", parameter)
+		}
+		err = handle(c, body, ref)
+		if dsv.KindOf(err) == dsv.KindNotFound {
+			return dsv.E(dsv.KindDenied, dsv.CodeDenied, refusal+": "+dsv.AsError(err).Detail)
+		}
+		return err
+	}
+}
+
+// describeToken returns the token that ref names, with its text if ref has that.
+func (c *call) describeToken(ref dsv.TokenRef) (dsv.Login, error) {
+	found, err := c.Coord.LookupToken(c.Context(), c.Session, ref)
+	if err != nil {
+		return dsv.Login{}, err
+	}
+	token := found.Describe()
+	token.Token = ref.Token
+	return token, nil
+}
+
+// lookupToken is POST auth/token/lookup and auth/token/lookup-accessor.
+func (c *call) lookupToken(_ *params, ref dsv.TokenRef) error {
+	token, err := c.describeToken(ref)
+	if err != nil {
+		return err
+	}
+	return c.sendLookup(token)
+}
+
+// renewToken is POST auth/token/renew.
+func (c *call) renewToken(body *params, ref dsv.TokenRef) error {
+	token, err := c.describeToken(ref)
+	if err != nil {
+		return err
+	}
+	return c.renew(body, token)
+}
+
+// revokeToken is POST auth/token/revoke and auth/token/revoke-accessor.
+func (c *call) revokeToken(_ *params, ref dsv.TokenRef) error {
+	if err := c.Coord.RevokeToken(c.Context(), c.Session, ref); err != nil {
+		return err
+	}
+	return c.done()
+}

@@ -1,0 +1,138 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/auth"
+)
+
+var (
+	errChildrenLevel = dsv.E(dsv.KindInvalid, dsv.CodeInvalid,
+		"a child with fewer rights, and a revocation by accessor, need level 6: upgrade all nodes, then run dsvctl log upgrade")
+	// errNoToken is not KindUnauthenticated, or the client would take its own token to be refused.
+	errNoToken = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no such token: it has expired, was revoked, or is mistyped")
+)
+
+// CreateChild returns a new token with the caller's identity, and with all or some of its rights. The caller wipes it.
+func (c *Coordinator) CreateChild(_ context.Context, s *Session, q dsv.ChildRequest) (dsv.Login, error) {
+	s.Trail.Describe(audit.Entry{Operation: dsv.AuditLogin, Detail: "child token"})
+	if q.Life < 0 {
+		return dsv.Login{}, dsv.Invalid("ttl", "is negative")
+	}
+	keeps, err := s.Caller.Narrowing(q.Roles, q.Verbs)
+	if err := cmp.Or(err, c.checkLoginLevel(), c.rep.CheckIsolation()); err != nil {
+		return dsv.Login{}, err
+	}
+	if !keeps.IsZero() && c.rep.Config().Level < auth.ChildrenLevel {
+		return dsv.Login{}, errChildrenLevel
+	}
+	end := time.Now().Add(min(cmp.Or(q.Life, auth.DefaultTTL), auth.MaxTTL)).UnixMicro()
+	if s.Caller.ExpiresMicros != 0 {
+		end = min(end, s.Caller.ExpiresMicros)
+	}
+	token, chain, err := c.cfg.Logins.Child(s.Signer, end, keeps)
+	if err != nil {
+		return dsv.Login{}, err
+	}
+	child := Bearer{Caller: s.Caller.Narrowed(keeps), Accessor: chain.AccessorText()}
+	child.Caller.ExpiresMicros = end
+	l := child.Describe()
+	l.Token = token
+	return l, nil
+}
+
+// LookupToken describes a valid token: any by its text, and by its accessor the session's own or one of its children.
+func (c *Coordinator) LookupToken(ctx context.Context, s *Session, ref dsv.TokenRef) (Bearer, error) {
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+	signer, chain, err := c.resolve(s, ref)
+	if err != nil {
+		return Bearer{}, err
+	}
+	caller, err := c.callerOf(ctx, signer, chain)
+	if dsv.KindOf(err) == dsv.KindUnauthenticated {
+		return Bearer{}, errNoToken
+	}
+	return bearerOf(caller, signer, chain), err
+}
+
+// RevokeToken ends a pass or a child that LookupToken finds, and all its children. It also succeeds for one that has
+// ended already.
+func (c *Coordinator) RevokeToken(ctx context.Context, s *Session, ref dsv.TokenRef) error {
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+	signer, chain, err := c.resolve(s, ref)
+	if err != nil {
+		return err
+	}
+	if chain != signer.Chain && c.rep.Config().Level < auth.ChildrenLevel {
+		return errChildrenLevel
+	}
+	_, err = c.callerOf(ctx, signer, chain)
+	switch {
+	case err == nil && chain == nil:
+		return errStaticToken
+	case err != nil && dsv.KindOf(err) != dsv.KindUnauthenticated:
+		return err
+	case err != nil && c.hasLapsed(ref, chain):
+		return nil
+	case err != nil && (chain == nil || !c.cfg.Logins.HasNote(chain)):
+		return errNoToken
+	}
+	// A note that this node has is sent again, since an earlier try may have reached too few members.
+	s.Trail.Describe(audit.Entry{Operation: dsv.AuditRequest, Detail: "revoke " + chain.Accessor().String() + " of " + chain.CallerID()})
+	return c.cfg.Logins.Revoke(ctx, signer, chain)
+}
+
+// resolve returns the chain of the token that ref names, which is nil for a static one, and the signer that may act
+// for it. It verifies no signature.
+func (c *Coordinator) resolve(s *Session, ref dsv.TokenRef) (*auth.Signer, *auth.Chain, error) {
+	switch {
+	case (ref.Token.Len() == 0) == (ref.Accessor == ""):
+		return nil, nil, dsv.Invalid("token", "or else accessor must be given, and not both")
+	case s.Signer.Chain == nil && ref.Accessor == s.Signer.ID:
+		return s.Signer, nil, nil
+	case auth.IsID(ref.Accessor): // It is that of another static token.
+		return nil, nil, auth.ErrNotParent
+	case ref.Accessor != "":
+		chain, err := s.Signer.ChainOf(ref.Accessor)
+		return s.Signer, chain, err
+	}
+	signer, err := auth.ParseSigner(c.rep.ClusterID(), ref.Token.Reveal())
+	if err != nil {
+		return nil, nil, errNoToken
+	}
+	return signer, signer.Chain, nil
+}
+
+// hasLapsed reports whether the time or the settings have ended a token that is refused. A mistyped text is refused
+// too, while its token lives on, so the text must be genuine. An accessor has been checked by its hash.
+func (c *Coordinator) hasLapsed(ref dsv.TokenRef, chain *auth.Chain) bool {
+	if ref.Accessor == "" && c.RefusedCaller(ref.Token).ID == "" {
+		return false
+	}
+	if chain == nil {
+		return true
+	}
+	_, err := c.rep.Tokens().CallerOf(chain, time.Now().UnixMicro())
+	return err != nil
+}
+
+// idempotencyKey returns the key under which the log keeps a request's outcome. A child with fewer rights has its
+// parent's caller id, and must neither learn of the parent's keys nor use them up.
+func (s *Session) idempotencyKey(given string) string {
+	narrowings := s.Signer.Chain.Narrowings()
+	if given == "" || len(narrowings) == 0 {
+		return given
+	}
+	scope := sha256.Sum256(narrowings)
+	sum := sha256.Sum256(slices.Concat(scope[:], []byte(given)))
+	return hex.EncodeToString(sum[:])
+}

@@ -1,0 +1,101 @@
+package login_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/tests/kit/core"
+)
+
+func prefixAdmin(token auth.Token) (*auth.Setting, error) {
+	return auth.Issue(token, auth.Request{Name: "lead", Prefixes: []string{"shop"}, Verbs: auth.Manage.Names()})
+}
+
+func teamRole(name string) (*auth.Setting, error) {
+	return auth.RoleSetting(dsv.Role{PolicyItem: named(name), Rules: []dsv.Rule{{Prefix: "shop/dev", Verbs: []string{"read"}}}})
+}
+
+// put signs a setting with a token, and sends it to the first node.
+func (w *world) put(by auth.Token, s *auth.Setting) error {
+	by.Sign(auth.Scope(s, w.Config().Scope()), s)
+	_, err := w.Nodes[0].Coord.PutSetting(w.t.Context(), auth.ToSend(s))
+	return err
+}
+
+func TestAPrefixAdminOnlySigns(t *testing.T) {
+	play(t, func(t *testing.T, w *world) {
+		lead := auth.NewToken()
+		w.wantKind(w.put(w.Admin, crypt.Must(prefixAdmin(lead))), dsv.KindDenied)
+		w.set(prefixAdmin(lead))
+
+		signed := func([]byte) bool { return true }
+		_, err := w.Nodes[0].Coord.Authenticate(t.Context(), lead.Text())
+		w.wantKind(err, dsv.KindDenied)
+		w.wantKind(w.askHolder(0, w.signer(lead.Text())), dsv.KindDenied)
+		w.wantKind(w.Nodes[0].Rep.VerifyAdmin(lead.ID, signed), dsv.KindDenied)
+		w.wantKind(w.Nodes[0].Rep.VerifyBackup(lead.ID, signed), dsv.KindDenied)
+		chain, childSecret, err := w.signer(lead.Text()).Child("", time.Now().Add(time.Hour).UnixMicro(), auth.Narrowing{})
+		w.Must(err)
+		w.ended(chain.Text(childSecret, 3), dsv.KindUnauthenticated)
+	})
+}
+
+func TestAPrefixAdminLeavesOtherLoginsAlone(t *testing.T) {
+	play(t, func(t *testing.T, w *world) {
+		lead := auth.NewToken()
+		w.set(prefixAdmin(lead))
+		w.Must(w.put(lead, crypt.Must(teamRole("shop:read"))))
+		binding := crypt.Must(auth.BindingSetting(dsv.Binding{
+			PolicyItem: named("shop:job"), Issuer: "ci", Role: "shop:read",
+			Audiences: []string{"dsv"}, Claims: map[string][]string{"sub": {subject}}, TTLSeconds: 30,
+		}))
+		w.Must(w.put(lead, binding))
+
+		team, err := w.tryAs(0, "ci", "shop:job", w.issuer.Sign(job))
+		w.Must(err)
+		other, err := w.tryAs(0, "", "", w.issuer.Sign(job))
+		if err != nil || other.Binding != "shop" || other.TTL != int64(ttl.Seconds()) {
+			t.Fatalf("a login that names no binding: %+v, %v", other, err)
+		}
+		logout := crypt.Must(auth.LogoutSetting(&metapb.Logout{Accessor: other.Accessor}))
+		w.wantKind(w.put(lead, logout), dsv.KindDenied)
+
+		// Its grants outlive it, until an administrator deletes them.
+		w.Must(w.put(lead, auth.Revocation(lead.ID)))
+		w.wantKind(w.put(lead, crypt.Must(teamRole("shop:late"))), dsv.KindDenied)
+		w.works(team.Token)
+		w.Must(w.put(w.Admin, auth.Deletion(auth.BindingType, binding.Id)))
+		w.ended(team.Token, dsv.KindUnauthenticated)
+		w.works(other.Token)
+	})
+}
+
+// Nodes of the release before would decide these otherwise.
+func TestPrefixAdminsAndNarrowChildrenNeedTheirLevel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{Cluster: core.New(t, core.Options{Level: auth.ManageLevel - 1}), t: t}
+		node := w.Nodes[0]
+		child := w.child(w.Token, 0)
+		_, narrowErr := node.Coord.CreateChild(t.Context(), node.As(w.Token), dsv.ChildRequest{Verbs: []string{"read"}})
+		_, appointErr := node.Coord.PutSetting(t.Context(), auth.ToSend(w.Signed(crypt.Must(prefixAdmin(auth.NewToken()))).GetSetting()))
+		for what, err := range map[string]error{
+			"a prefix admin":           appointErr,
+			"a role of a prefix":       w.put(w.Admin, crypt.Must(teamRole("shop:read"))),
+			"a narrow child":           narrowErr,
+			"one that signs itself":    w.read(node, w.signedChild(w.Token, auth.Narrowing{Verbs: auth.Read})),
+			"a revocation by accessor": node.Coord.RevokeToken(t.Context(), node.As(w.Token), dsv.TokenRef{Accessor: child.Accessor}),
+		} {
+			if err == nil || !strings.Contains(err.Error(), "level 6") {
+				t.Errorf("%s: %v", what, err)
+			}
+		}
+		w.Must(node.Coord.RevokeToken(t.Context(), node.As(w.Token), dsv.TokenRef{Token: child.Token}))
+		w.ended(child.Token, dsv.KindUnauthenticated)
+	})
+}
