@@ -13,7 +13,7 @@ import (
 // refuses the token. No goroutine runs for that: an idle client logs in with its next call.
 type AutoLogin struct {
 	JWT JWTSource
-	// Binding is ISSUER/NAME, or ISSUER alone. It may be empty if just one binding admits the JWT.
+	// Binding is ISSUER/NAME, or ISSUER alone. Without a NAME, all bindings that admit the JWT add up.
 	Binding string
 
 	// Resume is an earlier login, whose token is used for as long as it lasts. It may be zero.

@@ -25,6 +25,9 @@ func (a *app) applyFile(cmd *cobra.Command, c *client.Client, name, prefixFlag s
 	if err != nil {
 		return err
 	}
+	for _, item := range file.Items {
+		a.warnOfItem(item, file.Items)
+	}
 	observer, err := a.observer().client()
 	if err != nil {
 		return err

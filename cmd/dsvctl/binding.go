@@ -16,19 +16,24 @@ var bindingNoun = policyNoun{
 	name: auth.BindingType, one: "a binding", arg: "ISSUER/NAME",
 	short: "Manage bindings, which give roles to certain JWTs of an issuer",
 	long: `Create a binding. A JWT must satisfy every flag. Repeat a flag to accept any of
-several values. A * at the start or the end of a value stands for any text.
+several values. A * at the start or the end of a value stands for any text. There
+are no other wildcards, and no exclusions. The rights of several roles add up.
 For Vault's clients, NAME is the "role" of a login.
 
 A binding must say who the caller is. One with only an audience or a branch would
-admit every user of the issuer, and is refused.`,
+admit every user of the issuer, and is refused.
+
+--var fills a segment such as apps/{namespace} in the rules of this binding's roles
+with a claim of the JWT. So one role gives each namespace its own secrets.`,
 	example: `  dsvctl binding create github/deploy --role shop --repository acme/shop --branch main
   dsvctl binding create gitlab/deploy --role shop --project acme/shop --branch main
   dsvctl binding create kubernetes/web --role shop --service-account shop/web
+  dsvctl binding create kubernetes/apps --role app --var namespace=/kubernetes.io/namespace
   dsvctl binding create spiffe/web --role shop --subject spiffe://example.org/shop/web
   dsvctl binding create sso/developers --role shop-dev --group developers --ttl 8h`,
 	onUpdate: "Its logins end, and clients log in again.",
 	onDelete: "Its logins end at once.",
-	columns:  []string{"role", "ttl", "audience", "claim"},
+	columns:  []string{"role", "ttl", "audience", "claim", "var"},
 	flags:    newBindingFlags,
 }
 
@@ -62,6 +67,9 @@ func newBindingFlags(f *pflag.FlagSet) policyfile.Spec {
 }
 
 func (f *bindingFlags) Item(path string) (policyfile.Item, error) {
+	if f.spec.TTL == 0 {
+		return policyfile.Item{}, errors.New("--ttl is 0, and every login ends: give 1s to 24h")
+	}
 	f.spec.Claims = map[string]policyfile.Values{}
 	for _, text := range f.claims {
 		claim, value, ok := strings.Cut(text, "=")

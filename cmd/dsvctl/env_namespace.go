@@ -71,7 +71,7 @@ func (o *envOptions) variableNames(ctx context.Context, a *app, c *client.Client
 	var names []string
 	for _, ns := range spaces {
 		all, err := a.names(ctx, c, ns.String(), false, dsv.ListOptions{Deleted: true, Consistency: o.how})
-		if dsv.KindOf(err) == dsv.KindDenied {
+		if dsv.CodeOf(err) == dsv.CodeDenied {
 			a.note("a whole namespace takes the verb list; with --only or --env-file, read is enough")
 		}
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/oidc"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/run"
@@ -33,7 +34,8 @@ func loginCommand(a *app) *cobra.Command {
 		Use: "login [ISSUER/BINDING]", Short: "Log in through your provider, or with a JWT", Args: args(0, 1),
 		Long: `Log in through your provider, or with a JWT. The login is saved for later commands
 in ~/.local/state/dsv, and renewed for as long as the provider or the file allows.
-The provider is remembered. Name the binding if more than one admits you.
+The provider is remembered. You get the roles of all bindings that admit you. Name
+a binding for its roles alone, which is remembered until you name the issuer alone.
 
 Programs need no dsvctl login. Without a token, every command logs in by itself,
 with the first of these:
@@ -109,8 +111,12 @@ func (l *loginRun) run(ctx context.Context) error {
 }
 
 func describeLogin(l dsv.Login) string {
-	return "as " + l.Name + " through " + auth.BindingPath(l.Issuer, l.Binding) +
-		", with the role " + l.Role + " until " + output.When(l.Expires)
+	paths := lists.Map(listOr(l.Bindings, l.Binding), func(name string) string { return auth.BindingPath(l.Issuer, name) })
+	roles := "the role " + l.Role
+	if len(l.Roles) > 1 {
+		roles = "the roles " + strings.Join(l.Roles, ", ")
+	}
+	return "as " + l.Name + " through " + strings.Join(paths, " and ") + ", with " + roles + " until " + output.When(l.Expires)
 }
 
 // chooseWay takes what the flags leave open from the configuration, and then from the last login. The provider never
@@ -188,6 +194,8 @@ func (a *app) openBrowser(url string) {
 func logoutCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "logout", Short: "Forget the saved login, and revoke its token", Args: args(0, 0),
+		Long: `Forget the saved login, and revoke its token. An administrator ends the logins of
+somebody else with dsvctl access logout.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.logout(cmd.Context()) },
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/policyfile"
@@ -63,6 +64,11 @@ func (n policyNoun) put(a *app, cmd *cobra.Command) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		var others []policyfile.Item
+		if n.name == auth.BindingType {
+			others, _ = a.policyItems(cmd.Context()) // To create a binding takes no token that may list its roles.
+		}
+		a.warnOfItem(item, others)
 		return a.applyChanges(cmd.Context(), c, change)
 	})
 }
@@ -79,7 +85,11 @@ func (n policyNoun) delete(a *app) *cobra.Command {
 			return err
 		}
 		for _, other := range all {
-			if slices.Contains(other.Needs, item.Ref) {
+			switch {
+			case !slices.Contains(other.Needs, item.Ref):
+			case other.Outlasts(item.Ref):
+				a.note("the %v goes on with its other roles", other.Ref)
+			default:
 				a.note("the %v admits nobody now: update or delete it", other.Ref)
 			}
 		}
@@ -96,7 +106,7 @@ func (n policyNoun) list(a *app) *cobra.Command {
 		items = slices.DeleteFunc(items, func(i policyfile.Item) bool { return i.Type != n.name })
 		values := []any{}
 		for _, item := range items {
-			a.warnIfOrphan(item)
+			a.warnOfItem(item, nil)
 			values = append(values, item.Value)
 		}
 		return a.print(map[string]any{n.name + "s": values}, func(w io.Writer) {
@@ -111,11 +121,11 @@ func (n policyNoun) list(a *app) *cobra.Command {
 
 func (n policyNoun) show(a *app) *cobra.Command {
 	run := func(cmd *cobra.Command, list []string) error {
-		item, _, err := n.find(cmd.Context(), a, list[0])
+		item, all, err := n.find(cmd.Context(), a, list[0])
 		if err != nil {
 			return err
 		}
-		a.warnIfOrphan(item)
+		a.warnOfItem(item, all)
 		return a.print(item.Value, func(w io.Writer) {
 			output.Row(w, "name", item.Path)
 			for _, f := range item.Fields {
@@ -129,9 +139,17 @@ func (n policyNoun) show(a *app) *cobra.Command {
 	return &cobra.Command{Use: "show " + n.arg, Short: "Show " + n.one, Args: args(1, 1), RunE: run}
 }
 
-func (a *app) warnIfOrphan(item policyfile.Item) {
+// warnOfItem says what may not work as an item looks. others has its roles, as far as they are known.
+func (a *app) warnOfItem(item policyfile.Item, others []policyfile.Item) {
 	if item.Orphan {
 		a.note("warning: the %v admits nobody, because its role or its issuer was deleted: update or delete it", item.Ref)
+		return
+	}
+	for _, role := range item.DeletedRoles {
+		a.note("warning: the %v has lost its role %s, which was deleted: update it", item.Ref, role)
+	}
+	for _, warning := range slices.Concat(item.Warnings, policyfile.VariableWarnings(item, others)) {
+		a.note("warning: %v: %s", item.Ref, warning)
 	}
 }
 

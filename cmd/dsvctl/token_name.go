@@ -80,7 +80,8 @@ func (a *app) tokensNamed(ctx context.Context, name string) ([]string, error) {
 func onlyToken(name string, ids []string) (string, error) {
 	switch len(ids) {
 	case 0: // Scripts take the exit code for "not found" to mean that the token is gone, and this may be a garbled id.
-		return "", usage("no token has the id or the name " + name + ": dsvctl token list shows them")
+		return "", usage("no token has the id or the name " + name + ": dsvctl token list shows them. " +
+			"Logins and child tokens end with dsvctl access logout")
 	case 1:
 		return ids[0], nil
 	}

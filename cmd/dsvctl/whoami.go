@@ -27,7 +27,7 @@ func whoamiCommand(a *app) *cobra.Command {
 func identityRows(w io.Writer, id dsv.Identity) {
 	output.Row(w, "name", id.Name)
 	output.Row(w, "caller", id.Caller)
-	if auth.IsAccessor(id.Accessor) { // That of a static token is in the line above.
+	if id.Accessor != "" && !auth.IsID(id.Accessor) { // That of a static token is in the line above.
 		output.Row(w, "accessor", id.Accessor)
 	}
 	for _, binding := range listOr(id.Bindings, id.Binding) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -46,7 +45,7 @@ func (b *Binding) Path() string { return BindingPath(b.Issuer, b.Name) }
 
 // MustBeNamed reports whether a binding counts only for a login that names it. That holds for the bindings of a prefix's
 // administrator, who could otherwise shorten or end the logins of everybody.
-func (b *Binding) MustBeNamed() bool { return strings.Contains(b.Name, ":") }
+func (b *Binding) MustBeNamed() bool { return OwnerOf(b.Name) != Prefix{} }
 
 // AgeLimit returns how long after its iat a JWT of the binding's issuer is accepted, or 0 for no limit.
 func (b *Binding) AgeLimit(issuer *Issuer) time.Duration {

@@ -9,12 +9,16 @@ import (
 func FuzzParseChain(f *testing.F) {
 	const id = "0123456789abcdef"
 	pass := &Pass{BindingID: id, RoleID: id, Name: "name", EndMicros: 1}
+	several := *pass
+	several.Values = []string{"shop"}
+	several.Others = []Admission{{BindingID: "1123456789abcdef", Values: []string{"a", "b"}}, {BindingID: "2123456789abcdef"}}
 	link := Link{EndMicros: 1}
 	for _, c := range []Chain{
 		{Static: id},
 		{Static: id, Links: []Link{link}},
 		{Static: id, Links: []Link{{EndMicros: 1, Keeps: Narrowing{Verbs: Read, RoleIDs: []string{id}}}, link}},
 		{Static: id, Links: []Link{link, link, link, link}},
+		{Pass: &several},
 		{Pass: pass, Endorsements: make([]Endorsement, 3), Links: []Link{link}},
 	} {
 		encoded := []byte(NewChain(c).Encoded())

@@ -34,6 +34,12 @@ func BindsEmail(m *metapb.Binding) bool {
 	return slices.ContainsFunc(m.GetConditions(), func(c *metapb.Binding_Condition) bool { return isEmail(c.GetClaim()) })
 }
 
+// MindsDomainCase reports whether a value of the claim is an address whose domain a binding of today would compare
+// otherwise.
+func (c Condition) MindsDomainCase(value string) bool {
+	return isEmail(c.Claim) && !c.ignoresDomainCase && lowerDomain(value) != value
+}
+
 func isEmail(claim string) bool { return claim == "email" || claim == "/email" }
 
 // lowerDomain returns an address with its domain in lower case. It changes only A to Z, since Unicode's rules would turn

@@ -47,45 +47,62 @@ func nameLogoutID(issuer, name string) string {
 	return hex.EncodeToString(crypt.Sum([]byte(issuer + "/" + lowerDomain(name))))[:nameLogoutIDSize]
 }
 
-func logoutID(m *metapb.Logout) string {
-	return cmp.Or(m.GetAccessor(), nameLogoutID(m.GetIssuer(), m.GetName()))
+// LogoutTarget says whom a logout ends: an accessor, or else a name at an issuer.
+type LogoutTarget struct {
+	Accessor string `json:"accessor,omitempty"` // an Accessor.String
+	Issuer   string `json:"issuer,omitempty"`
+	Name     string `json:"name,omitempty"`
 }
 
-// LogoutSetting returns a new logout for the accessor of last, or for its issuer and name. It follows last's revision.
-func LogoutSetting(last *metapb.Logout) (*Setting, error) {
-	m := &metapb.Logout{Accessor: last.GetAccessor(), Issuer: last.GetIssuer(), Name: shortName(last.GetName()), Nonce: make([]byte, 8)}
-	_, _ = rand.Read(m.Nonce)
-	if err := checkLogout(m); err != nil {
+// TargetOf returns the target of a logout.
+func TargetOf(m *metapb.Logout) LogoutTarget {
+	return LogoutTarget{Accessor: m.GetAccessor(), Issuer: m.GetIssuer(), Name: m.GetName()}
+}
+
+func (t LogoutTarget) String() string {
+	if t.Accessor != "" {
+		return "the accessor " + t.Accessor
+	}
+	return t.Name + " of the issuer " + t.Issuer
+}
+
+func (t LogoutTarget) id() string { return cmp.Or(t.Accessor, nameLogoutID(t.Issuer, t.Name)) }
+
+// LogoutSetting returns a new logout. last is the revision of the target's last one, or 0.
+func LogoutSetting(t LogoutTarget, last uint64) (*Setting, error) {
+	t.Name = shortName(t.Name)
+	if err := t.check(); err != nil {
 		return nil, err
 	}
-	value, err := proto.Marshal(m)
-	return &Setting{Type: LogoutType, Id: logoutID(m), Revision: last.GetRevision() + 1, Value: value}, err
+	value, err := proto.Marshal(&metapb.Logout{Accessor: t.Accessor, Issuer: t.Issuer, Name: t.Name, Nonce: []byte(rand.Text())})
+	return &Setting{Type: LogoutType, Id: t.id(), Revision: last + 1, Value: value}, err
 }
 
 // ParseLogout reads the row of a logout. The error is KindInvalid.
 func ParseLogout(m *metapb.Logout) (*Logout, error) {
-	if err := checkLogout(m); err != nil {
+	target := TargetOf(m)
+	if err := target.check(); err != nil {
 		return nil, err
 	}
-	if m.GetId() != logoutID(m) {
+	if m.GetId() != target.id() {
 		return nil, dsv.Invalid("value", "is not the logout with this id")
 	}
 	return &Logout{AtMicros: m.GetUpdatedUs(), Settings: m.GetSettings()}, nil
 }
 
-func checkLogout(m *metapb.Logout) error {
-	byAccessor := m.GetAccessor() != ""
+func (t LogoutTarget) check() error {
+	byAccessor := t.Accessor != ""
 	switch {
-	case byAccessor && m.GetIssuer()+m.GetName() != "":
+	case byAccessor && t.Issuer+t.Name != "":
 		return dsv.Invalid("accessor", "goes with no issuer and no name")
-	case byAccessor && !IsAccessor(m.GetAccessor()):
+	case byAccessor && !IsAccessor(t.Accessor):
 		return dsv.Invalid("accessor", "must be 24 characters of [0-9a-f]")
 	case byAccessor:
 		return nil
-	case m.GetName() == "" || !printable(m.GetName()):
+	case t.Name == "" || !printable(t.Name):
 		return dsv.Invalid("name", "must be printable text")
 	}
-	return checkPlainName("issuer", m.GetIssuer())
+	return checkPlainName("issuer", t.Issuer)
 }
 
 // LogoutOf returns the last logout of a caller's name, or nil.

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/dsvault/dsv"
@@ -87,8 +88,12 @@ func (p *Policy) HasAnyRole(refs []RoleRef) bool {
 
 // addRoles gives the caller the rights of roles, with values for their variables.
 func (c *Caller) addRoles(policy *Policy, refs []RoleRef, values map[string]string) {
+	earlier := c.Rights // Another binding may have given the same.
 	c.Rights = slices.Grow(c.Rights, len(refs))
 	for _, ref := range refs {
+		if slices.ContainsFunc(earlier, func(s RuleSet) bool { return s.RoleID == ref.ID && maps.Equal(s.values, values) }) {
+			continue
+		}
 		if role := policy.Role(ref.ID); role != nil {
 			c.Rights = append(c.Rights, role.RuleSet().Fill(values))
 		} else {

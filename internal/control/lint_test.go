@@ -32,7 +32,7 @@ var pureNames = map[string][]string{
 		"TokenSet", "TokenType",
 		"BindingType", "IDPrefix", "IssuerType", "ItemPath", "ItemType", "ParseItem", "PolicyLevel", "RoleType",
 		"BindsEmail", "CheckRulesAt", "DomainCaseLevel", "RoleNames", "RolesOf", "SeveralRolesLevel",
-		"IsLogoutID", "LogoutLevel", "LogoutType", "ParseLogout",
+		"IsLogoutID", "LogoutLevel", "LogoutType", "ParseLogout", "TargetOf",
 		"Manage", "ManageLevel", "OwnerOf", "ParsePrefix", "Prefix",
 	},
 	module + "/internal/control/datastore": {"Codec", "Field", "Index", "ItemRows", "NewType", "Set", "Text", "Time", "Type"},

@@ -102,11 +102,3 @@ func ReadLogoutRow(row *metapb.Row) *metapb.Logout {
 	}
 	return logout
 }
-
-func logoutSummary(s *metapb.Setting) string {
-	logout, _ := logoutOf(s) // Validate has read it.
-	if logout.GetAccessor() != "" {
-		return "log out accessor " + logout.GetAccessor()
-	}
-	return "log out " + logout.GetName() + " of issuer " + logout.GetIssuer()
-}

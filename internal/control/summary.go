@@ -14,7 +14,8 @@ func Summary(s *metapb.Setting) string {
 	what := s.GetType() + " " + s.GetId()
 	switch {
 	case s.GetType() == auth.LogoutType:
-		return logoutSummary(s)
+		logout, _ := logoutOf(s) // Validate has read it.
+		return "log out " + auth.TargetOf(logout).String()
 	case IsRevocation(s) && s.GetType() == auth.TokenType:
 		return "revoke " + what
 	case IsRevocation(s):

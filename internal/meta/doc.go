@@ -42,6 +42,7 @@
 // Level 6 brought the public keys of revoked tokens, and the mark of a trimmed version that a DESTROY names.
 // It also brought the verb manage, names of roles and bindings with a prefix, and children with fewer rights.
 // It also brought rules with keys, wildcards, variables and exceptions.
+// Likewise several roles, the variables of bindings, logouts, and addresses whose domain has no letter case.
 // In this package it brought due dates and OpResult.replaced too.
 //
 // A node stops in front of a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and

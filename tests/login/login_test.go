@@ -96,7 +96,7 @@ func TestClaims(t *testing.T) {
 			{"exact", "runner.id", 7, ""},
 			{"exact", "runner.id", 7.5, dsv.ReasonClaim},
 			{"exact", "runner", map[string]int{"id": 7}, dsv.ReasonClaimMissing},
-			{"", "runner.id", 7, dsv.ReasonAmbiguous},
+			{"", "runner.id", 7, ""},
 			{"", "runner.id", 8, ""},
 			{"none", "aud", "dsv", dsv.ReasonUnknownBinding},
 		} {

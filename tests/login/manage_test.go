@@ -9,8 +9,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
 func prefixAdmin(token auth.Token) (*auth.Setting, error) {
@@ -63,7 +63,18 @@ func TestAPrefixAdminLeavesOtherLoginsAlone(t *testing.T) {
 		if err != nil || other.Binding != "shop" || other.TTL != int64(ttl.Seconds()) {
 			t.Fatalf("a login that names no binding: %+v, %v", other, err)
 		}
-		logout := crypt.Must(auth.LogoutSetting(&metapb.Logout{Accessor: other.Accessor}))
+		err = w.try(w.issuer.Sign(job.With(issuer.Claims{"ref_protected": false})))
+		if faults := dsv.AsError(err).Faults; len(faults) != 2 || !strings.Contains(faults[1].Detail, "DSV_BINDING=ci/shop:job") {
+			t.Errorf("a login that only the team's binding admits: %+v", faults)
+		}
+		both := *w.signer(other.Token).Chain.Pass
+		teams := *w.signer(team.Token).Chain.Pass
+		if teams.BindingID < both.BindingID {
+			both, teams = teams, both
+		}
+		both.Others = teams.Admissions()
+		w.wantReason("a gateway that adds the team's binding", w.endorse(both, w.issuer.Sign(job)), dsv.ReasonAmbiguous)
+		logout := crypt.Must(auth.LogoutSetting(auth.LogoutTarget{Accessor: other.Accessor}, 0))
 		w.wantKind(w.put(lead, logout), dsv.KindDenied)
 
 		// Its grants outlive it, until an administrator deletes them.

@@ -66,7 +66,7 @@ func New(p dsv.Partition, logScope string) *Machine {
 		outcomes: map[dsv.TxID]*metapb.TxRow{}, answers: map[request]dsv.TxID{}, secrets: map[name]*secret{},
 		limits: map[string]*metapb.Limits{}, callers: map[string]string{},
 		settings: settings{tokens: map[string]*metapb.Token{}, revoked: map[string]*metapb.Token{},
-			items: map[string]*metapb.PolicyItem{}, deletedItems: map[string]bool{}}}
+			items: map[string]*metapb.PolicyItem{}, deletedItems: map[string]bool{}, logouts: map[string]*metapb.Logout{}}}
 }
 
 // Apply takes the next record.

@@ -2,6 +2,7 @@ package reference
 
 import (
 	"encoding/hex"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -46,9 +47,13 @@ func (m *Machine) setItem(s *metapb.Setting) bool {
 	}
 	if b := item.GetBinding(); b != nil {
 		b.IssuerId = m.itemID("issuer", b.Issuer)
-		b.RoleId = m.itemID("role", b.Role)
-		if b.IssuerId == "" || b.RoleId == "" {
+		if b.IssuerId == "" || !m.findRoles(b.Role, &b.RoleId, b.Roles, &b.RoleIds) {
 			return false
+		}
+		if m.config.Level >= 6 {
+			b.IgnoresDomainCase = slices.ContainsFunc(b.Conditions, func(c *metapb.Binding_Condition) bool {
+				return strings.TrimPrefix(c.Claim, "/") == "email"
+			})
 		}
 	}
 	item.Id = s.Id
@@ -72,11 +77,23 @@ func (m *Machine) itemID(settingType, path string) string {
 	return ""
 }
 
-// bindToken gives a new token the id of its role, if it has one. It reports whether the role and the verbs exist.
+// findRoles sets the id of a single role, or from level 6 on those of a list. It reports whether all exist.
+func (m *Machine) findRoles(single string, id *string, list []string, ids *[]string) bool {
+	if single != "" {
+		*id = m.itemID("role", single)
+		return *id != ""
+	}
+	*ids = nil
+	for _, name := range list {
+		*ids = append(*ids, m.itemID("role", name))
+	}
+	return m.config.Level >= 6 && !slices.Contains(*ids, "")
+}
+
+// bindToken gives a new token the ids of its roles, if it has any. It reports whether the roles and the verbs exist.
 func (m *Machine) bindToken(t *metapb.Token) bool {
 	if len(t.Verbs) == 0 {
-		t.RoleId = m.itemID("role", t.Role)
-		return t.RoleId != "" && m.config.Level >= 4
+		return m.findRoles(t.Role, &t.RoleId, t.Roles, &t.RoleIds) && m.config.Level >= 4
 	}
 	for _, verb := range t.Verbs {
 		if verb == "backup" {

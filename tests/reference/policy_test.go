@@ -3,6 +3,7 @@ package reference
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
@@ -32,7 +34,8 @@ func itemsOf(now *auth.Policy) map[string][]auth.Item {
 // policySetting creates, updates or deletes an item with one of few names, whether or not that is possible now.
 func (a *author) policySetting(now *auth.Policy) (*auth.Setting, error) {
 	name := func() string { return pick(a, "a", "a", "b") }
-	settingType := pick(a, auth.RoleType, auth.IssuerType, auth.BindingType, auth.TokenType)
+	settingType := pick(a, auth.RoleType, auth.IssuerType, auth.BindingType, auth.TokenType, auth.LogoutType)
+	roles := []string{name(), name()}
 	item := pick(a, append(itemsOf(now)[settingType], auth.Item{Name: name()})...)
 	a.sometimes(6, func() { item.Name = name() })
 	switch {
@@ -43,16 +46,25 @@ func (a *author) policySetting(now *auth.Policy) (*auth.Setting, error) {
 	case settingType == auth.IssuerType:
 		return auth.IssuerSetting(dsv.Issuer{PolicyItem: item, Kind: dsv.IssuerJWT, Issuer: name(), Keys: "{}"})
 	case settingType == auth.BindingType:
-		claims := map[string][]string{"sub": {name()}}
-		return auth.BindingSetting(dsv.Binding{PolicyItem: item, Issuer: name(), Role: name(), Audiences: []string{"dsv"}, Claims: claims})
+		b := dsv.Binding{PolicyItem: item, Issuer: name(), Roles: roles, Audiences: []string{"dsv"}, Claims: map[string][]string{"sub": {name()}}}
+		a.sometimes(2, func() { b.Claims["email"] = []string{"*@example.com"} }, func() { b.Variables = map[string]string{"team": "team"} })
+		return auth.BindingSetting(b)
+	case settingType == auth.LogoutType:
+		target := pick(a, auth.LogoutTarget{Issuer: name(), Name: name()}, auth.LogoutTarget{Accessor: strings.Repeat(name(), 24)})
+		return auth.LogoutSetting(target, uint64(a.IntN(4)))
 	}
-	return auth.Issue(auth.NewToken(), auth.Request{Name: "t", Roles: []string{name()}})
+	return auth.Issue(auth.NewToken(), auth.Request{Name: "t", Roles: roles})
 }
 
 // A node has the digest of the reference after each change of the policy, also after wrong and replayed ones.
-func TestRandomPolicy(t *testing.T) {
+func TestRandomPolicy(t *testing.T) { testRandomPolicy(t, meta.Level, 16) }
+
+// Logouts, variables and several roles are void there.
+func TestRandomPolicyOfLevel5(t *testing.T) { testRandomPolicy(t, auth.LogoutLevel-1, 14) }
+
+func testRandomPolicy(t *testing.T, level uint32, outcomes int) {
 	synctest.Test(t, func(t *testing.T) {
-		c, a := core.New(t, core.Options{}), &author{Rand: rand.New(rand.NewPCG(1, 0))}
+		c, a := core.New(t, core.Options{Level: level}), &author{Rand: rand.New(rand.NewPCG(1, 0))}
 		node := c.Nodes[0]
 		var sent []*metapb.Record
 		digests := map[int64][32]byte{}
@@ -79,7 +91,7 @@ func TestRandomPolicy(t *testing.T) {
 				seen[fmt.Sprint(s.Type, ", deletes ", len(s.Value) == 0, ", void ", verdict.Void)]++
 			}
 		}
-		if len(seen) != 14 {
+		if len(seen) < outcomes {
 			t.Errorf("some kind of setting never came up: %v", seen)
 		}
 	})

@@ -125,6 +125,8 @@ func (m *Machine) loadSetting(r *metapb.Row, err *error) {
 		m.items[kind[1:]+":"+id] = parse[metapb.PolicyItem](r.Value, err)
 	case "dremoved-item":
 		m.deletedItems[id] = true
+	case "dlogout":
+		m.logouts[id] = parse[metapb.Logout](r.Value, err)
 	case "rp":
 		m.head.Offset, m.revision = number(r.Value), number(r.Value[8:])
 	}

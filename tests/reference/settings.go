@@ -17,6 +17,7 @@ type settings struct {
 	tokens, revoked map[string]*metapb.Token
 	items           map[string]*metapb.PolicyItem // by TYPE:ID
 	deletedItems    map[string]bool
+	logouts         map[string]*metapb.Logout
 	revision        int64 // the place after the newest setting that had an effect
 }
 
@@ -24,6 +25,10 @@ type settings struct {
 func (m *Machine) set(s *metapb.Setting) bool {
 	old, now := m.tokens[s.Id], m.head.LastAppendUs
 	switch t := new(metapb.Token); {
+	case s.Type == "logout":
+		if !m.logOut(s) {
+			return false
+		}
 	case itemParts[s.Type] != "":
 		if !m.setItem(s) {
 			return false
@@ -104,6 +109,9 @@ func (m *Machine) settingsDigest() (digest [32]byte) {
 	}
 	for _, item := range m.items {
 		add(itemParts[auth.ItemType(item)], marshal(item))
+	}
+	for _, logout := range m.logouts {
+		add("L", marshal(logout))
 	}
 	for key := range m.deletedItems {
 		add("X", marshal(&metapb.PolicyItem{Id: key}))

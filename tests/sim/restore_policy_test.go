@@ -13,6 +13,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/server/coordinator"
@@ -45,6 +47,55 @@ func TestARestoreDeletesBindingsAndKeepsRoles(t *testing.T) {
 			policy := s.replica().Tokens().Policy()
 			if len(policy.Bindings()) != 0 || len(policy.Issuers()) != 1 || len(session.Caller.Rules()) != 1 {
 				w.t.Errorf("%s has the bindings %v and issuers %v, and the kept token may %v", s.id, policy.Bindings(), policy.Issuers(), session.Caller.Rules())
+			}
+		}
+	})
+}
+
+// Only the newest two of five backups know of the second logout.
+func TestLogoutsAndSeveralRolesOutlastARestore(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		put := func(s *auth.Setting, err error) {
+			w.must(err)
+			w.administer(s)
+		}
+		kept := auth.NewToken()
+		for _, name := range []string{"a", "b"} {
+			put(auth.RoleSetting(dsv.Role{PolicyItem: auth.Item{Name: name}, Rules: []dsv.Rule{{Prefix: name, Verbs: []string{"read"}}}}))
+		}
+		put(auth.Issue(kept, auth.Request{Name: "kept", Roles: []string{"a", "b"}}))
+		put(auth.IssuerSetting(dsv.Issuer{PolicyItem: auth.Item{Name: "sso"}, Kind: dsv.IssuerJWT, Issuer: "a", Keys: "{}"}))
+		put(auth.LogoutSetting(auth.LogoutTarget{Issuer: "sso", Name: "early"}, 0))
+		put(auth.LogoutSetting(auth.LogoutTarget{Issuer: "sso", Name: "twice"}, 0))
+		time.Sleep(15 * time.Second)
+		older := w.backUpAll()
+		contents := lists.Map(older[:3], func(file string) []byte { return crypt.Must(os.ReadFile(file)) })
+		second := time.Now().UnixMicro()
+		put(auth.LogoutSetting(auth.LogoutTarget{Issuer: "sso", Name: "late"}, 0))
+		put(auth.LogoutSetting(auth.LogoutTarget{Issuer: "sso", Name: "twice"}, 1))
+		time.Sleep(15 * time.Second)
+		files := w.backUpAll()
+		for i, content := range contents {
+			w.must(os.WriteFile(files[i], content, 0o600))
+		}
+		w.restore(files, func(*slot) {})
+		var said strings.Builder
+		w.must(w.rebuildLog(&said, setup.Rebuilding{Keep: []string{kept.ID}}))
+		w.restartFor(30 * time.Second)
+
+		if !strings.Contains(said.String(), ": the logout of late of the issuer sso") || strings.Contains(said.String(), "lost: a change of the logout") {
+			w.t.Errorf("the operator is told:\n%s", &said)
+		}
+		for _, s := range w.nodes {
+			session, err := s.get().Coordinator().Authenticate(context.Background(), kept.Text())
+			w.must(err)
+			if roles := session.Caller.RoleNames(); len(roles) != 2 {
+				w.t.Errorf("%s gives the kept token the roles %v", s.id, roles)
+			}
+			for name, since := range map[string]int64{"early": 1, "late": second, "twice": second} {
+				if logout := s.replica().Tokens().Policy().LogoutOf("sso", name); logout == nil || logout.AtMicros < since {
+					w.t.Errorf("%s has the logout of %s as %+v", s.id, name, logout)
+				}
 			}
 		}
 	})

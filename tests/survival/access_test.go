@@ -19,6 +19,10 @@ var (
 	}
 	// A pass rests on the signatures of stores. Its client is told, and logs in again by itself.
 	signersAreGone = loss{page: "design/logins.md", admits: "With fewer than k left, it ends", told: "a token that is valid now"}
+	passesEnd      = map[*event]loss{
+		crash: signersAreGone, newDisks: signersAreGone, newMembers: signersAreGone, storeMove: signersAreGone,
+		restore: bindingsAreDeleted, releaseRestore: bindingsAreDeleted,
+	}
 )
 
 var accessLines = []line{
@@ -147,10 +151,7 @@ var accessLines = []line{
 		},
 		read:  func(r *reader) { r.try("pass") },
 		shows: []string{"pass: reads one"},
-		lost: map[*event]loss{
-			crash: signersAreGone, newDisks: signersAreGone, newMembers: signersAreGone, storeMove: signersAreGone,
-			restore: bindingsAreDeleted, releaseRestore: bindingsAreDeleted,
-		},
+		lost:  passesEnd,
 	},
 	{
 		name: "revocations of passes",
@@ -163,6 +164,69 @@ var accessLines = []line{
 		},
 		read:  func(r *reader) { r.try("pass", "child") },
 		shows: []string{"pass: 401", "child: 401"},
+	},
+	{
+		name:  "several roles of a token",
+		level: auth.SeveralRolesLevel,
+		write: func(c *cell) {
+			c.put("K", "one")
+			c.role()
+			other := dsv.Role{PolicyItem: dsv.PolicyItem{Name: c.name + "-2"}, Rules: []dsv.Rule{{Prefix: c.name, Verbs: []string{"list"}}}}
+			c.set(auth.RoleSetting(other))
+			c.tokens["token"] = c.issue(auth.Request{Name: c.name, Roles: []string{c.name, other.Name}}).Text()
+		},
+		read:  func(r *reader) { r.try("token") },
+		shows: []string{"token: reads one", `"verbs":["list"]`},
+	},
+	{
+		name:  "passes from several bindings, with variables",
+		level: auth.SeveralRolesLevel,
+		write: func(c *cell) {
+			c.put("K", "one")
+			c.issuer()
+			for name, rule := range map[string]dsv.Rule{
+				c.name + "-1": {Prefix: "{team}", Verbs: []string{"read"}},
+				c.name + "-2": {Prefix: c.name, Verbs: []string{"list"}},
+			} {
+				c.set(auth.RoleSetting(dsv.Role{PolicyItem: dsv.PolicyItem{Name: name}, Rules: []dsv.Rule{rule}}))
+				b := c.bindingOf(name)
+				b.Variables = map[string]string{"team": "team"}
+				c.set(auth.BindingSetting(b))
+			}
+			jwt := c.jwts.Sign(issuer.Claims{"aud": "dsv", "sub": subject, "team": c.name})
+			login, err := c.api().Login(c.ctx, dsv.LoginRequest{Issuer: c.name, JWT: secret(jwt)})
+			c.ok(nil, err)
+			c.tokens["pass"] = login.Token
+		},
+		read:  func(r *reader) { r.try("pass") },
+		shows: []string{"pass: reads one", `"verbs":["list"]`},
+		lost:  passesEnd,
+	},
+	{
+		name:  "logouts by an administrator",
+		kinds: []string{"setting logout"},
+		level: auth.LogoutLevel,
+		write: func(c *cell) {
+			c.family()
+			c.set(auth.LogoutSetting(auth.LogoutTarget{Accessor: c.accessor("child")}, 0))
+			c.binding()
+			c.login("pass")
+			c.tokens["jwt"] = c.loginRequest().JWT
+			c.set(auth.LogoutSetting(auth.LogoutTarget{Issuer: c.name, Name: subject}, 0))
+		},
+		read: func(r *reader) {
+			r.try("parent", "child", "grandchild", "pass")
+			if len(r.policy().Bindings) == 0 && r.err == nil { // A restore has deleted it, and the operator makes it anew.
+				r.set(auth.BindingSetting(r.bindingOf(r.name)))
+			}
+			_, err := r.api().Login(r.ctx, dsv.LoginRequest{Issuer: r.name, JWT: r.tokens["jwt"]})
+			if dsv.CodeOf(err) == dsv.CodeLoginRefused {
+				r.note("the old JWT", string(dsv.AsError(err).Faults[0].Code), nil)
+				return
+			}
+			r.note("the old JWT", "logs in", err)
+		},
+		shows: []string{"parent: reads one", "\nchild: 401", "grandchild: 401", "pass: 401", "the old JWT: logged_out"},
 	},
 	{
 		name:  "names of logins in histories",
@@ -227,10 +291,25 @@ func (c *cell) issuer() string {
 
 func (c *cell) binding() (role, from, binding string) {
 	role, from = c.role(), c.issuer()
-	return role, from, c.set(auth.BindingSetting(dsv.Binding{
-		PolicyItem: dsv.PolicyItem{Name: c.name}, Issuer: c.name, Role: c.name,
+	return role, from, c.set(auth.BindingSetting(c.bindingOf(c.name)))
+}
+
+// bindingOf returns a binding of the cell's issuer, which has the name of its role.
+func (c *cell) bindingOf(role string) dsv.Binding {
+	return dsv.Binding{
+		PolicyItem: dsv.PolicyItem{Name: role}, Issuer: c.name, Role: role,
 		Audiences: []string{"dsv"}, Claims: map[string][]string{"sub": {subject}}, TTLSeconds: 3600,
-	}))
+	}
+}
+
+func (c *cell) accessor(name string) string {
+	as := c.clientOf(c.tokens[name], c.Endpoints()...)
+	defer as.Close()
+	who, err := as.WhoAmI(c.ctx)
+	c.ok(nil, err)
+	short, _, err := auth.ParseAccessor(who.Accessor)
+	c.ok(nil, err)
+	return short
 }
 
 func (c *cell) loginRequest() dsv.LoginRequest {

@@ -46,6 +46,10 @@ func (s BindingSpec) Item(path string) (Item, error) {
 	if s.TTL%time.Second != 0 || s.MaxAge%time.Second != 0 {
 		return Item{}, errors.New("the ttl and the max age must be whole seconds")
 	}
+	s, warnings, err := s.checkValues()
+	if err != nil {
+		return Item{}, err
+	}
 	claims, err := s.claims()
 	if err != nil {
 		return Item{}, err
@@ -56,7 +60,7 @@ func (s BindingSpec) Item(path string) (Item, error) {
 	if len(s.Email) > 0 {
 		s.NameClaim = cmp.Or(s.NameClaim, "email")
 	}
-	return bindingItem(dsv.Binding{
+	item := bindingItem(dsv.Binding{
 		PolicyItem:    dsv.PolicyItem{Name: name},
 		Issuer:        issuer,
 		Roles:         sortedSet(s.Role),
@@ -66,7 +70,9 @@ func (s BindingSpec) Item(path string) (Item, error) {
 		NameClaim:     s.NameClaim,
 		TTLSeconds:    int64(cmp.Or(s.TTL, auth.DefaultTTL) / time.Second),
 		MaxAgeSeconds: int64(s.MaxAge / time.Second),
-	}).checked()
+	})
+	item.Warnings = warnings
+	return item.checked()
 }
 
 // claims returns all bound claims, with the short forms written out.

@@ -26,6 +26,8 @@ type Item struct {
 	Orphan bool
 	// DeletedRoles are those roles of a cluster's binding that were deleted.
 	DeletedRoles []string
+	// Warnings say what may not work as it looks.
+	Warnings []string
 
 	setting func(dsv.PolicyItem) (*auth.Setting, error)
 	// mayReplace, if set, refuses to take the place of an item by mistake.
@@ -51,6 +53,14 @@ func (i Item) Setting(last Item) (*auth.Setting, error) {
 	return i.setting(dsv.PolicyItem{ID: last.ID, Name: i.Name, Revision: last.Revision})
 }
 
+// Outlasts reports whether a cluster's binding still admits logins once one of its needs is deleted.
+func (i Item) Outlasts(deleted Ref) bool {
+	isLeft := func(r Ref) bool {
+		return r.Type == auth.RoleType && r != deleted && !slices.Contains(i.DeletedRoles, r.Path)
+	}
+	return !i.Orphan && deleted.Type == auth.RoleType && slices.ContainsFunc(i.Needs, isLeft)
+}
+
 // checked returns the item, and an error if the log would refuse its content.
 func (i Item) checked() (Item, error) {
 	_, err := i.Setting(Item{})
@@ -70,6 +80,7 @@ func Items(p dsv.Policy) ([]Item, error) {
 			b.RoleIDs = []string{b.RoleID}
 		}
 		i := bindingItem(b)
+		i.Warnings = falseExclusions(b)
 		for n, role := range b.Roles {
 			if n >= len(b.RoleIDs) || !exists[auth.RoleType+b.RoleIDs[n]] {
 				i.DeletedRoles = append(i.DeletedRoles, role)

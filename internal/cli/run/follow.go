@@ -37,7 +37,7 @@ func (f *Follower[T]) Start(ctx context.Context, c *client.Client, spaces []dsv.
 	positions := map[dsv.Namespace]*dsv.Changes{}
 	for _, ns := range spaces {
 		got, err := c.Watch(ctx, ns, "", nil)
-		if dsv.KindOf(err) == dsv.KindDenied {
+		if dsv.CodeOf(err) == dsv.CodeDenied {
 			f.Note("--watch takes the verb watch")
 		}
 		if err != nil {

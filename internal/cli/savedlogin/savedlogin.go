@@ -142,7 +142,12 @@ func (f File) update(ctx context.Context, change func(*Entry) error) error {
 
 // AutoLogin goes on with a saved login, and saves the tokens that follow it.
 func (f File) AutoLogin(saved Entry) *client.AutoLogin {
-	auto := &client.AutoLogin{JWT: f.refresh, Binding: saved.Binding, Resume: saved.Login, LoggedIn: f.saveRenewed}
+	auto := &client.AutoLogin{
+		JWT:      func(ctx context.Context) (dsv.Secret, error) { return f.refresh(ctx, saved.Binding) },
+		Binding:  saved.Binding,
+		Resume:   saved.Login,
+		LoggedIn: func(login dsv.Login) { f.saveRenewed(login, saved.Binding) },
+	}
 	auto.Resume.Token = dsv.SecretOf([]byte(saved.Token))
 	if saved.JWTFile != "" {
 		auto.JWT = client.JWTFile(saved.JWTFile)
@@ -150,12 +155,13 @@ func (f File) AutoLogin(saved Entry) *client.AutoLogin {
 	return auto
 }
 
-func (f File) saveRenewed(login dsv.Login) {
+// saveRenewed saves a login for which a command has asked with a binding, unless that is another than the saved one.
+func (f File) saveRenewed(login dsv.Login, asked string) {
 	ctx, cancel := context.WithTimeout(context.Background(), client.DefaultAttemptTimeout)
 	defer cancel()
 	err := f.update(ctx, func(saved *Entry) error {
 		// The user may have logged out meanwhile, or in as another.
-		if saved.Login.Name == login.Name && saved.Login.Binding == login.Binding {
+		if saved.Login.Name == login.Name && saved.Login.Issuer == login.Issuer && saved.serves(asked) {
 			saved.setLogin(login)
 		}
 		return nil
@@ -165,11 +171,16 @@ func (f File) saveRenewed(login dsv.Login) {
 	}
 }
 
+var errOtherBinding = errors.New("which is not what the saved login went through, and the provider gave no refresh token for a second login")
+
 // refresh gets a person's next ID token. It holds the file's lock, because a provider may end the whole session if a
 // refresh token is used twice.
-func (f File) refresh(ctx context.Context) (dsv.Secret, error) {
+func (f File) refresh(ctx context.Context, asked string) (dsv.Secret, error) {
 	var tokens oidc.Tokens
 	err := f.update(ctx, func(saved *Entry) error {
+		if saved.RefreshToken == "" && saved.Token != "" && !saved.serves(asked) {
+			return errOtherBinding
+		}
 		if saved.RefreshToken == "" {
 			return errors.New("the saved login has ended")
 		}
@@ -181,6 +192,10 @@ func (f File) refresh(ctx context.Context) (dsv.Secret, error) {
 		saved.RefreshToken = tokens.Refresh
 		return err
 	})
+	if errors.Is(err, errOtherBinding) {
+		return dsv.Secret{}, fmt.Errorf("DSV_BINDING is %s, %w: unset it, run dsvctl login %[1]s, "+
+			"or log in with --scope email,groups,offline_access", asked, err)
+	}
 	if err != nil {
 		return dsv.Secret{}, fmt.Errorf("%w; run dsvctl login", err)
 	}
@@ -190,13 +205,18 @@ func (f File) refresh(ctx context.Context) (dsv.Secret, error) {
 // Through returns the saved login for a command that may ask for a binding, as ISSUER/NAME or ISSUER. The saved token
 // is left out if it has the rights of another binding.
 func (s Entry) Through(binding string) Entry {
-	switch binding {
-	case "", s.Login.Issuer:
+	if binding == "" || binding == s.Login.Issuer {
 		return s
-	case auth.BindingPath(s.Login.Issuer, s.Login.Binding):
-	default:
+	}
+	if !s.serves(binding) {
 		s.setLogin(dsv.Login{})
 	}
 	s.Binding = binding
 	return s
+}
+
+// serves reports whether the saved token is the one for a login that asks for a binding, or for none.
+func (s Entry) serves(binding string) bool {
+	isOnlyOne := len(s.Login.Bindings) <= 1 && binding == auth.BindingPath(s.Login.Issuer, s.Login.Binding)
+	return binding == s.Binding || isOnlyOne
 }

@@ -80,6 +80,7 @@ func (b *rebuild) backupSnapshots(
 	ctx context.Context, nodes []*reported, newest bool,
 ) (places []meta.Place, from [][]*reported, err error) {
 	_, conf, _ := newestChain(nodes, b.clusterID()) // run has checked the error.
+	b.revocations = nil
 	b.destroyed = make([][]meta.Ended, b.partitions()+1)
 	for p := range b.partitions() + 1 {
 		same, err := b.backupSnapshot(ctx, nodes, conf, p, newest)
@@ -131,7 +132,7 @@ func (b *rebuild) backupSnapshot(
 
 	b.say("%s: as in the backup of %s", name, ids(c.same))
 	b.destroyed[p] = c.destroyed
-	for _, what := range c.changes {
+	for _, what := range b.repeatLogouts(c.losses) {
 		b.say("only in other backups, and so lost: %s", what)
 	}
 	b.tellDestroyed(c.destroyed)

@@ -27,6 +27,7 @@ type losses struct {
 	changes []string    // those changes, and what could not be compared
 	// revocations end the tokens, roles, issuers and bindings that count in the snapshot, and that a rival has ended.
 	revocations []*auth.Setting
+	logouts     []repetition // that a rival has, and the snapshot lacks
 }
 
 // snapshotDiff finds the changes that a base snapshot lacks. It takes all chunks of the base first.
@@ -85,7 +86,7 @@ func (b *rebuild) compare(ctx context.Context, c candidate, nodes []*reported, i
 			}
 		}
 		for _, name := range names {
-			l.changes = append(l.changes, "a change of "+name)
+			l.changes = append(l.changes, changeOf(name))
 		}
 		if len(names) > 0 || err != nil {
 			l.rivals = append(l.rivals, same...)
@@ -93,8 +94,11 @@ func (b *rebuild) compare(ctx context.Context, c candidate, nodes []*reported, i
 	}
 	l.changes = sortedSet(l.changes)
 	l.revocations = settings.revocations()
+	l.logouts = settings.logouts.repetitions()
 	return l
 }
+
+func changeOf(name string) string { return "a change of " + name }
 
 func limitsName(namespace string) string { return "the limits of the namespace " + namespace }
 
@@ -174,13 +178,14 @@ type settingsDiff struct {
 	keys      map[string]bool   // of the base's rows
 	revisions map[string]uint64 // of the base's roles, issuers and bindings, by type and id
 	// live has the base's tokens, roles, issuers and bindings, and for each whether another state has ended it.
-	live map[settingID]bool
+	live    map[settingID]bool
+	logouts logoutsDiff
 }
 
 type settingID struct{ kind, id string }
 
 func newSettingsDiff() settingsDiff {
-	return settingsDiff{keys: map[string]bool{}, revisions: map[string]uint64{}, live: map[settingID]bool{}}
+	return settingsDiff{keys: map[string]bool{}, revisions: map[string]uint64{}, live: map[settingID]bool{}, logouts: newLogoutsDiff()}
 }
 
 // settingOf returns the setting in a row, and whether the row is its tombstone. Other rows have the zero id.
@@ -219,6 +224,7 @@ func revisionOf(item control.PolicyRow) uint64 {
 func (d settingsDiff) Base(chunk *metapb.State) {
 	for _, row := range chunk.GetRows() {
 		d.keys[string(row.GetKey())] = true
+		d.logouts.base(row)
 		if s, ended := settingOf(row); !ended && auth.IsID(s.id) {
 			d.live[s] = false
 		}
@@ -237,6 +243,9 @@ func (d settingsDiff) Lacks(chunk *metapb.State) (names []string) {
 		}
 		if item, ok := control.ReadPolicyRow(row); ok && revisionOf(item) > d.revisions[item.Type+item.ID] {
 			names = append(names, fmt.Sprintf("the setting %.40q", item.Type+" "+item.ID))
+		}
+		if name, lacked := d.logouts.lacks(row); lacked {
+			names = append(names, name)
 		}
 		id, ok := control.ActiveTokenID(row.GetKey())
 		if !ok {

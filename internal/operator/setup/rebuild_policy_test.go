@@ -117,6 +117,10 @@ func TestARebuildKeepsARevocationThatOneNodeHasApplied(t *testing.T) {
 			a.CutLog(i)
 		}
 		a.Append(commitlog.Control, a.Signed(auth.Revocation(revoked)))
+		child := auth.NewChain(auth.Chain{Static: other, Links: []auth.Link{{EndMicros: 1}}})
+		logout, err := auth.LogoutSetting(auth.LogoutTarget{Accessor: child.Accessor().String()}, 0)
+		a.Must(err)
+		a.Append(commitlog.Control, a.Signed(logout))
 		time.Sleep(time.Second)
 		nodes := a.stopAll()
 		if got := a.taken(nodes, false); !strings.HasPrefix(got, "refused") {
@@ -125,6 +129,9 @@ func TestARebuildKeepsARevocationThatOneNodeHasApplied(t *testing.T) {
 		a.rebuild(nodes)
 		time.Sleep(time.Second)
 		for _, n := range a.Nodes {
+			if !n.Rep.Tokens().Policy().HasLoggedOut(child) {
+				t.Errorf("%s lacks the logout; it says:\n%s", n.ID, a.said)
+			}
 			if tokens := n.Rep.Tokens(); tokens.Has(revoked) || !tokens.Has(other) {
 				t.Errorf("%s has the tokens %v, and %s was revoked; it says:\n%s", n.ID, inspect.TokenIDs(tokens), revoked, a.said)
 			}

@@ -133,6 +133,9 @@ func (v *review) reviewRivals(c choice, p int) {
 				ids(c.rivals), name, ids(c.same), aboutTokens)
 		}
 		v.reviewRevocations(c, doubtful)
+		if doubtful { // As for revocations.
+			c.changes = v.b.repeatLogouts(c.losses)
+		}
 	}
 	for _, what := range c.changes {
 		v.mayBeLost("%s", what)

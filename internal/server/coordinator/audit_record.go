@@ -170,6 +170,9 @@ func describeLogin(ctx context.Context, method string, l dsv.Login, err error) {
 	switch {
 	case err == nil && l.Binding != "":
 		e.Caller.Account = "binding:" + e.Detail
+		for _, other := range l.Bindings[1:] {
+			e.Detail += ", " + auth.BindingPath(l.Issuer, other)
+		}
 	case err == nil:
 		e.Caller.Account = l.Caller
 	case len(dsv.AsError(err).Faults) > 0:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -49,20 +50,25 @@ func (s *Service) admit(
 		return admitted{{issuer: issuers[i]}}, errs[i]
 	}
 
-	var candidates []candidate
+	var candidates, unnamed []candidate
 	for i, issuer := range issuers {
 		if errs[i] != nil {
 			continue
 		}
 		for _, binding := range bindingsOf(policy, issuer, bindingName) {
 			v := checkClaims(policy, issuer, binding, t, time.Now())
-			candidates = append(candidates, candidate{verdict: v, issuer: issuer, binding: binding, key: keys[i]})
+			c := candidate{verdict: v, issuer: issuer, binding: binding, key: keys[i]}
+			if bindingName != "" || !binding.MustBeNamed() {
+				candidates = append(candidates, c)
+			} else if len(v.faults) == 0 {
+				unnamed = append(unnamed, c)
+			}
 		}
 	}
-	if len(candidates) == 0 {
+	if len(candidates) == 0 && len(unnamed) == 0 {
 		return admitted{{issuer: issuers[signer]}}, errNoBinding(issuers[signer], bindingName)
 	}
-	chosen, err := choose(candidates, t, s.rep.Config().Level)
+	chosen, err := choose(candidates, unnamed, t, s.rep.Config().Level)
 	if err != nil {
 		return chosen, err
 	}
@@ -83,12 +89,10 @@ func issuersFor(named *auth.Issuer, policy *auth.Policy, t *jwt.Token) ([]*auth.
 	return issuers, nil
 }
 
-// bindingsOf returns the named binding of an issuer, or without a name all that need not be named.
+// bindingsOf returns the named binding of an issuer, or without a name all of them.
 func bindingsOf(policy *auth.Policy, issuer *auth.Issuer, name string) []*auth.Binding {
 	if name == "" {
-		return lists.Pick(policy.Bindings(), func(b *auth.Binding) (*auth.Binding, bool) {
-			return b, b.IssuerID == issuer.ID && !b.MustBeNamed()
-		})
+		return lists.Pick(policy.Bindings(), func(b *auth.Binding) (*auth.Binding, bool) { return b, b.IssuerID == issuer.ID })
 	}
 	if b := policy.BindingNamed(issuer.Name, name); b != nil && b.IssuerID == issuer.ID {
 		return []*auth.Binding{b}
@@ -103,8 +107,9 @@ func errNoBinding(issuer *auth.Issuer, name string) error {
 	return refusal(dsv.ReasonUnknownBinding, "the issuer %s has no binding %.64q: see dsvctl binding list", issuer.Name, name)
 }
 
-// choose returns the candidates without faults. If all have faults, it returns those of the closest ones.
-func choose(candidates []candidate, t *jwt.Token, level uint32) (admitted, error) {
+// choose returns the candidates without faults. If all have faults, it returns those of the closest ones. unnamed would
+// admit the JWT if the login named them.
+func choose(candidates, unnamed []candidate, t *jwt.Token, level uint32) (admitted, error) {
 	admitting := admitted(lists.Pick(candidates, func(c candidate) (candidate, bool) { return c, len(c.faults) == 0 }))
 	if len(admitting) > 0 {
 		paths := lists.Map(admitting, func(c candidate) string { return c.binding.Path() })
@@ -116,18 +121,34 @@ func choose(candidates []candidate, t *jwt.Token, level uint32) (admitted, error
 		return admitting, nil
 	}
 
-	distance := func(c candidate) int { return len(unmetConditions(c.binding, t)) }
-	fewest := slices.Min(lists.Map(candidates, distance))
-	closest := slices.DeleteFunc(candidates, func(c candidate) bool { return distance(c) > fewest })
+	explained := closest(candidates, t)
+	for _, c := range unnamed[:min(len(unnamed), maxExplained)] {
+		c.faults = []dsv.Fault{{
+			Code:   dsv.ReasonAmbiguous,
+			Detail: fmt.Sprintf("binding %s belongs to a prefix, so it counts only for a login that names it: DSV_BINDING=%[1]s", c.binding.Path()),
+		}}
+		explained = append(explained, c)
+	}
 	var faults []dsv.Fault
-	for _, c := range closest[:min(len(closest), maxExplained)] {
+	for _, c := range explained {
 		for _, fault := range c.faults {
 			if !slices.Contains(faults, fault) {
 				faults = append(faults, fault)
 			}
 		}
 	}
-	return closest[:1], dsv.LoginRefused(faults[0], faults[1:]...)
+	return explained[:1], dsv.LoginRefused(faults[0], faults[1:]...)
+}
+
+// closest returns a few of the candidates of which a JWT misses the fewest conditions.
+func closest(candidates []candidate, t *jwt.Token) []candidate {
+	if len(candidates) == 0 {
+		return nil
+	}
+	distance := func(c candidate) int { return len(unmetConditions(c.binding, t)) }
+	fewest := slices.Min(lists.Map(candidates, distance))
+	candidates = slices.DeleteFunc(candidates, func(c candidate) bool { return distance(c) > fewest })
+	return candidates[:min(len(candidates), maxExplained)]
 }
 
 func (a admitted) terms() auth.Terms {

@@ -28,7 +28,7 @@ func checkOrigin(issuer *auth.Issuer, t *jwt.Token) error {
 	return dsv.LoginRefused(dsv.Fault{
 		Name:   claim,
 		Code:   dsv.ReasonIssuer,
-		Detail: fmt.Sprintf("the JWT's claim %s is %.200q, which does not belong to the issuer %s", claim, t.Text(claim), issuer.Name),
+		Detail: fmt.Sprintf("the JWT's claim %s is %.200q, which does not belong to the issuer %s: see dsvctl issuer list", claim, t.Text(claim), issuer.Name),
 	})
 }
 
@@ -44,21 +44,21 @@ func checkClaims(policy *auth.Policy, issuer *auth.Issuer, binding *auth.Binding
 	v := verdict{faults: t.CheckTimes(now, binding.AgeLimit(issuer))}
 	var err error
 	if v.name, err = binding.Match(t.Claims); err != nil {
-		first := mismatch(binding, err)
+		first := mismatch(binding, err, t)
 		v.faults = append(v.faults, first)
 		for _, e := range unmetConditions(binding, t) {
 			if e.Claim != first.Name {
-				v.faults = append(v.faults, mismatch(binding, e))
+				v.faults = append(v.faults, mismatch(binding, e, t))
 			}
 		}
 	}
 	if v.values, err = binding.Values(t.Claims); err != nil {
-		v.faults = append(v.faults, mismatch(binding, err))
+		v.faults = append(v.faults, mismatch(binding, err, t))
 	}
 	if !policy.HasAnyRole(binding.Roles) {
 		v.faults = append(v.faults, dsv.Fault{
 			Code:   dsv.ReasonUnknownBinding,
-			Detail: fmt.Sprintf("binding %s: its role was deleted", binding.Path()),
+			Detail: fmt.Sprintf("binding %s: its role was deleted, so an administrator must update it", binding.Path()),
 		})
 	}
 	return v
@@ -76,21 +76,20 @@ func unmetConditions(binding *auth.Binding, t *jwt.Token) (unmet []*auth.ClaimEr
 }
 
 // mismatch returns the reason for an error of [auth.Binding.Match] or [auth.Binding.Values].
-func mismatch(binding *auth.Binding, err error) dsv.Fault {
+func mismatch(binding *auth.Binding, err error, t *jwt.Token) dsv.Fault {
 	fault := dsv.Fault{Code: dsv.ReasonClaim, Detail: fmt.Sprintf("binding %s: %v", binding.Path(), err)}
+	var got []string
 	if e, ok := errors.AsType[*auth.ClaimError](err); ok {
-		fault.Name = e.Claim
-		if e.Claim == "aud" {
-			fault.Code = dsv.ReasonAudience
-		} else if len(e.Got) == 0 {
-			fault.Code = dsv.ReasonClaimMissing
-		}
+		fault.Name, got = e.Claim, e.Got
+		fault.Detail += "; " + adviceFor(binding, e, t)
 	}
 	if e, ok := errors.AsType[*auth.VariableError](err); ok {
-		fault.Name = e.Claim
-		if len(e.Got) == 0 {
-			fault.Code = dsv.ReasonClaimMissing
-		}
+		fault.Name, got = e.Claim, e.Got
+	}
+	if fault.Name == "aud" {
+		fault.Code = dsv.ReasonAudience
+	} else if len(got) == 0 {
+		fault.Code = dsv.ReasonClaimMissing
 	}
 	return fault
 }

@@ -3,11 +3,12 @@
 //
 // One [Service] plays all parts of a node:
 //
-//	gateway of a login     Login          admit.go picks the binding; issue.go collects k endorsements
+//	gateway of a login     Login          admit.go picks the bindings; issue.go collects k endorsements
 //	member in a login      Endorse        endorse.go
 //	gateway of a request   Authenticate   verify.go
 //	holder                 Judge          verify.go
 //	revocation             Revoke         revoke.go sends a note; notes.go keeps them; notes_sync.go fetches missed ones
 //
+// claims.go and logout.go judge a JWT in both of the first two parts.
 // keyring.go keeps the keys of issuers, which fetch.go gets. restore.go ends all children at a restore.
 package login

@@ -4,12 +4,14 @@
  * @typedef {{authorization_url: string, token_url: string, client_id: string, scopes?: string[]}} Provider
  * @typedef {{cluster?: string, relay?: boolean, provider?: Provider}} Settings
  * @typedef {{prefix: string, verbs: string[]}} Rule
- * @typedef {{caller: string, name: string, role?: string, issuer?: string, binding?: string, rules: Rule[],
- *   expires: ?string}} Identity
- * @typedef {{id: string, name: string, role?: string, prefixes: string[], verbs: string[], expires: ?string}} Token
+ * @typedef {{caller: string, name: string, role?: string, roles?: string[], issuer?: string, binding?: string,
+ *   bindings?: string[], rules: Rule[], expires: ?string}} Identity
+ * @typedef {{id: string, name: string, role?: string, roles?: string[], prefixes: string[], verbs: string[],
+ *   expires: ?string}} Token
  * @typedef {{name: string, rules: Rule[]}} Role
  * @typedef {{name: string, kind: string, issuer: string}} Issuer
- * @typedef {{name: string, issuer: string, role: string, audiences: string[], claims: Record<string, string[]>}} Binding
+ * @typedef {{name: string, issuer: string, role: string, roles?: string[], audiences: string[],
+ *   claims: Record<string, string[]>, variables?: Record<string, string>}} Binding
  *
  * @typedef {{node: string, addr: string, state: string, sealed: boolean, whole: boolean, stalled: boolean,
  *   shards: number, holes: number, lag: number, disk_free_bytes: number, disk_floor_bytes: number, software: string,

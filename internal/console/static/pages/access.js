@@ -41,13 +41,19 @@ export function accessPage({ query, signal }) {
 
 /** @param {Identity} me */
 function identity(me) {
-  const login = me.binding && muted(`through ${me.issuer}/${me.binding}`);
+  const login =
+    me.binding && muted(`through ${(me.bindings ?? [me.binding]).map((name) => `${me.issuer}/${name}`).join(", ")}`);
   return facts([
     ["Name", div("chips", h("strong", {}, me.name), muted(h("code", {}, me.caller)), login)],
-    ["Role", me.role ?? muted("none")],
+    ["Role", roleNames(me) || muted("none")],
     ["Sign-in ends", session.settings.relay ? "with dsvctl ui" : expiry(me.expires)],
     ["Rights", rights(me.rules ?? [])],
   ]);
+}
+
+/** A node of an older release names only a single role. @param {{role?: string, roles?: string[]}} holder */
+function roleNames({ role, roles }) {
+  return roles?.join(", ") ?? role ?? "";
 }
 
 /** @param {Rule[]} rules */
@@ -93,7 +99,8 @@ async function tokens({ name, after }, signal) {
 }
 
 /** @param {Token} token */
-function tokenCells({ id, name, role, prefixes, verbs, expires }) {
+function tokenCells({ id, name, prefixes, verbs, expires, ...token }) {
+  const role = roleNames(token);
   return [
     div("titles", h("strong", {}, name), muted(h("code", {}, id))),
     role ? `role ${role}` : rights(prefixes.map((prefix) => ({ prefix, verbs }))),
@@ -127,8 +134,9 @@ async function policy(signal) {
       "Bindings",
       bindings.length > 0
         ? table(["Name", "Role", "Admits", ""], bindings, bindingCells)
-        : muted("None yet. A binding gives a role to certain logins of an issuer."),
+        : muted("None yet. A binding gives roles to certain logins of an issuer."),
       command("dsvctl binding create ISSUER/NAME --role ROLE --audience CLIENT_ID --group GROUP"),
+      command("dsvctl access logout --issuer ISSUER --name NAME"),
     ),
   ];
 }
@@ -149,10 +157,16 @@ function issuerCells({ name, kind, issuer }) {
 }
 
 /** @param {Binding} binding */
-function bindingCells({ name, issuer, role, audiences, claims }) {
+function bindingCells({ name, issuer, audiences, claims, variables, ...binding }) {
   const path = `${issuer}/${name}`;
   const conditions = Object.entries({ aud: audiences, ...claims }).map(([claim, values]) =>
     badge(`${claim}: ${values.join(" or ")}`),
   );
-  return [h("strong", {}, path), role, div("chips", conditions), change("Delete…", ["binding", "delete", path])];
+  const filled = Object.entries(variables ?? {}).map(([variable, claim]) => badge(`{${variable}} from ${claim}`));
+  return [
+    h("strong", {}, path),
+    roleNames(binding),
+    div("chips", conditions, filled),
+    change("Delete…", ["binding", "delete", path]),
+  ];
 }

@@ -1,0 +1,89 @@
+package main
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+func accessLogout(a *app) *cobra.Command {
+	var target auth.LogoutTarget
+	cmd := a.signed(&cobra.Command{
+		Use: "logout {--issuer ISSUER --name NAME | --accessor ACCESSOR}", Short: "End the logins of one caller, or one token",
+		Long: `End all logins of one caller with their child tokens, or one login or child by its
+accessor. Nobody else's end. NAME is the name that whoami, histories and the audit
+log show. If bindings name the caller by different claims, log out each name.
+
+JWTs that the issuer gave that caller before are refused from now on. Only the
+issuer can stop new ones: remove the person there first.
+
+If --addr names several nodes, two must confirm it, as for token revoke.`,
+		Example: "  dsvctl access logout --issuer sso --name bea@example.com",
+		Args:    args(0, 0),
+	}, func(cmd *cobra.Command, _ *client.Client, _ []string) error {
+		switch {
+		case target.Accessor == "" && (target.Issuer == "" || target.Name == ""):
+			return usage("give --issuer and --name, or --accessor")
+		case auth.IsID(target.Accessor):
+			return usage("that is the id of a token that an administrator has made: dsvctl token revoke " + target.Accessor)
+		case target.Accessor != "":
+			short, _, err := auth.ParseAccessor(target.Accessor)
+			if err != nil {
+				return err
+			}
+			target.Accessor = short
+		}
+		s, err := auth.LogoutSetting(target, 0)
+		if err != nil {
+			return err
+		}
+		if err := a.withSigner(func(sign signer) error { return a.putLogout(cmd.Context(), s, sign) }); err != nil {
+			return err
+		}
+		if target.Accessor == "" {
+			a.checkLoginName(cmd.Context(), target.Name)
+			a.note("a new JWT from the issuer logs in again: to stop that, remove the caller there")
+		}
+		return a.print(map[string]any{"logged_out": target}, func(w io.Writer) { output.Row(w, "logged out "+target.String()) })
+	})
+	f := cmd.Flags()
+	f.StringVar(&target.Issuer, "issuer", "", "name of the issuer through which the caller logs in")
+	f.StringVar(&target.Name, "name", "", "name of the caller")
+	f.StringVar(&target.Accessor, "accessor", "", "accessor of a login or a child token, as whoami shows it")
+	cmd.MarkFlagsMutuallyExclusive("accessor", "issuer")
+	cmd.MarkFlagsMutuallyExclusive("accessor", "name")
+	return cmd
+}
+
+// putLogout sends a first logout, and sends it again with the right revision if the cluster has earlier ones.
+func (a *app) putLogout(ctx context.Context, s *auth.Setting, sign signer) error {
+	err := a.administerConfirmed(ctx, s, sign)
+	if e := dsv.AsError(err); e != nil && e.Code == dsv.CodeVersionMismatch && e.Need > 0 {
+		s.Revision = uint64(e.Need)
+		return a.administerConfirmed(ctx, s, sign)
+	}
+	return err
+}
+
+// checkLoginName warns of a name that may be mistyped. Logins are not stored, so only the audit log knows their names.
+func (a *app) checkLoginName(ctx context.Context, name string) {
+	var page dsv.AuditEvents
+	c, err := a.observer().client()
+	if err == nil {
+		filter := dsv.AuditFilter{Caller: name, Operation: dsv.AuditLogin, Since: time.Now().Add(-auth.MaxTTL)}
+		page, err = c.AuditEvents(ctx, filter, "", 1)
+	}
+	switch {
+	case err != nil:
+		a.note("the name was not checked, since the audit log could not be read: it must be exactly as whoami shows it")
+	case len(page.Events) == 0:
+		a.note("warning: the audit log shows no login of that name in the last 24 hours: it must be exactly as whoami shows it")
+	}
+}

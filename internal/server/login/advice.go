@@ -1,0 +1,35 @@
+package login
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/jwt"
+)
+
+// adviceFor returns the way on for a claim that a binding refuses. It tells none of the values that the binding expects.
+func adviceFor(binding *auth.Binding, e *auth.ClaimError, t *jwt.Token) string {
+	missing := len(e.Got) == 0
+	pointer := "/" + strings.ReplaceAll(e.Claim, ".", "/")
+	mindsCase := func(c auth.Condition) bool {
+		return c.Claim == e.Claim && slices.ContainsFunc(e.Got, c.MindsDomainCase)
+	}
+	switch {
+	case e.Claim == "aud":
+		return "get a JWT for the binding's audience (DSV_AUDIENCE, or a person's --client-id), or give the binding this one with --audience"
+	case missing && auth.ClaimValues(t.Claims, pointer) != nil:
+		return "the JWT has it nested, so the binding must name it " + pointer
+	case missing && t.Text("_claim_names", e.Claim) != "":
+		return "the issuer has left out a list that is too long: have it send only the entries that the application needs"
+	case e.Claim == "email_verified":
+		return "verify the address at the issuer. If that never says so, the binding must use --group or --subject in place of --email"
+	case missing && (e.Claim == "groups" || e.Claim == "email"):
+		return "log in with the scope " + e.Claim + " (--scope), or have the issuer put the claim into its ID tokens"
+	case missing:
+		return "have the issuer send it, or change the binding"
+	case slices.ContainsFunc(binding.Conditions, mindsCase):
+		return "the binding was stored before level 6, and minds the letter case of the domain until dsvctl binding update"
+	}
+	return "dsvctl binding show " + binding.Path() + " tells an administrator what it accepts"
+}
