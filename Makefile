@@ -9,6 +9,7 @@ PKG ?= ./tests/integration ./tests/secrecy ./...
 # Two packages share each core, since many tests wait. `make lint` runs go vet, so go test need not.
 GOTEST := go test -vet=off -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
 FUZZTIME ?= 10000x
+SERVERS ?= postgres mysql mariadb redis valkey
 
 # What runs again on a real Kafka: all that speaks to the log.
 KAFKASUITE ?= ./internal/commitlog/... ./internal/operator/setup/... ./tests/bench/barelog ./tests/kafka ./tests/integration
@@ -170,6 +171,11 @@ test-stores: ## every store.driver on real servers, also killed, cut off and ful
 	DSV_TEST_STORES=1 $(if $(LONG),DSV_TEST_LONG=1) $(GOTEST) -count=1 $(TESTFLAGS) -parallel 10 ./tests/stores
 	$(if $(LONG),DSV_TEST_LONG=1) $(GOTEST) -count=1 -run Conformance ./internal/store/badger
 
+.PHONY: test-rotation
+test-rotation: ## passwords rotate on real servers while workers fail (root on Debian, micromamba); SERVERS=postgres runs one, LONG=1 also old releases
+	tests/stores/install.sh $(SERVERS)
+	DSV_TEST_ROTATION='$(SERVERS)' $(if $(LONG),DSV_TEST_LONG=1) $(GOTEST) -count=1 $(TESTFLAGS) ./tests/rotation
+
 .PHONY: test-s3
 test-s3: ## backups on a real S3 service; builds versitygw, unless VERSITYGW names it
 	tests/s3.sh
@@ -246,6 +252,10 @@ bench-scale: ## rates and memory with up to a million secrets, an idle node, and
 .PHONY: bench-audit
 bench-audit: ## reads in turn with the revision before the audit log, and queries of 10,000,000 records
 	tests/audit/bench.sh
+
+.PHONY: bench-rotation
+bench-rotation: ## a pass of dsvctl rotate over 1,000 random values, of which none is due
+	go test -vet=off -run '^$$' -bench . -benchtime 10x ./tests/rotation
 
 .PHONY: bench-datastore
 bench-datastore: ## up to a million identities, on every backend and in memory: docs/design/datastore-performance.md

@@ -104,10 +104,16 @@ var house = []row{
 	{pkg: "internal/cli/outfile", floor: leaf, outside: []string{"github.com/google/renameio/v2", "golang.org/x/sys/unix"}, why: "files with secrets, whole or not at all; differs by operating system"},
 	{pkg: "internal/cli/resolve", floor: backends, why: "the references of a template, looked up over the HTTP API"},
 	{pkg: "internal/cli/envplan", floor: installation, why: "what env encrypt, edit and diff store, replace and leave readable"},
-	{pkg: "internal/cli/run", floor: installation, users: []string{"cmd/dsvctl"}, why: "programs with secrets, and their supervision; differs by operating system"},
+	{pkg: "internal/cli/run", floor: installation, users: []string{"cmd/dsvctl", "internal/cli/rotate/command"}, why: "programs with secrets, and their supervision; differs by operating system"},
 	{pkg: "internal/cli/savedlogin", floor: installation, users: []string{"cmd/dsvctl"}, why: "the file of dsvctl login, and the renewal of its tokens"},
 	{pkg: "internal/cli/unseal", floor: installation, users: []string{"cmd/dsvctl"}, why: "a custodian's key, and the service that unseals with it"},
 	{pkg: "internal/cli/transfer", floor: transfers, users: []string{"cmd/dsvctl"}, why: "many secrets at once: import, copy and export"},
+	{pkg: "internal/cli/rotate", floor: transfers, users: []string{"cmd/dsvctl"}, why: "new passwords on a schedule, over the HTTP API"},
+	{pkg: "internal/cli/rotate/target", floor: leaf, why: "what rotation needs of a system that checks passwords; links no driver"},
+	{pkg: "internal/cli/rotate/postgres", floor: backends, users: []string{"internal/cli/rotate"}, why: "a target of rotation: knows no cluster"},
+	{pkg: "internal/cli/rotate/mysql", floor: backends, users: []string{"internal/cli/rotate"}, why: "a target of rotation: knows no cluster"},
+	{pkg: "internal/cli/rotate/redis", floor: backends, users: []string{"internal/cli/rotate"}, why: "a target of rotation: knows no cluster"},
+	{pkg: "internal/cli/rotate/command", floor: development, users: []string{"internal/cli/rotate"}, why: "a target of rotation: the user's own commands"},
 	{pkg: "internal/cli/migrate/vault", floor: development, why: "reads Vault's KV engines; knows no cluster of ours"},
 	{pkg: "internal/base/textfile", floor: ground, why: "text as editors save it, in UTF-8; every reader of a user's file needs that"},
 	{pkg: "internal/dotenv", floor: leaf, outside: []string{"github.com/go-json-experiment/json"}, why: "text in, text out; dsvctl uses it without a node"},
@@ -198,7 +204,7 @@ var house = []row{
 		why: "secrets out of backups, without a cluster: no node may be able to do that"},
 	{pkg: "internal/server/dev", floor: development, why: "a whole cluster in one process for `dsvnode dev` and tests: sets up, then runs the same nodes"},
 
-	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "client/spiffe", "internal/cli/output", "internal/cli/outfile", "internal/cli/terminal", "internal/cli/waiting", "internal/cli/resolve", "internal/cli/envplan", "internal/cli/run", "internal/cli/savedlogin", "internal/cli/unseal", "internal/cli/transfer", "internal/cli/migrate/vault", "internal/cli/oidc", "internal/cli/relay", "internal/cli/auditexport", "internal/cli/policyfile", "internal/dotenv", "internal/base/textfile", "internal/base/flags", "internal/base/parse", "internal/base/yamlfile", "internal/cli/secretfile", "internal/cli/render", "internal/cli/migrate", "internal/operator/bundle", "internal/operator/machine", "internal/operator/doctor", "internal/operator/setup", "internal/operator/backup", "internal/operator/backup/extract", "internal/people", "internal/auth", "internal/base/sleep", "internal/base/lists"},
+	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "client/spiffe", "internal/cli/output", "internal/cli/outfile", "internal/cli/terminal", "internal/cli/waiting", "internal/cli/resolve", "internal/cli/envplan", "internal/cli/rotate", "internal/cli/run", "internal/cli/savedlogin", "internal/cli/unseal", "internal/cli/transfer", "internal/cli/migrate/vault", "internal/cli/oidc", "internal/cli/relay", "internal/cli/auditexport", "internal/cli/policyfile", "internal/dotenv", "internal/base/textfile", "internal/base/flags", "internal/base/parse", "internal/base/yamlfile", "internal/cli/secretfile", "internal/cli/render", "internal/cli/migrate", "internal/operator/bundle", "internal/operator/machine", "internal/operator/doctor", "internal/operator/setup", "internal/operator/backup", "internal/operator/backup/extract", "internal/people", "internal/auth", "internal/base/sleep", "internal/base/lists"},
 		why: "what a user meets goes over the HTTP API; init is done before there is a cluster, unseal while it cannot open, and an administrator signs on his own machine"},
 	{pkg: "cmd/dsvnode", floor: commands, never: []string{"internal/store", "internal/shard", "internal/meta", "internal/server/coordinator", "internal/server/replica"},
 		why: "flags and environment -> a Config -> Run"},
@@ -218,6 +224,7 @@ var owners = map[string]string{
 	"go.etcd.io/etcd":                  "internal/store/etcd",
 	"github.com/go-sql-driver/mysql":   "internal/store/mysql",
 	"github.com/jackc/pgx":             "internal/store/postgres",
+	"github.com/gomodule/redigo":       "internal/cli/rotate/redis",
 	"modernc.org/sqlite":               "internal/store/sqlite",
 	"github.com/hashicorp/memberlist":  "internal/server/gossip",
 	"github.com/go-chi/chi":            "internal/server/api",
@@ -227,6 +234,8 @@ var owners = map[string]string{
 // lent names the packages of an owned module that one more package may use.
 var lent = map[string]string{
 	"github.com/minio/minio-go/v7/pkg/credentials": "internal/base/awscreds", // it links no client of S3
+	"github.com/jackc/pgx/v5/pgconn":               "internal/cli/rotate/postgres",
+	"github.com/go-sql-driver/mysql":               "internal/cli/rotate/mysql",
 }
 
 // within names the only packages of an owned module that even its owner uses.

@@ -160,7 +160,7 @@ func TestGuide(t *testing.T) {
 		typePage(t, exports, guide+"files.md", "first line\nsecond line\n", `password: "it: is #1"`)
 	})
 	t.Run("rotation", func(t *testing.T) {
-		typePage(t, exports, guide+"rotation.md", "accepts [first] []", "accepts [second] [first]", "accepts [second] []")
+		typePage(t, exports, guide+"rotation-by-hand.md", "accepts [first] []", "accepts [second] [first]", "accepts [second] []")
 	})
 	t.Run("import-export", func(t *testing.T) {
 		typePage(t, exports, guide+"import-export.md", "store/staging:STRIPE_KEY", "exporting 5 secrets")

@@ -58,7 +58,7 @@ func newRoot(a *app) *cobra.Command {
 	completes(root, "output", "table", "json", "yaml")
 	_ = root.RegisterFlagCompletionFunc("namespace", a.completeNamespaces) // the flag exists
 	addSection(root, "Secrets:",
-		secretCommand(a), runCommand(a), renderCommand(a), nsCommand(a), operationCommand(a),
+		secretCommand(a), runCommand(a), renderCommand(a), rotateCommand(a), nsCommand(a), operationCommand(a),
 		group("env", "Store what a .env file holds, and render it back", envRender(a), envEncrypt(a), envCheck(a), envDiff(a), envEdit(a)))
 	addSection(root, "Your login:", loginCommand(a), logoutCommand(a), whoamiCommand(a), uiCommand(a))
 	addSection(root, "Access and audit:",

@@ -99,7 +99,7 @@ func TestRules(t *testing.T) {
 // systemd rates the exposure of a unit from 0 to 100.
 func TestUnitsAreHardened(t *testing.T) {
 	needTools(t)
-	for _, unit := range []string{"dsvnode", "dsvkeeper", "dsv-audit-export", "dsv-backup@", "dsv-unseal@"} {
+	for _, unit := range []string{"dsvnode", "dsvkeeper", "dsv-audit-export", "dsv-backup@", "dsv-rotate", "dsv-unseal@"} {
 		out := run(t, exec.Command("systemd-analyze", "security", "--offline=true", "--threshold=20", "../../deploy/systemd/"+unit+".service"))
 		if strings.Contains(out, "ignoring") {
 			t.Errorf("systemd does not understand a line:\n%s", out)
@@ -136,6 +136,8 @@ func TestChart(t *testing.T) {
 		{[]string{three, image, "--set=keeper.metrics.from[0].podSelector.matchLabels.app=prometheus",
 			"--set=node.env[0].name=A,node.env[0].value=b,node.serviceAccountAnnotations.role=arn"},
 			[]string{`METRICS_LISTEN, value: ":8411"`, "prod-keeper-metrics", `{"name":"A","value":"b"}`, `annotations: {"role":"arn"}`}},
+		{[]string{three, image, "--set=rotation.secret=passwords"},
+			[]string{"minAvailable: 6", "name: prod-rotate", `secretName: "passwords"`, `,https://prod-n3.dsv.svc:9400"`}},
 		{[]string{four, image, "--set=keepers.threshold=3"}, []string{"minAvailable: 7"}},
 		{[]string{four, image, "--set=spiffe.volume.csi.driver=csi.spiffe.io,node.storageClass=fast,tolerations[0].key=vault,imagePullSecrets[0].name=x"},
 			[]string{"minAvailable: 6", "unix:///run/spiffe/spire-agent.sock", `storageClassName: "fast"`, `{"key":"vault"}`}},

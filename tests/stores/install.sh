@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
-# Installs those of etcd, PostgreSQL and MariaDB that are missing, from Debian. It needs root for that, and starts nothing.
+# Installs those of the named servers that are missing: etcd, postgres and mariadb from Debian, which are the default,
+# and mysql, redis and valkey from conda-forge, with micromamba. It needs root for that, and starts nothing.
 set -euo pipefail
 unpacked=/opt/dsv-test-servers # package servers looks here too
 PATH=$PATH:/usr/sbin:$unpacked/usr/bin
 
 has() { type "$@" >/dev/null 2>&1; }
 has_postgres() {
-	compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || compgen -G "$unpacked/usr/lib/postgresql/*/bin/initdb" >/dev/null
+	compgen -G "/usr/lib/postgresql/*/bin/$1" >/dev/null || compgen -G "$unpacked/usr/lib/postgresql/*/bin/$1" >/dev/null
 }
 apt_install() { DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends --no-upgrade "$@" >/dev/null; }
 dependencies() { apt-cache depends "$1" | awk -v wanted="$2" '$1 == "Depends:" && $2 ~ wanted { print $2 }'; }
@@ -17,15 +18,42 @@ unpack() {
 	(cd "$unpacked" && apt-get -qq -o APT::Sandbox::User=root download "$1" && dpkg -x "$1"_*.deb . && rm "$1"_*.deb)
 }
 
-if has etcd mariadbd mariadb-install-db && has_postgres; then
-	exit
-fi
-apt-get -qq update
-has etcd || unpack etcd-server
-has mariadbd mariadb-install-db || apt_install mariadb-server-core mariadb-client-core
-if ! has_postgres; then
+is_installed() {
+	case $1 in
+	etcd) has etcd ;;
+	postgres) has_postgres initdb && has_postgres psql ;;
+	mariadb) has mariadbd mariadb-install-db ;;
+	mysql | redis | valkey) test -d "$unpacked/$1-server/bin" ;;
+	*)
+		echo "$0: there is no server $1" >&2
+		exit 2
+		;;
+	esac
+}
+
+updated=
+update() {
+	[ -n "$updated" ] || apt-get -qq update
+	updated=1
+}
+
+install_postgres() {
+	local server package libraries
 	server=$(dependencies postgresql '^postgresql-[0-9]')
-	mapfile -t libraries < <(dependencies "$server" '^lib')
-	apt_install tzdata "${libraries[@]}"
-	unpack "$server"
-fi
+	for package in "$server" "${server/-/-client-}"; do
+		mapfile -t libraries < <(dependencies "$package" '^lib')
+		apt_install tzdata "${libraries[@]}"
+		unpack "$package"
+	done
+}
+
+(($# > 0)) || set -- etcd postgres mariadb
+for name; do
+	is_installed "$name" && continue
+	case $name in
+	etcd) update; unpack etcd-server ;;
+	postgres) update; install_postgres ;;
+	mariadb) update; apt_install mariadb-server-core mariadb-client-core ;;
+	*) (umask 022 && micromamba create -qy -p "$unpacked/$name-server" -c conda-forge "$name-server") ;;
+	esac
+done

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
@@ -15,14 +16,15 @@ import (
 // cell is the state of one line, as it was written before one event. Its methods end the test at an error.
 type cell struct {
 	*site
-	line    *line
-	written *event
-	name    string // of its namespace, and of its tokens and other settings
-	ns      dsv.Namespace
-	tokens  map[string]dsv.Secret // what write leaves for read
-	memo    string                // the same
-	counter counter
-	before  string // the answers
+	line      *line
+	written   *event
+	name      string // of its namespace, and of its tokens and other settings
+	ns        dsv.Namespace
+	tokens    map[string]dsv.Secret // what write leaves for read
+	memo      string                // the same
+	counter   counter
+	passwords sync.Map // of a target of rotation
+	before    string   // the answers
 }
 
 func newCell(s *site, l *line, name string, written *event) *cell {

@@ -53,6 +53,15 @@ backup:
   resources:
     requests: {cpu: 100m, memory: 128Mi}
 
+# A CronJob that rotates passwords: see docs/guide/rotation.md.
+rotation:
+  # The name of a Secret with the files rotate.yaml, token and ca.crt, and those that rotate.yaml names. Empty is off.
+  secret: ""
+  schedule: "*/5 * * * *"
+  image: "" # with dsvctl and a shell, for the target command; "" is the image above
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+
 # Of all pods.
 priorityClassName: ""
 tolerations: []

@@ -23,6 +23,12 @@ func New(tb testing.TB, name, parent string) *Server {
 		tb.Skip("this needs a database server: run make test-stores, or set DSV_TEST_STORES=1")
 	}
 	s, err := Start(tb.Context(), name, parent)
+	return s.owned(tb, err)
+}
+
+// owned takes the results of a start, and has the server end with the test.
+func (s *Server) owned(tb testing.TB, err error) *Server {
+	tb.Helper()
 	if err != nil {
 		tb.Fatal(err)
 	}

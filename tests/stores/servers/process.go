@@ -25,8 +25,12 @@ func giveAway(path string) error {
 	return os.Chown(path, nobody, nobody)
 }
 
-// program finds a program where Debian has it, and otherwise leaves it to PATH.
+// program finds a program where Debian or install.sh has it, and otherwise leaves it to PATH.
+// A name like "mysql-server/bin/mysqld" is of a package from conda-forge.
 func program(name string) string {
+	if strings.Contains(name, "/") && !filepath.IsAbs(name) {
+		return filepath.Join(unpacked, name)
+	}
 	for _, root := range []string{"/", unpacked} {
 		for _, dir := range []string{"usr/lib/postgresql/*/bin", "usr/sbin", "usr/bin"} {
 			if found, _ := filepath.Glob(filepath.Join(root, dir, name)); found != nil {

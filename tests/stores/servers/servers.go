@@ -1,5 +1,6 @@
 // Package servers runs real database servers for tests, drills and benchmarks: etcd with three members, PostgreSQL and
-// MariaDB. They listen on loopback, and demand TLS and a login. tests/stores/install.sh installs them.
+// MariaDB as stores, and the targets of rotation. They listen on loopback, and demand TLS and a login.
+// tests/stores/install.sh installs them.
 package servers
 
 import (
@@ -31,23 +32,28 @@ type Server struct {
 	dir      string
 	password string
 	members  []*member
+	admin    administrator // of a target; nil for a store
 }
 
 // Start sets up a server for a driver in a new directory under parent, and waits until it serves.
 // An empty parent is the directory for temporary files. Every user must be able to enter it.
 func Start(ctx context.Context, name, parent string) (*Server, error) {
+	setUps := map[string]func(*Server) error{"etcd": (*Server).setUpEtcd, "postgres": (*Server).setUpPostgres, "mysql": (*Server).setUpMariaDB}
+	return start(ctx, name, parent, setUps[name])
+}
+
+func start(ctx context.Context, name, parent string, setUp func(*Server) error) (*Server, error) {
 	dir, err := os.MkdirTemp(parent, "dsv-"+name+"-")
 	if err != nil {
 		return nil, err
 	}
 	s := &Server{Config: config.StoreConfig{Driver: name}, dir: dir, password: rand.Text()}
-	setUp := map[string]func() error{"etcd": s.setUpEtcd, "postgres": s.setUpPostgres, "mysql": s.setUpMariaDB}[name]
 	if setUp == nil {
 		return s, nil
 	}
 	err = s.writeCredentials()
 	if err == nil {
-		err = setUp()
+		err = setUp(s)
 	}
 	if err == nil {
 		err = s.Resume(ctx)
@@ -108,16 +114,33 @@ func (s *Server) Resume(ctx context.Context) error {
 				return err
 			}
 		}
-		db, err := s.Connect(ctx, "ready")
-		switch {
-		case err == nil:
-			return db.Close()
-		case errors.Is(err, driver.ErrUnfit):
+		err := s.ping(ctx)
+		if err == nil {
 			return nil
 		}
-		said, _ := os.ReadFile(s.path("log"))
+		said := s.Log()
 		return fmt.Errorf("%w; the server says:\n%s", err, said[max(0, len(said)-2000):])
 	})
+}
+
+func (s *Server) ping(ctx context.Context) error {
+	if s.admin != nil {
+		return s.Administer(ctx, "")
+	}
+	db, err := s.Connect(ctx, "ready")
+	switch {
+	case err == nil:
+		return db.Close()
+	case errors.Is(err, driver.ErrUnfit):
+		return nil
+	}
+	return err
+}
+
+// Log returns what the server has printed.
+func (s *Server) Log() string {
+	said, _ := os.ReadFile(s.path("log"))
+	return string(said)
 }
 
 // KillMember is kill -9 of one member, counted from 0.

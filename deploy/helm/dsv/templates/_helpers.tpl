@@ -8,3 +8,12 @@
   {{- end }}
   {{- $found }}
 {{- end }}
+
+{{- /* dsv.addresses takes the root. It is the DSV_ADDR of a client in the cluster. */}}
+{{- define "dsv.addresses" }}
+  {{- $addresses := list }}
+  {{- range .Values.nodes }}
+    {{- $addresses = append $addresses (printf "https://%s:%v" .host .ports.api) }}
+  {{- end }}
+  {{- join "," $addresses }}
+{{- end }}

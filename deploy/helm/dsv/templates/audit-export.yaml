@@ -3,10 +3,6 @@
 {{- $name := printf "%s-audit-export" $v.cluster.name }}
 {{- /* With the labels of a member, this pod would count in their disruption budget. */}}
 {{- $labels := dict "app.kubernetes.io/name" "dsv-audit-export" "app.kubernetes.io/instance" $v.cluster.name }}
-{{- $addresses := list }}
-{{- range $v.nodes }}
-  {{- $addresses = append $addresses (printf "https://%s:%v" .host .ports.api) }}
-{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -44,7 +40,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           env:
-            - {name: DSV_ADDR, value: {{ join "," $addresses | toJson }}}
+            - {name: DSV_ADDR, value: {{ include "dsv.addresses" . | toJson }}}
             - {name: DSV_CA, value: /etc/dsv/ca.crt}
             - {name: DSV_TOKEN, valueFrom: {secretKeyRef: {name: {{ toJson $v.auditExport.secret }}, key: token}}}
           volumeMounts:

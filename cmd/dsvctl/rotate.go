@@ -1,0 +1,155 @@
+package main
+
+import (
+	"cmp"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/rotate"
+)
+
+func rotateCommand(a *app) *cobra.Command {
+	var o rotate.Options
+	cmd := a.onRotationFile(&cobra.Command{
+		Use: "rotate FILE [NS:KEY...]", Short: "Give the secrets of a file new passwords when they are due",
+		Long: `Make one pass over the secrets of FILE, or over those that are named, and rotate
+each one that is due. Run it from a timer, on any number of machines.
+
+The published password always works, and the one before works until the next
+rotation. That rotation first waits for callers that have read no later version.
+
+The exit code is 6 if a secret has failed. docs/guide/rotation.md has the steps,
+and docs/reference/rotation.md the keys of the file.`,
+		Example: `  dsvctl rotate rotate.yaml
+  dsvctl rotate rotate.yaml shop/prod:DB --now
+  dsvctl rotate rotate.yaml --check`,
+	}, func(cmd *cobra.Command, c *client.Client, entries []rotate.Entry) error {
+		if o.Check && o.Now {
+			return usage("--check changes nothing, so it does not go with --now")
+		}
+		report, err := rotate.Run(cmd.Context(), c, entries, o)
+		if err != nil {
+			return err
+		}
+		err = a.print(report, func(w io.Writer) { rotationTable(w, report) })
+		return cmp.Or(err, cmd.Context().Err(), a.tellRotation(report))
+	})
+	cmd.Flags().BoolVar(&o.Now, "now", false, "rotate at once, and wait for no caller")
+	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "test the passwords and show what is due, but change nothing")
+	cmd.Flags().BoolVar(&o.Check, "check", false, "fail if a secret is overdue or stuck; change nothing, and ask no target")
+	cmd.AddCommand(rotateInit(a))
+	return cmd
+}
+
+func rotateInit(a *app) *cobra.Command {
+	var o rotate.InitOptions
+	cmd := a.onRotationFile(&cobra.Command{
+		Use: "init FILE [NS:KEY...]", Short: "Check the targets, and print the statements that set them up",
+		Long: `Store the first passwords of each secret, and test them at its target. If a
+database refuses them, print the statements that an administrator runs there.
+They have hashes, and no password. The next pass publishes the secret.
+
+A secret that has the password of one of the users keeps it. Run this again
+after a restore, or after somebody has changed a password by hand.`,
+		Example: "  dsvctl rotate init rotate.yaml shop/prod:DB | psql -U postgres",
+	}, func(cmd *cobra.Command, c *client.Client, entries []rotate.Entry) error {
+		report, err := rotate.Init(cmd.Context(), c, entries, o)
+		switch {
+		case err != nil:
+			return err
+		case a.set.Output == "table":
+			err = a.printStatements(report)
+		default:
+			err = a.print(report, nil)
+		}
+		return cmp.Or(err, cmd.Context().Err(), a.tellRotation(report))
+	})
+	cmd.Flags().BoolVar(&o.Reset, "reset", false, "replace all passwords; programs fail from the statements until the next pass")
+	cmd.Flags().BoolVar(&o.Abandon, "abandon", false, "give up an unfinished rotation; stop all workers first")
+	return cmd
+}
+
+// onRotationFile makes run the body of a command whose arguments are a file and some of its secrets.
+func (a *app) onRotationFile(cmd *cobra.Command, run func(*cobra.Command, *client.Client, []rotate.Entry) error) *cobra.Command {
+	cmd.Args = args(1, 1<<16)
+	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		entries, err := rotate.ReadFile(list[0])
+		if err != nil {
+			return err
+		}
+		secrets := make([]dsv.Path, len(list)-1)
+		for i, name := range list[1:] {
+			if secrets[i], err = a.path(name); err != nil {
+				return err
+			}
+		}
+		if entries, err = rotate.Select(entries, secrets); err != nil {
+			return err
+		}
+		return run(cmd, c, entries)
+	})
+}
+
+func stateText(r rotate.Result) string { return strings.ReplaceAll(r.State, "_", " ") }
+
+func rotationTable(w io.Writer, report rotate.Report) {
+	output.Row(w, "SECRET", "STATE", "VERSION", "NEXT")
+	for _, r := range report.Secrets {
+		output.Row(w, r.Secret, stateText(r), versionText(r.Version), output.When(r.Next))
+	}
+}
+
+// printStatements keeps standard output for the statements, so that it can be piped into a database's client.
+func (a *app) printStatements(report rotate.Report) error {
+	for _, r := range report.Secrets {
+		switch {
+		case r.Statements != "":
+			a.note("%s: run these statements as an administrator of %s, and then dsvctl rotate", r.Secret, strings.Join(r.Servers, ", "))
+			if err := a.data([]byte(r.Statements)); err != nil {
+				return err
+			}
+		case r.Error == "":
+			a.note("%s: ready", r.Secret)
+		}
+	}
+	return nil
+}
+
+// tellRotation notes what the table has no room for, and returns the exit code if a secret has failed.
+func (a *app) tellRotation(report rotate.Report) error {
+	if a.set.Output == "table" {
+		for _, r := range report.Secrets {
+			a.tellOfSecret(r)
+		}
+		for _, warning := range report.Warnings {
+			a.note("warning: %s", warning)
+		}
+	}
+	if slices.ContainsFunc(report.Secrets, func(r rotate.Result) bool { return r.Error != "" }) {
+		return exitError(exitDegraded)
+	}
+	return nil
+}
+
+func (a *app) tellOfSecret(r rotate.Result) {
+	consequence := "which ends with the next rotation"
+	if r.State == rotate.Rotated {
+		consequence = "which has ended now"
+	}
+	for _, use := range r.Readers {
+		a.note("warning: %s: %s has read version %d and no later one, last at %s. It may use that password, %s",
+			r.Secret, callerText(use.Caller, use.CallerName), use.Version, output.When(use.Last), consequence)
+	}
+	for _, warning := range r.Warnings {
+		a.note("warning: %s: %s", r.Secret, warning)
+	}
+	if r.Error != "" {
+		a.note("dsvctl: %s: %s", r.Secret, r.Error)
+	}
+}

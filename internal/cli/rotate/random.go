@@ -1,0 +1,53 @@
+package rotate
+
+import (
+	"context"
+	"errors"
+
+	"github.com/dsvault/dsv"
+)
+
+// rotateRandom rotates a value that no target checks. One conditional write is the whole rotation. Servers accept the
+// version before too, so that write ends the one before that. No value is read.
+func (j *job) rotateRandom(ctx context.Context) error {
+	found, err := j.client.Head(ctx, j.Secret, nil)
+	secret, err := j.currentOf(ctx, found, err)
+	var begin bool
+	var ending versions
+	switch {
+	case err != nil:
+	case secret.JSON:
+		err = errors.New("it has fields, which a random value would replace: rotate another secret")
+	case secret.isLive:
+		ending = versions{secret.Version - 1, secret.Version - 1}
+		begin, err = j.mayBegin(ctx, secret, secret.ValidFrom.Time, ending)
+	case secret.Version > 0:
+		err = j.findSuccessor(ctx)
+	case j.Check:
+		err = failAs(Overdue, "it has no value yet: check that a worker runs, and what it prints")
+	default:
+		begin, err = j.mayWrite(ctx)
+	}
+	if begin {
+		err = j.publish(ctx, secret, dsv.SecretOf([]byte(j.newPassword())), false)
+	}
+	if dsv.KindOf(err) == dsv.KindPrecondition {
+		err = j.findSuccessor(ctx)
+	}
+	if err == nil && j.Now {
+		j.mayBreakReaders(ctx, ending, forcedPatience)
+	}
+	return err
+}
+
+// findSuccessor looks again, and fails unless another worker has just given the secret a new value.
+func (j *job) findSuccessor(ctx context.Context) error {
+	found, err := j.client.Head(ctx, j.Secret, nil)
+	if isAbsent(err) {
+		return errDeleted
+	}
+	j.result.State = Rotated
+	j.result.Version = found.Version
+	j.result.Next = dsv.Time{Time: found.ValidFrom.Add(j.Every)}
+	return err
+}

@@ -1,0 +1,80 @@
+package rotate
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+)
+
+// How long a query of the audit log may take.
+const (
+	auditPatience  = 2 * time.Minute
+	forcedPatience = 6 * time.Second // The rotation is over by then, and a person waits.
+)
+
+// versions are those of a secret from first to last. If first is 0, there are none.
+type versions struct{ first, last uint64 }
+
+// mayBreakReaders puts the callers into the result whose newest version is one of ending. It reports whether to wait:
+// for them, or for an audit log that does not answer. What no wait can mend gets only a warning.
+func (j *job) mayBreakReaders(ctx context.Context, ending versions, patience time.Duration) bool {
+	if ending.first == 0 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	const unknown = "nobody can tell who still uses the password before the current one"
+	switch err := j.findReaders(ctx, ending); {
+	case err == nil:
+		return len(j.result.Readers) > 0
+	case dsv.KindOf(err) == dsv.KindDenied:
+		j.warn("%s: this token lacks the verb audit", unknown)
+		return false
+	default:
+		j.warn("%s: %v", unknown, err)
+		return !isAbsent(err) // A node of an early release has no such route.
+	}
+}
+
+func (j *job) findReaders(ctx context.Context, ending versions) error {
+	since, err := j.writtenAt(ctx, ending.first)
+	if err != nil {
+		return err
+	}
+	found, err := j.readsOf(ctx, j.Secret, since)
+	if err != nil {
+		return err
+	}
+	newest := map[string]dsv.AuditUse{}
+	for _, use := range found.Reads {
+		if use.Count > 0 && !use.Summed && use.Version > newest[use.Caller].Version {
+			newest[use.Caller] = use
+		}
+	}
+	maps.DeleteFunc(newest, func(_ string, use dsv.AuditUse) bool { return use.Version < ending.first || use.Version > ending.last })
+	if len(newest) > 0 && j.Target != nil {
+		// Whoever reads the record is a worker, and keeps no password. Without this answer, workers are named too.
+		workers, _ := j.readsOf(ctx, j.Record, since)
+		for _, use := range workers.Reads {
+			if use.Count > 0 && !use.Summed {
+				delete(newest, use.Caller)
+			}
+		}
+	}
+	j.result.Readers = slices.SortedFunc(maps.Values(newest), func(a, b dsv.AuditUse) int { return cmp.Compare(a.Caller, b.Caller) })
+
+	someAreSummed := slices.ContainsFunc(found.Reads, func(use dsv.AuditUse) bool { return use.Summed })
+	olderNodeHasAll := found.Gaps == nil && !found.ReadsCompleteSince.IsZero() // It does not set ReadsComplete.
+	if someAreSummed || !found.ReadsComplete && !olderNodeHasAll {
+		j.warn("the audit log is incomplete, so unknown callers may use the password before the current one: see dsvctl audit readers %s", j.Secret)
+	}
+	return nil
+}
+
+func (j *job) readsOf(ctx context.Context, p dsv.Path, since time.Time) (dsv.AuditReads, error) {
+	return j.client.AuditReads(ctx, dsv.AuditFilter{Namespace: p.NS.String(), Key: p.Key.String(), Since: since}, dsv.AuditByCaller)
+}

@@ -1,0 +1,151 @@
+// Package rotate gives secrets new passwords on a schedule, as a client of the cluster.
+//
+// A secret has the password that programs use. Its record is a second secret, which has the rotation that is under way
+// or was the last. A worker stores the new password in the record, sets it at the target, tests it, and then publishes
+// it in the secret. Both writes are conditional, so all workers apply the same change and need no lease.
+// docs/design/rotation.md has the argument.
+package rotate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+)
+
+// atOnce is how many secrets a pass works on at a time.
+const atOnce = 32
+
+// The states of a Result.
+const (
+	Current    = "current"    // nothing is due
+	Rotated    = "rotated"    // a new password was published during this pass
+	Waiting    = "waiting"    // for the Readers
+	Due        = "due"        // a pass would rotate it
+	Unfinished = "unfinished" // a rotation is under way
+	NeedsSetup = "needs_setup"
+	Overdue    = "overdue"
+	Stuck      = "stuck"
+	Failed     = "failed"
+)
+
+// Result says what became of one secret. It has no password.
+type Result struct {
+	Secret  string   `json:"secret"`
+	State   string   `json:"state"`
+	Version uint64   `json:"version,omitempty"`
+	Next    dsv.Time `json:"next,omitzero"` // when the next rotation begins; for Waiting, at the latest
+	// Readers are the callers whose newest version has the password that the rotation ends.
+	Readers    []dsv.AuditUse `json:"readers,omitempty"`
+	Statements string         `json:"statements,omitempty"` // that an administrator must run, for NeedsSetup
+	Servers    []string       `json:"servers,omitempty"`    // that those are for
+	Warnings   []string       `json:"warnings,omitempty"`
+	Error      string         `json:"error,omitempty"`
+}
+
+// Report is the outcome of a pass.
+type Report struct {
+	Secrets  []Result `json:"secrets"`
+	Warnings []string `json:"warnings,omitempty"` // about all of them
+}
+
+// Options of Run. The zero value rotates what is due.
+type Options struct {
+	Now    bool // Rotate once, whatever the schedule and the readers are.
+	DryRun bool // Change nothing.
+	Check  bool // Change nothing, ask no target, and fail what is overdue or stuck.
+}
+
+// Run makes one pass. A secret that fails has the cause in its Result, and stops no other.
+func Run(ctx context.Context, c *client.Client, entries []Entry, o Options) (Report, error) {
+	p := &pass{Options: o, client: c}
+	return p.each(ctx, entries, (*job).rotate)
+}
+
+// pass is what the jobs of one Run or Init share.
+type pass struct {
+	Options
+	client     *client.Client
+	noDueDates atomic.Bool // The cluster has refused one.
+}
+
+func (p *pass) changesNothing() bool { return p.DryRun || p.Check }
+
+func (p *pass) each(ctx context.Context, entries []Entry, do func(*job, context.Context) error) (Report, error) {
+	// Without this call, each secret would wait in turn for a cluster that is down.
+	if _, err := p.client.WhoAmI(ctx); err != nil && dsv.KindOf(err) != dsv.KindNotFound {
+		return Report{}, err
+	}
+	report := Report{Secrets: make([]Result, len(entries))}
+	var jobs errgroup.Group
+	jobs.SetLimit(atOnce)
+	for i := range entries {
+		jobs.Go(func() error {
+			j := &job{pass: p, Entry: &entries[i], result: &report.Secrets[i]}
+			*j.result = Result{Secret: j.Secret.String(), State: Current}
+			j.conclude(do(j, ctx))
+			return nil
+		})
+	}
+	_ = jobs.Wait() // Their errors are in the results.
+	if p.noDueDates.Load() {
+		report.Warnings = append(report.Warnings, "the cluster stores no due dates below level 6, so no list or alert shows "+
+			"a worker that has stopped. Monitor dsvctl rotate --check, or upgrade all nodes and run dsvctl log upgrade")
+	}
+	return report, nil
+}
+
+// job is the work of one pass on one secret.
+type job struct {
+	*pass
+	*Entry
+	result    *Result
+	passwords []string // all that it has seen
+}
+
+// stateError is a failure that has a state of its own.
+type stateError struct {
+	state string
+	error
+}
+
+func (e stateError) Unwrap() error { return e.error }
+
+func failAs(state, format string, list ...any) error {
+	return stateError{state, fmt.Errorf(format, list...)}
+}
+
+// conclude masks the passwords in an error, since a server or a command may repeat what it was sent.
+func (j *job) conclude(err error) {
+	if err == nil {
+		return
+	}
+	j.result.State = Failed
+	if e, ok := errors.AsType[stateError](err); ok {
+		j.result.State = e.state
+	}
+	j.result.Error = err.Error()
+	for _, password := range j.passwords {
+		if password != "" {
+			masks := strings.NewReplacer(password, "[secret]", strings.Trim(string(encode(password)), `"`), "[secret]")
+			j.result.Error = masks.Replace(j.result.Error)
+		}
+	}
+}
+
+func (j *job) warn(format string, list ...any) {
+	j.result.Warnings = append(j.result.Warnings, fmt.Sprintf(format, list...))
+}
+
+// newPassword draws one.
+func (j *job) newPassword() string {
+	password := j.Shape.draw()
+	j.passwords = append(j.passwords, password)
+	return password
+}

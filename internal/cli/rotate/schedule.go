@@ -1,0 +1,45 @@
+package rotate
+
+import (
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+// mayBegin reports whether to begin a rotation that ends the password of some versions. Only stored times count, so
+// a restart neither brings a rotation forward nor puts it off. The period runs from the last publication, so even a
+// late rotation leaves programs a whole period before the next.
+func (j *job) mayBegin(ctx context.Context, secret current, published time.Time, ending versions) (bool, error) {
+	now := time.Now()
+	next := published.Add(j.Every)
+	j.result.Next = dsv.Time{Time: next}
+	if !secret.Expires.IsZero() {
+		j.warn("it expires at %s, and its readers fail then unless it has rotated", output.When(secret.Expires))
+	}
+	switch {
+	case j.Check && now.After(j.dueDate(published)):
+		return false, failAs(Overdue, "it should have rotated at %s: check that a worker runs, and what it prints", output.When(j.result.Next))
+	case j.Now:
+	case now.Before(next):
+		j.keepDueDate(ctx, secret, published)
+		return false, nil
+	case j.Check:
+		j.result.State = Due
+		return false, nil
+	case j.mayBreakReaders(ctx, ending, auditPatience) && now.Before(next.Add(j.Wait)):
+		j.result.State = Waiting
+		j.result.Next = dsv.Time{Time: next.Add(j.Wait)}
+		j.keepDueDate(ctx, secret, published)
+		return false, nil
+	}
+	return j.mayWrite(ctx)
+}
+
+// mayWrite is the last check before a rotation that is due.
+func (j *job) mayWrite(ctx context.Context) (bool, error) {
+	j.result.State = Due
+	err := j.refuseTTL(ctx)
+	return err == nil && !j.changesNothing(), err
+}

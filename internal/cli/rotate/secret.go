@@ -1,0 +1,134 @@
+package rotate
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+)
+
+// dueTolerance is by how much a due date may differ from the schedule before a pass moves it.
+const dueTolerance = time.Minute
+
+// current is the last version of a rotated secret. Its Version is 0 if there has never been one.
+type current struct {
+	dsv.Found
+	isLive bool
+}
+
+func isAbsent(err error) bool {
+	return dsv.KindOf(err) == dsv.KindNotFound || dsv.KindOf(err) == dsv.KindGone
+}
+
+func ifVersion(version uint64) *client.WriteOptions { return &client.WriteOptions{IfVersion: &version} }
+
+// currentOf takes the results of a read. It tells a secret that was deleted from one that is yet to be created.
+func (j *job) currentOf(ctx context.Context, found dsv.Found, err error) (current, error) {
+	if !isAbsent(err) {
+		found.Value = dsv.Secret{}
+		j.result.Version = found.Version
+		return current{found, true}, err
+	}
+	history, err := j.client.History(ctx, j.Secret, nil)
+	if isAbsent(err) || len(history.Versions) == 0 && err == nil {
+		return current{}, nil
+	}
+	if err != nil {
+		return current{}, err
+	}
+	return current{Found: dsv.Found{Version: history.Versions[len(history.Versions)-1].Version}}, nil
+}
+
+// writtenAt returns when a version first became current.
+func (j *job) writtenAt(ctx context.Context, version uint64) (time.Time, error) {
+	history, err := j.client.History(ctx, j.Secret, nil)
+	if err != nil {
+		return time.Time{}, err
+	}
+	for _, v := range history.Versions {
+		if v.Version >= version && len(v.Intervals) > 0 {
+			return v.Intervals[0].From.Time, nil
+		}
+	}
+	return time.Time{}, fmt.Errorf("its history has no version %d: run dsvctl rotate init", version)
+}
+
+// refuseTTL fails if a limit would let the secret or its record expire. A worker that stops would then cause an outage.
+func (j *job) refuseTTL(ctx context.Context) error {
+	for _, p := range []dsv.Path{j.Secret, j.Record} {
+		if p.NS.IsZero() {
+			continue
+		}
+		own, err := j.client.Metadata(ctx, p, nil)
+		limits := own.Effective
+		if isAbsent(err) {
+			var inherited dsv.NamespaceLimits
+			inherited, err = j.client.Limits(ctx, p.NS, nil)
+			limits = inherited.Effective
+		}
+		if err != nil && !isAbsent(err) {
+			return err
+		}
+		if limits.TTLSeconds > 0 {
+			return fmt.Errorf("a TTL limit would let %s expire if the workers stop: lift it with dsvctl secret limits or dsvctl ns limits, and --ttl 0", p)
+		}
+	}
+	return nil
+}
+
+// renewedBy is the label that keeps the alert quiet until the due date has passed.
+func renewedBy() dsv.Labels {
+	labels, _ := dsv.LabelsOf(map[string]string{dsv.RenewedByLabel: "dsvctl-rotate"}) // The label is well-formed.
+	return labels
+}
+
+// publish writes the version after last, unless another worker has. It leaves out what the cluster's level lacks.
+func (j *job) publish(ctx context.Context, last current, value dsv.Secret, isJSON bool) error {
+	defer value.Wipe()
+	bare := ifVersion(0)
+	if last.isLive {
+		bare = ifVersion(last.Version)
+	}
+	marked := *bare
+	marked.JSON = isJSON
+	marked.IfLastVersion = &last.Version
+	dated := marked
+	dated.Due = j.dueDate(time.Now())
+	dated.Metadata = &dsv.MetadataChange{Labels: renewedBy()}
+
+	written, err := j.client.Put(ctx, j.Secret, value, &dated)
+	for _, fewer := range []*client.WriteOptions{&marked, bare} {
+		if dsv.KindOf(err) == dsv.KindInvalid { // Nothing was written.
+			written, err = j.client.Put(ctx, j.Secret, value, fewer)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if written.Due.IsZero() {
+		j.noDueDates.Store(true)
+	}
+	j.result.State = Rotated
+	j.result.Version = written.Version
+	j.result.Next = dsv.Time{Time: written.ValidFrom.Add(j.Every)}
+	return nil
+}
+
+// keepDueDate gives a secret the due date of its schedule, after an upgrade, an edit or a change of the file.
+func (j *job) keepDueDate(ctx context.Context, secret current, published time.Time) {
+	due := j.dueDate(published)
+	isRight := secret.Due.Sub(due).Abs() <= dueTolerance
+	if isRight || j.changesNothing() || j.noDueDates.Load() {
+		return
+	}
+	change := dsv.MetadataChange{Due: &dsv.Time{Time: due}, Labels: renewedBy()}
+	switch _, err := j.client.SetMetadata(ctx, j.Secret, change, ifVersion(secret.Version)); {
+	case err == nil, dsv.KindOf(err) == dsv.KindPrecondition: // A newer version brings its own date.
+	case dsv.KindOf(err) == dsv.KindInvalid:
+		j.noDueDates.Store(true)
+	default:
+		j.warn("its due date is not set: %v", err)
+	}
+}

@@ -1,0 +1,164 @@
+package rotate
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/rotate/target"
+)
+
+// recordFormat changes if a worker of an earlier release would misread a record.
+const recordFormat = 1
+
+// record is the value of a secret's record. The secret tells whether its rotation is finished.
+type record struct {
+	Format int               `json:"format"`
+	Base   uint64            `json:"base"`          // the version of the secret before the first one with To
+	From   target.Credential `json:"from,omitzero"` // stays valid until the next rotation
+	To     target.Credential `json:"to"`
+	Old    string            `json:"old,omitempty"`   // the password that this rotation ends
+	Since  uint64            `json:"since,omitempty"` // the first version with From; 0 if none has it
+	Setup  bool              `json:"setup,omitempty"` // Init wrote it, so version Base may have any value.
+}
+
+// valid returns the credentials that work once the rotation is finished.
+func (r record) valid() []target.Credential {
+	return slices.DeleteFunc([]target.Credential{r.To, r.From}, target.Credential.IsZero)
+}
+
+// ending returns the versions whose password the rotation after r ends.
+func (r record) ending() versions { return versions{r.Since, r.Base} }
+
+// state is what one look at the cluster has found.
+type state struct {
+	record record    // zero if there is none that fits the file
+	stored dsv.Found // the record's version, without its value
+
+	secret    current
+	published target.Credential
+	fields    map[string]json.RawMessage // of the secret, which a rotation keeps
+}
+
+func (s *state) isFinished() bool { return !s.published.IsZero() && s.published == s.record.To }
+
+func (s *state) isPending() bool {
+	startsHere := s.record.Setup || s.secret.isLive && s.published == s.record.From
+	return !s.record.To.IsZero() && !s.isFinished() && s.secret.Version == s.record.Base && startsHere
+}
+
+// sameAs reports whether nobody has written between two looks.
+func (s *state) sameAs(other *state) bool {
+	return s.stored.Version == other.stored.Version && s.secret.Version == other.secret.Version
+}
+
+// look reads the record, and then the secret.
+func (j *job) look(ctx context.Context) (s *state, err error) {
+	s = &state{}
+	if s.record, s.stored, err = j.readRecord(ctx); err != nil {
+		return nil, err
+	}
+	found, err := j.client.Get(ctx, j.Secret, nil)
+	defer found.Value.Wipe()
+	if s.secret, err = j.currentOf(ctx, found, err); err != nil || !s.secret.isLive {
+		return s, err
+	}
+	err = s.parse(found, len(j.Target.Users()) > 0)
+	j.passwords = append(j.passwords, s.published.Password)
+	return s, err
+}
+
+// readRecord takes no record that names other users than the file does, so no writer can point a worker at them.
+func (j *job) readRecord(ctx context.Context) (r record, found dsv.Found, err error) {
+	found, err = j.client.Get(ctx, j.Record, nil)
+	defer found.Value.Wipe()
+	switch {
+	case isAbsent(err):
+		return record{}, found, nil
+	case err != nil:
+		return record{}, found, err
+	case json.Unmarshal(found.Value.Reveal(), &r) != nil || r.Format < recordFormat:
+		return record{}, found, fmt.Errorf("%s is no record of a rotation: delete it, or choose another namespace with the key records", j.Record)
+	case r.Format > recordFormat:
+		return record{}, found, fmt.Errorf("a later release has written the record %s: upgrade dsvctl", j.Record)
+	}
+	j.passwords = append(j.passwords, r.From.Password, r.To.Password, r.Old)
+	if !j.isOurs(r.To) || !r.From.IsZero() && r.From.Username != j.userAfter(r.To.Username) {
+		return record{}, found, nil
+	}
+	return r, found, nil
+}
+
+func (j *job) isOurs(c target.Credential) bool {
+	users := j.Target.Users()
+	return !c.IsZero() && (slices.Contains(users, c.Username) || len(users) == 0 && c.Username == "")
+}
+
+// userAfter returns whose turn it is after a user, or the first user after a stranger.
+func (j *job) userAfter(user string) string {
+	users := j.Target.Users()
+	if len(users) == 0 {
+		return ""
+	}
+	return users[(slices.Index(users, user)+1)%len(users)]
+}
+
+// store writes the next record, unless another worker has written one since s was read.
+func (j *job) store(ctx context.Context, s *state, r record) error {
+	r.Format = recordFormat
+	value := dsv.SecretOf(encode(r))
+	defer value.Wipe()
+	written, err := j.client.Put(ctx, j.Record, value, ifVersion(s.stored.Version))
+	if err != nil {
+		return err
+	}
+	s.record = r
+	s.stored = dsv.Found{Version: written.Version, ValidFrom: written.ValidFrom}
+	return nil
+}
+
+// parse reads a value with the fields username and password, or a bare password.
+func (s *state) parse(found dsv.Found, hasUsers bool) error {
+	value := found.Value.Reveal()
+	if !hasUsers {
+		if found.JSON || !utf8.Valid(value) {
+			return errors.New("it has fields or is not text, and a target without users would replace it with a bare password")
+		}
+		s.published.Password = string(value)
+		return nil
+	}
+	if !utf8.Valid(value) || json.Unmarshal(value, &s.fields) != nil {
+		return errors.New("it is no JSON object, and the fields username and password would break its readers: rotate a new secret")
+	}
+	_ = json.Unmarshal(s.fields["username"], &s.published.Username) // A field that is missing stays empty.
+	_ = json.Unmarshal(s.fields["password"], &s.published.Password)
+	return nil
+}
+
+// next returns the value that finishes the rotation.
+func (s *state) next() (value dsv.Secret, isJSON bool) {
+	to := s.record.To
+	if to.Username == "" {
+		return dsv.SecretOf([]byte(to.Password)), false
+	}
+	fields := map[string]json.RawMessage{}
+	maps.Copy(fields, s.fields)
+	fields["username"] = encode(to.Username)
+	fields["password"] = encode(to.Password)
+	return dsv.SecretOf(encode(fields)), true
+}
+
+// encode is json.Marshal for values that cannot fail, without escapes for HTML.
+func encode(v any) []byte {
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(v)
+	return bytes.TrimSuffix(text.Bytes(), []byte("\n"))
+}

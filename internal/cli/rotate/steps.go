@@ -1,0 +1,224 @@
+package rotate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/rotate/target"
+)
+
+const (
+	// maxLooks bounds how often a job begins anew because other workers have moved on.
+	maxLooks = 6
+	// firstPause is between the first two tests of a new password. It doubles, since failed logins can lock a user.
+	firstPause = 250 * time.Millisecond
+)
+
+var (
+	errNoRecord  = failAs(NeedsSetup, "it has no record for these users: run dsvctl rotate init")
+	errDeleted   = failAs(Stuck, "it is deleted or has expired: undelete it, or take it out of the file")
+	errChanged   = failAs(Stuck, "somebody else has changed its password, or it was restored: run dsvctl rotate init")
+	errOvertaken = errors.New("another worker has begun a later rotation")
+)
+
+func (j *job) rotate(ctx context.Context) error {
+	if j.Target == nil {
+		return j.rotateRandom(ctx)
+	}
+	var first *state
+	var ending versions
+	err := j.untilSettled(ctx, func(s *state) error {
+		if first == nil {
+			first = new(*s)
+		}
+		switch {
+		case s.isPending():
+			return j.resume(ctx, s)
+		case s.isFinished() && s.published != first.published: // Another worker has rotated it, and once is enough.
+			j.result.State = Rotated
+			j.result.Next = dsv.Time{Time: s.secret.ValidFrom.Add(j.Every)}
+			return nil
+		case s.isFinished():
+			ending = s.record.ending()
+			return j.beginIfDue(ctx, s)
+		case s.record.To.IsZero():
+			return errNoRecord
+		case !s.secret.isLive:
+			return errDeleted
+		}
+		return errChanged
+	})
+	if err == nil && j.Now {
+		j.mayBreakReaders(ctx, ending, forcedPatience)
+	}
+	return err
+}
+
+// untilSettled repeats a step that fails while others write. Their writes explain a lost condition, a password that
+// has ended, and a record and a secret that do not fit. A write of unknown outcome shows in the same way.
+func (j *job) untilSettled(ctx context.Context, step func(*state) error) error {
+	s, err := j.look(ctx)
+	for looks := 1; err == nil; looks++ {
+		if err = step(s); err == nil || looks == maxLooks {
+			break
+		}
+		again, lookErr := j.look(ctx)
+		if lookErr != nil || again.sameAs(s) {
+			break
+		}
+		s = again
+		err = nil
+		j.result.Warnings = nil
+	}
+	return err
+}
+
+// beginIfDue tests what a finished rotation has published, and then makes the next one if it is time.
+func (j *job) beginIfDue(ctx context.Context, s *state) error {
+	published, err := j.publishedAt(ctx, s)
+	if err == nil && !j.Check {
+		err = j.testFinished(ctx, s.record)
+	}
+	if err != nil {
+		return err
+	}
+	if begin, err := j.mayBegin(ctx, s.secret, published, s.record.ending()); !begin {
+		return err
+	}
+	next := record{
+		Base:  s.secret.Version,
+		From:  s.published,
+		To:    target.Credential{Username: j.userAfter(s.published.Username), Password: j.newPassword()},
+		Old:   s.record.From.Password,
+		Since: s.record.Base + 1,
+	}
+	if err := j.store(ctx, s, next); err != nil {
+		return err
+	}
+	return j.finish(ctx, s)
+}
+
+// publishedAt returns since when the secret has its password. An edit of its other fields does not restart the period.
+func (j *job) publishedAt(ctx context.Context, s *state) (time.Time, error) {
+	if s.secret.Version <= s.record.Base+1 {
+		return s.secret.ValidFrom.Time, nil
+	}
+	return j.writtenAt(ctx, s.record.Base+1)
+}
+
+// testFinished also tests the idle user of a setup, whom the administrator may not have created yet.
+func (j *job) testFinished(ctx context.Context, r record) error {
+	if r.Setup {
+		return j.testAll(ctx, r.valid()...)
+	}
+	return j.testAll(ctx, r.To)
+}
+
+// testAll tests credentials that ought to work.
+func (j *job) testAll(ctx context.Context, all ...target.Credential) error {
+	for _, c := range all {
+		err := j.test(ctx, c)
+		if errors.Is(err, target.ErrRefused) {
+			return failAs(NeedsSetup, "%w. Run dsvctl rotate init, and the statements that it prints", err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (j *job) test(ctx context.Context, c target.Credential) error {
+	return j.atTarget(ctx, func(ctx context.Context) error { return j.Target.Test(ctx, c) })
+}
+
+// atTarget gives a step the entry's timeout.
+func (j *job) atTarget(ctx context.Context, step func(context.Context) error) error {
+	limited, cancel := context.WithTimeout(ctx, j.Timeout)
+	defer cancel()
+	err := step(limited)
+	if err != nil && ctx.Err() == nil && limited.Err() != nil {
+		return fmt.Errorf("after the timeout of %v: %w", j.Timeout, err)
+	}
+	return err
+}
+
+// resume goes on with a rotation that a worker has begun.
+func (j *job) resume(ctx context.Context, s *state) error {
+	j.result.State = Unfinished
+	switch {
+	case j.Check && time.Since(s.stored.ValidFrom.Time) > j.Grace:
+		return failAs(Stuck, "a rotation began at %s and is not finished: see what dsvctl rotate prints", output.When(s.stored.ValidFrom))
+	case j.changesNothing():
+		return nil
+	}
+	if err := j.refuseTTL(ctx); err != nil {
+		return err
+	}
+	return j.finish(ctx, s)
+}
+
+// finish makes the stored password work at every address, and then publishes it.
+func (j *job) finish(ctx context.Context, s *state) error {
+	var err error
+	if db, ok := j.Target.(target.Database); ok && s.record.Setup {
+		err = j.verifySetup(ctx, db, s.record.valid())
+	} else {
+		err = j.apply(ctx, s.record)
+	}
+	if err != nil {
+		return err
+	}
+	value, isJSON := s.next()
+	return j.publish(ctx, s.secret, value, isJSON)
+}
+
+func (j *job) verifySetup(ctx context.Context, db target.Database, valid []target.Credential) error {
+	if err := j.testAll(ctx, valid...); err != nil {
+		return err
+	}
+	return j.inspect(ctx, db, valid)
+}
+
+func (j *job) inspect(ctx context.Context, db target.Database, valid []target.Credential) error {
+	return j.atTarget(ctx, func(ctx context.Context) error { return db.Inspect(ctx, valid) })
+}
+
+// apply sets the password of a record, and waits until it works.
+func (j *job) apply(ctx context.Context, r record) error {
+	change := target.Change{Secret: j.Secret.String(), Base: r.Base, From: r.From, To: r.To, Old: r.Old}
+	change.Wanted = func(ctx context.Context) error {
+		// Values are compared, since a restore uses the numbers of versions again.
+		stored, _, err := j.readRecord(ctx)
+		if err == nil && stored != r {
+			return errOvertaken
+		}
+		return err
+	}
+	err := j.atTarget(ctx, func(ctx context.Context) error { return j.Target.Set(ctx, change) })
+	if errors.Is(err, target.ErrRefused) { // Another worker has set it, or the target has lost both passwords.
+		return j.testAll(ctx, r.To)
+	}
+	if err != nil {
+		return fmt.Errorf("the new password is not set: %w", err)
+	}
+	if err := j.atTarget(ctx, func(ctx context.Context) error { return j.await(ctx, change) }); err != nil {
+		return fmt.Errorf("the new password does not work yet: %w", err)
+	}
+	return nil
+}
+
+// await tests until the change has reached every replica and proxy.
+func (j *job) await(ctx context.Context, c target.Change) error {
+	for pause := firstPause; ; pause *= 2 {
+		err := j.Target.Test(ctx, c.To)
+		if err == nil || !sleep.For(ctx, pause) || errors.Is(c.Wanted(ctx), errOvertaken) {
+			return err
+		}
+	}
+}

@@ -1,0 +1,152 @@
+package target
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/textfile"
+)
+
+// LockTimeout is how long a server lets a silent worker keep the lock on a user. It then ends that connection.
+const LockTimeout = 5 * time.Second
+
+// Server has the keys of a rotation file that say how to reach a database.
+type Server struct {
+	Addresses  []string `yaml:"addresses"`
+	TLS        *bool    `yaml:"tls"` // nil is true
+	CA         string   `yaml:"ca"`
+	Cert       string   `yaml:"cert"`
+	Key        string   `yaml:"key"`
+	ServerName string   `yaml:"server_name"`
+}
+
+// Complete checks the keys, gives each address a port, and makes the names of files relative to dir.
+// Like all checks of keys, it returns a *dsv.Error whose Field is the key.
+func (s *Server) Complete(dir string, defaultPort int) error {
+	switch {
+	case len(s.Addresses) == 0:
+		return dsv.Invalid("addresses", "is missing: give a list like [db.example.com]")
+	case (s.Cert == "") != (s.Key == ""):
+		return dsv.Invalid("cert", "and key go together: give both or neither")
+	case s.isPlain() && s.CA+s.Cert+s.ServerName != "":
+		return dsv.Invalid("tls", "is false, so ca, cert, key and server_name have no effect: remove them")
+	}
+	for i, address := range s.Addresses {
+		host, port, err := net.SplitHostPort(address)
+		if err != nil {
+			host = strings.Trim(address, "[]")
+			port = strconv.Itoa(defaultPort)
+		}
+		number, err := strconv.ParseUint(port, 10, 16)
+		isName := host != "" && !strings.ContainsAny(host, ":/@, \t\n")
+		if err != nil || number == 0 || !isName && net.ParseIP(host) == nil {
+			return dsv.Invalid(fmt.Sprintf("addresses[%d]", i), "must be HOST or HOST:PORT")
+		}
+		s.Addresses[i] = net.JoinHostPort(host, strconv.FormatUint(number, 10))
+	}
+	for _, file := range []*string{&s.CA, &s.Cert, &s.Key} {
+		*file = InDir(dir, *file)
+	}
+	return nil
+}
+
+// InDir returns the file that a rotation file in dir means by a name.
+func InDir(dir, name string) string {
+	if name == "" || filepath.IsAbs(name) {
+		return name
+	}
+	return filepath.Join(dir, name)
+}
+
+func (s *Server) isPlain() bool { return s.TLS != nil && !*s.TLS }
+
+// Endpoints implements a part of Database.
+func (s *Server) Endpoints() []string { return s.Addresses }
+
+// Each calls do for one address after the other, and names the address in the first error.
+func (s *Server) Each(do func(address string) error) error {
+	for _, address := range s.Addresses {
+		if err := do(address); err != nil {
+			return fmt.Errorf("%s: %w", address, err)
+		}
+	}
+	return nil
+}
+
+// TLSFor returns the settings of a connection to an address, or nil for one without TLS.
+func (s *Server) TLSFor(address string) (*tls.Config, error) {
+	if s.isPlain() {
+		return nil, nil
+	}
+	config := &tls.Config{ServerName: s.ServerName, MinVersion: tls.VersionTLS12}
+	if config.ServerName == "" {
+		config.ServerName, _, _ = net.SplitHostPort(address)
+	}
+	if s.CA != "" {
+		text, err := textfile.Read(s.CA)
+		if err != nil {
+			return nil, err
+		}
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(textfile.PEM(text)) {
+			return nil, fmt.Errorf("%s has no certificate in PEM", s.CA)
+		}
+	}
+	if s.Cert != "" {
+		pair, err := tls.LoadX509KeyPair(s.Cert, s.Key)
+		if err != nil {
+			return nil, fmt.Errorf("%s and %s: %w", s.Cert, s.Key, err)
+		}
+		config.Certificates = []tls.Certificate{pair}
+	}
+	return config, nil
+}
+
+// SQL has the keys that all SQL databases share. Changes go to the first address. The others are replicas and proxies.
+type SQL struct {
+	Server   `yaml:",inline"`
+	Database string   `yaml:"database"`
+	Pair     []string `yaml:"users"`
+	Role     string   `yaml:"role"` // has the rights of both users
+}
+
+// Complete is Server.Complete for all keys. The database takes names of up to longest bytes.
+func (s *SQL) Complete(dir string, defaultPort, longest int) error {
+	switch {
+	case len(s.Pair) != 2 || s.Pair[0] == s.Pair[1]:
+		return dsv.Invalid("users", "must name two users who take turns, like [app_a, app_b]")
+	case slices.Contains(s.Pair, s.Role):
+		return dsv.Invalid("role", "is one of the users: name a third role, which has the rights of both")
+	}
+	for _, name := range [][2]string{{"users[0]", s.Pair[0]}, {"users[1]", s.Pair[1]}, {"role", s.Role}} {
+		if err := CheckName(name[0], name[1], longest); err != nil {
+			return err
+		}
+	}
+	return s.Server.Complete(dir, defaultPort)
+}
+
+// Users implements a part of Target.
+func (s *SQL) Users() []string { return s.Pair }
+
+// CheckName refuses a name that a server would cut short, or that a printed statement could not show.
+func CheckName(key, name string, longest int) error {
+	switch {
+	case name == "":
+		return dsv.Invalid(key, "is missing")
+	case len(name) > longest:
+		return dsv.Invalid(key, fmt.Sprintf("is longer than %d bytes", longest))
+	case strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }):
+		return dsv.Invalid(key, "has a character that cannot be printed")
+	}
+	return nil
+}

@@ -1,0 +1,61 @@
+// Package target says what rotation needs of a system that checks passwords. It links no driver.
+package target
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+// Credential is a password and its user. A target without users leaves Username empty.
+type Credential struct {
+	Username string `json:"username,omitempty"`
+	Password string `json:"password"`
+}
+
+// Format masks the password.
+func (c Credential) Format(w fmt.State, _ rune) { fmt.Fprintf(w, "the password of %q", c.Username) }
+
+// IsZero reports whether c has no password.
+func (c Credential) IsZero() bool { return c.Password == "" }
+
+// Change is one rotation. Any number of workers may apply the same one, also long after it is over.
+type Change struct {
+	Secret string     `json:"secret"`
+	Base   uint64     `json:"base"`          // the version of the secret that has From
+	From   Credential `json:"from,omitzero"` // must stay valid
+	To     Credential `json:"to"`
+	Old    string     `json:"old,omitempty"` // the password that this change ends, if one is known
+
+	// Wanted fails once a later change has begun. A target that has no conditional change calls it under a lock.
+	Wanted func(context.Context) error `json:"-"`
+}
+
+// ErrRefused is in the error of a server that has answered, and does not accept a password.
+var ErrRefused = errors.New("the login is refused")
+
+// Refused marks a server's error as a refusal.
+func Refused(err error) error { return fmt.Errorf("%w: %w", ErrRefused, err) }
+
+// Target is a system whose passwords rotate.
+type Target interface {
+	// Users returns two users who take turns, one user who has two passwords, or none for a bare value.
+	Users() []string
+	// Set makes c.To valid and ends c.Old. It must be repeatable, and should change nothing if it comes after a
+	// later change. It may return ErrRefused if c.Old has ended already.
+	Set(ctx context.Context, c Change) error
+	// Test logs in on a new connection to each address.
+	Test(ctx context.Context, c Credential) error
+}
+
+// Database is a target whose users an administrator creates. Rotation itself cannot give them their first passwords.
+type Database interface {
+	Target
+	// Endpoints returns the addresses of its servers, each as host:port.
+	Endpoints() []string
+	// Statements returns what an administrator runs so that all of valid work. Of those, refused do not work yet.
+	// The text has hashes, and no password.
+	Statements(valid, refused []Credential) string
+	// Inspect checks what else rotation relies on, once all of valid work.
+	Inspect(ctx context.Context, valid []Credential) error
+}
