@@ -171,6 +171,23 @@ func Newest(tx store.Txn, p dsv.Partition, path dsv.Path) (Version, bool, error)
 	return v, ok, err
 }
 
+// IsPlain reports whether a secret has a last version, live or not, that is not marked as JSON.
+func IsPlain(tx store.Txn, p dsv.Partition, path dsv.Path) (bool, error) {
+	s, _, err := LookupSecret(tx, p, path)
+	if err != nil {
+		return false, err
+	}
+	return isPlain(tx, p, path, s)
+}
+
+func isPlain(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.SecretRow) (bool, error) {
+	if LastPublic(s) == 0 {
+		return false, nil
+	}
+	v, _, err := get[metapb.VersionRow](tx, versionKey(p, path, s.GetLastVersion()))
+	return !v.GetJson(), err
+}
+
 // AsOf returns the version that was current at time t, destroyed or not; false
 // if none was. The answer is final for t below the head's T.
 func AsOf(tx store.Txn, p dsv.Partition, path dsv.Path, t int64) (Version, bool, error) {

@@ -36,4 +36,6 @@ const (
 	TrimmedDestroysLevel = 6
 	// DueLevel is the level from which a version may have a due date, and a result tells what a write has replaced.
 	DueLevel = 6
+	// IfPlainLevel is the level from which a write may depend on whether its secret is plain.
+	IfPlainLevel = 6
 )

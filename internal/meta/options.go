@@ -43,6 +43,8 @@ func (p *Prepare) NeedsDueLevel() bool { return slices.ContainsFunc(p.Msg.GetOps
 
 func hasDue(op *metapb.Op) bool { return op.GetOptions() != nil && op.GetOptions().DueUs != nil }
 
+func hasIfPlain(op *metapb.Op) bool { return op.GetOptions() != nil && op.GetOptions().IfPlain != nil }
+
 func (p *Prepare) hasNewOp() bool {
 	isNew := func(op *metapb.Op) bool { return op.GetKind() > metapb.OpKind_KEEP || op.GetOptions() != nil }
 	return slices.ContainsFunc(p.Msg.GetOps(), isNew) || slices.ContainsFunc(p.Keys, dsv.Key.Extended)
@@ -85,6 +87,7 @@ func validOptions(op *metapb.Op) bool {
 		o.GetExpiresUs() < 0,
 		hasDue(op) && !addsVersion && k != metapb.OpKind_KEEP && k != metapb.OpKind_SET_METADATA,
 		o.GetDueUs() < 0,
+		hasIfPlain(op) && !isPut(k),
 		o.GetMetadata() == nil && onlyMetadata,
 		o.GetMetadata() != nil && !onlyMetadata && !addsVersion,
 		isImport(k) != (o.GetImported() != nil),

@@ -44,7 +44,7 @@ func (m *machine) preconditions(t *transaction) ([]*opState, dsv.Code, int, erro
 		}
 		states[i] = s
 		s.inherited = t.Msg.GetInherited()
-		for _, check := range [...]func(*opState) (dsv.Code, error){m.precondition, m.expectation, m.maySetMetadata} {
+		for _, check := range [...]func(*opState) (dsv.Code, error){m.precondition, m.expectation, m.expectedForm, m.maySetMetadata} {
 			if code, err := check(s); err != nil || code != "" {
 				return nil, code, i + 1, err
 			}
@@ -118,6 +118,18 @@ func (m *machine) expectation(s *opState) (dsv.Code, error) {
 		return dsv.CodeCASRequired, nil
 	}
 	return "", nil
+}
+
+// expectedForm checks if_plain.
+func (m *machine) expectedForm(s *opState) (dsv.Code, error) {
+	if !hasIfPlain(s.op) {
+		return "", nil
+	}
+	plain, err := isPlain(m.tx, m.p, s.path, s.secret.row)
+	if err != nil || plain == s.op.GetOptions().GetIfPlain() {
+		return "", err
+	}
+	return dsv.CodeVersionMismatch, nil
 }
 
 func (m *machine) mayUndelete(s *opState) (dsv.Code, error) {

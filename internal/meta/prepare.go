@@ -74,6 +74,9 @@ func (p *Prepare) Void(c Config) string {
 		if HasShards(op.GetKind()) && len(op.GetDigests()) != c.Q.N {
 			return VoidDigests
 		}
+		if hasIfPlain(op) && c.Level < IfPlainLevel {
+			return VoidMalformed
+		}
 		if op.KnownVersion != nil && (c.Level < OvertakenLevel || !Destroys(op.GetKind())) {
 			return VoidMalformed
 		}

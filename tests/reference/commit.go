@@ -127,7 +127,7 @@ func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 		ok = ok && isKey(check.Key)
 	}
 	ok = ok && flagged*int(m.config.N) <= 16000
-	ok = ok && (m.config.Level >= 6 || !slices.ContainsFunc(p.Ops, hasDue))
+	ok = ok && (m.config.Level >= 6 || !slices.ContainsFunc(p.Ops, ofLevel6))
 	return ok && named <= 1000 && labeled <= 8 && (named <= 256 || len(p.Ops) == 1 || !slices.ContainsFunc(p.Ops, ofLevel4))
 }
 

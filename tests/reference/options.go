@@ -36,6 +36,8 @@ func usesLevel4(p *metapb.Prepare) bool {
 		slices.ContainsFunc(p.Checks, func(c *metapb.Check) bool { return extended(c.Key) })
 }
 
+func ofLevel6(op *metapb.Op) bool { return hasDue(op) || options(op).IfPlain != nil }
+
 func hasDue(op *metapb.Op) bool { return options(op).DueUs != nil }
 
 func optionsFit(op *metapb.Op) bool {
@@ -46,6 +48,7 @@ func optionsFit(op *metapb.Op) bool {
 		(o.TtlS == 0 || is(op, create, update, put, undelete, show)) &&
 		(o.ExpiresUs == 0 || o.ExpiresUs > 0 && (adds || is(op, undelete, show, keep))) &&
 		(o.DueUs == nil || *o.DueUs >= 0 && (adds || is(op, keep, setMetadata))) &&
+		(o.IfPlain == nil || is(op, create, update, put)) &&
 		(adds || (o.Metadata != nil) == is(op, setMetadata, setLimits)) &&
 		(o.Imported != nil) == is(op, bring, bringDestroyed)
 	if ok && is(op, setLimits) {

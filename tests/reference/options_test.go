@@ -126,10 +126,14 @@ func (a *author) tryOption(op *metapb.Op, s *secret) {
 		func() { o.IgnoreMissing = true },
 		func() { o.Json = true },
 		func() { o.ExpiresUs = a.around() },
-		func() { o.DueUs = new(a.around()) },
-		func() { o.DueUs = new(int64(0)) },
 		func() { o.TtlS = pick[uint32](a, 1, 1000) },
 		func() { o.Metadata = a.metadataChange() })()
+	if a.m.config.GetLevel() >= meta.GroupLevel && a.odds(4) { // They are of level 6, and void one level below.
+		pick(a,
+			func() { o.DueUs = new(a.around()) },
+			func() { o.DueUs = new(int64(0)) },
+			func() { o.IfPlain = new(a.odds(2)) })()
+	}
 	if !optionsFit(op) && !a.odds(20) {
 		op.Options = before
 	}

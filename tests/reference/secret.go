@@ -114,6 +114,8 @@ func (s *secret) refuses(p *metapb.Prepare, op *metapb.Op, t int64) dsv.Code {
 		return dsv.CodeVersionMismatch
 	case is(op, update, put) && op.IfVersion == nil && o.IfLastVersion == nil && (s.limits.GetCasRequired() || p.Inherited.GetCasRequired()):
 		return dsv.CodeCASRequired
+	case o.IfPlain != nil && *o.IfPlain != (s.count() > 0 && !s.newest().Json):
+		return dsv.CodeVersionMismatch
 	case c == nil:
 	case c.IfExists && !exists, is(op, setMetadata) && hasDue(op) && s.live() == 0:
 		return dsv.CodeNotFound

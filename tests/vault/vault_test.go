@@ -27,6 +27,7 @@ func TestOnACluster(t *testing.T) {
 	u := startCluster(t)
 	for name, test := range map[string]func(*testing.T, user){
 		"one secret, two APIs": testTwoAPIs,
+		"plain stays plain":    testPlainStaysPlain,
 		"names":                testNames,
 		"reserved names":       testReservedNames,
 		"nested mounts":        testNestedMounts,

@@ -1288,7 +1288,8 @@ type OpOptions struct {
 	TtlS          uint32                 `protobuf:"varint,5,opt,name=ttl_s,json=ttlS,proto3" json:"ttl_s,omitempty"`
 	Metadata      *MetadataChange        `protobuf:"bytes,6,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	Imported      *Imported              `protobuf:"bytes,7,opt,name=imported,proto3" json:"imported,omitempty"`
-	DueUs         *int64                 `protobuf:"varint,8,opt,name=due_us,json=dueUs,proto3,oneof" json:"due_us,omitempty"` // from level 6 on; with SET_METADATA, 0 removes the due date
+	DueUs         *int64                 `protobuf:"varint,8,opt,name=due_us,json=dueUs,proto3,oneof" json:"due_us,omitempty"`       // from level 6 on; with SET_METADATA, 0 removes the due date
+	IfPlain       *bool                  `protobuf:"varint,9,opt,name=if_plain,json=ifPlain,proto3,oneof" json:"if_plain,omitempty"` // from level 6 on: whether there must be a last version, live or not, that lacks the mark json
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1377,6 +1378,13 @@ func (x *OpOptions) GetDueUs() int64 {
 		return *x.DueUs
 	}
 	return 0
+}
+
+func (x *OpOptions) GetIfPlain() bool {
+	if x != nil && x.IfPlain != nil {
+		return *x.IfPlain
+	}
+	return false
 }
 
 // Ack is a holder's acknowledgement: its store has signed the root of a tree (see package proof)
@@ -3902,7 +3910,7 @@ const file_meta_proto_rawDesc = "" +
 	" \x01(\x04H\x01R\fknownVersion\x88\x01\x01\x120\n" +
 	"\aoptions\x18\v \x01(\v2\x16.dsv.meta.v1.OpOptionsR\aoptionsB\r\n" +
 	"\v_if_versionB\x10\n" +
-	"\x0e_known_version\"\xce\x02\n" +
+	"\x0e_known_version\"\xfb\x02\n" +
 	"\tOpOptions\x12+\n" +
 	"\x0fif_last_version\x18\x01 \x01(\x04H\x00R\rifLastVersion\x88\x01\x01\x12%\n" +
 	"\x0eignore_missing\x18\x02 \x01(\bR\rignoreMissing\x12\x12\n" +
@@ -3912,9 +3920,11 @@ const file_meta_proto_rawDesc = "" +
 	"\x05ttl_s\x18\x05 \x01(\rR\x04ttlS\x127\n" +
 	"\bmetadata\x18\x06 \x01(\v2\x1b.dsv.meta.v1.MetadataChangeR\bmetadata\x121\n" +
 	"\bimported\x18\a \x01(\v2\x15.dsv.meta.v1.ImportedR\bimported\x12\x1a\n" +
-	"\x06due_us\x18\b \x01(\x03H\x01R\x05dueUs\x88\x01\x01B\x12\n" +
+	"\x06due_us\x18\b \x01(\x03H\x01R\x05dueUs\x88\x01\x01\x12\x1e\n" +
+	"\bif_plain\x18\t \x01(\bH\x02R\aifPlain\x88\x01\x01B\x12\n" +
 	"\x10_if_last_versionB\t\n" +
-	"\a_due_us\"\x94\x01\n" +
+	"\a_due_usB\v\n" +
+	"\t_if_plain\"\x94\x01\n" +
 	"\x03Ack\x12\x16\n" +
 	"\x06holder\x18\x01 \x01(\rR\x06holder\x12\x19\n" +
 	"\bstore_id\x18\x02 \x01(\fR\astoreId\x12\x14\n" +

@@ -35,6 +35,8 @@ type Coordinator interface {
 	Status(ctx context.Context, s *coordinator.Session) (dsv.Status, error)
 
 	Entry(ctx context.Context, s *coordinator.Session, p dsv.Path, version uint64) (coordinator.Entry, error)
+	WriteEntry(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, plain dsv.Secret,
+		m coordinator.Meta) (_ dsv.Written, wasPlain bool, _ error)
 	Entries(ctx context.Context, s *coordinator.Session, p dsv.Path) (dsv.Metadata, []coordinator.Entry, error)
 	Metadata(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Metadata, error)
 	Limits(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, o dsv.ReadOptions) (dsv.NamespaceLimits, error)

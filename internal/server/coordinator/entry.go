@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -55,6 +57,60 @@ func (c *Coordinator) Entry(ctx context.Context, s *Session, path dsv.Path, vers
 	out.Value = r.value
 	out.Labels = r.labels
 	return out, nil
+}
+
+// WriteEntry is Write for an entry, which op has as a JSON object. If the secret is plain and plain is not the zero
+// Secret, it writes that value instead, so that the secret stays plain. It also reports whether the secret was plain.
+func (c *Coordinator) WriteEntry(
+	ctx context.Context, s *Session, ns dsv.Namespace, op dsv.Op, plain dsv.Secret, m Meta,
+) (_ dsv.Written, wasPlain bool, err error) {
+	if err := s.CheckWrite(ns, op, m); err != nil {
+		return dsv.Written{}, false, err
+	}
+	path := dsv.Path{NS: ns, Key: op.Key}
+	defer func() { err = withOp(err, string(op.Kind), path.String()) }()
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+
+	// This node may be behind. The log checks what it assumes, or else it has to catch up first.
+	p := c.rep.PartitionOf(ns)
+	hasPlain := plain.Reveal() != nil
+	checked := hasPlain && c.rep.ConfigOf(p).Level >= meta.IfPlainLevel
+	if hasPlain && !checked {
+		if _, err := c.waitFresh(ctx, p, dsv.Index, nil); err != nil {
+			return dsv.Written{}, false, err
+		}
+	}
+	isPlain := func() (bool, error) {
+		return replica.Read(c.rep, func(tx store.Txn) (bool, error) { return meta.IsPlain(tx, p, path) })
+	}
+	if wasPlain, err = isPlain(); err != nil {
+		return dsv.Written{}, false, err
+	}
+	for {
+		try := op
+		if wasPlain && hasPlain {
+			try.Value, try.JSON = plain, false
+		}
+		req := c.request(s, ns, []dsv.Op{try}, m)
+		if checked {
+			req.Ops[0].Options = cmp.Or(req.Ops[0].Options, new(metapb.OpOptions))
+			req.Ops[0].Options.IfPlain = new(wasPlain)
+		}
+		written, _, refusal := c.run(ctx, s, req, compareNothing)
+		if refusal == nil {
+			return written[0], wasPlain, nil
+		}
+		if !checked || dsv.CodeOf(refusal) != dsv.CodeVersionMismatch {
+			return dsv.Written{}, false, refusal
+		}
+		nowPlain, err := isPlain()
+		conditional := op.IfVersion != nil || op.IfLastVersion != nil
+		if err != nil || nowPlain == wasPlain && conditional {
+			return dsv.Written{}, false, cmp.Or(err, refusal)
+		}
+		wasPlain = nowPlain
+	}
 }
 
 // Entries reads the metadata of a secret and its entries, strictly and without values.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -78,11 +79,14 @@ func (a *attempt) readNamespace(ctx context.Context, ns dsv.Namespace, questions
 	return nil
 }
 
+var errEarlierExpired = dsv.E(dsv.KindNotFound, dsv.CodeExpired, "the version has expired")
+
 // readEarlier looks up the references like NAME@-1. A version never changes its value, so they belong to
 // the same snapshot as the versions that they count back from.
 func (a *attempt) readEarlier(ctx context.Context) error {
 	questions := map[dsv.Namespace][]coordinator.Question{}
 	ids := map[dsv.Namespace][]string{}
+	instants := map[string]time.Time{}
 	for _, r := range a.refs {
 		if _, seen := a.found[r.ID()]; seen {
 			continue
@@ -93,6 +97,7 @@ func (a *attempt) readEarlier(ctx context.Context) error {
 			q := coordinator.Question{Key: r.Key, Version: current.Version - r.Back, Value: a.Answer != dsv.AnswerNothing}
 			questions[r.NS] = append(questions[r.NS], q)
 			ids[r.NS] = append(ids[r.NS], r.ID())
+			instants[r.ID()] = cmp.Or(r.At, time.Now())
 		}
 	}
 	for ns, list := range questions {
@@ -101,6 +106,11 @@ func (a *attempt) readEarlier(ctx context.Context) error {
 			return err
 		}
 		for i, id := range ids[ns] {
+			if expires := answers[i].Expires; !expires.IsZero() && !expires.After(instants[id]) {
+				// Only a caller who names its number, or a time before its expiry, gets an expired value.
+				answers[i].Value.Wipe()
+				answers[i] = coordinator.Answer{Err: errEarlierExpired}
+			}
 			a.found[id] = answers[i]
 			if answers[i].Err == nil {
 				a.values[id] = answers[i].Value

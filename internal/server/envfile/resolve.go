@@ -48,7 +48,8 @@ func (a *attempt) stateOf(r dotenv.Ref) string {
 	case r.HasDefault && dsv.CodeOf(err) == dsv.CodeNotFound:
 		return dsv.RefDefault
 	case r.HasDefault && r.Back > 0 && dsv.CodeOf(err) == dsv.CodeDestroyed, // That is how a rotation ends.
-		r.HasDefault && r.Back > 0 && dsv.CodeOf(err) == dsv.CodeDeleted:
+		r.HasDefault && r.Back > 0 && dsv.CodeOf(err) == dsv.CodeDeleted,
+		r.HasDefault && err == errEarlierExpired:
 		return dsv.RefDefault
 	}
 	return string(dsv.CodeOf(err))

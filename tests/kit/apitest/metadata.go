@@ -15,6 +15,12 @@ func (c *Coordinator) Entry(context.Context, *coordinator.Session, dsv.Path, uin
 	return coordinator.Entry{}, errNeedsLog
 }
 
+func (c *Coordinator) WriteEntry(
+	context.Context, *coordinator.Session, dsv.Namespace, dsv.Op, dsv.Secret, coordinator.Meta,
+) (dsv.Written, bool, error) {
+	return dsv.Written{}, false, errNeedsLog
+}
+
 func (c *Coordinator) Entries(context.Context, *coordinator.Session, dsv.Path) (dsv.Metadata, []coordinator.Entry, error) {
 	return dsv.Metadata{}, nil, errNeedsLog
 }

@@ -25,6 +25,30 @@ func entryOf(value []byte, marked bool) []byte {
 	return slices.Concat([]byte(`{"value":`), quoted, []byte("}"))
 }
 
+// plainOf is the inverse of entryOf for a plain secret, in a new buffer that the caller wipes. A number or a boolean
+// gives its text. It returns nil for an entry that no plain secret can stand for.
+func plainOf(entry node) []byte {
+	if len(entry.members) != 1 {
+		return nil
+	}
+	name, field := entry.members[0].name, entry.members[0].value
+	switch {
+	case name == "value" && field.kind == '"':
+		return unquote(field.raw)
+	case name == "value" && (field.kind == '0' || field.kind == 't' || field.kind == 'f'):
+		return bytes.Clone(field.raw)
+	case name == "value_base64" && field.kind == '"':
+		encoded := unquote(field.raw)
+		defer clear(encoded)
+		value, err := base64.StdEncoding.AppendDecode([]byte{}, encoded)
+		if err == nil {
+			return value
+		}
+		clear(value)
+	}
+	return nil
+}
+
 // mergePatch applies a JSON merge patch (RFC 7396). Members keep their order, and new ones follow.
 func mergePatch(old, patch node) node {
 	if !patch.isObject() {

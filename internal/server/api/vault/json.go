@@ -130,3 +130,9 @@ func quote(text []byte) []byte {
 	quoted, _ := jsontext.AppendQuote(make([]byte, 0, size), text)
 	return quoted
 }
+
+// unquote returns the text of a JSON string that the parser has accepted, in a new buffer that is the only copy.
+func unquote(quoted []byte) []byte {
+	text, _ := jsontext.AppendUnquote(make([]byte, 0, len(quoted)), quoted)
+	return text
+}

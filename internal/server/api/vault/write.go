@@ -83,7 +83,7 @@ func (c *call) writeData() error {
 	return err
 }
 
-// store writes an entry as a new version, and answers with that version.
+// store writes an entry as a new version, and answers with that version. A plain secret stays plain if it can.
 func (c *call) store(op dsv.Op, entry node) error {
 	op.JSON = true
 	op.Force = true
@@ -92,7 +92,10 @@ func (c *call) store(op dsv.Op, entry node) error {
 	if op.Value.Len() > c.MaxValue() {
 		return api.TooLarge("data", c.MaxValue(), "bytes")
 	}
-	written, err := c.write(op)
+	plain := dsv.SecretOf(plainOf(entry))
+	defer plain.Wipe()
+	op.Key = c.Path.Key
+	written, wasPlain, err := c.Coord.WriteEntry(c.Context(), c.Session, c.Path.NS, op, plain, coordinator.Meta{RequestID: c.ID})
 	switch {
 	case dsv.CodeOf(err) == dsv.CodeVersionMismatch:
 		return errCASMismatch
@@ -101,11 +104,26 @@ func (c *call) store(op dsv.Op, entry node) error {
 	case err != nil:
 		return err
 	}
+	if wasPlain && plain.Reveal() == nil {
+		c.warn("The secret was a plain value. Programs that read it through DSV's own API now get a JSON object. " +
+			"To keep it plain, write only the field value.")
+	}
+	c.warnOfDroppedDates(written)
 	return c.reply(versionInfo{
 		versionState: versionState{Created: timestamp(written.ValidFrom), Deletion: timestamp(written.Expires)},
 		Version:      written.Version,
 		Custom:       customMetadata(written.Labels),
 	})
+}
+
+// warnOfDroppedDates names the dates that the version before had, and that nothing has given the new one.
+func (c *call) warnOfDroppedDates(written dsv.Written) {
+	if old := written.Replaced.Expires; old.After(time.Now()) && written.Expires.IsZero() {
+		c.warn("The version before was to expire at " + timestamp(old) + ". This one does not expire.")
+	}
+	if old := written.Replaced.Due; !old.IsZero() {
+		c.warn("The version before was due at " + timestamp(old) + ". This one has no due date.")
+	}
 }
 
 // patchData is PATCH {mount}/data/*. No node holds a value, so a patch is a read and a conditional write. If another
@@ -153,6 +171,10 @@ func (c *call) tryPatch(changes node, cas *uint64) (overtaken bool, err error) {
 	old, err := c.parse(e.Value.Reveal())
 	if err != nil {
 		return false, err
+	}
+	if replacement := plainOf(mergePatch(emptyObject, changes)); replacement != nil && !e.JSON {
+		clear(replacement)
+		old = emptyObject // value and value_base64 are one field, so each replaces the other.
 	}
 	err = c.store(dsv.Op{Kind: dsv.OpUpdate, IfVersion: &version}, mergePatch(old, changes))
 	return err == errCASMismatch || isAbsent(err), err
