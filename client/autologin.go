@@ -75,6 +75,10 @@ func (s *loginSource) get(ctx context.Context) (string, error) {
 	return s.replace(ctx, held.token)
 }
 
+func (s *loginSource) accepted(string) {}
+
+func (s *loginSource) held() string { return s.lease.Load().token }
+
 // renew logs in ahead of time, unless another call is doing so. After a failure the old token stays in use.
 func (s *loginSource) renew(ctx context.Context, held *lease) {
 	select {

@@ -44,7 +44,7 @@ type Config struct {
 
 	// TokenFile is a file with the token; it excludes Token. The client reads a regular file again once a
 	// second and whenever a node refuses the token, so the token can be rotated while the program runs.
-	// While the file is missing or holds no token, the last token stays in use. A pipe is read once.
+	// While the file is missing or holds no token or a part of one, the last token stays in use. A pipe is read once.
 	TokenFile string
 
 	// Login has the client get its tokens by logging in with a JWT. It excludes Token and TokenFile.

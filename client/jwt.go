@@ -15,6 +15,7 @@ import (
 	"sync"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/tokenfile"
 )
 
 const (
@@ -34,9 +35,20 @@ func JWTText(jwt string) JWTSource {
 }
 
 // JWTFile reads a file for each login, so its JWT can be rotated. A pipe is read once.
+// While the file is empty or has a part of a JWT, the last whole one counts until it expires.
 func JWTFile(name string) JWTSource {
 	path := absolute(name)
-	read := func() (string, error) { return readTokenFile(path) }
+	var last tokenfile.Last
+	read := func() (string, error) {
+		text, err := readTokenFile(path)
+		if err != nil && err != errEmptyTokenFile {
+			return "", err
+		}
+		if text = last.Choose(text); text == "" {
+			return "", err
+		}
+		return text, nil
+	}
 	if isStream(path) {
 		read = sync.OnceValues(read)
 	}

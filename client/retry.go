@@ -32,6 +32,9 @@ func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
 		return nil, err
 	}
 	a, err := c.doAs(ctx, q, token)
+	if err == nil {
+		c.token.accepted(token)
+	}
 	if dsv.KindOf(err) != dsv.KindUnauthenticated { // after a try that may have taken effect, the kind is another
 		return a, err
 	}
@@ -48,7 +51,10 @@ func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
 		return nil, err
 	}
 	q.header = q.header.Clone() // the transport may still hold the first request
-	return c.doAs(ctx, q, next)
+	if a, err = c.doAs(ctx, q, next); err == nil {
+		c.token.accepted(next)
+	}
+	return a, err
 }
 
 // doAs sends q to the current endpoint and, where that is harmless, to the others, in rounds until one

@@ -18,7 +18,8 @@ const (
 	tokenMaxAge    = time.Second // how long a token is used before its file is read again
 	rewriteWait    = time.Second // how long a refused call waits for a token file that is being rewritten
 	rewritePoll    = 50 * time.Millisecond
-	tokenLength    = 64 // of every token that dsvctl makes
+	tokenLength    = 64       // of every token that dsvctl token create makes
+	chainPrefix    = "dsv.p." // of the token of a login or a child, which is longer
 	maxTokenFile   = 64 << 10
 	tokenFileField = "token file"
 )
@@ -31,6 +32,17 @@ type credentials interface {
 	get(ctx context.Context) (string, error)
 	// replace returns the token to send after a node has refused one. It may be that same token.
 	replace(ctx context.Context, refused string) (string, error)
+	// accepted notes that a node has taken a token.
+	accepted(token string)
+	// held returns the token in use without getting one, or "".
+	held() string
+}
+
+// TokenIsIn reports whether a text contains the token that the client uses at the moment. With it, a program can keep
+// its token from what it passes on.
+func (c *Client) TokenIsIn(text string) bool {
+	token := c.token.held()
+	return token != "" && strings.Contains(text, token)
 }
 
 // tokenSource holds the client's token, and follows the token file if there is one. It opens the file by
@@ -41,6 +53,10 @@ type tokenSource struct {
 	mu     sync.Mutex
 	token  string
 	readAt time.Time
+
+	// The token of a login or a child has no fixed length, so only a node can tell whether it is whole.
+	whole   string // the last token that is known to be whole, unless a node has refused it since
+	doubted string // a text of the file that a node has refused before any had accepted it
 }
 
 // newTokenSource reads the first token. A configuration without a token is valid.
@@ -63,10 +79,37 @@ func newTokenSource(cfg Config) (*tokenSource, *dsv.Error) {
 	if fault := tokenFault(s.token); fault != "" {
 		return nil, dsv.Invalid("token", fault)
 	}
+	s.whole = s.token
 	return s, nil
 }
 
 func (s *tokenSource) get(context.Context) (string, error) { return s.current(), nil }
+
+func (s *tokenSource) held() string { return s.current() }
+
+func (s *tokenSource) accepted(token string) {
+	if s.file == "" {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if token == s.token {
+		s.whole = token
+	}
+}
+
+// goBack notes that a node has refused a token. If that may be a part of one, it returns the last whole one, and else "".
+func (s *tokenSource) goBack(refused string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if refused == s.whole {
+		s.whole, s.doubted = "", ""
+	}
+	if s.whole != "" && refused == s.token {
+		s.token, s.doubted = s.whole, refused
+	}
+	return s.whole
+}
 
 // current returns the token to send, or "" if the client has none.
 func (s *tokenSource) current() string {
@@ -86,6 +129,9 @@ func (s *tokenSource) current() string {
 func (s *tokenSource) replace(ctx context.Context, refused string) (string, error) {
 	if s.file == "" {
 		return refused, nil
+	}
+	if whole := s.goBack(refused); whole != "" {
+		return whole, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, rewriteWait)
 	defer cancel()
@@ -116,10 +162,15 @@ func (s *tokenSource) reload() error {
 	if fault := tokenFault(token); fault != "" {
 		return errors.New("has a text that " + fault)
 	}
-	if len(token) < tokenLength && len(s.token) == tokenLength { // a writer is halfway through
+	tooShort := len(token) < tokenLength && len(s.token) >= tokenLength
+	begunAgain := len(token) < len(s.token) && strings.HasPrefix(s.token, token)
+	if tooShort || begunAgain || token == s.doubted { // a writer is halfway through
 		return errors.New("has only a part of a token")
 	}
 	s.token = token
+	if len(token) == tokenLength && !strings.HasPrefix(token, chainPrefix) {
+		s.whole = token
+	}
 	return nil
 }
 

@@ -199,3 +199,34 @@ func TestTokenFromAPipeIsReadOnce(t *testing.T) {
 		t.Errorf("the pipe was read again: %v", err)
 	}
 }
+
+// Only a node can tell whether the token of a login or a child is whole.
+func TestNoPartOfALongTokenReplacesAWholeOne(t *testing.T) {
+	long := func(letter string) string { return chainPrefix + strings.Repeat(letter, 300) }
+	for _, first := range []string{testToken("a"), long("a")} {
+		file := filepath.Join(t.TempDir(), "token")
+		writeToken(t, file, first)
+		node := serveTokens(t, first)
+		c, err := New(Config{Endpoints: []string{node.URL}, HTTPClient: node.Client(), TokenFile: file})
+		must(t, err)
+		call := func(text string) error {
+			writeToken(t, file, text)
+			c.token.(*tokenSource).readAt = time.Time{}
+			_, err := c.do(t.Context(), reading("get", http.MethodGet, "", "/v1/status"))
+			return err
+		}
+		for _, n := range []int{3, 30, tokenLength, 200, 305} {
+			must(t, call(long("b")[:n]))
+			must(t, call(long("b")[:n]))
+		}
+		if !c.TokenIsIn("Bearer "+first) || c.TokenIsIn(long("b")) {
+			t.Error("the client holds another token")
+		}
+		node.valid.Store(long("b"))
+		must(t, call(long("b")))
+		node.valid.Store(first)
+		if err := call(long("b")); dsv.KindOf(err) != dsv.KindUnauthenticated {
+			t.Errorf("a token that was accepted gives way to the one before: %v", err)
+		}
+	}
+}

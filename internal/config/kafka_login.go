@@ -102,7 +102,8 @@ func (k *KafkaConfig) login() commitlog.Login {
 	case k.Mechanism == commitlog.AWSMSKIAM:
 		login.AWS = new(awscreds.Source)
 	case o.TokenFile != "":
-		login.Token = func(context.Context) (string, error) { return bearer.ReadFile(o.TokenFile) }
+		file := &bearer.File{Path: o.TokenFile}
+		login.Token = func(context.Context) (string, error) { return file.Read() }
 	case o.TokenURL != "":
 		client := &bearer.Client{
 			TokenURL: o.TokenURL,

@@ -8,13 +8,22 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/base/tokenfile"
 )
 
 // maxToken is the size of the largest token in bytes.
 const maxToken = 64 << 10
 
-// ReadFile returns the token in a file. It does not mind the file's mode, which the platform chooses.
-func ReadFile(path string) (string, error) {
+// File is a file with a token.
+type File struct {
+	Path string
+	last tokenfile.Last
+}
+
+// Read returns the token in the file, or the last JWT while the next is being written. It does not mind the file's
+// mode, which the platform chooses.
+func (f *File) Read() (string, error) {
+	path := f.Path
 	info, err := os.Stat(path)
 	if err != nil {
 		return "", fmt.Errorf("the token file cannot be read: %w", err)
@@ -26,7 +35,7 @@ func ReadFile(path string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("the token file cannot be read: %w", err)
 	}
-	token := strings.TrimSpace(string(text))
+	token := f.last.Choose(strings.TrimSpace(string(text)))
 	if !wellFormed(token) {
 		return "", fmt.Errorf("token file %s must hold one token, and nothing else", path)
 	}

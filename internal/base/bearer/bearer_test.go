@@ -25,7 +25,7 @@ func file(t *testing.T, text string) string {
 
 func TestReadFile(t *testing.T) {
 	for _, text := range []string{"a.b", "a.b\n", "\ufeffa.b\r\n", "\xff\xfea\x00.\x00b\x00"} {
-		if token, err := ReadFile(file(t, text)); token != "a.b" {
+		if token, err := (&File{Path: file(t, text)}).Read(); token != "a.b" {
 			t.Errorf("%q: %q, %v", text, token, err)
 		}
 	}
@@ -34,7 +34,7 @@ func TestReadFile(t *testing.T) {
 		bad = append(bad, file(t, text))
 	}
 	for _, path := range bad {
-		_, err := ReadFile(path)
+		_, err := (&File{Path: path}).Read()
 		if err == nil || !strings.Contains(err.Error(), path) || strings.Contains(err.Error(), "hidden") {
 			t.Errorf("%s: %v", path, err)
 		}
