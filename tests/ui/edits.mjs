@@ -27,6 +27,58 @@ test("an edit keeps CRLF, and an expiry goes only in plain sight", async (t) => 
   assert.equal(Date.parse((await get("edits", "ini")).expires), Date.parse(expires));
 });
 
+test("a new value and a rollback restart the time of a limit", async (t) => {
+  await put("edits", { limited: "one" }, { metadata: { ttl_seconds: 3600 } });
+  const lasts = async () => {
+    const { expires, valid_from: from } = await get("edits", "limited");
+    return Date.parse(expires) - Date.parse(from);
+  };
+  const page = await signedIn(t, "secret?namespace=edits&key=limited");
+  await click(page, "Edit");
+  await see(page, "the whole time again");
+  await type(page.getByRole("dialog"), "Value", "two");
+  await screenshot(page, "limited", false);
+  await click(page, "Save");
+  await see(page, "Stored version 2. It expires on");
+  assert.equal(await lasts(), 3_600_000);
+
+  await click(row(page, "v1"), "Roll back");
+  await click(page.getByRole("dialog"), "Roll back");
+  await see(page, "Stored version 3");
+  assert.equal(await lasts(), 3_600_000);
+});
+
+test("a due date moves without a version, and goes with its value", async (t) => {
+  await put("edits", { reminded: "one" }, { due: expires });
+  const page = await signedIn(t, "secret?namespace=edits&key=reminded");
+  await click(page, "Edit");
+  await type(page, "Due (optional)", "2020-06-15T12:00");
+  await click(page, "Save");
+  await see(page, "Saved the due date");
+  const moved = await get("edits", "reminded");
+  assert.deepEqual([moved.version, moved.due.slice(0, 7)], [1, "2020-06"]);
+  await see(page, "years ago");
+  await screenshot(page, "overdue", false);
+
+  await click(page, "Edit");
+  await type(page.getByRole("dialog"), "Value", "two");
+  await click(page, "Save");
+  await see(page, "It has no due date now");
+  assert.ok(!(await get("edits", "reminded")).due);
+});
+
+test("a version can be deleted and undeleted", async (t) => {
+  await put("edits", { hidden: "one" });
+  await put("edits", { hidden: "two" });
+  const page = await signedIn(t, "secret?namespace=edits&key=hidden");
+  await click(row(page, "v1"), "Delete version");
+  await click(page.getByRole("dialog"), "Delete version");
+  await see(row(page, "v1"), "deleted");
+  assert.equal((await get("edits", "hidden")).text, "two");
+  await click(row(page, "v1"), "Undelete version");
+  await see(row(page, "v1"), "View");
+});
+
 test("a secret keeps its fields through a typo and a file", async (t) => {
   await put("edits", { db: '{"a":"1"}' }, { json: true });
   const page = await signedIn(t, "secret?namespace=edits&key=db");

@@ -1,6 +1,6 @@
 // Lists, reads and writes secrets.
 
-/** @import {Found, Name, Operation, Path} from "./types.js" */
+/** @import {Found, Name, Operation, Path, Written} from "./types.js" */
 import { hasStatus, pages, request } from "./api.js";
 import { showName } from "./text.js";
 
@@ -80,7 +80,7 @@ export async function readMany(namespace, keys, signal) {
 /**
  * Applies all operations or none.
  * @param {string} namespace @param {Operation[]} operations
- * @returns {Promise<{version: number, unchanged?: boolean}[]>}
+ * @returns {Promise<Written[]>}
  */
 export async function write(namespace, operations) {
   try {

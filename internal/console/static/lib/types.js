@@ -27,14 +27,19 @@
  *
  * @typedef {Record<string, string>} Labels
  * @typedef {{namespace: string, key: string}} Path
- * @typedef {Path & {version: number, deleted?: boolean, stolen?: boolean, expires?: string, labels?: Labels}} Name
- * @typedef {Path & {version: number, value: string, json?: boolean, expires?: string, labels?: Labels}} Found
+ * @typedef {Path & {version: number, deleted?: boolean, stolen?: boolean, expires?: string, due?: string,
+ *   labels?: Labels}} Name
+ * @typedef {Path & {version: number, value: string, json?: boolean, expires?: string, ttl_seconds?: number,
+ *   due?: string, labels?: Labels}} Found
  * @typedef {{valid_from: string, valid_to: ?string}} Interval
  * @typedef {{version: number, state: string, intervals: Interval[], author: string, expires?: string,
- *   deleted_at?: string}} Version
+ *   due?: string, deleted_at?: string}} Version
  * @typedef {{versions: Version[], authors?: Record<string, string>}} History
  * @typedef {{op: string, key: string, value?: string, json?: boolean, expires?: string, if_version?: number,
- *   if_last_version?: number, metadata?: {labels: Labels}}} Operation
+ *   if_last_version?: number, due?: string, versions?: number[], ignore_missing?: boolean,
+ *   metadata?: {labels?: Labels, due?: ?string}}} Operation
+ * @typedef {{version: number, unchanged?: boolean, expires?: string, due?: string,
+ *   replaced?: {expires?: string, due?: string}}} Written
  *
  * @typedef {{last: string, count: number, caller?: string, caller_name?: string, version?: number, mark?: string,
  *   summed?: boolean}} AuditUse

@@ -1,14 +1,14 @@
 // The dialogs that create and edit a secret.
 
-/** @import {Found, Labels, Name, Operation, Path} from "../lib/types.js" */
+/** @import {Found, Labels, Name, Operation, Path, Written} from "../lib/types.js" */
 import { hasStatus } from "../lib/api.js";
 import { div, fill, h } from "../lib/dom.js";
 import { dialogActions, field, form, input, namespaceInput, openDialog, submit } from "../lib/forms.js";
 import { go } from "../lib/routes.js";
 import { Conflict, read, write } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
-import { daysUntil, localTime, showName, spellKey, spellNamespace } from "../lib/text.js";
-import { notice, toast } from "../lib/widgets.js";
+import { dateTime, daysUntil, localTime, showName, spellKey, spellNamespace } from "../lib/text.js";
+import { muted, notice, toast } from "../lib/widgets.js";
 import { pairsInput, valueInput } from "./value-input.js";
 import { valueViewer } from "./value.js";
 
@@ -53,7 +53,8 @@ export async function openEditor(name, signal) {
     try {
       const entered = await content.read();
       if (expected === secret.version && isSameVersion(secret, entered)) {
-        await relabel(name, expected, entered.metadata);
+        const moved = entered.due !== secret.due;
+        await describe(name, expected, moved ? { ...entered.metadata, due: entered.due ?? null } : entered.metadata);
         return;
       }
       await store(name.namespace, {
@@ -79,18 +80,25 @@ export async function openEditor(name, signal) {
   );
 }
 
-/** Compares all that belongs to a version. @param {Partial<Found>} a @param {Partial<Found>} b */
+/** Compares all that takes a new version to change. @param {Partial<Found>} a @param {Partial<Found>} b */
 function isSameVersion(a, b) {
-  return a.value === b.value && Boolean(a.json) === Boolean(b.json) && a.expires === b.expires;
+  return a.value === b.value && Boolean(a.json) === Boolean(b.json) && ownExpiry(a) === b.expires;
 }
 
 /**
- * Changes only labels. A needless version would wake watchers, and under a limit destroy the oldest one.
+ * Returns the expiry that a writer has given a value. One that a limit has set must not be written back, and only a
+ * read tells the two apart.
+ * @param {Partial<Found>} secret
+ */
+const ownExpiry = (secret) => (secret.ttl_seconds || secret.value === undefined ? undefined : secret.expires);
+
+/**
+ * Changes only labels and the due date. A needless version would wake watchers, and under a limit destroy the oldest one.
  * @param {Path} path @param {number} version @param {Operation["metadata"]} metadata
  */
-async function relabel({ namespace, key }, version, metadata) {
+async function describe({ namespace, key }, version, metadata) {
   if (metadata) await write(namespace, [{ op: "set_metadata", key, if_version: version, metadata }]);
-  toast(metadata ? "Saved the labels." : "Nothing was changed.");
+  toast(metadata ? `Saved the ${metadata.labels ? "labels" : "due date"}.` : "Nothing was changed.");
   go("secret", { namespace, key });
 }
 
@@ -106,9 +114,19 @@ async function liveVersion(path) {
 
 /** Writes a value, and shows its secret. @param {string} namespace @param {Operation} operation */
 export async function store(namespace, operation) {
-  const [{ version, unchanged }] = await write(namespace, [operation]);
-  toast(unchanged ? `Saved. The value is still version ${version}.` : `Stored version ${version}.`);
+  const [written] = await write(namespace, [operation]);
+  const { version, unchanged } = written;
+  toast(unchanged ? `Saved. The value is still version ${version}.` : `Stored version ${version}.${dates(written)}`);
   go("secret", { namespace, key: operation.key });
+}
+
+/** Says what has become of the expiry and the due date. @param {Written} written */
+function dates({ expires, due, replaced = {} }) {
+  const kept = expires === replaced.expires ? " still" : "";
+  return [
+    expires ? ` It${kept} expires on ${dateTime(expires)}.` : replaced.expires && " It no longer expires.",
+    replaced.due && !due ? " It has no due date now." : "",
+  ].join("");
 }
 
 /** @param {Partial<Found>} secret */
@@ -118,7 +136,14 @@ function contentInputs(secret) {
     "Label",
     Object.entries(secret.labels ?? {}).map(([name, text]) => ({ name, text })),
   );
-  const expires = input({ type: "datetime-local", value: localTime(secret.expires) });
+  const expires = input({ type: "datetime-local", value: localTime(ownExpiry(secret)) });
+  const due = input({ type: "datetime-local", value: localTime(secret.due) });
+
+  /** A due date that was not touched belongs to the old value. @param {boolean} sameValue */
+  function readDue(sameValue) {
+    if (due.value === due.defaultValue) return sameValue ? secret.due : undefined;
+    return due.value ? new Date(due.value).toISOString() : undefined;
+  }
 
   function readExpiry() {
     if (!expires.value) return undefined;
@@ -133,16 +158,33 @@ function contentInputs(secret) {
     const pairs = labels.read();
     if (pairs.some((pair) => !pair.text)) throw new Error("Each label needs a value.");
     const metadata = labelChange(secret.labels ?? {}, Object.fromEntries(pairs.map((pair) => [pair.name, pair.text])));
-    return { value: entered.value, json: entered.json || undefined, expires: readExpiry(), metadata };
+    const dated = { expires: readExpiry(), due: readDue(entered.value === secret.value) };
+    return { value: entered.value, json: entered.json || undefined, ...dated, metadata };
   }
   return {
     element: [
       value.element,
       div("pairs", h("h3", {}, "Labels (not secret)"), labels.element),
-      field("Expires (optional)", expires),
+      div("fields", field("Expires (optional)", expires), field("Due (optional)", due)),
+      muted(
+        expiryHint(secret),
+        secret.due
+          ? "A new value drops this due date, unless you enter another."
+          : "A due date only reminds, and reads go on.",
+      ),
     ],
     read,
   };
+}
+
+/** @param {Partial<Found>} secret */
+function expiryHint(secret) {
+  if (!secret.expires) return "";
+  if (ownExpiry(secret)) return "A new value keeps this expiry, unless you change it. ";
+  const next = secret.ttl_seconds
+    ? "A limit gives a new value the whole time again"
+    : "A new value does not keep that date";
+  return `This version expires on ${dateTime(secret.expires)}. ${next}. `;
 }
 
 /** Names only the labels that differ, so that those which others set meanwhile stay. @param {Labels} before @param {Labels} after */

@@ -70,7 +70,10 @@ async function plan(namespace, values, signal) {
     if (found.get(key)?.value === value) return { key, effect: "same", tone: "plain" };
     const hadFields = found.get(key)?.json;
     const json = hadFields && splitFields(text) !== null;
-    const lost = [current.expires && "its expiry", hadFields && !json && "its fields"].filter(Boolean);
+    const ownExpiry = current.expires && !found.get(key)?.ttl_seconds; // A limit gives the new value its time again.
+    const lost = [ownExpiry && "its expiry", current.due && "its due date", hadFields && !json && "its fields"].filter(
+      Boolean,
+    );
     return {
       key,
       effect: found.has(key) ? "changed" : "overwritten",

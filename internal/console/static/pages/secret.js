@@ -88,6 +88,7 @@ async function describe(path, signal) {
       ...path,
       version: last.version,
       expires: last.expires,
+      due: metadata?.due,
       deleted: last.state !== "current",
       labels: metadata?.labels,
     },
@@ -100,19 +101,21 @@ function currentValue(name, signal) {
   if (name.deleted)
     return notice(
       "warn",
-      `This secret ${expired ? "has expired" : "is deleted"}. Programs that ask for it get an error.`,
+      `This secret ${expired ? "has expired" : "is deleted"}. Programs that ask for it get an error. `,
+      "A version can still be read by its number or time, unless that version is deleted too.",
     );
   return may("read", name.namespace) ? valueViewer(name, 0, signal).element : needs("read");
 }
 
 /** @param {Name} name */
-function details({ namespace, key, version, expires, labels }) {
+function details({ namespace, key, version, expires, due, labels }) {
   const labeled = Object.keys(labels ?? {}).length > 0;
   return [
     version > 0 &&
       facts([
         ["Version", version],
         ["Expires", expiry(expires)],
+        ["Due", due ? expiry(due) : muted("no date")],
         ["Labels", labeled ? labelList(labels) : muted("none")],
       ]),
     command(`dsvctl secret get ${namespace.startsWith("-") ? "-- " : ""}${shellWord(`${namespace}:${key}`)}`),
@@ -151,15 +154,25 @@ function confirmDelete({ namespace, key, version }) {
     `Delete ${showName(key)}?`,
     form(
       remove,
-      h("p", {}, "Programs that ask for it will get an error. Its versions stay, and it can be undeleted."),
+      h("p", {}, "Programs that ask for it will get an error. It can be undeleted."),
+      h("p", {}, "Its versions stay readable by number or time. To hide a value, use Delete version under Versions."),
       dialogActions("Cancel", submit("Delete", "danger")),
     ),
   );
 }
 
 /** @param {Name} name @param {Version} version @param {AbortSignal} signal */
-function versionActions(name, { version, state, expires }, signal) {
-  if (!may("read", name.namespace)) return null;
+function versionActions(name, { version, state, expires, deleted_at: deleted }, signal) {
+  async function undelete() {
+    await write(name.namespace, [{ op: "undelete_versions", key: name.key, versions: [version] }]);
+    toast(`Undeleted version ${version}.`);
+    reload();
+  }
+  if (deleted) return may("undelete", name.namespace) && button("Undelete version", undelete, "small");
+  const remover =
+    may("delete", name.namespace) &&
+    button("Delete version", () => confirmDeleteVersion(name, version, state === "current"), "small");
+  if (!may("read", name.namespace)) return remover;
   async function view() {
     const viewer = valueViewer(name, version, signal);
     await viewer.reveal();
@@ -170,17 +183,45 @@ function versionActions(name, { version, state, expires }, signal) {
   return [
     restorable && button("Roll back", () => confirmRollback(name, version, expires), "small"),
     button("View", view, "small"),
+    remover,
   ];
+}
+
+/** @param {Path} path @param {number} version @param {boolean} current */
+function confirmDeleteVersion({ namespace, key }, version, current) {
+  async function remove() {
+    await write(namespace, [{ op: "delete_versions", key, versions: [version] }]);
+    toast(`Deleted version ${version}.`);
+    reload();
+  }
+  openDialog(
+    `Delete version ${version}?`,
+    form(
+      remove,
+      h("p", {}, "Nobody can read its value then, not even by number or time, until it is undeleted."),
+      current && notice("warn", "This is the current version, so programs that ask for the secret will get an error."),
+      dialogActions("Cancel", submit("Delete version", "danger")),
+    ),
+  );
 }
 
 /** @param {Name} name @param {number} version @param {string} [itsExpiry] */
 function confirmRollback(name, version, itsExpiry) {
   const expires = itsExpiry && daysUntil(itsExpiry) > 0 ? itsExpiry : undefined;
-  const outcome = expires ? `expires on ${dateTime(expires)}` : "has no expiry, unless a limit sets one";
+  const outcome = expires
+    ? `expires on ${dateTime(expires)} too. If a limit has set that date, its time starts again`
+    : "has no expiry, unless a limit sets one";
   async function rollBack() {
-    const { value, json } = await read(name, version);
+    const { value, json, due, ttl_seconds: limit } = await read(name, version);
     const condition = name.deleted ? { op: "create" } : { op: "update", if_version: name.version };
-    await store(name.namespace, { ...condition, key: name.key, value, json, expires });
+    await store(name.namespace, {
+      ...condition,
+      key: name.key,
+      value,
+      json,
+      due,
+      expires: limit ? undefined : expires,
+    });
   }
   openDialog(
     `Roll back to version ${version}?`,

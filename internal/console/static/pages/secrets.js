@@ -136,7 +136,8 @@ function secretList(source, fullNames, ifEmpty) {
     refill(total, [plural(shown.length, "secret"), hidden > 0 && `, ${hidden} deleted`, !complete && " so far…"]);
     fill(
       rows,
-      shown.length > 0 && table(["Key", "Version", "Labels", "Expires"], shown, (name) => secretCells(name, fullNames)),
+      shown.length > 0 &&
+        table(["Key", "Version", "Labels", "Expires or due"], shown, (name) => secretCells(name, fullNames)),
     );
   }
 
@@ -165,7 +166,7 @@ function secretCells(name, fullName) {
     ),
     name.version,
     name.labels && labelList(name.labels),
-    name.expires && expiry(name.expires),
+    div("chips", name.expires && expiry(name.expires), name.due && [muted("due"), expiry(name.due)]),
   ];
 }
 

@@ -41,7 +41,7 @@ export function timeline({ versions, authors = {} }, actions) {
         Object.hasOwn(authors, version.author) ? authors[version.author] : version.author,
         intervals.length > 0 && muted(when(intervals[0].valid_from)),
       ),
-      div("actions end", (state === "past" || state === "current") && actions(version)),
+      div("actions end", state !== "destroyed" && actions(version)),
     ];
   }
 
