@@ -142,7 +142,8 @@ repeated.`,
 
 type exportOptions struct {
 	readOptions
-	below bool
+	below        bool
+	withMetadata bool
 }
 
 func secretExport(a *app) *cobra.Command {
@@ -162,15 +163,23 @@ use dsvctl env render.`,
 		if _, err := os.Lstat(filepath.Clean(to)); to != "-" && (err == nil || !asYAML && ext != ".json" && !strings.HasSuffix(to, "/")) {
 			return usage("name a file or folder that is not there yet, and ends with .json, .yaml or /")
 		}
-		all, _, err := o.readAll(cmd.Context(), a, c, a.set.Namespace, o.below)
+		if o.withMetadata && !asYAML {
+			return usage("--with-metadata needs YAML: name a file that ends with .yaml, or give -o yaml with -")
+		}
+		all, attrs, err := o.readAll(cmd.Context(), a, c, a.set.Namespace, o.below)
 		if err != nil {
 			return err
+		}
+		if dated := all.Dated(attrs); dated > 0 && !o.withMetadata {
+			a.note("note: the expiry or due date of %s is left out; --with-metadata keeps it in a YAML file", output.Some(dated, "secret"))
 		}
 		if strings.HasSuffix(to, "/") {
 			return all.WriteFolder(filepath.Clean(to), a.note)
 		}
-		text, err := all.Encode(asYAML)
-		if err != nil {
+		var text []byte
+		if o.withMetadata {
+			text = all.EncodeWith(attrs)
+		} else if text, err = all.Encode(asYAML); err != nil {
 			return err
 		}
 		file, err := outfile.Prepare(cmd.Context(), to, len(text), 0)
@@ -181,6 +190,7 @@ use dsvctl env render.`,
 		a.note("exporting %s", output.Some(len(all), "secret"))
 		return file.Commit(text)
 	})
+	cmd.Flags().BoolVar(&o.withMetadata, "with-metadata", false, "also write expiries, due dates, labels and JSON marks, as YAML that only dsvctl reads")
 	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also the namespaces below")
 	o.atFlag(cmd, "the values of that time")
 	o.consistencyFlag(cmd)

@@ -30,13 +30,27 @@ func (o *envOptions) runFile(ctx context.Context, a *app, c *client.Client, name
 
 // namespaceFile is a .env file with a secret() for each of names; none is all.
 func (o *envOptions) namespaceFile(ctx context.Context, a *app, c *client.Client, only []string) (*resolve.File, error) {
+	return o.namespaceFileAfter(ctx, a, c, only, nil)
+}
+
+// namespaceFileAfter is namespaceFile for a program that runs with the values of an earlier such file. Those of its
+// secrets that have expired stay in the file, whose read then fails, so that the program is not restarted without them.
+func (o *envOptions) namespaceFileAfter(
+	ctx context.Context, a *app, c *client.Client, only []string, before *resolve.File,
+) (*resolve.File, error) {
+	inUse := map[string]bool{}
+	if before != nil {
+		for _, r := range before.Parsed.References() {
+			inUse[r.Key.String()] = true
+		}
+	}
 	ns, err := a.namespace()
 	if err != nil {
 		return nil, err
 	}
 	names := only
 	if len(names) == 0 {
-		if names, err = o.variableNames(ctx, a, c, append(slices.Clip(o.fallbacks), ns)); err != nil {
+		if names, err = o.variableNames(ctx, a, c, append(slices.Clip(o.fallbacks), ns), inUse); err != nil {
 			return nil, err
 		}
 	}
@@ -66,8 +80,10 @@ func noVariable(key string) string {
 	return fmt.Sprintf("no variable can be named %s; in a .env file, write NAME=secret(%[1]s)", key)
 }
 
-// variableNames lists the keys of the namespaces that can name a variable.
-func (o *envOptions) variableNames(ctx context.Context, a *app, c *client.Client, spaces []dsv.Namespace) ([]string, error) {
+// variableNames lists the keys of the namespaces that can name a variable. Of expired secrets, it lists those in inUse.
+func (o *envOptions) variableNames(
+	ctx context.Context, a *app, c *client.Client, spaces []dsv.Namespace, inUse map[string]bool,
+) ([]string, error) {
 	var names []string
 	for _, ns := range spaces {
 		all, err := a.names(ctx, c, ns.String(), false, dsv.ListOptions{Deleted: true, Consistency: o.how})
@@ -76,6 +92,9 @@ func (o *envOptions) variableNames(ctx context.Context, a *app, c *client.Client
 		}
 		if err != nil {
 			return nil, err
+		}
+		for i, n := range all {
+			all[i].Deleted = n.Deleted && (n.Expires.IsZero() || !inUse[n.Key])
 		}
 		all = a.onlyLive(all)
 		if len(all) == 0 && len(spaces) > 1 {

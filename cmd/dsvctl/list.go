@@ -163,36 +163,42 @@ list although it is still exposed.`,
 	cmd.Flags().BoolVar(&o.Deleted, "deleted", false, "also deleted and expired secrets")
 	cmd.Flags().StringArrayVar(&flags.labels, "label", nil, "only secrets with this label, as NAME=VALUE or NAME; may be repeated")
 	cmd.Flags().BoolVar(&flags.showLabels, "show-labels", false, "add a column with the labels")
-	cmd.Flags().Var(&flags.expiring, "expiring", "only secrets that have expired, or will by then: "+expiryForms)
+	cmd.Flags().Var(&flags.expiring, "expiring", "only secrets that expire or are due by then, or have been: "+expiryForms)
 	cmd.Flags().BoolVar(&flags.stolen, "stolen", false, "only secrets that need a new value, because stolen nodes held k-1 or more of their shards")
 	flags.consistencyFlag(cmd)
 	return cmd
 }
 
-// nameRows writes the table of secret list. It has a column for expiries only if there are any.
+// nameRows writes the table of secret list. It has columns for expiries and due dates only if there are any.
 func nameRows(w io.Writer, names []dsv.Name, withNamespace, withLabels bool) {
 	withExpiry := slices.ContainsFunc(names, func(n dsv.Name) bool { return !n.Expires.IsZero() })
-	line := func(key, version, state, expires, labels string) {
+	withDue := slices.ContainsFunc(names, func(n dsv.Name) bool { return !n.Due.IsZero() })
+	line := func(key, version, state, expires, due, labels string) {
 		cells := []string{key, version, state}
 		if withExpiry {
 			cells = append(cells, expires)
+		}
+		if withDue {
+			cells = append(cells, due)
 		}
 		if withLabels {
 			cells = append(cells, labels)
 		}
 		output.Row(w, cells...)
 	}
-	line("KEY", "VERSION", "STATE", "EXPIRES", "LABELS")
+	line("KEY", "VERSION", "STATE", "EXPIRES", "DUE", "LABELS")
 	for _, n := range names {
 		if withNamespace {
 			n.Key = n.Namespace + ":" + n.Key
 		}
-		line(n.Key, strconv.FormatUint(n.Version, 10), stateOfName(n), output.When(n.Expires), n.Labels.String())
+		line(n.Key, strconv.FormatUint(n.Version, 10), stateOfName(n), output.When(n.Expires), output.When(n.Due), n.Labels.String())
 	}
 }
 
 func stateOfName(n dsv.Name) string {
 	switch {
+	case !n.Deleted && !n.Due.IsZero() && n.Due.Before(time.Now()):
+		return "overdue"
 	case !n.Deleted:
 		return "live"
 	case !n.Expires.IsZero():

@@ -19,7 +19,7 @@ import (
 func secretMetadata(a *app) *cobra.Command {
 	var o readOptions
 	cmd := a.onSecret(&cobra.Command{
-		Use: "metadata [NS:]KEY", Short: "Show the labels and limits of a secret", Args: args(1, 1),
+		Use: "metadata [NS:]KEY", Short: "Show the labels, limits and due date of a secret", Args: args(1, 1),
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		m, err := c.Metadata(cmd.Context(), p, &dsv.ReadOptions{Consistency: o.how})
 		if err != nil {
@@ -32,6 +32,9 @@ func secretMetadata(a *app) *cobra.Command {
 			output.Row(w, "last version", strconv.FormatUint(m.LastVersion, 10))
 			output.Row(w, "created", output.When(m.Created))
 			output.Row(w, "updated", output.When(m.Updated))
+			if !m.Due.IsZero() {
+				output.Row(w, "due", output.When(m.Due))
+			}
 			for name, value := range m.Labels.All() {
 				output.Row(w, "label", name+"="+value)
 			}
@@ -234,18 +237,29 @@ func (e *expiry) time() time.Time {
 	return e.at
 }
 
-// versionFlags adds the flags of a command that makes a version. The function that it returns puts them into options.
-func versionFlags(cmd *cobra.Command) func(*client.WriteOptions) error {
-	var expires expiry
-	cmd.Flags().Var(&expires, "expires", "when the version expires: "+expiryForms)
-	words := cmd.Flags().StringArray("label", nil, "also set a label of the secret, as NAME=VALUE; may be repeated")
-	return func(o *client.WriteOptions) error {
-		o.TTL = expires.after
-		o.Expires = expires.at
-		labels, err := parseLabels(*words, "-")
-		if !labels.IsZero() {
-			o.Metadata = &dsv.MetadataChange{Labels: labels}
-		}
-		return err
+// versionOptions are the flags of a command that makes a version.
+type versionOptions struct {
+	expires expiry
+	due     dueDate
+	labels  []string
+}
+
+const versionHelp = `A new version has no expiry or due date of the version before. A limit of --ttl
+gives it the whole time again, and a certificate in the value sets its due date.`
+
+func (v *versionOptions) register(cmd *cobra.Command) {
+	cmd.Flags().Var(&v.expires, "expires", "when the version expires: "+expiryForms)
+	cmd.Flags().Var(&v.due, "due", "when the value needs a successor, though reads go on: "+dueForms)
+	cmd.Flags().StringArrayVar(&v.labels, "label", nil, "also set a label of the secret, as NAME=VALUE; may be repeated")
+}
+
+// addTo puts the expiry and the labels into options. The due date may depend on the value: see dueDate.write.
+func (v *versionOptions) addTo(o *client.WriteOptions) error {
+	o.TTL = v.expires.after
+	o.Expires = v.expires.at
+	labels, err := parseLabels(v.labels, "-")
+	if !labels.IsZero() {
+		o.Metadata = &dsv.MetadataChange{Labels: labels}
 	}
+	return err
 }

@@ -64,6 +64,9 @@ read them: on standard error, or as "reads" with -o json or yaml.`,
 				if !v.Expires.IsZero() {
 					output.Row(w, "", "", "", v.Expires.String(), "", expiryWord(v.Expires))
 				}
+				if !v.Due.IsZero() {
+					output.Row(w, "", "", "", v.Due.String(), "", "due")
+				}
 				if !v.DeletedAt.IsZero() {
 					output.Row(w, "", "", "", v.DeletedAt.String(), "", "version deleted"+by(" by ", v.DeletedBy))
 				}

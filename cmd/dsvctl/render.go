@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -40,7 +41,9 @@ Write secret\( for the text "secret(" itself.
 
 With --watch, dsvctl keeps the file current until it is stopped, and the token
 needs the verb watch. While secrets cannot be read, the file stays as it is. A
-command of --exec that fails is repeated every 5 seconds.`,
+command of --exec that fails is repeated every 5 seconds. One that runs for 10
+seconds is reported. The file stays current meanwhile, and the command is run
+again when it has ended.`,
 		Example: `  dsvctl render -n team-a/app config.yaml.dsv --out config.yaml
   dsvctl render nginx.conf.dsv --out nginx.conf --watch --exec 'nginx -s reload'`,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -129,6 +132,9 @@ func (r *renderer) run(ctx context.Context, a *app, c *client.Client) error {
 	if err != nil {
 		return err
 	}
+	if names := (run.Supply{}).WithToken(c); len(names) > 0 && r.command != "" {
+		a.note("WARNING: the command of --exec gets dsvctl's token in %s, and so all its rights: unset that", strings.Join(names, ", "))
+	}
 	var changes <-chan []byte
 	if r.watch {
 		f := run.Follower[[]byte]{
@@ -154,25 +160,47 @@ func (r *renderer) run(ctx context.Context, a *app, c *client.Client) error {
 	return nil
 }
 
-// keepCurrent runs the command for the text that is written, and then publishes each change until ctx ends.
+// slowExec is how long the command of --exec may run before dsvctl says that it has not ended.
+const slowExec = 10 * time.Second
+
+// keepCurrent runs the command for the text that is written, and then publishes each change until ctx ends. A command
+// that has not ended does not hold the file back. It is run again when it has, so two never run at once.
 func (r *renderer) keepCurrent(ctx context.Context, a *app, text []byte, changes <-chan []byte) {
-	err := r.notify(ctx, a)
-	for {
-		var retry <-chan time.Time
+	var ended chan error // of the command, while one runs
+	var retry <-chan time.Time
+	failed := func(err error) {
 		if err != nil && ctx.Err() == nil {
 			a.note("dsvctl: %v; trying again in %s", err, run.RetryEvery)
 			retry = time.After(run.RetryEvery)
 		}
+	}
+	for untold := true; ; {
+		if untold && ended == nil && r.command != "" {
+			untold, ended = false, make(chan error, 1)
+			go func(ended chan<- error) { ended <- r.notify(ctx, a) }(ended)
+		}
 		select {
 		case <-ctx.Done():
+			if ended != nil {
+				<-ended
+			}
 			return
+		case err := <-ended:
+			if ended = nil; !untold {
+				failed(err)
+			}
+			continue
 		case <-retry:
 		case text = <-changes:
 			a.note("dsvctl: a secret has changed; writing %s", r.out.name)
+			if ended != nil {
+				a.note("dsvctl: the command of --exec still runs, and is run again when it has ended")
+			}
 		}
-		if err = a.writeOut(ctx, &r.out, text); err == nil {
-			err = r.notify(ctx, a)
-		}
+		retry = nil
+		err := a.writeOut(ctx, &r.out, text)
+		untold = untold || err == nil
+		failed(err)
 	}
 }
 
@@ -181,6 +209,11 @@ func (r *renderer) notify(ctx context.Context, a *app) error {
 	if r.command == "" {
 		return nil
 	}
+	slow := time.AfterFunc(slowExec, func() {
+		a.note("WARNING: the command of --exec has not ended after %s. It should tell a program of %s and end; "+
+			"to start the program itself, use dsvctl run", slowExec, r.out.name)
+	})
+	defer slow.Stop()
 	if err := run.Shell(ctx, r.command, a.stdout, a.stderr); err != nil {
 		return usage(r.out.name + " is written, but the command of --exec has failed: " + err.Error())
 	}

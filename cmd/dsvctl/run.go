@@ -39,14 +39,16 @@ memory, and no other user can read it. dsvctl stays as the parent, and removes
 the file when the program ends.
 
 The new variables replace existing ones, and most programs prefer them to their
-own .env files. The program does not get dsvctl's own DSV_* variables. It
-replaces dsvctl, so the terminal, signals and exit code are the program's.
+own .env files. The program does not get dsvctl's own DSV_* variables, and
+dsvctl warns if another variable has its token. The program replaces dsvctl, so
+the terminal, signals and exit code are the program's.
 Signals that were ignored, like SIGPIPE under systemd, may no longer be.
 
 With --watch, dsvctl stays as the parent, and the token needs the verb watch:
   - When a secret changes, dsvctl restarts the program or sends it --signal.
     A restart also stops the program's children, except daemons.
   - While secrets cannot be read, the program keeps running with its values.
+    So it does once one of them has expired, until that is replaced or deleted.
   - The token file is read again when it changes, so the token can be rotated.
   - dsvctl forwards signals, and exits with the program's exit code. On a
     terminal, SIGINT and SIGQUIT reach both processes directly.
@@ -73,7 +75,7 @@ it does not exist.`,
 	f.SetInterspersed(false) // what follows the program is the program's
 	f.StringArrayVar(&r.files, "env-file", nil, "take the variables from this file, its secret()s filled in")
 	f.StringSliceVar(&r.only, "only", nil, "pass the variables of these names alone")
-	f.StringSliceVar(&r.allow, "allow", nil, "also pass these names, which can make programs run other code, like PATH or NODE_OPTIONS")
+	f.StringSliceVar(&r.allow, "allow", nil, "also pass these names, which can make programs run other code, like PATH or NODE_OPTIONS, or have dsvctl's token")
 	f.BoolVar(&r.watch, "watch", false, "stay as the parent, and restart the program when a secret changes")
 	f.StringVar(&r.signal, "signal", "", "send this signal, like HUP, instead of restarting; secret files are renewed first, but variables stay")
 	f.DurationVar(&r.grace, "grace", 10*time.Second, "time between SIGTERM and SIGKILL in a restart")
@@ -130,6 +132,11 @@ func (r *runner) run(ctx context.Context, a *app, c *client.Client, argv []strin
 	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return err
 	}
+	for _, name := range first.WithToken(c) {
+		if !slices.Contains(r.allow, name) {
+			a.note("WARNING: the program gets dsvctl's token in %[1]s, and so all its rights: unset that, or give --allow %[1]s if it is meant", name)
+		}
+	}
 	program, err := run.Find(argv, first)
 	if err != nil {
 		return err
@@ -154,15 +161,19 @@ func (r *runner) run(ctx context.Context, a *app, c *client.Client, argv []strin
 
 // follower keeps the supply of e current.
 func (r *runner) follower(a *app, c *client.Client, e *resolve.File, first run.Supply, dir string) *run.Follower[run.Supply] {
+	passed := e // the last file whose values the program has got
 	read := func(ctx context.Context, notes io.Writer) (_ run.Supply, err error) {
 		a, now := a.withStderr(notes), e
 		if e.Made { // The namespace may have other secrets by now.
-			if now, err = r.namespaceFile(ctx, a, c, r.only); err != nil {
+			if now, err = r.namespaceFileAfter(ctx, a, c, r.only, passed); err != nil {
 				return run.Supply{}, err
 			}
 		}
 		next, err := run.Read(ctx, c, a.note, now, r.allow, dir)
-		return next, withOutcome(cmp.Or(next.CheckAfter(first), err), notRestarted)
+		if err = cmp.Or(next.CheckAfter(first), err); err == nil {
+			passed = now
+		}
+		return next, withOutcome(err, notRestarted)
 	}
 	return &run.Follower[run.Supply]{
 		Current: first, Read: read, Equal: run.Supply.Equal, Splay: r.splay, Stale: run.KeepsValues, Note: a.note, Report: a.show,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/lifetime"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
@@ -22,7 +23,7 @@ func secretCommand(a *app) *cobra.Command {
 		secretWrite(a, "update", "Make a new version of a secret that exists", (*client.Client).Update),
 		secretWrite(a, "put", "Create or update a secret", (*client.Client).Put),
 		secretGet(a),
-		secretDelete(a), secretUndelete(a), secretPurge(a), secretLabel(a), secretLimits(a), secretMetadata(a),
+		secretDelete(a), secretUndelete(a), secretPurge(a), secretLabel(a), secretDue(a), secretLimits(a), secretMetadata(a),
 		secretDestroy(a), secretList(a), secretHistory(a), secretRollback(a), secretGenerate(a), secretCopy(a), secretImport(a), secretExport(a))
 }
 
@@ -67,18 +68,19 @@ type writeFunc func(c *client.Client, ctx context.Context, p dsv.Path, value dsv
 type writeOptions struct {
 	inputOptions
 	isJSON bool
+	field  string
 }
 
 // secretWrite is a command that stores a value.
 func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 	var flags writeOptions
-	var addFlags func(*client.WriteOptions) error
+	var version versionOptions
 	cmd := a.writing(&cobra.Command{
 		Use: verb + " [NS:]KEY [-|@FILE]", Short: short, Args: args(1, 2),
-		Long: short + ".\n\nThe value comes from standard input (-), from a file (@FILE), or from a prompt on\na terminal. A single line loses its line end, as in $(…); a value of several lines\nkeeps every byte, and so does any value with --exact. An empty input is an\nerror without --allow-empty.",
+		Long: short + ".\n\nThe value comes from standard input (-), from a file (@FILE), or from a prompt on\na terminal. A single line loses its line end, as in $(…); a value of several lines\nkeeps every byte, and so does any value with --exact. An empty input is an\nerror without --allow-empty.\n\n" + versionHelp,
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		o.JSON = flags.isJSON
-		if err := addFlags(o); err != nil {
+		if err := version.addTo(o); err != nil {
 			return dsv.Written{}, err
 		}
 		value, err := flags.value(cmd.Context(), a, cmd.Flags().Arg(1), p.String())
@@ -86,18 +88,38 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 			return dsv.Written{}, err
 		}
 		defer value.Wipe()
+		if flags.field != "" {
+			f := fieldWrite{name: flags.field, text: value, mayCreate: verb != "update", mayUpdate: verb != "create"}
+			f.store = func(ctx context.Context, write writeFunc, object dsv.Secret, o client.WriteOptions) (dsv.Written, error) {
+				if cmd.Flags().Changed("json") {
+					o.JSON = flags.isJSON
+				}
+				return version.due.write(ctx, a, c, write, p, object, o)
+			}
+			return f.run(cmd.Context(), c, p, *o)
+		}
 		mayKeepMark := verb != "create" && !cmd.Flags().Changed("json") && dotenv.IsObject(value)
 		if mayKeepMark {
 			o.JSON = a.markedJSON(cmd.Context(), c, p)
 		}
-		return write(c, cmd.Context(), p, value, o)
+		w, err := version.due.write(cmd.Context(), a, c, write, p, value, *o)
+		a.tellFieldsReplaced(p, w)
+		return w, err
 	})
-	addFlags = versionFlags(cmd)
+	version.register(cmd)
+	fieldFlag(cmd, &flags.field)
 	cmd.Flags().BoolVar(&flags.isJSON, "json", false, "the value is a JSON object, whose members Vault's clients see as fields")
 	flags.allowEmptyFlag(cmd)
 	flags.exactFlag(cmd)
 	flags.trimFlag(cmd)
 	return cmd
+}
+
+// tellFieldsReplaced says so if a write of a whole value has taken the place of a JSON object.
+func (a *app) tellFieldsReplaced(p dsv.Path, w dsv.Written) {
+	if w.Replaced.JSON {
+		a.note("note: this replaces all fields of %s, which version %d has; --field NAME sets one and keeps the others", p, w.Version-1)
+	}
 }
 
 // markedJSON reports whether Vault's clients see fields in the last version of a secret. It reads no value.
@@ -130,6 +152,9 @@ func (a *app) printWritten(p dsv.Path, w dsv.Written, err error) error {
 		if !w.Expires.IsZero() {
 			text += ", expires " + output.When(w.Expires)
 		}
+		if !w.Due.IsZero() {
+			text += ", due " + output.When(w.Due)
+		}
 		output.Row(out, text)
 	})
 }
@@ -154,16 +179,20 @@ func secretRollback(a *app) *cobra.Command {
 		}
 		defer old.Value.Wipe()
 		a.note("taking the value of version %d, of %s", old.Version, output.When(old.ValidFrom))
-		o := &client.WriteOptions{IfVersion: ifVersion(), JSON: old.JSON}
-		if old.Expires.After(time.Now()) {
+		o := &client.WriteOptions{IfVersion: ifVersion(), JSON: old.JSON, Due: old.Due.Time}
+		switch {
+		case old.TTLSeconds > 0: // The limit gives the new version the whole time again.
+		case old.Expires.After(time.Now()):
 			o.Expires = old.Expires.Time
-		} else if !old.Expires.IsZero() {
+			a.note("note: the new version keeps the expiry of that value, at %s", output.When(old.Expires))
+		case !old.Expires.IsZero():
 			a.note("WARNING: that version has expired at %s, and the new one does not take over that expiry", output.When(old.Expires))
 		}
 		w, err := c.Update(cmd.Context(), p, old.Value, o)
 		if dsv.KindOf(err) == dsv.KindNotFound { // it is deleted
 			w, err = c.Create(cmd.Context(), p, old.Value, o)
 		}
+		lifetime.TellDropped(a.note, p.String(), w)
 		return a.printWritten(p, w, err)
 	})
 	cmd.Flags().Uint64Var(&flags.version, "version", 0, "the value of this version")
@@ -176,33 +205,57 @@ type generateOptions struct {
 	length   int
 	alphabet string
 	update   bool
+
+	field         string
+	replaceFields bool
 }
 
 func secretGenerate(a *app) *cobra.Command {
 	var flags generateOptions
 	var ifVersion func() *uint64
-	var addFlags func(*client.WriteOptions) error
+	var version versionOptions
 	cmd := a.onSecret(&cobra.Command{
 		Use: "generate [NS:]KEY", Short: "Create a secret with a random value, which is not shown", Args: args(1, 1),
+		Long: "Create a secret with a random value, which is not shown. --update reads the old\n" +
+			"value first, and refuses to replace a JSON object: name one field with --field.\n\n" + versionHelp,
+		Example: "  dsvctl secret generate team-a/app:SESSION_KEY\n  dsvctl secret generate team-a/app:db --field password --update",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		letters := map[string]string{"hex": "0123456789abcdef", "digits": "0123456789", "alnum": "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"}[flags.alphabet]
 		if letters == "" || flags.length < 4 || flags.length > 4096 {
 			return usage("--alphabet must be alnum, hex or digits, and --length from 4 to 4096")
 		}
 		o := &client.WriteOptions{IfVersion: ifVersion()}
-		if err := addFlags(o); err != nil {
+		if err := version.addTo(o); err != nil {
 			return err
 		}
-		value, write := make([]byte, flags.length), c.Create
+		value := make([]byte, flags.length)
 		defer clear(value)
 		for i := range value {
 			n, _ := rand.Int(rand.Reader, big.NewInt(int64(len(letters)))) // that reader does not fail
 			value[i] = letters[n.Int64()]
 		}
-		if flags.update {
-			write = c.Update
+		store := func(ctx context.Context, write writeFunc, value dsv.Secret, o client.WriteOptions) (dsv.Written, error) {
+			return version.due.write(ctx, a, c, write, p, value, o)
 		}
-		w, err := write(cmd.Context(), p, dsv.SecretOf(value), o)
+		if flags.field != "" {
+			f := fieldWrite{name: flags.field, text: dsv.SecretOf(value), store: store}
+			f.mayCreate, f.mayUpdate, f.keepsOld = !flags.update, true, !flags.update
+			w, err := f.run(cmd.Context(), c, p, *o)
+			return a.printWritten(p, w, err)
+		}
+		write := (*client.Client).Create
+		if flags.update {
+			write = (*client.Client).Update
+		}
+		if flags.update && !flags.replaceFields {
+			if err := refuseFields(cmd.Context(), c, p); err != nil {
+				return err
+			}
+		}
+		w, err := store(cmd.Context(), write, dsv.SecretOf(value), *o)
+		if !flags.replaceFields {
+			a.tellFieldsReplaced(p, w)
+		}
 		if dsv.CodeOf(err) == dsv.CodeExists {
 			return dsv.E(dsv.KindConflict, dsv.CodeExists, p.String()+" exists: --update gives it a new value")
 		}
@@ -213,6 +266,9 @@ func secretGenerate(a *app) *cobra.Command {
 	completes(cmd, "alphabet", "alnum", "hex", "digits")
 	updateFlag(cmd, &flags.update)
 	ifVersion = ifVersionFlag(cmd)
-	addFlags = versionFlags(cmd)
+	version.register(cmd)
+	fieldFlag(cmd, &flags.field)
+	cmd.Flags().BoolVar(&flags.replaceFields, "replace-fields", false, "with --update, replace a JSON object by the random value")
+	cmd.MarkFlagsMutuallyExclusive("field", "replace-fields")
 	return cmd
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -13,8 +14,9 @@ import (
 
 // These errors continue a sentence that begins with the name of a secret.
 var (
-	errNoObject   = errors.New("has no fields, because its value is not a JSON object")
-	errFieldTwice = errors.New("has a JSON object with a field twice")
+	errNoObject    = errors.New("has no fields, because its value is not a JSON object")
+	errFieldTwice  = errors.New("has a JSON object with a field twice")
+	errFieldNoText = errors.New("cannot take this field, because JSON holds only text in UTF-8: encode it, as with base64")
 )
 
 // Fields returns the wanted fields of a value that is a JSON object, each in memory of its own. A string
@@ -51,6 +53,41 @@ func Fields(value dsv.Secret, wanted func(name string) bool) (map[string]dsv.Sec
 		return nil, errNoObject
 	}
 	return fields, nil
+}
+
+// WithField returns a copy of a JSON object in which one field is a string with this text, which must be UTF-8. A new
+// field comes last. All other bytes stay as they are. found says whether the object had the field, other than as null.
+func WithField(object dsv.Secret, name string, text dsv.Secret) (_ dsv.Secret, found bool, _ error) {
+	fields, err := Fields(object, func(each string) bool { return each == name })
+	old, found := fields[name]
+	old.Wipe()
+	if err != nil {
+		return dsv.Secret{}, false, err
+	}
+	const longestEscape = len(`\u0000`)
+	quoted, err := jsontext.AppendQuote(make([]byte, 0, longestEscape*text.Len()+len(`""`)), text.Reveal())
+	defer clear(quoted)
+	quotedName, nameErr := jsontext.AppendQuote(nil, name)
+	if err != nil || nameErr != nil {
+		return dsv.Secret{}, false, errFieldNoText
+	}
+
+	// Fields has seen that the object is well-formed.
+	all := object.Reveal()
+	start := len(all) - len(bytes.TrimPrefix(all, []byte(bom)))
+	d := jsontext.NewDecoder(bytes.NewBuffer(all[start:]), jsontext.AllowDuplicateNames(true))
+	_, _ = d.ReadToken()
+	end, comma := start+int(d.InputOffset()), ""
+	for d.PeekKind() == '"' {
+		token, _ := d.ReadToken()
+		wanted := token.String() == name
+		field, _ := d.ReadValue()
+		end, comma = start+int(d.InputOffset()), ","
+		if wanted && found == (field.Kind() != 'n') {
+			return dsv.SecretOf(slices.Concat(all[:end-len(field)], quoted, all[end:])), found, nil
+		}
+	}
+	return dsv.SecretOf(slices.Concat(all[:end], []byte(comma), quotedName, []byte(":"), quoted, all[end:])), false, nil
 }
 
 // IsObject reports whether a value is a JSON object, with nothing before it but blanks.

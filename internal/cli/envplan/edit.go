@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/lifetime"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/dotenv"
@@ -150,6 +151,7 @@ func (ed *Edit) Save(ctx context.Context, text []byte, commit func(*outfile.File
 				return err
 			}
 		}
+		op.Due = lifetime.CertificateEnd(op.Value)
 		ops = append(ops, op)
 	}
 	if len(faults) > 0 {
@@ -161,7 +163,7 @@ func (ed *Edit) Save(ctx context.Context, text []byte, commit func(*outfile.File
 	}
 	defer file.Drop()
 	if len(ops) > 0 {
-		if _, err := ed.c.Batch(ctx, e.NS, ops, nil); err != nil {
+		if err := lifetime.Batch(ctx, ed.c, ed.planner.Note, e.NS, ops); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/cli/lifetime"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
@@ -29,8 +30,10 @@ func (s *Scope) Fetch(
 	}
 	refs = lists.Map(refs, s.placed)
 	q.Text, q.At, q.Consistency, q.Update = dotenv.Names(refs), s.At, s.Consistency, s.Update
-	q.Values = lists.Map(plan.Stores, func(st dotenv.Store) dsv.Op { return dsv.Op{Key: st.Key, Value: st.Value} })
-	got, err := c.Env(ctx, cmp.Or(s.NS, refs[0].NS), q, nil)
+	q.Values = lists.Map(plan.Stores, func(st dotenv.Store) dsv.Op {
+		return dsv.Op{Key: st.Key, Value: st.Value, Due: lifetime.CertificateEnd(st.Value)}
+	})
+	got, err := lifetime.Env(ctx, c, note, cmp.Or(s.NS, refs[0].NS), q)
 	switch failed := dsv.AsError(err); {
 	case err == nil && len(got.References) != len(refs):
 		return dsv.Env{}, ErrOtherFile

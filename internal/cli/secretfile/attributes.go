@@ -26,6 +26,8 @@ type Attributes struct {
 	Expires dsv.Time
 	Due     dsv.Time
 	Labels  dsv.Labels
+
+	TTLSeconds int64 // as in dsv.Found
 }
 
 // AppendYAML appends the line of a YAML file from which Read gets exactly this name, value and attributes.
@@ -39,6 +41,9 @@ func AppendYAML(text []byte, name string, value []byte, with Attributes) []byte 
 	text = fmt.Appendf(text, ", {json: %t", with.JSON)
 	if !with.Expires.IsZero() {
 		text = fmt.Appendf(text, ", expires: %q", with.Expires.String())
+	}
+	if with.TTLSeconds > 0 {
+		text = fmt.Appendf(text, ", ttl_seconds: %d", with.TTLSeconds)
 	}
 	if !with.Due.IsZero() {
 		text = fmt.Appendf(text, ", due: %q", with.Due.String())
@@ -77,7 +82,7 @@ func (m member) fieldWithAttributes(path []string) Field {
 	var ok bool
 	f.Attributes, ok = readAttributes(list[1])
 	if !ok {
-		f.Fault = "has attributes that cannot be read: there are json (true or false), expires and due (RFC 3339), and labels"
+		f.Fault = "has attributes that cannot be read: there are json (true or false), expires and due (RFC 3339), ttl_seconds beside expires, and labels"
 	}
 	return f
 }
@@ -87,13 +92,15 @@ func readAttributes(object *yaml.Node) (with Attributes, ok bool) {
 		JSON    bool
 		Expires string
 		Due     string
+		TTL     uint32 `yaml:"ttl_seconds"`
 		Labels  map[string]string
 		Unknown map[string]yaml.Node `yaml:",inline"`
 	}
-	if object.Decode(&given) != nil || len(given.Unknown) > 0 {
+	if object.Decode(&given) != nil || len(given.Unknown) > 0 || given.TTL > 0 && given.Expires == "" {
 		return with, false
 	}
 	with.JSON = given.JSON
+	with.TTLSeconds = int64(given.TTL)
 	for date, text := range map[*dsv.Time]string{&with.Expires: given.Expires, &with.Due: given.Due} {
 		if text == "" {
 			continue

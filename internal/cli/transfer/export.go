@@ -13,8 +13,10 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/lifetime"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/secretfile"
 )
 
 // Encode returns the secrets as one object of JSON or YAML, which [Importer.ReadFile] reads back.
@@ -32,6 +34,26 @@ func (all Secrets) Encode(asYAML bool) ([]byte, error) {
 		text, err = yaml.Marshal(values)
 	}
 	return text, err
+}
+
+// EncodeWith is Encode for YAML that also has the attributes of each secret.
+func (all Secrets) EncodeWith(attrs map[string]Attributes) (text []byte) {
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		text = secretfile.AppendYAML(text, name, all[name].Reveal(), attrs[name])
+	}
+	return text
+}
+
+// Dated counts the secrets with a date that their values alone do not bring back.
+func (all Secrets) Dated(attrs map[string]Attributes) (count int) {
+	for name, value := range all {
+		with := attrs[name]
+		ownExpiry := !with.Expires.IsZero() && with.TTLSeconds == 0
+		if ownExpiry || !with.Due.IsZero() && !with.Due.Equal(lifetime.CertificateEnd(value).Time) {
+			count++
+		}
+	}
+	return count
 }
 
 // WriteFolder makes dir with a file for each secret, whole or not at all.

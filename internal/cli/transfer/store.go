@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/lifetime"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/dotenv"
@@ -40,6 +41,10 @@ type part struct {
 
 // Check tries all secrets without storing, so a fault leaves nothing half done. from names their source in an error.
 func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[string]Attributes) (*Plan, error) {
+	attrs, err := t.restartTTLs(ctx, attrs)
+	if err != nil {
+		return nil, err
+	}
 	var parts []*part
 	open := map[dsv.Namespace]*part{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -69,7 +74,7 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 		for _, v := range q.Values { // has it ever existed?
 			try.Text, try.DryRun = append(slices.Clip(try.Text), "_=secret("+v.Key.String()+"@1)\n"...), true
 		}
-		got, err := t.Client.Env(ctx, q.ns, try, nil)
+		got, err := lifetime.Env(ctx, t.Client, t.Note, q.ns, try)
 		if err != nil || len(got.References) != 2*len(q.Values) {
 			return nil, cmp.Or(err, error(resolve.ErrOtherFile))
 		}
@@ -102,7 +107,7 @@ func (p *Plan) Store(ctx context.Context) error {
 	t := p.target
 	count, done := progress(t.Note, "stored", len(p.Rows)), 0
 	for _, q := range p.parts {
-		if _, err := t.Client.Env(ctx, q.ns, q.EnvRequest, nil); err != nil {
+		if _, err := lifetime.Env(ctx, t.Client, t.Note, q.ns, q.EnvRequest); err != nil {
 			t.Note("%d of %d are done before this. Run the same command again: it goes on from here", done, len(p.Rows))
 			return err
 		}
@@ -110,12 +115,16 @@ func (p *Plan) Store(ctx context.Context) error {
 		count(len(q.Values))
 	}
 	resolve.TellStored(t.Note, p.Rows, cmp.Or(t.Namespace, "/"))
+	p.tellKeptExpiries()
 	return nil
 }
 
 // storeOp returns the operation that stores a value with its attributes. Like a rollback, it drops a past expiry.
 func storeOp(note output.NoteFunc, p dsv.Path, value dsv.Secret, with Attributes) dsv.Op {
 	op := dsv.Op{Key: p.Key, Value: value, JSON: with.JSON, Due: with.Due}
+	if op.Due.IsZero() {
+		op.Due = lifetime.CertificateEnd(value)
+	}
 	if with.Expires.After(time.Now()) {
 		op.Expires = with.Expires
 	} else if !with.Expires.IsZero() {

@@ -24,7 +24,7 @@ type Attributes = secretfile.Attributes
 
 // AttributesOf returns those of a secret that was read.
 func AttributesOf(f dsv.Found) Attributes {
-	return Attributes{JSON: f.JSON, Expires: f.Expires, Due: f.Due, Labels: f.Labels}
+	return Attributes{JSON: f.JSON, Expires: f.Expires, Due: f.Due, Labels: f.Labels, TTLSeconds: f.TTLSeconds}
 }
 
 // Under returns the secret that a name of Secrets means below ns.

@@ -114,6 +114,9 @@ func (c *Cluster) start(ctx, life context.Context) error {
 			return fmt.Errorf("node %s: %w", m.ID, ctx.Err())
 		}
 	}
+	if err := c.makeVaultToken(ctx); err != nil { // The nodes must run all the same, as for dsvctl log rebuild.
+		c.opt.Logger.Warn("Vault's clients get no token of their own, and share the everyday one", "err", err)
+	}
 	return nil
 }
 
@@ -261,6 +264,11 @@ func (c *Cluster) Exports() []string {
 		"export DSV_NAMESPACE=dev",
 	}
 	// Clients of Vault take one address, and no file with a token.
+	if c.mem != nil {
+		token = cmp.Or(string(c.mem.vaultToken.Reveal()), token)
+	} else if c.hasVaultTokenFile() {
+		tokenFile = setup.ShellWord(c.vaultTokenFile())
+	}
 	for _, product := range []string{"VAULT", "BAO"} {
 		exports = append(exports,
 			"export "+product+"_ADDR="+c.Endpoints()[0],

@@ -18,6 +18,7 @@ type memory struct {
 	keys              setup.Keys
 	token             dsv.Secret
 	admin             dsv.Secret // the administrator's token
+	vaultToken        dsv.Secret // for Vault's clients
 }
 
 // prepareMemory does what prepareDir does, without a directory.
@@ -69,4 +70,5 @@ func (m *memory) wipe() {
 	m.keys.Wipe()
 	m.token.Wipe()
 	m.admin.Wipe()
+	m.vaultToken.Wipe()
 }

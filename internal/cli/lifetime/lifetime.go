@@ -1,0 +1,91 @@
+// Package lifetime has what all commands that write a value do about its expiry and its due date: they take the due
+// date from a certificate, and say what the new version no longer has.
+package lifetime
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+// TellDropped names the dates that the replaced version had, and that a write has not given the new one.
+func TellDropped(note output.NoteFunc, name string, w dsv.Written) {
+	if old := w.Replaced.Expires; !old.IsZero() && w.Expires.IsZero() {
+		tense := "was to expire"
+		if !old.After(time.Now()) {
+			tense = "had expired"
+		}
+		note("note: %s %s at %s; the new version does not expire", name, tense, output.When(old))
+	}
+	if old := w.Replaced.Due; !old.IsZero() && w.Due.IsZero() {
+		note("note: %s was due at %s; the new version has no due date, until dsvctl secret due sets one", name, output.When(old))
+	}
+}
+
+// RefusesDue reports whether a request has failed because the cluster is too old for due dates.
+func RefusesDue(err error) bool {
+	return dsv.KindOf(err) == dsv.KindInvalid && dsv.AsError(err).Field == "due"
+}
+
+// NoDueDates is the warning for values that are stored without their due dates after [RefusesDue].
+const NoDueDates = "WARNING: no due date is stored, since the cluster has none before all nodes are upgraded and dsvctl log upgrade has run"
+
+// Env is [client.Client.Env] that says what the stored values have dropped. If the cluster has no due dates, it
+// stores the values without them.
+func Env(ctx context.Context, c *client.Client, note output.NoteFunc, ns dsv.Namespace, q dsv.EnvRequest) (dsv.Env, error) {
+	got, err := c.Env(ctx, ns, q, nil)
+	if RefusesDue(err) {
+		q.Values = withoutDue(q.Values)
+		got, err = c.Env(ctx, ns, q, nil)
+		if err == nil && !q.DryRun {
+			note(NoDueDates)
+		}
+	}
+	told := map[string]bool{}
+	for _, r := range got.References {
+		if r.Replaced == (dsv.Replaced{}) || told[r.Reference] {
+			continue
+		}
+		told[r.Reference] = true
+		if i := slices.IndexFunc(q.Values, func(op dsv.Op) bool { return r.Reference == "enc("+op.Key.String()+")" }); i >= 0 {
+			tellOf(note, ns, q.Values[i], dsv.Written{Expires: r.Expires, Due: r.Due, Replaced: r.Replaced})
+		}
+	}
+	return got, err
+}
+
+// Batch is the same for [client.Client.Batch].
+func Batch(ctx context.Context, c *client.Client, note output.NoteFunc, ns dsv.Namespace, ops []dsv.Op) error {
+	got, err := c.Batch(ctx, ns, ops, nil)
+	if RefusesDue(err) {
+		if got, err = c.Batch(ctx, ns, withoutDue(ops), nil); err == nil {
+			note(NoDueDates)
+		}
+	}
+	for i, w := range got.Written {
+		tellOf(note, ns, ops[i], w)
+	}
+	return err
+}
+
+func withoutDue(ops []dsv.Op) []dsv.Op {
+	ops = slices.Clone(ops)
+	for i := range ops {
+		ops[i].Due = dsv.Time{}
+	}
+	return ops
+}
+
+// tellOf is TellDropped for one of many writes. It also names an object that is one no longer.
+func tellOf(note output.NoteFunc, ns dsv.Namespace, op dsv.Op, w dsv.Written) {
+	name := dsv.Path{NS: ns, Key: op.Key}.String()
+	TellDropped(note, name, w)
+	if w.Replaced.JSON && !dotenv.IsObject(op.Value) {
+		note("note: %s was a JSON object; the new version has no fields", name)
+	}
+}

@@ -1,0 +1,30 @@
+package run
+
+import (
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
+)
+
+// ownCredentials are the variables of dsvctl whose values open the cluster.
+var ownCredentials = []string{"DSV_TOKEN", "DSV_ADMIN_TOKEN", "DSV_JWT"}
+
+// WithToken lists the variables of a supply that have the client's token in them, or another credential of dsvctl.
+// The zero Supply stands for what a line of the shell inherits.
+func (s Supply) WithToken(c *client.Client) []string {
+	env := s.env
+	if env == nil {
+		env = withoutOurs(os.Environ())
+	}
+	return lists.Pick(env, func(variable string) (string, bool) {
+		name, value, _ := strings.Cut(variable, "=")
+		isInValue := func(own string) bool {
+			credential := strings.TrimSpace(os.Getenv(own))
+			return credential != "" && strings.Contains(value, credential)
+		}
+		return name, c.TokenIsIn(value) || slices.ContainsFunc(ownCredentials, isInValue)
+	})
+}
