@@ -40,10 +40,20 @@ func (s *Secret) Compare(ctx context.Context) (difference string, _ error) {
 		}
 	}
 	metadata, err := s.Target.Metadata(ctx, s.Path, nil)
-	if err == nil && (metadata.Labels != there.Labels || metadata.Limits != there.Limits) {
-		return "differs in its labels or limits", nil
+	if err != nil {
+		return "", err
 	}
-	return "", err
+	if s.Unlimited = there.MaxOfMount && there.Limits.MaxVersions > 0 && metadata.Limits.MaxVersions == 0; s.Unlimited {
+		there.Limits.MaxVersions = 0
+	}
+	switch {
+	case metadata.Labels != there.Labels:
+		return "differs in its labels", nil
+	case metadata.Limits != there.Limits:
+		return fmt.Sprintf("differs in its limits. To take over those of the source, run dsvctl secret limits %s --max-versions %d --ttl %ds --cas-required=%t",
+			s.Path, there.Limits.MaxVersions, there.Limits.TTLSeconds, there.Limits.CASRequired), nil
+	}
+	return "", nil
 }
 
 func (s *Secret) compareValue(ctx context.Context, version uint64) (what string, _ error) {

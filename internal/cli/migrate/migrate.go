@@ -23,9 +23,23 @@ type Source interface {
 type History struct {
 	Versions []Version // ascending; those that the source has forgotten are left out
 	Labels   dsv.Labels
-	Limits   dsv.Limits
-	JSON     bool // the values are JSON objects
-	Undated  bool // the source keeps no times, so those of Versions are the present
+	Limits   dsv.Limits // all that the source applies to it
+	JSON     bool       // the values are JSON objects
+	Undated  bool       // the source keeps no times, so those of Versions are the present
+
+	Keeps      int64 // how many versions a write at the source leaves, by a limit or by default; 0 = all
+	MaxOfMount bool  // only the mount sets Limits.MaxVersions, so a token without the verb destroy may leave that out
+}
+
+// KeepsMoreThan reports whether writes under the limits of a namespace would destroy versions that the source keeps.
+func (h History) KeepsMoreThan(ns dsv.Limits) bool {
+	here := max(ns.MaxVersions, h.Limits.MaxVersions)
+	return here > 0 && (h.Keeps == 0 || here < h.Keeps)
+}
+
+// LastsLongerThan reports whether new versions would expire sooner under the limits of a namespace than at the source.
+func (h History) LastsLongerThan(ns dsv.Limits) bool {
+	return ns.TTLSeconds > 0 && (h.Limits.TTLSeconds == 0 || ns.TTLSeconds < h.Limits.TTLSeconds)
 }
 
 // Version is one version at a source. If it has DeletedAt, the source hides its value, so it is Destroyed too.
@@ -56,6 +70,9 @@ type Secret struct {
 	// Inspect sets these.
 	History History
 	State   State
+
+	// Compare sets Unlimited if the secret has come without the max_versions of its mount.
+	Unlimited bool
 }
 
 // Inspect looks at both sides. It reads no value, and writes nothing.
@@ -104,8 +121,15 @@ func (s *Secret) Copy(ctx context.Context) (int, error) {
 		}
 		ops = append(ops, op)
 	}
-	ops[len(ops)-1].Metadata = s.History.metadata()
-	return s.Target.ImportHistory(ctx, s.Path, ops)
+	last := &ops[len(ops)-1]
+	last.Metadata = s.History.metadata()
+	imported, err := s.Target.ImportHistory(ctx, s.Path, ops)
+	if dsv.KindOf(err) != dsv.KindDenied || !s.History.MaxOfMount || s.History.Limits.MaxVersions == 0 {
+		return imported, err
+	}
+	last.Metadata.MaxVersions = nil
+	rest, err := s.Target.ImportHistory(ctx, s.Path, ops)
+	return imported + rest, err
 }
 
 // metadata returns the change that sets the labels and limits, or nil if there are none.

@@ -90,7 +90,7 @@ func (h *HistoryImport) inspect(ctx context.Context, c *client.Client) (err erro
 	if len(h.Secrets) == 0 {
 		return nothingToImport(h.from)
 	}
-	return nil
+	return h.warnOfLimits(ctx, c)
 }
 
 // compare also lists the source again, in case that it has got more secrets meanwhile.
@@ -103,6 +103,9 @@ func (h *HistoryImport) compare(ctx context.Context) error {
 	})
 	if err != nil {
 		return err
+	}
+	if slices.ContainsFunc(h.Secrets, func(s *migrate.Secret) bool { return s.Unlimited }) {
+		h.in.Note("WARNING: the mount's max_versions has not come, which takes the verb destroy. Set it with dsvctl ns limits if you want it")
 	}
 	differences = slices.DeleteFunc(differences, func(f dsv.Fault) bool { return f.Detail == "" })
 	names, err := h.source.Names(ctx)

@@ -21,6 +21,7 @@ const oddEntry = `{"custom_metadata": {"team": "a"}, "versions": {
 // oneEntry is a source with the secret db.
 type oneEntry struct {
 	metadata, value string
+	config          string   // of the mount
 	later           []string // names that come after the first list
 	lists           int
 }
@@ -33,7 +34,7 @@ func (s *oneEntry) Names(context.Context) ([]string, error) {
 }
 
 func (s *oneEntry) History(ctx context.Context, _ string) (migrate.History, error) {
-	c, stop := vaultThatSays(map[string]string{"kv/metadata/db": s.metadata})
+	c, stop := vaultThatSays(map[string]string{"kv/metadata/db": s.metadata, "kv/config": s.config})
 	defer stop()
 	source, err := new(Importer).VaultHistory(ctx, c, "kv/db")
 	if err != nil {
@@ -68,8 +69,9 @@ func TestAHistoryImportResumesAndCompares(t *testing.T) {
 	must(err)
 	defer c.Close()
 	var said strings.Builder
+	namespace := "a"
 	run := func(source *oneEntry) error {
-		in := Importer{Namespace: "a", Note: notesTo(&said)}
+		in := Importer{Namespace: namespace, Note: notesTo(&said)}
 		h, err := in.Inspect(ctx, c, "the source", source)
 		if err != nil {
 			return err
@@ -113,11 +115,44 @@ func TestAHistoryImportResumesAndCompares(t *testing.T) {
 		"version 5 differs in whether":    changed("false", "true"),
 		"version 5 differs in its expiry": changed("false", `false, "deletion_time": "3000-01-01T00:00:00Z"`),
 		"ends with version 6":             changed(`"5"`, `"6"`),
+		"--max-versions 7":                {metadata: `{"max_versions": 7,` + oddEntry[1:]},
 		"labels":                          changed("team", "owner"),
 	} {
 		err := run(source)
 		if dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(dsv.AsError(err).Faults[0].Detail, want) {
 			t.Errorf("%v, want %q", err, want)
+		}
+	}
+
+	// A secret gets the limits of its entry and its mount. Those of its namespace stay, and are named if they take more.
+	const hour = 3600
+	for i, l := range []struct {
+		entry, mount string
+		ns, want     dsv.Limits
+		warning      string
+	}{
+		{entry: `"max_versions": 2,`, mount: `{"max_versions": 20}`, ns: dsv.Limits{MaxVersions: 3}, want: dsv.Limits{MaxVersions: 20}},
+		{entry: `"delete_version_after": "2h",`, mount: `{"delete_version_after": "1h", "cas_required": true}`, want: dsv.Limits{TTLSeconds: hour, CASRequired: true}},
+		{entry: `"delete_version_after": "2h",`, mount: `{"delete_version_after": "-1ns"}`},
+		{entry: `"max_versions": 2,`, mount: denied},
+		{mount: `{}`, ns: dsv.Limits{MaxVersions: 10}},
+		{mount: `{}`, ns: dsv.Limits{MaxVersions: 9}, warning: "the namespace limited5 has max-versions 9"},
+		{mount: `{"delete_version_after": "2h"}`, ns: dsv.Limits{TTLSeconds: hour}, want: dsv.Limits{TTLSeconds: 2 * hour}, warning: "the namespace limited6 has a ttl of 1h"},
+	} {
+		above, _ := dsv.ParseNamespace(fmt.Sprint("limited", i))
+		namespace = above.String() + "/sub"
+		_, err := c.SetLimits(ctx, above, dsv.LimitsChange{MaxVersions: &l.ns.MaxVersions, TTLSeconds: &l.ns.TTLSeconds}, nil)
+		must(err)
+		said.Reset()
+		must(run(&oneEntry{metadata: `{` + l.entry + `"versions": {"1": {"created_time": "2020-01-03T00:00:00Z"}}}`, config: l.mount}))
+		p, _ := dsv.ParsePath(namespace, "db")
+		got, err := c.Metadata(ctx, p, nil)
+		must(err)
+		inherited, err := c.Limits(ctx, p.NS, nil)
+		must(err)
+		warned := strings.Contains(said.String(), "WARNING: "+l.warning)
+		if got.Limits != l.want || inherited.Effective != l.ns || warned != (l.warning != "") {
+			t.Errorf("%+v gives %+v below %+v, and says %s", l, got.Limits, inherited.Effective, &said)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"encoding/pem"
 	"fmt"
 	"io"
 	"net/http"
@@ -18,6 +19,9 @@ func notesTo(w io.Writer) output.NoteFunc {
 	return func(format string, list ...any) { output.Note(w, format, list...) }
 }
 
+// denied is the data of a route that the token may not read.
+const denied = "403"
+
 // vaultThatSays serves a versioned engine at kv/, which has the data of each route below /v1/, and nothing else.
 func vaultThatSays(data map[string]string) (_ *vault.Client, stop func()) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -25,6 +29,9 @@ func vaultThatSays(data map[string]string) (_ *vault.Client, stop func()) {
 		switch {
 		case strings.HasPrefix(route, "sys/"):
 			fmt.Fprint(w, `{"data":{"path":"kv/","options":{"version":"2"}}}`)
+		case data[route] == denied:
+			w.WriteHeader(http.StatusForbidden)
+			fmt.Fprint(w, `{"errors":["permission denied"]}`)
 		case data[route] == "":
 			w.WriteHeader(http.StatusNotFound)
 		default:
@@ -72,4 +79,20 @@ func TestProgress(t *testing.T) {
 			t.Error(said.String())
 		}
 	})
+}
+
+func TestVaultImportTrustsCACertBytes(t *testing.T) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"data":{"path":"kv/","options":{"version":"2"}}}`)
+	}))
+	defer server.Close()
+	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	env := map[string]string{"VAULT_ADDR": server.URL, "VAULT_TOKEN": "token", "VAULT_CACERT_BYTES": string(authority)}
+	c, err := vault.FromEnv(vault.Config{Getenv: func(name string) string { return env[name] }, Note: notesTo(io.Discard)})
+	if err == nil {
+		_, err = c.Open(t.Context(), vault.Selection{Path: "kv"})
+	}
+	if err != nil {
+		t.Error(err)
+	}
 }

@@ -110,6 +110,15 @@ func FromEnv(c Config) (*Client, error) {
 		if !trust.RootCAs.AppendCertsFromPEM(textfile.PEM(text)) {
 			return nil, dsv.Invalid("", family+"CACERT names no file with a certificate")
 		}
+	} else if text := env("CACERT_BYTES"); text != "" {
+		trust.RootCAs = x509.NewCertPool()
+		if text == c.Getenv("DSV_CA_PEM") && !ours(family+"ADDR") {
+			system, _ := x509.SystemCertPool() // dsvnode dev has exported it, so it says nothing about this server.
+			trust.RootCAs = cmp.Or(system, trust.RootCAs)
+		}
+		if !trust.RootCAs.AppendCertsFromPEM(textfile.PEM([]byte(text))) {
+			return nil, dsv.Invalid("", family+"CACERT_BYTES has no certificate in PEM")
+		}
 	}
 	return &Client{
 		addr: addr, token: token, namespace: env("NAMESPACE"), patience: c.Patience, note: c.Note,

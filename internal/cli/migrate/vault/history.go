@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -23,6 +22,7 @@ func (kv *vaultKV) history(ctx context.Context, path string) (migrate.History, e
 	if !kv.versioned {
 		h, err := vaultMetadata{Versions: map[uint64]vaultVersion{1: {Created: now}}}.history(now)
 		h.Undated = true
+		h.Keeps = 1
 		return h, err
 	}
 	route := kv.route("metadata/", path)
@@ -39,16 +39,15 @@ func (kv *vaultKV) history(ctx context.Context, path string) (migrate.History, e
 	if err := cmp.Or(malformed, err); err != nil {
 		return h, vaultError("Vault's answer for " + route + " cannot be imported: " + err.Error())
 	}
+	limit(&h, metadata.vaultLimits, kv.limits)
 	return h, nil
 }
 
 // vaultMetadata is what a KV engine of version 2 says about an entry.
 type vaultMetadata struct {
-	Versions    map[uint64]vaultVersion
-	Custom      map[string]string `json:"custom_metadata"`
-	MaxVersions int64             `json:"max_versions"`
-	CASRequired bool              `json:"cas_required"`
-	DeleteAfter string            `json:"delete_version_after"`
+	vaultLimits
+	Versions map[uint64]vaultVersion
+	Custom   map[string]string `json:"custom_metadata"`
 }
 
 type vaultVersion struct {
@@ -72,13 +71,8 @@ func (a vaultActor) author() string {
 
 func (m vaultMetadata) history(now time.Time) (migrate.History, error) {
 	maps.DeleteFunc(m.Custom, func(_, value string) bool { return value == "" }) // No label is empty.
-	labels, err1 := dsv.LabelsOf(m.Custom)
-	ttl, err2 := time.ParseDuration(cmp.Or(m.DeleteAfter, "0s"))
-	h := migrate.History{JSON: true, Labels: labels, Limits: dsv.Limits{
-		MaxVersions: m.MaxVersions,
-		CASRequired: m.CASRequired,
-		TTLSeconds:  max(int64(math.Ceil(ttl.Seconds())), 0),
-	}}
+	labels, badLabels := dsv.LabelsOf(m.Custom)
+	h := migrate.History{JSON: true, Labels: labels}
 	var replaced time.Time
 	for _, number := range slices.Backward(slices.Sorted(maps.Keys(m.Versions))) {
 		v, err := m.Versions[number].imported(number, replaced, now)
@@ -89,7 +83,7 @@ func (m vaultMetadata) history(now time.Time) (migrate.History, error) {
 		replaced = m.Versions[number].Created
 	}
 	slices.Reverse(h.Versions)
-	return h, cmp.Or(err1, err2)
+	return h, badLabels
 }
 
 // imported describes a version that was current until it was deleted or replaced. replaced is zero for the last one.

@@ -19,6 +19,7 @@ type vaultKV struct {
 	vault     *Client
 	mount     string // relative to the client's namespace, with a final slash
 	versioned bool
+	limits    *vaultLimits // of the mount; nil while they are unknown
 }
 
 // openKV finds the engine that has a path. The path may begin with child namespaces.

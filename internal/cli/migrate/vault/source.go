@@ -18,7 +18,7 @@ const maxVaultDepth = 64
 // Selection says which entries a [Source] has. Whatever else is left out without an error, the client names in a note.
 type Selection struct {
 	Path    string                    // begins with the mount; the entries at and below it count
-	History bool                      // an entry at Path counts even if it is not live
+	History bool                      // the limits of the mount are read, and an entry at Path counts even if it is not live
 	Skip    func(name string) bool    // reports the names to leave out
 	Fault   func(name, detail string) // gets each name that cannot be imported
 }
@@ -33,6 +33,9 @@ type Source struct {
 // Open finds the engine of a selection.
 func (v *Client) Open(ctx context.Context, chosen Selection) (*Source, error) {
 	kv, err := v.openKV(ctx, chosen.Path)
+	if err == nil && chosen.History && kv.versioned {
+		err = kv.readLimits(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,72 @@
+package vault
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"math"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/migrate"
+)
+
+// defaultMaxVersions is how many versions Vault keeps if neither an entry nor its mount sets a number.
+const defaultMaxVersions = 10
+
+// vaultLimits are the limits of an entry or of a mount.
+type vaultLimits struct {
+	MaxVersions int64    `json:"max_versions"`
+	CASRequired bool     `json:"cas_required"`
+	DeleteAfter duration `json:"delete_version_after"` // a negative one of the mount turns that of each entry off
+}
+
+// duration is one as Vault prints it, like 1h0m0s.
+type duration time.Duration
+
+func (d *duration) UnmarshalText(text []byte) error {
+	parsed, err := time.ParseDuration(cmp.Or(string(text), "0s"))
+	*d = duration(parsed)
+	return err
+}
+
+// readLimits reads the limits of the mount. If the token may not, they stay unknown, with a warning.
+func (kv *vaultKV) readLimits(ctx context.Context) error {
+	route := kv.mount + "config"
+	answer, err := kv.vault.get(ctx, route, nil)
+	if kind := dsv.KindOf(err); kind == dsv.KindDenied || kind == dsv.KindNotFound {
+		kv.vault.note("WARNING: the limits of the mount do not come, nor an entry's max_versions, since the mount may keep more. "+
+			"Give the token read on %s. %v", route, err)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	kv.limits = &vaultLimits{}
+	if !answer.notFound() && json.Unmarshal(answer.Data, kv.limits) != nil {
+		return vaultError("Vault's answer for " + route + " has no limits")
+	}
+	return nil
+}
+
+// limit gives h the limits that Vault applies to an entry with its own ones. mount is nil if it is unknown.
+func limit(h *migrate.History, own vaultLimits, mount *vaultLimits) {
+	known := *cmp.Or(mount, &vaultLimits{})
+	ttl := cmp.Or(own.DeleteAfter, known.DeleteAfter)
+	if known.DeleteAfter != 0 {
+		ttl = min(ttl, known.DeleteAfter)
+	}
+	h.Limits = dsv.Limits{
+		CASRequired: own.CASRequired || known.CASRequired,
+		TTLSeconds:  max(int64(math.Ceil(time.Duration(ttl).Seconds())), 0),
+	}
+	if mount == nil {
+		return
+	}
+	h.Limits.MaxVersions = max(own.MaxVersions, mount.MaxVersions)
+	h.MaxOfMount = own.MaxVersions == 0
+	h.Keeps = h.Limits.MaxVersions
+	if h.Keeps == 0 && len(h.Versions) <= defaultMaxVersions { // A source that has more has no such default.
+		h.Keeps = defaultMaxVersions
+	}
+}

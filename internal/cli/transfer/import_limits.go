@@ -1,0 +1,78 @@
+package transfer
+
+import (
+	"context"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/migrate"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+// warnOfLimits names each limit of a namespace under which a write would take more from a secret than at its source.
+func (h *HistoryImport) warnOfLimits(ctx context.Context, c *client.Client) error {
+	below := map[string][]*migrate.Secret{}
+	for _, s := range h.Secrets {
+		for ns := s.Path.NS.String(); ns != "."; ns = path.Dir(ns) {
+			below[ns] = append(below[ns], s)
+		}
+	}
+	names := slices.Sorted(maps.Keys(below))
+	got := make([]dsv.NamespaceLimits, len(names))
+	err := forEach(ctx, h.in.Note, "checked the limits of", len(names), func(ctx context.Context, i int) error {
+		ns, err := dsv.ParseNamespace(names[i])
+		if err == nil {
+			got[i], err = c.Limits(ctx, ns, nil)
+		}
+		if dsv.KindOf(err) == dsv.KindDenied {
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	own, effective := map[string]dsv.Limits{}, map[string]dsv.Limits{}
+	for i, ns := range names {
+		effective[ns], own[ns] = got[i].Effective, got[i].Limits
+		if effective[path.Dir(ns)] == (dsv.Limits{}) { // What it inherits is set where the token cannot look.
+			own[ns] = got[i].Effective
+		}
+	}
+	for _, ns := range names {
+		most, ttl := own[ns].MaxVersions, own[ns].TTLSeconds
+		trimmed := someOf(below[ns], func(s *migrate.Secret) bool {
+			limits := effective[s.Path.NS.String()]
+			return limits.MaxVersions == most && s.History.KeepsMoreThan(limits)
+		})
+		expiring := someOf(below[ns], func(s *migrate.Secret) bool {
+			limits := effective[s.Path.NS.String()]
+			return limits.TTLSeconds == ttl && s.History.LastsLongerThan(limits)
+		})
+		if trimmed != "" {
+			h.in.Note("WARNING: the namespace %s has max-versions %d, so writes will destroy versions that the source would keep, of %s. "+
+				"Raise it with dsvctl ns limits", ns, most, trimmed)
+		}
+		if expiring != "" {
+			h.in.Note("WARNING: the namespace %s has a ttl of %v, so new versions will expire sooner than at the source, of %s. "+
+				"Raise it with dsvctl ns limits", ns, time.Duration(ttl)*time.Second, expiring)
+		}
+	}
+	return nil
+}
+
+// someOf names the first few of the secrets that are picked, or returns "" if none is.
+func someOf(all []*migrate.Secret, picked func(*migrate.Secret) bool) string {
+	const shown = 3
+	keys := lists.Pick(all, func(s *migrate.Secret) (string, bool) { return s.Path.String(), picked(s) })
+	if len(keys) > shown {
+		keys = append(keys[:shown], "and "+output.Some(len(keys)-shown, "other"))
+	}
+	return strings.Join(keys, ", ")
+}
