@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/cli/secretfile"
 	"github.com/dsvault/dsv/internal/cli/terminal"
+	"github.com/dsvault/dsv/internal/cli/waiting"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -29,7 +30,7 @@ func (o *envOptions) readEnv(ctx context.Context, a *app, name string) (*resolve
 	if err != nil {
 		return nil, err
 	}
-	return resolve.Parse(name, text.Reveal(), o.lookup(a))
+	return waiting.Await(ctx, func() (*resolve.File, error) { return resolve.Parse(name, text.Reveal(), o.lookup(a)) })
 }
 
 // readEnvToStore is readEnv for a command that stores the file's plain values.
@@ -38,13 +39,15 @@ func (o *envOptions) readEnvToStore(ctx context.Context, a *app, name string) (*
 	if err != nil {
 		return nil, err
 	}
-	if err := o.guard(a).CheckFile(output.InputName(name), text.Reveal()); err != nil {
-		return nil, err
-	}
-	if _, faults := dotenv.Parse(text.Reveal()); len(faults) > 0 {
-		return nil, secretfile.ExplainUnreadable(output.InputName(name), text.Reveal(), dotenv.Refusal(name, faults))
-	}
-	return resolve.Parse(name, text.Reveal(), o.lookup(a))
+	return waiting.Await(ctx, func() (*resolve.File, error) {
+		if err := o.guard(a).CheckFile(output.InputName(name), text.Reveal()); err != nil {
+			return nil, err
+		}
+		if _, faults := dotenv.Parse(text.Reveal()); len(faults) > 0 {
+			return nil, secretfile.ExplainUnreadable(output.InputName(name), text.Reveal(), dotenv.Refusal(name, faults))
+		}
+		return resolve.Parse(name, text.Reveal(), o.lookup(a))
+	})
 }
 
 // storing are the flags of a command that stores enc()s: where plaintexts come from besides the file, and where the template goes.

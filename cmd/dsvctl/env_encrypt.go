@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/cli/terminal"
+	"github.com/dsvault/dsv/internal/cli/waiting"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -84,8 +85,8 @@ func (o *encryptOptions) marked(ctx context.Context, a *app, name string) (*reso
 		return nil, nil, err
 	}
 	e.Update = o.update
-	e, err = o.planner(a).Mark(e, chosen, values)
-	return e, values, err
+	marked, err := waiting.Await(ctx, func() (*resolve.File, error) { return o.planner(a).Mark(e, chosen, values) })
+	return marked, values, err
 }
 
 // trimNames reads the list of a flag, in which blanks may stand beside commas.

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -13,11 +14,10 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/migrate/vault"
+	"github.com/dsvault/dsv/internal/cli/secretfile"
 	"github.com/dsvault/dsv/internal/cli/transfer"
+	"github.com/dsvault/dsv/internal/cli/waiting"
 )
-
-// maxImportFile bounds a file of names and values.
-const maxImportFile = 1 << 30
 
 type importOptions struct {
 	inputOptions
@@ -39,10 +39,14 @@ already have the same value are skipped. The token needs the verbs read and
 create.
 
 Sources:
-  a file, -       JSON, YAML, TOML, INI, .env or a Kubernetes Secret, in UTF-8
-                  or UTF-16. The content tells the format. Each value is a
-                  secret. An object, a section or the A:B of a name A:B:C is a
-                  sub-namespace. To keep using a .env file, see env encrypt.
+  a file, -       JSON, YAML, TOML, INI, CSV, .env, Java properties or an option
+                  file of MySQL, in UTF-8 or UTF-16. The content tells the
+                  format. Each value is a secret. An object, a section or the
+                  A:B of a name A:B:C is a sub-namespace. To keep using a .env
+                  file, see env encrypt.
+                  Of the JSON or YAML that Kubernetes, AWS, Google Cloud, Azure,
+                  Doppler, Infisical or bao kv get prints, only the secrets are
+                  taken.
   a folder        Each file is a secret, byte for byte. Folders are
                   sub-namespaces. Hidden files are left out.
   vault:          The newest version of each entry of a KV engine (version 1
@@ -56,10 +60,11 @@ by one, and an interrupted run can be repeated. At the end both sides are
 compared, and exit code 5 means that they differ.
 
 Vault is reached with VAULT_ADDR, VAULT_TOKEN (or ~/.vault-token), VAULT_CACERT
-and VAULT_NAMESPACE, or the same variables with BAO_. If Vault is unavailable,
-requests are retried for 30 s (90 s under a rate limit); --timeout changes that.
+(or VAULT_CACERT_BYTES) and VAULT_NAMESPACE, or the same variables with BAO_. If
+Vault is unavailable, requests are retried for 30 s (90 s under a rate limit);
+--timeout changes that.
 
-Files that sops, dotenvx, Ansible Vault, git-crypt, age or PGP has encrypted are
+What sops, dotenvx, Ansible Vault, Rails or a similar tool has encrypted is
 refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
 		Example: "  dsvctl secret import -n team-a vault:secret/team-a --dry-run\n  dsvctl secret import -n team-a/app secrets.json\n" +
 			"  dsvctl secret import -n secret vault:secret --history\n" +
@@ -84,7 +89,7 @@ refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
 	})
 	o.storeOptions.register(cmd)
 	cmd.Flags().StringSliceVar(&o.except, "except", nil, "leave out these names or patterns, like 'DB_*' or sub/namespace:KEY")
-	cmd.Flags().BoolVar(&o.literal, "literal", false, "store ambiguous values of a .env or INI file as they are written, and name each")
+	cmd.Flags().BoolVar(&o.literal, "literal", false, "store ambiguous values of a .env, INI or CSV file as they are written, and name each")
 	cmd.Flags().StringVar(&o.format, "format", "", "format of the file: "+strings.Join(transfer.Formats, ", ")+" (default: by its content)")
 	completes(cmd, "format", transfer.Formats...)
 	o.allowEmptyFlag(cmd)
@@ -124,7 +129,7 @@ func (o *importOptions) read(ctx context.Context, a *app, in *transfer.Importer,
 	case o.format != "":
 		return usage("--format is for a file, and " + from + " is none")
 	case isFolder:
-		return in.ReadFolder(from)
+		return waiting.Run(ctx, func() error { return in.ReadFolder(from) })
 	}
 	source, err := a.vaultClient()
 	if err != nil {
@@ -137,12 +142,15 @@ func (o *importOptions) readFile(ctx context.Context, a *app, in *transfer.Impor
 	if o.format != "" && !slices.Contains(transfer.Formats, o.format) {
 		return usage("--format must be one of " + strings.Join(transfer.Formats, ", "))
 	}
-	text, err := o.inputText(ctx, a, name, "a file of names and values", maxImportFile)
+	o.screen = func(r io.Reader) io.Reader { return secretfile.Screen(r, name, secretfile.Format(o.format)) }
+	text, err := o.inputText(ctx, a, name, "a file of names and values", secretfile.MaxSize)
 	if err != nil {
 		return err
 	}
-	defer text.Wipe()
-	return in.ReadFile(name, text.Reveal())
+	return waiting.Run(ctx, func() error {
+		defer text.Wipe()
+		return in.ReadFile(name, text.Reveal())
+	})
 }
 
 func (a *app) vaultClient() (*vault.Client, error) {

@@ -25,6 +25,8 @@ type inputOptions struct {
 	allowEncrypted bool
 	exact          bool
 	trim           bool
+
+	screen func(io.Reader) io.Reader // if it is set, it may refuse an input while that is read
 }
 
 // allowEmptyFlag gives cmd the flag of every command that reads a value or a
@@ -113,8 +115,16 @@ func (o *inputOptions) input(ctx context.Context, a *app, name, expected string,
 		defer f.Close()
 		in, from = f, name
 	}
+	tooLarge := usage(fmt.Sprintf("%s is larger than %d MiB, the limit for %s: split it", from, most>>20, expected))
+	if unreadSize(in) > int64(most) {
+		return dsv.Secret{}, tooLarge
+	}
 	b, err := waiting.Await(ctx, func() (dsv.Secret, error) {
-		b, err := dsv.ReadSecret(in, most+1)
+		source := io.Reader(in)
+		if o.screen != nil {
+			source = o.screen(in)
+		}
+		b, err := dsv.ReadSecret(source, most+1)
 		if err != nil {
 			err = usage(from + ": " + err.Error())
 		}
@@ -123,7 +133,7 @@ func (o *inputOptions) input(ctx context.Context, a *app, name, expected string,
 	switch {
 	case err != nil:
 	case b.Len() > most:
-		err = usage(fmt.Sprintf("%s is larger than %d MiB, the limit for %s: split it", from, most>>20, expected))
+		err = tooLarge
 	case terminal.Is(in) && terminal.MayHaveCut(b.Reveal()):
 		err = usage(from + " is a terminal, which cuts off a line at 4 KiB: use a file or a pipe")
 	default:
@@ -134,6 +144,16 @@ func (o *inputOptions) input(ctx context.Context, a *app, name, expected string,
 		return dsv.Secret{}, err
 	}
 	return b, nil
+}
+
+// unreadSize returns how much a regular file has left to give, and 0 for any other input.
+func unreadSize(f *os.File) int64 {
+	info, err := f.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return 0
+	}
+	offset, _ := f.Seek(0, io.SeekCurrent) // If that fails, the whole size counts.
+	return info.Size() - offset
 }
 
 // inputText is input for a file that must be text. It converts UTF-16.

@@ -16,7 +16,7 @@
 //     ("inherit it") is kept and has no value. "NAME: value" is a fault.
 //   - An unquoted value ends at the line end or at a blank before "#"; blanks
 //     around it do not count. foo#bar and A=#foo are values. Back-ticks and
-//     back-slashes are ordinary characters, but \$ is a $.
+//     back-slashes are ordinary characters, but \$ is a $. Several lines in back-ticks are a fault.
 //   - A value in single quotes is literal and may span lines. If it cannot end at
 //     a \', because text follows, each \' in it is an apostrophe.
 //   - In double quotes \n, \r, \t, \", \\, \$ and \` are escapes, any other

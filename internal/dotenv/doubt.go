@@ -97,6 +97,12 @@ func (f *File) judge(it *item, read reading, literal bool) (faults, settled []ds
 			cure: `--literal takes \" \$ \n \r as escapes, and \' \a \b \f \v as text; else write the value in single quotes`,
 		})
 	}
+	if it.quote == 0 && isWrittenInOneLine(read.value) {
+		doubts = append(doubts, doubt{
+			ways: `with \n for two characters, or for a line end, as sops writes it`,
+			cure: "if it is a line end, put the value in double quotes, or import what sops -d --output-type json prints; if not, give --literal",
+		})
+	}
 	if literal && read.expands() && f.namesOther(it, raw) { // The flag may be meant for another line.
 		doubts = []doubt{{
 			ways: "as it is written, or with ${NAME} filled in",
@@ -106,11 +112,38 @@ func (f *File) judge(it *item, read reading, literal bool) (faults, settled []ds
 	}
 	switch {
 	case len(doubts) == 0:
-		return nil, nil
+		return nil, it.keptEscapes(raw)
 	case literal && !doubts[0].firm:
 		return nil, []dsv.Fault{invalid(it.line, it.name, describe(doubts)+". --literal takes the first reading")}
 	}
 	return []dsv.Fault{invalid(it.line, it.name, describe(doubts)+"; "+doubts[0].cure)}, nil
+}
+
+// keptEscapes names a back-slash that most readers keep, as it is kept here, and that some take for an escape.
+func (it *item) keptEscapes(raw []byte) []dsv.Fault {
+	var other string
+	switch bare := it.quote == 0; {
+	case !bytes.Contains(raw, []byte(`\`)):
+		return nil
+	case bare && bytes.Contains(raw, []byte(`\n`)) && !json.Valid(raw):
+		other = `with \n for a line end, as sops writes it`
+	case bare && !inWindows.Match(raw):
+		other = "without it, as a shell and systemd read it"
+	case it.quote == '"' && unknownEscape.Match(raw):
+		other = "as an escape, as Ruby, PHP and Go read it"
+	case it.quote == '\'' && isWrittenInOneLine(raw):
+		return []dsv.Fault{invalid(it.line, it.name, `is stored with \n for two characters. If those are line ends, put it in double quotes`)}
+	default:
+		return nil
+	}
+	return []dsv.Fault{invalid(it.line, it.name, twoWaysText+"with a back-slash as text, or "+other+". The first is stored, which single quotes make clear")}
+}
+
+// isWrittenInOneLine reports a key or a JSON document that is whole only if each \n in it is a line end.
+func isWrittenInOneLine(value []byte) bool {
+	lines := bytes.ReplaceAll(value, []byte(`\n`), []byte("\n"))
+	defer clear(lines)
+	return len(lines) < len(value) && !json.Valid(value) && isDocument(lines)
 }
 
 // isDocument reports a JSON document or a key in PEM, whose escapes make sense in one way only.
@@ -143,6 +176,9 @@ var tilde = regexp.MustCompile(`(^|:)~[\w.+-]*([/:]|$)`)
 var (
 	escape    = regexp.MustCompile(`\\[\\t]`)
 	anyEscape = regexp.MustCompile("\\\\[\\\\$`\"'abfnrtv\n]")
+
+	// unknownEscape matches a back-slash that stands for itself there.
+	unknownEscape = regexp.MustCompile("(^|[^\\\\])(\\\\\\\\)*\\\\[^\\\\nrt\"$`]")
 )
 
 // namesOther reports a ${NAME} whose NAME another line sets: half of the readers fill it in

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // Variable is an assignment with its value filled in.
@@ -70,7 +71,8 @@ func (f *File) filled() []entry {
 // a fault, since the line of another name may take that value over.
 func (f *File) Only(names []string) *File {
 	out := *f
-	out.items = slices.DeleteFunc(slices.Clone(f.items), func(it *item) bool { return !slices.Contains(names, it.name) })
+	kept := lists.Set(names)
+	out.items = slices.DeleteFunc(slices.Clone(f.items), func(it *item) bool { return !kept[it.name] })
 	return &out
 }
 

@@ -233,6 +233,15 @@ func (f *File) References() []Ref {
 	return slices.Concat(lists.Map(f.items, func(it *item) []Ref { return it.refs })...)
 }
 
+// ReferenceCounts returns how many references the lines of each name have.
+func (f *File) ReferenceCounts() map[string]int {
+	counts := map[string]int{}
+	for _, it := range f.items {
+		counts[it.name] += len(it.refs)
+	}
+	return counts
+}
+
 // Assignments lists the lines that name something, in the order of the text.
 func (f *File) Assignments() []Assignment {
 	return lists.Map(f.items, func(it *item) Assignment {

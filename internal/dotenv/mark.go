@@ -3,9 +3,9 @@ package dotenv
 import (
 	"bytes"
 	"regexp"
-	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // Marked is a plain file made ready to be stored.
@@ -13,7 +13,7 @@ type Marked struct {
 	Text     []byte                // the file, the values of the marked assignments replaced by enc(NAME)
 	Values   map[string]dsv.Secret // of each, for Template or the request
 	Left     []dsv.Fault           // assignments that were asked for and left as they are, and why
-	Settled  []dsv.Fault           // values that readers differ about, and that were taken literally
+	Settled  []dsv.Fault           // values that readers differ about, and that were taken as they are written
 	Requoted []string              // names whose value will be rendered with other quotes than the file had
 }
 
@@ -31,8 +31,9 @@ func (f *File) Mark(pick func(name string) bool, literal bool, except ...string)
 	m := Marked{Values: make(map[string]dsv.Secret)}
 	var edits []edit
 	var faults []dsv.Fault
+	excepted := lists.Set(except)
 	for _, it := range f.items {
-		if !it.plain() || pick != nil && !pick(it.name) || slices.Contains(except, it.name) {
+		if !it.plain() || pick != nil && !pick(it.name) || excepted[it.name] {
 			continue
 		}
 		read := it.read(f.text)

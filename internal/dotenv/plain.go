@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv/internal/base/lazy"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 var (
@@ -25,20 +26,22 @@ var (
 func (f *File) Plain() []string {
 	var out []string
 	tell := func(what string, line int) { out = append(out, fmt.Sprintf("%s (line %d)", what, line)) }
-	at, commented, last := 0, "", -1
+	var commented [][2]int // the first and the last line of each run of comments
+	at := 0
+	line, counted := 1, 0
 	comments := func(to int) {
 		for _, c := range comment.FindAllIndex(f.text[at:to], -1) {
 			text := reference.ReplaceAll(f.text[at+c[0]:at+c[1]], nil)
-			switch line := 1 + bytes.Count(f.text[:at+c[0]], []byte{'\n'}); {
+			line += bytes.Count(f.text[counted:at+c[0]], []byte{'\n'})
+			counted = at + c[0]
+			switch {
 			case !word().Match(text):
 			case disabled().Match(text): // an old password must not get lost among the headings
 				tell("#"+string(disabled().FindSubmatch(text)[1]), line)
-			case last < 0:
-				commented, last = strconv.Itoa(line), line
-			case line == last+1:
-				commented, last = strings.TrimSuffix(commented, "-"+strconv.Itoa(last))+"-"+strconv.Itoa(line), line
+			case len(commented) > 0 && commented[len(commented)-1][1] == line-1:
+				commented[len(commented)-1][1] = line
 			default:
-				commented, last = commented+", "+strconv.Itoa(line), line
+				commented = append(commented, [2]int{line, line})
 			}
 		}
 	}
@@ -56,10 +59,17 @@ func (f *File) Plain() []string {
 		}
 	}
 	comments(len(f.text))
-	if last > 0 {
-		out = append(out, "comments (line "+commented+")")
+	if len(commented) > 0 {
+		out = append(out, "comments (line "+strings.Join(lists.Map(commented, lineRange), ", ")+")")
 	}
 	return out
+}
+
+func lineRange(run [2]int) string {
+	if run[0] == run[1] {
+		return strconv.Itoa(run[0])
+	}
+	return fmt.Sprintf("%d-%d", run[0], run[1])
 }
 
 // ownText reports text in a value beside references and variables, in ${NAME:-text}, or in a default.

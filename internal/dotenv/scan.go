@@ -221,9 +221,26 @@ func (s *scanner) assignment(st *statement) string {
 		return s.quoted(st)
 	case s.template && (bytes.HasPrefix(s.text[s.pos:], []byte(`enc("`)) || bytes.HasPrefix(s.text[s.pos:], []byte(`enc('`))):
 		return s.literal(st)
+	case s.template && s.peek() == '`' && s.skipBackTickLines():
+		return "has several lines in back-ticks, which only Node reads as quotes: write single quotes in their place"
 	}
 	s.bare(st)
 	return ""
+}
+
+// skipBackTickLines reads a value in back-ticks if it ends in a later line. Its lines must not become assignments.
+func (s *scanner) skipBackTickLines() bool {
+	value, _, closed := bytes.Cut(s.text[s.pos+1:], []byte("`"))
+	if !closed || !bytes.Contains(value, []byte("\n")) {
+		return false
+	}
+	behind := *s
+	behind.take(len(value) + 2)
+	if behind.onlyCommentAfter("") != "" {
+		return false
+	}
+	*s = behind
+	return true
 }
 
 func (s *scanner) bare(st *statement) {

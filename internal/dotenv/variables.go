@@ -73,12 +73,15 @@ func (f *File) withValues(lookup func(Ref) (dsv.Secret, bool)) *File {
 // Needs lists names and the variables that their values are made of.
 func (f *File) Needs(names []string) []string {
 	out := slices.Clone(names)
+	needed := lists.Set(names)
 	for i := range slices.Backward(f.items) {
-		if !slices.Contains(out, f.items[i].name) {
+		if !needed[f.items[i].name] {
 			continue
 		}
 		for _, m := range f.variables(f.items[i]) {
-			out = append(out, string(m[1])+string(m[4]))
+			name := string(m[1]) + string(m[4])
+			out = append(out, name)
+			needed[name] = true
 		}
 	}
 	return out

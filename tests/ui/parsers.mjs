@@ -22,6 +22,16 @@ test(".env files are read as dsvctl reads them, or refused", async () => {
   }
 });
 
+test("what another tool has encrypted is refused, as a value and as a file", async () => {
+  const { parseDotenv } = await load("dotenv");
+  const cases = JSON.parse(readFileSync(new URL("ciphertext.json", DOTENV_CASES), "utf8"));
+  assert.ok(cases.length > 0);
+  for (const { tool, name, text } of cases) {
+    assert.throws(() => parseDotenv(`A=1\n${name ?? "B"}='${text}'`), /Line 2 is encrypted/, tool);
+    if (!name) assert.throws(() => parseDotenv(text), /Line 1 is encrypted/, tool);
+  }
+});
+
 test("fields keep their order, their numbers and their nesting", async () => {
   const { joinFields, splitFields } = await load("fields");
   for (const json of ["{}", '{"b":1e400,"1":{"a":[1, {"x":"},"}]},"__proto__":"\\":\\\\","n":null}'])

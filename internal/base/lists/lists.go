@@ -1,4 +1,4 @@
-// Package lists has functions that package slices lacks: Map, Pick, Count and AtOnce.
+// Package lists has functions that package slices lacks: Map, Pick, Count, AtOnce and Set.
 package lists
 
 import "sync"
@@ -38,4 +38,13 @@ func AtOnce[T any](all []T, f func(i int, x T)) {
 		wg.Go(func() { f(i, x) })
 	}
 	wg.Wait()
+}
+
+// Set returns a map that has true for each element.
+func Set[T comparable](all []T) map[T]bool {
+	set := make(map[T]bool, len(all))
+	for _, x := range all {
+		set[x] = true
+	}
+	return set
 }

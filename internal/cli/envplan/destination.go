@@ -33,7 +33,7 @@ func (d Destination) Prepare(ctx context.Context, e *resolve.File, template []by
 		return nil, dsv.Invalid("", "standard input cannot be replaced in place: use --template-out")
 	case d.InPlace:
 		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
-			if now, err := textfile.Read(name); err != nil || !bytes.Equal(now, textfile.Decode(e.Was)) {
+			if now, err := textfile.ReadAtMost(name, resolve.MaxFile); err != nil || !bytes.Equal(now, textfile.Decode(e.Was)) {
 				return nil, dsv.Invalid("", name+" was changed meanwhile: nothing was stored; run it again")
 			}
 		}
@@ -62,16 +62,16 @@ func (d Destination) mayReplace(source, template []byte) error {
 	if old == nil || next == nil {
 		return d.LosesNothing(name, template, template)
 	}
-	references := func(f *dotenv.File, variable string) int { return len(f.Only([]string{variable}).References()) }
+	before, after := old.ReferenceCounts(), next.ReferenceCounts()
 	open := lists.Pick(next.Assignments(), func(x dotenv.Assignment) (string, bool) {
-		return x.Name, references(next, x.Name) < references(old, x.Name)
+		return x.Name, after[x.Name] < before[x.Name]
 	})
 	if len(open) > 0 {
 		return dsv.Invalid("", name+" has secret() for "+strings.Join(open, ", ")+", and would get readable values there: make your changes in "+name+", and encrypt that with --in-place")
 	}
 	there, stored := old.PlainValues(), was.PlainValues()
 	replaced := lists.Pick(old.Assignments(), func(x dotenv.Assignment) (string, bool) {
-		return x.Name, x.Plain && len(there[x.Name]) > 0 && !bytes.Equal(there[x.Name], stored[x.Name]) && references(next, x.Name) > 0
+		return x.Name, x.Plain && len(there[x.Name]) > 0 && !bytes.Equal(there[x.Name], stored[x.Name]) && after[x.Name] > 0
 	})
 	return d.LosesNothing(name, template, template, replaced...)
 }

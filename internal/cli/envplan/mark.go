@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
@@ -30,12 +31,14 @@ func (p *Planner) Mark(e *resolve.File, s Selection, values map[string]dsv.Secre
 	if faults = append(faults, more...); len(faults) > 0 {
 		return nil, dotenv.Refusal(e.Name, faults)
 	}
-	found = slices.DeleteFunc(found, func(n string) bool { return slices.Contains(except, n) })
+	excepted := lists.Set(except)
+	found = slices.DeleteFunc(found, func(n string) bool { return excepted[n] })
+	chosen := lists.Set(found)
 	var pick func(string) bool
 	if !s.All && len(found) == 0 {
 		return nil, dsv.Invalid("", "--except leaves nothing of --names, so nothing was stored or written")
 	} else if !s.All {
-		pick = func(n string) bool { return slices.Contains(found, n) }
+		pick = func(n string) bool { return chosen[n] }
 	}
 	m, faults := e.Parsed.Mark(pick, p.Literal, except...)
 	if len(faults) == 0 {
@@ -88,9 +91,9 @@ const withoutIt = "; to go on without it, leave it out of "
 // NAME=secret(NAME) is no fault either, so that a command can be run again.
 func notStored(e *resolve.File, names, found []string, left []dsv.Fault) []dsv.Fault {
 	var faults []dsv.Fault
-	storable := slices.ContainsFunc(found, func(n string) bool {
-		return !slices.ContainsFunc(left, func(f dsv.Fault) bool { return f.Name == n })
-	})
+	isFound := lists.Set(found)
+	isLeft := lists.Set(lists.Map(left, func(f dsv.Fault) string { return f.Name }))
+	storable := slices.ContainsFunc(found, func(n string) bool { return !isLeft[n] })
 	for _, f := range left {
 		if slices.Contains(names, f.Name) || len(names) > 0 && !storable {
 			f.Detail += withoutIt + "--names"
@@ -98,7 +101,7 @@ func notStored(e *resolve.File, names, found []string, left []dsv.Fault) []dsv.F
 		}
 	}
 	for _, x := range e.Parsed.Assignments() {
-		if slices.Contains(found, x.Name) && !x.Alone && !x.Plain && !x.Own {
+		if isFound[x.Name] && !x.Alone && !x.Plain && !x.Own {
 			faults = append(faults, dsv.Fault{Line: x.Line, Name: x.Name, Code: dsv.CodeInvalid, Detail: "has a reference in its value: only a plain value can be stored" + withoutIt + "--names"})
 		}
 	}

@@ -100,6 +100,9 @@ func (p *Planner) fits(e *resolve.File, plan dotenv.Plan) error {
 	return nil
 }
 
+// maxAdvised is how many faults get advice, which takes a pass over the file for each.
+const maxAdvised = 20
+
 // Unfit has a fault for each line that run would refuse with the values that are to be stored. every
 // is true with --all.
 func Unfit(e *resolve.File, template []byte, every bool) []dsv.Fault {
@@ -115,10 +118,11 @@ func Unfit(e *resolve.File, template []byte, every bool) []dsv.Fault {
 		return dsv.SecretOf([]byte("x")), true
 	}, func(string) (string, bool) { return "", false })
 	_, faults = full.Variables()
+	now, before := file.Assignments(), was.Assignments()
 	for i, f := range faults {
-		n := slices.IndexFunc(file.Assignments(), func(x dotenv.Assignment) bool { return x.Line == f.Line })
-		faults[i].Line = was.Assignments()[n].Line // a key above may have had many lines
-		if f.Code == dsv.CodeInvalid {
+		n, _ := slices.BinarySearchFunc(now, f.Line, func(x dotenv.Assignment, line int) int { return x.Line - line })
+		faults[i].Line = before[n].Line // a key above may have had many lines
+		if f.Code == dsv.CodeInvalid && i < maxAdvised {
 			create := "dsvctl secret create -n " + cmp.Or(e.NS.String(), "NAMESPACE") + " " + f.Name
 			faults[i].Detail += " (" + create + ")"
 			used := was.Needs([]string{f.Name})[1:]

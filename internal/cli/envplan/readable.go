@@ -19,8 +19,10 @@ func TellRest(note output.NoteFunc, name string, template []byte, stored []doten
 	}
 	texts := file.PlainValues()
 	for _, x := range file.Assignments() {
+		text := texts[x.Name]
+		delete(texts, x.Name) // A name that is repeated is searched once.
 		for _, s := range stored {
-			if s.Value.Len() >= 6 && bytes.Contains(texts[x.Name], s.Value.Reveal()) { // shorter ones meet by chance
+			if s.Value.Len() >= 6 && bytes.Contains(text, s.Value.Reveal()) { // shorter ones meet by chance
 				note("WARNING: line %d: %s still holds the value of %s", x.Line, x.Name, s.Key)
 			}
 		}

@@ -80,7 +80,7 @@ func (e *File) Store(ctx context.Context, c *client.Client, note output.NoteFunc
 // PeekText reads a .env file beside the one at work. It returns nil for a pipe, or if it cannot.
 func PeekText(name string) (text []byte) {
 	if st, err := os.Stat(name); err == nil && st.Mode().IsRegular() && st.Size() <= MaxFile {
-		text, _ = textfile.Read(name)
+		text, _ = textfile.ReadAtMost(name, MaxFile)
 	}
 	return text
 }

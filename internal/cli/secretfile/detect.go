@@ -8,18 +8,23 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dsvault/dsv/internal/base/lazy"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
 var extensions = map[string]Format{
-	".env": Env, ".json": JSON, ".jsonc": JSON, ".yaml": YAML, ".yml": YAML, ".toml": TOML, ".ini": INI, ".cfg": INI, ".cnf": INI,
+	".env": Env, ".json": JSON, ".jsonc": JSON, ".yaml": YAML, ".yml": YAML, ".toml": TOML, ".ini": INI, ".cfg": INI, ".cnf": MySQL,
+	".properties": Properties, ".csv": CSV, ".tsv": CSV,
 }
 
 // Hint returns the format that the name of a file suggests, or "".
 func Hint(name string) Format {
 	name = strings.ToLower(filepath.Base(name))
 	format, known := extensions[filepath.Ext(name)]
-	if !known && strings.HasPrefix(name, ".env") {
+	switch {
+	case name == "my.ini":
+		return MySQL
+	case !known && strings.HasPrefix(name, ".env"):
 		return Env
 	}
 	return format
@@ -29,11 +34,20 @@ var (
 	comments = regexp.MustCompile(`^(?:\s+|(?:#|;|//).*)*`)
 	section  = regexp.MustCompile(`(?m)^[ \t]*\[\[?[^\[\]{},\n]+\]\]?[ \t]*(?:[#;].*)?$`)
 
+	mysqlGroup = lazy.Regexp(`(?mi)^[ \t]*\[(?:client|mysql|maria|xtrabackup)`)
+	onlyMySQL  = lazy.Regexp(`(?mi)^[ \t]*(?:\[(?:mysqld|mysqldump|mysqladmin|client-server|client-mariadb|mariadbd)\]|!include(?:dir)? )`)
+	onlyEnv    = lazy.Regexp(`(?m)^(?:export [A-Za-z_]\w*=|[\w.-]+=(?:'[^'\n]*[^'\\\n]|"[^"\n]*[^"\\\n])$)`) // export, or a quote that stays open
+	likeINI    = lazy.Regexp(`(?m)^[^=\n]*[ \t]=|[ \t];`)                                                    // a blank before a = or before a comment
+
 	// These match the beginning of a text, behind its comments.
 	yamlStart   = regexp.MustCompile(`^(?:%YAML|---(?:\s|$)|- |[^=\n]*:(?:\s|$))`)
 	flowStart   = regexp.MustCompile(`^\{\s*[\w']`)
-	jsonStart   = regexp.MustCompile(`^(?:\{|/\*|\[\s*(?:[{\]]|"[^"]*"\s*,)|\[\n)`)
-	dotnetStart = regexp.MustCompile(`^(?:[\w.-]+ = .*\n)*[\w.-]+(?::[\w.-]+)+ *=`) // as dotnet user-secrets list prints
+	jsonStart   = regexp.MustCompile(`^(?:\{|/\*|\[\s*(?:[{\]]|"[^"]*"\s*(?:,|\]\s*$)|\[[^\]\n]*,|\[\s*[\[{])|\[\n)`)
+	dotnetStart = regexp.MustCompile(`^(?:[\w.-]+ = .*\n)*[\w.-]+(?::[\w.-]+)+ =(?: |\n|$)`) // as dotnet user-secrets list prints
+	vaultTable  = lazy.Regexp(`^(?:=+ (?:Secret Path|Metadata|Data) =+\n|Key +Value\n--- +-----\n)`)
+	otherTable  = lazy.Regexp(`^(?:[┌╭]─|\+-{3,}.*\+\n|-{8,}\n\||[\w ]+\n-{3,}(?: +-{3,})+\n)`)
+	wrapped     = lazy.Regexp(`^(?:[A-Za-z0-9+/]{40,}\n)+[A-Za-z0-9+/]*=*\s*$`)
+	padded      = lazy.Regexp(`^([A-Za-z0-9]{6,}={1,2})(?:[-:.|$]\S*)?\s*$`)
 )
 
 // Detect tells the format of a text. The name of its file decides only between formats that the text could
@@ -43,19 +57,13 @@ func Detect(name string, text []byte) (Format, error) {
 	defer clear(text)
 	hint := Hint(name)
 	start := text[len(comments.Find(text)):]
-	extension := strings.ToLower(filepath.Ext(name))
+	if err := hasNoFormat(start, hint); err != nil {
+		return "", err
+	}
 	switch {
-	case bytes.HasPrefix(start, []byte("```")):
-		return "", errors.New("begins with the ``` of Markdown: remove those lines")
-	case bytes.HasPrefix(start, []byte("-----BEGIN ")):
-		return "", errors.New("is a key or certificate, and has no names: store it with dsvctl secret put KEY @FILE")
-	case bytes.HasPrefix(start, []byte("<")) && !bytes.HasPrefix(start, []byte("<<")):
-		return "", errors.New("is XML, which cannot be imported: convert it to JSON, or store it whole with dsvctl secret put KEY @FILE")
-	case extension == ".properties" && bytes.ContainsAny(start, `\"'`):
-		return "", errors.New("has back-slashes or quotes, which Java reads in its own way: convert it to JSON, or give --format env")
-	case extension == ".properties": // Java's "name: value" is not YAML, and its "name:value=" is not INI.
-		return Env, nil
-	case extension == ".cfg" && parses(text, Env): // Shell scripts keep their variables in such files.
+	case hint == Properties && !(onlyEnv().Match(start) && IsEnv(text)): // Java's "name: value" is not YAML.
+		return Properties, nil
+	case strings.EqualFold(filepath.Ext(name), ".cfg") && IsEnv(text): // Shell scripts keep their variables in such files.
 		return Env, nil
 	case jsonStart.Match(start):
 		couldBeYAML := hint == YAML || hint != JSON && flowStart.Match(start)
@@ -63,36 +71,116 @@ func Detect(name string, text []byte) (Format, error) {
 			return YAML, nil
 		}
 		return JSON, nil
-	case yamlStart.Match(start) && start[0] != '[' && hint != INI:
+	case hint == CSV && findCSVHeader(text) != nil && !IsEnv(text):
+		return CSV, nil
+	case yamlStart.Match(start) && start[0] != '[' && hint != INI && hint != MySQL:
 		return YAML, nil
 	}
 	return detectAssignments(text, start, hint), nil
+}
+
+// hasNoFormat returns the way on for a text that is known to be none of names and values.
+func hasNoFormat(start []byte, hint Format) error {
+	const whole = "store it whole with dsvctl secret put KEY @FILE"
+	switch {
+	case bytes.HasPrefix(start, []byte("```")):
+		return errors.New("begins with the ``` of Markdown: remove those lines")
+	case bytes.HasPrefix(start, []byte("-----BEGIN ")):
+		return errors.New("is a key or certificate, and has no names: store it with dsvctl secret put KEY @FILE")
+	case bytes.HasPrefix(start, []byte("<")) && !bytes.HasPrefix(start, []byte("<<")):
+		return errors.New("is XML, which cannot be imported: convert it to JSON, or " + whole)
+	case vaultTable().Match(start):
+		return errors.New("is a table of Vault or OpenBao, which does not show values exactly: import what bao kv get -format=json prints")
+	case otherTable().Match(start):
+		return errors.New("is a table, which does not show values exactly: have the tool print JSON, and import that")
+	case hint != Env && isOneValue(start):
+		return errors.New("looks like one value in base64, and has no names: " + whole + ". If it is NAME=value, give --format env")
+	}
+	return nil
+}
+
+// isOneValue reports a text whose = is the padding of base64, so that a part of it would be taken for a name.
+func isOneValue(start []byte) bool {
+	if wrapped().Match(start) {
+		return true
+	}
+	m := padded().FindSubmatch(start)
+	if m == nil || len(m[1])%4 != 0 {
+		return false
+	}
+	isWord := bytes.Equal(m[1], bytes.ToLower(m[1])) || bytes.Equal(m[1], bytes.ToUpper(m[1]))
+	return !isWord
 }
 
 // detectAssignments chooses among the formats whose lines are like NAME=value.
 func detectAssignments(text, start []byte, hint Format) Format {
 	first, _, _ := bytes.Cut(start, []byte("\n"))
 	switch {
+	case hint == MySQL && mysqlGroup().Match(text), hint != TOML && onlyMySQL().Match(text) && !IsEnv(text):
+		return MySQL
+	case hint == MySQL: // OpenSSL has the same extension.
+		return hintOrEnv(text, INI)
 	case hint == TOML, hint == INI:
-		return hint
+		return hintOrEnv(text, hint)
 	case (hint == JSON || hint == YAML) && !bytes.Contains(first, []byte("=")) && !section.Match(first):
 		return hint // Its parser says best what is wrong.
-	case parses(text, Env), hint == Env && !bytes.HasPrefix(start, []byte("[")):
+	case IsEnv(text):
+		return Env
+	case hint == CSV, beginsWithCSVHeader(text):
+		return CSV
+	case hint == Env && !bytes.HasPrefix(start, []byte("[")):
 		return Env
 	case parses(text, TOML):
 		return TOML
-	case section.Match(text), dotnetStart.Match(start):
+	case hasSectionOutsideValues(text), dotnetStart.Match(start):
 		return INI
 	}
 	return Env
 }
 
-func parses(text []byte, format Format) bool {
-	if format == Env {
-		file, faults := dotenv.Parse(text)
-		isSection := func(x dotenv.Assignment) bool { return x.Alone && x.Name[0] == '[' }
-		return len(faults) == 0 && !slices.ContainsFunc(file.Assignments(), isSection)
+// hintOrEnv returns Env for a .env file that its extension's format cannot read plainly, and else that format.
+func hintOrEnv(text []byte, hint Format) Format {
+	if !IsEnv(text) {
+		return hint
 	}
+	content, err := Read(text, hint)
+	hasDoubt := slices.ContainsFunc(content.Fields, func(f Field) bool { return f.Doubt != "" })
+	if err != nil || onlyEnv().Match(text) || hasDoubt && !likeINI().Match(text) {
+		return Env
+	}
+	return hint
+}
+
+func beginsWithCSVHeader(text []byte) bool {
+	h := findCSVHeader(text)
+	return h != nil && !bytes.Contains(bytes.TrimPrefix(text[:h.end], []byte("sep=")), []byte("="))
+}
+
+// hasSectionOutsideValues reports a line like [section] with no open quote above it, which would make it a part of a value.
+func hasSectionOutsideValues(text []byte) bool {
+	found := section.FindIndex(text)
+	if found == nil {
+		return false
+	}
+	for line := range bytes.Lines(text[:found[0]]) {
+		_, value, _ := bytes.Cut(line, []byte("="))
+		value = bytes.TrimSpace(value)
+		isComment := len(comments.Find(line)) == len(line)
+		if !isComment && bytes.IndexAny(value, "\"'`") == 0 && bytes.Count(value, value[:1])%2 == 1 {
+			return false
+		}
+	}
+	return true
+}
+
+// IsEnv reports whether a text is also a well-formed .env file.
+func IsEnv(text []byte) bool {
+	file, faults := dotenv.Parse(text)
+	isSection := func(x dotenv.Assignment) bool { return x.Alone && x.Name[0] == '[' }
+	return len(faults) == 0 && !slices.ContainsFunc(file.Assignments(), isSection)
+}
+
+func parses(text []byte, format Format) bool {
 	_, err := Read(text, format)
 	return err == nil
 }

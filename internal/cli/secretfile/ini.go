@@ -27,6 +27,9 @@ func readINI(text []byte) (c Content, _ error) {
 		}
 		if header := iniSection.FindStringSubmatch(line); header != nil {
 			path = strings.Fields(strings.ReplaceAll(header[1], `"`, "")) // like [profile dev] or [remote "origin"]
+			if err := checkPath(number, path); err != nil {
+				return Content{}, err
+			}
 			indentAbove = -1
 			if header[1] == "DEFAULT" {
 				c.Notes = append(c.Notes, fmt.Sprintf("line %d: DEFAULT is a section like the others, which do not inherit its values", number))
@@ -41,8 +44,6 @@ func readINI(text []byte) (c Content, _ error) {
 				"remove the blanks, or store that value with dsvctl secret put"}
 		case assignment == nil:
 			return Content{}, &Error{number, "the line is not like name = value or [section]"}
-		case len(path) > maxDepth:
-			return Content{}, &Error{number, tooDeep}
 		}
 		indentAbove = indent
 		var doubts []string
@@ -64,7 +65,7 @@ func iniValue(written string, doubts []string) Field {
 		f.Value = quoted[1] + quoted[2]
 		f.Note = "is stored without its quotes, which Python's configparser would keep"
 	} else {
-		if strings.IndexAny(written, `"'`) == 0 {
+		if strings.IndexAny(written, "\"'`") == 0 {
 			doubts = append(doubts, "with its quotes, or without them")
 		}
 		if strings.TrimSpace(written) != written {
@@ -79,6 +80,9 @@ func iniValue(written string, doubts []string) Field {
 	}
 	if iniVariable.MatchString(f.Value) {
 		doubts = append(doubts, "literally, or with variables expanded")
+	}
+	if isCutPEM(f.Value) {
+		f.Fault = "is only the first line of a key: store that with dsvctl secret put, and take it out of the file"
 	}
 	if doubts != nil {
 		f.Doubt = "is read in two ways: " + strings.Join(doubts, "; also ")

@@ -13,36 +13,94 @@ import (
 	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
-// maxCommented bounds JSON with comments, whose parser does not limit its recursion.
-const maxCommented = 256 << 10
+const (
+	// maxCommented bounds JSON with comments, whose parser takes much memory.
+	maxCommented = 256 << 10
+	// maxJSONDepth bounds the recursion of the parsers.
+	maxJSONDepth = 1000
+)
 
-// readJSON also takes comments and trailing commas, as .NET does.
+// readJSON also takes comments and trailing commas, as .NET does, and several answers of a tool in a row.
 func readJSON(text []byte) (Content, error) {
-	if len(text) <= maxCommented {
-		standard, err := hujson.Standardize(append(text, '\n')) // It keeps all offsets.
-		if err != nil {
+	if err := checkJSONDepth(text); err != nil {
+		return Content{}, err
+	}
+	roots, err := jsonDocuments(text)
+	if err != nil && len(text) <= maxCommented {
+		standard, malformed := hujson.Standardize(append(text, '\n')) // It keeps all offsets.
+		if malformed != nil {
 			line := 1
-			_, _ = fmt.Sscanf(err.Error(), "hujson: line %d", &line) // Each of its errors begins so.
-			return Content{}, jsonError(text, line, err)
+			_, _ = fmt.Sscanf(malformed.Error(), "hujson: line %d", &line) // Each of its errors begins so.
+			return Content{}, jsonError(text, line, malformed)
 		}
-		text = standard
+		roots, err = jsonDocuments(standard)
 	}
-	d := jsontext.NewDecoder(bytes.NewBuffer(text))
-	root, err := jsonNode(d, &lineCounter{text: text})
-	if err == nil {
-		if _, err = d.ReadToken(); err == io.EOF {
-			return readDocuments([]*yaml.Node{root}, len(text))
-		}
-		err = errors.New(afterTheEnd)
+	if err != nil {
+		return Content{}, err
 	}
-	offset := d.InputOffset()
-	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
-		offset = syntax.ByteOffset
+	if len(roots) > 1 && answersOf(roots) == nil {
+		return Content{}, &Error{roots[1].Line, textFollows}
 	}
-	return Content{}, jsonError(text, textfile.Line(text, min(int(offset), len(text))), err)
+	return readDocuments(roots, len(text))
 }
 
-const afterTheEnd = "after top-level value"
+// checkJSONDepth counts the brackets outside strings and comments. The text may be cut off or malformed.
+func checkJSONDepth(text []byte) error {
+	depth := 0
+	skipTo := func(from int, end string) int {
+		before, _, _ := bytes.Cut(text[from:], []byte(end))
+		return from + len(before) + len(end) - 1
+	}
+	for i := 0; i < len(text); i++ {
+		switch b := text[i]; {
+		case b == '"':
+			for i++; i < len(text) && text[i] != '"'; i++ {
+				if text[i] == '\\' {
+					i++
+				}
+			}
+		case b == '/' && bytes.HasPrefix(text[i:], []byte("//")):
+			i = skipTo(i+2, "\n")
+		case b == '/' && bytes.HasPrefix(text[i:], []byte("/*")):
+			i = skipTo(i+2, "*/")
+		case b == ']' || b == '}':
+			depth--
+		case b == '[' || b == '{':
+			if depth++; depth > maxJSONDepth {
+				return &Error{textfile.Line(text, i), tooDeep}
+			}
+		}
+	}
+	return nil
+}
+
+// jsonDocuments returns each value at the top of a text.
+func jsonDocuments(text []byte) (roots []*yaml.Node, _ error) {
+	d := jsontext.NewDecoder(bytes.NewBuffer(text))
+	lines := &lineCounter{text: text}
+	for {
+		root, err := jsonNode(d, lines)
+		if err == io.EOF {
+			return roots, nil
+		}
+		if err != nil {
+			offset := d.InputOffset()
+			if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+				offset = syntax.ByteOffset
+			}
+			return nil, jsonError(text, textfile.Line(text, min(int(offset), len(text))), err)
+		}
+		roots = append(roots, root)
+	}
+}
+
+// isJSONObject reports a value that can have the mark of a JSON secret.
+func isJSONObject(value string) bool {
+	v := jsontext.Value(value)
+	return v.Kind() == '{' && v.IsValid()
+}
+
+const textFollows = "text follows the end of the object"
 
 func jsonError(text []byte, line int, err error) error {
 	last := textfile.Line(text, len(bytes.TrimRight(text, " \t\n")))
@@ -52,9 +110,8 @@ func jsonError(text []byte, line int, err error) error {
 		{"after object value", "a comma or } is missing here or in the line above"},
 		{"after array", "a comma or ] is missing here or in the line above"},
 		{"after object name", "a colon is missing after a name"},
-		{afterTheEnd, "text follows the end of the object"},
+		{"after top-level value", textFollows},
 		{"surrogate", `a \u escape is only half of a character`},
-		{"max depth", tooDeep},
 		{"EOF", "the file ends before a quote or bracket is closed"},
 	}, "a name or value is missing, or lacks its double quotes")}
 }

@@ -66,6 +66,7 @@ func (w *walker) manifests(roots []*yaml.Node) {
 			w.fail(secret, "a Secret has no name of its own: import one Kubernetes namespace at a time")
 		}
 		seen[name] = true
+		w.err = cmp.Or(w.err, checkPath(secret.Line, []string{name}))
 		w.secret(secret, []string{name})
 	}
 }
@@ -90,17 +91,17 @@ func (w *walker) secret(secret *yaml.Node, path []string) {
 				f.Note = "is stored without the dot at the beginning of its name"
 			}
 			if part == "data" && f.Fault == "" {
-				f.decodeBase64()
+				f.decodeBase64("is not base64, as data in a Kubernetes Secret must be: put plain text under stringData")
 			}
 			w.Fields = append(w.Fields, f)
 		}
 	}
 }
 
-func (f *Field) decodeBase64() {
+func (f *Field) decodeBase64(fault string) {
 	value, err := base64.StdEncoding.DecodeString(f.Value)
 	if err != nil {
-		f.Fault = "is not base64, as data in a Kubernetes Secret must be: put plain text under stringData"
+		f.Fault = fault
 		return
 	}
 	f.Value = string(value)

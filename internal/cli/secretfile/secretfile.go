@@ -1,5 +1,6 @@
 // Package secretfile reads the files in which other tools keep names and values: JSON, YAML, Kubernetes
-// Secrets, TOML and INI. It also tells the format of a file; package dotenv reads .env files.
+// Secrets, what other vaults print, TOML, INI, CSV, Java properties and MySQL's option files. It also tells the
+// format of a file; package dotenv reads .env files.
 //
 // Numbers, booleans and dates are the text that the file has. No error, fault or note has a part of a value.
 package secretfile
@@ -8,9 +9,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
@@ -24,12 +28,21 @@ const (
 	YAML Format = "yaml"
 	TOML Format = "toml"
 	INI  Format = "ini"
+	CSV  Format = "csv"
+
+	Properties Format = "properties"
+	MySQL      Format = "mysql"
 )
 
 // String returns the name that a message uses.
 func (f Format) String() string {
-	if f == Env {
+	switch f {
+	case Env:
 		return ".env"
+	case Properties:
+		return "Java properties"
+	case MySQL:
+		return "an option file of MySQL"
 	}
 	return strings.ToUpper(string(f))
 }
@@ -58,11 +71,66 @@ func (e *Error) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Cau
 type Content struct {
 	Fields []Field
 	Notes  []string // about the file as a whole
+
+	LeavesOutEmpty bool // in this format an empty value is a setting that is not made
+}
+
+// keepLast drops each field whose name comes again, as the format's own program does, and notes those that differ.
+func (c *Content) keepLast() {
+	last := map[string]Field{}
+	for _, f := range c.Fields {
+		last[f.name()] = f
+	}
+	c.Fields = slices.DeleteFunc(c.Fields, func(f Field) bool {
+		kept := last[f.name()]
+		if kept.Value != f.Value {
+			c.Notes = append(c.Notes, fmt.Sprintf("line %d is left out: line %d has the same name, and the last one counts", f.Line, kept.Line))
+		}
+		return kept.Line != f.Line
+	})
+}
+
+// name tells a field from the others of its file.
+func (f Field) name() string { return strings.Join(f.Path, "\x00") }
+
+// pathOf returns the path for a name from a format that allows any. A slash or a colon separates two levels.
+func pathOf(name string) []string {
+	path := strings.FieldsFunc(name, func(r rune) bool { return r == '/' || r == ':' })
+	if len(path) == 0 || len(name) > maxPath || len(path) > maxDepth {
+		return []string{dsv.EscapeKey(name[:min(len(name), maxPath)])} // The caller finds that this is no name.
+	}
+	last := len(path) - 1
+	return append(lists.Map(path[:last], dsv.EscapeSegment), dsv.EscapeKey(path[last]))
+}
+
+// checkPath refuses a section or an object whose path is too long to repeat for each of its fields.
+func checkPath(line int, path []string) error {
+	size := 0
+	for _, name := range path {
+		size += len(name)
+	}
+	switch {
+	case len(path) > maxDepth:
+		return &Error{line, tooDeep}
+	case size > maxPath:
+		return &Error{line, "the name of a section or an object is far too long for a namespace: shorten it"}
+	}
+	return nil
+}
+
+// isCutPEM reports a value that begins as a key does, and lacks the end.
+func isCutPEM(value string) bool {
+	return strings.HasPrefix(strings.TrimLeft(value, `"'`), "-----BEGIN ") && !strings.Contains(value, "-----END ")
 }
 
 // Read reads a text in UTF-8, in any format but Env. The error is an [*Error].
 func Read(text []byte, format Format) (Content, error) {
 	text = normalize(text)
+	var notes []string
+	if format == Properties && !utf8.Valid(text) {
+		converted, note := fromLatin1(text)
+		text, notes = converted, []string{note}
+	}
 	line := 0
 	for content := range bytes.Lines(text) {
 		line++
@@ -76,6 +144,7 @@ func Read(text []byte, format Format) (Content, error) {
 			e.Cause += fmt.Sprintf(". Line %d has a no-break space, which only looks like a blank", textfile.Line(text, i))
 		}
 	}
+	content.Notes = append(notes, content.Notes...)
 	return content, err
 }
 
@@ -87,6 +156,12 @@ func parse(text []byte, format Format) (Content, error) {
 		return readYAML(text)
 	case TOML:
 		return readTOML(text)
+	case CSV:
+		return readCSV(text)
+	case Properties:
+		return readProperties(text)
+	case MySQL:
+		return readMySQL(text)
 	}
 	return readINI(text)
 }
@@ -128,7 +203,13 @@ const (
 	nameTwice = "a name is there twice: remove one of them"
 	isList    = "is a list: write its value as one text in quotes, or leave it out with --except"
 	tooDeep   = "objects are nested too deeply, or one contains itself"
+
+	hasPlaceholder = "has a placeholder for a variable, which is stored as it is written"
+	tooManyAliases = "the aliases stand for too much: write the values out"
 )
 
-// maxDepth bounds nesting. No namespace is as deep.
-const maxDepth = 100
+// These bound the levels and the bytes of a path. No namespace is as deep or as long.
+const (
+	maxDepth = 100
+	maxPath  = 1024
+)

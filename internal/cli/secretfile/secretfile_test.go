@@ -26,6 +26,34 @@ var samples = []struct {
 		"v=1.10 db/main/pw=a\tb db/main/o/k/l=c:\\d db/main/o/t=true db/main/m=x\ny db/main/l!"},
 	{INI, "; c\n[profile dev]\nkey = a+b/c==\nurl: h://x?a=b\nq = \"a;b\" ; c\n[s]\n  a = x;y\n  b = c:\\n\n  c = %(a)s\n",
 		"profile/dev/key=a+b/c== profile/dev/url=h://x?a=b profile/dev/q=a;b s/a? s/b? s/c?"},
+	{CSV, "Secrets\nNote;Key;Value\nn;a/b c;\"x;\"\"\ny\"\n;;\nn;d; x\nn;e;x\\ny\n", "a/b%20c=x;\"\ny d? e?"},
+	{CSV, "name, value\na, x=y\n", "a=x=y"},
+	{MySQL, "!include /x\n[mysqld] # c\n skip-grant\na = x#y\nb = 'x\\'#y' # c\nc = a\\sb\\qc;d\na = z\n", "mysqld/b=x'#y mysqld/c=a b\\qc;d mysqld/a=z"},
+
+	// What other vaults print.
+	{JSON, `{"ARN": "arn:aws:secretsmanager:r:1:secret:a", "Name": "p/rds!a", "SecretString": "{\"u\":1}", "VersionStages": ["AWSCURRENT"]}`, `p/rds%21a={"u":1}`},
+	{JSON, `{"SecretValues": [{"ARN": "arn:aws-cn:secretsmanager:r", "Name": "a", "SecretBinary": "eA=="}], "Errors": []}`, "a=x"},
+	{JSON, `{"SecretList": [{"ARN": "arn:aws:secretsmanager:r", "Name": "a"}]}`, "a!"},
+	{JSON, `{"Parameter": {"Name": "/p/A", "Type": "SecureString", "Value": "x", "Version": 3}}`, "p/A=x"},
+	{YAML, "InvalidParameters: []\nParameters:\n- {Name: A, Type: StringList, Value: 'x,y'}\n- {Name: B, Type: String}\n", "A=x,y B!"},
+	{JSON, `[{"Name": "/A", "Value": "x"}]`, "A=x"},
+	{JSON, `{"name": "projects/1/secrets/a/versions/2", "payload": {"data": "MTIzNDU2Nzg5", "dataCrc32c": "3808858755"}}` + "\n" +
+		`{"name": "projects/1/locations/l/secrets/b/versions/2", "payload": {"data": "Pz8_"}}` +
+		`{"name": "projects/1/secrets/c/versions/2", "payload": {"data": "eA==", "dataCrc32c": "1"}}`, "a=123456789 b=??? c!"},
+	{JSON, `{"attributes": {"enabled": true}, "id": "https://v.vault.azure.net/secrets/a-b/1f", "kid": null, "value": "x"}`, "a-b=x"},
+	{JSON, `[{"id": "https://v.vault.azure.net/secrets/a", "name": "a"}]`, "a!"},
+	{JSON, `[{"name": "A", "slotSetting": false, "value": "x"}]`, "A=x"},
+	{JSON, `{"A": {"computed": "x", "note": "", "computedVisibility": "masked"}, "B": {"computed": null, "computedVisibility": "restricted"}}`, "A=x B!"},
+	{JSON, `{"secrets": {"A": {"raw": "${B}", "computed": "x"}}, "success": true}`, "A=x"},
+	{JSON, `[{"key": "A", "workspace": "w", "value": "x", "type": "shared", "tags": []}]`, "A=x"},
+	{JSON, `{"secrets": [{"secretKey": "A", "secretValue": "x"}, {"secretKey": "B", "secretValue": "h", "secretValueHidden": true}]}`, "A=x B!"},
+	{JSON, `{"lease_duration": 0, "renewable": false, "data": {"data": {"a": "x"}, "metadata": {"version": 1, "destroyed": false}}, "warnings": null}`, "a=x"},
+	{YAML, "data:\n  a: x\nlease_duration: 2764800\nlease_id: \"\"\nrenewable: false\n", "a=x"},
+	// These only resemble that.
+	{JSON, `{"Name": "a", "Value": "x", "Type": "t"}`, "Name=a Value=x Type=t"},
+	{JSON, `{"Parameters": [{"Name": "a", "Value": "x"}], "b": "y"}`, "Parameters! b=y"},
+	{JSON, `{"a": {"computed": "x", "b": "y"}}`, "a/computed=x a/b=y"},
+
 	{INI, "[db]\npassword:abc=def\n", "db/password:abc?"},
 	{INI, "K = v\nA:B:C = x y\nD =\u00a0z\n", "K=v A:B:C=x y D?"},
 }
@@ -60,9 +88,15 @@ func TestTheNameIsOnlyAHint(t *testing.T) {
 		want       Format
 	}{
 		{"a.env", `{"a": "b"}`, JSON}, {"a.json", "a: b", YAML}, {"a.yaml", "A=b: c", Env}, {"a.json", "{a: b}", JSON},
-		{"a.cfg", "export A=b # c", Env}, {"a.cfg", "[s]\na=b", INI}, {"a.properties", "a: &b c", Env},
+		{"a.cfg", "export A=b # c", Env}, {"a.cfg", "[s]\na=b", INI}, {"a.properties", "a: &b c", Properties},
 		{"A.TOML", `a = "b"`, TOML}, {"a.ini", `a = "b"`, INI}, {"-", `a = "b"`, Env}, {"-", "A='\n[s]\n'", Env},
-		{"-", `[{"a": "b"}]`, JSON}, {"a.pem", "-----BEGIN KEY-----\n", ""}, {"a.properties", `a=b\:c`, ""},
+		{"-", `[{"a": "b"}]`, JSON}, {"a.pem", "-----BEGIN KEY-----\n", ""}, {"a.properties", "export A='b'", Env},
+		{"a.toml", "A=b", Env}, {"a.ini", "A=b;c", Env}, {"a.ini", "a=b ;c", INI}, {"a.cnf", "[ req ]\na = b", INI}, {"a.csv", "A=b,c", Env},
+		{"my.ini", "[client]\na=b", MySQL}, {"a.ini", "[mysql]\na=b", INI}, {"a.csv", "a,b", CSV}, {"-", `["a"]`, JSON},
+		{"-", "[[1,2]]", JSON}, {"-", "[[table]]\na = 1", TOML},
+		// No part of a value becomes a name.
+		{"-", "user:pass=word", Env}, {"-", "A=`\n[s]\nb=c`", Env}, {"token", "c2FsdA==-AAEC", ""}, {"token", "aHVudGVyMjI=\n", ""},
+		{"-", strings.Repeat("QUJD", 16) + "\nYWI=", ""}, {"-", "====== Data ======\nKey  Value", ""}, {"-", "┌────┐", ""},
 	} {
 		if got, _ := Detect(c.name, []byte(c.text)); got != c.want {
 			t.Errorf("%s with %q is %q, want %q", c.name, c.text, got, c.want)
@@ -88,6 +122,17 @@ func TestErrorsHaveLineAndCauseButNoValue(t *testing.T) {
 		{JSON, "{}\n{}", "line 2: text follows"},
 		{JSON, "{\n\"a\": \"hush\xe9\"}", "line 2: this is not text in UTF-8"},
 		{JSON, `["hush"]`, "line 1: an object"},
+		{JSON, `[{"user": "a", "password": "hush"}]`, "make an object of it"},
+		{JSON, "\n" + strings.Repeat("[", 5000), "line 2: objects are nested"},
+		{JSON, `{"` + strings.Repeat("a", 2000) + `": {"b": "hush"}}`, "too long"},
+		{JSON, `{"data": {"data": null, "metadata": {"version": 1, "destroyed": true}}}`, "not deleted"},
+		{TOML, "a = 1\n" + strings.Repeat("a.", 5000) + "a = 'hush'", "line 2: objects are nested"},
+		{CSV, "a,hush\n", "line 1: no line names the columns"},
+		{CSV, "name,value\n\na,hush,x\n", "line 3: the row has more cells"},
+		{CSV, "name,value\na,\"hush\nb,c\n", "line 2: a quote"},
+		{CSV, "name,value\na,x\nhush\n", "line 3: the row lacks"},
+		{Properties, "a=1\nb=C:\\users\\hush", `line 2: a \u lacks`},
+		{MySQL, "a=hush", "line 1: an option stands before"},
 		{YAML, "a: 1\nb: *hush\nc: 1\n", "line 2: an alias"},
 		{YAML, "a: \"hush\nb: 1\nc: 1\n", "line 1: a quote"},
 		{YAML, "a: 1\nb:\n  c: 1\n  d: 'a'hush\ne: 1\n", "line 4: the indentation"},

@@ -26,9 +26,12 @@ type walker struct {
 // readDocuments reads the documents of a file of size bytes.
 func readDocuments(roots []*yaml.Node, size int) (Content, error) {
 	w := &walker{budget: aliasBudget + size*fieldCost/2}
-	if slices.ContainsFunc(roots, w.isManifest) {
+	switch answers := answersOf(roots); {
+	case answers != nil:
+		w.answers(answers)
+	case slices.ContainsFunc(roots, w.isManifest):
 		w.manifests(roots)
-	} else {
+	default:
 		for _, root := range roots {
 			w.object(root, nil)
 		}
@@ -54,8 +57,11 @@ type member struct {
 func (w *walker) members(object *yaml.Node, depth int) (all []member) {
 	w.budget -= fieldCost
 	switch {
+	case object.Kind == yaml.SequenceNode:
+		w.fail(object, "an object of names and values is expected, and this list is of no known tool: "+
+			"make an object of it, as jq 'map({(.name): .value}) | add' does")
 	case object.Kind != yaml.MappingNode:
-		w.fail(object, "an object of names and values is expected, not a list or a single value")
+		w.fail(object, "an object of names and values is expected, not a single value: store that with dsvctl secret put KEY @FILE")
 	case depth > maxDepth:
 		w.fail(object, tooDeep)
 	}
@@ -82,7 +88,7 @@ func (w *walker) members(object *yaml.Node, depth int) (all []member) {
 		seen[key.Value] = true
 	}
 	if w.budget < 0 {
-		w.fail(object, "the aliases stand for too much: write the values out")
+		w.fail(object, tooManyAliases)
 		return nil
 	}
 	for _, other := range merged {
@@ -97,6 +103,7 @@ func (w *walker) members(object *yaml.Node, depth int) (all []member) {
 }
 
 func (w *walker) object(object *yaml.Node, path []string) {
+	w.err = cmp.Or(w.err, checkPath(object.Line, path))
 	for _, m := range w.members(object, len(path)) {
 		switch {
 		case m.value.Tag == attributesTag:
@@ -123,7 +130,7 @@ func (m member) field(path []string) Field {
 	case !strings.HasPrefix(v.ShortTag(), "!!") || v.Decode(&f.Value) != nil:
 		f.Fault = "has a tag, or is no single value: write its value as one text in quotes"
 	case placeholder.MatchString(f.Value):
-		f.Note = "has a placeholder for a variable, which is stored as it is written"
+		f.Note = hasPlaceholder
 	case v.Style == 0 && v.Line == m.line && (v.Anchor != "" || v.LineComment != ""):
 		f.Note = "has an anchor or a comment: in YAML neither a word that begins with & nor what follows # is part of a value; quotes keep them"
 	}

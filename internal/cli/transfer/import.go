@@ -78,6 +78,9 @@ func (in *Importer) fault(line int, name, detail string) {
 
 // skips reports whether --except has a name, its key, or its name with the whole namespace.
 func (in *Importer) skips(name string) (skip bool) {
+	if len(in.Except) == 0 {
+		return false
+	}
 	whole, _ := Under(in.Namespace, name)
 	if in.matched == nil {
 		in.matched = map[string]bool{}

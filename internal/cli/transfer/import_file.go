@@ -18,7 +18,7 @@ import (
 )
 
 // Formats are the values of --format. Those with a colon name the program that reads a .env file.
-var Formats = []string{"json", "yaml", "toml", "ini", "env", "env:python", "env:dotenv", "env:docker", "env:compose"}
+var Formats = []string{"json", "yaml", "toml", "ini", "csv", "properties", "mysql", "env", "env:python", "env:dotenv", "env:docker", "env:compose"}
 
 // ReadFile takes the names and values of a file, whose text is in UTF-8. name is "-" for standard input.
 func (in *Importer) ReadFile(name string, text []byte) (err error) {
@@ -48,23 +48,45 @@ func (in *Importer) ReadFile(name string, text []byte) (err error) {
 		in.Note("note: %s", note)
 	}
 	in.objects = map[string]Attributes{}
-	in.hidesNames = format == secretfile.YAML || format == secretfile.INI
+	in.hidesNames = format != secretfile.JSON && format != secretfile.TOML
+	isAlsoEnv := (format == secretfile.TOML || format == secretfile.INI) && secretfile.IsEnv(text)
 	for _, f := range content.Fields {
-		in.addField(f)
+		if len(in.faults) == maxFaults {
+			in.Note("note: the check ends at line %d, after %d faults", f.Line, maxFaults)
+			in.Except = nil // The rest of the file may have their names.
+			break
+		}
+		in.addField(f, content.LeavesOutEmpty || isAlsoEnv)
 	}
 	return nil
 }
 
-func (in *Importer) addField(f secretfile.Field) {
-	skip := in.skips(strings.Join(f.Path, ":"))
-	for i := range f.Path { // --except may name an object around it.
-		skip = in.skips(fieldName(f.Path[:i+1])) || skip
+// maxFaults is how many faults of a file are worth listing.
+const maxFaults = 1000
+
+// skipsField reports whether --except has a field, or an object around it.
+func (in *Importer) skipsField(path []string) bool {
+	if len(in.Except) == 0 { // The names of the objects are costly to make.
+		return false
 	}
+	skip := in.skips(strings.Join(path, ":"))
+	for i := range path {
+		skip = in.skips(fieldName(path[:i+1])) || skip
+	}
+	return skip
+}
+
+func (in *Importer) addField(f secretfile.Field, leavesOutEmpty bool) {
 	name := fieldName(f.Path)
+	before, isKnown := in.all[name]
+	isRepeated := isKnown && f.Doubt == "" && f.Value != "" && string(before.Reveal()) == f.Value && in.objects[name] == f.Attributes
 	switch {
-	case skip, in.refusesCiphertext(f.Line, name, []byte(f.Value)):
+	case in.skipsField(f.Path), in.refusesCiphertext(f.Line, name, []byte(f.Value)):
 	case f.Fault != "":
 		in.fault(f.Line, name, f.Fault)
+	case isRepeated:
+	case f.Value == "" && leavesOutEmpty && !in.AllowEmpty:
+		in.Note("left out: line %d: %s is empty; --allow-empty stores it", f.Line, in.shownName(name))
 	case f.Doubt != "" && !in.Literal:
 		in.fault(f.Line, name, f.Doubt+"; if it is meant as it is written, give --literal")
 	default:

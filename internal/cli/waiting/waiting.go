@@ -80,3 +80,9 @@ func Await[T any](ctx context.Context, read func() (T, error)) (T, error) {
 		return none, ErrInterrupted
 	}
 }
+
+// Run is Await for long work without a result.
+func Run(ctx context.Context, work func() error) error {
+	_, err := Await(ctx, func() (struct{}, error) { return struct{}{}, work() })
+	return err
+}

@@ -9,15 +9,52 @@ const REST = /[^\n]*\n/y;
 const USUAL_NAME = /^(_?[A-Z][A-Z0-9_]*|[a-z0-9]+(_[a-z0-9]+)+)$/;
 const VARIABLE = /\$[\w{([!@#*?$-]/;
 
-/** What sops, dotenvx, Ansible Vault, eyaml and ejson put in the place of a value, and how a file of OpenSSL begins. */
-const CIPHERTEXT = [
-  /ENC\[\s*AES256_GCM\W+data\s*:/,
-  /(^|[=:])[\s\x85]*["'`]?encrypted:[A-Za-z0-9+/]{40}/m,
-  /\$ANSIBLE_VAULT;\d\.\d;/,
-  /ENC\[(PKCS7|GPG),\s*[A-Za-z0-9+/]/,
-  /EJ\[1:[A-Za-z0-9+/]{43}=:/,
+/** What other tools put in the place of a value, or of a whole file. secretfile/encryptions.go has the same list. */
+const B64 = "[A-Za-z0-9+/]";
+const PADDED = "[A-Za-z0-9+/=]";
+const CIPHERTEXT_ANYWHERE = [
+  String.raw`ENC\[\s*AES256_GCM\W+data\s*:`, // sops
+  String.raw`\$ANSIBLE_VAULT;\d\.\d;`,
+  String.raw`ENC\[(PKCS7|GPG|KMS|GKMS|VAULT),\s*${B64}`, // eyaml
+  String.raw`EJ\[1:${B64}{43}=:`, // ejson
+  String.raw`\$\{aes-gcm-nopadding::`, // Quarkus
+  String.raw`\{AQAAAB${PADDED}{30,}\}`, // Jenkins
 ];
-const OPENSSL = /^\s*(Salted__|U2FsdGVkX1)/;
+const CIPHERTEXT_AS_VALUE = [
+  `encrypted:${B64}{40}`, // dotenvx
+  `v1:${B64}{16}:${B64}{22}`, // Pulumi
+  `eyJpdiI6I${B64}{40}`, // Laravel
+  String.raw`ENC\(${PADDED}{16,}\)`, // Jasypt
+  String.raw`\{cipher\}\S`, // Spring Cloud Config
+  String.raw`!\[${PADDED}{12,}\]`, // Mule
+  String.raw`\{(AES|AES256|3DES|aes|xor)\}${PADDED}{8}`, // WebLogic and WebSphere
+  String.raw`CfDJ8[\w+/-]{60}`, // .NET
+  "AQAAANCMnd8BFdERjHoAwE|01000000d08c9ddf0115d1118c7a00c04fc297eb", // Windows
+  `AQ[IE]CAH[g-j]${B64}{40}`, // AWS KMS
+  String.raw`vault:v\d+:${B64}{38}`,
+  String.raw`2\.${B64}{22}==\|${PADDED}{24,}\|`, // Bitwarden
+  `Ag[A-D]${B64}{700}`, // Sealed Secrets
+];
+const CIPHERTEXT_AS_FILE = [
+  String.raw`(\d+:)?(base64|hex):(\d+:)?${PADDED}{8,}-${B64}{16,24}-|[0-9a-f]{16}-[0-9a-f]{24}-[0-9a-f]{32}`, // Doppler
+  String.raw`${PADDED}+--${B64}{16}--${B64}{22}==\s*$`, // Rails
+  String.raw`<\?php // [\w-]+\.\w+\.[0-9a-f]{6} on `, // Symfony
+  "\0GITCRYPT\0",
+  "# STRONGBOX ENCRYPTED RESOURCE",
+  String.raw`age-encryption\.org/v1|YWdlLWVuY3J5cHRpb24ub3JnL3Yx|-----BEGIN AGE ENCRYPTED FILE-----`,
+  "-----BEGIN PGP MESSAGE-----",
+  "Salted__|U2FsdGVkX1", // OpenSSL
+  String.raw`gAAAAA[\w-]{90}`, // Fernet
+];
+const IN_VALUE = new RegExp(
+  `${CIPHERTEXT_ANYWHERE.join("|")}|(^|[=:])[ \\t\\xa0\\x85]*["'\`]?(${CIPHERTEXT_AS_VALUE.join("|")})`,
+  "m",
+);
+const AT_START = new RegExp(
+  `^\\s*(${[...CIPHERTEXT_ANYWHERE, ...CIPHERTEXT_AS_VALUE, ...CIPHERTEXT_AS_FILE].join("|")})`,
+);
+/** dotenv-vault, Pulumi and Travis CI mark ciphertext only by its name. */
+const BY_NAME = new RegExp(`^(DOTENV_VAULT_\\w+=${B64}{38}|secure=${B64}{40})`);
 const ENCRYPTED = "is encrypted by another tool. Decrypt the file first.";
 const KEY_WITHOUT_QUOTES = "looks like the end of a key in base64. Put all of that key in one pair of quotes.";
 
@@ -29,7 +66,7 @@ const MISSPELT =
 /** What a shell reads differently in a value without quotes. */
 const SHELL_SYNTAX = {
   backtick: /`/,
-  backslash: /\\(\W|$)/,
+  backslash: /\\(\W|n|$)|^(?![A-Za-z]:\\).*\\/, // Only a path of Windows is clear, unless it has sops's \n.
   semicolon: /^[^;]*;$|[;&][ \t]*export[ \t]/,
   quote: /^[^ \t"'[{][^ \t"']*("[^"]*"|'[^']*')/,
   "~": /(^|:)~[\w.+-]*([/:]|$)/,
@@ -42,7 +79,7 @@ const ESCAPES = { n: "\n", r: "\r" };
 export function parseDotenv(file) {
   if (file.length > MAX_LENGTH) throw new Error("The file is larger than 1 MiB. Use dsvctl secret import.");
   const text = file.replace(/^\uFEFF/, "").replace(/\r(\n|$)/g, "\n") + "\n";
-  if (OPENSSL.test(text)) throw new Error(`Line 1 ${ENCRYPTED}`);
+  if (AT_START.test(text)) throw new Error(`Line 1 ${ENCRYPTED}`);
   /** @type {Map<string, string>} */
   const values = new Map();
   const names = new Set(text.split("\n").map((line) => new RegExp(NAME).exec(line)?.[2]));
@@ -63,7 +100,7 @@ export function parseDotenv(file) {
     const quoted = take(QUOTED);
     const written = (quoted ?? take(REST))?.[0] ?? "";
     const source = quoted ? (quoted[1] ?? quoted[2]) : written.slice(0, -1);
-    if (CIPHERTEXT.some((pattern) => pattern.test(source) || pattern.test(written))) throw new Error(ENCRYPTED);
+    if (isCiphertext(name, quoted ? source : source.split(/[ \t]#/, 1)[0].trim())) throw new Error(ENCRYPTED);
     if (!quoted) return { value: unquoted(source, exported), bare: true };
     if (quoted[1] === undefined) return { value: doubleQuoted(source) };
     return { value: singleQuoted(source, written, (other) => other !== name && names.has(other)) };
@@ -96,6 +133,11 @@ export function parseDotenv(file) {
   return values;
 }
 
+/** @param {string} name @param {string} value */
+function isCiphertext(name, value) {
+  return IN_VALUE.test(value) || AT_START.test(value) || BY_NAME.test(`${name}=${value}`);
+}
+
 /**
  * Reports whether a line like "YWi=" is the last line of a long value in base64, rather than an empty variable.
  * @param {string} above @param {string} name
@@ -111,6 +153,8 @@ function singleQuoted(source, written, isOtherVariable) {
   const namesOther = [...source.matchAll(/\$\{(\w+)/g)].some(([, name]) => isOtherVariable(name));
   if (namesOther || /\\[\\$]/.test(source) || /\\'.*'/.test(written))
     throw new Error("is read in two ways even in single quotes. Use dsvctl secret import, which names both.");
+  if (source.startsWith("-----BEGIN ") && source.includes("\\n"))
+    throw new Error("has a key with \\n, which single quotes keep as two characters. Put it in double quotes.");
   return source;
 }
 

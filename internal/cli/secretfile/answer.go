@@ -1,0 +1,186 @@
+package secretfile
+
+import (
+	"cmp"
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// answer is a document that has one of the shapes.
+type answer struct {
+	*shape
+	items    []member // only those of a keyed shape have names
+	envelope *yaml.Node
+}
+
+// at returns the value at a path in an object, or nil. Tools print no merge keys, so it follows none.
+func at(n *yaml.Node, path string) *yaml.Node {
+	for name := range strings.SplitSeq(path, "/") {
+		if n == nil || n.Kind != yaml.MappingNode || name == "" {
+			return nil
+		}
+		pairs := n.Content
+		n = nil
+		for pair := range slices.Chunk(pairs, 2) {
+			if pair[0].Value == name {
+				n = cmp.Or(pair[1].Alias, pair[1])
+			}
+		}
+	}
+	return n
+}
+
+// isGiven reports a value that is there, and neither null nor an empty list.
+func isGiven(n *yaml.Node) bool {
+	return n != nil && n.ShortTag() != "!!null" && (n.Kind != yaml.SequenceNode || len(n.Content) > 0)
+}
+
+// answerOf returns a document as the answer of a tool, or nil if it has none of the shapes.
+func answerOf(root *yaml.Node) *answer {
+	for _, s := range shapes {
+		standsAlone := !s.inList || root.Kind == yaml.SequenceNode
+		if items := s.itemsOf(root); items != nil && standsAlone {
+			return &answer{shape: s, items: items}
+		}
+		for _, name := range s.envelopes {
+			inner := at(root, name)
+			if inner == nil || !hasOnly(root, append(slices.Clip(s.beside), name)) {
+				continue
+			}
+			if items := s.itemsOf(inner); items != nil {
+				return &answer{shape: s, items: items, envelope: root}
+			}
+		}
+	}
+	return nil
+}
+
+func hasOnly(object *yaml.Node, names []string) bool {
+	for pair := range slices.Chunk(object.Content, 2) {
+		if !slices.Contains(names, pair[0].Value) {
+			return false
+		}
+	}
+	return true
+}
+
+// itemsOf returns the items of a value, or nil unless all of it consists of items.
+func (s *shape) itemsOf(n *yaml.Node) (items []member) {
+	switch {
+	case s.keyed && n.Kind == yaml.MappingNode:
+		for pair := range slices.Chunk(n.Content, 2) {
+			if !s.fits(pair[1]) {
+				return nil
+			}
+			items = append(items, member{pair[0].Value, pair[0].Line, pair[1]})
+		}
+	case !s.keyed && n.Kind == yaml.SequenceNode:
+		for _, item := range n.Content {
+			if !s.fits(item) {
+				return nil
+			}
+			items = append(items, member{line: item.Line, value: item})
+		}
+	case !s.keyed && s.fits(n):
+		items = []member{{line: n.Line, value: n}}
+	}
+	return items
+}
+
+func (s *shape) fits(item *yaml.Node) bool {
+	if slices.ContainsFunc(s.has, func(path string) bool { return at(item, path) == nil }) {
+		return false
+	}
+	if s.only != nil && !hasOnly(item, s.only) {
+		return false
+	}
+	sign := at(item, s.sign)
+	return s.sign == "" || sign != nil && s.pattern().MatchString(sign.Value)
+}
+
+// answersOf returns nil unless each document is the answer of a tool.
+func answersOf(roots []*yaml.Node) (all []*answer) {
+	for _, root := range roots {
+		a := answerOf(root)
+		if a == nil {
+			return nil
+		}
+		all = append(all, a)
+	}
+	return all
+}
+
+func (w *walker) answers(all []*answer) {
+	told := map[string]bool{}
+	for _, a := range all {
+		if !told[a.tool] {
+			told[a.tool] = true
+			w.Notes = append(w.Notes, "this is what "+a.tool+" prints, so only its secrets are taken")
+		}
+		for _, name := range incomplete {
+			if n := at(a.envelope, name); isGiven(n) {
+				w.Notes = append(w.Notes, fmt.Sprintf("line %d: %s says that there are secrets which this answer lacks or keeps apart", n.Line, name))
+			}
+		}
+		for _, item := range a.items {
+			w.item(a.shape, item)
+		}
+	}
+}
+
+// item reads the secret, or the fields, of one item.
+func (w *walker) item(s *shape, item member) {
+	lacksValue := "has no value in this answer of " + s.tool + ": import what " + cmp.Or(s.get, "the tool") + " prints"
+	if s.fields != "" {
+		if fields := at(item.value, s.fields); fields != nil && fields.Kind == yaml.MappingNode {
+			w.object(fields, nil)
+		} else {
+			w.fail(item.value, "the entry "+lacksValue)
+		}
+		return
+	}
+	if name := at(item.value, s.name); name != nil {
+		item.name = name.Value
+	} else if !s.keyed {
+		item.name = s.pattern().FindStringSubmatch(at(item.value, s.sign).Value)[1]
+	}
+	f := Field{Line: item.line, Fault: lacksValue}
+	plain, encoded := at(item.value, s.value), at(item.value, s.base64)
+	switch hidden := at(item.value, "secretValueHidden"); {
+	case hidden != nil && hidden.Value == "true": // Infisical puts a text of its own in the value's place.
+	case isGiven(plain):
+		f = member{line: item.line, value: plain}.field(nil)
+		f.Note = ""
+		f.Attributes.JSON = s.objects && isJSONObject(f.Value)
+	case isGiven(encoded):
+		f = decoded(member{line: item.line, value: encoded}.field(nil), at(item.value, s.checksum))
+	}
+	w.budget -= len(item.name) + len(f.Value)
+	if w.budget < 0 {
+		w.fail(item.value, tooManyAliases)
+		return
+	}
+	f.Path = pathOf(item.name)
+	w.Fields = append(w.Fields, f)
+}
+
+var toStandardBase64 = strings.NewReplacer("-", "+", "_", "/")
+
+// decoded decodes a field from either alphabet of base64, and compares it with the checksum if there is one.
+func decoded(f Field, checksum *yaml.Node) Field {
+	f.Value = toStandardBase64.Replace(f.Value)
+	f.decodeBase64("is not base64, as the tool prints it: get its answer again")
+	if f.Fault != "" || !isGiven(checksum) {
+		return f
+	}
+	sum := crc32.Checksum([]byte(f.Value), crc32.MakeTable(crc32.Castagnoli))
+	if strconv.FormatUint(uint64(sum), 10) != checksum.Value {
+		f.Fault = "does not match its checksum: get the tool's answer again"
+	}
+	return f
+}

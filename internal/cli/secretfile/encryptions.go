@@ -1,0 +1,87 @@
+package secretfile
+
+import (
+	"regexp"
+
+	"github.com/dsvault/dsv/internal/base/lazy"
+)
+
+// encryption is a format in which another tool keeps secrets. The console has the same list in lib/dotenv.js, and
+// both are tested with transfer/testdata/ciphertext.json.
+type encryption struct {
+	tool    string
+	decrypt string // how to get the plaintext
+
+	mark  string                // a text that each match has; it spares most values the patterns
+	file  func() *regexp.Regexp // matches the beginning of a file that is encrypted as a whole
+	value func() *regexp.Regexp // matches an encrypted value, alone or in a line of a file
+	name  func() *regexp.Regexp // if it is set, value counts only for a secret with such a name
+
+	// Messages and backups in this format are also secrets in their own right. Such a
+	// value is stored with a warning; only a file of names and values is refused.
+	generalPurpose bool
+}
+
+// whole returns the pattern for a value that begins as expr says, alone or behind its name.
+func whole(expr string) func() *regexp.Regexp {
+	return lazy.Regexp(`(?:^|[=:])\s*["'` + "`" + `]?(?:` + expr + `)`)
+}
+
+// beginning returns the pattern for a file that begins as expr says.
+func beginning(expr string) func() *regexp.Regexp { return lazy.Regexp(`^\s*(?:` + expr + `)`) }
+
+const b64 = `[A-Za-z0-9+/]`
+
+// sops encrypts a checksum into every file, so its pattern also finds files with few or no encrypted values.
+// What it prints as .env has escapes of its own, so the advice is JSON.
+var sops = &encryption{
+	tool: "sops", decrypt: "sops -d --output-type json FILE | dsvctl secret import -",
+	mark: "ENC[", value: lazy.Regexp(`ENC\[\s*AES256_GCM\W+data\s*:`),
+}
+
+var encryptions = []*encryption{
+	sops,
+	{tool: "dotenvx", decrypt: "dotenvx decrypt -f FILE", mark: "encrypted:", value: whole(`encrypted:` + b64 + `{40}`)},
+	{tool: "dotenv-vault", decrypt: "dotenv-vault decrypt KEY", name: lazy.Regexp(`^DOTENV_VAULT_\w+$`), value: lazy.Regexp(`^` + b64 + `{38}`)},
+	{tool: "Ansible Vault", decrypt: "ansible-vault decrypt FILE", mark: "$ANSIBLE_VAULT;", value: lazy.Regexp(`\$ANSIBLE_VAULT;\d\.\d;`)},
+	{tool: "eyaml", decrypt: "eyaml decrypt -e FILE", mark: "ENC[", value: lazy.Regexp(`ENC\[(?:PKCS7|GPG|KMS|GKMS|VAULT),\s*` + b64)},
+	{tool: "ejson", decrypt: "ejson decrypt FILE", mark: "EJ[1:", value: lazy.Regexp(`EJ\[1:` + b64 + `{43}=:`)},
+	{tool: "Chef", decrypt: "knife data bag show BAG ITEM --secret-file KEY -F json",
+		name: lazy.Regexp(`:encrypted_data$`), value: lazy.Regexp(`^` + b64 + `{20}`)},
+	{tool: "Pulumi or Travis CI", decrypt: "pulumi config --show-secrets --json; Travis CI gives no value back",
+		name: lazy.Regexp(`(?:^|:)secure$`), value: lazy.Regexp(`^(?:v1:` + b64 + `{16}:|` + b64 + `{40})`)},
+	{tool: "Pulumi", decrypt: "pulumi config --show-secrets --json", mark: "v1:", value: whole(`v1:` + b64 + `{16}:` + b64 + `{22}`)},
+	{tool: "Doppler", decrypt: "doppler secrets download --no-file --format json", mark: "-",
+		file: beginning(`(?:\d+:)?(?:base64|hex):(?:\d+:)?[A-Za-z0-9+/=]{8,}-` + b64 + `{16,24}-|[0-9a-f]{16}-[0-9a-f]{24}-[0-9a-f]{32}`)},
+	{tool: "Rails", decrypt: "bin/rails credentials:show", mark: "==",
+		file: beginning(`[A-Za-z0-9+/=]+--` + b64 + `{16}--` + b64 + `{22}==\s*$`)},
+	{tool: "Laravel", decrypt: "php artisan env:decrypt, or Crypt::decryptString", mark: "eyJpdiI6I", value: whole(`eyJpdiI6I` + b64 + `{40}`)},
+	{tool: "Symfony", decrypt: "bin/console secrets:decrypt-to-local", mark: "<?php //",
+		file: beginning(`<\?php // [\w-]+\.\w+\.[0-9a-f]{6} on `)},
+	{tool: "Jasypt", decrypt: "mvn jasypt:decrypt", mark: "ENC(", value: whole(`ENC\([A-Za-z0-9+/=]{16,}\)`)},
+	{tool: "Spring Cloud Config", decrypt: "POST it to /decrypt of the config server", mark: "{cipher}", value: whole(`\{cipher\}\S`)},
+	{tool: "Quarkus", decrypt: "take the value from the running application", mark: "${aes-gcm-nopadding::", value: lazy.Regexp(`\$\{aes-gcm-nopadding::`)},
+	{tool: "Mule", decrypt: "use its secure properties tool", mark: "![", value: whole(`!\[[A-Za-z0-9+/=]{12,}\]`)},
+	{tool: "WebLogic or WebSphere", decrypt: "use the server's own tools", mark: "{", value: whole(`\{(?:AES|AES256|3DES|aes|xor)\}[A-Za-z0-9+/=]{8}`)},
+	{tool: "Jenkins", decrypt: "hudson.util.Secret.decrypt in its script console", mark: "{AQAAAB", value: lazy.Regexp(`\{AQAAAB[A-Za-z0-9+/=]{30,}\}`)},
+	{tool: ".NET's data protection", decrypt: "func settings decrypt, or the application's Unprotect", mark: "CfDJ8", value: whole(`CfDJ8[\w+/-]{60}`)},
+	{tool: "Windows (DPAPI)", decrypt: "decrypt it as the user who made it", mark: "AQAAANCMnd8B", value: whole(`AQAAANCMnd8BFdERjHoAwE`)},
+	{tool: "PowerShell", decrypt: "ConvertFrom-SecureString -AsPlainText", mark: "01000000d08c9ddf", value: whole(`01000000d08c9ddf0115d1118c7a00c04fc297eb`)},
+	{tool: "AWS KMS", decrypt: "aws ssm get-parameter --with-decryption, or aws kms decrypt", mark: "CAH", value: whole(`AQ[IE]CAH[g-j]` + b64 + `{40}`)},
+	{tool: "Vault's transit engine", decrypt: "bao write transit/decrypt/KEY", mark: "vault:v", value: whole(`vault:v\d+:` + b64 + `{38}`)},
+	{tool: "Bitwarden", decrypt: "bw export --format json", mark: "==|", value: whole(`2\.` + b64 + `{22}==\|[A-Za-z0-9+/=]{24,}\|`)},
+	{tool: "Sealed Secrets", decrypt: "kubectl get secret NAME -o yaml", mark: "Ag", value: whole(`Ag[A-D]` + b64 + `{700}`)},
+	{tool: "git-crypt", decrypt: "git-crypt unlock", mark: "GITCRYPT", file: lazy.Regexp(`^\x00GITCRYPT\x00`)},
+	{tool: "strongbox", decrypt: "strongbox -decrypt", mark: "STRONGBOX", file: beginning(`# STRONGBOX ENCRYPTED RESOURCE`)},
+	{tool: "age", decrypt: "age -d -i KEY FILE", generalPurpose: true,
+		file: beginning(`age-encryption\.org/v1|YWdlLWVuY3J5cHRpb24ub3JnL3Yx|-----BEGIN AGE ENCRYPTED FILE-----`)},
+	{tool: "PGP", decrypt: "gpg -d FILE", generalPurpose: true, mark: "PGP MESSAGE", file: beginning(`-----BEGIN PGP MESSAGE-----`)},
+	{tool: "OpenSSL", decrypt: "openssl enc -d", generalPurpose: true, file: beginning(`Salted__|U2FsdGVkX1`)},
+	{tool: "Fernet", decrypt: "Fernet(key).decrypt in Python", generalPurpose: true, mark: "gAAAAA", file: beginning(`gAAAAA[\w-]{90}`)},
+}
+
+// binaryPGP has no magic number, so it is only assumed of a file that had to be text.
+var binaryPGP = &encryption{tool: "PGP", decrypt: "gpg -d FILE"}
+
+// pgpSessionKeyTags are the first bytes of the packets with which an encrypted message begins (RFC 9580, 4.2).
+var pgpSessionKeyTags = []byte{0x84, 0x85, 0x8c, 0xc1, 0xc3}

@@ -1,0 +1,66 @@
+package secretfile
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"io"
+)
+
+const (
+	// MaxSize bounds JSON and YAML, in which whole vaults are exported.
+	MaxSize = 1 << 30
+	// maxOtherSize bounds all other formats.
+	maxOtherSize = 16 << 20
+	// headSize is how much of a file tells which of the two limits it has.
+	headSize = 64 << 10
+)
+
+// Screen returns a reader that passes r on, and fails as soon as it is clear that the file is too deep, or too large
+// for its format. The caller applies MaxSize. name is that of the file, and format is "" if it is to be detected.
+func Screen(r io.Reader, name string, format Format) io.Reader {
+	return &screen{source: r, name: name, format: format, head: make([]byte, 0, headSize)}
+}
+
+type screen struct {
+	source  io.Reader
+	name    string
+	format  Format
+	head    []byte
+	passed  int
+	isSmall bool // the limit is maxOtherSize
+}
+
+func (s *screen) Read(p []byte) (int, error) {
+	n, err := s.source.Read(p)
+	s.passed += n
+	if len(s.head) < headSize {
+		s.head = append(s.head, p[:min(n, headSize-len(s.head))]...)
+		if len(s.head) == headSize {
+			err = cmp.Or(s.judgeHead(), err)
+		}
+	}
+	if len(s.head) == headSize || err != nil {
+		clear(s.head)
+	}
+	if s.isSmall && s.passed > maxOtherSize {
+		return n, errors.New("it is larger than 16 MiB, the limit for a file that is no JSON or YAML: split it")
+	}
+	return n, err
+}
+
+func (s *screen) judgeHead() error {
+	head := bytes.ReplaceAll(s.head, []byte{0}, nil) // That leaves the signs of UTF-16, wherever it is cut.
+	defer clear(head)
+	head = bytes.TrimLeft(head, "\xff\xfe")
+	format := s.format
+	if format == "" {
+		format, _ = Detect(s.name, head) // A file without a format is refused later, if it is small.
+	}
+	onlyComments := len(comments.Find(head)) == len(head)
+	s.isSmall = len(head) == 0 || format != JSON && format != YAML && !(onlyComments && s.format == "")
+	if format == JSON {
+		return checkJSONDepth(head)
+	}
+	return nil
+}

@@ -1,0 +1,123 @@
+package secretfile
+
+import (
+	"regexp"
+
+	"github.com/dsvault/dsv/internal/base/lazy"
+)
+
+// shape is the JSON or YAML in which another tool prints secrets. An item is the object for one secret. A document
+// is an item, a list of items, or an envelope around either. A path names a member, with / between its levels.
+type shape struct {
+	tool string
+	get  string // the command that prints the values
+
+	has       []string // paths that each item has, which tell it from the user's own objects
+	only      []string // if it is set, an item has no other members
+	sign      string   // one more such path, whose text must match pattern
+	pattern   func() *regexp.Regexp
+	inList    bool     // an item counts only in a list or an envelope, since it has too little to be told by itself
+	keyed     bool     // the items are the members of an object, and have their names from that
+	envelopes []string // members of a document that hold the items
+	beside    []string // what else an envelope may have
+
+	name     string // the path of the name; without it, the name is the group of pattern
+	value    string // the path of the value
+	base64   string // the path of the value if it is in base64
+	checksum string // the path of its CRC-32C
+	fields   string // the path of an object of which each member is a secret, in the place of name and value
+	objects  bool   // a value that is a JSON object has fields
+}
+
+var (
+	parameterType = lazy.Regexp(`^(?:String|SecureString|StringList)$`)
+	besideAWS     = []string{"NextToken", "Errors", "InvalidParameters", "ResponseMetadata"}
+
+	// incomplete are the members of an envelope that say that secrets are missing from it.
+	incomplete = []string{"NextToken", "nextLink", "nextPageToken", "Errors", "InvalidParameters", "imports"}
+)
+
+// shapes are tried in this order.
+var shapes = []*shape{
+	{
+		tool: "AWS Secrets Manager", get: "aws secretsmanager get-secret-value or batch-get-secret-value",
+		has: []string{"Name"}, sign: "ARN", pattern: lazy.Regexp(`^arn:aws[\w-]*:secretsmanager:`),
+		envelopes: []string{"SecretValues", "SecretList"}, beside: besideAWS,
+		name: "Name", value: "SecretString", base64: "SecretBinary", objects: true,
+	},
+	{
+		tool: "AWS Secrets Manager", has: []string{"Name", "SecretString"}, // as --query leaves it
+		envelopes: []string{"SecretValues"}, beside: besideAWS,
+		name: "Name", value: "SecretString", objects: true,
+	},
+	{
+		tool: "AWS Parameter Store", get: "aws ssm get-parameters-by-path --with-decryption",
+		has: []string{"Name"}, sign: "Type", pattern: parameterType, inList: true,
+		envelopes: []string{"Parameter", "Parameters"}, beside: besideAWS,
+		name: "Name", value: "Value",
+	},
+	{
+		tool: "AWS Parameter Store", has: []string{"Name", "Value"}, sign: "Type", pattern: parameterType, // as --query leaves it
+		name: "Name", value: "Value",
+	},
+	{
+		tool: "AWS Parameter Store", has: []string{"Name", "Value"}, inList: true, // as --query leaves it
+		envelopes: []string{"Parameter", "Parameters"}, beside: besideAWS,
+		name: "Name", value: "Value",
+	},
+	{
+		tool: "Google Secret Manager", get: "gcloud secrets versions access latest --secret NAME --format json",
+		sign: "name", pattern: lazy.Regexp(`^projects/[^/]+/(?:locations/[^/]+/)?secrets/([^/]+)(?:/versions/[^/]+)?$`),
+		envelopes: []string{"secrets", "versions"}, beside: []string{"nextPageToken", "totalSize"},
+		base64: "payload/data", checksum: "payload/dataCrc32c",
+	},
+	{
+		tool: "Azure Key Vault", get: "az keyvault secret show --vault-name VAULT --name NAME",
+		sign: "id", pattern: lazy.Regexp(`^https://[^/]+\.vault\.[^/]+/secrets/([^/]+)(?:/[^/]*)?$`),
+		envelopes: []string{"value"}, beside: []string{"nextLink"},
+		value: "value",
+	},
+	{
+		tool: "Azure App Service", get: "az webapp config appsettings list",
+		has: []string{"name", "value", "slotSetting"}, inList: true,
+		name: "name", value: "value",
+	},
+	{
+		tool: "Doppler", get: "doppler secrets download --no-file --format json",
+		has: []string{"computed", "computedVisibility"}, keyed: true,
+		envelopes: []string{"secrets"}, beside: []string{"success"},
+		value: "computed",
+	},
+	{
+		tool: "Doppler", has: []string{"computed"}, only: []string{"computed", "raw", "note"}, keyed: true, // older releases
+		envelopes: []string{"secrets"}, beside: []string{"success"},
+		value: "computed",
+	},
+	{
+		tool: "Infisical", get: "infisical export --format json",
+		has: []string{"key", "value"}, inList: true,
+		name: "key", value: "value",
+	},
+	{
+		tool: "Infisical", get: "infisical export --format json",
+		has: []string{"secretKey", "secretValue"}, inList: true,
+		envelopes: []string{"secrets"}, beside: []string{"imports"},
+		name: "secretKey", value: "secretValue",
+	},
+	{
+		tool: "Vault or OpenBao", get: "bao kv get -format=json, for a version that is not deleted",
+		has: []string{"data/data", "data/metadata/version", "data/metadata/destroyed"}, fields: "data/data",
+	},
+	{
+		tool: "Vault or OpenBao", get: "bao kv get -format=json, for a version that is not deleted", // as jq .data leaves it
+		has: []string{"data", "metadata/version", "metadata/destroyed"}, fields: "data",
+	},
+	{
+		tool: "Vault or OpenBao", get: "bao kv get -format=json", // for the metadata of an entry
+		has: []string{"lease_duration", "data/current_version", "data/versions"}, fields: "data/data",
+	},
+	{
+		tool: "Vault or OpenBao", get: "bao kv get -format=json", // for version 1 of KV
+		has: []string{"lease_duration", "renewable", "data"}, fields: "data",
+	},
+}

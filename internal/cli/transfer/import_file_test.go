@@ -1,0 +1,91 @@
+package transfer
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/secretfile"
+)
+
+// importFile returns what a file gives without any flag, as NAME=value or "refused", and all that is said about it.
+func importFile(name, text string) (got, said string) {
+	var notes strings.Builder
+	in := Importer{Namespace: "a", Guard: secretfile.Guard{Note: notesTo(&notes)}, Note: notesTo(&notes)}
+	err := in.ReadFile(name, []byte(text))
+	if err == nil {
+		_, _, err = in.Result(name)
+	}
+	if err != nil {
+		return "refused", fmt.Sprint(&notes, err, dsv.AsError(err).Faults)
+	}
+	var values []string
+	for _, name := range slices.Sorted(maps.Keys(in.all)) {
+		values = append(values, name+"="+string(in.all[name].Reveal()))
+	}
+	return strings.Join(values, " "), notes.String()
+}
+
+// tests/ui/parsers.mjs runs the same cases against the console.
+func TestCiphertextIsNeverTakenInSilence(t *testing.T) {
+	text, err := os.ReadFile("testdata/ciphertext.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var cases []struct{ Tool, Name, Text string }
+	if err := json.Unmarshal(text, &cases); err != nil || len(cases) == 0 {
+		t.Fatalf("%d cases, %v", len(cases), err)
+	}
+	for _, c := range cases {
+		if c.Name == "" {
+			c.Name = "B"
+			if got, said := importFile("secrets", c.Text); got != "refused" || !strings.Contains(said, "encrypted by "+c.Tool+",") {
+				t.Errorf("a file of %s gives %s: %s", c.Tool, got, said)
+			}
+		}
+		onlyWarned := slices.Contains([]string{"age", "PGP", "OpenSSL", "Fernet"}, c.Tool)
+		for _, file := range []string{fmt.Sprintf("{%q: %q}", c.Name, c.Text), fmt.Sprintf("%s='%s'", c.Name, c.Text)} {
+			if got, said := importFile("secrets", file); (got != "refused") != onlyWarned || !strings.Contains(said, "encrypted by "+c.Tool) {
+				t.Errorf("%s gives %s: %s", file, got, said)
+			}
+		}
+	}
+}
+
+func TestFilesWithoutFlags(t *testing.T) {
+	for _, c := range []struct{ name, text, want, says string }{
+		// The lines of a .env file are read under any extension.
+		{"a.toml", "A=b\nC=\nD=e f", "A=b D=e f", "read as .env"},
+		{"a.toml", "A=\"b\"\nC=\"\"", "A=b", "C is empty"},
+		{"a.ini", "export A=b # c\nD=e;f", "A=b D=e;f", ""},
+		{"a.cnf", "A='b\nc'\nD=", "A=b\nc", ""},
+		{"a.ini", "A=b\nA=b", "A=b", ""},
+		{"a.properties", "A='b\nc d'", "A=b\nc d", "read as .env"},
+		{"a.csv", "A=name,value", "A=name,value", ""},
+		{"a.properties", "a.b=c\nd=\na.b=c", "a.b=c", "line 2: a field is empty"},
+
+		// An escape that tools read differently is named.
+		{".env", `A=one\ntwo`, `A=one\ntwo`, `with \n for a line end, as sops writes it`},
+		{".env", `A=CORP\ann`, `A=CORP\ann`, "as a shell and systemd read it"},
+		{".env", `A="\u00e4"`, `A=\u00e4`, "or as an escape"},
+		{".env", `A='-----BEGIN K-----\nx'`, `A=-----BEGIN K-----\nx`, "put it in double quotes"},
+		{".env", `A=-----BEGIN K-----\nx`, "refused", "sops -d --output-type json"},
+		{".env", "A=`x\nB=y`", "refused", "several lines in back-ticks"},
+		{"a.properties", `a=C:\dir`, "a=C:dir", "which Java drops"},
+		{"my.cnf", "[client]\npassword=a#b", "client:password=a", "ends before its #"},
+
+		{"a.properties", "a=-----BEGIN K-----\nQUJD\n-----END K-----", "refused", "only the first line of a key"},
+		{"bag.json", `{"id": "db", "pw": {"encrypted_data": "QUJDQUJDQUJDQUJDQUJDQUJD", "version": 3}}`, "refused", "encrypted by Chef"},
+		{"-", `{"Parameters": [{"Name": "/p/A", "Value": "x"}], "NextToken": "t"}`, "p:A=x", "NextToken says"},
+		{"a.csv", "name,value\n" + strings.Repeat("a,\n", 2*maxFaults), "refused", "after 1000 faults"},
+	} {
+		if got, said := importFile(c.name, c.text); got != c.want || !strings.Contains(said, c.says) {
+			t.Errorf("%s with %.80q gives %q, and says %.300s", c.name, c.text, got, said)
+		}
+	}
+}
