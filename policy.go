@@ -16,7 +16,8 @@ type PolicyItem struct {
 	UpdatedBy string `json:"updated_by"`
 }
 
-// Rule allows verbs in a namespace and all below it.
+// Rule allows verbs on some secrets. Prefix is a namespace with all below it, or a pattern such as shop:DB, shop/*/dev
+// or shop except shop/prod.
 type Rule struct {
 	Prefix string   `json:"prefix"` // "" for all namespaces
 	Verbs  []string `json:"verbs"`

@@ -171,6 +171,9 @@ func TestGuide(t *testing.T) {
 	t.Run("roles", func(t *testing.T) {
 		typePage(t, exports, guide+"roles.md", "shop/staging=read", "deleted role shop-dev", "would create binding github/deploy")
 	})
+	t.Run("rules", func(t *testing.T) {
+		typePage(t, exports, guide+"rules.md", "role support, rule 2: mall/prod:CA", "none: except mall/prod")
+	})
 	t.Run("http", func(t *testing.T) {
 		const page = guide + "http.md"
 		need.Program(t, "curl")

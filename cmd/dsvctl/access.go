@@ -44,7 +44,8 @@ It needs a token with the verb observe and, without --dry-run, an administrator'
 	})
 	apply.Flags().StringVar(&prefix, "prefix", "", "keep to the roles and bindings that are named PREFIX:NAME")
 	apply.Flags().BoolVar(&dryRun, "dry-run", false, "show the difference, and change nothing")
-	return group("access", "Keep roles, issuers and bindings in a file, and end logins", apply, accessLogout(a))
+	return group("access", "Ask who may use a secret, keep access in a file, and end logins",
+		accessWho(a), accessExplain(a), apply, accessLogout(a))
 }
 
 // applyChanges signs and sends changes until one fails, and prints those that were made.

@@ -148,7 +148,7 @@ func (a *app) warnOfItem(item policyfile.Item, others []policyfile.Item) {
 	for _, role := range item.DeletedRoles {
 		a.note("warning: the %v has lost its role %s, which was deleted: update it", item.Ref, role)
 	}
-	for _, warning := range slices.Concat(item.Warnings, policyfile.VariableWarnings(item, others)) {
+	for _, warning := range slices.Concat(item.Warnings, policyfile.VariableWarnings(item, others), policyfile.RuleWarnings(item, others)) {
 		a.note("warning: %v: %s", item.Ref, warning)
 	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -13,17 +14,25 @@ import (
 var roleNoun = policyNoun{
 	name: auth.RoleType, one: "a role", arg: "NAME",
 	short: "Manage roles, which say what tokens and logins may do",
-	long: `Create a role. Each rule allows verbs in a namespace and all below it, and the
-rules add up. Give the role to a token with dsvctl token create --role, and to
-logins with dsvctl binding create --role.`,
-	example:  "  dsvctl role create shop-dev --rule shop/dev=create,update,read,list --rule shop/staging=read",
+	long: `Create a role. Each rule allows verbs on some secrets, and the rules add up:
+
+  shop                     all secrets in and below a namespace; / for all
+  shop:DB                  one secret
+  shop:db-*  shop/*/dev    a key or a segment may end in *
+  shop except shop/prod    with an exception, for this rule alone
+  apps/{namespace}         with a segment that a binding fills
+
+Give the role to a token with dsvctl token create --role, and to logins with
+dsvctl binding create --role.`,
+	example: `  dsvctl role create shop-dev --rule shop/dev=create,update,read,list --rule shop/prod:CA=read
+  dsvctl role create shop-read --rule 'shop except shop/prod=read,list'`,
 	onUpdate: "Its tokens and logins have the new rights at once.",
 	onDelete: "Its logins end, and its tokens lose all rights. A new role of that name does\nnot bring them back.",
 	columns:  []string{"rule"},
 	flags: func(f *pflag.FlagSet) policyfile.Spec {
 		flags := new(roleFlags)
 		f.StringArrayVar(&flags.rules, "rule", nil,
-			"NAMESPACE=VERB,…; / for all namespaces; repeat for more. Verbs: "+auth.AllVerbs.String())
+			"SECRETS=VERB,…; repeat for more. Verbs: "+auth.AllVerbs.String())
 		return flags
 	},
 }
@@ -31,15 +40,14 @@ logins with dsvctl binding create --role.`,
 type roleFlags struct{ rules []string }
 
 func (f *roleFlags) Item(name string) (policyfile.Item, error) {
-	errForm := errors.New("give one or more rules, like --rule shop/dev=read,list")
 	if len(f.rules) == 0 {
-		return policyfile.Item{}, errForm
+		return policyfile.Item{}, errors.New("give one or more rules, like --rule shop/dev=read,list")
 	}
 	var spec policyfile.RoleSpec
-	for _, rule := range f.rules {
+	for i, rule := range f.rules {
 		prefix, verbs, _ := strings.Cut(rule, "=")
 		if verbs == "" {
-			return policyfile.Item{}, errForm
+			return policyfile.Item{}, fmt.Errorf("rule %d (%.80q) has no verbs: write it like --rule shop/dev=read,list", i+1, rule)
 		}
 		spec.Rules = append(spec.Rules, policyfile.RuleSpec{Prefix: prefix, Verbs: strings.Split(verbs, ",")})
 	}

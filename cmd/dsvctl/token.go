@@ -19,6 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/policyfile"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -45,12 +46,20 @@ that of an admin for one prefix:
 		}
 		for i, p := range r.Prefixes {
 			switch {
+			case strings.ContainsAny(p, ":{") || strings.Contains(p, " except "):
+				return usage("--prefix takes only a namespace. For a key or an exception, give --role: see dsvctl role create --help")
 			case strings.ContainsAny(p, ",*"):
 				return usage("--prefix " + p + " is no namespace: repeat --prefix for more than one; each covers all below it")
 			case p == "": // all, for a node; here it is a variable that is not set
 				return usage("--prefix is empty: name a namespace, or / for all of them")
 			case p == "/":
 				r.Prefixes[i] = ""
+			}
+		}
+		if len(r.Roles) > 1 {
+			items, _ := a.policyItems(cmd.Context()) // To create a token takes none that may list its roles.
+			for _, warning := range policyfile.JointWarnings(r.Roles, items) {
+				a.note("warning: token %s: %s", r.Name, warning)
 			}
 		}
 		file, err := prepareTokenFile(cmd.Context(), out)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/output"
 )
@@ -36,7 +37,11 @@ func (a *app) tokenID(ctx context.Context, name string) (string, error) {
 	seen := map[string]bool{}
 	for _, node := range nodes {
 		observer.set.Addr = addrs{node}
-		ids, err := observer.tokensNamed(ctx, name)
+		var ids []string
+		c, err := observer.client()
+		if err == nil {
+			ids, err = tokensNamed(ctx, c, name)
+		}
 		if err != nil {
 			failed = cmp.Or(failed, err)
 			continue
@@ -55,11 +60,7 @@ func (a *app) tokenID(ctx context.Context, name string) (string, error) {
 }
 
 // tokensNamed returns the ids of the tokens with a name. Expired ones count only if there are no others.
-func (a *app) tokensNamed(ctx context.Context, name string) ([]string, error) {
-	c, err := a.client()
-	if err != nil {
-		return nil, err
-	}
+func tokensNamed(ctx context.Context, c *client.Client, name string) ([]string, error) {
 	tokens, err := c.FindTokens(ctx, "name="+name)
 	var active, expired []string
 	for _, t := range tokens {
@@ -85,5 +86,5 @@ func onlyToken(name string, ids []string) (string, error) {
 	case 1:
 		return ids[0], nil
 	}
-	return "", usage(output.Some(len(ids), "token") + " are named " + name + ": revoke one by its id: " + strings.Join(ids, ", "))
+	return "", usage(output.Some(len(ids), "token") + " are named " + name + ": name one by its id: " + strings.Join(ids, ", "))
 }

@@ -25,9 +25,10 @@
 //
 // # Grants
 //
-// What a token may do is a grant: verbs on namespace prefixes, with an expiry time. A prefix
+// What a token may do is a grant: roles, or verbs on namespace prefixes, with an expiry time. A prefix
 // counts in whole segments: "team-a" covers team-a and team-a/x, not team-ab; "" covers every
-// namespace.
+// namespace. A role's rules have a [Pattern] in its place, so rights can differ from key to key.
+// Only [Caller.Allow] is exact. The questions about many secrets err on their safe side.
 //
 // # Administration
 //

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -42,6 +43,9 @@ func (p Pattern) String() string {
 	}
 	return text
 }
+
+// name is String for people.
+func (p Pattern) name() string { return cmp.Or(p.String(), "/") }
 
 // Variables returns the names of the variables that are not filled, sorted. Nobody may change them.
 func (p Pattern) Variables() []string { return p.variables }

@@ -58,10 +58,14 @@ func parseRole(m *metapb.PolicyItem) (*Role, error) {
 		}
 		role.Rules = append(role.Rules, parsed)
 	}
-	role.set = NewRuleSet(role.Rules...).indexed()
-	role.set.Role = role.Name
-	role.set.RoleID = role.ID
+	role.index()
 	return role, nil
+}
+
+func (r *Role) index() {
+	r.set = NewRuleSet(r.Rules...).indexed()
+	r.set.Role = r.Name
+	r.set.RoleID = r.ID
 }
 
 // parseRule reads the rule with the index i. The error names it.
@@ -101,22 +105,30 @@ func (r *Role) Describe() dsv.Role {
 	return dsv.Role{PolicyItem: r.Item, Rules: describeRules(r.Rules)}
 }
 
+func (r Rule) describe() dsv.Rule {
+	return dsv.Rule{Prefix: r.Pattern.String(), Verbs: r.Verbs.Names()}
+}
+
 func describeRules(rules []Rule) []dsv.Rule {
 	list := make([]dsv.Rule, len(rules))
 	for i, r := range rules {
-		list[i] = dsv.Rule{Prefix: r.Pattern.String(), Verbs: r.Verbs.Names()}
+		list[i] = r.describe()
 	}
 	return list
 }
 
-// CallerWith returns a caller with the rights that [Caller.Describe] has told, for a client that wants to know what to
-// ask for. It leaves out the rules that this release cannot read.
-func CallerWith(rules []dsv.Rule) *Caller {
-	var parsed []Rule
-	for i, r := range rules {
-		if rule, err := parseRule(i, r.Prefix, r.Verbs); err == nil {
-			parsed = append(parsed, rule)
-		}
+// RoleOf reads a role that a client has or was told. A rule that this release cannot read allows nothing.
+func RoleOf(r dsv.Role) *Role {
+	role := &Role{Item: r.PolicyItem, Rules: make([]Rule, len(r.Rules))}
+	for i, rule := range r.Rules {
+		role.Rules[i], _ = parseRule(i, rule.Prefix, rule.Verbs)
 	}
-	return &Caller{Rights: []RuleSet{NewRuleSet(parsed...).indexed()}}
+	role.index()
+	return role
+}
+
+// CallerWith returns a caller with the rules that [Caller.Describe] has told, for a client that wants to know what to
+// ask for.
+func CallerWith(rules []dsv.Rule) *Caller {
+	return &Caller{Rights: []RuleSet{RoleOf(dsv.Role{Rules: rules}).RuleSet()}}
 }

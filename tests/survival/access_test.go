@@ -105,6 +105,31 @@ var accessLines = []line{
 		shows: []string{"token: reads one", `"revision":1`},
 	},
 	{
+		name:  "rules with keys, wildcards and exceptions",
+		level: auth.PatternLevel,
+		write: func(c *cell) {
+			c.put("K", "one")
+			c.put("K2", "two")
+			for name, pattern := range map[string]string{"key": c.name + ":K", "wildcard": c.name + ":K2*", "exception": c.name + " except *:K"} {
+				role := dsv.Role{PolicyItem: dsv.PolicyItem{Name: c.name + name}, Rules: []dsv.Rule{{Prefix: pattern, Verbs: []string{"read"}}}}
+				c.set(auth.RoleSetting(role))
+				c.tokens[name] = c.issue(auth.Request{Name: role.Name, Roles: []string{role.Name}}).Text()
+			}
+		},
+		read: func(r *reader) {
+			r.try("key", "wildcard", "exception")
+			for _, name := range []string{"key", "wildcard", "exception"} {
+				as := r.clientOf(r.tokens[name], r.Endpoint(r.node))
+				found, err := as.Get(r.ctx, r.path("K2"), nil)
+				r.note(name+" on K2", "reads "+string(found.Value.Reveal()), err)
+				as.Close()
+			}
+		},
+		shows: []string{
+			"key: reads one", "wildcard: 403", "exception: 403", "key on K2: 403", "wildcard on K2: reads two", "exception on K2: reads two",
+		},
+	},
+	{
 		name:  "issuers",
 		kinds: []string{"setting issuer"},
 		write: func(c *cell) { c.issuer() },

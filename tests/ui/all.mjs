@@ -5,4 +5,5 @@ import "./secrets.mjs";
 import "./edits.mjs";
 import "./parsers.mjs";
 import "./pages.mjs";
+import "./rights.mjs";
 import "./outage.mjs";

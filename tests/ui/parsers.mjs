@@ -45,3 +45,18 @@ test("a name that is shown can be typed again", async () => {
   for (const key of ["a-b_c.d", "%2Eenv", "%20a%20b%20", "%2541", "%FF", "%E2%80%AE", "%F0%9F%94%91", "%27%28"])
     assert.equal(spellKey(showName(key)), key);
 });
+
+test("rules cover what they cover on the nodes", async () => {
+  const { covers } = await load("rules");
+  for (const [rule, covered, others] of [
+    ["", "a a/b:K", ""],
+    ["shop", "shop shop/a:K", "shops"],
+    ["shop:db-*", "shop shop:db-1", "shop:db shop/a shop/a:db-1"],
+    ["shop/*/dev", "shop/a/dev shop/a/dev/b:K", "shop shop/dev:K"],
+    ["/ except a/b except a:K except c:*", "a a:L c/d", "a/b a/b/c:K a:K c"],
+    ["a except a/{b}", "", "a a:K"],
+  ]) {
+    for (const name of covered.match(/\S+/g) ?? []) assert.ok(covers(rule, ...name.split(":")), `${rule} ${name}`);
+    for (const name of others.match(/\S+/g) ?? []) assert.ok(!covers(rule, ...name.split(":")), `${rule} ${name}`);
+  }
+});

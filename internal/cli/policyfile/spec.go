@@ -17,6 +17,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/cli/oidc"
 	"github.com/dsvault/dsv/internal/jwt"
@@ -36,12 +37,12 @@ type RuleSpec struct {
 // Item returns the role with a name.
 func (s RoleSpec) Item(name string) (Item, error) {
 	role := dsv.Role{PolicyItem: dsv.PolicyItem{Name: name}}
-	for _, rule := range s.Rules {
-		switch rule.Prefix {
-		case "":
-			return Item{}, errors.New("a rule has no prefix: name a namespace, or / for all of them")
-		case "/":
-			rule.Prefix = ""
+	for i, rule := range s.Rules {
+		if rule.Prefix == "" {
+			return Item{}, fmt.Errorf("rule %d has no prefix: name a namespace, or / for all of them", i+1)
+		}
+		if pattern, err := auth.ParsePattern(rule.Prefix); err == nil { // The cluster has this spelling. checked tells of a fault.
+			rule.Prefix = pattern.String()
 		}
 		role.Rules = append(role.Rules, dsv.Rule{Prefix: rule.Prefix, Verbs: rule.Verbs})
 	}

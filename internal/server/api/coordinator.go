@@ -47,6 +47,8 @@ type Coordinator interface {
 	Rotate(ctx context.Context, m coordinator.Command) error
 
 	ListPolicy(ctx context.Context, s *coordinator.Session, after string) (page dsv.Policy, next string, err error)
+	Who(ctx context.Context, s *coordinator.Session, p dsv.Path, after string) (page []dsv.Rights, next string, err error)
+	Explain(ctx context.Context, s *coordinator.Session, p dsv.Path, who dsv.Subject) (dsv.Rights, error)
 	SettingScope() (dsv.SettingScope, error)
 	PutSetting(ctx context.Context, s dsv.Setting) (dsv.SettingApplied, error)
 	ListTokens(ctx context.Context, s *coordinator.Session, q dsv.TokenQuery) (dsv.TokenPage, error)

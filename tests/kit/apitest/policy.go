@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
@@ -12,4 +13,17 @@ func (c *Coordinator) ListPolicy(context.Context, *coordinator.Session, string) 
 	err := c.enter("policy list")
 	defer c.mu.Unlock()
 	return dsv.Policy{Roles: []dsv.Role{}, Issuers: []dsv.Issuer{}, Bindings: []dsv.Binding{}}, "", err
+}
+
+// Who knows only the caller.
+func (c *Coordinator) Who(ctx context.Context, s *coordinator.Session, p dsv.Path, _ string) ([]dsv.Rights, string, error) {
+	rights, err := c.Explain(ctx, s, p, dsv.Subject{})
+	return []dsv.Rights{rights}, "", err
+}
+
+// Explain answers for the caller, whatever the subject.
+func (c *Coordinator) Explain(_ context.Context, s *coordinator.Session, p dsv.Path, _ dsv.Subject) (dsv.Rights, error) {
+	err := c.enter("explain")
+	defer c.mu.Unlock()
+	return auth.Explain(s.Caller, p), err
 }

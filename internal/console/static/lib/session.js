@@ -2,6 +2,7 @@
 
 /** @import {Identity, Settings} from "./types.js" */
 import { credentials, hasStatus, request } from "./api.js";
+import { covers } from "./rules.js";
 
 const STORED = "dsv.session";
 
@@ -9,14 +10,12 @@ const STORED = "dsv.session";
 export const session = { settings: {}, me: null };
 
 /**
- * Reports whether the caller has a verb in a namespace, or without one anywhere. This only decides what the pages
- * offer: the nodes authorize each request.
- * @param {string} verb @param {string} [namespace]
+ * Reports whether the caller has a verb on a secret, on some secret of a namespace, or without one anywhere. This only
+ * decides what the pages offer: the nodes authorize each request.
+ * @param {string} verb @param {string} [namespace] @param {string} [key]
  */
-export function may(verb, namespace) {
-  const covers = (/** @type {string} */ prefix) =>
-    namespace === undefined || prefix === "" || `${namespace}/`.startsWith(`${prefix}/`);
-  return session.me?.rules?.some((rule) => rule.verbs.includes(verb) && covers(rule.prefix)) ?? false;
+export function may(verb, namespace, key) {
+  return session.me?.rules?.some((rule) => rule.verbs.includes(verb) && covers(rule.prefix, namespace, key)) ?? false;
 }
 
 /** @param {string} token */

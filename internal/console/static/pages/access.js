@@ -6,7 +6,7 @@ import { div, h } from "../lib/dom.js";
 import { dialogActions, form, input, openDialog } from "../lib/forms.js";
 import { go } from "../lib/routes.js";
 import { may, session } from "../lib/session.js";
-import { shellWord, showName } from "../lib/text.js";
+import { shellWord } from "../lib/text.js";
 import {
   badge,
   button,
@@ -21,12 +21,14 @@ import {
   needs,
   table,
 } from "../lib/widgets.js";
+import { questionCards } from "./rights.js";
 
 /** @param {Visit} visit */
 export function accessPage({ query, signal }) {
   return [
     heading("Access", "An administrator signs each change with dsvctl, so the admin token never enters a browser."),
     session.me && card("You", identity(session.me)),
+    questionCards(query, signal),
     may("observe")
       ? [
           card(
@@ -61,7 +63,7 @@ function rights(rules) {
   return div(
     "pairs",
     rules.map(({ prefix, verbs }) =>
-      div("chips", badge(showName(prefix) || "all namespaces", "accent"), muted(verbs.join(", "))),
+      div("chips", badge(prefix || "all namespaces", "accent"), muted(verbs.join(", "))),
     ),
   );
 }

@@ -64,9 +64,10 @@ async function comparison(left, right, signal) {
     );
   }
 
+  const readable = shared.filter(({ key }) => may("read", left, key) && may("read", right, key));
   async function compareValues() {
-    for (let at = 0; at < shared.length; at += MAX_BATCH) {
-      const part = shared.slice(at, at + MAX_BATCH);
+    for (let at = 0; at < readable.length; at += MAX_BATCH) {
+      const part = readable.slice(at, at + MAX_BATCH);
       const wanted = part.map((row) => row.key);
       const [ours, theirs] = await Promise.all([readMany(left, wanted, signal), readMany(right, wanted, signal)]);
       for (const [i, row] of part.entries()) row.result = ours[i].value === theirs[i].value ? "same" : "different";
@@ -75,13 +76,12 @@ async function comparison(left, right, signal) {
   }
 
   show();
-  const comparable = shared.length > 0 && may("read", left) && may("read", right);
   return [
     div(
       "toolbar",
       totals,
       h("label", {}, onlyDifferences, "Only differences"),
-      comparable && button("Read and compare values", compareValues),
+      readable.length > 0 && button("Read and compare values", compareValues),
     ),
     list,
   ];

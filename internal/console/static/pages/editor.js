@@ -41,7 +41,7 @@ export function openCreator(namespace, key = "") {
  * @param {Name} name @param {AbortSignal} signal
  */
 export async function openEditor(name, signal) {
-  const readable = may("read", name.namespace);
+  const readable = may("read", name.namespace, name.key);
   const secret = readable ? await read(name) : name;
   signal.throwIfAborted();
   const content = contentInputs(secret);

@@ -59,7 +59,9 @@ async function plan(namespace, values, signal) {
       `One transaction stores up to ${MAX_BATCH} variables. Split the file, or use dsvctl secret import.`,
     );
   const live = await liveSecrets(namespace, signal);
-  const comparable = may("read", namespace) ? [...values.keys()].filter((key) => values.get(key) && live.has(key)) : [];
+  const comparable = [...values.keys()].filter(
+    (key) => values.get(key) && live.has(key) && may("read", namespace, key),
+  );
   const found = new Map((await readMany(namespace, comparable, signal)).map((secret, i) => [comparable[i], secret]));
 
   return [...values].map(([key, text]) => {

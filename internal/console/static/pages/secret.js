@@ -30,6 +30,7 @@ import {
 import { callerOf, coverageNotice } from "./audit.js";
 import { openCreator, openEditor, store } from "./editor.js";
 import { machine } from "./quorum.js";
+import { rightsCards } from "./rights.js";
 import { timeline } from "./timeline.js";
 import { valueViewer } from "./value.js";
 
@@ -45,7 +46,7 @@ export function secretPage({ query: { namespace = "", key = "" }, signal }) {
   return deferred(async () => {
     const { name, history } = await describe(path, signal);
     if (!name) {
-      const create = may("create", namespace) && button("Create it", () => openCreator(namespace, key), "primary");
+      const create = may("create", namespace, key) && button("Create it", () => openCreator(namespace, key), "primary");
       return [
         heading(showName(key), parent),
         div("card", emptyState("No such secret", "It was never stored, or was purged.", create)),
@@ -61,8 +62,9 @@ export function secretPage({ query: { namespace = "", key = "" }, signal }) {
       div(
         "columns",
         card("Holders", history ? deferred(() => holders(path, signal)) : needs("history")),
-        card("Readers", may("audit", namespace) ? deferred(() => readers(path, signal)) : needs("audit")),
+        card("Readers", may("audit", namespace, key) ? deferred(() => readers(path, signal)) : needs("audit")),
       ),
+      rightsCards(path, signal),
     ];
   });
 }
@@ -72,8 +74,8 @@ export function secretPage({ query: { namespace = "", key = "" }, signal }) {
  * @param {Path} path @param {AbortSignal} signal @returns {Promise<{name?: Name, history?: History}>}
  */
 async function describe(path, signal) {
-  if (!may("history", path.namespace)) {
-    return { name: may("list", path.namespace) ? await findName(path) : { ...path, version: 0 } };
+  if (!may("history", path.namespace, path.key)) {
+    return { name: may("list", path.namespace, path.key) ? await findName(path) : { ...path, version: 0 } };
   }
   const ask = (/** @type {string} */ part) =>
     request(secretURL(path) + part, { signal }).catch((error) => {
@@ -104,7 +106,7 @@ function currentValue(name, signal) {
       `This secret ${expired ? "has expired" : "is deleted"}. Programs that ask for it get an error. `,
       "A version can still be read by its number or time, unless that version is deleted too.",
     );
-  return may("read", name.namespace) ? valueViewer(name, 0, signal).element : needs("read");
+  return may("read", name.namespace, name.key) ? valueViewer(name, 0, signal).element : needs("read");
 }
 
 /** @param {Name} name */
@@ -132,14 +134,14 @@ function actions(name, signal) {
   }
   if (name.deleted) {
     return [
-      may("create", namespace) && button("New value", () => openCreator(namespace, key)),
-      may("undelete", namespace) && button("Undelete", undelete, "primary"),
+      may("create", namespace, key) && button("New value", () => openCreator(namespace, key)),
+      may("undelete", namespace, key) && button("Undelete", undelete, "primary"),
     ];
   }
-  const versionKnown = version > 0 || may("read", namespace);
+  const versionKnown = version > 0 || may("read", namespace, key);
   return [
-    may("delete", namespace) && button("Delete", () => confirmDelete(name), "danger"),
-    may("update", namespace) && versionKnown && button("Edit", () => openEditor(name, signal), "primary"),
+    may("delete", namespace, key) && button("Delete", () => confirmDelete(name), "danger"),
+    may("update", namespace, key) && versionKnown && button("Edit", () => openEditor(name, signal), "primary"),
   ];
 }
 
@@ -168,18 +170,18 @@ function versionActions(name, { version, state, expires, deleted_at: deleted }, 
     toast(`Undeleted version ${version}.`);
     reload();
   }
-  if (deleted) return may("undelete", name.namespace) && button("Undelete version", undelete, "small");
+  if (deleted) return may("undelete", name.namespace, name.key) && button("Undelete version", undelete, "small");
   const remover =
-    may("delete", name.namespace) &&
+    may("delete", name.namespace, name.key) &&
     button("Delete version", () => confirmDeleteVersion(name, version, state === "current"), "small");
-  if (!may("read", name.namespace)) return remover;
+  if (!may("read", name.namespace, name.key)) return remover;
   async function view() {
     const viewer = valueViewer(name, version, signal);
     await viewer.reveal();
     signal.throwIfAborted();
     openDialog(`Version ${version}`, viewer.element, dialogActions("Close"));
   }
-  const restorable = state !== "current" && may(name.deleted ? "create" : "update", name.namespace);
+  const restorable = state !== "current" && may(name.deleted ? "create" : "update", name.namespace, name.key);
   return [
     restorable && button("Roll back", () => confirmRollback(name, version, expires), "small"),
     button("View", view, "small"),

@@ -49,6 +49,11 @@ func (Protocol) Routes() []api.Route {
 		},
 		{Method: post, Pattern: "/v1/store/verify", Guard: api.Observe, Handle: handler(call.verifyStore, "reload")},
 		{Method: get, Pattern: "/v1/policy", Guard: api.Observe, Handle: handler(call.listPolicy, "after")},
+		{Method: get, Pattern: "/v1/access/who", Guard: api.Observe, Handle: handler(call.who, "namespace", "key", "after")},
+		{
+			Method: get, Pattern: "/v1/access/explain", Guard: api.Authenticated,
+			Handle: handler(call.explain, "namespace", "key", "token", "binding", "role"),
+		},
 		{Method: get, Pattern: "/v1/whoami", Guard: api.Authenticated, Handle: handler(call.whoami)},
 		{Method: get, Pattern: "/v1/settings", Guard: api.Signed, Handle: handler(call.settingScope)},
 		{Method: post, Pattern: "/v1/settings", Guard: api.Signed, Write: true, Handle: handler(call.putSetting)},

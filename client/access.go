@@ -1,0 +1,48 @@
+package client
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/dsvault/dsv"
+)
+
+// Who lists the bindings and tokens that have a right to a secret, with the rules that give it. It also lists the
+// administrators who can give one. The secret need not exist. It needs the verb observe.
+func (c *Client) Who(ctx context.Context, p dsv.Path) ([]dsv.Rights, error) {
+	all := []dsv.Rights{}
+	for after := ""; ; {
+		var page struct {
+			Rights []dsv.Rights
+			Next   string
+		}
+		q := askAccess("who", p)
+		q.param("after", after)
+		if _, err := c.fetch(ctx, q, &page); err != nil {
+			return nil, err
+		}
+		all = append(all, page.Rights...)
+		if page.Next <= after {
+			return all, nil
+		}
+		after = page.Next
+	}
+}
+
+// Explain says what a subject may do with a secret, and why. The zero Subject is the client itself, and any other needs
+// the verb observe. The secret need not exist.
+func (c *Client) Explain(ctx context.Context, p dsv.Path, who dsv.Subject) (rights dsv.Rights, err error) {
+	q := askAccess("explain", p)
+	q.param("token", who.Token)
+	q.param("binding", who.Binding)
+	q.param("role", who.Role)
+	_, err = c.fetch(ctx, q, &rights)
+	return rights, err
+}
+
+func askAccess(question string, p dsv.Path) *call {
+	q := reading("access "+question, http.MethodGet, p.String(), "/v1/access/"+question)
+	q.param("namespace", p.NS.String())
+	q.param("key", p.Key.String())
+	return q
+}

@@ -1,0 +1,49 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/auth"
+)
+
+// Who returns one page of the bindings and tokens that have a right to a secret, whether it exists or not. next is the
+// after of the next page, "" on the last.
+func (c *Coordinator) Who(_ context.Context, s *Session, path dsv.Path, after string) (_ []dsv.Rights, next string, _ error) {
+	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Path: path, Detail: "who has access"})
+	if err := cmp.Or(s.Authorize(OnCluster()), c.rep.CheckIsolation(), s.Reserve(4*policyPageSize)); err != nil {
+		return nil, "", err
+	}
+	list := []dsv.Rights{}
+	page := new(policyPage)
+	for cursor, rights := range c.rep.Tokens().Who(path, after, time.Now().UnixMicro()) {
+		if addToPage(page, &list, cursor, func() dsv.Rights { return rights }); page.next != "" {
+			break
+		}
+	}
+	return list, page.next, nil
+}
+
+// Explain says what a subject may do with a secret, whether it exists or not. Any caller may ask about itself.
+func (c *Coordinator) Explain(_ context.Context, s *Session, path dsv.Path, who dsv.Subject) (dsv.Rights, error) {
+	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Path: path, Detail: "rights"})
+	if err := cmp.Or(c.rep.CheckIsolation(), s.Reserve(4*policyPageSize)); err != nil {
+		return dsv.Rights{}, err
+	}
+	if who != (dsv.Subject{}) {
+		if err := s.Authorize(OnCluster()); err != nil {
+			return dsv.Rights{}, err
+		}
+		return c.rep.Tokens().Explain(who, path, time.Now().UnixMicro())
+	}
+	rights := auth.Explain(s.Caller, path)
+	narrows := func(l auth.Link) bool { return !l.Keeps.IsZero() }
+	if chain := s.Signer.Chain; chain != nil && slices.ContainsFunc(chain.Links, narrows) {
+		rights.Notes = append(rights.Notes, "this child token has only some of its parent's roles or verbs")
+	}
+	return rights, nil
+}
