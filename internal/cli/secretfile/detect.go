@@ -57,6 +57,7 @@ func Detect(name string, text []byte) (Format, error) {
 	defer clear(text)
 	hint := Hint(name)
 	start := text[len(comments.Find(text)):]
+	start = start[:min(len(start), headSize)]
 	if err := hasNoFormat(start, hint); err != nil {
 		return "", err
 	}
@@ -116,7 +117,7 @@ func isOneValue(start []byte) bool {
 func detectAssignments(text, start []byte, hint Format) Format {
 	first, _, _ := bytes.Cut(start, []byte("\n"))
 	switch {
-	case hint == MySQL && mysqlGroup().Match(text), hint != TOML && onlyMySQL().Match(text) && !IsEnv(text):
+	case hint == MySQL && mysqlGroup().Match(start), hint != TOML && onlyMySQL().Match(start) && !IsEnv(text):
 		return MySQL
 	case hint == MySQL: // OpenSSL has the same extension.
 		return hintOrEnv(text, INI)
@@ -140,7 +141,7 @@ func detectAssignments(text, start []byte, hint Format) Format {
 
 // hintOrEnv returns Env for a .env file that its extension's format cannot read plainly, and else that format.
 func hintOrEnv(text []byte, hint Format) Format {
-	if !IsEnv(text) {
+	if checkDepth(text, hint) != nil || !IsEnv(text) {
 		return hint
 	}
 	content, err := Read(text, hint)

@@ -13,18 +13,11 @@ import (
 	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
-const (
-	// maxCommented bounds JSON with comments, whose parser takes much memory.
-	maxCommented = 256 << 10
-	// maxJSONDepth bounds the recursion of the parsers.
-	maxJSONDepth = 1000
-)
+// maxCommented bounds JSON with comments, whose parser takes much memory.
+const maxCommented = 256 << 10
 
 // readJSON also takes comments and trailing commas, as .NET does, and several answers of a tool in a row.
 func readJSON(text []byte) (Content, error) {
-	if err := checkJSONDepth(text); err != nil {
-		return Content{}, err
-	}
 	roots, err := jsonDocuments(text)
 	if err != nil && len(text) <= maxCommented {
 		standard, malformed := hujson.Standardize(append(text, '\n')) // It keeps all offsets.
@@ -42,36 +35,6 @@ func readJSON(text []byte) (Content, error) {
 		return Content{}, &Error{roots[1].Line, textFollows}
 	}
 	return readDocuments(roots, len(text))
-}
-
-// checkJSONDepth counts the brackets outside strings and comments. The text may be cut off or malformed.
-func checkJSONDepth(text []byte) error {
-	depth := 0
-	skipTo := func(from int, end string) int {
-		before, _, _ := bytes.Cut(text[from:], []byte(end))
-		return from + len(before) + len(end) - 1
-	}
-	for i := 0; i < len(text); i++ {
-		switch b := text[i]; {
-		case b == '"':
-			for i++; i < len(text) && text[i] != '"'; i++ {
-				if text[i] == '\\' {
-					i++
-				}
-			}
-		case b == '/' && bytes.HasPrefix(text[i:], []byte("//")):
-			i = skipTo(i+2, "\n")
-		case b == '/' && bytes.HasPrefix(text[i:], []byte("/*")):
-			i = skipTo(i+2, "*/")
-		case b == ']' || b == '}':
-			depth--
-		case b == '[' || b == '{':
-			if depth++; depth > maxJSONDepth {
-				return &Error{textfile.Line(text, i), tooDeep}
-			}
-		}
-	}
-	return nil
 }
 
 // jsonDocuments returns each value at the top of a text.

@@ -52,15 +52,15 @@ func (s *screen) Read(p []byte) (int, error) {
 func (s *screen) judgeHead() error {
 	head := bytes.ReplaceAll(s.head, []byte{0}, nil) // That leaves the signs of UTF-16, wherever it is cut.
 	defer clear(head)
+	if len(head) == 0 {
+		return errors.New("it begins with nothing but NUL bytes, so it is no text")
+	}
 	head = bytes.TrimLeft(head, "\xff\xfe")
 	format := s.format
 	if format == "" {
 		format, _ = Detect(s.name, head) // A file without a format is refused later, if it is small.
 	}
 	onlyComments := len(comments.Find(head)) == len(head)
-	s.isSmall = len(head) == 0 || format != JSON && format != YAML && !(onlyComments && s.format == "")
-	if format == JSON {
-		return checkJSONDepth(head)
-	}
-	return nil
+	s.isSmall = format != JSON && format != YAML && !(onlyComments && s.format == "")
+	return checkDepth(head, format)
 }

@@ -25,7 +25,7 @@ func TestScreenEndsAnInputEarly(t *testing.T) {
 		want  string
 	}{
 		{"A=", 'y', maxOtherSize + headSize, "larger than 16 MiB"},
-		{"", 0, maxOtherSize + headSize, "larger than 16 MiB"},
+		{"", 0, 2 * headSize, "no text"},
 		{`{"a":`, '[', 2 * headSize, "nested too deeply"},
 		{`{"a": "`, '[', enough, ""},
 		{"\xff\xfea\x00:\x00 \x00", 'y', enough, ""},

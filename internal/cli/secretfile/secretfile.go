@@ -125,6 +125,9 @@ func isCutPEM(value string) bool {
 
 // Read reads a text in UTF-8, in any format but Env. The error is an [*Error].
 func Read(text []byte, format Format) (Content, error) {
+	if err := checkDepth(text, format); err != nil {
+		return Content{}, err
+	}
 	text = normalize(text)
 	var notes []string
 	if format == Properties && !utf8.Valid(text) {

@@ -8,6 +8,9 @@ import (
 
 const k8s = "apiVersion: v1\nkind: Secret\n"
 
+// deep would be nested too deeply outside a string.
+var deep = strings.Repeat("[", maxNesting+1)
+
 // samples are texts with their fields. A fault is shown as !, and a doubt as ?.
 var samples = []struct {
 	format     Format
@@ -27,6 +30,7 @@ var samples = []struct {
 	{INI, "; c\n[profile dev]\nkey = a+b/c==\nurl: h://x?a=b\nq = \"a;b\" ; c\n[s]\n  a = x;y\n  b = c:\\n\n  c = %(a)s\n",
 		"profile/dev/key=a+b/c== profile/dev/url=h://x?a=b profile/dev/q=a;b s/a? s/b? s/c?"},
 	{CSV, "Secrets\nNote;Key;Value\nn;a/b c;\"x;\"\"\ny\"\n;;\nn;d; x\nn;e;x\\ny\n", "a/b%20c=x;\"\ny d? e?"},
+	{TOML, "[t] # " + deep + "\na = '" + deep + "'\nb = \"\"\"\\\"\"\"" + deep + "\"\"\"\"\nc = \"" + deep + "\"\n", "t/a=" + deep + ` t/b="""` + deep + `" t/c=` + deep},
 	{CSV, "name, value\na, x=y\n", "a=x=y"},
 	{MySQL, "!include /x\n[mysqld] # c\n skip-grant\na = x#y\nb = 'x\\'#y' # c\nc = a\\sb\\qc;d\na = z\n", "mysqld/b=x'#y mysqld/c=a b\\qc;d mysqld/a=z"},
 
@@ -91,7 +95,7 @@ func TestTheNameIsOnlyAHint(t *testing.T) {
 		{"a.cfg", "export A=b # c", Env}, {"a.cfg", "[s]\na=b", INI}, {"a.properties", "a: &b c", Properties},
 		{"A.TOML", `a = "b"`, TOML}, {"a.ini", `a = "b"`, INI}, {"-", `a = "b"`, Env}, {"-", "A='\n[s]\n'", Env},
 		{"-", `[{"a": "b"}]`, JSON}, {"a.pem", "-----BEGIN KEY-----\n", ""}, {"a.properties", "export A='b'", Env},
-		{"a.toml", "A=b", Env}, {"a.ini", "A=b;c", Env}, {"a.ini", "a=b ;c", INI}, {"a.cnf", "[ req ]\na = b", INI}, {"a.csv", "A=b,c", Env},
+		{"a.toml", "A=b", Env}, {"a.toml", "a = " + strings.Repeat("[", 2000), TOML}, {"a.ini", "A=b;c", Env}, {"a.ini", "a=b ;c", INI}, {"a.cnf", "[ req ]\na = b", INI}, {"a.csv", "A=b,c", Env},
 		{"my.ini", "[client]\na=b", MySQL}, {"a.ini", "[mysql]\na=b", INI}, {"a.csv", "a,b", CSV}, {"-", `["a"]`, JSON},
 		{"-", "[[1,2]]", JSON}, {"-", "[[table]]\na = 1", TOML},
 		// No part of a value becomes a name.

@@ -95,6 +95,8 @@ func (in *Importer) skips(name string) (skip bool) {
 	return skip
 }
 
+const tooLarge = "is larger than 1 MiB, the limit for a secret: split it, or leave it out with --except"
+
 func (in *Importer) add(line int, name string, value []byte) {
 	_, twice := in.all[name]
 	switch _, err := Under(in.Namespace, name); {
@@ -103,7 +105,7 @@ func (in *Importer) add(line int, name string, value []byte) {
 	case twice:
 		in.fault(line, name, "is there twice")
 	case len(value) > dsv.MaxValue:
-		in.fault(line, name, "is larger than 1 MiB, the limit for a secret: split it, or leave it out with --except")
+		in.fault(line, name, tooLarge)
 	case len(textfile.WithoutLineEnd(value)) == 0 && !in.AllowEmpty:
 		in.fault(line, name, "is empty: give --allow-empty if that is meant")
 	}

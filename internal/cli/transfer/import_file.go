@@ -151,6 +151,10 @@ func (in *Importer) readDotenv(name string, text []byte) error {
 	envplan.TellCutOff(in.Note, m.Text)
 	for _, name := range slices.Sorted(maps.Keys(in.all)) {
 		value := in.all[name].Reveal()
+		if len(value) > dsv.MaxValue {
+			in.fault(0, name, tooLarge)
+			continue
+		}
 		if !in.refusesCiphertext(0, name, value) && !utf8.Valid(value) {
 			in.Note("WARNING: the value of %s is not UTF-8, and is stored byte for byte: if it is text, save the file as UTF-8", name)
 		}
