@@ -128,7 +128,7 @@ func (it *item) keptEscapes(raw []byte) []dsv.Fault {
 	case bare && bytes.Contains(raw, []byte(`\n`)) && !json.Valid(raw):
 		other = `with \n for a line end, as sops writes it`
 	case bare && !inWindows.Match(raw):
-		other = "without it, as a shell and systemd read it"
+		other = "without it, as a shell, systemd and Java read it"
 	case it.quote == '"' && unknownEscape.Match(raw):
 		other = "as an escape, as Ruby, PHP and Go read it"
 	case it.quote == '\'' && isWrittenInOneLine(raw):

@@ -13,7 +13,7 @@ import (
 
 // The titles of the two columns, in small letters and without other signs. An earlier one wins.
 var (
-	nameTitles  = []string{"name", "key", "secretname", "keyname", "variable", "variablename", "parameter", "parametername", "secretkey", "title", "path", "secret"}
+	nameTitles  = []string{"name", "key", "secretname", "keyname", "variable", "variablename", "parameter", "parametername", "title", "path"}
 	valueTitles = []string{"value", "secretvalue", "parametervalue", "password", "loginpassword", "secret"}
 )
 
@@ -41,8 +41,8 @@ func findCSVHeader(text []byte) *csvHeader {
 		for _, h.separator = range ",;\t|" {
 			h.padded = h.separator != '\t' && bytes.Contains(line, []byte{byte(h.separator), ' '})
 			h.titles, _ = h.reader(line).Read() // A malformed line is no header.
-			h.name = column(h.titles, nameTitles, -1)
-			h.value = column(h.titles, valueTitles, h.name)
+			h.name = column(h.titles, nameTitles)
+			h.value = column(h.titles, valueTitles)
 			if h.name >= 0 && h.value >= 0 {
 				return h
 			}
@@ -51,12 +51,12 @@ func findCSVHeader(text []byte) *csvHeader {
 	return nil
 }
 
-// column returns the index of the title that comes first in known, but for the one that is taken, or -1.
-func column(titles, known []string, taken int) int {
+// column returns the index of the title that comes first in known, or -1.
+func column(titles, known []string) int {
 	for _, want := range known {
 		for i, title := range titles {
 			isSign := func(r rune) bool { return r == '_' || r == '-' || unicode.IsSpace(r) }
-			if i != taken && strings.EqualFold(strings.Join(strings.FieldsFunc(title, isSign), ""), want) {
+			if strings.EqualFold(strings.Join(strings.FieldsFunc(title, isSign), ""), want) {
 				return i
 			}
 		}
@@ -123,6 +123,8 @@ func (h *csvHeader) notes() (notes []string) {
 func csvField(line int, name, value string) Field {
 	f := Field{Line: line, Path: pathOf(strings.TrimSpace(name)), Value: value}
 	switch {
+	case strings.ContainsFunc(name, unicode.IsControl):
+		f.Fault = "has a line end or another control character in its name: check the quotes of the row"
 	case strings.Contains(value, `\n`) && !isJSONObject(value): // Infisical writes a line end so.
 		f.Doubt = `is read in two ways: with \n for two characters, or for a line end`
 	case strings.TrimSpace(value) != value && !strings.Contains(value, "\n"):

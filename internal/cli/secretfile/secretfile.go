@@ -205,7 +205,7 @@ func explain(message string, causes [][2]string, fallback string) string {
 const (
 	nameTwice = "a name is there twice: remove one of them"
 	isList    = "is a list: write its value as one text in quotes, or leave it out with --except"
-	tooDeep   = "objects are nested too deeply, or one contains itself"
+	tooDeep   = "objects are nested too deeply"
 
 	hasPlaceholder = "has a placeholder for a variable, which is stored as it is written"
 	tooManyAliases = "the aliases stand for too much: write the values out"

@@ -31,7 +31,7 @@ var samples = []struct {
 		"profile/dev/key=a+b/c== profile/dev/url=h://x?a=b profile/dev/q=a;b s/a? s/b? s/c?"},
 	{CSV, "Secrets\nNote;Key;Value\nn;a/b c;\"x;\"\"\ny\"\n;;\nn;d; x\nn;e;x\\ny\n", "a/b%20c=x;\"\ny d? e?"},
 	{TOML, "[t] # " + deep + "\na = '" + deep + "'\nb = \"\"\"\\\"\"\"" + deep + "\"\"\"\"\nc = \"" + deep + "\"\n", "t/a=" + deep + ` t/b="""` + deep + `" t/c=` + deep},
-	{CSV, "name, value\na, x=y\n", "a=x=y"},
+	{CSV, "name, value\na, x=y\n\"b\nc\", z\n", "a=x=y b%0Ac!"},
 	{MySQL, "!include /x\n[mysqld] # c\n skip-grant\na = x#y\nb = 'x\\'#y' # c\nc = a\\sb\\qc;d\na = z\n", "mysqld/b=x'#y mysqld/c=a b\\qc;d mysqld/a=z"},
 
 	// What other vaults print.
@@ -142,8 +142,8 @@ func TestErrorsHaveLineAndCauseButNoValue(t *testing.T) {
 		{YAML, "a: 1\nb:\n  c: 1\n  d: 'a'hush\ne: 1\n", "line 4: the indentation"},
 		{YAML, "a:\n\tb: hush\n", "line 2: a tab"},
 		{YAML, "a: {b: 1}\na: {c: hush}\n", "line 2: a name is there twice"},
-		{YAML, "a: &a\n  b: *a\n", "contains itself"},
-		{YAML, bomb, "aliases stand for too much"},
+		{YAML, "a: &a\n  b: *a\n", "line 2: an alias stands inside"},
+		{YAML, bomb, "aliases repeat too many"},
 		{YAML, "apiVersion: v1\nkind: SealedSecret\nmetadata: {name: a}\n", "encrypted"},
 		{TOML, "a = 1\nb = hush\n", "line 2: a value"},
 		{TOML, "a = 1\nb = \"hush\n", "line 2: a string"},

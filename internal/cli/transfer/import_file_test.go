@@ -71,7 +71,7 @@ func TestFilesWithoutFlags(t *testing.T) {
 
 		// An escape that tools read differently is named.
 		{".env", `A=one\ntwo`, `A=one\ntwo`, `with \n for a line end, as sops writes it`},
-		{".env", `A=CORP\ann`, `A=CORP\ann`, "as a shell and systemd read it"},
+		{".env", `A=CORP\ann`, `A=CORP\ann`, "as a shell, systemd and Java read it"},
 		{".env", `A="\u00e4"`, `A=\u00e4`, "or as an escape"},
 		{".env", `A='-----BEGIN K-----\nx'`, `A=-----BEGIN K-----\nx`, "put it in double quotes"},
 		{".env", `A=-----BEGIN K-----\nx`, "refused", "sops -d --output-type json"},
@@ -80,6 +80,7 @@ func TestFilesWithoutFlags(t *testing.T) {
 		{"my.cnf", "[client]\npassword=a#b", "client:password=a", "ends before its #"},
 
 		{"a.properties", "a=-----BEGIN K-----\nQUJD\n-----END K-----", "refused", "only the first line of a key"},
+		{".env", "A=" + strings.Repeat("a", dsv.MaxValue+1), "refused", "larger than 1 MiB"},
 		{"bag.json", `{"id": "db", "pw": {"encrypted_data": "QUJDQUJDQUJDQUJDQUJDQUJD", "version": 3}}`, "refused", "encrypted by Chef"},
 		{"-", `{"Parameters": [{"Name": "/p/A", "Value": "x"}], "NextToken": "t"}`, "p:A=x", "NextToken says"},
 		{"a.csv", "name,value\n" + strings.Repeat("a,\n", 2*maxFaults), "refused", "after 1000 faults"},
