@@ -32,6 +32,39 @@ test("what another tool has encrypted is refused, as a value and as a file", asy
   }
 });
 
+const PARSE_CASES = JSON.parse(
+  readFileSync(new URL("../../internal/base/parse/testdata/cases.json", import.meta.url), "utf8"),
+);
+
+test("times and durations are read as dsvctl reads them", async (t) => {
+  const { parseTime } = await load("time");
+  const { dateTime } = await load("text");
+  const { TZ } = process.env;
+  t.after(() => (TZ ? (process.env.TZ = TZ) : delete process.env.TZ));
+  process.env.TZ = PARSE_CASES.zone;
+  const now = new Date(PARSE_CASES.now);
+  for (const { text, want, error, future } of PARSE_CASES.times) {
+    const read = () => parseTime(text, future ? "future" : "past", now).getTime();
+    if (error) assert.throws(read, new RegExp(error), text);
+    else assert.equal(read(), Date.parse(want), text);
+    if (want) assert.equal(parseTime(dateTime(want), "past").getTime(), Math.floor(Date.parse(want) / 1000) * 1000);
+  }
+  // The console takes a duration as a distance from now, which has no sign of its own, and whose months differ.
+  for (const { text, seconds, error } of PARSE_CASES.durations.filter((c) => !/^(0|[+-].*|6mo|P1M)$/.test(c.text))) {
+    const read = () => parseTime(`in ${text}`, "past", now) - now;
+    if (error) assert.throws(read, /must/, text);
+    else assert.equal(read(), Math.floor(1000 * seconds), text);
+  }
+});
+
+test("selectors find what they find in dsvctl", async () => {
+  const { selects } = await load("selector");
+  for (const { text, finds = [] } of PARSE_CASES.selectors) {
+    const found = Object.keys(PARSE_CASES.labels).filter((name) => selects(text, PARSE_CASES.labels[name]));
+    assert.deepEqual(found, finds, text);
+  }
+});
+
 test("fields keep their order, their numbers and their nesting", async () => {
   const { joinFields, splitFields } = await load("fields");
   for (const json of ["{}", '{"b":1e400,"1":{"a":[1, {"x":"},"}]},"__proto__":"\\":\\\\","n":null}'])

@@ -1,5 +1,6 @@
-// Package parse reads numbers, durations and times as people and common tools write them. Flags, files and HTTP
-// parameters all use it. The console has the same rules in static/lib/parse.js, and both run testdata/cases.json.
+// Package parse reads numbers, durations, times and label selectors as people and common tools write them. Flags,
+// files and HTTP parameters all use it. The console has the same rules in lib/time.js and lib/selector.js, and both sides run
+// testdata/cases.json.
 //
 // An error says what to write, and never repeats the text, which may be a misplaced secret.
 package parse

@@ -2,8 +2,10 @@ package parse
 
 import (
 	"encoding/json"
+	"maps"
 	"math"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,14 +16,17 @@ import (
 type testCase struct {
 	Text, Want, Error string
 	Seconds           float64
+	Finds             []string // names of testCases.Labels
+	Doubt             bool
 	Future            bool
 	Needs             string // of its reader: the zone, the clock, or both as a calendar
 }
 
 type testCases struct {
-	Now                       time.Time
-	Zone                      string
-	Numbers, Durations, Times []testCase
+	Now                                  time.Time
+	Zone                                 string
+	Labels                               map[string]map[string]string
+	Numbers, Durations, Times, Selectors []testCase
 }
 
 func readCases(t testing.TB) (cases testCases) {
@@ -113,6 +118,44 @@ func TestOwnZoneGoesFirst(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestSelectors(t *testing.T) {
+	cases := readCases(t)
+	for _, c := range cases.Selectors {
+		s, err := ParseSelector(c.Text)
+		right := (s.Doubt() != nil) == c.Doubt
+		for name, labels := range cases.Labels {
+			right = right && s.Matches(labels) == slices.Contains(c.Finds, name)
+		}
+		c.check(t, s.requirements, right, err)
+	}
+	plain, others, err := ParseSelectors([]string{"a=1", "b", "a=2", "c!=3", "d=4,e", "f = 5"})
+	if !maps.Equal(plain, map[string]string{"a": "1", "b": ""}) || len(others) != 4 {
+		t.Errorf("got %v, %v, %v", plain, others, err)
+	}
+}
+
+func FuzzSelector(f *testing.F) {
+	for _, c := range readCases(f).Selectors {
+		f.Add(c.Text, "teams", "a,b")
+	}
+	f.Fuzz(func(t *testing.T, text, name, value string) {
+		if name == "" || name[0] == '=' || name == "zz" || value == "" || len(name+value) > 640 {
+			return
+		}
+		labels := map[string]string{name: value, "zz": "1"}
+		quote := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace
+		for _, spelled := range []string{name + "=" + value, name + "=" + value + ",zz=1", `"` + quote(name) + `" in ("` + quote(value) + `")`} {
+			if s, err := ParseSelector(spelled); err != nil || !s.Matches(labels) {
+				t.Errorf("%q does not find its label: %v", spelled, err)
+			}
+		}
+		s, _ := ParseSelector(text)
+		if name, value, ok := s.plain(); ok && s.Matches(labels) != (labels[name] != "" && (value == "" || labels[name] == value)) {
+			t.Errorf("%q is plain, and differs from its parts for %v", text, labels)
+		}
+	})
 }
 
 func FuzzNumber(f *testing.F) {

@@ -113,7 +113,8 @@ func readSpelling(text string, now time.Time, direction Direction) (time.Time, d
 		body = "1" + body
 	}
 	terms, err := termsOf(body)
-	if err == nil {
+	isTimeOfDay := !back && !ahead && clockSyntax().MatchString(body)
+	if err == nil && !isTimeOfDay {
 		t, err := shift(now, terms, direction)
 		return t, onClock, err
 	}

@@ -3,7 +3,8 @@
 /** @import {Attributes, Content} from "./dom.js" */
 import { div, fill, h } from "./dom.js";
 import { listNamespaces } from "./secrets.js";
-import { showName } from "./text.js";
+import { dateTime, showName } from "./text.js";
+import { parseTime } from "./time.js";
 import { button, failure, whileBusy } from "./widgets.js";
 
 // A browser would otherwise save what is typed, or send it to a spelling service.
@@ -19,6 +20,45 @@ export const textarea = (attributes = {}) => h("textarea", { ...PRIVATE, ...attr
 export function field(label, control) {
   control.id = crypto.randomUUID();
   return div("field", h("label", { for: control.id }, label), control);
+}
+
+/**
+ * Returns a field for a time that is typed or picked. What is typed is replaced by the time that it stands for.
+ * Its read returns RFC 3339, or "" for no time. An initial time that is left alone keeps its precision.
+ * @param {string} label @param {"past" | "future"} side
+ */
+export function timeField(label, side, initial = "") {
+  const isTime = /^\d{4}-.*T/.test(initial) && !Number.isNaN(Date.parse(initial));
+  let known = isTime ? { text: dateTime(initial), time: initial } : { text: "", time: "" };
+  const placeholder = side === "past" ? "2h, yesterday, 2026-12-15" : "90d, friday, 2030-12-15 14:30";
+  const text = input({ value: isTime ? known.text : initial, placeholder });
+  function read() {
+    if (!text.value.trim()) return "";
+    if (text.value === known.text) return known.time;
+    try {
+      const time = parseTime(text.value, side).toISOString();
+      known = { text: dateTime(time), time };
+    } catch (error) {
+      throw new Error(`"${label}" ${error instanceof Error && error.message}`);
+    }
+    text.value = known.text;
+    return known.time;
+  }
+  function settle() {
+    try {
+      read();
+    } catch {} // The form shows the error when it is sent.
+  }
+  text.onchange = settle;
+  const picker = input({ type: "datetime-local", tabindex: -1, "aria-hidden": "true" });
+  picker.onchange = () => {
+    text.value = picker.value;
+    settle();
+  };
+  const element = field(label, text);
+  const pick = button("Pick", () => picker.showPicker());
+  element.append(div("time-input", text, picker, pick));
+  return { element, read };
 }
 
 /** @param {string} text @param {string} classes */

@@ -1,7 +1,6 @@
 // Converts names, values and numbers between the API's form and what people read and type.
 
 const relative = new Intl.RelativeTimeFormat("en");
-const absolute = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
 
 /** @type {[Intl.RelativeTimeFormatUnit, number][]} */
 const UNITS = [
@@ -11,8 +10,11 @@ const UNITS = [
   ["minute", 60],
 ];
 
-/** @param {string | number} time */
-export const dateTime = (time) => absolute.format(new Date(time));
+/** Returns the local time in a form that every input and flag reads back. @param {string | number} time */
+export function dateTime(time) {
+  const date = new Date(time);
+  return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 19).replace("T", " ");
+}
 
 /** @param {string} time */
 export const daysUntil = (time) => (Date.parse(time) - Date.now()) / 86_400_000;
@@ -22,13 +24,6 @@ export function fromNow(time) {
   const seconds = (Date.parse(time) - Date.now()) / 1000;
   const [unit, size] = UNITS.find(([, size]) => Math.abs(seconds) >= 1.5 * size) ?? ["second", 1];
   return Math.abs(seconds) < 2 ? "just now" : relative.format(Math.round(seconds / size), unit);
-}
-
-/** Returns the value of a datetime-local input, or "" for anything but a time. @param {string} time */
-export function localTime(time = "") {
-  const date = new Date(time);
-  if (Number.isNaN(date.getTime())) return "";
-  return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
 }
 
 /** A negative count is unknown. @param {number} count */

@@ -3,10 +3,10 @@
 /** @import {AuditEvent, AuditGap, AuditUse, Coverage, Visit} from "../lib/types.js" */
 import { pages } from "../lib/api.js";
 import { div, h } from "../lib/dom.js";
-import { field, form, input, submit } from "../lib/forms.js";
+import { field, form, input, submit, timeField } from "../lib/forms.js";
 import { go } from "../lib/routes.js";
 import { may } from "../lib/session.js";
-import { dateTime, localTime, number, showName, spellKey, spellNamespace } from "../lib/text.js";
+import { dateTime, number, showName, spellKey, spellNamespace } from "../lib/text.js";
 import { badge, deferred, emptyState, heading, link, muted, needs, notice, secretLink, table } from "../lib/widgets.js";
 
 const OPERATIONS = `read compare metadata list watch create update put delete undelete destroy purge import configure
@@ -37,8 +37,8 @@ function filters(query) {
     ["", ...OPERATIONS].map((value) => h("option", { value, selected: value === query.operation }, value || "all")),
   );
   const outcome = input({ value: query.outcome, placeholder: "ok, failed, denied…" });
-  const since = input({ type: "datetime-local", value: localTime(query.since) });
-  const until = input({ type: "datetime-local", value: localTime(query.until) });
+  const since = timeField("Since", "past", query.since);
+  const until = timeField("Until", "past", query.until);
   const apply = () =>
     go("audit", {
       namespace: spellNamespace(namespace.value),
@@ -46,8 +46,8 @@ function filters(query) {
       caller: caller.value.trim(),
       operation: operation.value,
       outcome: outcome.value.trim(),
-      since: since.value && new Date(since.value).toISOString(),
-      until: until.value && new Date(until.value).toISOString(),
+      since: since.read(),
+      until: until.read(),
     });
   return form(
     apply,
@@ -58,8 +58,8 @@ function filters(query) {
       field("Caller", caller),
       field("Operation", operation),
       field("Outcome", outcome),
-      field("Since", since),
-      field("Until", until),
+      since.element,
+      until.element,
       div("actions", submit("Filter"), link("Clear", "audit", {}, "button")),
     ),
   );

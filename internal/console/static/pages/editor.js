@@ -3,11 +3,11 @@
 /** @import {Found, Labels, Name, Operation, Path, Written} from "../lib/types.js" */
 import { hasStatus } from "../lib/api.js";
 import { div, fill, h } from "../lib/dom.js";
-import { dialogActions, field, form, input, namespaceInput, openDialog, submit } from "../lib/forms.js";
+import { dialogActions, field, form, input, namespaceInput, openDialog, submit, timeField } from "../lib/forms.js";
 import { go } from "../lib/routes.js";
 import { Conflict, read, write } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
-import { dateTime, daysUntil, localTime, showName, spellKey, spellNamespace } from "../lib/text.js";
+import { dateTime, daysUntil, showName, spellKey, spellNamespace } from "../lib/text.js";
 import { muted, notice, toast } from "../lib/widgets.js";
 import { pairsInput, valueInput } from "./value-input.js";
 import { valueViewer } from "./value.js";
@@ -136,18 +136,17 @@ function contentInputs(secret) {
     "Label",
     Object.entries(secret.labels ?? {}).map(([name, text]) => ({ name, text })),
   );
-  const expires = input({ type: "datetime-local", value: localTime(ownExpiry(secret)) });
-  const due = input({ type: "datetime-local", value: localTime(secret.due) });
+  const expires = timeField("Expires (optional)", "future", ownExpiry(secret));
+  const due = timeField("Due (optional)", "future", secret.due);
 
   /** A due date that was not touched belongs to the old value. @param {boolean} sameValue */
   function readDue(sameValue) {
-    if (due.value === due.defaultValue) return sameValue ? secret.due : undefined;
-    return due.value ? new Date(due.value).toISOString() : undefined;
+    const time = due.read() || undefined;
+    return time === secret.due && !sameValue ? undefined : time;
   }
 
   function readExpiry() {
-    if (!expires.value) return undefined;
-    const time = expires.value === expires.defaultValue ? secret.expires : new Date(expires.value).toISOString();
+    const time = expires.read() || undefined;
     if (time && daysUntil(time) <= 0) throw new Error("The expiry is in the past.");
     return time;
   }
@@ -165,7 +164,7 @@ function contentInputs(secret) {
     element: [
       value.element,
       div("pairs", h("h3", {}, "Labels (not secret)"), labels.element),
-      div("fields", field("Expires (optional)", expires), field("Due (optional)", due)),
+      div("fields", expires.element, due.element),
       muted(
         expiryHint(secret),
         secret.due

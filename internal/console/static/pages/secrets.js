@@ -6,6 +6,7 @@ import { div, fill, h, refill } from "../lib/dom.js";
 import { field, form, input, namespaceInput, submit } from "../lib/forms.js";
 import { go } from "../lib/routes.js";
 import { listNamespaces, listSecrets } from "../lib/secrets.js";
+import { selects } from "../lib/selector.js";
 import { may } from "../lib/session.js";
 import { plural, shellWord, showName, spellKey, spellNamespace } from "../lib/text.js";
 import {
@@ -66,7 +67,8 @@ function matches({ key, labels = {} }, wanted) {
   return (
     !wanted ||
     contains(showName(key), wanted) ||
-    Object.entries(labels).some((label) => contains(label.join("="), wanted))
+    Object.entries(labels).some((label) => contains(label.join("="), wanted)) ||
+    selects(wanted.trim(), labels)
   );
 }
 
