@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 )
 
 // Limits of names. Sizes are bytes of the stored spelling, in which %XX takes three.
@@ -165,13 +167,46 @@ func Unescape(name string) string {
 
 // checkSpelling refuses a key or a segment unless escape would write it. So no text has two names.
 func checkSpelling(field, name string, escape func(string) string) error {
-	if strings.ContainsFunc(name, func(r rune) bool { return !inAlphabet(r) && r != '%' }) {
-		return Invalid(field, "has a character outside [A-Za-z0-9._-]: write it as %XX, such as %20 for a space")
+	if at := strings.IndexFunc(name, func(r rune) bool { return !inAlphabet(r) && r != '%' }); at >= 0 {
+		return Invalid(field, "has a character outside [A-Za-z0-9._-]: "+adviceOn(field, name, at))
 	}
 	if strings.Contains(name, "%") && escape(Unescape(name)) != name {
 		return Invalid(field, "has a wrong escape: write %XX in capitals, and only for bytes outside [A-Za-z0-9._/-]")
 	}
 	return nil
+}
+
+// adviceOn says what to do about the character at an offset. Some are seldom meant as a part of a name, and an
+// escape would only turn the mistake into another name.
+func adviceOn(field, name string, at int) string {
+	r, size := utf8.DecodeRuneInString(name[at:])
+	rest := name[at+size:]
+	isKey := field == "key"
+	switch {
+	case r == '=' && isKey:
+		return `"=" begins a value, which is given apart from the name`
+	case r == '#' && isKey:
+		return `"#" begins a field, which is given apart from the name here`
+	case r == '@' && isKey && rest != "" && strings.Trim(rest, "-0123456789") == "":
+		return `"@" begins a version, which is given apart from the name here`
+	case r == '/':
+		return `"/" belongs into the namespace`
+	case r == ':' && !isKey:
+		return `":" begins a key, and only a namespace is expected here`
+	case r == ',':
+		return `"," makes a list, and only one ` + field + " is expected here"
+	case r == '*':
+		return `"*" makes a pattern, and only a name is expected here`
+	case r == '$' || r == '{':
+		return fmt.Sprintf(`"%c" begins a variable that was not expanded`, r)
+	case r == '\\' && !isKey:
+		return `segments are joined by "/"`
+	case (r == '"' || r == '\'') && at == 0:
+		return "remove the quotes"
+	case unicode.IsSpace(r) && (at == 0 || strings.TrimSpace(rest) == ""):
+		return "remove the blank or line end beside the name"
+	}
+	return "write it as %XX, here " + EscapeSegment(name[at:at+size])
 }
 
 func inAlphabet(r rune) bool {

@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -184,7 +183,7 @@ func (t *trust) transport() *http.Transport {
 		return t.now
 	}
 	t.looked = time.Now()
-	text, err := os.ReadFile(t.file)
+	text, err := textfile.ReadBytes(t.file, textfile.MaxSize)
 	if roots := x509.NewCertPool(); err == nil && !bytes.Equal(text, t.text) && roots.AppendCertsFromPEM(textfile.PEM(text)) {
 		t.now.CloseIdleConnections()
 		t.text, t.now = text, transport(roots, t.node)
@@ -219,7 +218,7 @@ func rootsOf(cfg Config) (*x509.CertPool, string) {
 		return nil, "is given twice: use one of a file, its text and a pool"
 	case cfg.CAFile != "":
 		var err error
-		if text, err = os.ReadFile(cfg.CAFile); err != nil {
+		if text, err = textfile.ReadBytes(cfg.CAFile, textfile.MaxSize); err != nil {
 			return nil, "cannot be read: " + err.Error()
 		}
 		from = cfg.CAFile

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -108,6 +109,9 @@ func (c *Client) round(ctx context.Context, q *call, failed *failures) (_ *answe
 		}
 		again := harmless(q, err)
 		failed.add(err, again)
+		if err.Code == CodeUnreachable && !slices.Contains(failed.silent, c.endpoints[at]) {
+			failed.silent = append(failed.silent, c.endpoints[at])
+		}
 		if ctx.Err() != nil || !again {
 			return nil, false
 		}
@@ -131,6 +135,7 @@ type failures struct {
 	answered    *dsv.Error // the last that a node or a proxy answered with
 	certificate *dsv.Error // the last try that failed on a certificate: that says more than a node that is off
 	unknown     *dsv.Error // the last try of a write that may have had its effect
+	silent      []string   // the endpoints that gave no answer
 }
 
 func (f *failures) add(err *dsv.Error, again bool) {
@@ -164,7 +169,14 @@ func (f *failures) err() error {
 		e.Err = &cause
 		return &e
 	}
-	return cmp.Or(f.unknown, f.answered, f.certificate, f.last)
+	if e := cmp.Or(f.unknown, f.answered, f.certificate); e != nil {
+		return e
+	}
+	e := *f.last
+	if len(f.silent) > 1 {
+		e.Detail = fmt.Sprintf("none of %d nodes answers (%s); the last try: %s", len(f.silent), strings.Join(f.silent, ", "), e.Detail)
+	}
+	return &e
 }
 
 // harmless reports whether q may be sent again after err.

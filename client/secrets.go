@@ -67,7 +67,7 @@ func (c *Client) Create(ctx context.Context, p dsv.Path, value dsv.Secret, o *Wr
 
 // Update makes a new version of a live secret.
 func (c *Client) Update(ctx context.Context, p dsv.Path, value dsv.Secret, o *WriteOptions) (dsv.Written, error) {
-	return c.write(ctx, "update", http.MethodPut, p, "", value, o)
+	return c.write(ctx, "update", http.MethodPut, p, "?upsert=false", value, o)
 }
 
 // Put creates or updates.

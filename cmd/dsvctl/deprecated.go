@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
 // This file keeps the command lines of earlier releases working. See CHANGELOG.md.
@@ -26,7 +27,7 @@ func (a *app) adoptAdminToken() {
 	}
 	token := a.set.token
 	if info, err := os.Stat(a.set.TokenFile); err == nil && info.Mode().IsRegular() {
-		text, _ := os.ReadFile(a.set.TokenFile) // an unreadable file has no administrator's token
+		text, _ := textfile.ReadBytes(a.set.TokenFile, textfile.MaxSize) // an unreadable file has no administrator's token
 		token = client.TokenOf(text)
 	}
 	if bytes.HasPrefix(token.Reveal(), []byte(dsv.AdminPrefix)) {

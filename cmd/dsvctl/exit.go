@@ -128,7 +128,7 @@ func hint(e *dsv.Error) string {
 	case e.Code == client.CodeNoJWT:
 		return ""
 	case e.Kind == dsv.KindUnauthenticated:
-		return "set DSV_TOKEN or DSV_TOKEN_FILE, or give --token-file, or log in: see dsvctl login --help. If you have, the token has expired, is revoked or is of another cluster: ask for a new one"
+		return "set DSV_TOKEN or DSV_TOKEN_FILE to a valid token, or give --token-file, or log in: see dsvctl login --help"
 	}
 	_, stranger := errors.AsType[x509.UnknownAuthorityError](e)
 	invalid, ok := errors.AsType[x509.CertificateInvalidError](e)

@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
@@ -130,11 +131,13 @@ list although it is still exposed.`,
 		if strings.ContainsAny(text, `/:[\`) {
 			return usage("TEXT is looked for in keys, which have no / or colon: name a namespace with -n")
 		}
-		selector, err := parseLabels(flags.labels, "")
+		plain, selectors, err := parse.ParseSelectors(flags.labels)
 		if err != nil {
+			return dsv.Invalid("--label", err.Error())
+		}
+		if o.Labels, err = dsv.LabelsOf(plain); err != nil {
 			return err
 		}
-		o.Labels = selector
 		o.Consistency = flags.how
 		o.ExpiresBy = flags.expiring.time()
 		o.Deleted = o.Deleted || flags.stolen
@@ -144,11 +147,14 @@ list although it is still exposed.`,
 		}
 		names = slices.DeleteFunc(names, func(n dsv.Name) bool {
 			match, _ := path.Match("*"+strings.ToUpper(text)+"*", strings.ToUpper(n.Key)) // it has no [
-			return !match || flags.stolen && !n.Stolen
+			return !match || flags.stolen && !n.Stolen || !selectors.Matches(n.Labels.Map())
 		})
-		filtered := !o.Labels.IsZero() || !o.ExpiresBy.IsZero()
+		filtered := len(flags.labels) > 0 || !o.ExpiresBy.IsZero()
 		if len(names) == 0 && filtered {
 			a.note("no secret matches")
+			if doubt := cmp.Or(lists.Map(selectors, parse.Selector.Doubt)...); doubt != nil {
+				a.note("note: --label was taken for the text of one label. Otherwise it %v", doubt)
+			}
 		} else if len(names) == 0 && text != "" && !flags.stolen {
 			a.note("no key has %q in it; --recursive also looks below the namespace, --deleted among deleted secrets", text)
 		} else if len(names) == 0 && !flags.stolen {
@@ -161,7 +167,7 @@ list although it is still exposed.`,
 	cmd.Flags().StringVar(&o.Prefix, "prefix", "", "only keys that begin with this text")
 	cmd.Flags().BoolVarP(&flags.below, "recursive", "r", false, "also in the namespaces below")
 	cmd.Flags().BoolVar(&o.Deleted, "deleted", false, "also deleted and expired secrets")
-	cmd.Flags().StringArrayVar(&flags.labels, "label", nil, "only secrets with this label, as NAME=VALUE or NAME; may be repeated")
+	cmd.Flags().StringArrayVarP(&flags.labels, "label", "l", nil, "only secrets that match this selector, as in kubectl: a=b, a!=b, a, !a, 'a in (b,c)'; repeat or separate with commas")
 	cmd.Flags().BoolVar(&flags.showLabels, "show-labels", false, "add a column with the labels")
 	cmd.Flags().Var(&flags.expiring, "expiring", "only secrets that expire or are due by then, or have been: "+expiryForms)
 	cmd.Flags().BoolVar(&flags.stolen, "stolen", false, "only secrets that need a new value, because stolen nodes held k-1 or more of their shards")

@@ -58,7 +58,7 @@ func secretLabel(a *app) *cobra.Command {
 		if len(words) == 0 && !change.ReplaceLabels {
 			return usage("give NAME=VALUE or NAME-; dsvctl secret metadata shows the labels")
 		}
-		change.Labels, err = parseLabels(words, "-")
+		change.Labels, err = parseLabels(a.stderr, words)
 		if err != nil {
 			return err
 		}
@@ -72,20 +72,23 @@ func secretLabel(a *app) *cobra.Command {
 	return cmd
 }
 
-// parseLabels reads words of the form NAME=VALUE. NAME followed by bare gives the empty value.
-func parseLabels(words []string, bare string) (dsv.Labels, error) {
+// parseLabels reads words of the form NAME=VALUE. NAME- gives the empty value.
+func parseLabels(notes io.Writer, words []string) (dsv.Labels, error) {
 	byName := map[string]string{}
 	for _, word := range words {
 		name, value, hasValue := strings.Cut(word, "=")
 		ok := value != ""
 		if !hasValue {
-			name, ok = strings.CutSuffix(word, bare)
+			name, ok = strings.CutSuffix(word, "-")
 		}
 		if !ok {
-			return dsv.Labels{}, usage("write a label as NAME=VALUE with a value that is not empty, or as NAME" + bare)
+			return dsv.Labels{}, usage("write a label as NAME=VALUE with a value that is not empty, or as NAME-")
 		}
 		if _, twice := byName[name]; twice {
 			return dsv.Labels{}, usage("the label " + name + " is given twice")
+		}
+		if _, rest, _ := strings.Cut(value, ","); strings.Contains(rest, "=") {
+			output.Note(notes, "note: %q is one label, with a comma in its value. To set several, give each in an argument of its own", word)
 		}
 		byName[name] = value
 	}
@@ -242,12 +245,14 @@ type versionOptions struct {
 	expires expiry
 	due     dueDate
 	labels  []string
+	notes   func() io.Writer
 }
 
 const versionHelp = `A new version has no expiry or due date of the version before. A limit of --ttl
 gives it the whole time again, and a certificate in the value sets its due date.`
 
 func (v *versionOptions) register(cmd *cobra.Command) {
+	v.notes = cmd.ErrOrStderr
 	cmd.Flags().Var(&v.expires, "expires", "when the version expires: "+expiryForms)
 	cmd.Flags().Var(&v.due, "due", "when the value needs a successor, though reads go on: "+dueForms)
 	cmd.Flags().StringArrayVar(&v.labels, "label", nil, "also set a label of the secret, as NAME=VALUE; may be repeated")
@@ -257,7 +262,7 @@ func (v *versionOptions) register(cmd *cobra.Command) {
 func (v *versionOptions) addTo(o *client.WriteOptions) error {
 	o.TTL = v.expires.after
 	o.Expires = v.expires.at
-	labels, err := parseLabels(v.labels, "-")
+	labels, err := parseLabels(v.notes(), v.labels)
 	if !labels.IsZero() {
 		o.Metadata = &dsv.MetadataChange{Labels: labels}
 	}

@@ -3,7 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -16,9 +18,9 @@ import (
 
 func secretDelete(a *app) *cobra.Command {
 	var versions []uint
-	cmd := a.writing(&cobra.Command{
+	cmd := a.writingWith(&cobra.Command{
 		Use: "delete [NS:]KEY", Short: "Delete a secret; its history stays and undelete brings it back", Args: args(1, 1),
-	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
+	}, a.printChanged("deleted", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		if len(versions) > 0 {
 			return c.DeleteVersions(cmd.Context(), p, versionNumbers(versions), o)
 		}
@@ -31,9 +33,9 @@ func secretDelete(a *app) *cobra.Command {
 func secretUndelete(a *app) *cobra.Command {
 	var versions []uint
 	var expires expiry
-	cmd := a.writing(&cobra.Command{
+	cmd := a.writingWith(&cobra.Command{
 		Use: "undelete [NS:]KEY", Short: "Bring the last version of a deleted or expired secret back", Args: args(1, 1),
-	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
+	}, a.printChanged("undeleted", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		o.TTL = expires.after
 		o.Expires = expires.at
 		if len(versions) > 0 {
@@ -49,9 +51,9 @@ func secretUndelete(a *app) *cobra.Command {
 func secretDestroy(a *app) *cobra.Command {
 	var versions []uint
 	var all, yes bool
-	cmd := a.writing(&cobra.Command{
+	cmd := a.writingWith(&cobra.Command{
 		Use: "destroy [NS:]KEY (--versions N,… | --all)", Short: "Destroy versions of a secret permanently", Args: args(1, 1),
-	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
+	}, a.printChanged("destroyed", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		if all == (len(versions) > 0) {
 			return dsv.Written{}, usage("name the versions with --versions, or give --all")
 		}
@@ -85,6 +87,33 @@ func secretPurge(a *app) *cobra.Command {
 	})
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
 	return cmd
+}
+
+// printChanged returns the printer of a command that puts versions into a state. Without versions, destroy takes
+// all of them, and the others take the last one.
+func (a *app) printChanged(state string, versions *[]uint) func(dsv.Path, dsv.Written, error) error {
+	return func(p dsv.Path, w dsv.Written, err error) error {
+		if err != nil {
+			return err
+		}
+		w.Namespace, w.Key = p.NS.String(), p.Key.String()
+		numbers := strings.Join(lists.Map(*versions, func(v uint) string { return fmt.Sprint(v) }), ",")
+		var text string
+		switch {
+		case len(*versions) > 1:
+			text = "versions " + numbers + " are " + state
+		case len(*versions) == 1:
+			text = "version " + numbers + " is " + state
+		case state == "destroyed":
+			text = "has all versions destroyed"
+		default:
+			text = fmt.Sprintf("version %d is %s", w.Version, state)
+		}
+		if !w.Expires.IsZero() {
+			text += ", expires " + output.When(w.Expires)
+		}
+		return a.print(w, func(out io.Writer) { output.Row(out, p.String()+" "+text) })
+	}
 }
 
 // confirmLoss asks before a command that cannot be undone, unless yes was given.

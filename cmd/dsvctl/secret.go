@@ -39,15 +39,23 @@ func (a *app) onSecret(cmd *cobra.Command, run func(*cobra.Command, *client.Clie
 	})
 }
 
-// writing is onSecret for a command that makes one write. It adds the flags that all of these share, and prints the result.
-func (a *app) writing(cmd *cobra.Command, write func(*cobra.Command, *client.Client, dsv.Path, *client.WriteOptions) (dsv.Written, error)) *cobra.Command {
+// oneWrite is the body of a command that makes one write.
+type oneWrite func(*cobra.Command, *client.Client, dsv.Path, *client.WriteOptions) (dsv.Written, error)
+
+// writing is writingWith for a write whose result is a version.
+func (a *app) writing(cmd *cobra.Command, write oneWrite) *cobra.Command {
+	return a.writingWith(cmd, a.printWritten, write)
+}
+
+// writingWith is onSecret for a command that makes one write. It adds the flags that all of these share, and prints the result.
+func (a *app) writingWith(cmd *cobra.Command, printResult func(dsv.Path, dsv.Written, error) error, write oneWrite) *cobra.Command {
 	var o client.WriteOptions
 	ifVersion := ifVersionFlag(cmd)
 	cmd.Flags().StringVar(&o.IdempotencyKey, "idempotency-key", "", "a repeat of this command with the same key gets the first result, for 24 hours; use a new key for each command (default: random)")
 	return a.onSecret(cmd, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		o.IfVersion = ifVersion()
 		w, err := write(cmd, c, p, &o)
-		return a.printWritten(p, w, err)
+		return printResult(p, w, err)
 	})
 }
 

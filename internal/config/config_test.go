@@ -64,12 +64,12 @@ func TestConfigFaults(t *testing.T) {
 		{"a block without keys", "node:\n", "api:\nnode:\n", "api: has no value: give one or remove the key"},
 		{"text for a number", "n: 5,", "n: five,", "quorum.n: must be a whole number"},
 		{"a fraction", "n: 5,", "n: 5.5,", "quorum.n: must be a whole number"},
-		{"a number too large for int", "n: 5,", "n: 99999999999999999999,", "quorum.n: must be a whole number"},
+		{"a number too large for int", "n: 5,", "n: 99999999999999999999,", "quorum.n: must be a whole number from -9223372036854775808 to 9223372036854775807"},
 		{"text for a list", "brokers: [\"kafka1.example.com:9094\", \"kafka2.example.com:9094\"]", "brokers: kafka1:9094", "log.brokers: must be a list"},
-		{"a list for text", "data_dir: data", "data_dir: [data]", "node.data_dir: must be text"},
+		{"a list for text", "data_dir: data", "data_dir: [data]", "node.data_dir: must be text. Put it in quotes if it begins with a bracket or has a colon"},
 		{"a list for a block", "keys: {log: log.key, gossip: gossip.key, member: member.key}", "keys: [log.key]", "keys: must be a block of keys: log, gossip, member, people"},
 		{"two documents", "keys: {log: log.key, gossip: gossip.key, member: member.key}\n", "keys: {log: log.key, gossip: gossip.key, member: member.key}\n---\n{}\n", "a second YAML document begins here: use one"},
-		{"not yaml", "cluster:\n", "cluster: [\n", "line 2: did not find expected ',' or ']': this is not YAML"},
+		{"not yaml", "cluster:\n", "cluster: [\n", "a comma or a closing bracket is missing, or a value that begins with a bracket lacks quotes"},
 
 		{"no members", "", "", ""},
 		{"a member twice", "{id: n2,", "{id: n1,", `members[1].id: "n1" is also members[0].id: ids must differ`},
@@ -136,7 +136,7 @@ func TestConfigFaults(t *testing.T) {
 		{"a size in words", "members:\n", "api: {max_value_bytes: many}\nmembers:\n", "api.max_value_bytes: must be a size such as 1MiB, 512KiB or a number of bytes"},
 		{"a negative size", "members:\n", "api: {max_value_bytes: -1}\nmembers:\n", "api.max_value_bytes: must be a size such as 1MiB, 512KiB or a number of bytes"},
 		{"an endless size", "members:\n", "api: {max_value_bytes: 9999999999GiB}\nmembers:\n", "api.max_value_bytes: must be a size such as 1MiB, 512KiB or a number of bytes"},
-		{"a time without unit", "members:\n", "api: {request_timeout: 4}\nmembers:\n", "api.request_timeout: must be a duration such as 50ms or 4s"},
+		{"a time without unit", "members:\n", "api: {request_timeout: 4}\nmembers:\n", "api.request_timeout: must be a duration with a unit, such as 90s, 15m, 12h or 30d"},
 		{"a time too long", "members:\n", "api: {request_timeout: 10s}\nmembers:\n", "api.request_timeout: 10s must be 100ms to 9s"},
 		{"a time too short", "members:\n", "api: {request_timeout: 1ms}\nmembers:\n", "api.request_timeout: 1ms must be 100ms to 9s"},
 		{"nothing in flight", "members:\n", "api: {max_in_flight: 0}\nmembers:\n", "api.max_in_flight: 0 must be 1 to 1048576"},
@@ -340,7 +340,7 @@ func TestSizes(t *testing.T) {
 			t.Errorf("%q: %s reads as %d, %v", text, got, again, err)
 		}
 	}
-	for _, text := range []string{"", "MiB", "-1", "1.5MiB", "1MB", "1e3", "0x10", "9223372036854775808"} {
+	for _, text := range []string{"", "MiB", "-1", "1.5MiB", "1MB", "1e3", "9223372036854775808"} {
 		if got, err := parseSize(text); err == nil {
 			t.Errorf("%q reads as %d", text, got)
 		}

@@ -53,7 +53,7 @@ func Load(path string, env Env) (Config, error) {
 	}
 	f := &Faults{}
 	dir := disk.Abs(filepath.Dir(path))
-	c := parse(f, text, dir, env)
+	c := parseText(f, text, dir, env)
 	if f.Unread {
 		return c, f.Err("config", path)
 	}
@@ -67,11 +67,11 @@ func Load(path string, env Env) (Config, error) {
 // Parse is Load for a text, and does not look at the files that the text names. Relative paths start at dir.
 func Parse(text []byte, dir string, env Env) (Config, error) {
 	f := &Faults{}
-	c := parse(f, text, dir, env)
+	c := parseText(f, text, dir, env)
 	return c, f.Err("config", "")
 }
 
-func parse(f *Faults, text []byte, dir string, env Env) Config {
+func parseText(f *Faults, text []byte, dir string, env Env) Config {
 	c := Default()
 	f.DecodeYAML(text, &c)
 	if f.Unread {

@@ -8,9 +8,8 @@ import (
 	"path/filepath"
 	"regexp"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/yamlfile"
 )
 
 // The file names and formats in this file are those of release 4b0478b. They stay as they are when today's change.
@@ -64,7 +63,8 @@ func isOldTopology(path string) bool {
 		return false
 	}
 	var stored struct{ Cluster, ID, Config string }
-	if err := yaml.Unmarshal(text, &stored); err != nil {
+	d := yamlfile.Decoder{SkipNull: true, SkipUnknown: true}
+	if err := d.Unmarshal(text, &stored); err != nil {
 		return false
 	}
 	return stored.Cluster != "" && stored.ID != "" && stored.Config == ""

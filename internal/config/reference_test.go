@@ -14,6 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/dsvault/dsv/internal/base/yamlfile"
 	"github.com/dsvault/dsv/tests/kit/configtest"
 )
 
@@ -58,12 +59,12 @@ func reference(t *testing.T) string {
 		env[o.Key] = o.Env
 	}
 	var current, deprecated strings.Builder
-	visitKeys(reflect.ValueOf(Default()), "", func(path string, owner reflect.Type, k key, v reflect.Value) {
-		doc := comments[owner.Name()+"."+k.field.Name]
+	visitKeys(reflect.ValueOf(Default()), "", func(path string, owner reflect.Type, k yamlfile.Key, v reflect.Value) {
+		doc := comments[owner.Name()+"."+k.Field.Name]
 		if doc == "" {
-			t.Errorf("%s.%s has no comment", owner.Name(), k.field.Name)
+			t.Errorf("%s.%s has no comment", owner.Name(), k.Field.Name)
 		}
-		if k.deprecated {
+		if k.Deprecated {
 			fmt.Fprintf(&deprecated, "| `%s` | %s |\n", path, doc)
 			return
 		}
@@ -82,10 +83,10 @@ func reference(t *testing.T) string {
 }
 
 // visitKeys visits every key below v that is not a block or a list of blocks.
-func visitKeys(v reflect.Value, path string, visit func(path string, owner reflect.Type, k key, v reflect.Value)) {
-	for _, k := range keysOf(v.Type()) {
-		keyPath := join(path, k.name)
-		value := v.FieldByIndex(k.field.Index)
+func visitKeys(v reflect.Value, path string, visit func(path string, owner reflect.Type, k yamlfile.Key, v reflect.Value)) {
+	for _, k := range yamlfile.KeysOf(v.Type()) {
+		keyPath := join(path, k.Name)
+		value := v.FieldByIndex(k.Field.Index)
 		switch {
 		case value.Kind() == reflect.Slice && value.Type().Elem().Kind() == reflect.Struct:
 			visitKeys(reflect.Zero(value.Type().Elem()), keyPath+"[]", visit)

@@ -1,12 +1,13 @@
 package config
 
 import (
+	"errors"
 	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/parse"
 )
 
 // Size is a number of bytes. In YAML it is a number, which B, KiB, MiB or GiB may follow.
@@ -31,9 +32,9 @@ func (s *Size) UnmarshalYAML(node *yaml.Node) error {
 			break
 		}
 	}
-	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || n < 0 || n > maxSize/int64(unit) {
-		return dsv.Invalid("size", "is not a number of bytes, KiB, MiB or GiB")
+	n, err := parse.Int(text, 0, maxSize/int64(unit))
+	if err != nil {
+		return errors.New("must be a size such as 1MiB, 512KiB or a number of bytes")
 	}
 	*s = Size(n) * unit
 	return nil

@@ -28,7 +28,8 @@ func describe(doubts []doubt) string {
 
 // doubts lists all that readers differ about in a plain value.
 func (f *File) doubts(it *item, read reading) (all []doubt) {
-	raw := it.value.of(f.text)
+	raw := it.masked(f)
+	defer clear(raw)
 	has := func(text string) bool { return bytes.Contains(raw, []byte(text)) }
 	add := func(ways, cure string) { all = append(all, doubt{ways: ways, cure: cure}) }
 	bare, single, double := it.quote == 0, it.quote == '\'', it.quote == '"'
@@ -84,6 +85,15 @@ func (f *File) doubts(it *item, read reading) (all []doubt) {
 			"if it is meant whole, give --literal; if not, write what the shell takes")
 	}
 	return all
+}
+
+// masked returns a copy of the value's text in which a letter stands for each reference. No reader sees the signs
+// inside one, such as the # before a field.
+func (it *item) masked(f *File) []byte {
+	if it.literal {
+		return bytes.Clone(it.value.of(f.text))
+	}
+	return bytes.Join(it.texts(f), []byte("x"))
 }
 
 // judge decides about a value that leaves the file, so that nobody can look at its line again. If readers
@@ -165,6 +175,9 @@ var (
 
 func (f *File) forShell(it *item, raw []byte) bool {
 	_, behind, _ := bytes.Cut(f.text[it.all.from:it.outer.to], []byte{'='})
+	if len(it.refs) > 0 && !it.literal {
+		behind = raw
+	}
 	return inShell.Match(behind) || escaped.Match(raw) && !inWindows.Match(raw) || it.export && bytes.ContainsAny(raw, " \t;")
 }
 

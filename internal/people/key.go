@@ -2,11 +2,11 @@ package people
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/hpke"
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"sync"
@@ -17,6 +17,8 @@ import (
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/dial"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/base/yamlfile"
 	"github.com/dsvault/dsv/internal/identity"
 )
 
@@ -169,7 +171,7 @@ func (k *Key) Forget() *Key {
 
 // ReadKey reads a person's file.
 func ReadKey(path string) (*Key, error) {
-	text, err := readBounded(path)
+	text, err := textfile.ReadAtMost(path, MaxFile)
 	defer clear(text)
 	if err != nil {
 		return nil, err
@@ -204,17 +206,8 @@ func ReadCluster(path string) (*Cluster, error) {
 // MaxFile is how many bytes of a file this package reads.
 const MaxFile = 1 << 20
 
-func readBounded(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, MaxFile))
-}
-
 func readYAML(path string, into any) error {
-	text, err := readBounded(path)
+	text, err := textfile.ReadAtMost(path, MaxFile)
 	defer clear(text)
 	if err != nil {
 		return err
@@ -223,14 +216,14 @@ func readYAML(path string, into any) error {
 }
 
 func decodeYAML(source string, text []byte, into any) error {
-	d := yaml.NewDecoder(bytes.NewReader(text))
-	d.KnownFields(true)
-	err := d.Decode(into)
-	if _, other := errors.AsType[*yaml.TypeError](err); other { // its text can have a piece of a key
-		err = errors.New("it is another kind of file")
+	root, err := yamlfile.Document(text)
+	if root == nil {
+		return fmt.Errorf("%s: %w", source, cmp.Or(err, errors.New("it is empty")))
 	}
-	if err == io.EOF {
-		err = errors.New("it is empty")
+	d := yamlfile.Decoder{SkipNull: true}
+	err = d.Decode(root, into)
+	if faults, ok := errors.AsType[yamlfile.Errors](err); ok { // The path of a fault can be a piece of a key.
+		err = fmt.Errorf("it is another kind of file: line %d %s", faults[0].Line, faults[0].Cause)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", source, err)

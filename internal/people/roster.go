@@ -2,13 +2,13 @@ package people
 
 import (
 	"bytes"
-	"os"
 	"slices"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/identity"
 )
 
@@ -41,7 +41,7 @@ func ReadRoster(path string) (*Roster, error) {
 // Save writes r unless the file has it already. For may, see identity.WriteIf.
 func (r *Roster) Save(path string, may func() error) error {
 	text := append([]byte(rosterHead), crypt.Must(yaml.Marshal(r))...)
-	old, _ := os.ReadFile(path)
+	old, _ := textfile.ReadBytes(path, textfile.MaxSize)
 	if bytes.Equal(old, text) {
 		return nil
 	}

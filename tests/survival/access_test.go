@@ -18,7 +18,7 @@ var (
 		told: "All child tokens and AppRole logins have ended",
 	}
 	// A pass rests on the signatures of stores. Its client is told, and logs in again by itself.
-	signersAreGone = loss{page: "design/logins.md", admits: "With fewer than k left, it ends", told: "a token that is valid now"}
+	signersAreGone = loss{page: "design/logins.md", admits: "With fewer than k left, it ends", told: "no usable identity"}
 	passesEnd      = map[*event]loss{
 		crash: signersAreGone, newDisks: signersAreGone, newMembers: signersAreGone, storeMove: signersAreGone,
 		restore: bindingsAreDeleted, releaseRestore: bindingsAreDeleted,

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/disk"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/identity"
 )
 
@@ -67,7 +68,7 @@ func (s *Sink) Close() error { return s.unlock() }
 func (s *Sink) After() string { return s.Cursor }
 
 func (s *Sink) resume() error {
-	content, err := os.ReadFile(s.cfg.CursorFile)
+	content, err := textfile.ReadBytes(s.cfg.CursorFile, textfile.MaxSize)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s.begin()
 	}

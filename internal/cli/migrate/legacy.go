@@ -14,13 +14,13 @@ import (
 	"strings"
 	"time"
 
-	"go.yaml.in/yaml/v3"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/base/yamlfile"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
@@ -54,8 +54,8 @@ func IsLegacy(dir string) bool { return config.RefuseOldDirectory(dir) != nil }
 // first token of the cluster, and a timeout of 0 for the client's default.
 func OpenLegacy(dir, tokenFile string, timeout time.Duration) (*Legacy, error) {
 	var t legacyTopology
-	text, err := textfile.Read(filepath.Join(dir, "cluster.yaml"))
-	if err := cmp.Or(err, yaml.Unmarshal(text, &t)); err != nil {
+	d := yamlfile.Decoder{SkipNull: true, SkipUnknown: true}
+	if err := d.Read(filepath.Join(dir, "cluster.yaml"), &t); err != nil {
 		return nil, fmt.Errorf("name the directory of the old dsvctl init or dsvnode dev, with its cluster.yaml: %w", err)
 	}
 	timeout = cmp.Or(timeout, client.DefaultTimeout)

@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -130,7 +129,7 @@ func isHTTPS(url string) bool { return strings.HasPrefix(url, "https://") }
 func httpClient(caFile string) (*http.Client, error) {
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
 	if caFile != "" {
-		text, err := os.ReadFile(caFile)
+		text, err := textfile.ReadBytes(caFile, textfile.MaxSize)
 		if err != nil {
 			return nil, fmt.Errorf("the provider's CA: %w", err)
 		}

@@ -1,22 +1,19 @@
 package policyfile
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/base/yamlfile"
 )
-
-const maxFile = 4 << 20
 
 // File is the policy that a cluster, or one prefix in it, is to have.
 type File struct {
@@ -43,13 +40,13 @@ func (v *Values) UnmarshalYAML(n *yaml.Node) error {
 		*v = Values{n.Value}
 		return nil
 	}
-	return n.Decode((*[]string)(v))
+	return new(yamlfile.Decoder).Decode(n, (*[]string)(v))
 }
 
 // Read reads the file of a prefix, in YAML or JSON. The cluster's file has the prefix of all namespaces. The error
 // names every item that is wrong.
 func Read(name string, prefix auth.Prefix) (*File, error) {
-	text, err := readFile(name, maxFile)
+	text, err := textfile.Read(name)
 	if err != nil {
 		return nil, err
 	}
@@ -76,31 +73,16 @@ func Read(name string, prefix auth.Prefix) (*File, error) {
 	return f, nil
 }
 
-// unknownField and goType find where the YAML library speaks of this package's types.
-var (
-	unknownField = regexp.MustCompile(`field (.*) not found in type \S+`)
-	goType       = regexp.MustCompile(`\S*policyfile\.\w+`)
-)
-
-func decode(text []byte) (doc document, err error) {
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	decoder.KnownFields(true)
-	err = decoder.Decode(&doc)
-	if errors.Is(err, io.EOF) {
-		return doc, errors.New("it is empty")
+func decode(text []byte) (doc document, _ error) {
+	root, err := yamlfile.Document(text)
+	if root == nil {
+		return doc, cmp.Or(err, errors.New("it is empty"))
 	}
-	if err != nil {
-		message := unknownField.ReplaceAllString(err.Error(), "unknown key $1")
-		return doc, errors.New(goType.ReplaceAllString(message, "a mapping"))
-	}
-	if !errors.Is(decoder.Decode(new(yaml.Node)), io.EOF) {
-		return doc, errors.New("it has more than one YAML document")
-	}
-	var root yaml.Node
-	if err := yaml.Unmarshal(text, &root); err != nil {
+	if err := checkNotBlank(root); err != nil {
 		return doc, err
 	}
-	return doc, checkNotBlank(&root)
+	err = new(yamlfile.Decoder).Decode(root, &doc)
+	return doc, err
 }
 
 // checkNotBlank refuses a key without a value, as a template leaves it. "branch:" would admit every branch.

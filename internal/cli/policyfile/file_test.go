@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
 func read(t *testing.T, text string) (*File, error) {
@@ -47,10 +48,10 @@ func TestShortFormsBecomeClaims(t *testing.T) {
 func TestWrongFilesAreRefused(t *testing.T) {
 	for _, tt := range [][2]string{
 		{"# nothing", "it is empty"},
-		{"roles: {}\n---\nissuers: {}", "more than one"},
-		{"roles: [a]", "into a mapping"},
-		{"issuers: {github: {}, github: {}}", "already defined"},
-		{strings.Repeat("#", maxFile+1), "larger than"},
+		{"roles: {}\n---\nissuers: {}", "line 3: a second YAML document"},
+		{"roles: [a]", "line 1: roles: must be a block of keys"},
+		{"issuers: {github: {}, github: {}}", "issuers.github: is given twice"},
+		{strings.Repeat("#", textfile.MaxSize+1), "larger than"},
 		{"roles: {r: {rules: [{verbs: read}]}}", "no prefix"},
 		{"issuers: {a: {url: 'http://a'}}", "https://"},
 		{"issuers: {a: {type: githup}}", "the type must be"},
@@ -59,7 +60,7 @@ func TestWrongFilesAreRefused(t *testing.T) {
 		{"issuers: {a: {url: a, keys_file: private.json}}", "has a private key"},
 		{"issuers: {a: {url: a, keys_file: none.json}}", "no usable key"},
 		{"bindings: {a/b: {role: r, subject: s}}", "the file has no issuer a"},
-		{withBinding("repository: a/b, brunch: main"), "line 3: unknown key brunch"},
+		{withBinding("repository: a/b, brunch: main"), "line 3: line 3: bindings.github/b.brunch: is no key here"},
 		{withBinding("repository: a/b, branch: "), "line 3: a value is missing"},
 		{withBinding("repository: a/b, branch: []"), "a value is missing"},
 		{withBinding("repository: a/b, branch: a*b"), "one * in a value"},

@@ -8,9 +8,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -141,7 +139,7 @@ func (s IssuerSpec) readPublic(name string, check func([]byte) error) (string, e
 	if !filepath.IsAbs(name) {
 		name = filepath.Join(s.dir, name)
 	}
-	text, err := readFile(name, maxPublicFile)
+	text, err := textfile.ReadAtMost(name, maxPublicFile)
 	if err != nil {
 		return "", err
 	}
@@ -181,17 +179,4 @@ func checkCA(text []byte) error {
 		return errors.New("it has no certificate in PEM form")
 	}
 	return nil
-}
-
-func readFile(name string, limit int64) ([]byte, error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, limit+1))
-	if int64(len(text)) > limit {
-		return nil, fmt.Errorf("%s is larger than %d KiB", name, limit>>10)
-	}
-	return textfile.Decode(text), err
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/cli/oidc"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 )
@@ -61,7 +62,7 @@ func For(addr []string, getenv func(string) string, note func(format string, lis
 // read returns the logins of all clusters, and the index of this one's, which is new if there was none. A login
 // belongs to this cluster if they have an address in common.
 func (f File) read() (all []Entry, own int) {
-	text, err := os.ReadFile(f.path)
+	text, err := textfile.ReadBytes(f.path, textfile.MaxSize)
 	if err == nil {
 		err = json.Unmarshal(text, &all)
 	}

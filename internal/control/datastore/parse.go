@@ -3,19 +3,13 @@ package datastore
 import (
 	"math"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dsvault/dsv/internal/base/parse"
 )
 
-var (
-	conditionSyntax = regexp.MustCompile(`(?s)^ *(\w+) *(\^=|<=|>=|<|>|==?| has any | has all ) *(.*)$`)
-	offsetSyntax    = regexp.MustCompile(`^now([+-]\d{1,5})([smhd])$`)
-)
-
-const day = 24 * time.Hour
-
-var units = map[string]time.Duration{"s": time.Second, "m": time.Minute, "h": time.Hour, "d": day}
+var conditionSyntax = regexp.MustCompile(`(?s)^ *(\w+) *(\^=|<=|>=|<|>|==?| has any | has all ) *(.*)$`)
 
 // ParseCondition reads a condition in one of these forms. The error is of dsv.KindInvalid.
 //
@@ -25,8 +19,8 @@ var units = map[string]time.Duration{"s": time.Second, "m": time.Minute, "h": ti
 //	FIELD has all A,B
 //	FIELD<TIME, and likewise with <=, =, >= and >
 //
-// A time is "never", "now", an offset like "now+7d" or "now-90m", a time of RFC 3339, or a date, which stands for
-// that whole day in UTC.
+// A time is "never", a date, which stands for that whole day in UTC, or what [parse.ZonedTime] takes, such as
+// "now+7d". It must not leave open whether it lies ahead.
 func (t *Type[T]) ParseCondition(text string, now time.Time) (Condition, error) {
 	parts := conditionSyntax.FindStringSubmatch(text)
 	if parts == nil {
@@ -104,20 +98,9 @@ func parseTime(text string, now time.Time) (first, last int64, ok bool) {
 		return Never, Never, true
 	}
 	if date, err := time.Parse(time.DateOnly, text); err == nil {
-		return date.UnixMicro(), date.Add(day).UnixMicro() - 1, true
+		return date.UnixMicro(), date.Add(parse.Day).UnixMicro() - 1, true
 	}
-	at, ok := parseInstant(text, now)
-	return at.UnixMicro(), at.UnixMicro(), ok
-}
-
-func parseInstant(text string, now time.Time) (time.Time, bool) {
-	if text == "now" {
-		return now, true
-	}
-	if parts := offsetSyntax.FindStringSubmatch(text); parts != nil {
-		count, err := strconv.Atoi(parts[1])
-		return now.Add(time.Duration(count) * units[parts[2]]), err == nil
-	}
-	at, err := time.Parse(time.RFC3339Nano, text)
-	return at, err == nil
+	at, err := parse.ZonedTime(text, now, parse.Past)
+	ahead, _ := parse.ZonedTime(text, now, parse.Future)
+	return at.UnixMicro(), at.UnixMicro(), err == nil && at.Equal(ahead)
 }

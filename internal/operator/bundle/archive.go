@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/base/yamlfile"
 )
 
 const (
@@ -90,7 +91,8 @@ func Decode(r io.Reader) (*Bundle, error) {
 	}
 
 	b := &Bundle{Folders: map[Role]Folder{}}
-	if err := yaml.Unmarshal(files[manifestFile], &b.Manifest); err != nil {
+	d := yamlfile.Decoder{SkipNull: true, SkipUnknown: true} // A later format may have more keys.
+	if err := d.Unmarshal(files[manifestFile], &b.Manifest); err != nil {
 		return nil, fmt.Errorf("%s: %w", manifestFile, err)
 	}
 	if b.Format != format {

@@ -5,10 +5,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/yamlfile"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/people"
@@ -66,8 +65,7 @@ func (n *node) others() []config.Member {
 // keepers returns those that the next start will ask.
 func (n *node) keepers() []dsv.KeeperAddress {
 	var reshared dsv.KeeperSet
-	text, err := os.ReadFile(n.dataFile(config.KeepersFile))
-	if err != nil || yaml.Unmarshal(text, &reshared) != nil {
+	if new(yamlfile.Decoder).Read(n.dataFile(config.KeepersFile), &reshared) != nil {
 		return n.cfg.Keepers.Keepers
 	}
 	return reshared.Keepers

@@ -10,13 +10,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
@@ -29,7 +29,7 @@ import (
 // none after a restore, or if the file was deleted. With the first CONFIG alone, a command would take the log of somebody who has a key
 // that was replaced, and sign a second CONFIG for an epoch that the log has lost.
 func (r *Runner) known() (all []*metapb.Config, now meta.Config, err error) {
-	text, err := os.ReadFile(r.lay.known())
+	text, err := textfile.ReadBytes(r.lay.known(), textfile.MaxSize)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, now, nil
 	}

@@ -15,6 +15,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 )
@@ -84,7 +85,7 @@ func (r *Runner) takeBack(path string) error {
 		return nil
 	}
 	for _, n := range r.t.Nodes {
-		text, err := os.ReadFile(filepath.Join(r.lay.Node(n.ID), filepath.Base(path)))
+		text, err := textfile.ReadBytes(filepath.Join(r.lay.Node(n.ID), filepath.Base(path)), textfile.MaxSize)
 		if err == nil {
 			defer clear(text)
 			return r.write(path, text, 0o600)
@@ -170,7 +171,7 @@ func (r *Runner) identity(ca *identity.CA, o owner) error {
 	if _, err := identity.Load(f); err != nil {
 		return conflict(o.dir, err.Error()+"; dsvctl certs renew makes new certificates")
 	}
-	keys, _ := os.ReadFile(f.Key) // a killed run can leave two, which Kafka refuses
+	keys, _ := textfile.ReadBytes(f.Key, textfile.MaxSize) // a killed run can leave two, which Kafka refuses
 	defer clear(keys)
 	pair, err := tls.LoadX509KeyPair(f.Cert, f.Key)
 	if err != nil || bytes.Count(keys, []byte("BEGIN PRIVATE KEY")) > 1 || slices.ContainsFunc(o.hosts, func(h string) bool { return pair.Leaf.VerifyHostname(h) != nil }) {

@@ -1,11 +1,12 @@
 package setup
 
 import (
-	"os"
 	"slices"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/base/yamlfile"
 	"github.com/dsvault/dsv/internal/commitlog"
 )
 
@@ -27,11 +28,14 @@ func (r *Runner) passManaged(path string) error {
 	if len(r.t.Log.Kafka.ManagedSettings) == 0 {
 		return nil
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadBytes(path, textfile.MaxSize)
 	if err != nil {
 		return local(path, err)
 	}
-	var document yaml.Node
+	if _, err := yamlfile.Document(text); err != nil {
+		return local(path, err)
+	}
+	var document yaml.Node // Unlike its root, it has the comments at both ends of the file.
 	if err := yaml.Unmarshal(text, &document); err != nil {
 		return local(path, err)
 	}

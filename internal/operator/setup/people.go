@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/people"
 )
@@ -103,7 +105,8 @@ func readPeople(l Layout) (people.Group, error) {
 // choose finds or makes the key of everybody who is asked for. Nothing is written.
 func (r *Runner) choose(asked string, old people.Group) (g people.Group, fresh []*people.Key, err error) {
 	need, who, ok := strings.Cut(asked, "/")
-	g.Need, err = strconv.Atoi(need)
+	needed, err := parse.Int(need, math.MinInt, math.MaxInt)
+	g.Need = int(needed)
 	if !ok || err != nil {
 		return g, nil, dsv.Invalid("--people", fmt.Sprintf("%q must be N/M like 2/3, or N/NAME,NAME,… like 2/alice,bob,carol", asked))
 	}

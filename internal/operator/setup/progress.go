@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"os"
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 )
@@ -31,7 +31,7 @@ const (
 // is of an older version, or lost that file, and its log had its first records.
 func (r *Runner) progress() (progress, error) {
 	path := r.lay.progress()
-	b, err := os.ReadFile(path)
+	b, err := textfile.ReadBytes(path, textfile.MaxSize)
 	switch p := progress(strings.TrimSpace(string(b))); {
 	case errors.Is(err, fs.ErrNotExist) && exists(r.lay.AdminToken()):
 		return complete, identity.WriteWhole(path, []byte(complete+"\n"), 0o600)

@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
@@ -304,7 +304,7 @@ func (b *rebuild) saveBrokers() error {
 // before the old tokens are revoked there.
 func (b *rebuild) usedGeneration() (int, error) {
 	path := b.dir.lay.used()
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadBytes(path, textfile.MaxSize)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}

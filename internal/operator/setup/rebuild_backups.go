@@ -8,13 +8,13 @@ import (
 	"encoding/hex"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
@@ -24,13 +24,13 @@ import (
 // restoreNoted reports whether dsvctl restore has noted a word in the directory: the id of a node that has a backup, or
 // a member key that it has made, in hex.
 func (b *rebuild) restoreNoted(word string) bool {
-	notes, _ := os.ReadFile(b.dir.lay.restored()) // Without the file, the directory is not from a restore.
+	notes, _ := textfile.ReadBytes(b.dir.lay.restored(), textfile.MaxSize) // Without the file, the directory is not from a restore.
 	return slices.Contains(strings.Fields(string(notes)), word)
 }
 
 // midRestore reports whether the directory is from a restore, and none of configs has one of its new keys yet.
 func (b *rebuild) midRestore(configs []*metapb.Config) bool {
-	notes, err := os.ReadFile(b.dir.lay.restored())
+	notes, err := textfile.ReadBytes(b.dir.lay.restored(), textfile.MaxSize)
 	if err != nil {
 		return false
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/dial"
 	"github.com/dsvault/dsv/internal/base/disk"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 )
@@ -165,7 +166,7 @@ func (r *Runner) note(path string) {
 // write makes or replaces a file, and reports it. A file that has this text is left as it is. Its
 // folder may be gone: it was carried to its machine.
 func (r *Runner) write(path string, text []byte, mode fs.FileMode) error {
-	old, err := os.ReadFile(path)
+	old, err := textfile.ReadBytes(path, textfile.MaxSize)
 	defer clear(old)
 	if err == nil && bytes.Equal(old, text) {
 		return nil
@@ -187,7 +188,7 @@ func (r *Runner) writeYAML(path, head string, v any) error {
 
 // copyFile is write for the text of another file.
 func (r *Runner) copyFile(from, to string) error {
-	text, err := os.ReadFile(from)
+	text, err := textfile.ReadBytes(from, textfile.MaxSize)
 	if err != nil {
 		return local(from, err)
 	}

@@ -3,11 +3,11 @@ package setup
 import (
 	"bytes"
 	"context"
-	"os"
 	"path/filepath"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
@@ -117,7 +117,7 @@ func writeToken(path string, textOf func(auth.Token) dsv.Secret) error {
 }
 
 func readToken(path string) (auth.Token, error) {
-	b, err := os.ReadFile(path)
+	b, err := textfile.ReadBytes(path, textfile.MaxSize)
 	if err != nil {
 		return auth.Token{}, local(path, err)
 	}

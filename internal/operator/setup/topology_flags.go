@@ -3,12 +3,13 @@ package setup
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"net"
-	"strconv"
 	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/config"
 )
 
@@ -36,8 +37,17 @@ func ParseQuorum(s string) (dsv.Quorum, error) {
 	if s == "" {
 		return q, nil
 	}
-	if _, err := fmt.Sscanf(s, "%d,%d,%d\n", &q.N, &q.K, &q.W); err != nil {
-		return dsv.Quorum{}, dsv.Invalid("--quorum", "must be N,K,W, like 5,3,4")
+	errForm := dsv.Invalid("--quorum", "must be N,K,W, like 5,3,4")
+	parts := strings.Split(s, ",")
+	if len(parts) != 3 {
+		return dsv.Quorum{}, errForm
+	}
+	for i, into := range []*int{&q.N, &q.K, &q.W} {
+		n, err := parse.Int(parts[i], math.MinInt, math.MaxInt)
+		if err != nil {
+			return dsv.Quorum{}, errForm
+		}
+		*into = int(n)
 	}
 	return q, nil
 }
@@ -70,7 +80,6 @@ func parseItem(text string) (flagItem, bool) {
 	if err != nil {
 		return flagItem{id: dsv.NodeID(id), host: strings.Trim(address, "[]")}, id != "" && address != ""
 	}
-	port, err := strconv.Atoi(portText)
-	validPort := err == nil && port > 0
-	return flagItem{id: dsv.NodeID(id), host: host, port: port}, id != "" && host != "" && validPort
+	port, err := parse.Int(portText, 1, math.MaxInt)
+	return flagItem{id: dsv.NodeID(id), host: host, port: int(port)}, id != "" && host != "" && err == nil
 }

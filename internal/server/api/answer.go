@@ -83,10 +83,18 @@ func (c *Call) writeError(e *dsv.Error) {
 	c.protocol.WriteError(c, e)
 }
 
+// unauthenticated returns the refusal of a token, with a cause that its bearer may know.
+func unauthenticated(cause string) *dsv.Error {
+	e := dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "no usable identity: "+cause)
+	e.Err = auth.ErrExplained
+	return e
+}
+
 var (
-	errUnauthenticated = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated,
-		"no usable identity: send a token that is valid now")
-	errOutcomeUnknown = dsv.E(dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown,
+	errNoToken = unauthenticated(`the request has no token in a header "Authorization: Bearer TOKEN"`)
+	// errUnauthenticated stands for a refusal after the gateway has accepted the token.
+	errUnauthenticated = unauthenticated("the token has just expired or been revoked: get a new one")
+	errOutcomeUnknown  = dsv.E(dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown,
 		"it is not known whether the write took effect: repeat it with its idempotency key, or read the secret first")
 	errInternal = dsv.E(dsv.KindInternal, dsv.CodeInternal,
 		"an internal error; the node's log has it under the request id")
@@ -97,7 +105,7 @@ var (
 func publicError(err error, write bool) *dsv.Error {
 	e := dsv.AsError(err)
 	switch {
-	case e.Kind == dsv.KindUnauthenticated:
+	case e.Kind == dsv.KindUnauthenticated && !errors.Is(e, auth.ErrExplained):
 		return errUnauthenticated
 	case e.Code == dsv.CodeAdministration, e.Kind == dsv.KindDenied && len(e.Faults) > 0:
 		return e // These details tell nothing about secrets.

@@ -14,6 +14,7 @@ import (
 // Auditor is the part of a [Coordinator] that serves the audit log.
 type Auditor interface {
 	RefusedCaller(token dsv.Secret) audit.Caller
+	ExplainRefusal(token dsv.Secret) string
 	AuditEvents(ctx context.Context, s *coordinator.Session, f dsv.AuditFilter, after string,
 		limit int) (dsv.AuditEvents, error)
 	AuditRecords(ctx context.Context, s *coordinator.Session, f dsv.AuditFilter, after string,

@@ -114,13 +114,16 @@ func (c *Call) Authenticate() (err error) {
 	case sent && len(c.R.Header) > maxHeaders: // So such a request is throttled like an unauthenticated one.
 		return TooLarge("the head of the request", maxHeaders, "headers")
 	case token == "":
-		return errUnauthenticated
+		return errNoToken
 	}
 	secret := dsv.SecretOf([]byte(token))
 	defer secret.Wipe()
 	c.Session, err = c.Coord.Authenticate(c.ctx, secret)
 	if err != nil {
 		c.describeRefusal(secret, err)
+		if dsv.KindOf(err) == dsv.KindUnauthenticated {
+			return unauthenticated(c.Coord.ExplainRefusal(secret))
+		}
 		return err
 	}
 	c.Session.Hold = c.Hold

@@ -2,10 +2,10 @@ package node
 
 import (
 	"context"
-	"strconv"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keeper"
 )
@@ -65,14 +65,15 @@ func BootstrapLimits(env config.Env) (keeper.Limits, error) {
 	faults := &config.Faults{}
 	var err error
 	if name, value, ok := lookupFirst(env, timeoutVariables); ok {
-		limits.Timeout, err = time.ParseDuration(value)
+		limits.Timeout, err = parse.Duration(value)
 		if err != nil || limits.Timeout < 100*time.Millisecond || limits.Timeout > 24*time.Hour {
 			faults.Add(name, "%q must be a duration of 100ms to 24h, such as 30s", value)
 		}
 	}
 	if name, value, ok := lookupFirst(env, attemptsVariables); ok {
-		limits.Attempts, err = strconv.Atoi(value)
-		if err != nil || limits.Attempts < 1 || limits.Attempts > 100 {
+		attempts, err := parse.Int(value, 1, 100)
+		limits.Attempts = int(attempts)
+		if err != nil {
 			faults.Add(name, "%q must be a whole number of 1 to 100", value)
 		}
 	}

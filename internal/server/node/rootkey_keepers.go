@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 )
@@ -27,7 +27,7 @@ func (k *rootKey) readKeepers() (dsv.KeeperSet, error) {
 	if k.dir.memory {
 		return k.startKeepers, nil
 	}
-	text, err := os.ReadFile(k.dir.keepersFile())
+	text, err := textfile.ReadBytes(k.dir.keepersFile(), textfile.MaxSize)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return k.startKeepers, nil

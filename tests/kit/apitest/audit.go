@@ -40,3 +40,8 @@ func (c *Coordinator) AuditVerify(_ context.Context, s *coordinator.Session) (ds
 
 // RefusedCaller knows no token that has ended.
 func (c *Coordinator) RefusedCaller(dsv.Secret) audit.Caller { return audit.Caller{} }
+
+// ExplainRefusal has one answer for all tokens.
+func (c *Coordinator) ExplainRefusal(dsv.Secret) string {
+	return "this cluster does not know the token"
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/server/api"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
@@ -77,10 +78,10 @@ func (c call) auditFilter() (dsv.AuditFilter, error) {
 	}
 	var sinceErr, untilErr error
 	if c.query.Has("since") {
-		f.Since, sinceErr = parseTime("since", c.query.Get("since"))
+		f.Since, sinceErr = c.timeParam("since", parse.Past)
 	}
 	if c.query.Has("until") {
-		f.Until, untilErr = parseTime("until", c.query.Get("until"))
+		f.Until, untilErr = c.timeParam("until", parse.Past)
 	}
 	return f, cmp.Or(sinceErr, untilErr)
 }

@@ -1,9 +1,10 @@
 package v1
 
 import (
-	"strconv"
+	"math"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/parse"
 )
 
 // listTokens is GET /v1/tokens.
@@ -20,7 +21,7 @@ func (c call) listTokens() (err error) {
 
 // verifyStore is POST /v1/store/verify.
 func (c call) verifyStore() error {
-	reload, err := strconv.ParseUint(c.query.Get("reload"), 10, 64)
+	reload, err := parse.Uint(c.query.Get("reload"), 0, math.MaxUint64)
 	if err != nil && c.query.Has("reload") {
 		return dsv.Invalid("reload", "must be the number from an earlier answer")
 	}

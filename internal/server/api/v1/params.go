@@ -2,6 +2,7 @@ package v1
 
 import (
 	"cmp"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
@@ -48,24 +50,23 @@ func (c call) limitParam(most int) (int, error) {
 	if !c.query.Has("limit") {
 		return 0, nil
 	}
-	limit, err := strconv.Atoi(c.query.Get("limit"))
-	if err != nil || limit < 1 || limit > most {
-		return 0, dsv.Invalid("limit", "must be a whole number from 1 to "+strconv.Itoa(most))
+	limit, err := parse.Int(c.query.Get("limit"), 1, int64(most))
+	if err != nil {
+		return 0, dsv.Invalid("limit", err.Error())
 	}
-	return limit, nil
+	return int(limit), nil
 }
 
 // readOptions reads which version of a secret is asked for.
 func (c call) readOptions() (o dsv.ReadOptions, err error) {
 	if c.query.Has("version") {
-		v := c.query.Get("version")
-		o.Version, err = strconv.ParseUint(v, 10, 64)
-		if err != nil || v[0] == '0' {
-			return o, dsv.Invalid("version", "must be a whole number from 1")
+		o.Version, err = parse.Uint(c.query.Get("version"), 1, math.MaxUint64)
+		if err != nil {
+			return o, dsv.Invalid("version", err.Error())
 		}
 	}
 	if c.query.Has("at") {
-		o.At, err = parseTime("at", c.query.Get("at"))
+		o.At, err = c.timeParam("at", parse.Past)
 		if err != nil {
 			return o, err
 		}
@@ -98,18 +99,30 @@ func (c call) consistency() (dsv.Consistency, *dsv.Position, error) {
 	return how, &p, nil
 }
 
-// parseTime reads RFC 3339; what is finer than a microsecond is cut off.
+// timeParam reads a time in the query, which may be a distance from this node's clock. What is finer than a
+// microsecond is cut off.
+func (c call) timeParam(name string, direction parse.Direction) (time.Time, error) {
+	text := c.query.Get(name)
+	t, err := parse.ZonedTime(text, time.Now(), direction)
+	// A + that is not escaped arrives as a blank, and +2h would be read as two hours ago.
+	lostSign := strings.HasPrefix(text, " ")
+	switch {
+	case lostSign || err != nil && strings.Contains(text, " ") && strings.Contains(c.R.URL.RawQuery, "+"):
+		return time.Time{}, dsv.Invalid(name, "must be a time with a zone, such as 2026-12-15T14:30:00Z: write + as %2B in a URL")
+	case err != nil:
+		return time.Time{}, dsv.Invalid(name, err.Error())
+	}
+	return t.UTC().Truncate(time.Microsecond), nil
+}
+
+// parseTime reads a time in a header or a body. It must mean the same when the request is repeated. What is finer
+// than a microsecond is cut off.
 func parseTime(field, s string) (time.Time, error) {
-	t, err := time.Parse(time.RFC3339Nano, s)
-	if err != nil || strings.Contains(s, ",") {
-		return time.Time{}, dsv.Invalid(field,
-			"is not a time: use RFC 3339 like 2026-01-31T00:00:00Z (write + as %2B in a URL)")
+	t, err := parse.Timestamp(s)
+	if err != nil {
+		return time.Time{}, dsv.Invalid(field, err.Error())
 	}
-	t = t.UTC().Truncate(time.Microsecond)
-	if t.Year() < 1970 || t.Year() > 9999 {
-		return time.Time{}, dsv.Invalid(field, "is before 1970 or after the year 9999")
-	}
-	return t, nil
+	return t.UTC().Truncate(time.Microsecond), nil
 }
 
 // ifMatch reads If-Match: one strong entity tag that is a version.

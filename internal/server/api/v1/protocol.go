@@ -47,13 +47,9 @@ func namespace(c *api.Call) (dsv.Namespace, error) {
 	return dsv.ParseNamespace(inHeader)
 }
 
-// These replace errors of the pipeline with advice that is specific to this protocol.
-var (
-	errNoIdentity = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated,
-		`no usable identity: send "Authorization: Bearer TOKEN" with a token that is valid now`)
-	errNoRoute = dsv.E(dsv.KindNotFound, dsv.CodeNotFound,
-		"no such route: a namespace is one element of the path, with / written %2F")
-)
+// errNoRoute replaces the pipeline's error with advice that is specific to this protocol.
+var errNoRoute = dsv.E(dsv.KindNotFound, dsv.CodeNotFound,
+	"no such route: a namespace is one element of the path, with / written %2F")
 
 // WriteError answers with a problem document (RFC 9457).
 func (Protocol) WriteError(c *api.Call, e *dsv.Error) {
@@ -62,7 +58,6 @@ func (Protocol) WriteError(c *api.Call, e *dsv.Error) {
 	case e == api.ErrNoRoute:
 		e = errNoRoute
 	case e.Kind == dsv.KindUnauthenticated:
-		e = errNoIdentity
 		h.Set("Www-Authenticate", `Bearer realm="dsv"`)
 	}
 	setHeader(h, "Dsv-Operation", e.Operation)

@@ -45,7 +45,14 @@ func (c call) put() error {
 	case upsert:
 		return c.write(dsv.OpPut, http.StatusOK)
 	}
-	return c.write(dsv.OpUpdate, http.StatusOK)
+	err = c.write(dsv.OpUpdate, http.StatusOK)
+	meansUpdate := c.query.Has("upsert") || c.Header("If-Match") != ""
+	if dsv.CodeOf(err) == dsv.CodeNotFound && !meansUpdate {
+		advised := *dsv.AsError(err)
+		advised.Detail += ": PUT creates one only with ?upsert=true"
+		return &advised
+	}
+	return err
 }
 
 // write does one operation on the secret of the path, and answers with the status success.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"math"
 	"mime"
 	"slices"
 	"strconv"
@@ -14,6 +15,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/parse"
 )
 
 const (
@@ -107,12 +109,11 @@ func (p *params) text(name string) string {
 }
 
 func (p *params) integer(name string) int {
-	n, err := strconv.Atoi(cmp.Or(p.text(name), "0"))
+	n, err := parse.Int(cmp.Or(p.text(name), "0"), math.MinInt, math.MaxInt)
 	if err != nil {
 		p.refuse(name, "expected a whole number")
-		return 0
 	}
-	return n
+	return int(n)
 }
 
 func (p *params) boolean(name string) bool {
@@ -123,24 +124,14 @@ func (p *params) boolean(name string) bool {
 	return b
 }
 
-// duration reads a number of seconds, a Go duration or days such as "90d", in whole seconds.
+// duration reads a number of seconds or a duration such as "90d", in whole seconds.
 func (p *params) duration(name string) time.Duration {
-	text := cmp.Or(p.text(name), "0")
-	factor := time.Duration(1)
-	number, inDays := strings.CutSuffix(text, "d")
-	if _, err := strconv.ParseFloat(number, 64); err == nil {
-		text = number + "s"
-		if inDays {
-			factor = 24 * 60 * 60
-		}
-	}
-	d, err := time.ParseDuration(text)
-	overflows := d*factor/factor != d
-	if err != nil || overflows {
+	d, err := parse.DurationOrSeconds(cmp.Or(p.text(name), "0"))
+	if err != nil {
 		p.refuse(name, "expected seconds, or a duration such as 90m or 30d")
 		return 0
 	}
-	whole := (d * factor).Truncate(time.Second)
+	whole := d.Truncate(time.Second)
 	if whole == 0 && d != 0 { // Zero would mean no limit at all.
 		p.refuse(name, "expected at least one second")
 	}

@@ -1,10 +1,11 @@
 package vault
 
 import (
+	"math"
 	"slices"
-	"strconv"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/parse"
 )
 
 // deleteLatest is DELETE {mount}/data/*.
@@ -29,7 +30,7 @@ func onVersions(kind dsv.OpKind) func(*call) error {
 		named := body.list("versions")
 		var versions []uint64
 		for _, text := range named {
-			n, err := strconv.Atoi(text)
+			n, err := parse.Int(text, math.MinInt64, math.MaxInt64)
 			if err != nil {
 				body.refuse("versions", "expected whole numbers")
 			} else if n > 0 {

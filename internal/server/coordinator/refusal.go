@@ -1,0 +1,57 @@
+package coordinator
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/control"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// ExplainRefusal says why Authenticate has refused a token. Only who has the whole token learns what became of it.
+// So the answer does not tell whether an id exists.
+func (c *Coordinator) ExplainRefusal(token dsv.Secret) string {
+	const unknown = "this cluster does not know the token: it is of another cluster, cut off or mistyped"
+	signer, err := auth.ParseSigner(c.rep.ClusterID(), token.Reveal())
+	switch {
+	case err != nil && bytes.HasPrefix(token.Reveal(), []byte("eyJ")):
+		return "this is a JWT and no token: log in with it to get one"
+	case err != nil && !bytes.HasPrefix(token.Reveal(), []byte("dsv.")):
+		return `this is no token of DSV, which begins with "dsv."`
+	case err != nil:
+		return unknown
+	}
+	chain := signer.Chain
+	switch {
+	case chain != nil && hasPassed(chain.EndMicros()):
+		return expiredAt(chain.EndMicros())
+	case chain != nil && chain.Pass != nil && c.cfg.Logins.IsGenuine(signer, nil):
+		return "the login was revoked, or its issuer, binding or role has changed: log in again"
+	case chain != nil && chain.Pass != nil:
+		return "too few of the nodes that signed this login are still members, or it is not genuine: log in again"
+	}
+	root, _ := replica.Read(c.rep, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, signer.ID) })
+	switch {
+	case !c.cfg.Logins.IsGenuine(signer, root.GetKey()):
+		return unknown
+	case root.GetExpiresUs() != 0 && hasPassed(root.GetExpiresUs()):
+		return expiredAt(root.GetExpiresUs())
+	case chain != nil:
+		return "the token was revoked, or one that it was made from: get a new one"
+	}
+	revoked, _ := replica.Read(c.rep, func(tx store.Txn) (*metapb.Token, error) { return control.RevokedToken(tx, signer.ID) })
+	if revoked == nil {
+		return "the token has only just reached this node: try again"
+	}
+	return "the token was revoked: get a new one"
+}
+
+func hasPassed(micros int64) bool { return time.Now().UnixMicro() >= micros }
+
+func expiredAt(micros int64) string {
+	return "the token expired at " + time.UnixMicro(micros).UTC().Format(time.RFC3339) + ": get a new one"
+}
