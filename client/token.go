@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
 const (
@@ -176,17 +178,12 @@ func (s *tokenSource) reload() error {
 
 // readTokenFile returns the file's text as a token. The error continues a sentence that begins with the file.
 func readTokenFile(name string) (string, error) {
-	f, err := os.Open(name)
+	text, err := textfile.ReadBytes(name, maxTokenFile)
 	if err != nil {
-		return "", fmt.Errorf("cannot be read: %w", errors.Unwrap(err))
+		return "", fmt.Errorf("cannot be read: %w", cmp.Or(errors.Unwrap(err), err))
 	}
-	defer f.Close()
-	text, err := dsv.ReadSecret(f, maxTokenFile)
-	if err != nil {
-		return "", fmt.Errorf("cannot be read: %w", err)
-	}
-	defer text.Wipe()
-	token := string(TokenOf(text.Reveal()).Reveal())
+	defer clear(text)
+	token := string(TokenOf(text).Reveal())
 	if token == "" {
 		return "", errEmptyTokenFile
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/internal/cli/waiting"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/machine"
 	"github.com/dsvault/dsv/internal/operator/setup"
@@ -59,7 +60,7 @@ Exit codes with --dir: 0 success; 6 some machines have failed; 7 all have.`,
 
 func (a *app) installHere(ctx context.Context, file, root string, o machine.Options) error {
 	a.waiting.End()
-	b, err := a.readBundle(file)
+	b, err := waiting.Await(ctx, func() (*bundle.Bundle, error) { return a.readBundle(file) })
 	if err != nil {
 		return err
 	}

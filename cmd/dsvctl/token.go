@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/policyfile"
@@ -132,7 +133,7 @@ func commitToken(file *outfile.File, text dsv.Secret) error {
 func (a *app) signed(cmd *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
 	cmd.PreRun = func(*cobra.Command, []string) {
 		a.adoptAdminToken()
-		if text, _ := os.ReadFile(a.set.CA); len(text) > 0 { // it may be a pipe, and revoke makes several clients
+		if text, _ := textfile.ReadBytes(a.set.CA, textfile.MaxSize); len(text) > 0 { // it may be a pipe, and revoke makes several clients
 			a.set.CA, a.set.caPEM = "", string(text)
 		}
 		a.ordinary = new(a.set)

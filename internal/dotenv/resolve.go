@@ -112,9 +112,15 @@ func (f *File) Opened(lookup func(Ref) (dsv.Secret, bool)) (text []byte, names [
 // NothingStored ends the text of every Refusal.
 const NothingStored = "nothing was stored or written"
 
-// Refusal returns one error for all faults of a file, sorted by line. The gravest fault sets its kind:
+// Refusal returns one error for all faults of a file, each once and sorted by line. The gravest fault sets its kind:
 // first an invalid file, then missing rights, then a missing secret, then a secret that exists.
 func Refusal(name string, faults []dsv.Fault) *dsv.Error {
+	told := map[dsv.Fault]bool{}
+	faults = slices.DeleteFunc(slices.Clone(faults), func(f dsv.Fault) bool {
+		again := told[f]
+		told[f] = true
+		return again
+	})
 	e := &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Faults: byLine(faults)}
 	e.Detail = fmt.Sprintf("%s: %d faults; %s", name, len(faults), NothingStored)
 	if len(faults) == 1 {

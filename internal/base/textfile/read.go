@@ -2,11 +2,11 @@ package textfile
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"sync"
 )
 
 // MaxSize is the limit for files of settings, keys, tokens and certificates.
@@ -32,11 +32,55 @@ func (e *TooLargeError) Error() string {
 // ErrInterrupted says that Interrupt has ended the wait for a file.
 var ErrInterrupted = errors.New("interrupted")
 
-var interrupted = make(chan struct{})
+// running ends with Interrupt. It belongs to the process, as signals do.
+var running, interrupt = context.WithCancel(context.Background())
 
 // Interrupt ends every present and future wait for a pipe or a terminal. A program that catches signals calls it
 // on the first one, because the system does not end such a wait then.
-var Interrupt = sync.OnceFunc(func() { close(interrupted) })
+func Interrupt() { interrupt() }
+
+// await runs wait, and leaves it behind after Interrupt. Nothing can end the opening of a FIFO.
+func await[T any](wait func() (T, error)) (T, error) {
+	var result, none T
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		result, err = wait()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return result, err
+	case <-running.Done():
+		return none, ErrInterrupted
+	}
+}
+
+// Open is os.Open for a file that is read as a stream, and that may be a pipe.
+func Open(name string) (io.ReadCloser, error) {
+	info, err := os.Stat(name)
+	if err != nil || info.Mode().IsRegular() {
+		return os.Open(name)
+	}
+	f, err := await(func() (*os.File, error) { return os.Open(name) })
+	if err != nil {
+		return nil, err
+	}
+	return pipe{f}, nil
+}
+
+// pipe is a file whose reads Interrupt ends.
+type pipe struct{ file *os.File }
+
+func (p pipe) Read(into []byte) (int, error) {
+	own := make([]byte, min(len(into), 64<<10)) // A read that is left behind must not write to the caller's memory.
+	n, err := await(func() (int, error) { return p.file.Read(own) })
+	copy(into, own[:n])
+	clear(own[:n])
+	return n, err
+}
+
+func (p pipe) Close() error { return p.file.Close() }
 
 // Read is ReadAtMost with the limit MaxSize.
 func Read(name string) ([]byte, error) { return ReadAtMost(name, MaxSize) }
@@ -49,35 +93,16 @@ func ReadAtMost(name string, limit int64) ([]byte, error) {
 }
 
 // ReadBytes is os.ReadFile with a limit. A regular file above it is refused unread, and any other as soon as it
-// has given more. The error is then a *TooLargeError.
+// has given more. The error is then a *TooLargeError. It wipes each buffer that it outgrows.
 func ReadBytes(name string, limit int64) ([]byte, error) {
-	info, err := os.Stat(name)
-	switch {
-	case err != nil: // Open reports the same fault in the usual words.
-		return readFile(name, 0, limit)
-	case info.Mode().IsRegular() && info.Size() > limit:
+	var expected int64
+	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
+		expected = info.Size()
+	}
+	if expected > limit {
 		return nil, &TooLargeError{name, limit}
-	case info.Mode().IsRegular():
-		return readFile(name, info.Size(), limit)
 	}
-	var content []byte
-	done := make(chan error, 1)
-	go func() { // Nothing can end an open of a FIFO, so after Interrupt this goroutine lasts as long as the process.
-		var err error
-		content, err = readFile(name, 0, limit)
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return content, err
-	case <-interrupted:
-		return nil, ErrInterrupted
-	}
-}
-
-// readFile wipes each buffer that it outgrows.
-func readFile(name string, expected, limit int64) ([]byte, error) {
-	f, err := os.Open(name)
+	f, err := Open(name)
 	if err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/awscreds"
 	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
 // place is where backups lie. Files are named as a user would: by their path, or as s3://BUCKET/KEY.
@@ -56,7 +57,9 @@ func (directory) list(_ context.Context, dir string) (files []string, err error)
 	return lists.Map(entries, func(e os.DirEntry) string { return dir + e.Name() }), err
 }
 
-func (directory) open(_ context.Context, file string) (io.ReadCloser, error) { return os.Open(file) }
+func (directory) open(_ context.Context, file string) (io.ReadCloser, error) {
+	return textfile.Open(file)
+}
 
 func (directory) put(_ context.Context, file string, write func(io.Writer) error) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
