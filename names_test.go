@@ -27,6 +27,20 @@ func TestEscapedNames(t *testing.T) {
 	}
 }
 
+func TestAdviceOnNames(t *testing.T) {
+	for path, want := range map[[2]string]string{
+		{"a", "my key"}: "write it as %XX, here %20", {"caf\u00e9", "k"}: "here %C3%A9", {"a", "me@host"}: "here %40", {"a", "b:c"}: "here %3A",
+		{"a", "A=hunter2"}: "begins a value", {"a", "db#PASS"}: "begins a field", {"a", "K@2"}: "begins a version", {"a", "b/c"}: "belongs into the namespace",
+		{"shop:KEY", "k"}: "begins a key", {"a,b", "k"}: "only one namespace", {"*/dev", "k"}: "makes a pattern", {"a/${ENV}", "k"}: "not expanded",
+		{`a\b`, "k"}: "joined by", {"a", `"K"`}: "remove the quotes", {"a\r", "k"}: "line end",
+	} {
+		_, err := dsv.ParsePath(path[0], path[1])
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "%XX") != strings.Contains(want, "here %") {
+			t.Errorf("%q gives %v, want %s", path, err, want)
+		}
+	}
+}
+
 func TestLimitsOfNames(t *testing.T) {
 	name := strings.Repeat("n", dsv.MaxName)
 	deepest := strings.Repeat("a/", dsv.MaxDepth-1) + "a"

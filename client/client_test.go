@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -125,6 +126,14 @@ var calls = map[string]func(c *client.Client) error{
 }
 
 // TestFailover: which answers of the first node send a call to the second.
+func TestAllSilentNodesAreNamed(t *testing.T) {
+	c := newClient(t, func(cfg *client.Config) { cfg.Once = true }, serve(t, broken), serve(t, broken), serve(t, broken))
+	err := calls["read"](c)
+	if dsv.CodeOf(err) != client.CodeUnreachable || !regexp.MustCompile(`none of 3 nodes answers \((https://\S+, ){2}https://\S+\)`).MatchString(err.Error()) {
+		t.Error(err)
+	}
+}
+
 func TestFailover(t *testing.T) {
 	const autoKeys, noKeys = false, true
 	for _, tt := range []struct {
