@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/dsvault/dsv"
@@ -13,6 +14,9 @@ import (
 func (c *Client) List(ctx context.Context, ns dsv.Namespace, o *dsv.ListOptions) (n dsv.Names, err error) {
 	a, err := c.fetch(ctx, listing(ns.String(), nsURL(ns)+"/secrets", "prefix", o), &n)
 	n.Position, n.Lag = a.position, a.lag
+	if o != nil { // A node also reads a label with a comma or an operator in it as a selector, which may find more.
+		n.Names = slices.DeleteFunc(n.Names, func(name dsv.Name) bool { return !name.Labels.Match(o.Labels) })
+	}
 	return n, err
 }
 

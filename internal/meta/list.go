@@ -30,12 +30,14 @@ type ListQuery struct {
 	Deleted bool   // also secrets that are not live
 	Since   int64  // only those that a record after this offset has changed
 
-	Now          int64      // a secret that has expired by then is not live
-	ExpiredAfter int64      // if not 0, an expiry after this and by Now counts as a change
-	ExpiresBy    int64      // if not 0, only secrets that expire or are due by then, also if they have expired
-	Purged       bool       // with Deleted, also secrets that were purged
-	WithLabels   bool       // labels are read
-	Labels       dsv.Labels // with WithLabels, only secrets that match these
+	Now          int64 // a secret that has expired by then is not live
+	ExpiredAfter int64 // if not 0, an expiry after this and by Now counts as a change
+	ExpiresBy    int64 // if not 0, only secrets that expire or are due by then, also if they have expired
+	Purged       bool  // with Deleted, also secrets that were purged
+	WithLabels   bool  // labels are read
+
+	// Matches is nil, or reports whether a secret with these labels is listed. It needs WithLabels.
+	Matches func(dsv.Labels) bool
 
 	// Hides is nil, or reports whether a key is left out. Such a key counts for no limit.
 	Hides func(dsv.Key) bool
@@ -91,7 +93,7 @@ func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool
 				return false, err
 			}
 		}
-		if !l.Labels.Match(q.Labels) {
+		if q.Matches != nil && !q.Matches(l.Labels) {
 			return true, nil
 		}
 		if q.Limit > 0 && (len(names) == q.Limit || labelBytes > maxListedLabels) {

@@ -99,7 +99,7 @@ func (w *world) loginsAndSecrecy(t *testing.T) {
 	w.expect(t, 403, 0, "", `POST /v1/login {"issuer":"idp","binding":"`+good[:60]+`","jwt":"`+good+`"}`)
 	w.expect(t, 200, 2, login.Token, get("deployments", 0), "X-Request-ID", w.token)
 	w.expect(t, 404, 0, w.token, "GET /v1/ns/deployments/secrets/"+w.token)
-	w.expect(t, 401, 0, good, get("deployments", 0))
+	has(t, w.expect(t, 401, 0, good, get("deployments", 0)), "this is a JWT")
 	w.call(0, w.token, "GET /v1/deployments/data/a%0Aforged%1B%5B2J")
 	w.expect(t, 200, 0, w.token, "GET /v1/audit/events?caller=a%0Aforged%1B%5B2J")
 
@@ -109,7 +109,7 @@ func (w *world) loginsAndSecrecy(t *testing.T) {
 	has(t, w.ctl(t, 0, "audit", "exposed", "job-7"), "deployments:K0 1 current yes")
 
 	w.expect(t, 204, 0, login.Token, "POST /v1/token/revoke")
-	w.expect(t, 401, 0, login.Token, get("deployments", 0))
+	has(t, w.expect(t, 401, 0, login.Token, get("deployments", 0)), "the login was revoked")
 	w.expect(t, 401, 0, withoutEndorsements(t, login.Token), "GET /v1/cluster")
 	has(t, w.ctl(t, 0, "audit", "list", "--caller", "job-7"), `\(job-7\) request - - unauthenticated 1 .* GET /v1/ns/`, "!/v1/cluster")
 

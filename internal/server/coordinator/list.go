@@ -9,13 +9,14 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/store"
 )
 
 // List returns one page of the names of a namespace, all from one snapshot. o.Limit must be set.
-// Keys on which the caller lacks the verb list are left out.
-func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o dsv.ListOptions) (dsv.Names, error) {
+// Keys on which the caller lacks the verb list are left out, and so are those that a selector does not match.
+func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o dsv.ListOptions, selectors ...parse.Selector) (dsv.Names, error) {
 	out := dsv.Names{Namespace: ns.String()}
 	access := AnyOnNamespace(auth.List, ns)
 	if err := s.Authorize(access); err != nil {
@@ -39,8 +40,10 @@ func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o 
 				Now:        time.Now().UnixMicro(),
 				ExpiresBy:  micros(o.ExpiresBy),
 				WithLabels: true,
-				Labels:     o.Labels,
-				Hides:      s.hides(auth.List, ns),
+				Matches: func(l dsv.Labels) bool {
+					return l.Match(o.Labels) && (selectors == nil || parse.Selectors(selectors).Matches(l.Map()))
+				},
+				Hides: s.hides(auth.List, ns),
 			})
 			out.Names = append([]dsv.Name{}, lists.Map(names, c.name)...)
 			out.Next = ""

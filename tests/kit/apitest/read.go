@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
@@ -92,7 +93,7 @@ func (c *Coordinator) Shards(_ context.Context, _ *coordinator.Session, p dsv.Pa
 	return out, err
 }
 
-func (c *Coordinator) List(_ context.Context, _ *coordinator.Session, ns dsv.Namespace, o dsv.ListOptions) (dsv.Names, error) {
+func (c *Coordinator) List(_ context.Context, _ *coordinator.Session, ns dsv.Namespace, o dsv.ListOptions, _ ...parse.Selector) (dsv.Names, error) {
 	err := c.enter("list")
 	defer c.mu.Unlock()
 	out := dsv.Names{Namespace: ns.String(), Names: []dsv.Name{}, Position: c.position()}

@@ -79,11 +79,11 @@ func badParameters() []bad {
 		return bad{"PUT", secretPath, `{"text":"x"}`, headers, 400, dsv.CodeInvalid, field, 0}
 	}
 	return []bad{
-		get("?version=0", "version"), get("?version=-1", "version"), get("?version=01", "version"), get("?version=1.0", "version"),
-		get("?version=one", "version"), get("?version=", "version"), get("?version=18446744073709551616", "version"), get("?version=+1", "version"),
+		get("?version=0", "version"), get("?version=-1", "version"), get("?version=00", "version"), get("?version=1.0", "version"),
+		get("?version=one", "version"), get("?version=", "version"), get("?version=18446744073709551616", "version"), get("?version=1e3", "version"),
 		get("?version=1&version=2", "version"), get("?version=1&at=2026-01-31T00:00:00Z", "at"),
-		get("?at=", "at"), get("?at=yesterday", "at"), get("?at=2026-01-31", "at"), get("?at=2026-01-31T00:00:00", "at"), get("?at=1769817600", "at"),
-		get("?at=2026-02-30T00:00:00Z", "at"), get("?at=2026-01-31T00:00:00,5Z", "at"), get("?at=0001-01-01T00:00:00Z", "at"), get("?at=2026-01-31T00:00:00+01:00", "at"),
+		get("?at=", "at"), get("?at=today", "at"), get("?at=2026-01-31", "at"), get("?at=2026-01-31T00:00:00", "at"), get("?at=+2h", "at"),
+		get("?at=2026-02-30T00:00:00Z", "at"), get("?at=01/02/2026", "at"), get("?at=0001-01-01T00:00:00Z", "at"), get("?at=2026-01-31T00:00:00+01:00", "at"),
 		get("?consistency=", "consistency"), get("?consistency=Strict", "consistency"), get("?consistency=eventual", "consistency"),
 		get("?nope=1", "nope"), get("?Version=1", "Version"), get("?%zz", "query"), get("?a;b", "query"),
 		get("", "DSV-Min-Position", "DSV-Min-Position: 1"), get("", "DSV-Min-Position", "DSV-Min-Position: 1:x"), get("", "DSV-Min-Position", "DSV-Min-Position: 65536:1"),

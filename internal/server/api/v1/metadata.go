@@ -7,6 +7,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/server/api"
 )
 
@@ -47,21 +49,27 @@ func (c call) setLimits() error {
 	return c.replyAt(l, err, l.Position, 0, false)
 }
 
-// listFilters reads the parameters that select secrets by their labels and expiry.
-func (c call) listFilters(o *dsv.ListOptions) (err error) {
-	selector := map[string]string{}
-	for _, label := range c.query["label"] {
-		name, value, _ := strings.Cut(label, "=")
-		if _, twice := selector[name]; twice {
-			return dsv.Invalid("label", "names one label twice")
-		}
-		selector[name] = value
+// listFilters reads the parameters that select secrets by their labels and expiry. It returns the selectors that
+// o cannot hold.
+func (c call) listFilters(o *dsv.ListOptions) (parse.Selectors, error) {
+	plain, selectors, err := parse.ParseSelectors(lists.Map(c.query["label"], withAnyValue))
+	if err != nil {
+		return nil, dsv.Invalid("label", err.Error())
 	}
-	o.Labels, err = dsv.LabelsOf(selector)
+	o.Labels, err = dsv.LabelsOf(plain)
 	if err == nil && c.query.Has("expires_by") {
-		o.ExpiresBy, err = parseTime("expires_by", c.query.Get("expires_by"))
+		o.ExpiresBy, err = c.timeParam("expires_by", parse.Future)
 	}
-	return err
+	return selectors, err
+}
+
+// withAnyValue turns NAME=, as which the Go client asks for any value, into a selector.
+func withAnyValue(label string) string {
+	name, value, found := strings.Cut(label, "=")
+	if !found || value != "" {
+		return label
+	}
+	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(name) + `"`
 }
 
 // option reads a field of an operation that most requests do not have.

@@ -286,7 +286,7 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{"GET", "/v1/audit/events", "?namespace=a&key=K&outcome=failed", "", 200, nil},
 		{"GET", "/v1/audit/events", "?key=K", "", 400, nil},
 		{"GET", "/v1/audit/events", "?operation=reed", "", 400, nil},
-		{"GET", "/v1/audit/events", "?since=yesterday", "", 400, nil},
+		{"GET", "/v1/audit/events", "?since=today", "", 400, nil},
 		{"GET", "/v1/audit/events", "?limit=1001", "", 400, nil},
 		{"GET", "/v1/audit/reads", "?by=secret", "", 200, nil},
 		{"GET", "/v1/audit/reads", "?by=day", "", 400, nil},

@@ -78,10 +78,11 @@ func (c call) list() error {
 	if err != nil {
 		return err
 	}
-	if err := c.listFilters(&o); err != nil {
+	selectors, err := c.listFilters(&o)
+	if err != nil {
 		return err
 	}
-	names, err := c.Coord.List(c.Context(), c.Session, c.Path.NS, o)
+	names, err := c.Coord.List(c.Context(), c.Session, c.Path.NS, o, selectors...)
 	return c.replyAt(names, err, names.Position, names.Lag, o.Consistency == dsv.Local || o.MinPosition != nil)
 }
 
