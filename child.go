@@ -18,9 +18,3 @@ type TokenRef struct {
 	Token    Secret
 	Accessor string
 }
-
-// TokenInfo describes a valid token that was looked up.
-type TokenInfo struct {
-	Identity
-	Accessor string `json:"accessor"`
-}

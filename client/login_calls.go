@@ -54,9 +54,9 @@ func (c *Client) CreateChild(ctx context.Context, r dsv.ChildRequest) (dsv.Login
 
 // LookupChild describes a child of the client's token by its accessor, or any token by its text. The error is
 // KindNotFound if that token has ended, and KindDenied for the accessor of another's child.
-func (c *Client) LookupChild(ctx context.Context, ref dsv.TokenRef) (info dsv.TokenInfo, err error) {
-	err = c.askAboutToken(ctx, "lookup", ref, &info)
-	return info, err
+func (c *Client) LookupChild(ctx context.Context, ref dsv.TokenRef) (id dsv.Identity, err error) {
+	err = c.askAboutToken(ctx, "lookup", ref, &id)
+	return id, err
 }
 
 // RevokeChild ends a child of the client's token by its accessor, or any child or login by its text. Its children end

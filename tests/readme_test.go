@@ -174,6 +174,12 @@ func TestGuide(t *testing.T) {
 	t.Run("rules", func(t *testing.T) {
 		typePage(t, exports, guide+"rules.md", "role support, rule 2: mall/prod:CA", "none: except mall/prod")
 	})
+	t.Run("team-admins", func(t *testing.T) {
+		typePage(t, exports, guide+"team-admins.md", "created binding github/shop:test", "deleted role shop:dev", "created role shop:deploy")
+	})
+	t.Run("child-tokens", func(t *testing.T) {
+		typePage(t, exports, guide+"child-tokens.md", "hunter2", "/=read\n", "revoked the token in job.token")
+	})
 	t.Run("http", func(t *testing.T) {
 		const page = guide + "http.md"
 		need.Program(t, "curl")

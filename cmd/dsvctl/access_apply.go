@@ -18,7 +18,7 @@ import (
 func (a *app) applyFile(cmd *cobra.Command, c *client.Client, name, prefixFlag string, dryRun bool) error {
 	ctx := cmd.Context()
 	prefix, err := auth.ParsePrefix(prefixFlag)
-	if err != nil || prefix.IsAll() && cmd.Flags().Changed("prefix") {
+	if err != nil || prefix == auth.Everything && cmd.Flags().Changed("prefix") {
 		return usage("--prefix is no namespace: name a team's, or leave the flag out for the cluster's file")
 	}
 	file, err := policyfile.Read(name, prefix)

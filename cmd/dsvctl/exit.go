@@ -121,6 +121,8 @@ func hint(e *dsv.Error) string {
 		return "what is there: dsvctl secret list -n " + ns + " --deleted; versions of a secret: dsvctl secret history"
 	case len(e.Silent) > 0 && e.Kind == dsv.KindUnavailable: // a full disk answers
 		return fmt.Sprintf("%d of %d answered; silent: %s", e.Have, e.Need, strings.Join(e.Silent, ", "))
+	case e.Code == dsv.CodeDenied && strings.HasPrefix(e.Op, "token "):
+		return "an administrator can end anybody's child token: dsvctl access logout --accessor ACCESSOR"
 	case e.Code == dsv.CodeDenied:
 		return "dsvctl whoami shows your rights; an administrator can make a token that may do this: dsvctl token create"
 	case e.Code == dsv.CodeLoginRefused:

@@ -84,14 +84,11 @@ code is 3 if it has ended.`,
 			return err
 		}
 		defer ref.Token.Wipe()
-		info, err := c.LookupChild(cmd.Context(), ref)
+		id, err := c.LookupChild(cmd.Context(), ref)
 		if err != nil {
 			return err
 		}
-		return a.print(info, func(w io.Writer) {
-			identityRows(w, info.Identity)
-			output.Row(w, "accessor", info.Accessor)
-		})
+		return a.print(id, func(w io.Writer) { identityRows(w, id) })
 	})
 	cmd.Flags().StringVar(&file, "file", "", "file with the text of the token to look up")
 	return cmd

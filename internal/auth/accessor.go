@@ -50,8 +50,12 @@ func ParseAccessor(text string) (short string, link *Link, _ error) {
 }
 
 // ErrNotParent refuses a caller who names the accessor of another's token.
-var ErrNotParent = dsv.E(dsv.KindDenied, dsv.CodeDenied,
-	"this accessor is not that of a child of the caller's token: use the token that has made the child")
+var ErrNotParent = &dsv.Error{
+	Kind:   dsv.KindDenied,
+	Code:   dsv.CodeDenied,
+	Detail: "this accessor is not that of a child of the caller's token: use the token that has made the child",
+	Err:    ErrExplained,
+}
 
 // ChainOf returns the chain of the signer's own token or of one of its children, by the accessor. It does not verify
 // the link's signature. The error is KindInvalid or [ErrNotParent].

@@ -23,9 +23,6 @@ func OwnerOf(name string) Prefix {
 // Owns reports whether the name of a role or a binding begins with p, or with a prefix below p.
 func (p Prefix) Owns(name string) bool { return p.contains(OwnerOf(name)) }
 
-// IsAll reports whether p covers every namespace.
-func (p Prefix) IsAll() bool { return p.all }
-
 // checkManage is Validate for a grant with the verb manage.
 func (g Grant) checkManage() error {
 	switch {
@@ -98,7 +95,7 @@ func (g Grant) Excess(p Prefix) string {
 }
 
 // VerifySigner is [TokenSet.VerifyAdmin] for a setting, which a prefix admin may sign too. It returns the prefix that
-// the setting must keep to. For an administrator that is the prefix of all namespaces.
+// the setting must keep to. For an administrator that is [Everything].
 func (s *TokenSet) VerifySigner(id string, nowMicros int64, signed func(key []byte) bool) (Prefix, error) {
 	if g, err := s.active(id, nowMicros); err == nil && g.Verbs == Manage && signed(g.Key[:]) {
 		return g.Prefixes[0], nil
@@ -106,5 +103,5 @@ func (s *TokenSet) VerifySigner(id string, nowMicros int64, signed func(key []by
 	if err := s.VerifyAdmin(id, nowMicros, signed); err != nil {
 		return Prefix{}, err
 	}
-	return Prefix{all: true}, nil
+	return Everything, nil
 }

@@ -33,7 +33,7 @@ var pureNames = map[string][]string{
 		"BindingType", "IDPrefix", "IssuerType", "ItemPath", "ItemType", "ParseItem", "PolicyLevel", "RoleType",
 		"BindsEmail", "CheckRulesAt", "DomainCaseLevel", "RoleNames", "RolesOf", "SeveralRolesLevel",
 		"IsLogoutID", "LogoutLevel", "LogoutType", "ParseLogout", "TargetOf",
-		"Manage", "ManageLevel", "OwnerOf", "ParsePrefix", "Prefix",
+		"Everything", "Manage", "ManageLevel", "OwnerOf", "Prefix",
 	},
 	module + "/internal/control/datastore": {"Codec", "Field", "Index", "ItemRows", "NewType", "Set", "Text", "Time", "Type"},
 	module + "/internal/commitlog":         {"Control", "Record"},

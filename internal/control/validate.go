@@ -45,7 +45,7 @@ func decide(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (write 
 	}
 	// The signature comes first, because the later errors can be long, and reveal which tokens exist.
 	prefix, err := verifySigner(tx, conf, s, at)
-	if err == nil && !prefix.IsAll() {
+	if err == nil && prefix != auth.Everything {
 		err = checkBounds(tx, prefix, s)
 	}
 	if err != nil {
@@ -206,7 +206,7 @@ func verifySigner(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (
 		if !auth.SignedByAny(conf.Operators, scope, s) {
 			return none, dsv.E(dsv.KindDenied, dsv.CodeAdministration, "no key of the operator that is in force has signed this")
 		}
-		return auth.ParsePrefix("")
+		return auth.Everything, nil
 	}
 	if !auth.IsID(s.GetAuthor()) {
 		return none, dsv.Invalid("author", "is not a token id")

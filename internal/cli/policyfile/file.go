@@ -43,7 +43,7 @@ func (v *Values) UnmarshalYAML(n *yaml.Node) error {
 	return new(yamlfile.Decoder).Decode(n, (*[]string)(v))
 }
 
-// Read reads the file of a prefix, in YAML or JSON. The cluster's file has the prefix of all namespaces. The error
+// Read reads the file of a prefix, in YAML or JSON. That of the cluster's file is [auth.Everything]. The error
 // names every item that is wrong.
 func Read(name string, prefix auth.Prefix) (*File, error) {
 	text, err := textfile.Read(name)

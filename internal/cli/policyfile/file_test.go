@@ -20,7 +20,7 @@ func read(t *testing.T, text string) (*File, error) {
 			t.Fatal(err)
 		}
 	}
-	return Read(filepath.Join(dir, "access.yaml"), crypt.Must(auth.ParsePrefix("")))
+	return Read(filepath.Join(dir, "access.yaml"), auth.Everything)
 }
 
 func withBinding(keys string) string {

@@ -13,7 +13,9 @@ import (
 func (r Ref) Owner() auth.Prefix { return auth.OwnerOf(r.name()) }
 
 // Within reports whether the admin of a prefix may change the item.
-func (r Ref) Within(prefix auth.Prefix) bool { return prefix.IsAll() || prefix.Owns(r.name()) }
+func (r Ref) Within(prefix auth.Prefix) bool {
+	return prefix == auth.Everything || prefix.Owns(r.name())
+}
 
 func (r Ref) name() string {
 	if r.Type != auth.BindingType {
@@ -26,7 +28,7 @@ func (r Ref) name() string {
 // setOwners refuses the items outside the file's prefix, and notes whose items the file has.
 func (f *File) setOwners() error {
 	own := f.prefix
-	if own.IsAll() {
+	if own == auth.Everything {
 		own = auth.Prefix{}
 	}
 	f.owners = map[auth.Prefix]bool{own: true}
@@ -72,7 +74,7 @@ func (f *File) checkBorrowed(existing map[Ref]Item) error {
 // hint ends an error that a team's file gets if it is taken for the cluster's.
 func (f *File) hint() string {
 	ofCluster := func(i Item) bool { return i.Owner() == auth.Prefix{} }
-	if !f.prefix.IsAll() || len(f.Items) == 0 || slices.ContainsFunc(f.Items, ofCluster) {
+	if f.prefix != auth.Everything || len(f.Items) == 0 || slices.ContainsFunc(f.Items, ofCluster) {
 		return ""
 	}
 	return ". If this is a team's file, give --prefix"

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/control"
@@ -259,8 +260,8 @@ func sameTokens(rows map[dsv.NodeID]map[string]string, taken dsv.NodeID, k int) 
 func describeToken(id string, row []byte) string {
 	token := new(metapb.Token)
 	_ = proto.Unmarshal(row, token) // state.ValidateChunk refuses a damaged row.
-	if token.GetRole() != "" {
-		return fmt.Sprintf("\n  %.40q, named %.64q, with the role %.64q", id, token.GetName(), token.GetRole())
+	if roles := auth.RoleNames(auth.TokenRoles(token)); len(roles) > 0 {
+		return fmt.Sprintf("\n  %.40q, named %.64q, with the role %.200q", id, token.GetName(), strings.Join(roles, ","))
 	}
 	verbs := strings.Join(token.GetVerbs(), ",")
 	prefixes := cmp.Or(strings.Join(token.GetPrefixes(), ","), "(all)")

@@ -74,9 +74,10 @@ func (c *Coordinator) checkLoginLevel() error {
 }
 
 // Describe returns the session's token without its text. This also answers a renewal, which extends nothing.
-func (s *Session) Describe() dsv.Login {
-	return bearerOf(s.Caller, s.Signer, s.Signer.Chain).Describe()
-}
+func (s *Session) Describe() dsv.Login { return s.Bearer().Describe() }
+
+// Bearer returns the bearer of the session's token.
+func (s *Session) Bearer() Bearer { return bearerOf(s.Caller, s.Signer, s.Signer.Chain) }
 
 // Bearer is the caller of one token. Unlike a [Session], it cannot act for that caller.
 type Bearer struct {
@@ -90,6 +91,13 @@ func bearerOf(caller *auth.Caller, signer *auth.Signer, chain *auth.Chain) Beare
 		return Bearer{caller, signer.ID}
 	}
 	return Bearer{caller, chain.AccessorText()}
+}
+
+// Identity returns the caller with its rights and the token's accessor.
+func (b Bearer) Identity() dsv.Identity {
+	id := b.Caller.Describe()
+	id.Accessor = b.Accessor
+	return id
 }
 
 // Describe returns the token without its text.

@@ -12,8 +12,4 @@ func (c call) listPolicy() error {
 }
 
 // whoami is GET /v1/whoami.
-func (c call) whoami() error {
-	id := c.Session.Caller.Describe()
-	id.Accessor = c.Session.Describe().Accessor
-	return c.reply(id, nil)
-}
+func (c call) whoami() error { return c.reply(c.Session.Bearer().Identity(), nil) }

@@ -65,7 +65,7 @@ func (c call) lookupChild() error {
 	if err != nil {
 		return err
 	}
-	return c.reply(dsv.TokenInfo{Identity: found.Caller.Describe(), Accessor: found.Accessor}, nil)
+	return c.reply(found.Identity(), nil)
 }
 
 // revokeChild is POST /v1/token/children/revoke.

@@ -2,6 +2,7 @@ package vault
 
 import (
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 )
 
 // The parameters by which a request names another token than its own.
@@ -34,7 +35,7 @@ func onToken(parameter string, handle func(*call, *params, dsv.TokenRef) error) 
 		}
 		err = handle(c, body, ref)
 		if dsv.KindOf(err) == dsv.KindNotFound {
-			return dsv.E(dsv.KindDenied, dsv.CodeDenied, refusal+": "+dsv.AsError(err).Detail)
+			return &dsv.Error{Kind: dsv.KindDenied, Code: dsv.CodeDenied, Detail: refusal + ": " + dsv.AsError(err).Detail, Err: auth.ErrExplained}
 		}
 		return err
 	}
