@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/render"
 	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/cli/run"
+	"github.com/dsvault/dsv/internal/cli/waiting"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -28,11 +29,18 @@ standard output or atomically to --out FILE. The secrets of a namespace come
 from one snapshot. After an error nothing is written. For a .env file, use
 dsvctl env render.
 
-A value that could break out of its place is refused. A filter quotes it:
-  secret(NAME | json)       a JSON string, with its quotes
-  secret(NAME | yaml)       a YAML string, with its quotes
-  secret(NAME | sh)         one word of a shell, with its quotes
+In YAML, JSON, XML, TOML, INI, Java properties and shell scripts, a value is
+escaped for its place. The file's name or beginning tells the language. A value
+that the reading program could take for another is refused, with advice.
+
+A filter names the language or the program, or encodes the value:
+  secret(NAME | json)       a string of JSON; also yaml, toml
+  secret(NAME | sh)         one word of a shell
   secret(NAME | xml)        the text of an element or attribute
+  secret(NAME | properties) a value of Java properties
+  secret(NAME | compose)    YAML for Docker Compose, with $$ for $
+  secret(NAME | mysql)      INI for MySQL; also php, git, configparser, goini
+  secret(NAME | text)       for a program that takes the string literally
   secret(NAME | urlencode)  a part of a URL
   secret(NAME | b64)        base64
   secret(NAME | raw)        unchecked and as it is, like a certificate
@@ -96,18 +104,28 @@ func (r *renderer) checkFlags(a *app, template string) error {
 
 func (r *renderer) load(ctx context.Context, a *app, name string) error {
 	in := inputOptions{allowEmpty: true} // That it has no secret() is the better error.
-	text, err := in.inputText(ctx, a, name, "a template", resolve.MaxFile)
+	saved, err := in.input(ctx, a, name, "a template", resolve.MaxFile)
 	if err != nil {
 		return err
 	}
-	template, faults := render.Parse(textfile.Decode(text.Reveal()), name, r.out.name)
+	if _, err := textfile.ToUTF8(saved.Reveal()); err != nil {
+		return usage(output.InputName(name) + " " + err.Error())
+	}
+	var faults []dsv.Fault
+	template, err := waiting.Await(ctx, func() (t *render.Template, _ error) {
+		t, faults = render.Parse(saved.Reveal(), name, r.out.name)
+		return t, nil
+	})
+	if err != nil {
+		return err
+	}
 	if len(faults) > 0 {
 		return dotenv.Refusal(name, faults)
 	}
 	if len(template.References()) == 0 { // It may be the rendered file, and --out the template.
 		return usage(output.InputName(name) + " has no secret(NAME), so it is no template; nothing was written")
 	}
-	a.tellLines("WARNING", template.Glued())
+	a.tellLines("WARNING", template.Warnings())
 	r.template = template
 	r.scope, err = resolve.NewScope(name, template.References(), r.lookup(a))
 	return err
@@ -120,11 +138,18 @@ func (r *renderer) fill(ctx context.Context, a *app, c *client.Client) ([]byte, 
 	if err != nil {
 		return nil, err
 	}
-	text, faults := r.template.Render(r.scope.Lookup)
+	values, faults := r.template.Values(r.scope.Lookup)
 	if len(faults) > 0 {
 		return nil, r.scope.Refuse(faults)
 	}
-	return text, nil
+	text, err := waiting.Await(ctx, func() (text []byte, _ error) {
+		text, faults = r.template.Render(values)
+		return text, nil
+	})
+	if err == nil && len(faults) > 0 {
+		return nil, r.scope.Refuse(faults)
+	}
+	return text, err
 }
 
 func (r *renderer) run(ctx context.Context, a *app, c *client.Client) error {

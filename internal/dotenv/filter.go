@@ -23,6 +23,19 @@ const (
 	XML    Filter = "xml"  // the text of an element or an attribute, without quotes
 	Shell  Filter = "sh"   // one word of a POSIX shell, with its single quotes
 	Raw    Filter = "raw"  // the value as it is, wherever it stands
+	TOML   Filter = "toml" // a basic string, with its quotes
+)
+
+// These filters name the program that reads a template. What they write depends on the place, so Apply ignores them.
+const (
+	Text         Filter = "text" // any program that takes the string literally
+	Compose      Filter = "compose"
+	Properties   Filter = "properties"
+	MySQL        Filter = "mysql"
+	PHP          Filter = "php"
+	Git          Filter = "git"
+	ConfigParser Filter = "configparser"
+	GoINI        Filter = "goini"
 )
 
 // Apply returns the filtered value. It is not ok if the filter's language cannot hold the value.
@@ -33,7 +46,7 @@ func (f Filter) Apply(value []byte) (_ []byte, ok bool) {
 	case JSON:
 		text, _ := json.Marshal(string(value)) // A string always encodes.
 		return text, utf8.Valid(value)
-	case YAML:
+	case YAML, TOML:
 		return appendJSON(nil, value), utf8.Valid(value)
 	case XML:
 		var text bytes.Buffer
@@ -49,7 +62,8 @@ func (f Filter) Apply(value []byte) (_ []byte, ok bool) {
 
 // filtersAt is what may follow the name in secret(). It takes maxFilters bytes at most.
 var filtersAt = lazy.Regexp(`^(?: *\| *default +("[^"$\\\r\n]*"|'[^'$\\\r\n]*'))?` +
-	`(?: *\| *(b64|json|yaml|xml|shell|sh|raw))?(?: *\| *(urlencode|file))? *\)`)
+	`(?: *\| *(b64|json|yaml|xml|shell|sh|raw|toml|text|compose|properties|mysql|php|git|configparser|goini))?` +
+	`(?: *\| *(urlencode|file))? *\)`)
 
 const maxFilters = 1024
 

@@ -123,9 +123,9 @@ type refSyntax struct {
 var (
 	inEnvFile = refSyntax{refStart, []Filter{"", Base64, JSON}, "| b64 or | json, | urlencode or | file"}
 	inAnyText = refSyntax{
-		start:   regexp.MustCompile(`\b((?:secret|urlencode)\()[\w./:@+#%-]*`),
-		filters: []Filter{"", Base64, JSON, YAML, XML, Shell, Raw},
-		order:   "one of | json, | yaml, | xml, | sh, | b64 and | raw, | urlencode",
+		start:   regexp.MustCompile(`(?:\b|\\[nrt])((?:secret|urlencode)\()[\w./:@+#%-]*`), // An escape is no letter.
+		filters: []Filter{"", Base64, JSON, YAML, XML, Shell, Raw, TOML, Text, Compose, Properties, MySQL, PHP, Git, ConfigParser, GoINI},
+		order:   "one of | json, | yaml, | sh, | text, | b64 and the others of dsvctl render --help, | urlencode",
 	}
 )
 
@@ -153,7 +153,7 @@ func (s refSyntax) refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault
 		if found == nil {
 			return out, faults
 		}
-		from, inside, end := pos+found[0], pos+found[3], pos+found[1]
+		from, inside, end := pos+found[2], pos+found[3], pos+found[1]
 		head := string(raw[from:inside])
 		kind := heads[head]
 		line += bytes.Count(raw[pos:from], []byte{'\n'})

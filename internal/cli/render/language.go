@@ -1,136 +1,114 @@
 package render
 
 import (
-	"bytes"
-	"encoding/json"
-	"encoding/xml"
-	"fmt"
-	"io"
+	"errors"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+	"unicode/utf8"
 
-	"go.yaml.in/yaml/v3"
-	"mvdan.cc/sh/v3/syntax"
-
-	"github.com/dsvault/dsv/internal/base/lazy"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// language is a syntax in which a result can be parsed again.
+// language is a syntax whose strings can be found and escaped.
 type language struct {
-	name       string
-	filter     dotenv.Filter
-	extensions []string
-	start      *regexp.Regexp
-	advice     string
-
-	// outline returns the structure of a text with its decoded strings, or false if the text is malformed.
-	outline func(text []byte) (string, bool)
+	name    string
+	files   *regexp.Regexp           // matches a name in lower case
+	begins  func(text string) bool   // tells a text that has no such name, if not nil
+	filters []dotenv.Filter          // that write this language
+	scan    func(*scan, hints) error // fails for a text in another language
 }
 
-var languages = []language{
-	{
-		name: "JSON", filter: dotenv.JSON, start: regexp.MustCompile(`^\s*[{\[]`), outline: jsonOutline,
-		advice: "make it a whole value, with | json",
-	},
-	{
-		name: "YAML", filter: dotenv.YAML, start: regexp.MustCompile(`^(%YAML|---\s)`), outline: yamlOutline,
-		extensions: []string{"yaml", "yml"}, advice: "make it a whole value, with | yaml",
-	},
-	{
-		name: "XML", filter: dotenv.XML, start: regexp.MustCompile(`^\s*<\?xml`), outline: xmlOutline,
-		extensions: []string{"xml"}, advice: "use | xml, outside comments and CDATA",
-	},
-	{
-		name: "a shell", filter: dotenv.Shell, start: regexp.MustCompile(`^#!.*\b(ba|da|k|z)?sh\b`), outline: shellOutline,
-		extensions: []string{"sh", "bash"}, advice: "use | sh, outside quotes and here-documents",
-	},
+// languages are tried in this order.
+var languages = []*language{&jsonLanguage, &yamlLanguage, &xmlLanguage, &tomlLanguage, &iniLanguage, &propertiesLanguage, &shellLanguage}
+
+// extension matches a name with one of these extensions, which others may follow, as in config.yaml.dsv.
+func extension(alternatives string) *regexp.Regexp {
+	return regexp.MustCompile(`\.(` + alternatives + `)(\.|$)`)
 }
 
-func jsonOutline(text []byte) (string, bool) {
-	var out strings.Builder
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.UseNumber()
-	for {
-		token, err := d.Token()
-		if err != nil {
-			return out.String(), json.Valid(text)
-		}
-		fmt.Fprintf(&out, "\x00%v", token)
-	}
-}
-
-// yamlNumber matches the numbers of YAML 1.1 and 1.2 in any size. Go's parser takes one that overflows for
-// text, but those of Python and Node do not.
-const yamlNumber = `[-+]?(0x[0-9a-f_]+|0o[0-7_]+|0b[01_]+|[0-9_]+(:[0-5]?[0-9])*(\.[0-9_]*)?(e[-+]?[0-9]+)?)`
-
-// Without quotes YAML converts what matches yamlTyped, as 0123 to 83 or "no" to false. What matches yamlKept
-// is converted too, but keeps its spelling.
 var (
-	yamlTyped = lazy.Regexp(`^(?i:y|n|yes|no|on|off|` + yamlNumber + `)$`)
-	yamlKept  = lazy.Regexp(`^(true|false|0|[1-9][0-9]{0,17}|(0|[1-9][0-9]{0,6})\.[0-9]{0,6}[1-9])$`)
+	errOtherLanguage = errors.New("the text is in another language")
+	errTooDeep       = errors.New("the template is nested too deeply to be checked: split it")
 )
 
-func yamlOutline(text []byte) (string, bool) {
-	var out strings.Builder
-	var walk func(*yaml.Node)
-	walk = func(n *yaml.Node) {
-		plain := n.Kind == yaml.ScalarNode && n.Style == 0
-		typed := n.ShortTag() != "!!str" || yamlTyped().MatchString(n.Value)
-		converted := plain && typed && !yamlKept().MatchString(n.Value) && !strings.Contains(n.Value, markerPrefix)
-		fmt.Fprintf(&out, "\x00%d %d %t %s", n.Kind, len(n.Content), converted, n.Value)
-		for _, child := range n.Content {
-			walk(child)
-		}
-	}
-	d := yaml.NewDecoder(bytes.NewReader(text))
-	for {
-		var document yaml.Node
-		if err := d.Decode(&document); err != nil {
-			return out.String(), err == io.EOF
-		}
-		walk(&document)
+// scan is one pass of a parser over a text.
+type scan struct {
+	text   string
+	fields []*field // those with a marker
+
+	// outline has the structure of the text with its decoded strings. A language of lines has none, because
+	// its escapes cannot leave their line.
+	outline strings.Builder
+}
+
+// note adds a piece to the outline.
+func (s *scan) note(pieces ...string) {
+	for _, piece := range pieces {
+		s.outline.WriteByte(0)
+		s.outline.WriteString(piece)
 	}
 }
 
-func xmlOutline(text []byte) (string, bool) {
-	var out strings.Builder
-	d := xml.NewDecoder(bytes.NewReader(text))
-	d.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil }
-	for {
-		token, err := d.Token()
-		if err != nil {
-			return out.String(), err == io.EOF
-		}
-		switch token := token.(type) {
-		case xml.Comment:
-		case xml.CharData: // An empty value leaves no token.
-			out.Write(token)
-		default:
-			fmt.Fprintf(&out, "\x00%T%s\x00", token, token)
-		}
-	}
+// hints are what tells the language and the reader of a text, besides the text.
+type hints struct {
+	names   []string // without directories and in lower case, the most telling first
+	filters []dotenv.Filter
 }
 
-func shellOutline(text []byte) (string, bool) {
-	const notCR = "\ue00d" // The parser drops a CR before a line end, which a shell keeps.
-	text = bytes.ReplaceAll(text, []byte("\r"), []byte(notCR))
-	file, err := syntax.NewParser().Parse(bytes.NewReader(text), "")
-	if err != nil {
-		return "", false
+func hintsOf(places []place, paths ...string) (h hints) {
+	for _, path := range slices.Backward(paths) {
+		h.names = append(h.names, strings.ToLower(filepath.Base(path)))
 	}
-	var out strings.Builder
-	syntax.Walk(file, func(n syntax.Node) bool {
-		switch n := n.(type) {
-		case nil, *syntax.DblQuoted: // A word is the same however its pieces are quoted.
-		case *syntax.Lit:
-			out.WriteString(n.Value)
-		case *syntax.SglQuoted:
-			out.WriteString(n.Value)
-		default:
-			fmt.Fprintf(&out, "\x00%T\x00", n)
+	for _, p := range places {
+		if !p.Encoded && !h.uses(p.Filter) {
+			h.filters = append(h.filters, p.Filter)
 		}
-		return true
-	})
-	return strings.ReplaceAll(out.String(), notCR, "\r"), true
+	}
+	return h
+}
+
+func (h hints) uses(f dotenv.Filter) bool { return slices.Contains(h.filters, f) }
+
+func (h hints) isNamed(files *regexp.Regexp) bool {
+	return files != nil && slices.ContainsFunc(h.names, files.MatchString)
+}
+
+// candidates lists the languages that a name or the text tells, and then those that only a filter suggests.
+func (h hints) candidates(text string) (told, suggested []*language) {
+	for _, name := range h.names {
+		position := func(l *language) int { return append(l.files.FindStringIndex(name), -1)[0] }
+		last := slices.MaxFunc(languages, func(a, b *language) int { return position(a) - position(b) })
+		if position(last) >= 0 && !slices.Contains(told, last) {
+			told = append(told, last)
+		}
+	}
+	if h.isNamed(ownEscapes) || len(told) > 0 && told[0] == &yamlLanguage { // Much of these would parse as a script.
+		return told, nil
+	}
+	for _, l := range languages {
+		switch {
+		case slices.Contains(told, l):
+		case l.begins != nil && l.begins(text):
+			told = append(told, l)
+		case slices.ContainsFunc(l.filters, h.uses):
+			suggested = append(suggested, l)
+		}
+	}
+	return told, suggested
+}
+
+// asUTF8 replaces each byte that is not UTF-8 by a letter, for a parser that would refuse it. Offsets stay.
+func asUTF8(text string) string {
+	if utf8.ValidString(text) {
+		return text
+	}
+	out := []byte(text)
+	for at, r := range text {
+		if r == utf8.RuneError && !strings.HasPrefix(text[at:], string(utf8.RuneError)) {
+			out[at] = 'x'
+		}
+	}
+	return string(out)
 }

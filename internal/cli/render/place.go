@@ -1,8 +1,10 @@
 package render
 
 import (
-	"bytes"
+	"fmt"
+	"iter"
 	"regexp"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -11,30 +13,70 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
+// A marker stands for a reference while a template is parsed. It is a number, which needs no quotes in any
+// language: markerPrefix, and the index of the reference.
+const (
+	markerPrefix = "7305918264071"
+	markerSize   = len(markerPrefix) + 7
+)
+
+func marker(index int) string { return fmt.Sprintf("%s%07d", markerPrefix, index) }
+
+func hasMarker(text string) bool { return strings.Contains(text, markerPrefix) }
+
+// markersIn yields the offset and the index of each marker.
+func markersIn(text string) iter.Seq2[int, int] {
+	return func(yield func(at, index int) bool) {
+		for at := 0; ; at += len(markerPrefix) {
+			ahead := strings.Index(text[at:], markerPrefix)
+			at += ahead
+			if ahead < 0 || at+markerSize > len(text) {
+				return
+			}
+			index, err := strconv.ParseUint(text[at+len(markerPrefix):at+markerSize], 10, 31)
+			if err == nil && !yield(at, int(index)) {
+				return
+			}
+		}
+	}
+}
+
+// substitute replaces each marker by what the function gives for its index.
+func substitute(text string, by func(index int) string) string {
+	var out strings.Builder
+	done := 0
+	for at, index := range markersIn(text) {
+		if at >= done {
+			out.WriteString(text[done:at])
+			out.WriteString(by(index))
+			done = at + markerSize
+		}
+	}
+	return out.String() + text[done:]
+}
+
 // place is a reference with what stands around it on its line.
 type place struct {
 	dotenv.Ref
-	before, after string // at most maxContext bytes each, in which other references are letters
+	index, at     int
+	before, after string // at most maxContext bytes each
 	quote         byte   // that is open there, or 0
 	opened        bool   // that quote stands right before the reference
 	commented     bool   // a # outside quotes stands before it
 }
 
-const maxContext = 1 << 10
+const maxContext = 256
 
-func placesOf(text []byte, refs []dotenv.Ref) (places []place) {
-	text = bytes.Clone(text)
-	for _, r := range refs { // The quotes of a default do not count.
-		from, to := r.Span()
-		copy(text[from:], strings.Repeat("x", to-from))
-	}
+func placesOf(text string, refs []dotenv.Ref) (places []place) {
 	var p place
 	var at, lineStart, quoteAt int
-	for _, r := range refs {
-		from, to := r.Span()
+	for from, index := range markersIn(text) {
+		if index >= len(refs) { // Escapes of the template have spelled a marker.
+			continue
+		}
 		for ; at < from; at++ {
 			c := text[at]
-			apostrophe := c == '\'' && at > 0 && at+1 < from && isLetter(text[at-1]) && isLetter(text[at+1])
+			apostrophe := c == '\'' && at > 0 && isLetter(text[at-1]) && isLetter(text[at+1])
 			switch {
 			case c == '\n':
 				p, lineStart = place{}, at+1
@@ -48,10 +90,11 @@ func placesOf(text []byte, refs []dotenv.Ref) (places []place) {
 				p.commented = true
 			}
 		}
-		p.Ref = r
+		to := from + markerSize
+		p.Ref, p.index, p.at = refs[index], index, from
 		p.opened = p.quote != 0 && quoteAt == from-1
-		p.before = string(text[max(lineStart, from-maxContext):from])
-		p.after, _, _ = strings.Cut(string(text[to:min(len(text), to+maxContext)]), "\n")
+		p.before = text[max(lineStart, from-maxContext):from]
+		p.after, _, _ = strings.Cut(text[to:min(len(text), to+maxContext)], "\n")
 		places = append(places, p)
 	}
 	return places
@@ -63,9 +106,12 @@ func (p place) fault(detail string) dsv.Fault {
 	return dsv.Fault{Line: p.Line, Name: p.String(), Code: dsv.CodeUnprocessable, Detail: detail}
 }
 
+// isEncoded reports whether the value is written as base64 or as a part of a URL.
+func (p place) isEncoded() bool { return p.Encoded || p.Filter == dotenv.Base64 }
+
 // addsQuotes reports whether the filter puts quotes around the value.
 func (p place) addsQuotes() bool {
-	return !p.Encoded && (p.Filter == dotenv.JSON || p.Filter == dotenv.YAML || p.Filter == dotenv.Shell)
+	return !p.Encoded && (p.Filter == dotenv.JSON || p.Filter == dotenv.YAML || p.Filter == dotenv.TOML || p.Filter == dotenv.Shell)
 }
 
 var (
@@ -73,21 +119,15 @@ var (
 	expansion = regexp.MustCompile(`(\$|\$[{(]\s*|\{\{\s*|\\)$`)
 
 	// A token, like base64, a path or host:port, may stand as a word of its own.
-	token     = regexp.MustCompile(`^[\w/+]([\w./+=:@-]*[\w./+=-])?$`)
+	token     = regexp.MustCompile(`^[\w/+]([\w./+=:@!~-]*[\w./+=!~-])?$`)
 	wordStart = regexp.MustCompile(`(^|[\s"'(\[,>])([\w.-]+=)?$`)
 	wordEnd   = regexp.MustCompile(`^($|[\s"')\],;<])`)
 )
 
 // misplaced says why no value can stand here, or returns "".
 func (p place) misplaced() string {
-	switch {
-	case p.Filter == dotenv.Raw:
-	case expansion.MatchString(p.before):
-		return `stands behind $, \ or braces, which would change its value: write the reference alone`
-	case p.addsQuotes() && p.quote != 0:
-		return "stands in quotes, and its filter adds its own: remove those around it"
-	case p.Filter == dotenv.Base64 && !p.Encoded && !p.isWord():
-		return "is joined to other text, in which / + or = may mean something: add | urlencode, or make it a word of its own"
+	if p.Filter != dotenv.Raw && expansion.MatchString(p.before) {
+		return `stands behind $, \ or braces, which would change its value: write the reference alone, and store those with the value`
 	}
 	return ""
 }
@@ -99,47 +139,24 @@ func (p place) fillsQuotes() bool {
 	return p.opened && p.quote != '`' && strings.HasPrefix(p.after, string(p.quote))
 }
 
-func (p place) filling(value []byte) (_ filling, representable bool) {
-	written, representable := p.Filter.Apply(value)
-	if p.Encoded {
-		written = dotenv.URLEncode(written)
-	}
-	if p.Encoded || p.Filter == dotenv.Base64 {
-		value = written
-	}
-	return filling{meant: value, written: written}, representable
-}
-
-// takes reports whether a value stays within this place, in any common syntax.
-func (p place) takes(value []byte) bool {
-	special := func(r rune) bool { return !unicode.IsPrint(r) || strings.ContainsRune("\"'`\\$%{<&", r) }
+// takes reports whether a value stays within this place without an escape, in any common syntax.
+func (p place) takes(value string) bool {
 	switch {
 	case p.Encoded:
-		return string(value) != "." && string(value) != ".."
-	case p.Filter == dotenv.Shell:
-		return !p.commented || !bytes.ContainsAny(value, "\r\n")
-	case p.Filter != "" && p.Filter != dotenv.Base64:
 		return true
-	case len(value) == 0: // The next word could take its place.
+	case value == "": // The next word could take its place.
 		return p.quote != 0 || p.HasDefault
-	case p.Filter == dotenv.Base64, dotenv.FitsAnywhere(value):
+	case p.Filter == dotenv.Base64:
+		return p.isWord()
+	case dotenv.FitsAnywhere([]byte(value)):
 		return true
 	case p.fillsQuotes():
-		return utf8.Valid(value) && !bytes.ContainsFunc(value, special)
+		return isOneLine(value) && !strings.ContainsAny(value, "\"'`\\$%{<&")
 	}
-	return p.isWord() && token.Match(value)
+	return p.isWord() && token.MatchString(value)
 }
 
-// misfit says what to do about a value that the place does not take.
-func (p place) misfit(value []byte) string {
-	switch {
-	case p.Encoded:
-		return "has a value that would change the path of a URL: store another"
-	case p.Filter == dotenv.Shell:
-		return "stands behind a #, and a line end in its value would end that comment: remove the line"
-	case len(value) == 0:
-		return "is empty: put it in quotes, or quote it with a filter"
-	}
-	return "has a value that could break out of its place: quote it with the filter of the file's language, " +
-		"| json, | yaml, | xml, | sh or | urlencode. In another language, or for a certificate, | raw writes it unchecked"
+// isOneLine reports whether a value is one line of visible text.
+func isOneLine(value string) bool {
+	return utf8.ValidString(value) && !strings.ContainsFunc(value, func(r rune) bool { return !unicode.IsPrint(r) })
 }

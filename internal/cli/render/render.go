@@ -1,13 +1,18 @@
-// Package render fills the values of secret() references into any text, and keeps every other byte.
+// Package render fills the values of secret() references into any text, so that the program that reads the
+// text gets exactly those values. Whoever may write a secret must not be able to change the rest of the file.
 //
-// Whoever may write a secret must not be able to change the rest of a file. So a value has to pass two checks.
-// The first looks at the quotes and characters around a reference, and works in any syntax. The second is for
-// JSON, YAML, XML and shell scripts: it parses the result, and compares its structure with the template's.
+// The template is parsed with a marker for each reference, which shows the string that holds it: a [field].
+// The field's language escapes the value, and the result is parsed again and compared with the template.
+// A string may hold another document, such as a command line, which is filled in the same way.
+// Where no parser knows a place, a value may only have characters that are harmless in any common syntax.
 package render
 
 import (
 	"bytes"
+	"fmt"
 	"regexp"
+	"slices"
+	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
@@ -18,15 +23,37 @@ import (
 // Template is a text that was read without a fault.
 type Template struct {
 	text   []byte
-	names  []string
-	places []place
+	refs   []dotenv.Ref
+	root   *document
+	encode func(string) []byte
 }
 
-// Parse reads a template, and lists all its faults. The names of its files help to tell its language.
-func Parse(text []byte, names ...string) (*Template, []dsv.Fault) {
+// Parse reads a template as it was saved, and lists all its faults. The names of its files help to tell its
+// language, and the last one counts most.
+func Parse(saved []byte, names ...string) (*Template, []dsv.Fault) {
+	text := textfile.Decode(saved)
 	refs, faults := dotenv.ReferencesIn(text)
-	t := &Template{text: text, names: names, places: placesOf(text, refs)}
-	for _, p := range t.places {
+	if len(refs) > dotenv.MaxSecret {
+		return nil, []dsv.Fault{{
+			Line: refs[dotenv.MaxSecret].Line, Code: dsv.CodeTooLarge,
+			Detail: fmt.Sprintf("the template has %d secret(), and one file reads %d at most: split it", len(refs), dotenv.MaxSecret),
+		}}
+	}
+	if at := bytes.Index(text, []byte(markerPrefix)); at >= 0 {
+		faults = append(faults, dsv.Fault{
+			Line: textfile.Line(text, at), Code: dsv.CodeInvalid,
+			Detail: "has the digits " + markerPrefix + ", which dsvctl render reserves: store them as a secret",
+		})
+	}
+	if len(faults) > 0 {
+		return nil, faults
+	}
+	marked := mark(text, refs)
+	root := &document{text: marked, places: placesOf(marked, refs)}
+	if err := root.parse(hintsOf(root.places, names...), refs, 0); err != nil {
+		return nil, []dsv.Fault{{Line: 1, Code: dsv.CodeTooLarge, Detail: err.Error()}}
+	}
+	for _, p := range root.places {
 		if detail := p.misplaced(); detail != "" {
 			faults = append(faults, p.fault(detail))
 		}
@@ -34,75 +61,92 @@ func Parse(text []byte, names ...string) (*Template, []dsv.Fault) {
 	if len(faults) > 0 {
 		return nil, faults
 	}
-	return t, nil
+	return &Template{text: text, refs: refs, root: root, encode: encoderOf(saved, marked)}, nil
+}
+
+// escapedHead is how a template writes the text "secret(" itself.
+var escapedHead = regexp.MustCompile(`((?:\b|\\[nrt])(?:secret|urlencode))\\(\\*\()`)
+
+// mark returns the text with a marker for each reference.
+func mark(text []byte, refs []dotenv.Ref) string {
+	var out strings.Builder
+	keep := func(piece []byte) {
+		if bytes.Contains(piece, []byte(`\(`)) {
+			piece = escapedHead.ReplaceAll(piece, []byte("$1$2"))
+		}
+		out.Write(piece)
+	}
+	at := 0
+	for i, r := range refs {
+		from, to := r.Span()
+		keep(text[at:from])
+		out.WriteString(marker(i))
+		at = to
+	}
+	keep(text[at:])
+	return out.String()
 }
 
 // References lists the references in the order of the text.
-func (t *Template) References() []dotenv.Ref {
-	return lists.Map(t.places, func(p place) dotenv.Ref { return p.Ref })
-}
+func (t *Template) References() []dotenv.Ref { return slices.Clone(t.refs) }
 
 var glued = regexp.MustCompile(`\w(secret\([\w./:@#%-]+)[ |)]`)
 
-// Glued lists what looks like a reference and stays text, because a letter, digit or _ stands before it.
-func (t *Template) Glued() []dsv.Fault {
-	return lists.Map(glued.FindAllSubmatchIndex(t.text, dotenv.MaxSecret), func(m []int) dsv.Fault {
+// Warnings lists what is rendered as it is written, but may not be meant so.
+func (t *Template) Warnings() []dsv.Fault {
+	line, at := 1, 0
+	warnings := lists.Pick(glued.FindAllSubmatchIndex(t.text, dotenv.MaxSecret), func(m []int) (dsv.Fault, bool) {
+		_, filled := slices.BinarySearchFunc(t.refs, m[2], func(r dotenv.Ref, at int) int {
+			from, _ := r.Span()
+			return from - at
+		})
+		line, at = line+bytes.Count(t.text[at:m[0]], []byte("\n")), m[0]
 		return dsv.Fault{
-			Line: textfile.Line(t.text, m[0]), Name: string(t.text[m[2]:m[3]]) + ")", Code: dsv.CodeInvalid,
+			Line: line, Name: string(t.text[m[2]:m[3]]) + ")", Code: dsv.CodeInvalid,
 			Detail: "is not filled in, because it stands after a letter, digit or _",
-		}
+		}, !filled
 	})
+	return append(warnings, t.root.warnings()...)
 }
 
-// filling is what a reference stands for.
-type filling struct {
-	meant   []byte // what a program is to read there
-	written []byte // that, quoted by the filter
-}
-
-// Render returns the filled text, or else faults, which have no part of a value.
-func (t *Template) Render(lookup func(dotenv.Ref) (dsv.Secret, bool)) ([]byte, []dsv.Fault) {
-	var faults []dsv.Fault
-	fillings := make([]filling, len(t.places))
-	for i, p := range t.places {
+// Values returns a copy of what each reference stands for, or else faults. No fault has a part of a value.
+func (t *Template) Values(lookup func(dotenv.Ref) (dsv.Secret, bool)) (values []string, faults []dsv.Fault) {
+	values = make([]string, len(t.refs))
+	for i, p := range t.root.places {
 		unfiltered := p.Ref
 		unfiltered.Filter = ""
-		value, found := lookup(unfiltered)
-		f, representable := p.filling(value.Reveal())
-		fillings[i] = f
+		secret, found := lookup(unfiltered)
+		value := secret.Reveal()
+		filtered, representable := p.Filter.Apply(value)
 		switch {
 		case !found:
 			faults = append(faults, p.fault("has no value"))
 		case !representable:
-			faults = append(faults, p.fault("has bytes that "+string(p.Filter)+" cannot hold: use | b64"))
-		case !p.takes(value.Reveal()):
-			faults = append(faults, p.fault(p.misfit(value.Reveal())))
-		case p.addsQuotes() && t.hasOwnEscapes() && !f.onlyQuoted():
-			faults = append(faults, p.fault(foreignEscapes))
+			faults = append(faults, p.fault(cannotHold(string(p.Filter))))
+		case p.Encoded && (string(value) == "." || string(value) == ".."):
+			faults = append(faults, p.fault("has a value that would change the path of a URL: store another"))
+		case p.Encoded:
+			value = dotenv.URLEncode(filtered)
+		case p.Filter == dotenv.Base64:
+			value = filtered
 		}
-	}
-	for _, l := range languages {
-		if len(faults) == 0 && t.mayBe(l) {
-			faults = t.verify(l, fillings)
-		}
+		values[i] = string(value)
 	}
 	if len(faults) > 0 {
 		return nil, faults
 	}
-	return t.fill(fillings), nil
+	return values, nil
 }
 
-// escapedHead is how a template writes the text "secret(" itself.
-var escapedHead = regexp.MustCompile(`\b(secret|urlencode)\\(\\*\()`)
-
-func (t *Template) fill(fillings []filling) []byte {
-	unescape := func(text []byte) []byte { return escapedHead.ReplaceAll(text, []byte("$1$2")) }
-	var pieces [][]byte
-	at := 0
-	for i, p := range t.places {
-		from, to := p.Span()
-		pieces = append(pieces, unescape(t.text[at:from]), fillings[i].written)
-		at = to
+// Render returns the text with those values, or else faults.
+func (t *Template) Render(values []string) ([]byte, []dsv.Fault) {
+	fillings, faults := t.root.fill(values)
+	if len(faults) > 0 {
+		return nil, faults
 	}
-	return bytes.Join(append(pieces, unescape(t.text[at:])), nil)
+	return t.encode(t.root.with(fillings, func(*filling) bool { return true })), nil
+}
+
+func cannotHold(language string) string {
+	return "has bytes that " + language + " cannot hold: use | b64"
 }

@@ -1,15 +1,12 @@
 package render
 
 import (
-	"encoding/json"
-	"encoding/xml"
-	"os/exec"
+	"fmt"
 	"strings"
 	"testing"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -17,8 +14,12 @@ import (
 func rendered(name, text, value string) (out, fault string) {
 	var filled []byte
 	t, faults := Parse([]byte(text), name)
-	if t != nil {
-		filled, faults = t.Render(func(dotenv.Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte(value)), true })
+	var values []string
+	if len(faults) == 0 {
+		values, faults = t.Values(func(dotenv.Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte(value)), true })
+	}
+	if len(faults) == 0 {
+		filled, faults = t.Render(values)
 	}
 	if len(faults) > 0 {
 		return "", faults[0].Detail
@@ -26,21 +27,72 @@ func rendered(name, text, value string) (out, fault string) {
 	return string(filled), ""
 }
 
+const (
+	service = "services:\n  s:\n    image: i\n    "
+	pod     = "apiVersion: v1\nkind: Pod\n"
+)
+
 func TestFilled(t *testing.T) {
 	for _, c := range []struct{ name, text, value, want string }{
 		{"nginx.conf", "set $a \"Bearer secret(A)\";\r\n", "a+b/c==", "set $a \"Bearer a+b/c==\";\r\n"},
 		{"nginx.conf", "server secret(A);", "db:5432", "server db:5432;"},
+		{"redis.conf", "requirepass secret(A)", ordinary, "requirepass p@ss!w0rd"},
 		{"a.conf", `# it's "secret(A)"`, "a b;#!", `# it's "a b;#!"`},
 		{"a.conf", "Basic secret(A | b64)", "??>", "Basic Pz8+"},
 		{"a.conf", "pg://u:secret(A | urlencode)@h", "p@ s", "pg://u:p%40%20s@h"},
-		{"a.conf", `get_secret(A) enc(A) secret\(s) secret\\( secret(A)`, "x", `get_secret(A) enc(A) secret(s) secret\( x`},
-		{"my.cnf", "password=secret(A | json)", "a #b", `password="a #b"`},
-		{"a.yaml", "a: secret(A)", "10.0.0.1", "a: 10.0.0.1"},
+		{"a.conf", `get_secret(A) enc(A) secret\(s) secret\\( secret(A) \nsecret(A) \nsecret\(`, "x", `get_secret(A) enc(A) secret(s) secret\( x \nx \nsecret(`},
 		{"a.pem", "secret(A | raw)", "secret(B)\n", "secret(B)\n"},
-		{"a.json", `{"port": secret(A)}`, "5432", `{"port": 5432}`},
-		{"a.toml", "[db]\npw = secret(A | json)", `a"b`, "[db]\npw = \"a\\\"b\""},
+		{"Dockerfile", "ENV A=secret(A)\nRUN a secret(A | sh)", ordinary, "ENV A=p@ss!w0rd\nRUN a 'p@ss!w0rd'"},
+		{"a.properties.sh", "A=secret(A)", "a b", "A='a b'"},
+
+		{"a.yaml", "a: secret(A)", "10.0.0.1", "a: 10.0.0.1"},
 		{"a.yaml", "a: secret(A)\nb: secret(A)secret(A)", "54", "a: 54\nb: 5454"},
+		{"a.yaml.dsv", "a: secret(A)", "0123", `a: "0123"`},
+		{"a.yaml", "a: secret(A)", "0x" + strings.Repeat("ab", 32), `a: "0x` + strings.Repeat("ab", 32) + `"`},
+		{"a.yaml", "a: secret(A)", "+1:30.5", `a: "+1:30.5"`},
+		{"a.yaml", "a: secret(A)", "1.5e+999", `a: "1.5e+999"`},
+		{"a.yaml", "a: secret(A | yaml)", "a$b", `a: "a$b"`},
+		{"a.yaml", "secret(A): 1", "a: b", `"a: b": 1`},
+		{"a.yaml", "# a: secret(A)\nb: 1", "a: 'b", "# a: a: 'b\nb: 1"},
+		{"a.yaml", "- PW=secret(A | yaml) # c", "a #b", `- "PW=a #b" # c`},
+		{"a.yaml", "a: |-\n  secret(A)\nb: 1", "x\ny", "a: |-\n  x\n  y\nb: 1"},
 		{"a.yaml", "a: |\n  [secret(A | json)]\n  b: secret(A | yaml)", "\n", "a: |\n  [\"\\n\"]\n  b: \"\\n\""},
+		{"a.yaml", "a: {{ if .b }}\nc: secret(A | yaml)\n{{ end }}", "x", "a: {{ if .b }}\nc: \"x\"\n{{ end }}"},
+		{"a.yaml", "run: login secret(A | yaml)", "a b", `run: login "a b"`},
+		{"-", service + "environment: [A=secret(A)]", "a$b", service + "environment: [A=a$$b]"},
+		{"compose.yaml", "a: secret(A | yaml)", "a$b", `a: "a$$b"`},
+		{"compose.yaml", "a: secret(A | yaml)", "a$!", `a: "a$!"`},
+		{"composer.yaml", "a: secret(A | yaml)", "a$b", `a: "a$b"`},
+		{"-", service + "healthcheck: {test: [CMD-SHELL, a secret(A)]}", "$b c", service + "healthcheck: {test: [CMD-SHELL, a '$$b c']}"},
+		{"-", pod + "env: [{value: secret(A)}]\nb: secret(A)", "$(B)", pod + "env: [{value: \"$$(B)\"}]\nb: \"$(B)\""},
+		{"-", pod + "stringData: {a: secret(A)}", "1234", pod + `stringData: {a: "1234"}`},
+		{"-", pod + "data:\n  a.properties: |\n    a=secret(A)\n", `é\`, pod + "data:\n  a.properties: |\n    a=\\u00E9\\\\\n"},
+		{"-", pod + "data:\n  a.yaml: |\n    a: secret(A)\n", "a #b", pod + "data:\n  a.yaml: |\n    a: \"a #b\"\n"},
+		{"a.yaml", `a: '{"b": "secret(A)"}'`, `'"`, `a: '{"b": "''\""}'`},
+
+		{"a.json", `{"port": secret(A)}`, "5432", `{"port": 5432}`},
+		{"a.json", `{"a": secret(A | json)}`, "<5", `{"a": "\u003c5"}`},
+		{"a.json", "{ // \"secret(A)\n\"a\": secret(A),}", "a b", "{ // \"a b\n\"a\": \"a b\",}"},
+		{"a.toml", "[db]\npw = secret(A | json)", `a"b`, "[db]\npw = \"a\\\"b\""},
+		{"a.toml", "[secret(A)]\npw = 'secret(A)'", "a.b", "[a.b]\npw = 'a.b'"},
+		{"a.toml", "pw = 'secret(A)' # c", "it's", `pw = "it's" # c`},
+		{"a", `<?xml version="1.1"?><a b="&own;">secret(A)</a>`, "é\u0085", `<?xml version="1.1"?><a b="&own;">é&#x85;</a>`},
+		{"a.properties", "a=secret(A | json)", " é\\😀", `a=\u0020\u00E9\\\uD83D\uDE00`},
+		{"a.properties", "a secret(A)", "=\n", `a \=\n`},
+
+		{"a.ini", "a = secret(A)", "Ab8Q~x7 *?", "a = Ab8Q~x7 *?"},
+		{"my.cnf", "password=secret(A | json)", "a #b", `password="a #b"`},
+		{"backup.cnf", "[client]\npassword=secret(A)", `a#"\`, "[client]\npassword=\"a#\\\"\\\\\""},
+		{"php.ini", "a=secret(A)", "a|$b", `a="a|\$b"`},
+		{"a.ini", "a=b secret(A | git)", "a;", `a="b a;"`},
+		{"alembic.ini", "url = pg://u:secret(A | urlencode)@h", "@", "url = pg://u:%%40@h"},
+
+		{"a.sh", "A=secret(A | json)", "$(y)", "A='$(y)'"},
+		{"a.sh", "A=$'secret(A)'", `'\n`, `A=$'\'\\n'`},
+		{"a.sh", `A="${A:-secret(A)}"`, "a b", `A="${A:-a b}"`},
+		{"a.sh", "cat >\"$d/a.yml\" <<E\na: secret(A | yaml)\nE\n", "$b", "cat >\"$d/a.yml\" <<E\na: \"\\$b\"\nE\n"},
+		{"a.sh", "cat >.env <<E\nA=secret(A | sh)\nE\n", "a b", "cat >.env <<E\nA='a b'\nE\n"},
+		{"a.sh", "sudo bash <<E\nlogin secret(A)\nE\n", "$b", "sudo bash <<E\nlogin '\\$b'\nE\n"},
 	} {
 		if got, fault := rendered(c.name, c.text, c.value); got != c.want {
 			t.Errorf("%q with %q is %q, want %q: %s", c.text, c.value, got, c.want, fault)
@@ -48,62 +100,135 @@ func TestFilled(t *testing.T) {
 	}
 }
 
-func TestRefused(t *testing.T) {
-	for _, c := range []struct{ name, text, value, want string }{
-		{"nginx.conf", "a secret(A);", "x; b y", "break out"},
-		{"nginx.conf", `a "secret(A)";`, "$host", "break out"},
-		{"nginx.conf", `a "b"secret(A)"c";`, "x;y", "break out"},
-		{"nginx.conf", "a secret(A) b;", "", "is empty"},
-		{"a.conf", "pg://u:secret(A)@h", "x@other/", "break out"},
-		{"a.conf", "h://h/?k=secret(A)", "a+b", "break out"},
-		{"a.conf", "h://h/secret(A | b64)", "x", "joined to other text"},
-		{"a.conf", "{{ secret(A) }}", "x", "write the reference alone"},
-		{"a.conf", "secret(A | file)", "x", "only under dsvctl run"},
-		{"a.conf", "secret(A | toml)", "x", "one of | json"},
-		{"a.json", `{"a": "secret(A | json)"}`, "x", "adds its own"},
-		{"a.json", `{"a": secret(A)}`, "x", "JSON would read"},
-		{"a.json", `{"a": secret(A | json)}`, "\xff", "cannot hold"},
-		{"a.yaml.dsv", "a: secret(A)", "0123", "YAML would read"},
-		{"a.yaml", "a: secret(A)", "0x" + strings.Repeat("ab", 32), "YAML would read"},
-		{"a.yaml", "a: secret(A)", "+1:30.5", "YAML would read"},
-		{"a.yaml", "a: secret(A)", "1.5e+999", "YAML would read"},
-		{"my.cnf.dsv", "password=secret(A | json)", "a&b", "cannot quote for INI"},
-		{"a.ini", "password=secret(A | sh)", "it's", "cannot quote for INI"},
-		{"nginx.conf", "set $a secret(A | json);", "a$host", "cannot quote for INI or nginx"},
-		{"a.yaml", "a: secret(A)", "no", "YAML would read"},
-		{"a.yaml", "a: x secret(A | yaml)", "y #z", "YAML would read"},
-		{"a.xml", "<a><![CDATA[secret(A | xml)]]></a>", "&", "XML would read"},
-		{"a.xml", "<a>secret(A | xml)</a>", "\x01", "cannot hold"},
-		{"a", "# A=secret(A | sh)", "x\ny", "end that comment"},
-		{"a", "cat <<E\nsecret(A | sh)\nE\n", "$(y)", "a shell would read"},
-		{"a", "A='\nsecret(A | sh)\n'", "x;y", "a shell would read"},
-		{"a.sh", "A=secret(A | json)", "$(y)", "a shell would read"},
+// TestAdviceWorks has each refusal, and what the template gives after it was changed as the refusal says.
+func TestAdviceWorks(t *testing.T) {
+	for _, c := range []struct{ name, text, value, advice, changed, want string }{
+		{"a.conf", "a secret(A);", "x; b y", "| text writes one line", "a secret(A | text);", "a x; b y;"},
+		{"a.conf", "secret(A | text)", "x\ny", "| raw anything", "secret(A | raw)", "x\ny"},
+		{"-", `a: "secret(A)"`, `x"`, "| yaml", `a: "secret(A | yaml)"`, `a: "x\""`},
+		{"-", `{a: secret(A)}`, `x"`, "| json", `{a: secret(A | json)}`, `{a: "x\""}`},
+		{"-", `a = 'secret(A)'`, `x'`, "| toml", `a = 'secret(A | toml)'`, `a = "x'"`},
+		{"-", `<a>secret(A)</a>`, `<`, "| xml", `<a>secret(A | xml)</a>`, `<a>&lt;</a>`},
+		{"-", `a="b secret(A)"`, `$`, "| sh", `a="b secret(A | sh)"`, `a="b \$"`},
+		{"-", `a=secret(A)`, `\`, "| properties", `a=secret(A | properties)`, `a=\\`},
+		{"a.conf", "a secret(A) b;", "", "put it in quotes", `a "secret(A)" b;`, `a "" b;`},
+		{"a.conf", "pg://u:secret(A)@h", "x@other/", "| urlencode", "pg://u:secret(A | urlencode)@h", "pg://u:x%40other%2F@h"},
+		{"a.conf", "h://h/secret(A | b64)", "??>", "add | urlencode", "h://h/secret(A | b64 | urlencode)", "h://h/Pz8%2B"},
+		{"a.conf", "{{ secret(A) }}", "x", "write the reference alone", "secret(A)", "x"},
+		{"a.conf", `a "secret(A | json)"`, "x", "remove those around it", "a secret(A | json)", `a "x"`},
+		{"a.conf", "secret(A | ini)", "x", "one of | json", "secret(A | text)", "x"},
+		{"nginx.conf", "set $a secret(A | sh);", "it's", "| raw between them", `set $a "secret(A | raw)";`, `set $a "it's";`},
+		{"a", "# A=secret(A | sh)\nB=secret(A | sh)", "x\ny", "remove the line", "B=secret(A | sh)", "B='x\ny'"},
+		{"a.xml", "<a><!--secret(A)--></a>", "x-", "remove the line", "<a></a>", "<a></a>"},
+
+		{"a.yaml", "a: secret(A)", "a$b", "| text", "a: secret(A | text)", `a: "a$b"`},
+		{"a.yaml", "a: secret(A)", "a$b", "| compose", "a: secret(A | compose)", `a: "a$$b"`},
+		{"a.yaml", "- PW=secret(A | sh)", ordinary, "| text", "- PW=secret(A | text)", "- PW=p@ss!w0rd"},
+		{"a.yaml", "- PW=secret(A | json)", ordinary, "| text", "- PW=secret(A | text)", "- PW=p@ss!w0rd"},
+		{"a.yaml", "a: Bearer secret(A | sh)", "x", "| text", "a: Bearer secret(A | text)", "a: Bearer x"},
+		{"a.yaml", "a: |\n  pw=secret(A | yaml)", "x", "| text", "a: |\n  pw=secret(A | text)", "a: |\n  pw=x"},
+		{"a.yaml", "- PW=secret(A | xml)", "&", "| text", "- PW=secret(A | text)", "- PW=&"},
+		{"a.yaml", "a: pg://u:secret(A | yaml)@h", "@", "| urlencode", "a: pg://u:secret(A | urlencode)@h", "a: pg://u:%40@h"},
+		{"a.yaml", "a: jdbc:x://secret(A)", "h:1", "| text", "a: jdbc:x://secret(A | text)", "a: jdbc:x://h:1"},
+		{"a.yaml", "run: login secret(A)", "a;b", "| sh", "run: login secret(A | sh)", "run: login 'a;b'"},
+		{"a.yaml", "a: login secret(A)", "a;b", "| sh", "a: login secret(A | sh)", "a: login 'a;b'"},
+		{"a.yaml", "a: h=1;p=secret(A)", "a;b", "store the whole string", "a: secret(A)", `a: "a;b"`},
+		{"a.yaml", "a: {{ b }} c\nd:\n- PW=secret(A | yaml)", "x", "a whole value", "a: {{ b }} c\nd:\n  PW: secret(A | yaml)", "a: {{ b }} c\nd:\n  PW: \"x\""},
+		{"a.yaml", "a: {{ b }} c\nd: secret(A)", "x y", "| yaml", "a: {{ b }} c\nd: secret(A | yaml)", "a: {{ b }} c\nd: \"x y\""},
+		{"-", "a: {{ b }} c\nd:\n- PW=secret(A | yaml)", "x", "a whole value", "a: {{ b }} c\nd:\n  PW: secret(A | yaml)", "a: {{ b }} c\nd:\n  PW: \"x\""},
+		{"compose.yaml", "a: b: c\nd: secret(A | yaml)", "$x", "mend the file", "d: secret(A | yaml)", `d: "$$x"`},
+		{"a.toml", "a = {{ b }}\nc = \"secret(A)\"", `"`, "| toml", "a = {{ b }}\nc = secret(A | toml)", "a = {{ b }}\nc = \"\\\"\""},
+		{"a.yaml", "a.yaml: |\n  - P=secret(A)", "a #b", "in double quotes", "a.yaml: |\n  - \"P=secret(A)\"", "a.yaml: |\n  - \"P=a #b\""},
+		{"a.yaml", "secret(A): 1", strings.Repeat("a", 2000), "would read as something else", `a: "secret(A)"`, `a: "` + strings.Repeat("a", 2000) + `"`},
+		{"compose.yaml", "a: ${A:-secret(A | text)}", "}", "write the reference alone", "a: secret(A | text)", `a: "}"`},
+		{"application.yml", "a: ${A:secret(A | text)}", "}", "write the reference alone", "a: secret(A | text)", `a: "}"`},
+
+		{"a.json", `{"a": "secret(A)"}`, "${B}", "| text", `{"a": "secret(A | text)"}`, `{"a": "${B}"}`},
+		{"a.json", `{"a": secret(A | json)}`, "\xff", "| b64", `{"a": secret(A | b64)}`, `{"a": "/w=="}`},
+		{"a.xml", "<a>secret(A | xml)</a>", "\x01", "| b64", "<a>secret(A | b64)</a>", "<a>AQ==</a>"},
+		{"a.xml", "<a>secret(A | json)</a>", "x", "| text", "<a>secret(A | text)</a>", "<a>x</a>"},
+
+		{"a.ini", "a=secret(A | sh)", "it's", "| mysql", "a=secret(A | mysql)", `a="it's"`},
+		{"a.ini", "a=secret(A)", "a|b", "| php", "a=secret(A | php)", `a="a|b"`},
+		{"a.ini", "a=secret(A)", "a;b", "| git", "a=secret(A | git)", `a="a;b"`},
+		{"a.ini", "a=secret(A)", "5%", "| configparser", "a=secret(A | configparser)", "a=5%%"},
+		{"a.ini", "a=secret(A)", "a#b", "| goini", "a=secret(A | goini)", `a="""a#b"""`},
+		{"a.ini", "a=secret(A)", "a#%", "| text", "a=secret(A | text)", "a=a#%"},
+		{"a.ini", "a=secret(A | text)", "a\nb", "| b64", "a=secret(A | b64)", "a=YQpi"},
+		{"my.cnf", `a=b\c secret(A | text)`, "#", `put that whole string in "`, `a="b\c secret(A | text)"`, `a="b\c #"`},
+
+		{"a.sh", "a=`b secret(A)`", `\`, "assign it to a variable", "v=secret(A); a=`b \"$v\"`", "v='\\'; a=`b \"$v\"`"},
+		{"a.sh", "a=$((secret(A)))", "b[$(c)]", "assign it to a variable", "v=secret(A)", "v='b[$(c)]'"},
+		{"a.sh", "cat <<E\nsecret(A)\nE\n", "a\nE\nb", "assign it to a variable", "v=secret(A); cat <<E\n$v\nE\n", "v='a\nE\nb'; cat <<E\n$v\nE\n"},
+		{"a.sh", "cat <<-E\n\tsecret(A)\n\tE\n", "\ta", "assign it to a variable", "v=secret(A)", "v='\ta'"},
+		{"a.sh", "cat <<E\npw=secret(A | sh)\nE\n", "$", "| text", "cat <<E\npw=secret(A | text)\nE\n", "cat <<E\npw=\\$\nE\n"},
 	} {
-		if got, fault := rendered(c.name, c.text, c.value); !strings.Contains(fault, c.want) {
-			t.Errorf("%q with %q is %q, with the fault %q; want %q", c.text, c.value, got, fault, c.want)
+		if got, fault := rendered(c.name, c.text, c.value); !strings.Contains(fault, c.advice) {
+			t.Errorf("%q with %q is %q, with the fault %q; want %q", c.text, c.value, got, fault, c.advice)
+		}
+		if got, fault := rendered(c.name, c.changed, c.value); got != c.want {
+			t.Errorf("%q with %q is %q, want %q: %s", c.changed, c.value, got, c.want, fault)
 		}
 	}
 }
 
-// TestReadersGetTheValue has parsers and a real shell read what each filter writes.
-func TestReadersGetTheValue(t *testing.T) {
-	readers := map[string]func([]byte, any) error{
-		"secret(A | json)":       json.Unmarshal,
-		"secret(A | yaml)":       yaml.Unmarshal,
-		"<a>secret(A | xml)</a>": xml.Unmarshal,
-		"printf %s secret(A | sh)": func(script []byte, into any) error {
-			out, err := exec.Command("sh", "-c", string(script)).Output()
-			*into.(*string) = string(out)
-			return err
-		},
-	}
-	for _, value := range []string{"", "null", "0123", ` '"\ `, "$HOME `true` $(true)", "a: b #c\n\td\n", "<&]]>", "é\u2028😀", "a\r\nb", "a\\\nb"} {
-		for text, read := range readers {
-			var got string
-			out, fault := rendered("file", text, value)
-			if err := read([]byte(out), &got); err != nil || fault != "" || got != value {
-				t.Errorf("%s gives %q for %q: %s %v", text, got, value, fault, err)
-			}
+// TestRefused has what no change of a filter mends.
+func TestRefused(t *testing.T) {
+	for _, c := range []struct{ name, text, value, want string }{
+		{"nginx.conf", `a "secret(A)";`, "$host", "break out"},
+		{"nginx.conf", `a "b"secret(A)"c";`, "x;y", "break out"},
+		{"a.conf", "h://h/secret(A | urlencode)", "..", "store another"},
+		{"a.conf", "secret(A | file)", "x", "only under dsvctl run"},
+		{"a.conf", marker(0) + " secret(A)", "x", "reserves"},
+		{"a.yaml", strings.Repeat("- secret(A)\n", dotenv.MaxSecret+1), "x", "split it"},
+		{"application.properties", "a=secret(A | properties)", "${b}", "Spring expands"},
+		{"a.yaml", "spring: {a: secret(A | yaml)}", "#{b}", "Spring expands"},
+		{"a.sh", "a=secret(A) " + strings.Repeat("$(", 100_000), "x", "nested too deeply"},
+		{"a.sh", "a=secret(A)" + strings.Repeat("&&a", 20_000), "x", "nested too deeply"},
+	} {
+		if got, fault := rendered(c.name, c.text, c.value); !strings.Contains(fault, c.want) {
+			t.Errorf("%.50q with %q is %.50q, with the fault %q; want %q", c.text, c.value, got, fault, c.want)
 		}
 	}
+}
+
+func TestWarnings(t *testing.T) {
+	template, _ := Parse([]byte("a = secret(A | json)\nb = get_secret(A)\nc = \\nsecret(A)\n"), "a.ini")
+	got := template.Warnings()
+	if len(got) != 2 || got[0].Line != 2 || got[1].Line != 1 || !strings.Contains(got[1].Detail, "| configparser") {
+		t.Errorf("the warnings are %+v", got)
+	}
+}
+
+func TestXMLStaysInUTF16(t *testing.T) {
+	const declaration = `<?xml version="1.0" encoding="UTF-16"?>`
+	for _, unit := range []string{"%c\x00", "\x00%c"} {
+		encode := func(text string) (out string) {
+			for _, c := range text {
+				out += fmt.Sprintf(unit, c)
+			}
+			return out
+		}
+		got, fault := rendered("a", encode(declaration+"<a>secret(A)</a>"), "é")
+		if want := encode(declaration + "<a>&#xE9;</a>"); len(got) < 2 || got[2:] != want || !textfile.IsUTF16([]byte(got)) {
+			t.Errorf("got %q, want %q: %s", got, want, fault)
+		}
+	}
+}
+
+// FuzzTemplate looks for a panic, a marker in the result, and a part of the value in a fault.
+func FuzzTemplate(f *testing.F) {
+	dialects := []dialect{yamlDialect, composeDialect, jsonDialect, tomlDialect, xmlDialect, propertiesDialect, shellDialect, mysqlDialect, phpDialect}
+	for i, d := range dialects {
+		for _, s := range d.spots {
+			f.Add(uint8(i), strings.ReplaceAll(s.text, "REF", "secret(A | text)"), "a'\"\n$ #")
+		}
+	}
+	f.Fuzz(func(t *testing.T, kind uint8, text, value string) {
+		const tell = "Zq9"
+		got, fault := rendered(dialects[int(kind)%len(dialects)].file, text, value+tell)
+		if hasMarker(got) && !hasMarker(value) || strings.Contains(fault, tell) && !strings.Contains(text, tell) {
+			t.Errorf("%q with %q is %q, with the fault %q", text, value, got, fault)
+		}
+	})
 }

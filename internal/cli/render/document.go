@@ -1,0 +1,214 @@
+package render
+
+import (
+	"errors"
+	"slices"
+	"sort"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+// document is a template, or the content of one of its strings, with a marker for each reference.
+type document struct {
+	text   string
+	places []place
+	hints  hints
+	nested bool
+
+	language *language // nil if no parser reads the text
+	outline  string
+	fields   []*field
+}
+
+// maxNesting bounds the documents inside documents, each of which is parsed again.
+const maxNesting = 4
+
+// parse finds the document's language and its fields.
+func (d *document) parse(h hints, refs []dotenv.Ref, depth int) error {
+	d.hints, d.nested = h, depth > 0
+	told, suggested := h.candidates(d.text)
+	for _, l := range slices.Concat(told, suggested) {
+		s := scan{text: d.text}
+		err := l.scan(&s, h)
+		if errors.Is(err, errTooDeep) {
+			return err
+		}
+		if err == nil {
+			d.language, d.outline = l, s.outline.String()
+			return d.adopt(s.fields, slices.Contains(told, l), refs, depth)
+		}
+	}
+	return nil
+}
+
+// adopt gives the fields their references, and parses what they hold.
+func (d *document) adopt(fields []*field, told bool, refs []dotenv.Ref, depth int) error {
+	hasFilter := func(p place) bool { return slices.Contains(d.language.filters, p.Filter) }
+	for _, f := range fields {
+		f.places = placesOf(f.text, refs)
+		// Nearly any text parses as a script, so | sh vouches for its own word only.
+		unproven := d.language == &shellLanguage && !told && !slices.ContainsFunc(f.places, hasFilter)
+		if unproven || len(f.places) == 0 {
+			continue
+		}
+		d.fields = append(d.fields, f)
+		if h, ok := f.innerHints(d.language); ok && depth < maxNesting {
+			inner := &document{text: f.text, places: f.places}
+			if err := inner.parse(h, refs, depth+1); err != nil {
+				return err
+			}
+			if len(inner.fields) > 0 {
+				f.inner = inner
+			}
+		}
+	}
+	return nil
+}
+
+func (d *document) warnings() (all []dsv.Fault) {
+	for _, f := range d.fields {
+		if f.inner != nil {
+			all = append(all, f.inner.warnings()...)
+		}
+		for _, p := range f.places {
+			if f.quotesWarning != "" && p.addsQuotes() {
+				all = append(all, p.fault(f.quotesWarning))
+			}
+		}
+	}
+	return all
+}
+
+// filling is what one reference of a document becomes.
+type filling struct {
+	place
+	value   string // of the secret, after | b64 and | urlencode
+	meant   string // what the document's parser is to read there
+	written string // what stands there for that
+
+	quoted    string   // what the filter makes of the value, if this parser is the one to remove its quotes
+	usual     bool     // the place takes meant without an escape
+	unchecked bool     // it is left out when the result is parsed again
+	rewrite   *rewrite // of the whole field, which then has no use for written
+}
+
+// rewrite replaces a span of a document, for a value that needs other quotes than the template has.
+type rewrite struct {
+	from, to int
+	text     string
+}
+
+// filtered returns the value as its filter writes it.
+func (f *filling) filtered() string {
+	if f.isEncoded() {
+		return f.value
+	}
+	out, _ := f.Filter.Apply([]byte(f.value)) // Values has refused what the filter cannot hold.
+	return string(out)
+}
+
+// fillings are in the order of their references.
+type fillings []*filling
+
+// of returns the filling of the reference with that index, or nil.
+func (all fillings) of(index int) *filling {
+	if i, ok := slices.BinarySearchFunc(all, index, func(f *filling, index int) int { return f.index - index }); ok {
+		return all[i]
+	}
+	return nil
+}
+
+// in returns a text with what part gives for each of these fillings. The markers of others stay.
+func (all fillings) in(text string, part func(*filling) string) string {
+	return substitute(text, func(index int) string {
+		if f := all.of(index); f != nil {
+			return part(f)
+		}
+		return marker(index)
+	})
+}
+
+func meant(f *filling) string   { return f.meant }
+func written(f *filling) string { return f.written }
+
+// fill decides what each reference becomes. values has those of the whole template.
+func (d *document) fill(values []string) (all fillings, faults []dsv.Fault) {
+	for _, p := range d.places {
+		all = append(all, &filling{place: p, value: values[p.index]})
+	}
+	inField := make(map[*filling]bool, len(all))
+	for _, f := range d.fields {
+		own := lists.Map(f.places, func(p place) *filling { return all.of(p.index) })
+		if slices.ContainsFunc(own, func(x *filling) bool { return x == nil || inField[x] }) {
+			continue // Escapes of the template have spelled a marker.
+		}
+		for _, x := range own {
+			inField[x] = true
+		}
+		faults = append(faults, f.fill(d, own, values)...)
+	}
+	for _, x := range all {
+		if inField[x] {
+			continue
+		}
+		if detail := d.fillUnparsed(x); detail != "" {
+			faults = append(faults, x.fault(detail))
+		}
+	}
+	if len(faults) > 0 {
+		return nil, faults
+	}
+	return all, d.verify(all)
+}
+
+// with returns the text with the chosen fillings, and the markers of the others.
+func (d *document) with(all fillings, chosen func(*filling) bool) string {
+	var out strings.Builder
+	done := 0
+	for _, f := range all {
+		if f.at < done || !chosen(f) {
+			continue
+		}
+		r := rewrite{f.at, f.at + markerSize, f.written}
+		if f.rewrite != nil {
+			r = *f.rewrite
+		}
+		out.WriteString(d.text[done:r.from])
+		out.WriteString(r.text)
+		done = r.to
+	}
+	return out.String() + d.text[done:]
+}
+
+// verify parses the result, whose outline must differ from the template's in nothing but the values.
+// It returns a fault for the first reference that breaks this.
+func (d *document) verify(all fillings) []dsv.Fault {
+	if d.outline == "" {
+		return nil
+	}
+	brokenUpTo := func(last int) bool {
+		chosen := func(f *filling) bool {
+			if f.rewrite != nil {
+				return f.rewrite.from <= all[last].at
+			}
+			return !f.unchecked && f.at <= all[last].at
+		}
+		expected := all.in(d.outline, func(f *filling) string {
+			if chosen(f) {
+				return f.meant
+			}
+			return marker(f.index)
+		})
+		s := scan{text: d.with(all, chosen)}
+		return d.language.scan(&s, d.hints) != nil || s.outline.String() != asUTF8(expected)
+	}
+	last := len(all) - 1
+	if last < 0 || !brokenUpTo(last) {
+		return nil
+	}
+	return []dsv.Fault{all[sort.Search(last, brokenUpTo)].fault("has a value that " + d.language.name +
+		" would read as something else here: make the reference a string of its own, in double quotes")}
+}

@@ -1,0 +1,251 @@
+package render
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lazy"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+// field is one string that the reading program gets, with a reference in it.
+type field struct {
+	text    string // decoded, with markers
+	name    string // its key, or the file that it is written to
+	block   bool   // it is written as lines, like a here-document
+	command command
+
+	// bare reports whether the reference with that index stands outside quotes, where the parser removes those of a filter.
+	bare func(index int) bool
+
+	// expands matches what some readers of this language expand. A filter vouches that this one does not.
+	expands         *regexp.Regexp
+	spring, compose bool // The reader is known to expand ${NAME}.
+
+	// write sets written or rewrite for what is meant. It returns why it cannot, or "".
+	write func(fillings) string
+
+	isComment     bool
+	closer        string // of a comment that does not end with its line
+	quotesWarning string // for a filter whose quotes only some readers remove
+
+	places []place   // in text
+	inner  *document // that text is, if any
+}
+
+// command says how sure it is that a field is a line for a shell.
+type command int
+
+const (
+	noCommand command = iota
+	likelyCommand
+	knownCommand
+)
+
+func comment(text, closer string) *field { return &field{text: text, isComment: true, closer: closer} }
+
+// What readers expand after parsing. Programs that read YAML and TOML often do so with any variable of a shell.
+var (
+	anyVariable    = regexp.MustCompile(`\$|\{[{%]|<%`)
+	bracedVariable = regexp.MustCompile(`[$#]\{|\{\{`)
+	springVariable = regexp.MustCompile(`(?s)[$#]\{.*\}`)
+	openDefault    = regexp.MustCompile(`\$\{[^}]*$`)
+	springFiles    = regexp.MustCompile(`^(application|bootstrap)(-[\w-]+)?\.(ya?ml|properties)(\.|$)`)
+)
+
+func (f *field) isWhole() bool { return len(strings.TrimSpace(f.text)) == markerSize }
+
+// isBare reports whether the parser would remove quotes around that reference.
+func (f *field) isBare(p place) bool { return f.bare != nil && f.bare(p.index) }
+
+// bareIfWhole is field.bare for a string without quotes, in a language whose quotes enclose whole values only.
+func bareIfWhole(text string) func(int) bool {
+	return func(int) bool { return len(text) == markerSize }
+}
+
+var authScheme = regexp.MustCompile(`(?i)\b(bearer|basic|token) $`)
+
+// innerHints returns what tells the language of the field's text. It is not ok if that is no document.
+func (f *field) innerHints(outer *language) (h hints, ok bool) {
+	quotedHere := func(p place) bool { return p.addsQuotes() && f.isBare(p) }
+	if f.isComment || f.isWhole() || slices.ContainsFunc(f.places, quotedHere) {
+		return h, false
+	}
+	h = hintsOf(f.places)
+	if f.command == knownCommand || f.command == likelyCommand && slices.ContainsFunc(f.places, place.addsQuotes) {
+		h.names = []string{".sh"}
+		return h, true
+	}
+	if f.block {
+		h.names = hintsOf(nil, f.name).names
+	}
+	hasWords := strings.ContainsAny(f.text, " \t") && !authScheme.MatchString(f.places[0].before)
+	h.filters = slices.DeleteFunc(h.filters, func(filter dotenv.Filter) bool {
+		switch filter {
+		case dotenv.JSON, dotenv.XML:
+			return false
+		case dotenv.Shell:
+			return outer == &shellLanguage || !f.block && !hasWords
+		}
+		return !f.block || filter == dotenv.Compose
+	})
+	return h, true
+}
+
+// fill decides what the field's references become. own has their fillings in d.
+func (f *field) fill(d *document, own fillings, values []string) (faults []dsv.Fault) {
+	var inner fillings
+	if f.inner != nil {
+		if inner, faults = f.inner.fill(values); len(faults) > 0 {
+			return faults
+		}
+	}
+	var checked fillings
+	for i, x := range own {
+		var detail string
+		switch {
+		case f.isComment:
+			detail = fillComment(x, f.closer)
+		case x.Filter == dotenv.Raw:
+			x.written, x.unchecked = x.value, true
+		default:
+			checked = append(checked, x)
+			if inner != nil {
+				x.meant = inner[i].written
+			} else {
+				detail = f.mean(x, f.places[i], d.language)
+			}
+			x.usual = x.takes(x.meant)
+			if detail == "" {
+				detail = f.expanded(x, f.places[i], d.language)
+			}
+		}
+		if detail != "" {
+			faults = append(faults, x.fault(detail))
+		}
+	}
+	if len(faults) > 0 || len(checked) == 0 {
+		return faults
+	}
+	detail := f.write(checked)
+	if detail == "" && checked[0].rewrite != nil && (d.nested || len(checked) < len(own)) {
+		detail = "has a value that needs other quotes than its string has: put that whole string in double quotes"
+	}
+	if detail != "" {
+		culprit := max(0, slices.IndexFunc(checked, func(x *filling) bool { return !x.usual }))
+		return []dsv.Fault{checked[culprit].fault(detail)}
+	}
+	return nil
+}
+
+// mean sets what the parser of language l is to read for a reference that stands at p in the field's text.
+// It returns why it cannot, or "".
+func (f *field) mean(x *filling, p place, l *language) string {
+	x.meant = x.value
+	isOwn := slices.Contains(l.filters, p.Filter)
+	switch {
+	case p.Encoded, p.Filter == dotenv.Text:
+		return ""
+	case p.Filter == dotenv.Base64 && !p.isWord() && !x.isWord():
+		return joinedBase64
+	case p.Filter == dotenv.Base64:
+		return ""
+	case p.Filter == "":
+		return f.misfit(x, p)
+	case p.addsQuotes() && f.isBare(p):
+		x.quoted = x.filtered()
+		return ""
+	case f.innerReads(p, isOwn):
+		x.meant = x.filtered()
+		if p.addsQuotes() && p.quote != 0 {
+			return notInQuotes
+		}
+		return ""
+	case p.addsQuotes() && (!isOwn || f.block && !f.isWhole()):
+		return quotesStay
+	case !isOwn && !f.isWhole() && !p.takes(x.value) && (p.Filter != dotenv.XML || x.filtered() != x.value):
+		return "has a filter of another language than " + l.name + ": use | text"
+	case p.Filter != dotenv.XML && inURL(p) && !isUnreserved(x.value):
+		return needsURLEncode
+	}
+	return ""
+}
+
+var (
+	opensArgument = regexp.MustCompile(`(\s=\s+|["']:\s*|[(\[]\s*|["'],\s*)$`)
+	opensValue    = regexp.MustCompile(`([:=]\s+|\bexport \w+=)$`)
+)
+
+// innerReads reports whether the text around p is in a language that decodes what the filter writes, although no
+// parser has read it. isOwn says that the filter is of the outer language, and so may be meant for that.
+func (f *field) innerReads(p place, isOwn bool) bool {
+	switch {
+	case f.isWhole():
+		return false
+	case p.Filter == dotenv.XML:
+		return !isOwn && strings.ContainsAny(p.before+p.after, "<>")
+	case !p.addsQuotes():
+		return false
+	case f.block:
+		return !isOwn || opensValue.MatchString(p.before) || strings.Contains(f.name, ".env") && isAssignment(p.before)
+	}
+	return !isOwn && opensArgument.MatchString(p.before)
+}
+
+var (
+	urlBefore    = regexp.MustCompile(`(\w://[^\s;"']*|[?&][\w.-]+=)$`)
+	assignment   = regexp.MustCompile(`^[\w.-]+=$`)
+	isAssignment = assignment.MatchString
+	isUnreserved = regexp.MustCompile(`^[\w.~-]*$`).MatchString
+
+	// A mild value has nothing that a shell or a list takes for syntax.
+	mild = lazy.Regexp(`^[\pL\pN_/+][\pL\pN_./+=:@!~^-]*$`)
+)
+
+const needsURLEncode = "is a part of a URL, in which some of its characters mean something: use | urlencode, " +
+	"or | text if the program does not decode that part"
+
+func inURL(p place) bool { return urlBefore.MatchString(p.before) }
+
+// misfit says why a value without a filter could change the rest of the field's text, or returns "".
+// That text may be a URL, a command or a connection string, whose syntax is unknown.
+func (f *field) misfit(x *filling, p place) string {
+	around := p.before + p.after
+	isAll := len(strings.TrimSuffix(f.text, "\n")) == len(around)+markerSize
+	sharesPunctuation := func(r rune) bool { return strings.ContainsRune("/+=:@!~^", r) && strings.ContainsRune(around, r) }
+	switch {
+	case f.isWhole(), x.takes(x.value):
+		return ""
+	case inURL(p):
+		return needsURLEncode
+	case p.takes(x.value), mild().MatchString(x.value) && !strings.ContainsFunc(x.value, sharesPunctuation):
+		return ""
+	case f.command != noCommand:
+		return "is a part of a command, which its value could change: use | sh, or | text if no shell reads it"
+	case isAll && (isUnreserved(around) || p.after == "" && isAssignment(p.before)):
+		return ""
+	case isAll && p.after == "" && authScheme.MatchString(p.before) && isOneLine(x.value):
+		return ""
+	}
+	return "is a part of a longer string, in which its value could mean something: use | text if the program " +
+		"takes that string literally, or | sh if it is a command. Otherwise store the whole string as one secret"
+}
+
+// expanded says why the reading program may expand the value after parsing, or returns "".
+func (f *field) expanded(x *filling, p place, l *language) string {
+	switch {
+	case (f.spring || f.compose) && openDefault.MatchString(p.before) && strings.ContainsAny(x.meant, "${}\n"):
+		return "is the default of a variable, which cannot hold its value: write the reference alone"
+	case f.spring && springVariable.MatchString(x.meant):
+		return "has a value with ${...} or #{...}, which Spring expands, and has no escape for in all its versions: store another value"
+	case f.spring, f.expands == nil, x.Filter != "", !f.expands.MatchString(x.value):
+		return ""
+	}
+	advice := "has a value with $ or braces, which some programs expand: use | text if yours does not"
+	if l == &yamlLanguage {
+		advice += ", or | compose for Docker Compose"
+	}
+	return advice
+}
