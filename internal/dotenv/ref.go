@@ -3,6 +3,7 @@ package dotenv
 import (
 	"bytes"
 	"errors"
+	"math"
 	"net/url"
 	"regexp"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	spelling "github.com/dsvault/dsv/internal/base/parse"
 )
 
 // Kind says what a reference asks for.
@@ -225,7 +227,7 @@ func parseRef(kind Kind, inner string) (Ref, error) {
 
 func (r *Ref) setWhen(when string) error {
 	number, back := strings.CutPrefix(when, "-")
-	if n, err := strconv.ParseUint(number, 10, 63); err == nil && number[0] != '0' {
+	if n, err := spelling.Uint(number, 1, math.MaxInt64); err == nil && number[0] != '+' { // +1 would look like the next version.
 		if back {
 			r.Back = n
 		} else {
@@ -233,9 +235,9 @@ func (r *Ref) setWhen(when string) error {
 		}
 		return nil
 	}
-	t, err := time.Parse(time.RFC3339Nano, when)
+	t, err := spelling.Timestamp(when)
 	switch {
-	case err != nil || t.IsZero():
+	case err != nil:
 		return errors.New("after @ comes a version from 1, -1 for the one before, or a time like 2026-01-31T00:00:00Z")
 	case t.Nanosecond()%1000 != 0:
 		return errors.New("times have microseconds at most")

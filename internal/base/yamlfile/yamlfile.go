@@ -73,6 +73,9 @@ func Document(text []byte) (*yaml.Node, error) {
 // Documents returns the root of each document that is not empty. The caller limits the size of the text. A walk
 // that follows aliases ends, and stays in proportion to the text. The error is an *Error.
 func Documents(text []byte) ([]*yaml.Node, error) {
+	if line := deepLine(text); line > 0 {
+		return nil, &Error{Line: line, Cause: tooDeep}
+	}
 	text = asVersion11(text)
 	source := &lineReader{text: text}
 	roots, err := parseAll(source)

@@ -126,6 +126,25 @@ func TestFaultsOfALongText(t *testing.T) {
 	}
 }
 
+func TestDepthIsFoundBeforeParsing(t *testing.T) {
+	brackets := strings.Repeat("[", 2*maxDepth)
+	for _, deep := range []string{"b: " + brackets, strings.Repeat("- ", 2*maxDepth), strings.Repeat("{b: ", 2*maxDepth)} {
+		if line := deepLine([]byte("a: |\n  it's\nc: 'd'\n" + deep)); line != 4 {
+			t.Errorf("%.20q is found in line %d", deep, line)
+		}
+	}
+	for _, text := range []string{"a: 'X'", "a: bX", "# X", "a: |\n\n  X", "a: \"b\n  X\"", "a: \"b\\\"\n  X\""} {
+		if _, err := Documents([]byte(strings.Replace(text, "X", brackets, 1))); err != nil {
+			t.Errorf("%q gives %v", text, err)
+		}
+	}
+	for _, deep := range []string{strings.Repeat("[\n", 2*maxDepth) + strings.Repeat("]", 2*maxDepth), strings.Repeat("[\n", 20*maxDepth)} {
+		if _, err := Documents([]byte(deep)); err == nil || !strings.Contains(err.Error(), tooDeep) {
+			t.Errorf("a list a line gives %v", err)
+		}
+	}
+}
+
 func FuzzUnmarshal(f *testing.F) {
 	f.Add(sampleText)
 	for text := range faults {

@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"time"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
+	spelling "github.com/dsvault/dsv/internal/base/parse"
+	"github.com/dsvault/dsv/internal/base/yamlfile"
 )
 
 // attributesTag marks a YAML list of a value and its attributes:
@@ -94,9 +95,9 @@ func readAttributes(object *yaml.Node) (with Attributes, ok bool) {
 		Due     string
 		TTL     uint32 `yaml:"ttl_seconds"`
 		Labels  map[string]string
-		Unknown map[string]yaml.Node `yaml:",inline"`
 	}
-	if object.Decode(&given) != nil || len(given.Unknown) > 0 || given.TTL > 0 && given.Expires == "" {
+	d := yamlfile.Decoder{SkipNull: true}
+	if d.Decode(object, &given) != nil || given.TTL > 0 && given.Expires == "" {
 		return with, false
 	}
 	with.JSON = given.JSON
@@ -105,7 +106,7 @@ func readAttributes(object *yaml.Node) (with Attributes, ok bool) {
 		if text == "" {
 			continue
 		}
-		at, err := time.Parse(time.RFC3339, text)
+		at, err := spelling.Timestamp(text)
 		if err != nil {
 			return with, false
 		}

@@ -15,7 +15,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -102,7 +101,7 @@ func FromEnv(c Config) (*Client, error) {
 	}
 	trust := &tls.Config{}
 	if file := env("CACERT"); file != "" {
-		text, _ := os.ReadFile(file)
+		text, _ := textfile.Read(file)
 		trust.RootCAs = x509.NewCertPool()
 		if file == c.OwnCA && !ours(family+"ADDR") {
 			c.Note("note: %sCACERT names the authority of DSV, as dsvnode dev exports it: unset it if Vault has another", family)
