@@ -41,6 +41,10 @@ func (m *Machine) setItem(s *metapb.Setting) bool {
 	if strings.Contains(item.Name, ":") && m.config.Level < 6 {
 		return false
 	}
+	isPattern := func(r *metapb.Role_Rule) bool { return r.Prefix == "/" || strings.ContainsAny(r.Prefix, ":*{ ") }
+	if slices.ContainsFunc(item.GetRole().GetRules(), isPattern) && m.config.Level < 6 {
+		return false
+	}
 	path := auth.ItemPath(item)
 	if s.Id[:8] != hex.EncodeToString(sum([]byte(path))[:4]) || m.itemID(s.Type, path) != old.GetId() {
 		return false

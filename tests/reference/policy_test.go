@@ -42,7 +42,8 @@ func (a *author) policySetting(now *auth.Policy) (*auth.Setting, error) {
 	case item.ID != "" && a.odds(3):
 		return auth.Deletion(settingType, item.ID), nil
 	case settingType == auth.RoleType:
-		return auth.RoleSetting(dsv.Role{PolicyItem: item, Rules: []dsv.Rule{{Prefix: name(), Verbs: []string{"read"}}}})
+		prefix := name() + pick(a, "", "", "", "", "", ":K", "/*", "/{team}", " except */prod")
+		return auth.RoleSetting(dsv.Role{PolicyItem: item, Rules: []dsv.Rule{{Prefix: prefix, Verbs: []string{"read"}}}})
 	case settingType == auth.IssuerType:
 		return auth.IssuerSetting(dsv.Issuer{PolicyItem: item, Kind: dsv.IssuerJWT, Issuer: name(), Keys: "{}"})
 	case settingType == auth.BindingType:
@@ -59,7 +60,7 @@ func (a *author) policySetting(now *auth.Policy) (*auth.Setting, error) {
 // A node has the digest of the reference after each change of the policy, also after wrong and replayed ones.
 func TestRandomPolicy(t *testing.T) { testRandomPolicy(t, meta.Level, 16) }
 
-// Logouts, variables and several roles are void there.
+// Logouts, patterns, variables and several roles are void there.
 func TestRandomPolicyOfLevel5(t *testing.T) { testRandomPolicy(t, auth.LogoutLevel-1, 14) }
 
 func testRandomPolicy(t *testing.T, level uint32, outcomes int) {
