@@ -3,7 +3,6 @@ package auth
 import (
 	"iter"
 	"slices"
-	"strings"
 )
 
 // Rule allows verbs on the secrets of a pattern. The zero Rule allows nothing.
@@ -18,25 +17,17 @@ type RuleSet struct {
 	Role, RoleID string // "" for a token's own prefixes
 
 	rules  []Rule
-	index  map[glob][]int // the rules by their anchors, or nil to try all
-	verbs  Verb           // those that count
+	index  *ruleIndex // or nil to try all
+	verbs  Verb       // those that count
 	values map[string]string
 }
 
 // NewRuleSet returns the set of some rules, which nobody may change afterwards.
 func NewRuleSet(rules ...Rule) RuleSet { return RuleSet{rules: rules, verbs: AllVerbs} }
 
-// indexed returns s with an index, so that a decision about a secret tries only the rules along its path.
+// indexed returns s with an index, which pays if the set serves many requests.
 func (s RuleSet) indexed() RuleSet {
-	s.index = map[glob][]int{}
-	for i, r := range s.rules {
-		base := r.Pattern.base
-		anchor := glob{ns: base.root()}
-		if !strings.ContainsAny(base.ns+base.key, "*{") {
-			anchor = base
-		}
-		s.index[anchor] = append(s.index[anchor], i)
-	}
+	s.index = newRuleIndex(s.rules)
 	return s
 }
 
@@ -84,22 +75,8 @@ func (s *RuleSet) verbsOn(secret glob) Verb {
 		}
 		return verbs
 	}
-	for anchor := secret; ; anchor = anchor.parent() {
-		for _, i := range s.index[anchor] {
-			try(i)
-		}
-		if anchor == (glob{}) {
-			return verbs
-		}
-	}
-}
-
-// parent returns the namespace of a secret, or the one above a namespace.
-func (g glob) parent() glob {
-	if g.key != "" {
-		return glob{ns: g.ns}
-	}
-	return glob{ns: g.ns[:max(strings.LastIndexByte(g.ns, '/'), 0)]}
+	s.index.visit(secret, try)
+	return verbs
 }
 
 // maxPatches bounds the work of coverAll: a second pattern may cover an exception of the first, and a third one of the second.

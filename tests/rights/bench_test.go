@@ -2,6 +2,7 @@ package rights
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -33,9 +34,9 @@ func benchRules(role int) []dsv.Rule {
 // BenchmarkManyRules reads from five real nodes, in turns with one rule and with 16 roles of 64 rules. It reports the
 // medians of the second's rate over the first's, by the clock and by the nodes' processor time.
 func BenchmarkManyRules(b *testing.B) {
-	const clients, readsEach = 16, 100
+	const clients, readsEach = 16, 25
 	ctx := b.Context()
-	c := crypt.Must(processes.Start(ctx, processes.Options{Dir: b.TempDir(), Partitions: 2}))
+	c := crypt.Must(processes.Start(ctx, processes.Options{Dir: b.TempDir(), Bin: os.Getenv("DSV_TEST_BIN"), Partitions: 2}))
 	defer c.Close()
 	owner := crypt.Must(c.Client())
 	defer owner.Close()
