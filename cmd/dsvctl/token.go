@@ -214,6 +214,9 @@ func (a *app) administer(ctx context.Context, c *client.Client, s *auth.Setting,
 		if len(done.Missing) > 0 {
 			a.note("these nodes have not applied it, and go by the old tokens until they do, also by one that is revoked; dsvctl status says why: %v", done.Missing)
 		}
+		if e, ok := errors.AsType[*dsv.Error](err); ok && e.Kind == dsv.KindInvalid && e.Field != "" { // It was parsed here before.
+			e.Detail += " (a node of an older release refuses what it does not know yet: upgrade all nodes, then run dsvctl log upgrade)"
+		}
 		if !again || dsv.KindOf(err) != dsv.KindDenied {
 			return err
 		}

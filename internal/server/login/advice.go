@@ -29,7 +29,8 @@ func adviceFor(binding *auth.Binding, e *auth.ClaimError, t *jwt.Token) string {
 	case missing:
 		return "have the issuer send it, or change the binding"
 	case slices.ContainsFunc(binding.Conditions, mindsCase):
-		return "the binding was stored before level 6, and minds the letter case of the domain until dsvctl binding update"
+		return "a binding that was stored before level 6 minds the letter case of the domain: " +
+			"run dsvctl log upgrade if that is still due, and then dsvctl binding update"
 	}
 	return "dsvctl binding show " + binding.Path() + " tells an administrator what it accepts"
 }
