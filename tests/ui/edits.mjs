@@ -121,3 +121,23 @@ test("a change of labels makes no version", async (t) => {
   await see(page, "tier=2");
   assert.equal((await get("edits", "labeled")).version, 1);
 });
+
+test("a time is typed as for a flag, and the filter takes a selector", async (t) => {
+  await put("typed", { WEB: "v" }, { metadata: { labels: { owner: "shop", tier: "1" } } });
+  await put("typed", { OTHER: "v" });
+  const page = await signedIn(t, "secrets?namespace=typed");
+  await see(page, "2 secrets");
+  await type(page, "Filter", "owner=shop,tier notin (2,3)");
+  await see(page, "1 secret");
+  await page.getByRole("link", { name: "WEB" }).click();
+  await click(page, "Edit");
+  await type(page, "Expires (optional)", "01/02/2040");
+  await click(page, "Save");
+  await see(page, "must begin with the year");
+  await type(page, "Expires (optional)", "Jan  2 03:04:05 2040 GMT");
+  await type(page, "Due (optional)", "2 weeks");
+  await screenshot(page, "typed-time", false);
+  await click(page, "Save");
+  await see(page, "Stored version 2");
+  assert.equal(Date.parse((await get("typed", "WEB")).expires), Date.parse("2040-01-02T03:04:05Z"));
+});

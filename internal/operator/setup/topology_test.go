@@ -84,7 +84,7 @@ func TestTopologyFaults(t *testing.T) {
 		{"threshold", "  targets:", "  threshold: 4\n  targets:", "keepers.threshold: 4 must be at most the number of targets (3)"},
 		{"a keeper twice", "{id: k2,", "{id: k1,", `keepers.targets[1].id: "k1" is also keepers.targets[0].id: ids must differ`},
 		{"keepers at one address", "keeper3.", "keeper1.", `keepers.targets[2].address: "keeper1.example.com:8410" is also keepers.targets[0].address: addresses must differ`},
-		{"not yaml", "nodes:\n", "nodes: {\n", "line 3: did not find expected node content: this is not YAML"},
+		{"not yaml", "nodes:\n", "nodes: {\n", "a closing bracket is missing, or a value that begins with a sign lacks quotes"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			text := strings.Replace(goodTopology, c.old, c.new, 1)
