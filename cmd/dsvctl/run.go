@@ -39,9 +39,9 @@ memory, and no other user can read it. dsvctl stays as the parent, and removes
 the file when the program ends.
 
 The new variables replace existing ones, and most programs prefer them to their
-own .env files. The program does not get dsvctl's own DSV_* variables, and
-dsvctl warns if another variable has its token. The program replaces dsvctl, so
-the terminal, signals and exit code are the program's.
+own .env files. The program does not get dsvctl's own DSV_* variables. If
+another variable has the token, there is a warning. The program replaces dsvctl,
+so the terminal, signals and exit code are the program's.
 Signals that were ignored, like SIGPIPE under systemd, may no longer be.
 
 With --watch, dsvctl stays as the parent, and the token needs the verb watch:
