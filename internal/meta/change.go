@@ -195,7 +195,7 @@ func (m *machine) reopen(s *opState, v *versionState, res *metapb.OpResult) erro
 }
 
 // destroy marks versions as destroyed: one number in the secret's row for all of them, or a mark
-// in the row of each that is named. These lose their digests and acknowledgements. If the live
+// in the row of each that is named. These lose their digests, acknowledgements and due dates. If the live
 // version is one of them, its interval ends.
 func (m *machine) destroy(s *opState, res *metapb.OpResult) error {
 	row := s.secret.row
@@ -220,6 +220,7 @@ func (m *machine) destroy(s *opState, res *metapb.OpResult) error {
 		}
 		s.gone = append(s.gone, set)
 		v.row.Destroyed, v.row.Destruction, v.row.Digests, v.row.Holders = true, by, nil, nil
+		v.row.DueUs = 0
 		if err := m.retire(s, v, res); err != nil {
 			return err
 		}
@@ -232,6 +233,7 @@ func (m *machine) destroy(s *opState, res *metapb.OpResult) error {
 func (m *machine) markTrimmed(s *opState) error {
 	for _, v := range s.trimmed {
 		v.row.Destroyed, v.row.Digests, v.row.Holders = true, nil, nil
+		v.row.DueUs = 0
 		if err := m.put(v.key, v.old, v.row); err != nil {
 			return err
 		}

@@ -82,7 +82,7 @@
 //	l ns 00 key                 LabelsRow, if the secret has labels
 //	a ns 00                     Limits of the namespace, if it has any
 //	x ns 00 time key            the index of SecretRow.expires_us; value: the byte 1
-//	d ns 00 time key            the same for SecretRow.due_us
+//	d time hash                 the index of SecretRow.due_us; value: ns 00 key; hash: 20 bytes of its SHA-256
 //
 // The hash of an i row is over each part, preceded by its length (4 bytes).
 //

@@ -114,14 +114,22 @@ func limitsKey(p dsv.Partition, ns dsv.Namespace) []byte {
 	return withKind(secretPrefix(p, ns, 0), kindLimits)
 }
 
-// datePrefix is the prefix of a namespace in an index of dates, which has the kind kindExpiry or kindDue.
-func datePrefix(p dsv.Partition, kind byte, ns dsv.Namespace) []byte {
-	return withKind(secretPrefix(p, ns, 0), kind)
+// expiryPrefix is the prefix of a namespace in the index of expiries.
+func expiryPrefix(p dsv.Partition, ns dsv.Namespace) []byte {
+	return withKind(secretPrefix(p, ns, 0), kindExpiry)
 }
 
-func dateKey(p dsv.Partition, kind byte, path dsv.Path, date int64) []byte {
-	b := binary.BigEndian.AppendUint64(datePrefix(p, kind, path.NS), uint64(date)^signBit)
+func expiryKey(p dsv.Partition, path dsv.Path, expires int64) []byte {
+	b := binary.BigEndian.AppendUint64(expiryPrefix(p, path.NS), uint64(expires)^signBit)
 	return append(b, path.Key.String()...)
+}
+
+// dueKey is the key of a row in the index of due dates, whose value is name. It is short whatever the name, so that
+// the largest batch of puts, which removes such a row for each, still fits one transaction.
+func dueKey(p dsv.Partition, name []byte, due int64) []byte {
+	const hashed = 20
+	sum := sha256.Sum256(name)
+	return append(binary.BigEndian.AppendUint64(rowKey(p, kindDue, 8+hashed), uint64(due)^signBit), sum[:hashed]...)
 }
 
 // withKind changes the kind of a key, in place.

@@ -214,7 +214,7 @@ func TestLargestRecordsFitATransaction(t *testing.T) {
 				iv.ToUs, in.Deleted = w.now, in.Written
 			}
 			limits := &metapb.MetadataChange{MaxVersions: new(uint32(1)), TtlS: new(uint32(dsv.MaxTTLSeconds)), MayDestroy: true}
-			op.Kind, op.Options = metapb.OpKind_IMPORT, &metapb.OpOptions{Imported: in, ExpiresUs: maxAppend, DueUs: new(int64(maxAppend)), Metadata: limits}
+			op.Kind, op.Options = metapb.OpKind_IMPORT, &metapb.OpOptions{Imported: in, Json: true, ExpiresUs: maxAppend, DueUs: new(int64(maxAppend)), Metadata: limits}
 		}
 	}
 	importAll := func() {
@@ -232,6 +232,12 @@ func TestLargestRecordsFitATransaction(t *testing.T) {
 	callerLength = maxAuthor // Only so short a name is kept in each destroyed version.
 	ifFifth := func(op *metapb.Op) { op.IfVersion = new(uint64(5)) }
 	largest("destroy some of one, and put the others", append(batch(1, destroy, named(numbers...)), batch(dsv.MaxBatchOps, put, ifFifth)[1:]...))
+	space = strings.ReplaceAll(space, "t", "u")
+	callerLength = MaxCaller
+	importAll()
+	callerLength = maxAuthor
+	w.do(commit(w.begin(batch(dsv.MaxBatchOps, del)[1:], long)))
+	largest("destroy some of one, and undelete the others", append(batch(1, destroy, named(numbers...)), batch(dsv.MaxBatchOps, undelete)[1:]...))
 	callerLength = MaxCaller
 
 	keyLength = dsv.MaxName

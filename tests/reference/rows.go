@@ -54,7 +54,7 @@ func (m *Machine) Rows() map[string][]byte {
 			PurgedTo: s.purgedTo, TrimmedTo: s.trimmedTo, ExpiresUs: s.expires(), Limits: s.limits, Labeled: len(s.labels) > 0,
 			Revision: s.revision, FirstSetUs: s.firstSet, LastSetUs: s.lastSet, Importing: s.importing, DueUs: s.due()})
 		if s.due() != 0 {
-			rows[m.key('d', []byte(n.namespace+"\x00"), eight(s.due()^math.MinInt64), []byte(n.key))] = []byte{1}
+			rows[m.key('d', eight(s.due()^math.MinInt64), sum(path)[:20])] = path
 		}
 		if s.expires() != 0 {
 			rows[m.key('x', []byte(n.namespace+"\x00"), eight(s.expires()^math.MinInt64), []byte(n.key))] = []byte{1}

@@ -211,7 +211,7 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 	case is(op, destroy, hide):
 		for _, n := range named {
 			if v := s.versions[n-1]; is(op, destroy) && n <= s.trimmedTo && m.config.Level >= 6 {
-				v.Destroyed, v.Digests, v.Holders = true, nil, nil
+				v.Destroyed, v.Digests, v.Holders, v.DueUs = true, nil, nil, 0
 			}
 		}
 		for _, n := range slices.DeleteFunc(named, s.destroyed) {
@@ -219,7 +219,7 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 				end(by)
 			}
 			if v := s.versions[n-1]; is(op, destroy) {
-				v.Destroyed, v.Destruction, v.Digests, v.Holders = true, destruction, nil, nil
+				v.Destroyed, v.Destruction, v.Digests, v.Holders, v.DueUs = true, destruction, nil, nil, 0
 			} else if v.Deleted == nil {
 				v.Deleted = &metapb.Stamp{By: by, AtUs: now}
 			}
