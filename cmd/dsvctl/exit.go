@@ -124,7 +124,7 @@ func hint(e *dsv.Error) string {
 	case e.Code == dsv.CodeDenied && strings.HasPrefix(e.Op, "token "):
 		return "an administrator can end anybody's child token: dsvctl access logout --accessor ACCESSOR"
 	case e.Code == dsv.CodeDenied:
-		return "dsvctl whoami shows your rights; an administrator can make a token that may do this: dsvctl token create"
+		return "dsvctl whoami shows your rights; an administrator can add to your roles, or make a token that may do this: dsvctl token create"
 	case e.Code == dsv.CodeLoginRefused:
 		return "the JWT's claims and all reasons: dsvctl login --explain"
 	case e.Code == client.CodeNoJWT:
