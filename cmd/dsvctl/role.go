@@ -22,8 +22,8 @@ var roleNoun = policyNoun{
   shop except shop/prod    with an exception, for this rule alone
   apps/{namespace}         with a segment that a binding fills
 
-Give the role to a token with dsvctl token create --role, and to logins with
-dsvctl binding create --role.`,
+Give the role to a token with dsvctl token create, and to logins with
+dsvctl binding create.`,
 	example: `  dsvctl role create shop-dev --rule shop/dev=create,update,read,list --rule shop/prod:CA=read
   dsvctl role create shop-read --rule 'shop except shop/prod=read,list'`,
 	onUpdate: "Its tokens and logins have the new rights at once.",

@@ -77,20 +77,6 @@ func (p Pattern) Within(prefix Prefix) bool {
 	return p.parsed && prefix != Prefix{} && prefix.glob().contains(p.base)
 }
 
-// Root returns the longest prefix that p is within.
-func (p Pattern) Root() Prefix {
-	if !p.parsed {
-		return Prefix{}
-	}
-	root, _ := ParsePrefix(p.base.root())
-	return root
-}
-
-// Covers reports whether p covers a secret.
-func (p Pattern) Covers(path dsv.Path) bool {
-	return !path.NS.IsZero() && !path.Key.IsZero() && p.coversSecret(secretGlob(path))
-}
-
 func (p *Pattern) coversSecret(secret glob) bool {
 	return p.counts() && p.base.contains(secret) && !p.excepts(secret)
 }

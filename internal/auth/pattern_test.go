@@ -64,10 +64,11 @@ func TestPatternsCover(t *testing.T) {
 		{"apps except apps/{long}", "", "apps:K"},
 	} {
 		caller := &Caller{Rights: []RuleSet{rights(t, c.pattern+"=read")[0].Fill(values)}}
+		plain := &Caller{Rights: []RuleSet{NewRuleSet(Rule{pattern(t, c.pattern), Read}).Fill(values)}} // It has no index.
 		for want, list := range map[bool]string{true: c.covers, false: c.not} {
 			for _, name := range strings.Fields(list) {
 				path := secret(t, name)
-				if pattern(t, c.pattern).Fill(values).Covers(path) != want || (caller.VerbsOn(path) == Read) != want {
+				if (plain.VerbsOn(path) == Read) != want || (caller.VerbsOn(path) == Read) != want {
 					t.Errorf("%s covers %s: want %v", c.pattern, name, want)
 				}
 			}
@@ -125,8 +126,8 @@ func FuzzParsePattern(f *testing.F) {
 	f.Add("/ except a")
 	f.Fuzz(func(t *testing.T, text string) {
 		p, err := ParsePattern(text)
-		if err == nil && (pattern(t, p.String()).String() != p.String() || !p.Within(p.Root())) {
-			t.Errorf("%q is read as %q, under %q", text, p, p.Root())
+		if err == nil && pattern(t, p.String()).String() != p.String() {
+			t.Errorf("%q is read as %q, which changes when it is read again", text, p)
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -107,7 +108,7 @@ func TestAccessDecisionsAreFound(t *testing.T) {
 	}
 }
 
-// accessDecisions returns the uses of VerifyAdmin and of any method of auth.Caller but the two that describe it.
+// accessDecisions returns the uses of VerifyAdmin and of any method of auth.Caller but those that describe it or its child.
 // It goes by name, and knows the Allow methods of package limit by their single argument.
 func accessDecisions(file *ast.File) (uses []*ast.Ident) {
 	ofLimit := map[*ast.SelectorExpr]bool{}
@@ -119,7 +120,7 @@ func accessDecisions(file *ast.File) (uses []*ast.Ident) {
 			}
 		case *ast.SelectorExpr:
 			_, ofCaller := reflect.TypeFor[*auth.Caller]().MethodByName(n.Sel.Name)
-			describes := n.Sel.Name == "String" || n.Sel.Name == "Describe"
+			describes := slices.Contains([]string{"String", "Describe", "Narrowing", "Narrowed"}, n.Sel.Name)
 			decides := ofCaller && !describes && !ofLimit[n]
 			if decides || n.Sel.Name == "VerifyAdmin" {
 				uses = append(uses, n.Sel)
