@@ -22,6 +22,7 @@ type Caller struct {
 	Rights        []RuleSet // one for each role, and they add up
 
 	deletedRoles []string
+	group        *roleGroup // of the first roles, or nil
 }
 
 // ErrDenied refuses a caller who lacks a right. It names nothing, and is the same whether a secret exists or not.
@@ -61,11 +62,10 @@ func deniedUnless(allowed bool) error {
 
 // VerbsOn returns all verbs that the caller has on a secret.
 func (c *Caller) VerbsOn(path dsv.Path) Verb {
-	if path.NS.IsZero() || path.Key.IsZero() {
+	if c == nil || path.NS.IsZero() || path.Key.IsZero() {
 		return 0
 	}
-	var verbs Verb
-	sets := c.rights()
+	verbs, sets := c.group.verbsOn(c.Rights, secretGlob(path))
 	for i := range sets {
 		verbs |= sets[i].verbsOn(secretGlob(path))
 	}

@@ -131,3 +131,38 @@ func FuzzParsePattern(f *testing.F) {
 		}
 	})
 }
+
+func TestAGroupOfRolesDecidesAsEachRoleDoes(t *testing.T) {
+	var changes []Change
+	var refs []RoleRef
+	put := func(id, rule string) Change {
+		role := &Role{Item: Item{ID: id, Name: id}, Rules: rights(t, "other=list", rule)[0].rules}
+		role.index()
+		return Change{Type: RoleType, ID: id, Value: role}
+	}
+	for id, rule := range map[string]string{"a": "shop:K=read", "b": "shop except shop:L=update", "c": "{team}=list", "d": "s*=watch"} {
+		changes = append(changes, put(id, rule))
+		refs = append(refs, RoleRef{Name: id, ID: id})
+	}
+	set := new(TokenSet).With(1, changes)
+	callerAt := func(set *TokenSet, team string) *Caller {
+		c := new(Caller)
+		c.addRoles(set.Policy(), refs, map[string]string{"team": team})
+		return c
+	}
+	for i, c := range []struct {
+		caller *Caller
+		want   Verb
+	}{
+		{callerAt(set, "shop"), Read | Update | List | Watch},
+		{callerAt(set, "bank"), Read | Update | Watch},
+		{callerAt(set, "shop").Narrowed(Narrowing{RoleIDs: []string{"a", "c", "d"}}), Read | List | Watch},
+		{callerAt(set, "shop").Narrowed(Narrowing{Verbs: Read}), Read},
+		{callerAt(set.With(2, []Change{put("a", "shop:L=read")}), "bank"), Update | Watch},
+		{callerAt(set.With(2, []Change{{Type: RoleType, ID: "b"}}), "bank"), Read | Watch},
+	} {
+		if got := c.caller.VerbsOn(secret(t, "shop:K")); got != c.want {
+			t.Errorf("caller %d may %v, want %v", i, got, c.want)
+		}
+	}
+}

@@ -90,6 +90,14 @@ func (p *Policy) HasAnyRole(refs []RoleRef) bool {
 func (c *Caller) addRoles(policy *Policy, refs []RoleRef, values map[string]string) {
 	earlier := c.Rights // Another binding may have given the same.
 	c.Rights = slices.Grow(c.Rights, len(refs))
+	if len(c.Rights) == 0 {
+		if c.group = policy.group(refs); c.group != nil {
+			for _, set := range c.group.sets {
+				c.Rights = append(c.Rights, set.Fill(values))
+			}
+			return
+		}
+	}
 	for _, ref := range refs {
 		if slices.ContainsFunc(earlier, func(s RuleSet) bool { return s.RoleID == ref.ID && maps.Equal(s.values, values) }) {
 			continue

@@ -19,10 +19,10 @@ type openPart struct {
 	next *ruleIndex
 }
 
-func newRuleIndex(rules []Rule) *ruleIndex {
-	root := new(ruleIndex)
+// add adds rules under the numbers from first on.
+func (x *ruleIndex) add(rules []Rule, first int) {
 	for i, r := range rules {
-		base, at := r.Pattern.base.widest(), root
+		base, at := r.Pattern.base.widest(), x
 		for segment := range strings.FieldsFuncSeq(base.ns, func(r rune) bool { return r == '/' }) {
 			at = at.child(segment)
 		}
@@ -32,9 +32,8 @@ func newRuleIndex(rules []Rule) *ruleIndex {
 			}
 			at = at.keys.child(base.key)
 		}
-		at.rules = append(at.rules, i)
+		at.rules = append(at.rules, first+i)
 	}
-	return root
 }
 
 // child returns the node for a part, and adds it if it is missing.

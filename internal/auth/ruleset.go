@@ -27,7 +27,8 @@ func NewRuleSet(rules ...Rule) RuleSet { return RuleSet{rules: rules, verbs: All
 
 // indexed returns s with an index, which pays if the set serves many requests.
 func (s RuleSet) indexed() RuleSet {
-	s.index = newRuleIndex(s.rules)
+	s.index = new(ruleIndex)
+	s.index.add(s.rules, 0)
 	return s
 }
 
@@ -58,17 +59,7 @@ func (s RuleSet) All() iter.Seq2[int, Rule] {
 // verbsOn returns the verbs that the rules allow on one secret.
 func (s *RuleSet) verbsOn(secret glob) Verb {
 	var verbs Verb
-	try := func(i int) {
-		r := &s.rules[i]
-		pattern := &r.Pattern
-		if len(pattern.variables) > 0 {
-			filled := pattern.Fill(s.values)
-			pattern = &filled
-		}
-		if pattern.coversSecret(secret) {
-			verbs |= r.Verbs & s.verbs
-		}
-	}
+	try := func(i int) { verbs |= s.verbsOfRule(i, secret) }
 	if s.index == nil {
 		for i := range s.rules {
 			try(i)
@@ -77,6 +68,15 @@ func (s *RuleSet) verbsOn(secret glob) Verb {
 	}
 	s.index.visit(secret, try)
 	return verbs
+}
+
+// verbsOfRule is verbsOn for the rule with the index i.
+func (s *RuleSet) verbsOfRule(i int, secret glob) Verb {
+	r := &s.rules[i]
+	if pattern := r.Pattern.Fill(s.values); !pattern.coversSecret(secret) {
+		return 0
+	}
+	return r.Verbs & s.verbs
 }
 
 // maxPatches bounds the work of coverAll: a second pattern may cover an exception of the first, and a third one of the second.

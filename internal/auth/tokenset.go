@@ -16,6 +16,7 @@ type TokenSet struct {
 	revision uint64
 	grants   [256]map[string]*entry    // by bucketOf, so that a change copies only one bucket
 	others   map[string]map[string]any // the other settings, by type and id
+	groups   roleGroups
 }
 
 func bucketOf(id string) byte { return byte(crc32.ChecksumIEEE([]byte(id))) }

@@ -1,0 +1,72 @@
+package auth
+
+import (
+	"slices"
+	"strings"
+	"sync"
+)
+
+const (
+	// minGroup is the number of roles from which one index for all of them pays.
+	minGroup = 3
+	// maxGroups bounds the memory of a TokenSet's groups. Further lists of roles are decided role by role.
+	maxGroups = 128
+)
+
+// roleGroup is a list of roles with one index. Without it, each node of a request would look up each role and walk its
+// index, mostly outside the processor's caches.
+type roleGroup struct {
+	sets  []RuleSet
+	index *ruleIndex // rule i of set n has the number n*MaxRules+i
+}
+
+// roleGroups has the groups that callers have needed at one revision of the settings, by the ids of their roles.
+type roleGroups struct {
+	mu   sync.Mutex
+	made map[string]*roleGroup
+}
+
+// group returns the group of some roles, or nil if they are few, one is deleted, or there is no room.
+func (p *Policy) group(refs []RoleRef) *roleGroup {
+	if len(refs) < minGroup {
+		return nil
+	}
+	var ids strings.Builder
+	ids.Grow(len(refs) * 2 * idBytes)
+	for _, ref := range refs {
+		ids.WriteString(ref.ID)
+	}
+	p.groups.mu.Lock()
+	defer p.groups.mu.Unlock()
+	if g := p.groups.made[ids.String()]; g != nil || len(p.groups.made) >= maxGroups {
+		return g
+	}
+	if slices.ContainsFunc(refs, func(ref RoleRef) bool { return p.Role(ref.ID) == nil }) {
+		return nil
+	}
+	g := &roleGroup{index: new(ruleIndex)}
+	for n, ref := range refs {
+		role := p.Role(ref.ID)
+		g.sets = append(g.sets, role.RuleSet())
+		g.index.add(role.Rules, n*MaxRules)
+	}
+	if p.groups.made == nil {
+		p.groups.made = map[string]*roleGroup{}
+	}
+	p.groups.made[ids.String()] = g
+	return g
+}
+
+// verbsOn returns the verbs that sets allow on a secret, as far as they begin with the group's, and the other sets.
+func (g *roleGroup) verbsOn(sets []RuleSet, secret glob) (verbs Verb, others []RuleSet) {
+	if g == nil || len(sets) < len(g.sets) {
+		return 0, sets
+	}
+	for i := range g.sets {
+		if sets[i].index != g.sets[i].index { // A child may keep fewer roles.
+			return 0, sets
+		}
+	}
+	g.index.visit(secret, func(n int) { verbs |= sets[n/MaxRules].verbsOfRule(n%MaxRules, secret) })
+	return verbs, sets[len(g.sets):]
+}
