@@ -25,7 +25,7 @@ func runApplication() {
 				fmt.Println("ok", c.Password)
 			}
 		}
-		time.Sleep(20 * time.Millisecond) // The others need the processor too.
+		time.Sleep(50 * time.Millisecond) // The others need the processor too.
 	}
 }
 

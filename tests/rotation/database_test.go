@@ -1,6 +1,7 @@
 package rotation
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"database/sql"
@@ -25,6 +26,7 @@ type database struct {
 	kind   string
 	users  []string
 	role   string
+	ca     string // if set, the file trusts it in the place of the server's
 	keys   string // further lines of the secret's entry
 }
 
@@ -45,7 +47,7 @@ func (d *database) file(name string, addresses ...string) string {
 	if addresses == nil {
 		addresses = d.server.Config.Addresses
 	}
-	keys := map[string]any{"addresses": addresses, "ca": d.server.Config.CA}
+	keys := map[string]any{"addresses": addresses, "ca": cmp.Or(d.ca, d.server.Config.CA)}
 	if d.isSQL() {
 		keys["users"] = d.users
 		keys["role"] = d.role

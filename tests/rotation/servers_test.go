@@ -14,71 +14,83 @@ import (
 	"github.com/dsvault/dsv/tests/stores/servers"
 )
 
-// TestALifeOfPasswords uses names and passwords that would break a statement which did not keep them text.
-func TestALifeOfPasswords(t *testing.T) {
-	eachServer(t, newSite, func(t *testing.T, d *database) {
-		d.users = []string{`a'"` + "`" + `\;$do$é`, `B%s?--x\`}
-		if !d.isSQL() {
-			d.users = d.users[1:] // It takes no quotes.
+func TestOnEachServer(t *testing.T) {
+	eachServer(t, newSite, func(t *testing.T, first *database) {
+		for name, test := range map[string]func(*testing.T, *database){
+			"a life of passwords": lifeOfPasswords, "an untrusted server": untrustedServer, "a shared role": sharedRole,
+		} {
+			t.Run(name, func(t *testing.T) {
+				d := *first
+				d.site = newSite(t)
+				test(t, &d)
+			})
 		}
-		d.role = `r'"` + "`" + `;?%d`
-		d.keys = `symbols: "'\"\\$?%` + "`" + `"`
-		file := d.file("rotate.yaml")
-		d.rotate(6, "run dsvctl rotate init", file)
-		d.rotate(0, "run these statements", "init", file)
-		d.rotate(6, "the login is refused", file)
-		said := d.setUp(file)
-		if again := d.rotate(0, "ready", "init", file); again.stdout.Len() > 0 {
-			t.Errorf("a second init prints %s", &again.stdout)
-		}
-		for range 3 {
-			said += d.rotate(0, "rotated", file, "--now").said()
-			d.checkOverlap("after a rotation")
-		}
-		d.rotate(0, "current", file)
-
-		log := d.server.Log()
-		if d.isSQL() && !regexp.MustCompile(`SESSION_USER PASSWORD 'SCRAM|REPLACE <secret>|SET PASSWORD`).MatchString(log) {
-			t.Errorf("the server has logged no change:\n%s", log)
-		}
-		for version := range uint64(4) {
-			for _, part := range regexp.MustCompile(`\w{8,}`).FindAllString(d.credential(version+1).Password, -1) {
-				if strings.Contains(log+said, part) {
-					t.Errorf("a part of version %d is in the server's log or in the output", version+1)
-				}
-			}
-		}
-
-		d.must(d.server.Backup(d.ctx))
-		d.checkOverlap("after a crash of the server")
-		d.rotate(0, "rotated", file, "--now")
-		d.rotate(0, "rotated", file, "--now")
-		d.must(d.server.Restore(d.ctx))
-		d.rotate(6, "Run dsvctl rotate init", file)
-		d.setUp(file)
-		if version := d.head().Version; version != 6 {
-			t.Errorf("the repair has published version %d, so programs had to restart", version)
-		}
-		d.checkOverlap("after a restore of the server")
-
-		d.restoreSecrets(4)
-		d.rotate(6, "Run dsvctl rotate init", file)
-		d.setUp(file)
-		d.checkOverlap("after a restore of the cluster")
-		d.rotate(0, "rotated", file, "--now")
-		d.rotate(0, "rotated", file, "--now")
-		d.checkOverlap("two rotations after a restore of the cluster")
-
-		leaked := []target.Credential{d.credential(5), d.credential(6)}
-		d.setUp(file, "--reset")
-		for _, c := range leaked {
-			if d.login(c) == nil {
-				t.Errorf("%v works after a reset", c)
-			}
-		}
-		d.rotate(0, "rotated", file, "--now")
-		d.checkOverlap("after a reset")
 	})
+}
+
+// lifeOfPasswords uses names and passwords that would break a statement which did not keep them text.
+func lifeOfPasswords(t *testing.T, d *database) {
+	d.users = []string{`a'"` + "`" + `\;$do$é`, `B%s?--x\`}
+	if !d.isSQL() {
+		d.users = d.users[1:] // It takes no quotes.
+	}
+	d.role = `r'"` + "`" + `;?%d`
+	d.keys = `symbols: "'\"\\$?%` + "`" + `"`
+	file := d.file("rotate.yaml")
+	d.rotate(6, "run dsvctl rotate init", file)
+	d.rotate(0, "run these statements", "init", file)
+	d.rotate(6, "the login is refused", file)
+	said := d.setUp(file)
+	if again := d.rotate(0, "ready", "init", file); again.stdout.Len() > 0 {
+		t.Errorf("a second init prints %s", &again.stdout)
+	}
+	for range 3 {
+		said += d.rotate(0, "rotated", file, "--now").said()
+		d.checkOverlap("after a rotation")
+	}
+	d.rotate(0, "current", file)
+
+	log := d.server.Log()
+	if d.isSQL() && !regexp.MustCompile(`SESSION_USER PASSWORD 'SCRAM|REPLACE <secret>|SET PASSWORD`).MatchString(log) {
+		t.Errorf("the server has logged no change:\n%s", log)
+	}
+	for version := range uint64(4) {
+		for _, part := range regexp.MustCompile(`\w{8,}`).FindAllString(d.credential(version+1).Password, -1) {
+			if strings.Contains(log+said, part) {
+				t.Errorf("a part of version %d is in the server's log or in the output", version+1)
+			}
+		}
+	}
+
+	d.must(d.server.Backup(d.ctx))
+	d.checkOverlap("after a crash of the server")
+	d.rotate(0, "rotated", file, "--now")
+	d.rotate(0, "rotated", file, "--now")
+	d.must(d.server.Restore(d.ctx))
+	d.rotate(6, "Run dsvctl rotate init", file)
+	d.setUp(file)
+	if version := d.head().Version; version != 6 {
+		t.Errorf("the repair has published version %d, so programs had to restart", version)
+	}
+	d.checkOverlap("after a restore of the server")
+
+	d.restoreSecrets(4)
+	d.rotate(6, "Run dsvctl rotate init", file)
+	d.setUp(file)
+	d.checkOverlap("after a restore of the cluster")
+	d.rotate(0, "rotated", file, "--now")
+	d.rotate(0, "rotated", file, "--now")
+	d.checkOverlap("two rotations after a restore of the cluster")
+
+	leaked := []target.Credential{d.credential(5), d.credential(6)}
+	d.setUp(file, "--reset")
+	for _, c := range leaked {
+		if d.login(c) == nil {
+			t.Errorf("%v works after a reset", c)
+		}
+	}
+	d.rotate(0, "rotated", file, "--now")
+	d.checkOverlap("after a reset")
 }
 
 // restoreSecrets leaves the secret and its record as a backup would that has their first versions.
@@ -97,44 +109,40 @@ func (d *database) restoreSecrets(versions uint64) {
 	}
 }
 
-func TestAServerMustProveItself(t *testing.T) {
-	eachServer(t, newSite, func(t *testing.T, d *database) {
-		d.server.Config.CA = d.Layout().CACert()
-		d.rotate(6, "certificate", "init", d.file("rotate.yaml"))
-		if _, err := d.owner.Head(d.ctx, d.record, nil); err == nil {
-			t.Error("a record was written")
-		}
-	})
+func untrustedServer(t *testing.T, d *database) {
+	d.ca = d.Layout().CACert()
+	d.rotate(6, "certificate", "init", d.file("rotate.yaml"))
+	if _, err := d.owner.Head(d.ctx, d.record, nil); err == nil {
+		t.Error("a record was written")
+	}
 }
 
-func TestTwoUsersShareARole(t *testing.T) {
-	eachServer(t, newSite, func(t *testing.T, d *database) {
-		if !d.isSQL() {
-			t.Skip("it has one user")
-		}
-		grant, leave, table := "GRANT ALL ON dsv.* TO app;", "SET DEFAULT ROLE NONE TO app_b;", "dsv.orders"
-		switch d.kind {
-		case "postgres":
-			grant, leave, table = "GRANT CREATE ON SCHEMA public TO app;", "ALTER ROLE app_b RESET role;", "orders"
-		case "mariadb":
-			leave = "SET DEFAULT ROLE NONE FOR app_b;"
-		}
-		as := func(c target.Credential, statement string) {
-			t.Helper()
-			d.must(login(d.ctx, d.kind, d.server.Config.Addresses[0], d.server.Config.CA, c, statement))
-		}
-		file := d.file("rotate.yaml")
-		d.setUp(file)
-		d.must(d.server.Administer(d.ctx, grant))
-		as(d.credential(0), "CREATE TABLE "+table+" (n int)")
-		d.rotate(0, "rotated", file, "--now")
-		as(d.credential(0), "DROP TABLE "+table)
+func sharedRole(t *testing.T, d *database) {
+	if !d.isSQL() {
+		t.Skip("it has one user")
+	}
+	grant, leave, table := "GRANT ALL ON dsv.* TO app;", "SET DEFAULT ROLE NONE TO app_b;", "dsv.orders"
+	switch d.kind {
+	case "postgres":
+		grant, leave, table = "GRANT CREATE ON SCHEMA public TO app;", "ALTER ROLE app_b RESET role;", "orders"
+	case "mariadb":
+		leave = "SET DEFAULT ROLE NONE FOR app_b;"
+	}
+	as := func(c target.Credential, statement string) {
+		t.Helper()
+		d.must(login(d.ctx, d.kind, d.server.Config.Addresses[0], d.server.Config.CA, c, statement))
+	}
+	file := d.file("rotate.yaml")
+	d.setUp(file)
+	d.must(d.server.Administer(d.ctx, grant))
+	as(d.credential(0), "CREATE TABLE "+table+" (n int)")
+	d.rotate(0, "rotated", file, "--now")
+	as(d.credential(0), "DROP TABLE "+table)
 
-		d.must(d.server.Administer(d.ctx, leave))
-		_, advice, _ := strings.Cut(d.rotate(6, "app_b does not act", "init", file).said(), "administrator run: ")
-		d.must(d.server.Administer(d.ctx, advice))
-		d.rotate(0, "ready", "init", file)
-	})
+	d.must(d.server.Administer(d.ctx, leave))
+	_, advice, _ := strings.Cut(d.rotate(6, "app_b does not act", "init", file).said(), "administrator run: ")
+	d.must(d.server.Administer(d.ctx, advice))
+	d.rotate(0, "ready", "init", file)
 }
 
 func TestMariaDBWithAnotherPlugin(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -175,6 +176,7 @@ type command struct {
 func (s *site) dsvctl(token dsv.Secret, args ...string) *command {
 	c := &command{Cmd: s.Ctl(s.ctx, args...)}
 	c.Dir = s.dir
+	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	c.Env = append(c.Env, "DSV_TOKEN_FILE=", "DSV_TOKEN="+string(token.Reveal()), "DSV_QUIET=1", "HOME="+s.dir)
 	c.Stdout = &c.stdout
 	c.Stderr = &c.stderr

@@ -1,6 +1,7 @@
 package rotation
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -9,44 +10,58 @@ import (
 	"sync"
 )
 
-// trap stands between a worker and all that it speaks to, and holds back one of its messages. Each request to the
-// cluster is a step, up to the one after the publication. So is each write to the database, once the record is stored.
-type trap struct {
-	at      int         // the step to hold back, from 1
-	sprung  chan string // gets the name of that step
-	verdict chan bool   // takes whether to deliver it
-	relays  sync.WaitGroup
-
-	mu                sync.Mutex
-	steps             int
-	stored, published bool
-	over              bool
+// step is a message of a worker: a request to the cluster, or a write to the database after that request. How many
+// writes there are depends on how the kernel joins them.
+type step struct {
+	request, write int
+	name           string
 }
 
-func newTrap(at int) *trap {
-	return &trap{at: at, sprung: make(chan string, 1), verdict: make(chan bool, 1)}
+func (s step) String() string { return fmt.Sprintf("step %d.%d, %s", s.request, s.write, s.name) }
+
+func (s step) isBefore(other step) bool {
+	return cmp.Or(s.request-other.request, s.write-other.write) < 0
+}
+
+// trap stands between a worker and all that it speaks to, and holds back one of its messages. The steps end with the
+// request after the publication. Writes to the database count once the record is stored.
+type trap struct {
+	at      step      // The first message from this one on is held back.
+	sprung  chan step // gets that message
+	verdict chan bool // takes whether to deliver it
+	relays  sync.WaitGroup
+
+	mu     sync.Mutex
+	last   step
+	writes int // to the cluster: of the record, and then of the secret
+	over   bool
+}
+
+func newTrap(at step) *trap {
+	return &trap{at: at, sprung: make(chan step, 1), verdict: make(chan bool, 1)}
 }
 
 // lets counts a message, and reports whether to deliver it. r is nil for a write to the database.
 func (p *trap) lets(r *http.Request) bool {
 	p.mu.Lock()
-	name := "a write to the database"
-	counts := !p.over && (r != nil || p.stored)
-	if r != nil {
-		name = r.Method + " " + r.URL.Path
-		p.over = p.published
-		p.published = p.published || p.stored && r.Method == http.MethodPut
-		p.stored = p.stored || r.Method == http.MethodPut
+	counts := !p.over && (r != nil || p.writes > 0)
+	if r == nil {
+		p.last = step{p.last.request, p.last.write + 1, "a write to the database"}
+	} else {
+		p.last = step{p.last.request + 1, 0, r.Method + " " + r.URL.Path}
+		p.over = p.over || p.writes == 2
+		if r.Method == http.MethodPut {
+			p.writes++
+		}
 	}
-	if counts {
-		p.steps++
-	}
-	isCaught := counts && p.steps == p.at
+	message := p.last
+	isCaught := counts && !message.isBefore(p.at)
+	p.over = p.over || isCaught
 	p.mu.Unlock()
 	if !isCaught {
 		return true
 	}
-	p.sprung <- fmt.Sprintf("step %d, %s", p.at, name)
+	p.sprung <- message
 	return <-p.verdict
 }
 
@@ -78,17 +93,19 @@ func (p *trap) worker(d *database, node int) (_ *command, stop func()) {
 	}
 }
 
+// accept relays the connections to one address. The first tests the published password, the second makes the change,
+// and the others test the new password. A test changes nothing, so only its first write is a step.
 func (p *trap) accept(listener net.Listener, address string) {
-	for {
+	for n := 1; ; n++ {
 		worker, err := listener.Accept()
 		if err != nil {
 			return
 		}
-		p.relays.Go(func() { p.relay(worker, address) })
+		p.relays.Go(func() { p.relay(worker, address, n == 2) })
 	}
 }
 
-func (p *trap) relay(worker net.Conn, address string) {
+func (p *trap) relay(worker net.Conn, address string, isChange bool) {
 	defer worker.Close()
 	server, err := net.Dial("tcp", address)
 	if err != nil {
@@ -100,9 +117,9 @@ func (p *trap) relay(worker net.Conn, address string) {
 		_ = worker.Close()
 	})
 	message := make([]byte, 64<<10)
-	for {
+	for isStep := true; ; isStep = isChange {
 		n, err := worker.Read(message)
-		if err != nil || !p.lets(nil) {
+		if err != nil || isStep && !p.lets(nil) {
 			return
 		}
 		if _, err := server.Write(message[:n]); err != nil {

@@ -126,7 +126,7 @@ func (j *job) keepDueDate(ctx context.Context, secret current, published time.Ti
 	change := dsv.MetadataChange{Due: &dsv.Time{Time: due}, Labels: renewedBy()}
 	switch _, err := j.client.SetMetadata(ctx, j.Secret, change, ifVersion(secret.Version)); {
 	case err == nil, dsv.KindOf(err) == dsv.KindPrecondition: // A newer version brings its own date.
-	case dsv.KindOf(err) == dsv.KindInvalid:
+	case dsv.KindOf(err) == dsv.KindInvalid, isAbsent(err): // Below level 4, a node may lack the route.
 		j.noDueDates.Store(true)
 	default:
 		j.warn("its due date is not set: %v", err)
