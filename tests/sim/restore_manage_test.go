@@ -41,7 +41,7 @@ func TestAPrefixAdminKeepsItsBoundsThroughARestore(t *testing.T) {
 			outside := auth.NewToken()
 			grant, err := auth.Issue(outside, auth.Request{Name: "outside", Prefixes: []string{"bank"}, Verbs: []string{"read"}})
 			w.must(err)
-			for _, s := range []*auth.Setting{grant, auth.Deletion(auth.RoleType, ofCluster.Id), role("bank:" + name), role("shop:" + name)} {
+			for _, s := range []*auth.Setting{grant, auth.Deletion(auth.RoleType, ofCluster.Id), role(name), role("shop:" + name)} {
 				send(lead.Sign, s)
 			}
 			time.Sleep(15 * time.Second)
