@@ -22,7 +22,7 @@ is_installed() {
 	case $1 in
 	etcd) has etcd ;;
 	postgres) has_postgres initdb && has_postgres psql ;;
-	mariadb) has mariadbd mariadb-install-db ;;
+	mariadb) has mariadbd mariadb-install-db && test -d "$unpacked/usr/lib/mysql/plugin" ;;
 	mysql | redis | valkey) test -d "$unpacked/$1-server/bin" ;;
 	*)
 		echo "$0: there is no server $1" >&2
@@ -53,7 +53,7 @@ for name; do
 	case $name in
 	etcd) update; unpack etcd-server ;;
 	postgres) update; install_postgres ;;
-	mariadb) update; apt_install mariadb-server-core mariadb-client-core ;;
+	mariadb) update; apt_install mariadb-server-core mariadb-client-core; unpack mariadb-server ;; # for its plugins
 	*) (umask 022 && micromamba create -qy -p "$unpacked/$name-server" -c conda-forge "$name-server") ;;
 	esac
 done

@@ -93,7 +93,11 @@ func (s *Server) useMySQLAdmin() error {
 	return errors.Join(s.write("init.sql", statements), s.write("log", nil))
 }
 
-func (s *Server) setUpMariaDBTarget() error { return errors.Join(s.setUpMariaDB(), s.useMySQLAdmin()) }
+func (s *Server) setUpMariaDBTarget() error {
+	err := errors.Join(s.setUpMariaDB(), s.useMySQLAdmin())
+	s.Flags = append(s.Flags, "--plugin-dir="+unpacked+"/usr/lib/mysql/plugin")
+	return err
+}
 
 func (s *Server) setUpMySQLTarget() error {
 	ports, err := dev.FreePorts(1)
