@@ -25,6 +25,9 @@ func (o *readOptions) readAll(
 ) (_ transfer.Secrets, attrs map[string]transfer.Attributes, _ error) {
 	ns = strings.Trim(ns, "/")
 	list, err := a.names(ctx, c, ns, below, dsv.ListOptions{Deleted: true, Consistency: o.how})
+	if err == nil && !below { // With below, names has warned.
+		err = a.warnOfUnlisted(ctx, c, ns, false)
+	}
 	if err != nil {
 		return nil, nil, err
 	}

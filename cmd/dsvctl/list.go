@@ -14,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/cli/output"
@@ -68,9 +69,8 @@ func (a *app) names(ctx context.Context, c *client.Client, ns string, below bool
 	if below {
 		notLive := o.Deleted || !o.ExpiresBy.IsZero()
 		spaces, err = namespaces(ctx, c, dsv.ListOptions{Prefix: strings.Trim(ns, "/"), Deleted: notLive, Consistency: o.Consistency})
-		top, _ := dsv.ParseNamespace(cmp.Or(strings.Trim(ns, "/"), "no-such-namespace")) // only a token for all may list that
-		if _, denied := c.List(ctx, top, &dsv.ListOptions{Limit: 1, Consistency: dsv.Local}); err == nil && dsv.KindOf(denied) == dsv.KindDenied {
-			a.note("WARNING: this token may list only a part of %s, and the rest is left out", cmp.Or(ns, "/"))
+		if err == nil {
+			err = a.warnOfUnlisted(ctx, c, ns, below)
 		}
 	} else if ns == "" {
 		_, err = a.namespace() // it says what to do
@@ -93,6 +93,26 @@ func (a *app) names(ctx context.Context, c *client.Client, ns string, below bool
 		}
 	}
 	return all, err
+}
+
+// warnOfUnlisted warns if the token's rules may hide secrets of a namespace or, with below, of those below it.
+func (a *app) warnOfUnlisted(ctx context.Context, c *client.Client, ns string, below bool) error {
+	me, err := rightsOf(ctx, c)
+	if dsv.KindOf(err) == dsv.KindNotFound { // The node is too old to tell.
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	tree, _ := auth.ParsePrefix(strings.Trim(ns, "/")) // The node has accepted it.
+	denied := me.AllowNamespace(auth.List, tree.Namespace())
+	if below {
+		denied = me.AllowTree(auth.List, tree)
+	}
+	if denied != nil {
+		a.note("WARNING: this token may list only a part of %s, and the rest is left out", cmp.Or(ns, "/"))
+	}
+	return nil
 }
 
 // onlyLive drops the secrets that are not live. It names the expired ones, because nobody has removed them.
