@@ -234,7 +234,7 @@ type Token struct {
 	Name      string   `json:"name"`
 	Prefixes  []string `json:"prefixes"`
 	Verbs     []string `json:"verbs"`
-	Role      string   `json:"role,omitempty"`  // the role, if Roles has only one
+	Role      string   `json:"role,omitempty"`  // the role, or all Roles with commas between them
 	Roles     []string `json:"roles,omitempty"` // in place of prefixes and verbs
 	Created   Time     `json:"created"`
 	CreatedBy string   `json:"created_by"`

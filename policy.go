@@ -52,7 +52,7 @@ type Binding struct {
 	PolicyItem
 	Issuer        string              `json:"issuer"`
 	IssuerID      string              `json:"issuer_id"`
-	Role          string              `json:"role"` // the role, if Roles has only one
+	Role          string              `json:"role"` // the role, or a text for people with all Roles and Variables
 	RoleID        string              `json:"role_id"`
 	Roles         []string            `json:"roles"`                     // Their rights add up.
 	RoleIDs       []string            `json:"role_ids"`                  // one for each of Roles

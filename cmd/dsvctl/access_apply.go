@@ -25,9 +25,6 @@ func (a *app) applyFile(cmd *cobra.Command, c *client.Client, name, prefixFlag s
 	if err != nil {
 		return err
 	}
-	for _, item := range file.Items {
-		a.warnOfItem(item, file.Items)
-	}
 	observer, err := a.observer().client()
 	if err != nil {
 		return err
@@ -36,6 +33,7 @@ func (a *app) applyFile(cmd *cobra.Command, c *client.Client, name, prefixFlag s
 	if err != nil {
 		return err
 	}
+	a.warnOfChange(file.Spares(current), file.Items...)
 	changes, err := policyfile.Plan(file, current)
 	if err != nil {
 		return err

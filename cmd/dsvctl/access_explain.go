@@ -76,6 +76,10 @@ func callerID(ctx context.Context, c *client.Client, name string) (string, error
 	if err != nil {
 		return "", err
 	}
+	if len(ids) == 0 {
+		return "", usage("no token has the id or the name " + name + ": dsvctl token list shows them. " +
+			"The cluster stores no login: ask with --binding, or let its owner run this without a flag")
+	}
 	return onlyToken(name, ids)
 }
 

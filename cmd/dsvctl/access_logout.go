@@ -50,6 +50,8 @@ If --addr names several nodes, two must confirm it, as for token revoke.`,
 		if target.Accessor == "" {
 			a.checkLoginName(cmd.Context(), target.Name)
 			a.note("a new JWT from the issuer logs in again: to stop that, remove the caller there")
+		} else {
+			a.note("the accessor was not checked, since no node stores logins or children: a mistyped one ends nothing")
 		}
 		return a.print(map[string]any{"logged_out": target}, func(w io.Writer) { output.Row(w, "logged out "+target.String()) })
 	})

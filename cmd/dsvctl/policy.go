@@ -55,8 +55,9 @@ func (n policyNoun) put(a *app, cmd *cobra.Command) *cobra.Command {
 			return err
 		}
 		var last policyfile.Item
+		var others []policyfile.Item
 		if cmd.Name() == "update" {
-			if last, _, err = n.find(cmd.Context(), a, list[0]); err != nil {
+			if last, others, err = n.find(cmd.Context(), a, list[0]); err != nil {
 				return err
 			}
 		}
@@ -64,11 +65,10 @@ func (n policyNoun) put(a *app, cmd *cobra.Command) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		var others []policyfile.Item
-		if n.name == auth.BindingType {
+		if n.name == auth.BindingType && others == nil {
 			others, _ = a.policyItems(cmd.Context()) // To create a binding takes no token that may list its roles.
 		}
-		a.warnOfItem(item, others)
+		a.warnOfChange(others, item)
 		return a.applyChanges(cmd.Context(), c, change)
 	})
 }
@@ -103,10 +103,11 @@ func (n policyNoun) list(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		roles := slices.DeleteFunc(slices.Clone(items), func(i policyfile.Item) bool { return i.Type != auth.RoleType })
 		items = slices.DeleteFunc(items, func(i policyfile.Item) bool { return i.Type != n.name })
 		values := []any{}
 		for _, item := range items {
-			a.warnOfItem(item, nil)
+			a.warnOfItem(item, roles)
 			values = append(values, item.Value)
 		}
 		return a.print(map[string]any{n.name + "s": values}, func(w io.Writer) {
@@ -139,6 +140,17 @@ func (n policyNoun) show(a *app) *cobra.Command {
 	return &cobra.Command{Use: "show " + n.arg, Short: "Show " + n.one, Args: args(1, 1), RunE: run}
 }
 
+// warnOfChange is warnOfItem for the wanted items, and for the cluster's other bindings whose roles they change.
+func (a *app) warnOfChange(current []policyfile.Item, wanted ...policyfile.Item) {
+	after := policyfile.With(current, wanted)
+	for _, item := range wanted {
+		a.warnOfItem(item, after)
+	}
+	for _, warning := range policyfile.SideEffects(current, wanted) {
+		a.note("warning: %s", warning)
+	}
+}
+
 // warnOfItem says what may not work as an item looks. others has its roles, as far as they are known.
 func (a *app) warnOfItem(item policyfile.Item, others []policyfile.Item) {
 	if item.Orphan {
@@ -148,7 +160,7 @@ func (a *app) warnOfItem(item policyfile.Item, others []policyfile.Item) {
 	for _, role := range item.DeletedRoles {
 		a.note("warning: the %v has lost its role %s, which was deleted: update it", item.Ref, role)
 	}
-	for _, warning := range slices.Concat(item.Warnings, policyfile.VariableWarnings(item, others), policyfile.RuleWarnings(item, others)) {
+	for _, warning := range slices.Concat(item.Warnings, policyfile.RuleWarnings(item, others)) {
 		a.note("warning: %v: %s", item.Ref, warning)
 	}
 }

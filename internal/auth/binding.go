@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -66,8 +67,8 @@ func BindingSetting(b dsv.Binding) (*Setting, error) {
 		MaxAgeS:   b.MaxAgeSeconds,
 	}
 	body.Roles = sortedSet(b.Roles)
-	if b.Role != "" {
-		body.Roles = sortedSet(append(body.Roles, b.Role))
+	if len(b.Roles) == 0 && b.Role != "" {
+		body.Roles = []string{b.Role}
 	}
 	for _, name := range slices.Sorted(maps.Keys(b.Variables)) {
 		body.Variables = append(body.Variables, &metapb.Binding_Variable{Name: name, Claim: b.Variables[name]})
@@ -158,8 +159,10 @@ func checkValues(field string, values []string) error {
 
 func (b *Binding) nameClaim() string { return cmp.Or(b.NameClaim, "sub") }
 
-// Describe is what people see of a binding.
-func (b *Binding) Describe() dsv.Binding {
+// Describe is what people see of a binding. Clients that know only a single role get a text for all roles and variables
+// in its place, and the id of a role that is left. Otherwise they would call the binding dead, or replace it without
+// showing what it loses.
+func (b *Binding) Describe(p *Policy) dsv.Binding {
 	claims := map[string][]string{}
 	for _, c := range b.Conditions {
 		claims[c.Claim] = c.Values
@@ -168,17 +171,20 @@ func (b *Binding) Describe() dsv.Binding {
 	if len(b.Variables) > 0 {
 		variables = map[string]string{}
 	}
+	names := RoleNames(b.Roles)
+	summary := strings.Join(names, ",")
 	for _, v := range b.Variables {
 		variables[v.Name] = v.Claim
+		summary += " --var " + v.Name + "=" + v.Claim
 	}
-	names := RoleNames(b.Roles)
+	left := max(slices.IndexFunc(b.Roles, func(r RoleRef) bool { return p.Role(r.ID) != nil }), 0)
 	ids := lists.Map(b.Roles, func(r RoleRef) string { return r.ID })
 	return dsv.Binding{
 		PolicyItem:    b.Item,
 		Issuer:        b.Issuer,
 		IssuerID:      b.IssuerID,
-		Role:          Only(names),
-		RoleID:        Only(ids),
+		Role:          summary,
+		RoleID:        ids[left],
 		Roles:         names,
 		RoleIDs:       ids,
 		Variables:     variables,

@@ -100,12 +100,15 @@ func (s *TokenSet) explainToken(g *entry, path dsv.Path, nowMicros int64) dsv.Ri
 }
 
 func (s *TokenSet) explainBinding(b *Binding, path dsv.Path) dsv.Rights {
-	about := dsv.Rights{Kind: dsv.RightsOfBinding, ID: b.ID, Name: b.Path(), Claims: b.Describe().Claims}
+	about := dsv.Rights{Kind: dsv.RightsOfBinding, ID: b.ID, Name: b.Path(), Claims: b.Describe(s.Policy()).Claims}
 	caller := new(Caller)
 	if s.Policy().Issuer(b.IssuerID) == nil {
 		return withNote(explain(about, caller, b, path), "its issuer was deleted, so it admits nobody")
 	}
 	caller.addRoles(s.Policy(), b.Roles, nil)
+	if b.MustBeNamed() {
+		about = withNote(about, "only for a login that names the binding")
+	}
 	return explain(about, caller, b, path)
 }
 
@@ -133,6 +136,9 @@ func explain(about dsv.Rights, c *Caller, b *Binding, path dsv.Path) dsv.Rights 
 				continue
 			case dsv.RuleAllows:
 				verbs |= rule.Verbs
+				if b != nil && b.verbsOfEveryPod(rule) != 0 {
+					e.Detail = strings.TrimSpace("for the pods of every Kubernetes namespace " + e.Detail)
+				}
 			}
 			about.Rules = append(about.Rules, e)
 		}

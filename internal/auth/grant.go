@@ -186,7 +186,7 @@ func Describe(m *metapb.Token) dsv.Token {
 	verbs, _ := ParseVerbs(m.GetVerbs()) // a setting may repeat them
 	roles := RoleNames(TokenRoles(m))
 	return dsv.Token{ID: m.GetId(), Name: m.GetName(), Prefixes: append([]string{}, m.GetPrefixes()...), Verbs: verbs.Names(),
-		Role: Only(roles), Roles: roles,
+		Role: strings.Join(roles, ","), Roles: roles,
 		Created: dsv.TimeOf(m.GetCreatedUs()), CreatedBy: m.GetCreatedBy(), Expires: dsv.TimeOf(m.GetExpiresUs())}
 }
 

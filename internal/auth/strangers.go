@@ -34,8 +34,12 @@ var commonClaims = []string{
 // as a condition does, since it keeps each namespace to its own secrets.
 func (b *Binding) admitsStrangers() bool {
 	isNamespace := func(v Variable) bool { return v.Claim == NamespaceClaim }
-	return !slices.ContainsFunc(b.Conditions, b.excludesStrangers) && !slices.ContainsFunc(b.Variables, isNamespace)
+	return !b.namesCallers() && !slices.ContainsFunc(b.Variables, isNamespace)
 }
+
+// namesCallers reports whether a condition says who may log in. A stored binding without one admits the pods of every
+// Kubernetes namespace.
+func (b *Binding) namesCallers() bool { return slices.ContainsFunc(b.Conditions, b.excludesStrangers) }
 
 // excludesStrangers reports whether a condition alone keeps out the other users of a shared issuer.
 func (b *Binding) excludesStrangers(c Condition) bool {

@@ -3,9 +3,13 @@ package auth
 import (
 	"fmt"
 	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
 )
 
-// Warnings tells which rules of a role have no effect, and which exceptions another of its rules undoes.
+// Warnings tells which rules of a role have no effect, which exceptions another of its rules undoes, and which
+// exceptions take away less than they seem to.
 func (r *Role) Warnings() []string {
 	var warnings []string
 	others := slices.Clone(r.Rules)
@@ -18,7 +22,69 @@ func (r *Role) Warnings() []string {
 		}
 	}
 	slices.Reverse(warnings)
-	return append(warnings, undone(r, r)...)
+	return slices.Concat(warnings, undone(r, r), r.shallowExceptions())
+}
+
+// shallowExceptions tells of exceptions like shop/prod/*. In a shell and in Vault's policies, that would be the keys of
+// shop/prod too.
+func (r *Role) shallowExceptions() (warnings []string) {
+	for i, rule := range r.Rules {
+		for _, e := range rule.Pattern.except {
+			parent, endsInStar := strings.CutSuffix(e.ns, "/*")
+			if !endsInStar || e.key != "" || parent == rule.Pattern.base.ns { // shop except shop/* can only mean the keys.
+				continue
+			}
+			keys, some := rule.Pattern.base.intersect(glob{parent, "*"})
+			if some && !rule.Pattern.excepts(keys) {
+				warnings = append(warnings, fmt.Sprintf("rule %d excepts %v, which is only the namespaces below %s, and still allows "+
+					"the keys of %[3]s itself. To take those away too, write 'except %[3]s'", i+1, e, parent))
+			}
+		}
+	}
+	return warnings
+}
+
+// EveryPodWarnings tells which of its roles a binding gives to the pods of every Kubernetes namespace alike. The log
+// cannot refuse that, since a role can change later, and it may be meant.
+func EveryPodWarnings(described dsv.Binding, roles []*Role) (warnings []string) {
+	b := &Binding{NameClaim: described.NameClaim}
+	for claim, values := range described.Claims {
+		b.Conditions = append(b.Conditions, Condition{Claim: claim, Values: values})
+	}
+	for name, claim := range described.Variables {
+		b.Variables = append(b.Variables, Variable{Name: name, Claim: claim})
+	}
+	if b.namesCallers() {
+		return nil
+	}
+	const advice = "If that is not meant, give it through a binding with --service-account"
+	if len(roles) < len(described.Roles) {
+		warnings = append(warnings, "it admits the pods of every Kubernetes namespace, and not all its roles could be looked up. "+
+			"All pods get each rule without the namespace's variable. "+advice)
+	}
+	for _, r := range roles {
+		for i, rule := range r.Rules {
+			if verbs := b.verbsOfEveryPod(rule); verbs != 0 {
+				warnings = append(warnings, fmt.Sprintf("the pods of every Kubernetes namespace get %v from rule %d (%s) of the role %s. %s",
+					verbs, i+1, rule.Pattern.name(), r.Name, advice))
+			}
+		}
+	}
+	return warnings
+}
+
+// verbsOfEveryPod returns the verbs of a rule that a binding gives to strangers, because nothing keeps each to its own
+// secrets.
+func (b *Binding) verbsOfEveryPod(rule Rule) Verb {
+	unfilled := func(variable string) bool { return b.claimOf(variable) == "" }
+	if b.namesCallers() || slices.ContainsFunc(rule.Pattern.variables, unfilled) {
+		return 0
+	}
+	isOwn := func(part string) bool { return b.claimOf(variableOf(part)) == NamespaceClaim }
+	if base := rule.Pattern.base; isOwn(base.key) || slices.ContainsFunc(strings.Split(base.ns, "/"), isOwn) {
+		return rule.Verbs & Observe // It is for the whole cluster.
+	}
+	return rule.Verbs
 }
 
 // JointWarnings tells which exceptions of the roles another of them undoes, for a caller who has them all.

@@ -3,6 +3,8 @@ package auth
 import (
 	"strings"
 	"testing"
+
+	"github.com/dsvault/dsv"
 )
 
 func roleWith(t *testing.T, name, rules string) *Role {
@@ -27,6 +29,12 @@ func TestWarnings(t *testing.T) {
 		"apps/{a}=read; apps/x=read":                    "",
 		"apps except apps/{a}=read":                     "",
 
+		"shop except shop/prod/*=read": "rule 1 excepts shop/prod/*, which is only the namespaces below shop/prod, and still allows " +
+			"the keys of shop/prod itself. To take those away too, write 'except shop/prod'",
+		"shop except shop/prod/* except shop/prod:*=read": "",
+		"shop except shop/*=read":                         "",
+		"shop/*/dev except shop/prod/*=read":              "",
+
 		"a except a/p=read,list; a except a/p=read,update": "",
 	} {
 		if got := strings.Join(roleWith(t, "r", rules).Warnings(), "\n"); got != want {
@@ -36,5 +44,31 @@ func TestWarnings(t *testing.T) {
 	got := JointWarnings([]*Role{roleWith(t, "dev", "shop except shop/prod=read"), roleWith(t, "all", "/=read")})
 	if len(got) != 1 || got[0] != "in role dev, rule 1 excepts shop/prod, but rule 1 (/) of role all allows read there" {
 		t.Error(got)
+	}
+}
+
+func TestEveryPodWarnings(t *testing.T) {
+	open := dsv.Binding{Roles: []string{"r"}, Variables: map[string]string{"ns": NamespaceClaim, "team": "team"}}
+	named := open
+	named.Claims = map[string][]string{"sub": {"system:serviceaccount:shop:web"}}
+	for rules, want := range map[string]string{
+		"apps/{ns}=read; apps:{ns}=read": "",
+		"apps/{unfilled}=read":           "",
+		"apps/{ns}=read; shared=list":    "get list from rule 2 (shared)",
+		"apps/{team}=read":               "get read from rule 1",
+		"apps except apps/{ns}=read":     "get read from rule 1",
+		"apps/{ns}=read,observe":         "get observe from rule 1",
+	} {
+		roles := []*Role{roleWith(t, "r", rules)}
+		got := strings.Join(EveryPodWarnings(open, roles), "\n")
+		if !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s: %s", rules, got)
+		}
+		if got := EveryPodWarnings(named, roles); got != nil {
+			t.Errorf("%s, for one account: %s", rules, got)
+		}
+	}
+	if got := EveryPodWarnings(open, nil); len(got) != 1 {
+		t.Errorf("with unknown roles: %s", got)
 	}
 }

@@ -210,7 +210,7 @@ func TestRightsFollowTheRole(t *testing.T) {
 
 func TestSettingsEndPasses(t *testing.T) {
 	for name, change := range map[string]func(*world){
-		"binding changed": func(w *world) { w.set(auth.BindingSetting(w.policy().Bindings()[0].Describe())) },
+		"binding changed": func(w *world) { w.set(auth.BindingSetting(w.policy().Bindings()[0].Describe(w.policy()))) },
 		"issuer changed":  func(w *world) { w.set(auth.IssuerSetting(*w.policy().Issuers()[0])) },
 		"issuer deleted":  func(w *world) { w.set(auth.Deletion(auth.IssuerType, w.policy().Issuers()[0].ID), nil) },
 		"binding made again": func(w *world) {

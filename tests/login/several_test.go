@@ -64,6 +64,22 @@ func (w *world) endorse(pass auth.Pass, text string) error {
 	return err
 }
 
+// An older dsvctl shows the field role, and calls a binding dead if no role has its role_id.
+func TestOlderClientsSeeAllRolesOfABinding(t *testing.T) {
+	play(t, func(t *testing.T, w *world) {
+		billing := w.reader("billing", "billing")
+		wiki := w.reader("wiki", "wiki/{team}")
+		b := group("finance", "billing", "wiki")
+		b.Variables = map[string]string{"team": "team"}
+		w.set(auth.BindingSetting(b))
+		w.set(auth.Deletion(auth.RoleType, billing), nil)
+		got := w.policy().BindingNamed("ci", "finance").Describe(w.policy())
+		if got.Role != "billing,wiki --var team=team" || got.RoleID != wiki {
+			t.Errorf("the role is %q with the id %q", got.Role, got.RoleID)
+		}
+	})
+}
+
 func TestRolesAndBindingsAddUp(t *testing.T) {
 	play(t, func(t *testing.T, w *world) {
 		billing := w.reader("billing", "billing")
@@ -93,7 +109,7 @@ func TestRolesAndBindingsAddUp(t *testing.T) {
 		w.wantRules(static.Text(), "shop/dev")
 
 		second := w.policy().BindingNamed("ci", both.Bindings[1])
-		w.set(auth.BindingSetting(second.Describe()))
+		w.set(auth.BindingSetting(second.Describe(w.policy())))
 		w.ended(both.Token, dsv.KindUnauthenticated)
 		w.Nodes[0].As(lowest.Token)
 	})

@@ -146,24 +146,18 @@ func falseExclusions(b dsv.Binding) (warnings []string) {
 	return warnings
 }
 
-// VariableWarnings says where the variables of a binding and those of its roles, which are among items, do not meet.
-func VariableWarnings(item Item, items []Item) (warnings []string) {
-	b, isBinding := item.Value.(dsv.Binding)
-	if !isBinding {
+// variableWarnings says where the variables of a binding and those of its roles do not meet, if all of these are known.
+func variableWarnings(b dsv.Binding, roles []*auth.Role) (warnings []string) {
+	if len(roles) < len(b.Roles) {
 		return nil
 	}
-	known := byRef(items)
 	used := map[string]bool{}
-	for _, name := range b.Roles {
-		role, found := known[Ref{auth.RoleType, name}].Value.(dsv.Role)
-		if !found {
-			return nil
-		}
+	for _, role := range roles {
 		for _, variable := range variablesOf(role) {
 			used[variable] = true
 			if b.Variables[variable] == "" {
 				warnings = append(warnings, fmt.Sprintf("nothing fills {%s} in the role %s, so those rules grant nothing: "+
-					"give --var %[1]s=CLAIM", variable, name))
+					"give --var %[1]s=CLAIM", variable, role.Name))
 			}
 		}
 	}
@@ -176,10 +170,9 @@ func VariableWarnings(item Item, items []Item) (warnings []string) {
 	return warnings
 }
 
-func variablesOf(role dsv.Role) (names []string) {
+func variablesOf(role *auth.Role) (names []string) {
 	for _, rule := range role.Rules {
-		pattern, _ := auth.ParsePattern(rule.Prefix) // One that cannot be read has no variables.
-		names = append(names, pattern.Variables()...)
+		names = append(names, rule.Pattern.Variables()...)
 	}
 	return sortedSet(names)
 }

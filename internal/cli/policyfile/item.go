@@ -79,6 +79,8 @@ func Items(p dsv.Policy) ([]Item, error) {
 			b.Roles = []string{b.Role}
 			b.RoleIDs = []string{b.RoleID}
 		}
+		b.Role = auth.Only(b.Roles) // The node's text for older clients names no role.
+		b.RoleID = auth.Only(b.RoleIDs)
 		i := bindingItem(b)
 		i.Warnings = falseExclusions(b)
 		for n, role := range b.Roles {

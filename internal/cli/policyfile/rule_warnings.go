@@ -1,31 +1,62 @@
 package policyfile
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 )
 
-// RuleWarnings tells of the rules and exceptions without effect in a role, or among the roles of a binding. It finds
-// those roles in items.
+// RuleWarnings tells of the rules that may not work as they look in a role, or as a binding gives them. It finds the
+// binding's roles in items.
 func RuleWarnings(item Item, items []Item) []string {
 	switch value := item.Value.(type) {
 	case dsv.Role:
 		return auth.RoleOf(value).Warnings()
 	case dsv.Binding:
-		return JointWarnings(value.Roles, items)
+		roles := rolesNamed(value.Roles, items)
+		return slices.Concat(variableWarnings(value, roles), auth.JointWarnings(roles), auth.EveryPodWarnings(value, roles))
 	}
 	return nil
 }
 
 // JointWarnings tells which exceptions in the named roles another of them undoes. It finds the roles in items.
 func JointWarnings(names []string, items []Item) []string {
-	var roles []*auth.Role
-	for _, item := range items {
-		if role, ok := item.Value.(dsv.Role); ok && slices.Contains(names, role.Name) {
-			roles = append(roles, auth.RoleOf(role))
+	return auth.JointWarnings(rolesNamed(names, items))
+}
+
+// SideEffects returns the warnings that the other bindings of a cluster get anew once the wanted items are stored.
+func SideEffects(current, wanted []Item) (warnings []string) {
+	replaced := byRef(wanted)
+	isReplaced := func(r Ref) bool { return replaced[r].Ref == r }
+	after := With(current, wanted)
+	for _, item := range current {
+		if item.Orphan || isReplaced(item.Ref) || !slices.ContainsFunc(item.Needs, isReplaced) {
+			continue
+		}
+		before := RuleWarnings(item, current)
+		for _, warning := range RuleWarnings(item, after) {
+			if !slices.Contains(before, warning) {
+				warnings = append(warnings, fmt.Sprintf("%v: %s", item.Ref, warning))
+			}
 		}
 	}
-	return auth.JointWarnings(roles)
+	return warnings
+}
+
+// With returns the wanted items, and those of current that they do not replace.
+func With(current, wanted []Item) []Item {
+	replaced := byRef(wanted)
+	isReplaced := func(i Item) bool { return replaced[i.Ref].Ref == i.Ref }
+	return append(slices.DeleteFunc(slices.Clone(current), isReplaced), wanted...)
+}
+
+func rolesNamed(names []string, items []Item) (roles []*auth.Role) {
+	for i := range items {
+		if item := &items[i]; item.Type == auth.RoleType && slices.Contains(names, item.Path) {
+			roles = append(roles, auth.RoleOf(item.Value.(dsv.Role)))
+		}
+	}
+	return roles
 }

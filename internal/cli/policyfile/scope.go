@@ -46,6 +46,12 @@ func (f *File) setOwners() error {
 // prefix of which it has one. So the cluster's file deletes nothing that a team's own admin has made.
 func (f *File) governs(r Ref) bool { return f.owners[r.Owner()] }
 
+// Spares returns the cluster's items that the file does not delete.
+func (f *File) Spares(current []Item) []Item {
+	wanted := byRef(f.Items)
+	return slices.DeleteFunc(slices.Clone(current), func(i Item) bool { return wanted[i.Ref].Ref != i.Ref && f.governs(i.Ref) })
+}
+
 // LeavesAlone returns the sorted prefixes below the file's own that have items, and that the file does not govern.
 func (f *File) LeavesAlone(current []Item) []string {
 	var prefixes []string

@@ -24,7 +24,7 @@ func (c *Coordinator) ListPolicy(_ context.Context, s *Session, after string) (_
 	page := &policyPage{after: after}
 	// The cursors ascend, because a blank sorts before every character of a name.
 	for _, b := range policy.Bindings() {
-		addToPage(page, &list.Bindings, auth.BindingType+" "+b.Issuer+" "+b.Name, b.Describe)
+		addToPage(page, &list.Bindings, auth.BindingType+" "+b.Issuer+" "+b.Name, func() dsv.Binding { return b.Describe(policy) })
 	}
 	for _, i := range policy.Issuers() {
 		addToPage(page, &list.Issuers, auth.IssuerType+" "+i.Name, func() dsv.Issuer { return *i })
