@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/rotate"
+	"github.com/dsvault/dsv/internal/cli/terminal"
 )
 
 func rotateCommand(a *app) *cobra.Command {
@@ -59,6 +60,11 @@ A secret that has the password of one of the users keeps it. Run this again
 after a restore, or after somebody has changed a password by hand.`,
 		Example: "  dsvctl rotate init rotate.yaml shop/prod:DB | psql -U postgres",
 	}, func(cmd *cobra.Command, c *client.Client, entries []rotate.Entry) error {
+		// One server would get the passwords of the others, and lose its own where the users have the same names.
+		if servers := rotate.Servers(entries); len(servers) > 1 && a.set.Output == "table" && !terminal.Is(a.stdout) {
+			return usage("the statements for " + strings.Join(servers, " and ") + " would go into one pipe or file: " +
+				"name the secrets of one server after FILE, or use -o json")
+		}
 		report, err := rotate.Init(cmd.Context(), c, entries, o)
 		switch {
 		case err != nil:

@@ -321,6 +321,7 @@ func TestItStopsAtWhatOthersHaveWritten(t *testing.T) {
 
 	w.ok(w.owner.Delete(w.ctx, w.secret, nil))
 	w.pass(forced, rotate.Stuck, "deleted")
+	w.init(rotate.InitOptions{}, rotate.Stuck, "deleted")
 	w.ok(w.owner.Undelete(w.ctx, w.secret, nil))
 
 	w.put(w.record, fmt.Sprintf(`{"format": 1, "base": 3, "from": {"username": "a", "password": %q}, "to": {"username": "root", "password": "x"}}`, w.passwords["a"]))
@@ -338,6 +339,59 @@ func TestItStopsAtWhatOthersHaveWritten(t *testing.T) {
 
 	w.put(w.secret, "hunter2")
 	w.init(rotate.InitOptions{Reset: true}, rotate.Failed, "no JSON object")
+}
+
+func TestAnEditStopsNoRotation(t *testing.T) {
+	w := newWorker(newSite(t))
+	w.refusal = func(target.Change) error { return errors.New("read only") }
+	w.pass(forced, rotate.Failed, "read only")
+	for _, host := range []string{"db1", "db2"} {
+		w.putWith("host", host)
+	}
+	w.pass(check, rotate.Unfinished, "")
+	w.refusal = nil
+	w.pass(scheduled, rotate.Rotated, "")
+	found, err := w.owner.Get(w.ctx, w.secret, nil)
+	if err != nil || found.Version != 4 || !strings.Contains(string(found.Value.Reveal()), `"db2"`) {
+		t.Errorf("version %d lacks the edit: %v", found.Version, err)
+	}
+	w.must(errors.Join(w.Test(w.ctx, w.credential(3)), w.Test(w.ctx, w.credential(4))))
+}
+
+// putWith writes the published credential with another field. That version has no due date.
+func (w *worker) putWith(field, text string) {
+	c := w.credential(0)
+	w.put(w.secret, fmt.Sprintf(`{"username": %q, "password": %q, %q: %q}`, c.Username, c.Password, field, text))
+}
+
+func TestACopyOfThePasswordIsRefused(t *testing.T) {
+	w := newWorker(newSite(t))
+	w.entry.Every = time.Nanosecond
+	w.putWith("url", "postgres://a:"+w.passwords["a"]+"@db/shop")
+	w.pass(scheduled, rotate.Failed, `its field "url" has a copy`)
+	if w.head().Due.IsZero() {
+		t.Error("a secret whose passes fail has no due date")
+	}
+	w.init(rotate.InitOptions{}, rotate.Failed, "has a copy")
+	w.pass(forced, rotate.Rotated, "has a copy")
+	w.pass(check, rotate.Failed, "has a copy")
+	w.putWith("url", "postgres://db/shop")
+	w.pass(forced, rotate.Rotated, "")
+}
+
+func TestAResetOfACommandEndsBothPasswords(t *testing.T) {
+	w := newWorker(newSite(t))
+	w.pass(forced, rotate.Rotated, "")
+	leaked := maps.Clone(w.passwords)
+	w.init(rotate.InitOptions{Reset: true}, rotate.Rotated, "")
+	if w.passwords["a"] == leaked["a"] || w.passwords["b"] == leaked["b"] {
+		t.Error("a leaked password works after a reset")
+	}
+	w.must(w.Test(w.ctx, w.credential(0)))
+
+	clear(w.passwords) // The target has lost both.
+	w.init(rotate.InitOptions{Reset: true}, rotate.Rotated, "")
+	w.pass(forced, rotate.Rotated, "")
 }
 
 func TestATTLLimitIsRefused(t *testing.T) {

@@ -18,6 +18,7 @@ func TestOnEachServer(t *testing.T) {
 	eachServer(t, newSite, func(t *testing.T, first *database) {
 		for name, test := range map[string]func(*testing.T, *database){
 			"a life of passwords": lifeOfPasswords, "an untrusted server": untrustedServer, "a shared role": sharedRole,
+			"a user that exists": existingUser,
 		} {
 			t.Run(name, func(t *testing.T) {
 				d := *first
@@ -117,6 +118,23 @@ func untrustedServer(t *testing.T, d *database) {
 	}
 }
 
+// existingUser has a program that logs in with a password of which the cluster knows nothing.
+func existingUser(t *testing.T, d *database) {
+	if d.isSQL() {
+		t.Skip("a user has one password")
+	}
+	today := target.Credential{Username: "cache", Password: "today"}
+	d.users = []string{today.Username}
+	d.must(d.server.Administer(d.ctx, "ACL SETUSER cache on >today\n"))
+	file := d.file("rotate.yaml")
+	d.setUp(file)
+	d.must(d.login(today))
+	d.rotate(0, "rotated", file, "--now")
+	if d.login(today) == nil {
+		t.Error("the password of before the setup works after a rotation")
+	}
+}
+
 func sharedRole(t *testing.T, d *database) {
 	if !d.isSQL() {
 		t.Skip("it has one user")
@@ -168,6 +186,8 @@ func TestGuide(t *testing.T) {
 	s.must(err)
 	_, script, _ := strings.Cut(string(page), "```sh\n")
 	script, _, _ = strings.Cut(script, "```")
+	script += regexp.MustCompile(`dsvctl token create .*\n`).FindString(string(page))
+	script += "DSV_TOKEN= DSV_TOKEN_FILE=token dsvctl rotate rotate.yaml --now\n"
 	script = strings.NewReplacer("db.example.com", server.Config.Addresses[0], "db-ca.crt", server.Config.CA, "database: shop", "database: dsv").Replace(script)
 	s.must(os.Chmod(s.write("server", "#!/bin/sh\necho \"runs as $PGUSER\"\n"), 0o700))
 	psql := fmt.Sprintf("psql() { '%s'; }\n", strings.Join(server.Psql(), "' '"))

@@ -17,7 +17,7 @@ type InitOptions struct {
 }
 
 // Init gives each secret a record, and tests the passwords in it. If a database refuses some, the Result has the
-// statements that make them work. It can be repeated, and ends no password itself.
+// statements that make them work. It can be repeated. Only the reset of a command ends passwords itself.
 func Init(ctx context.Context, c *client.Client, entries []Entry, o InitOptions) (Report, error) {
 	p := &pass{client: c}
 	return p.each(ctx, entries, func(j *job, ctx context.Context) error {
@@ -28,11 +28,97 @@ func Init(ctx context.Context, c *client.Client, entries []Entry, o InitOptions)
 		if err := j.refuseTTL(ctx); err != nil {
 			return err
 		}
+		if _, isDatabase := j.Target.(target.Database); o.Reset && !isDatabase {
+			return j.resetCommand(ctx)
+		}
 		return j.untilSettled(ctx, func(s *state) error { return j.setUp(ctx, s, o) })
 	})
 }
 
+// Servers returns the first address of each database, without repeats.
+func Servers(entries []Entry) (addresses []string) {
+	for _, e := range entries {
+		if db, ok := e.Target.(target.Database); ok && !slices.Contains(addresses, db.Endpoints()[0]) {
+			addresses = append(addresses, db.Endpoints()[0])
+		}
+	}
+	return addresses
+}
+
+// resetCommand replaces the passwords of a target that has no statements. One change ends one password, so it takes
+// two if both still work. A refused password is not passed on, since the command may make its change depend on it.
+func (j *job) resetCommand(ctx context.Context) error {
+	s, err := j.look(ctx)
+	if err != nil {
+		return err
+	}
+	r, err := j.firstRecord(ctx, s, true)
+	if err != nil {
+		return err
+	}
+	working, err := j.workingOf(ctx, s.published, s.record.To, s.record.From, s.record.ended())
+	if err != nil {
+		return err
+	}
+	for _, c := range working {
+		switch {
+		case r.From.IsZero() && c.Username == j.userAfter(r.To.Username):
+			r.From = c
+		case c.Username == r.To.Username:
+			r.Old = c.Password
+		}
+	}
+	if err := j.store(ctx, s, r); err != nil {
+		return err
+	}
+	if err := j.rotate(ctx); err != nil {
+		return err
+	}
+	if !r.From.IsZero() {
+		j.pass = &pass{client: j.client, Options: Options{Now: true}}
+		if err := j.rotate(ctx); err != nil {
+			return err
+		}
+	}
+	if working, err = j.workingOf(ctx, working...); len(working) > 0 {
+		return errors.New("it has a new password, but the command test still accepts an earlier one: end that at the target")
+	}
+	return err
+}
+
+// workingOf returns those credentials of the target's users that it accepts, without repeats.
+func (j *job) workingOf(ctx context.Context, all ...target.Credential) (working []target.Credential, _ error) {
+	for i, c := range all {
+		if !j.isOurs(c) || slices.Contains(all[:i], c) {
+			continue
+		}
+		switch err := j.test(ctx, c); {
+		case err == nil:
+			working = append(working, c)
+		case !errors.Is(err, target.ErrRefused):
+			return nil, err
+		}
+	}
+	return working, nil
+}
+
+// checkKept fails if a setup that keeps the published password would go wrong.
+func (j *job) checkKept(ctx context.Context, s *state) error {
+	if isDeleted := s.secret.Version > 0 && !s.secret.isLive; isDeleted && !s.record.To.IsZero() && !s.isPending() {
+		return errDeleted // New passwords would end those that running programs have.
+	}
+	if err := j.followEdits(ctx, s); err != nil || !j.isOurs(s.published) {
+		return err
+	}
+	return s.refuseCopies()
+}
+
 func (j *job) setUp(ctx context.Context, s *state, o InitOptions) error {
+	if !o.Reset {
+		if err := j.checkKept(ctx, s); err != nil {
+			return err
+		}
+	}
 	if keepsRecord := !o.Reset && (s.isFinished() || s.isPending() && !o.Abandon); !keepsRecord {
 		r, err := j.firstRecord(ctx, s, o.Reset)
 		if err == nil {
@@ -62,7 +148,7 @@ func (j *job) setUp(ctx context.Context, s *state, o InitOptions) error {
 		return failAs(NeedsSetup, "the command test refuses the published password: replace it with dsvctl rotate init --reset")
 	case isDatabase && len(refused) > 0:
 		j.result.State = NeedsSetup
-		j.result.Statements = db.Statements(valid, refused)
+		j.result.Statements = db.Statements(target.Setup{Valid: valid, Refused: refused, KeepOthers: s.record.Setup && !s.record.Reset})
 		j.result.Servers = db.Endpoints()
 		return nil
 	case s.isPending():
@@ -96,7 +182,7 @@ func (j *job) refusedOf(ctx context.Context, all []target.Credential) (refused [
 // firstRecord returns a record that keeps the published password, if it is of one of the users, and the one before,
 // if that works. It draws the others.
 func (j *job) firstRecord(ctx context.Context, s *state, reset bool) (record, error) {
-	r := record{Setup: true, Base: s.secret.Version}
+	r := record{Setup: true, Reset: reset, Base: s.secret.Version}
 	r.To = target.Credential{Username: j.userAfter(s.published.Username), Password: j.newPassword()}
 	switch err := j.test(ctx, r.To); {
 	case err == nil:
@@ -120,19 +206,12 @@ func (j *job) firstRecord(ctx context.Context, s *state, reset bool) (record, er
 
 // findPrevious looks for a second password that works, in the old record and in the version before.
 func (j *job) findPrevious(ctx context.Context, s *state, r *record) error {
-	var before state
-	if r.Base > 0 {
-		found, err := j.client.Get(ctx, j.Secret, &dsv.ReadOptions{Version: r.Base})
-		if err != nil && !isAbsent(err) {
-			return err
-		}
-		_ = before.parse(found, len(j.Target.Users()) > 0) // A value of another form is no candidate.
-		found.Value.Wipe()
-		j.passwords = append(j.passwords, before.published.Password)
+	before, err := j.credentialOf(ctx, r.Base)
+	if err != nil {
+		return err
 	}
-	old := target.Credential{Username: s.record.To.Username, Password: s.record.Old}
 	tried := []target.Credential{r.To}
-	for _, c := range []target.Credential{before.published, old, s.record.To, s.record.From} {
+	for _, c := range []target.Credential{before, s.record.ended(), s.record.To, s.record.From} {
 		if c.IsZero() || c.Username != j.userAfter(r.To.Username) || slices.Contains(tried, c) {
 			continue
 		}
@@ -142,7 +221,7 @@ func (j *job) findPrevious(ctx context.Context, s *state, r *record) error {
 			continue
 		}
 		r.From = c
-		if c == before.published {
+		if c == before {
 			r.Since = r.Base
 		}
 		return err

@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
@@ -26,11 +28,17 @@ type record struct {
 	Old    string            `json:"old,omitempty"`   // the password that this rotation ends
 	Since  uint64            `json:"since,omitempty"` // the first version with From; 0 if none has it
 	Setup  bool              `json:"setup,omitempty"` // Init wrote it, so version Base may have any value.
+	Reset  bool              `json:"reset,omitempty"` // That setup must end all earlier passwords.
 }
 
 // valid returns the credentials that work once the rotation is finished.
 func (r record) valid() []target.Credential {
 	return slices.DeleteFunc([]target.Credential{r.To, r.From}, target.Credential.IsZero)
+}
+
+// ended returns the credential that the rotation ends.
+func (r record) ended() target.Credential {
+	return target.Credential{Username: r.To.Username, Password: r.Old}
 }
 
 // ending returns the versions whose password the rotation after r ends.
@@ -121,6 +129,70 @@ func (j *job) store(ctx context.Context, s *state, r record) error {
 	s.record = r
 	s.stored = dsv.Found{Version: written.Version, ValidFrom: written.ValidFrom}
 	return nil
+}
+
+// followEdits moves the base of an unfinished rotation past versions that have changed only other fields.
+func (j *job) followEdits(ctx context.Context, s *state) error {
+	r := s.record
+	if r.To.IsZero() || s.isFinished() || !s.secret.isLive || s.secret.Version <= r.Base || !r.Setup && s.published != r.From {
+		return nil
+	}
+	first := r.Base + 1
+	if r.Setup { // Its record does not say what version Base has.
+		first = r.Base
+	}
+	for version := first; version < s.secret.Version; version++ {
+		// After a rollback, some version between has another password.
+		if c, err := j.credentialOf(ctx, version); err != nil || c != s.published {
+			return err
+		}
+	}
+	r.Base = s.secret.Version
+	if j.changesNothing() {
+		s.record = r
+		return nil
+	}
+	return j.store(ctx, s, r)
+}
+
+// credentialOf reads a version of the secret. The result is zero if that is gone, or is a value of another form.
+func (j *job) credentialOf(ctx context.Context, version uint64) (target.Credential, error) {
+	if version == 0 {
+		return target.Credential{}, nil
+	}
+	found, err := j.client.Get(ctx, j.Secret, &dsv.ReadOptions{Version: version})
+	defer found.Value.Wipe()
+	if err != nil && !isAbsent(err) {
+		return target.Credential{}, err
+	}
+	var s state
+	_ = s.parse(found, len(j.Target.Users()) > 0)
+	j.passwords = append(j.passwords, s.published.Password)
+	return s.published, nil
+}
+
+// refuseCopies fails if another field has a password too, as a URL may. No rotation would change it there.
+func (s *state) refuseCopies() error {
+	for _, name := range slices.Sorted(maps.Keys(s.fields)) {
+		var text string
+		if name == "username" || name == "password" || json.Unmarshal(s.fields[name], &text) != nil {
+			continue
+		}
+		if hasCopy(text, s.published.Password) || hasCopy(text, s.record.From.Password) {
+			return fmt.Errorf("its field %q has a copy of the password, which would stop working: remove that field, "+
+				"and build its value in a template from the fields username and password", name)
+		}
+	}
+	return nil
+}
+
+// hasCopy takes a short password only from a URL, since it may be a word that the text has by chance.
+func hasCopy(text, password string) bool {
+	if len(password) < minLength {
+		password = ":" + password + "@"
+	}
+	unescaped, _ := url.PathUnescape(text)
+	return password != ":@" && (strings.Contains(text, password) || strings.Contains(unescaped, password))
 }
 
 // parse reads a value with the fields username and password, or a bare password.

@@ -36,6 +36,9 @@ func (j *job) rotate(ctx context.Context) error {
 		if first == nil {
 			first = new(*s)
 		}
+		if err := j.followEdits(ctx, s); err != nil {
+			return err
+		}
 		switch {
 		case s.isPending():
 			return j.resume(ctx, s)
@@ -81,10 +84,11 @@ func (j *job) untilSettled(ctx context.Context, step func(*state) error) error {
 // beginIfDue tests what a finished rotation has published, and then makes the next one if it is time.
 func (j *job) beginIfDue(ctx context.Context, s *state) error {
 	published, err := j.publishedAt(ctx, s)
-	if err == nil && !j.Check {
-		err = j.testFinished(ctx, s.record)
-	}
 	if err != nil {
+		return err
+	}
+	if err := j.checkFinished(ctx, s); err != nil {
+		j.keepDueDate(ctx, s.secret, published) // The alert must fire if this lasts.
 		return err
 	}
 	if begin, err := j.mayBegin(ctx, s.secret, published, s.record.ending()); !begin {
@@ -111,12 +115,18 @@ func (j *job) publishedAt(ctx context.Context, s *state) (time.Time, error) {
 	return j.writtenAt(ctx, s.record.Base+1)
 }
 
-// testFinished also tests the idle user of a setup, whom the administrator may not have created yet.
-func (j *job) testFinished(ctx context.Context, r record) error {
-	if r.Setup {
-		return j.testAll(ctx, r.valid()...)
+// checkFinished looks for what would make the next rotation fail, or break programs.
+func (j *job) checkFinished(ctx context.Context, s *state) error {
+	switch err := s.refuseCopies(); {
+	case err != nil && j.Now: // After a leak, the rotation matters more.
+		j.warn("%v", err)
+	case err != nil, j.Check:
+		return err
 	}
-	return j.testAll(ctx, r.To)
+	if s.record.Setup { // The administrator may not have created the idle user yet.
+		return j.testAll(ctx, s.record.valid()...)
+	}
+	return j.testAll(ctx, s.record.To)
 }
 
 // testAll tests credentials that ought to work.

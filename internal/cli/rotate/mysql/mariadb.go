@@ -73,8 +73,8 @@ func lock(ctx context.Context, conn *sql.Conn, user string) error {
 }
 
 // Statements implements target.Database.
-func (t *MariaDB) Statements(_, refused []target.Credential) string {
-	return t.statements(mariaDB, refused)
+func (t *MariaDB) Statements(s target.Setup) string {
+	return t.statements(mariaDB, s.Refused)
 }
 
 // Inspect implements target.Database.

@@ -40,8 +40,8 @@ func (t *MySQL) Set(ctx context.Context, c target.Change) error {
 }
 
 // Statements implements target.Database.
-func (t *MySQL) Statements(_, refused []target.Credential) string {
-	return t.statements(mySQL, refused)
+func (t *MySQL) Statements(s target.Setup) string {
+	return t.statements(mySQL, s.Refused)
 }
 
 // Inspect implements target.Database.

@@ -13,9 +13,9 @@ import (
 )
 
 // Statements implements target.Database. They take effect together, whether or not the roles exist.
-func (t *Target) Statements(_, refused []target.Credential) string {
+func (t *Target) Statements(s target.Setup) string {
 	lines := []string{"BEGIN;", createRole(t.Role)}
-	for _, c := range refused {
+	for _, c := range s.Refused {
 		lines = append(lines,
 			createRole(c.Username),
 			fmt.Sprintf("ALTER ROLE %s LOGIN PASSWORD '%s';", identifier(c.Username), verifier(c.Password)),

@@ -128,9 +128,12 @@ func (t *Target) Set(ctx context.Context, c target.Change) error {
 }
 
 // Statements implements target.Database. They are in the syntax of redis-cli, and leave the user's rights as they are.
-func (t *Target) Statements(valid, _ []target.Credential) string {
-	text := `ACL SETUSER "` + strings.ReplaceAll(t.User, `\`, `\\`) + `" on resetpass`
-	for _, c := range valid {
+func (t *Target) Statements(s target.Setup) string {
+	text := `ACL SETUSER "` + strings.ReplaceAll(t.User, `\`, `\\`) + `" on`
+	if !s.KeepOthers {
+		text += " resetpass"
+	}
+	for _, c := range s.Valid {
 		text += " #" + hash(c)
 	}
 	return text + "\n"

@@ -48,14 +48,21 @@ type Target interface {
 	Test(ctx context.Context, c Credential) error
 }
 
+// Setup is what an administrator must bring about.
+type Setup struct {
+	Valid   []Credential // must all work
+	Refused []Credential // those of Valid that do not work yet
+	// KeepOthers leaves a user its other passwords, if it can have several. Programs may still log in with them.
+	KeepOthers bool
+}
+
 // Database is a target whose users an administrator creates. Rotation itself cannot give them their first passwords.
 type Database interface {
 	Target
 	// Endpoints returns the addresses of its servers, each as host:port.
 	Endpoints() []string
-	// Statements returns what an administrator runs so that all of valid work. Of those, refused do not work yet.
-	// The text has hashes, and no password.
-	Statements(valid, refused []Credential) string
+	// Statements returns what an administrator runs. The text has hashes, and no password.
+	Statements(s Setup) string
 	// Inspect checks what else rotation relies on, once all of valid work.
 	Inspect(ctx context.Context, valid []Credential) error
 }
