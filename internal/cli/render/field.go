@@ -23,6 +23,7 @@ type field struct {
 	// expands matches what some readers of this language expand. A filter vouches that this one does not.
 	expands         *regexp.Regexp
 	spring, compose bool // The reader is known to expand ${NAME}.
+	kubernetes      bool // It is known to expand $(NAME).
 
 	// write sets written or rewrite for what is meant. It returns why it cannot, or "".
 	write func(fillings) string
@@ -224,7 +225,9 @@ func (f *field) misfit(x *filling, p place) string {
 		return ""
 	case f.command != noCommand:
 		return "is a part of a command, which its value could change: use | sh, or | text if no shell reads it"
-	case isAll && (isUnreserved(around) || p.after == "" && isAssignment(p.before)):
+	case isAll && isUnreserved(around):
+		return ""
+	case isAll && p.after == "" && isAssignment(p.before) && !strings.HasSuffix(f.text, "\n"): // With a line end it is a file.
 		return ""
 	case isAll && p.after == "" && authScheme.MatchString(p.before) && isOneLine(x.value):
 		return ""

@@ -42,7 +42,28 @@ func scanJSON(s *scan, h hints) error {
 			s.addJSON(from, raw)
 		}
 	}
+	if len(s.fields) > 0 && strings.Contains(s.text, `"apiVersion"`) {
+		s.escapeForKubernetes()
+	}
 	return nil
+}
+
+// escapeForKubernetes doubles the dollar signs in those strings of JSON in which Kubernetes expands them. JSON is
+// YAML too, whose scan knows those places.
+func (s *scan) escapeForKubernetes() {
+	asYAML := scan{text: s.text}
+	if scanYAML(&asYAML, hints{}) != nil {
+		return
+	}
+	expanded := map[string]bool{}
+	for _, f := range asYAML.fields {
+		expanded[f.text] = f.kubernetes
+	}
+	for _, f := range s.fields {
+		if expanded[f.text] {
+			f.expands, f.write = nil, doublingDollars(f, kubernetesVariable)
+		}
+	}
 }
 
 // isStrictJSON reports whether a text is valid JSON. One string or number is that only if a filter says so.

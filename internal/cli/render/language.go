@@ -33,6 +33,14 @@ var (
 	errTooDeep       = errors.New("the template is nested too deeply to be checked: split it")
 )
 
+// tooDeepIf returns errTooDeep for a parser's error that has that phrase, and else err. The parsers have no type for it.
+func tooDeepIf(err error, phrase string) error {
+	if err != nil && strings.Contains(err.Error(), phrase) {
+		return errTooDeep
+	}
+	return err
+}
+
 // scan is one pass of a parser over a text.
 type scan struct {
 	text   string

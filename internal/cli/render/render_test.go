@@ -30,6 +30,9 @@ func rendered(name, text, value string) (out, fault string) {
 const (
 	service = "services:\n  s:\n    image: i\n    "
 	pod     = "apiVersion: v1\nkind: Pod\n"
+
+	kubeconfig = "apiVersion: v1\nkind: Config\n"
+	podInJSON  = `{"apiVersion": "v1", "kind": "Pod", `
 )
 
 func TestFilled(t *testing.T) {
@@ -65,6 +68,13 @@ func TestFilled(t *testing.T) {
 		{"composer.yaml", "a: secret(A | yaml)", "a$b", `a: "a$b"`},
 		{"-", service + "healthcheck: {test: [CMD-SHELL, a secret(A)]}", "$b c", service + "healthcheck: {test: [CMD-SHELL, a '$$b c']}"},
 		{"-", pod + "env: [{value: secret(A)}]\nb: secret(A)", "$(B)", pod + "env: [{value: \"$$(B)\"}]\nb: \"$(B)\""},
+		{"-", pod + "livenessProbe: {exec: {command: [secret(A)]}}", "a$$b", pod + `livenessProbe: {exec: {command: ["a$$$$b"]}}`},
+		{"-", pod + "preStop: {exec: {command: [secret(A)]}}", "a$$b", pod + `preStop: {exec: {command: ["a$$b"]}}`},
+		{"-", kubeconfig + "exec: {env: [{value: secret(A)}]}", "a$b", kubeconfig + `exec: {env: [{value: "a$b"}]}`},
+		{"-", kubeconfig + "exec: {args: [secret(A | yaml)]}", "a$$b", kubeconfig + `exec: {args: ["a$$b"]}`},
+		{"-", kubeconfig + "exec: {args: [secret(A)]}", "12", kubeconfig + `exec: {args: ["12"]}`},
+		{"-", podInJSON + `"args": ["secret(A)", secret(A | json)], "b": "secret(A)"}`, "a$$b", podInJSON + `"args": ["a$$$$b", "a$$$$b"], "b": "a$$b"}`},
+		{"-", podInJSON + `"env": [{"value": secret(A | json)}]}`, "a$b", podInJSON + `"env": [{"value": "a$b"}]}`},
 		{"-", pod + "stringData: {a: secret(A)}", "1234", pod + `stringData: {a: "1234"}`},
 		{"-", pod + "data:\n  a.properties: |\n    a=secret(A)\n", `é\`, pod + "data:\n  a.properties: |\n    a=\\u00E9\\\\\n"},
 		{"-", pod + "data:\n  a.yaml: |\n    a: secret(A)\n", "a #b", pod + "data:\n  a.yaml: |\n    a: \"a #b\"\n"},
@@ -87,6 +97,9 @@ func TestFilled(t *testing.T) {
 		{"a.ini", "a=b secret(A | git)", "a;", `a="b a;"`},
 		{"alembic.ini", "url = pg://u:secret(A | urlencode)@h", "@", "url = pg://u:%%40@h"},
 
+		{"a.xml", `<a b="secret(A)">"secret(A)"</a>`, "x]]>y", `<a b="x]]>y">"x]]&gt;y"</a>`},
+		{"a.sh", "A=x-secret(A | urlencode) B=secret(A | urlencode) C=x:secret(A | urlencode)", "~a", "A=x-~a B='~a' C=x:'~a'"},
+		{"a.sh", "A=secret(A | json)", "5$ or 6$", `A="5$ or 6$"`},
 		{"a.sh", "A=secret(A | json)", "$(y)", "A='$(y)'"},
 		{"a.sh", "A=$'secret(A)'", `'\n`, `A=$'\'\\n'`},
 		{"a.sh", `A="${A:-secret(A)}"`, "a b", `A="${A:-a b}"`},
@@ -184,6 +197,11 @@ func TestRefused(t *testing.T) {
 		{"application.properties", "a=secret(A | properties)", "${b}", "Spring expands"},
 		{"a.yaml", "spring: {a: secret(A | yaml)}", "#{b}", "Spring expands"},
 		{"a.sh", "a=secret(A) " + strings.Repeat("$(", 100_000), "x", "nested too deeply"},
+		{"a.yaml", "a: secret(A)\nb: " + strings.Repeat("[", 20_000), "x", "nested too deeply"},
+		{"a.toml", "a = secret(A)\nb = " + strings.Repeat("[", 20_000), "x", "nested too deeply"},
+		{"a.sh", "cat >.env <<E\nA=secret(A)\nE\n", "x\nB=y", "a longer string"},
+		{"-", pod + "data:\n  .env: |\n    A=secret(A)\n", "a$b #c", "a longer string"},
+		{".env.dsv", "A=secret(A)", "a$b", "dsvctl env render"},
 		{"a.sh", "a=secret(A)" + strings.Repeat("&&a", 20_000), "x", "nested too deeply"},
 	} {
 		if got, fault := rendered(c.name, c.text, c.value); !strings.Contains(fault, c.want) {

@@ -58,7 +58,18 @@ func (q quoting) escape(value string) string {
 }
 
 // shellWordSafe matches what needs no quotes. A tilde is expanded at the start of a word, and behind = and :.
-var shellWordSafe = regexp.MustCompile(`^([\w./+%-]~*|[=:@])*$`)
+var (
+	shellWordSafe = regexp.MustCompile(`^([\w./+%@-]~*|[=:])*$`)
+	midWord       = regexp.MustCompile(`[\w./+%@]-*$`)
+)
+
+// needsNoQuotes reports whether a shell takes a value as it is, outside quotes and behind the text before.
+func needsNoQuotes(before, value string) bool {
+	if midWord.MatchString(before) && !hasMarker(before[max(0, len(before)-markerSize):]) { // Another value may be empty.
+		value = strings.TrimLeft(value, "~")
+	}
+	return shellWordSafe.MatchString(value)
+}
 
 // write fills a reference that stands at this node. isWhole says that it is all of its word.
 func (s shellScan) write(f *filling, isWhole bool) string {
@@ -75,15 +86,18 @@ func (s shellScan) write(f *filling, isWhole bool) string {
 	case s.quoting != unquoted:
 	case f.quoted != "" && (f.Filter == dotenv.Shell || readsAs(f.quoted, value)):
 		f.written = f.quoted
-	case f.quoted == "" && (f.usual || s.strict) && shellWordSafe.MatchString(value) && (value != "" || !isWhole):
+	case f.quoted == "" && (f.usual || s.strict) && needsNoQuotes(f.before, value) && (value != "" || !isWhole):
 		f.written = value
 	}
 	return ""
 }
 
+// expandsInQuotes matches a backquote, and a dollar sign unless every shell takes it as text before what follows.
+var expandsInQuotes = regexp.MustCompile("`|\\$[^ \"%&'),./;<>\\]|}]")
+
 // readsAs reports whether a shell reads a string in double quotes as that value.
 func readsAs(quoted, value string) bool {
-	return !strings.ContainsAny(value, "$`") && doubleQuotes.decode(quoted[1:len(quoted)-1]) == value
+	return !expandsInQuotes.MatchString(value) && doubleQuotes.decode(quoted[1:len(quoted)-1]) == value
 }
 
 // breaksHereDocument reports whether a value has a line that the here-document would not keep.

@@ -19,7 +19,7 @@ func scanTOML(s *scan, _ hints) error {
 			s.addTOML(n, "")
 		}
 	}
-	return p.Error()
+	return tooDeepIf(p.Error(), "nested more than")
 }
 
 // addTOML adds a node and its children. key is the one under which it stands.

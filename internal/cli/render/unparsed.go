@@ -11,6 +11,8 @@ var (
 	// ownEscapes matches the names of files that take the quotes of JSON, but not its escapes.
 	ownEscapes = regexp.MustCompile(`^nginx\.conf(\.|$)`)
 
+	envFiles = extension(`env`)
+
 	// startsValue is what stands before a whole value of YAML, or of an assignment in one of its blocks.
 	startsValue = regexp.MustCompile(`(^\s*|[:?=-]\s+|["\]]:|[\[,{(]\s*)$`)
 
@@ -52,6 +54,8 @@ func (d *document) fillUnparsed(f *filling) string {
 		return ""
 	case inURL(f.place):
 		return needsURLEncode
+	case d.hints.isNamed(envFiles):
+		return "has a value that readers of .env files differ about: use dsvctl env render, which quotes for them, or | sh if a shell reads the file"
 	}
 	return "has a value that could break out of its place: name the file's language with a filter, such as | json, | yaml, " +
 		"| toml, | xml, | sh or | properties. In another language, | text writes one line as it is, and | raw anything"

@@ -118,6 +118,7 @@ func bareAttributes(tag string) map[int]bool {
 	return bare
 }
 
+// add adds the text of an element, for which bare is nil, or that of an attribute.
 func (x xmlScan) add(text string, inCDATA bool, bare map[int]bool) {
 	if !hasMarker(text) {
 		return
@@ -138,7 +139,7 @@ func (x xmlScan) add(text string, inCDATA bool, bare map[int]bool) {
 				f.written = f.meant
 			case inCDATA:
 				f.written = "]]>" + escaped + "<![CDATA["
-			case f.usual && holdsItself && f.Filter != dotenv.XML && !strings.Contains(f.meant, "]]>"):
+			case f.usual && holdsItself && f.Filter != dotenv.XML && (bare != nil || !strings.Contains(f.meant, "]]>")):
 				f.written = f.meant
 			default:
 				f.written = escaped

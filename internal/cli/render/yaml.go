@@ -73,7 +73,7 @@ func scanYAML(s *scan, h hints) error {
 		if err := d.Decode(&document); errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
-			return err
+			return tooDeepIf(err, "exceeded max depth")
 		}
 		for _, root := range document.Content {
 			y.reader = yamlReaderOf(root, h)

@@ -17,6 +17,7 @@ const (
 	unknownReader yamlReader = iota
 	composeReader
 	kubernetesReader
+	settingsReader // of a kubeconfig or the like
 	springReader
 )
 
@@ -28,6 +29,8 @@ var (
 
 func yamlReaderOf(root *yaml.Node, h hints) yamlReader {
 	switch {
+	case isKubernetesSettings(root):
+		return settingsReader
 	case valueOf(root, "apiVersion") != nil && valueOf(root, "kind") != nil:
 		return kubernetesReader
 	case h.uses(dotenv.Compose), h.isNamed(composeFiles), isCompose(root):
@@ -36,6 +39,15 @@ func yamlReaderOf(root *yaml.Node, h hints) yamlReader {
 		return springReader
 	}
 	return unknownReader
+}
+
+var settingsKinds = regexp.MustCompile(`Config(uration)?$`)
+
+// isKubernetesSettings reports whether a document only looks like an object of Kubernetes. A kubeconfig, for example,
+// is read by a program that starts no container.
+func isKubernetesSettings(root *yaml.Node) bool {
+	kind := valueOf(root, "kind")
+	return kind != nil && settingsKinds.MatchString(kind.Value) && valueOf(root, "apiVersion") != nil && valueOf(root, "spec") == nil
 }
 
 // valueOf returns what a mapping has under a key, or nil.
@@ -80,10 +92,16 @@ func (y yamlScan) isArgument() bool {
 	return y.key(0) == "value" && y.key(1) == "env" || y.inList && slices.Contains([]string{"command", "args", "entrypoint", "test"}, y.key(0))
 }
 
+// inHook reports whether the node is in the command of a container's lifecycle hook, where Kubernetes expands nothing.
+func (y yamlScan) inHook() bool {
+	return y.key(1) == "exec" && (y.key(2) == "postStart" || y.key(2) == "preStop")
+}
+
 // needsString reports whether the document's reader would refuse a number or a boolean at the node.
 func (y yamlScan) needsString() bool {
 	isData := len(y.keys) == 2 && (y.key(1) == "stringData" || y.key(1) == "data")
-	return y.reader == composeReader && y.isArgument() || y.reader == kubernetesReader && (y.isArgument() || isData)
+	wantsText := y.reader == composeReader || y.reader == kubernetesReader || y.reader == settingsReader
+	return wantsText && y.isArgument() || y.reader == kubernetesReader && isData
 }
 
 // setReader tells a field what the document's reader expands in it.
@@ -91,8 +109,8 @@ func (y yamlScan) setReader(f *field) {
 	switch {
 	case y.reader == composeReader && !y.isKey:
 		f.compose, f.write = true, doublingDollars(f, composeVariable)
-	case y.reader == kubernetesReader && y.isArgument():
-		f.write = doublingDollars(f, kubernetesVariable)
+	case y.reader == kubernetesReader && y.isArgument() && !y.inHook():
+		f.kubernetes, f.write = true, doublingDollars(f, kubernetesVariable)
 	case y.reader == springReader:
 		f.spring = true
 	case y.reader == unknownReader:
