@@ -138,7 +138,11 @@ func (w *walker) item(s *shape, item member) {
 	lacksValue := "has no value in this answer of " + s.tool + ": import what " + cmp.Or(s.get, "the tool") + " prints"
 	if s.fields != "" {
 		if fields := at(item.value, s.fields); fields != nil && fields.Kind == yaml.MappingNode {
+			first := len(w.Fields)
 			w.object(fields, nil)
+			for i := first; i < len(w.Fields); i++ { // The user cannot respell the names in a tool's answer.
+				w.Fields[i].Path = pathOf(strings.Join(w.Fields[i].Path, "/"))
+			}
 		} else {
 			w.fail(item.value, "the entry "+lacksValue)
 		}

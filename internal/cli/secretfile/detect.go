@@ -62,7 +62,7 @@ func Detect(name string, text []byte) (Format, error) {
 		return "", err
 	}
 	switch {
-	case hint == Properties && !(onlyEnv().Match(start) && IsEnv(text)): // Java's "name: value" is not YAML.
+	case hint == Properties && !(onlyEnv().Match(start) && IsEnv(text)) && !jsonStart.Match(start): // Java's "name: value" is not YAML.
 		return Properties, nil
 	case strings.EqualFold(filepath.Ext(name), ".cfg") && IsEnv(text): // Shell scripts keep their variables in such files.
 		return Env, nil

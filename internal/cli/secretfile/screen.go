@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// MaxSize bounds JSON and YAML, in which whole vaults are exported.
+	// MaxSize bounds the formats with sections or objects, which can hold a whole vault.
 	MaxSize = 1 << 30
-	// maxOtherSize bounds all other formats.
+	// maxOtherSize bounds .env files, CSV and Java properties.
 	maxOtherSize = 16 << 20
 	// headSize is how much of a file tells which of the two limits it has.
 	headSize = 64 << 10
@@ -44,7 +44,7 @@ func (s *screen) Read(p []byte) (int, error) {
 		clear(s.head)
 	}
 	if s.isSmall && s.passed > maxOtherSize {
-		return n, errors.New("it is larger than 16 MiB, the limit for a file that is no JSON or YAML: split it")
+		return n, errors.New("it is larger than 16 MiB, the limit for a .env file, CSV and Java properties: split it")
 	}
 	return n, err
 }
@@ -61,6 +61,7 @@ func (s *screen) judgeHead() error {
 		format, _ = Detect(s.name, head) // A file without a format is refused later, if it is small.
 	}
 	onlyComments := len(comments.Find(head)) == len(head)
-	s.isSmall = format != JSON && format != YAML && !(onlyComments && s.format == "")
+	isFlat := format == "" || format == Env || format == CSV || format == Properties
+	s.isSmall = isFlat && !(onlyComments && s.format == "")
 	return checkDepth(head, format)
 }

@@ -28,6 +28,8 @@ func TestScreenEndsAnInputEarly(t *testing.T) {
 		{"", 0, 2 * headSize, "no text"},
 		{`{"a":`, '[', 2 * headSize, "nested too deeply"},
 		{`{"a": "`, '[', enough, ""},
+		{"[a]\nb = \"", 'y', enough, ""},
+		{"[mysqld]\nb = ", 'y', enough, ""},
 		{"\xff\xfea\x00:\x00 \x00", 'y', enough, ""},
 	} {
 		input := io.LimitReader(io.MultiReader(strings.NewReader(c.start), c.rest), enough)

@@ -52,6 +52,7 @@ var samples = []struct {
 	{JSON, `[{"key": "A", "workspace": "w", "value": "x", "type": "shared", "tags": []}]`, "A=x"},
 	{JSON, `{"secrets": [{"secretKey": "A", "secretValue": "x"}, {"secretKey": "B", "secretValue": "h", "secretValueHidden": true}]}`, "A=x B!"},
 	{JSON, `{"lease_duration": 0, "renewable": false, "data": {"data": {"a": "x"}, "metadata": {"version": 1, "destroyed": false}}, "warnings": null}`, "a=x"},
+	{JSON, `{"lease_duration": 0, "renewable": false, "data": {"db password": "x"}}`, "db%20password=x"},
 	{YAML, "data:\n  a: x\nlease_duration: 2764800\nlease_id: \"\"\nrenewable: false\n", "a=x"},
 	// These only resemble that.
 	{JSON, `{"Name": "a", "Value": "x", "Type": "t"}`, "Name=a Value=x Type=t"},
@@ -129,7 +130,7 @@ func TestErrorsHaveLineAndCauseButNoValue(t *testing.T) {
 		{JSON, `[{"user": "a", "password": "hush"}]`, "make an object of it"},
 		{JSON, "\n" + strings.Repeat("[", 5000), "line 2: objects are nested"},
 		{JSON, `{"` + strings.Repeat("a", 2000) + `": {"b": "hush"}}`, "too long"},
-		{JSON, `{"data": {"data": null, "metadata": {"version": 1, "destroyed": true}}}`, "not deleted"},
+		{JSON, `{"data": {"data": null, "metadata": {"version": 1, "destroyed": true}}}`, "a live version"},
 		{TOML, "a = 1\n" + strings.Repeat("a.", 5000) + "a = 'hush'", "line 2: objects are nested"},
 		{CSV, "a,hush\n", "line 1: no line names the columns"},
 		{CSV, "name,value\n\na,hush,x\n", "line 3: the row has more cells"},

@@ -105,11 +105,11 @@ var shapes = []*shape{
 		name: "secretKey", value: "secretValue",
 	},
 	{
-		tool: "Vault or OpenBao", get: "bao kv get -format=json, for a version that is not deleted",
+		tool: "Vault or OpenBao", get: "bao kv get -format=json of a live version",
 		has: []string{"data/data", "data/metadata/version", "data/metadata/destroyed"}, fields: "data/data",
 	},
 	{
-		tool: "Vault or OpenBao", get: "bao kv get -format=json, for a version that is not deleted", // as jq .data leaves it
+		tool: "Vault or OpenBao", get: "bao kv get -format=json of a live version", // as jq .data leaves it
 		has: []string{"data", "metadata/version", "metadata/destroyed"}, fields: "data",
 	},
 	{
