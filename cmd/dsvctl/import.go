@@ -163,6 +163,7 @@ func (o *importOptions) store(ctx context.Context, a *app, c *client.Client, in 
 	if err != nil {
 		return err
 	}
+	in.WarnOfLimits(ctx, c)
 	err = o.storeAll(ctx, a, c, from, in.Namespace, all, objects)
 	if len(objects) == 0 || dsv.KindOf(err) != dsv.KindInvalid {
 		return err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/cli/migrate/vault"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/secretfile"
 	"github.com/dsvault/dsv/internal/dotenv"
@@ -26,6 +27,7 @@ type Importer struct {
 	all        Secrets
 	objects    map[string]Attributes // of those that have any
 	matched    map[string]bool       // patterns of Except
+	vault      *vault.Source         // that ReadVault has read, or nil
 	faults     []dsv.Fault
 	hidesNames bool // the file's syntax can make a name of a part of a value, so messages have only lines
 }

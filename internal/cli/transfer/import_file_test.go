@@ -65,6 +65,7 @@ func TestFilesWithoutFlags(t *testing.T) {
 		{"a.ini", "export A=b # c\nD=e;f", "A=b D=e;f", ""},
 		{"a.cnf", "A='b\nc'\nD=", "A=b\nc", ""},
 		{"a.ini", "A=b\nA=b", "A=b", ""},
+		{"a.properties", `{"a": "b"}`, "a=b", ""},
 		{"a.properties", "A='b\nc d'", "A=b\nc d", "read as .env"},
 		{"a.csv", "A=name,value", "A=name,value", ""},
 		{"a.properties", "a.b=c\nd=\na.b=c", "a.b=c", "line 2: a field is empty"},

@@ -90,7 +90,7 @@ func (h *HistoryImport) inspect(ctx context.Context, c *client.Client) (err erro
 	if len(h.Secrets) == 0 {
 		return nothingToImport(h.from)
 	}
-	return h.warnOfLimits(ctx, c)
+	return h.in.warnOfLimits(ctx, c, h.Secrets, nil)
 }
 
 // compare also lists the source again, in case that it has got more secrets meanwhile.

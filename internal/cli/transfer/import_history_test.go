@@ -155,4 +155,24 @@ func TestAHistoryImportResumesAndCompares(t *testing.T) {
 			t.Errorf("%+v gives %+v below %+v, and says %s", l, got.Limits, inherited.Effective, &said)
 		}
 	}
+
+	// The newest versions come without limits, so even those of an entry do not lift a namespace's.
+	const entry = `{"max_versions": %d, "versions": {"1": {"created_time": "2020-01-03T00:00:00Z"}}}`
+	for _, l := range []struct {
+		namespace, metadata string
+		warns               bool
+	}{
+		{"limited0", fmt.Sprintf(entry, 3), false}, {"limited0", fmt.Sprintf(entry, 4), true}, {"limited0", denied, true},
+		{"limited6", fmt.Sprintf(entry, 0), true}, {"unlimited", denied, false},
+	} {
+		source, stop := vaultThatSays(map[string]string{"kv/data/db": `{"data": {"a": "b"}}`, "kv/metadata/db": l.metadata})
+		defer stop()
+		said.Reset()
+		in := Importer{Namespace: l.namespace, Note: notesTo(&said)}
+		must(in.ReadVault(ctx, source, "kv/db"))
+		in.WarnOfLimits(ctx, c)
+		if strings.Contains(said.String(), "WARNING: the namespace "+l.namespace) != l.warns || !strings.Contains(said.String(), "without limits") {
+			t.Errorf("%+v says %s", l, &said)
+		}
+	}
 }

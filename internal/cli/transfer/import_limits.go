@@ -16,16 +16,17 @@ import (
 )
 
 // warnOfLimits names each limit of a namespace under which a write would take more from a secret than at its source.
-func (h *HistoryImport) warnOfLimits(ctx context.Context, c *client.Client) error {
+// describe, unless it is nil, sets the secrets' History. It is called only if there is such a limit to compare with.
+func (in *Importer) warnOfLimits(ctx context.Context, c *client.Client, secrets []*migrate.Secret, describe func() error) error {
 	below := map[string][]*migrate.Secret{}
-	for _, s := range h.Secrets {
+	for _, s := range secrets {
 		for ns := s.Path.NS.String(); ns != "."; ns = path.Dir(ns) {
 			below[ns] = append(below[ns], s)
 		}
 	}
 	names := slices.Sorted(maps.Keys(below))
 	got := make([]dsv.NamespaceLimits, len(names))
-	err := forEach(ctx, h.in.Note, "checked the limits of", len(names), func(ctx context.Context, i int) error {
+	err := forEach(ctx, in.Note, "checked the limits of", len(names), func(ctx context.Context, i int) error {
 		ns, err := dsv.ParseNamespace(names[i])
 		if err == nil {
 			got[i], err = c.Limits(ctx, ns, nil)
@@ -37,6 +38,12 @@ func (h *HistoryImport) warnOfLimits(ctx context.Context, c *client.Client) erro
 	})
 	if err != nil {
 		return err
+	}
+	takesVersions := func(l dsv.NamespaceLimits) bool { return l.Effective.MaxVersions > 0 || l.Effective.TTLSeconds > 0 }
+	if describe != nil && slices.ContainsFunc(got, takesVersions) {
+		if err := describe(); err != nil {
+			return err
+		}
 	}
 	own, effective := map[string]dsv.Limits{}, map[string]dsv.Limits{}
 	for i, ns := range names {
@@ -56,11 +63,11 @@ func (h *HistoryImport) warnOfLimits(ctx context.Context, c *client.Client) erro
 			return limits.TTLSeconds == ttl && s.History.LastsLongerThan(limits)
 		})
 		if trimmed != "" {
-			h.in.Note("WARNING: the namespace %s has max-versions %d, so writes will destroy versions that the source would keep, of %s. "+
+			in.Note("WARNING: the namespace %s has max-versions %d, so writes will destroy versions that the source would keep, of %s. "+
 				"Raise it with dsvctl ns limits", ns, most, trimmed)
 		}
 		if expiring != "" {
-			h.in.Note("WARNING: the namespace %s has a ttl of %v, so new versions will expire sooner than at the source, of %s. "+
+			in.Note("WARNING: the namespace %s has a ttl of %v, so new versions will expire sooner than at the source, of %s. "+
 				"Raise it with dsvctl ns limits", ns, time.Duration(ttl)*time.Second, expiring)
 		}
 	}

@@ -2,8 +2,13 @@ package transfer
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strings"
 
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/migrate/vault"
 )
@@ -32,7 +37,41 @@ func (in *Importer) ReadVault(ctx context.Context, c *vault.Client, path string)
 			in.Note("left out: the newest version of %s is deleted", name)
 		}
 	}
+	if source.Versioned() && len(values) > 0 {
+		in.Note("note: only the newest versions come, without limits, expiries and labels; --history brings all of that")
+	}
+	in.vault = source
 	return nil
+}
+
+// WarnOfLimits names each limit of a namespace that takes more from what [Importer.ReadVault] has read than Vault
+// would. A comparison that fails is a note, because the import does not depend on it.
+func (in *Importer) WarnOfLimits(ctx context.Context, c *client.Client) {
+	if in.vault == nil {
+		return
+	}
+	secrets := lists.Pick(slices.Sorted(maps.Keys(in.all)), func(name string) (*migrate.Secret, bool) {
+		p, err := Under(in.Namespace, name)
+		return &migrate.Secret{Name: name, Path: p}, err == nil
+	})
+	describe := func(ctx context.Context, i int) error {
+		h, err := in.vault.History(ctx, secrets[i].Name)
+		h.Limits.MaxVersions = 0 // The secret does not get it.
+		secrets[i].History = h
+		if dsv.KindOf(err) == dsv.KindDenied { // An entry whose limits are hidden may have none.
+			return nil
+		}
+		return err
+	}
+	err := in.warnOfLimits(ctx, c, secrets, func() error {
+		if err := in.vault.ReadLimits(ctx); err != nil {
+			return err
+		}
+		return forEach(ctx, in.Note, "compared the limits of", len(secrets), describe)
+	})
+	if err != nil {
+		in.Note("note: the limits of the namespaces are not compared with Vault's: %v", err)
+	}
 }
 
 // VaultHistory returns the entries that ReadVault would read, with their versions, as a source for [Importer.Inspect].

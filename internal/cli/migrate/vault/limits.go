@@ -30,23 +30,21 @@ func (d *duration) UnmarshalText(text []byte) error {
 	return err
 }
 
-// readLimits reads the limits of the mount. If the token may not, they stay unknown, with a warning.
-func (kv *vaultKV) readLimits(ctx context.Context) error {
+// readLimits reads the limits of the mount. If the token may not, they stay unknown, and refusal says why.
+func (kv *vaultKV) readLimits(ctx context.Context) (refusal, _ error) {
 	route := kv.mount + "config"
 	answer, err := kv.vault.get(ctx, route, nil)
 	if kind := dsv.KindOf(err); kind == dsv.KindDenied || kind == dsv.KindNotFound {
-		kv.vault.note("WARNING: the limits of the mount do not come, nor an entry's max_versions, since the mount may keep more. "+
-			"Give the token read on %s. %v", route, err)
-		return nil
+		return err, nil
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	kv.limits = &vaultLimits{}
 	if !answer.notFound() && json.Unmarshal(answer.Data, kv.limits) != nil {
-		return vaultError("Vault's answer for " + route + " has no limits")
+		return nil, vaultError("Vault's answer for " + route + " has no limits")
 	}
-	return nil
+	return nil, nil
 }
 
 // limit gives h the limits that Vault applies to an entry with its own ones. mount is nil if it is unknown.

@@ -33,13 +33,27 @@ type Source struct {
 // Open finds the engine of a selection.
 func (v *Client) Open(ctx context.Context, chosen Selection) (*Source, error) {
 	kv, err := v.openKV(ctx, chosen.Path)
+	var refusal error
 	if err == nil && chosen.History && kv.versioned {
-		err = kv.readLimits(ctx)
+		refusal, err = kv.readLimits(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
+	if refusal != nil {
+		v.note("WARNING: the limits of the mount do not come, nor an entry's max_versions, since the mount may keep more. "+
+			"Give the token read on %sconfig. %v", kv.mount, refusal)
+	}
 	return &Source{chosen: chosen, kv: kv}, nil
+}
+
+// ReadLimits makes [Source.History] tell the limits of the mount, as far as the token may read them, although the
+// selection has no History.
+func (s *Source) ReadLimits(ctx context.Context) (err error) {
+	if s.kv.versioned {
+		_, err = s.kv.readLimits(ctx)
+	}
+	return err
 }
 
 // Versioned reports whether the engine keeps versions.
