@@ -176,6 +176,7 @@ func (f *field) mean(x *filling, p place, l *language) string {
 
 var (
 	opensArgument = regexp.MustCompile(`(\s=\s+|["']:\s*|[(\[]\s*|["'],\s*)$`)
+	opensVariable = regexp.MustCompile(`^\s*[A-Z_][A-Z0-9_]*=$`) // as in /etc/default
 	opensValue    = regexp.MustCompile(`([:=]\s+|\bexport \w+=)$`)
 )
 
@@ -190,7 +191,8 @@ func (f *field) innerReads(p place, isOwn bool) bool {
 	case !p.addsQuotes():
 		return false
 	case f.block:
-		return !isOwn || opensValue.MatchString(p.before) || strings.Contains(f.name, ".env") && isAssignment(p.before)
+		setsVariable := p.Filter == dotenv.Shell && opensVariable.MatchString(p.before)
+		return !isOwn || opensValue.MatchString(p.before) || setsVariable || strings.Contains(f.name, ".env") && isAssignment(p.before)
 	}
 	return !isOwn && opensArgument.MatchString(p.before)
 }

@@ -99,6 +99,9 @@ func TestFilled(t *testing.T) {
 
 		{"a.xml", `<a b="secret(A)">"secret(A)"</a>`, "x]]>y", `<a b="x]]>y">"x]]&gt;y"</a>`},
 		{"a.sh", "A=x-secret(A | urlencode) B=secret(A | urlencode) C=x:secret(A | urlencode)", "~a", "A=x-~a B='~a' C=x:'~a'"},
+		{"a.sh", "cat >/etc/default/a <<'E'\nPW=secret(A | sh)\nE\n", "a$b", "cat >/etc/default/a <<'E'\nPW='a$b'\nE\n"},
+		{"a.sh", "cat >/etc/default/a <<E\nPW=secret(A | sh)\nE\n", "a$b", "cat >/etc/default/a <<E\nPW='a\\$b'\nE\n"},
+		{"a.sh", "bash -s <<'E'\na secret(A | sh) --b=secret(A | sh)\nE\n", "c d", "bash -s <<'E'\na 'c d' --b='c d'\nE\n"},
 		{"a.sh", "A=secret(A | json)", "5$ or 6$", `A="5$ or 6$"`},
 		{"a.sh", "A=secret(A | json)", "$(y)", "A='$(y)'"},
 		{"a.sh", "A=$'secret(A)'", `'\n`, `A=$'\'\\n'`},

@@ -5,6 +5,7 @@ import (
 	"io"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
@@ -200,10 +201,18 @@ func (s shellScan) program() string {
 	return ""
 }
 
-// runsShell reports whether the statement starts a shell that reads its standard input, as sudo bash does.
+// runsShell reports whether the statement starts a shell that reads its standard input, as sudo bash and bash -s do.
 func (s shellScan) runsShell() bool {
 	call, ok := s.stmt.Cmd.(*syntax.CallExpr)
-	return ok && len(call.Args) > 0 && shellName.MatchString(call.Args[len(call.Args)-1].Lit())
+	if !ok {
+		return false
+	}
+	for _, arg := range slices.Backward(call.Args) {
+		if word := arg.Lit(); !strings.HasPrefix(word, "-") {
+			return shellName.MatchString(word)
+		}
+	}
+	return false
 }
 
 // target returns the end of the name of the file that the statement writes, or "".
