@@ -267,7 +267,7 @@ func KeysOf(t reflect.Type) []Key {
 	return keys
 }
 
-// suggest lists the keys that are not deprecated.
+// suggest lists the keys that are not deprecated. A block that takes none is written {}.
 func suggest(keys []Key) string {
 	var names []string
 	for _, k := range keys {
@@ -275,7 +275,7 @@ func suggest(keys []Key) string {
 			names = append(names, k.Name)
 		}
 	}
-	return strings.Join(names, ", ")
+	return cmp.Or(strings.Join(names, ", "), "{}")
 }
 
 func join(path, key string) string {
