@@ -17,6 +17,7 @@ type document struct {
 	places []place
 	hints  hints
 	nested bool
+	isEnv  bool // it is a .env file
 
 	language *language // nil if no parser reads the text
 	outline  string
@@ -29,6 +30,7 @@ const maxNesting = 4
 // parse finds the document's language and its fields.
 func (d *document) parse(h hints, refs []dotenv.Ref, depth int) error {
 	d.hints, d.nested = h, depth > 0
+	d.isEnv = !d.nested && h.isEnvFile(d.text)
 	told, suggested := h.candidates(d.text)
 	for _, l := range slices.Concat(told, suggested) {
 		s := scan{text: d.text}
@@ -69,6 +71,11 @@ func (d *document) adopt(fields []*field, told bool, refs []dotenv.Ref, depth in
 }
 
 func (d *document) warnings() (all []dsv.Fault) {
+	for _, p := range d.places {
+		if d.isEnv && p.Filter == dotenv.JSON && p.quotesEnvValue() {
+			all = append(all, p.fault(escapesInEnv))
+		}
+	}
 	for _, f := range d.fields {
 		if f.inner != nil {
 			all = append(all, f.inner.warnings()...)
@@ -138,6 +145,9 @@ func written(f *filling) string { return f.written }
 func (d *document) fill(values []string) (all fillings, faults []dsv.Fault) {
 	for _, p := range d.places {
 		all = append(all, &filling{place: p, value: values[p.index]})
+		if d.isEnv && p.mayExpandInEnv(values[p.index]) {
+			faults = append(faults, p.fault(expandsInEnv+useEnvRender))
+		}
 	}
 	inField := make(map[*filling]bool, len(all))
 	for _, f := range d.fields {

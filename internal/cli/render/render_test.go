@@ -46,10 +46,17 @@ func TestFilled(t *testing.T) {
 		{"a.conf", `get_secret(A) enc(A) secret\(s) secret\\( secret(A) \nsecret(A) \nsecret\(`, "x", `get_secret(A) enc(A) secret(s) secret\( x \nx \nsecret(`},
 		{"a.pem", "secret(A | raw)", "secret(B)\n", "secret(B)\n"},
 		{"Dockerfile", "ENV A=secret(A)\nRUN a secret(A | sh)", ordinary, "ENV A=p@ss!w0rd\nRUN a 'p@ss!w0rd'"},
+		{".env", "A=secret(A | json)", "5$ or 6$", `A="5$ or 6$"`},
+		{".env", "A=secret(A | sh)", "a$b", "A='a$b'"},
+		{".env.toml", "A=secret(A | toml)", "a$b", `A="a$b"`},
+		{"test.env.js", "a.b = secret(A | json)", "a$b", `a.b = "a$b"`},
 		{"a.properties.sh", "A=secret(A)", "a b", "A='a b'"},
 
 		{"a.yaml", "a: secret(A)", "10.0.0.1", "a: 10.0.0.1"},
 		{"a.yaml", "a: secret(A)\nb: secret(A)secret(A)", "54", "a: 54\nb: 5454"},
+		{"a.yaml", "a: secret(A)", "1234567", "a: 1234567"},
+		{"values.yaml", "a: secret(A)", "123456", "a: 123456"},
+		{"values-prod.yaml.dsv", "a: secret(A)\nb: secret(A | raw)", "1234567", "a: \"1234567\"\nb: 1234567"},
 		{"a.yaml.dsv", "a: secret(A)", "0123", `a: "0123"`},
 		{"a.yaml", "a: secret(A)", "0x" + strings.Repeat("ab", 32), `a: "0x` + strings.Repeat("ab", 32) + `"`},
 		{"a.yaml", "a: secret(A)", "+1:30.5", `a: "+1:30.5"`},
@@ -173,6 +180,8 @@ func TestAdviceWorks(t *testing.T) {
 		{"a.ini", "a=secret(A | text)", "a\nb", "| b64", "a=secret(A | b64)", "a=YQpi"},
 		{"my.cnf", `a=b\c secret(A | text)`, "#", `put that whole string in "`, `a="b\c secret(A | text)"`, `a="b\c #"`},
 
+		{"a.sh", "cat >.env <<'E'\nA=secret(A | json)\nE\n", "a$b", "use | sh", "cat >.env <<'E'\nA=secret(A | sh)\nE\n", "cat >.env <<'E'\nA='a$b'\nE\n"},
+		{"a.yaml", ".env: |\n  A=secret(A | yaml)\n", "a$b", "use | sh", ".env: |\n  A=secret(A | sh)\n", ".env: |\n  A='a$b'\n"},
 		{"a.sh", "a=`b secret(A)`", `\`, "assign it to a variable", "v=secret(A); a=`b \"$v\"`", "v='\\'; a=`b \"$v\"`"},
 		{"a.sh", "a=$((secret(A)))", "b[$(c)]", "assign it to a variable", "v=secret(A)", "v='b[$(c)]'"},
 		{"a.sh", "cat <<E\nsecret(A)\nE\n", "a\nE\nb", "assign it to a variable", "v=secret(A); cat <<E\n$v\nE\n", "v='a\nE\nb'; cat <<E\n$v\nE\n"},
@@ -204,6 +213,9 @@ func TestRefused(t *testing.T) {
 		{"a.toml", "a = secret(A)\nb = " + strings.Repeat("[", 20_000), "x", "nested too deeply"},
 		{"a.sh", "cat >.env <<E\nA=secret(A)\nE\n", "x\nB=y", "a longer string"},
 		{"-", pod + "data:\n  .env: |\n    A=secret(A)\n", "a$b #c", "a longer string"},
+		{".env.dsv", "A=secret(A | json)", "a$b", "env render --dialect"},
+		{"prod.env", "export A=secret(A | yaml)", "`b`", "env render --dialect"},
+		{".env.local", "A = secret(A | toml)", "${b}", "env render --dialect"},
 		{".env.dsv", "A=secret(A)", "a$b", "dsvctl env render"},
 		{"a.sh", "a=secret(A)" + strings.Repeat("&&a", 20_000), "x", "nested too deeply"},
 	} {
@@ -217,6 +229,14 @@ func TestWarnings(t *testing.T) {
 	template, _ := Parse([]byte("a = secret(A | json)\nb = get_secret(A)\nc = \\nsecret(A)\n"), "a.ini")
 	got := template.Warnings()
 	if len(got) != 2 || got[0].Line != 2 || got[1].Line != 1 || !strings.Contains(got[1].Detail, "| configparser") {
+		t.Errorf("the warnings are %+v", got)
+	}
+}
+
+func TestEscapesOfJSONInEnvFileAreNamed(t *testing.T) {
+	template, _ := Parse([]byte("A=secret(A | sh)\nB=secret(A | json)\n"), ".env")
+	got := template.Warnings()
+	if len(got) != 1 || got[0].Line != 2 || !strings.Contains(got[0].Detail, "env render --dialect") {
 		t.Errorf("the warnings are %+v", got)
 	}
 }

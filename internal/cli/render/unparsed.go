@@ -11,8 +11,6 @@ var (
 	// ownEscapes matches the names of files that take the quotes of JSON, but not its escapes.
 	ownEscapes = regexp.MustCompile(`^nginx\.conf(\.|$)`)
 
-	envFiles = extension(`env`)
-
 	// startsValue is what stands before a whole value of YAML, or of an assignment in one of its blocks.
 	startsValue = regexp.MustCompile(`(^\s*|[:?=-]\s+|["\]]:|[\[,{(]\s*)$`)
 

@@ -53,6 +53,7 @@ type yamlScan struct {
 	*scan
 	offsets map[int]int // of the markers, by their index
 	reader  yamlReader
+	forHelm bool // the text is named like the values of a chart
 
 	keys     []string     // that lead to the node
 	siblings []*yaml.Node // before it in its sequence
@@ -63,7 +64,7 @@ type yamlScan struct {
 }
 
 func scanYAML(s *scan, h hints) error {
-	y := yamlScan{scan: s, offsets: map[int]int{}}
+	y := yamlScan{scan: s, offsets: map[int]int{}, forHelm: h.isNamed(helmFiles)}
 	for at, index := range markersIn(s.text) {
 		y.offsets[index] = at
 	}
@@ -138,7 +139,7 @@ func (y yamlScan) addScalar(n *yaml.Node) {
 	l.read = func(filled string) (string, bool) {
 		isPlain := l.escape == nil && !strings.HasPrefix(filled, `"`) && !strings.HasPrefix(filled, "'")
 		switch {
-		case isPlain && len(raw) == markerSize && (!yamlWord.MatchString(filled) || y.needsString() && yamlKept().MatchString(filled)):
+		case isPlain && len(raw) == markerSize && (!yamlWord.MatchString(filled) || y.needsQuotes(filled)):
 			return "", false
 		case isPlain && (strings.Contains(filled, "\t") || y.inFlow && flowSyntax.MatchString(filled)):
 			return "", false

@@ -97,6 +97,18 @@ func (y yamlScan) inHook() bool {
 	return y.key(1) == "exec" && (y.key(2) == "postStart" || y.key(2) == "preStop")
 }
 
+var (
+	helmFiles = regexp.MustCompile(`(^|[._-])values([._-].*)?\.ya?ml(\.|$)`)
+
+	// Helm reads each number as a float, and a chart prints one of these with an exponent, as 1.234567e+06.
+	helmExponent = regexp.MustCompile(`^-?\d{7}`)
+)
+
+// needsQuotes reports whether the document's reader would refuse or respell a number or a boolean that others keep.
+func (y yamlScan) needsQuotes(word string) bool {
+	return yamlKept().MatchString(word) && (y.needsString() || y.forHelm && helmExponent.MatchString(word))
+}
+
 // needsString reports whether the document's reader would refuse a number or a boolean at the node.
 func (y yamlScan) needsString() bool {
 	isData := len(y.keys) == 2 && (y.key(1) == "stringData" || y.key(1) == "data")
