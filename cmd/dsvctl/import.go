@@ -46,7 +46,7 @@ Sources:
                   file, see env encrypt.
                   Of the JSON or YAML that Kubernetes, AWS, Google Cloud, Azure,
                   Doppler, Infisical or bao kv get prints, only the secrets are
-                  taken.
+                  taken; --format json:plain or yaml:plain takes each value.
   a folder        Each file is a secret, byte for byte. Folders are
                   sub-namespaces. Hidden files are left out.
   vault:          The newest version of each entry of a KV engine (version 1

@@ -115,12 +115,13 @@ func answersOf(roots []*yaml.Node) (all []*answer) {
 	return all
 }
 
-func (w *walker) answers(all []*answer) {
+// answers reads the secrets of each answer. advice ends the note that names the tool.
+func (w *walker) answers(all []*answer, advice string) {
 	told := map[string]bool{}
 	for _, a := range all {
 		if !told[a.tool] {
 			told[a.tool] = true
-			w.Notes = append(w.Notes, "this is what "+a.tool+" prints, so only its secrets are taken")
+			w.Notes = append(w.Notes, "this is what "+a.tool+" prints, so only its secrets are taken"+advice)
 		}
 		for _, name := range incomplete {
 			if n := at(a.envelope, name); isGiven(n) {
@@ -128,13 +129,13 @@ func (w *walker) answers(all []*answer) {
 			}
 		}
 		for _, item := range a.items {
-			w.item(a.shape, item)
+			w.item(a.shape, item, advice)
 		}
 	}
 }
 
 // item reads the secret, or the fields, of one item.
-func (w *walker) item(s *shape, item member) {
+func (w *walker) item(s *shape, item member, advice string) {
 	lacksValue := "has no value in this answer of " + s.tool + ": import what " + cmp.Or(s.get, "the tool") + " prints"
 	if s.fields != "" {
 		if fields := at(item.value, s.fields); fields != nil && fields.Kind == yaml.MappingNode {
@@ -144,7 +145,7 @@ func (w *walker) item(s *shape, item member) {
 				w.Fields[i].Path = pathOf(strings.Join(w.Fields[i].Path, "/"))
 			}
 		} else {
-			w.fail(item.value, "the entry "+lacksValue)
+			w.fail(item.value, "the entry "+lacksValue+advice)
 		}
 		return
 	}

@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
 // The titles of the two columns, in small letters and without other signs. An earlier one wins.
 var (
-	nameTitles  = []string{"name", "key", "secretname", "keyname", "variable", "variablename", "parameter", "parametername", "title", "path"}
+	nameTitles  = []string{"name", "key", "secretname", "keyname", "variable", "variablename", "parameter", "parametername", "title", "path", "account"}
 	valueTitles = []string{"value", "secretvalue", "parametervalue", "password", "loginpassword", "secret"}
 )
 
@@ -97,7 +99,7 @@ func readCSV(text []byte) (c Content, _ error) {
 		case len(row) <= max(h.name, h.value):
 			return Content{}, &Error{line, "the row lacks its name or its value: remove it, or put a value of several lines in double quotes"}
 		default:
-			c.Fields = append(c.Fields, csvField(line, row[h.name], row[h.value]))
+			c.Fields = append(c.Fields, h.field(line, row[h.name], row[h.value]))
 		}
 	}
 }
@@ -120,11 +122,23 @@ func (h *csvHeader) notes() (notes []string) {
 	return notes
 }
 
-func csvField(line int, name, value string) Field {
+// The export of LastPass can have the entities of HTML, and that of KeePass has a backslash before each backslash.
+// Each is told by a title that only it has.
+var (
+	lastPassTitles = []string{"grouping"}
+	keePassTitles  = []string{"loginname"}
+	htmlEntity     = lazy.Regexp(`&(?:amp|lt|gt|quot);`)
+)
+
+func (h *csvHeader) field(line int, name, value string) Field {
 	f := Field{Line: line, Path: pathOf(strings.TrimSpace(name)), Value: value}
 	switch {
 	case strings.ContainsFunc(name, unicode.IsControl):
 		f.Fault = "has a line end or another control character in its name: check the quotes of the row"
+	case htmlEntity().MatchString(value) && column(h.titles, lastPassTitles) >= 0:
+		f.Doubt = "is read in two ways: with &amp; and the like as text, or for the one character that LastPass may have written so"
+	case strings.Contains(value, `\\`) && column(h.titles, keePassTitles) >= 0:
+		f.Doubt = `is read in two ways: with \\ for two characters, or for the one \ that KeePass writes so`
 	case strings.Contains(value, `\n`) && !isJSONObject(value): // Infisical writes a line end so.
 		f.Doubt = `is read in two ways: with \n for two characters, or for a line end`
 	case strings.TrimSpace(value) != value && !strings.Contains(value, "\n"):

@@ -23,7 +23,7 @@ var enclosures = map[Format][]enclosure{
 
 // checkDepth counts the brackets, and the dots of a key, outside strings and comments. The text may be cut off or malformed.
 func checkDepth(text []byte, format Format) error {
-	kinds, isNested := enclosures[format]
+	kinds, isNested := enclosures[format.Syntax()]
 	if !isNested {
 		return nil
 	}

@@ -17,7 +17,7 @@ import (
 const maxCommented = 256 << 10
 
 // readJSON also takes comments and trailing commas, as .NET does, and several answers of a tool in a row.
-func readJSON(text []byte) (Content, error) {
+func readJSON(text []byte, format Format) (Content, error) {
 	roots, err := jsonDocuments(text)
 	if err != nil && len(text) <= maxCommented {
 		standard, malformed := hujson.Standardize(append(text, '\n')) // It keeps all offsets.
@@ -31,10 +31,10 @@ func readJSON(text []byte) (Content, error) {
 	if err != nil {
 		return Content{}, err
 	}
-	if len(roots) > 1 && answersOf(roots) == nil {
+	if len(roots) > 1 && (format == PlainJSON || answersOf(roots) == nil) {
 		return Content{}, &Error{roots[1].Line, textFollows}
 	}
-	return readDocuments(roots, len(text))
+	return readDocuments(roots, len(text), format)
 }
 
 // jsonDocuments returns each value at the top of a text.

@@ -32,7 +32,16 @@ const (
 
 	Properties Format = "properties"
 	MySQL      Format = "mysql"
+
+	// In these each value is a secret, even if the file looks like what a tool prints.
+	PlainJSON = JSON + plainSuffix
+	PlainYAML = YAML + plainSuffix
 )
+
+const plainSuffix = ":plain"
+
+// Syntax returns JSON for PlainJSON, YAML for PlainYAML, and any other format as it is.
+func (f Format) Syntax() Format { return Format(strings.TrimSuffix(string(f), plainSuffix)) }
 
 // String returns the name that a message uses.
 func (f Format) String() string {
@@ -44,7 +53,7 @@ func (f Format) String() string {
 	case MySQL:
 		return "an option file of MySQL"
 	}
-	return strings.ToUpper(string(f))
+	return strings.ToUpper(string(f.Syntax()))
 }
 
 // Field is one value of a file.
@@ -152,11 +161,11 @@ func Read(text []byte, format Format) (Content, error) {
 }
 
 func parse(text []byte, format Format) (Content, error) {
-	switch format {
+	switch format.Syntax() {
 	case JSON:
-		return readJSON(text)
+		return readJSON(text, format)
 	case YAML:
-		return readYAML(text)
+		return readYAML(text, format)
 	case TOML:
 		return readTOML(text)
 	case CSV:

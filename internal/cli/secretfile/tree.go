@@ -24,12 +24,13 @@ type walker struct {
 }
 
 // readDocuments reads the documents of a file of size bytes.
-func readDocuments(roots []*yaml.Node, size int) (Content, error) {
+func readDocuments(roots []*yaml.Node, size int, format Format) (Content, error) {
 	w := &walker{budget: aliasBudget + size*fieldCost/2}
+	isPlain := format != format.Syntax()
 	switch answers := answersOf(roots); {
-	case answers != nil:
-		w.answers(answers)
-	case slices.ContainsFunc(roots, w.isManifest):
+	case !isPlain && answers != nil:
+		w.answers(answers, plainAdvice(roots, format))
+	case !isPlain && slices.ContainsFunc(roots, w.isManifest):
 		w.manifests(roots)
 	default:
 		for _, root := range roots {
@@ -40,6 +41,14 @@ func readDocuments(roots []*yaml.Node, size int) (Content, error) {
 		return Content{}, w.err
 	}
 	return w.Content, nil
+}
+
+// plainAdvice returns a sentence that names the other reading of a tool's answer, or "" if the file has none.
+func plainAdvice(roots []*yaml.Node, format Format) string {
+	if len(roots) > 1 && format == JSON || roots[0].Kind != yaml.MappingNode {
+		return ""
+	}
+	return ". If the file is your own, --format " + string(format+plainSuffix) + " takes each of its values"
 }
 
 func (w *walker) fail(n *yaml.Node, cause string) {

@@ -6,10 +6,10 @@ import (
 	"github.com/dsvault/dsv/internal/base/yamlfile"
 )
 
-func readYAML(text []byte) (Content, error) {
+func readYAML(text []byte, format Format) (Content, error) {
 	roots, err := yamlfile.Documents(text)
 	if fault, ok := errors.AsType[*yamlfile.Error](err); ok {
 		return Content{}, &Error{fault.Line, fault.Cause}
 	}
-	return readDocuments(roots, len(text))
+	return readDocuments(roots, len(text), format)
 }

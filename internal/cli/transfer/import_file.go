@@ -17,8 +17,11 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// Formats are the values of --format. Those with a colon name the program that reads a .env file.
-var Formats = []string{"json", "yaml", "toml", "ini", "csv", "properties", "mysql", "env", "env:python", "env:dotenv", "env:docker", "env:compose"}
+// Formats are the values of --format. Those that begin with env: name the program that reads a .env file.
+var Formats = []string{
+	"json", string(secretfile.PlainJSON), "yaml", string(secretfile.PlainYAML), "toml", "ini", "csv", "properties", "mysql",
+	"env", "env:python", "env:dotenv", "env:docker", "env:compose",
+}
 
 // ReadFile takes the names and values of a file, whose text is in UTF-8. name is "-" for standard input.
 func (in *Importer) ReadFile(name string, text []byte) (err error) {
@@ -48,7 +51,7 @@ func (in *Importer) ReadFile(name string, text []byte) (err error) {
 		in.Note("note: %s", note)
 	}
 	in.objects = map[string]Attributes{}
-	in.hidesNames = format != secretfile.JSON && format != secretfile.TOML
+	in.hidesNames = format.Syntax() != secretfile.JSON && format != secretfile.TOML
 	isAlsoEnv := (format == secretfile.TOML || format == secretfile.INI) && secretfile.IsEnv(text)
 	for _, f := range content.Fields {
 		if len(in.faults) == maxFaults {

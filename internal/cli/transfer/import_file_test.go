@@ -14,9 +14,12 @@ import (
 )
 
 // importFile returns what a file gives without any flag, as NAME=value or "refused", and all that is said about it.
-func importFile(name, text string) (got, said string) {
+func importFile(name, text string) (got, said string) { return importAs("", name, text) }
+
+// importAs is importFile with a value of --format.
+func importAs(format, name, text string) (got, said string) {
 	var notes strings.Builder
-	in := Importer{Namespace: "a", Guard: secretfile.Guard{Note: notesTo(&notes)}, Note: notesTo(&notes)}
+	in := Importer{Namespace: "a", Format: format, Guard: secretfile.Guard{Note: notesTo(&notes)}, Note: notesTo(&notes)}
 	err := in.ReadFile(name, []byte(text))
 	if err == nil {
 		_, _, err = in.Result(name)
@@ -57,6 +60,28 @@ func TestCiphertextIsNeverTakenInSilence(t *testing.T) {
 	}
 }
 
+func TestOwnFileThatLooksLikeAnAnswer(t *testing.T) {
+	for _, c := range []struct{ format, text, want string }{
+		{"json:plain", `{"Name": "a", "Value": "b", "Type": "String"}`, "Name=a Type=String Value=b"},
+		{"json:plain", `{"lease_duration": 1, "renewable": true, "data": "x"}`, "data=x lease_duration=1 renewable=true"},
+		{"yaml:plain", "Name: a\nSecretString: b\n", "Name=a SecretString=b"},
+		{"yaml:plain", "db:\n  computed: x\n", "db:computed=x"},
+	} {
+		if _, said := importFile("-", c.text); !strings.Contains(said, "--format "+c.format) {
+			t.Errorf("%s does not name %s: %s", c.text, c.format, said)
+		}
+		if got, said := importAs(c.format, "-", c.text); got != c.want || said != "" {
+			t.Errorf("%s as %s gives %q, and says %s", c.text, c.format, got, said)
+		}
+	}
+	if _, said := importFile("-", `[{"Name": "a", "Value": "b"}]`); strings.Contains(said, ":plain") {
+		t.Errorf("a list has no plain reading, but the note is: %s", said)
+	}
+	if _, said := importAs("json:plain", "-", strings.Repeat(`{"a":`, 2000)); !strings.Contains(said, "too deeply") {
+		t.Errorf("the depth is not checked: %s", said)
+	}
+}
+
 func TestFilesWithoutFlags(t *testing.T) {
 	for _, c := range []struct{ name, text, want, says string }{
 		// The lines of a .env file are read under any extension.
@@ -78,6 +103,11 @@ func TestFilesWithoutFlags(t *testing.T) {
 		{".env", `A=-----BEGIN K-----\nx`, "refused", "sops -d --output-type json"},
 		{".env", "A=`x\nB=y`", "refused", "several lines in back-ticks"},
 		{"a.properties", `a=C:\dir`, "a=C:dir", "which Java drops"},
+		{"a.csv", "url,password,name,grouping\nu,a&amp;b,n,", "refused", "LastPass"},
+		{"a.csv", "url,password,name,grouping\nu,a&b,n,", "n=a&b", ""},
+		{"a.csv", "Account,Login Name,Password\nn,u," + `a\\b`, "refused", "KeePass"},
+		{"a.csv", "Account,Login Name,Password\nn,u,b", "n=b", ""},
+		{"a.csv", "name,value\nn," + `a\\b&amp;`, `n=a\\b&amp;`, ""},
 		{"my.cnf", "[client]\npassword=a#b", "client:password=a", "ends before its #"},
 
 		{"a.properties", "a=-----BEGIN K-----\nQUJD\n-----END K-----", "refused", "only the first line of a key"},
