@@ -77,7 +77,7 @@ func TestOptionsOfAnEnvValue(t *testing.T) {
 		t.Error(err)
 	}
 	taken.Force = true
-	const want = "takes no other options than if_version, json, expires and metadata"
+	const want = "takes no other options than if_version, json, expires, due and metadata"
 	if err := CheckEnvOptions(taken); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want %q", err, want)
 	}
