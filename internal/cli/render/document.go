@@ -71,11 +71,6 @@ func (d *document) adopt(fields []*field, told bool, refs []dotenv.Ref, depth in
 }
 
 func (d *document) warnings() (all []dsv.Fault) {
-	for _, p := range d.places {
-		if d.isEnv && p.Filter == dotenv.JSON && p.quotesEnvValue() {
-			all = append(all, p.fault(escapesInEnv))
-		}
-	}
 	for _, f := range d.fields {
 		if f.inner != nil {
 			all = append(all, f.inner.warnings()...)
@@ -145,8 +140,8 @@ func written(f *filling) string { return f.written }
 func (d *document) fill(values []string) (all fillings, faults []dsv.Fault) {
 	for _, p := range d.places {
 		all = append(all, &filling{place: p, value: values[p.index]})
-		if d.isEnv && p.mayExpandInEnv(values[p.index]) {
-			faults = append(faults, p.fault(expandsInEnv+useEnvRender))
+		if d.isEnv && p.isMisreadInEnv(values[p.index]) {
+			faults = append(faults, p.fault(misreadInEnv+useEnvRender))
 		}
 	}
 	inField := make(map[*filling]bool, len(all))

@@ -13,12 +13,13 @@ var (
 	codeFiles = extension(`[cm]?[jt]s|py|rb|tfvars|hcl`)
 
 	setsEnv = regexp.MustCompile(`^\s*(export\s+)?[\w.-]+\s*=\s*$`)
+
+	codePointEscape = regexp.MustCompile(`[^\\](\\\\)*\\u`)
 )
 
 const (
-	expandsInEnv = "has a value with $ or `, which Compose, a shell or dotenv-expand would expand in the double quotes of its filter: "
+	misreadInEnv = "has a value with $, `, & or the like, which readers of .env files misread in the double quotes of its filter: "
 	useEnvRender = "remove the filter, and use dsvctl env render --dialect NAME, which quotes for the program that reads the file"
-	escapesInEnv = `writes escapes such as \u0026 for &, which most readers of .env files take for text: ` + useEnvRender
 )
 
 // isEnvFile reports whether a text is named like a .env file, and nothing tells another language.
@@ -30,12 +31,12 @@ func (h hints) isEnvFile(text string) bool {
 	return len(told) == 0
 }
 
-// quotesEnvValue reports whether the filter puts double quotes around the value of a line like NAME=value.
-func (p place) quotesEnvValue() bool {
-	return p.addsQuotes() && p.Filter != dotenv.Shell && setsEnv.MatchString(p.before)
-}
-
-// mayExpandInEnv reports whether a reader of a .env file may expand a part of the value in those quotes.
-func (p place) mayExpandInEnv(value string) bool {
-	return p.quotesEnvValue() && expandsInQuotes.MatchString(value)
+// isMisreadInEnv reports whether the filter puts double quotes around the value of a line like NAME=value, in which a
+// reader may expand a part of it, or keep an escape such as \u0026 as text.
+func (p place) isMisreadInEnv(value string) bool {
+	if !p.addsQuotes() || p.Filter == dotenv.Shell || !setsEnv.MatchString(p.before) {
+		return false
+	}
+	quoted, _ := p.Filter.Apply([]byte(value)) // Values has refused what the filter cannot hold.
+	return expandsInQuotes.MatchString(value) || codePointEscape.Match(quoted)
 }

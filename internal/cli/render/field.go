@@ -245,8 +245,8 @@ func (f *field) expanded(x *filling, p place, l *language) string {
 		return "is the default of a variable, which cannot hold its value: write the reference alone"
 	case f.spring && springVariable.MatchString(x.meant):
 		return "has a value with ${...} or #{...}, which Spring expands, and has no escape for in all its versions: store another value"
-	case f.block && p.mayExpandInEnv(x.value) && hintsOf(nil, f.name).isEnvFile(f.text):
-		return expandsInEnv + "use | sh, whose single quotes Compose and a shell take literally"
+	case f.block && p.isMisreadInEnv(x.value) && hintsOf(nil, f.name).isEnvFile(f.text):
+		return misreadInEnv + "use | sh, whose single quotes Compose and a shell take literally"
 	case f.spring, f.expands == nil, x.Filter != "", !f.expands.MatchString(x.value):
 		return ""
 	}

@@ -47,6 +47,7 @@ func TestFilled(t *testing.T) {
 		{"a.pem", "secret(A | raw)", "secret(B)\n", "secret(B)\n"},
 		{"Dockerfile", "ENV A=secret(A)\nRUN a secret(A | sh)", ordinary, "ENV A=p@ss!w0rd\nRUN a 'p@ss!w0rd'"},
 		{".env", "A=secret(A | json)", "5$ or 6$", `A="5$ or 6$"`},
+		{".env", "A=secret(A | json)", `a\user`, `A="a\\user"`},
 		{".env", "A=secret(A | sh)", "a$b", "A='a$b'"},
 		{".env.toml", "A=secret(A | toml)", "a$b", `A="a$b"`},
 		{"test.env.js", "a.b = secret(A | json)", "a$b", `a.b = "a$b"`},
@@ -214,6 +215,8 @@ func TestRefused(t *testing.T) {
 		{"a.sh", "cat >.env <<E\nA=secret(A)\nE\n", "x\nB=y", "a longer string"},
 		{"-", pod + "data:\n  .env: |\n    A=secret(A)\n", "a$b #c", "a longer string"},
 		{".env.dsv", "A=secret(A | json)", "a$b", "env render --dialect"},
+		{".env.dsv", "A=secret(A | json)", "p&w", "env render --dialect"},
+		{"a.sh", "cat >.env <<'E'\nA=secret(A | json)\nE\n", "p&w", "use | sh"},
 		{"prod.env", "export A=secret(A | yaml)", "`b`", "env render --dialect"},
 		{".env.local", "A = secret(A | toml)", "${b}", "env render --dialect"},
 		{".env.dsv", "A=secret(A)", "a$b", "dsvctl env render"},
@@ -229,14 +232,6 @@ func TestWarnings(t *testing.T) {
 	template, _ := Parse([]byte("a = secret(A | json)\nb = get_secret(A)\nc = \\nsecret(A)\n"), "a.ini")
 	got := template.Warnings()
 	if len(got) != 2 || got[0].Line != 2 || got[1].Line != 1 || !strings.Contains(got[1].Detail, "| configparser") {
-		t.Errorf("the warnings are %+v", got)
-	}
-}
-
-func TestEscapesOfJSONInEnvFileAreNamed(t *testing.T) {
-	template, _ := Parse([]byte("A=secret(A | sh)\nB=secret(A | json)\n"), ".env")
-	got := template.Warnings()
-	if len(got) != 1 || got[0].Line != 2 || !strings.Contains(got[0].Detail, "env render --dialect") {
 		t.Errorf("the warnings are %+v", got)
 	}
 }
