@@ -45,8 +45,8 @@ func badFields() (out []bad) {
 			add(invalid(call[0], "/v1/ns/bad/secrets/"+key+call[1], "", "key"))
 		}
 	}
-	for q, field := range map[string]string{"version=0": "version", "version=-1": "version", "version=01": "version", "version=1.0": "version", "version=18446744073709551616": "version",
-		"version=1&version=2": "version", "version=1&at=2026-01-31T00:00:00Z": "at", "at=": "at", "at=yesterday": "at", "at=2026-02-30T00:00:00Z": "at", "at=0001-01-01T00:00:00Z": "at",
+	for q, field := range map[string]string{"version=0": "version", "version=-1": "version", "version=1e1": "version", "version=1.0": "version", "version=18446744073709551616": "version",
+		"version=1&version=2": "version", "version=1&at=2026-01-31T00:00:00Z": "at", "at=": "at", "at=someday": "at", "at=2026-02-30T00:00:00Z": "at", "at=0001-01-01T00:00:00Z": "at",
 		"consistency=": "consistency", "consistency=Strict": "consistency", "nope=1": "nope", "%zz": "query"} {
 		add(invalid("GET", badKey+"?"+q, "", field))
 	}
