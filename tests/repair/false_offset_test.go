@@ -1,6 +1,7 @@
 package repair_test
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -16,7 +17,12 @@ func TestABarrierKnowsItsOwnTick(t *testing.T) {
 		put(t, n, "K", "v")
 		settle(c)
 		faults.SwallowProduce(c.Broker, n.Rep.Applied(0)+1)
-		time.AfterFunc(100*time.Millisecond, func() { c.Tick(0) })
+		var other sync.WaitGroup
+		defer other.Wait() // The barrier may fail before that TICK has its answer.
+		other.Go(func() {
+			time.Sleep(100 * time.Millisecond)
+			c.Tick(0)
+		})
 		if at, err := n.Rep.Barrier(ctx, 0); dsv.CodeOf(err) != dsv.CodeLogUnavailable {
 			t.Errorf("it passes at %v: %v", at, err)
 		}
