@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -145,8 +146,20 @@ func commandBreaks(t *testing.T, old commandSet) []string {
 // replaces reports whether each use of the old flag means the same with f.
 func (f flag) replaces(old flag) bool {
 	keepsShorthand := old.shorthand == "" || old.shorthand == f.shorthand
-	keepsDefault := old.defaultValue == "" || old.defaultValue == f.defaultValue
+	keepsDefault := old.defaultValue == "" || meaningOf(old.defaultValue) == meaningOf(f.defaultValue)
 	return f.takesValue == old.takesValue && keepsShorthand && keepsDefault
+}
+
+// meaningOf gives all spellings of a default the same text. The help may leave out an empty list and a duration of zero.
+func meaningOf(defaultValue string) string {
+	length, err := parse.Duration(defaultValue)
+	switch {
+	case defaultValue == "[]", err == nil && length == 0:
+		return ""
+	case err == nil:
+		return length.String()
+	}
+	return defaultValue
 }
 
 // acceptsHiddenFlag reports whether a command has a flag that its help does not show.

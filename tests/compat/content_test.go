@@ -65,12 +65,21 @@ func (s site) readContent(t *testing.T, endpoint string) content {
 	tokens, err := c.ListTokens(t.Context())
 	must(t, err)
 	for _, token := range tokens {
+		token.Roles = listOf(token.Roles, token.Role)
 		all.Tokens[token.Name+" "+token.ID] = token
 	}
 	if s.extended {
 		all.readExtended(t, c)
 	}
 	return all
+}
+
+// listOf returns the roles that a node has named. One of an earlier release names only a single role.
+func listOf(list []string, single string) []string {
+	if list == nil && single != "" {
+		return []string{single}
+	}
+	return list
 }
 
 func readSecret(t *testing.T, c *client.Client, namespace string, listed dsv.Name) secret {

@@ -90,6 +90,10 @@ func (c *content) readExtended(t *testing.T, from *client.Client) {
 	if len(c.Policy.Bindings) == 0 {
 		c.Policy.Bindings = nil
 	}
+	for i, b := range c.Policy.Bindings {
+		c.Policy.Bindings[i].Roles = listOf(b.Roles, b.Role)
+		c.Policy.Bindings[i].RoleIDs = listOf(b.RoleIDs, b.RoleID)
+	}
 }
 
 // checkExtended fails the test unless all has what writeExtended has added, and the site honours the role.
