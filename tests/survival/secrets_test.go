@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/meta"
 )
 
 // value is how an answer shows a value.
@@ -121,6 +122,7 @@ var secretLines = []line{
 	{
 		name:  "due dates",
 		kinds: []string{"row md"},
+		level: meta.DueLevel,
 		write: func(c *cell) {
 			due := time.Date(2100, 1, 2, 0, 0, 0, 0, time.UTC)
 			for _, key := range []string{"WRITTEN", "MOVED", "REMOVED"} {
