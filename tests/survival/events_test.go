@@ -116,11 +116,12 @@ var upgrade = &event{
 
 var releaseRestore = &event{
 	name: "old backups", page: "operate/restore.md", fromRelease: true,
-	what: "This version restores backups that " + release.Latest().Name + " has made, without writes in between.",
+	what: "This version restores backups that " + release.Latest().Name + " has made, without writes in between, and the level is raised.",
 	run: func(s *site) {
 		s.awaitLoad()
 		s.stopLoad()
 		s.restoreFrom(s.backUp())
+		s.retry(s.asOperator("log", "upgrade")...) // It refuses until all nodes answer.
 	},
 }
 
