@@ -109,8 +109,10 @@ func TestDevDirectory(t *testing.T) {
 			bin := release.Tree.Bin(t)
 			s, stop = startDev(t, bin, dir)
 			s.extended = r.Extended()
-			added := "vault-clients " + tokenID(t, s, "vault-clients") // The tree's dsvnode dev makes this token.
-			want.Tokens[added] = s.content(t).Tokens[added]
+			if s.extended { // The tree's dsvnode dev adds a token, at a level that has all its verbs.
+				added := "vault-clients " + tokenID(t, s, "vault-clients")
+				want.Tokens[added] = s.content(t).Tokens[added]
+			}
 			expectContent(t, s, want, written)
 
 			// The cluster takes writes, and the comparison notices even a change that only adds an interval.
