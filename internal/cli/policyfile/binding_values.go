@@ -13,15 +13,16 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
 // trap is a form of value that people write with a meaning that a binding does not give it.
 type trap struct {
-	form *regexp.Regexp
+	form func() *regexp.Regexp
 	why  string
 }
 
-func newTrap(form, why string) trap { return trap{regexp.MustCompile(form), why} }
+func newTrap(form, why string) trap { return trap{lazy.Regexp(form), why} }
 
 var (
 	negation = newTrap(`^\s*!`, `would exclude nothing, since a binding only admits: list what it is to admit. `+
@@ -64,7 +65,7 @@ var (
 
 // sprung returns what the first trap says of a value, or "".
 func sprung(name, value string, traps ...trap) string {
-	i := slices.IndexFunc(traps, func(t trap) bool { return t.form.MatchString(value) })
+	i := slices.IndexFunc(traps, func(t trap) bool { return t.form().MatchString(value) })
 	if i < 0 {
 		return ""
 	}
