@@ -12,6 +12,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -57,10 +58,11 @@ func (u *uiRun) run(ctx context.Context, c *client.Client) error {
 		return fmt.Errorf("cannot serve the console; choose another --port: %w", err)
 	}
 	defer listener.Close()
-	console := relay.New(listener.Addr().String(), c)
+	console := relay.New(listener.Addr().String(), strings.TrimPrefix(u.clusterName(), "the cluster "), c)
 	link := console.NewLink()
 	u.waiting.End()
-	u.note("The console acts as %s. A link works once: Enter prints another, and Ctrl-C ends the console.", me.Name)
+	u.note("The console acts as %s in %s.", me.Name, u.clusterName())
+	u.note("A link works once: Enter prints another, and Ctrl-C ends the console.")
 	fmt.Fprintln(u.stdout, link)
 	if !u.noBrowser {
 		remove := u.openPrivately(link)

@@ -36,12 +36,12 @@ type Relay struct {
 	sessions *sessions
 }
 
-// New returns a Relay that browsers reach at host, such as "127.0.0.1:8080".
-func New(host string, cluster *client.Client) *Relay {
+// New returns a Relay that browsers reach at host, such as "127.0.0.1:8080". The pages show name as that of the cluster.
+func New(host, name string, cluster *client.Client) *Relay {
 	rl := &Relay{
 		host:     host,
 		cluster:  cluster,
-		site:     console.New(console.Settings{Relay: true}),
+		site:     console.New(console.Settings{Cluster: name, Relay: true}),
 		mux:      http.NewServeMux(),
 		sessions: newSessions(),
 	}

@@ -47,7 +47,7 @@ func TestRelayForwardsOnlyForASession(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	rl := New("relay.test", c)
+	rl := New("relay.test", "staging", c)
 	key, _ := rl.sessions.redeem(rl.sessions.newTicket())
 
 	for _, step := range []struct {
@@ -62,6 +62,7 @@ func TestRelayForwardsOnlyForASession(t *testing.T) {
 		{"GET", "other.test/v1/whoami", key, 421, ""},
 		{"POST", "relay.test/v1/token/children", key, 405, ""},
 		{"GET", "relay.test/ui/missing.js", "", 404, ""},
+		{"GET", "relay.test/ui/settings.json", "", 200, `"cluster":"staging"`},
 		{"DELETE", "relay.test/session", key, 204, ""},
 		{"GET", "relay.test/v1/whoami", key, 401, "not signed in"},
 	} {
