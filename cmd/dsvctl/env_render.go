@@ -178,7 +178,7 @@ func (a *app) warnOfOutput(file *outfile.File) {
 		f, open = file.Stream(), file.Stream() != nil
 	}
 	if open && a.getenv("GITHUB_ACTIONS") != "true" {
-		if st, err := f.Stat(); err == nil && st.Mode().IsRegular() && st.Mode().Perm()&0o044 != 0 {
+		if outfile.OthersCanRead(f) {
 			a.note("WARNING: the values go to a file that others can read: --out FILE, or the FILE of export, makes one for you alone")
 		}
 	}

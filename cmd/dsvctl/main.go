@@ -45,7 +45,9 @@ func execute() int {
 	}
 	context.AfterFunc(ctx, textfile.Interrupt)
 	a := &app{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, getenv: os.Getenv}
-	return a.report(ctx, newRoot(a).ExecuteContext(ctx))
+	root := newRoot(a)
+	adaptToSystem(a, root)
+	return a.report(ctx, root.ExecuteContext(ctx))
 }
 
 // version returns the version of the build, or "devel" if it has none.

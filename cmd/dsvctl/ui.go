@@ -9,16 +9,15 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/cli/relay"
 	"github.com/dsvault/dsv/internal/cli/run"
 )
@@ -68,8 +67,8 @@ func (u *uiRun) run(ctx context.Context, c *client.Client) error {
 		remove := u.openPrivately(link)
 		defer remove()
 	}
-	signal.Ignore(syscall.SIGTTIN) // In the background, a read of the terminal would stop the process.
-	go func() {                    // A read of standard input cannot be interrupted, so this ends with the process.
+	run.KeepRunningInBackground()
+	go func() { // A read of standard input cannot be interrupted, so this ends with the process.
 		for lines := bufio.NewScanner(u.stdin); lines.Scan(); {
 			fmt.Fprintln(u.stdout, console.NewLink())
 		}
@@ -87,7 +86,7 @@ func (u *uiRun) run(ctx context.Context, c *client.Client) error {
 // openPrivately takes the browser to link through a private file, because other users can read a command line.
 // If that fails, the person opens the link.
 func (u *uiRun) openPrivately(link string) (remove func()) {
-	dir, err := os.MkdirTemp("", "dsv-ui-")
+	dir, err := disk.MkdirPrivate("", "dsv-ui-")
 	if err != nil {
 		return func() {}
 	}

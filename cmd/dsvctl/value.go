@@ -105,7 +105,7 @@ func (o *inputOptions) input(ctx context.Context, a *app, name, expected string,
 		}
 		a.stdinRead = true
 		if terminal.Is(in) {
-			a.note("reading %s from the terminal, which shows what is typed; Ctrl-D ends it", expected)
+			a.note("reading %s from the terminal, which shows what is typed; %s ends it", expected, terminal.EndOfInput)
 		}
 	} else {
 		f, err := waiting.Await(ctx, func() (*os.File, error) { return os.Open(name) }) // a named pipe waits for its writer

@@ -13,11 +13,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
-	"syscall"
-
-	"github.com/google/renameio/v2"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/disk"
@@ -122,7 +120,7 @@ func WriteWhole(path string, data []byte, mode fs.FileMode) error {
 // replaces no file that may has not seen: if a disk is mounted there later, the renaming fails.
 func WriteIf(path string, data []byte, mode fs.FileMode, may func() error) error {
 	dropPending(path)
-	f, err := renameio.NewPendingFile(path, renameio.WithPermissions(mode), renameio.IgnoreUmask(), renameio.WithTempDir(filepath.Dir(path)))
+	f, err := disk.NewPending(path, mode)
 	if err != nil {
 		return cannotWrite(path, err)
 	}
@@ -140,7 +138,7 @@ func WriteIf(path string, data []byte, mode fs.FileMode, may func() error) error
 func dropPending(path string) {
 	entries, _ := os.ReadDir(filepath.Dir(path))
 	for _, e := range entries {
-		if n, ok := strings.CutPrefix(e.Name(), "."+filepath.Base(path)); ok && len(n) >= 15 && strings.Trim(n, "0123456789") == "" { // as renameio names nearly all of them; a date is shorter
+		if n, ok := strings.CutPrefix(e.Name(), "."+filepath.Base(path)); ok && len(n) >= 15 && strings.Trim(n, "0123456789") == "" { // as disk.NewPending names nearly all of them; a date is shorter
 			_ = os.Remove(filepath.Join(filepath.Dir(path), e.Name()))
 		}
 	}
@@ -148,7 +146,7 @@ func dropPending(path string) {
 
 // WriteNew makes a file that did not exist, and syncs it. A crash can leave it empty.
 func WriteNew(path string, data []byte, mode fs.FileMode) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	f, err := disk.CreateNew(path, mode)
 	if err != nil {
 		return cannotWrite(path, err)
 	}
@@ -184,8 +182,10 @@ func readFile(what, path string, private bool) ([]byte, error) {
 		return nil, fmt.Errorf("identity: %s cannot be read: %w", what, err)
 	case !st.Mode().IsRegular() || st.Size() > maxFile:
 		return nil, fmt.Errorf("identity: %s %s is not a file of at most %d bytes", what, path, maxFile)
-	case st.Mode().Perm() == 0o440 && int(st.Sys().(*syscall.Stat_t).Gid) == os.Getegid(): // as Kubernetes mounts a Secret under fsGroup
-	case private && st.Mode().Perm()&0o077 != 0:
+	case !private || isForOurGroup(st) || disk.Perm(path, st)&0o077 == 0:
+	case runtime.GOOS == "windows":
+		return nil, fmt.Errorf("identity: %s %s is open to other users: run %s", what, path, disk.MakePrivateCommand(path))
+	default:
 		return nil, fmt.Errorf("identity: %s %s has mode %04o, open to group or others: chmod 600 it, or 440 if its group is that of this process", what, path, st.Mode().Perm())
 	}
 	b, err := textfile.Read(path)
@@ -193,6 +193,12 @@ func readFile(what, path string, private bool) ([]byte, error) {
 		return nil, fmt.Errorf("identity: %s cannot be read: %w", what, err)
 	}
 	return b, nil
+}
+
+// isForOurGroup reports whether a file is as Kubernetes mounts a Secret under fsGroup.
+func isForOurGroup(file fs.FileInfo) bool {
+	_, group := disk.Owner(file)
+	return file.Mode().Perm() == 0o440 && group == os.Getegid()
 }
 
 // reader returns the content of a file, as readFile does. The caller may wipe it.

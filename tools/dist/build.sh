@@ -2,7 +2,7 @@
 # Usage: build.sh FOLDER
 #
 # Builds dsvnode and dsvctl for release into FOLDER: static, stripped and with the patched Badger.
-# GOOS and GOARCH choose the platform. The script fails if a program links Badger without the patch.
+# GOOS and GOARCH choose the platform; Windows gets dsvctl alone. The script fails if a program links Badger without the patch.
 set -eu
 mkdir -p "${1:?usage: build.sh FOLDER}"
 out=$(CDPATH='' cd "$1" && pwd)
@@ -10,11 +10,14 @@ CDPATH='' cd "$(dirname "$0")/../.."
 
 GOFLAGS=$(third_party/badger.sh)
 export GOFLAGS GOWORK=off CGO_ENABLED=0
-go build -trimpath -buildvcs=auto -ldflags '-s -w' -o "$out/" ./cmd/...
+programs=./cmd/...
+[ "$(go env GOOS)" != windows ] || programs=./cmd/dsvctl
+go build -trimpath -buildvcs=auto -ldflags '-s -w' -o "$out/" "$programs"
 
 # Even a stripped program has the names of its functions, and only the patch adds the method BadBlocks.
 badger=github.com/dgraph-io/badger/v4
-for program in "$out/dsvnode" "$out/dsvctl"; do
+for program in "$out/dsvnode" "$out/dsvctl" "$out/dsvctl.exe"; do
+	[ -e "$program" ] || continue
 	if grep -aqF "$badger.Open" "$program" && ! grep -aqF "$badger.(*DB).BadBlocks" "$program"; then
 		echo "$program has Badger without the patch, and must not be released. See docs/runbooks/badger-unpatched.md." >&2
 		exit 1

@@ -3,7 +3,7 @@
 #
 # Builds a release: for each platform an archive with both commands, the manual and the licence texts, for each Linux
 # a Debian package with the same, and SHA256SUMS. They go into FOLDER, or replace dist/ once all are built.
-# PLATFORMS="linux/amd64" builds fewer. The script needs dpkg-deb and GNU tar.
+# Windows gets dsvctl alone. PLATFORMS="linux/amd64" builds fewer. The script needs dpkg-deb, GNU tar and zip.
 set -eu
 umask 022
 out=
@@ -15,7 +15,15 @@ CDPATH='' cd "$(dirname "$0")/../.."
 
 GOFLAGS=$(third_party/badger.sh)
 export GOFLAGS GOWORK=off CGO_ENABLED=0
-platforms=${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64}
+platforms=${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64}
+case $platforms in
+*windows*)
+	if ! command -v zip >/dev/null; then
+		echo "tools/dist/dist.sh: the archive for Windows needs zip. Install it, or leave Windows out of PLATFORMS." >&2
+		exit 1
+	fi
+	;;
+esac
 # Debian wants a version that begins with a digit and grows with time.
 version=$(TZ=UTC git log -1 --date=format-local:%Y%m%d.%H%M%S --format=0.%cd.%h)
 work=$(mktemp -d)
@@ -50,6 +58,11 @@ for platform in $platforms; do
 	cp -R "$work/manual" "$docs"
 	GOOS=$os GOARCH=$arch tools/dist/notices.sh "$docs"
 	GOOS=$os GOARCH=$arch tools/dist/build.sh "$work/$name"
+	if [ "$os" = windows ]; then
+		cp -R "$docs/." "$work/$name/"
+		(cd "$work" && zip -qrX "dist/$name.zip" "$name")
+		continue
+	fi
 	cp -R "$docs/." "$work/man" "$work/$name/"
 	tar -C "$work" --owner=0 --group=0 --numeric-owner -czf "$work/dist/$name.tar.gz" "$name"
 	if [ "$os" = linux ]; then

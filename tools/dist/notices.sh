@@ -65,8 +65,10 @@ describe() {
 	awk -F "$tab" -v module="$1" '$1 == module { print "  text:   " $2 }' "$work/texts" | sort
 }
 
+programs=./cmd/...
+[ "$(go env GOOS)" != windows ] || programs=./cmd/dsvctl
 format='{{with .Module}}{{if not .Main}}{{.Path}}{{"\t"}}{{.Version}}{{"\t"}}{{.Dir}}{{"\t"}}{{$.Dir}}{{end}}{{end}}'
-go list -deps -f "$format" ./cmd/... >"$work/packages"
+go list -deps -f "$format" "$programs" >"$work/packages"
 while IFS=$tab read -r module _ root package; do
 	copy_package "$module" "$root" "$package"
 done <"$work/packages"

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"runtime"
 	"sync"
 	"syscall"
 )
@@ -14,7 +15,7 @@ import (
 // runtime's monitor thread, and that costs more than the call. Any other kind of connection is returned as it is.
 func Direct(conn net.Conn) net.Conn {
 	tcp, ok := conn.(*net.TCPConn)
-	if !ok {
+	if !ok || runtime.GOOS == "windows" {
 		return conn
 	}
 	raw, err := tcp.SyscallConn()

@@ -7,9 +7,9 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"syscall"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/cli/waiting"
 )
 
@@ -31,10 +31,10 @@ func OpenDirect(ctx context.Context, name string, stdout io.Writer) (*Direct, er
 		if err != nil {
 			return nil, CannotWrite("standard output", err)
 		}
-		return &Direct{name: "standard output", f: f}, checkDirect("standard output", info, true)
+		return &Direct{name: "standard output", f: f}, checkDirect("standard output", info, disk.PermOf(f, info), true)
 	}
 
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := disk.CreateNew(name, 0o600)
 	d := &Direct{name: name, f: f, opened: true, created: err == nil}
 	if errors.Is(err, fs.ErrExist) {
 		d.f, err = openPipe(ctx, name)
@@ -48,7 +48,7 @@ func OpenDirect(ctx context.Context, name string, stdout io.Writer) (*Direct, er
 	info, err := d.f.Stat()
 	if err == nil {
 		_, inherited, _ := Follow(name)
-		err = checkDirect(name, info, inherited)
+		err = checkDirect(name, info, disk.PermOf(d.f, info), inherited)
 	}
 	if err != nil {
 		d.Drop()
@@ -63,7 +63,7 @@ func openPipe(ctx context.Context, name string) (*os.File, error) {
 		return nil, dsv.Invalid("", name+" exists, and is no pipe: name a new file")
 	}
 	_, inherited, _ := Follow(name)
-	if err := checkDirect(name, info, inherited); err != nil {
+	if err := checkDirect(name, info, disk.Perm(name, info), inherited); err != nil {
 		return nil, err
 	}
 	f, err := waiting.Await(ctx, func() (*os.File, error) { return os.OpenFile(name, os.O_WRONLY, 0) }) // It waits for a reader.
@@ -72,16 +72,17 @@ func openPipe(ctx context.Context, name string) (*os.File, error) {
 
 // checkDirect refuses all but a private file or pipe. A pipe or socket that the process has inherited always counts,
 // since its owner and mode tell nothing of who reads it.
-func checkDirect(name string, info fs.FileInfo, inherited bool) error {
+func checkDirect(name string, info fs.FileInfo, perm fs.FileMode, inherited bool) error {
+	owner, _ := disk.Owner(info)
 	isPipe := info.Mode()&(fs.ModeNamedPipe|fs.ModeSocket) != 0
 	switch {
 	case isPipe && inherited:
 		return nil
 	case !isPipe && !info.Mode().IsRegular():
 		return dsv.Invalid("", name+" is a terminal or another device, and gets no value: give --out FILE, or use a pipe")
-	case info.Mode().Perm()&0o044 != 0:
+	case perm&0o044 != 0:
 		return dsv.Invalid("", name+" can be read by others, and gets no value: give --out with a new file, or use a pipe")
-	case isPipe && int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid():
+	case isPipe && owner != os.Geteuid():
 		return dsv.Invalid("", name+" is a pipe of another user: name another one")
 	}
 	return nil

@@ -11,13 +11,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"syscall"
 
-	"github.com/google/renameio/v2"
-
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/cli/waiting"
 )
 
@@ -25,7 +22,7 @@ import (
 // room is taken. Until Commit the file is as it was.
 type File struct {
 	name string
-	temp *renameio.PendingFile // lies beside the file, after links are resolved, and takes its place; nil: f is written itself
+	temp *disk.Pending // lies beside the file, after links are resolved, and takes its place; nil: f is written itself
 	f    *os.File
 	size int64       // of f before; -1 for a device or a pipe
 	mode fs.FileMode // for f; 0 leaves it
@@ -58,7 +55,7 @@ func open(ctx context.Context, name string, mode fs.FileMode) (*File, error) {
 	t := &File{name: name}
 	was, err := os.Lstat(path) // of the file that is written: name may lead elsewhere by now
 	if process {
-		was, err = os.Stat(path)
+		was, err = stat(path)
 	}
 	switch {
 	case foreign || err == nil && !process && planted(path, was):
@@ -73,20 +70,19 @@ func open(ctx context.Context, name string, mode fs.FileMode) (*File, error) {
 		return nil, CannotWrite(name, syscall.ELOOP)
 	case process || !was.Mode().IsRegular():
 		t.size = -1
+		// To open it again would begin at another place of the file: what the shell writes next would replace ours.
 		if fd, ok := openHere(path); ok {
-			if fd, err = syscall.Dup(fd); err == nil {
-				t.f = os.NewFile(uintptr(fd), name)
-			}
+			t.f, err = duplicate(fd, name)
 			return t, CannotWrite(name, err)
 		}
 		t.f, err = waiting.Await(ctx, func() (*os.File, error) { return os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0) }) // a named pipe waits for its reader
 		return t, CannotWrite(name, err)
 	case mode == 0:
-		mode = was.Mode().Perm()
+		mode = disk.Perm(path, was)
 	}
 	mode = cmp.Or(mode, 0o600)
-	if was == nil || !mounted(path) && was.Sys().(*syscall.Stat_t).Nlink == 1 {
-		t.temp, err = renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithStaticPermissions(mode))
+	if was == nil || replaceable(path, was) {
+		t.temp, err = disk.NewPending(path, mode)
 		if err == nil && (was == nil || t.keepOwner(was)) {
 			t.f = t.temp.File
 			return t, nil
@@ -99,13 +95,13 @@ func open(ctx context.Context, name string, mode fs.FileMode) (*File, error) {
 		}
 	}
 	// It has other names, is a mount of its own, or its directory or owner is not ours.
-	if t.f, err = os.OpenFile(path, os.O_RDWR|syscall.O_NOFOLLOW, 0); err != nil {
+	if mode != disk.Perm(path, was) {
+		t.mode = mode
+	}
+	if t.f, err = openInPlace(path, mode); err != nil {
 		return nil, CannotWrite(name, err)
 	}
 	t.size = was.Size()
-	if mode != was.Mode().Perm() {
-		t.mode = mode
-	}
 	return t, nil
 }
 
@@ -113,8 +109,12 @@ func open(ctx context.Context, name string, mode fs.FileMode) (*File, error) {
 // Linux's fs.protected_regular and fs.protected_symlinks.
 func planted(path string, file fs.FileInfo) bool {
 	dir, err := os.Stat(filepath.Dir(path))
-	owner := file.Sys().(*syscall.Stat_t).Uid
-	return err == nil && dir.Mode()&fs.ModeSticky != 0 && dir.Mode()&0o002 != 0 && int(owner) != os.Geteuid() && owner != dir.Sys().(*syscall.Stat_t).Uid
+	if err != nil || dir.Mode()&fs.ModeSticky == 0 || dir.Mode()&0o002 == 0 {
+		return false
+	}
+	owner, _ := disk.Owner(file)
+	dirOwner, _ := disk.Owner(dir)
+	return owner != os.Geteuid() && owner != dirOwner
 }
 
 // Private refuses a file that is there and that others can read: secrets do not
@@ -122,10 +122,17 @@ func planted(path string, file fs.FileInfo) bool {
 func Private(name, unless string) error {
 	_, process, _ := Follow(name)
 	was, err := os.Stat(name)
-	if err != nil || process || !was.Mode().IsRegular() || was.Mode().Perm()&0o044 == 0 {
+	if err != nil || process || !was.Mode().IsRegular() || disk.Perm(name, was)&0o044 == 0 {
 		return nil
 	}
-	return dsv.Invalid("", fmt.Sprintf("%s can be read by others (mode %04o), and secrets would be in it: chmod 600 %s first%s", name, was.Mode().Perm(), name, unless))
+	return dsv.Invalid("", fmt.Sprintf("%s can be read by others (%s), and secrets would be in it: %s first%s",
+		name, describeAccess(was), disk.MakePrivateCommand(name), unless))
+}
+
+// OthersCanRead reports whether f is a regular file that is not private.
+func OthersCanRead(f *os.File) bool {
+	info, err := f.Stat()
+	return err == nil && info.Mode().IsRegular() && disk.PermOf(f, info)&0o044 != 0
 }
 
 // CannotWrite is err as the caller is told it: by the name that was given.
@@ -145,23 +152,21 @@ func (t *File) keepOwner(was fs.FileInfo) bool {
 	if err != nil {
 		return false
 	}
-	a, b := was.Sys().(*syscall.Stat_t), now.Sys().(*syscall.Stat_t)
-	return a.Uid == b.Uid && a.Gid == b.Gid || t.temp.Chown(int(a.Uid), int(a.Gid)) == nil
+	uid, gid := disk.Owner(was)
+	newUID, newGID := disk.Owner(now)
+	return uid == newUID && gid == newGID || t.temp.Chown(uid, gid) == nil
 }
 
 // Follow returns the path of name with all links resolved, whether or not it exists, and
 // whether that is an open file of a process, like /dev/stdout. It is foreign if it, or a link that leads to it, is planted.
 func Follow(name string) (path string, process, foreign bool) {
-	path = name
-	if here, err := os.Getwd(); err == nil && !filepath.IsAbs(name) {
-		path = here + "/" + name // not Join: behind a link, .. leads elsewhere than the text says
-	}
+	path = absolute(name)
 	for range 40 { // as many as Linux follows
 		dir, base := filepath.Split(path)
 		if dir, err := filepath.EvalSymlinks(dir); err == nil {
 			path = filepath.Join(dir, base)
 		}
-		if strings.HasPrefix(path, "/proc/") || strings.HasPrefix(path, "/dev/fd/") {
+		if isOfProcess(path) {
 			return path, true, foreign
 		}
 		link, err := os.Lstat(path)
@@ -181,24 +186,17 @@ func Follow(name string) (path string, process, foreign bool) {
 	return path, false, foreign
 }
 
-// openHere returns the open file of this process that path stands for. To open it again
-// would begin at another place of the file: what the shell writes next would replace ours.
-func openHere(path string) (fd int, ok bool) {
-	dir, base := filepath.Split(path)
-	fd, err := strconv.Atoi(base)
-	return fd, err == nil && (dir == "/dev/fd/" || dir == "/proc/"+strconv.Itoa(os.Getpid())+"/fd/")
-}
-
 // Same reports whether two names stand for one file, be it there or not.
 func Same(a, b string) bool {
-	x, err1 := os.Stat(a)
-	y, err2 := os.Stat(b)
+	x, err1 := stat(a)
+	y, err2 := stat(b)
 	if err1 == nil && err2 == nil {
 		return x.Mode().IsRegular() && os.SameFile(x, y)
 	}
 	p, _, _ := Follow(a)
 	q, _, _ := Follow(b)
-	return p == q
+	between, _ := filepath.Rel(p, q) // It ignores case on Windows.
+	return between == "."
 }
 
 // Commit writes b as the whole content, and closes the file.

@@ -11,10 +11,10 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-
-	"github.com/google/renameio/v2"
+	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/dotenv"
@@ -34,13 +34,13 @@ func fileName(r dotenv.Ref) string {
 func PrivateDir(getenv func(string) string, parent, prefix string) (string, error) {
 	parent = cmp.Or(parent, memoryDir(getenv("RUNTIME_DIRECTORY"), getenv("XDG_RUNTIME_DIR"), "/dev/shm"))
 	if parent == "" {
-		return "", dsv.Invalid("", "this machine has no folder in memory for the values: make a RAM disk, and name it with --temp-dir")
+		return "", dsv.Invalid("", "this machine has no folder in memory for the values: "+noMemoryDir)
 	}
 	parent, err := filepath.Abs(parent)
 	if err != nil {
 		return "", err
 	}
-	dir, err := os.MkdirTemp(parent, prefix)
+	dir, err := disk.MkdirPrivate(parent, prefix)
 	return dir, outfile.CannotWrite(parent, err)
 }
 
@@ -58,7 +58,7 @@ func FileDir(getenv func(string) string, parent string, note output.NoteFunc) (d
 	}
 	cleaner := exec.Command(self, CleanupCommand, dir)
 	cleaner.Env = []string{} // It needs no token.
-	cleaner.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	cleaner.SysProcAttr = detached()
 	alive, err := cleaner.StdinPipe()
 	if err == nil {
 		err = cleaner.Start()
@@ -83,14 +83,21 @@ func Cleanup(dir string, stdin io.Reader) error {
 	}
 	signal.Ignore(os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	_, _ = io.Copy(io.Discard, stdin)
-	return os.RemoveAll(dir)
+	// Windows removes no open file, and the program may not have ended yet.
+	deadline := time.Now().Add(5 * time.Second)
+	for {
+		if err := os.RemoveAll(dir); err == nil || time.Now().After(deadline) {
+			return err
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
 }
 
 // writeFiles replaces each file atomically. It replaces none unless there is room for all: a key needs its certificate.
 func writeFiles(files map[string]string) error {
-	pending := map[string]*renameio.PendingFile{}
+	pending := map[string]*disk.Pending{}
 	for path, value := range files {
-		f, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithStaticPermissions(0o600))
+		f, err := disk.NewPending(path, 0o600)
 		if err != nil {
 			return outfile.CannotWrite(path, err)
 		}

@@ -25,7 +25,7 @@ const loaders = ` PATH GCONV_PATH GLIBC_TUNABLES LOCPATH OPENSSL_CONF OPENSSL_MO
 
 func loader(name string) bool {
 	prefixes := []string{"DSV_", "LD_", "DYLD_", "BASH_FUNC_", "LUA_INIT", "CORECLR_", "COR_", "GIT_CONFIG", "NPM_CONFIG_"}
-	return slices.Contains(strings.Fields(loaders), name) ||
+	return slices.Contains(strings.Fields(loaders+systemLoaders), foldName(name)) ||
 		slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(strings.ToUpper(name), p) })
 }
 

@@ -4,6 +4,7 @@ package run
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -43,7 +44,7 @@ func Find(argv []string, s Supply) (Program, error) {
 func lookPath(name string, env []string) (string, error) {
 	ours := os.Getenv("PATH")
 	for _, v := range env {
-		if path, ok := strings.CutPrefix(v, "PATH="); ok && path != ours {
+		if variable, path, _ := strings.Cut(v, "="); foldName(variable) == "PATH" && path != ours {
 			_ = os.Setenv("PATH", path)   // It has no NUL.
 			defer os.Setenv("PATH", ours) // A template may have ${PATH}, and be filled again.
 		}
@@ -75,8 +76,10 @@ func notRun(program string, err error) error {
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
 		missing, err = true, errors.New("there is no such program")
 		if strings.ContainsAny(program, " =") {
-			err = errors.New("there is no such program: for a line of the shell, write -- sh -c 'LINE'")
+			err = errors.New("there is no such program: for a line of the shell, write " + shellAdvice)
 		}
+	case errors.Is(err, exec.ErrDot):
+		err = fmt.Errorf("is in the current folder: if that one is meant, write .%c%s", os.PathSeparator, program)
 	case errors.Is(err, syscall.E2BIG):
 		err = errors.New("the values are " + tooLarge)
 	case errors.Is(err, syscall.ENOEXEC):

@@ -5,17 +5,13 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"slices"
-	"strings"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
-// Supervisor is dsvctl as the parent of a program: under --watch, or while the program has secret files.
+// Supervisor is dsvctl as the parent of a program: under --watch, while the program has secret files, and on Windows.
 type Supervisor struct {
 	Program Program
 	Streams Streams
@@ -29,15 +25,12 @@ type Supervisor struct {
 	tty     sharedTerminal
 }
 
-// SignalNamed returns the signal of a name like HUP or sigusr1, or 0.
-func SignalNamed(name string) syscall.Signal {
-	return unix.SignalNum("SIG" + strings.TrimPrefix(strings.ToUpper(name), "SIG"))
-}
+const restartNote = "dsvctl: a secret has changed; the program is restarted"
 
 // Run runs the program until it ends by itself or by a signal that was passed on. It returns the exit code as shells report it.
 func (s *Supervisor) Run(ctx context.Context) (int, error) {
 	s.signals = make(chan os.Signal, 16)
-	for _, sig := range []os.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGUSR1, unix.SIGUSR2, unix.SIGWINCH, unix.SIGALRM} {
+	for _, sig := range programSignals {
 		if !signal.Ignored(sig) {
 			signal.Notify(s.signals, sig)
 		}
@@ -46,110 +39,18 @@ func (s *Supervisor) Run(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	s.tty = openSharedTerminal()
-	program := exec.Cmd{Path: s.Program.path, Args: s.Program.argv, SysProcAttr: asParent()}
-	s.Streams.connect(&program)
 	for {
 		if err := writeFiles(s.Supply.files); err != nil {
 			return 0, err
 		}
-		child := program
-		child.Env = s.Supply.env
-		if err := child.Start(); err != nil {
-			return 0, notRun(child.Args[0], err)
+		child := &exec.Cmd{Path: s.Program.path, Args: s.Program.argv, Env: s.Supply.env}
+		s.Streams.connect(child)
+		code, restart, err := s.runOnce(child)
+		if err != nil {
+			return 0, notRun(s.Program.argv[0], err)
 		}
-		ending, restart := s.attend(&child)
-		if len(ending) > 0 {
-			s.awaitEnd(ending)
-			s.tty.reclaim(ending)
-		}
-		switch status := child.ProcessState.Sys().(syscall.WaitStatus); {
-		case restart:
-		case status.Signaled():
-			return 128 + int(status.Signal()), nil
-		default:
-			return status.ExitStatus(), nil
+		if !restart {
+			return code, nil
 		}
 	}
-}
-
-// attend passes signals and changes on until the child has ended. It returns the processes that a restart has told to end.
-func (s *Supervisor) attend(child *exec.Cmd) (ending []int, restart bool) {
-	ended := make(chan error, 1)
-	go func() { ended <- child.Wait() }()
-	var kill, resume <-chan time.Time // of a restart; of the pause after a signal
-	for changes := s.Changes; ; {
-		select {
-		case sig := <-s.signals:
-			typed := sig == unix.SIGINT || sig == unix.SIGQUIT
-			if typed || sig == unix.SIGTERM { // A program that is ending must not be started again.
-				changes, restart, resume = nil, false, nil
-			}
-			if typed {
-				resume = time.After(s.Grace)
-			}
-			if !typed || !s.tty.isOurs() { // Otherwise the terminal has sent it to both.
-				_ = child.Process.Signal(sig)
-			}
-		case <-resume:
-			changes = s.Changes
-		case s.Supply = <-changes:
-			if s.Reload != 0 {
-				s.tell(child.Process)
-			} else if !restart {
-				s.Note("dsvctl: a secret has changed; the program is restarted")
-				ending = terminate(child.Process.Pid)
-				restart, kill = true, time.After(s.Grace)
-			}
-		case <-kill:
-			send(append(family(child.Process.Pid), ending...), unix.SIGKILL)
-		case <-ended:
-			return ending, restart
-		}
-	}
-}
-
-// tell renews the program's files, and sends it the signal of --signal.
-func (s *Supervisor) tell(program *os.Process) {
-	if err := writeFiles(s.Supply.files); err != nil {
-		s.Note("dsvctl: %s: %v", KeepsValues, err)
-		return
-	}
-	s.Note("dsvctl: a secret has changed; the program gets %s", unix.SignalName(s.Reload))
-	_ = program.Signal(s.Reload)
-}
-
-// terminate sends SIGTERM to a process and its descendants, and returns them.
-func terminate(pid int) []int {
-	send([]int{pid}, unix.SIGSTOP) // Otherwise it could start something after we have looked.
-	all := family(pid)
-	send(all, unix.SIGTERM)
-	send(all, unix.SIGCONT)
-	return all
-}
-
-// awaitEnd waits for processes, which may hold a port, and kills those that outlast --grace.
-func (s *Supervisor) awaitEnd(pids []int) {
-	for end := time.Now().Add(s.Grace); len(pids) > 0 && time.Now().Before(end); pids = send(pids, 0) {
-		time.Sleep(20 * time.Millisecond)
-	}
-	send(pids, unix.SIGKILL)
-}
-
-// family returns a process and all its descendants.
-func family(pid int) []int {
-	all, parent := []int{pid}, parents()
-	for i := 0; i < len(all); i++ {
-		for child, of := range parent {
-			if of == all[i] && !slices.Contains(all, child) {
-				all = append(all, child)
-			}
-		}
-	}
-	return all
-}
-
-// send sends a signal to those processes that still run, and returns them.
-func send(pids []int, s syscall.Signal) []int {
-	running := parents()
-	return slices.DeleteFunc(slices.Clone(pids), func(pid int) bool { _, runs := running[pid]; return !runs || unix.Kill(pid, s) != nil })
 }

@@ -51,13 +51,15 @@ func (s Supply) CheckAfter(before Supply) error {
 
 // withoutOurs removes the variables of dsvctl, which may hold its token, from an environment.
 func withoutOurs(env []string) []string {
-	return slices.DeleteFunc(env, func(v string) bool { return strings.HasPrefix(v, "DSV_") })
+	return slices.DeleteFunc(env, isOurs)
 }
+
+func isOurs(variable string) bool { return strings.HasPrefix(foldName(variable), "DSV_") }
 
 // inherited looks a variable up as the program would inherit it.
 func inherited(name string) (string, bool) {
 	value, ok := os.LookupEnv(name)
-	return value, ok && !strings.HasPrefix(name, "DSV_")
+	return value, ok && !isOurs(name)
 }
 
 // Faults lists what run refuses in a file, whatever its secrets are.
@@ -111,7 +113,7 @@ func Read(ctx context.Context, c *client.Client, note output.NoteFunc, e *resolv
 		file = file.Only(e.Only)
 	}
 	variables, faults := file.Variables()
-	if faults = append(faults, file.Unfilled()...); len(faults) > 0 {
+	if faults = slices.Concat(faults, file.Unfilled(), systemFaults(variables)); len(faults) > 0 {
 		return Supply{}, e.Refuse(faults)
 	}
 	plain, _ := dotenv.ParseDialect("json") // in which nothing is filled in either
@@ -123,7 +125,7 @@ func Read(ctx context.Context, c *client.Client, note output.NoteFunc, e *resolv
 	}
 	env := slices.DeleteFunc(withoutOurs(os.Environ()), func(s string) bool {
 		name, _, _ := strings.Cut(s, "=")
-		return slices.ContainsFunc(variables, func(v dotenv.Variable) bool { return v.Name == name })
+		return slices.ContainsFunc(variables, func(v dotenv.Variable) bool { return foldName(v.Name) == foldName(name) })
 	})
 	env = append(env, lists.Map(variables, func(v dotenv.Variable) string { return v.Name + "=" + string(v.Value.Reveal()) })...)
 	return Supply{env, files}, nil

@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"runtime"
 	"syscall"
 )
 
@@ -20,15 +19,15 @@ func Shell(ctx context.Context, line string, stdout, stderr io.Writer) error {
 
 // ShellCommand prepares a line of the shell that does not get dsvctl's variables.
 func ShellCommand(ctx context.Context, line string) *exec.Cmd {
-	shell := exec.CommandContext(ctx, "sh", "-c", line)
+	shell := SystemShell(ctx, line)
 	shell.Env = withoutOurs(os.Environ())
-	shell.SysProcAttr = asParent()
+	shell.SysProcAttr = cmp.Or(shell.SysProcAttr, asParent())
 	return shell
 }
 
 // Editor opens a file in the user's editor, and waits for that.
 func Editor(getenv func(string) string, path string, streams Streams) error {
-	editor := exec.Command("sh", "-c", "trap : INT; "+cmp.Or(getenv("VISUAL"), getenv("EDITOR"), "vi")+` "$1"`, "sh", path)
+	editor := editorCommand(cmp.Or(getenv("VISUAL"), getenv("EDITOR")), path)
 	streams.connect(editor)
 	return editor.Run()
 }
@@ -40,12 +39,16 @@ func SurviveSignals() {
 
 // Browser shows a URL or a file, if this machine has a browser.
 func Browser(getenv func(string) string, url string) {
-	opener := "xdg-open"
-	if runtime.GOOS == "darwin" {
-		opener = "open"
+	if program := getenv("BROWSER"); program != "" {
+		startBrowser(program, url)
+		return
 	}
-	browser := exec.Command(cmp.Or(getenv("BROWSER"), opener), url)
-	if browser.Start() == nil { // Otherwise the person opens the address.
+	openDefaultBrowser(url)
+}
+
+func startBrowser(program, url string) {
+	browser := exec.Command(program, url)
+	if wrapBatchFile(browser) == nil && browser.Start() == nil { // Otherwise the person opens the address.
 		_ = browser.Process.Release()
 	}
 }

@@ -12,8 +12,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/google/renameio/v2"
-
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
@@ -138,7 +136,7 @@ func (f File) update(ctx context.Context, change func(*Entry) error) error {
 	if err != nil {
 		return err
 	}
-	return renameio.WriteFile(f.path, text, 0o600, renameio.WithTempDir(filepath.Dir(f.path)))
+	return disk.WritePrivate(f.path, text)
 }
 
 // AutoLogin goes on with a saved login, and saves the tokens that follow it.

@@ -9,9 +9,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/sys/unix"
-	"golang.org/x/term"
-
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/cli/waiting"
 )
@@ -28,16 +25,12 @@ type Prompt struct {
 // Ask returns the answer, which may be empty. The terminal is raw meanwhile: nothing is shown, and Ctrl-C arrives as a
 // key. That key and the end of ctx give [waiting.ErrInterrupted].
 func (p Prompt) Ask(ctx context.Context) (dsv.Secret, error) {
-	fd := int(p.Terminal.Fd())
-	before, err := unix.IoctlGetTermios(fd, ttyGet)
-	if err == nil {
-		_, err = term.MakeRaw(fd)
-	}
+	restore, err := makeRaw(int(p.Terminal.Fd()))
 	if err != nil {
 		return dsv.Secret{}, dsv.Invalid("", "prompt: "+err.Error())
 	}
 	defer func() {
-		_ = unix.IoctlSetTermios(fd, ttySetFlush, before) // the shell gets nothing that was meant for us
+		restore()
 		io.WriteString(p.Out, "\n")
 	}()
 	if !p.Dumb { // have it mark pastes
@@ -61,29 +54,6 @@ func (p Prompt) Ask(ctx context.Context) (dsv.Secret, error) {
 // MayHaveCut reports whether a text that was read from a terminal has a line so long that the terminal may have dropped its end.
 func MayHaveCut(text []byte) bool {
 	return slices.ContainsFunc(bytes.Split(text, []byte("\n")), func(line []byte) bool { return len(line) >= maxTyped-1 })
-}
-
-// moreTyped drops what follows an answer on a raw terminal until nothing has come
-// for 0.1 s, or for 1 s after text: a paste comes in pieces over a slow line. It reports
-// whether there was text.
-func moreTyped(tty *os.File) (more bool) {
-	state, err := unix.IoctlGetTermios(int(tty.Fd()), ttyGet)
-	if err != nil {
-		return false
-	}
-	state.Cc[unix.VMIN], state.Cc[unix.VTIME] = 0, 1 // in tenths of a second
-	b := make([]byte, maxTyped)
-	defer clear(b)
-	for unix.IoctlSetTermios(int(tty.Fd()), ttySet, state) == nil {
-		n, err := tty.Read(b)
-		if n == 0 || err != nil {
-			return more
-		}
-		if len(bytes.Trim(b[:n], "\r\n\x04\x00")) > 0 { // Ctrl-D is no text; typed before the prompt, it is a NUL
-			more, state.Cc[unix.VTIME] = true, 10
-		}
-	}
-	return more
 }
 
 // maxTyped bounds an answer, as terminals bound a line.

@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/cli/lifetime"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/output"
@@ -60,13 +61,16 @@ func (all Secrets) Dated(attrs map[string]Attributes) (count int) {
 func (all Secrets) WriteFolder(dir string, note output.NoteFunc) error {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		path := strings.Split(strings.Replace(name, ":", "/", 1), "/")
+		if slices.ContainsFunc(path, outfile.IsReserved) {
+			return dsv.Invalid("", name+" cannot be the name of a file on this system: export to a file")
+		}
 		for i := 1; i < len(path); i++ {
 			if _, clash := all[fieldName(path[:i])]; clash {
 				return dsv.Invalid("", fieldName(path[:i])+" is a secret and a namespace, and a folder can hold only one of that name: export to a file")
 			}
 		}
 	}
-	temp, err := os.MkdirTemp(filepath.Dir(dir), ".dsv-export-")
+	temp, err := disk.MkdirPrivate(filepath.Dir(dir), ".dsv-export-")
 	if err != nil {
 		return outfile.CannotWrite(dir, err)
 	}

@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/run"
 	"github.com/dsvault/dsv/internal/cli/waiting"
 	"github.com/dsvault/dsv/internal/people"
 )
@@ -69,8 +71,8 @@ func (from KeySource) Read(ctx context.Context) (*people.Key, error) {
 	if err != nil {
 		return nil, err
 	}
-	if info, err := os.Stat(from.File); err == nil && info.Mode().Perm()&0o077 != 0 {
-		output.Note(from.Stderr, "warning: %s may be read by others than its owner: chmod 600", from.File)
+	if disk.OpenToOthers(from.File) {
+		output.Note(from.Stderr, "warning: %s may be read by others than its owner: %s", from.File, disk.MakePrivateCommand(from.File))
 	}
 	return k, nil
 }
@@ -95,7 +97,7 @@ func (from KeySource) keyFromCommand(ctx context.Context, command string) (*peop
 	out := keyBuffer{text: make([]byte, 0, people.MaxFile)}
 	defer func() { clear(out.text) }()
 
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", command)
+	cmd := run.SystemShell(ctx, command)
 	cmd.Stdin = from.Stdin
 	cmd.Stdout = &out
 	cmd.Stderr = from.Stderr

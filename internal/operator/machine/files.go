@@ -12,9 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
-
-	"github.com/google/renameio/v2"
 
 	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/operator/bundle"
@@ -25,8 +22,8 @@ type Owner struct{ UID, GID int }
 
 // OwnerOf returns the owner of a file.
 func OwnerOf(info fs.FileInfo) Owner {
-	stat := info.Sys().(*syscall.Stat_t)
-	return Owner{UID: int(stat.Uid), GID: int(stat.Gid)}
+	uid, gid := disk.Owner(info)
+	return Owner{UID: uid, GID: gid}
 }
 
 // User looks a user up in the machine's own /etc/passwd, which package os/user cannot do for an image.
@@ -137,7 +134,7 @@ func writeFolder(dir string, files bundle.Folder, oldKey []byte, owner Owner) er
 // writeOwned replaces a file in one step, by one that only owner can read.
 func writeOwned(path string, content []byte, owner Owner) error {
 	dir := filepath.Dir(path)
-	f, err := renameio.NewPendingFile(path, renameio.WithStaticPermissions(0o600), renameio.WithTempDir(dir))
+	f, err := disk.NewPending(path, 0o600)
 	if err != nil {
 		return err
 	}

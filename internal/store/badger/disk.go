@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/dsvault/dsv/internal/base/disk"
@@ -80,11 +79,11 @@ func makeRoom(opt Options) (full bool, err error) {
 	need := opt.memTable / 3
 	logs, errListing := dataFiles(opt.Dir, ".mem")
 	for _, path := range logs {
-		var stat syscall.Stat_t
-		if err := syscall.Stat(path, &stat); err != nil {
-			return false, &os.PathError{Op: "stat", Path: path, Err: err}
+		info, err := os.Stat(path)
+		if err != nil {
+			return false, err
 		}
-		need += allocated(&stat)
+		need += disk.Allocated(info)
 	}
 
 	free, err := opt.free(opt.Dir)
@@ -102,11 +101,6 @@ func makeRoom(opt Options) (full bool, err error) {
 		err = fmt.Errorf("%w: %d bytes free, opening needs %d", store.ErrDiskFull, free, need)
 	}
 	return free < opt.FreeFloor/2, errors.Join(errListing, err)
-}
-
-// allocated returns how many bytes a file takes on the disk. For a sparse file that is less than its size.
-func allocated(stat *syscall.Stat_t) int64 {
-	return stat.Blocks * 512
 }
 
 // CouldOpen reports whether the store in dir would certainly have room to open, given the free bytes of its disk.
@@ -140,9 +134,8 @@ func (s *Store) keepBallast() {
 // The bytes are random, since zeros take no space on some file systems and in some copies.
 func writeBallast(opt Options) (exists bool, err error) {
 	path := filepath.Join(opt.Dir, ballastName)
-	var stat syscall.Stat_t
-	err = syscall.Stat(path, &stat)
-	complete := err == nil && stat.Size == opt.Ballast && allocated(&stat) >= stat.Size
+	info, err := os.Stat(path)
+	complete := err == nil && info.Size() == opt.Ballast && disk.Allocated(info) >= info.Size()
 	if opt.Ballast == 0 || complete {
 		return true, nil
 	}

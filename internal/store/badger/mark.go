@@ -9,8 +9,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/google/renameio/v2"
-
 	"github.com/dsvault/dsv/internal/base/disk"
 )
 
@@ -65,7 +63,7 @@ func (f *floor) gone() bool {
 // writeMark writes the clean mark atomically and durably.
 func writeMark(dir string, newest uint64) error {
 	path := filepath.Join(dir, markName)
-	f, err := renameio.NewPendingFile(path, renameio.WithPermissions(0o600), renameio.WithTempDir(dir))
+	f, err := disk.NewPending(path, 0o600)
 	if err != nil {
 		return err
 	}

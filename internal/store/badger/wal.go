@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"syscall"
 
 	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/base/lists"
@@ -140,7 +139,7 @@ func (w *wal) afterCommit(rows, bytes int64) error {
 	if w.file == nil {
 		return nil
 	}
-	err := syscall.Access(w.next, 0)
+	err := disk.Exists(w.next)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

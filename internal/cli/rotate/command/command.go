@@ -3,14 +3,12 @@ package command
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os/exec"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -87,11 +85,8 @@ func (t *Target) run(ctx context.Context, name, line string, input any) error {
 	cmd.Dir = t.dir
 	cmd.Stdin = &stdin
 	cmd.Stderr = &said
-	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, &syscall.SysProcAttr{})
-	cmd.SysProcAttr.Setpgid = true
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = time.Second
-	switch err := cmd.Run(); {
+	switch err := run.WithDescendants(cmd); {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay):
 		return nil
 	case ctx.Err() != nil:

@@ -1,0 +1,73 @@
+package run
+
+import (
+	"os"
+	"os/exec"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/windows"
+	"golang.org/x/term"
+)
+
+// programSignals stand for Ctrl-C, Ctrl-Break and the closing of the console. The console sends them to the program too.
+var programSignals = []os.Signal{os.Interrupt, syscall.SIGTERM}
+
+// SignalNamed returns 0, since Windows has no signals to send.
+func SignalNamed(string) syscall.Signal { return 0 }
+
+// sharedTerminal is the console of dsvctl and its program.
+type sharedTerminal struct {
+	mode *term.State // before the program started; nil without a console
+}
+
+func openSharedTerminal() sharedTerminal {
+	mode, _ := term.GetState(int(windows.Stdin))
+	return sharedTerminal{mode}
+}
+
+// reclaim undoes what a killed program had no time to undo.
+func (t sharedTerminal) reclaim() {
+	if t.mode != nil {
+		_ = term.Restore(int(windows.Stdin), t.mode)
+	}
+}
+
+// runOnce starts the child and waits for its end. An error says that it did not start.
+// A restart kills at once: only a process group of its own could be asked to end, and Ctrl-C does not reach such a group.
+func (s *Supervisor) runOnce(child *exec.Cmd) (code int, restart bool, err error) {
+	if err := wrapBatchFile(child); err != nil {
+		return 0, false, err
+	}
+	family, err := newJob()
+	if err != nil {
+		return 0, false, err
+	}
+	defer family.release()
+	if err := family.start(child); err != nil {
+		return 0, false, err
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- child.Wait() }()
+
+	changes := s.Changes
+	var resume <-chan time.Time
+	for {
+		select {
+		case <-s.signals: // A program that is ending must not be started again.
+			changes = nil
+			resume = time.After(s.Grace)
+		case <-resume:
+			changes = s.Changes
+		case s.Supply = <-changes:
+			s.Note(restartNote)
+			_ = family.kill()
+			<-ended
+			family.awaitEmpty(s.Grace)
+			s.tty.reclaim()
+			return child.ProcessState.ExitCode(), len(s.signals) == 0, nil
+		case <-ended:
+			return child.ProcessState.ExitCode(), false, nil
+		}
+	}
+}

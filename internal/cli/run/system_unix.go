@@ -1,0 +1,68 @@
+//go:build unix
+
+package run
+
+import (
+	"cmp"
+	"context"
+	"os/exec"
+	"os/signal"
+	"runtime"
+	"syscall"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+// CanReplace says whether [Program.Replace] works on this system.
+const CanReplace = true
+
+const (
+	shellAdvice   = "-- sh -c 'LINE'"
+	noMemoryDir   = "make a RAM disk, and name it with --temp-dir"
+	systemLoaders = ""
+)
+
+// foldName returns one spelling for all names that the system takes for the same variable.
+func foldName(name string) string { return name }
+
+// systemFaults finds none, since a variable takes any bytes here.
+func systemFaults([]dotenv.Variable) []dsv.Fault { return nil }
+
+// wrapBatchFile does nothing, since the kernel starts scripts here.
+func wrapBatchFile(*exec.Cmd) error { return nil }
+
+// SystemShell prepares a line of sh.
+func SystemShell(ctx context.Context, line string) *exec.Cmd {
+	shell := exec.CommandContext(ctx, "sh", "-c", line)
+	if shell.Err != nil { // A service may have no PATH.
+		return exec.CommandContext(ctx, "/bin/sh", "-c", line)
+	}
+	return shell
+}
+
+// WithDescendants runs a command that has a context. If that ends, it kills all that the command has started.
+func WithDescendants(cmd *exec.Cmd) error {
+	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, &syscall.SysProcAttr{})
+	cmd.SysProcAttr.Setpgid = true
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	return cmd.Run()
+}
+
+// detached starts a process that outlasts the terminal.
+func detached() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }
+
+func editorCommand(editor, path string) *exec.Cmd {
+	return exec.Command("sh", "-c", "trap : INT; "+cmp.Or(editor, "vi")+` "$1"`, "sh", path)
+}
+
+func openDefaultBrowser(url string) {
+	opener := "xdg-open"
+	if runtime.GOOS == "darwin" {
+		opener = "open"
+	}
+	startBrowser(opener, url)
+}
+
+// KeepRunningInBackground keeps a read of the terminal from stopping this process while it is in the background.
+func KeepRunningInBackground() { signal.Ignore(syscall.SIGTTIN) }
