@@ -72,6 +72,8 @@ type APIConfig struct {
 	Drain time.Duration `yaml:"drain,omitempty"`
 	// Serve only the native API, and not Vault's.
 	DisableVault bool `yaml:"disable_vault,omitempty"`
+	// Refuse clients that lack TLS 1.3. Otherwise they get TLS 1.2, with forward secrecy and AEAD ciphers only.
+	RequireTLS13 bool `yaml:"require_tls13,omitempty"`
 	// It must equal `api` in this node's row in `members`, which replaces it.
 	Advertise string `yaml:"advertise,omitempty" deprecated:"true"`
 }

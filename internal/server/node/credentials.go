@@ -77,6 +77,7 @@ func keyOrFile(given dsv.Secret, path string) (dsv.Secret, error) {
 // certificate that names this node. It gets the API's certificate if that one does, and otherwise the node's own.
 func (c *credentials) apiTLS(cfg config.Config) *tls.Config {
 	forClients := c.apiID.HTTPServerTLS()
+	forOldClients := allowTLS12(forClients)
 	forOperators := c.id.HTTPServerTLS()
 	if cfg.Foreign(c.apiID.ID()) == "" {
 		forOperators = c.apiID.HTTPServerTLS()
@@ -87,9 +88,29 @@ func (c *credentials) apiTLS(cfg config.Config) *tls.Config {
 		if slices.ContainsFunc(hello.SupportedProtos, isForOperators) {
 			return forOperators, nil
 		}
+		if !cfg.API.RequireTLS13 && !slices.Contains(hello.SupportedVersions, tls.VersionTLS13) {
+			return forOldClients, nil
+		}
 		return nil, nil
 	}
 	return forClients
+}
+
+// allowTLS12 returns a copy of a server's configuration that takes TLS 1.2 with forward secrecy and AEAD ciphers.
+// It resumes no session, because in that version the key of a ticket also opens the recorded connection.
+func allowTLS12(server *tls.Config) *tls.Config {
+	server = server.Clone()
+	server.MinVersion = tls.VersionTLS12
+	server.SessionTicketsDisabled = true
+	server.CipherSuites = []uint16{
+		tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
+		tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
+		tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
+		tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
+		tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
+		tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
+	}
+	return server
 }
 
 // keeperTLS returns the TLS configuration for a connection to the named keeper.
