@@ -67,6 +67,8 @@ type IssuerSpec struct {
 	JWKSURL     string `yaml:"jwks_url"`
 	KeysFile    string `yaml:"keys_file"`
 	CAFile      string `yaml:"ca_file"`
+	Keys        string `yaml:"keys"` // the text, in place of KeysFile
+	CA          string `yaml:"ca"`   // the text, in place of CAFile
 
 	dir string // where relative file names begin
 }
@@ -83,7 +85,7 @@ func (s IssuerSpec) Item(name string) (Item, error) {
 		Issuer:     cmp.Or(strings.TrimPrefix(s.TrustDomain, "spiffe://"), s.URL, preset.url),
 		JWKSURL:    s.JWKSURL,
 	}
-	discovers := s.JWKSURL == "" && s.KeysFile == ""
+	discovers := s.JWKSURL == "" && s.KeysFile == "" && s.Keys == ""
 	switch spiffe := issuer.Kind == dsv.IssuerSPIFFE; {
 	case spiffe && (s.TrustDomain == "" || s.URL != "" || discovers):
 		return Item{}, errors.New("a SPIFFE issuer needs a trust domain in place of a URL, " +
@@ -100,11 +102,11 @@ func (s IssuerSpec) Item(name string) (Item, error) {
 	}
 
 	var err error
-	issuer.Keys, err = s.readPublic(s.KeysFile, func(text []byte) error { return checkKeys(text, issuer.Kind) })
+	issuer.Keys, err = s.readPublic("keys", s.Keys, s.KeysFile, func(text []byte) error { return checkKeys(text, issuer.Kind) })
 	if err != nil {
 		return Item{}, err
 	}
-	if issuer.CA, err = s.readPublic(s.CAFile, checkCA); err != nil {
+	if issuer.CA, err = s.readPublic("ca", s.CA, s.CAFile, checkCA); err != nil {
 		return Item{}, err
 	}
 	item := issuerItem(issuer)
@@ -131,9 +133,16 @@ func (s IssuerSpec) checkDefaults(next dsv.Issuer, last Item) error {
 // maxPublicFile leaves room for the rest of a setting.
 const maxPublicFile = 60 << 10
 
-// readPublic returns the text of a file that every observer of the cluster will see, or "" for no name.
-func (s IssuerSpec) readPublic(name string, check func([]byte) error) (string, error) {
-	if name == "" {
+// readPublic returns the text of a field, which is given inline or by the name of a file, or "" for neither.
+func (s IssuerSpec) readPublic(field, inline, name string, check func([]byte) error) (string, error) {
+	switch {
+	case inline != "" && name != "":
+		return "", fmt.Errorf("%s and %[1]s_file are both given: keep one of them", field)
+	case len(inline) > maxPublicFile:
+		return "", fmt.Errorf("%s is larger than %d KiB", field, maxPublicFile>>10)
+	case inline != "":
+		return publicText(field, []byte(inline), check)
+	case name == "":
 		return "", nil
 	}
 	if !filepath.IsAbs(name) {
@@ -143,6 +152,11 @@ func (s IssuerSpec) readPublic(name string, check func([]byte) error) (string, e
 	if err != nil {
 		return "", err
 	}
+	return publicText(name, text, check)
+}
+
+// publicText checks a text that every observer of the cluster will see, and returns the form in which it is stored.
+func publicText(name string, text []byte, check func([]byte) error) (string, error) {
 	// A checkout with other line ends must not change the issuer, since that ends its logins.
 	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 	text = bytes.TrimSpace(textfile.PEM(text))
