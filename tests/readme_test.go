@@ -18,6 +18,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
+var clientVariable = regexp.MustCompile(`^DSV_(ADDR|CA|CONTEXT|NAMESPACE|TOKEN|ADMIN_TOKEN|JWT)(_FILE|_PEM)?$`)
+
 // startDevCluster runs `dsvnode dev` until the test ends, and returns the export lines that it prints.
 func startDevCluster(t *testing.T) string {
 	t.Helper()
@@ -28,6 +30,12 @@ func startDevCluster(t *testing.T) string {
 	dir := t.TempDir()
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	t.Setenv("XDG_CONFIG_HOME", dir)
+	t.Setenv("XDG_STATE_HOME", dir)
+	for _, variable := range os.Environ() { // Those of the developer's shell would go before the context.
+		if name, _, _ := strings.Cut(variable, "="); clientVariable.MatchString(name) {
+			t.Setenv(name, "")
+		}
+	}
 	cmd := exec.Command("dsvnode", "dev", "--dir", filepath.Join(dir, "dev"), "--port", "0")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -129,10 +137,10 @@ func brokenNode(t *testing.T) string {
 	return "https://" + listener.Addr().String()
 }
 
-// TestReadme types the commands of the README, as a newcomer would.
+// TestReadme types the commands of the README, as a newcomer would: without the exports.
 func TestReadme(t *testing.T) {
-	exports := startDevCluster(t)
-	typePage(t, exports, "../README.md", "DB_PASSWORD=secret(DB_PASSWORD)\n", "demo has hunter2\n", "betterhunter2")
+	startDevCluster(t)
+	typePage(t, "", "../README.md", "DB_PASSWORD=secret(DB_PASSWORD)\n", "demo has hunter2\n", "betterhunter2")
 }
 
 // TestGuide types the examples of all guides. They share one cluster, as they do for a reader.
@@ -142,6 +150,9 @@ func TestGuide(t *testing.T) {
 
 	t.Run("secrets", func(t *testing.T) {
 		typePage(t, exports, guide+"secrets.md", "shop/dev:STRIPE_KEY", "deleted by token:", "version 4\nsk_test_2sk_test_1")
+	})
+	t.Run("contexts", func(t *testing.T) {
+		typePage(t, "", guide+"contexts.md", "blog/dev:DB_PASSWORD", "the blog has hunter2\n")
 	})
 	t.Run("env-files", func(t *testing.T) {
 		if runtime.GOOS != "linux" {

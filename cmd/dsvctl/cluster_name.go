@@ -1,9 +1,23 @@
 package main
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+)
 
 // clusterName names the cluster that the command speaks to, for a person who is about to confirm something.
 // It fits into a sentence, as in "Delete 3 secrets of " + a.clusterName() + "?".
 func (a *app) clusterName() string {
-	return "the cluster at " + strings.Join(a.set.Addr, ", ")
+	if name := a.set.context.Name; name != "" {
+		return "the cluster " + name + " (" + shortAddrs(a.set.Addr) + ")"
+	}
+	return "the cluster at " + shortAddrs(a.set.Addr)
+}
+
+// shortAddrs names the first address, and counts the others.
+func shortAddrs(all addrs) string {
+	if len(all) < 2 {
+		return strings.Join(all, "")
+	}
+	return fmt.Sprintf("%s and %d more", all[0], len(all)-1)
 }

@@ -104,7 +104,7 @@ func (l *loginRun) run(ctx context.Context) error {
 		}
 		if overruled {
 			l.note("note: other commands will use the token or JWT that is set, and not this login: " +
-				"unset DSV_TOKEN, DSV_TOKEN_FILE, DSV_JWT, DSV_JWT_FILE and token_file")
+				"unset DSV_TOKEN, DSV_TOKEN_FILE, DSV_JWT, DSV_JWT_FILE and token_file, and use a context without a token file")
 		}
 	}
 	return l.print(login, func(w io.Writer) { output.Row(w, "logged in "+describeLogin(login)) })

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -11,7 +10,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/resolve"
 )
 
@@ -38,10 +36,10 @@ func (o *readOptions) atFlag(cmd *cobra.Command, usage string) {
 // others are fallbacks. A repeated -n is no list: it overrides the one before, such as that of an alias.
 func (o *readOptions) takesLayers(a *app, cmd *cobra.Command) {
 	cmd.PreRunE = func(*cobra.Command, []string) error {
-		if !strings.Contains(a.set.Namespace, ",") {
+		names := a.set.namespaces()
+		if len(names) < 2 {
 			return nil
 		}
-		names := lists.Map(strings.Split(a.set.Namespace, ","), strings.TrimSpace)
 		if slices.Contains(names, "") {
 			return usage("a namespace of the list is empty: is a variable not set? Leave it out if nothing is meant")
 		}

@@ -57,10 +57,11 @@ func newRoot(a *app) *cobra.Command {
 	a.flags.register(root.PersistentFlags())
 	completes(root, "output", "table", "json", "yaml")
 	_ = root.RegisterFlagCompletionFunc("namespace", a.completeNamespaces) // the flag exists
+	_ = root.RegisterFlagCompletionFunc("context", a.completeContexts)
 	addSection(root, "Secrets:",
 		secretCommand(a), runCommand(a), renderCommand(a), rotateCommand(a), nsCommand(a), operationCommand(a),
 		group("env", "Store what a .env file holds, and render it back", envRender(a), envEncrypt(a), envCheck(a), envDiff(a), envEdit(a)))
-	addSection(root, "Your login:", loginCommand(a), logoutCommand(a), whoamiCommand(a), uiCommand(a))
+	addSection(root, "Your login:", contextCommand(a), setupCommand(a), loginCommand(a), logoutCommand(a), whoamiCommand(a), uiCommand(a))
 	addSection(root, "Access and audit:",
 		group("token", "Create, list and revoke tokens", tokenCreate(a), tokenChild(a), tokenList(a), tokenLookup(a), tokenRevoke(a)),
 		roleNoun.command(a), issuerNoun.command(a), bindingNoun.command(a), accessCommand(a), auditCommand(a))

@@ -32,7 +32,8 @@ func runCommand(a *app) *cobra.Command {
 that file's plain values and its secret()s. Without it, the program gets all
 secrets of the namespace. "${APP_NAME}" is expanded from an earlier line or from
 the environment; an unset variable is an error. With -n A,B each secret
-comes from the last namespace that has it.
+comes from the last namespace that has it. A project file can name the
+namespaces and the .env file: see dsvctl setup.
 
 TLS_KEY=secret(KEY | file) gives the path of a file with the value. It lies in
 memory, and no other user can read it. dsvctl stays as the parent, and removes
@@ -74,6 +75,8 @@ it does not exist.`,
 	f := cmd.Flags()
 	f.SetInterspersed(false) // what follows the program is the program's
 	f.StringArrayVar(&r.files, "env-file", nil, "take the variables from this file, its secret()s filled in")
+	f.BoolVar(&r.noEnvFile, "no-env-file", false, "do not take the .env file that the project file names")
+	cmd.MarkFlagsMutuallyExclusive("env-file", "no-env-file")
 	f.StringSliceVar(&r.only, "only", nil, "pass the variables of these names alone")
 	f.StringSliceVar(&r.allow, "allow", nil, "also pass these names, which can make programs run other code, like PATH or NODE_OPTIONS, or have dsvctl's token")
 	f.BoolVar(&r.watch, "watch", false, "stay as the parent, and restart the program when a secret changes")
@@ -92,7 +95,7 @@ type runner struct {
 	envOptions
 	files, only, allow []string
 	tempDir            string
-	watch              bool
+	watch, noEnvFile   bool
 	signal             string
 	grace, splay       time.Duration
 }
@@ -112,11 +115,23 @@ func (r *runner) checkFlags(cmd *cobra.Command) (err error) {
 	return cmp.Or(err, r.checkWatch(r.watch, r.splay))
 }
 
+// envFile returns the name of the .env file, or "" if the program gets the secrets of its namespaces.
+func (r *runner) envFile(a *app) (string, error) {
+	if len(r.files) > 0 || r.noEnvFile {
+		return cmp.Or(r.files...), nil
+	}
+	return a.set.project.EnvPath()
+}
+
 func (r *runner) run(ctx context.Context, a *app, c *client.Client, argv []string) error {
 	if _, err := run.Find(argv, run.Supply{}); err != nil && !slices.Contains(r.allow, "PATH") { // No secret is read in vain.
 		return err
 	}
-	e, err := r.runFile(ctx, a, c, cmp.Or(r.files...), r.only)
+	name, err := r.envFile(a)
+	if err != nil {
+		return err
+	}
+	e, err := r.runFile(ctx, a, c, name, r.only)
 	if err != nil {
 		return err
 	}
@@ -141,7 +156,7 @@ func (r *runner) run(ctx context.Context, a *app, c *client.Client, argv []strin
 	if err != nil {
 		return err
 	}
-	if !r.watch && dir == "" {
+	if run.CanReplace && !r.watch && dir == "" {
 		return program.Replace(first)
 	}
 	s := run.Supervisor{

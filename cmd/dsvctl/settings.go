@@ -4,21 +4,21 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/base/yamlfile"
+	"github.com/dsvault/dsv/internal/cli/project"
 	"github.com/dsvault/dsv/internal/cli/terminal"
+	"github.com/dsvault/dsv/internal/contexts"
 )
 
 // options can be given as global flags, or in the configuration file, $XDG_CONFIG_HOME/dsv/config.yaml.
@@ -30,9 +30,12 @@ type options struct {
 	Output    string        `yaml:"output"`
 	Timeout   time.Duration `yaml:"timeout"`
 	Login     loginOptions  `yaml:"login"`
+
+	context string // only a flag
 }
 
 func (f *options) register(fs *pflag.FlagSet) {
+	fs.StringVar(&f.context, "context", "", "cluster to use, by its name in dsvctl context list (DSV_CONTEXT)")
 	fs.StringSliceVar((*[]string)(&f.Addr), "addr", nil, "nodes to ask, https://host:port; repeat or separate with commas (DSV_ADDR)")
 	fs.StringVar(&f.TokenFile, "token-file", "", "file with the token (DSV_TOKEN, DSV_TOKEN_FILE)")
 	fs.StringVar(&f.CA, "ca", "", "file with the CA's certificate, PEM (DSV_CA, or its text in DSV_CA_PEM)")
@@ -42,18 +45,9 @@ func (f *options) register(fs *pflag.FlagSet) {
 }
 
 // addrs is one address or a list of them.
-type addrs []string
+type addrs = contexts.Addrs
 
-func (a *addrs) UnmarshalYAML(n *yaml.Node) error {
-	if n.Kind == yaml.ScalarNode {
-		*a = strings.Split(n.Value, ",")
-		return nil
-	}
-	d := yamlfile.Decoder{SkipNull: true}
-	return d.Decode(n, (*[]string)(a))
-}
-
-// settings is what counts: flags before the environment before the file.
+// settings is what counts: flags, then the environment, the project file, and the context or else the file.
 type settings struct {
 	options
 	node  dsv.NodeID // that must answer at Addr; "" for any
@@ -62,6 +56,11 @@ type settings struct {
 	caPEM string // one of CA and caPEM at most
 
 	autoLogin *client.AutoLogin // nil if there is a token, or no way to log in
+
+	context  contexts.Choice
+	project  project.File
+	layers   []string     // the project's namespaces, if Namespace is the last of them
+	announce func() error // see loadContext; nil before it
 }
 
 // dropCredentials has later clients send no token.
@@ -76,10 +75,11 @@ func (a *app) load(cmd *cobra.Command) error {
 	if err := notBlank(cmd.Flags()); err != nil {
 		return err
 	}
-	file, err := readSettings(a.configFile())
+	file, err := readSettings(contexts.For(a.getenv).ConfigPath())
 	if err != nil {
 		return err
 	}
+	file = a.loadContext(file)
 	s := &a.set
 	s.Addr = a.flags.Addr
 	if len(s.Addr) == 0 && a.getenv("DSV_ADDR") != "" {
@@ -134,18 +134,6 @@ func notBlank(fs *pflag.FlagSet) (err error) {
 	return err
 }
 
-func (a *app) configFile() string {
-	dir := a.getenv("XDG_CONFIG_HOME")
-	if !filepath.IsAbs(dir) {
-		home := a.getenv("HOME")
-		if home == "" {
-			return ""
-		}
-		dir = filepath.Join(home, ".config")
-	}
-	return filepath.Join(dir, "dsv", "config.yaml")
-}
-
 // readSettings reads the file. A missing file, or no path, gives empty settings.
 func readSettings(path string) (options, error) {
 	var s options
@@ -159,8 +147,13 @@ func readSettings(path string) (options, error) {
 // client is a client by the settings.
 func (a *app) client() (*client.Client, error) {
 	s := &a.set
+	if s.announce != nil {
+		if err := s.announce(); err != nil {
+			return nil, err
+		}
+	}
 	if len(s.Addr) == 0 {
-		return nil, usage("no node to ask: give --addr, or set DSV_ADDR")
+		return nil, usage("no node to ask: give --addr, or set DSV_ADDR, or choose a cluster with dsvctl context")
 	}
 	cfg := client.Config{
 		Endpoints: s.Addr, Node: s.node, Token: s.token, TokenFile: s.TokenFile, CAFile: s.CA, CAPEM: []byte(s.caPEM),
@@ -191,8 +184,8 @@ func (a *app) readToken(path string) (dsv.Secret, error) {
 
 // warnIfReadable warns of a token file that other users can access.
 func (a *app) warnIfReadable(path string) {
-	if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o077 != 0 {
-		a.note("warning: %s may be read by others than its owner: chmod 600", path)
+	if disk.OpenToOthers(path) {
+		a.note("warning: %s may be read by others than its owner: %s", path, disk.MakePrivateCommand(path))
 	}
 }
 

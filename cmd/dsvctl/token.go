@@ -157,7 +157,9 @@ func (a *app) adminFlag(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&a.adminFile, "admin-token-file", "", "file with an administrator's token, which signs the change and is never sent (DSV_ADMIN_TOKEN_FILE)")
 }
 
-func (a *app) adminPath() string { return cmp.Or(a.adminFile, a.getenv("DSV_ADMIN_TOKEN_FILE")) }
+func (a *app) adminPath() string {
+	return cmp.Or(a.adminFile, a.getenv("DSV_ADMIN_TOKEN_FILE"), a.contextAdminPath())
+}
 
 // adminToken returns the text of the administrator's token, and where it is from.
 func (a *app) adminToken() (from string, text dsv.Secret, err error) {

@@ -14,13 +14,28 @@ import (
 )
 
 func whoamiCommand(a *app) *cobra.Command {
-	cmd := &cobra.Command{Use: "whoami", Short: "Show the caller, its rights and its expiry", Args: args(0, 0)}
+	cmd := &cobra.Command{Use: "whoami", Short: "Show the caller, its rights, its expiry and the cluster", Args: args(0, 0)}
 	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		id, err := c.WhoAmI(cmd.Context())
 		if err != nil {
 			return err
 		}
-		return a.print(id, func(w io.Writer) { identityRows(w, id) })
+		answer := struct {
+			dsv.Identity
+			Context string   `json:"context,omitempty"`
+			Addr    []string `json:"addr"`
+			Project string   `json:"project,omitempty"`
+		}{id, a.set.context.Name, a.set.Addr, a.set.project.Path}
+		return a.print(answer, func(w io.Writer) {
+			identityRows(w, id)
+			output.Row(w, "cluster", shortAddrs(answer.Addr))
+			if answer.Context != "" {
+				output.Row(w, "context", answer.Context)
+			}
+			if answer.Project != "" {
+				output.Row(w, "project", answer.Project)
+			}
+		})
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/contexts"
 	"github.com/dsvault/dsv/internal/server/dev"
 	"github.com/dsvault/dsv/internal/server/node"
 )
@@ -23,23 +24,26 @@ const devPort = 8400
 func devCommand(h hangups) *cobra.Command {
 	opt := dev.Options{FirstPort: devPort}
 	telemetry := config.TelemetryConfig{LogLevel: "warn", LogFormat: "text"}
+	var noContext bool
 	c := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a whole cluster in this process, for development",
-		Long: "Run five nodes, three keepers and the embedded broker in this process and print the exports to paste.\n" +
+		Long: "Run five nodes, three keepers and the embedded broker in this process.\n" +
+			"Add a context for dsvctl, which is current if no other cluster is configured, and print exports for other clients.\n" +
 			"The data directory survives a restart. INSECURE: the keepers' shares lie on disk, too.\n" +
-			"With --memory no file is written, and the exports hold the token itself.",
+			"With --memory no file is written, not even a context, and the exports hold the token itself.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if opt.Memory && cmd.Flags().Changed("dir") {
 				return dsv.Invalid("dir", "has no meaning with --memory, which writes no file")
 			}
-			return runDev(cmd, opt, telemetry, h)
+			return runDev(cmd, opt, telemetry, h, !noContext && !opt.Memory)
 		},
 	}
 	c.Flags().StringVar(&opt.Dir, "dir", envOr("DSV_DEV_DIR", defaultDevDir()), "directory of the cluster")
 	c.Flags().BoolVar(&opt.Memory, "memory", false, "keep everything in memory and write no file; gone when it ends")
 	c.Flags().IntVar(&opt.FirstPort, "port", devPort, "first of 19 ports on loopback, when the cluster is made; 0 takes free ones")
+	c.Flags().BoolVar(&noContext, "no-context", false, "leave the contexts of dsvctl as they are")
 	telemetryFlags(c, &telemetry)
 	return c
 }
@@ -56,7 +60,19 @@ func defaultDevDir() string {
 	return filepath.Join(base, "dsv", "dev")
 }
 
-func runDev(cmd *cobra.Command, opt dev.Options, t config.TelemetryConfig, h hangups) error {
+// addContext lets dsvctl find the cluster. If that fails, the exports still work.
+func addContext(cmd *cobra.Command, c contexts.Context) {
+	switch name, isCurrent, err := contexts.For(os.Getenv).AddDev(cmd.Context(), c); {
+	case err != nil:
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: dsvctl has no context for this cluster, and needs the exports: %v\n", err)
+	case isCurrent:
+		fmt.Fprintf(cmd.OutOrStdout(), "# dsvctl needs none of them: this cluster is its current context, %s\n", name)
+	default:
+		fmt.Fprintf(cmd.OutOrStdout(), "# dsvctl needs none of them after: dsvctl context use %s\n", name)
+	}
+}
+
+func runDev(cmd *cobra.Command, opt dev.Options, t config.TelemetryConfig, h hangups, addsContext bool) error {
 	log, level := node.NewLogger(t, cmd.ErrOrStderr())
 	asked := level.Level()
 	if asked == slog.LevelWarn { // until all are up, nodes warn that they reach nobody and are sealed
@@ -68,6 +84,9 @@ func runDev(cmd *cobra.Command, opt dev.Options, t config.TelemetryConfig, h han
 	level.Set(asked)
 	if running, ok := errors.AsType[*dev.RunningError](err); ok {
 		fmt.Fprintf(out, "# the cluster in %s runs already, in another process; paste into another shell:\n%s\n", opt.Dir, strings.Join(running.Exports, "\n"))
+		if addsContext {
+			addContext(cmd, running.Context)
+		}
 		return nil
 	}
 	inUse := errors.Is(err, syscall.EADDRINUSE)
@@ -86,8 +105,11 @@ func runDev(cmd *cobra.Command, opt dev.Options, t config.TelemetryConfig, h han
 	} else {
 		fmt.Fprintf(out, "# INSECURE, for development only: the keepers' shares lie in %s\n", filepath.Join(opt.Dir, "insecure-dev-keepers"))
 	}
-	fmt.Fprintln(out, "# five nodes, three keepers and a broker are up; paste into another shell:")
+	fmt.Fprintln(out, "# five nodes, three keepers and a broker are up; these lines set up any client in another shell:")
 	fmt.Fprintln(out, strings.Join(c.Exports(), "\n"))
+	if addsContext {
+		addContext(cmd, c.Context())
+	}
 	fmt.Fprintf(out, "# the console is at %s/ui/; dsvctl ui opens it signed in\n", c.Endpoints()[0])
 	fmt.Fprintln(out, "# dsvctl status; Ctrl-C ends the cluster")
 	node.OnHangup(ctx, h, opt.Logger, func() error { return nil }) // its nodes look at their files themselves

@@ -137,6 +137,7 @@ func startDev(t *testing.T, bin, dir string) (s site, stop func()) {
 	defer logFile.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*limit)
 	cmd := exec.CommandContext(ctx, filepath.Join(bin, "dsvnode"), "dev", "--dir", dir, "--port", "0")
+	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+t.TempDir()) // It adds a context.
 	cmd.Stderr = logFile
 	t.Cleanup(func() {
 		cancel()

@@ -31,8 +31,12 @@ func typeReadme(t *testing.T, bin, readme string) {
 		"PATH=" + bin + string(os.PathListSeparator) + os.Getenv("PATH"),
 		"HOME=" + home,
 		"XDG_CONFIG_HOME=" + home,
+		"XDG_STATE_HOME=" + home,
+		// Variables of the developer's shell would go before the context.
+		"DSV_ADDR=", "DSV_CONTEXT=", "DSV_NAMESPACE=", "DSV_CA=", "DSV_CA_PEM=", "DSV_TOKEN=", "DSV_TOKEN_FILE=",
 	}}
-	script := startCluster(sh, bin, filepath.Join(home, "dev"))
+	startCluster(sh, bin, filepath.Join(home, "dev"))
+	var script string
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(read(t, readme), -1) {
 		script += block[1]
 	}

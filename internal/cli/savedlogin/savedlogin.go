@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/base/userdir"
 	"github.com/dsvault/dsv/internal/cli/oidc"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 )
@@ -48,13 +49,7 @@ type File struct {
 // For returns the file for the cluster at these addresses. It lies in $XDG_STATE_HOME, and not beside the configuration
 // file, which people copy and publish. note gets the warnings.
 func For(addr []string, getenv func(string) string, note func(format string, list ...any)) File {
-	f := File{addr: addr, note: note}
-	if dir := getenv("XDG_STATE_HOME"); filepath.IsAbs(dir) {
-		f.path = filepath.Join(dir, "dsv", "logins.json")
-	} else if home := getenv("HOME"); home != "" {
-		f.path = filepath.Join(home, ".local", "state", "dsv", "logins.json")
-	}
-	return f
+	return File{path: userdir.State(getenv, "logins.json"), addr: addr, note: note}
 }
 
 // read returns the logins of all clusters, and the index of this one's, which is new if there was none. A login

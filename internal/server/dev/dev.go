@@ -27,6 +27,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/contexts"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/server/node"
@@ -62,6 +63,7 @@ type Cluster struct {
 // RunningError says that another process runs the cluster of the directory.
 type RunningError struct {
 	Exports []string // of that cluster
+	Context contexts.Context
 }
 
 func (e *RunningError) Error() string { return "dev: another process runs this cluster" }
@@ -80,7 +82,7 @@ func Start(ctx context.Context, opt Options) (*Cluster, error) {
 		return c, nil
 	}
 	if err = errors.Join(err, c.Close()); errors.Is(err, disk.ErrInUse) {
-		return nil, &RunningError{Exports: c.Exports()}
+		return nil, &RunningError{Exports: c.Exports(), Context: c.Context()}
 	}
 	return nil, err
 }
@@ -240,6 +242,14 @@ func (c *Cluster) Close() error {
 // Endpoints returns the URLs of the nodes.
 func (c *Cluster) Endpoints() []string {
 	return lists.Map(c.topo.Nodes, func(n setup.Node) string { return "https://" + net.JoinHostPort(n.Host, strconv.Itoa(n.Ports.API)) })
+}
+
+// Context returns the context with which dsvctl finds a cluster that has a directory.
+func (c *Cluster) Context() contexts.Context {
+	return contexts.Context{
+		Addr: c.Endpoints(), CA: c.lay.CACert(), TokenFile: c.lay.Token(), AdminTokenFile: c.lay.AdminToken(),
+		Namespace: "dev", DevDir: c.opt.Dir,
+	}
 }
 
 // Exports returns lines for a shell, after which dsvctl and the clients of Vault find the cluster,

@@ -1,0 +1,189 @@
+package main
+
+import (
+	"cmp"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/disk"
+	"github.com/dsvault/dsv/internal/cli/outfile"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/contexts"
+)
+
+func contextCommand(a *app) *cobra.Command {
+	cmd := group("context", "Name your clusters, and switch between them", contextAdd(a), contextUse(a), contextList(a), contextDelete(a))
+	cmd.Long = `A context has a cluster's addresses, its CA, your token file and a namespace. A
+command takes the context of --context, of DSV_CONTEXT, of the project file (see
+dsvctl setup), or else the current one.
+
+Flags and variables go before a context's settings. A context is not used at all
+with an address that it does not have, so its token goes to no other cluster.`
+	return cmd
+}
+
+func contextAdd(a *app) *cobra.Command {
+	var update bool
+	cmd := &cobra.Command{
+		Use: "add NAME --addr URL,…", Short: "Save a cluster under a name", Args: args(1, 1),
+		Long: `Save --addr, --ca, --token-file, --admin-token-file and --namespace under a name.
+Variables are not saved, and files are not copied. Without a token file, use
+dsvctl login. The context becomes current if no other cluster is configured.`,
+		Example: `  dsvctl context add prod --addr https://n1:8400,https://n2:8400 --ca ca.crt
+  dsvctl context add prod --update -n shop/prod`,
+		RunE: func(cmd *cobra.Command, list []string) error {
+			name := list[0]
+			if err := contexts.CheckName(name); err != nil {
+				return err
+			}
+			return a.changeContexts(cmd, func(s *contexts.Set) error {
+				old, exists := s.Contexts[name]
+				if exists && !update {
+					return dsv.E(dsv.KindConflict, dsv.CodeExists, "the context "+name+" exists already: to change it, give --update")
+				}
+				c, err := a.contextOfFlags(old)
+				if err == nil {
+					contexts.For(a.getenv).Put(s, name, c)
+				}
+				return err
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&update, "update", false, "change the given settings of a context that exists")
+	a.adminFlag(cmd)
+	return cmd
+}
+
+// contextOfFlags returns c with the settings that the flags give.
+func (a *app) contextOfFlags(c contexts.Context) (contexts.Context, error) {
+	if len(a.flags.Addr) > 0 {
+		if c.TokenFile != "" && a.flags.TokenFile == "" && !c.Addr.Covers(a.flags.Addr) {
+			return c, usage("the context's token would go to a new address: if that is meant, give --token-file " + c.TokenFile + " too")
+		}
+		c.Addr = a.flags.Addr
+		c.DevDir = ""
+	}
+	if len(c.Addr) == 0 {
+		return c, usage("--addr is missing: name the nodes, like https://n1:8400,https://n2:8400")
+	}
+	c.CA = cmp.Or(a.flags.CA, c.CA)
+	c.TokenFile = cmp.Or(a.flags.TokenFile, c.TokenFile)
+	c.AdminTokenFile = cmp.Or(a.adminFile, c.AdminTokenFile)
+	c.Namespace = cmp.Or(a.flags.Namespace, c.Namespace)
+	if strings.Contains(c.Namespace, ",") {
+		return c, usage("a context has one namespace: dsvctl setup saves several for a project")
+	}
+	if _, err := dsv.ParseNamespace(c.Namespace); err != nil && c.Namespace != "" {
+		return c, err
+	}
+	for _, path := range c.Files() {
+		if *path == "" {
+			continue
+		}
+		info, err := os.Stat(*path)
+		if err != nil {
+			return c, err
+		}
+		if _, ofProcess, _ := outfile.Follow(*path); ofProcess || !info.Mode().IsRegular() {
+			return c, usage(*path + " is no file that a later command could read")
+		}
+		*path = disk.Abs(*path)
+	}
+	_, err := client.New(client.Config{Endpoints: c.Addr, CAFile: c.CA, TokenFile: c.TokenFile})
+	return c, err
+}
+
+func contextUse(a *app) *cobra.Command {
+	var none bool
+	cmd := &cobra.Command{
+		Use: "use NAME", Short: "Make a context the current one", Args: args(0, 1), ValidArgsFunction: a.completeContexts,
+		RunE: func(cmd *cobra.Command, list []string) error {
+			if none == (len(list) > 0) {
+				return usage("give either the name of a context or --none")
+			}
+			return a.changeContexts(cmd, func(s *contexts.Set) (err error) {
+				s.Current = cmp.Or(list...)
+				if !none {
+					_, err = s.Get(s.Current)
+				}
+				return err
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&none, "none", false, "have no current context, so that the cluster of config.yaml counts again")
+	return cmd
+}
+
+func contextDelete(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "delete NAME", Short: "Forget a context", Args: args(1, 1), ValidArgsFunction: a.completeContexts,
+		Long: "Forget a context. Its files stay, and so does a saved login: dsvctl logout ends that.",
+		RunE: func(cmd *cobra.Command, list []string) error {
+			return a.changeContexts(cmd, func(s *contexts.Set) error {
+				if _, found := s.Contexts[list[0]]; !found {
+					return usage("there is no context " + list[0] + ": see dsvctl context list")
+				}
+				delete(s.Contexts, list[0])
+				if s.Current == list[0] {
+					s.Current = ""
+				}
+				return nil
+			})
+		},
+	}
+}
+
+func contextList(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Short: "List the contexts", Args: args(0, 0),
+		RunE: func(*cobra.Command, []string) error { return a.printContexts() },
+	}
+}
+
+// changeContexts changes the file of contexts, and prints the result.
+func (a *app) changeContexts(cmd *cobra.Command, change func(*contexts.Set) error) error {
+	if err := contexts.For(a.getenv).Update(cmd.Context(), change); err != nil {
+		return err
+	}
+	return a.printContexts()
+}
+
+func (a *app) printContexts() error {
+	s, err := contexts.For(a.getenv).Load()
+	if err != nil {
+		return err
+	}
+	if source := a.overrulerOf(s.Current); source != "" && s.Current != "" {
+		a.note("note: here, %s goes before the current context", source)
+	}
+	return a.print(s, func(w io.Writer) {
+		output.Row(w, "NAME", "CURRENT", "NAMESPACE", "ADDRESS")
+		for _, name := range s.Names() {
+			c := s.Contexts[name]
+			output.Row(w, name, output.YesNo(name == s.Current), cmp.Or(c.Namespace, "-"), shortAddrs(c.Addr))
+		}
+	})
+}
+
+// overrulerOf names what keeps commands in this shell and directory from using the current context, or returns "".
+func (a *app) overrulerOf(current string) string {
+	switch {
+	case a.getenv("DSV_ADDR") != "":
+		return "DSV_ADDR"
+	case cmp.Or(a.getenv("DSV_CONTEXT"), a.set.project.Context, current) == current:
+		return ""
+	case a.getenv("DSV_CONTEXT") != "":
+		return "DSV_CONTEXT"
+	}
+	return a.set.project.Path
+}
+
+func (a *app) completeContexts(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+	s, _ := contexts.For(a.getenv).Load() // A faulty file offers no names.
+	return s.Names(), cobra.ShellCompDirectiveNoFileComp
+}

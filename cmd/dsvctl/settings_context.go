@@ -1,0 +1,68 @@
+package main
+
+import (
+	"cmp"
+	"strings"
+	"sync"
+
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/project"
+	"github.com/dsvault/dsv/internal/contexts"
+)
+
+// loadContext finds the project file and the context, and returns the options of config.yaml as these change them.
+// Faults and notes wait for the first client, so that commands without one work, and can mend them.
+func (a *app) loadContext(file options) options {
+	s := &a.set
+	var ignored []string
+	var projectErr, contextErr error
+	if dir, err := project.Here(); err == nil {
+		s.project, ignored, projectErr = project.TrustOf(a.getenv).Find(dir)
+	}
+	request := contexts.Request{Addr: a.flags.Addr, Flag: a.flags.context, Project: s.project.Context}
+	s.context, contextErr = contexts.For(a.getenv).Choose(request)
+	a.getenv = s.context.Env(a.getenv)
+	s.announce = sync.OnceValue(func() error {
+		a.tellUnused(ignored)
+		return cmp.Or(projectErr, contextErr)
+	})
+
+	if c := s.context; c.Name != "" { // The other keys of config.yaml belong to another cluster.
+		file = options{Addr: c.Addr, CA: c.CA, TokenFile: c.TokenFile, Namespace: c.Namespace, Output: file.Output, Timeout: file.Timeout}
+	}
+	if names := s.project.Namespaces; len(names) > 0 && a.flags.Namespace == "" && a.getenv("DSV_NAMESPACE") == "" {
+		file.Namespace = names[len(names)-1]
+		s.layers = names
+	}
+	return file
+}
+
+// namespaces returns the layers of the project file, or of a list with commas.
+func (s *settings) namespaces() []string {
+	if s.layers != nil {
+		return s.layers
+	}
+	return lists.Map(strings.Split(s.Namespace, ","), strings.TrimSpace)
+}
+
+// tellUnused names the settings that look as if they counted, and do not.
+func (a *app) tellUnused(ignoredProjects []string) {
+	for _, path := range ignoredProjects {
+		a.note("note: %s has no effect until you accept it: run dsvctl setup", path)
+	}
+	if a.set.context.Note != "" {
+		a.note("note: %s", a.set.context.Note)
+	}
+	if len(a.set.project.Namespaces) > 0 && a.flags.Namespace == "" && a.getenv("DSV_NAMESPACE") != "" {
+		a.note("note: DSV_NAMESPACE goes before the namespaces of %s", a.set.project.Path)
+	}
+}
+
+// contextAdminPath returns the context's admin token file. Whoever names a credential acts with that alone.
+func (a *app) contextAdminPath() string {
+	named := cmp.Or(a.flags.TokenFile, a.getenv("DSV_TOKEN"), a.getenv("DSV_TOKEN_FILE"), a.getenv("DSV_ADMIN_TOKEN"))
+	if named != "" || a.namesJWT() {
+		return ""
+	}
+	return a.set.context.AdminTokenFile
+}

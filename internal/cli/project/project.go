@@ -1,0 +1,148 @@
+// Package project reads and writes the project file, which gives the commands in a repository their context, their
+// namespaces and their .env file. A stranger may have written it. So it can hold no address or command, and counts
+// only with the settings that the user has accepted for its directory.
+package project
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"unicode"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/base/yamlfile"
+	"github.com/dsvault/dsv/internal/cli/outfile"
+	"github.com/dsvault/dsv/internal/contexts"
+)
+
+// FileName is the name of a project file.
+const FileName = ".dsv.yaml"
+
+// The limits keep a file small enough for a person to see all that they accept.
+const (
+	maxSize       = 16 << 10
+	maxNamespaces = 16
+	maxPath       = 255
+)
+
+// Settings are the content of a project file. Each may be left out.
+type Settings struct {
+	Context    string   `yaml:"context,omitempty" json:"context,omitempty"`
+	Namespaces []string `yaml:"namespaces,omitempty,flow" json:"namespaces,omitempty"` // later ones win
+	EnvFile    string   `yaml:"env_file,omitempty" json:"env_file,omitempty"`          // from the file's directory, with slashes
+}
+
+// Check refuses settings that a project file may not have.
+func (s Settings) Check() error {
+	if s.Context != "" {
+		if err := contexts.CheckName(s.Context); err != nil {
+			return err
+		}
+	}
+	if len(s.Namespaces) > maxNamespaces {
+		return fmt.Errorf("a project has %d namespaces at most", maxNamespaces)
+	}
+	for _, name := range s.Namespaces {
+		if _, err := dsv.ParseNamespace(name); err != nil {
+			return fmt.Errorf("%.80q: %v", name, err)
+		}
+	}
+	isOdd := func(r rune) bool { return r == '\\' || !unicode.IsPrint(r) }
+	isInside := filepath.IsLocal(s.EnvFile) && len(s.EnvFile) <= maxPath && !strings.ContainsFunc(s.EnvFile, isOdd)
+	if s.EnvFile != "" && !isInside {
+		return errors.New("the .env file must be a path inside the project's directory, like config/.env.dsv")
+	}
+	return nil
+}
+
+// File is a project file. The zero File stands for none.
+type File struct {
+	Path string `json:"file"`
+	Settings
+}
+
+// Here returns the working directory without links, so that a project has one path.
+func Here() (string, error) {
+	dir, err := os.Getwd()
+	if err != nil {
+		return "", err
+	}
+	return filepath.EvalSymlinks(dir)
+}
+
+// Above lists the project files in dir and its parents, the nearest first. It reads none.
+func Above(dir string) (paths []string) {
+	for {
+		path := filepath.Join(dir, FileName)
+		if _, err := os.Lstat(path); err == nil {
+			paths = append(paths, path)
+		}
+		if filepath.Dir(dir) == dir {
+			return paths
+		}
+		dir = filepath.Dir(dir)
+	}
+}
+
+// Read reads a project file, whether it is accepted or not. It refuses a link, which could lead to any file of the user.
+func Read(path string) (File, error) {
+	f := File{Path: path}
+	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
+		return f, fmt.Errorf("%s is a link or the like: a project file must be a regular file", path)
+	}
+	text, err := textfile.ReadAtMost(path, maxSize)
+	if err != nil {
+		return f, err
+	}
+	d := yamlfile.Decoder{SkipNull: true}
+	if err = d.Unmarshal(text, &f.Settings); err == nil {
+		err = f.Check()
+	}
+	if err != nil {
+		return f, fmt.Errorf("%s: %w", path, err)
+	}
+	return f, nil
+}
+
+const heading = "# The settings of dsvctl for this project. They take effect once you have accepted them with: dsvctl setup\n"
+
+// Write saves the file.
+func (f File) Write(ctx context.Context) error {
+	text, err := yaml.Marshal(f.Settings)
+	if err != nil {
+		return err
+	}
+	return write(ctx, f.Path, append([]byte(heading), text...), 0o644)
+}
+
+func write(ctx context.Context, path string, text []byte, mode fs.FileMode) error {
+	file, err := outfile.Prepare(ctx, path, 0, mode)
+	if err != nil {
+		return err
+	}
+	return file.Commit(text)
+}
+
+// EnvPath returns the path of the project's .env file, or "" if it has none. No link may lead out of the project.
+func (f File) EnvPath() (string, error) {
+	if f.EnvFile == "" {
+		return "", nil
+	}
+	dir := filepath.Dir(f.Path)
+	path := filepath.Join(dir, f.EnvFile)
+	target, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return "", fmt.Errorf("the .env file of %s cannot be read: %w", f.Path, err)
+	}
+	if inside, err := filepath.Rel(dir, target); err != nil || !filepath.IsLocal(inside) {
+		return "", fmt.Errorf("%s leads out of the project: if that is meant, give it to dsvctl run as --env-file", path)
+	}
+	return path, nil
+}

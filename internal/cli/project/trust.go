@@ -1,0 +1,83 @@
+package project
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/base/userdir"
+)
+
+// Trust is the record of what a user has accepted: one file for each project, with its path and its settings.
+type Trust struct {
+	dir string // "" if the user has no home directory
+}
+
+// TrustOf returns the record of the user who has this environment.
+func TrustOf(getenv func(string) string) Trust { return Trust{userdir.State(getenv, "projects")} }
+
+// recordPath returns the file for a project, or "" if there can be none. A relative path would lie in the project.
+func (t Trust) recordPath(project string) string {
+	if !filepath.IsAbs(t.dir) {
+		return ""
+	}
+	return filepath.Join(t.dir, fmt.Sprintf("%x.json", sha256.Sum256([]byte(project))))
+}
+
+func record(f File) []byte {
+	text, _ := json.Marshal(f) // Strings always encode.
+	return text
+}
+
+// Accepts reports whether the user has accepted these settings at this path.
+func (t Trust) Accepts(f File) bool {
+	saved, err := textfile.ReadBytes(t.recordPath(f.Path), textfile.MaxSize)
+	return err == nil && bytes.Equal(saved, record(f))
+}
+
+// Accept lets a file take effect for as long as it has the settings of f.
+func (t Trust) Accept(ctx context.Context, f File) error {
+	path := t.recordPath(f.Path)
+	if path == "" {
+		return errors.New("there is no place to record that " + f.Path + " is accepted: set HOME or XDG_STATE_HOME")
+	}
+	if err := os.MkdirAll(t.dir, 0o700); err != nil {
+		return err
+	}
+	return write(ctx, path, record(f), 0o600)
+}
+
+// Forget undoes Accept.
+func (t Trust) Forget(path string) error {
+	if err := os.Remove(t.recordPath(path)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// Find returns the nearest accepted file in dir or above it, and the paths of nearer ones that never were accepted.
+// A file that has changed since is an error: without it, the user's commands would go to another cluster.
+func (t Trust) Find(dir string) (_ File, ignored []string, _ error) {
+	for _, path := range Above(dir) {
+		if _, err := os.Stat(t.recordPath(path)); err != nil {
+			ignored = append(ignored, path)
+			continue
+		}
+		f, err := Read(path)
+		if err != nil {
+			return File{}, ignored, err
+		}
+		if !t.Accepts(f) {
+			return File{}, ignored, fmt.Errorf("%s has changed since you accepted it: run dsvctl setup to see and accept it", path)
+		}
+		return f, ignored, nil
+	}
+	return File{}, ignored, nil
+}

@@ -1,0 +1,80 @@
+package contexts
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Request is what a command line and a project file say about the cluster. Any part may be empty.
+type Request struct {
+	Addr    Addrs  // of --addr
+	Flag    string // the name in --context
+	Project string // the name in the project file
+}
+
+// Choice is the context that counts for a command.
+type Choice struct {
+	Context
+	Name string // "" if no context counts
+	Note string // what the user might not expect of the choice, or ""
+
+	overrulesEnv bool
+}
+
+// Choose picks the context of --context, of DSV_CONTEXT, of the project file, or else the current one. It picks
+// none if the command goes to an address that the context does not have, so its token stays with its cluster.
+func (f File) Choose(r Request) (Choice, error) {
+	named := cmp.Or(r.Flag, f.getenv("DSV_CONTEXT"), r.Project)
+	fromEnv := envAddrs(f.getenv)
+	if named == "" && len(fromEnv) > 0 {
+		return Choice{}, nil
+	}
+	s, err := f.Load()
+	name := cmp.Or(named, s.Current)
+	if err != nil || name == "" {
+		return Choice{}, err
+	}
+	given, source := r.Addr, "--addr"
+	if len(given) == 0 && r.Flag == "" {
+		given, source = fromEnv, "DSV_ADDR"
+	}
+	c, err := s.Get(name)
+	switch {
+	case err != nil && (len(given) == 0 || r.Flag != ""):
+		return Choice{}, err
+	case !c.Addr.Covers(given) && named == "":
+		return Choice{}, nil
+	case !c.Addr.Covers(given):
+		return Choice{Note: fmt.Sprintf("the context %s is not used, because %s names another address", name, source)}, nil
+	case r.Flag != "" && !c.Addr.Covers(fromEnv):
+		note := "--context goes before DSV_ADDR, so the variables for that other cluster are not used"
+		return Choice{Context: c, Name: name, Note: note, overrulesEnv: true}, nil
+	}
+	return Choice{Context: c, Name: name}, nil
+}
+
+// clusterVariables belong to the cluster of DSV_ADDR.
+var clusterVariables = []string{
+	"DSV_ADDR", "DSV_CA", "DSV_CA_PEM", "DSV_NAMESPACE", "DSV_TOKEN", "DSV_TOKEN_FILE", "DSV_ADMIN_TOKEN", "DSV_ADMIN_TOKEN_FILE",
+	"DSV_JWT", "DSV_JWT_FILE", "DSV_BINDING", "DSV_AUDIENCE",
+}
+
+// Env returns the environment that goes with the choice. It lacks the variables of another cluster, whose token
+// must not go to this one.
+func (c Choice) Env(getenv func(string) string) func(string) string {
+	return func(name string) string {
+		if c.overrulesEnv && slices.Contains(clusterVariables, name) {
+			return ""
+		}
+		return getenv(name)
+	}
+}
+
+func envAddrs(getenv func(string) string) Addrs {
+	if text := getenv("DSV_ADDR"); text != "" {
+		return strings.Split(text, ",")
+	}
+	return nil
+}
