@@ -46,6 +46,10 @@ type Config struct {
 	// While the file is missing or holds no token or a part of one, the last token stays in use. A pipe is read once.
 	TokenFile string
 
+	// HedgeAfter, if it is more than 0, sends a read to the next endpoint as well whenever none has answered for so
+	// long. A node that hangs then costs this time, and not AttemptTimeout. Writes and watches are never hedged.
+	HedgeAfter time.Duration
+
 	// Login has the client get its tokens by logging in with a JWT. It excludes Token and TokenFile.
 	Login *AutoLogin
 

@@ -95,14 +95,13 @@ func (c *Client) doAs(ctx context.Context, q *call, token string) (*answer, erro
 // another round is harmless and may help.
 func (c *Client) round(ctx context.Context, q *call, failed *failures) (_ *answer, more bool) {
 	first := c.current.Load()
-	for i := range len(c.endpoints) {
-		at := (first + uint32(i)) % uint32(len(c.endpoints))
-		a, err := c.try(ctx, c.endpoints[at], q)
+	for result := range c.tries(ctx, q, first) {
+		at, err := result.at, result.err
 		if err == nil {
-			if i > 0 {
+			if at != first {
 				c.current.Store(at)
 			}
-			return a, false
+			return result.answer, false
 		}
 		if q.resent && !q.read && failed.unknown == nil {
 			failed.add(unreachable(q, c.endpoints[at], true, io.ErrUnexpectedEOF), true)

@@ -154,6 +154,9 @@ func TestGuide(t *testing.T) {
 	t.Run("contexts", func(t *testing.T) {
 		typePage(t, "", guide+"contexts.md", "blog/dev:DB_PASSWORD", "the blog has hunter2\n")
 	})
+	t.Run("fallback", func(t *testing.T) {
+		typePage(t, "", guide+"fallback.md", "the till has hunter2\n")
+	})
 	t.Run("env-files", func(t *testing.T) {
 		if runtime.GOOS != "linux" {
 			t.Skip("env edit needs a directory in memory")

@@ -46,7 +46,7 @@ func TestScriptsOnACluster(t *testing.T) {
 			env.Setenv("OPERATOR_KEY", filepath.Join(dir, "operator-1.key"))
 			return nil
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"code": code, "mode": mode, "await": awaitText},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"code": code, "mode": mode, "await": awaitText, "cable": cable},
 	})
 }
 

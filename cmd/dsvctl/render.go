@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/cli/fallback"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/render"
 	"github.com/dsvault/dsv/internal/cli/resolve"
@@ -72,6 +73,7 @@ again when it has ended.`,
 	r.atFlag(cmd, "fill in the values of that time")
 	r.consistencyFlag(cmd)
 	r.takesLayers(a, cmd)
+	r.offline.register(a, cmd)
 	return cmd
 }
 
@@ -82,9 +84,11 @@ type renderer struct {
 	watch   bool
 	command string
 	splay   time.Duration
+	offline fallbackFlags
 
 	template *render.Template
 	scope    resolve.Scope
+	fallback *fallback.File // nil without --fallback
 }
 
 func (r *renderer) checkFlags(a *app, template string) error {
@@ -127,17 +131,23 @@ func (r *renderer) load(ctx context.Context, a *app, name string) error {
 	}
 	a.tellLines("WARNING", template.Warnings())
 	r.template = template
-	r.scope, err = resolve.NewScope(name, template.References(), r.lookup(a))
+	if r.scope, err = resolve.NewScope(name, template.References(), r.lookup(a)); err != nil {
+		return err
+	}
+	r.fallback, err = r.offline.open(a, &r.readOptions, fallback.Subject{Template: saved.Reveal()}, name, r.out.name)
 	return err
 }
 
-// fill reads the secrets, and returns the text with their values.
-func (r *renderer) fill(ctx context.Context, a *app, c *client.Client) ([]byte, error) {
-	defer r.scope.Forget()
-	_, err := r.scope.Fetch(ctx, c, a.note, r.template.References(), dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerValues})
-	if err != nil {
-		return nil, err
+// ask returns the call that reads the template's secrets into the scope.
+func (r *renderer) ask(a *app, c *client.Client) fallback.Ask {
+	return func(ctx context.Context) (resolve.Answer, error) {
+		return r.scope.Ask(ctx, c, a.note, r.template.References())
 	}
+}
+
+// fill returns the text with the values that were read, and wipes these.
+func (r *renderer) fill(ctx context.Context) ([]byte, error) {
+	defer r.scope.Forget()
 	values, faults := r.template.Values(r.scope.Lookup)
 	if len(faults) > 0 {
 		return nil, r.scope.Refuse(faults)
@@ -153,7 +163,10 @@ func (r *renderer) fill(ctx context.Context, a *app, c *client.Client) ([]byte, 
 }
 
 func (r *renderer) run(ctx context.Context, a *app, c *client.Client) error {
-	text, err := r.fill(ctx, a, c)
+	if err := r.fallback.Read(ctx, r.ask(a, c), r.scope.Restore); err != nil {
+		return err
+	}
+	text, err := r.fill(ctx)
 	if err != nil {
 		return err
 	}
@@ -164,8 +177,13 @@ func (r *renderer) run(ctx context.Context, a *app, c *client.Client) error {
 	if r.watch {
 		f := run.Follower[[]byte]{
 			Current: text, Equal: bytes.Equal, Splay: r.splay, Stale: r.out.name + " keeps the values that it has",
-			Read: func(ctx context.Context, notes io.Writer) ([]byte, error) { return r.fill(ctx, a.withStderr(notes), c) },
-			Note: a.note, Report: a.show,
+			Read: func(ctx context.Context, notes io.Writer) ([]byte, error) {
+				if err := r.fallback.Renew(ctx, r.ask(a.withStderr(notes), c)); err != nil {
+					return nil, err
+				}
+				return r.fill(ctx)
+			},
+			Note: a.note, Report: a.show, Fallback: r.fallback,
 		}
 		var stop func()
 		if changes, stop, err = f.Start(ctx, c, r.scope.Namespaces(r.template.References())); err != nil {

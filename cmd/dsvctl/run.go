@@ -13,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/fallback"
 	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/cli/run"
 	"github.com/dsvault/dsv/internal/dotenv"
@@ -85,6 +86,7 @@ it does not exist.`,
 	f.DurationVar(&r.splay, "splay", 0, splayUsage)
 	f.StringVar(&r.tempDir, "temp-dir", "", "folder for secret files, which should be in memory (default $RUNTIME_DIRECTORY, $XDG_RUNTIME_DIR or /dev/shm)")
 	r.takesLayers(a, cmd)
+	r.offline.register(a, cmd)
 	r.consistencyFlag(cmd)
 	r.allowEmptyFlag(cmd)
 	return cmd
@@ -98,6 +100,10 @@ type runner struct {
 	watch, noEnvFile   bool
 	signal             string
 	grace, splay       time.Duration
+	offline            fallbackFlags
+
+	template *resolve.File  // nil if the program gets the secrets of its namespaces
+	fallback *fallback.File // nil without --fallback
 }
 
 func (r *runner) checkFlags(cmd *cobra.Command) (err error) {
@@ -123,15 +129,59 @@ func (r *runner) envFile(a *app) (string, error) {
 	return a.set.project.EnvPath()
 }
 
-func (r *runner) run(ctx context.Context, a *app, c *client.Client, argv []string) error {
-	if _, err := run.Find(argv, run.Supply{}); err != nil && !slices.Contains(r.allow, "PATH") { // No secret is read in vain.
-		return err
-	}
+// load reads the template and the key of the fallback. It asks no node.
+func (r *runner) load(ctx context.Context, a *app, c *client.Client) error {
 	name, err := r.envFile(a)
 	if err != nil {
 		return err
 	}
-	e, err := r.runFile(ctx, a, c, name, r.only)
+	subject := fallback.Subject{Only: r.only}
+	if name != "" {
+		if r.template, err = r.runFile(ctx, a, c, name, r.only); err != nil {
+			return err
+		}
+		subject.Template = r.template.Was
+	}
+	r.fallback, err = r.offline.open(a, &r.readOptions, subject, name)
+	return err
+}
+
+// read returns the program's .env file with its values. passed is the file that the program runs with, or nil before
+// its start. Only then may the values come from the fallback.
+func (r *runner) read(ctx context.Context, a *app, c *client.Client, passed *resolve.File) (e *resolve.File, err error) {
+	e = r.template
+	ask := func(ctx context.Context) (_ resolve.Answer, err error) {
+		if r.template == nil { // The namespace may have other secrets by now.
+			if e, err = r.namespaceFileAfter(ctx, a, c, r.only, passed); err != nil {
+				return resolve.Answer{}, err
+			}
+		}
+		return run.Ask(ctx, c, a.note, e, r.allow)
+	}
+	restore := func(earlier resolve.Answer) (err error) {
+		if r.template == nil {
+			if e, err = r.namespaceFile(ctx, a, c, earlier.Names); err != nil {
+				return err
+			}
+		}
+		return run.Restore(e, r.allow, earlier)
+	}
+	if passed == nil {
+		err = r.fallback.Read(ctx, ask, restore)
+	} else {
+		err = r.fallback.Renew(ctx, ask)
+	}
+	return e, err
+}
+
+func (r *runner) run(ctx context.Context, a *app, c *client.Client, argv []string) error {
+	if _, err := run.Find(argv, run.Supply{}); err != nil && !slices.Contains(r.allow, "PATH") { // No secret is read in vain.
+		return err
+	}
+	if err := r.load(ctx, a, c); err != nil {
+		return err
+	}
+	e, err := r.read(ctx, a, c, nil)
 	if err != nil {
 		return err
 	}
@@ -143,7 +193,7 @@ func (r *runner) run(ctx context.Context, a *app, c *client.Client, argv []strin
 		}
 		defer remove()
 	}
-	first, err := run.Read(ctx, c, a.note, e, r.allow, dir)
+	first, err := run.Fill(a.note, e, dir)
 	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return err
 	}
@@ -177,14 +227,13 @@ func (r *runner) run(ctx context.Context, a *app, c *client.Client, argv []strin
 // follower keeps the supply of e current.
 func (r *runner) follower(a *app, c *client.Client, e *resolve.File, first run.Supply, dir string) *run.Follower[run.Supply] {
 	passed := e // the last file whose values the program has got
-	read := func(ctx context.Context, notes io.Writer) (_ run.Supply, err error) {
-		a, now := a.withStderr(notes), e
-		if e.Made { // The namespace may have other secrets by now.
-			if now, err = r.namespaceFileAfter(ctx, a, c, r.only, passed); err != nil {
-				return run.Supply{}, err
-			}
+	read := func(ctx context.Context, notes io.Writer) (run.Supply, error) {
+		a := a.withStderr(notes)
+		now, err := r.read(ctx, a, c, passed)
+		if err != nil {
+			return run.Supply{}, withOutcome(err, notRestarted)
 		}
-		next, err := run.Read(ctx, c, a.note, now, r.allow, dir)
+		next, err := run.Fill(a.note, now, dir)
 		if err = cmp.Or(next.CheckAfter(first), err); err == nil {
 			passed = now
 		}
@@ -192,6 +241,7 @@ func (r *runner) follower(a *app, c *client.Client, e *resolve.File, first run.S
 	}
 	return &run.Follower[run.Supply]{
 		Current: first, Read: read, Equal: run.Supply.Equal, Splay: r.splay, Stale: run.KeepsValues, Note: a.note, Report: a.show,
+		Fallback: r.fallback,
 	}
 }
 

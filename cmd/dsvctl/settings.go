@@ -55,7 +55,8 @@ type settings struct {
 	token dsv.Secret
 	caPEM string // one of CA and caPEM at most
 
-	autoLogin *client.AutoLogin // nil if there is a token, or no way to log in
+	autoLogin  *client.AutoLogin // nil if there is a token, or no way to log in
+	hedgeAfter time.Duration     // as in client.Config
 
 	context  contexts.Choice
 	project  project.File
@@ -157,7 +158,7 @@ func (a *app) client() (*client.Client, error) {
 	}
 	cfg := client.Config{
 		Endpoints: s.Addr, Node: s.node, Token: s.token, TokenFile: s.TokenFile, CAFile: s.CA, CAPEM: []byte(s.caPEM),
-		Timeout: s.Timeout, Once: s.once, Login: s.autoLogin, UserAgent: "dsvctl/" + version(),
+		Timeout: s.Timeout, HedgeAfter: s.hedgeAfter, Once: s.once, Login: s.autoLogin, UserAgent: "dsvctl/" + version(),
 	}
 	a.warnIfReadable(s.TokenFile)
 	if a.tellsOfWaiting() {

@@ -35,6 +35,8 @@ type Scope struct {
 
 	homes map[dsv.Key]dsv.Namespace // of the keys that come from a fallback
 	known map[string]dsv.Secret     // values that were read or are to be stored; see dotenv.Lookup
+
+	absent []string // as in Answer
 }
 
 // NewScope returns the scope of a template with these references.
@@ -70,6 +72,9 @@ func (s *Scope) findHomes(ctx context.Context, c *client.Client, note output.Not
 		}
 		var missing []dotenv.Ref
 		for i, r := range sought {
+			if got.References[i].State != dsv.RefFound {
+				s.absent = append(s.absent, r.In(ns, s.At).ID())
+			}
 			if dsv.Code(got.References[i].State) == dsv.CodeNotFound {
 				missing = append(missing, r)
 			} else if ns != s.NS {

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/cli/fallback"
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
@@ -27,6 +28,9 @@ type Follower[T any] struct {
 	Note    output.NoteFunc
 	Report  func(context.Context, error) // shows why Read has failed
 
+	// Fallback is the file that Read renews, or nil. With one, the watch can begin during an outage.
+	Fallback *fallback.File
+
 	notes  string // of the last read, so that none is repeated
 	failed error  // of the last read
 }
@@ -35,8 +39,16 @@ type Follower[T any] struct {
 // stop is called, also after ctx has ended: a program may outlive Ctrl-C.
 func (f *Follower[T]) Start(ctx context.Context, c *client.Client, spaces []dsv.Namespace) (_ <-chan T, stop func(), _ error) {
 	positions := map[dsv.Namespace]*dsv.Changes{}
+	isAway := f.Fallback.InUse()
 	for _, ns := range spaces {
+		positions[ns] = nil
+		if isAway {
+			continue
+		}
 		got, err := c.Watch(ctx, ns, "", nil)
+		if isAway = f.Fallback != nil && fallback.IsOutage(err); isAway {
+			continue
+		}
 		if dsv.CodeOf(err) == dsv.CodeDenied {
 			f.Note("--watch takes the verb watch")
 		}
@@ -83,10 +95,12 @@ func deliver[T any](ctx context.Context, to chan<- T, v T) {
 }
 
 func (f *Follower[T]) follow(ctx context.Context, due <-chan error, changes chan<- T) {
+	renew := time.Tick(f.Fallback.RenewEvery())
 	for retry := time.Tick(RetryEvery); ; {
 		select {
 		case <-ctx.Done():
 			return
+		case <-renew:
 		case <-retry:
 			if f.failed == nil {
 				continue

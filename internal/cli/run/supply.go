@@ -79,26 +79,47 @@ func Try(ctx context.Context, c *client.Client, e *resolve.File, allow []string)
 	if faults := Faults(e, allow); len(faults) > 0 {
 		return e.Refuse(faults)
 	}
-	s, err := Read(ctx, c, func(string, ...any) {}, e, allow, "/")
+	silent := func(string, ...any) {}
+	if _, err := Ask(ctx, c, silent, e, allow); err != nil {
+		return err
+	}
+	s, err := Fill(silent, e, "/")
 	if s.outgrows(os.Environ()) {
 		return dsv.Invalid("", "the values are "+tooLarge)
 	}
 	return err
 }
 
-// Read reads the secrets of e. The environment is ours without DSV_*, and the variables of e. The files are to lie in dir.
-// A variable that can make programs run other code is refused, unless allow names it.
-func Read(ctx context.Context, c *client.Client, note output.NoteFunc, e *resolve.File, allow []string, dir string) (Supply, error) {
+// Ask reads the secrets of e. A variable that can make programs run other code is refused, unless allow names it.
+func Ask(ctx context.Context, c *client.Client, note output.NoteFunc, e *resolve.File, allow []string) (resolve.Answer, error) {
+	if err := check(e, allow); err != nil {
+		return resolve.Answer{}, err
+	}
+	return e.Ask(ctx, c, note, e.Parsed.References())
+}
+
+// Restore is Ask with an earlier answer in the place of the cluster.
+func Restore(e *resolve.File, allow []string, earlier resolve.Answer) error {
+	if err := check(e, allow); err != nil {
+		return err
+	}
+	return e.Restore(earlier)
+}
+
+func check(e *resolve.File, allow []string) error {
 	if e.Made && len(e.Parsed.References()) == 0 {
-		return Supply{}, &dsv.Error{Kind: dsv.KindNotFound, Code: dsv.CodeNotFound, Detail: "there is no secret in " + e.NS.String() + ": check the namespace"}
+		return &dsv.Error{Kind: dsv.KindNotFound, Code: dsv.CodeNotFound, Detail: "there is no secret in " + e.NS.String() + ": check the namespace"}
 	}
 	if faults := loaderFaults(e, allow); len(faults) > 0 {
-		return Supply{}, e.Refuse(faults)
+		return e.Refuse(faults)
 	}
+	return nil
+}
+
+// Fill makes the supply of e after Ask or Restore, and wipes the values in e. The environment is ours without DSV_*,
+// and the variables of e. The files are to lie in dir.
+func Fill(note output.NoteFunc, e *resolve.File, dir string) (Supply, error) {
 	defer e.Forget()
-	if _, err := e.Resolve(ctx, c, note, dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerValues}); err != nil {
-		return Supply{}, err
-	}
 	files := map[string]string{}
 	file := e.Parsed.WithVariables(func(r dotenv.Ref) (dsv.Secret, bool) {
 		value, ok := e.Lookup(r)

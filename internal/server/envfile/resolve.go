@@ -21,12 +21,17 @@ func (a *attempt) resolve() {
 	for _, r := range a.refs {
 		answer := a.found[r.ID()]
 		state := a.stateOf(r)
+		var expires dsv.Time
+		if state == dsv.RefFound && !a.hasEnc(r.ID()) {
+			expires = answer.Expires
+		}
 		a.out.References = append(a.out.References, dsv.Reference{
 			Line:      r.Line,
 			Reference: r.String(),
 			State:     state,
 			Version:   answer.Version,
 			NotFinal:  answer.NotFinal,
+			Expires:   expires,
 		})
 		if fault, ok := a.explain(r, dsv.Code(state)); ok {
 			a.out.Faults = append(a.out.Faults, fault)

@@ -1,0 +1,196 @@
+// Package fallback keeps a cluster's last answer for one template in an encrypted file, so that a program can start
+// during an outage. The cluster is always asked first, and what it says goes before the file.
+package fallback
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/parse"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/resolve"
+)
+
+const (
+	// DefaultPatience is how long the cluster is asked while a usable file exists.
+	DefaultPatience = 3 * time.Second
+	// HedgeAfter lets a client reach a working node within that time, although some others hang.
+	HedgeAfter = 600 * time.Millisecond
+	// clockSlack is how far the clock may have been set back since the file was written.
+	clockSlack = time.Minute
+)
+
+// Options describe a fallback file.
+type Options struct {
+	Path, KeyPath string
+	MaxStale      time.Duration
+	Patience      time.Duration // 0 for DefaultPatience
+	Subject       Subject
+	Note          output.NoteFunc
+
+	// Probe calls the cluster without credentials. It tells whether the cluster is away when no login can be tried.
+	Probe func(context.Context) error
+}
+
+// Ask asks the cluster, as [resolve.Scope.Ask] does.
+type Ask func(context.Context) (resolve.Answer, error)
+
+// File is a fallback file with its key, for one goroutine at a time. A nil File only asks the cluster.
+type File struct {
+	Options
+	key    []byte
+	keyErr error // why there is no key
+
+	inUse   bool   // the caller has the file's values, and the cluster has not answered since
+	warning string // the last one, so that --watch does not repeat it
+}
+
+// Open reads or creates the key. It fails only for a key that must not be used: without a key, the cluster still works.
+func Open(o Options) (*File, error) {
+	o.Patience = cmp.Or(o.Patience, DefaultPatience)
+	f := &File{Options: o}
+	f.key, f.keyErr = loadKey(o.KeyPath)
+	if errors.Is(f.keyErr, errBadKey) {
+		return nil, f.keyErr
+	}
+	return f, nil
+}
+
+// Read asks the cluster, and keeps its answer. If the cluster is away, it gives the file's answer to restore instead.
+func (f *File) Read(ctx context.Context, ask Ask, restore func(resolve.Answer) error) error {
+	if f == nil {
+		return f.Renew(ctx, ask)
+	}
+	ctx, sawBadCertificate := noticeCertificates(ctx)
+	asking := ctx
+	if f.isUsable() { // Otherwise it is better to wait.
+		var cancel func()
+		asking, cancel = context.WithTimeout(ctx, f.Patience)
+		defer cancel()
+	}
+	away, err := f.consult(ctx, asking, ask)
+	if !away || ctx.Err() != nil {
+		return err
+	}
+	c, unusable := f.loadUsable()
+	defer c.Answer.Wipe()
+	if sawBadCertificate() {
+		unusable = errors.New("a server's certificate was refused, which is no outage")
+	}
+	if unusable != nil {
+		f.Note("the fallback %s is not used: %v", f.Path, unusable)
+		return err
+	}
+	f.Note("WARNING: the cluster is unavailable, so the values come from %s, which is %s old: %v", f.Path, c.age(), err)
+	f.inUse = true
+	return restore(c.Answer)
+}
+
+// Renew is Read for a caller that has values already, and so takes none from the file.
+func (f *File) Renew(ctx context.Context, ask Ask) error {
+	if f == nil {
+		_, err := ask(ctx)
+		return err
+	}
+	_, err := f.consult(ctx, ctx, ask)
+	if err == nil && f.inUse {
+		f.inUse = false
+		f.Note("dsvctl: the cluster answers again")
+	}
+	return err
+}
+
+// InUse reports whether the caller's values come from the file.
+func (f *File) InUse() bool { return f != nil && f.inUse }
+
+// RenewEvery returns how often a watcher should call Renew although nothing changes, or 0 for never.
+func (f *File) RenewEvery() time.Duration {
+	if f == nil {
+		return 0
+	}
+	return min(max(f.MaxStale/10, time.Second), 5*time.Minute)
+}
+
+// consult asks the cluster until asking ends, and then writes or deletes the file as the answer demands.
+func (f *File) consult(ctx, asking context.Context, ask Ask) (away bool, _ error) {
+	began := time.Now()
+	answer, err := ask(asking)
+	verdict := err
+	if dsv.CodeOf(err) == client.CodeNoJWT {
+		verdict = f.probe(ctx)
+		_, mayPass := errors.AsType[net.Error](err)
+		switch {
+		case IsOutage(verdict):
+		case asking.Err() != nil && ctx.Err() == nil: // Only the identity provider is slow.
+			return f.consult(ctx, ctx, ask)
+		case mayPass: // Nobody has refused the caller.
+			return false, err
+		}
+	}
+	if err == nil && f.trySave(content{Saved: began, Answer: answer}) {
+		return false, nil
+	}
+	switch {
+	case refusesCaller(verdict):
+		f.remove("the cluster refuses the caller")
+	case saysGone(verdict) || f.isWithdrawnBy(answer):
+		f.remove("a secret is gone")
+	}
+	return IsOutage(verdict), err
+}
+
+func (f *File) probe(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, f.Patience)
+	defer cancel()
+	return f.Probe(ctx)
+}
+
+func (f *File) trySave(c content) bool {
+	if err := f.save(c); err != nil {
+		f.warn(fmt.Sprintf("the fallback %s is not written: %v", f.Path, err))
+		return false
+	}
+	f.warning = ""
+	return true
+}
+
+func (f *File) warn(text string) {
+	if text != f.warning {
+		f.Note("WARNING: %s", text)
+	}
+	f.warning = text
+}
+
+func (f *File) isWithdrawnBy(answer resolve.Answer) bool {
+	c, err := f.load()
+	defer c.Answer.Wipe()
+	return err == nil && answer.Withdraws(c.Answer)
+}
+
+func (f *File) isUsable() bool {
+	c, err := f.loadUsable()
+	c.Answer.Wipe()
+	return err == nil
+}
+
+// loadUsable is load for values that a program is to get now.
+func (f *File) loadUsable() (content, error) {
+	c, err := f.load()
+	switch expires := c.Answer.Expires; {
+	case err != nil:
+		return c, err
+	case time.Until(c.Saved) > clockSlack:
+		return c, fmt.Errorf("it was written at %s, which is in the future: check the clock", output.When(dsv.Time{Time: c.Saved}))
+	case time.Since(c.Saved) > f.MaxStale:
+		return c, fmt.Errorf("it is %s old, and --max-stale is %s", c.age(), parse.FormatDuration(f.MaxStale))
+	case !expires.IsZero() && !expires.After(time.Now()):
+		return c, fmt.Errorf("one of its secrets expired at %s", output.When(dsv.Time{Time: expires}))
+	}
+	return c, nil
+}

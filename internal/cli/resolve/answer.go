@@ -1,0 +1,94 @@
+package resolve
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+// Answer is all that a cluster has told about the references of a template. Fallback files hold its JSON form.
+type Answer struct {
+	Names   []string          `json:"names,omitempty"`  // of a template that dsvctl has generated; otherwise nil
+	Homes   map[string]string `json:"homes,omitempty"`  // the namespace of each key that comes from an earlier layer
+	Values  map[string][]byte `json:"values"`           // by the ID of their references
+	Expires time.Time         `json:"expires,omitzero"` // when the first of the values expires
+
+	absent []string // the IDs of secrets that the cluster does not have, or does not give
+}
+
+// Ask reads the values of refs, as [Scope.Fetch] does. The answer shares them with s, so Forget wipes both.
+// After an error, the answer has what the cluster had told until then, which is enough for [Answer.Withdraws].
+func (s *Scope) Ask(ctx context.Context, c *client.Client, note output.NoteFunc, refs []dotenv.Ref) (Answer, error) {
+	s.absent = nil
+	got, err := s.Fetch(ctx, c, note, refs, dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerValues})
+	a := Answer{Homes: map[string]string{}, Values: map[string][]byte{}, absent: s.absent}
+	if s.Made {
+		for _, r := range refs {
+			a.Names = append(a.Names, r.Key.String())
+		}
+	}
+	if err != nil {
+		s.Forget()
+		return a, err
+	}
+	for key, ns := range s.homes {
+		a.Homes[key.String()] = ns.String()
+	}
+	for id, value := range s.known {
+		a.Values[id] = value.Reveal()
+	}
+	for i, answer := range got.References {
+		r := s.placed(refs[i]).In(s.NS, s.At)
+		if answer.State == dsv.RefDefault {
+			a.absent = append(a.absent, r.ID())
+		}
+		outlivesExpiry := r.Version != 0 || !r.At.IsZero() // So it does in the cluster.
+		if answer.Expires.IsZero() || outlivesExpiry {
+			continue
+		}
+		if a.Expires.IsZero() || answer.Expires.Before(a.Expires) {
+			a.Expires = answer.Expires.Time
+		}
+	}
+	return a, nil
+}
+
+// Restore has Lookup find a copy of the values of an earlier answer.
+func (s *Scope) Restore(a Answer) error {
+	s.Forget()
+	s.homes = map[dsv.Key]dsv.Namespace{}
+	for key, ns := range a.Homes {
+		home, err := dsv.ParsePath(ns, key)
+		if err != nil {
+			return err
+		}
+		s.homes[home.Key] = home.NS
+	}
+	for id, value := range a.Values {
+		s.known[id] = dsv.SecretOf(bytes.Clone(value))
+	}
+	return nil
+}
+
+// Withdraws reports whether a says that a secret of an earlier answer is gone.
+func (a Answer) Withdraws(earlier Answer) bool {
+	isUnlisted := func(name string) bool { return a.Names != nil && !slices.Contains(a.Names, name) }
+	wasRead := func(id string) bool {
+		_, found := earlier.Values[id]
+		return found
+	}
+	return slices.ContainsFunc(earlier.Names, isUnlisted) || slices.ContainsFunc(a.absent, wasRead)
+}
+
+// Wipe overwrites the values.
+func (a Answer) Wipe() {
+	for _, value := range a.Values {
+		clear(value)
+	}
+}
