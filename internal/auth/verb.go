@@ -38,6 +38,11 @@ const (
 
 	// SigningVerbs are the verbs that stand alone.
 	SigningVerbs = Admin | Backup | Manage
+
+	// MountVerbs are needed on all secrets under a mount to enable, tune or disable it.
+	MountVerbs = Read | List | Create | Update | Destroy
+	// SecretVerbs are the verbs that act on secrets.
+	SecretVerbs = AllVerbs &^ (Observe | Audit)
 )
 
 const (
@@ -76,6 +81,7 @@ var verbsOf = map[metapb.OpKind]Verb{
 	metapb.OpKind_DELETE_VERSIONS: Delete, metapb.OpKind_UNDELETE_VERSIONS: Undelete, metapb.OpKind_PURGE: Destroy,
 	metapb.OpKind_SET_METADATA: Update, metapb.OpKind_SET_LIMITS: Update,
 	metapb.OpKind_IMPORT: Import, metapb.OpKind_IMPORT_DESTROYED: Import,
+	metapb.OpKind_SET_MOUNT: MountVerbs,
 }
 
 // VerbsOf returns the verbs that an operation of the log needs, all of them;

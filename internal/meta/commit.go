@@ -124,8 +124,11 @@ func (m *machine) decide(t *transaction, out *metapb.TxRow) ([]*opState, error) 
 	if done, err := m.answered(t, out); err != nil || done {
 		return nil, err
 	}
-	if t.Msg.GetOps()[0].GetKind() == metapb.OpKind_SET_LIMITS {
+	switch t.Msg.GetOps()[0].GetKind() {
+	case metapb.OpKind_SET_LIMITS:
 		return m.setLimits(t, out)
+	case metapb.OpKind_SET_MOUNT:
+		return m.setMount(t, out)
 	}
 	states, code, failed, err := m.preconditions(t)
 	if err != nil || code != "" {

@@ -50,6 +50,7 @@ type Diff struct {
 	base      map[[sha256.Size]byte]bool // its facts
 	destroyed map[dsv.Path]uint64        // SecretRow.DestroyedTo there
 	lastSet   map[dsv.Path]int64         // SecretRow.LastSetUs there
+	mounts    map[string]*metapb.Mount   // by path
 }
 
 // Base takes a piece of the base.
@@ -57,8 +58,12 @@ func (d *Diff) Base(piece *metapb.State) {
 	if d.base == nil {
 		d.base, d.destroyed = map[[sha256.Size]byte]bool{}, map[dsv.Path]uint64{}
 		d.lastSet = map[dsv.Path]int64{}
+		d.mounts = map[string]*metapb.Mount{}
 	}
 	for _, r := range piece.GetRows() {
+		if mount := mountOfRow(r); mount != nil {
+			d.mounts[mount.GetPath()] = mount
+		}
 		path, secret, all := facts(r)
 		if secret.GetLastSetUs() > 0 {
 			d.lastSet[path] = secret.GetLastSetUs()
@@ -72,9 +77,15 @@ func (d *Diff) Base(piece *metapb.State) {
 	}
 }
 
-// Lacks returns the secrets with a change in a piece of another state that the base lacks.
+// Lacks returns the secrets and mounts with a change in a piece of another state that the base lacks.
 func (d *Diff) Lacks(piece *metapb.State) (paths []string) {
 	for _, r := range piece.GetRows() {
+		if mount := mountOfRow(r); mount != nil {
+			known := d.mounts[mount.GetPath()]
+			if mount.GetRevision() >= known.GetRevision() && !proto.Equal(mount, known) {
+				paths = append(paths, "the mount "+mount.GetPath())
+			}
+		}
 		path, secret, all := facts(r)
 		ahead := secret.GetDestroyedTo() > d.destroyed[path] || secret.GetLastSetUs() > d.lastSet[path]
 		if ahead || slices.ContainsFunc(all, func(f string) bool { return !d.base[sha256.Sum256([]byte(f))] }) {

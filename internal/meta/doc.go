@@ -43,7 +43,7 @@
 // It also brought the verb manage, names of roles and bindings with a prefix, and children with fewer rights.
 // It also brought rules with keys, wildcards, variables and exceptions.
 // Likewise several roles, the variables of bindings, logouts, and addresses whose domain has no letter case.
-// In this package it brought due dates, OpOptions.if_plain and OpResult.replaced too.
+// In this package it brought mounts, due dates, OpOptions.if_plain and OpResult.replaced too.
 //
 // A node stops in front of a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and
 // goes on from there once a later version runs. Only the operator can stop a node in this way.
@@ -83,6 +83,9 @@
 //	a ns 00                     Limits of the namespace, if it has any
 //	x ns 00 time key            the index of SecretRow.expires_us; value: the byte 1
 //	d time hash                 the index of SecretRow.due_us; value: ns 00 key; hash: 20 bytes of its SHA-256
+//	o e path /                  Mount that is enabled, in the partition of the path's first segment
+//	o d path /                  Mount that is disabled
+//	o h                         MountsRow
 //
 // The hash of an i row is over each part, preceded by its length (4 bytes).
 //

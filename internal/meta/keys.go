@@ -23,6 +23,7 @@ const (
 	kindCaller   = 'u'
 	kindExpiry   = 'x'
 	kindDue      = 'd'
+	kindMount    = 'o'
 
 	kindCheckpoint = 'k'
 )

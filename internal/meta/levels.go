@@ -38,4 +38,6 @@ const (
 	DueLevel = 6
 	// IfPlainLevel is the level from which a write may depend on whether its secret is plain.
 	IfPlainLevel = 6
+	// MountLevel is the level that brought SET_MOUNT.
+	MountLevel = 6
 )

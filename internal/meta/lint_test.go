@@ -84,7 +84,7 @@ func exports(t *testing.T, dir string) importer.Lookup {
 
 func pureImports(t *testing.T, self source) {
 	allowed := []string{
-		"bytes", "cmp", "crypto/ed25519", "crypto/sha256", "encoding/binary", "errors", "fmt", "math/bits", "slices", "unicode/utf8",
+		"bytes", "cmp", "crypto/ed25519", "crypto/sha256", "encoding/binary", "errors", "fmt", "math/bits", "slices", "strings", "unicode/utf8",
 		"google.golang.org/protobuf/encoding/protowire",
 		"google.golang.org/protobuf/proto", rootPath, rootPath + "/internal/base/lists", rootPath + "/internal/meta/metapb", rootPath + "/internal/proof", rootPath + "/internal/store",
 	}

@@ -80,7 +80,7 @@ func statusOf(key []byte, row *metapb.TxRow) (s TxStatus, err error) {
 		}
 	}
 	for _, r := range s.Results {
-		if _, err := dsv.ParseKey(r.GetKey()); err != nil && r.GetKind() != metapb.OpKind_SET_LIMITS {
+		if _, err := dsv.ParseKey(r.GetKey()); err != nil && HasKey(r.GetKind()) {
 			return s, corrupt(key, err)
 		}
 	}

@@ -63,6 +63,11 @@ func namesVersions(k metapb.OpKind) bool {
 	return k == metapb.OpKind_DESTROY || k == metapb.OpKind_DELETE_VERSIONS || k == metapb.OpKind_UNDELETE_VERSIONS
 }
 
+// HasKey reports whether operations of this kind are about a secret, and not about a namespace.
+func HasKey(k metapb.OpKind) bool {
+	return k != metapb.OpKind_SET_LIMITS && k != metapb.OpKind_SET_MOUNT
+}
+
 // Destroys reports whether operations of this kind name the last version that their coordinator knew of.
 func Destroys(k metapb.OpKind) bool { return k == metapb.OpKind_DESTROY || k == metapb.OpKind_PURGE }
 
@@ -78,6 +83,8 @@ func validOptions(op *metapb.Op) bool {
 	addsVersion := isPut(k) || isImport(k)
 	onlyMetadata := k == metapb.OpKind_SET_METADATA || k == metapb.OpKind_SET_LIMITS
 	switch {
+	case (k == metapb.OpKind_SET_MOUNT) != (o.GetMount() != nil):
+		return false
 	case o == nil:
 		return !onlyMetadata && !isImport(k)
 	case o.GetIgnoreMissing() && !namesVersions(k),
@@ -93,6 +100,8 @@ func validOptions(op *metapb.Op) bool {
 		isImport(k) != (o.GetImported() != nil),
 		isImport(k) && !validImport(op):
 		return false
+	case k == metapb.OpKind_SET_MOUNT:
+		return op.IfVersion == nil && o.IfLastVersion == nil && CheckMount(o.GetMount()) == nil
 	case k == metapb.OpKind_SET_LIMITS:
 		c := o.GetMetadata()
 		conditional := op.IfVersion != nil || o.IfLastVersion != nil || c.IfRevision != nil || c.GetIfExists()

@@ -74,6 +74,9 @@ func (p *Prepare) Void(c Config) string {
 		if HasShards(op.GetKind()) && len(op.GetDigests()) != c.Q.N {
 			return VoidDigests
 		}
+		if op.GetKind() == metapb.OpKind_SET_MOUNT && (c.Level < MountLevel || MountHome(MountPath(op)) != p.NS) {
+			return VoidMalformed
+		}
 		if hasIfPlain(op) && c.Level < IfPlainLevel {
 			return VoidMalformed
 		}
@@ -126,10 +129,10 @@ func (p *Prepare) readOps() (void string) {
 	return ""
 }
 
-// readKey reads the key of an operation. SET_LIMITS has none, and stands alone.
+// readKey reads the key of an operation. One that has none stands alone.
 func (p *Prepare) readKey(i int) (ok bool) {
 	op := p.Msg.GetOps()[i]
-	if op.GetKind() == metapb.OpKind_SET_LIMITS {
+	if !HasKey(op.GetKind()) {
 		return op.GetKey() == "" && len(p.Keys) == 1 && len(p.Msg.GetChecks()) == 0
 	}
 	var err error
@@ -153,7 +156,7 @@ func validShape(op *metapb.Op) bool {
 	k := op.GetKind()
 	named := op.GetVersions()
 	switch {
-	case k < metapb.OpKind_CREATE || k > metapb.OpKind_IMPORT_DESTROYED,
+	case k < metapb.OpKind_CREATE || k > metapb.OpKind_SET_MOUNT,
 		op.GetAll() != (k == metapb.OpKind_DESTROY && len(named) == 0),
 		len(named) > 0 && !namesVersions(k),
 		k == metapb.OpKind_PURGE && op.KnownVersion == nil:

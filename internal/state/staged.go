@@ -46,12 +46,12 @@ func EachStaged(tx store.Txn, visit func(dsv.TxID, *Staged) error) error {
 }
 
 // ChangedBy returns the secrets that a staged transaction would change. A path without a key stands for the
-// limits of its namespace.
+// limits and mounts of its namespace.
 func ChangedBy(s *Staged) ([]dsv.Path, error) {
 	var paths []dsv.Path
 	for _, o := range s.Ops {
 		path, err := dsv.ParsePath(s.Namespace, o.Key)
-		if metapb.OpKind(o.Kind) == metapb.OpKind_SET_LIMITS {
+		if !meta.HasKey(metapb.OpKind(o.Kind)) {
 			path.NS, err = dsv.ParseNamespace(s.Namespace)
 		}
 		if err != nil {

@@ -43,6 +43,7 @@ const (
 	OpKind_SET_LIMITS        OpKind = 12 // of the namespace: it has no key, and stands alone
 	OpKind_IMPORT            OpKind = 13
 	OpKind_IMPORT_DESTROYED  OpKind = 14
+	OpKind_SET_MOUNT         OpKind = 15 // from level 6 on. It has no key, and stands alone; its namespace is the first segment of the mount
 )
 
 // Enum value maps for OpKind.
@@ -63,6 +64,7 @@ var (
 		12: "SET_LIMITS",
 		13: "IMPORT",
 		14: "IMPORT_DESTROYED",
+		15: "SET_MOUNT",
 	}
 	OpKind_value = map[string]int32{
 		"OP_KIND_UNSPECIFIED": 0,
@@ -80,6 +82,7 @@ var (
 		"SET_LIMITS":          12,
 		"IMPORT":              13,
 		"IMPORT_DESTROYED":    14,
+		"SET_MOUNT":           15,
 	}
 )
 
@@ -1290,6 +1293,7 @@ type OpOptions struct {
 	Imported      *Imported              `protobuf:"bytes,7,opt,name=imported,proto3" json:"imported,omitempty"`
 	DueUs         *int64                 `protobuf:"varint,8,opt,name=due_us,json=dueUs,proto3,oneof" json:"due_us,omitempty"`       // from level 6 on; with SET_METADATA, 0 removes the due date
 	IfPlain       *bool                  `protobuf:"varint,9,opt,name=if_plain,json=ifPlain,proto3,oneof" json:"if_plain,omitempty"` // from level 6 on: whether there must be a last version, live or not, that lacks the mark json
+	Mount         *Mount                 `protobuf:"bytes,10,opt,name=mount,proto3" json:"mount,omitempty"`                          // of SET_MOUNT
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1387,6 +1391,122 @@ func (x *OpOptions) GetIfPlain() bool {
 	return false
 }
 
+func (x *OpOptions) GetMount() *Mount {
+	if x != nil {
+		return x.Mount
+	}
+	return nil
+}
+
+// A mount, as a SET_MOUNT has it and as its row keeps it. See dsv.Mount.
+type Mount struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Path            string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Revision        uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"` // one above that of the row which it replaces
+	Version         int64                  `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	Description     string                 `protobuf:"bytes,4,opt,name=description,proto3" json:"description,omitempty"`
+	DefaultLeaseS   int64                  `protobuf:"varint,5,opt,name=default_lease_s,json=defaultLeaseS,proto3" json:"default_lease_s,omitempty"`
+	MaxLeaseS       int64                  `protobuf:"varint,6,opt,name=max_lease_s,json=maxLeaseS,proto3" json:"max_lease_s,omitempty"`
+	Adopted         bool                   `protobuf:"varint,7,opt,name=adopted,proto3" json:"adopted,omitempty"`
+	Disabled        bool                   `protobuf:"varint,8,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	ImplicitVersion bool                   `protobuf:"varint,9,opt,name=implicit_version,json=implicitVersion,proto3" json:"implicit_version,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Mount) Reset() {
+	*x = Mount{}
+	mi := &file_meta_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Mount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Mount) ProtoMessage() {}
+
+func (x *Mount) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Mount.ProtoReflect.Descriptor instead.
+func (*Mount) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Mount) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Mount) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *Mount) GetVersion() int64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Mount) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+func (x *Mount) GetDefaultLeaseS() int64 {
+	if x != nil {
+		return x.DefaultLeaseS
+	}
+	return 0
+}
+
+func (x *Mount) GetMaxLeaseS() int64 {
+	if x != nil {
+		return x.MaxLeaseS
+	}
+	return 0
+}
+
+func (x *Mount) GetAdopted() bool {
+	if x != nil {
+		return x.Adopted
+	}
+	return false
+}
+
+func (x *Mount) GetDisabled() bool {
+	if x != nil {
+		return x.Disabled
+	}
+	return false
+}
+
+func (x *Mount) GetImplicitVersion() bool {
+	if x != nil {
+		return x.ImplicitVersion
+	}
+	return false
+}
+
 // Ack is a holder's acknowledgement: its store has signed the root of a tree (see package proof)
 // that has the SHA-256 of the PREPARE as a leaf.
 type Ack struct {
@@ -1403,7 +1523,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_meta_proto_msgTypes[14]
+	mi := &file_meta_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1415,7 +1535,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[14]
+	mi := &file_meta_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1428,7 +1548,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{14}
+	return file_meta_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Ack) GetHolder() uint32 {
@@ -1486,7 +1606,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_meta_proto_msgTypes[15]
+	mi := &file_meta_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1498,7 +1618,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[15]
+	mi := &file_meta_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1511,7 +1631,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{15}
+	return file_meta_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Commit) GetPrepare() []byte {
@@ -1547,7 +1667,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_meta_proto_msgTypes[16]
+	mi := &file_meta_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1559,7 +1679,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[16]
+	mi := &file_meta_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1572,7 +1692,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{16}
+	return file_meta_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Group) GetCommits() []*GroupCommit {
@@ -1608,7 +1728,7 @@ type GroupCommit struct {
 
 func (x *GroupCommit) Reset() {
 	*x = GroupCommit{}
-	mi := &file_meta_proto_msgTypes[17]
+	mi := &file_meta_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1620,7 +1740,7 @@ func (x *GroupCommit) String() string {
 func (*GroupCommit) ProtoMessage() {}
 
 func (x *GroupCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[17]
+	mi := &file_meta_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1633,7 +1753,7 @@ func (x *GroupCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCommit.ProtoReflect.Descriptor instead.
 func (*GroupCommit) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{17}
+	return file_meta_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GroupCommit) GetPrepare() []byte {
@@ -1675,7 +1795,7 @@ type GroupAck struct {
 
 func (x *GroupAck) Reset() {
 	*x = GroupAck{}
-	mi := &file_meta_proto_msgTypes[18]
+	mi := &file_meta_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1687,7 +1807,7 @@ func (x *GroupAck) String() string {
 func (*GroupAck) ProtoMessage() {}
 
 func (x *GroupAck) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[18]
+	mi := &file_meta_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1700,7 +1820,7 @@ func (x *GroupAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAck.ProtoReflect.Descriptor instead.
 func (*GroupAck) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{18}
+	return file_meta_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GroupAck) GetHolder() uint32 {
@@ -1739,7 +1859,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_meta_proto_msgTypes[19]
+	mi := &file_meta_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1751,7 +1871,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[19]
+	mi := &file_meta_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1764,7 +1884,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{19}
+	return file_meta_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Join) GetNode() string {
@@ -1825,7 +1945,7 @@ type Tick struct {
 
 func (x *Tick) Reset() {
 	*x = Tick{}
-	mi := &file_meta_proto_msgTypes[20]
+	mi := &file_meta_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1837,7 +1957,7 @@ func (x *Tick) String() string {
 func (*Tick) ProtoMessage() {}
 
 func (x *Tick) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[20]
+	mi := &file_meta_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1850,7 +1970,7 @@ func (x *Tick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tick.ProtoReflect.Descriptor instead.
 func (*Tick) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{20}
+	return file_meta_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Tick) GetNonce() uint64 {
@@ -1871,7 +1991,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_meta_proto_msgTypes[21]
+	mi := &file_meta_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1883,7 +2003,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[21]
+	mi := &file_meta_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1896,7 +2016,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{21}
+	return file_meta_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Config) GetDocument() []byte {
@@ -1941,7 +2061,7 @@ type ConfigDocument struct {
 
 func (x *ConfigDocument) Reset() {
 	*x = ConfigDocument{}
-	mi := &file_meta_proto_msgTypes[22]
+	mi := &file_meta_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1953,7 +2073,7 @@ func (x *ConfigDocument) String() string {
 func (*ConfigDocument) ProtoMessage() {}
 
 func (x *ConfigDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[22]
+	mi := &file_meta_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1966,7 +2086,7 @@ func (x *ConfigDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigDocument.ProtoReflect.Descriptor instead.
 func (*ConfigDocument) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{22}
+	return file_meta_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ConfigDocument) GetCluster() string {
@@ -2122,7 +2242,7 @@ type Address struct {
 
 func (x *Address) Reset() {
 	*x = Address{}
-	mi := &file_meta_proto_msgTypes[23]
+	mi := &file_meta_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2134,7 +2254,7 @@ func (x *Address) String() string {
 func (*Address) ProtoMessage() {}
 
 func (x *Address) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[23]
+	mi := &file_meta_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2147,7 +2267,7 @@ func (x *Address) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Address.ProtoReflect.Descriptor instead.
 func (*Address) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{23}
+	return file_meta_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Address) GetMember() string {
@@ -2189,7 +2309,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_meta_proto_msgTypes[24]
+	mi := &file_meta_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2201,7 +2321,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[24]
+	mi := &file_meta_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2214,7 +2334,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{24}
+	return file_meta_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Place) GetNext() int64 {
@@ -2247,7 +2367,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_meta_proto_msgTypes[25]
+	mi := &file_meta_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2259,7 +2379,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[25]
+	mi := &file_meta_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2272,7 +2392,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{25}
+	return file_meta_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Setting) GetType() string {
@@ -2339,7 +2459,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_meta_proto_msgTypes[26]
+	mi := &file_meta_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2351,7 +2471,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[26]
+	mi := &file_meta_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2364,7 +2484,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{26}
+	return file_meta_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Token) GetId() string {
@@ -2476,7 +2596,7 @@ type HeadRow struct {
 
 func (x *HeadRow) Reset() {
 	*x = HeadRow{}
-	mi := &file_meta_proto_msgTypes[27]
+	mi := &file_meta_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2488,7 +2608,7 @@ func (x *HeadRow) String() string {
 func (*HeadRow) ProtoMessage() {}
 
 func (x *HeadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[27]
+	mi := &file_meta_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2501,7 +2621,7 @@ func (x *HeadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadRow.ProtoReflect.Descriptor instead.
 func (*HeadRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{27}
+	return file_meta_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *HeadRow) GetOffset() int64 {
@@ -2586,7 +2706,7 @@ type ConfigRow struct {
 
 func (x *ConfigRow) Reset() {
 	*x = ConfigRow{}
-	mi := &file_meta_proto_msgTypes[28]
+	mi := &file_meta_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2598,7 +2718,7 @@ func (x *ConfigRow) String() string {
 func (*ConfigRow) ProtoMessage() {}
 
 func (x *ConfigRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[28]
+	mi := &file_meta_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2611,7 +2731,7 @@ func (x *ConfigRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigRow.ProtoReflect.Descriptor instead.
 func (*ConfigRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{28}
+	return file_meta_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ConfigRow) GetClusterId() string {
@@ -2645,7 +2765,7 @@ type StoresRow struct {
 
 func (x *StoresRow) Reset() {
 	*x = StoresRow{}
-	mi := &file_meta_proto_msgTypes[29]
+	mi := &file_meta_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2657,7 +2777,7 @@ func (x *StoresRow) String() string {
 func (*StoresRow) ProtoMessage() {}
 
 func (x *StoresRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[29]
+	mi := &file_meta_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2670,7 +2790,7 @@ func (x *StoresRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoresRow.ProtoReflect.Descriptor instead.
 func (*StoresRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{29}
+	return file_meta_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *StoresRow) GetStores() []*StoreEntry {
@@ -2694,7 +2814,7 @@ type StoreEntry struct {
 
 func (x *StoreEntry) Reset() {
 	*x = StoreEntry{}
-	mi := &file_meta_proto_msgTypes[30]
+	mi := &file_meta_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2706,7 +2826,7 @@ func (x *StoreEntry) String() string {
 func (*StoreEntry) ProtoMessage() {}
 
 func (x *StoreEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[30]
+	mi := &file_meta_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2719,7 +2839,7 @@ func (x *StoreEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreEntry.ProtoReflect.Descriptor instead.
 func (*StoreEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{30}
+	return file_meta_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *StoreEntry) GetNode() string {
@@ -2780,7 +2900,7 @@ type CheckpointRow struct {
 
 func (x *CheckpointRow) Reset() {
 	*x = CheckpointRow{}
-	mi := &file_meta_proto_msgTypes[31]
+	mi := &file_meta_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2792,7 +2912,7 @@ func (x *CheckpointRow) String() string {
 func (*CheckpointRow) ProtoMessage() {}
 
 func (x *CheckpointRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[31]
+	mi := &file_meta_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2805,7 +2925,7 @@ func (x *CheckpointRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRow.ProtoReflect.Descriptor instead.
 func (*CheckpointRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{31}
+	return file_meta_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CheckpointRow) GetMark() int64 {
@@ -2867,7 +2987,7 @@ type Confirmation struct {
 
 func (x *Confirmation) Reset() {
 	*x = Confirmation{}
-	mi := &file_meta_proto_msgTypes[32]
+	mi := &file_meta_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2879,7 +2999,7 @@ func (x *Confirmation) String() string {
 func (*Confirmation) ProtoMessage() {}
 
 func (x *Confirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[32]
+	mi := &file_meta_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2892,7 +3012,7 @@ func (x *Confirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmation.ProtoReflect.Descriptor instead.
 func (*Confirmation) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{32}
+	return file_meta_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Confirmation) GetNode() string {
@@ -2928,7 +3048,7 @@ type TxRow struct {
 
 func (x *TxRow) Reset() {
 	*x = TxRow{}
-	mi := &file_meta_proto_msgTypes[33]
+	mi := &file_meta_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2940,7 +3060,7 @@ func (x *TxRow) String() string {
 func (*TxRow) ProtoMessage() {}
 
 func (x *TxRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[33]
+	mi := &file_meta_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2953,7 +3073,7 @@ func (x *TxRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxRow.ProtoReflect.Descriptor instead.
 func (*TxRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{33}
+	return file_meta_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *TxRow) GetState() TxState {
@@ -3040,7 +3160,7 @@ type OpShape struct {
 
 func (x *OpShape) Reset() {
 	*x = OpShape{}
-	mi := &file_meta_proto_msgTypes[34]
+	mi := &file_meta_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3052,7 +3172,7 @@ func (x *OpShape) String() string {
 func (*OpShape) ProtoMessage() {}
 
 func (x *OpShape) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[34]
+	mi := &file_meta_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3065,7 +3185,7 @@ func (x *OpShape) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpShape.ProtoReflect.Descriptor instead.
 func (*OpShape) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{34}
+	return file_meta_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *OpShape) GetKey() string {
@@ -3130,7 +3250,7 @@ type OpResult struct {
 
 func (x *OpResult) Reset() {
 	*x = OpResult{}
-	mi := &file_meta_proto_msgTypes[35]
+	mi := &file_meta_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3142,7 +3262,7 @@ func (x *OpResult) String() string {
 func (*OpResult) ProtoMessage() {}
 
 func (x *OpResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[35]
+	mi := &file_meta_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3155,7 +3275,7 @@ func (x *OpResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpResult.ProtoReflect.Descriptor instead.
 func (*OpResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{35}
+	return file_meta_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *OpResult) GetKey() string {
@@ -3247,7 +3367,7 @@ type Replaced struct {
 
 func (x *Replaced) Reset() {
 	*x = Replaced{}
-	mi := &file_meta_proto_msgTypes[36]
+	mi := &file_meta_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3259,7 +3379,7 @@ func (x *Replaced) String() string {
 func (*Replaced) ProtoMessage() {}
 
 func (x *Replaced) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[36]
+	mi := &file_meta_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3272,7 +3392,7 @@ func (x *Replaced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replaced.ProtoReflect.Descriptor instead.
 func (*Replaced) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{36}
+	return file_meta_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Replaced) GetJson() bool {
@@ -3308,7 +3428,7 @@ type Interval struct {
 
 func (x *Interval) Reset() {
 	*x = Interval{}
-	mi := &file_meta_proto_msgTypes[37]
+	mi := &file_meta_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3320,7 +3440,7 @@ func (x *Interval) String() string {
 func (*Interval) ProtoMessage() {}
 
 func (x *Interval) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[37]
+	mi := &file_meta_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3333,7 +3453,7 @@ func (x *Interval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Interval.ProtoReflect.Descriptor instead.
 func (*Interval) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{37}
+	return file_meta_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Interval) GetFromUs() int64 {
@@ -3376,7 +3496,7 @@ type Destruction struct {
 
 func (x *Destruction) Reset() {
 	*x = Destruction{}
-	mi := &file_meta_proto_msgTypes[38]
+	mi := &file_meta_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3388,7 +3508,7 @@ func (x *Destruction) String() string {
 func (*Destruction) ProtoMessage() {}
 
 func (x *Destruction) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[38]
+	mi := &file_meta_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3401,7 +3521,7 @@ func (x *Destruction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destruction.ProtoReflect.Descriptor instead.
 func (*Destruction) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{38}
+	return file_meta_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Destruction) GetBy() string {
@@ -3449,7 +3569,7 @@ type SecretRow struct {
 
 func (x *SecretRow) Reset() {
 	*x = SecretRow{}
-	mi := &file_meta_proto_msgTypes[39]
+	mi := &file_meta_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3461,7 +3581,7 @@ func (x *SecretRow) String() string {
 func (*SecretRow) ProtoMessage() {}
 
 func (x *SecretRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[39]
+	mi := &file_meta_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3474,7 +3594,7 @@ func (x *SecretRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRow.ProtoReflect.Descriptor instead.
 func (*SecretRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{39}
+	return file_meta_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SecretRow) GetLastVersion() uint64 {
@@ -3582,6 +3702,50 @@ func (x *SecretRow) GetDueUs() int64 {
 	return 0
 }
 
+type MountsRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ChangedOffset int64                  `protobuf:"varint,1,opt,name=changed_offset,json=changedOffset,proto3" json:"changed_offset,omitempty"` // newest change of any mount in the partition
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MountsRow) Reset() {
+	*x = MountsRow{}
+	mi := &file_meta_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MountsRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MountsRow) ProtoMessage() {}
+
+func (x *MountsRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MountsRow.ProtoReflect.Descriptor instead.
+func (*MountsRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *MountsRow) GetChangedOffset() int64 {
+	if x != nil {
+		return x.ChangedOffset
+	}
+	return 0
+}
+
 type LabelsRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Labels        []*Label               `protobuf:"bytes,1,rep,name=labels,proto3" json:"labels,omitempty"` // ascending by name
@@ -3591,7 +3755,7 @@ type LabelsRow struct {
 
 func (x *LabelsRow) Reset() {
 	*x = LabelsRow{}
-	mi := &file_meta_proto_msgTypes[40]
+	mi := &file_meta_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3603,7 +3767,7 @@ func (x *LabelsRow) String() string {
 func (*LabelsRow) ProtoMessage() {}
 
 func (x *LabelsRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[40]
+	mi := &file_meta_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3616,7 +3780,7 @@ func (x *LabelsRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelsRow.ProtoReflect.Descriptor instead.
 func (*LabelsRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{40}
+	return file_meta_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *LabelsRow) GetLabels() []*Label {
@@ -3653,7 +3817,7 @@ type VersionRow struct {
 
 func (x *VersionRow) Reset() {
 	*x = VersionRow{}
-	mi := &file_meta_proto_msgTypes[41]
+	mi := &file_meta_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3665,7 +3829,7 @@ func (x *VersionRow) String() string {
 func (*VersionRow) ProtoMessage() {}
 
 func (x *VersionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[41]
+	mi := &file_meta_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3678,7 +3842,7 @@ func (x *VersionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRow.ProtoReflect.Descriptor instead.
 func (*VersionRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{41}
+	return file_meta_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *VersionRow) GetShareSet() []byte {
@@ -3910,7 +4074,7 @@ const file_meta_proto_rawDesc = "" +
 	" \x01(\x04H\x01R\fknownVersion\x88\x01\x01\x120\n" +
 	"\aoptions\x18\v \x01(\v2\x16.dsv.meta.v1.OpOptionsR\aoptionsB\r\n" +
 	"\v_if_versionB\x10\n" +
-	"\x0e_known_version\"\xfb\x02\n" +
+	"\x0e_known_version\"\xa5\x03\n" +
 	"\tOpOptions\x12+\n" +
 	"\x0fif_last_version\x18\x01 \x01(\x04H\x00R\rifLastVersion\x88\x01\x01\x12%\n" +
 	"\x0eignore_missing\x18\x02 \x01(\bR\rignoreMissing\x12\x12\n" +
@@ -3921,10 +4085,22 @@ const file_meta_proto_rawDesc = "" +
 	"\bmetadata\x18\x06 \x01(\v2\x1b.dsv.meta.v1.MetadataChangeR\bmetadata\x121\n" +
 	"\bimported\x18\a \x01(\v2\x15.dsv.meta.v1.ImportedR\bimported\x12\x1a\n" +
 	"\x06due_us\x18\b \x01(\x03H\x01R\x05dueUs\x88\x01\x01\x12\x1e\n" +
-	"\bif_plain\x18\t \x01(\bH\x02R\aifPlain\x88\x01\x01B\x12\n" +
+	"\bif_plain\x18\t \x01(\bH\x02R\aifPlain\x88\x01\x01\x12(\n" +
+	"\x05mount\x18\n" +
+	" \x01(\v2\x12.dsv.meta.v1.MountR\x05mountB\x12\n" +
 	"\x10_if_last_versionB\t\n" +
 	"\a_due_usB\v\n" +
-	"\t_if_plain\"\x94\x01\n" +
+	"\t_if_plain\"\x9c\x02\n" +
+	"\x05Mount\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\x03R\aversion\x12 \n" +
+	"\vdescription\x18\x04 \x01(\tR\vdescription\x12&\n" +
+	"\x0fdefault_lease_s\x18\x05 \x01(\x03R\rdefaultLeaseS\x12\x1e\n" +
+	"\vmax_lease_s\x18\x06 \x01(\x03R\tmaxLeaseS\x12\x18\n" +
+	"\aadopted\x18\a \x01(\bR\aadopted\x12\x1a\n" +
+	"\bdisabled\x18\b \x01(\bR\bdisabled\x12)\n" +
+	"\x10implicit_version\x18\t \x01(\bR\x0fimplicitVersion\"\x94\x01\n" +
 	"\x03Ack\x12\x16\n" +
 	"\x06holder\x18\x01 \x01(\rR\x06holder\x12\x19\n" +
 	"\bstore_id\x18\x02 \x01(\fR\astoreId\x12\x14\n" +
@@ -4133,7 +4309,9 @@ const file_meta_proto_rawDesc = "" +
 	"firstSetUs\x12\x1e\n" +
 	"\vlast_set_us\x18\r \x01(\x03R\tlastSetUs\x12\x1c\n" +
 	"\timporting\x18\x0e \x01(\bR\timporting\x12\x15\n" +
-	"\x06due_us\x18\x0f \x01(\x03R\x05dueUs\"7\n" +
+	"\x06due_us\x18\x0f \x01(\x03R\x05dueUs\"2\n" +
+	"\tMountsRow\x12%\n" +
+	"\x0echanged_offset\x18\x01 \x01(\x03R\rchangedOffset\"7\n" +
 	"\tLabelsRow\x12*\n" +
 	"\x06labels\x18\x01 \x03(\v2\x12.dsv.meta.v1.LabelR\x06labels\"\xa5\x05\n" +
 	"\n" +
@@ -4158,7 +4336,7 @@ const file_meta_proto_rawDesc = "" +
 	"expires_us\x18\x10 \x01(\x03R\texpiresUs\x12,\n" +
 	"\adeleted\x18\x11 \x01(\v2\x12.dsv.meta.v1.StampR\adeleted\x12.\n" +
 	"\bimported\x18\x12 \x01(\v2\x12.dsv.meta.v1.StampR\bimported\x12\x15\n" +
-	"\x06due_us\x18\x13 \x01(\x03R\x05dueUs*\xee\x01\n" +
+	"\x06due_us\x18\x13 \x01(\x03R\x05dueUs*\xfd\x01\n" +
 	"\x06OpKind\x12\x17\n" +
 	"\x13OP_KIND_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
@@ -4180,7 +4358,8 @@ const file_meta_proto_rawDesc = "" +
 	"SET_LIMITS\x10\f\x12\n" +
 	"\n" +
 	"\x06IMPORT\x10\r\x12\x14\n" +
-	"\x10IMPORT_DESTROYED\x10\x0e*@\n" +
+	"\x10IMPORT_DESTROYED\x10\x0e\x12\r\n" +
+	"\tSET_MOUNT\x10\x0f*@\n" +
 	"\aTxState\x12\x18\n" +
 	"\x14TX_STATE_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tCOMMITTED\x10\x01\x12\f\n" +
@@ -4199,7 +4378,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_meta_proto_goTypes = []any{
 	(OpKind)(0),            // 0: dsv.meta.v1.OpKind
 	(TxState)(0),           // 1: dsv.meta.v1.TxState
@@ -4217,51 +4396,53 @@ var file_meta_proto_goTypes = []any{
 	(*Check)(nil),          // 13: dsv.meta.v1.Check
 	(*Op)(nil),             // 14: dsv.meta.v1.Op
 	(*OpOptions)(nil),      // 15: dsv.meta.v1.OpOptions
-	(*Ack)(nil),            // 16: dsv.meta.v1.Ack
-	(*Commit)(nil),         // 17: dsv.meta.v1.Commit
-	(*Group)(nil),          // 18: dsv.meta.v1.Group
-	(*GroupCommit)(nil),    // 19: dsv.meta.v1.GroupCommit
-	(*GroupAck)(nil),       // 20: dsv.meta.v1.GroupAck
-	(*Join)(nil),           // 21: dsv.meta.v1.Join
-	(*Tick)(nil),           // 22: dsv.meta.v1.Tick
-	(*Config)(nil),         // 23: dsv.meta.v1.Config
-	(*ConfigDocument)(nil), // 24: dsv.meta.v1.ConfigDocument
-	(*Address)(nil),        // 25: dsv.meta.v1.Address
-	(*Place)(nil),          // 26: dsv.meta.v1.Place
-	(*Setting)(nil),        // 27: dsv.meta.v1.Setting
-	(*Token)(nil),          // 28: dsv.meta.v1.Token
-	(*HeadRow)(nil),        // 29: dsv.meta.v1.HeadRow
-	(*ConfigRow)(nil),      // 30: dsv.meta.v1.ConfigRow
-	(*StoresRow)(nil),      // 31: dsv.meta.v1.StoresRow
-	(*StoreEntry)(nil),     // 32: dsv.meta.v1.StoreEntry
-	(*CheckpointRow)(nil),  // 33: dsv.meta.v1.CheckpointRow
-	(*Confirmation)(nil),   // 34: dsv.meta.v1.Confirmation
-	(*TxRow)(nil),          // 35: dsv.meta.v1.TxRow
-	(*OpShape)(nil),        // 36: dsv.meta.v1.OpShape
-	(*OpResult)(nil),       // 37: dsv.meta.v1.OpResult
-	(*Replaced)(nil),       // 38: dsv.meta.v1.Replaced
-	(*Interval)(nil),       // 39: dsv.meta.v1.Interval
-	(*Destruction)(nil),    // 40: dsv.meta.v1.Destruction
-	(*SecretRow)(nil),      // 41: dsv.meta.v1.SecretRow
-	(*LabelsRow)(nil),      // 42: dsv.meta.v1.LabelsRow
-	(*VersionRow)(nil),     // 43: dsv.meta.v1.VersionRow
+	(*Mount)(nil),          // 16: dsv.meta.v1.Mount
+	(*Ack)(nil),            // 17: dsv.meta.v1.Ack
+	(*Commit)(nil),         // 18: dsv.meta.v1.Commit
+	(*Group)(nil),          // 19: dsv.meta.v1.Group
+	(*GroupCommit)(nil),    // 20: dsv.meta.v1.GroupCommit
+	(*GroupAck)(nil),       // 21: dsv.meta.v1.GroupAck
+	(*Join)(nil),           // 22: dsv.meta.v1.Join
+	(*Tick)(nil),           // 23: dsv.meta.v1.Tick
+	(*Config)(nil),         // 24: dsv.meta.v1.Config
+	(*ConfigDocument)(nil), // 25: dsv.meta.v1.ConfigDocument
+	(*Address)(nil),        // 26: dsv.meta.v1.Address
+	(*Place)(nil),          // 27: dsv.meta.v1.Place
+	(*Setting)(nil),        // 28: dsv.meta.v1.Setting
+	(*Token)(nil),          // 29: dsv.meta.v1.Token
+	(*HeadRow)(nil),        // 30: dsv.meta.v1.HeadRow
+	(*ConfigRow)(nil),      // 31: dsv.meta.v1.ConfigRow
+	(*StoresRow)(nil),      // 32: dsv.meta.v1.StoresRow
+	(*StoreEntry)(nil),     // 33: dsv.meta.v1.StoreEntry
+	(*CheckpointRow)(nil),  // 34: dsv.meta.v1.CheckpointRow
+	(*Confirmation)(nil),   // 35: dsv.meta.v1.Confirmation
+	(*TxRow)(nil),          // 36: dsv.meta.v1.TxRow
+	(*OpShape)(nil),        // 37: dsv.meta.v1.OpShape
+	(*OpResult)(nil),       // 38: dsv.meta.v1.OpResult
+	(*Replaced)(nil),       // 39: dsv.meta.v1.Replaced
+	(*Interval)(nil),       // 40: dsv.meta.v1.Interval
+	(*Destruction)(nil),    // 41: dsv.meta.v1.Destruction
+	(*SecretRow)(nil),      // 42: dsv.meta.v1.SecretRow
+	(*MountsRow)(nil),      // 43: dsv.meta.v1.MountsRow
+	(*LabelsRow)(nil),      // 44: dsv.meta.v1.LabelsRow
+	(*VersionRow)(nil),     // 45: dsv.meta.v1.VersionRow
 }
 var file_meta_proto_depIdxs = []int32{
-	17, // 0: dsv.meta.v1.Record.commit:type_name -> dsv.meta.v1.Commit
-	21, // 1: dsv.meta.v1.Record.join:type_name -> dsv.meta.v1.Join
-	22, // 2: dsv.meta.v1.Record.tick:type_name -> dsv.meta.v1.Tick
-	23, // 3: dsv.meta.v1.Record.config:type_name -> dsv.meta.v1.Config
-	27, // 4: dsv.meta.v1.Record.setting:type_name -> dsv.meta.v1.Setting
+	18, // 0: dsv.meta.v1.Record.commit:type_name -> dsv.meta.v1.Commit
+	22, // 1: dsv.meta.v1.Record.join:type_name -> dsv.meta.v1.Join
+	23, // 2: dsv.meta.v1.Record.tick:type_name -> dsv.meta.v1.Tick
+	24, // 3: dsv.meta.v1.Record.config:type_name -> dsv.meta.v1.Config
+	28, // 4: dsv.meta.v1.Record.setting:type_name -> dsv.meta.v1.Setting
 	3,  // 5: dsv.meta.v1.Record.state:type_name -> dsv.meta.v1.State
 	4,  // 6: dsv.meta.v1.Record.mark:type_name -> dsv.meta.v1.Mark
 	5,  // 7: dsv.meta.v1.Record.confirm:type_name -> dsv.meta.v1.Confirm
-	18, // 8: dsv.meta.v1.Record.group:type_name -> dsv.meta.v1.Group
+	19, // 8: dsv.meta.v1.Record.group:type_name -> dsv.meta.v1.Group
 	6,  // 9: dsv.meta.v1.State.rows:type_name -> dsv.meta.v1.Row
 	14, // 10: dsv.meta.v1.Prepare.ops:type_name -> dsv.meta.v1.Op
 	13, // 11: dsv.meta.v1.Prepare.checks:type_name -> dsv.meta.v1.Check
 	8,  // 12: dsv.meta.v1.Prepare.inherited:type_name -> dsv.meta.v1.Limits
 	9,  // 13: dsv.meta.v1.MetadataChange.labels:type_name -> dsv.meta.v1.Label
-	39, // 14: dsv.meta.v1.Imported.intervals:type_name -> dsv.meta.v1.Interval
+	40, // 14: dsv.meta.v1.Imported.intervals:type_name -> dsv.meta.v1.Interval
 	11, // 15: dsv.meta.v1.Imported.written:type_name -> dsv.meta.v1.Stamp
 	11, // 16: dsv.meta.v1.Imported.deleted:type_name -> dsv.meta.v1.Stamp
 	11, // 17: dsv.meta.v1.Imported.destroyed:type_name -> dsv.meta.v1.Stamp
@@ -4270,31 +4451,32 @@ var file_meta_proto_depIdxs = []int32{
 	15, // 20: dsv.meta.v1.Op.options:type_name -> dsv.meta.v1.OpOptions
 	10, // 21: dsv.meta.v1.OpOptions.metadata:type_name -> dsv.meta.v1.MetadataChange
 	12, // 22: dsv.meta.v1.OpOptions.imported:type_name -> dsv.meta.v1.Imported
-	16, // 23: dsv.meta.v1.Commit.acks:type_name -> dsv.meta.v1.Ack
-	19, // 24: dsv.meta.v1.Group.commits:type_name -> dsv.meta.v1.GroupCommit
-	20, // 25: dsv.meta.v1.Group.acks:type_name -> dsv.meta.v1.GroupAck
-	26, // 26: dsv.meta.v1.ConfigDocument.places:type_name -> dsv.meta.v1.Place
-	25, // 27: dsv.meta.v1.ConfigDocument.addresses:type_name -> dsv.meta.v1.Address
-	32, // 28: dsv.meta.v1.StoresRow.stores:type_name -> dsv.meta.v1.StoreEntry
-	34, // 29: dsv.meta.v1.CheckpointRow.confirmed:type_name -> dsv.meta.v1.Confirmation
-	1,  // 30: dsv.meta.v1.TxRow.state:type_name -> dsv.meta.v1.TxState
-	37, // 31: dsv.meta.v1.TxRow.results:type_name -> dsv.meta.v1.OpResult
-	36, // 32: dsv.meta.v1.TxRow.shapes:type_name -> dsv.meta.v1.OpShape
-	0,  // 33: dsv.meta.v1.OpShape.kind:type_name -> dsv.meta.v1.OpKind
-	0,  // 34: dsv.meta.v1.OpResult.kind:type_name -> dsv.meta.v1.OpKind
-	38, // 35: dsv.meta.v1.OpResult.replaced:type_name -> dsv.meta.v1.Replaced
-	8,  // 36: dsv.meta.v1.SecretRow.limits:type_name -> dsv.meta.v1.Limits
-	9,  // 37: dsv.meta.v1.LabelsRow.labels:type_name -> dsv.meta.v1.Label
-	39, // 38: dsv.meta.v1.VersionRow.interval:type_name -> dsv.meta.v1.Interval
-	40, // 39: dsv.meta.v1.VersionRow.destruction:type_name -> dsv.meta.v1.Destruction
-	40, // 40: dsv.meta.v1.VersionRow.destruction_of_all:type_name -> dsv.meta.v1.Destruction
-	11, // 41: dsv.meta.v1.VersionRow.deleted:type_name -> dsv.meta.v1.Stamp
-	11, // 42: dsv.meta.v1.VersionRow.imported:type_name -> dsv.meta.v1.Stamp
-	43, // [43:43] is the sub-list for method output_type
-	43, // [43:43] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	16, // 23: dsv.meta.v1.OpOptions.mount:type_name -> dsv.meta.v1.Mount
+	17, // 24: dsv.meta.v1.Commit.acks:type_name -> dsv.meta.v1.Ack
+	20, // 25: dsv.meta.v1.Group.commits:type_name -> dsv.meta.v1.GroupCommit
+	21, // 26: dsv.meta.v1.Group.acks:type_name -> dsv.meta.v1.GroupAck
+	27, // 27: dsv.meta.v1.ConfigDocument.places:type_name -> dsv.meta.v1.Place
+	26, // 28: dsv.meta.v1.ConfigDocument.addresses:type_name -> dsv.meta.v1.Address
+	33, // 29: dsv.meta.v1.StoresRow.stores:type_name -> dsv.meta.v1.StoreEntry
+	35, // 30: dsv.meta.v1.CheckpointRow.confirmed:type_name -> dsv.meta.v1.Confirmation
+	1,  // 31: dsv.meta.v1.TxRow.state:type_name -> dsv.meta.v1.TxState
+	38, // 32: dsv.meta.v1.TxRow.results:type_name -> dsv.meta.v1.OpResult
+	37, // 33: dsv.meta.v1.TxRow.shapes:type_name -> dsv.meta.v1.OpShape
+	0,  // 34: dsv.meta.v1.OpShape.kind:type_name -> dsv.meta.v1.OpKind
+	0,  // 35: dsv.meta.v1.OpResult.kind:type_name -> dsv.meta.v1.OpKind
+	39, // 36: dsv.meta.v1.OpResult.replaced:type_name -> dsv.meta.v1.Replaced
+	8,  // 37: dsv.meta.v1.SecretRow.limits:type_name -> dsv.meta.v1.Limits
+	9,  // 38: dsv.meta.v1.LabelsRow.labels:type_name -> dsv.meta.v1.Label
+	40, // 39: dsv.meta.v1.VersionRow.interval:type_name -> dsv.meta.v1.Interval
+	41, // 40: dsv.meta.v1.VersionRow.destruction:type_name -> dsv.meta.v1.Destruction
+	41, // 41: dsv.meta.v1.VersionRow.destruction_of_all:type_name -> dsv.meta.v1.Destruction
+	11, // 42: dsv.meta.v1.VersionRow.deleted:type_name -> dsv.meta.v1.Stamp
+	11, // 43: dsv.meta.v1.VersionRow.imported:type_name -> dsv.meta.v1.Stamp
+	44, // [44:44] is the sub-list for method output_type
+	44, // [44:44] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -4316,14 +4498,14 @@ func file_meta_proto_init() {
 	file_meta_proto_msgTypes[8].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[12].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[13].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[34].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[35].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   42,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

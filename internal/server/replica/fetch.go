@@ -25,6 +25,8 @@ type FetchRequest struct {
 	Local bool
 	// Next says that the asker has applied all records before this offset.
 	Next int64
+	// Mounts narrows a question about a namespace to the mounts that begin with it. So no write of a secret delays it.
+	Mounts bool
 }
 
 // MaxStaged is how many transactions an Answer names at most.
@@ -63,6 +65,9 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 	}
 	a := Answer{Store: s.identity.ID(), Decided: -1, OwnersChangedAt: s.parts.Head(p).OwnersChangedAt}
 	a.Staged = s.staged[p].of(q.Path) // The index must be read before the snapshot is taken. See stagedIndex.
+	if q.Mounts {
+		a.Staged = s.staged[p].exactly(q.Path)
+	}
 	mayHaveDestroyed := s.mayHaveDestroyed()
 	err = s.db.View(func(tx store.Txn) (err error) {
 		a.Decided, err = decidedAt(tx, p, q)
@@ -116,6 +121,9 @@ func (s *Shards) mayServe(tx store.Txn, p dsv.Partition, q FetchRequest) (bool, 
 // decidedAt returns Answer.Decided. The secret's row may have to come from the disk, so it is read only if it could
 // tell the asker something new.
 func decidedAt(tx store.Txn, p dsv.Partition, q FetchRequest) (int64, error) {
+	if q.Mounts {
+		return meta.MountsChangedAt(tx, p)
+	}
 	applied, err := meta.ReadOffset(tx, p)
 	if err != nil || q.Path.Key.IsZero() || applied < q.Next {
 		return applied, err

@@ -98,15 +98,22 @@ func (x *stagedIndex) has(p dsv.Path) bool {
 	return len(x.byPath[p]) > 0
 }
 
+// exactly returns up to MaxStaged transactions that are staged for exactly this path.
+func (x *stagedIndex) exactly(p dsv.Path) []dsv.TxID {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	list := x.byPath[p]
+	return slices.Clone(list[:min(len(list), MaxStaged)])
+}
+
 // of returns transactions that are staged for a key, or for a namespace if p has no key:
 // all, or MaxStaged of them.
 func (x *stagedIndex) of(p dsv.Path) []dsv.TxID {
+	if !p.Key.IsZero() {
+		return x.exactly(p)
+	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if !p.Key.IsZero() {
-		list := x.byPath[p]
-		return slices.Clone(list[:min(len(list), MaxStaged)])
-	}
 	var out []dsv.TxID
 	for t, e := range x.txs {
 		if len(e.paths) > 0 && e.paths[0].NS == p.NS { // All its paths are in one namespace.
