@@ -103,6 +103,7 @@ type Version struct {
 	DeletedBy  string `json:"deleted_by,omitempty"`
 	ImportedAt Time   `json:"imported_at,omitzero"` // times and authors before this are what the importer said
 	ImportedBy string `json:"imported_by,omitempty"`
+	Stolen     bool   `json:"stolen,omitempty"` // as in Name
 }
 
 // History is every version of a secret, ascending.
@@ -145,7 +146,7 @@ type Found struct {
 
 // Name is one secret of a list.
 type Name struct {
-	Namespace string `json:"namespace,omitempty"` // set by dsvctl, in a list of several
+	Namespace string `json:"namespace,omitempty"` // only in a list of several
 	Key       string `json:"key"`
 	Version   uint64 `json:"version"`
 	Deleted   bool   `json:"deleted,omitempty"`
@@ -177,6 +178,13 @@ type Changes struct {
 	Changes  []Name   `json:"changes"`
 	Position Position `json:"-"`              // from which to ask next
 	AsOf     Time     `json:"as_of,omitzero"` // expiries up to this instant are reported
+}
+
+// TreeChanges are the secrets in and below a namespace that have changed, each once and as it is now. Those of one
+// namespace are in the order of their newest changes.
+type TreeChanges struct {
+	Changes []Name `json:"changes"`
+	Cursor  string `json:"cursor"` // from which to ask next, at any node
 }
 
 // States of a reference in a .env file. One with a fault has the fault's Code instead.

@@ -27,6 +27,7 @@ type Metadata struct {
 	Due           Time   `json:"due,omitzero"` // of its last version, unless it is deleted
 
 	Position Position `json:"-"`
+	Level    uint32   `json:"-"` // of the records that are in force for it; 0 if the node is too old to tell
 }
 
 // NamespaceLimits are the limits of a namespace.

@@ -46,6 +46,10 @@ type Op struct {
 	Due           Time             `json:"due,omitzero"`              // by when the value needs a successor; reads go on after it
 	Metadata      *MetadataChange  `json:"metadata,omitempty"`        // of set_metadata; a create, update, put or import may have it too
 	Import        *ImportedVersion `json:"import,omitempty"`          // of an import
+
+	// IfUnchangedSince is the Position of a read, as text. A delete or purge with it is refused if anything of the secret
+	// has changed since, or if the log was rebuilt. It needs records of level 6.
+	IfUnchangedSince string `json:"if_unchanged_since,omitempty"`
 }
 
 // HasValue reports whether the operation stores a value.

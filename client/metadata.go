@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"strconv"
 
 	"github.com/dsvault/dsv"
 )
@@ -13,6 +14,8 @@ import (
 func (c *Client) Metadata(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (m dsv.Metadata, err error) {
 	a, err := c.fetch(ctx, read("metadata", http.MethodGet, p, "/metadata", o), &m)
 	m.Position = a.position
+	level, _ := strconv.ParseUint(a.header.Get("DSV-Level"), 10, 32) // An older node sends none.
+	m.Level = uint32(level)
 	return m, err
 }
 

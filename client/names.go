@@ -69,3 +69,13 @@ func (c *Client) Watch(ctx context.Context, ns dsv.Namespace, prefix string, bef
 	got.Position = a.position
 	return got, err
 }
+
+// WatchTree is Watch for a namespace and all below it, also those that do not exist yet; "" stands for all namespaces.
+// Begin without a cursor, which returns at once, and then pass the Cursor of the answer before.
+func (c *Client) WatchTree(ctx context.Context, below, cursor string) (got dsv.TreeChanges, err error) {
+	q := reading("watch", http.MethodGet, below, "/v1/ns/watch")
+	q.param("below", below)
+	q.param("cursor", cursor)
+	_, err = c.fetch(ctx, q, &got)
+	return got, err
+}

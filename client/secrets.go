@@ -35,6 +35,8 @@ type WriteOptions struct {
 	TTL           time.Duration // is rounded up to seconds
 	Metadata      *dsv.MetadataChange
 	Due           time.Time
+
+	IfUnchangedSince *dsv.Position // of a delete or purge, as in dsv.Op
 }
 
 // givesOptions reports whether o has fields that only a JSON body can carry.
@@ -57,6 +59,9 @@ func (o *WriteOptions) addTo(op dsv.Op) dsv.Op {
 	}
 	op.Metadata = o.Metadata
 	op.Due = dsv.Time{Time: o.Due}
+	if o.IfUnchangedSince != nil {
+		op.IfUnchangedSince = o.IfUnchangedSince.String()
+	}
 	return op
 }
 

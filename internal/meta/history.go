@@ -26,6 +26,7 @@ type Version struct {
 
 	Destruction *metapb.Destruction // nil if it is not known; only History knows it for all versions
 	ofAll       *metapb.Destruction
+	Stolen      int // how many different shards of it thieves have; only History knows it
 
 	JSON     bool
 	Expires  int64          // µs; 0 = never. Intervals and Live do not heed it: see At
@@ -235,9 +236,16 @@ func HistoryAfter(
 	if err != nil || !ok {
 		return nil, err
 	}
+	thefts, err := theftsOf(tx, p)
+	if err != nil {
+		return nil, err
+	}
 	page := store.Page{After: versionKey(p, path, max(after, s.GetPurgedTo())), Limit: store.PageRows}
 	err = store.Walk(tx, versionPrefix(p, path), page, func(it store.Row) (bool, error) {
 		v, err := versionOfRow(s, tx, p, it)
+		if !v.Destroyed {
+			v.Stolen = thefts.shardsAt(v.CommittedOffset)
+		}
 		if versions = append(versions, v); err == nil && count != nil {
 			err = count(v)
 		}

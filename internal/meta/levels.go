@@ -38,6 +38,8 @@ const (
 	DueLevel = 6
 	// IfPlainLevel is the level from which a write may depend on whether its secret is plain.
 	IfPlainLevel = 6
+	// IfUnchangedLevel is the level from which a DELETE or PURGE may require that its secret has not changed.
+	IfUnchangedLevel = 6
 	// MountLevel is the level that brought SET_MOUNT.
 	MountLevel = 6
 )

@@ -95,6 +95,7 @@ func validOptions(op *metapb.Op) bool {
 		hasDue(op) && !addsVersion && k != metapb.OpKind_KEEP && k != metapb.OpKind_SET_METADATA,
 		o.GetDueUs() < 0,
 		hasIfPlain(op) && !isPut(k),
+		hasIfUnchanged(op) && k != metapb.OpKind_DELETE && k != metapb.OpKind_PURGE,
 		o.GetMetadata() == nil && onlyMetadata,
 		o.GetMetadata() != nil && !onlyMetadata && !addsVersion,
 		isImport(k) != (o.GetImported() != nil),

@@ -112,7 +112,7 @@ func (m *machine) expectation(s *opState) (dsv.Code, error) {
 	expectsLast := o != nil && o.IfLastVersion != nil
 	overwrites := kind == metapb.OpKind_UPDATE || kind == metapb.OpKind_PUT
 	switch {
-	case !m.ifVersionHolds(s), expectsLast && o.GetIfLastVersion() != LastPublic(s.secret.row):
+	case !m.ifVersionHolds(s), expectsLast && o.GetIfLastVersion() != LastPublic(s.secret.row), !m.ifUnchangedHolds(s):
 		return dsv.CodeVersionMismatch, nil
 	case overwrites && s.op.IfVersion == nil && !expectsLast && s.limits().GetCasRequired():
 		return dsv.CodeCASRequired, nil

@@ -67,6 +67,8 @@ func (p *Prepare) Void(c Config) string {
 		return VoidOps
 	case c.Level < OptionsLevel && p.NeedsOptionsLevel(), c.Level < DueLevel && p.NeedsDueLevel():
 		return VoidMalformed
+	case c.Level < IfUnchangedLevel && p.NeedsIfUnchangedLevel():
+		return VoidMalformed
 	case p.flaggedVersions()*c.Q.N > maxFlaggedShards:
 		return VoidFlagged
 	}

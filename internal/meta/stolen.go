@@ -46,11 +46,12 @@ func (t thefts) of(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.Secre
 	if err != nil || v.GetDestroyed() {
 		return 0, err
 	}
-	return t.shardsOf(v), nil
+	return t.shardsAt(v.GetCommittedOffset()), nil
 }
 
-func (t thefts) shardsOf(v *metapb.VersionRow) int {
-	return lists.Count(t, func(place int64) bool { return v.GetCommittedOffset() < place })
+// shardsAt returns how many different shards thieves have of a version that was committed at an offset.
+func (t thefts) shardsAt(committed int64) int {
+	return lists.Count(t, func(place int64) bool { return committed < place })
 }
 
 // countOlder adds to e the versions of a secret before its last one that are not destroyed, and of which thieves
@@ -63,7 +64,7 @@ func (t thefts) countOlder(tx store.Txn, p dsv.Partition, path dsv.Path, s *meta
 	return store.Walk(tx, versionPrefix(p, path), page, func(it store.Row) (bool, error) {
 		v, err := unmarshal[metapb.VersionRow](it)
 		_, number, _ := versionOfKey(it.Key)
-		n := t.shardsOf(v)
+		n := t.shardsAt(v.GetCommittedOffset())
 		switch {
 		case err != nil || n < k-1 || number >= s.GetLastVersion(): // No later version has more stolen shards.
 			return false, err

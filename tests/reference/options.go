@@ -36,7 +36,9 @@ func usesLevel4(p *metapb.Prepare) bool {
 		slices.ContainsFunc(p.Checks, func(c *metapb.Check) bool { return extended(c.Key) })
 }
 
-func ofLevel6(op *metapb.Op) bool { return hasDue(op) || options(op).IfPlain != nil }
+func ofLevel6(op *metapb.Op) bool {
+	return hasDue(op) || options(op).IfPlain != nil || options(op).IfUnchangedSince != nil
+}
 
 func hasDue(op *metapb.Op) bool { return options(op).DueUs != nil }
 
@@ -49,6 +51,7 @@ func optionsFit(op *metapb.Op) bool {
 		(o.ExpiresUs == 0 || o.ExpiresUs > 0 && (adds || is(op, undelete, show, keep))) &&
 		(o.DueUs == nil || *o.DueUs >= 0 && (adds || is(op, keep, setMetadata))) &&
 		(o.IfPlain == nil || is(op, create, update, put)) &&
+		(o.IfUnchangedSince == nil || is(op, remove, purge)) &&
 		(adds || (o.Metadata != nil) == is(op, setMetadata, setLimits)) &&
 		(o.Imported != nil) == is(op, bring, bringDestroyed)
 	if ok && is(op, setLimits) {

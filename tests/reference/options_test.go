@@ -134,6 +134,9 @@ func (a *author) tryOption(op *metapb.Op, s *secret) {
 			func() { o.DueUs = new(int64(0)) },
 			func() { o.IfPlain = new(a.odds(2)) })()
 	}
+	if a.m.config.GetLevel() >= meta.GroupLevel && (is(op, remove, purge) && a.odds(3) || a.odds(30)) {
+		o.IfUnchangedSince = new(pick(a, s.changed, s.changed-1, a.m.head.Offset, a.m.head.Offset+1, -1))
+	}
 	if !optionsFit(op) && !a.odds(20) {
 		op.Options = before
 	}

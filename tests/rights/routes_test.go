@@ -70,6 +70,8 @@ func TestRandomRulesOnEveryRoute(t *testing.T) {
 			began[ns] = first.Position
 			all = append(all, secretsOf(ns)...)
 		}
+		tree, err := c.gateway.Coord.WatchTree(t.Context(), c.gateway.Session(), "", "")
+		c.Must(err)
 		c.put(all...)
 		answers := map[bool]int{}
 		for round := range rounds {
@@ -77,6 +79,7 @@ func TestRandomRulesOnEveryRoute(t *testing.T) {
 			token, _ := c.TokenWith(fmt.Sprint("r", round), rules)
 			honest, lax := newClient(t, c.gateway.Coord, token), newClient(t, unchecked{c.gateway.Coord}, token)
 			checkLists(honest, rules, all, began)
+			checkTreeWatch(honest, rules, all, tree.Cursor)
 			for _, route := range secretRoutes {
 				for i, via := range []client{lax, honest, honest} {
 					isLax := i == 0
@@ -103,6 +106,18 @@ func TestRandomRulesOnEveryRoute(t *testing.T) {
 			t.Errorf("the rules are lopsided: %v", answers)
 		}
 	})
+}
+
+// checkTreeWatch compares the changes of all namespaces since a cursor from before the first write.
+func checkTreeWatch(c client, rules naive, all []dsv.Path, cursor string) {
+	answer := read[dsv.TreeChanges](c, "GET /v1/ns/watch?cursor="+cursor, all[0])
+	got := lists.Map(answer.Changes, func(n dsv.Name) string { return n.Namespace + ":" + n.Key })
+	want := lists.Pick(all, func(p dsv.Path) (string, bool) { return p.String(), rules.allows(p, "watch") })
+	slices.Sort(got)
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
+		c.t.Errorf("the watch of all namespaces: %v, want %v", got, want)
+	}
 }
 
 // checkLists compares all that names several secrets. Pages have one entry, so that each gets a cursor.

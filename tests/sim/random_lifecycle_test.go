@@ -22,6 +22,7 @@ type lifecycle struct {
 	labels   dsv.Labels
 	keep     int // the limit of the namespace above
 	trimmed  int
+	written  dsv.Position // of the last write
 }
 
 type lifecycleVersion struct {
@@ -68,8 +69,33 @@ func (l *lifecycle) write(op dsv.Op, m coordinator.Meta) (w dsv.Written) {
 		w, err = c.Write(l.ctx, s, lifecyclePath.NS, op, m)
 		return err
 	})
+	l.written = w.Position
 	l.done.add("(lifecycle: " + string(op.Kind) + ")")
 	return w
+}
+
+// purge requires that the secret has not changed since the last write. Only a new log may refuse that.
+func (l *lifecycle) purge(m coordinator.Meta) {
+	op := dsv.Op{Kind: dsv.OpPurge, Key: lifecyclePath.Key, IfUnchangedSince: l.written.String()}
+	refused := false
+	l.insist(func(c *coordinator.Coordinator, s *coordinator.Session) error {
+		_, err := c.Write(l.ctx, s, lifecyclePath.NS, op, m)
+		refused = dsv.CodeOf(err) == dsv.CodeVersionMismatch
+		if refused {
+			return nil
+		}
+		return err
+	})
+	if !refused {
+		l.done.add("(lifecycle: purge)")
+		return
+	}
+	since := l.written
+	m.IdempotencyKey += "-again"
+	w := l.write(dsv.Op{Kind: dsv.OpPurge}, m)
+	if l.ctx.Err() == nil && w.Position.Offset/dsv.LogPlaces == since.Offset/dsv.LogPlaces {
+		l.t.Errorf("lifecycle: a purge was refused, although nothing has changed since %v", since)
+	}
 }
 
 func (l *lifecycle) step(m coordinator.Meta) {
@@ -81,7 +107,7 @@ func (l *lifecycle) step(m coordinator.Meta) {
 		l.write(dsv.Op{Kind: dsv.OpImport, Value: value, Import: past}, m)
 		l.versions = []lifecycleVersion{{}, {value: text}}
 	case choice == 0:
-		l.write(dsv.Op{Kind: dsv.OpPurge}, m)
+		l.purge(m)
 		l.versions, l.labels, l.trimmed = nil, dsv.Labels{}, 0
 	case choice == 1:
 		l.labels, _ = dsv.LabelsOf(map[string]string{"step": m.IdempotencyKey})

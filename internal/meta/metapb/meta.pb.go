@@ -1283,19 +1283,20 @@ func (x *Op) GetOptions() *OpOptions {
 }
 
 type OpOptions struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	IfLastVersion *uint64                `protobuf:"varint,1,opt,name=if_last_version,json=ifLastVersion,proto3,oneof" json:"if_last_version,omitempty"` // the last version, live or not, must be this
-	IgnoreMissing bool                   `protobuf:"varint,2,opt,name=ignore_missing,json=ignoreMissing,proto3" json:"ignore_missing,omitempty"`
-	Json          bool                   `protobuf:"varint,3,opt,name=json,proto3" json:"json,omitempty"`
-	ExpiresUs     int64                  `protobuf:"varint,4,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`
-	TtlS          uint32                 `protobuf:"varint,5,opt,name=ttl_s,json=ttlS,proto3" json:"ttl_s,omitempty"`
-	Metadata      *MetadataChange        `protobuf:"bytes,6,opt,name=metadata,proto3" json:"metadata,omitempty"`
-	Imported      *Imported              `protobuf:"bytes,7,opt,name=imported,proto3" json:"imported,omitempty"`
-	DueUs         *int64                 `protobuf:"varint,8,opt,name=due_us,json=dueUs,proto3,oneof" json:"due_us,omitempty"`       // from level 6 on; with SET_METADATA, 0 removes the due date
-	IfPlain       *bool                  `protobuf:"varint,9,opt,name=if_plain,json=ifPlain,proto3,oneof" json:"if_plain,omitempty"` // from level 6 on: whether there must be a last version, live or not, that lacks the mark json
-	Mount         *Mount                 `protobuf:"bytes,10,opt,name=mount,proto3" json:"mount,omitempty"`                          // of SET_MOUNT
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	IfLastVersion    *uint64                `protobuf:"varint,1,opt,name=if_last_version,json=ifLastVersion,proto3,oneof" json:"if_last_version,omitempty"` // the last version, live or not, must be this
+	IgnoreMissing    bool                   `protobuf:"varint,2,opt,name=ignore_missing,json=ignoreMissing,proto3" json:"ignore_missing,omitempty"`
+	Json             bool                   `protobuf:"varint,3,opt,name=json,proto3" json:"json,omitempty"`
+	ExpiresUs        int64                  `protobuf:"varint,4,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`
+	TtlS             uint32                 `protobuf:"varint,5,opt,name=ttl_s,json=ttlS,proto3" json:"ttl_s,omitempty"`
+	Metadata         *MetadataChange        `protobuf:"bytes,6,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	Imported         *Imported              `protobuf:"bytes,7,opt,name=imported,proto3" json:"imported,omitempty"`
+	DueUs            *int64                 `protobuf:"varint,8,opt,name=due_us,json=dueUs,proto3,oneof" json:"due_us,omitempty"`                                     // from level 6 on; with SET_METADATA, 0 removes the due date
+	IfPlain          *bool                  `protobuf:"varint,9,opt,name=if_plain,json=ifPlain,proto3,oneof" json:"if_plain,omitempty"`                               // from level 6 on: whether there must be a last version, live or not, that lacks the mark json
+	IfUnchangedSince *int64                 `protobuf:"varint,12,opt,name=if_unchanged_since,json=ifUnchangedSince,proto3,oneof" json:"if_unchanged_since,omitempty"` // from level 6 on, DELETE and PURGE: a place in this log after which the secret has not changed
+	Mount            *Mount                 `protobuf:"bytes,10,opt,name=mount,proto3" json:"mount,omitempty"`                                                        // of SET_MOUNT
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *OpOptions) Reset() {
@@ -1389,6 +1390,13 @@ func (x *OpOptions) GetIfPlain() bool {
 		return *x.IfPlain
 	}
 	return false
+}
+
+func (x *OpOptions) GetIfUnchangedSince() int64 {
+	if x != nil && x.IfUnchangedSince != nil {
+		return *x.IfUnchangedSince
+	}
+	return 0
 }
 
 func (x *OpOptions) GetMount() *Mount {
@@ -4074,7 +4082,7 @@ const file_meta_proto_rawDesc = "" +
 	" \x01(\x04H\x01R\fknownVersion\x88\x01\x01\x120\n" +
 	"\aoptions\x18\v \x01(\v2\x16.dsv.meta.v1.OpOptionsR\aoptionsB\r\n" +
 	"\v_if_versionB\x10\n" +
-	"\x0e_known_version\"\xa5\x03\n" +
+	"\x0e_known_version\"\xef\x03\n" +
 	"\tOpOptions\x12+\n" +
 	"\x0fif_last_version\x18\x01 \x01(\x04H\x00R\rifLastVersion\x88\x01\x01\x12%\n" +
 	"\x0eignore_missing\x18\x02 \x01(\bR\rignoreMissing\x12\x12\n" +
@@ -4085,12 +4093,14 @@ const file_meta_proto_rawDesc = "" +
 	"\bmetadata\x18\x06 \x01(\v2\x1b.dsv.meta.v1.MetadataChangeR\bmetadata\x121\n" +
 	"\bimported\x18\a \x01(\v2\x15.dsv.meta.v1.ImportedR\bimported\x12\x1a\n" +
 	"\x06due_us\x18\b \x01(\x03H\x01R\x05dueUs\x88\x01\x01\x12\x1e\n" +
-	"\bif_plain\x18\t \x01(\bH\x02R\aifPlain\x88\x01\x01\x12(\n" +
+	"\bif_plain\x18\t \x01(\bH\x02R\aifPlain\x88\x01\x01\x121\n" +
+	"\x12if_unchanged_since\x18\f \x01(\x03H\x03R\x10ifUnchangedSince\x88\x01\x01\x12(\n" +
 	"\x05mount\x18\n" +
 	" \x01(\v2\x12.dsv.meta.v1.MountR\x05mountB\x12\n" +
 	"\x10_if_last_versionB\t\n" +
 	"\a_due_usB\v\n" +
-	"\t_if_plain\"\x9c\x02\n" +
+	"\t_if_plainB\x15\n" +
+	"\x13_if_unchanged_since\"\x9c\x02\n" +
 	"\x05Mount\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x18\n" +

@@ -31,6 +31,7 @@ type Coordinator interface {
 		from *dsv.Position) (dsv.Changes, error)
 	Watch(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, prefix string,
 		from *dsv.Position, asOf time.Time) (dsv.Changes, error)
+	WatchTree(ctx context.Context, s *coordinator.Session, below, cursor string) (dsv.TreeChanges, error)
 	Shards(ctx context.Context, s *coordinator.Session, p dsv.Path) (dsv.Shards, error)
 	Operation(ctx context.Context, s *coordinator.Session, id dsv.TxID) (dsv.Outcome, error)
 	Status(ctx context.Context, s *coordinator.Session) (dsv.Status, error)

@@ -94,7 +94,7 @@ func TestRoutesTimesRoles(t *testing.T) {
 	apitest.MustStatus(t, apitest.Call(t, n, "POST", "/v1/ns/team-a/secrets/THERE", owner, `{"text":"x"}`), 201)
 
 	right := map[api.Guard]string{
-		api.Authenticated: v.Token(auth.List, "elsewhere"), api.Observe: v.Token(auth.Observe, "elsewhere"),
+		api.Authenticated: v.Token(auth.List|auth.Watch, "elsewhere"), api.Observe: v.Token(auth.Observe, "elsewhere"),
 		api.Namespace: owner, api.Secret: owner,
 	}
 	for _, rt := range n.Routes() {

@@ -39,6 +39,7 @@ func (c *Coordinator) History(ctx context.Context, s *Session, path dsv.Path, o 
 	now := time.Now().UnixMicro()
 	for i, v := range versions {
 		out.Versions[i] = describe(v.At(now))
+		out.Versions[i].Stolen = c.isExposed(v.Stolen)
 		noteAuthors(out.Authors, out.Versions[i])
 	}
 	return out, c.nameAuthors(c.rep.PartitionOf(path.NS), out.Authors)

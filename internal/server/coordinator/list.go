@@ -62,12 +62,15 @@ func (c *Coordinator) name(n meta.Listed) dsv.Name {
 		Key:     n.Key.String(),
 		Version: n.Version,
 		Deleted: !n.Live,
-		Stolen:  n.Stolen >= c.rep.Quorum().K-1,
+		Stolen:  c.isExposed(n.Stolen),
 		Expires: dsv.TimeOf(n.Expires),
 		Due:     dsv.TimeOf(n.Due),
 		Labels:  n.Labels,
 	}
 }
+
+// isExposed reports whether a version needs a successor if thieves have so many of its shards.
+func (c *Coordinator) isExposed(stolen int) bool { return stolen >= c.rep.Quorum().K-1 }
 
 // Namespaces returns one page of the namespaces in which the caller may list a secret. o.Limit must be set.
 // Namespaces lie in all partitions, so unless o asks for a local answer, it waits for the end of each.

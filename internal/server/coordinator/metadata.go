@@ -51,6 +51,7 @@ func (c *Coordinator) readMetadata(
 		return dsv.Metadata{}, err
 	}
 	out.Position = r.position
+	out.Level = c.rep.ConfigOf(p).Level
 	return out, nil
 }
 

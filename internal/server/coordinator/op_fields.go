@@ -48,6 +48,15 @@ var opFields = []opField{
 		toLog:  func(o *metapb.OpOptions, op callerOp) { o.IfLastVersion = op.IfLastVersion },
 	},
 	{
+		name:  "if_unchanged_since",
+		given: func(op dsv.Op) bool { return op.IfUnchangedSince != "" },
+		kinds: []dsv.OpKind{dsv.OpDelete, dsv.OpPurge},
+		toLog: func(o *metapb.OpOptions, op callerOp) {
+			since, _ := dsv.ParsePosition(op.IfUnchangedSince) // checkPositions refuses a malformed one.
+			o.IfUnchangedSince = &since.Offset
+		},
+	},
+	{
 		name:  "ignore_missing",
 		given: func(op dsv.Op) bool { return op.IgnoreMissing },
 		kinds: []dsv.OpKind{dsv.OpDestroy, dsv.OpDeleteVersions, dsv.OpUndeleteVersions},

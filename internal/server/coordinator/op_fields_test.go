@@ -18,6 +18,8 @@ func opWith(t *testing.T, i int) (op dsv.Op) {
 		field.Set(reflect.ValueOf(dsv.Time{Time: time.Unix(1, 0)}))
 	case field.Kind() == reflect.Bool:
 		field.SetBool(true)
+	case field.Kind() == reflect.String:
+		field.SetString("0:1")
 	case field.CanInt():
 		field.SetInt(1)
 	case field.CanUint():

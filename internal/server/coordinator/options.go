@@ -131,6 +131,20 @@ func (s *Session) checkTotals(ns dsv.Namespace, ops ...dsv.Op) error {
 	return nil
 }
 
+// checkPositions refuses a condition whose position is not one of the namespace's partition.
+func (c *Coordinator) checkPositions(ns dsv.Namespace, ops ...dsv.Op) error {
+	for _, op := range ops {
+		if op.IfUnchangedSince == "" {
+			continue
+		}
+		since, err := dsv.ParsePosition(op.IfUnchangedSince)
+		if err != nil || since.Partition != c.rep.PartitionOf(ns) {
+			return dsv.Invalid("if_unchanged_since", "must be the DSV-Position of a read in this namespace")
+		}
+	}
+	return nil
+}
+
 // checkExpiries refuses to replace a version by one that has expired already.
 func checkExpiries(req *txn.Request) error {
 	for _, op := range req.Ops {

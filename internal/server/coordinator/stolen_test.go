@@ -72,6 +72,9 @@ func TestStolenMachines(t *testing.T) {
 		c.Must(err)
 		older = []string{"thieves have 1 shards of 1 older versions in app"}
 		look("one has a new value, and one is destroyed", "", "2", "C", "D")
+		if h, err := n.Coord.History(ctx, n.Session(), path("A"), dsv.ReadOptions{}); err != nil || !h.Versions[0].Stolen || h.Versions[1].Stolen {
+			t.Errorf("only the first version is exposed: %+v, %v", h, err)
+		}
 		stolen(4, 5)
 		look("its successor was stolen", "", "3", "A", "C", "D")
 		stolen(2, 6)

@@ -85,17 +85,8 @@ func (c *Coordinator) Watch(
 	out.AsOf = dsv.TimeOf(now)
 	var changed []meta.Listed
 	out.Position, err = c.snapshot(ctx, s, auth.Watch, ns, true, func(tx store.Txn) (m match, err error) {
-		q := meta.ListQuery{
-			NS:           ns,
-			Prefix:       prefix,
-			Hides:        s.hides(auth.Watch, ns),
-			Since:        from.Offset,
-			ExpiredAfter: told,
-			Now:          now,
-			Limit:        maxChanged,
-			Deleted:      true,
-			Purged:       true,
-		}
+		q := changesQuery(s, ns, from.Offset, told, now)
+		q.Prefix = prefix
 		var more bool
 		changed, more, err = meta.List(tx, p, q)
 		if more {
@@ -111,7 +102,23 @@ func (c *Coordinator) Watch(
 	}
 	hides := s.hides(auth.Watch, ns)
 	changed = slices.DeleteFunc(changed, func(l meta.Listed) bool { return hides(l.Key) })
-	slices.SortStableFunc(changed, func(a, b meta.Listed) int { return cmp.Compare(a.Changed, b.Changed) })
+	slices.SortStableFunc(changed, byNewestChange)
 	out.Changes = append(out.Changes, lists.Map(changed, c.name)...)
 	return out, nil
 }
+
+// changesQuery selects the secrets that have changed after the offset since, or have expired after told and by now.
+func changesQuery(s *Session, ns dsv.Namespace, since, told, now int64) meta.ListQuery {
+	return meta.ListQuery{
+		NS:           ns,
+		Hides:        s.hides(auth.Watch, ns),
+		Since:        since,
+		ExpiredAfter: told,
+		Now:          now,
+		Limit:        maxChanged,
+		Deleted:      true,
+		Purged:       true,
+	}
+}
+
+func byNewestChange(a, b meta.Listed) int { return cmp.Compare(a.Changed, b.Changed) }

@@ -50,6 +50,9 @@ func (c *Coordinator) Write(ctx context.Context, s *Session, ns dsv.Namespace, o
 	if err := s.CheckWrite(ns, op, m); err != nil {
 		return dsv.Written{}, err
 	}
+	if err := c.checkPositions(ns, op); err != nil {
+		return dsv.Written{}, err
+	}
 	out, _, err := c.run(ctx, s, c.request(s, ns, []dsv.Op{op}, m), comparisonOf(op, m))
 	if err != nil || len(out) == 0 {
 		return dsv.Written{}, withOp(err, string(op.Kind), dsv.Path{NS: ns, Key: op.Key}.String())
@@ -84,6 +87,9 @@ func (c *Coordinator) Batch(
 	ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta,
 ) (out dsv.BatchResult, err error) {
 	if err := s.CheckBatch(ns, ops, m); err != nil {
+		return dsv.BatchResult{}, err
+	}
+	if err := c.checkPositions(ns, ops...); err != nil {
 		return dsv.BatchResult{}, err
 	}
 	if ops[0].Kind == dsv.OpGet {

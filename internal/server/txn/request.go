@@ -68,6 +68,9 @@ func Rejection(s meta.TxStatus, req *Request) error {
 		e.Kind, e.Detail = dsv.KindGone, "the version was destroyed"
 	case dsv.CodeVersionMismatch:
 		e.Kind, e.Detail = dsv.KindPrecondition, "the secret has another version than the request expects"
+		if s.FailedOp > 0 && s.FailedOp <= len(req.Ops) && req.Ops[s.FailedOp-1].Options.GetIfUnchangedSince() != 0 {
+			e.Detail = "the secret may have changed since it was read: read it again"
+		}
 	case dsv.CodeExpired:
 		e.Kind, e.Detail = dsv.KindNotFound, "the secret has expired: put a new value, or undelete it"
 	case dsv.CodeCASRequired:

@@ -2,6 +2,7 @@ package v1
 
 import (
 	"maps"
+	"strconv"
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -22,6 +23,9 @@ func (c call) metadata() error {
 		return err
 	}
 	m, err := c.Coord.Metadata(c.Context(), c.Session, c.Path, o)
+	if err == nil {
+		c.W.Header().Set("DSV-Level", strconv.FormatUint(uint64(m.Level), 10))
+	}
 	return c.replyAt(m, err, m.Position, 0, isLocal(o))
 }
 
@@ -81,6 +85,13 @@ func (r *opReader) option(d *decoder, name string) error {
 	case "import":
 		r.Import = new(dsv.ImportedVersion)
 		return d.object(name, into(importFields(r.Import)))
+	case "if_unchanged_since":
+		since, err := d.text(name)
+		if err == nil && since == "" { // It must not be taken for no condition.
+			return dsv.Invalid(name, "is empty")
+		}
+		r.IfUnchangedSince = since
+		return err
 	}
 	return into(map[string]any{
 		"if_last_version": &r.IfLastVersion,

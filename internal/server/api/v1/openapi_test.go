@@ -265,6 +265,7 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{"POST", "/v1/tokens", "", `{"name":"ci"}`, 405, nil},
 		{"DELETE", "/v1/tokens/{id}", "", "", 405, nil},
 		{"GET", "/v1/ns", "?below=team-a", "", 200, nil},
+		{"GET", "/v1/ns/watch", "?below=team-a", "", 200, nil},
 		{"GET", "/v1/ns/{ns}/watch", "?from=3:0", "", 200, []string{"Accept: application/json"}},
 		{"POST", "/v1/ns/{ns}/env", "", `{"text":"A=enc(A)\nK=secret(K)","values":{"A":{"text":"a"}}}`, 200, nil},
 		{"POST", "/v1/ns/{ns}/env", "?answer=values", "K=secret(K)", 200, []string{"Content-Type: application/octet-stream"}},

@@ -30,6 +30,7 @@ func TestRightsOfEachRoute(t *testing.T) {
 		{"GET /v1/operations/" + operation, "", 0, true, 200},
 		{"GET /v1/ns", "", auth.List, true, 200},
 		{"GET /v1/ns?below=NS", "", auth.List, false, 200},
+		{"GET /v1/ns/watch?below=NS", "", auth.Watch, false, 200},
 		{"GET /v1/ns/NS/watch", "", auth.Watch, false, 200},
 		{"GET " + secrets, "", auth.List, false, 200},
 		{"POST " + secrets + "/NEW", value, auth.Create, false, 201},

@@ -83,6 +83,10 @@ func (Protocol) Routes() []api.Route {
 			Handle: handler(call.namespaces, "below", "after", "limit", "deleted", "consistency"),
 		},
 		{
+			Method: get, Pattern: "/v1/ns/watch", Guard: api.Authenticated, LongPoll: true,
+			Handle: handler(call.watchTree, "below", "cursor"),
+		},
+		{
 			Method: post, Pattern: space + "/env", Guard: api.Authenticated, Write: true,
 			Handle: handler(call.env, "update", "dry_run", "answer", "dialect", "at", "consistency"),
 		},

@@ -49,6 +49,16 @@ func (c call) watch() error {
 	}
 }
 
+// watchTree is GET /v1/ns/watch.
+func (c call) watchTree() error {
+	o, err := listOptions(c, "below", dsv.ParseNamespace)
+	if err != nil {
+		return err
+	}
+	got, err := c.Coord.WatchTree(c.Context(), c.Session, o.Prefix, c.query.Get("cursor"))
+	return c.reply(got, cmp.Or(err, c.R.Context().Err(), c.CheckSeal(), c.Authenticate()))
+}
+
 // watchFrom returns the position after which changes are wanted, or nil for "from now on".
 func (c call) watchFrom() (*dsv.Position, error) {
 	text := cmp.Or(c.R.Header.Get("Last-Event-Id"), c.query.Get("from"))

@@ -1,0 +1,29 @@
+package meta
+
+import (
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// NeedsIfUnchangedLevel reports whether the PREPARE is void below IfUnchangedLevel.
+func (p *Prepare) NeedsIfUnchangedLevel() bool {
+	return slices.ContainsFunc(p.Msg.GetOps(), hasIfUnchanged)
+}
+
+func hasIfUnchanged(op *metapb.Op) bool {
+	return op.GetOptions() != nil && op.GetOptions().IfUnchangedSince != nil
+}
+
+// ifUnchangedHolds checks if_unchanged_since. Every change of a secret sets the offset in its row, which outlives a purge.
+// A place in an earlier log never counts, because this log may have begun with another state than the caller has seen.
+func (m *machine) ifUnchangedHolds(s *opState) bool {
+	if !hasIfUnchanged(s.op) {
+		return true
+	}
+	since := s.op.GetOptions().GetIfUnchangedSince()
+	first := m.in.Offset / dsv.LogPlaces * dsv.LogPlaces
+	earlierInThisLog := first <= since && since < m.in.Offset
+	return earlierInThisLog && s.secret.row.GetChangedOffset() <= since
+}

@@ -1,0 +1,247 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// treeCursor says what the watcher of a tree has been told.
+type treeCursor struct {
+	asOf    int64   // expiries up to this instant, in µs
+	first   int64   // the first offset of the log
+	offsets []int64 // changes up to these, by partition
+}
+
+// cursorBase keeps the numbers in a cursor short.
+const cursorBase = 36
+
+func (t treeCursor) String() string {
+	parts := []string{strconv.FormatInt(t.asOf, cursorBase), strconv.FormatInt(t.first, cursorBase)}
+	for _, offset := range t.offsets {
+		parts = append(parts, strconv.FormatInt(offset-t.first, cursorBase))
+	}
+	return strings.Join(parts, ".")
+}
+
+var errCursor = dsv.Invalid("cursor", "is not one that a watch of this cluster has returned")
+
+func parseTreeCursor(text string, partitions int) (treeCursor, error) {
+	var numbers []int64
+	for part := range strings.SplitSeq(text, ".") {
+		n, err := strconv.ParseInt(part, cursorBase, 62) // The sum of two cannot overflow.
+		if err != nil {
+			return treeCursor{}, errCursor
+		}
+		numbers = append(numbers, n)
+	}
+	if len(numbers) != 2+partitions {
+		return treeCursor{}, errCursor
+	}
+	t := treeCursor{asOf: numbers[0], first: numbers[1]}
+	for _, n := range numbers[2:] {
+		t.offsets = append(t.offsets, t.first+n)
+	}
+	return t, nil
+}
+
+// WatchTree is Watch for a namespace and all below it, or with "" for all namespaces. These lie in all partitions, so
+// a cursor takes the place of a position. Without one, it returns the present one at once.
+func (c *Coordinator) WatchTree(ctx context.Context, s *Session, below, cursor string) (dsv.TreeChanges, error) {
+	tree, err := auth.ParsePrefix(below)
+	if err != nil {
+		return dsv.TreeChanges{}, err
+	}
+	w := &treeWatch{c: c, s: s, access: Access{Scope: ScopeTree, Verbs: auth.Watch, Tree: tree}}
+	if err := cmp.Or(s.Authorize(w.access), c.rep.CheckIsolation()); err != nil {
+		return dsv.TreeChanges{}, err
+	}
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+	if cursor == "" {
+		err = w.begin(ctx)
+	} else if err = w.resume(ctx, cursor); err == nil {
+		err = w.wait(ctx)
+	}
+	if err != nil {
+		return dsv.TreeChanges{}, err
+	}
+	return w.answer(ctx)
+}
+
+// treeWatch is one request of WatchTree.
+type treeWatch struct {
+	c      *Coordinator
+	s      *Session
+	access Access
+
+	cursor     treeCursor
+	nextExpiry []int64 // in the tree, by partition; 0 before the first scan
+	changes    []treeChange
+}
+
+type treeChange struct {
+	ns dsv.Namespace
+	meta.Listed
+}
+
+// begin sets the cursor to the end of the log.
+func (w *treeWatch) begin(ctx context.Context) error {
+	rep := w.c.rep
+	w.cursor = treeCursor{asOf: time.Now().UnixMicro(), first: rep.Log().First()}
+	ends := rep.Log().Ends(ctx)
+	for p := range dsv.Partition(rep.Partitions()) {
+		if err := rep.Health().CanRead(p); err != nil {
+			return err
+		}
+		if err := w.c.waitEnd(ctx, p, ends); err != nil {
+			return err
+		}
+		w.cursor.offsets = append(w.cursor.offsets, rep.Applied(p))
+	}
+	return nil
+}
+
+// resume waits until this node has reached a cursor, which another node may have returned.
+func (w *treeWatch) resume(ctx context.Context, cursor string) (err error) {
+	if w.cursor, err = parseTreeCursor(cursor, w.c.rep.Partitions()); err != nil {
+		return err
+	}
+	if w.cursor.first < w.c.rep.Log().First() {
+		return errPositionGone
+	}
+	for p, offset := range w.cursor.offsets {
+		from := dsv.Position{Partition: dsv.Partition(p), Offset: offset}
+		if _, err := w.c.waitFresh(ctx, from.Partition, dsv.Local, &from); err != nil {
+			return err
+		}
+	}
+	w.nextExpiry = make([]int64, len(w.cursor.offsets))
+	return nil
+}
+
+// wait advances the cursor until there are changes, for half the time of a request at most.
+func (w *treeWatch) wait(ctx context.Context) error {
+	for end := time.Now().Add(w.c.cfg.Timeout / 2); ctx.Err() == nil && time.Now().Before(end); {
+		time.Sleep(watchEvery)
+		if err := w.advance(ctx); err != nil || len(w.changes) > 0 {
+			return err
+		}
+	}
+	for p := range dsv.Partition(w.c.rep.Partitions()) {
+		if w.c.rep.Lag(p) > 0 || w.c.rep.Ended(p) { // Another node may know of more changes.
+			return replica.ErrLogSilent
+		}
+	}
+	return w.c.rep.CheckIsolation()
+}
+
+// advance scans each partition that has new records, or an expiry that has come.
+func (w *treeWatch) advance(ctx context.Context) (err error) {
+	if w.s, err = w.c.reauthorize(ctx, w.s, w.access); err != nil {
+		return err
+	}
+	now := max(time.Now().UnixMicro(), w.cursor.asOf)
+	for p := range dsv.Partition(w.c.rep.Partitions()) {
+		if err := w.c.rep.Health().CanRead(p); err != nil {
+			return err
+		}
+		applied := w.c.rep.Applied(p)
+		if applied <= w.cursor.offsets[p] && now < w.nextExpiry[p] {
+			continue
+		}
+		scan := func(tx store.Txn) error { return w.scan(tx, p, applied, now) }
+		if err := w.c.view(ctx, w.s.Caller.Account+" watches", 0, scan); err != nil {
+			return err
+		}
+	}
+	w.cursor.asOf = now
+	return nil
+}
+
+// scan collects the changes of a partition up to the offset applied. The snapshot may have later ones, which Touched
+// need not know yet, so those are left to the next scan.
+func (w *treeWatch) scan(tx store.Txn, p dsv.Partition, applied, now int64) error {
+	since := w.cursor.offsets[p]
+	spaces, err := w.namespaces(tx, p)
+	if err != nil {
+		return err
+	}
+	w.nextExpiry[p] = math.MaxInt64
+	for _, ns := range spaces {
+		expiry, err := meta.NextExpiry(tx, p, ns, w.cursor.asOf)
+		if err != nil {
+			return err
+		}
+		if expiry != 0 {
+			w.nextExpiry[p] = min(w.nextExpiry[p], expiry)
+		}
+		if w.c.rep.Touched(ns) <= since && !meta.Expired(expiry, now) {
+			continue
+		}
+		changed, more, err := meta.List(tx, p, changesQuery(w.s, ns, since, w.cursor.asOf, now))
+		if err != nil {
+			return err
+		}
+		if more || len(w.changes)+len(changed) > maxChanged {
+			return errPositionGone
+		}
+		slices.SortStableFunc(changed, byNewestChange)
+		for _, l := range changed {
+			if l.Changed <= applied {
+				w.changes = append(w.changes, treeChange{ns, l})
+			}
+		}
+	}
+	w.cursor.offsets[p] = max(since, applied)
+	return nil
+}
+
+// namespaces returns those of the tree that lie in a partition, and in which the caller may watch a key.
+func (w *treeWatch) namespaces(tx store.Txn, p dsv.Partition) (found []dsv.Namespace, _ error) {
+	seen := map[dsv.Namespace]bool{} // One root may lie below another.
+	for _, root := range w.s.Reach(auth.Watch, w.access.Tree) {
+		ns, err := meta.NextNamespace(tx, p, root.String(), "")
+		for err == nil && !ns.IsZero() {
+			if !seen[ns] && root.Covers(ns) && w.s.Can(AnyOnNamespace(auth.Watch, ns)) {
+				seen[ns] = true
+				found = append(found, ns)
+			}
+			ns, err = meta.NextNamespace(tx, p, root.String(), ns.String())
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return found, nil
+}
+
+// answer returns the changes that the caller may still see, since a scan may have waited.
+func (w *treeWatch) answer(ctx context.Context) (dsv.TreeChanges, error) {
+	if err := w.s.Reserve(len(w.changes) * 8 * dsv.MaxKey); err != nil {
+		return dsv.TreeChanges{}, err
+	}
+	s, err := w.c.reauthorize(ctx, w.s, w.access)
+	if err != nil {
+		return dsv.TreeChanges{}, err
+	}
+	out := dsv.TreeChanges{Changes: []dsv.Name{}, Cursor: w.cursor.String()}
+	for _, change := range w.changes {
+		if s.Can(OnSecret(auth.Watch, dsv.Path{NS: change.ns, Key: change.Key})) {
+			name := w.c.name(change.Listed)
+			name.Namespace = change.ns.String()
+			out.Changes = append(out.Changes, name)
+		}
+	}
+	return out, nil
+}

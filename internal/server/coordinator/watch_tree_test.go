@@ -1,0 +1,63 @@
+package coordinator_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/tests/kit/core"
+)
+
+// The watcher of a tree is told of each change once, whichever node it asks next.
+func TestWatchTree(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		cursor := ""
+		next := func(n *core.Node, want ...string) {
+			t.Helper()
+			answer, err := n.Coord.WatchTree(ctx, n.Session(), "app", cursor)
+			cursor = answer.Cursor
+			var got []string
+			for _, name := range answer.Changes {
+				got = append(got, fmt.Sprintf("%s:%s %d %t", name.Namespace, name.Key, name.Version, name.Deleted))
+			}
+			if slices.Sort(got); err != nil || !slices.Equal(got, want) {
+				t.Fatalf("%q, %v; want %q", got, err, want)
+			}
+		}
+		n := c.Nodes[0]
+		write := func(ns string, op dsv.Op) {
+			p := core.Path(ns, "K")
+			op.Key = p.Key
+			_, err := n.Coord.Write(ctx, n.Session(), p.NS, op, coordinator.Meta{})
+			c.Must(err)
+		}
+		put := dsv.Op{Kind: dsv.OpPut, Value: dsv.SecretOf([]byte("v"))}
+		write("app", put)
+		next(n)
+		write("apple", put)
+		next(n)
+		write("app/brief", put)
+		write("app/brief", dsv.Op{Kind: dsv.OpPurge})
+		put.TTLSeconds = 60
+		write("app/a/b", put)
+		c.Nodes[1].Stop()
+		c.Nodes[1].Start()
+		c.Nodes[1].Ready()
+		next(c.Nodes[1], "app/a/b:K 1 false", "app/brief:K 0 true")
+		c.CutLog(2)
+		time.Sleep(time.Minute)
+		next(n, "app/a/b:K 1 true")
+		next(n)
+
+		_, err := c.Nodes[2].Coord.WatchTree(ctx, c.Nodes[2].Session(), "app", cursor)
+		kind(t, "a node that cannot read the log", err, dsv.KindUnavailable)
+		c.HealLog(2)
+		for _, bad := range []string{"1", "?", cursor + ".0", cursor + "zzzzzzzzzzzzzzz"} {
+			_, err = n.Coord.WatchTree(ctx, n.Session(), "app", bad)
+			kind(t, bad, err, dsv.KindInvalid)
+		}
+	})
+}
