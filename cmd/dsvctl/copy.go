@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -23,33 +24,22 @@ import (
 func (o *readOptions) readAll(
 	ctx context.Context, a *app, c *client.Client, ns string, below bool,
 ) (_ transfer.Secrets, attrs map[string]transfer.Attributes, _ error) {
-	ns = strings.Trim(ns, "/")
-	list, err := a.names(ctx, c, ns, below, dsv.ListOptions{Deleted: true, Consistency: o.how})
-	if err == nil && !below { // With below, names has warned.
-		err = a.warnOfUnlisted(ctx, c, ns, false)
-	}
+	layers := append(lists.Map(o.fallbacks, dsv.Namespace.String), strings.Trim(ns, "/"))
+	names, err := o.namesIn(ctx, a, c, layers, below)
 	if err != nil {
 		return nil, nil, err
-	}
-	if o.at.IsZero() {
-		list = a.onlyLive(list)
-	}
-	names := lists.Map(list, func(n dsv.Name) string { return strings.TrimLeft(strings.TrimPrefix(n.Namespace, ns)+":"+n.Key, "/:") })
-	if next, _ := firstBelow(ctx, c, ns, below); next != "" {
-		a.note("note: the namespaces below %s, like %s, are left out without --recursive", ns, next)
 	}
 	var mu sync.Mutex
 	attrs = map[string]transfer.Attributes{}
 	all, err := transfer.Gather(ctx, a.note, names, func(ctx context.Context, name string) (dsv.Secret, error) {
-		p, err := transfer.Under(ns, name)
-		if err != nil {
-			return dsv.Secret{}, err
-		}
-		found, err := o.get(ctx, a, c, p, 0)
+		p, found, err := o.getFrom(ctx, a, c, layers, name)
 		mu.Lock()
 		defer mu.Unlock()
 		if dsv.CodeOf(err) == dsv.CodeDeleted {
 			a.note("WARNING: %s is left out: its version of that time was deleted", p)
+		}
+		if dsv.CodeOf(err) == dsv.CodeExpired && len(layers) > 1 { // It fails dsvctl run too.
+			return dsv.Secret{}, err
 		}
 		if dsv.KindOf(err) == dsv.KindNotFound { // not at that time, or not any more
 			err = nil
@@ -58,9 +48,48 @@ func (o *readOptions) readAll(
 		return found.Value, err
 	})
 	if err == nil && len(all) == 0 {
-		err = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no secret in "+cmp.Or(ns, "/")+": check the namespace, and the time if you gave one")
+		err = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no secret in "+cmp.Or(strings.Join(layers, ","), "/")+": check the namespace, and the time if you gave one")
 	}
 	return all, attrs, err
+}
+
+// namesIn returns the names that any of the layers has, as KEY or sub/namespace:KEY.
+func (o *readOptions) namesIn(ctx context.Context, a *app, c *client.Client, layers []string, below bool) (names []string, _ error) {
+	for _, ns := range layers {
+		list, err := a.names(ctx, c, ns, below, dsv.ListOptions{Deleted: true, Consistency: o.how})
+		if err == nil && !below { // With below, names has warned.
+			err = a.warnOfUnlisted(ctx, c, ns, false)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if o.at.IsZero() {
+			list = a.onlyLive(list)
+		}
+		if len(list) == 0 && len(layers) > 1 {
+			a.note("WARNING: there is no secret in %s: check the namespace", ns)
+		}
+		for _, n := range list {
+			names = append(names, strings.TrimLeft(strings.TrimPrefix(n.Namespace, ns)+":"+n.Key, "/:"))
+		}
+		a.noteLeftOut(ctx, c, ns, below)
+	}
+	slices.Sort(names)
+	return slices.Compact(names), nil
+}
+
+// getFrom reads a name from the last layer that has it. As in dsvctl run, only a secret that does not exist gives way
+// to an earlier layer, and not one that has expired or may not be read.
+func (o *readOptions) getFrom(ctx context.Context, a *app, c *client.Client, layers []string, name string) (p dsv.Path, found dsv.Found, err error) {
+	for _, layer := range slices.Backward(layers) {
+		if p, err = transfer.Under(layer, name); err == nil {
+			found, err = o.get(ctx, a, c, p, 0)
+		}
+		if dsv.CodeOf(err) != dsv.CodeNotFound {
+			break
+		}
+	}
+	return p, found, err
 }
 
 // storeOptions are the flags of the commands that store many secrets.
@@ -100,8 +129,8 @@ func secretCopy(a *app) *cobra.Command {
 	cmd := a.remote(&cobra.Command{
 		Use: "copy FROM TO", Short: "Copy a secret, or all of a namespace", Args: args(2, 2), ValidArgsFunction: a.completeKeys,
 		Long: `Copy the current value of a secret ([NS:]KEY), or of every secret of a namespace
-(NS: with the colon). The history is not copied. An interrupted run can be
-repeated.`,
+(NS: with the colon). The history is not copied: dsvctl secret move takes it
+along. An interrupted run can be repeated.`,
 		Example: "  dsvctl secret copy team-a/app:DB_PASSWORD team-a/jobs:\n  dsvctl secret copy --recursive team-a/staging: team-a/test:",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		ctx := cmd.Context()
@@ -158,6 +187,8 @@ JSON or YAML object, or a folder with a file for each secret. In an object, a
 secret of a sub-namespace is named sub/namespace:KEY. - writes JSON to standard
 output, or YAML with -o yaml. JSON can hold only text.
 
+With -n A,B, each secret comes from the last namespace that has it.
+
 An export is no backup: it has no history and is not encrypted. For a .env file,
 use dsvctl env render.`,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -197,5 +228,6 @@ use dsvctl env render.`,
 	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also the namespaces below")
 	o.atFlag(cmd, "the values of that time")
 	o.consistencyFlag(cmd)
+	o.takesLayers(a, cmd)
 	return cmd
 }

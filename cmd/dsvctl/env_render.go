@@ -37,6 +37,8 @@ standard output or to --out FILE. Nothing is written if the file has an error,
 or if the dialect cannot represent a value. A file that still has enc() needs
 --in-place or --template-out.
 
+With -n A,B, each secret comes from the last namespace that has it.
+
 Dialects:
   smart                  most programs (the default)
   node, dotenv, dotenvx  node --env-file, and the npm packages
@@ -85,6 +87,9 @@ GitHub, those rules come from their documentation only.`,
 		if err != nil {
 			return err
 		}
+		if e.Stores() && len(o.fallbacks) > 0 {
+			return usage(e.Name + " has enc() left, and there are several namespaces: first store it in one, with dsvctl env encrypt -n NS")
+		}
 		if e.Stores() && !o.template.KeepsTemplate() {
 			return usage(e.Name + " has enc() left, which a second run would refuse: give --in-place or --template-out FILE")
 		}
@@ -95,6 +100,7 @@ GitHub, those rules come from their documentation only.`,
 	cmd.Flags().StringVar(&o.out.name, "out", "", "write to this file and not to standard output")
 	cmd.Flags().StringVar(&o.out.mode, "mode", "", "mode of that file, like 640 (0600 for a new one)")
 	o.consistencyFlag(cmd)
+	o.takesLayers(a, cmd)
 	o.atFlag(cmd, "fill in the values of that time")
 	cmd.Flags().StringVar(&o.dialect, "dialect", "smart", strings.Join(dotenv.Dialects(), ", "))
 	completes(cmd, "dialect", dotenv.Dialects()...)

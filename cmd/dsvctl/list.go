@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/parse"
+	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
@@ -27,7 +28,7 @@ func nsCommand(a *app) *cobra.Command {
 		Use: "list [NS]", Short: "List the namespaces that have secrets: all, or NS and those below it", Args: args(0, 1), ValidArgsFunction: a.completeNamespaces,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		o.Prefix, o.Consistency = strings.Trim(cmp.Or(append(list, a.flags.Namespace)...), "/"), read.how
-		all, err := namespaces(cmd.Context(), c, o)
+		all, err := migrate.Namespaces(cmd.Context(), c, o)
 		if err != nil {
 			return err
 		}
@@ -45,54 +46,19 @@ func nsCommand(a *app) *cobra.Command {
 	return group("ns", "Find namespaces, and set their limits", cmd, nsLimits(a))
 }
 
-// errBadName keeps a hostile node from choosing the name of a file, or what a shell runs when it completes a word.
-var errBadName = dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node lists a name that no secret can have")
-
-// namespaces reads all pages.
-func namespaces(ctx context.Context, c *client.Client, o dsv.ListOptions) ([]string, error) {
-	o.Limit = dsv.MaxList
-	for all := []string{}; ; {
-		page, err := c.Namespaces(ctx, &o)
-		if slices.ContainsFunc(page.Namespaces, func(ns string) bool { _, bad := dsv.ParseNamespace(ns); return bad != nil }) {
-			return nil, errBadName
-		}
-		if all, o.After = append(all, page.Namespaces...), page.Next; err != nil || o.After == "" {
-			return all, err
-		}
-	}
-}
-
 // names lists the secrets of a namespace and, with below, of those below it. Then "" and "/" stand for all.
-func (a *app) names(ctx context.Context, c *client.Client, ns string, below bool, o dsv.ListOptions) (all []dsv.Name, err error) {
-	o.Limit = dsv.MaxList
-	spaces := []string{ns}
+func (a *app) names(ctx context.Context, c *client.Client, ns string, below bool, o dsv.ListOptions) ([]dsv.Name, error) {
 	if below {
-		notLive := o.Deleted || !o.ExpiresBy.IsZero()
-		spaces, err = namespaces(ctx, c, dsv.ListOptions{Prefix: strings.Trim(ns, "/"), Deleted: notLive, Consistency: o.Consistency})
-		if err == nil {
-			err = a.warnOfUnlisted(ctx, c, ns, below)
-		}
+		ns = strings.Trim(ns, "/")
 	} else if ns == "" {
-		_, err = a.namespace() // it says what to do
+		_, err := a.namespace() // It says what to do.
+		return nil, err
 	}
-	for len(spaces) > 0 && err == nil {
-		var in dsv.Namespace
-		var page dsv.Names
-		if in, err = dsv.ParseNamespace(spaces[0]); err == nil {
-			page, err = c.List(ctx, in, &o)
-		}
-		for _, n := range page.Names {
-			if _, bad := dsv.ParseKey(n.Key); bad != nil {
-				return nil, errBadName
-			}
-			n.Namespace = spaces[0]
-			all = append(all, n)
-		}
-		if o.After = page.Next; o.After == "" {
-			spaces = spaces[1:]
-		}
+	listed, err := migrate.Cluster{Client: c, Namespace: ns, Below: below}.List(ctx, o)
+	if err == nil && below {
+		err = a.warnOfUnlisted(ctx, c, ns, below)
 	}
-	return all, err
+	return lists.Map(listed, func(l migrate.Listed) dsv.Name { return l.Name }), err
 }
 
 // warnOfUnlisted warns if the token's rules may hide secrets of a namespace or, with below, of those below it.
@@ -257,6 +223,13 @@ func firstBelow(ctx context.Context, c *client.Client, ns string, recursive bool
 	return cmp.Or(more.Namespaces...), err
 }
 
+// noteLeftOut says if a command that is not recursive leaves out namespaces below ns.
+func (a *app) noteLeftOut(ctx context.Context, c *client.Client, ns string, recursive bool) {
+	if next, _ := firstBelow(ctx, c, ns, recursive); next != "" {
+		a.note("note: the namespaces below %s, like %s, are left out without --recursive", ns, next)
+	}
+}
+
 // complete asks the cluster for words to complete, within a second and silently.
 func (a *app) complete(cmd *cobra.Command, ask func(context.Context, *client.Client) []string) ([]string, cobra.ShellCompDirective) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)
@@ -272,14 +245,14 @@ func (a *app) complete(cmd *cobra.Command, ask func(context.Context, *client.Cli
 
 func (a *app) completeNamespaces(cmd *cobra.Command, _ []string, start string) ([]string, cobra.ShellCompDirective) {
 	return a.complete(cmd, func(ctx context.Context, c *client.Client) []string {
-		all, _ := namespaces(ctx, c, dsv.ListOptions{Prefix: start[:max(strings.LastIndexByte(start, '/'), 0)], Consistency: dsv.Local})
+		all, _ := migrate.Namespaces(ctx, c, dsv.ListOptions{Prefix: start[:max(strings.LastIndexByte(start, '/'), 0)], Consistency: dsv.Local})
 		return slices.DeleteFunc(all, func(ns string) bool { return !strings.HasPrefix(ns, start) })
 	})
 }
 
 // completeKeys completes [NS:]KEY.
 func (a *app) completeKeys(cmd *cobra.Command, list []string, start string) ([]string, cobra.ShellCompDirective) {
-	if len(list) > 0 && cmd.Name() != "copy" {
+	if len(list) > 0 && cmd.Name() != "copy" && cmd.Name() != "move" {
 		return nil, cobra.ShellCompDirectiveDefault
 	}
 	if strings.Contains(start, "/") && !strings.Contains(start, ":") {

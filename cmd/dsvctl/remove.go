@@ -19,7 +19,7 @@ import (
 func secretDelete(a *app) *cobra.Command {
 	var versions []uint
 	cmd := a.writingWith(&cobra.Command{
-		Use: "delete [NS:]KEY", Short: "Delete a secret; its history stays and undelete brings it back", Args: args(1, 1),
+		Use: "delete ([NS:]KEY | -r NS:)", Short: "Delete a secret; its history stays and undelete brings it back", Args: args(1, 1),
 	}, a.printChanged("deleted", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		if len(versions) > 0 {
 			return c.DeleteVersions(cmd.Context(), p, versionNumbers(versions), o)
@@ -27,6 +27,7 @@ func secretDelete(a *app) *cobra.Command {
 		return c.Delete(cmd.Context(), p, o)
 	})
 	cmd.Flags().UintSliceVar(&versions, "versions", nil, "only these versions, which nobody can read until they are undeleted")
+	new(treeOptions).removesTrees(a, cmd, dsv.OpDelete)
 	return cmd
 }
 
@@ -72,11 +73,11 @@ func secretDestroy(a *app) *cobra.Command {
 }
 
 func secretPurge(a *app) *cobra.Command {
-	var yes bool
+	var o treeOptions
 	cmd := a.onSecret(&cobra.Command{
-		Use: "purge [NS:]KEY", Short: "Destroy all versions, and remove the history, labels and limits", Args: args(1, 1),
+		Use: "purge ([NS:]KEY | -r NS:)", Short: "Destroy all versions, and remove the history, labels and limits", Args: args(1, 1),
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
-		if err := a.confirmLoss(cmd.Context(), "purge", p, yes); err != nil {
+		if err := a.confirmLoss(cmd.Context(), "purge", p, o.yes); err != nil {
 			return err
 		}
 		w, err := c.Purge(cmd.Context(), p, nil)
@@ -85,7 +86,7 @@ func secretPurge(a *app) *cobra.Command {
 		}
 		return a.print(w, func(out io.Writer) { output.Row(out, p.String()+" is purged") })
 	})
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	o.removesTrees(a, cmd, dsv.OpPurge)
 	return cmd
 }
 
@@ -118,14 +119,19 @@ func (a *app) printChanged(state string, versions *[]uint) func(dsv.Path, dsv.Wr
 
 // confirmLoss asks before a command that cannot be undone, unless yes was given.
 func (a *app) confirmLoss(ctx context.Context, command string, p dsv.Path, yes bool) error {
+	return a.confirmName(ctx, command+" in "+a.clusterName()+" cannot be undone", p.String(), yes)
+}
+
+// confirmName tells the effect of a command and has the user type a name, unless yes was given.
+func (a *app) confirmName(ctx context.Context, effect, name string, yes bool) error {
 	if yes {
 		return nil
 	}
 	if !terminal.Is(a.stdin) {
-		return usage(command + " cannot be undone: give --yes")
+		return usage(effect + ": give --yes")
 	}
-	answer, err := a.line(ctx, command+" cannot be undone. Type "+p.String()+" to go on: ")
-	if err != nil || answer != p.String() {
+	answer, err := a.line(ctx, effect+". Type "+name+" to go on: ")
+	if err != nil || answer != name {
 		return cmp.Or(err, usage("not confirmed"))
 	}
 	return nil

@@ -59,7 +59,7 @@ func newRoot(a *app) *cobra.Command {
 	_ = root.RegisterFlagCompletionFunc("namespace", a.completeNamespaces) // the flag exists
 	_ = root.RegisterFlagCompletionFunc("context", a.completeContexts)
 	addSection(root, "Secrets:",
-		secretCommand(a), runCommand(a), renderCommand(a), rotateCommand(a), nsCommand(a), operationCommand(a),
+		secretCommand(a), runCommand(a), renderCommand(a), watchCommand(a), rotateCommand(a), nsCommand(a), operationCommand(a),
 		group("env", "Store what a .env file holds, and render it back", envRender(a), envEncrypt(a), envCheck(a), envDiff(a), envEdit(a)))
 	addSection(root, "Your login:", contextCommand(a), setupCommand(a), loginCommand(a), logoutCommand(a), whoamiCommand(a), uiCommand(a))
 	addSection(root, "Access and audit:",
@@ -121,7 +121,7 @@ func group(use, short string, commands ...*cobra.Command) *cobra.Command {
 
 // otherWords are what other tools call our verbs.
 var otherWords = map[string]string{"set": "put", "write": "put", "add": "create", "new": "create", "read": "get", "show": "get", "cat": "get",
-	"ls": "list", "find": "list", "search": "list", "rm": "delete", "remove": "delete", "del": "delete", "cp": "copy", "log": "history",
+	"ls": "list", "find": "list", "search": "list", "rm": "delete", "remove": "delete", "del": "delete", "cp": "copy", "mv": "move", "rename": "move", "log": "history",
 	"versions": "history", "revert": "rollback", "exec": "run", "decrypt": "render", "kv": "secret", "namespace": "ns", "namespaces": "ns"}
 
 // onlyVerbs refuses a word that is none of the commands below cmd, and names those that may be meant.

@@ -24,7 +24,7 @@ func secretCommand(a *app) *cobra.Command {
 		secretWrite(a, "put", "Create or update a secret", (*client.Client).Put),
 		secretGet(a),
 		secretDelete(a), secretUndelete(a), secretPurge(a), secretLabel(a), secretDue(a), secretLimits(a), secretMetadata(a),
-		secretDestroy(a), secretList(a), secretHistory(a), secretRollback(a), secretGenerate(a), secretCopy(a), secretImport(a), secretExport(a))
+		secretDestroy(a), secretList(a), secretHistory(a), secretRollback(a), secretGenerate(a), secretCopy(a), secretMove(a), secretImport(a), secretExport(a))
 }
 
 // onSecret makes run the body of cmd, whose first argument is [NS:]KEY.

@@ -13,20 +13,23 @@ func (s *Secret) Compare(ctx context.Context) (difference string, _ error) {
 	if err != nil {
 		return "", err
 	}
-	if len(there.Versions) == 0 {
+	if len(there.Versions) == 0 && there.Origin == nil {
 		return "is gone at the source", nil
 	}
 	here, err := s.Target.History(ctx, s.Path, nil)
-	if err != nil {
+	if unlessNotFound(err) != nil {
 		return "", err
 	}
-	if last := there.Versions[len(there.Versions)-1].Version; last != uint64(len(here.Versions)) {
+	if last := there.last(); last != uint64(len(here.Versions)) {
 		return fmt.Sprintf("ends with version %d at the source, and with %d here", last, len(here.Versions)), nil
 	}
 	var clock timeline
 	for _, want := range there.Versions {
 		got := here.Versions[want.Version-1]
 		what := differsIn(want, got)
+		if what == "" && there.Origin != nil {
+			what = differsInMarks(want, got)
+		}
 		if what == "" && !there.Undated && !clock.matches(want, got) {
 			what = "its times"
 		}
@@ -81,6 +84,17 @@ func differsIn(want Version, got dsv.Version) string {
 		return "whether it is deleted or destroyed"
 	case !sameInstant(want.Expires, got.Expires):
 		return "its expiry"
+	}
+	return ""
+}
+
+// differsInMarks compares what only a Cluster knows of each version.
+func differsInMarks(want Version, got dsv.Version) string {
+	switch {
+	case want.JSON != got.JSON:
+		return "whether it has fields"
+	case !sameInstant(want.Due, got.Due):
+		return "its due date"
 	}
 	return ""
 }

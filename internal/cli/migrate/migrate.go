@@ -3,6 +3,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/dsvault/dsv"
@@ -29,6 +30,8 @@ type History struct {
 
 	Keeps      int64 // how many versions a write at the source leaves, by a limit or by default; 0 = all
 	MaxOfMount bool  // only the mount sets Limits.MaxVersions, so a token without the verb destroy may leave that out
+
+	Origin *Origin // nil unless the source is a Cluster that has the secret
 }
 
 // KeepsMoreThan reports whether writes under the limits of a namespace would destroy versions that the source keeps.
@@ -46,6 +49,8 @@ func (h History) LastsLongerThan(ns dsv.Limits) bool {
 type Version struct {
 	dsv.ImportedVersion
 	Expires     dsv.Time
+	Due         dsv.Time
+	JSON        bool // its value is a JSON object, whatever the others are
 	Recoverable bool // it comes as destroyed, although the source could undelete it
 }
 
@@ -99,14 +104,17 @@ func (s *Secret) Inspect(ctx context.Context) (err error) {
 	return err
 }
 
-// Copy imports the versions that the target lacks, and returns their number. History must have a version.
+// Copy imports the versions that the target lacks, and returns their number.
 func (s *Secret) Copy(ctx context.Context) (int, error) {
 	if s.State == Imported {
 		return 0, nil
 	}
+	if len(s.History.Versions) == 0 {
+		return 0, s.copyMetadata(ctx)
+	}
 	var ops []dsv.Op
 	for _, v := range s.History.Versions {
-		op := dsv.Op{Import: &v.ImportedVersion, JSON: s.History.JSON, Expires: v.Expires}
+		op := dsv.Op{Import: &v.ImportedVersion, JSON: s.History.JSON || v.JSON, Expires: v.Expires, Due: v.Due}
 		if !v.Destroyed {
 			value, err := s.Source.Value(ctx, s.Name, v.Version)
 			if err != nil {
@@ -130,6 +138,23 @@ func (s *Secret) Copy(ctx context.Context) (int, error) {
 	last.Metadata.MaxVersions = nil
 	rest, err := s.Target.ImportHistory(ctx, s.Path, ops)
 	return imported + rest, err
+}
+
+// copyMetadata brings a secret that has no version into a name that has nothing.
+func (s *Secret) copyMetadata(ctx context.Context) error {
+	change := cmp.Or(s.History.metadata(), new(dsv.MetadataChange))
+	change.IfRevision = new(uint64)
+	op := dsv.Op{Kind: dsv.OpSetMetadata, Key: s.Path.Key, Metadata: change, IfLastVersion: new(uint64)}
+	_, err := s.Target.Batch(ctx, s.Path.NS, []dsv.Op{op}, nil)
+	return err
+}
+
+// last returns the number of the last version, or 0 if there is none.
+func (h History) last() uint64 {
+	if len(h.Versions) == 0 {
+		return 0
+	}
+	return h.Versions[len(h.Versions)-1].Version
 }
 
 // metadata returns the change that sets the labels and limits, or nil if there are none.

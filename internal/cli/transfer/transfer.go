@@ -1,5 +1,6 @@
 // Package transfer moves many secrets at once: into a cluster from files, folders, Vault or another namespace, and out
-// of it into files. All names are checked before the first write, and an interrupted transfer can be repeated.
+// of it into files. It also renames and removes them.
+// All names are checked before the first write, and an interrupted transfer can be repeated.
 package transfer
 
 import (
@@ -12,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/secretfile"
 )
@@ -29,11 +31,7 @@ func AttributesOf(f dsv.Found) Attributes {
 
 // Under returns the secret that a name of Secrets means below ns.
 func Under(ns, name string) (dsv.Path, error) {
-	sub, key, deep := strings.Cut(name, ":")
-	if !deep {
-		return dsv.ParsePath(ns, name)
-	}
-	return dsv.ParsePath(strings.TrimPrefix(ns+"/"+sub, "/"), key)
+	return migrate.Cluster{Namespace: ns}.Path(name)
 }
 
 // progress returns a function that counts work, and tells every two seconds how far it is.

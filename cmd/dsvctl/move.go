@@ -1,0 +1,127 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/transfer"
+)
+
+type moveOptions struct {
+	treeOptions
+	dropDeleted bool
+}
+
+func secretMove(a *app) *cobra.Command {
+	var o moveOptions
+	cmd := a.remote(&cobra.Command{
+		Use: "move FROM TO", Short: "Rename a secret or a namespace, with history and labels", Args: args(2, 2), ValidArgsFunction: a.completeKeys,
+		Long: `Move a secret ([NS:]KEY), or every secret of a namespace (NS: with the colon),
+with all versions, dates, labels and its own limits. A TO without a namespace
+stays in that of FROM. The old name is purged once both sides are compared, and
+only if nobody has changed it meanwhile. An interrupted run can be repeated.
+
+It asks first for a namespace, and after a warning: of limits that would change,
+of versions that a theft has exposed, or of a rotation. Rights, the limits of a
+namespace and audit records stay with the old name.
+
+It takes the verbs read and history on both names, destroy on the old one and
+import on the new one, and list for a namespace.`,
+		Example: "  dsvctl secret move team-a/app:DB_PASS DB_PASSWORD\n  dsvctl secret move --recursive team-a: billing:",
+	}, func(cmd *cobra.Command, c *client.Client, list []string) (err error) {
+		m := &transfer.Move{Client: c, Below: o.below, DropDeleted: o.dropDeleted, Note: a.note}
+		if m.From, m.To, err = o.names(a, list[0], list[1]); err != nil {
+			return err
+		}
+		if m.Rights, err = rightsOf(cmd.Context(), c); err != nil {
+			return err
+		}
+		return o.move(cmd.Context(), a, m)
+	})
+	o.register(cmd, "also the namespaces below")
+	cmd.Flags().BoolVar(&o.dropDeleted, "drop-deleted-versions", false, "accept that versions hidden by secret delete --versions lose their values")
+	return cmd
+}
+
+// names reads FROM and TO. Those of whole namespaces have no key.
+func (o *moveOptions) names(a *app, fromText, toText string) (from, to dsv.Path, err error) {
+	fromNS, whole := strings.CutSuffix(fromText, ":")
+	toNS, sameKeys := strings.CutSuffix(toText, ":")
+	switch {
+	case whole && !sameKeys, o.below && !whole:
+		err = usage("a whole namespace is written with a colon at its end, in FROM and in TO: team-a/app:")
+	case whole:
+		from.NS, err = dsv.ParseNamespace(fromNS)
+	default:
+		from, err = a.path(fromText)
+	}
+	to = from
+	switch {
+	case err != nil:
+	case sameKeys:
+		to.NS, err = dsv.ParseNamespace(toNS)
+	case strings.ContainsAny(toText, ":/"):
+		to, err = a.path(toText)
+	default:
+		to.Key, err = dsv.ParseKey(toText)
+	}
+	return from, to, err
+}
+
+func (o *moveOptions) move(ctx context.Context, a *app, m *transfer.Move) error {
+	whole := m.From.Key.IsZero()
+	source := m.From.String()
+	if whole {
+		source = m.From.NS.String()
+		a.noteLeftOut(ctx, m.Client, source, o.below)
+	}
+	if err := m.Plan(ctx); err != nil {
+		return err
+	}
+	if err := a.printMove(m); err != nil {
+		return err
+	}
+	for _, warning := range m.Warnings {
+		a.note("WARNING: %s", warning)
+	}
+	if o.dry {
+		return nil
+	}
+	count := output.Some(len(m.Secrets), "secret")
+	if whole || len(m.Warnings) > 0 {
+		if err := a.confirmName(ctx, fmt.Sprintf("this moves %s in %s", count, a.clusterName()), source, o.yes); err != nil {
+			return err
+		}
+	}
+	if err := m.Run(ctx); err != nil {
+		return err
+	}
+	a.note("moved %s", count)
+	return nil
+}
+
+func (a *app) printMove(m *transfer.Move) error {
+	type planned struct {
+		From     string `json:"from"`
+		To       string `json:"to"`
+		Versions int    `json:"versions"`
+	}
+	plan := lists.Map(m.Secrets, func(s *transfer.Moved) planned {
+		return planned{s.From.String(), s.Path.String(), len(s.History.Versions)}
+	})
+	return a.print(map[string]any{"secrets": plan, "warnings": append([]string{}, m.Warnings...)}, func(w io.Writer) {
+		output.Row(w, "FROM", "TO", "VERSIONS")
+		for _, p := range plan {
+			output.Row(w, p.From, p.To, strconv.Itoa(p.Versions))
+		}
+	})
+}

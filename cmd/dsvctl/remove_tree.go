@@ -1,0 +1,86 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/migrate"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/transfer"
+)
+
+// treeOptions are the flags of the commands that take many secrets away from their names.
+type treeOptions struct{ below, dry, yes bool }
+
+func (o *treeOptions) register(cmd *cobra.Command, belowUsage string) {
+	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, belowUsage)
+	cmd.Flags().BoolVar(&o.dry, "dry-run", false, "only show what would be done")
+	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask")
+}
+
+// removesTrees gives --recursive to a command that deletes or purges one secret.
+func (o *treeOptions) removesTrees(a *app, cmd *cobra.Command, kind dsv.OpKind) {
+	o.register(cmd, "all secrets in and below the namespace NS; it lists them, and asks")
+	removeOne := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, list []string) error {
+		name, hasColon := strings.CutSuffix(list[0], ":")
+		switch {
+		case !o.below && o.dry:
+			return usage("--dry-run needs --recursive")
+		case !o.below && hasColon:
+			return usage("the key is missing after " + list[0] + " For a whole namespace, give --recursive")
+		case !o.below:
+			return removeOne(cmd, list)
+		case strings.Contains(name, ":"):
+			return usage("--recursive takes a namespace, and " + name + " is one secret")
+		case !hasColon && !strings.Contains(name, "/") && a.set.Namespace != "":
+			return usage(name + " could be meant as a part of " + a.set.Namespace + ": write the whole namespace, with a colon at its end")
+		}
+		for _, flag := range []string{"versions", "if-version", "idempotency-key"} {
+			if cmd.Flags().Changed(flag) {
+				return usage("--" + flag + " is for one secret, and does not go with --recursive")
+			}
+		}
+		return o.removeTree(cmd.Context(), a, name, kind)
+	}
+}
+
+func (o *treeOptions) removeTree(ctx context.Context, a *app, name string, kind dsv.OpKind) (err error) {
+	r := transfer.Removal{Purge: kind == dsv.OpPurge, Note: a.note}
+	if r.Namespace, err = dsv.ParseNamespace(name); err != nil {
+		return err
+	}
+	if r.Client, err = a.client(); err != nil {
+		return err
+	}
+	if r.Rights, err = rightsOf(ctx, r.Client); err != nil {
+		return err
+	}
+	if err := r.Plan(ctx); err != nil {
+		return err
+	}
+	names := lists.Map(r.Secrets, func(l migrate.Listed) dsv.Name { return l.Name })
+	err = a.print(dsv.Names{Namespace: name, Names: names}, func(w io.Writer) { nameRows(w, names, true, false) })
+	if err != nil || o.dry {
+		return err
+	}
+	count := output.Some(len(names), "secret")
+	effect := fmt.Sprintf("this deletes %s in %s", count, a.clusterName())
+	if r.Purge {
+		effect = fmt.Sprintf("this purges %s in %s, and cannot be undone", count, a.clusterName())
+	}
+	if err := a.confirmName(ctx, effect, name, o.yes); err != nil {
+		return err
+	}
+	if err := r.Run(ctx); err != nil {
+		return err
+	}
+	a.note("%s %s", r.Outcome(), count)
+	return nil
+}

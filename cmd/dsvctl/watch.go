@@ -1,0 +1,96 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/run"
+)
+
+type watchOptions struct {
+	below   bool
+	command string
+}
+
+func watchCommand(a *app) *cobra.Command {
+	var o watchOptions
+	cmd := a.remote(&cobra.Command{
+		Use: "watch [NS]", Short: "Print each change of a secret, or run a command for it", Args: args(0, 1), ValidArgsFunction: a.completeNamespaces,
+		Long: `Print a line for each secret that changes from now on, or with -o json an object
+on each line. No value is read: the verb watch is enough. With --recursive, /
+stands for all namespaces. After an outage, it goes on where it was.
+
+The events are changed, deleted, expired and purged. Quick changes of one secret
+may give one event. The event missed has no key: any secret may have changed.
+
+--exec runs a line of the shell for one event after the other, with
+DSV_WATCH_EVENT, DSV_WATCH_NAMESPACE, DSV_WATCH_KEY and DSV_WATCH_VERSION. It
+does not get dsvctl's token. If it fails, dsvctl warns and goes on.`,
+		Example: "  dsvctl watch -r team-a\n  dsvctl watch -r team-a --exec 'logger \"$DSV_WATCH_KEY $DSV_WATCH_EVENT\"'",
+	}, func(cmd *cobra.Command, c *client.Client, list []string) (err error) {
+		if len(list) > 0 {
+			a.set.Namespace = strings.TrimSuffix(list[0], ":")
+		}
+		w := run.Watcher{Client: c, Below: o.below, Note: a.note}
+		everything := o.below && (a.set.Namespace == "/" || a.set.Namespace == "" && len(list) == 0)
+		if !everything {
+			if w.Namespace, err = a.namespace(); err != nil {
+				return err
+			}
+		}
+		return o.watch(cmd.Context(), a, &w)
+	})
+	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also the namespaces below, including new ones")
+	cmd.Flags().StringVar(&o.command, "exec", "", "run this line of the shell for each change, and print nothing")
+	return cmd
+}
+
+func (o *watchOptions) watch(ctx context.Context, a *app, w *run.Watcher) error {
+	if err := w.Start(ctx); err != nil {
+		return err
+	}
+	a.waiting.End()
+	if names := (run.Supply{}).WithToken(w.Client); len(names) > 0 && o.command != "" {
+		a.note("WARNING: the command of --exec gets dsvctl's token in %s, and so all its rights: unset that", strings.Join(names, ", "))
+	}
+	a.noteLeftOut(ctx, w.Client, w.Namespace.String(), o.below)
+	a.note("dsvctl: watching %s", cmp.Or(w.Namespace.String(), "/"))
+	return w.Each(ctx, func(change run.Change) error {
+		if o.command == "" {
+			return a.printChange(change)
+		}
+		if err := change.Exec(ctx, o.command, a.stdout, a.stderr); err != nil && ctx.Err() == nil {
+			a.note("WARNING: the command of --exec has failed for %s:%s: %v", change.Namespace, change.Key, err)
+		}
+		return nil
+	})
+}
+
+func (a *app) printChange(change run.Change) error {
+	switch a.set.Output {
+	case "json":
+		line, err := json.Marshal(change)
+		if err != nil {
+			return err
+		}
+		return a.data(append(line, '\n'))
+	case "yaml":
+		document, err := output.YAML(change)
+		if err != nil {
+			return err
+		}
+		return a.data(append([]byte("---\n"), document...))
+	}
+	line := fmt.Sprintf("%s %s %s:%s", output.When(change.Time), change.Event, cmp.Or(change.Namespace, "/"), change.Key)
+	if change.Version > 0 {
+		line += fmt.Sprintf(" version %d", change.Version)
+	}
+	return a.data([]byte(line + "\n"))
+}

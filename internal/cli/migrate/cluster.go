@@ -1,0 +1,153 @@
+package migrate
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+)
+
+// Cluster is a namespace of a DSV cluster as a [Source]. It may be the target's own cluster.
+// Its token needs the verbs history and read, and list for Names.
+type Cluster struct {
+	Client    *client.Client
+	Namespace string // "" stands for all, with Below
+	Below     bool   // also the namespaces below it
+}
+
+// Origin is what only a [Cluster] knows of a secret.
+type Origin struct {
+	// Metadata was read first, so all else is as of its Position unless the secret has changed since.
+	Metadata dsv.Metadata
+	Arrived  dsv.Time // when it came to be under its name
+	Imported bool     // it came by an import
+	Stolen   []uint64 // the versions that a theft has exposed
+}
+
+// Names implements [Source]. It leaves out what the token may not list.
+func (c Cluster) Names(ctx context.Context) ([]string, error) {
+	listed, err := c.List(ctx, dsv.ListOptions{Deleted: true})
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, l := range listed {
+		names = append(names, strings.TrimLeft(strings.TrimPrefix(l.Path.String(), c.Namespace), "/:"))
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
+// Path returns the secret that one of the Names stands for.
+func (c Cluster) Path(name string) (dsv.Path, error) {
+	sub, key, deep := strings.Cut(name, ":")
+	if !deep {
+		return dsv.ParsePath(c.Namespace, name)
+	}
+	return dsv.ParsePath(strings.TrimPrefix(c.Namespace+"/"+sub, "/"), key)
+}
+
+// History implements [Source]. It is the zero History for a secret that does not exist.
+func (c Cluster) History(ctx context.Context, name string) (History, error) {
+	p, err := c.Path(name)
+	if err != nil {
+		return History{}, err
+	}
+	metadata, err := c.Client.Metadata(ctx, p, nil)
+	if err != nil {
+		return History{}, unlessNotFound(err)
+	}
+	stored, err := c.Client.History(ctx, p, nil)
+	if unlessNotFound(err) != nil {
+		return History{}, err
+	}
+	h := History{
+		Labels: metadata.Labels,
+		Limits: metadata.Limits,
+		Keeps:  metadata.Effective.MaxVersions,
+		Origin: &Origin{Metadata: metadata, Arrived: metadata.Created},
+	}
+	for _, v := range stored.Versions {
+		h.Versions = append(h.Versions, versionOf(v, stored.Authors))
+		if v.Stolen {
+			h.Origin.Stolen = append(h.Origin.Stolen, v.Version)
+		}
+	}
+	if len(h.Versions) == 0 {
+		return h, nil
+	}
+	if imported := stored.Versions[0].ImportedAt; !imported.IsZero() {
+		h.Origin.Arrived = imported
+		h.Origin.Imported = true
+	}
+	return h, c.reopenIfExpired(ctx, p, &h.Versions[len(h.Versions)-1])
+}
+
+func unlessNotFound(err error) error {
+	if dsv.CodeOf(err) == dsv.CodeNotFound {
+		return nil
+	}
+	return err
+}
+
+// reopenIfExpired keeps a secret that has expired from arriving as a deleted one, of which no alert would tell.
+// A history ends the last interval at the expiry in both cases.
+func (c Cluster) reopenIfExpired(ctx context.Context, p dsv.Path, last *Version) error {
+	if last.Destroyed || last.Expires.IsZero() || len(last.Intervals) == 0 {
+		return nil
+	}
+	newest := &last.Intervals[len(last.Intervals)-1]
+	if !sameInstant(newest.To, last.Expires) {
+		return nil
+	}
+	_, err := c.Client.Head(ctx, p, nil)
+	if err == nil || dsv.CodeOf(err) == dsv.CodeExpired {
+		newest.To = dsv.Time{}
+		return nil
+	}
+	return unlessNotFound(err)
+}
+
+// versionOf returns a stored version as an import takes it. A cluster does not look up imported authors, so their
+// names become a part of them.
+func versionOf(v dsv.Version, names map[string]string) Version {
+	named := func(author string) string {
+		long := author + " (" + names[author] + ")"
+		if names[author] == "" || len(long) > dsv.MaxImportedAuthor || strings.ContainsFunc(long, unicode.IsControl) {
+			return author
+		}
+		return long
+	}
+	destroyed := v.State == dsv.VersionDestroyed
+	hidden := !destroyed && !v.DeletedAt.IsZero()
+	out := Version{Expires: v.Expires, Due: v.Due, JSON: v.JSON, Recoverable: hidden}
+	out.ImportedVersion = dsv.ImportedVersion{
+		Version:     v.Version,
+		Author:      named(v.Author),
+		RequestedAt: v.RequestedAt,
+		DeletedAt:   v.DeletedAt,
+		DeletedBy:   named(v.DeletedBy),
+		Destroyed:   destroyed || hidden,
+		DestroyedAt: v.DestroyedAt,
+		DestroyedBy: named(v.DestroyedBy),
+	}
+	for _, iv := range v.Intervals {
+		iv.UndeletedBy = named(iv.UndeletedBy)
+		iv.DeletedBy = named(iv.DeletedBy)
+		out.Intervals = append(out.Intervals, iv)
+	}
+	return out
+}
+
+// Value implements [Source].
+func (c Cluster) Value(ctx context.Context, name string, version uint64) (dsv.Secret, error) {
+	p, err := c.Path(name)
+	if err != nil {
+		return dsv.Secret{}, err
+	}
+	found, err := c.Client.Get(ctx, p, &dsv.ReadOptions{Version: version})
+	return found.Value, err
+}

@@ -1,0 +1,84 @@
+package migrate
+
+import (
+	"context"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+)
+
+// errBadName keeps a hostile node from choosing the name of a file, what a shell runs when it completes a word, or
+// what a command removes.
+var errBadName = dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node lists a name that no secret can have here")
+
+// Listed is one secret of a list.
+type Listed struct {
+	dsv.Name
+	Path     dsv.Path
+	Position dsv.Position // of its page
+}
+
+// Namespaces reads all pages of a list of namespaces.
+func Namespaces(ctx context.Context, c *client.Client, o dsv.ListOptions) ([]string, error) {
+	o.Limit = dsv.MaxList
+	all := []string{}
+	for {
+		page, err := c.Namespaces(ctx, &o)
+		if err != nil {
+			return nil, err
+		}
+		for _, ns := range page.Namespaces {
+			if _, err := dsv.ParseNamespace(ns); err != nil {
+				return nil, errBadName
+			}
+		}
+		all = append(all, page.Namespaces...)
+		if page.Next == "" {
+			return all, nil
+		}
+		o.After = page.Next
+	}
+}
+
+// Covers reports whether a namespace is a part of the source.
+func (c Cluster) Covers(ns dsv.Namespace) bool {
+	isBelow := c.Namespace == "" || strings.HasPrefix(ns.String(), c.Namespace+"/")
+	return ns.String() == c.Namespace || c.Below && isBelow
+}
+
+// List reads all pages of the secrets that o selects.
+func (c Cluster) List(ctx context.Context, o dsv.ListOptions) (all []Listed, err error) {
+	spaces := []string{c.Namespace}
+	if c.Below {
+		notLive := o.Deleted || !o.ExpiresBy.IsZero()
+		spaces, err = Namespaces(ctx, c.Client, dsv.ListOptions{Prefix: c.Namespace, Deleted: notLive, Consistency: o.Consistency})
+		if err != nil {
+			return nil, err
+		}
+	}
+	o.Limit = dsv.MaxList
+	for len(spaces) > 0 {
+		ns, err := dsv.ParseNamespace(spaces[0])
+		if err != nil {
+			return nil, err
+		}
+		page, err := c.Client.List(ctx, ns, &o)
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range page.Names {
+			key, err := dsv.ParseKey(name.Key)
+			if err != nil || !c.Covers(ns) {
+				return nil, errBadName
+			}
+			name.Namespace = ns.String()
+			all = append(all, Listed{Name: name, Path: dsv.Path{NS: ns, Key: key}, Position: page.Position})
+		}
+		o.After = page.Next
+		if o.After == "" {
+			spaces = spaces[1:]
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,162 @@
+package run
+
+import (
+	"context"
+	"io"
+	"strconv"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+// The events of a [Change].
+const (
+	Changed = "changed" // the secret is live, and its value, labels, limits, dates or older versions have changed
+	Deleted = "deleted"
+	Expired = "expired"
+	Purged  = "purged"
+	Missed  = "missed" // the cluster cannot tell what has changed, so it may be any secret
+)
+
+// Change says that something has happened to a secret. It never has a value.
+type Change struct {
+	Time      dsv.Time `json:"time"` // when it was seen
+	Event     string   `json:"event"`
+	Namespace string   `json:"namespace"`
+	Key       string   `json:"key,omitempty"`
+	Version   uint64   `json:"version,omitempty"`
+	Expires   dsv.Time `json:"expires,omitzero"`
+	Due       dsv.Time `json:"due,omitzero"`
+}
+
+// Exec runs a line of the shell with the change in its environment, so that no name becomes a part of a command.
+func (c Change) Exec(ctx context.Context, line string, stdout, stderr io.Writer) error {
+	shell := ShellCommand(ctx, line)
+	shell.Stdout = stdout
+	shell.Stderr = stderr
+	variables := map[string]string{
+		"DSV_WATCH_EVENT":     c.Event,
+		"DSV_WATCH_NAMESPACE": c.Namespace,
+		"DSV_WATCH_KEY":       c.Key,
+		"DSV_WATCH_VERSION":   strconv.FormatUint(c.Version, 10),
+	}
+	for name, value := range variables {
+		shell.Env = append(shell.Env, name+"="+value)
+	}
+	return shell.Run()
+}
+
+// Watcher follows the changes of a namespace. Call Start, and then Each.
+type Watcher struct {
+	Client    *client.Client
+	Namespace dsv.Namespace // with Below, the zero one stands for all
+	Below     bool
+	Note      output.NoteFunc
+
+	before *dsv.Changes // the last answer for one namespace
+	cursor string       // of the last answer with Below
+}
+
+// Start sets the point from which changes are reported.
+func (w *Watcher) Start(ctx context.Context) error {
+	_, err := w.poll(ctx)
+	if w.Below && dsv.KindOf(err) == dsv.KindNotFound {
+		return dsv.Invalid("", "this node is too old to watch the namespaces below one: upgrade it, or leave out --recursive")
+	}
+	return err
+}
+
+// Each calls handle for one change after the other, until ctx ends, handle fails, or the cluster refuses the caller.
+// It waits out an outage, and then goes on where it was.
+func (w *Watcher) Each(ctx context.Context, handle func(Change) error) error {
+	var away, missed bool
+	for ctx.Err() == nil {
+		changes, err := w.poll(ctx)
+		switch kind := dsv.KindOf(err); {
+		case ctx.Err() != nil:
+			return nil
+		case err == nil:
+		case kind == dsv.KindDenied, kind == dsv.KindUnauthenticated, kind == dsv.KindInvalid:
+			return err
+		case kind == dsv.KindGone && !missed:
+			w.before = nil
+			w.cursor = ""
+			missed = true
+			continue
+		default:
+			if !away {
+				w.Note("dsvctl: %v; trying again", err)
+			}
+			away = true
+			sleep.For(ctx, time.Second)
+			continue
+		}
+		if away {
+			w.Note("dsvctl: watching again")
+		}
+		if missed { // The new watch has begun, so whoever reads all secrets now misses nothing more.
+			changes = append(changes, Change{Time: dsv.Time{Time: time.Now()}, Event: Missed, Namespace: w.Namespace.String()})
+		}
+		away, missed = false, false
+		for _, change := range changes {
+			if err := handle(change); err != nil || ctx.Err() != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// poll makes one request. After an error, the next one asks for the same changes.
+func (w *Watcher) poll(ctx context.Context) ([]Change, error) {
+	if w.Below {
+		got, err := w.Client.WatchTree(ctx, w.Namespace.String(), w.cursor)
+		if err != nil {
+			return nil, err
+		}
+		w.cursor = got.Cursor
+		return changesOf(got.Changes)
+	}
+	got, err := w.Client.Watch(ctx, w.Namespace, "", w.before)
+	if err != nil {
+		return nil, err
+	}
+	w.before = &got
+	for i := range got.Changes {
+		got.Changes[i].Namespace = w.Namespace.String()
+	}
+	return changesOf(got.Changes)
+}
+
+func changesOf(names []dsv.Name) (changes []Change, _ error) {
+	for _, n := range names {
+		if _, err := dsv.ParsePath(n.Namespace, n.Key); err != nil { // A hostile node must not choose what a command gets.
+			return nil, dsv.Invalid("", "the node reports a name that no secret can have")
+		}
+		changes = append(changes, Change{
+			Time:      dsv.Time{Time: time.Now()},
+			Event:     eventOf(n),
+			Namespace: n.Namespace,
+			Key:       n.Key,
+			Version:   n.Version,
+			Expires:   n.Expires,
+			Due:       n.Due,
+		})
+	}
+	return changes, nil
+}
+
+func eventOf(n dsv.Name) string {
+	switch {
+	case !n.Deleted:
+		return Changed
+	case !n.Expires.IsZero():
+		return Expired
+	case n.Version == 0:
+		return Purged
+	}
+	return Deleted
+}

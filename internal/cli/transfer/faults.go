@@ -1,0 +1,64 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+func faultOf(p dsv.Path, code dsv.Code, format string, list ...any) *dsv.Fault {
+	return &dsv.Fault{Name: p.String(), Code: code, Detail: fmt.Sprintf(format, list...)}
+}
+
+// collectFaults is forEach for work that goes on after the fault of one item.
+func collectFaults[T any](
+	ctx context.Context, note output.NoteFunc, verb string, items []T, do func(context.Context, T) (*dsv.Fault, error),
+) (faults []dsv.Fault, _ error) {
+	found := make([]*dsv.Fault, len(items))
+	err := forEach(ctx, note, verb, len(items), func(ctx context.Context, i int) (err error) {
+		found[i], err = do(ctx, items[i])
+		return err
+	})
+	for _, fault := range found {
+		if fault != nil {
+			faults = append(faults, *fault)
+		}
+	}
+	return faults, err
+}
+
+// refusal returns the error for one or more faults. The first gives its kind.
+func refusal(faults []dsv.Fault, outcome string) error {
+	err := &dsv.Error{Kind: dsv.KindConflict, Code: faults[0].Code, Faults: faults, Detail: outcome}
+	switch err.Code {
+	case dsv.CodeDenied:
+		err.Kind = dsv.KindDenied
+	case dsv.CodeNotFound:
+		err.Kind = dsv.KindNotFound
+	}
+	return err
+}
+
+// lacks returns a fault unless the caller has all the verbs on a secret.
+func lacks(me *auth.Caller, verbs auth.Verb, p dsv.Path) *dsv.Fault {
+	if me.Allow(verbs, p.NS, p.Key) == nil {
+		return nil
+	}
+	return faultOf(p, dsv.CodeDenied, "takes a token with %s", verbs)
+}
+
+// mayListAll refuses a caller whose rules may hide secrets. A command would leave those behind without knowing it.
+func mayListAll(me *auth.Caller, ns dsv.Namespace, below bool) error {
+	denied := me.AllowNamespace(auth.List, ns)
+	if below {
+		denied = me.AllowTree(auth.List, auth.PrefixOf(ns))
+	}
+	if denied == nil {
+		return nil
+	}
+	return dsv.E(dsv.KindDenied, dsv.CodeDenied,
+		"this token may not list all of "+ns.String()+", so secrets could stay behind unseen: name a part that it may list, or single secrets")
+}

@@ -1,0 +1,175 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/migrate"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+// moveLevel is the level of records from which a purge can require that its secret has not changed.
+const moveLevel = 6
+
+// Move renames secrets in one cluster: it imports each under its new name, compares, and purges the old one.
+// It keeps no state of its own, and never removes anything at the target. Call Plan, and then Run.
+type Move struct {
+	Client      *client.Client
+	Rights      *auth.Caller // of the client
+	From, To    dsv.Path     // both without a key for a whole namespace
+	Below       bool         // also the namespaces below
+	DropDeleted bool         // deleted versions may lose their values
+	Note        output.NoteFunc
+
+	// Plan sets these.
+	Secrets  []*Moved
+	Warnings []string // what will be different under the new names
+}
+
+// Moved is one secret of a Move.
+type Moved struct {
+	migrate.Secret
+	From dsv.Path
+}
+
+func (m *Move) source() migrate.Cluster {
+	return migrate.Cluster{Client: m.Client, Namespace: m.From.NS.String(), Below: m.Below}
+}
+
+func (m *Move) isWhole() bool { return m.From.Key.IsZero() }
+
+// Plan finds the secrets, and refuses all if one of them cannot move. It reads no value, and writes nothing.
+func (m *Move) Plan(ctx context.Context) error {
+	if err := m.findSecrets(ctx); err != nil {
+		return err
+	}
+	for _, check := range []moveStep{m.checkRights, m.inspect} {
+		faults, err := m.each(ctx, "checked", check)
+		if err != nil {
+			return err
+		}
+		if len(faults) > 0 {
+			return refusal(faults, "nothing was moved")
+		}
+	}
+	return m.findWarnings(ctx)
+}
+
+func (m *Move) findSecrets(ctx context.Context) error {
+	source := m.source()
+	add := func(name string, from, to dsv.Path) {
+		m.Secrets = append(m.Secrets, &Moved{From: from, Secret: migrate.Secret{Source: source, Name: name, Target: m.Client, Path: to}})
+	}
+	if m.From == m.To {
+		return dsv.Invalid("", "the old and the new name are the same")
+	}
+	if !m.isWhole() {
+		add(m.From.Key.String(), m.From, m.To)
+		return nil
+	}
+	if err := mayListAll(m.Rights, m.From.NS, m.Below); err != nil {
+		return err
+	}
+	names, err := source.Names(ctx)
+	if err != nil {
+		return err
+	}
+	if len(names) == 0 {
+		return dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no secret in "+source.Namespace+": check the name, or whether all have moved already")
+	}
+	for _, name := range names {
+		from, err := source.Path(name)
+		if err != nil {
+			return err
+		}
+		to, err := Under(m.To.NS.String(), name)
+		if err != nil {
+			return dsv.Invalid("", fmt.Sprintf("%s cannot have a name in %s: %v", from, m.To.NS, err))
+		}
+		if source.Covers(to.NS) { // After an interruption, nobody could tell what has moved from what has not.
+			return dsv.Invalid("", fmt.Sprintf("%s would become %s, which lies in the source too: move in two steps, through another namespace", from, to))
+		}
+		add(name, from, to)
+	}
+	return nil
+}
+
+func (m *Move) checkRights(_ context.Context, s *Moved) (*dsv.Fault, error) {
+	if fault := lacks(m.Rights, auth.Read|auth.History|auth.Destroy, s.From); fault != nil {
+		return fault, nil
+	}
+	return lacks(m.Rights, auth.Read|auth.History|auth.Import, s.Path), nil
+}
+
+// inspect looks at both names of a secret.
+func (m *Move) inspect(ctx context.Context, s *Moved) (_ *dsv.Fault, err error) {
+	if s.History, err = s.Source.History(ctx, s.Name); err != nil {
+		return nil, err
+	}
+	origin := s.History.Origin
+	hidden := s.History.Recoverable()
+	switch {
+	case origin == nil:
+		return faultOf(s.From, dsv.CodeNotFound, "does not exist: check the name, or whether it has moved already"), nil
+	case origin.Metadata.Level < moveLevel:
+		return nil, dsv.Invalid("", "a move needs records of level 6: upgrade all nodes, then run dsvctl log upgrade")
+	case origin.Metadata.Importing:
+		return faultOf(s.From, dsv.CodeImporting, "is not complete: first finish the import or the move that brings it"), nil
+	case len(hidden) > 0 && !m.DropDeleted:
+		return faultOf(s.From, dsv.CodeDeleted, "has the deleted %s, which nobody can read: run dsvctl secret undelete --versions, "+
+			"or accept the loss with --drop-deleted-versions", versionList(hidden)), nil
+	}
+	verbs := auth.Import
+	if s.History.Limits.MaxVersions != 0 {
+		verbs |= auth.Destroy
+	}
+	if len(s.History.Versions) == 0 {
+		verbs |= auth.Update
+	}
+	if fault := lacks(m.Rights, verbs, s.Path); fault != nil {
+		return fault, nil
+	}
+	return s.inspectTarget(ctx)
+}
+
+// atTarget returns what the new name has now.
+func (s *Moved) atTarget(ctx context.Context) (migrate.History, error) {
+	return migrate.Cluster{Client: s.Target, Namespace: s.Path.NS.String()}.History(ctx, s.Path.Key.String())
+}
+
+// inspectTarget accepts a new name that is free, or that has what an earlier run has left there.
+func (s *Moved) inspectTarget(ctx context.Context) (*dsv.Fault, error) {
+	there, err := s.atTarget(ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case there.Origin == nil:
+		s.State = migrate.New
+	case !mayBeCopy(there, s.History):
+		return faultOf(s.Path, dsv.CodeExists, "exists, or has a history: choose another name, or remove it with dsvctl secret purge"), nil
+	case there.Origin.Metadata.Importing:
+		s.State = migrate.Begun
+	default:
+		s.State = migrate.Imported
+	}
+	return nil, nil
+}
+
+// mayBeCopy reports whether a secret begins as a copy of the source would. It must also be the younger one. Otherwise two
+// moves in opposite directions could each take the other's source for their copy, and purge both.
+func mayBeCopy(there, source migrate.History) bool {
+	if !there.Origin.Arrived.After(source.Origin.Arrived.Time) {
+		return false
+	}
+	if len(there.Versions) == 0 || len(source.Versions) == 0 {
+		return len(there.Versions) == len(source.Versions) && there.Labels == source.Labels && there.Limits == source.Limits
+	}
+	return there.Origin.Imported && there.Versions[0].Author == source.Versions[0].Author && beganAlike(there.Versions[0], source.Versions[0])
+}
+
+func beganAlike(a, b migrate.Version) bool {
+	return len(a.Intervals) > 0 && len(b.Intervals) > 0 && a.Intervals[0].From.Equal(b.Intervals[0].From.Time)
+}

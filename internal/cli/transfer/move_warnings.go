@@ -1,0 +1,104 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/migrate"
+)
+
+func (m *Move) warn(format string, list ...any) {
+	m.Warnings = append(m.Warnings, fmt.Sprintf(format, list...))
+}
+
+func (m *Move) findWarnings(ctx context.Context) error {
+	for _, s := range m.Secrets {
+		if stolen := s.History.Origin.Stolen; len(stolen) > 0 {
+			m.warn("a theft has exposed %s of %s. Under the new name, status and --stolen will not tell: "+
+				"first give it a new value, and destroy what is exposed", versionList(stolen), s.From)
+		}
+		if hidden := s.History.Recoverable(); len(hidden) > 0 {
+			m.warn("the deleted %s of %s will be destroyed", versionList(hidden), s.From)
+		}
+		if renewer := s.History.Labels.Map()[dsv.RenewedByLabel]; renewer != "" {
+			m.warn("%s is renewed by %s, which knows only the old name. Stop that first, and move the record of a rotation too: "+
+				"see docs/guide/move.md", s.From, renewer)
+		}
+	}
+	return m.warnOfLimits(ctx)
+}
+
+// warnOfLimits names each limit that will be another, because those of a namespace stay where they are.
+func (m *Move) warnOfLimits(ctx context.Context) error {
+	inherited := map[dsv.Namespace]dsv.Limits{}
+	affected := map[string][]*migrate.Secret{}
+	for _, s := range m.Secrets {
+		if _, known := inherited[s.Path.NS]; !known {
+			limits, err := m.Client.Limits(ctx, s.Path.NS, nil)
+			if err != nil {
+				return err
+			}
+			inherited[s.Path.NS] = limits.Effective
+		}
+		after := combineLimits(s.History.Limits, inherited[s.Path.NS])
+		for _, change := range limitChanges(s.History.Origin.Metadata.Effective, after) {
+			affected[change] = append(affected[change], &s.Secret)
+		}
+	}
+	for _, change := range slices.Sorted(maps.Keys(affected)) {
+		m.warn("for %s, %s. To keep it, first run dsvctl ns limits", someOf(affected[change], func(*migrate.Secret) bool { return true }), change)
+	}
+	return nil
+}
+
+// combineLimits returns what counts where both apply: see [dsv.Limits].
+func combineLimits(a, b dsv.Limits) dsv.Limits {
+	return dsv.Limits{
+		MaxVersions: max(a.MaxVersions, b.MaxVersions),
+		TTLSeconds:  min(cmp.Or(a.TTLSeconds, b.TTLSeconds), cmp.Or(b.TTLSeconds, a.TTLSeconds)),
+		CASRequired: a.CASRequired || b.CASRequired,
+	}
+}
+
+func limitChanges(before, after dsv.Limits) (changes []string) {
+	if before.MaxVersions != after.MaxVersions {
+		changes = append(changes, limitChange("max-versions", before.MaxVersions, after.MaxVersions, "the next write destroys all older versions"))
+	}
+	if before.TTLSeconds != after.TTLSeconds {
+		ttl := func(l dsv.Limits) time.Duration { return time.Duration(l.TTLSeconds) * time.Second }
+		changes = append(changes, limitChange("ttl", ttl(before), ttl(after), "new versions expire sooner"))
+	}
+	if before.CASRequired != after.CASRequired {
+		changes = append(changes, fmt.Sprintf("cas-required changes from %t to %t", before.CASRequired, after.CASRequired))
+	}
+	return changes
+}
+
+func limitChange[T int64 | time.Duration](name string, before, after T, ifTighter string) string {
+	switch {
+	case after == 0:
+		return fmt.Sprintf("%s changes from %v to none", name, before)
+	case before == 0:
+		return fmt.Sprintf("%s changes from none to %v, so %s", name, after, ifTighter)
+	case after < before:
+		return fmt.Sprintf("%s changes from %v to %v, so %s", name, before, after, ifTighter)
+	}
+	return fmt.Sprintf("%s changes from %v to %v", name, before, after)
+}
+
+// versionList returns "version 1" or "versions 1,2", with the numbers as --versions takes them.
+func versionList(versions []uint64) string {
+	numbers := strings.Join(lists.Map(versions, func(v uint64) string { return strconv.FormatUint(v, 10) }), ",")
+	if len(versions) == 1 {
+		return "version " + numbers
+	}
+	return "versions " + numbers
+}

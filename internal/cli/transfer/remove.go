@@ -1,0 +1,113 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/migrate"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+// Removal deletes or purges all secrets in and below a namespace. Call Plan, and then Run.
+type Removal struct {
+	Client    *client.Client
+	Rights    *auth.Caller // of the client
+	Namespace dsv.Namespace
+	Purge     bool
+	Note      output.NoteFunc
+
+	Secrets []migrate.Listed // Plan sets it
+}
+
+func (r *Removal) tree() migrate.Cluster {
+	return migrate.Cluster{Client: r.Client, Namespace: r.Namespace.String(), Below: true}
+}
+
+// Outcome is "deleted" or "purged".
+func (r *Removal) Outcome() string {
+	if r.Purge {
+		return "purged"
+	}
+	return "deleted"
+}
+
+// Plan finds the secrets, and refuses all if the token may not remove one of them. It writes nothing.
+func (r *Removal) Plan(ctx context.Context) error {
+	if err := mayListAll(r.Rights, r.Namespace, true); err != nil {
+		return err
+	}
+	listed, err := r.tree().List(ctx, dsv.ListOptions{Deleted: true})
+	if err != nil {
+		return err
+	}
+	verb := auth.Delete
+	if r.Purge {
+		verb = auth.Destroy
+	}
+	var faults []dsv.Fault
+	for _, l := range listed {
+		deletedAlready := l.Deleted && l.Expires.IsZero()
+		if deletedAlready && !r.Purge {
+			continue
+		}
+		r.Secrets = append(r.Secrets, l)
+		if fault := lacks(r.Rights, verb, l.Path); fault != nil {
+			faults = append(faults, *fault)
+		}
+	}
+	if len(faults) > 0 {
+		return refusal(faults, "nothing was "+r.Outcome())
+	}
+	if len(r.Secrets) == 0 {
+		return dsv.E(dsv.KindNotFound, dsv.CodeNotFound, fmt.Sprintf("no secret in or below %s is left to be %s", r.Namespace, r.Outcome()))
+	}
+	return nil
+}
+
+// Run removes what Plan has found. A secret that was written since then stays, and makes it fail.
+func (r *Removal) Run(ctx context.Context) error {
+	var done atomic.Int64
+	faults, err := collectFaults(ctx, r.Note, r.Outcome(), r.Secrets, func(ctx context.Context, l migrate.Listed) (*dsv.Fault, error) {
+		switch err := r.remove(ctx, l); {
+		case dsv.CodeOf(err) == dsv.CodeVersionMismatch:
+			return faultOf(l.Path, dsv.CodeVersionMismatch, "has changed since it was listed, so it stays"), nil
+		case err != nil && dsv.CodeOf(err) != dsv.CodeNotFound:
+			return nil, err
+		}
+		done.Add(1)
+		return nil, nil
+	})
+	if err == nil && len(faults) == 0 {
+		faults, err = leftBehind(ctx, r.tree(), r.Purge)
+	}
+	if err != nil {
+		r.Note("%d of %d are %s before this. Run the same command again for the rest", done.Load(), len(r.Secrets), r.Outcome())
+		return err
+	}
+	if len(faults) > 0 {
+		return refusal(faults, fmt.Sprintf("%s %s, and left %d", r.Outcome(), output.Some(int(done.Load()), "secret"), len(faults)))
+	}
+	return nil
+}
+
+func (r *Removal) remove(ctx context.Context, l migrate.Listed) error {
+	remove := r.Client.Delete
+	if r.Purge {
+		remove = r.Client.Purge
+	}
+	_, err := remove(ctx, l.Path, &client.WriteOptions{IfUnchangedSince: &l.Position})
+	if dsv.KindOf(err) != dsv.KindInvalid {
+		return err
+	}
+	// Below level 6, the log can compare only the version.
+	byVersion := &client.WriteOptions{IfVersion: &l.Version}
+	if l.Deleted {
+		byVersion = &client.WriteOptions{IfVersion: new(uint64), IfLastVersion: &l.Version}
+	}
+	_, err = remove(ctx, l.Path, byVersion)
+	return err
+}
