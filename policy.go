@@ -62,6 +62,10 @@ type Binding struct {
 	NameClaim     string              `json:"name_claim,omitempty"`      // names the caller; "" for sub
 	TTLSeconds    int64               `json:"ttl_seconds"`               // how long a login lasts
 	MaxAgeSeconds int64               `json:"max_age_seconds,omitempty"` // of a JWT; 0 means 2 h for Kubernetes, and else any age
+	// MaxTTLSeconds is how long after a login renewals can keep its token valid. Without it or a period, the end is fixed.
+	MaxTTLSeconds int64 `json:"max_ttl_seconds,omitempty"`
+	// PeriodSeconds takes the place of TTLSeconds, and lets renewals go on for ever unless MaxTTLSeconds is set.
+	PeriodSeconds int64 `json:"period_seconds,omitempty"`
 }
 
 // Identity describes the caller of a request.

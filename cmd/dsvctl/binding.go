@@ -24,14 +24,19 @@ A binding must say who the caller is. One with only an audience or a branch woul
 admit every user of the issuer, and is refused.
 
 --var fills a segment such as apps/{namespace} in the rules of this binding's roles
-with a claim of the JWT. So one role gives each namespace its own secrets.`,
+with a claim of the JWT. So one role gives each namespace its own secrets.
+
+A login ends after --ttl. With --max-ttl or --period, Vault's clients can renew it
+and keep the same token. A renewal does not ask the issuer.`,
 	example: `  dsvctl binding create github/deploy --role shop --repository acme/shop --branch main
   dsvctl binding create gitlab/deploy --role shop --project acme/shop --branch main
   dsvctl binding create kubernetes/web --role shop --service-account shop/web
   dsvctl binding create kubernetes/apps --role app --var namespace=/kubernetes.io/namespace
   dsvctl binding create spiffe/web --role shop --subject spiffe://example.org/shop/web
+  dsvctl binding create nomad/web --role shop --claim nomad_namespace=shop --period 30m
   dsvctl binding create sso/developers --role shop-dev --group developers --ttl 8h`,
-	onUpdate: "Its logins end, and clients log in again.",
+	onUpdate: `From level 6 on, its logins go on if the update only admits more, adds roles or
+raises lifetimes. Any other update ends them, also one that changes nothing.`,
 	onDelete: "Its logins end at once.",
 	columns:  []string{"role", "ttl", "audience", "claim", "var"},
 	flags:    newBindingFlags,
@@ -41,10 +46,11 @@ type bindingFlags struct {
 	spec   policyfile.BindingSpec
 	claims []string
 	vars   []string
+	set    *pflag.FlagSet
 }
 
 func newBindingFlags(f *pflag.FlagSet) policyfile.Spec {
-	flags := new(bindingFlags)
+	flags := &bindingFlags{set: f}
 	s := &flags.spec
 	values := func(v *policyfile.Values, name, usage string) { f.StringArrayVar((*[]string)(v), name, nil, usage) }
 	f.StringSliceVar((*[]string)(&s.Role), "role", nil, "role that the logins get; repeat for more")
@@ -62,12 +68,16 @@ func newBindingFlags(f *pflag.FlagSet) policyfile.Spec {
 	values(&s.Audience, "audience", "the claim aud; for people, the client ID (default "+client.DefaultAudience+")")
 	f.StringVar(&s.NameClaim, "name-claim", "", "claim that names the caller (default sub, or email with --email)")
 	f.DurationVar(&s.TTL, "ttl", auth.DefaultTTL, "how long a login lasts; 24h at most")
+	f.DurationVar(&s.MaxTTL, "max-ttl", 0, "let renewals extend a login, up to this long after it began")
+	f.DurationVar(&s.Period, "period", 0, "in place of --ttl: a login lasts while it is renewed within this time; 24h at most")
 	f.DurationVar(&s.MaxAge, "max-age", 0, "refuse a JWT that was issued longer ago (default 2h for Kubernetes)")
 	return flags
 }
 
 func (f *bindingFlags) Item(path string) (policyfile.Item, error) {
-	if f.spec.TTL == 0 {
+	if !f.set.Changed("ttl") {
+		f.spec.TTL = 0 // The default must not clash with a period.
+	} else if f.spec.TTL == 0 {
 		return policyfile.Item{}, errors.New("--ttl is 0, and every login ends: give 1s to 24h")
 	}
 	f.spec.Claims = map[string]policyfile.Values{}

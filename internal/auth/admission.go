@@ -1,11 +1,9 @@
 package auth
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"golang.org/x/crypto/cryptobyte"
 
@@ -96,14 +94,14 @@ type Terms struct {
 }
 
 // TermsOf returns the settings of a pass. It returns false if its issuer or one of its bindings is deleted or has
-// changed, or if none of its roles is left.
+// changed other than by widening, or if none of its roles is left.
 func (s *TokenSet) TermsOf(p *Pass) (Terms, bool) {
 	policy := s.Policy()
 	var t Terms
 	hasRole := false
 	for _, a := range p.Admissions() {
 		b := policy.Binding(a.BindingID)
-		if b == nil || b.Revision != a.Revision || len(b.Variables) != len(a.Values) {
+		if b == nil || !b.honors(a.Revision) || len(b.Variables) != len(a.Values) {
 			return Terms{}, false
 		}
 		t.Bindings = append(t.Bindings, b)
@@ -111,7 +109,8 @@ func (s *TokenSet) TermsOf(p *Pass) (Terms, bool) {
 	}
 	first := t.Bindings[0]
 	t.Issuer = policy.Issuer(first.IssuerID)
-	return t, hasRole && first.Roles[0].ID == p.RoleID && t.Issuer != nil && t.Issuer.Revision == p.IssuerRevision
+	givesRole := slices.ContainsFunc(first.Roles, func(r RoleRef) bool { return r.ID == p.RoleID })
+	return t, hasRole && givesRole && t.Issuer != nil && t.Issuer.Revision == p.IssuerRevision
 }
 
 // CheckTogether returns why the bindings cannot add up in one pass at a level of records, or nil.
@@ -134,9 +133,17 @@ func (t Terms) CheckTogether(level uint32) error {
 	return nil
 }
 
-// TTL returns how long a pass lasts, which is the shortest time that one of its bindings allows.
-func (t Terms) TTL() time.Duration {
-	return slices.MinFunc(t.Bindings, func(a, b *Binding) int { return cmp.Compare(a.TTL, b.TTL) }).TTL
+// Lifetime returns how long a pass lasts. The shortest times of its bindings count.
+func (t Terms) Lifetime() Lifetime {
+	shortest := t.Bindings[0].Lifetime
+	for _, b := range t.Bindings[1:] {
+		shortest = Lifetime{
+			TTL:      min(shortest.TTL, b.TTL),
+			Max:      min(shortest.longest(), b.longest()),
+			Periodic: shortest.Periodic && b.Periodic,
+		}
+	}
+	return shortest
 }
 
 // Caller returns the bearer of a chain whose pass rests on the terms. A binding's values fill only its own roles.

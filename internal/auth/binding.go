@@ -2,6 +2,7 @@ package auth
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -28,14 +29,17 @@ const (
 // their ids.
 type Binding struct {
 	Item
+	Lifetime
 	Issuer, IssuerID string
 	Roles            []RoleRef
 	Variables        []Variable // sorted by name
 	Audiences        []string
 	Conditions       []Condition
-	NameClaim        string // "" for sub
-	TTL              time.Duration
+	NameClaim        string        // "" for sub
 	MaxAge           time.Duration // 0 for the default: see [Binding.AgeLimit]
+	OldestRevision   uint64        // the first whose passes count: all later ones have only widened it
+
+	singleRole bool // Its record has the form of levels 4 and 5, and so their rules.
 }
 
 // BindingPath returns the name of a binding that is unique in the cluster.
@@ -63,7 +67,9 @@ func BindingSetting(b dsv.Binding) (*Setting, error) {
 		Issuer:    b.Issuer,
 		Audiences: b.Audiences,
 		NameClaim: b.NameClaim,
-		TtlS:      cmp.Or(b.TTLSeconds, seconds(DefaultTTL)),
+		TtlS:      cmp.Or(b.PeriodSeconds, b.TTLSeconds, seconds(DefaultTTL)),
+		MaxTtlS:   b.MaxTTLSeconds,
+		Periodic:  b.PeriodSeconds != 0,
 		MaxAgeS:   b.MaxAgeSeconds,
 	}
 	body.Roles = sortedSet(b.Roles)
@@ -73,20 +79,55 @@ func BindingSetting(b dsv.Binding) (*Setting, error) {
 	for _, name := range slices.Sorted(maps.Keys(b.Variables)) {
 		body.Variables = append(body.Variables, &metapb.Binding_Variable{Name: name, Claim: b.Variables[name]})
 	}
-	if len(body.Roles) == 1 && len(body.Variables) == 0 { // Every level has this form.
-		body.Role = body.Roles[0]
-		body.Roles = nil
-	}
 	for _, claim := range slices.Sorted(maps.Keys(b.Claims)) {
 		body.Conditions = append(body.Conditions, &metapb.Binding_Condition{Claim: claim, Values: b.Claims[claim]})
 	}
-	return itemSetting(b.PolicyItem, &metapb.PolicyItem{Name: b.Name, Body: &metapb.PolicyItem_Binding{Binding: body}})
+	item := &metapb.PolicyItem{Name: b.Name, Body: &metapb.PolicyItem_Binding{Binding: body}}
+	parsed, err := parseBinding(item)
+	if err != nil {
+		return nil, err
+	}
+	if parsed.fitsSingleRole() {
+		body.Role = body.Roles[0]
+		body.Roles = nil
+	}
+	return itemSetting(b.PolicyItem, item)
+}
+
+// fitsSingleRole reports whether the binding means the same in the form that every level has.
+func (b *Binding) fitsSingleRole() bool {
+	single := *b
+	single.singleRole = true
+	return len(b.Roles) == 1 && len(b.Variables) == 0 && b.Lifetime == Lifetime{TTL: b.TTL} && !single.admitsStrangers()
+}
+
+// lifetimeOf ignores the maximum and the period beside a single role, as nodes below RenewalLevel do.
+func lifetimeOf(m *metapb.Binding) (Lifetime, error) {
+	life := Lifetime{TTL: time.Duration(m.GetTtlS()) * time.Second}
+	var most int64
+	if m.GetRole() == "" {
+		most = m.GetMaxTtlS()
+		life.Max = time.Duration(most) * time.Second
+		life.Periodic = m.GetPeriodic()
+	}
+	field := "ttl"
+	if life.Periodic {
+		field = "period"
+	}
+	if m.GetTtlS() < 1 || m.GetTtlS() > seconds(MaxTTL) {
+		return life, dsv.Invalid(field, "must be between 1s and 24h")
+	}
+	if most != 0 && (most < m.GetTtlS() || most > seconds(longestMax)) {
+		return life, dsv.Invalid("max_ttl", fmt.Sprintf("must be between the %s of %v and 10 years", field, life.TTL))
+	}
+	return life, nil
 }
 
 func parseBinding(m *metapb.PolicyItem) (*Binding, error) {
 	body := m.GetBinding()
-	if body.GetTtlS() < 1 || body.GetTtlS() > seconds(MaxTTL) {
-		return nil, dsv.Invalid("ttl", "must be between 1s and 24h")
+	life, err := lifetimeOf(body)
+	if err != nil {
+		return nil, err
 	}
 	if body.GetMaxAgeS() < 0 || body.GetMaxAgeS() > seconds(longestMaxAge) {
 		return nil, dsv.Invalid("max_age", "must be between 1s and 10 years")
@@ -99,8 +140,14 @@ func parseBinding(m *metapb.PolicyItem) (*Binding, error) {
 		Variables: variablesOf(body),
 		Audiences: body.GetAudiences(),
 		NameClaim: body.GetNameClaim(),
-		TTL:       time.Duration(body.GetTtlS()) * time.Second,
+		Lifetime:  life,
 		MaxAge:    time.Duration(body.GetMaxAgeS()) * time.Second,
+
+		OldestRevision: m.GetRevision(),
+		singleRole:     body.GetRole() != "",
+	}
+	if !b.singleRole {
+		b.OldestRevision = cmp.Or(body.GetOldestRevision(), b.Revision)
 	}
 	for _, c := range body.GetConditions() {
 		b.Conditions = append(b.Conditions, Condition{
@@ -109,7 +156,7 @@ func parseBinding(m *metapb.PolicyItem) (*Binding, error) {
 			ignoresDomainCase: body.GetIgnoresDomainCase() && isEmail(c.GetClaim()),
 		})
 	}
-	err := cmp.Or(
+	err = cmp.Or(
 		CheckName("name", b.Name),
 		checkPlainName("issuer", b.Issuer),
 		checkRoles(b.Roles),
@@ -179,6 +226,10 @@ func (b *Binding) Describe(p *Policy) dsv.Binding {
 	}
 	left := max(slices.IndexFunc(b.Roles, func(r RoleRef) bool { return p.Role(r.ID) != nil }), 0)
 	ids := lists.Map(b.Roles, func(r RoleRef) string { return r.ID })
+	var period time.Duration
+	if b.Periodic {
+		period = b.TTL
+	}
 	return dsv.Binding{
 		PolicyItem:    b.Item,
 		Issuer:        b.Issuer,
@@ -193,6 +244,8 @@ func (b *Binding) Describe(p *Policy) dsv.Binding {
 		NameClaim:     b.NameClaim,
 		TTLSeconds:    seconds(b.TTL),
 		MaxAgeSeconds: seconds(b.MaxAge),
+		MaxTTLSeconds: seconds(b.Max),
+		PeriodSeconds: seconds(period),
 	}
 }
 

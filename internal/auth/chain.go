@@ -46,11 +46,7 @@ func NewChain(c Chain) *Chain {
 		c.callerID = "token:" + c.Static
 	}
 	c.lineage = []Accessor{sha256.Sum256(b.BytesOrPanic())}
-	b.AddUint8(uint8(len(c.Endorsements)))
-	for _, e := range c.Endorsements {
-		b.AddBytes(e.Hint[:])
-		b.AddBytes(e.Signature[:])
-	}
+	addEndorsements(&b, c.Endorsements)
 	for _, l := range c.Links {
 		l.write(&b)
 		c.lineage = append(c.lineage, l.accessor(c.Accessor()))
@@ -70,7 +66,7 @@ func (c *Chain) with(l Link) *Chain {
 func ParseChain(b []byte) (*Chain, error) {
 	s := cryptobyte.String(b)
 	var c Chain
-	if !c.readRoot(&s) || !c.readEndorsements(&s) || !c.readLinks(&s) {
+	if !c.readRoot(&s) || !readEndorsements(&s, &c.Endorsements) || !c.readLinks(&s) {
 		return nil, errRefused
 	}
 	if c.Pass == nil && (len(c.Links) == 0 || len(c.Endorsements) > 0) {
@@ -86,21 +82,6 @@ func (c *Chain) readRoot(s *cryptobyte.String) bool {
 		return c.Pass.read(s)
 	}
 	return kind == rootStatic && readID(s, &c.Static)
-}
-
-func (c *Chain) readEndorsements(s *cryptobyte.String) bool {
-	var count uint8
-	if !s.ReadUint8(&count) {
-		return false
-	}
-	for range count {
-		var e Endorsement
-		if !s.CopyBytes(e.Hint[:]) || !s.CopyBytes(e.Signature[:]) {
-			return false
-		}
-		c.Endorsements = append(c.Endorsements, e)
-	}
-	return true
 }
 
 func (c *Chain) readLinks(s *cryptobyte.String) bool {
@@ -142,15 +123,29 @@ func (c *Chain) Accessor() Accessor { return c.lineage[len(c.lineage)-1] }
 // Lineage returns the accessors of the token and of all its ancestors. The caller must not change them.
 func (c *Chain) Lineage() []Accessor { return c.lineage }
 
-// EndMicros returns the first microsecond in which the token no longer counts.
+// EndMicros returns the first microsecond in which the token no longer counts, unless it is renewed.
 func (c *Chain) EndMicros() int64 { return c.last().EndMicros }
 
 // last returns the key and the end of the token itself.
-func (c *Chain) last() Link {
-	if len(c.Links) == 0 {
-		return Link{Key: c.Pass.Key, EndMicros: c.Pass.EndMicros}
+func (c *Chain) last() Link { return c.At(len(c.Links)) }
+
+// At returns the key, the first end and the lease of the token at an index of [Chain.Lineage]. For a static token at
+// the root, which only the settings know, it returns the zero Link.
+func (c *Chain) At(generation int) Link {
+	switch {
+	case generation > 0:
+		return c.Links[generation-1]
+	case c.Pass != nil:
+		return Link{Key: c.Pass.Key, EndMicros: c.Pass.EndMicros, Lease: c.Pass.Lease}
 	}
-	return c.Links[len(c.Links)-1]
+	return Link{}
+}
+
+// UpTo returns the chain of the pass or child at an index of [Chain.Lineage].
+func (c *Chain) UpTo(generation int) *Chain {
+	ancestor := *c
+	ancestor.Links = c.Links[:generation]
+	return NewChain(ancestor)
 }
 
 // VerifyStatement reports whether statement is the [Signer.Statement] of the token for a store.
@@ -178,7 +173,7 @@ func (s *TokenSet) VerifyRevocation(cluster string, c *Chain, signature []byte) 
 // rootOf returns the key and the end of the token at the root of a chain.
 func (s *TokenSet) rootOf(c *Chain, nowMicros int64) (Link, error) {
 	if c.Pass != nil {
-		return Link{Key: c.Pass.Key, EndMicros: c.Pass.EndMicros}, nil
+		return c.At(0), nil
 	}
 	g, err := s.active(c.Static, nowMicros)
 	if err != nil || g.Verbs.SignsOnly() {
@@ -188,7 +183,7 @@ func (s *TokenSet) rootOf(c *Chain, nowMicros int64) (Link, error) {
 }
 
 // VerifyLinks returns nil if each child in the chain was signed by its parent since the cluster's last restore, and
-// ends no later. That stays true until the next restore, since no token ever changes its key.
+// has no later hard end. That stays true until the next restore, since no token ever changes its key.
 func (s *TokenSet) VerifyLinks(cluster, restore string, c *Chain, nowMicros int64) error {
 	root, err := s.rootOf(c, nowMicros)
 	if err != nil {
@@ -200,7 +195,7 @@ func (s *TokenSet) VerifyLinks(cluster, restore string, c *Chain, nowMicros int6
 // verifyLinksFrom is VerifyLinks for a root with a key and an end.
 func (c *Chain) verifyLinksFrom(parent Link, cluster, restore string) error {
 	for i, l := range c.Links {
-		outlives := parent.EndMicros != 0 && l.EndMicros > parent.EndMicros
+		outlives := parent.EndMicros != 0 && l.hardEnd() > parent.hardEnd()
 		fields := linkFields(c.lineage[i+1], restore)
 		if outlives || !proof.Verify(parent.Key[:], l.Signature[:], proof.Child, cluster, fields...) {
 			return errRefused
@@ -212,7 +207,7 @@ func (c *Chain) verifyLinksFrom(parent Link, cluster, restore string) error {
 
 // rootCaller is [TokenSet.CallerOf] with all rights of the chain's root.
 func (s *TokenSet) rootCaller(c *Chain, nowMicros int64) (*Caller, error) {
-	if nowMicros >= c.EndMicros() {
+	if nowMicros >= c.HardEndMicros() {
 		return nil, errRefused
 	}
 	if s.Policy().HasLoggedOut(c) {

@@ -41,7 +41,7 @@ func TestNoCharacterOfAChildIsFree(t *testing.T) {
 		s, err := ParseSigner(cluster, text)
 		return err == nil && set.VerifyLinks(cluster, "", s.Chain, 0) == nil
 	}
-	chain, secret, err := NewSigner("cluster", parent).Child("", 1000, Narrowing{Verbs: Read, RoleIDs: []string{parent.ID}})
+	chain, secret, err := NewSigner("cluster", parent).Child("", Link{EndMicros: 1000, Keeps: Narrowing{Verbs: Read, RoleIDs: []string{parent.ID}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestAChildCountsUntilTheNextRestore(t *testing.T) {
 	set := NewTokenSet(1, []Grant{{ID: parent.ID, Key: parent.Public(), Prefixes: []Prefix{{all: true}}, Verbs: Read}})
 	restores := []string{"", "first", "second"}
 	for _, made := range restores {
-		chain, _, err := NewSigner("cluster", parent).Child(made, 1000, Narrowing{})
+		chain, _, err := NewSigner("cluster", parent).Child(made, Link{EndMicros: 1000})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -68,15 +68,15 @@ func (c *Chain) Text(secret dsv.Secret, k int) dsv.Secret {
 }
 
 // Child returns the chain of a new child of the signer's token, and its secret, which the caller wipes. restore is
-// the id of the cluster's last restore, or "" if it has had none.
-func (s *Signer) Child(restore string, endMicros int64, keeps Narrowing) (*Chain, dsv.Secret, error) {
+// the id of the cluster's last restore, or "" if it has had none. Child gives the link its key and its signature.
+func (s *Signer) Child(restore string, link Link) (*Chain, dsv.Secret, error) {
 	parent := s.ownChain()
 	if len(parent.Links) == MaxLinks {
 		return nil, dsv.Secret{}, dsv.Invalid("token",
 			fmt.Sprintf("is a child in generation %d, which can have no children: use one of its ancestors", MaxLinks))
 	}
 	fresh := NewToken()
-	link := Link{Key: fresh.Public(), EndMicros: endMicros, Keeps: keeps}
+	link.Key = fresh.Public()
 	accessor := link.accessor(parent.Accessor())
 	copy(link.Signature[:], s.sign(proof.Child, linkFields(accessor, restore)...))
 	return parent.with(link), fresh.Secret, nil

@@ -19,6 +19,7 @@ const narrowBit = 1 << 63
 type Link struct {
 	Key       [ed25519.PublicKeySize]byte
 	EndMicros int64
+	Lease     Lease
 	Keeps     Narrowing
 	Signature [ed25519.SignatureSize]byte // by the parent, of linkFields
 }
@@ -62,10 +63,10 @@ func (n *Narrowing) read(s *cryptobyte.String) bool {
 func (l Link) writeSigned(b *cryptobyte.Builder) {
 	b.AddBytes(l.Key[:])
 	if l.Keeps.IsZero() {
-		b.AddUint64(uint64(l.EndMicros))
+		l.Lease.writeEnd(b, uint64(l.EndMicros))
 		return
 	}
-	b.AddUint64(uint64(l.EndMicros) | narrowBit)
+	l.Lease.writeEnd(b, uint64(l.EndMicros)|narrowBit)
 	l.Keeps.write(b)
 }
 
@@ -76,7 +77,7 @@ func (l Link) write(b *cryptobyte.Builder) {
 
 func (l *Link) read(s *cryptobyte.String) bool {
 	var end uint64
-	if !s.CopyBytes(l.Key[:]) || !s.ReadUint64(&end) {
+	if !s.CopyBytes(l.Key[:]) || !l.Lease.readEnd(s, &end) {
 		return false
 	}
 	if end&narrowBit != 0 && !l.Keeps.read(s) {

@@ -8,7 +8,8 @@ import (
 )
 
 // CallerOf returns the caller of a chain whose signatures are verified, with those of its root's current rights that
-// every link keeps. The error is KindUnauthenticated: the token has expired, or the settings have ended it.
+// every link keeps. The error is KindUnauthenticated: the token is past its hard end, or the settings have ended it.
+// Whether a renewable token has lapsed before that is for whoever knows the renewals to say.
 func (s *TokenSet) CallerOf(c *Chain, nowMicros int64) (*Caller, error) {
 	caller, err := s.rootCaller(c, nowMicros)
 	if err != nil {

@@ -26,7 +26,8 @@ type Pass struct {
 	Settings  uint64 // a revision of the settings that has all of the above; a node that lacks it lags
 	Name      string // of the caller
 	Key       [ed25519.PublicKeySize]byte
-	EndMicros int64 // the first microsecond in which it no longer counts
+	EndMicros int64 // the first microsecond in which it no longer counts, unless it is renewed
+	Lease     Lease
 }
 
 // Bytes returns what members sign.
@@ -40,7 +41,7 @@ func (p *Pass) Bytes() []byte {
 	b.AddBytes(p.extension())
 	b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(p.Name)) })
 	b.AddBytes(p.Key[:])
-	b.AddUint64(uint64(p.EndMicros))
+	p.Lease.writeEnd(&b, uint64(p.EndMicros))
 	return b.BytesOrPanic()
 }
 
@@ -56,6 +57,7 @@ func ParsePass(b []byte) (*Pass, error) {
 
 func (p *Pass) read(s *cryptobyte.String) bool {
 	var name cryptobyte.String
+	var end uint64
 	whole := readID(s, &p.BindingID) &&
 		readID(s, &p.RoleID) &&
 		s.ReadUint64(&p.BindingRevision) &&
@@ -64,9 +66,10 @@ func (p *Pass) read(s *cryptobyte.String) bool {
 		p.readExtension(s) &&
 		s.ReadUint8LengthPrefixed(&name) &&
 		s.CopyBytes(p.Key[:]) &&
-		readEnd(s, &p.EndMicros)
+		p.Lease.readEnd(s, &end)
+	p.EndMicros = int64(end)
 	p.Name = string(name)
-	return whole && p.Name != "" && printable(p.Name)
+	return whole && p.EndMicros > 0 && p.Name != "" && printable(p.Name)
 }
 
 // CallerID returns the caller, who is the same for all logins of one name through one binding.
@@ -76,7 +79,7 @@ func (p *Pass) CallerID() string {
 	return LoginPrefix + strings.ToLower(base32.StdEncoding.EncodeToString(sum)[:characters])
 }
 
-// Endorsement is the signature of a member's store on a pass.
+// Endorsement is the signature of a member's store on a pass or a renewal.
 type Endorsement struct {
 	Hint      [2]byte // the beginning of the store's id, which spares a verifier the other stores
 	Signature [ed25519.SignatureSize]byte
@@ -91,10 +94,38 @@ func NewEndorsement(store dsv.StoreID, signature []byte) Endorsement {
 
 // By reports whether a store has made the endorsement for the [Pass.Bytes] of a pass.
 func (e Endorsement) By(store dsv.StoreID, cluster string, pass []byte) bool {
+	return e.Signs(store, proof.Pass, cluster, pass)
+}
+
+// Signs reports whether a store has made the endorsement for a message with a label.
+func (e Endorsement) Signs(store dsv.StoreID, label proof.Label, cluster string, message []byte) bool {
 	if store == (dsv.StoreID{}) { // This stands for no store, and anybody can sign for it.
 		return false
 	}
-	return e.Hint == [2]byte(store[:]) && proof.Verify(store[:], e.Signature[:], proof.Pass, cluster, pass)
+	return e.Hint == [2]byte(store[:]) && proof.Verify(store[:], e.Signature[:], label, cluster, message)
+}
+
+func addEndorsements(b *cryptobyte.Builder, list []Endorsement) {
+	b.AddUint8(uint8(len(list)))
+	for _, e := range list {
+		b.AddBytes(e.Hint[:])
+		b.AddBytes(e.Signature[:])
+	}
+}
+
+func readEndorsements(s *cryptobyte.String, list *[]Endorsement) bool {
+	var count uint8
+	if !s.ReadUint8(&count) {
+		return false
+	}
+	for range count {
+		var e Endorsement
+		if !s.CopyBytes(e.Hint[:]) || !s.CopyBytes(e.Signature[:]) {
+			return false
+		}
+		*list = append(*list, e)
+	}
+	return true
 }
 
 func addID(b *cryptobyte.Builder, id string) { b.AddBytes(crypt.Must(hex.DecodeString(id))) }

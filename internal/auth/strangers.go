@@ -10,10 +10,14 @@ import (
 // This file decides whether a binding says who may log in. The log applies these rules, so a change needs a level.
 
 var errStrangers = dsv.Invalid("claims", "would admit strangers: bind one that says who the caller is, such as sub, "+
-	"repository, project_path, groups, a verified email, or the name claim. A * may only follow a whole owner, as in acme/*")
+	"repository, project_path, nomad_namespace, groups, a verified email, or the name claim. A * may only follow a whole owner, as in acme/*")
 
 // NamespaceClaim is the claim with the Kubernetes namespace of a pod.
 const NamespaceClaim = "/kubernetes.io/namespace"
+
+// nomadNamespaceClaim names the namespace of a Nomad job. It is an identity claim from level 6 on. A job's id is none,
+// since every namespace can have a job of that id.
+const nomadNamespaceClaim = "nomad_namespace"
 
 // identityClaims name a caller, or an organization that it belongs to.
 var identityClaims = []string{
@@ -52,6 +56,8 @@ func (b *Binding) excludesStrangers(c Condition) bool {
 	case claim == "email":
 		identifies = slices.ContainsFunc(b.Conditions, demandsVerifiedEmail)
 	case slices.Contains(identityClaims, claim), strings.HasSuffix(claim, "groups"), strings.HasSuffix(claim, "roles"):
+		identifies = true
+	case claim == nomadNamespaceClaim && !b.singleRole:
 		identifies = true
 	case c.Claim == b.NameClaim:
 		identifies = !slices.Contains(commonClaims, claim)

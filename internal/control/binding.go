@@ -7,7 +7,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-var errSeveralRolesLevel = dsv.Invalid("", "several roles and variables need level 6: "+
+var errSeveralRolesLevel = dsv.Invalid("", "max_ttl, period, nomad_namespace, several roles and variables need level 6: "+
 	"upgrade all nodes, then run dsvctl log upgrade")
 
 // completeBinding sets those fields of a well-formed binding that follow from the rows and the level.
@@ -22,6 +22,39 @@ func completeBinding(tx store.Txn, level uint32, b *metapb.Binding) (err error) 
 		return err
 	}
 	return findRoles(tx, b.GetRole(), &b.RoleId, b.GetRoles(), &b.RoleIds)
+}
+
+// keepPasses records in a complete binding from which revision on its passes count. last is nil for a new binding.
+func keepPasses(tx store.Txn, item, last *metapb.PolicyItem) error {
+	b := item.GetBinding()
+	b.OldestRevision = 0
+	if last == nil {
+		return nil
+	}
+	issuer, err := issuers.Get(tx, b.GetIssuerId())
+	if err != nil {
+		return err
+	}
+	if oldest, widens := auth.Widens(item, last, issuer.GetIssuer().GetKind()); widens {
+		setOldestRevision(b, oldest)
+	}
+	return nil
+}
+
+// setOldestRevision also turns a single role into a list, since the revision counts only beside that. What had no effect
+// beside the single role is dropped.
+func setOldestRevision(b *metapb.Binding, oldest uint64) {
+	b.OldestRevision = oldest
+	if b.GetRole() == "" {
+		return
+	}
+	b.Roles = []string{b.GetRole()}
+	b.RoleIds = []string{b.GetRoleId()}
+	b.Role = ""
+	b.RoleId = ""
+	b.Variables = nil
+	b.MaxTtlS = 0
+	b.Periodic = false
 }
 
 // findRoles sets the id of the single role of a token or a binding, or else the ids of its list. All must exist.

@@ -98,7 +98,12 @@ func validateItem(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (
 		return nil, err
 	}
 	if b := item.GetBinding(); b != nil {
-		return item, completeBinding(tx, conf.Level, b)
+		if err := completeBinding(tx, conf.Level, b); err != nil {
+			return nil, err
+		}
+		if conf.Level >= auth.RenewalLevel {
+			return item, keepPasses(tx, item, last)
+		}
 	}
 	return item, nil
 }
@@ -177,6 +182,10 @@ func itemHolds(tx store.Txn, k *itemKind, s *metapb.Setting) (bool, error) {
 	}
 	item.UpdatedUs = stored.GetUpdatedUs()
 	if b := item.GetBinding(); b != nil {
+		b.OldestRevision = stored.GetBinding().GetOldestRevision()
+		if b.OldestRevision != 0 && stored.GetBinding().GetRole() == "" {
+			setOldestRevision(b, b.OldestRevision)
+		}
 		b.IssuerId = stored.GetBinding().GetIssuerId()
 		b.RoleId = stored.GetBinding().GetRoleId()
 		b.RoleIds = stored.GetBinding().GetRoleIds()

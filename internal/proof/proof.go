@@ -38,6 +38,8 @@ const (
 	Pass    Label = "pass"    // the store's key: the public part of a pass
 	Child   Label = "child"   // the parent token's key: the child's accessor
 	Revoke  Label = "revoke"  // the key of a pass or child, or of a child's parent: its accessor
+	Renew   Label = "renew"   // the key of a pass or child: its accessor and its new end, as one field
+	Renewal Label = "renewal" // the store's key: the same
 
 	// Challenge is hashed, not signed: the public part of a pass, the fingerprint of the issuer's key, the JWT's
 	// header.payload, and the commitments of a proof.

@@ -32,7 +32,8 @@
 //	'r' 't' partition(2)                   the offset of the newest complete checkpoint(8), and when it was first seen(8)
 //	'r' 'y' partition(2) ring(1) slot(2)   one of the newest records: offset(8), append time(8), body
 //	'r' 'j' 'k' hash(32)                   the key set that was last fetched for one revision of an issuer
-//	'r' 'j' 'r' accessor(32)               the note that revokes a pass or a child, until that expires
+//	'r' 'j' 'n' accessor(32) end(8)        the note that renews a pass or a child, until one step after that end
+//	'r' 'j' 'r' accessor(32)               the note that revokes a pass or a child, until no renewal can count
 //	'r' 'z' partition(2) number(4)         a chunk of a snapshot that is about to be installed
 //
 // A row 'x' exists as long as its transaction is undecided here. Its shards have rows of their own, which stay if it

@@ -1,8 +1,11 @@
 package state
 
+import "encoding/binary"
+
 // The prefixes of the rows that a node keeps for logins. The package comment describes them.
 const (
 	IssuerKeyRows  = "rjk"
+	RenewalRows    = "rjn"
 	RevocationRows = "rjr"
 )
 
@@ -11,3 +14,8 @@ func IssuerKeysKey(source [32]byte) []byte { return append([]byte(IssuerKeyRows)
 
 // RevocationKey holds the note that revokes the pass or child with an accessor.
 func RevocationKey(accessor [32]byte) []byte { return append([]byte(RevocationRows), accessor[:]...) }
+
+// RenewalKey holds the note that gives the pass or child with an accessor a later end.
+func RenewalKey(accessor [32]byte, endMicros int64) []byte {
+	return binary.BigEndian.AppendUint64(append([]byte(RenewalRows), accessor[:]...), uint64(endMicros))
+}

@@ -464,6 +464,7 @@ type Fetch struct {
 	Local         bool                   `protobuf:"varint,6,opt,name=local,proto3" json:"local,omitempty"`     // only the shard counts: also a store that has not joined answers
 	Version       uint64                 `protobuf:"varint,7,opt,name=version,proto3" json:"version,omitempty"` // that has the share set
 	Next          int64                  `protobuf:"varint,8,opt,name=next,proto3" json:"next,omitempty"`       // the asker has applied all records before this offset; 0: it does not say
+	Mounts        bool                   `protobuf:"varint,9,opt,name=mounts,proto3" json:"mounts,omitempty"`   // without a key, from level 6 on: the question is about mounts, and not about secrets
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -552,6 +553,13 @@ func (x *Fetch) GetNext() int64 {
 		return x.Next
 	}
 	return 0
+}
+
+func (x *Fetch) GetMounts() bool {
+	if x != nil {
+		return x.Mounts
+	}
+	return false
 }
 
 type Answer struct {
@@ -959,7 +967,7 @@ type Info struct {
 	BackupUs        int64                  `protobuf:"varint,60,opt,name=backup_us,json=backupUs,proto3" json:"backup_us,omitempty"`                      // when its newest complete backup began, in microseconds since 1970; 0 if it knows of none
 	BackupEra       uint64                 `protobuf:"fixed64,61,opt,name=backup_era,json=backupEra,proto3" json:"backup_era,omitempty"`                  // of that backup, see recovery.Era
 	BackupCoverage  []byte                 `protobuf:"bytes,62,opt,name=backup_coverage,json=backupCoverage,proto3" json:"backup_coverage,omitempty"`     // of that backup, see recovery.Header
-	Notes           *NoteCursor            `protobuf:"bytes,40,opt,name=notes,proto3" json:"notes,omitempty"`                                             // its newest revocation note, if it has one
+	Notes           *NoteCursor            `protobuf:"bytes,40,opt,name=notes,proto3" json:"notes,omitempty"`                                             // its newest note, if it has one
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1606,18 +1614,80 @@ func (x *Endorsement) GetSignature() []byte {
 	return nil
 }
 
-// Note revokes a pass or a child.
+// Renew asks a member to sign a renewal, from level 6 on. The answer is an Endorsement with the label renewal.
+type Renew struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Settings      uint64                 `protobuf:"varint,1,opt,name=settings,proto3" json:"settings,omitempty"` // the sender's revision
+	Chain         []byte                 `protobuf:"bytes,2,opt,name=chain,proto3" json:"chain,omitempty"`
+	Renewal       []byte                 `protobuf:"bytes,3,opt,name=renewal,proto3" json:"renewal,omitempty"` // an auth.Renewal
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Renew) Reset() {
+	*x = Renew{}
+	mi := &file_wire_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Renew) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Renew) ProtoMessage() {}
+
+func (x *Renew) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Renew.ProtoReflect.Descriptor instead.
+func (*Renew) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Renew) GetSettings() uint64 {
+	if x != nil {
+		return x.Settings
+	}
+	return 0
+}
+
+func (x *Renew) GetChain() []byte {
+	if x != nil {
+		return x.Chain
+	}
+	return nil
+}
+
+func (x *Renew) GetRenewal() []byte {
+	if x != nil {
+		return x.Renewal
+	}
+	return nil
+}
+
+// Note revokes a pass or a child. Without a signature it only renews.
 type Note struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Chain         []byte                 `protobuf:"bytes,1,opt,name=chain,proto3" json:"chain,omitempty"`
 	Signature     []byte                 `protobuf:"bytes,2,opt,name=signature,proto3" json:"signature,omitempty"` // see package proof, label revoke
+	Renewals      [][]byte               `protobuf:"bytes,3,rep,name=renewals,proto3" json:"renewals,omitempty"`   // the newest auth.Renewal of each token in the chain, from level 6 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1629,7 +1699,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1642,7 +1712,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{20}
+	return file_wire_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Note) GetChain() []byte {
@@ -1659,6 +1729,13 @@ func (x *Note) GetSignature() []byte {
 	return nil
 }
 
+func (x *Note) GetRenewals() [][]byte {
+	if x != nil {
+		return x.Renewals
+	}
+	return nil
+}
+
 // Notes asks a member to store notes, which answers with its NoteCursor. It also answers a NoteList.
 type Notes struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1670,7 +1747,7 @@ type Notes struct {
 
 func (x *Notes) Reset() {
 	*x = Notes{}
-	mi := &file_wire_proto_msgTypes[21]
+	mi := &file_wire_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1682,7 +1759,7 @@ func (x *Notes) String() string {
 func (*Notes) ProtoMessage() {}
 
 func (x *Notes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[21]
+	mi := &file_wire_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1695,7 +1772,7 @@ func (x *Notes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notes.ProtoReflect.Descriptor instead.
 func (*Notes) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{21}
+	return file_wire_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Notes) GetSettings() uint64 {
@@ -1723,7 +1800,7 @@ type NoteCursor struct {
 
 func (x *NoteCursor) Reset() {
 	*x = NoteCursor{}
-	mi := &file_wire_proto_msgTypes[22]
+	mi := &file_wire_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1735,7 +1812,7 @@ func (x *NoteCursor) String() string {
 func (*NoteCursor) ProtoMessage() {}
 
 func (x *NoteCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[22]
+	mi := &file_wire_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1748,7 +1825,7 @@ func (x *NoteCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteCursor.ProtoReflect.Descriptor instead.
 func (*NoteCursor) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{22}
+	return file_wire_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *NoteCursor) GetProcess() uint64 {
@@ -1768,15 +1845,16 @@ func (x *NoteCursor) GetNumber() uint64 {
 // NoteList names notes. As a request it asks for them.
 type NoteList struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Accessors     [][]byte               `protobuf:"bytes,1,rep,name=accessors,proto3" json:"accessors,omitempty"`
+	Accessors     [][]byte               `protobuf:"bytes,1,rep,name=accessors,proto3" json:"accessors,omitempty"` // in an answer: of revoked tokens that were never renewed
 	Next          *NoteCursor            `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
+	Renewed       []*Renewed             `protobuf:"bytes,3,rep,name=renewed,proto3" json:"renewed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NoteList) Reset() {
 	*x = NoteList{}
-	mi := &file_wire_proto_msgTypes[23]
+	mi := &file_wire_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1788,7 +1866,7 @@ func (x *NoteList) String() string {
 func (*NoteList) ProtoMessage() {}
 
 func (x *NoteList) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[23]
+	mi := &file_wire_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1801,7 +1879,7 @@ func (x *NoteList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteList.ProtoReflect.Descriptor instead.
 func (*NoteList) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{23}
+	return file_wire_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *NoteList) GetAccessors() [][]byte {
@@ -1818,6 +1896,74 @@ func (x *NoteList) GetNext() *NoteCursor {
 	return nil
 }
 
+func (x *NoteList) GetRenewed() []*Renewed {
+	if x != nil {
+		return x.Renewed
+	}
+	return nil
+}
+
+// Renewed names the notes of a token that was renewed.
+type Renewed struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Accessor      []byte                 `protobuf:"bytes,1,opt,name=accessor,proto3" json:"accessor,omitempty"`
+	EndUs         int64                  `protobuf:"varint,2,opt,name=end_us,json=endUs,proto3" json:"end_us,omitempty"`
+	Revoked       bool                   `protobuf:"varint,3,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Renewed) Reset() {
+	*x = Renewed{}
+	mi := &file_wire_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Renewed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Renewed) ProtoMessage() {}
+
+func (x *Renewed) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Renewed.ProtoReflect.Descriptor instead.
+func (*Renewed) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *Renewed) GetAccessor() []byte {
+	if x != nil {
+		return x.Accessor
+	}
+	return nil
+}
+
+func (x *Renewed) GetEndUs() int64 {
+	if x != nil {
+		return x.EndUs
+	}
+	return 0
+}
+
+func (x *Renewed) GetRevoked() bool {
+	if x != nil {
+		return x.Revoked
+	}
+	return false
+}
+
 // Audit asks a member about its audit log. The answer is an auditpb.Response.
 type Audit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1829,7 +1975,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_wire_proto_msgTypes[24]
+	mi := &file_wire_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1841,7 +1987,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[24]
+	mi := &file_wire_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1854,7 +2000,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{24}
+	return file_wire_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Audit) GetProof() *Proof {
@@ -1885,7 +2031,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_wire_proto_msgTypes[25]
+	mi := &file_wire_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1897,7 +2043,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[25]
+	mi := &file_wire_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1910,7 +2056,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{25}
+	return file_wire_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Error) GetKind() uint32 {
@@ -1967,7 +2113,7 @@ type State struct {
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_wire_proto_msgTypes[26]
+	mi := &file_wire_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1979,7 +2125,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[26]
+	mi := &file_wire_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1992,7 +2138,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{26}
+	return file_wire_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *State) GetNode() string {
@@ -2081,7 +2227,7 @@ type StagedRow struct {
 
 func (x *StagedRow) Reset() {
 	*x = StagedRow{}
-	mi := &file_wire_proto_msgTypes[27]
+	mi := &file_wire_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2093,7 +2239,7 @@ func (x *StagedRow) String() string {
 func (*StagedRow) ProtoMessage() {}
 
 func (x *StagedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[27]
+	mi := &file_wire_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2106,7 +2252,7 @@ func (x *StagedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedRow.ProtoReflect.Descriptor instead.
 func (*StagedRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{27}
+	return file_wire_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *StagedRow) GetCoordinator() string {
@@ -2168,7 +2314,7 @@ type StagedOp struct {
 
 func (x *StagedOp) Reset() {
 	*x = StagedOp{}
-	mi := &file_wire_proto_msgTypes[28]
+	mi := &file_wire_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2180,7 +2326,7 @@ func (x *StagedOp) String() string {
 func (*StagedOp) ProtoMessage() {}
 
 func (x *StagedOp) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[28]
+	mi := &file_wire_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2193,7 +2339,7 @@ func (x *StagedOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedOp.ProtoReflect.Descriptor instead.
 func (*StagedOp) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{28}
+	return file_wire_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *StagedOp) GetKey() string {
@@ -2225,7 +2371,7 @@ type HoleRow struct {
 
 func (x *HoleRow) Reset() {
 	*x = HoleRow{}
-	mi := &file_wire_proto_msgTypes[29]
+	mi := &file_wire_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2237,7 +2383,7 @@ func (x *HoleRow) String() string {
 func (*HoleRow) ProtoMessage() {}
 
 func (x *HoleRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[29]
+	mi := &file_wire_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2250,7 +2396,7 @@ func (x *HoleRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoleRow.ProtoReflect.Descriptor instead.
 func (*HoleRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{29}
+	return file_wire_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *HoleRow) GetPath() []byte {
@@ -2330,7 +2476,7 @@ const file_wire_proto_rawDesc = "" +
 	"\bstore_id\x18\x02 \x01(\fR\astoreId\x12\x1c\n" +
 	"\tsignature\x18\x03 \x01(\fR\tsignature\"\x1c\n" +
 	"\x06Revoke\x12\x12\n" +
-	"\x04txid\x18\x01 \x01(\fR\x04txid\"\xd8\x01\n" +
+	"\x04txid\x18\x01 \x01(\fR\x04txid\"\xf0\x01\n" +
 	"\x05Fetch\x12(\n" +
 	"\x05proof\x18\x01 \x01(\v2\x12.dsv.wire.v1.ProofR\x05proof\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x10\n" +
@@ -2339,7 +2485,8 @@ const file_wire_proto_rawDesc = "" +
 	"\x05probe\x18\x05 \x01(\bR\x05probe\x12\x14\n" +
 	"\x05local\x18\x06 \x01(\bR\x05local\x12\x18\n" +
 	"\aversion\x18\a \x01(\x04R\aversion\x12\x12\n" +
-	"\x04next\x18\b \x01(\x03R\x04next\"\x94\x01\n" +
+	"\x04next\x18\b \x01(\x03R\x04next\x12\x16\n" +
+	"\x06mounts\x18\t \x01(\bR\x06mounts\"\x94\x01\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05store\x18\x01 \x01(\fR\x05store\x12\x18\n" +
 	"\adecided\x18\x02 \x01(\x03R\adecided\x12\x16\n" +
@@ -2434,20 +2581,30 @@ const file_wire_proto_rawDesc = "" +
 	"\x03key\x18\x03 \x01(\fR\x03key\x12\x14\n" +
 	"\x05proof\x18\x04 \x01(\fR\x05proof\"+\n" +
 	"\vEndorsement\x12\x1c\n" +
-	"\tsignature\x18\x01 \x01(\fR\tsignature\":\n" +
+	"\tsignature\x18\x01 \x01(\fR\tsignature\"S\n" +
+	"\x05Renew\x12\x1a\n" +
+	"\bsettings\x18\x01 \x01(\x04R\bsettings\x12\x14\n" +
+	"\x05chain\x18\x02 \x01(\fR\x05chain\x12\x18\n" +
+	"\arenewal\x18\x03 \x01(\fR\arenewal\"V\n" +
 	"\x04Note\x12\x14\n" +
 	"\x05chain\x18\x01 \x01(\fR\x05chain\x12\x1c\n" +
-	"\tsignature\x18\x02 \x01(\fR\tsignature\"L\n" +
+	"\tsignature\x18\x02 \x01(\fR\tsignature\x12\x1a\n" +
+	"\brenewals\x18\x03 \x03(\fR\brenewals\"L\n" +
 	"\x05Notes\x12\x1a\n" +
 	"\bsettings\x18\x01 \x01(\x04R\bsettings\x12'\n" +
 	"\x05notes\x18\x02 \x03(\v2\x11.dsv.wire.v1.NoteR\x05notes\">\n" +
 	"\n" +
 	"NoteCursor\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\x04R\aprocess\x12\x16\n" +
-	"\x06number\x18\x02 \x01(\x04R\x06number\"U\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\"\x85\x01\n" +
 	"\bNoteList\x12\x1c\n" +
 	"\taccessors\x18\x01 \x03(\fR\taccessors\x12+\n" +
-	"\x04next\x18\x02 \x01(\v2\x17.dsv.wire.v1.NoteCursorR\x04next\"K\n" +
+	"\x04next\x18\x02 \x01(\v2\x17.dsv.wire.v1.NoteCursorR\x04next\x12.\n" +
+	"\arenewed\x18\x03 \x03(\v2\x14.dsv.wire.v1.RenewedR\arenewed\"V\n" +
+	"\aRenewed\x12\x1a\n" +
+	"\baccessor\x18\x01 \x01(\fR\baccessor\x12\x15\n" +
+	"\x06end_us\x18\x02 \x01(\x03R\x05endUs\x12\x18\n" +
+	"\arevoked\x18\x03 \x01(\bR\arevoked\"K\n" +
 	"\x05Audit\x12(\n" +
 	"\x05proof\x18\x01 \x01(\v2\x12.dsv.wire.v1.ProofR\x05proof\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\fR\arequest\"\x90\x01\n" +
@@ -2501,7 +2658,7 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_wire_proto_goTypes = []any{
 	(*Hello)(nil),       // 0: dsv.wire.v1.Hello
 	(*StoreProof)(nil),  // 1: dsv.wire.v1.StoreProof
@@ -2523,16 +2680,18 @@ var file_wire_proto_goTypes = []any{
 	(*Owners)(nil),      // 17: dsv.wire.v1.Owners
 	(*Endorse)(nil),     // 18: dsv.wire.v1.Endorse
 	(*Endorsement)(nil), // 19: dsv.wire.v1.Endorsement
-	(*Note)(nil),        // 20: dsv.wire.v1.Note
-	(*Notes)(nil),       // 21: dsv.wire.v1.Notes
-	(*NoteCursor)(nil),  // 22: dsv.wire.v1.NoteCursor
-	(*NoteList)(nil),    // 23: dsv.wire.v1.NoteList
-	(*Audit)(nil),       // 24: dsv.wire.v1.Audit
-	(*Error)(nil),       // 25: dsv.wire.v1.Error
-	(*State)(nil),       // 26: dsv.wire.v1.State
-	(*StagedRow)(nil),   // 27: dsv.wire.v1.StagedRow
-	(*StagedOp)(nil),    // 28: dsv.wire.v1.StagedOp
-	(*HoleRow)(nil),     // 29: dsv.wire.v1.HoleRow
+	(*Renew)(nil),       // 20: dsv.wire.v1.Renew
+	(*Note)(nil),        // 21: dsv.wire.v1.Note
+	(*Notes)(nil),       // 22: dsv.wire.v1.Notes
+	(*NoteCursor)(nil),  // 23: dsv.wire.v1.NoteCursor
+	(*NoteList)(nil),    // 24: dsv.wire.v1.NoteList
+	(*Renewed)(nil),     // 25: dsv.wire.v1.Renewed
+	(*Audit)(nil),       // 26: dsv.wire.v1.Audit
+	(*Error)(nil),       // 27: dsv.wire.v1.Error
+	(*State)(nil),       // 28: dsv.wire.v1.State
+	(*StagedRow)(nil),   // 29: dsv.wire.v1.StagedRow
+	(*StagedOp)(nil),    // 30: dsv.wire.v1.StagedOp
+	(*HoleRow)(nil),     // 31: dsv.wire.v1.HoleRow
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: dsv.wire.v1.Hello.stores:type_name -> dsv.wire.v1.StoreProof
@@ -2545,16 +2704,17 @@ var file_wire_proto_depIdxs = []int32{
 	17, // 7: dsv.wire.v1.Info.owners:type_name -> dsv.wire.v1.Owners
 	15, // 8: dsv.wire.v1.Info.positions:type_name -> dsv.wire.v1.Position
 	16, // 9: dsv.wire.v1.Info.changes:type_name -> dsv.wire.v1.Change
-	22, // 10: dsv.wire.v1.Info.notes:type_name -> dsv.wire.v1.NoteCursor
-	20, // 11: dsv.wire.v1.Notes.notes:type_name -> dsv.wire.v1.Note
-	22, // 12: dsv.wire.v1.NoteList.next:type_name -> dsv.wire.v1.NoteCursor
-	2,  // 13: dsv.wire.v1.Audit.proof:type_name -> dsv.wire.v1.Proof
-	28, // 14: dsv.wire.v1.StagedRow.ops:type_name -> dsv.wire.v1.StagedOp
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	23, // 10: dsv.wire.v1.Info.notes:type_name -> dsv.wire.v1.NoteCursor
+	21, // 11: dsv.wire.v1.Notes.notes:type_name -> dsv.wire.v1.Note
+	23, // 12: dsv.wire.v1.NoteList.next:type_name -> dsv.wire.v1.NoteCursor
+	25, // 13: dsv.wire.v1.NoteList.renewed:type_name -> dsv.wire.v1.Renewed
+	2,  // 14: dsv.wire.v1.Audit.proof:type_name -> dsv.wire.v1.Proof
+	30, // 15: dsv.wire.v1.StagedRow.ops:type_name -> dsv.wire.v1.StagedOp
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -2568,7 +2728,7 @@ func file_wire_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   30,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -33,7 +33,7 @@ func TestThreeGenerationsFitAToken(t *testing.T) {
 func TestChildrenThatNoNodeWouldMake(t *testing.T) {
 	play(t, func(t *testing.T, w *world) {
 		child := func(parent dsv.Secret, life time.Duration) dsv.Secret {
-			chain, secret, err := w.signer(parent).Child("", time.Now().Add(life).UnixMicro(), auth.Narrowing{})
+			chain, secret, err := w.signer(parent).Child("", auth.Link{EndMicros: time.Now().Add(life).UnixMicro()})
 			w.Must(err)
 			return chain.Text(secret, 3)
 		}
@@ -54,7 +54,7 @@ func TestAppRole(t *testing.T) {
 		time.Sleep(time.Second)
 		half := func(token dsv.Secret) string { return strings.Split(string(token.Reveal()), ".")[2] }
 		login := func(roleID, secretID string) (dsv.Login, error) {
-			return w.Nodes[0].Coord.LoginAppRole(t.Context(), roleID, dsv.SecretOf([]byte(secretID)))
+			return w.Nodes[0].Coord.LoginAppRole(t.Context(), roleID, dsv.SecretOf([]byte(secretID)), auth.Lifetime{})
 		}
 		for range 10 {
 			_, err := login(id, half(auth.NewToken().Text()))

@@ -83,7 +83,7 @@ func TestAMemberCannotUseWhatItSees(t *testing.T) {
 
 			impostor := auth.NewSigner(w.Config().ClusterID, own)
 			impostor.Chain = chain
-			child, childSecret, err := impostor.Child("", chain.EndMicros(), auth.Narrowing{})
+			child, childSecret, err := impostor.Child("", auth.Link{EndMicros: chain.EndMicros()})
 			w.Must(err)
 			w.ended(child.Text(childSecret, 3), dsv.KindUnauthenticated)
 			w.wantKind(member.Logins.Revoke(t.Context(), impostor, impostor.Chain), dsv.KindUnavailable)

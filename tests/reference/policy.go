@@ -58,6 +58,7 @@ func (m *Machine) setItem(s *metapb.Setting) bool {
 			b.IgnoresDomainCase = slices.ContainsFunc(b.Conditions, func(c *metapb.Binding_Condition) bool {
 				return strings.TrimPrefix(c.Claim, "/") == "email"
 			})
+			m.keepPasses(b, old)
 		}
 	}
 	item.Id = s.Id

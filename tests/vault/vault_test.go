@@ -312,7 +312,7 @@ func testChildTokens(t *testing.T, u user) {
 	grandchild.want(t, "GET child/data/k", 403, "")
 	child.want(t, "POST auth/token/renew-self", 200, child.token)
 	for _, body := range []string{`{"policies":["default"]}`, `{"policies":"less"}`, `{"num_uses":1}`,
-		`{"no_parent":true}`, `{"period":"1h"}`, `{"id":"mine"}`, `{"ttl":-1}`, `{"ttl":"soon"}`} {
+		`{"no_parent":true}`, `{"period":-1}`, `{"id":"mine"}`, `{"ttl":-1}`, `{"ttl":"soon"}`} {
 		u.want(t, "POST auth/token/create "+body, 400, "errors")
 	}
 	testRevocationByTheParent(t, child, u)

@@ -34,6 +34,8 @@ type BindingSpec struct {
 	Audience  Values            `yaml:"audience"`
 	NameClaim string            `yaml:"name_claim"`
 	TTL       time.Duration     `yaml:"ttl"`
+	MaxTTL    time.Duration     `yaml:"max_ttl"`
+	Period    time.Duration     `yaml:"period"`
 	MaxAge    time.Duration     `yaml:"max_age"`
 }
 
@@ -45,6 +47,12 @@ func (s BindingSpec) Item(path string) (Item, error) {
 	}
 	if s.TTL%time.Second != 0 || s.MaxAge%time.Second != 0 {
 		return Item{}, errors.New("the ttl and the max age must be whole seconds")
+	}
+	if s.MaxTTL%time.Second != 0 || s.Period%time.Second != 0 {
+		return Item{}, errors.New("the max ttl and the period must be whole seconds")
+	}
+	if s.TTL != 0 && s.Period != 0 {
+		return Item{}, errors.New("the period is the ttl of a periodic login: give one of the two")
 	}
 	s, warnings, err := s.checkValues()
 	if err != nil {
@@ -68,7 +76,9 @@ func (s BindingSpec) Item(path string) (Item, error) {
 		Audiences:     sortedSet(s.Audience),
 		Claims:        claims,
 		NameClaim:     s.NameClaim,
-		TTLSeconds:    int64(cmp.Or(s.TTL, auth.DefaultTTL) / time.Second),
+		TTLSeconds:    int64(cmp.Or(s.Period, s.TTL, auth.DefaultTTL) / time.Second),
+		MaxTTLSeconds: int64(s.MaxTTL / time.Second),
+		PeriodSeconds: int64(s.Period / time.Second),
 		MaxAgeSeconds: int64(s.MaxAge / time.Second),
 	})
 	item.Warnings = warnings

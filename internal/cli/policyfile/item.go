@@ -156,6 +156,8 @@ func bindingItem(b dsv.Binding) Item {
 	fields = append(fields,
 		Field{"name claim", b.NameClaim},
 		Field{"ttl", duration(b.TTLSeconds)},
+		Field{"max ttl", duration(b.MaxTTLSeconds)},
+		Field{"period", duration(b.PeriodSeconds)},
 		Field{"max age", duration(b.MaxAgeSeconds)},
 	)
 	return Item{

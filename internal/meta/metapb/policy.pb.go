@@ -307,8 +307,12 @@ type Binding struct {
 	Variables         []*Binding_Variable `protobuf:"bytes,11,rep,name=variables,proto3" json:"variables,omitempty"`                                             // sorted by name
 	RoleIds           []string            `protobuf:"bytes,12,rep,name=role_ids,json=roleIds,proto3" json:"role_ids,omitempty"`                                  // The machine sets this, one for each of roles, and the next
 	IgnoresDomainCase bool                `protobuf:"varint,13,opt,name=ignores_domain_case,json=ignoresDomainCase,proto3" json:"ignores_domain_case,omitempty"` // in the claim email
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Level 6. These too count only in a binding without a role.
+	MaxTtlS        int64  `protobuf:"varint,14,opt,name=max_ttl_s,json=maxTtlS,proto3" json:"max_ttl_s,omitempty"`                    // how long renewals extend a pass; 0 = not at all, or for ever if it is periodic
+	Periodic       bool   `protobuf:"varint,15,opt,name=periodic,proto3" json:"periodic,omitempty"`                                   // ttl_s is the period
+	OldestRevision uint64 `protobuf:"varint,16,opt,name=oldest_revision,json=oldestRevision,proto3" json:"oldest_revision,omitempty"` // The machine sets this: the first whose passes count; 0 = only the present one
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Binding) Reset() {
@@ -430,6 +434,27 @@ func (x *Binding) GetIgnoresDomainCase() bool {
 		return x.IgnoresDomainCase
 	}
 	return false
+}
+
+func (x *Binding) GetMaxTtlS() int64 {
+	if x != nil {
+		return x.MaxTtlS
+	}
+	return 0
+}
+
+func (x *Binding) GetPeriodic() bool {
+	if x != nil {
+		return x.Periodic
+	}
+	return false
+}
+
+func (x *Binding) GetOldestRevision() uint64 {
+	if x != nil {
+		return x.OldestRevision
+	}
+	return 0
 }
 
 // The value of a setting of the type "logout", and its row. It counts from level 6 on.
@@ -726,7 +751,7 @@ const file_policy_proto_rawDesc = "" +
 	"\rdiscovery_url\x18\x03 \x01(\tR\fdiscoveryUrl\x12\x19\n" +
 	"\bjwks_url\x18\x04 \x01(\tR\ajwksUrl\x12\x12\n" +
 	"\x04keys\x18\x05 \x01(\tR\x04keys\x12\x0e\n" +
-	"\x02ca\x18\x06 \x01(\tR\x02ca\"\xa8\x04\n" +
+	"\x02ca\x18\x06 \x01(\tR\x02ca\"\x89\x05\n" +
 	"\aBinding\x12\x16\n" +
 	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x1c\n" +
@@ -744,7 +769,10 @@ const file_policy_proto_rawDesc = "" +
 	" \x03(\tR\x05roles\x12;\n" +
 	"\tvariables\x18\v \x03(\v2\x1d.dsv.meta.v1.Binding.VariableR\tvariables\x12\x19\n" +
 	"\brole_ids\x18\f \x03(\tR\aroleIds\x12.\n" +
-	"\x13ignores_domain_case\x18\r \x01(\bR\x11ignoresDomainCase\x1a9\n" +
+	"\x13ignores_domain_case\x18\r \x01(\bR\x11ignoresDomainCase\x12\x1a\n" +
+	"\tmax_ttl_s\x18\x0e \x01(\x03R\amaxTtlS\x12\x1a\n" +
+	"\bperiodic\x18\x0f \x01(\bR\bperiodic\x12'\n" +
+	"\x0foldest_revision\x18\x10 \x01(\x04R\x0eoldestRevision\x1a9\n" +
 	"\tCondition\x12\x14\n" +
 	"\x05claim\x18\x01 \x01(\tR\x05claim\x12\x16\n" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x1a4\n" +

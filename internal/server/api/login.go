@@ -2,8 +2,10 @@ package api
 
 import (
 	"context"
+	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
@@ -11,8 +13,10 @@ import (
 // since its credential is in the body.
 type Logins interface {
 	Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, error)
-	LoginAppRole(ctx context.Context, roleID string, secretID dsv.Secret) (dsv.Login, error)
+	LoginAppRole(ctx context.Context, roleID string, secretID dsv.Secret, life auth.Lifetime) (dsv.Login, error)
 	CreateChild(ctx context.Context, s *coordinator.Session, q dsv.ChildRequest) (dsv.Login, error)
+	CreateChildFor(ctx context.Context, s *coordinator.Session, life auth.Lifetime, roles, verbs []string) (dsv.Login, error)
+	RenewToken(ctx context.Context, s *coordinator.Session, text dsv.Secret, increment time.Duration) (coordinator.Bearer, error)
 	LookupToken(ctx context.Context, s *coordinator.Session, ref dsv.TokenRef) (coordinator.Bearer, error)
 	RevokeToken(ctx context.Context, s *coordinator.Session, ref dsv.TokenRef) error
 	RevokeSelf(ctx context.Context, s *coordinator.Session) error

@@ -16,36 +16,67 @@ import (
 var (
 	errChildrenLevel = dsv.E(dsv.KindInvalid, dsv.CodeInvalid,
 		"a child with fewer rights, and a revocation by accessor, need level 6: upgrade all nodes, then run dsvctl log upgrade")
+	errPeriodLevel = dsv.Invalid("period", "needs level 6: upgrade all nodes, then run dsvctl log upgrade")
 	// errNoToken is not KindUnauthenticated, or the client would take its own token to be refused.
 	errNoToken = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no such token: it has expired, was revoked, or is mistyped")
 )
 
-// CreateChild returns a new token with the caller's identity, and with all or some of its rights. The caller wipes it.
-func (c *Coordinator) CreateChild(_ context.Context, s *Session, q dsv.ChildRequest) (dsv.Login, error) {
+// CreateChild returns a new token with the caller's identity, and with all or some of its rights. Its end is fixed.
+// The caller wipes it.
+func (c *Coordinator) CreateChild(ctx context.Context, s *Session, q dsv.ChildRequest) (dsv.Login, error) {
+	return c.CreateChildFor(ctx, s, auth.Lifetime{TTL: q.Life}, q.Roles, q.Verbs)
+}
+
+// CreateChildFor is CreateChild for any lifetime. From level 6 on, a maximum or a period makes the child renewable.
+func (c *Coordinator) CreateChildFor(_ context.Context, s *Session, life auth.Lifetime, roles, verbs []string) (dsv.Login, error) {
 	s.Trail.Describe(audit.Entry{Operation: dsv.AuditLogin, Detail: "child token"})
-	if q.Life < 0 {
+	if life.TTL < 0 {
 		return dsv.Login{}, dsv.Invalid("ttl", "is negative")
 	}
-	keeps, err := s.Caller.Narrowing(q.Roles, q.Verbs)
+	keeps, err := s.Caller.Narrowing(roles, verbs)
 	if err := cmp.Or(err, c.checkLoginLevel(), c.rep.CheckIsolation()); err != nil {
 		return dsv.Login{}, err
 	}
 	if !keeps.IsZero() && c.rep.Config().Level < auth.ChildrenLevel {
 		return dsv.Login{}, errChildrenLevel
 	}
-	end := time.Now().Add(min(cmp.Or(q.Life, auth.DefaultTTL), auth.MaxTTL)).UnixMicro()
-	if s.Caller.ExpiresMicros != 0 {
-		end = min(end, s.Caller.ExpiresMicros)
-	}
-	token, chain, err := c.cfg.Logins.Child(s.Signer, end, keeps)
+	link, err := c.childEnds(s, life)
 	if err != nil {
 		return dsv.Login{}, err
 	}
-	child := Bearer{Caller: s.Caller.Narrowed(keeps), Accessor: chain.AccessorText()}
-	child.Caller.ExpiresMicros = end
+	link.Keeps = keeps
+	token, chain, err := c.cfg.Logins.Child(s.Signer, link)
+	if err != nil {
+		return dsv.Login{}, err
+	}
+	child := bearerOf(s.Caller.Narrowed(keeps), s.Signer, chain)
+	child.Caller.ExpiresMicros = link.EndMicros
 	l := child.Describe()
 	l.Token = token
 	return l, nil
+}
+
+// childEnds returns a link with the first end and the lease of a new child. A fixed end lies no later than the parent's
+// present one, and a hard end no later than the parent's hard end.
+func (c *Coordinator) childEnds(s *Session, life auth.Lifetime) (link auth.Link, _ error) {
+	life.TTL = min(cmp.Or(life.TTL, auth.DefaultTTL), auth.MaxTTL)
+	parentEnd := s.Caller.ExpiresMicros
+	canRenew := c.rep.Config().Level >= auth.RenewalLevel
+	switch {
+	case life.Periodic && !canRenew:
+		return link, errPeriodLevel
+	case life.Periodic, life.Max != 0 && canRenew:
+		if parent := s.Signer.Chain; parent != nil {
+			parentEnd = parent.HardEndMicros()
+		}
+		link.EndMicros, link.Lease = life.OfChild(time.Now(), parentEnd)
+	default:
+		link.EndMicros = time.Now().Add(life.TTL).UnixMicro()
+		if parentEnd != 0 {
+			link.EndMicros = min(link.EndMicros, parentEnd)
+		}
+	}
+	return link, nil
 }
 
 // LookupToken describes a valid token: any by its text, and by its accessor the session's own or one of its children.
@@ -81,6 +112,7 @@ func (c *Coordinator) RevokeToken(ctx context.Context, s *Session, ref dsv.Token
 		return errStaticToken
 	case err != nil && dsv.KindOf(err) != dsv.KindUnauthenticated:
 		return err
+	case err != nil && chain != nil && c.cfg.Logins.MayBeRenewed(chain): // Only a note makes sure that it has ended.
 	case err != nil && c.hasLapsed(ref, chain):
 		return nil
 	case err != nil && (chain == nil || !c.cfg.Logins.HasNote(chain)):
@@ -122,7 +154,7 @@ func (c *Coordinator) hasLapsed(ref dsv.TokenRef, chain *auth.Chain) bool {
 		return true
 	}
 	_, err := c.rep.Tokens().CallerOf(chain, time.Now().UnixMicro())
-	return err != nil
+	return err != nil || hasPassed(c.cfg.Logins.EndOf(chain))
 }
 
 // idempotencyKey returns the key under which the log keeps a request's outcome. A child with fewer rights has its

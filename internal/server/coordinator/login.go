@@ -39,7 +39,7 @@ func (c *Coordinator) Login(ctx context.Context, q dsv.LoginRequest) (l dsv.Logi
 }
 
 // LoginAppRole returns a child of the static token dsv.ROLE_ID.SECRET_ID. Wrong guesses lock nobody out.
-func (c *Coordinator) LoginAppRole(ctx context.Context, roleID string, secretID dsv.Secret) (l dsv.Login, err error) {
+func (c *Coordinator) LoginAppRole(ctx context.Context, roleID string, secretID dsv.Secret, life auth.Lifetime) (l dsv.Login, err error) {
 	defer func() { describeLogin(ctx, "approle", l, err) }()
 	token, err := auth.JoinAppRole(strings.TrimSpace(roleID), secretID)
 	if err != nil {
@@ -53,7 +53,7 @@ func (c *Coordinator) LoginAppRole(ctx context.Context, roleID string, secretID 
 	if err != nil {
 		return dsv.Login{}, err
 	}
-	return c.CreateChild(ctx, s, dsv.ChildRequest{})
+	return c.CreateChildFor(ctx, s, life, nil, nil)
 }
 
 // RevokeSelf ends the session's pass or child, and all its children. Other logins of the same caller go on.
@@ -73,7 +73,7 @@ func (c *Coordinator) checkLoginLevel() error {
 	return nil
 }
 
-// Describe returns the session's token without its text. This also answers a renewal, which extends nothing.
+// Describe returns the session's token without its text.
 func (s *Session) Describe() dsv.Login { return s.Bearer().Describe() }
 
 // Bearer returns the bearer of the session's token.
@@ -83,14 +83,15 @@ func (s *Session) Bearer() Bearer { return bearerOf(s.Caller, s.Signer, s.Signer
 type Bearer struct {
 	Caller   *auth.Caller
 	Accessor string
+	Chain    *auth.Chain // nil for a static token
 }
 
 // bearerOf returns the bearer of a chain, or without one that of the signer's static token.
 func bearerOf(caller *auth.Caller, signer *auth.Signer, chain *auth.Chain) Bearer {
 	if chain == nil {
-		return Bearer{caller, signer.ID}
+		return Bearer{caller, signer.ID, nil}
 	}
-	return Bearer{caller, chain.AccessorText()}
+	return Bearer{caller, chain.AccessorText(), chain}
 }
 
 // Identity returns the caller with its rights and the token's accessor.

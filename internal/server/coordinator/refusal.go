@@ -27,8 +27,10 @@ func (c *Coordinator) ExplainRefusal(token dsv.Secret) string {
 	}
 	chain := signer.Chain
 	switch {
-	case chain != nil && hasPassed(chain.EndMicros()):
-		return expiredAt(chain.EndMicros())
+	case chain != nil && hasPassed(chain.HardEndMicros()):
+		return expiredAt(chain.HardEndMicros())
+	case chain != nil && hasPassed(c.cfg.Logins.EndOf(chain)):
+		return "the token has expired, since it or one that it was made from was not renewed in time: get a new one"
 	case chain != nil && chain.Pass != nil && c.cfg.Logins.IsGenuine(signer, nil):
 		return "the login was revoked, or its issuer, binding or role has changed: log in again"
 	case chain != nil && chain.Pass != nil:

@@ -158,6 +158,7 @@ func (a admitted) terms() auth.Terms {
 // pass returns the pass that the bindings give at a revision of the settings.
 func (a admitted) pass(settings uint64, key [ed25519.PublicKeySize]byte) *auth.Pass {
 	first := a[0]
+	end, lease := a.terms().Lifetime().OfPass(time.Now())
 	return &auth.Pass{
 		BindingID:       first.binding.ID,
 		RoleID:          first.binding.Roles[0].ID,
@@ -170,7 +171,8 @@ func (a admitted) pass(settings uint64, key [ed25519.PublicKeySize]byte) *auth.P
 		Settings:  settings,
 		Name:      first.name,
 		Key:       key,
-		EndMicros: time.Now().Add(a.terms().TTL()).UnixMicro(),
+		EndMicros: end,
+		Lease:     lease,
 	}
 }
 

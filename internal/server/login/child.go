@@ -8,12 +8,12 @@ import (
 )
 
 // Child returns the text and the chain of a new child of an authenticated token. It asks no other node.
-func (s *Service) Child(parent *auth.Signer, endMicros int64, keeps auth.Narrowing) (dsv.Secret, *auth.Chain, error) {
+func (s *Service) Child(parent *auth.Signer, link auth.Link) (dsv.Secret, *auth.Chain, error) {
 	restore, err := s.lastRestore()
 	if err != nil {
 		return dsv.Secret{}, nil, err
 	}
-	chain, secret, err := parent.Child(restore, endMicros, keeps)
+	chain, secret, err := parent.Child(restore, link)
 	if err != nil {
 		return dsv.Secret{}, nil, err
 	}

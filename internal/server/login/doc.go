@@ -7,8 +7,11 @@
 //	member in a login      Endorse        endorse.go
 //	gateway of a request   Authenticate   verify.go
 //	holder                 Judge          verify.go
-//	revocation             Revoke         revoke.go sends a note; notes.go keeps them; notes_sync.go fetches missed ones
+//	revocation             Revoke         revoke.go
+//	renewal                Renew          renew.go, which also has the member's part
 //
+// The last two leave a note (note.go). notes_put.go sends and accepts notes, notes.go and notes_store.go keep them, and
+// notes_sync.go fetches missed ones.
 // claims.go and logout.go judge a JWT in both of the first two parts.
 // keyring.go keeps the keys of issuers, which fetch.go gets. restore.go ends all children at a restore.
 package login

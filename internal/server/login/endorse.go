@@ -74,8 +74,10 @@ func checkPass(policy *auth.Policy, pass *auth.Pass, terms auth.Terms, t *jwt.To
 			return refusal(dsv.ReasonClaim, "the pass fills a variable otherwise than the JWT")
 		}
 	}
+	life := terms.Lifetime()
+	latest := now.Add(jwt.Leeway)
 	switch {
-	case pass.EndMicros > now.Add(terms.TTL()+jwt.Leeway).UnixMicro():
+	case pass.EndMicros > latest.Add(life.TTL).UnixMicro(), !life.Admits(pass.Lease, latest):
 		return refusal(dsv.ReasonNotYetValid, "the pass lasts longer than its binding allows: compare the clocks of the nodes")
 	case pass.EndMicros <= now.UnixMicro():
 		return refusal(dsv.ReasonExpired, "the pass has ended already: compare the clocks of the nodes")

@@ -13,13 +13,16 @@ var (
 	// errUnendorsed is no refusal, because this node may not have read the JOIN of a signer yet.
 	errUnendorsed = unavailable("too few members have signed the token, as far as this node has read the log")
 
-	// errNarrowTooEarly keeps notes out of the store that the release before could not read after a rollback.
-	errNarrowTooEarly = unavailable("a child with fewer rights needs level 6, which is not in force as far as this node has read the log")
+	// errLapsed is no refusal either, because this node may have missed a renewal.
+	errLapsed = unavailable("the token has expired, as far as this node knows its renewals")
+
+	// errTooEarly keeps notes out of the store that the release before could not read after a rollback.
+	errTooEarly = unavailable("a renewable token or a child with fewer rights needs level 6, which is not in force as far as this node has read the log")
 
 	errBusy = &dsv.Error{
 		Kind:       dsv.KindTooMany,
 		Code:       dsv.CodeTooMany,
-		Detail:     "too many logins are under way at this node: try again",
+		Detail:     "too many logins or renewals are under way at this node: try again",
 		RetryAfter: time.Second,
 	}
 )

@@ -1,20 +1,20 @@
 package login
 
 import (
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 )
 
 // IsGenuine reports whether this cluster has once issued a token, whether or not it still counts. staticKey
 // is the public key of the static token at its root, if it has no pass. A pass is genuine while k of its signers have
-// the stores with which they have signed it.
+// the stores with which they have signed it or its last renewal.
 func (s *Service) IsGenuine(signer *auth.Signer, staticKey []byte) bool {
 	rootKey := staticKey
 	if chain := signer.Chain; chain != nil && chain.Pass != nil {
 		k := s.rep.Quorum().K
-		stores := s.rep.SettledStores()
-		active := func(member dsv.NodeID) dsv.StoreID { return stores[member] }
-		if len(chain.Endorsements) > k+spareEndorsements || len(s.signersOf(chain, active)) < k {
+		if len(chain.Endorsements) > k+spareEndorsements {
+			return false
+		}
+		if signers, err := s.knownSigners(chain, s.settledNow(), nil); err != nil || len(signers) < k {
 			return false
 		}
 		rootKey = chain.Pass.Key[:]

@@ -7,13 +7,14 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/jwt"
+	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
 const (
 	// spareEndorsements is how many signers of a pass may crash, which gives them new stores, without ending it.
 	spareEndorsements = 2
-	// maxIssuing is how many logins of one binding a gateway works on at a time.
+	// maxIssuing is how many logins of one binding a gateway works on at a time, and how many renewals.
 	maxIssuing = 16
 )
 
@@ -46,7 +47,13 @@ func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, err
 	pass := bindings.pass(settings.Revision(), fresh.Public())
 	request := &wire.Endorse{Pass: pass.Bytes(), UnsignedJwt: t.Unsigned, Key: first.key.Fingerprint[:]}
 	request.Proof = first.key.Prove(t, signature, jwt.Context{Cluster: s.rep.ClusterID(), Pass: request.Pass})
-	endorsements, err := s.collectEndorsements(ctx, request)
+	ask := func(ctx context.Context, member dsv.NodeID) (*wire.Endorsement, error) {
+		if member == s.rep.Node() { // This node has verified the JWT itself, and needs no proof.
+			return &wire.Endorsement{Signature: s.rep.Identity().Endorse(request.Pass)}, nil
+		}
+		return s.peers.Endorse(ctx, member, request)
+	}
+	endorsements, err := s.collectEndorsements(ctx, "confirm the login", proof.Pass, request.Pass, ask)
 	if err != nil {
 		return bindings.describe(), err
 	}
@@ -63,30 +70,25 @@ func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, err
 	return l, nil
 }
 
-// collectEndorsements returns k to k+2 verified signatures of distinct members on a pass.
-func (s *Service) collectEndorsements(ctx context.Context, request *wire.Endorse) ([]auth.Endorsement, error) {
+// collectEndorsements returns k to k+2 verified signatures of distinct members on a pass or a renewal.
+func (s *Service) collectEndorsements(
+	ctx context.Context, verb string, label proof.Label, message []byte,
+	ask func(context.Context, dsv.NodeID) (*wire.Endorsement, error),
+) ([]auth.Endorsement, error) {
 	stores := s.rep.SettledStores()
 	k := s.rep.Quorum().K
-	q := quorum{need: k, want: k + spareEndorsements, verb: "confirm the login"}
+	q := quorum{need: k, want: k + spareEndorsements, verb: verb}
 	return askAll(ctx, s.rep.Config().Members, q, func(ctx context.Context, member dsv.NodeID) (auth.Endorsement, error) {
-		signature, err := s.signatureOf(ctx, member, request)
+		answer, err := ask(ctx, member)
 		if err != nil {
 			return auth.Endorsement{}, err
 		}
-		e := auth.NewEndorsement(stores[member], signature)
-		if !e.By(stores[member], s.rep.ClusterID(), request.Pass) {
+		e := auth.NewEndorsement(stores[member], answer.GetSignature())
+		if !e.Signs(stores[member], label, s.rep.ClusterID(), message) {
 			return auth.Endorsement{}, unavailable("its signature is not one of its active store")
 		}
 		return e, nil
 	})
-}
-
-func (s *Service) signatureOf(ctx context.Context, member dsv.NodeID, request *wire.Endorse) ([]byte, error) {
-	if member == s.rep.Node() { // This node has verified the JWT itself, and needs no proof.
-		return s.rep.Identity().Endorse(request.Pass), nil
-	}
-	answer, err := s.peers.Endorse(ctx, member, request)
-	return answer.GetSignature(), err
 }
 
 // Lifetime returns Expires and TTL of a [dsv.Login]. A token that ends has at least a second left, since clients

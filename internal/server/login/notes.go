@@ -2,104 +2,126 @@ package login
 
 import (
 	"cmp"
-	"context"
 	"math/rand/v2"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/jwt"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/state"
-	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// How many tokens may be revoked and not yet expired. With tokens of an hour, one caller can revoke 27 a second.
+// How many revoked tokens may have notes, and apart from those how many renewed ones. With fixed tokens of an hour, one
+// caller can revoke 27 a second.
 const (
 	maxNotesOfCaller  = 100_000
 	maxNotesOfBinding = 2 * maxNotesOfCaller // A binding with a pattern admits any number of callers.
 )
 
-var errTooManyNotes = dsv.E(dsv.KindTooMany, dsv.CodeTooMany,
-	"this caller or its binding has revoked too many tokens that have not expired yet, so this one stays valid. "+
-		"Use each token longer, or give them a shorter life")
+var (
+	errTooManyNotes = dsv.E(dsv.KindTooMany, dsv.CodeTooMany,
+		"this caller or its binding has revoked too many tokens that have not expired yet, so this one stays valid. "+
+			"Use each token longer, or give them a shorter life")
+	errTooManyRenewals = dsv.E(dsv.KindTooMany, dsv.CodeTooMany,
+		"this caller or its binding has renewed too many tokens, so this one keeps its end. Use fewer tokens, and each for longer")
+)
 
-// note revokes the token of a chain.
-type note struct {
-	chain     *auth.Chain
-	signature []byte
-}
-
-func parseNote(m *wire.Note) (note, error) {
-	chain, err := auth.ParseChain(m.GetChain())
-	return note{chain, m.GetSignature()}, err
-}
-
-func (n note) row() store.Row {
-	m := &wire.Note{Chain: []byte(n.chain.Encoded()), Signature: n.signature}
-	return store.Row{Key: state.RevocationKey(n.chain.Accessor()), Value: wire.Marshal(m)}
-}
-
-// notes keeps the revocation notes in the store until their tokens expire, with an index in memory. It numbers them
-// as they arrive, so that other members can ask for what is new.
+// notes is the index of the notes in the store. It numbers each change, so that other members can ask for what is new.
 type notes struct {
 	rep     *replica.Replica
 	process uint64 // random, and never 0: the numbers begin again at each start
 
-	mu      sync.RWMutex
-	last    uint64      // the newest number
-	entries []noteEntry // by number
-	revoked map[auth.Accessor]bool
-	held    map[string]int // how many notes each caller and each root has
+	mu       sync.RWMutex
+	last     uint64       // the newest number
+	entries  []*noteEntry // by number, with the replaced ones until the next sweep
+	current  map[auth.Accessor]*noteEntry
+	held     map[quota]int
+	obsolete [][]byte // the keys of replaced renewals, for the next sweep
 }
 
+// noteEntry is all that a node knows of one token. It is immutable.
 type noteEntry struct {
-	number       uint64
-	accessor     auth.Accessor
-	endMicros    int64
-	caller, root string
+	noteState
+	number        uint64
+	accessor      auth.Accessor
+	horizonMicros int64
+	caller, root  string
+}
+
+// noteState only ever grows. Its zero value is that of a token without notes.
+type noteState struct {
+	revoked       bool
+	renewedMicros int64 // the end of the newest renewal, or 0
+}
+
+func (s noteState) with(other noteState) noteState {
+	return noteState{s.revoked || other.revoked, max(s.renewedMicros, other.renewedMicros)}
+}
+
+// quota counts the revoked tokens of a caller or a root, or else the renewed ones.
+type quota struct {
+	owner   string
+	revoked bool
 }
 
 func newNotes(rep *replica.Replica) *notes {
-	return &notes{rep: rep, process: rand.Uint64() | 1, revoked: map[auth.Accessor]bool{}, held: map[string]int{}}
+	return &notes{rep: rep, process: rand.Uint64() | 1, current: map[auth.Accessor]*noteEntry{}, held: map[quota]int{}}
 }
 
-func (ns *notes) load(tx store.Txn) error {
-	return store.Scan(tx, []byte(state.RevocationRows), func(row store.Row) error {
-		m := new(wire.Note)
-		if wire.Unmarshal(row.Value, m, 0) != nil {
-			return state.ErrRow
-		}
-		n, err := parseNote(m)
-		if err != nil {
-			return state.ErrRow
-		}
-		ns.index(n.chain)
-		return nil
-	})
-}
-
-// hasAny reports whether there is a durable note for one of the accessors.
-func (ns *notes) hasAny(accessors ...auth.Accessor) bool {
+// stateOf returns what the durable notes say of a token.
+func (ns *notes) stateOf(accessor auth.Accessor) noteState {
 	ns.mu.RLock()
 	defer ns.mu.RUnlock()
-	return slices.ContainsFunc(accessors, func(a auth.Accessor) bool { return ns.revoked[a] })
+	if e := ns.current[accessor]; e != nil {
+		return e.noteState
+	}
+	return noteState{}
 }
 
-// roomFor fails once the caller or the root of a chain has reached its limit. Notes on their way to the disk are not
-// counted yet.
-func (ns *notes) roomFor(chain *auth.Chain) error {
-	ns.mu.RLock()
-	defer ns.mu.RUnlock()
-	if ns.held[chain.CallerID()] >= maxNotesOfCaller || ns.held[rootOf(chain)] >= maxNotesOfBinding {
+// lacks reports whether a state of a token has anything that is new to this node.
+func (ns *notes) lacks(accessor auth.Accessor, offered noteState) bool {
+	known := ns.stateOf(accessor)
+	return known.with(offered) != known
+}
+
+// revokesAny reports whether one of the tokens is revoked.
+func (ns *notes) revokesAny(accessors ...auth.Accessor) bool {
+	return slices.ContainsFunc(accessors, func(a auth.Accessor) bool { return ns.stateOf(a).revoked })
+}
+
+// endOf returns the present end of one generation of a chain.
+func (ns *notes) endOf(chain *auth.Chain, generation int) int64 {
+	token := chain.At(generation)
+	if !token.Lease.Renewable() {
+		return token.EndMicros
+	}
+	return max(token.EndMicros, ns.stateOf(chain.Lineage()[generation]).renewedMicros)
+}
+
+// roomToRevoke fails once the caller or the root of a chain has reached its limit.
+func (ns *notes) roomToRevoke(chain *auth.Chain) error {
+	if !ns.revokesAny(chain.Accessor()) && ns.isFull(chain, true) {
 		return errTooManyNotes
 	}
 	return nil
+}
+
+// roomToRenew is roomToRevoke for a renewal of one generation. A token that was renewed before needs no more room.
+func (ns *notes) roomToRenew(chain *auth.Chain, generation int) error {
+	if ns.stateOf(chain.Lineage()[generation]) == (noteState{}) && ns.isFull(chain, false) {
+		return errTooManyRenewals
+	}
+	return nil
+}
+
+// isFull does not count the notes that are still on their way to the disk.
+func (ns *notes) isFull(chain *auth.Chain, revoked bool) bool {
+	ns.mu.RLock()
+	defer ns.mu.RUnlock()
+	return ns.held[quota{chain.CallerID(), revoked}] >= maxNotesOfCaller || ns.held[quota{rootOf(chain), revoked}] >= maxNotesOfBinding
 }
 
 // rootOf names the binding or the static token of a chain. A prefix admin can give its token the id of another's
@@ -111,65 +133,82 @@ func rootOf(chain *auth.Chain) string {
 	return chain.RootID()
 }
 
-// add durably stores verified notes.
-func (ns *notes) add(ctx context.Context, list []note) error {
-	if len(list) == 0 {
-		return nil
-	}
-	if err := ns.rep.PutOwn(ctx, lists.Map(list, note.row)...); err != nil {
-		return err
-	}
-	for _, n := range list {
-		ns.index(n.chain)
-	}
-	return nil
-}
-
-func (ns *notes) index(chain *auth.Chain) {
+// index enters a durable note.
+func (ns *notes) index(n note) {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
-	if !ns.revoked[chain.Accessor()] {
-		ns.last++
-		ns.enter(noteEntry{ns.last, chain.Accessor(), chain.EndMicros(), chain.CallerID(), rootOf(chain)})
+	if n.revokes() {
+		ns.merge(n.chain, len(n.chain.Links), noteState{revoked: true})
+	}
+	for _, r := range n.renewals {
+		ns.merge(n.chain, r.Generation, noteState{renewedMicros: r.EndMicros})
 	}
 }
 
-// enter adds an entry to the index. The caller holds ns.mu.
-func (ns *notes) enter(e noteEntry) {
-	ns.entries = append(ns.entries, e)
-	ns.revoked[e.accessor] = true
-	ns.held[e.caller]++
-	ns.held[e.root]++
+// merge adds to what is known of one generation of a chain. The caller holds ns.mu.
+func (ns *notes) merge(chain *auth.Chain, generation int, news noteState) {
+	accessor := chain.Lineage()[generation]
+	if known := ns.current[accessor]; known != nil {
+		earlier := min(known.renewedMicros, news.renewedMicros)
+		news = known.with(news)
+		if earlier != 0 && earlier != news.renewedMicros {
+			ns.obsolete = append(ns.obsolete, state.RenewalKey(accessor, earlier))
+		}
+		if news == known.noteState {
+			return
+		}
+		ns.charge(known, -1)
+	}
+	ns.last++
+	ns.enter(&noteEntry{
+		noteState:     news,
+		number:        ns.last,
+		accessor:      accessor,
+		horizonMicros: horizon(chain.At(generation), news.renewedMicros),
+		caller:        chain.CallerID(),
+		root:          rootOf(chain),
+	})
 }
 
-// sweep drops the notes of expired tokens. It keeps them for the leeway, in case the clock is set back.
-// A row that cannot be deleted now is found again at the next start.
-func (ns *notes) sweep(ctx context.Context) error {
-	expired := ns.forget(time.Now().Add(-jwt.Leeway).UnixMicro())
-	for keys := range slices.Chunk(expired, peer.MaxNotes) {
-		if err := ns.rep.DeleteOwn(ctx, keys...); err != nil {
-			return err
+// enter makes an entry the current one of its token. The caller holds ns.mu.
+func (ns *notes) enter(e *noteEntry) {
+	ns.entries = append(ns.entries, e)
+	ns.current[e.accessor] = e
+	ns.charge(e, 1)
+}
+
+// charge changes the quotas that an entry counts for. The caller holds ns.mu.
+func (ns *notes) charge(e *noteEntry, change int) {
+	for _, q := range []quota{{e.caller, e.revoked}, {e.root, e.revoked}} {
+		ns.held[q] += change
+		if ns.held[q] == 0 {
+			delete(ns.held, q)
 		}
 	}
-	return nil
 }
 
-// forget takes the tokens that ended before a time out of the index, and returns the keys of their rows.
-func (ns *notes) forget(beforeMicros int64) (keys [][]byte) {
+// forget takes the tokens whose horizon lies before a time out of the index. It returns the keys of their rows, and those
+// of replaced renewals. A token's revocation comes after its renewals.
+func (ns *notes) forget(beforeMicros int64) [][]byte {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
-	ns.entries = slices.DeleteFunc(ns.entries, func(e noteEntry) bool {
-		if e.endMicros >= beforeMicros {
+	keys := ns.obsolete
+	ns.obsolete = nil
+	ns.entries = slices.DeleteFunc(ns.entries, func(e *noteEntry) bool {
+		if ns.current[e.accessor] != e {
+			return true
+		}
+		if e.horizonMicros >= beforeMicros {
 			return false
 		}
-		keys = append(keys, state.RevocationKey(e.accessor))
-		delete(ns.revoked, e.accessor)
-		for _, owner := range []string{e.caller, e.root} {
-			ns.held[owner]--
-			if ns.held[owner] == 0 {
-				delete(ns.held, owner)
-			}
+		if e.renewedMicros != 0 {
+			keys = append(keys, state.RenewalKey(e.accessor, e.renewedMicros))
 		}
+		if e.revoked {
+			keys = append(keys, state.RevocationKey(e.accessor))
+		}
+		delete(ns.current, e.accessor)
+		ns.charge(e, -1)
 		return true
 	})
 	if len(ns.entries) < cap(ns.entries)/4 {
@@ -182,17 +221,22 @@ func (ns *notes) forget(beforeMicros int64) (keys [][]byte) {
 func (ns *notes) compact() {
 	entries := ns.entries
 	ns.entries = nil
-	ns.revoked = map[auth.Accessor]bool{}
-	ns.held = map[string]int{}
+	ns.current = map[auth.Accessor]*noteEntry{}
+	ns.held = map[quota]int{}
 	for _, e := range entries {
 		ns.enter(e)
 	}
 }
 
-func (ns *notes) count() int {
+func (ns *notes) count() (revoked, renewed int) {
 	ns.mu.RLock()
 	defer ns.mu.RUnlock()
-	return len(ns.entries)
+	for _, e := range ns.current {
+		if e.revoked {
+			revoked++
+		}
+	}
+	return revoked, len(ns.current) - revoked
 }
 
 // newest returns the cursor after the newest note, or nil if there is no note.
@@ -205,7 +249,8 @@ func (ns *notes) newest() *wire.NoteCursor {
 	return &wire.NoteCursor{Process: ns.process, Number: ns.entries[len(ns.entries)-1].number}
 }
 
-// list returns one page of the accessors after a cursor. A cursor of another process stands for the beginning.
+// list returns one page of the tokens whose notes have changed after a cursor. A cursor of another process stands for
+// the beginning.
 func (ns *notes) list(after *wire.NoteCursor) *wire.NoteList {
 	ns.mu.RLock()
 	defer ns.mu.RUnlock()
@@ -213,31 +258,36 @@ func (ns *notes) list(after *wire.NoteCursor) *wire.NoteList {
 	if after.GetProcess() == ns.process {
 		page.Next.Number = after.GetNumber()
 	}
-	first, _ := slices.BinarySearchFunc(ns.entries, page.Next.Number+1, func(e noteEntry, number uint64) int {
+	first, _ := slices.BinarySearchFunc(ns.entries, page.Next.Number+1, func(e *noteEntry, number uint64) int {
 		return cmp.Compare(e.number, number)
 	})
 	for _, e := range ns.entries[first:min(first+peer.MaxAccessors, len(ns.entries))] {
-		page.Accessors = append(page.Accessors, e.accessor[:])
+		if e.renewedMicros == 0 {
+			page.Accessors = append(page.Accessors, e.accessor[:])
+		} else {
+			page.Renewed = append(page.Renewed, &wire.Renewed{Accessor: e.accessor[:], EndUs: e.renewedMicros, Revoked: e.revoked})
+		}
 		page.Next.Number = e.number
 	}
 	return page
 }
 
-// get returns the notes that the store has for some accessors.
-func (ns *notes) get(accessors [][]byte) ([]*wire.Note, error) {
-	return replica.Read(ns.rep, func(tx store.Txn) (found []*wire.Note, _ error) {
-		for _, accessor := range accessors {
-			value, err := store.Value(tx, state.RevocationKey(accessorOf(accessor)))
-			m := new(wire.Note)
-			if err := cmp.Or(err, wire.Unmarshal(value, m, 0)); err != nil {
-				return nil, err
-			}
-			if value != nil {
-				found = append(found, m)
-			}
+// missing returns the accessors of those tokens in another member's list of which this node knows less, each once.
+func (ns *notes) missing(page *wire.NoteList) (accessors [][]byte) {
+	wanted := map[auth.Accessor]bool{}
+	offer := func(accessor auth.Accessor, offered noteState) {
+		if !wanted[accessor] && ns.lacks(accessor, offered) {
+			wanted[accessor] = true
+			accessors = append(accessors, accessor[:])
 		}
-		return found, nil
-	})
+	}
+	for _, accessor := range page.GetAccessors() {
+		offer(accessorOf(accessor), noteState{revoked: true})
+	}
+	for _, r := range page.GetRenewed() {
+		offer(accessorOf(r.GetAccessor()), noteState{r.GetRevoked(), r.GetEndUs()})
+	}
+	return accessors
 }
 
 // accessorOf reads an accessor from another member. One of a wrong length matches no note.

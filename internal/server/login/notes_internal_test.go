@@ -12,15 +12,36 @@ func chainOf(binding, name string, end int64) *auth.Chain {
 	return auth.NewChain(auth.Chain{Pass: &auth.Pass{BindingID: binding, Name: name, EndMicros: end}})
 }
 
+func revocationOf(chain *auth.Chain) note { return note{chain: chain, revocation: []byte{1}} }
+
+func TestRenewalsHaveAQuotaOfTheirOwn(t *testing.T) {
+	ns := newNotes(nil)
+	renewed, other := chainOf("aa", "name", 1), chainOf("aa", "name", 2)
+	ns.held[quota{owner: renewed.CallerID()}] = maxNotesOfCaller - 1
+	for _, end := range []int64{10, 30, 20, 30} {
+		ns.index(note{chain: renewed, renewals: []auth.Renewal{{EndMicros: end}}})
+	}
+	if ns.roomToRenew(other, 0) == nil || ns.roomToRenew(renewed, 0) != nil || ns.roomToRevoke(other) != nil {
+		t.Error("a full quota must stop first renewals, and nothing else")
+	}
+	ns.index(revocationOf(renewed))
+	if ns.roomToRenew(other, 0) != nil {
+		t.Error("a revoked token still counts as renewed")
+	}
+	if replaced := ns.forget(0); len(replaced) != 2 || ns.stateOf(renewed.Accessor()) != (noteState{true, 30}) {
+		t.Errorf("%d rows are replaced, and %+v is left", len(replaced), ns.stateOf(renewed.Accessor()))
+	}
+}
+
 func TestNotesAreBounded(t *testing.T) {
 	ns := newNotes(nil)
-	hasRoom := func(binding, name string) bool { return ns.roomFor(chainOf(binding, name, 1)) == nil }
+	hasRoom := func(binding, name string) bool { return ns.roomToRevoke(chainOf(binding, name, -1)) == nil }
 	for _, name := range []string{"first", "second"} {
 		if !hasRoom("aa", name) {
 			t.Errorf("the %s caller has no room", name)
 		}
 		for end := range int64(maxNotesOfCaller) {
-			ns.index(chainOf("aa", name, end))
+			ns.index(revocationOf(chainOf("aa", name, end)))
 		}
 		if hasRoom("aa", name) {
 			t.Errorf("the %s caller has no limit", name)
@@ -31,7 +52,7 @@ func TestNotesAreBounded(t *testing.T) {
 	}
 	const last = maxNotesOfCaller - 1
 	ns.forget(last)
-	if !hasRoom("aa", "first") || cap(ns.entries) > 2 || !ns.hasAny(chainOf("aa", "first", last).Accessor()) {
+	if !hasRoom("aa", "first") || cap(ns.entries) > 2 || !ns.revokesAny(chainOf("aa", "first", last).Accessor()) {
 		t.Errorf("all but two notes have expired, and %d of %d entries are left", len(ns.entries), cap(ns.entries))
 	}
 }
@@ -39,7 +60,7 @@ func TestNotesAreBounded(t *testing.T) {
 func TestNotesAreListedInPages(t *testing.T) {
 	ns := newNotes(nil)
 	for end := range int64(peer.MaxAccessors + 5) {
-		ns.index(chainOf("aa", "name", end))
+		ns.index(revocationOf(chainOf("aa", "name", end)))
 	}
 	cursor := &wire.NoteCursor{Process: ns.process + 1, Number: 100}
 	for _, want := range []int{peer.MaxAccessors, 5, 0} {

@@ -131,7 +131,7 @@ func (s *Service) pull(ctx context.Context, member dsv.NodeID, progress noteProg
 		if err != nil {
 			return progress, false
 		}
-		passedOver, err := s.fetchNotes(ctx, member, page.GetAccessors())
+		passedOver, err := s.fetchNotes(ctx, member, page)
 		if err != nil {
 			return progress, false
 		}
@@ -139,7 +139,7 @@ func (s *Service) pull(ctx context.Context, member dsv.NodeID, progress noteProg
 			progress.retryAt = time.Now().Add(retryNotesAfter)
 		}
 		progress.cursor = page.GetNext()
-		if len(page.GetAccessors()) < peer.MaxAccessors {
+		if len(page.GetAccessors())+len(page.GetRenewed()) < peer.MaxAccessors {
 			return progress, true
 		}
 	}
@@ -147,14 +147,9 @@ func (s *Service) pull(ctx context.Context, member dsv.NodeID, progress noteProg
 
 // fetchNotes takes those of a member's notes that this node lacks. It reports whether it has passed over one that may
 // be accepted later.
-func (s *Service) fetchNotes(ctx context.Context, member dsv.NodeID, accessors [][]byte) (passedOver bool, _ error) {
-	known := func(accessor []byte) bool { return s.notes.hasAny(accessorOf(accessor)) }
+func (s *Service) fetchNotes(ctx context.Context, member dsv.NodeID, page *wire.NoteList) (passedOver bool, _ error) {
 	mayPass := func(err error) bool { return dsv.KindOf(err) != dsv.KindUnauthenticated }
-	for chunk := range slices.Chunk(accessors, peer.MaxNotes) {
-		missing := slices.DeleteFunc(chunk, known)
-		if len(missing) == 0 {
-			continue
-		}
+	for missing := range slices.Chunk(s.notes.missing(page), peer.MaxNotes) {
 		fetched, err := s.peers.GetNotes(ctx, member, &wire.NoteList{Accessors: missing})
 		if err != nil {
 			return false, err

@@ -2,32 +2,24 @@ package login
 
 import (
 	"context"
+	"slices"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/peer"
-	"github.com/dsvault/dsv/internal/wire"
 )
 
 // Revoke ends an authenticated pass or child, and all its children. by is the token itself or its parent. It succeeds
-// once all but k-1 members have stored the note, so that every k holders include one of them.
+// once all but k-1 members have stored the note, so that every k holders or endorsers include one of them.
 func (s *Service) Revoke(ctx context.Context, by *auth.Signer, chain *auth.Chain) error {
-	if err := s.notes.roomFor(chain); err != nil {
+	if err := s.notes.roomToRevoke(chain); err != nil {
 		return err
 	}
-	request := &wire.Notes{
-		Settings: s.rep.Tokens().Revision(),
-		Notes:    []*wire.Note{{Chain: []byte(chain.Encoded()), Signature: by.Revocation(chain)}},
+	renewals, err := s.notes.renewalsOf(chain.Lineage())
+	if err != nil {
+		return err
 	}
-	members := s.rep.Config().Members
-	q := quorum{need: len(members) - (s.rep.Quorum().K - 1), want: len(members), verb: "store the revocation"}
-	_, err := askAll(ctx, members, q, func(whileNeeded context.Context, member dsv.NodeID) (struct{}, error) {
-		if member != s.rep.Node() {
-			return struct{}{}, s.peers.PutNotes(whileNeeded, member, request)
-		}
-		_, err := s.PutNotes(ctx, member, request) // This node is waited for, since the caller comes back to it.
-		return struct{}{}, err
-	})
+	err = s.spread(ctx, note{chain: chain, revocation: by.Revocation(chain), renewals: renewals}, "store the revocation")
 	if e := dsv.AsError(err); e != nil && e.Have > 0 { // A second try would be refused wherever the note is.
 		e.Kind = dsv.KindUnknownOutcome
 		e.Code = dsv.CodeOutcomeUnknown
@@ -37,54 +29,40 @@ func (s *Service) Revoke(ctx context.Context, by *auth.Signer, chain *auth.Chain
 }
 
 // HasNote reports whether this node has a note that revokes a token or one of its ancestors.
-func (s *Service) HasNote(chain *auth.Chain) bool { return s.notes.hasAny(chain.Lineage()...) }
+func (s *Service) HasNote(chain *auth.Chain) bool { return s.notes.revokesAny(chain.Lineage()...) }
 
-// PutNotes verifies and stores notes. It fails unless this node refuses all their tokens from now on.
-func (s *Service) PutNotes(ctx context.Context, _ dsv.NodeID, q *wire.Notes) (*wire.NoteCursor, error) {
-	refused, err := s.takeNotes(ctx, q)
-	if err != nil {
-		return nil, err
+// MayBeRenewed reports whether a genuine token could still count by a renewal that this node has not seen. Such a token
+// needs a note to be revoked, even if it seems to have lapsed.
+func (s *Service) MayBeRenewed(chain *auth.Chain) bool {
+	now := time.Now()
+	for generation := range chain.Lineage() {
+		token := chain.At(generation)
+		if token.Lease.Renewable() && now.UnixMicro() >= horizon(token, s.notes.endOf(chain, generation)) {
+			return false
+		}
 	}
-	if len(refused) > 0 {
-		return nil, refused[0]
-	}
-	return s.notes.newest(), nil
+	_, err := s.callerBySettings(chain, now)
+	return err == nil && chain.HasLease() && s.verifySettled(chain) == nil
 }
 
-// takeNotes stores the notes that are genuine and new, and returns why it has refused others.
-func (s *Service) takeNotes(ctx context.Context, q *wire.Notes) (refused []error, _ error) {
-	if err := peer.AwaitSettings(ctx, s.rep, q.GetSettings()); err != nil {
-		return nil, err
-	}
-	var taken []note
-	for _, m := range q.GetNotes() {
-		n, err := parseNote(m)
-		if err == nil && s.HasNote(n.chain) {
-			continue
+// checkRevocation is checkNote for a genuine revocation. It keeps only the token's own renewal, which decides how long
+// the note stays. That needs no endorsements, since it extends nothing: their loss must not cost a revocation.
+func (s *Service) checkRevocation(n note) (note, error) {
+	own := len(n.chain.Links)
+	end := s.notes.endOf(n.chain, own)
+	n.renewals = slices.DeleteFunc(n.renewals, func(r auth.Renewal) bool { return r.Generation != own })
+	for _, r := range n.renewals {
+		if err := s.checkRequest(n.chain, r); err != nil {
+			return note{}, err
 		}
-		if err == nil {
-			err = s.checkNote(n)
+		// The renewal of a pass replaces the one by which a new member could tell that the pass is genuine.
+		if own == 0 && len(s.signersOf(n.chain, s.settledNow(), r)) < s.rep.Quorum().K {
+			return note{}, errUnendorsed
 		}
-		if err != nil {
-			refused = append(refused, err)
-			continue
-		}
-		taken = append(taken, n)
+		end = r.EndMicros
 	}
-	return refused, s.notes.add(ctx, taken)
-}
-
-// checkNote accepts only a note that a valid token or its parent has signed. So no member can revoke a token unless it
-// was shown one of the two, or fill the stores of the others.
-func (s *Service) checkNote(n note) error {
-	if !s.rep.Tokens().VerifyRevocation(s.rep.ClusterID(), n.chain, n.signature) {
-		return errEnded
+	if time.Now().UnixMicro() >= horizon(n.chain.At(own), end) {
+		return note{}, errEnded
 	}
-	if err := s.verifySettled(n.chain); err != nil {
-		return err
-	}
-	if _, err := s.callerOf(n.chain); err != nil && !s.HasNote(n.chain) {
-		return err
-	}
-	return s.notes.roomFor(n.chain)
+	return n, s.notes.roomToRevoke(n.chain)
 }

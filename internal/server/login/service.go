@@ -45,6 +45,8 @@ type Service struct {
 
 	issuing   limit.Queue // by binding
 	endorsing limit.Queue // by the member that asks
+	renewing  limit.Queue // by rootOf
+	lookingUp limit.Queue // by rootOf
 }
 
 // New reads the key sets and the notes in the store, and lets cfg.Peers serve logins. Call it before the peers are
@@ -84,10 +86,12 @@ func (s *Service) upkeep(ctx context.Context) {
 type Stats struct {
 	Verified       int // passes and children whose signatures are remembered
 	Notes          int // revocation notes
+	Renewed        int // tokens that have a renewal and are not revoked
 	FailingIssuers int // issuers whose keys could not be fetched at the last try
 }
 
 // Stats returns what the service holds now.
 func (s *Service) Stats() Stats {
-	return Stats{Verified: s.verified.Len(), Notes: s.notes.count(), FailingIssuers: len(s.keys.failures())}
+	revoked, renewed := s.notes.count()
+	return Stats{Verified: s.verified.Len(), Notes: revoked, Renewed: renewed, FailingIssuers: len(s.keys.failures())}
 }

@@ -49,11 +49,22 @@ type settledStores struct {
 
 // Authenticate returns the caller of a token that was shown to this node, and that [auth.ParseSigner] has read.
 func (s *Service) Authenticate(ctx context.Context, chain *auth.Chain) (*auth.Caller, error) {
-	err := s.verifySettled(chain)
-	if err == errUnendorsed && !s.lags() {
+	caller, err := s.authenticateAlone(ctx, chain)
+	if err == errLapsed || err == errUnendorsed && chain.At(0).Lease.Renewable() {
+		if err := s.lookUpRenewals(ctx, chain); err != nil {
+			return nil, err
+		}
+		caller, err = s.authenticateAlone(ctx, chain)
+	}
+	if err == errLapsed || err == errUnendorsed && !s.lags() {
 		return nil, errEnded
 	}
-	if err != nil {
+	return caller, err
+}
+
+// authenticateAlone is Authenticate by the notes that this node has.
+func (s *Service) authenticateAlone(ctx context.Context, chain *auth.Chain) (*auth.Caller, error) {
+	if err := s.verifySettled(chain); err != nil {
 		return nil, err
 	}
 	if chain.Pass != nil {
@@ -84,8 +95,24 @@ func (s *Service) Judge(p dsv.Partition, chain, statement []byte) (*auth.Caller,
 // callerOf makes the checks of a verified chain that depend on the time, the notes and the settings.
 func (s *Service) callerOf(chain *auth.Chain) (*auth.Caller, error) {
 	now := time.Now()
-	tooLong := chain.EndMicros() > now.Add(auth.MaxTTL+jwt.Leeway).UnixMicro()
-	if tooLong || s.notes.hasAny(chain.Lineage()...) {
+	end := s.EndOf(chain) // This comes first, since a revocation may bring a renewal that nobody has endorsed.
+	if s.HasNote(chain) {
+		return nil, errEnded
+	}
+	caller, err := s.callerBySettings(chain, now)
+	if err != nil {
+		return nil, err
+	}
+	if now.UnixMicro() >= end {
+		return nil, errLapsed
+	}
+	caller.ExpiresMicros = s.notes.endOf(chain, len(chain.Links))
+	return caller, nil
+}
+
+// callerBySettings makes those checks of callerOf that no note changes.
+func (s *Service) callerBySettings(chain *auth.Chain, now time.Time) (*auth.Caller, error) {
+	if chain.EndMicros() > now.Add(auth.MaxTTL+jwt.Leeway).UnixMicro() {
 		return nil, errEnded
 	}
 	return s.rep.Tokens().CallerOf(chain, now.UnixMicro())
@@ -93,20 +120,26 @@ func (s *Service) callerOf(chain *auth.Chain) (*auth.Caller, error) {
 
 // verifySettled is verify where no partition is named. Only stores that are active in all of them count, so that the
 // gateway refuses what some holders would never accept.
-func (s *Service) verifySettled(chain *auth.Chain) error {
+func (s *Service) verifySettled(chain *auth.Chain, carried ...auth.Renewal) error {
 	stores := s.settled.Load()
 	active := func(member dsv.NodeID) dsv.StoreID { return stores.of[member] }
 	if stores != nil && time.Since(stores.at) < settledFor && s.remembered(chain.Encoded(), active) != nil {
 		return nil
 	}
-	stores = &settledStores{of: s.rep.SettledStores(), at: time.Now()}
-	s.settled.Store(stores)
-	_, err := s.verify(chain.Encoded(), active)
+	_, err := s.verify(chain.Encoded(), s.settledNow(), carried...)
 	return err
 }
 
-// verify checks the signatures of an encoded chain: each link, and on a pass those of k members' active stores.
-func (s *Service) verify(encoded string, active activeStore) (*verifiedChain, error) {
+// settledNow takes a new look at the stores that are active in all partitions.
+func (s *Service) settledNow() activeStore {
+	stores := &settledStores{of: s.rep.SettledStores(), at: time.Now()}
+	s.settled.Store(stores)
+	return func(member dsv.NodeID) dsv.StoreID { return stores.of[member] }
+}
+
+// verify checks the signatures of an encoded chain: each link, and on a pass those of k members' active stores. carried
+// are the renewals that have come with the chain.
+func (s *Service) verify(encoded string, active activeStore, carried ...auth.Renewal) (*verifiedChain, error) {
 	if v := s.remembered(encoded, active); v != nil {
 		return v, nil
 	}
@@ -115,17 +148,22 @@ func (s *Service) verify(encoded string, active activeStore) (*verifiedChain, er
 		return nil, err
 	}
 	now := time.Now().UnixMicro()
-	if now >= chain.EndMicros() || len(chain.Endorsements) > s.rep.Quorum().K+spareEndorsements {
+	if now >= chain.HardEndMicros() || len(chain.Endorsements) > s.rep.Quorum().K+spareEndorsements {
 		return nil, errEnded
 	}
-	if len(chain.Narrowings()) > 0 && s.rep.Config().Level < auth.ChildrenLevel {
-		return nil, errNarrowTooEarly
+	level := s.rep.Config().Level
+	if len(chain.Narrowings()) > 0 && level < auth.ChildrenLevel || chain.HasLease() && level < auth.RenewalLevel {
+		return nil, errTooEarly
 	}
 	restore, err := s.lastRestore()
 	if err != nil {
 		return nil, err
 	}
-	v := &verifiedChain{Chain: chain, restore: restore, signers: s.signersOf(chain, active)}
+	signers, err := s.knownSigners(chain, active, carried)
+	if err != nil {
+		return nil, err
+	}
+	v := &verifiedChain{Chain: chain, restore: restore, signers: signers}
 	if !v.endorsed(s.rep.Quorum().K, active) {
 		return nil, errUnendorsed
 	}
@@ -148,16 +186,37 @@ func (s *Service) remembered(encoded string, active activeStore) *verifiedChain 
 	return v
 }
 
-// signersOf returns up to k distinct members whose active stores have signed the pass of a chain.
-func (s *Service) signersOf(chain *auth.Chain, active activeStore) (signers []signer) {
+// knownSigners is signersOf with the renewal that this node has stored, beside the carried ones.
+func (s *Service) knownSigners(chain *auth.Chain, active activeStore, carried []auth.Renewal) ([]signer, error) {
+	signers := s.signersOf(chain, active, carried...)
+	if len(signers) == s.rep.Quorum().K {
+		return signers, nil
+	}
+	stored, err := s.notes.renewalsOf(chain.Lineage()[:1])
+	if len(stored) == 0 {
+		return signers, err
+	}
+	return s.signersOf(chain, active, append(stored, carried...)...), nil
+}
+
+// signersOf returns up to k distinct members whose active stores have signed the pass of a chain, or a renewal of it.
+func (s *Service) signersOf(chain *auth.Chain, active activeStore, renewals ...auth.Renewal) []signer {
 	if chain.Pass == nil {
 		return nil
 	}
 	pass := chain.Pass.Bytes()
+	return s.signersBy(active, func(store dsv.StoreID) bool {
+		onPass := func(e auth.Endorsement) bool { return e.By(store, s.rep.ClusterID(), pass) }
+		onRenewal := func(r auth.Renewal) bool { return r.Generation == 0 && r.EndorsedBy(store, s.rep.ClusterID(), chain) }
+		return slices.ContainsFunc(chain.Endorsements, onPass) || slices.ContainsFunc(renewals, onRenewal)
+	})
+}
+
+// signersBy returns up to k distinct members whose active stores have signed something.
+func (s *Service) signersBy(active activeStore, hasSigned func(dsv.StoreID) bool) (signers []signer) {
 	for _, member := range s.rep.Config().Members {
 		store := active(member)
-		byStore := func(e auth.Endorsement) bool { return e.By(store, s.rep.ClusterID(), pass) }
-		if len(signers) < s.rep.Quorum().K && slices.ContainsFunc(chain.Endorsements, byStore) {
+		if len(signers) < s.rep.Quorum().K && hasSigned(store) {
 			signers = append(signers, signer{member, store})
 		}
 	}
@@ -198,7 +257,7 @@ func (s *Service) lags() bool {
 func (s *Service) forgetExpired() {
 	now := time.Now().UnixMicro()
 	for _, v := range s.verified.Values() {
-		if now >= v.EndMicros() {
+		if now >= s.EndOf(v.Chain) {
 			s.verified.Remove(v.Encoded())
 		}
 	}

@@ -16,6 +16,9 @@ const (
 	MaxAccessors = 4096
 )
 
+// maxNoteParts is how many notes and renewals one message may have together.
+const maxNoteParts = MaxNotes * (2 + auth.MaxLinks)
+
 // Logins is the part of a node that knows passes and children. *login.Service implements it.
 type Logins interface {
 	// Judge is [auth.TokenSet.Judge] for a token that has a chain.
@@ -23,6 +26,7 @@ type Logins interface {
 
 	// These answer the requests that the methods of Peers with the same names send.
 	Endorse(context.Context, dsv.NodeID, *wire.Endorse) (*wire.Endorsement, error)
+	EndorseRenewal(context.Context, dsv.NodeID, *wire.Renew) (*wire.Endorsement, error)
 	PutNotes(context.Context, dsv.NodeID, *wire.Notes) (*wire.NoteCursor, error)
 	ListNotes(context.Context, dsv.NodeID, *wire.NoteCursor) (*wire.NoteList, error)
 	GetNotes(context.Context, dsv.NodeID, *wire.NoteList) (*wire.Notes, error)
@@ -45,7 +49,13 @@ func (p *Peers) Endorse(ctx context.Context, to dsv.NodeID, q *wire.Endorse) (*w
 	return answer, p.exchange(ctx, to, kindEndorse, q, answer, 1)
 }
 
-// PutNotes asks a member to store revocation notes, and returns when they are durable there.
+// EndorseRenewal asks a member to sign a renewal.
+func (p *Peers) EndorseRenewal(ctx context.Context, to dsv.NodeID, q *wire.Renew) (*wire.Endorsement, error) {
+	answer := new(wire.Endorsement)
+	return answer, p.exchange(ctx, to, kindRenew, q, answer, 1)
+}
+
+// PutNotes asks a member to store notes, and returns when they are durable there.
 func (p *Peers) PutNotes(ctx context.Context, to dsv.NodeID, notes *wire.Notes) error {
 	return p.exchange(ctx, to, kindPutNotes, notes, new(wire.NoteCursor), 1)
 }
@@ -59,7 +69,7 @@ func (p *Peers) ListNotes(ctx context.Context, to dsv.NodeID, after *wire.NoteCu
 // GetNotes asks a member for up to MaxNotes of the notes that it has listed.
 func (p *Peers) GetNotes(ctx context.Context, to dsv.NodeID, q *wire.NoteList) (*wire.Notes, error) {
 	answer := new(wire.Notes)
-	return answer, p.exchange(ctx, to, kindGetNotes, q, answer, MaxNotes)
+	return answer, p.exchange(ctx, to, kindGetNotes, q, answer, maxNoteParts)
 }
 
 // exchange sends a request, and decodes an answer that has at most so many elements in its lists.
@@ -78,6 +88,8 @@ func (p *Peers) serveLogins(ctx context.Context, from dsv.NodeID, kind byte, req
 		return nil, errSealed
 	case kind == kindEndorse:
 		return serveWith(ctx, from, req, new(wire.Endorse), p.Logins.Endorse)
+	case kind == kindRenew:
+		return serveWith(ctx, from, req, new(wire.Renew), p.Logins.EndorseRenewal)
 	case kind == kindPutNotes:
 		return serveWith(ctx, from, req, new(wire.Notes), p.Logins.PutNotes)
 	case kind == kindListNotes:

@@ -35,6 +35,8 @@ const (
 	kindAudit = 11
 
 	kindStageGroup = 12
+
+	kindRenew = 13
 )
 
 // MaxLost is how many lost shards one request may name.

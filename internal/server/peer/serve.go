@@ -66,7 +66,7 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 			return nil, err
 		}
 		return nil, p.Repair(ctx, l)
-	case kindEndorse, kindPutNotes, kindListNotes, kindGetNotes:
+	case kindEndorse, kindRenew, kindPutNotes, kindListNotes, kindGetNotes:
 		return p.serveLogins(ctx, from, kind, req)
 	case kindAudit:
 		return p.serveAudit(ctx, rep, from, req)

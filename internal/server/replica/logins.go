@@ -14,6 +14,11 @@ func (id *StoreIdentity) Endorse(pass []byte) []byte {
 	return proof.Sign(id.keys.Sign, proof.Pass, id.clusterID, pass)
 }
 
+// EndorseRenewal signs a token's accessor and new end with the key of this store.
+func (id *StoreIdentity) EndorseRenewal(renewal []byte) []byte {
+	return proof.Sign(id.keys.Sign, proof.Renewal, id.clusterID, renewal)
+}
+
 // SettledStores returns the store of each member that has the same current store in all partitions. Partitions that
 // have stopped learn of no new store, and are left out unless all have stopped.
 func (ps *partitions) SettledStores() map[dsv.NodeID]dsv.StoreID {

@@ -22,7 +22,7 @@ func (c *Coordinator) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login,
 	return l, err
 }
 
-func (c *Coordinator) LoginAppRole(ctx context.Context, _ string, secretID dsv.Secret) (dsv.Login, error) {
+func (c *Coordinator) LoginAppRole(ctx context.Context, _ string, secretID dsv.Secret, _ auth.Lifetime) (dsv.Login, error) {
 	return c.logIn(ctx, secretID, dsv.ReasonCredentials)
 }
 
@@ -43,6 +43,19 @@ func (c *Coordinator) CreateChild(ctx context.Context, _ *coordinator.Session, q
 	l.Token = token
 	l.Expires, l.TTL = login.Lifetime(time.Now().Add(cmp.Or(q.Life, auth.DefaultTTL)).UnixMicro())
 	return l, nil
+}
+
+// CreateChildFor gives every child a fixed end.
+func (c *Coordinator) CreateChildFor(ctx context.Context, s *coordinator.Session, life auth.Lifetime, _, _ []string) (dsv.Login, error) {
+	return c.CreateChild(ctx, s, dsv.ChildRequest{Life: life.TTL})
+}
+
+// RenewToken only describes a token, since all are static here.
+func (c *Coordinator) RenewToken(ctx context.Context, s *coordinator.Session, text dsv.Secret, _ time.Duration) (coordinator.Bearer, error) {
+	if text.Len() == 0 {
+		return s.Bearer(), nil
+	}
+	return c.LookupToken(ctx, s, dsv.TokenRef{Token: text})
 }
 
 // RevokeSelf only counts the call.

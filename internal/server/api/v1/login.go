@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 )
 
 // login is POST /v1/login.
@@ -26,7 +27,7 @@ func (c call) loginAppRole() error {
 	if err := c.credentialBody("secret_id", &secretID, map[string]any{"role_id": &roleID}); err != nil {
 		return err
 	}
-	return c.replyToken(c.Coord.LoginAppRole(c.Context(), roleID, secretID))
+	return c.replyToken(c.Coord.LoginAppRole(c.Context(), roleID, secretID, auth.Lifetime{}))
 }
 
 // credentialBody reads a JSON body that must have one secret field, which the caller wipes. others is as in into.

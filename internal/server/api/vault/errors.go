@@ -48,8 +48,8 @@ func translate(c *api.Call, e *dsv.Error) (status int, texts []string) {
 	case e.Code == dsv.CodeLoginRefused:
 		reasons := lists.Map(e.Faults, func(f dsv.Fault) string { return f.Detail })
 		return e.Kind.Status(), append([]string{own}, reasons...)
-	case e.Kind == dsv.KindUnauthenticated: // Clients log in again after a 403, and not after a 401.
-		return http.StatusForbidden, []string{permissionDenied}
+	case e.Kind == dsv.KindUnauthenticated: // Vault's clients know no 401.
+		return http.StatusForbidden, tokenRefusal(c)
 	case e.Kind == dsv.KindDenied && c.Route.Pattern == mountOfPath:
 		return http.StatusForbidden, []string{preflightDenied(c), own}
 	case e.Kind == dsv.KindDenied:

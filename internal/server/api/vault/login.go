@@ -40,7 +40,7 @@ func (c *call) loginAppRole(body *params) (dsv.Login, error) {
 	case secretID.Len() == 0:
 		return dsv.Login{}, invalid("missing secret_id")
 	}
-	token, err := c.Coord.LoginAppRole(c.Context(), roleID, secretID)
+	token, err := c.Coord.LoginAppRole(c.Context(), roleID, secretID, appRoleLifetime)
 	if dsv.CodeOf(err) == dsv.CodeLoginRefused {
 		return token, reworded(err, dsv.KindInvalid, "invalid role or secret ID")
 	}

@@ -2,14 +2,14 @@ package vault
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/server/api"
+	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
 const defaultPolicy = "default"
@@ -31,12 +31,19 @@ func tokenMetadata(token dsv.Login) map[string]string {
 	return metadata
 }
 
-// self describes the request's token. The caller wipes its field Token.
-func (c *call) self() dsv.Login {
-	self := c.Session.Describe()
+// ownText returns the request's token. The caller wipes it.
+func (c *call) ownText() dsv.Secret {
 	text, _ := c.protocol.Token(c.R.Header)
-	self.Token = dsv.SecretOf([]byte(text))
-	return self
+	return dsv.SecretOf([]byte(text))
+}
+
+// tokenRefusal returns the errors for a request without a valid token. Vault Agent and Vault Proxy log in again only
+// if they find the words "invalid token".
+func tokenRefusal(c *api.Call) []string {
+	if c.R.Header.Get("X-Vault-Token") == "" && c.R.Header.Get("Authorization") == "" {
+		return []string{permissionDenied}
+	}
+	return []string{permissionDenied, "invalid token"}
 }
 
 // withToken returns an object with a token as one more member. The caller wipes the result.
@@ -47,35 +54,29 @@ func withToken(name string, token dsv.Secret, rest object) []byte {
 }
 
 // lookupSelf is GET auth/token/lookup-self.
-func (c *call) lookupSelf() error { return c.sendLookup(c.self()) }
+func (c *call) lookupSelf() error { return c.sendLookup(c.Session.Bearer(), c.ownText()) }
 
-// sendLookup describes a token, and wipes it. A token tells its end and not its beginning, so the answer counts
-// from now. Clients that add creation_ttl to creation_time then get the right end.
-func (c *call) sendLookup(token dsv.Login) error {
-	defer token.Token.Wipe()
+// sendLookup describes a token, and wipes its text, which may be empty.
+func (c *call) sendLookup(bearer coordinator.Bearer, text dsv.Secret) error {
+	defer text.Wipe()
+	token := bearer.Describe()
 	path := "auth/token/create"
 	if token.Issuer != "" {
 		path = "auth/" + token.Issuer + "/login"
 	}
-	now := time.Now().UTC()
-	data := withToken("id", token.Token, object{
-		"accessor":         token.Accessor,
-		"display_name":     token.Name,
-		"entity_id":        "",
-		"path":             path,
-		"type":             "service",
-		"policies":         policiesOf(token),
-		"meta":             tokenMetadata(token),
-		"orphan":           true,
-		"num_uses":         0,
-		"renewable":        token.TTL > 0,
-		"ttl":              token.TTL,
-		"expire_time":      token.Expires,
-		"explicit_max_ttl": 0,
-		"issue_time":       now,
-		"creation_time":    now.Unix(),
-		"creation_ttl":     token.TTL,
-	})
+	fields := object{
+		"accessor":     token.Accessor,
+		"display_name": token.Name,
+		"entity_id":    "",
+		"path":         path,
+		"type":         "service",
+		"policies":     policiesOf(token),
+		"meta":         tokenMetadata(token),
+		"orphan":       !isChild(bearer),
+		"num_uses":     0,
+	}
+	maps.Copy(fields, lifetimeFields(bearer, token))
+	data := withToken("id", text, fields)
 	defer clear(data)
 	return c.sendEnvelope(http.StatusOK, data, null)
 }
@@ -83,6 +84,11 @@ func (c *call) sendLookup(token dsv.Login) error {
 // sendToken answers with a token, and wipes it. Each is called renewable, because some clients never replace a token
 // that is not.
 func (c *call) sendToken(token dsv.Login, orphan bool) error {
+	return c.sendAuth(token, orphan, true)
+}
+
+// sendAuth is sendToken for a client that may have asked for a token that is not renewable.
+func (c *call) sendAuth(token dsv.Login, orphan, renewable bool) error {
 	defer token.Token.Wipe()
 	auth := withToken("client_token", token.Token, object{
 		"accessor":        token.Accessor,
@@ -90,7 +96,7 @@ func (c *call) sendToken(token dsv.Login, orphan bool) error {
 		"token_policies":  policiesOf(token),
 		"metadata":        tokenMetadata(token),
 		"lease_duration":  token.TTL,
-		"renewable":       true,
+		"renewable":       renewable,
 		"entity_id":       "",
 		"token_type":      "service",
 		"orphan":          orphan,
@@ -101,59 +107,26 @@ func (c *call) sendToken(token dsv.Login, orphan bool) error {
 	return c.sendEnvelope(http.StatusOK, null, auth)
 }
 
-// renewSelf is POST auth/token/renew-self.
-func (c *call) renewSelf() error {
-	body, err := c.readParams(maxParams)
-	if err != nil {
-		return err
-	}
-	return c.renew(body, c.self())
-}
-
-// renew answers with the time that is left, as Vault does at a token's maximum. Clients then log in again in time.
-// It wipes the token.
-func (c *call) renew(body *params, token dsv.Login) error {
-	increment := body.duration("increment")
-	defer token.Token.Wipe()
-	switch {
-	case body.err != nil:
-		return body.err
-	case token.TTL == 0:
-		return invalid("lease is not renewable")
-	}
-	c.warnIfCapped(increment, token)
-	return c.sendToken(token, true)
-}
-
-func (c *call) warnIfCapped(asked time.Duration, token dsv.Login) {
-	if left := time.Duration(token.TTL) * time.Second; asked > left+time.Second { // TTL is rounded.
-		c.warn(fmt.Sprintf("TTL of %q exceeded the effective max_ttl of %q; TTL value is capped accordingly", asked, left))
-	}
-}
-
 // createChild is POST auth/token/create.
 func (c *call) createChild() error {
 	body, err := c.readParams(maxParams)
 	if err != nil {
 		return err
 	}
-	life := cmp.Or(body.duration("ttl"), body.duration("lease"))
-	if most := body.duration("explicit_max_ttl"); most != 0 && (life == 0 || most < life) {
-		life = most
-	}
-	if life < 0 {
-		return invalid("ttl must be positive")
+	life, renewable, err := childLifetime(body)
+	if err != nil {
+		return err
 	}
 	roles, err := childRoles(body.list("policies"), c.Session.Describe())
 	if err := cmp.Or(err, checkChild(body)); err != nil {
 		return err
 	}
-	child, err := c.Coord.CreateChild(c.Context(), c.Session, dsv.ChildRequest{Life: life, Roles: roles})
+	child, err := c.Coord.CreateChildFor(c.Context(), c.Session, life, roles, nil)
 	if err != nil {
 		return err
 	}
-	c.warnIfCapped(life, child)
-	return c.sendToken(child, false)
+	c.warnIfCapped(life.TTL, child)
+	return c.sendAuth(child, false, renewable)
 }
 
 // childRoles returns the roles that a child with some policies keeps, or nil for all. Nobody who asks for fewer rights
@@ -183,8 +156,8 @@ func checkChild(body *params) error {
 	switch {
 	case body.integer("num_uses") != 0:
 		return invalid("DSV does not count the uses of a token: leave num_uses out, and give a short ttl")
-	case body.boolean("no_parent"), body.duration("period") != 0:
-		return invalid("a child token of DSV ends with its parent: leave no_parent and period out")
+	case body.boolean("no_parent"):
+		return invalid("a child token of DSV ends with its parent: leave no_parent out")
 	case body.text("id") != "", body.text("entity_alias") != "":
 		return invalid("DSV chooses a token's id, and has no entities: leave id and entity_alias out")
 	}

@@ -41,33 +41,13 @@ func onToken(parameter string, handle func(*call, *params, dsv.TokenRef) error) 
 	}
 }
 
-// describeToken returns the token that ref names, with its text if ref has that.
-func (c *call) describeToken(ref dsv.TokenRef) (dsv.Login, error) {
-	found, err := c.Coord.LookupToken(c.Context(), c.Session, ref)
-	if err != nil {
-		return dsv.Login{}, err
-	}
-	token := found.Describe()
-	token.Token = ref.Token
-	return token, nil
-}
-
 // lookupToken is POST auth/token/lookup and auth/token/lookup-accessor.
 func (c *call) lookupToken(_ *params, ref dsv.TokenRef) error {
-	token, err := c.describeToken(ref)
+	bearer, err := c.Coord.LookupToken(c.Context(), c.Session, ref)
 	if err != nil {
 		return err
 	}
-	return c.sendLookup(token)
-}
-
-// renewToken is POST auth/token/renew.
-func (c *call) renewToken(body *params, ref dsv.TokenRef) error {
-	token, err := c.describeToken(ref)
-	if err != nil {
-		return err
-	}
-	return c.renew(body, token)
+	return c.sendLookup(bearer, ref.Token)
 }
 
 // revokeToken is POST auth/token/revoke and auth/token/revoke-accessor.

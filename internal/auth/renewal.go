@@ -1,0 +1,79 @@
+package auth
+
+import (
+	"crypto/ed25519"
+	"encoding/binary"
+
+	"golang.org/x/crypto/cryptobyte"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/proof"
+)
+
+// Renewal gives one token of a chain a later end. It counts once k members have endorsed it.
+type Renewal struct {
+	Generation   int // of the token, as an index of [Chain.Lineage]
+	EndMicros    int64
+	Signature    [ed25519.SignatureSize]byte // by the token's key
+	Endorsements []Endorsement
+}
+
+// Renewal returns a renewal of the signer's pass or child, without endorsements.
+func (s *Signer) Renewal(endMicros int64) Renewal {
+	r := Renewal{Generation: len(s.Chain.Links), EndMicros: endMicros}
+	copy(r.Signature[:], s.sign(proof.Renew, r.Signed(s.Chain)))
+	return r
+}
+
+// Signed returns what the token and the members sign.
+func (r Renewal) Signed(c *Chain) []byte {
+	accessor := c.lineage[r.Generation]
+	return binary.BigEndian.AppendUint64(accessor[:], uint64(r.EndMicros))
+}
+
+// ByToken reports whether the key of the renewed token has signed r.
+func (r Renewal) ByToken(cluster string, c *Chain) bool {
+	key := c.At(r.Generation).Key
+	return proof.Verify(key[:], r.Signature[:], proof.Renew, cluster, r.Signed(c))
+}
+
+// EndorsedBy reports whether one of the endorsements is that of a store.
+func (r Renewal) EndorsedBy(store dsv.StoreID, cluster string, c *Chain) bool {
+	for _, e := range r.Endorsements {
+		if e.Signs(store, proof.Renewal, cluster, r.Signed(c)) {
+			return true
+		}
+	}
+	return false
+}
+
+// Bytes returns the renewal as it travels and is stored.
+func (r Renewal) Bytes() []byte {
+	var b cryptobyte.Builder
+	b.AddUint8(uint8(r.Generation))
+	b.AddUint64(uint64(r.EndMicros))
+	b.AddBytes(r.Signature[:])
+	addEndorsements(&b, r.Endorsements)
+	return b.BytesOrPanic()
+}
+
+// ParseRenewal accepts the [Renewal.Bytes] of a renewal that lies between the first and the hard end of a token in the
+// chain. It verifies no signature. The error is KindUnauthenticated.
+func (c *Chain) ParseRenewal(b []byte) (Renewal, error) {
+	s := cryptobyte.String(b)
+	var r Renewal
+	var generation uint8
+	whole := s.ReadUint8(&generation) &&
+		readEnd(&s, &r.EndMicros) &&
+		s.CopyBytes(r.Signature[:]) &&
+		readEndorsements(&s, &r.Endorsements) &&
+		s.Empty()
+	r.Generation = int(generation)
+	if !whole || r.Generation > len(c.Links) {
+		return Renewal{}, errRefused
+	}
+	if token := c.At(r.Generation); r.EndMicros <= token.EndMicros || r.EndMicros > token.Lease.HardEndMicros {
+		return Renewal{}, errRefused
+	}
+	return r, nil
+}

@@ -1,0 +1,129 @@
+package vault
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+)
+
+// appRoleLifetime is that of Vault's AppRoles without settings of their own, but for the shorter TTL.
+var appRoleLifetime = auth.Lifetime{Max: auth.DefaultChildMax}
+
+// renewSelf is POST auth/token/renew-self.
+func (c *call) renewSelf() error {
+	body, err := c.readParams(maxParams)
+	if err != nil {
+		return err
+	}
+	return c.renewToken(body, dsv.TokenRef{})
+}
+
+// renewToken is POST auth/token/renew. A token with a fixed end gets the time that is left, as one of Vault's does at its
+// maximum. Clients then log in again in time.
+func (c *call) renewToken(body *params, ref dsv.TokenRef) error {
+	increment := body.duration("increment")
+	if body.err != nil {
+		return body.err
+	}
+	bearer, err := c.Coord.RenewToken(c.Context(), c.Session, ref.Token, increment)
+	if err != nil {
+		return err
+	}
+	token := bearer.Describe()
+	switch lease := bearer.Chain.Lease(); {
+	case token.TTL == 0:
+		return invalid("lease is not renewable")
+	case !lease.Renewable():
+		c.warn("this token has a fixed end, so the renewal has not extended it: " + fixedEndAdvice(bearer))
+		c.warnIfCapped(increment, token)
+	case lease.Periodic:
+		c.warnIfCapped(lease.TTL, token)
+	case increment != 0 && token.TTL > seconds(increment)+1: // TTL is rounded.
+		c.warn("a renewal never shortens a token in DSV: revoke it to end it early")
+	default:
+		c.warnIfCapped(cmp.Or(increment, lease.TTL), token)
+	}
+	token.Token = ref.Token
+	if ref.Token.Len() == 0 {
+		token.Token = c.ownText()
+	}
+	return c.sendToken(token, !isChild(bearer))
+}
+
+func fixedEndAdvice(bearer coordinator.Bearer) string {
+	if bearer.Chain != nil && !isChild(bearer) {
+		return "log in again, or have an administrator give the binding --max-ttl or --period"
+	}
+	return "auth/token/create makes renewable children once the cluster has level 6"
+}
+
+func isChild(bearer coordinator.Bearer) bool {
+	return bearer.Chain != nil && len(bearer.Chain.Links) > 0
+}
+
+func (c *call) warnIfCapped(asked time.Duration, token dsv.Login) {
+	if left := time.Duration(token.TTL) * time.Second; asked > left+time.Second { // TTL is rounded.
+		c.warn(fmt.Sprintf("TTL of %q exceeded the effective max_ttl of %q; TTL value is capped accordingly", asked, left))
+	}
+}
+
+// childLifetime reads how long a new child is to last. A child that is not renewable has only a TTL.
+func childLifetime(body *params) (life auth.Lifetime, renewable bool, _ error) {
+	ttl := cmp.Or(body.duration("ttl"), body.duration("lease"))
+	period := body.duration("period")
+	most := body.duration("explicit_max_ttl")
+	renewable = body.text("renewable") == "" || body.boolean("renewable")
+	switch {
+	case ttl < 0:
+		return life, false, invalid("ttl must be positive")
+	case period < 0:
+		return life, false, invalid("period must be positive")
+	case most < 0:
+		return life, false, invalid("explicit_max_ttl must be positive")
+	}
+	life.TTL = cmp.Or(period, ttl, most)
+	if most != 0 {
+		life.TTL = min(life.TTL, most)
+	}
+	switch {
+	case renewable && period != 0:
+		life.Periodic = true
+		life.Max = most
+	case renewable:
+		life.Max = cmp.Or(most, auth.DefaultChildMax)
+	}
+	return life, renewable, nil
+}
+
+// lifetimeFields returns what a lookup says of a token's times. A token with a fixed end does not tell its beginning, so
+// that counts from now. Clients that add creation_ttl to creation_time then get the right end.
+func lifetimeFields(bearer coordinator.Bearer, token dsv.Login) object {
+	fields := object{
+		"renewable":        token.TTL > 0 && !isChild(bearer), // sendToken has the reason.
+		"ttl":              token.TTL,
+		"expire_time":      token.Expires,
+		"explicit_max_ttl": 0,
+		"creation_ttl":     token.TTL,
+	}
+	created := time.Now()
+	if lease := bearer.Chain.Lease(); lease.Renewable() {
+		created = time.UnixMicro(bearer.Chain.EndMicros()).Add(-lease.TTL)
+		fields["renewable"] = true
+		fields["creation_ttl"] = seconds(lease.TTL)
+		if !lease.Endless() {
+			fields["explicit_max_ttl"] = seconds(time.UnixMicro(lease.HardEndMicros).Sub(created))
+		}
+		if lease.Periodic {
+			fields["period"] = seconds(lease.TTL)
+		}
+	}
+	fields["issue_time"] = created.UTC()
+	fields["creation_time"] = created.Unix()
+	return fields
+}
+
+func seconds(d time.Duration) int64 { return int64(d / time.Second) }

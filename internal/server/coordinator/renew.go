@@ -1,0 +1,43 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+)
+
+// RenewToken extends the token with a text, or the session's own if the text is empty. increment is how long it should
+// last from now on, or 0 for its TTL. A token with a fixed end is only described.
+func (c *Coordinator) RenewToken(ctx context.Context, s *Session, text dsv.Secret, increment time.Duration) (Bearer, error) {
+	if increment < 0 {
+		return Bearer{}, dsv.Invalid("increment", "is negative")
+	}
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+	own, err := c.sessionOf(ctx, s, text)
+	if err != nil {
+		return Bearer{}, err
+	}
+	chain := own.Signer.Chain
+	if !chain.Lease().Renewable() {
+		return own.Bearer(), nil
+	}
+	s.Trail.Describe(audit.Entry{Operation: dsv.AuditLogin, Detail: "renew " + chain.Accessor().String() + " of " + chain.CallerID()})
+	renewed := *own.Caller
+	renewed.ExpiresMicros, err = c.cfg.Logins.Renew(ctx, own.Signer, increment)
+	return bearerOf(&renewed, own.Signer, chain), err
+}
+
+// sessionOf returns the session of the token with a text, or s if the text is empty.
+func (c *Coordinator) sessionOf(ctx context.Context, s *Session, text dsv.Secret) (*Session, error) {
+	if text.Len() == 0 {
+		return s, nil
+	}
+	other, err := c.Authenticate(ctx, text)
+	if dsv.KindOf(err) == dsv.KindUnauthenticated {
+		return nil, errNoToken
+	}
+	return other, err
+}

@@ -1,0 +1,86 @@
+package login
+
+import (
+	"time"
+
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/jwt"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// note says what has become of the token of a chain: it was revoked, or renewed, or both. It also has the renewals of
+// the token's ancestors, so that a member can judge it without any other note.
+type note struct {
+	chain      *auth.Chain
+	revocation []byte         // a signature, or empty
+	renewals   []auth.Renewal // at most one for each generation, the root's first
+}
+
+func parseNote(m *wire.Note) (note, error) {
+	chain, err := auth.ParseChain(m.GetChain())
+	if err != nil {
+		return note{}, err
+	}
+	n := note{chain: chain, revocation: m.GetSignature()}
+	for i, encoded := range m.GetRenewals() {
+		r, err := chain.ParseRenewal(encoded)
+		if err != nil || i > 0 && r.Generation <= n.renewals[i-1].Generation {
+			return note{}, errEnded
+		}
+		n.renewals = append(n.renewals, r)
+	}
+	if !n.revokes() && len(n.renewals) == 0 {
+		return note{}, errEnded
+	}
+	return n, nil
+}
+
+// parseRow reads the value of one of a note's rows.
+func parseRow(value []byte) (note, error) {
+	m := new(wire.Note)
+	if wire.Unmarshal(value, m, 0) != nil {
+		return note{}, state.ErrRow
+	}
+	n, err := parseNote(m)
+	if err != nil {
+		return note{}, state.ErrRow
+	}
+	return n, nil
+}
+
+func (n note) revokes() bool { return len(n.revocation) > 0 }
+
+func (n note) message() *wire.Note {
+	return &wire.Note{
+		Chain:     []byte(n.chain.Encoded()),
+		Signature: n.revocation,
+		Renewals:  lists.Map(n.renewals, auth.Renewal.Bytes),
+	}
+}
+
+// rows returns one row for the revocation and one for each renewal. Their keys differ, so concurrent writes can neither
+// undo a revocation nor bring an earlier end back.
+func (n note) rows() (rows []store.Row) {
+	if n.revokes() {
+		part := note{chain: n.chain, revocation: n.revocation}
+		rows = append(rows, store.Row{Key: state.RevocationKey(n.chain.Accessor()), Value: wire.Marshal(part.message())})
+	}
+	for _, r := range n.renewals {
+		part := note{chain: n.chain.UpTo(r.Generation), renewals: []auth.Renewal{r}}
+		rows = append(rows, store.Row{Key: state.RenewalKey(part.chain.Accessor(), r.EndMicros), Value: wire.Marshal(part.message())})
+	}
+	return rows
+}
+
+// horizon returns until when a token could count if it had one more renewal than this node knows of. Its notes stay that
+// long. renewedMicros is the end of its last known renewal, or 0.
+func horizon(token auth.Link, renewedMicros int64) int64 {
+	if !token.Lease.Renewable() {
+		return token.EndMicros
+	}
+	end := time.UnixMicro(max(token.EndMicros, renewedMicros))
+	return token.Lease.Reach(end.Add(jwt.Leeway))
+}

@@ -1,0 +1,87 @@
+package login
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// spread sends a note to all members. It succeeds once all but k-1 have stored it, so that every k include one of them.
+func (s *Service) spread(ctx context.Context, n note, verb string) error {
+	request := &wire.Notes{Settings: s.rep.Tokens().Revision(), Notes: []*wire.Note{n.message()}}
+	members := s.rep.Config().Members
+	q := quorum{need: len(members) - (s.rep.Quorum().K - 1), want: len(members), verb: verb}
+	_, err := askAll(ctx, members, q, func(whileNeeded context.Context, member dsv.NodeID) (struct{}, error) {
+		if member != s.rep.Node() {
+			return struct{}{}, s.peers.PutNotes(whileNeeded, member, request)
+		}
+		_, err := s.PutNotes(ctx, member, request) // This node is waited for, since the caller comes back to it.
+		return struct{}{}, err
+	})
+	return err
+}
+
+// PutNotes verifies and stores notes. It fails unless this node goes by all of them from now on.
+func (s *Service) PutNotes(ctx context.Context, _ dsv.NodeID, q *wire.Notes) (*wire.NoteCursor, error) {
+	refused, err := s.takeNotes(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	if len(refused) > 0 {
+		return nil, refused[0]
+	}
+	return s.notes.newest(), nil
+}
+
+// takeNotes stores what is genuine and new in some notes, and returns why it has refused others.
+func (s *Service) takeNotes(ctx context.Context, q *wire.Notes) (refused []error, _ error) {
+	if err := peer.AwaitSettings(ctx, s.rep, q.GetSettings()); err != nil {
+		return nil, err
+	}
+	var taken []note
+	for _, m := range q.GetNotes() {
+		n, err := parseNote(m)
+		if err == nil {
+			n, err = s.checkNote(ctx, n)
+		}
+		if err != nil {
+			refused = append(refused, err)
+			continue
+		}
+		taken = append(taken, n)
+	}
+	return refused, s.notes.add(ctx, taken)
+}
+
+// checkNote returns the part of a note that is to be stored. Each part needs the signature of a genuine token, so no
+// member can revoke or renew a token that it was not shown, or fill the stores of the others.
+func (s *Service) checkNote(ctx context.Context, n note) (note, error) {
+	carried := n.renewals
+	if slices.ContainsFunc(carried, func(r auth.Renewal) bool { return len(r.Endorsements) > s.rep.Quorum().K+spareEndorsements }) {
+		return note{}, errEnded
+	}
+	n.renewals = slices.DeleteFunc(slices.Clone(carried), func(r auth.Renewal) bool {
+		return !s.notes.lacks(n.chain.Lineage()[r.Generation], noteState{renewedMicros: r.EndMicros})
+	})
+	if len(n.renewals) == 0 && (!n.revokes() || s.HasNote(n.chain)) {
+		return note{}, nil
+	}
+	if n.revokes() && !s.rep.Tokens().VerifyRevocation(s.rep.ClusterID(), n.chain, n.revocation) {
+		return note{}, errEnded
+	}
+	if err := s.verifySettled(n.chain, carried...); err != nil {
+		return note{}, err
+	}
+	if _, err := s.callerBySettings(n.chain, time.Now()); err != nil {
+		return note{}, err
+	}
+	if n.revokes() {
+		return s.checkRevocation(n)
+	}
+	return s.checkRenewals(ctx, n)
+}

@@ -1,0 +1,116 @@
+package login
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/jwt"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+func (ns *notes) load(tx store.Txn) error {
+	for _, prefix := range []string{state.RevocationRows, state.RenewalRows} {
+		err := store.Scan(tx, []byte(prefix), func(row store.Row) error {
+			n, err := parseRow(row.Value)
+			if err == nil {
+				ns.index(n)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// add durably stores verified notes. The rows of one note share a transaction.
+func (ns *notes) add(ctx context.Context, list []note) error {
+	var rows []store.Row
+	for _, n := range list {
+		rows = append(rows, n.rows()...)
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+	if err := ns.rep.PutOwn(ctx, rows...); err != nil {
+		return err
+	}
+	for _, n := range list {
+		ns.index(n)
+	}
+	return nil
+}
+
+// sweep drops replaced renewals, and the notes of tokens beyond their horizon. It keeps those for the leeway, in case
+// the clock is set back. A row that cannot be deleted now is found again at the next start.
+func (ns *notes) sweep(ctx context.Context) error {
+	expired := ns.forget(time.Now().Add(-jwt.Leeway).UnixMicro())
+	for keys := range slices.Chunk(expired, peer.MaxNotes) {
+		if err := ns.rep.DeleteOwn(ctx, keys...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// get returns the notes of some tokens, each with the newest renewals of its chain.
+func (ns *notes) get(accessors [][]byte) (found []*wire.Note, _ error) {
+	for _, raw := range accessors {
+		accessor := accessorOf(raw)
+		known := ns.stateOf(accessor)
+		if known == (noteState{}) {
+			continue
+		}
+		key := state.RenewalKey(accessor, known.renewedMicros)
+		if known.revoked {
+			key = state.RevocationKey(accessor)
+		}
+		n, err := ns.read(key)
+		if err != nil {
+			return nil, err
+		}
+		if n.chain == nil {
+			continue
+		}
+		if n.renewals, err = ns.renewalsOf(n.chain.Lineage()); err != nil {
+			return nil, err
+		}
+		found = append(found, n.message())
+	}
+	return found, nil
+}
+
+// renewalsOf returns the newest renewal of each token that has one.
+func (ns *notes) renewalsOf(accessors []auth.Accessor) (renewals []auth.Renewal, _ error) {
+	for _, accessor := range accessors {
+		end := ns.stateOf(accessor).renewedMicros
+		if end == 0 {
+			continue
+		}
+		n, err := ns.read(state.RenewalKey(accessor, end))
+		if err != nil {
+			return nil, err
+		}
+		renewals = append(renewals, n.renewals...)
+	}
+	return renewals, nil
+}
+
+// read returns the zero note if a sweep has taken the row. It has a transaction of its own, because an earlier one might
+// lack a row that the index has by now.
+func (ns *notes) read(key []byte) (note, error) {
+	return replica.Read(ns.rep, func(tx store.Txn) (note, error) {
+		value, err := store.Value(tx, key)
+		if err != nil || value == nil {
+			return note{}, err
+		}
+		return parseRow(value)
+	})
+}

@@ -1,0 +1,171 @@
+package login
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/jwt"
+	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// maxLookups is for how many tokens of one binding or static token a gateway asks the others for renewals at a time.
+const maxLookups = 4
+
+// Renew moves the end of an authenticated token that has a lease, and returns the new end. increment is the time that
+// is asked for, or 0. No end ever moves back. After an error, the token has the old end or the new one.
+func (s *Service) Renew(ctx context.Context, token *auth.Signer, increment time.Duration) (endMicros int64, _ error) {
+	chain := token.Chain
+	own := len(chain.Links)
+	// A renewal that this node has is made again, since an earlier try may have reached too few members.
+	endMicros = max(chain.Lease().NextEnd(time.Now(), increment), s.notes.endOf(chain, own))
+	if endMicros == chain.EndMicros() {
+		return endMicros, nil
+	}
+	if err := s.notes.roomToRenew(chain, own); err != nil {
+		return 0, err
+	}
+	release, err := s.renewing.Acquire(ctx, rootOf(chain), 1, maxIssuing)
+	if err != nil {
+		return 0, errBusy
+	}
+	defer release()
+	renewal, err := s.withEndorsements(ctx, chain, token.Renewal(endMicros))
+	if err != nil {
+		return 0, err
+	}
+	ofAncestors, err := s.notes.renewalsOf(chain.Lineage()[:own])
+	if err != nil {
+		return 0, err
+	}
+	return endMicros, s.spread(ctx, note{chain: chain, renewals: append(ofAncestors, renewal)}, "store the renewal")
+}
+
+// withEndorsements returns a renewal with new endorsements of at least k members.
+func (s *Service) withEndorsements(ctx context.Context, chain *auth.Chain, r auth.Renewal) (_ auth.Renewal, err error) {
+	r.Endorsements = nil
+	request := &wire.Renew{
+		Settings: s.rep.Tokens().Revision(),
+		Chain:    []byte(chain.UpTo(r.Generation).Encoded()),
+		Renewal:  r.Bytes(),
+	}
+	ask := func(ctx context.Context, member dsv.NodeID) (*wire.Endorsement, error) {
+		if member == s.rep.Node() {
+			return s.EndorseRenewal(ctx, member, request)
+		}
+		return s.peers.EndorseRenewal(ctx, member, request)
+	}
+	r.Endorsements, err = s.collectEndorsements(ctx, "confirm the renewal", proof.Renewal, r.Signed(chain), ask)
+	return r, err
+}
+
+// EndorseRenewal signs a renewal only while its token and all ancestors count at this node. So no token that has lapsed
+// or was revoked gets k endorsements.
+func (s *Service) EndorseRenewal(ctx context.Context, _ dsv.NodeID, q *wire.Renew) (*wire.Endorsement, error) {
+	chain, err := auth.ParseChain(q.GetChain())
+	if err != nil {
+		return nil, err
+	}
+	r, err := chain.ParseRenewal(q.GetRenewal())
+	if err != nil {
+		return nil, err
+	}
+	if err := peer.AwaitSettings(ctx, s.rep, q.GetSettings()); err != nil {
+		return nil, err
+	}
+	if _, err := s.authenticateAlone(ctx, chain); err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(s.checkRequest(chain, r), s.notes.roomToRenew(chain, r.Generation)); err != nil {
+		return nil, err
+	}
+	return &wire.Endorsement{Signature: s.rep.Identity().EndorseRenewal(r.Signed(chain))}, nil
+}
+
+// checkRequest returns nil if a token has signed its renewal, and the end is at most one step ahead.
+func (s *Service) checkRequest(chain *auth.Chain, r auth.Renewal) error {
+	switch {
+	case !r.ByToken(s.rep.ClusterID(), chain):
+		return errEnded
+	case r.EndMicros > chain.At(r.Generation).Lease.Reach(time.Now().Add(jwt.Leeway)):
+		return unavailable("the renewal reaches further than its token allows: compare the clocks of the nodes")
+	}
+	return nil
+}
+
+// checkRenewals is checkNote for a genuine chain that is not revoked. If the endorsers of a renewal have got new stores,
+// it asks for new endorsements. Otherwise a new disk could not learn of a renewal that all others go by.
+func (s *Service) checkRenewals(ctx context.Context, n note) (note, error) {
+	taken := note{chain: n.chain}
+	for _, r := range n.renewals {
+		now := time.Now().UnixMicro()
+		if now >= horizon(n.chain.At(r.Generation), r.EndMicros) {
+			return note{}, errEnded
+		}
+		err := cmp.Or(s.checkRequest(n.chain, r), s.notes.roomToRenew(n.chain, r.Generation))
+		switch {
+		case err != nil, s.isEndorsed(n.chain, r):
+		case now >= r.EndMicros:
+			err = errEnded
+		default:
+			r, err = s.withEndorsements(ctx, n.chain, r)
+		}
+		if err != nil {
+			return note{}, err
+		}
+		taken.renewals = append(taken.renewals, r)
+	}
+	return taken, nil
+}
+
+// isEndorsed reports whether the active stores of k members have signed a renewal.
+func (s *Service) isEndorsed(chain *auth.Chain, r auth.Renewal) bool {
+	hasSigned := func(store dsv.StoreID) bool { return r.EndorsedBy(store, s.rep.ClusterID(), chain) }
+	return len(s.signersBy(s.settledNow(), hasSigned)) == s.rep.Quorum().K
+}
+
+// lookUpRenewals takes the notes that at least k members have for a chain. One of any k has each renewal that has
+// succeeded, so a gateway that was away does not turn a valid token down.
+func (s *Service) lookUpRenewals(ctx context.Context, chain *auth.Chain) error {
+	if _, ended := s.callerBySettings(chain, time.Now()); ended != nil || s.HasNote(chain) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
+	defer cancel()
+	release, err := s.lookingUp.Acquire(ctx, rootOf(chain), 1, maxLookups)
+	if err != nil {
+		return errBusy
+	}
+	defer release()
+	request := &wire.NoteList{Accessors: lists.Map(chain.Lineage(), func(a auth.Accessor) []byte { return a[:] })}
+	members := s.rep.Config().Members
+	q := quorum{need: s.rep.Quorum().K, want: len(members), verb: "tell whether the token was renewed"}
+	_, err = askAll(ctx, members, q, func(whileNeeded context.Context, member dsv.NodeID) (struct{}, error) {
+		if member == s.rep.Node() {
+			return struct{}{}, nil
+		}
+		found, err := s.peers.GetNotes(whileNeeded, member, request)
+		if err == nil {
+			_, err = s.takeNotes(whileNeeded, found)
+		}
+		return struct{}{}, err
+	})
+	return err
+}
+
+// EndOf returns when a token ends unless it is renewed: the earliest of its own end and those of its ancestors, as far
+// as this node knows them.
+func (s *Service) EndOf(chain *auth.Chain) int64 {
+	end := chain.HardEndMicros()
+	for generation := range chain.Lineage() {
+		if chain.At(generation).Lease.Renewable() {
+			end = min(end, s.notes.endOf(chain, generation))
+		}
+	}
+	return end
+}
