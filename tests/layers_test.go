@@ -72,7 +72,7 @@ var house = []row{
 	{pkg: "internal/server/tracing/otlp", floor: backends, users: []string{"internal/server/node"}, why: "links the SDK and the exporter, which dsvctl should not pay for"},
 	{pkg: "internal/base/bearer", floor: leaf, outside: []string{"golang.org/x/oauth2"}, why: "access tokens for a login to Kafka; knows no broker"},
 	{pkg: "internal/cli/oidc", floor: leaf, outside: []string{"golang.org/x/oauth2"}, why: "a person's login at a provider; knows no cluster"},
-	{pkg: "internal/cli/policyfile", floor: installation, users: []string{"cmd/dsvctl"}, why: "what people write about roles, issuers and bindings, as settings; asks no server"},
+	{pkg: "internal/cli/policyfile", floor: installation, users: []string{"cmd/dsvctl", "internal/cli/vaultpolicy"}, why: "what people write about roles, issuers and bindings, as settings; asks no server"},
 	{pkg: "internal/shard", floor: leaf, outside: []string{"github.com/hashicorp/vault/shamir", "github.com/klauspost/reedsolomon"},
 		why: "bytes in, n shards out: knows no names, no network, no disk"},
 	{pkg: "internal/proof", floor: leaf,
@@ -120,6 +120,7 @@ var house = []row{
 	{pkg: "internal/cli/rotate/redis", floor: backends, users: []string{"internal/cli/rotate"}, why: "a target of rotation: knows no cluster"},
 	{pkg: "internal/cli/rotate/command", floor: development, users: []string{"internal/cli/rotate"}, why: "a target of rotation: the user's own commands"},
 	{pkg: "internal/cli/migrate/vault", floor: development, why: "reads Vault's KV engines; knows no cluster of ours"},
+	{pkg: "internal/cli/vaultpolicy", floor: transfers, users: []string{"cmd/dsvctl"}, why: "Vault's policies and logins as an access file; no node links the parser of HCL"},
 	{pkg: "internal/base/textfile", floor: ground, why: "text as editors save it, in UTF-8; every reader of a user's file needs that"},
 	{pkg: "internal/dotenv", floor: leaf, outside: []string{"github.com/go-json-experiment/json"}, why: "text in, text out; dsvctl uses it without a node"},
 	{pkg: "internal/identity", floor: leaf, outside: []string{"github.com/spiffe/go-spiffe/v2"},
@@ -210,7 +211,7 @@ var house = []row{
 		why: "secrets out of backups, without a cluster: no node may be able to do that"},
 	{pkg: "internal/server/dev", floor: development, why: "a whole cluster in one process for `dsvnode dev` and tests: sets up, then runs the same nodes"},
 
-	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "client/spiffe", "internal/cli/output", "internal/cli/outfile", "internal/cli/terminal", "internal/cli/waiting", "internal/cli/lifetime", "internal/cli/resolve", "internal/cli/envplan", "internal/cli/rotate", "internal/cli/run", "internal/cli/savedlogin", "internal/contexts", "internal/cli/project", "internal/cli/fallback", "internal/cli/unseal", "internal/cli/transfer", "internal/cli/migrate/vault", "internal/cli/oidc", "internal/cli/relay", "internal/cli/auditexport", "internal/cli/policyfile", "internal/dotenv", "internal/base/disk", "internal/base/textfile", "internal/base/flags", "internal/base/parse", "internal/base/yamlfile", "internal/cli/secretfile", "internal/cli/render", "internal/cli/migrate", "internal/operator/bundle", "internal/operator/machine", "internal/operator/doctor", "internal/operator/setup", "internal/operator/backup", "internal/operator/backup/extract", "internal/people", "internal/auth", "internal/base/sleep", "internal/base/lists"},
+	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "client/spiffe", "internal/cli/output", "internal/cli/outfile", "internal/cli/terminal", "internal/cli/waiting", "internal/cli/lifetime", "internal/cli/resolve", "internal/cli/envplan", "internal/cli/rotate", "internal/cli/run", "internal/cli/savedlogin", "internal/contexts", "internal/cli/project", "internal/cli/fallback", "internal/cli/unseal", "internal/cli/transfer", "internal/cli/migrate/vault", "internal/cli/oidc", "internal/cli/relay", "internal/cli/auditexport", "internal/cli/policyfile", "internal/cli/vaultpolicy", "internal/dotenv", "internal/base/disk", "internal/base/textfile", "internal/base/flags", "internal/base/parse", "internal/base/yamlfile", "internal/cli/secretfile", "internal/cli/render", "internal/cli/migrate", "internal/operator/bundle", "internal/operator/machine", "internal/operator/doctor", "internal/operator/setup", "internal/operator/backup", "internal/operator/backup/extract", "internal/people", "internal/auth", "internal/base/sleep", "internal/base/lists"},
 		why: "what a user meets goes over the HTTP API; init is done before there is a cluster, unseal while it cannot open, and an administrator signs on his own machine"},
 	{pkg: "cmd/dsvnode", floor: commands, never: []string{"internal/store", "internal/shard", "internal/meta", "internal/server/coordinator", "internal/server/replica"},
 		why: "flags and environment -> a Config -> Run"},
@@ -223,6 +224,7 @@ var house = []row{
 var owners = map[string]string{
 	"filippo.io/bigmod":                "internal/jwt",
 	"filippo.io/nistec":                "internal/jwt",
+	"github.com/hashicorp/hcl":         "internal/cli/vaultpolicy",
 	"github.com/hashicorp/vault":       "internal/shard",
 	"github.com/klauspost/reedsolomon": "internal/shard",
 	"github.com/twmb/franz-go":         "internal/commitlog",

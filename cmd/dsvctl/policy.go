@@ -31,6 +31,8 @@ type policyNoun struct {
 	flags func(*pflag.FlagSet) policyfile.Spec
 	// columns are the names of the fields that list shows.
 	columns []string
+	// extra makes a command that only this noun has. It may be nil.
+	extra func(*app) *cobra.Command
 }
 
 func (n policyNoun) command(a *app) *cobra.Command {
@@ -39,7 +41,11 @@ func (n policyNoun) command(a *app) *cobra.Command {
 		Use: "update " + n.arg, Short: "Replace " + n.one,
 		Long: "Replace " + n.one + ". Give all flags, as for create: nothing is kept.\n" + n.onUpdate,
 	}
-	return group(n.name, n.short, n.put(a, create), n.put(a, update), n.delete(a), n.list(a), n.show(a))
+	commands := []*cobra.Command{n.put(a, create), n.put(a, update), n.delete(a), n.list(a), n.show(a)}
+	if n.extra != nil {
+		commands = append(commands, n.extra(a))
+	}
+	return group(n.name, n.short, commands...)
 }
 
 // put completes the command create or update.

@@ -29,6 +29,7 @@ dsvctl binding create.`,
 	onUpdate: "Its tokens and logins have the new rights at once.",
 	onDelete: "Its logins end, and its tokens lose all rights. A new role of that name does\nnot bring them back.",
 	columns:  []string{"rule"},
+	extra:    roleImportCommand,
 	flags: func(f *pflag.FlagSet) policyfile.Spec {
 		flags := new(roleFlags)
 		f.StringArrayVar(&flags.rules, "rule", nil,

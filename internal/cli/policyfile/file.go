@@ -25,7 +25,8 @@ type File struct {
 	owners map[auth.Prefix]bool // of the items that the file governs
 }
 
-type document struct {
+// Document is what a file says, before any check.
+type Document struct {
 	Roles    map[string]RoleSpec    `yaml:"roles"`
 	Issuers  map[string]IssuerSpec  `yaml:"issuers"`
 	Bindings map[string]BindingSpec `yaml:"bindings"`
@@ -73,7 +74,7 @@ func Read(name string, prefix auth.Prefix) (*File, error) {
 	return f, nil
 }
 
-func decode(text []byte) (doc document, _ error) {
+func decode(text []byte) (doc Document, _ error) {
 	root, err := yamlfile.Document(text)
 	if root == nil {
 		return doc, cmp.Or(err, errors.New("it is empty"))

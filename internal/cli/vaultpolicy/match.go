@@ -1,0 +1,101 @@
+package vaultpolicy
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+)
+
+// A list of a folder is decided by the first of these that exists, from the last to the first.
+const (
+	wildcardWithoutSlash = iota
+	wildcardWithSlash
+	exactWithoutSlash
+	exactWithSlash
+)
+
+// match is some secrets for which a pattern takes part in the decision about one operation.
+type match struct {
+	*pattern
+	secrets auth.Glob
+	stage   int // of a list; it counts before the priority
+}
+
+// restricts reports whether m keeps another match from giving a capability where both apply.
+func (m match) restricts(other match, c capability) bool {
+	if m.allows&^m.bars&c != 0 {
+		return false
+	}
+	order := cmp.Or(cmp.Compare(m.stage, other.stage), m.comparePriority(other.pattern))
+	return order > 0 || order == 0 && m.bars&c != 0
+}
+
+// matches returns the secrets of a mount that a pattern matches in an operation.
+func (p *pattern) matches(mount Mount, op operation) []match {
+	rest, ok := p.below(mount.route(op))
+	switch {
+	case !ok:
+		return nil
+	case op.capability&(canList|canScan) != 0:
+		return p.folders(mount, rest)
+	case len(rest) == 0 || !isName(rest[len(rest)-1]):
+		return nil
+	}
+	folder, last := rest[:len(rest)-1], rest[len(rest)-1]
+	if p.glob && last.text == "" {
+		return p.at(mount, folder, "", 0)
+	}
+	found := p.at(mount, folder, spell(last, dsv.EscapeKey), 0)
+	if p.glob {
+		found = append(found, p.at(mount, rest, "", 0)...)
+	}
+	return found
+}
+
+// folders returns the keys of the folders whose lists a pattern matches, with or without their final slash.
+func (p *pattern) folders(mount Mount, rest []part) []match {
+	withSlash, withoutSlash := wildcardWithSlash, wildcardWithoutSlash
+	if p.wildcardAt == nowhere {
+		withSlash, withoutSlash = exactWithSlash, exactWithoutSlash
+	}
+	last := len(rest) - 1
+	matchesSlash := last >= 0 && rest[last].text == "" && rest[last].template == ""
+	switch {
+	case p.glob && matchesSlash:
+		return p.at(mount, rest[:last], "", withSlash)
+	case p.glob:
+		return p.at(mount, rest, "", withSlash)
+	case matchesSlash:
+		return slices.Concat(p.at(mount, rest[:last], "*", withSlash), p.at(mount, rest, "*", withoutSlash))
+	}
+	return p.at(mount, rest, "*", withoutSlash)
+}
+
+// at returns the match for a key in a folder, or with an empty key for all below. It returns none for a folder that
+// cannot exist.
+func (p *pattern) at(mount Mount, folder []part, key string, stage int) []match {
+	segments := []string{mount.namespace}
+	for _, segment := range folder {
+		if !isName(segment) {
+			return nil
+		}
+		segments = append(segments, spell(segment, dsv.EscapeSegment))
+	}
+	return []match{{p, auth.NewGlob(strings.Join(segments, "/"), key), stage}}
+}
+
+func isName(p part) bool { return p.open || p.text != "" && p.text != "." && p.text != ".." }
+
+// spell returns a part as a rule has it.
+func spell(p part, escape func(string) string) string {
+	switch {
+	case p.variable != "":
+		return "{" + p.variable + "}"
+	case p.open:
+		return escape(p.text) + "*"
+	}
+	return escape(p.text)
+}

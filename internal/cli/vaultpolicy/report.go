@@ -1,0 +1,93 @@
+package vaultpolicy
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+// The kinds of excess that are not named after a verb.
+const (
+	excessKubernetes = "kubernetes"
+	excessIdentity   = "identity"
+)
+
+// Excesses says for each kind of excess what DSV allows beyond Vault.
+var Excesses = map[string]string{
+	"read":           "also reaches expired versions, and the earlier values of KV version 1",
+	"list":           "also shows labels, versions, limits and the folders on the way",
+	"create":         "also writes to a secret whose last version is deleted",
+	"update":         "also sets labels and limits, and with all other verbs manages mounts",
+	"delete":         "deletes both the last version and earlier ones",
+	"destroy":        "both destroys versions and purges a secret with its history",
+	excessKubernetes: "a deleted pod's JWT logs in for up to 2 hours, without a TokenReview",
+	excessIdentity:   "entities, groups and MFA no longer restrict a login",
+}
+
+// Finding is one line of a report.
+type Finding struct {
+	Kind   string `json:"kind,omitempty"` // of an excess
+	About  string `json:"about"`          // such as "policy shop"
+	Detail string `json:"detail"`
+}
+
+// Report tells how an access file differs from its source.
+type Report struct {
+	Omitted  []Finding `json:"omitted"`  // Vault has it, and the file does not.
+	Notes    []Finding `json:"notes"`    // The file has it in another way.
+	Excesses []Finding `json:"excesses"` // The file allows it, and Vault does not.
+}
+
+func (r *Report) omit(about, format string, args ...any) {
+	r.Omitted = append(r.Omitted, Finding{About: about, Detail: fmt.Sprintf(format, args...)})
+}
+
+func (r *Report) note(about, format string, args ...any) {
+	r.Notes = append(r.Notes, Finding{About: about, Detail: fmt.Sprintf(format, args...)})
+}
+
+func (r *Report) exceed(kind, about, detail string) {
+	r.Excesses = append(r.Excesses, Finding{kind, about, detail})
+}
+
+// sorted returns the report with each finding once.
+func (r *Report) sorted() Report {
+	tidy := func(findings []Finding) []Finding {
+		findings = append([]Finding{}, findings...) // JSON gets a list even if it is empty.
+		slices.SortFunc(findings, func(a, b Finding) int {
+			return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.About, b.About), cmp.Compare(a.Detail, b.Detail))
+		})
+		return slices.Compact(findings)
+	}
+	return Report{tidy(r.Omitted), tidy(r.Notes), tidy(r.Excesses)}
+}
+
+// Kinds returns the kinds of the excesses, sorted.
+func (r *Report) Kinds() []string {
+	return sortedSet(lists.Map(r.Excesses, func(f Finding) string { return f.Kind }))
+}
+
+// Print writes the report for people.
+func (r *Report) Print(w io.Writer) {
+	printSection(w, "Left out", r.Omitted)
+	printSection(w, "To check", r.Notes)
+	for _, kind := range r.Kinds() {
+		ofKind := lists.Pick(r.Excesses, func(f Finding) (Finding, bool) { return f, f.Kind == kind })
+		printSection(w, fmt.Sprintf("Excess %q: %s", kind, Excesses[kind]), ofKind)
+	}
+}
+
+func printSection(w io.Writer, title string, findings []Finding) {
+	if len(findings) > 0 {
+		fmt.Fprintln(w, title)
+	}
+	for _, f := range findings {
+		output.Note(w, "  %s: %s", f.About, f.Detail)
+	}
+}
+
+func sortedSet(texts []string) []string { return slices.Compact(slices.Sorted(slices.Values(texts))) }

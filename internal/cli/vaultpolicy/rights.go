@@ -1,0 +1,136 @@
+package vaultpolicy
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/policyfile"
+)
+
+// rights is what some policies allow together, in DSV's verbs.
+type rights struct {
+	granted map[auth.Verb]regions
+	excess  map[auth.Verb]regions // where a verb does more than the policies allow
+	lost    []string              // what the policies allow, and no verb does
+}
+
+func rightsOf(patterns []*pattern, mounts []Mount) *rights {
+	r := &rights{granted: map[auth.Verb]regions{}, excess: map[auth.Verb]regions{}}
+	for _, mount := range mounts {
+		if inMount := mount.filter(patterns); len(inMount) > 0 {
+			r.add(inMount, mount)
+		}
+	}
+	return r
+}
+
+// filter returns the patterns that can match in a mount.
+func (m Mount) filter(patterns []*pattern) (inside []*pattern) {
+	segments := m.segments()
+	for _, p := range patterns {
+		if _, matches := p.below(segments); matches {
+			inside = append(inside, p)
+		}
+	}
+	return inside
+}
+
+func (r *rights) add(patterns []*pattern, mount Mount) {
+	ops := operations[mount.Version]
+	allowed := map[operation]regions{}
+	granted := map[auth.Verb]regions{}
+	for _, op := range ops {
+		allowed[op] = r.allowed(patterns, mount, op)
+		if op.minor == "" {
+			granted[op.verbs] = append(granted[op.verbs], allowed[op]...).compact()
+		}
+	}
+	for _, op := range ops {
+		switch verb := op.verbs; {
+		case op.minor != "":
+			r.noteLoss(op, allowed[op], granted)
+		case verb&(auth.Read|auth.List|auth.Update) != 0: // No capability of Vault does all that these do.
+			r.excess[verb] = append(r.excess[verb], granted[verb]...)
+		case verb == auth.Create && mount.Version == 2:
+			r.excess[verb] = append(r.excess[verb], granted[verb].beyond(granted[auth.Update])...)
+		default:
+			r.excess[verb] = append(r.excess[verb], granted[verb].beyond(allowed[op])...)
+		}
+	}
+	for verb, where := range granted {
+		r.granted[verb] = append(r.granted[verb], where...)
+	}
+}
+
+// allowed returns where Vault allows an operation, as far as rules can say it.
+func (r *rights) allowed(patterns []*pattern, mount Mount, op operation) (where regions) {
+	var matches []match
+	for _, p := range patterns {
+		matches = append(matches, p.matches(mount, op)...)
+	}
+	for _, m := range matches {
+		if m.allows&op.capability == 0 || !m.isCertain(mount.route(op)) {
+			continue
+		}
+		next := region{base: m.secrets}
+		for _, other := range matches {
+			if len(next.except) <= auth.MaxExceptions && other.restricts(m, op.capability) {
+				next.subtract(other.secrets)
+			}
+		}
+		if next.excludes(next.base) {
+			continue
+		}
+		if len(next.except) > auth.MaxExceptions {
+			r.lose("path %.200q does not grant %v: that would take more than %d exceptions", m.path, op.verbs, auth.MaxExceptions)
+		} else if _, err := auth.ParsePattern(next.String()); err != nil {
+			r.lose("path %.200q does not grant %v, since its rule would be invalid: %v", m.path, op.verbs, err)
+		} else {
+			where = append(where, next)
+		}
+	}
+	return where
+}
+
+// noteLoss records where Vault allows a minor operation, and the granted verbs do not.
+func (r *rights) noteLoss(op operation, allowed regions, granted map[auth.Verb]regions) {
+	for verb, where := range granted {
+		if !op.verbs.Has(verb) {
+			continue
+		}
+		for _, lost := range allowed.compact().beyond(where) {
+			r.lose("%s in %v works only where the role has %s", op.minor, lost.base, strings.Join(op.verbs.Names(), " and "))
+		}
+	}
+}
+
+func (r *rights) lose(format string, args ...any) {
+	r.lost = append(r.lost, fmt.Sprintf(format, args...))
+}
+
+// includes reports whether r allows all that other does.
+func (r *rights) includes(other *rights) bool {
+	for verb, where := range other.granted {
+		if len(where.beyond(r.granted[verb])) > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// rules returns one rule for each region, sorted.
+func (r *rights) rules() (rules []policyfile.RuleSpec) {
+	verbs := map[string]auth.Verb{}
+	for verb, where := range r.granted {
+		for _, secrets := range where {
+			verbs[secrets.String()] |= verb
+		}
+	}
+	for _, prefix := range slices.Sorted(maps.Keys(verbs)) {
+		rules = append(rules, policyfile.RuleSpec{Prefix: prefix, Verbs: verbs[prefix].Names()})
+	}
+	return rules
+}
