@@ -8,6 +8,7 @@ var programs = map[string][]string{
 	"bao":  {"sh", "testdata/kv.sh"},
 	"go":   {"goapi"},
 	"hvac": {"python3", "testdata/kv.py"},
+	"java": java("driver", "Driver"),
 	"node": {"node", "testdata/kv.js"},
 }
 

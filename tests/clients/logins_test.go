@@ -3,7 +3,6 @@ package clients
 import (
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -26,6 +25,8 @@ func runLogins(t *testing.T, s site, bao server) {
 		"hvac":             l.hvac,
 		"agent":            l.agent,
 		"OpenTofu":         l.openTofu,
+		"OpenTofu mount":   l.openTofuMountAndToken,
+		"Spring":           l.spring,
 		"External Secrets": l.externalSecrets,
 		"refused pods":     l.refusedPods,
 		"vault-action":     l.vaultAction,
@@ -141,45 +142,4 @@ func (l loginSite) agent(t *testing.T) {
 	if logins := strings.Count(awaitText(t, log, success), success); logins > int(time.Since(start).Seconds()) {
 		t.Errorf("the agent logs in without pause: %d times", logins)
 	}
-}
-
-// openTofu applies the guide's examples, finds nothing more to change, and destroys them.
-func (l loginSite) openTofu(t *testing.T) {
-	const page = "guide/terraform.md"
-	for line := range strings.Lines(examples(t, page, "sh")[0]) {
-		l.dsvctl(t, strings.Fields(line)[1:]...)
-	}
-	l.must(t, "PUT", "secret/data/infra/api", `{"data":{"key":"k2"}}`)
-
-	dir := t.TempDir()
-	more, err := os.ReadFile("testdata/more.tf")
-	check(t, err)
-	writeFile(t, dir, "main.tf", strings.Join(examples(t, page, "hcl"), "\n")+string(more))
-	plugins, _ := filepath.Glob(filepath.Join(tools, "tofu/plugins/*/hashicorp/vault/*/*"))
-	if len(plugins) != 1 {
-		t.Fatalf("folders with the provider: %q", plugins)
-	}
-	// With dev_overrides, tofu needs no init and asks no registry.
-	settings := fmt.Sprintf(`provider_installation { dev_overrides { "hashicorp/vault" = %q } }`, plugins[0])
-	tofu := func(args ...string) {
-		cmd := l.with("").command(t, "tofu", append(args, "-no-color", "-input=false")...)
-		cmd.Dir = dir
-		cmd.Env = append(cmd.Env, "TF_CLI_CONFIG_FILE="+writeFile(t, dir, "tofurc", settings), "TF_VAR_password=hunter2",
-			"TERRAFORM_VAULT_AUTH_JWT="+l.issuer.Sign(issuer.Claims{"aud": "dsv", "sub": "pipeline"}))
-		output(t, cmd)
-	}
-
-	tofu("apply", "-auto-approve")
-	l.must(t, "GET", "secret/data/infra/db", "").
-		want(t, `data.data.password="hunter2"`, `data.metadata.custom_metadata.owner="infra"`)
-	for _, name := range []string{"copy", "in-state", "generic"} {
-		l.must(t, "GET", "secret/data/infra/"+name, "").want(t, `data.data.key="k2"`)
-	}
-	if state := awaitText(t, filepath.Join(dir, "terraform.tfstate"), "infra/db"); strings.Contains(state, "hunter2") {
-		t.Error("the state has the password")
-	}
-	tofu("plan", "-detailed-exitcode")
-	tofu("destroy", "-auto-approve")
-	l.call(t, "GET", "secret/metadata/infra/db", "").want(t, "status=404")
-	l.call(t, "GET", "secret/data/infra/copy", "").want(t, "status=404", "data.metadata.version=1")
 }

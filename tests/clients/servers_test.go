@@ -78,7 +78,11 @@ func (s server) with(token string) server {
 
 // command prepares a client. It inherits no address and no token from the user who runs the tests.
 func (s server) command(t *testing.T, name string, args ...string) *exec.Cmd {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	return s.commandWithin(t, patience, name, args...)
+}
+
+func (s server) commandWithin(t *testing.T, limit time.Duration, name string, args ...string) *exec.Cmd {
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Env = []string{
