@@ -26,6 +26,7 @@ type importOptions struct {
 	format      string
 	literal     bool
 	history     bool
+	mounts      bool
 	sourceToken string
 }
 
@@ -59,6 +60,10 @@ import, history and read. The names are checked first; then the secrets come one
 by one, and an interrupted run can be repeated. At the end both sides are
 compared, and exit code 5 means that they differ.
 
+With --mounts, the source's mount is recorded as adopted: see dsvctl mount. A
+path above mounts, or vault: alone, brings each KV mount below it in turn. The
+token also needs the verbs list, update and destroy.
+
 Vault is reached with VAULT_ADDR, VAULT_TOKEN (or ~/.vault-token), VAULT_CACERT
 (or VAULT_CACERT_BYTES) and VAULT_NAMESPACE, or the same variables with BAO_. If
 Vault is unavailable, requests are retried for 30 s (90 s under a rate limit);
@@ -68,6 +73,7 @@ What sops, dotenvx, Ansible Vault, Rails or a similar tool has encrypted is
 refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
 		Example: "  dsvctl secret import -n team-a vault:secret/team-a --dry-run\n  dsvctl secret import -n team-a/app secrets.json\n" +
 			"  dsvctl secret import -n secret vault:secret --history\n" +
+			"  dsvctl secret import -n / vault: --history --mounts\n" +
 			"  sops -d --output-type json secrets.yaml | dsvctl secret import -n team-a/app -",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		ctx, from := cmd.Context(), list[0]
@@ -75,17 +81,10 @@ refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
 		if err != nil {
 			return err
 		}
-		in := &transfer.Importer{
-			Namespace: ns, Except: o.except, Format: o.format, Literal: o.literal, AllowEmpty: o.allowEmpty,
-			Guard: o.guard(a), Note: a.note,
+		if o.mounts {
+			return o.importMounts(ctx, a, c, from, ns)
 		}
-		if o.history {
-			return o.importHistory(ctx, a, c, in, from)
-		}
-		if err := o.read(ctx, a, in, from); err != nil {
-			return err
-		}
-		return o.store(ctx, a, c, in, from)
+		return o.importOne(ctx, a, c, from, ns)
 	})
 	o.storeOptions.register(cmd)
 	cmd.Flags().StringSliceVar(&o.except, "except", nil, "leave out these names or patterns, like 'DB_*' or sub/namespace:KEY")
@@ -95,11 +94,30 @@ refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
 	o.allowEmptyFlag(cmd)
 	o.allowEncryptedFlag(cmd)
 	cmd.Flags().BoolVar(&o.history, "history", false, "bring all versions with their numbers, times, deletions and authors")
+	cmd.Flags().BoolVar(&o.mounts, "mounts", false, "record the KV mounts of the source, so that Vault's clients find their entries")
 	cmd.Flags().StringVar(&o.sourceToken, "source-token-file", "", "token for a cluster of release 4b0478b (default: operator.token in its directory)")
 	for _, other := range []string{"update", "format", "literal"} {
 		cmd.MarkFlagsMutuallyExclusive("history", other)
 	}
 	return cmd
+}
+
+// importOne imports one source into a namespace.
+func (o *importOptions) importOne(ctx context.Context, a *app, c *client.Client, from, ns string) error {
+	in := &transfer.Importer{
+		Namespace: ns, Except: o.except, Format: o.format, Literal: o.literal, AllowEmpty: o.allowEmpty,
+		Guard: o.guard(a), Note: a.note,
+	}
+	if !o.mounts {
+		defer in.WarnOfMount(ctx, c) // It comes last, where it is seen.
+	}
+	if o.history {
+		return o.importHistory(ctx, a, c, in, from)
+	}
+	if err := o.read(ctx, a, in, from); err != nil {
+		return err
+	}
+	return o.store(ctx, a, c, in, from)
 }
 
 // namespace returns where the secrets go, and refuses flags that do not fit the source.

@@ -118,7 +118,7 @@ func (a *app) printChanged(state string, versions *[]uint) func(dsv.Path, dsv.Wr
 }
 
 // confirmLoss asks before a command that cannot be undone, unless yes was given.
-func (a *app) confirmLoss(ctx context.Context, command string, p dsv.Path, yes bool) error {
+func (a *app) confirmLoss(ctx context.Context, command string, p fmt.Stringer, yes bool) error {
 	return a.confirmName(ctx, command+" in "+a.clusterName()+" cannot be undone", p.String(), yes)
 }
 

@@ -59,7 +59,7 @@ func newRoot(a *app) *cobra.Command {
 	_ = root.RegisterFlagCompletionFunc("namespace", a.completeNamespaces) // the flag exists
 	_ = root.RegisterFlagCompletionFunc("context", a.completeContexts)
 	addSection(root, "Secrets:",
-		secretCommand(a), runCommand(a), renderCommand(a), watchCommand(a), rotateCommand(a), nsCommand(a), operationCommand(a),
+		secretCommand(a), runCommand(a), renderCommand(a), watchCommand(a), rotateCommand(a), nsCommand(a), mountCommand(a), operationCommand(a),
 		group("env", "Store what a .env file holds, and render it back", envRender(a), envEncrypt(a), envCheck(a), envDiff(a), envEdit(a)))
 	addSection(root, "Your login:", contextCommand(a), setupCommand(a), loginCommand(a), logoutCommand(a), whoamiCommand(a), uiCommand(a))
 	addSection(root, "Access and audit:",

@@ -42,9 +42,6 @@ type Binding struct {
 	singleRole bool // Its record has the form of levels 4 and 5, and so their rules.
 }
 
-// BindingPath returns the name of a binding that is unique in the cluster.
-func BindingPath(issuer, name string) string { return issuer + "/" + name }
-
 // Path returns ISSUER/NAME.
 func (b *Binding) Path() string { return BindingPath(b.Issuer, b.Name) }
 
@@ -158,7 +155,7 @@ func parseBinding(m *metapb.PolicyItem) (*Binding, error) {
 	}
 	err = cmp.Or(
 		CheckName("name", b.Name),
-		checkPlainName("issuer", b.Issuer),
+		checkIssuerName("issuer", b.Issuer),
 		checkRoles(b.Roles),
 		checkVariables(b.Variables),
 		checkValues("audiences", b.Audiences),

@@ -42,7 +42,7 @@ func parseIssuer(m *metapb.PolicyItem) (*Issuer, error) {
 	if i.Name == "token" {
 		return nil, dsv.Invalid("name", "is reserved: Vault's clients expect their own routes under auth/token")
 	}
-	err := cmp.Or(checkPlainName("name", i.Name), checkText("issuer", i.Issuer), checkKind(i), checkKeySource(i))
+	err := cmp.Or(checkIssuerName("name", i.Name), checkText("issuer", i.Issuer), checkKind(i), checkKeySource(i))
 	if err != nil {
 		return nil, err
 	}

@@ -44,6 +44,7 @@ func IsLogoutID(s string) bool {
 
 // nameLogoutID has the issuer's name and not its id, so that a logout still holds if the issuer is made anew.
 func nameLogoutID(issuer, name string) string {
+	issuer = strings.ReplaceAll(issuer, "/", "%2F") // A name can have slashes too.
 	return hex.EncodeToString(crypt.Sum([]byte(issuer + "/" + lowerDomain(name))))[:nameLogoutIDSize]
 }
 
@@ -102,7 +103,7 @@ func (t LogoutTarget) check() error {
 	case t.Name == "" || !printable(t.Name):
 		return dsv.Invalid("name", "must be printable text")
 	}
-	return checkPlainName("issuer", t.Issuer)
+	return checkIssuerName("issuer", t.Issuer)
 }
 
 // LogoutOf returns the last logout of a caller's name, or nil.

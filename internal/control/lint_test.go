@@ -31,7 +31,7 @@ var pureNames = map[string][]string{
 		"Admin", "Backup", "Change", "FromProto", "Grant", "IsID", "NewTokenSet", "Operator", "Scope", "Signed", "SignedByAny",
 		"TokenSet", "TokenType",
 		"BindingType", "IDPrefix", "IssuerType", "ItemPath", "ItemType", "ParseItem", "PolicyLevel", "RoleType",
-		"BindsEmail", "CheckRulesAt", "DomainCaseLevel", "RoleNames", "RolesOf", "SeveralRolesLevel",
+		"BindsEmail", "CheckIssuerAt", "CheckRulesAt", "DomainCaseLevel", "RoleNames", "RolesOf", "SeveralRolesLevel",
 		"IsLogoutID", "LogoutLevel", "LogoutType", "ParseLogout", "TargetOf",
 		"Everything", "Manage", "ManageLevel", "OwnerOf", "Prefix",
 	},

@@ -90,6 +90,11 @@ func validateItem(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (
 	if err := auth.CheckRulesAt(conf.Level, item); err != nil {
 		return nil, err
 	}
+	if item.GetIssuer() != nil {
+		if err := auth.CheckIssuerAt(conf.Level, item.GetName()); err != nil {
+			return nil, err
+		}
+	}
 	if conf.Level < auth.ManageLevel && auth.OwnerOf(item.GetName()) != (auth.Prefix{}) {
 		return nil, errManageLevel
 	}

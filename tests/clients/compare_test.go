@@ -36,6 +36,7 @@ func compareKV(t *testing.T, s site, bao server) {
 	compare(t, "testdata/kv.calls",
 		party{s.server, map[string]string{"READER": string(reader.Text().Reveal())}},
 		party{bao, map[string]string{"READER": baoReader}})
+	compare(t, "testdata/mounts.calls", party{server: s.server}, party{server: bao})
 }
 
 // compare sends each call of a file to both servers. Their answers must differ in exactly the fields that the file

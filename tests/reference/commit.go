@@ -54,6 +54,9 @@ func (m *Machine) commit(c *metapb.Commit) *metapb.TxRow {
 	if q.key != "" {
 		m.answers[q], o.IdempotencyKey, o.Shapes = id, q.key, shapes(p)
 	}
+	if is(p.Ops[0], setMount) {
+		return m.setMount(p.Ops[0].Options.Mount, o)
+	}
 	if is(p.Ops[0], setLimits) {
 		return m.setLimits(p, o)
 	}
@@ -95,8 +98,8 @@ func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 		len(p.Caller) <= 128 && len(p.CallerName) <= 128 && len(p.RequestId) <= 256 && len(p.IdempotencyKey) <= 128
 	seen, named, labeled, flagged := map[string]bool{}, 0, 0, 0
 	for _, op := range p.Ops {
-		ok = ok && !seen[op.Key] && op.Kind >= create && op.Kind <= bringDestroyed && optionsFit(op)
-		if is(op, setLimits) {
+		ok = ok && !seen[op.Key] && op.Kind >= create && op.Kind <= setMount && optionsFit(op) && m.mountFits(p, op)
+		if is(op, setLimits, setMount) {
 			ok = ok && op.Key == "" && len(p.Ops) == 1 && len(p.Checks) == 0
 		} else {
 			ok = ok && isKey(op.Key)

@@ -52,6 +52,9 @@ type Machine struct {
 	limits   map[string]*metapb.Limits // by namespace
 	callers  map[string]string         // their names
 
+	mounts        map[string]*metapb.Mount // by path
+	mountsChanged int64
+
 	settings
 }
 
@@ -64,7 +67,7 @@ type name struct{ namespace, key string }
 func New(p dsv.Partition, logScope string) *Machine {
 	return &Machine{partition: p, logScope: logScope, head: &metapb.HeadRow{ClearedUs: -life}, stores: map[string]*metapb.StoreEntry{},
 		outcomes: map[dsv.TxID]*metapb.TxRow{}, answers: map[request]dsv.TxID{}, secrets: map[name]*secret{},
-		limits: map[string]*metapb.Limits{}, callers: map[string]string{},
+		limits: map[string]*metapb.Limits{}, callers: map[string]string{}, mounts: map[string]*metapb.Mount{},
 		settings: settings{tokens: map[string]*metapb.Token{}, revoked: map[string]*metapb.Token{},
 			items: map[string]*metapb.PolicyItem{}, deletedItems: map[string]bool{}, logouts: map[string]*metapb.Logout{}}}
 }

@@ -38,7 +38,7 @@ func (m *Machine) setItem(s *metapb.Setting) bool {
 	if _, err := auth.ParseItem(item); err != nil || auth.ItemType(item) != s.Type {
 		return false
 	}
-	if strings.Contains(item.Name, ":") && m.config.Level < 6 {
+	if strings.ContainsAny(item.Name, ":/") && m.config.Level < 6 {
 		return false
 	}
 	isPattern := func(r *metapb.Role_Rule) bool { return r.Prefix == "/" || strings.ContainsAny(r.Prefix, ":*{ ") }

@@ -45,6 +45,7 @@ func (m *Machine) Rows() map[string][]byte {
 			add(m.key('a', []byte(namespace+"\x00")), limits)
 		}
 	}
+	m.addMountRows(rows)
 	for caller, name := range m.callers {
 		rows[m.key('u', []byte(caller))] = []byte(name)
 	}

@@ -142,7 +142,7 @@ func (r *run) checkEnd() {
 		}
 		for i, v := range r.versions(r.nodes[0].replica(), p) {
 			r.checkShards(v)
-			if v.Path == lifecyclePath {
+			if meta.MountHome(v.Path.NS) == meta.MountHome(lifecyclePath.NS) { // These clients check their own secrets.
 				continue
 			}
 			at := r.nodes[i%len(r.nodes)]

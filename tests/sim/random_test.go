@@ -203,6 +203,11 @@ func (r *run) play(faults func(*run)) {
 			defer asking.Done()
 			r.lifecycleClient(load)
 		})
+		asking.Add(1)
+		r.wg.Go(func() {
+			defer asking.Done()
+			r.mountClient(load)
+		})
 	}
 	if r.enemy != nil {
 		r.enemy.begin()

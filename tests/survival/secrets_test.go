@@ -106,6 +106,26 @@ var secretLines = []line{
 		shows: []string{`"limits":{"max_versions":0`},
 	},
 	{
+		name:  "mounts, also disabled ones",
+		kinds: []string{"op SET_MOUNT", "row mo"},
+		level: meta.MountLevel,
+		write: func(c *cell) {
+			nested, err := dsv.ParseNamespace(c.name + "/old")
+			c.must(err)
+			c.ok(c.api().CreateMount(c.ctx, c.ns, dsv.MountChange{}))
+			c.put("K", "one")
+			c.must(c.api().DeleteMount(c.ctx, c.ns))
+			c.ok(c.api().CreateMount(c.ctx, nested, dsv.MountChange{Version: 1, Adopt: true}))
+			c.ok(c.api().UpdateMount(c.ctx, nested, dsv.MountChange{Description: new("tuned")}))
+		},
+		read: func(r *reader) {
+			mounts, err := r.api().Mounts(r.ctx, r.name)
+			r.note("mounts", mounts, err)
+			r.get("mount", "secrets/K")
+		},
+		shows: []string{`"version":1,"description":"tuned"`, `"adopted":true`, "mount: 404", "secrets/K: 404"},
+	},
+	{
 		name:  "expiry",
 		kinds: []string{"row mx"},
 		write: func(c *cell) {

@@ -41,7 +41,7 @@ type BindingSpec struct {
 
 // Item returns the binding with a path, which is ISSUER/NAME.
 func (s BindingSpec) Item(path string) (Item, error) {
-	issuer, name, ok := strings.Cut(path, "/")
+	issuer, name, ok := auth.CutBindingPath(path)
 	if !ok {
 		return Item{}, errors.New("a binding is named ISSUER/NAME, like github/deploy")
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/dsvault/dsv/internal/auth"
 )
@@ -21,7 +20,7 @@ func (r Ref) name() string {
 	if r.Type != auth.BindingType {
 		return r.Path
 	}
-	_, name, _ := strings.Cut(r.Path, "/")
+	_, name, _ := auth.CutBindingPath(r.Path)
 	return name
 }
 

@@ -28,6 +28,7 @@ type Importer struct {
 	objects    map[string]Attributes // of those that have any
 	matched    map[string]bool       // patterns of Except
 	vault      *vault.Source         // that ReadVault has read, or nil
+	mount      vault.Mount           // of the source, if that is Vault
 	faults     []dsv.Fault
 	hidesNames bool // the file's syntax can make a name of a part of a value, so messages have only lines
 }

@@ -41,6 +41,7 @@ func (in *Importer) ReadVault(ctx context.Context, c *vault.Client, path string)
 		in.Note("note: only the newest versions come, without limits, expiries and labels; --history brings all of that")
 	}
 	in.vault = source
+	in.mount = source.Mount()
 	return nil
 }
 
@@ -85,6 +86,7 @@ func (in *Importer) VaultHistory(ctx context.Context, c *vault.Client, path stri
 	if !source.Versioned() {
 		in.Note("note: version 1 of KV keeps no history, so each entry comes as version 1, from now on")
 	}
+	in.mount = source.Mount()
 	return source, nil
 }
 

@@ -19,6 +19,7 @@ type Coordinator interface {
 	Authenticate(ctx context.Context, token dsv.Secret) (*coordinator.Session, error)
 
 	Logins
+	Mounts
 	envfile.Secrets
 	Auditor
 

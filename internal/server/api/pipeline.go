@@ -62,6 +62,11 @@ func (c *Call) run() (err error) {
 	c.memory.quotas = &c.server.quotas
 	defer c.memory.release()
 
+	if c.Route.Guard == Signed {
+		if err := c.resolve(); err != nil {
+			return err
+		}
+	}
 	// A signed request counts as unauthenticated throughout, since only the coordinator can verify it.
 	if c.Route.Guard != Signed {
 		if err := c.Authenticate(); err != nil {
@@ -78,6 +83,9 @@ func (c *Call) run() (err error) {
 			conn.enter()
 			defer conn.leave()
 		}
+		if err := c.resolve(); err != nil {
+			return err
+		}
 	}
 
 	c.Path, err = c.protocol.Names(c)
@@ -88,6 +96,19 @@ func (c *Call) run() (err error) {
 		return err
 	}
 	return c.Route.Handle(c)
+}
+
+// resolve lets a [Resolver] replace the route.
+func (c *Call) resolve() error {
+	resolver, ok := c.protocol.(Resolver)
+	if !ok {
+		return nil
+	}
+	route, err := resolver.Resolve(c)
+	if err == nil {
+		c.Route = route
+	}
+	return err
 }
 
 // CheckSeal fails if the node is sealed, and sets Coord otherwise. The pipeline calls it before the handler.

@@ -37,6 +37,14 @@ type Matcher interface {
 	Match(r *http.Request, reserved bool) (method, pattern string, ok bool)
 }
 
+// Resolver is a Protocol whose routes also depend on what the cluster stores.
+type Resolver interface {
+	// Resolve returns the route that serves a request in place of c.Route, or that one. It is called after
+	// authentication, and before Names. For the guard Signed it is called without a session, and again with one
+	// if it has returned a route that needs one.
+	Resolve(c *Call) (*Route, error)
+}
+
 // BearerToken is [Protocol.Token] for the header Authorization.
 func BearerToken(h http.Header) (token string, sent bool) {
 	values := h["Authorization"]

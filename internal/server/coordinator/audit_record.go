@@ -68,7 +68,7 @@ func (r *quorumRead) recordFetch(err error) {
 	r.q.by.Trail.Record(e)
 }
 
-// kindOperations names the operations of the log. All others change labels or limits.
+// kindOperations names the operations of the log. All others change labels, limits or mounts.
 var kindOperations = map[metapb.OpKind]dsv.AuditOp{
 	metapb.OpKind_CREATE:            dsv.AuditCreate,
 	metapb.OpKind_UPDATE:            dsv.AuditUpdate,
@@ -91,7 +91,13 @@ func (s *Session) recordWrites(req *txn.Request, written []dsv.Written, err erro
 			Outcome:   audit.OutcomeOf(err),
 			Path:      dsv.Path{NS: req.NS, Key: op.Key},
 		}
-		switch {
+		switch mount := op.Options.GetMount(); {
+		case mount.GetDisabled():
+			e.Path.NS = pathOfMount(mount)
+			e.Detail = "mount disabled"
+		case mount != nil:
+			e.Path.NS = pathOfMount(mount)
+			e.Detail = fmt.Sprint("mount of KV version ", mount.GetVersion())
 		case op.All:
 			e.Detail = "all versions"
 		case len(op.Versions) > 0:

@@ -54,6 +54,7 @@ type Coordinator struct {
 	polling singleflight.Group
 	status  *status.Reporter
 	lines   limit.Lines
+	mounts  *lru.Cache[dsv.Namespace, cachedMount]
 
 	signers      *lru.Cache[[sha256.Size]byte, *auth.Signer] // by SHA-256 of the token's text
 	purgePending atomic.Bool                                 // a timer will empty signers
@@ -64,8 +65,9 @@ func New(cfg Config) *Coordinator {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.Timeout = cmp.Or(cfg.Timeout, 4*time.Second)
 	signers, _ := lru.New[[sha256.Size]byte, *auth.Signer](maxSigners) // fails only without a size
+	mounts, _ := lru.New[dsv.Namespace, cachedMount](maxCachedMounts)
 	reporter := status.New(status.Config{Replica: cfg.Replica, Peers: cfg.Peers, Probe: cfg.Probe, Timeout: cfg.Timeout})
-	return &Coordinator{cfg: cfg, rep: cfg.Replica, peers: cfg.Peers, status: reporter, signers: signers}
+	return &Coordinator{cfg: cfg, rep: cfg.Replica, peers: cfg.Peers, status: reporter, signers: signers, mounts: mounts}
 }
 
 // ErrLate ends a request that has run out of time and has had no effect.

@@ -54,3 +54,8 @@ func addToPage[T any](page *policyPage, list *[]T, cursor string, describe func(
 		page.next = cursor
 	}
 }
+
+// HasIssuer reports whether this node knows an issuer of that name. A refused login tells anybody as much.
+func (c *Coordinator) HasIssuer(name string) bool {
+	return c.rep.Tokens().Policy().IssuerNamed(name) != nil
+}

@@ -23,6 +23,7 @@ type query struct {
 	lookup func(store.Txn) (match, error) // finds the answer in a snapshot of this node's state
 	value  bool                           // the value is wanted too
 	fresh  bool                           // this node's state is recent enough; else the holders must confirm it
+	mounts bool                           // it is about the mounts that begin with the namespace, and not about its secrets
 
 	hold       func(bytes int) error // charges the memory for shards and value; nil if that is done already
 	minTransit int                   // the least that the read counts against maxTransit, in bytes
@@ -33,6 +34,9 @@ type query struct {
 
 // access returns the least that the caller of a query needs.
 func (q *query) access() Access {
+	if q.mounts {
+		return InMount(q.path.NS)
+	}
 	if q.path.Key.IsZero() {
 		return AnyOnNamespace(q.verb, q.path.NS)
 	}
@@ -108,7 +112,7 @@ const smallRead = 4 << 10
 func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	p := c.rep.PartitionOf(q.path.NS)
 	err := c.rep.Health().CanRead(p)
-	if err == nil && q.verb != auth.Read { // any node answers HEAD alone
+	if err == nil && q.verb != auth.Read && !q.mounts { // any node answers HEAD alone
 		err = c.rep.CheckIsolation()
 	}
 	if err != nil {

@@ -17,7 +17,7 @@ func (r *quorumRead) ask(ctx context.Context) {
 	r.recordFetch(nil)
 	clear(r.shards.states)
 	r.ownersChangedAt = r.c.rep.Head(r.partition).OwnersChangedAt
-	req := replica.FetchRequest{Path: r.q.path, Local: r.confirmed, Next: max(r.applied+1, 0)}
+	req := replica.FetchRequest{Path: r.q.path, Local: r.confirmed, Next: max(r.applied+1, 0), Mounts: r.q.mounts}
 	if r.wantsValue() {
 		req.Set = r.match.shareSet()
 		req.Version = r.match.version.Number

@@ -88,6 +88,7 @@ func encodeFetch(q replica.FetchRequest, p *wire.Proof) []byte {
 		Probe:     q.Probe,
 		Local:     q.Local,
 		Next:      q.Next,
+		Mounts:    q.Mounts,
 	})
 }
 
@@ -101,6 +102,7 @@ func decodeFetch(b []byte) (q replica.FetchRequest, p *wire.Proof, err error) {
 	}
 	q.Version, q.Probe, q.Local = m.Version, m.Probe, m.Local
 	q.Next = m.Next
+	q.Mounts = m.Mounts
 	if m.Key == "" && q.Set.IsZero() {
 		q.Path.NS, err = dsv.ParseNamespace(m.Namespace)
 	} else {

@@ -120,6 +120,9 @@ func (p *Peers) authorizeStage(ctx context.Context, rep *replica.Replica, q *met
 		if o.GetKind() == metapb.OpKind_SET_LIMITS { // The namespaces below inherit them.
 			err = caller.AllowTree(auth.VerbsOfOp(o), auth.PrefixOf(q.NS))
 		}
+		if o.GetKind() == metapb.OpKind_SET_MOUNT {
+			err = caller.AllowTree(auth.VerbsOfOp(o), auth.PrefixOf(meta.MountPath(o)))
+		}
 		if err != nil {
 			return err
 		}

@@ -19,6 +19,7 @@ type vaultKV struct {
 	vault     *Client
 	mount     string // relative to the client's namespace, with a final slash
 	versioned bool
+	info      engineInfo
 	limits    *vaultLimits // of the mount; nil while they are unknown
 }
 
@@ -28,13 +29,10 @@ func (v *Client) openKV(ctx context.Context, path string) (*vaultKV, error) {
 	if err != nil {
 		return nil, err
 	}
-	var mount struct {
-		Path, Type string
-		Options    struct{ Version string }
-	}
+	var mount engineInfo
 	_ = json.Unmarshal(answer.Data, &mount) // an answer of another form is no KV engine
-	kv := &vaultKV{vault: v, mount: mountIn(path+"/", mount.Path), versioned: mount.Options.Version == "2"}
-	if !kv.versioned && mount.Type != "kv" && mount.Type != "generic" {
+	kv := &vaultKV{vault: v, mount: mountIn(path+"/", mount.Path), versioned: mount.Options.Version == "2", info: mount}
+	if !mount.isKV() {
 		return nil, dsv.Invalid("", path+" is in no engine of the kind KV")
 	}
 	if kv.mount == "" {

@@ -24,6 +24,7 @@ func (Protocol) Routes() []api.Route {
 		del  = http.MethodDelete
 
 		space  = "/v1/ns/{ns}"
+		mount  = space + "/mount"
 		secret = space + "/secrets/{key}"
 	)
 	return []api.Route{
@@ -109,6 +110,16 @@ func (Protocol) Routes() []api.Route {
 		{
 			Method: http.MethodPatch, Pattern: space + "/limits", Guard: api.Namespace, Verbs: auth.Update, Write: true,
 			Handle: handler(call.setLimits),
+		},
+
+		// Mounts. The list lies under /v1/cluster, since a new first segment could be the name of somebody's mount.
+		{Method: get, Pattern: "/v1/cluster/mounts", Guard: api.Authenticated, Handle: handler(call.mounts, "below")},
+		{Method: get, Pattern: mount, Guard: api.Authenticated, Handle: handler(call.mount)},
+		{Method: put, Pattern: mount, Guard: api.Namespace, Verbs: auth.Destroy, Write: true, Handle: handler(call.setMount)},
+		{Method: http.MethodPatch, Pattern: mount, Guard: api.Namespace, Verbs: auth.Destroy, Write: true, Handle: handler(call.setMount)},
+		{
+			Method: del, Pattern: mount, Guard: api.Namespace, Verbs: auth.Destroy, Write: true,
+			Handle: handler(call.disableMount, "keep_secrets"),
 		},
 
 		// Reads of one secret.

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/server/api"
@@ -39,7 +40,8 @@ func sendJSON(c *api.Call, status int, v any) error { return send(c, status, enc
 func (c *call) envelope(data, auth []byte) []byte {
 	return slices.Concat(
 		[]byte(`{"request_id":`), encode(c.ID),
-		[]byte(`,"lease_id":"","renewable":false,"lease_duration":0,"data":`), data,
+		[]byte(`,"lease_id":"","renewable":false,"lease_duration":`), strconv.AppendInt(nil, c.lease, 10),
+		[]byte(`,"data":`), data,
 		[]byte(`,"wrap_info":null,"warnings":`), encode(c.warnings),
 		[]byte(`,"auth":`), auth,
 		[]byte("}\n"),

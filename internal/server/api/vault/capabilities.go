@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/server/api"
 	"github.com/dsvault/dsv/internal/server/coordinator"
@@ -29,7 +30,9 @@ func (c *call) capabilitiesSelf() error {
 	}
 	data := object{}
 	for _, path := range paths {
-		data[path] = c.capabilities(strings.TrimPrefix(path, "/"))
+		if data[path], err = c.capabilities(strings.TrimPrefix(path, "/")); err != nil {
+			return err
+		}
 	}
 	if len(paths) == 1 {
 		data["capabilities"] = data[paths[0]]
@@ -38,23 +41,45 @@ func (c *call) capabilitiesSelf() error {
 }
 
 // capabilities returns what the caller can do at a path, by the guards of the routes that serve it.
-func (c *call) capabilities(path string) []string {
-	namespace := vaultNamespace(c.R.Header)
+func (c *call) capabilities(path string) ([]string, error) {
+	namespace := c.namespace()
 	t := parseTarget(namespace, path)
+	pattern := c.protocol.locate(namespace, path).pattern
+	mount, err := kv1Mount(c.Call, mountScope(namespace, path), pattern != kv1)
+	switch {
+	case err != nil && dsv.KindOf(err) != dsv.KindDenied:
+		return nil, err
+	case mount.Path != "":
+		t = kv1Target(namespace, path)
+		pattern = kv1
+	case pattern == kv1:
+		pattern = anyPath
+	}
 	var capabilities []string
-	for _, route := range c.protocol.byPattern[c.protocol.patternOf(namespace, path)] {
-		if route.Method != anyMethod && c.passes(route, t) {
+	for _, route := range c.protocol.byPattern[pattern] {
+		if route.Method != anyMethod && c.passes(route, t) && !c.barredFromMount(route, path) {
 			capabilities = append(capabilities, capabilityOf[route.Method])
 		}
 	}
-	if t.endpoint == "data" && c.passes(api.Route{Guard: api.Secret, Verbs: auth.Create}, t) {
+	holdsValue := t.endpoint == "data" || pattern == kv1
+	if holdsValue && c.passes(api.Route{Guard: api.Secret, Verbs: auth.Create}, t) {
 		capabilities = append(capabilities, "create")
 	}
 	if len(capabilities) == 0 {
-		return []string{"deny"}
+		return []string{"deny"}, nil
 	}
 	slices.Sort(capabilities)
-	return slices.Compact(capabilities)
+	return slices.Compact(capabilities), nil
+}
+
+// barredFromMount reports whether a route changes the mount that a path names, and the caller may not.
+func (c *call) barredFromMount(route api.Route, path string) bool {
+	if !route.Write || route.Pattern != oneMount && route.Pattern != mountTuning {
+		return false
+	}
+	at := c.protocol.locate(c.namespace(), path)
+	mount, err := namespaceAt(join(at.namespace, wildcard(route.Pattern, prefix+at.path)))
+	return err != nil || !c.Session.Can(coordinator.OnMount(mount))
 }
 
 // passes reports whether the caller has a route's verbs at a target. A folder stands for the secrets in it.

@@ -1,4 +1,4 @@
-// Package vault speaks Vault's HTTP API, as far as its clients need it for secrets: the KV engine in version 2,
+// Package vault speaks Vault's HTTP API, as far as its clients need it for secrets: the KV engine with its mounts,
 // the routes that describe a server and a token, and logins. It is a [api.Protocol] on the same pipeline as the
 // native API, keeps no state, and decides nothing about who may do what. Start with table.go.
 //
@@ -7,6 +7,9 @@
 // The header X-Vault-Namespace, the mount and the path are joined. The last segment is the key, and the rest is
 // the namespace: /v1/secret/data/a/b is the key b in secret/a. Bytes outside DSV's alphabet are stored as %XX,
 // which clients of this protocol never see (path.go).
+//
+// A mount never changes that name. It tells clients where to put data/ (mounts.go), or in version 1 that all
+// paths below it are entries (resolve.go).
 //
 // # Values
 //

@@ -54,7 +54,7 @@ func translate(c *api.Call, e *dsv.Error) (status int, texts []string) {
 		return http.StatusForbidden, []string{preflightDenied(c), own}
 	case e.Kind == dsv.KindDenied:
 		return http.StatusForbidden, []string{listed(permissionDenied), own}
-	case own == "", e.Kind == dsv.KindNotFound && c.Route.Pattern != anyPath:
+	case own == "", e.Kind == dsv.KindNotFound:
 		return e.Kind.Status(), []string{}
 	case e.Kind == dsv.KindPrecondition, e.Kind == dsv.KindConflict, e.Kind == dsv.KindUnprocessable:
 		return http.StatusBadRequest, []string{own} // Clients would repeat a 412, and know neither 409 nor 422.
@@ -64,5 +64,6 @@ func translate(c *api.Call, e *dsv.Error) (status int, texts []string) {
 
 func preflightDenied(c *api.Call) string {
 	const text = "preflight capability check returned 403, please ensure client's policies grant access to path %q"
-	return fmt.Sprintf(text, wildcard(mountOfPath, c.R.URL.Path)+"/")
+	_, path := cutNamespace(strings.TrimPrefix(c.R.URL.Path, prefix))
+	return fmt.Sprintf(text, wildcard(mountOfPath, prefix+path)+"/")
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
-// listNames is LIST and SCAN {mount}/metadata/*.
+// listNames is LIST and SCAN {mount}/metadata/*, and {mount}/* in version 1.
 func (c *call) listNames() error {
 	names, err := c.listing()
 	if err != nil {

@@ -50,18 +50,18 @@ func (c *call) loginAppRole(body *params) (dsv.Login, error) {
 
 // loginJWT serves the methods jwt and kubernetes. The mount is the name of an issuer, and the role that of a binding.
 func (c *call) loginJWT(body *params) (dsv.Login, error) {
-	request := dsv.LoginRequest{Issuer: c.wildcard(), Binding: body.text("role"), JWT: body.credential("jwt")}
+	request := dsv.LoginRequest{Issuer: c.issuer(), Binding: body.text("role"), JWT: body.credential("jwt")}
 	defer request.JWT.Wipe()
 	switch {
 	case body.err != nil:
 		return dsv.Login{}, body.err
 	case request.JWT.Len() > 0:
-	case request.Issuer == "kubernetes":
+	case c.wildcard() == "kubernetes":
 		return dsv.Login{}, invalid("missing jwt")
-	case request.Issuer == "jwt" || body.has("jwt"):
+	case c.wildcard() == "jwt" || body.has("jwt"):
 		return dsv.Login{}, invalid("missing token")
 	default:
-		return dsv.Login{}, invalid("missing token: DSV has the logins kubernetes, jwt and approle")
+		return dsv.Login{}, invalid("missing token: %s", ownLogins)
 	}
 	token, err := c.Coord.Login(c.Context(), request)
 	if dsv.CodeOf(err) != dsv.CodeLoginRefused {
@@ -73,6 +73,14 @@ func (c *call) loginJWT(body *params) (dsv.Login, error) {
 	}
 	kind, text := refusal(dsv.AsError(err).Faults[0], request.Binding)
 	return token, reworded(err, kind, text)
+}
+
+// issuer returns the issuer that a login's mount stands for. One with the client's namespace in its name comes first.
+func (c *call) issuer() string {
+	if inNamespace := join(c.namespace(), c.wildcard()); c.Coord.HasIssuer(inNamespace) {
+		return inNamespace
+	}
+	return c.wildcard()
 }
 
 // reworded returns a refused login with Vault's status and text. It keeps the reasons.

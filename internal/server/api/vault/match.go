@@ -4,23 +4,31 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+
+	"github.com/dsvault/dsv/internal/server/api"
 )
 
 // Match implements [api.Matcher]. A mount can have any name, so a request that only a client of Vault would send
-// is taken whatever its path. Any other is taken if it has a route here, and the native API does not use the name.
+// is taken whatever its path. Any other is taken if it can name something in a mount, and the native API does not
+// use the name. Match knows no mounts: see [Protocol.Resolve].
 func (p *Protocol) Match(r *http.Request, reserved bool) (method, pattern string, ok bool) {
 	path, underPrefix := strings.CutPrefix(r.URL.Path, prefix)
-	onlyVaultToken := r.Header[tokenHeader] != nil && r.Header["Authorization"] == nil
-	if !underPrefix || reserved && !onlyVaultToken {
+	fromVaultClient := r.Header[tokenHeader] != nil || r.Header["X-Vault-Request"] != nil
+	onlyVault := fromVaultClient && r.Header["Authorization"] == nil
+	if !underPrefix || reserved && !onlyVault {
 		return "", "", false
 	}
 	method = methodOf(r)
-	pattern = p.patternOf(vaultNamespace(r.Header), path)
-	if p.route(method, pattern) != nil && !strings.Contains(r.URL.Path, "//") {
+	pattern = p.locate(vaultNamespace(r.Header), path).pattern
+	clean := !strings.Contains(r.URL.Path, "//")
+	if clean && pattern != kv1 && p.route(method, pattern) != nil {
 		return method, pattern, true
 	}
-	fromVaultClient := r.Header[tokenHeader] != nil || r.Header["X-Vault-Request"] != nil
-	return anyMethod, anyPath, fromVaultClient || pattern != anyPath
+	taken := fromVaultClient || strings.Contains(path, "/") || method == list || method == scan
+	if _, hasToken := p.Token(r.Header); hasToken && clean && cliVerbs[method] != "" && !isBuiltIn(path) {
+		return anyMethod, kv1, taken
+	}
+	return anyMethod, anyPath, taken
 }
 
 // methodOf returns the one method that the table has for the request's operation, or "" if the query is
@@ -47,11 +55,37 @@ func methodOf(r *http.Request) string {
 	return method
 }
 
-// patternOf returns the pattern that a path below /v1/ has in the table, or anyPath.
-func (p *Protocol) patternOf(namespace, path string) string {
-	if !strings.HasPrefix(path, "sys/") && !strings.HasPrefix(path, "auth/") {
-		return parseTarget(namespace, path).pattern()
+// location is a path below /v1/ with its pattern in the table.
+type location struct {
+	namespace string // of the header, and for sys/ and auth/ also of the path
+	path      string // below that namespace
+	pattern   string
+}
+
+// locateRequest returns the location of a request.
+func (p *Protocol) locateRequest(r *http.Request) location {
+	return p.locate(vaultNamespace(r.Header), strings.TrimPrefix(r.URL.Path, prefix))
+}
+
+// locate finds the pattern of a path as if there were no mount of version 1. Vault's namespaces may stand in front
+// of sys/ and auth/, except for the routes that describe the server.
+func (p *Protocol) locate(namespace, path string) location {
+	if isBuiltIn(path) {
+		return location{namespace, path, p.builtInPattern(path)}
 	}
+	t := parseTarget(namespace, path)
+	child, rest := cutNamespace(path)
+	// A route of sys/ may end with a path in a mount. Elsewhere an endpoint shows that a KV engine is meant.
+	if strings.HasPrefix(rest, "sys/") || rest != "" && t.endpoint == "" {
+		if pattern := p.builtInPattern(rest); p.byPattern[pattern][0].Guard != api.Public {
+			return location{join(namespace, child), rest, pattern}
+		}
+	}
+	return location{namespace, path, t.pattern()}
+}
+
+// builtInPattern returns the pattern of a path that begins with a built-in mount, or anyPath.
+func (p *Protocol) builtInPattern(path string) string {
 	full := prefix + strings.TrimSuffix(path, "/")
 	if p.byPattern[full] != nil {
 		return full

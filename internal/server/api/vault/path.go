@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
 const (
@@ -13,8 +14,27 @@ const (
 	namespaceHeader = "X-Vault-Namespace"
 )
 
-// builtIn are the mounts that every Vault has. None of them is a KV engine.
-var builtIn = []string{"sys", "auth", "identity", "cubbyhole"}
+func firstSegment(path string) string {
+	first, _, _ := strings.Cut(path, "/")
+	return first
+}
+
+// isBuiltIn reports whether a path begins with a mount that every Vault has.
+func isBuiltIn(path string) bool {
+	return slices.Contains(coordinator.BuiltInMounts, firstSegment(path))
+}
+
+// cutNamespace splits a path in front of its first built-in mount. rest is "" if there is none before an endpoint.
+func cutNamespace(path string) (namespace, rest string) {
+	for rest = path; rest != "" && !isBuiltIn(rest); {
+		segment, after, _ := strings.Cut(rest, "/")
+		if isEndpoint(segment, after) {
+			return "", ""
+		}
+		rest = after
+	}
+	return strings.TrimSuffix(path[:len(path)-len(rest)], "/"), rest
+}
 
 // target is what a path names in a KV engine, in the client's spelling.
 type target struct {
@@ -32,7 +52,7 @@ func requestTarget(r *http.Request) target {
 // namespaces are written in a path. Under a namespace, it may have none.
 func parseTarget(namespace, path string) target {
 	first, afterFirst, _ := strings.Cut(path, "/")
-	if slices.Contains(builtIn, first) {
+	if isBuiltIn(first) {
 		return target{}
 	}
 	for rest := afterFirst; rest != ""; {
@@ -49,6 +69,12 @@ func parseTarget(namespace, path string) target {
 	return target{mount: join(namespace, first), path: afterFirst}
 }
 
+// kv1Target is parseTarget for a path in a mount of version 1. What it names does not depend on where the mount ends.
+func kv1Target(namespace, path string) target {
+	first, rest, _ := strings.Cut(join(namespace, path), "/")
+	return target{mount: first, path: rest}
+}
+
 func isEndpoint(segment, after string) bool {
 	switch segment {
 	case "data", "metadata", "detailed-metadata", "subkeys", "delete", "undelete", "destroy":
@@ -61,7 +87,7 @@ func isEndpoint(segment, after string) bool {
 func (t target) pattern() string {
 	switch t.endpoint {
 	case "":
-		return anyPath
+		return kv1
 	case "config":
 		return mountConfig
 	}

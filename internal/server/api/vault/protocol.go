@@ -2,6 +2,7 @@ package vault
 
 import (
 	"net/http"
+	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/server/api"
@@ -54,12 +55,12 @@ func (*Protocol) Token(h http.Header) (token string, sent bool) {
 
 // Names returns the secret, the folder or the mount that a request to a KV engine names.
 func (*Protocol) Names(c *api.Call) (dsv.Path, error) {
-	if len(c.R.Header[namespaceHeader]) > 1 {
-		return dsv.Path{}, dsv.Invalid(namespaceHeader, "is given twice")
-	}
 	t := requestTarget(c.R)
+	if c.Route.Pattern == kv1 {
+		t = kv1Target(vaultNamespace(c.R.Header), strings.TrimPrefix(c.R.URL.Path, prefix))
+	}
 	switch {
-	case t.endpoint == "" || c.Route.Pattern == anyPath:
+	case c.Route.Verbs == 0:
 		return dsv.Path{}, nil
 	case c.Route.Guard != api.Secret:
 		ns, err := t.folder()
@@ -77,6 +78,7 @@ type call struct {
 	*api.Call
 	protocol *Protocol
 	warnings []string   // for the envelope
+	lease    int64      // for the envelope, in seconds
 	body     dsv.Secret // is wiped when the handler returns
 }
 
@@ -94,6 +96,11 @@ func (p *Protocol) handler(handle func(*call) error) func(*api.Call) error {
 }
 
 // wildcard returns what the * of the route's pattern stands for.
-func (c *call) wildcard() string { return wildcard(c.Route.Pattern, c.R.URL.Path) }
+func (c *call) wildcard() string {
+	return wildcard(c.Route.Pattern, prefix+c.protocol.locateRequest(c.R).path)
+}
+
+// namespace returns the client's namespace, from the header and from the path in front of sys/ or auth/.
+func (c *call) namespace() string { return c.protocol.locateRequest(c.R).namespace }
 
 func (c *call) warn(warning string) { c.warnings = append(c.warnings, warning) }

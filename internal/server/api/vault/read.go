@@ -67,6 +67,9 @@ func (c *call) readData() error {
 		return query.err
 	}
 	e, err := c.entry(version)
+	if isAbsent(err) && c.asksOtherEngine() {
+		return unsupported(noOtherEngines + ". If this is a KV mount, record it with dsvctl mount create")
+	}
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ const (
 
 // The patterns that other files name. {mount} and * may each stand for several segments.
 const (
+	kv1         = "/v1/{mount}/*"
 	mountConfig = "/v1/{mount}/config"
 	mountOfPath = "/v1/sys/internal/ui/mounts/*"
 	oneMount    = "/v1/sys/mounts/*"
@@ -45,14 +46,17 @@ func (p *Protocol) table() []api.Route {
 		route.Write = true
 		return route
 	}
-	put := writes(post, data, api.Secret, auth.Update, (*call).writeData)
-	put.VerbsFor = func(c *api.Call) auth.Verb { return coordinator.VerbsOf(writeKind(c)) }
+	puts := func(pattern string, handle func(*call) error) api.Route {
+		route := writes(post, pattern, api.Secret, auth.Update, handle)
+		route.VerbsFor = func(c *api.Call) auth.Verb { return coordinator.VerbsOf(writeKind(c)) }
+		return route
+	}
 
 	return []api.Route{
 		// Values.
 		reads(get, data, api.Secret, auth.Read, (*call).readData),
 		reads(get, "/v1/{mount}/subkeys/*", api.Secret, auth.Read, (*call).readSubkeys),
-		put,
+		puts(data, (*call).writeData),
 		writes(patch, data, api.Secret, auth.Read|auth.Update, (*call).patchData),
 
 		// Versions.
@@ -75,14 +79,23 @@ func (p *Protocol) table() []api.Route {
 		reads(list, detailed, api.Namespace, auth.History, (*call).listDetails),
 		reads(scan, detailed, api.Namespace, auth.History, (*call).listDetails),
 
-		// Mounts. None of these routes changes anything.
+		// Version 1. Match gives the last row, and Resolve the others.
+		reads(get, kv1, api.Secret, auth.Read, (*call).readKV1),
+		puts(kv1, (*call).writeKV1),
+		writes(del, kv1, api.Secret, auth.Delete, (*call).deleteLatest),
+		reads(list, kv1, api.Authenticated, auth.List, (*call).listNames),
+		reads(scan, kv1, api.Authenticated, auth.List, (*call).listNames),
+		reads(anyMethod, kv1, api.Authenticated, 0, (*call).unrouted),
+
+		// Mounts.
 		reads(get, "/v1/sys/mounts", api.Authenticated, 0, (*call).listMounts),
 		reads(get, "/v1/sys/internal/ui/mounts", api.Authenticated, 0, (*call).listMountsForUI),
 		reads(get, mountOfPath, api.Authenticated, 0, (*call).findMount),
 		reads(get, oneMount, api.Authenticated, 0, (*call).readMount),
-		reads(post, oneMount, api.Authenticated, 0, (*call).enableMount),
+		writes(post, oneMount, api.Authenticated, 0, (*call).enableMount),
+		writes(del, oneMount, api.Authenticated, 0, (*call).disableMount),
 		reads(get, mountTuning, api.Authenticated, 0, (*call).readTuning),
-		reads(post, mountTuning, api.Authenticated, 0, (*call).tuneMount),
+		writes(post, mountTuning, api.Authenticated, 0, (*call).tuneMount),
 
 		// Tokens.
 		reads(get, "/v1/auth/token/lookup-self", api.Authenticated, 0, (*call).lookupSelf),

@@ -23,20 +23,29 @@ type tree struct {
 	logAway     bool
 }
 
+// showsDeleted reports whether deleted secrets are listed. To clients of version 1 they are gone.
+func (t *tree) showsDeleted() bool { return t.Route.Pattern != kv1 }
+
 // namespaces returns one page of the namespaces at and below root.
 func (t *tree) namespaces(root, after string) (dsv.Namespaces, error) {
-	o := dsv.ListOptions{Prefix: root, After: after, Limit: dsv.MaxList, Deleted: true, Consistency: t.consistency}
+	return catchingUp(t, func(how dsv.Consistency) (dsv.Namespaces, error) {
+		o := dsv.ListOptions{Prefix: root, After: after, Limit: dsv.MaxList, Deleted: t.showsDeleted(), Consistency: how}
+		return t.Coord.Namespaces(t.Context(), t.Session, o)
+	})
+}
+
+// catchingUp makes a read that waits for the end of the log, unless an earlier one has or the log is away.
+func catchingUp[T any](t *tree, read func(dsv.Consistency) (T, error)) (T, error) {
 	if t.logAway {
-		o.Consistency = dsv.Local
+		return read(dsv.Local)
 	}
-	page, err := t.Coord.Namespaces(t.Context(), t.Session, o)
+	page, err := read(t.consistency)
 	switch {
-	case t.logAway:
 	case dsv.CodeOf(err) == dsv.CodeLogUnavailable:
 		// Reads go on without the log, so lists do too. Holders can still confirm the keys of each folder.
 		t.logAway = true
 		t.warn("The log is unavailable, so the newest folders may be missing.")
-		return t.namespaces(root, after)
+		return read(dsv.Local)
 	case err == nil:
 		t.consistency = dsv.Local
 	}
@@ -73,13 +82,13 @@ func (t *tree) folders(root string, deep bool) ([]string, error) {
 	}
 }
 
-// keys returns the keys of a namespace, also those of deleted secrets, each with dir in front.
+// keys returns the keys of a namespace, each with dir in front.
 func (t *tree) keys(ns dsv.Namespace, dir string, consistency dsv.Consistency) ([]string, error) {
 	if !t.Session.Can(coordinator.AnyOnNamespace(auth.List, ns)) {
 		return nil, nil
 	}
 	var keys []string
-	o := dsv.ListOptions{Limit: dsv.MaxList, Deleted: true, Consistency: consistency}
+	o := dsv.ListOptions{Limit: dsv.MaxList, Deleted: t.showsDeleted(), Consistency: consistency}
 	for {
 		page, err := t.Coord.List(t.Context(), t.Session, ns, o)
 		if err != nil {

@@ -8,35 +8,55 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
-const onlyKV = "DSV has only the KV engine, in version 2"
+const (
+	onlyKV         = "DSV has only the KV engine"
+	noOtherEngines = onlyKV + ": keep Vault for the others. For passwords of databases, see dsvctl rotate"
+	ownLogins      = "DSV has the logins kubernetes, jwt and approle. People sign in with dsvctl login; " +
+		"dsvctl issuer and dsvctl binding set logins up, and dsvctl token create makes an AppRole"
+)
 
-// lacking explains what DSV has in place of a part of Vault. The first row whose prefix matches counts.
+var errOtherMethod = dsv.E(dsv.KindMethodNotAllowed, dsv.CodeMethodNotAllowed, listed("unsupported operation"))
+
+// lacking explains what DSV has in place of a part of Vault. The first row whose prefix matches counts, and each
+// built-in mount has one.
 var lacking = []struct{ prefix, reason string }{
-	{"sys/polic", "DSV has roles in place of policies: see dsvctl role"},
-	{"sys/wrapping/", "DSV has no response wrapping"},
-	{"sys/leases/", "DSV has no leases"},
-	{"sys/namespaces", "namespaces need no creating in DSV: write a secret into one"},
-	{"sys/mounts/", "a mount of DSV is a part of the names of its secrets: delete those"},
-	{"sys/auth", "logins are configured with dsvctl issuer and dsvctl binding"},
+	{"sys/polic", "DSV has roles in place of policies: see dsvctl role, and dsvctl role import"},
+	{"sys/capabilities", "a token can ask sys/capabilities-self: see dsvctl access explain for other tokens"},
+	{"sys/wrapping/", "DSV has no response wrapping: hand over a short-lived child token instead"},
+	{"sys/leases/", "DSV has no leases: see dsvctl rotate, and the expiry of secrets"},
+	{"sys/namespaces", "namespaces need no creating in DSV: write a secret into one, or enable a mount there"},
+	{"sys/remount", "a mount is a part of the names of its secrets, and cannot move: copy them, and disable it"},
+	{"sys/mounts/", "a mount can be enabled, read, tuned and disabled: see dsvctl mount"},
+	{"sys/audit", "DSV's audit log is always on: see dsvctl audit"},
+	{"sys/storage/", "DSV has backups in place of snapshots: see dsvctl backup"},
+	{"sys/auth", ownLogins},
 	{"sys/", "DSV is operated with dsvctl"},
 	{"auth/token/", "a token can look up, renew and revoke itself, and create, look up and revoke its children: see dsvctl token for the rest"},
-	{"auth/", "DSV has the logins kubernetes, jwt and approle: see dsvctl issuer and dsvctl binding"},
+	{"auth/approle/", "an AppRole of DSV is a token dsv.ROLE_ID.SECRET_ID: make one with dsvctl token create"},
+	{"auth/", ownLogins},
+	{"identity/", "DSV has no entities or groups: dsvctl binding gives roles by the claims of a JWT"},
+	{"cubbyhole/", "DSV has no cubbyhole: give the token a namespace of its own with dsvctl role"},
 }
 
 // otherEngines are the default mounts of Vault's other engines.
 var otherEngines = []string{
-	"aws", "azure", "consul", "cubbyhole", "database", "gcp", "identity", "kubernetes", "ldap", "nomad", "pki",
+	"aws", "azure", "consul", "database", "gcp", "kubernetes", "ldap", "nomad", "pki",
 	"rabbitmq", "ssh", "totp", "transit",
 }
+
+// generatedSecrets are the folders from which those engines give out credentials.
+var generatedSecrets = []string{"creds", "static-creds", "static-cred", "sts"}
 
 // cliVerbs are the subcommands of "bao kv" for each method.
 var cliVerbs = map[string]string{get: "get", post: "put", patch: "patch", del: "delete", list: "list", scan: "scan"}
 
 var slashes = regexp.MustCompile(`/{2,}`)
 
-// unrouted answers a request that matches no other route. Its answer depends on nothing but the request.
+// unrouted answers a request that matches no other route. Without a session, its answer depends on nothing but the
+// request. With one, Resolve has confirmed that the path lies in no mount of version 1.
 func (c *call) unrouted() error {
 	path := strings.TrimPrefix(c.R.URL.Path, prefix)
 	method := methodOf(c.R)
@@ -49,25 +69,57 @@ func (c *call) unrouted() error {
 		return invalid("cannot handle internal-only request operation")
 	case cliVerbs[method] == "":
 		return dsv.E(dsv.KindMethodNotAllowed, dsv.CodeMethodNotAllowed, "")
-	case requestTarget(c.R).endpoint != "":
-		return dsv.E(dsv.KindMethodNotAllowed, dsv.CodeMethodNotAllowed, listed("unsupported operation"))
+	case requestTarget(c.R).endpoint != "" && !slices.Contains(otherEngines, firstSegment(path)):
+		return errOtherMethod
 	}
-	for _, part := range lacking {
-		if strings.HasPrefix(path, part.prefix) {
-			return unsupported(part.reason)
+	scope := mountScope(vaultNamespace(c.R.Header), path)
+	hasRights := c.Session != nil && c.Session.Can(coordinator.BesideMount(scope))
+	if hasRights {
+		mount, err := c.appliedMount()
+		if err != nil {
+			return err
+		}
+		if mount.Version == 2 || firstSegment(path) == defaultMount {
+			c.warn("Invalid path for a versioned K/V secrets engine. See the API docs for the appropriate API endpoints " +
+				"to use. If using the OpenBao CLI, use 'bao kv " + cliVerbs[method] + "' for this operation.")
+			return c.notFound(null)
 		}
 	}
-	mount, _, _ := strings.Cut(path, "/")
-	switch {
-	case slices.Contains(otherEngines, mount):
-		return unsupported(onlyKV)
-	case mount == defaultMount:
-		c.warn("Invalid path for a versioned K/V secrets engine. See the API docs for the appropriate API endpoints " +
-			"to use. If using the OpenBao CLI, use 'bao kv " + cliVerbs[method] + "' for this operation.")
-		return c.notFound(null)
+	if reason := lackingAt(path); reason != "" {
+		return unsupported(reason)
 	}
-	detail := fmt.Sprintf("no handler for route %q. route entry not found. %s: use MOUNT/data/PATH", path, onlyKV)
-	return dsv.E(dsv.KindNotFound, dsv.CodeNotFound, detail)
+	if !hasRights { // There may be a mount, which this caller must not learn.
+		return dsv.E(dsv.KindDenied, dsv.CodeDenied, "the request has no token with a right in this mount. "+onlyKV)
+	}
+	return unsupported(fmt.Sprintf("no handler for route %q. %s: use MOUNT/data/PATH, "+
+		"or record a mount of version 1 with dsvctl mount create MOUNT --kv-version 1 --adopt", path, onlyKV))
+}
+
+// lackingAt returns what DSV has in place of the part of Vault that a path names, or "" if it names none.
+func lackingAt(path string) string {
+	_, builtIn := cutNamespace(path)
+	for _, part := range lacking {
+		if strings.HasPrefix(builtIn+"/", part.prefix) {
+			return part.reason
+		}
+	}
+	if slices.Contains(otherEngines, firstSegment(path)) {
+		return noOtherEngines
+	}
+	return ""
+}
+
+// asksOtherEngine reports whether a read is one like database/creds/ROLE, into which a template has put data/
+// because every unrecorded mount is told as a KV engine.
+func (c *call) asksOtherEngine() bool {
+	t := requestTarget(c.R)
+	engine := t.mount[strings.LastIndexByte(t.mount, '/')+1:]
+	folder, role, _ := strings.Cut(t.path, "/")
+	if role == "" || !slices.Contains(otherEngines, engine) || !slices.Contains(generatedSecrets, folder) {
+		return false
+	}
+	mount, err := c.appliedMount()
+	return err == nil && mount.Path == ""
 }
 
 // redirect sends the client to its path without empty segments.

@@ -73,7 +73,12 @@ func (c *call) writeData() error {
 	if err != nil {
 		return err
 	}
-	err = c.store(dsv.Op{Kind: writeKind(c.Call), IfLastVersion: cas}, data)
+	return c.put(data, cas)
+}
+
+// put creates or updates the request's secret, as far as the caller may.
+func (c *call) put(data node, cas *uint64) error {
+	err := c.store(dsv.Op{Kind: writeKind(c.Call), IfLastVersion: cas}, data)
 	if dsv.CodeOf(err) == dsv.CodeExists || isAbsent(err) {
 		// The write needed the verb that the caller lacks.
 		if denied := c.Session.Authorize(coordinator.OnSecret(auth.Create|auth.Update, c.Path)); denied != nil {
@@ -109,6 +114,9 @@ func (c *call) store(op dsv.Op, entry node) error {
 			"To keep it plain, write only the field value.")
 	}
 	c.warnOfDroppedDates(written)
+	if c.Route.Pattern == kv1 {
+		return c.done()
+	}
 	return c.reply(versionInfo{
 		versionState: versionState{Created: timestamp(written.ValidFrom), Deletion: timestamp(written.Expires)},
 		Version:      written.Version,

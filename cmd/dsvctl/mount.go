@@ -1,0 +1,185 @@
+package main
+
+import (
+	"context"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+const mountRights = `The token needs the verbs read, list, create, update and destroy on all secrets
+in and below PATH.`
+
+func mountCommand(a *app) *cobra.Command {
+	return group("mount", "Record the KV mounts that Vault's clients see",
+		mountCreate(a), mountList(a), mountGet(a), mountUpdate(a), mountDelete(a))
+}
+
+// onMount makes a command whose one argument is the path of a mount.
+func (a *app) onMount(cmd *cobra.Command, run func(context.Context, *client.Client, dsv.Namespace) error) *cobra.Command {
+	cmd.Args = args(1, 1)
+	cmd.ValidArgsFunction = a.completeNamespaces
+	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		path, err := dsv.ParseNamespace(strings.Trim(list[0], "/"))
+		if err != nil {
+			return err
+		}
+		return run(cmd.Context(), c, path)
+	})
+}
+
+func mountCreate(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "create PATH", Short: "Record a namespace as a KV mount",
+		Long: `Record a namespace as a KV mount. Vault's clients need that for a mount with a
+slash in its name, and for KV version 1. No secret moves, and nobody gets a
+right. A mount over existing secrets is adopted: deleting it destroys nothing.
+
+` + mountRights,
+		Example: "  dsvctl mount create kv/prod\n  dsvctl mount create legacy --kv-version 1 --adopt",
+	}
+	given := mountFlags(cmd)
+	return a.onMount(cmd, func(ctx context.Context, c *client.Client, path dsv.Namespace) error {
+		settings, err := given()
+		if err != nil {
+			return err
+		}
+		return a.printMount(c.CreateMount(ctx, path, settings))
+	})
+}
+
+func mountUpdate(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "update PATH", Short: "Change a mount's settings, or raise its version",
+		Long:    "Change the settings that are given. No secret moves.\n\n" + mountRights,
+		Example: "  dsvctl mount update legacy --kv-version 2",
+	}
+	given := mountFlags(cmd)
+	return a.onMount(cmd, func(ctx context.Context, c *client.Client, path dsv.Namespace) error {
+		change, err := given()
+		if err != nil {
+			return err
+		}
+		if change == (dsv.MountChange{}) {
+			return usage("give a setting to change")
+		}
+		return a.printMount(c.UpdateMount(ctx, path, change))
+	})
+}
+
+// mountFlags adds the flags for the settings of a mount. The function that it returns tells which were given.
+func mountFlags(cmd *cobra.Command) func() (dsv.MountChange, error) {
+	var change dsv.MountChange
+	flags := cmd.Flags()
+	flags.Int64Var(&change.Version, "kv-version", 0, "version of the KV engine, 1 or 2; a new mount has 2")
+	flags.BoolVar(&change.Adopt, "adopt", false, "deleting the mount never destroys its secrets; version 1 over existing secrets needs this")
+	description := flags.String("description", "", "what the mount is for")
+	usual := flags.Duration("default-lease", 0, "clients of version 1 read an entry again after this time; 0 is 32d")
+	longest := flags.Duration("max-lease", 0, "the most that the default lease may be; 0 is no limit")
+	return func() (dsv.MountChange, error) {
+		switch {
+		case flags.Changed("kv-version") && change.Version != 1 && change.Version != 2:
+			return change, usage("--kv-version must be 1 or 2")
+		case flags.Changed("adopt") && !change.Adopt:
+			return change, usage("--adopt cannot be taken back")
+		case min(*usual, *longest) < 0, *usual%time.Second != 0, *longest%time.Second != 0:
+			return change, usage("a lease time must be whole seconds, and not negative")
+		}
+		if flags.Changed("description") {
+			change.Description = description
+		}
+		if flags.Changed("default-lease") {
+			change.DefaultLeaseSeconds = new(int64(*usual / time.Second))
+		}
+		if flags.Changed("max-lease") {
+			change.MaxLeaseSeconds = new(int64(*longest / time.Second))
+		}
+		return change, nil
+	}
+}
+
+func mountGet(a *app) *cobra.Command {
+	cmd := &cobra.Command{Use: "get NS", Short: "Show the mount in which a namespace lies"}
+	return a.onMount(cmd, func(ctx context.Context, c *client.Client, ns dsv.Namespace) error {
+		return a.printMount(c.Mount(ctx, ns))
+	})
+}
+
+func mountList(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "list [NS]", Short: "List the recorded mounts in which the token has a right", Args: args(0, 1),
+		ValidArgsFunction: a.completeNamespaces,
+	}
+	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		mounts, err := c.Mounts(cmd.Context(), strings.Trim(strings.Join(list, ""), "/"))
+		if err != nil {
+			return err
+		}
+		return a.print(dsv.Mounts{Mounts: mounts}, func(w io.Writer) { mountRows(w, mounts...) })
+	})
+}
+
+func mountDelete(a *app) *cobra.Command {
+	var yes, keep bool
+	cmd := &cobra.Command{
+		Use: "delete PATH", Short: "Purge the secrets of a mount, and disable it",
+		Long: `Purge all secrets in and below a mount, and disable it. After a failure, run it
+again. An adopted mount must be empty, unless --keep-secrets is given.
+
+` + mountRights,
+	}
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	cmd.Flags().BoolVar(&keep, "keep-secrets", false, "only disable the mount, and leave its secrets as they are")
+	return a.onMount(cmd, func(ctx context.Context, c *client.Client, path dsv.Namespace) error {
+		mount, err := c.Mount(ctx, path)
+		if err != nil {
+			return err
+		}
+		if mount.Path != path.String() {
+			return usage(path.String() + " is no mount: it lies in the mount " + mount.Path)
+		}
+		if err := a.confirmLoss(ctx, "purging the secrets of a mount", path, yes || keep); err != nil {
+			return err
+		}
+		disable := c.DeleteMount
+		if keep {
+			disable = c.Unmount
+		}
+		if err := disable(ctx, path); err != nil {
+			return err
+		}
+		mount.Disabled = true
+		return a.print(mount, func(w io.Writer) { output.Row(w, "the mount "+mount.Path+" is disabled") })
+	})
+}
+
+func (a *app) printMount(mount dsv.Mount, err error) error {
+	if err != nil {
+		return err
+	}
+	for _, warning := range mount.Warnings {
+		a.note("WARNING: %s", warning)
+	}
+	return a.print(mount, func(w io.Writer) { mountRows(w, mount) })
+}
+
+func mountRows(w io.Writer, mounts ...dsv.Mount) {
+	lease := func(seconds int64) string {
+		if seconds == 0 {
+			return "-"
+		}
+		return (time.Duration(seconds) * time.Second).String()
+	}
+	output.Row(w, "PATH", "KV VERSION", "ADOPTED", "DEFAULT LEASE", "MAX LEASE", "DESCRIPTION")
+	for _, m := range mounts {
+		output.Row(w, m.Path, strconv.FormatInt(m.Version, 10), strconv.FormatBool(m.Adopted),
+			lease(m.DefaultLeaseSeconds), lease(m.MaxLeaseSeconds), m.Description)
+	}
+}

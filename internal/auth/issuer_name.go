@@ -1,0 +1,52 @@
+package auth
+
+import (
+	"strings"
+
+	"github.com/dsvault/dsv"
+)
+
+// NestedIssuerLevel is the level of records from which the name of an issuer can have slashes.
+const NestedIssuerLevel = 6
+
+// checkIssuerName accepts plain names joined by slashes, as Vault's mounts for logins have them.
+func checkIssuerName(field, name string) error {
+	if !strings.Contains(name, "/") {
+		return checkPlainName(field, name)
+	}
+	for segment := range strings.SplitSeq(name, "/") {
+		if len(name) > maxItemName || checkPlainName(field, segment) != nil {
+			return dsv.Invalid(field, "must be 1 to 64 of [A-Za-z0-9._/-], with a letter or a digit at the start and after each slash")
+		}
+	}
+	return nil
+}
+
+// CheckIssuerAt refuses the name of an issuer that the nodes of a level would not take.
+func CheckIssuerAt(level uint32, name string) error {
+	if level < NestedIssuerLevel && strings.Contains(name, "/") {
+		return dsv.Invalid("name", "has a slash, which needs level 6: upgrade all nodes, then run dsvctl log upgrade")
+	}
+	return nil
+}
+
+// BindingPath returns the name of a binding that is unique in the cluster: ISSUER/NAME. A prefix can have slashes
+// too, so two stand between an issuer that has one and a name with a prefix.
+func BindingPath(issuer, name string) string {
+	if strings.Contains(issuer, "/") && strings.Contains(name, ":") {
+		return issuer + "//" + name
+	}
+	return issuer + "/" + name
+}
+
+// CutBindingPath is the inverse of BindingPath. It reports whether the path has both parts.
+func CutBindingPath(path string) (issuer, name string, ok bool) {
+	if issuer, name, ok = strings.Cut(path, "//"); ok {
+		return issuer, name, true
+	}
+	last := strings.LastIndexByte(path, '/')
+	if last < 0 || strings.Contains(path, ":") {
+		return strings.Cut(path, "/")
+	}
+	return path[:last], path[last+1:], true
+}

@@ -1,0 +1,66 @@
+package v1
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+)
+
+// mounts is GET /v1/cluster/mounts.
+func (c call) mounts() error {
+	mounts, err := c.Coord.Mounts(c.Context(), c.Session, c.query.Get("below"), dsv.Strict)
+	enabled := slices.DeleteFunc(mounts, func(m dsv.Mount) bool { return m.Disabled })
+	return c.reply(dsv.Mounts{Mounts: enabled}, err)
+}
+
+// mount is GET …/mount.
+func (c call) mount() error {
+	mount, err := c.Coord.MountOf(c.Context(), c.Session, c.Path.NS)
+	if err == nil && (mount.Path == "" || mount.Disabled) {
+		return coordinator.ErrNoMount
+	}
+	return c.reply(mount, err)
+}
+
+// setMount is PUT and PATCH …/mount.
+func (c call) setMount() error {
+	var change dsv.MountChange
+	others := into(map[string]any{
+		"version":               &change.Version,
+		"default_lease_seconds": &change.DefaultLeaseSeconds,
+		"max_lease_seconds":     &change.MaxLeaseSeconds,
+		"adopt":                 &change.Adopt,
+		"implicit_version":      &change.ImplicitVersion,
+	})
+	err := c.jsonBody(0, func(d *decoder, name string) error {
+		if name != "description" {
+			return others(d, name)
+		}
+		text, err := d.text(name)
+		change.Description = &text
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	set := c.Coord.EnableMount
+	if c.Route.Method == http.MethodPatch {
+		set = c.Coord.TuneMount
+	}
+	return c.reply(set(c.Context(), c.Session, c.Path.NS, change, coordinator.Meta{RequestID: c.ID}))
+}
+
+// disableMount is DELETE …/mount.
+func (c call) disableMount() error {
+	keep, err := c.boolParam("keep_secrets")
+	if err != nil {
+		return err
+	}
+	ctx := c.Extend(coordinator.DisableTimeout)
+	if err := c.Coord.DisableMount(ctx, c.Session, c.Path.NS, keep, coordinator.Meta{RequestID: c.ID}); err != nil {
+		return err
+	}
+	return c.SendEmpty(http.StatusNoContent)
+}

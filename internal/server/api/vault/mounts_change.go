@@ -1,0 +1,183 @@
+package vault
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+)
+
+const (
+	defaultLeaseTTL = "default_lease_ttl"
+	maxLeaseTTL     = "max_lease_ttl"
+)
+
+// mountRequest is a request to enable or tune a mount.
+type mountRequest struct {
+	path    dsv.Namespace
+	engine  string
+	change  dsv.MountChange
+	ignored []string // the settings that it asks for, and that DSV does not have
+}
+
+// readMountRequest reads the lease times from the object config when enabling, and from the body when tuning.
+func (c *call) readMountRequest() (q mountRequest, err error) {
+	if q.path, err = c.mountPath(c.wildcard()); err != nil {
+		return q, err
+	}
+	if err := c.Session.Authorize(coordinator.InMount(q.path)); err != nil {
+		return q, err
+	}
+	body, err := c.readParams(maxParams)
+	if err != nil {
+		return q, err
+	}
+	options := &params{node: body.object("options")}
+	config := &params{node: body.object("config")}
+	q.engine = body.text("type")
+	q.change.Version = int64(options.integer("version"))
+	q.change.DefaultLeaseSeconds = cmp.Or(leaseTime(config, defaultLeaseTTL), leaseTime(body, defaultLeaseTTL))
+	q.change.MaxLeaseSeconds = cmp.Or(leaseTime(config, maxLeaseTTL), leaseTime(body, maxLeaseTTL))
+	if body.has("description") && !body.get("description").isNull() {
+		q.change.Description = new(body.text("description"))
+	}
+	q.ignored = slices.Concat(
+		otherSettings(body, "type", "path", "mount_point", "description", "options", "config", defaultLeaseTTL, maxLeaseTTL),
+		otherSettings(config, defaultLeaseTTL, maxLeaseTTL),
+		otherSettings(options, "version"),
+	)
+	return q, cmp.Or(body.err, options.err, config.err)
+}
+
+// leaseTime reads a lease time in seconds. It is nil if the request leaves it as it is.
+func leaseTime(p *params, name string) *int64 {
+	switch p.text(name) {
+	case "":
+		return nil
+	case "system":
+		return new(int64)
+	}
+	return new(int64(p.duration(name) / time.Second))
+}
+
+// otherSettings returns the unknown parameters that ask for something. Clients send all the others with their defaults.
+func otherSettings(p *params, known ...string) []string {
+	return slices.DeleteFunc(p.unknown(known...), func(name string) bool {
+		value := p.get(name)
+		if value.kind == '[' {
+			return strings.Join(p.list(name), "") == ""
+		}
+		text, _ := value.scalar()
+		return len(value.members) == 0 && slices.Contains([]string{"", "0", "false", "hidden"}, text)
+	})
+}
+
+// enableMount is POST sys/mounts/*.
+func (c *call) enableMount() error {
+	q, err := c.readMountRequest()
+	if err != nil {
+		return err
+	}
+	switch q.engine {
+	case "kv-v2":
+		q.change.Version = 2
+	case "kv-v1":
+		q.change.Version = 1
+	case "kv", "generic":
+		q.change.ImplicitVersion = q.change.Version == 0
+		q.change.Version = cmp.Or(q.change.Version, 1)
+	case "":
+		return invalid("backend type must be specified as a string")
+	default:
+		return unsupported(noOtherEngines)
+	}
+	if len(q.ignored) > 0 {
+		c.warn("A mount of DSV does not have these settings: [" + strings.Join(q.ignored, " ") + "]")
+	}
+	// Clients send what their user has left out as zero, which must not undo a tuning when a script runs again.
+	q.change.Description = unlessZero(q.change.Description)
+	q.change.DefaultLeaseSeconds = unlessZero(q.change.DefaultLeaseSeconds)
+	q.change.MaxLeaseSeconds = unlessZero(q.change.MaxLeaseSeconds)
+
+	if q.change.Version == 2 && !c.Session.Can(coordinator.OnMount(q.path)) && c.isVersion2Already() {
+		return c.doneUnrecorded(q.change)
+	}
+	mount, err := c.Coord.EnableMount(c.Context(), c.Session, q.path, q.change, coordinator.Meta{RequestID: c.ID})
+	if err == coordinator.ErrMountLevel && q.change.Version == 2 && c.isVersion2Already() {
+		return c.doneUnrecorded(q.change)
+	}
+	if err != nil {
+		return err
+	}
+	c.warnings = append(c.warnings, mount.Warnings...)
+	return c.done()
+}
+
+func unlessZero[T comparable](p *T) *T {
+	var zero T
+	if p == nil || *p == zero {
+		return nil
+	}
+	return p
+}
+
+// isVersion2Already reports whether clients are told the request's mount with version 2, whether it is recorded or not.
+func (c *call) isVersion2Already() bool {
+	mount, err := c.mountOf(c.wildcard())
+	return err == nil && (mount.Version == 2 || mount.Disabled) && c.nameOf(mount.Path) == c.wildcard()
+}
+
+// doneUnrecorded answers an enabling that needs no record, so that scripts which set a Vault up work with few rights.
+func (c *call) doneUnrecorded(change dsv.MountChange) error {
+	if change != (dsv.MountChange{Version: 2}) {
+		c.warn("The mount works, but its description and lease times are not stored. " +
+			"That takes records of level 6, and the verbs read, list, create, update and destroy on all of it.")
+	}
+	return c.done()
+}
+
+// tuneMount is POST sys/mounts/*/tune. An unrecorded first segment is recorded by that.
+func (c *call) tuneMount() error {
+	q, err := c.readMountRequest()
+	if err != nil {
+		return err
+	}
+	if len(q.ignored) > 0 {
+		return unsupported(fmt.Sprintf("a mount of DSV has a description, lease times and a version, but no setting %.64q", q.ignored[0]))
+	}
+	mount, err := c.namedMount("tune of path %q failed: no mount entry found")
+	switch {
+	case err != nil:
+		return err
+	case q.change == dsv.MountChange{}, mount.Version == 2 && q.change == dsv.MountChange{Version: 2}:
+		return c.done()
+	case mount.Version == 2 && q.change.Version == 1:
+		return invalid("cannot downgrade mount from version 2")
+	}
+	_, err = c.Coord.TuneMount(c.Context(), c.Session, q.path, q.change, coordinator.Meta{RequestID: c.ID})
+	if dsv.KindOf(err) == dsv.KindNotFound {
+		q.change.Adopt = true // Nobody has enabled it, so nobody expects it to own its secrets.
+		_, err = c.Coord.EnableMount(c.Context(), c.Session, q.path, q.change, coordinator.Meta{RequestID: c.ID})
+	}
+	if err != nil {
+		return err
+	}
+	return c.done()
+}
+
+// disableMount is DELETE sys/mounts/*.
+func (c *call) disableMount() error {
+	path, err := c.mountPath(c.wildcard())
+	if err != nil {
+		return err
+	}
+	ctx := c.Extend(coordinator.DisableTimeout)
+	if err := c.Coord.DisableMount(ctx, c.Session, path, false, coordinator.Meta{RequestID: c.ID}); err != nil {
+		return err
+	}
+	return c.done()
+}

@@ -1,0 +1,190 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/txn"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// ErrMountLevel refuses to record a mount that older nodes would not understand. It is never wrapped.
+var ErrMountLevel = dsv.Invalid("mount", "needs records of level 6: upgrade all nodes, then run dsvctl log upgrade")
+
+// ErrNoMount says that no enabled mount has a path.
+var ErrNoMount = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no such mount is recorded: see dsvctl mount list")
+
+// BuiltInMounts are the mounts that every Vault has. None of them is a KV engine.
+var BuiltInMounts = []string{"sys", "auth", "identity", "cubbyhole"}
+
+// OnMount describes a change of a mount. Whoever may make it can already read and replace all its secrets.
+func OnMount(path dsv.Namespace) Access { return OnWholeTree(auth.MountVerbs, auth.PrefixOf(path)) }
+
+func isEnabled(row *metapb.Mount) bool { return row != nil && !row.GetDisabled() }
+
+func mountConflict(format string, args ...any) error {
+	return dsv.E(dsv.KindConflict, dsv.CodeExists, fmt.Sprintf(format, args...))
+}
+
+// EnableMount records a mount. If it is enabled with that version already, the change applies to it.
+func (c *Coordinator) EnableMount(ctx context.Context, s *Session, path dsv.Namespace, change dsv.MountChange, m Meta) (dsv.Mount, error) {
+	if slices.Contains(BuiltInMounts, path.String()) {
+		return dsv.Mount{}, dsv.Invalid("mount", "has a name that Vault's API uses for itself: choose another")
+	}
+	change.Version = cmp.Or(change.Version, 2)
+	mount, err := c.setMount(ctx, s, path, m, func(old *metapb.Mount) (*metapb.Mount, error) {
+		if isEnabled(old) && old.GetVersion() == change.Version {
+			return mountAfter(old, change)
+		}
+		return c.newMount(ctx, s, path, change)
+	})
+	if err != nil {
+		return mount, err
+	}
+	home := meta.MountHome(path)
+	if home == path {
+		return mount, nil
+	}
+	// The mount is recorded, so the search for a warning must not fail the request.
+	if outside, err := c.Unmounted(ctx, s, home); err == nil && outside != "" {
+		mount.Warnings = []string{fmt.Sprintf("The namespace %s has secrets outside this mount. "+
+			"What clients wrote with -mount=%s before it was recorded lies under %s/, and stays there.", outside, path, home)}
+	}
+	return mount, nil
+}
+
+// newMount returns the row of a mount that is not enabled yet.
+func (c *Coordinator) newMount(ctx context.Context, s *Session, path dsv.Namespace, change dsv.MountChange) (*metapb.Mount, error) {
+	row, err := mountAfter(&metapb.Mount{Path: path.String()}, change)
+	if err != nil {
+		return nil, err
+	}
+	other, err := c.readMount(ctx, s, path, meta.OverlappingMount)
+	if err != nil {
+		return nil, err
+	}
+	// If the same mount was enabled just now, the log refuses this revision, and the next try finds it.
+	same := other.GetPath() == row.GetPath() && other.GetVersion() == row.GetVersion()
+	if other != nil && !same {
+		return nil, mountConflict("path is already in use at %s/", other.GetPath())
+	}
+	used, err := c.hasSecrets(ctx, s, path)
+	if err != nil {
+		return nil, err
+	}
+	if used && !same && row.GetVersion() == 1 && !change.Adopt {
+		return nil, mountConflict("%s has secrets, which clients of KV version 2 would no longer find. "+
+			"If no such client reads them, run: dsvctl mount create %[1]s --kv-version 1 --adopt", path)
+	}
+	row.Adopted = used || change.Adopt
+	return row, nil
+}
+
+// hasSecrets reports whether there is a secret in or below a namespace, even a deleted one.
+func (c *Coordinator) hasSecrets(ctx context.Context, s *Session, path dsv.Namespace) (bool, error) {
+	page, err := c.Namespaces(ctx, s, dsv.ListOptions{Prefix: path.String(), Limit: 1, Deleted: true})
+	return len(page.Namespaces) > 0, err
+}
+
+// TuneMount changes an enabled mount. No data moves.
+func (c *Coordinator) TuneMount(ctx context.Context, s *Session, path dsv.Namespace, change dsv.MountChange, m Meta) (dsv.Mount, error) {
+	return c.setMount(ctx, s, path, m, func(old *metapb.Mount) (*metapb.Mount, error) {
+		if !isEnabled(old) {
+			return nil, cmp.Or[error](meta.CheckMount(&metapb.Mount{Path: path.String(), Version: 2}), ErrNoMount)
+		}
+		return mountAfter(old, change)
+	})
+}
+
+// mountAfter returns a copy of old with a change.
+func mountAfter(old *metapb.Mount, change dsv.MountChange) (*metapb.Mount, error) {
+	row := proto.CloneOf(old)
+	row.Version = cmp.Or(change.Version, old.Version)
+	row.Description = *cmp.Or(change.Description, &old.Description)
+	row.DefaultLeaseS = *cmp.Or(change.DefaultLeaseSeconds, &old.DefaultLeaseS)
+	row.MaxLeaseS = *cmp.Or(change.MaxLeaseSeconds, &old.MaxLeaseS)
+	row.Adopted = old.Adopted || change.Adopt
+	if change.Version != 0 {
+		row.ImplicitVersion = change.ImplicitVersion && row.Version == 1
+	}
+	if err := meta.CheckMount(row); err != nil {
+		return nil, err
+	}
+	if row.Version < old.Version {
+		return nil, dsv.Invalid("", fmt.Sprintf("cannot downgrade mount from version %d", old.Version))
+	}
+	return row, nil
+}
+
+// setMount replaces the row of a mount by what next makes of it, and begins again if another change comes between.
+// next gets nil if there is no row, and returns its argument to change nothing.
+func (c *Coordinator) setMount(
+	ctx context.Context, s *Session, path dsv.Namespace, m Meta, next func(old *metapb.Mount) (*metapb.Mount, error),
+) (dsv.Mount, error) {
+	if err := s.Authorize(OnMount(path)); err != nil {
+		return dsv.Mount{}, err
+	}
+	if !c.hasMountLevel(path) {
+		return dsv.Mount{}, ErrMountLevel
+	}
+	for ctx.Err() == nil {
+		old, err := c.readMount(ctx, s, path, meta.LookupMount)
+		if err != nil {
+			return dsv.Mount{}, err
+		}
+		row, err := next(old)
+		if err == nil && !proto.Equal(row, old) {
+			row.Revision = old.GetRevision() + 1
+			err = c.writeMount(ctx, s, row, m)
+			if code := dsv.CodeOf(err); code == dsv.CodeRevisionMismatch || code == dsv.CodeExists {
+				continue
+			}
+		}
+		if err != nil {
+			return dsv.Mount{}, withOp(err, "mount", path.String())
+		}
+		c.awaitMembers(ctx, c.mountPartition(path)) // A repeated request waits too, since the first may have been cut off.
+		return mountOf(row), nil
+	}
+	return dsv.Mount{}, ErrLate
+}
+
+func (c *Coordinator) writeMount(ctx context.Context, s *Session, row *metapb.Mount, m Meta) error {
+	req := c.request(s, meta.MountHome(pathOfMount(row)), nil, Meta{RequestID: m.RequestID})
+	req.Ops = []txn.Op{{Kind: metapb.OpKind_SET_MOUNT, Options: &metapb.OpOptions{Mount: row}}}
+	_, pos, err := c.run(ctx, s, req, compareNothing)
+	if err != nil {
+		return err
+	}
+	return c.waitApplied(ctx, pos)
+}
+
+// awaitMembers waits a moment until all reachable members have applied as much of a partition as this node.
+// A gateway that lacks a mount of version 1 would take some of its paths for routes of version 2.
+func (c *Coordinator) awaitMembers(ctx context.Context, p dsv.Partition) {
+	const pause = 10 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, settingWait)
+	defer cancel()
+	applied := c.rep.Applied(p)
+	behind := func(at *wire.Position) bool { return at.GetPartition() == uint32(p) && at.GetOffset() < applied }
+	lists.AtOnce(c.rep.Config().Members, func(_ int, member dsv.NodeID) {
+		for member != c.rep.Node() && ctx.Err() == nil {
+			info, err := c.peers.Info(ctx, member)
+			if err != nil || !slices.ContainsFunc(info.GetPositions(), behind) {
+				return
+			}
+			sleep.For(ctx, pause)
+		}
+	})
+}

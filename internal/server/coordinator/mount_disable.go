@@ -1,0 +1,115 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+const (
+	// DisableTimeout is the time for one request that disables a mount. Vault's clients wait for a minute.
+	DisableTimeout = 50 * time.Second
+
+	purgeBatch   = 64 // secrets in one transaction, and namespaces between two looks at the mount
+	purgeWorkers = 8  // namespaces at a time
+)
+
+// DisableMount purges the secrets of a mount with the caller's rights, and then marks it as disabled. That is not
+// atomic, and a repetition goes on where it has failed. An adopted or unrecorded mount must be empty already.
+// With keepSecrets, only the mark is set.
+func (c *Coordinator) DisableMount(ctx context.Context, s *Session, path dsv.Namespace, keepSecrets bool, m Meta) error {
+	m = Meta{RequestID: m.RequestID} // One idempotency key cannot serve several transactions.
+	_, err := c.setMount(ctx, s, path, m, func(old *metapb.Mount) (*metapb.Mount, error) {
+		if !keepSecrets {
+			if err := c.emptyMount(ctx, s, path, m); err != nil {
+				return nil, err
+			}
+		}
+		if !isEnabled(old) {
+			return old, nil
+		}
+		row := proto.CloneOf(old)
+		row.Disabled = true
+		return row, nil
+	})
+	return err
+}
+
+// emptyMount returns nil once a path has no secrets. It purges them for as long as they belong to its mount.
+func (c *Coordinator) emptyMount(ctx context.Context, s *Session, path dsv.Namespace, m Meta) error {
+	o := dsv.ListOptions{Prefix: path.String(), Limit: purgeBatch, Deleted: true}
+	for {
+		page, err := c.Namespaces(ctx, s, o)
+		if err != nil {
+			return err
+		}
+		row, err := c.readMount(ctx, s, path, meta.LookupMount)
+		if err != nil {
+			return err
+		}
+		ownsSecrets := isEnabled(row) && !row.GetAdopted()
+		empty := len(page.Namespaces) == 0 && o.After == ""
+		switch {
+		case empty && ownsSecrets:
+			return c.clearLimits(ctx, s, path, m)
+		case empty:
+			return nil
+		case !isEnabled(row):
+			return mountConflict("%s has secrets and is no recorded mount, so disabling does not destroy them: purge them first", path)
+		case !ownsSecrets:
+			return mountConflict("the mount has adopted its secrets, so disabling does not destroy them. "+
+				"Purge them first, or run: dsvctl mount delete %s --keep-secrets", path)
+		}
+
+		var group errgroup.Group
+		group.SetLimit(purgeWorkers)
+		for _, name := range page.Namespaces {
+			ns, _ := dsv.ParseNamespace(name) // It comes from the store.
+			group.Go(func() error { return c.purgeNamespace(ctx, s, ns, m) })
+		}
+		if err := group.Wait(); err != nil {
+			e := *dsv.AsError(err)
+			e.Detail += ". Some secrets of the mount may be purged already: disable it again"
+			return &e
+		}
+		o.After = page.Next // After the last page, one more pass finds what was written meanwhile.
+	}
+}
+
+func (c *Coordinator) purgeNamespace(ctx context.Context, s *Session, ns dsv.Namespace, m Meta) error {
+	for o := (dsv.ListOptions{Limit: purgeBatch, Deleted: true}); ; {
+		page, err := c.List(ctx, s, ns, o)
+		if err != nil || len(page.Names) == 0 {
+			return err
+		}
+		purges := lists.Map(page.Names, func(name dsv.Name) dsv.Op {
+			key, _ := dsv.ParseKey(name.Key) // It comes from the store.
+			return dsv.Op{Kind: dsv.OpPurge, Key: key}
+		})
+		_, err = c.Batch(ctx, s, ns, purges, m)
+		if dsv.CodeOf(err) == dsv.CodeNotFound { // Somebody else has purged one of them.
+			continue
+		}
+		if err != nil || page.Next == "" {
+			return err
+		}
+		o.After = page.Next
+	}
+}
+
+// clearLimits removes what MOUNT/config has set, so that it expires and trims nothing in a later mount of that path.
+func (c *Coordinator) clearLimits(ctx context.Context, s *Session, path dsv.Namespace, m Meta) error {
+	limits, err := c.Limits(ctx, s, path, dsv.ReadOptions{})
+	if err != nil || limits.Limits == (dsv.Limits{}) {
+		return err
+	}
+	_, err = c.SetLimits(ctx, s, path, dsv.LimitsChange{MaxVersions: new(int64), TTLSeconds: new(int64), CASRequired: new(bool)}, m)
+	return err
+}

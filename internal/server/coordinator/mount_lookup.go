@@ -1,0 +1,179 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+const (
+	// maxCachedMounts is for how many namespaces AppliedMount keeps its answer.
+	maxCachedMounts = 4096
+	// mountBytes is roughly what a listed mount takes in memory, beside three copies of its texts.
+	mountBytes = 2 << 10
+)
+
+// cachedMount is an answer of AppliedMount. It holds until the next record of its partition.
+type cachedMount struct {
+	applied int64
+	mount   dsv.Mount
+}
+
+// InMount describes the use of a mount, for which any right to a secret in it is enough.
+func InMount(path dsv.Namespace) Access {
+	return Access{Scope: ScopeTree, Verbs: auth.SecretVerbs, Tree: auth.PrefixOf(path)}
+}
+
+// BesideMount describes the search for a namespace's mount, for which any right under its first segment is enough.
+func BesideMount(ns dsv.Namespace) Access { return InMount(meta.MountHome(ns)) }
+
+func mountOf(row *metapb.Mount) dsv.Mount {
+	return dsv.Mount{
+		Path:                row.GetPath(),
+		Version:             row.GetVersion(),
+		Description:         row.GetDescription(),
+		DefaultLeaseSeconds: row.GetDefaultLeaseS(),
+		MaxLeaseSeconds:     row.GetMaxLeaseS(),
+		Adopted:             row.GetAdopted(),
+		Disabled:            row.GetDisabled(),
+		ImplicitVersion:     row.GetImplicitVersion(),
+	}
+}
+
+func pathOfMount(row *metapb.Mount) dsv.Namespace {
+	path, _ := dsv.ParseNamespace(row.GetPath()) // The log has checked it.
+	return path
+}
+
+func (c *Coordinator) mountPartition(ns dsv.Namespace) dsv.Partition {
+	return c.rep.PartitionOf(meta.MountHome(ns))
+}
+
+func (c *Coordinator) hasMountLevel(ns dsv.Namespace) bool {
+	return c.rep.ConfigOf(c.mountPartition(ns)).Level >= meta.MountLevel
+}
+
+// AppliedMount returns the enabled mount in which a namespace lies as far as this node knows, or the zero Mount.
+// It authorizes nobody, and asks no other node.
+func (c *Coordinator) AppliedMount(ns dsv.Namespace) (dsv.Mount, error) {
+	p := c.mountPartition(ns)
+	applied := c.rep.Applied(p) // This comes first, so that the snapshot is at least as new.
+	if cached, ok := c.mounts.Peek(ns); ok && cached.applied == applied {
+		return cached.mount, nil
+	}
+	row, err := replica.Read(c.rep, func(tx store.Txn) (*metapb.Mount, error) { return meta.EnabledMountOf(tx, p, ns) })
+	if err == nil {
+		c.mounts.Add(ns, cachedMount{applied, mountOf(row)})
+	}
+	return mountOf(row), err
+}
+
+// MountOf reads strictly the enabled mount in which a namespace lies, or else the longest disabled one. The caller
+// needs a right in it. If there is none, the Mount is zero, and a right under the first segment is enough.
+func (c *Coordinator) MountOf(ctx context.Context, s *Session, ns dsv.Namespace) (dsv.Mount, error) {
+	row, err := c.readMount(ctx, s, ns, meta.MountOf)
+	if err == nil && row != nil {
+		err = s.Authorize(InMount(pathOfMount(row)))
+	}
+	if err != nil {
+		return dsv.Mount{}, withOp(err, "mount", ns.String())
+	}
+	return mountOf(row), nil
+}
+
+// mountLookup is one of the lookups of package meta.
+type mountLookup func(store.Txn, dsv.Partition, dsv.Namespace) (*metapb.Mount, error)
+
+// readMount makes a lookup in a state that the holders have confirmed.
+func (c *Coordinator) readMount(ctx context.Context, s *Session, ns dsv.Namespace, find mountLookup) (row *metapb.Mount, err error) {
+	home := meta.MountHome(ns)
+	if err := s.Authorize(BesideMount(ns)); err != nil || !c.hasMountLevel(ns) {
+		return nil, err
+	}
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+	lookup := func(tx store.Txn) (_ match, err error) {
+		row, err = find(tx, c.mountPartition(ns), ns)
+		return match{}, err
+	}
+	_, err = c.read(ctx, &query{path: dsv.Path{NS: home}, mounts: true, by: s, verb: auth.SecretVerbs, lookup: lookup})
+	return row, err
+}
+
+// Mounts returns the recorded mounts at and below a namespace ("" for all) in which the caller has a right, also the
+// disabled ones. They lie in all partitions, so unless the answer may be local, it waits for the end of each.
+func (c *Coordinator) Mounts(ctx context.Context, s *Session, below string, how dsv.Consistency) ([]dsv.Mount, error) {
+	tree, err := auth.ParsePrefix(below)
+	if err = cmp.Or(err, c.rep.CheckIsolation()); err != nil {
+		return nil, err
+	}
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+	var ends map[dsv.Partition]int64
+	if how != dsv.Local {
+		ends = c.rep.Log().Ends(ctx)
+	}
+	mounts := []dsv.Mount{}
+	add := func(row *metapb.Mount) error {
+		if !s.Can(InMount(pathOfMount(row))) {
+			return nil
+		}
+		mounts = append(mounts, mountOf(row))
+		return s.Reserve(mountBytes + 3*(len(row.GetPath())+len(row.GetDescription())))
+	}
+	for p := range dsv.Partition(c.rep.Partitions()) {
+		if tree != auth.Everything && p != c.mountPartition(tree.Namespace()) {
+			continue
+		}
+		err := c.rep.Health().CanRead(p)
+		if err == nil && how != dsv.Local {
+			err = c.waitEnd(ctx, p, ends)
+		}
+		if err == nil {
+			const freeScans = 2 // one page each of enabled and of disabled mounts
+			err = c.view(ctx, s.Caller.Account, freeScans, func(tx store.Txn) error { return meta.EachMount(tx, p, tree.String(), add) })
+		}
+		if err != nil {
+			return nil, withOp(err, "mounts", below)
+		}
+	}
+	slices.SortFunc(mounts, func(a, b dsv.Mount) int { return cmp.Compare(a.Path, b.Path) })
+	return mounts, nil
+}
+
+// Unmounted returns a namespace at or below root that lies in no enabled mount, and has a secret which the caller
+// may list. It returns "" if this node knows none.
+func (c *Coordinator) Unmounted(ctx context.Context, s *Session, root dsv.Namespace) (string, error) {
+	if !s.Can(Access{Scope: ScopeTree, Verbs: auth.List, Tree: auth.PrefixOf(root)}) {
+		return "", nil
+	}
+	const pageSize = 64
+	o := dsv.ListOptions{Prefix: root.String(), Limit: pageSize, Deleted: true, Consistency: dsv.Local}
+	for {
+		page, err := c.Namespaces(ctx, s, o)
+		if err != nil {
+			return "", err
+		}
+		for _, name := range page.Namespaces {
+			ns, _ := dsv.ParseNamespace(name) // It comes from the store.
+			mount, err := c.AppliedMount(ns)
+			if err != nil || mount.Path == "" {
+				return name, err
+			}
+			o.After = name
+			if name != mount.Path {
+				o.After = mount.Path + "/~" // The tilde sorts after every name in the mount.
+			}
+		}
+		if page.Next == "" {
+			return "", nil
+		}
+	}
+}

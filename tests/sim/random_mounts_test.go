@@ -1,0 +1,60 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+)
+
+// mountClient enables a nested mount, writes into it, raises its version and disables it, each at a random node.
+// A request that has failed may still take effect later, so each round has a mount of its own.
+func (r *run) mountClient(ctx context.Context) {
+	type gateway = *coordinator.Coordinator
+	l := &lifecycle{run: r, rnd: r.random(97)}
+	for round := 0; ctx.Err() == nil; round++ {
+		path := pathOf(fmt.Sprint("life/mount", round), "K").NS
+		secret := pathOf(path.String()+"/app", "K")
+		step := func(want dsv.Mount, ask func(gateway, *coordinator.Session) error) {
+			time.Sleep(time.Duration(l.rnd.IntN(2000)) * time.Millisecond)
+			l.insist(ask)
+			want.Path = path.String()
+			l.insist(func(c gateway, s *coordinator.Session) error {
+				got, err := c.MountOf(l.ctx, s, secret.NS)
+				if err == nil && fmt.Sprint(got) != fmt.Sprint(want) {
+					l.t.Errorf("the mount is %+v, want %+v", got, want)
+				}
+				return err
+			})
+		}
+		step(dsv.Mount{Version: 1}, func(c gateway, s *coordinator.Session) error {
+			_, err := c.EnableMount(l.ctx, s, path, dsv.MountChange{Version: 1}, coordinator.Meta{})
+			return err
+		})
+		l.insist(func(c gateway, s *coordinator.Session) error {
+			put := dsv.Op{Kind: dsv.OpPut, Key: secret.Key, Value: dsv.SecretOf([]byte("c9-0K is secret"))}
+			_, err := c.Write(l.ctx, s, secret.NS, put, coordinator.Meta{IdempotencyKey: "mounted"})
+			return err
+		})
+		step(dsv.Mount{Version: 2}, func(c gateway, s *coordinator.Session) error {
+			_, err := c.TuneMount(l.ctx, s, path, dsv.MountChange{Version: 2}, coordinator.Meta{})
+			return err
+		})
+		step(dsv.Mount{Version: 2, Disabled: true}, func(c gateway, s *coordinator.Session) error {
+			return c.DisableMount(l.ctx, s, path, false, coordinator.Meta{})
+		})
+		l.insist(func(c gateway, s *coordinator.Session) error {
+			_, err := c.Entry(l.ctx, s, secret, 0)
+			if err == nil {
+				l.t.Errorf("%s has outlasted its mount", secret)
+			}
+			if dsv.KindOf(err) == dsv.KindNotFound {
+				return nil
+			}
+			return err
+		})
+		l.done.add("(lifecycle: mount)")
+	}
+}

@@ -1,0 +1,182 @@
+package vault_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/tests/kit/apitest"
+)
+
+const (
+	version1 = ` {"type":"kv"}`
+	version2 = ` {"type":"kv-v2"}`
+	whereIs  = "GET sys/internal/ui/mounts/"
+)
+
+func TestMounts(t *testing.T) {
+	u := startCluster(t)
+	for name, test := range map[string]func(*testing.T, user){
+		"nested":     testMountsStayApart,
+		"adopted":    testAdoptedMounts,
+		"version 1":  testVersion1,
+		"rights":     testRightsToMounts,
+		"bad input":  testBadMounts,
+		"namespaces": testNamespacesInPaths,
+		"refusals":   testRefusals,
+	} {
+		t.Run(name, func(t *testing.T) { test(t, u) })
+	}
+}
+
+func (u user) wantListed(t *testing.T, mount string, want bool) {
+	t.Helper()
+	if got := strings.Contains(u.want(t, "GET sys/mounts", 200, ""), `"`+mount+`/"`); got != want {
+		t.Errorf("%s is listed: %v", mount, got)
+	}
+}
+
+func testMountsStayApart(t *testing.T, u user) {
+	for _, name := range []string{"nest/prod", "nest/prod/", "nest%2Fprod", "nest/prod-2"} {
+		u.want(t, "POST sys/mounts/"+name+version2, 204, "")
+	}
+	u.want(t, "PUT nest/prod/data/a/db"+anyData, 200, "")
+	u.want(t, "PUT nest/prod-2/data/a/db"+anyData, 200, "")
+	u.want(t, `PUT nest/prod/config {"max_versions":1}`, 204, "")
+	u.want(t, "GET nest/data/prod/a/db", 200, `"version":1`)
+	for _, request := range []string{"nest" + version2, "nest/prod/a" + version2, "nest/prod" + version1} {
+		u.want(t, "POST sys/mounts/"+request, 400, "path is already in use at nest/prod")
+	}
+	u.wantListed(t, "nest/prod", true)
+	u.wantListed(t, "nest", false)
+	u.want(t, "DELETE sys/mounts/nest", 400, "no recorded mount")
+
+	u.want(t, "DELETE sys/mounts/nest/prod", 204, "")
+	u.wantListed(t, "nest/prod", false)
+	u.want(t, whereIs+"nest/prod/a/db", 200, `"path":"nest/prod/"`)
+	u.want(t, "GET nest/prod/metadata/a/db", 404, "")
+	u.want(t, "GET nest/prod/config", 200, `"max_versions":0`)
+	u.want(t, "GET nest/prod-2/data/a/db", 200, "")
+
+	u.want(t, "PUT nest/data/stray"+anyData, 200, "")
+	u.want(t, "POST sys/mounts/nest/prod"+version1, 200, "lies under nest/")
+	u.wantListed(t, "nest", true)
+}
+
+func testAdoptedMounts(t *testing.T, u user) {
+	path := apitest.MustPath(t, "old", "k").NS
+	u.want(t, "PUT old/data/k"+anyData, 200, "")
+	u.want(t, "POST sys/mounts/old"+version1, 400, "dsvctl mount create old --kv-version 1 --adopt")
+	u.want(t, "POST sys/mounts/old"+version2, 204, "")
+	u.want(t, "DELETE sys/mounts/old", 400, "adopted")
+	check(t, u.native.Unmount(t.Context(), path))
+	_, err := u.native.CreateMount(t.Context(), path, dsv.MountChange{Version: 1, Adopt: true})
+	check(t, err)
+	u.want(t, "GET old/k", 200, `"data":{"a":1}`)
+	u.want(t, "DELETE old/k", 204, "")
+	if err := u.native.DeleteMount(t.Context(), path); dsv.KindOf(err) != dsv.KindConflict {
+		t.Errorf("deleting a mount with a deleted secret that it has adopted: %v", err)
+	}
+}
+
+func testVersion1(t *testing.T, u user) {
+	u.want(t, "POST sys/mounts/one/kv"+version1, 204, "")
+	names := []string{"config", "app/config", "data/k", "a/metadata", "delete/k", "sys/mounts", "sys/health", "auth/jwt/login"}
+	for _, name := range names {
+		entry := `{"name":"` + name + `"}`
+		u.want(t, "PUT one/kv/"+name+" "+entry, 204, "")
+		u.want(t, "GET kv/"+name, 200, `"data":`+entry, namespace, "one")
+		u.with("").want(t, "GET one/kv/"+name, 200, entry, "Authorization", "Bearer "+u.token)
+		u.want(t, "GET one/data/kv/"+name, 200, `"data":{"data":`+entry) // No URL outside the mount has changed.
+	}
+	u.want(t, "PUT one/kv2/data/k"+anyData, 200, `"version":1`)
+	u.want(t, `PUT one/kv {"a":1}`, 400, "missing path")
+
+	plain := apitest.MustPath(t, "one/kv", "plain")
+	_, err := u.native.Put(t.Context(), plain, dsv.SecretOf([]byte("first")), nil)
+	check(t, err)
+	u.want(t, `PUT one/kv/plain {"value":"second"}`, 204, "")
+	if found, err := u.native.Get(t.Context(), plain, nil); err != nil || string(found.Value.Reveal()) != "second" {
+		t.Errorf("natively: %s, %v", found.Value.Reveal(), err)
+	}
+
+	reader := u.limited(t, "one/kv/data", auth.Read)
+	reader.want(t, "GET one/kv/data/k", 200, "data/k")
+	reader.want(t, "GET one/kv/plain", 403, "")
+	reader.want(t, `PUT one/kv/data/k {"a":1}`, 403, "")
+	reader.want(t, `POST sys/capabilities-self {"path":"one/kv/data/k"}`, 200, `"capabilities":["read"]`)
+
+	u.want(t, `POST sys/mounts/one/kv/tune {"options":{"version":"2"}}`, 204, "")
+	u.want(t, "GET one/kv/data/plain?version=1", 200, `{"value":"first"}`)
+}
+
+func testRightsToMounts(t *testing.T, u user) {
+	owner := u.limited(t, "own/a", auth.MountVerbs)
+	owner.want(t, "POST sys/mounts/own/a"+version1, 204, "")
+	owner.want(t, `PUT own/a/k {"a":1}`, 204, "")
+	sibling := u.limited(t, "own/b", auth.AllVerbs)
+	writer := u.limited(t, "own", auth.AllVerbs&^auth.Destroy)
+	for _, other := range []user{sibling, writer} {
+		other.want(t, "POST sys/mounts/own/c"+version2, 403, "")
+		other.want(t, `POST sys/mounts/own/a/tune {"description":"mine"}`, 403, "")
+		other.want(t, "DELETE sys/mounts/own/a", 403, "")
+	}
+	sibling.wantListed(t, "own/a", false)
+	sibling.want(t, whereIs+"own/a/k", 403, "")
+	for _, stranger := range []user{u.with(""), u.limited(t, "elsewhere", auth.AllVerbs)} {
+		stranger.want(t, "GET own/a/k", 403, stranger.want(t, "GET own/z/k", 403, "permission denied"))
+	}
+	owner.want(t, "DELETE sys/mounts/own/a", 204, "")
+
+	writer.want(t, "POST sys/mounts/own"+version2, 204, "")
+	if mounts, err := u.native.Mounts(t.Context(), "own"); err != nil || len(mounts) > 0 {
+		t.Errorf("recorded without the rights: %v, %v", mounts, err)
+	}
+}
+
+func testBadMounts(t *testing.T, u user) {
+	for request, want := range map[string]string{
+		"bad/data" + version2:                                                 "a route of the KV engine",
+		"bad/.." + version2:                                                   "relative paths",
+		`bad {"type":"kv","options":{"version":3}}`:                           "must be 1 or 2",
+		`bad {"type":"kv","config":{"default_lease_ttl":-1}}`:                 "lease time",
+		`bad {"type":"kv","description":"` + strings.Repeat("d", 1025) + `"}`: "at most 1024",
+	} {
+		u.want(t, "POST sys/mounts/"+request, 400, want)
+	}
+	u.want(t, `POST sys/mounts/bad/tune {"audit_non_hmac_request_keys":["a"]}`, 405, "audit_non_hmac_request_keys")
+	u.wantListed(t, "bad", false)
+}
+
+func testNamespacesInPaths(t *testing.T, u user) {
+	u.want(t, "POST org/team/sys/mounts/kv/prod"+version2, 204, "")
+	u.want(t, "GET team/sys/mounts", 200, `"kv/prod/"`, namespace, "/org/")
+	u.want(t, "GET org/team/sys/internal/ui/mounts/kv/prod/data/k", 200, `"path":"kv/prod/"`)
+	u.want(t, whereIs+"team/kv/prod/k", 200, `"path":"team/kv/prod/"`, namespace, "org")
+	u.want(t, "GET org/team/auth/token/lookup-self", 200, "policies")
+	parts := strings.Split(u.token, ".")
+	for _, caller := range []user{u, u.with(""), u.with("stale")} {
+		caller.want(t, `POST org/auth/apps/ci/login {"role_id":"`+parts[1]+`","secret_id":"`+parts[2]+`"}`, 200, "client_token")
+	}
+	u.want(t, "PUT org/auth/data/login"+anyData, 200, `"version":1`)
+}
+
+func testRefusals(t *testing.T, u user) {
+	for request, way := range map[string]string{
+		"POST auth/approle/role/x":          "dsvctl token create",
+		"POST auth/userpass/login/me":       "dsvctl login",
+		"POST team/auth/oidc/oidc/auth_url": "dsvctl login",
+		"GET team/sys/policies/acl/x":       "dsvctl role",
+		"GET identity/entity/name/x":        "dsvctl binding",
+		"POST sys/remount":                  "copy them",
+		"GET pki/ca/pem":                    "only the KV engine",
+		"LIST database/config":              "only the KV engine",
+	} {
+		u.want(t, request, 405, way)
+		u.with("").want(t, request, 405, way)
+	}
+	u.want(t, "GET postgres/creds/ro", 405, "dsvctl mount create")
+	u.want(t, "GET database/data/creds/ro", 405, "only the KV engine")
+	u.want(t, "GET database/data/password", 404, `{"errors":[]}`)
+}
