@@ -179,6 +179,9 @@ func TestGuide(t *testing.T) {
 	t.Run("import-export", func(t *testing.T) {
 		typePage(t, exports, guide+"import-export.md", "store/staging:STRIPE_KEY", "exporting 5 secrets")
 	})
+	t.Run("mounts", func(t *testing.T) {
+		typePage(t, exports, guide+"mounts.md", "production", "5m0s", "the mount stages/prod is disabled")
+	})
 	t.Run("move", func(t *testing.T) {
 		typePage(t, exports, guide+"move.md", "market/dev:DB_PASSWORD", "moved 1 secret", "purged 1 secret")
 	})

@@ -38,6 +38,7 @@ func TestClients(t *testing.T) {
 		runPrograms(t, bao, "all", "")
 	})
 	t.Run("all up", func(t *testing.T) { runPrograms(t, s.server, "all", "") })
+	t.Run("mounts", func(t *testing.T) { importMounts(t, s, bao) })
 	t.Run("guide", func(t *testing.T) { runGuide(t, s) })
 	t.Run("logins", func(t *testing.T) { runLogins(t, s, bao) })
 

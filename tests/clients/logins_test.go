@@ -23,6 +23,7 @@ func runLogins(t *testing.T, s site, bao server) {
 	for name, test := range map[string]func(*testing.T){
 		"compared":         func(t *testing.T) { l.compareLogins(t, bao) },
 		"hvac":             l.hvac,
+		"nested mounts":    l.nestedLoginMounts,
 		"agent":            l.agent,
 		"OpenTofu":         l.openTofu,
 		"OpenTofu mount":   l.openTofuMountAndToken,
