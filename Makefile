@@ -61,6 +61,10 @@ lint: ## gofmt, go vet, staticcheck
 	$(PLAIN) go -C tools vet ./...
 	$(TOOL) staticcheck ./...
 
+.PHONY: lint-windows
+lint-windows: ## dsvctl and the Go client compile for Windows, and pass go vet and staticcheck there
+	tools/lint-windows.sh
+
 .PHONY: generate
 generate: ## Go code of the .proto files, and the generated pages in docs/reference
 	$(PLAIN) go -C tools run ./protogen ../internal/meta/metapb meta.proto
@@ -202,6 +206,10 @@ test-readers: ## rendered .env files and templates with the programs they are fo
 test-ui: ## the console in Chromium, on five real nodes (Node.js 20; root on Debian installs Chromium); LONG=1 lists 10,000 secrets
 	$(if $(LONG),DSV_TEST_LONG=1) tests/ui/run.sh
 
+.PHONY: test-windows
+test-windows: ## dsvctl.exe and the Go client under Wine (root on Debian installs it)
+	tests/windows/run.sh
+
 .PHONY: kafka-up
 kafka-up: ## start Apache Kafka here; BROKERS=1 or 3
 	$(KAFKACTL) up --brokers $(BROKERS)
@@ -213,7 +221,7 @@ kafka-down: ## stop what kafka-up started
 ##@ Packages and deployments
 
 .PHONY: dist
-dist: ## archives for Linux and macOS, Debian packages and checksums into dist/ (Debian)
+dist: ## archives for Linux, macOS and Windows, Debian packages and checksums into dist/ (Debian)
 	tools/dist/dist.sh
 
 .PHONY: image

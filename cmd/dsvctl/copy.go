@@ -193,8 +193,9 @@ An export is no backup: it has no history and is not encrypted. For a .env file,
 use dsvctl env render.`,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		to, ext := list[0], strings.ToLower(filepath.Ext(list[0]))
+		isFolder := strings.HasSuffix(filepath.ToSlash(to), "/")
 		asYAML := ext == ".yaml" || ext == ".yml" || to == "-" && a.set.Output == "yaml"
-		if _, err := os.Lstat(filepath.Clean(to)); to != "-" && (err == nil || !asYAML && ext != ".json" && !strings.HasSuffix(to, "/")) {
+		if _, err := os.Lstat(filepath.Clean(to)); to != "-" && (err == nil || !asYAML && ext != ".json" && !isFolder) {
 			return usage("name a file or folder that is not there yet, and ends with .json, .yaml or /")
 		}
 		if o.withMetadata && !asYAML {
@@ -207,7 +208,7 @@ use dsvctl env render.`,
 		if dated := all.Dated(attrs); dated > 0 && !o.withMetadata {
 			a.note("note: the expiry or due date of %s is left out; --with-metadata keeps it in a YAML file", output.Some(dated, "secret"))
 		}
-		if strings.HasSuffix(to, "/") {
+		if isFolder {
 			return all.WriteFolder(filepath.Clean(to), a.note)
 		}
 		var text []byte

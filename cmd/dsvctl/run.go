@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -107,10 +108,13 @@ type runner struct {
 }
 
 func (r *runner) checkFlags(cmd *cobra.Command) (err error) {
+	usesSignals := cmd.Flags().Changed("signal") || cmd.Flags().Changed("grace")
 	switch {
 	case slices.Contains(r.files, ""):
 		return usage("--env-file is empty: is a variable not set? Leave it out if nothing is meant")
-	case !r.watch && (cmd.Flags().Changed("signal") || cmd.Flags().Changed("grace")):
+	case usesSignals && runtime.GOOS == "windows":
+		return usage("Windows has no signals, so a restart kills the program at once: leave --signal and --grace out")
+	case usesSignals && !r.watch:
 		return usage("--signal and --grace need --watch")
 	case r.signal != "" && run.SignalNamed(r.signal) == 0:
 		return usage("--signal is none: write it like HUP or USR1")

@@ -26,13 +26,14 @@ func (in *Importer) readFolder(dir, sub string) error {
 		var b []byte
 		top, _, _ := outfile.Follow(dir)
 		target, _, _ := outfile.Follow(file)
+		below, isInside := strings.CutPrefix(filepath.ToSlash(target), filepath.ToSlash(top)+"/")
 		switch info, bad := os.Stat(file); {
 		case in.skips(name):
 		case strings.HasPrefix(entry.Name(), "."):
 			in.Note("left out: %s is hidden", file)
 		case bad != nil:
 			err = bad
-		case !strings.HasPrefix(target, top+"/") || hidden.MatchString(target[len(top):]):
+		case !isInside || hidden.MatchString("/"+below):
 			in.fault(0, file, "is a link out of the folder, or to something hidden: copy that file into it")
 		case info.IsDir() && strings.Count(sub, "/") < dsv.MaxSegments:
 			err = in.readFolder(dir, path.Join(sub, entry.Name()))
