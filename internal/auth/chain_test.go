@@ -16,6 +16,7 @@ func FuzzParseChain(f *testing.F) {
 	for _, c := range []Chain{
 		{Static: id},
 		{Static: id, Links: []Link{link}},
+		{Static: id, Links: []Link{{EndMicros: 1, Label: "token-a", Lease: Lease{TTL: MaxTTL, Step: MaxTTL, HardEndMicros: never}}}},
 		{Static: id, Links: []Link{{EndMicros: 1, Keeps: Narrowing{Verbs: Read, RoleIDs: []string{id}}}, link}},
 		{Static: id, Links: []Link{link, link, link, link}},
 		{Pass: &several},

@@ -136,8 +136,13 @@ func (l *Lease) readEnd(s *cryptobyte.String, end *uint64) bool {
 	l.TTL = time.Duration(ttl) * time.Second
 	l.Step = time.Duration(step) * time.Second
 	l.Periodic = periodic == 1
-	inOrder := 0 < l.TTL && l.TTL <= l.Step && l.Step <= MaxTTL && int64(*end&^narrowBit) <= l.HardEndMicros
+	inOrder := 0 < l.TTL && l.TTL <= l.Step && l.Step <= MaxTTL
 	return whole && inOrder && periodic <= 1
+}
+
+// startsWith reports whether a token with the lease can have a first end.
+func (l Lease) startsWith(endMicros int64) bool {
+	return endMicros > 0 && (!l.Renewable() || endMicros <= l.HardEndMicros)
 }
 
 // hardEnd returns the end that no renewal moves.

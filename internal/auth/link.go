@@ -4,16 +4,33 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"slices"
+	"strings"
 
 	"golang.org/x/crypto/cryptobyte"
 )
 
-// ChildrenLevel is the level of records from which a child can have fewer rights, and its parent can revoke it.
+// ChildrenLevel is the level of records from which a child can have fewer rights or a label, and its parent can revoke it.
 const ChildrenLevel = 6
 
 // narrowBit marks the end of a link that a Narrowing follows. Nodes of earlier releases read such an end as negative,
 // and so refuse the token.
 const narrowBit = 1 << 63
+
+// labelBit marks the end of a link that has a label.
+const labelBit = 1 << 61
+
+// MaxLabel is the length of a child's longest label, in bytes.
+const MaxLabel = 128
+
+// CleanLabel replaces each character that a label cannot have by a hyphen.
+func CleanLabel(text string) string {
+	return strings.Map(func(r rune) rune {
+		if 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' {
+			return r
+		}
+		return '-'
+	}, text)
+}
 
 // Link makes a key the child of the key before it in a chain.
 type Link struct {
@@ -21,6 +38,7 @@ type Link struct {
 	EndMicros int64
 	Lease     Lease
 	Keeps     Narrowing
+	Label     string                      // the display_name of Vault's API, or ""; it names no caller and grants nothing
 	Signature [ed25519.SignatureSize]byte // by the parent, of linkFields
 }
 
@@ -62,12 +80,20 @@ func (n *Narrowing) read(s *cryptobyte.String) bool {
 // writeSigned writes all of a link but its signature.
 func (l Link) writeSigned(b *cryptobyte.Builder) {
 	b.AddBytes(l.Key[:])
-	if l.Keeps.IsZero() {
-		l.Lease.writeEnd(b, uint64(l.EndMicros))
-		return
+	end := uint64(l.EndMicros)
+	if !l.Keeps.IsZero() {
+		end |= narrowBit
 	}
-	l.Lease.writeEnd(b, uint64(l.EndMicros)|narrowBit)
-	l.Keeps.write(b)
+	if l.Label != "" {
+		end |= labelBit
+	}
+	l.Lease.writeEnd(b, end)
+	if !l.Keeps.IsZero() {
+		l.Keeps.write(b)
+	}
+	if l.Label != "" {
+		b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(l.Label)) })
+	}
 }
 
 func (l Link) write(b *cryptobyte.Builder) {
@@ -83,8 +109,37 @@ func (l *Link) read(s *cryptobyte.String) bool {
 	if end&narrowBit != 0 && !l.Keeps.read(s) {
 		return false
 	}
-	l.EndMicros = int64(end &^ narrowBit)
-	return l.EndMicros > 0 && s.CopyBytes(l.Signature[:])
+	if end&labelBit != 0 && !l.readLabel(s) {
+		return false
+	}
+	l.EndMicros = int64(end &^ (narrowBit | labelBit))
+	return l.Lease.startsWith(l.EndMicros) && s.CopyBytes(l.Signature[:])
+}
+
+func (l *Link) readLabel(s *cryptobyte.String) bool {
+	var label cryptobyte.String
+	whole := s.ReadUint8LengthPrefixed(&label)
+	l.Label = string(label)
+	return whole && l.Label != "" && len(l.Label) <= MaxLabel && l.Label == CleanLabel(l.Label)
+}
+
+// Label returns the label of a child, and "" for any other token, also for a nil Chain.
+func (c *Chain) Label() string {
+	if c == nil {
+		return ""
+	}
+	return c.last().Label
+}
+
+// Level returns the lowest level of records at which all nodes can read the chain's leases and links.
+func (c *Chain) Level() uint32 {
+	switch {
+	case c.HasLease():
+		return RenewalLevel
+	case slices.ContainsFunc(c.Links, func(l Link) bool { return !l.Keeps.IsZero() || l.Label != "" }):
+		return ChildrenLevel
+	}
+	return PolicyLevel
 }
 
 func (l Link) accessor(parent Accessor) Accessor {

@@ -69,7 +69,7 @@ func (p *Pass) read(s *cryptobyte.String) bool {
 		p.Lease.readEnd(s, &end)
 	p.EndMicros = int64(end)
 	p.Name = string(name)
-	return whole && p.EndMicros > 0 && p.Name != "" && printable(p.Name)
+	return whole && p.Lease.startsWith(p.EndMicros) && p.Name != "" && printable(p.Name)
 }
 
 // CallerID returns the caller, who is the same for all logins of one name through one binding.

@@ -117,6 +117,9 @@ var rows = []row{
 		{"read the secret of others", read, "token", noRight},
 		{"see the cluster", look, "token", "lacks the right observe"},
 	}},
+	{"a renewable token, or a node that it has passed through", "token", []try{
+		{"use it after its first end", outlast, "", ""},
+	}},
 	{"an administrator's token (`admin.token`), which signs changes and is never sent", "admin.token", []try{
 		{"read the secret with it", read, "token", "is never sent"},
 		{"make a token", grant, "", ""},

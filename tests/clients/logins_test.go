@@ -22,6 +22,7 @@ func runLogins(t *testing.T, s site, bao server) {
 	l := trustIssuer(t, s)
 	for name, test := range map[string]func(*testing.T){
 		"compared":         func(t *testing.T) { l.compareLogins(t, bao) },
+		"renewal":          l.renewal,
 		"hvac":             l.hvac,
 		"nested mounts":    l.nestedLoginMounts,
 		"agent":            l.agent,

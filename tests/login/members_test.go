@@ -173,6 +173,7 @@ func TestMembersCheckWhatTheGatewayAsks(t *testing.T) {
 			"clock behind":        {nil, skewed(-time.Minute), ""},
 			"too long":            {nil, skewed(time.Minute + time.Second), dsv.ReasonNotYetValid},
 			"ended":               {nil, skewed(-ttl), dsv.ReasonExpired},
+			"renewable":           {nil, func(p *auth.Pass) { _, p.Lease = periodic.OfPass(time.Now()) }, dsv.ReasonNotYetValid},
 			"other name":          {nil, func(p *auth.Pass) { p.Name = "repo:acme/other" }, dsv.ReasonClaim},
 			"other role":          {nil, func(p *auth.Pass) { p.RoleID = p.BindingID }, dsv.ReasonUnknownBinding},
 			"future binding":      {nil, func(p *auth.Pass) { p.BindingRevision++ }, dsv.ReasonUnknownBinding},

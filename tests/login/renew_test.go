@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/jwt"
+	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/server/login"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/wire"
@@ -34,7 +35,7 @@ func (w *world) periodicPass() dsv.Secret {
 
 func (w *world) childFor(parent dsv.Secret, life auth.Lifetime) dsv.Secret {
 	w.t.Helper()
-	l, err := w.Nodes[0].Coord.CreateChildFor(w.t.Context(), w.Nodes[0].As(parent), life, nil, nil)
+	l, err := w.Nodes[0].Coord.CreateChildFor(w.t.Context(), w.Nodes[0].As(parent), coordinator.ChildSpec{Life: life})
 	w.Must(err)
 	return l.Token
 }
@@ -281,7 +282,7 @@ func TestNothingLastsLongerBelowLevel6(t *testing.T) {
 		w.ended(pass, dsv.KindUnauthenticated)
 
 		w.renew(w.childFor(w.Token, auth.Lifetime{TTL: step, Max: time.Hour}), time.Hour, step)
-		_, err := w.Nodes[0].Coord.CreateChildFor(t.Context(), w.Nodes[0].Session(), periodic, nil, nil)
+		_, err := w.Nodes[0].Coord.CreateChildFor(t.Context(), w.Nodes[0].Session(), coordinator.ChildSpec{Life: periodic})
 		w.wantKind(err, dsv.KindInvalid)
 		end, lease := periodic.OfChild(time.Now(), 0)
 		chain, text, err := w.signer(w.Token).Child("", auth.Link{EndMicros: end, Lease: lease})

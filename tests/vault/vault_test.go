@@ -315,6 +315,16 @@ func testChildTokens(t *testing.T, u user) {
 		`{"no_parent":true}`, `{"period":-1}`, `{"id":"mine"}`, `{"ttl":-1}`, `{"ttl":"soon"}`} {
 		u.want(t, "POST auth/token/create "+body, 400, "errors")
 	}
+	periodic := create(u, `{"period":"72h","display_name":"my job"}`, "is capped")
+	periodic.want(t, "GET auth/token/lookup-self", 200, `"period":86400`)
+	periodic.want(t, "GET auth/token/lookup-self", 200, `"display_name":"token-my-job"`)
+	short := create(periodic, `{"ttl":"10m"}`, `"renewable":true`)
+	short.want(t, `POST auth/token/renew-self {"increment":"2h"}`, 200, "is capped")
+	short.want(t, `POST auth/token/renew-self {"increment":"20m"}`, 200, "never shortens")
+	short.want(t, `POST auth/token/renew-self {"increment":-1}`, 400, "negative")
+	create(periodic, `{"renewable":false}`, `"renewable":false`).want(t, "POST auth/token/renew-self", 200, "fixed end")
+	periodic.want(t, "POST auth/token/revoke-self", 204, "")
+	short.want(t, "POST auth/token/renew-self", 403, "invalid token")
 	testRevocationByTheParent(t, child, u)
 	child.want(t, "POST auth/token/revoke-self", 204, "")
 	child.want(t, "GET auth/token/lookup-self", 403, "")

@@ -15,7 +15,7 @@ type Logins interface {
 	Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, error)
 	LoginAppRole(ctx context.Context, roleID string, secretID dsv.Secret, life auth.Lifetime) (dsv.Login, error)
 	CreateChild(ctx context.Context, s *coordinator.Session, q dsv.ChildRequest) (dsv.Login, error)
-	CreateChildFor(ctx context.Context, s *coordinator.Session, life auth.Lifetime, roles, verbs []string) (dsv.Login, error)
+	CreateChildFor(ctx context.Context, s *coordinator.Session, q coordinator.ChildSpec) (dsv.Login, error)
 	RenewToken(ctx context.Context, s *coordinator.Session, text dsv.Secret, increment time.Duration) (coordinator.Bearer, error)
 	LookupToken(ctx context.Context, s *coordinator.Session, ref dsv.TokenRef) (coordinator.Bearer, error)
 	RevokeToken(ctx context.Context, s *coordinator.Session, ref dsv.TokenRef) error

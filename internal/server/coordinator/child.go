@@ -24,27 +24,38 @@ var (
 // CreateChild returns a new token with the caller's identity, and with all or some of its rights. Its end is fixed.
 // The caller wipes it.
 func (c *Coordinator) CreateChild(ctx context.Context, s *Session, q dsv.ChildRequest) (dsv.Login, error) {
-	return c.CreateChildFor(ctx, s, auth.Lifetime{TTL: q.Life}, q.Roles, q.Verbs)
+	return c.CreateChildFor(ctx, s, ChildSpec{Life: auth.Lifetime{TTL: q.Life}, Roles: q.Roles, Verbs: q.Verbs})
 }
 
-// CreateChildFor is CreateChild for any lifetime. From level 6 on, a maximum or a period makes the child renewable.
-func (c *Coordinator) CreateChildFor(_ context.Context, s *Session, life auth.Lifetime, roles, verbs []string) (dsv.Login, error) {
+// ChildSpec is a [dsv.ChildRequest] with what only Vault's API can ask for.
+type ChildSpec struct {
+	Life         auth.Lifetime // From level 6 on, a maximum or a period makes the child renewable.
+	Roles, Verbs []string
+	Label        string // as in an auth.Link; it is dropped below level 6
+}
+
+// CreateChildFor is CreateChild for a ChildSpec.
+func (c *Coordinator) CreateChildFor(_ context.Context, s *Session, q ChildSpec) (dsv.Login, error) {
 	s.Trail.Describe(audit.Entry{Operation: dsv.AuditLogin, Detail: "child token"})
-	if life.TTL < 0 {
+	if q.Life.TTL < 0 {
 		return dsv.Login{}, dsv.Invalid("ttl", "is negative")
 	}
-	keeps, err := s.Caller.Narrowing(roles, verbs)
+	keeps, err := s.Caller.Narrowing(q.Roles, q.Verbs)
 	if err := cmp.Or(err, c.checkLoginLevel(), c.rep.CheckIsolation()); err != nil {
 		return dsv.Login{}, err
 	}
 	if !keeps.IsZero() && c.rep.Config().Level < auth.ChildrenLevel {
 		return dsv.Login{}, errChildrenLevel
 	}
-	link, err := c.childEnds(s, life)
+	link, err := c.childEnds(s, q.Life)
 	if err != nil {
 		return dsv.Login{}, err
 	}
 	link.Keeps = keeps
+	if c.rep.Config().Level >= auth.ChildrenLevel {
+		link.Label = auth.CleanLabel(q.Label)
+		link.Label = link.Label[:min(len(link.Label), auth.MaxLabel)]
+	}
 	token, chain, err := c.cfg.Logins.Child(s.Signer, link)
 	if err != nil {
 		return dsv.Login{}, err

@@ -53,7 +53,7 @@ func (c *Coordinator) LoginAppRole(ctx context.Context, roleID string, secretID 
 	if err != nil {
 		return dsv.Login{}, err
 	}
-	return c.CreateChildFor(ctx, s, life, nil, nil)
+	return c.CreateChildFor(ctx, s, ChildSpec{Life: life})
 }
 
 // RevokeSelf ends the session's pass or child, and all its children. Other logins of the same caller go on.

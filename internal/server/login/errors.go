@@ -17,7 +17,7 @@ var (
 	errLapsed = unavailable("the token has expired, as far as this node knows its renewals")
 
 	// errTooEarly keeps notes out of the store that the release before could not read after a rollback.
-	errTooEarly = unavailable("a renewable token or a child with fewer rights needs level 6, which is not in force as far as this node has read the log")
+	errTooEarly = unavailable("this kind of token needs level 6, which is not in force as far as this node has read the log")
 
 	errBusy = &dsv.Error{
 		Kind:       dsv.KindTooMany,

@@ -151,8 +151,7 @@ func (s *Service) verify(encoded string, active activeStore, carried ...auth.Ren
 	if now >= chain.HardEndMicros() || len(chain.Endorsements) > s.rep.Quorum().K+spareEndorsements {
 		return nil, errEnded
 	}
-	level := s.rep.Config().Level
-	if len(chain.Narrowings()) > 0 && level < auth.ChildrenLevel || chain.HasLease() && level < auth.RenewalLevel {
+	if chain.Level() > max(s.rep.Config().Level, auth.PolicyLevel) {
 		return nil, errTooEarly
 	}
 	restore, err := s.lastRestore()

@@ -48,6 +48,7 @@ func (n *Node) metrics(add api.AddMetric) {
 	count("dsv_login_issuers_failing", "Issuers whose keys this node could not get at the last try.",
 		int64(logins.FailingIssuers))
 	count("dsv_login_revocations", "Revoked tokens of logins that have not expired yet.", int64(logins.Notes))
+	count("dsv_login_renewals", "Tokens whose last renewal this node keeps.", int64(logins.Renewed))
 
 	n.expiries.report(add, o.rep)
 

@@ -38,6 +38,9 @@ func (n *Node) parts() *opened { return cmp.Or(n.opened.Load(), &opened{}) }
 // Coordinator returns the part that serves requests, nil before Ready; for tests.
 func (n *Node) Coordinator() *coordinator.Coordinator { return n.parts().coord }
 
+// Logins returns the part that knows passes and children, nil before Ready; for tests.
+func (n *Node) Logins() *login.Service { return n.parts().logins }
+
 // Replica returns this node's copy of the data, nil before the store is open.
 func (n *Node) Replica() *replica.Replica { return n.parts().rep }
 

@@ -46,8 +46,8 @@ func (c *Coordinator) CreateChild(ctx context.Context, _ *coordinator.Session, q
 }
 
 // CreateChildFor gives every child a fixed end.
-func (c *Coordinator) CreateChildFor(ctx context.Context, s *coordinator.Session, life auth.Lifetime, _, _ []string) (dsv.Login, error) {
-	return c.CreateChild(ctx, s, dsv.ChildRequest{Life: life.TTL})
+func (c *Coordinator) CreateChildFor(ctx context.Context, s *coordinator.Session, q coordinator.ChildSpec) (dsv.Login, error) {
+	return c.CreateChild(ctx, s, dsv.ChildRequest{Life: q.Life.TTL})
 }
 
 // RenewToken only describes a token, since all are static here.

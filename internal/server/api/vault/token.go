@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
@@ -66,7 +67,7 @@ func (c *call) sendLookup(bearer coordinator.Bearer, text dsv.Secret) error {
 	}
 	fields := object{
 		"accessor":     token.Accessor,
-		"display_name": token.Name,
+		"display_name": cmp.Or(bearer.Chain.Label(), token.Name),
 		"entity_id":    "",
 		"path":         path,
 		"type":         "service",
@@ -117,11 +118,12 @@ func (c *call) createChild() error {
 	if err != nil {
 		return err
 	}
+	label := strings.TrimSuffix("token-"+body.text("display_name"), "-") // Terraform replaces a token that shows another.
 	roles, err := childRoles(body.list("policies"), c.Session.Describe())
 	if err := cmp.Or(err, checkChild(body)); err != nil {
 		return err
 	}
-	child, err := c.Coord.CreateChildFor(c.Context(), c.Session, life, roles, nil)
+	child, err := c.Coord.CreateChildFor(c.Context(), c.Session, coordinator.ChildSpec{Life: life, Roles: roles, Label: label})
 	if err != nil {
 		return err
 	}
