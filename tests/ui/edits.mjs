@@ -1,7 +1,7 @@
 // A change must not alter more than the person has asked for, or was told.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { click, get, put, row, screenshot, see, signedIn, type } from "./harness.mjs";
+import { click, get, inspect, put, row, see, signedIn, type } from "./harness.mjs";
 
 const expires = new Date(Date.now() + 90 * 86_400_000).toISOString();
 
@@ -22,6 +22,7 @@ test("an edit keeps CRLF, and an expiry goes only in plain sight", async (t) => 
 
   await click(row(page, "v1"), "Roll back");
   await see(page, "which expires on");
+  await inspect(page, "roll-back", false);
   await click(page.getByRole("dialog"), "Roll back");
   await see(page, "Stored version 4");
   assert.equal(Date.parse((await get("edits", "ini")).expires), Date.parse(expires));
@@ -37,7 +38,7 @@ test("a new value and a rollback restart the time of a limit", async (t) => {
   await click(page, "Edit");
   await see(page, "the whole time again");
   await type(page.getByRole("dialog"), "Value", "two");
-  await screenshot(page, "limited", false);
+  await inspect(page, "limited", false);
   await click(page, "Save");
   await see(page, "Stored version 2. It expires on");
   assert.equal(await lasts(), 3_600_000);
@@ -58,7 +59,7 @@ test("a due date moves without a version, and goes with its value", async (t) =>
   const moved = await get("edits", "reminded");
   assert.deepEqual([moved.version, moved.due.slice(0, 7)], [1, "2020-06"]);
   await see(page, "years ago");
-  await screenshot(page, "overdue", false);
+  await inspect(page, "overdue", false);
 
   await click(page, "Edit");
   await type(page.getByRole("dialog"), "Value", "two");
@@ -72,6 +73,7 @@ test("a version can be deleted and undeleted", async (t) => {
   await put("edits", { hidden: "two" });
   const page = await signedIn(t, "secret?namespace=edits&key=hidden");
   await click(row(page, "v1"), "Delete version");
+  await inspect(page, "delete-version", false);
   await click(page.getByRole("dialog"), "Delete version");
   await see(row(page, "v1"), "deleted");
   assert.equal((await get("edits", "hidden")).text, "two");
@@ -85,7 +87,7 @@ test("a secret keeps its fields through a typo and a file", async (t) => {
   await click(page, "Edit");
   await page.getByLabel("Field value").press("Enter");
   await see(page, "will be stored with it");
-  await screenshot(page, "line-end", false);
+  await inspect(page, "line-end", false);
   await click(page, "Text");
   await type(page.getByRole("dialog"), "Value", '{"a":"2",}');
   await click(page, "Save");
@@ -136,7 +138,7 @@ test("a time is typed as for a flag, and the filter takes a selector", async (t)
   await see(page, "must begin with the year");
   await type(page, "Expires (optional)", "Jan  2 03:04:05 2040 GMT");
   await type(page, "Due (optional)", "2 weeks");
-  await screenshot(page, "typed-time", false);
+  await inspect(page, "typed-time", false);
   await click(page, "Save");
   await see(page, "Stored version 2");
   assert.equal(Date.parse((await get("typed", "WEB")).expires), Date.parse("2040-01-02T03:04:05Z"));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { button, get, screenshot, see, signedIn } from "./harness.mjs";
+import { button, get, inspect, see, signedIn } from "./harness.mjs";
 
 test("the first secret, with the keyboard alone", async (t) => {
   const page = await signedIn(t, "secrets");
@@ -12,7 +12,7 @@ test("the first secret, with the keyboard alone", async (t) => {
     await page.keyboard.press("Enter");
   }
   await see(page, "No secrets here yet");
-  await screenshot(page, "empty");
+  await inspect(page, "empty");
   await activate("Create the first secret");
   await page.keyboard.type("billing");
   await page.keyboard.press("Tab");

@@ -13,6 +13,7 @@ export const token = env.DSV_TOKEN || readFileSync(env.DSV_TOKEN_FILE, "utf8").t
 
 const tools = fileURLToPath(new URL("../../.build/ui/", import.meta.url));
 const { chromium, request } = createRequire(tools)("playwright-core");
+const axeSource = readFileSync(`${tools}node_modules/axe-core/axe.min.js`, "utf8");
 const dsvctl = `${env.DSV_TEST_BIN}/dsvctl`;
 const browser = await chromium.launch({
   executablePath: env.CHROMIUM,
@@ -114,7 +115,34 @@ export async function see(scope, text) {
   }
 }
 
-export async function screenshot(page, name, fullPage = true) {
+export const inDays = (days) => new Date(Date.now() + days * 86_400_000).toISOString();
+
+/** Returns a list that collects the requests with which the page may read values. */
+export function valueReads(page) {
+  const reads = [];
+  page.on("request", (r) => /\/secrets\/[^/]+$|\/batch$/.test(r.url()) && reads.push(r.url()));
+  return reads;
+}
+
+/** Accepts or dismisses the browser's question that action causes, and returns its type. */
+export async function answer(page, reply, action) {
+  const answered = page.waitForEvent("dialog").then(async (question) => {
+    await question[reply]();
+    return question.type();
+  });
+  await action();
+  return answered;
+}
+
+/** Saves a screenshot. It fails if the page is wider than the window, or breaks any default rule of axe-core. */
+export async function inspect(page, name, fullPage = true) {
   await settled(page);
   await page.screenshot({ path: `${tools}screenshots/${name}.png`, fullPage, caret: "initial" });
+  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} is too wide`);
+  if (await page.evaluate(() => !window.axe)) await page.evaluate(axeSource);
+  const findings = await page.evaluate(async () => {
+    const { violations } = await axe.run({ preload: false, resultTypes: ["violations"] });
+    return violations.flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html}: ${node.failureSummary}`));
+  });
+  assert.deepEqual(findings, [], `axe-core on ${name}:\n${findings.join("\n")}`);
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { card, click, env, get, open, put, screenshot, see, signedIn, startRelay, type, visit } from "./harness.mjs";
+import { card, click, env, get, inspect, open, put, see, signedIn, startRelay, type, visit } from "./harness.mjs";
 
 async function control(action) {
   const response = await fetch(`${env.DSV_TEST_CONTROL}/${action}`, { method: "POST" });
@@ -22,14 +22,14 @@ test("a node is killed meanwhile, and comes back", async (t) => {
   await see(relayed, "Stored version 2");
   assert.equal((await get("billing", "OUTAGE")).text, "during");
   await see(direct, "Lost contact");
-  await screenshot(direct, "lost-contact", false);
+  await inspect(direct, "lost-contact", false);
   await visit(relayed, "cluster");
   await see(card(relayed, "Findings"), "n1 does not answer");
   await see(card(relayed, "Findings"), "docs/runbooks/node-down.md");
   await see(relayed.locator(".machine.bad"), "n1");
   await relayed.getByLabel("1 node can fail").waitFor();
   await relayed.getByText("Stored version").waitFor({ state: "detached" });
-  await screenshot(relayed, "degraded");
+  await inspect(relayed, "degraded");
 
   await control("n1/start");
   await see(relayed, "Healthy");

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { test } from "node:test";
-import { card, click, ctl, env, put, row, screenshot, see, settled, signedIn, type, visit } from "./harness.mjs";
+import { card, click, ctl, env, inspect, put, row, see, settled, signedIn, type, visit } from "./harness.mjs";
 
 test("audit events are filtered, and access shows commands that work", async (t) => {
   await put("docs/wiki", { WANTED: "1", OTHER: "2" });
@@ -21,6 +21,7 @@ test("audit events are filtered, and access shows commands that work", async (t)
 
   await visit(page, "access?name=lea");
   await click(card(page, "Tokens"), "Revoke…");
+  await inspect(page, "command", false);
   ctl((await page.textContent("dialog code")).replace("dsvctl ", ""));
   await page.reload();
   await see(page, "No token matches");
@@ -49,12 +50,12 @@ test("each page fits a desk in the light, and a phone in the dark", async (t) =>
       "compare?left=shop/prod&right=shop/staging",
       "audit?namespace=shop",
       "access",
+      ...(look === "phone" ? ["expiring", "exposed?caller=leaky"] : []),
     ]) {
       await visit(page, route);
       await row(page, "").first().waitFor();
-      await screenshot(page, `${look}-${route.split("?")[0]}`);
+      await inspect(page, `${look}-${route.split("?")[0]}`);
       assert.equal(await page.locator(".notice.bad").count(), 0, route);
-      assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${route} is too wide`);
     }
   }
 });

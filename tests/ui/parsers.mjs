@@ -93,3 +93,21 @@ test("rules cover what they cover on the nodes", async () => {
     for (const name of others.match(/\S+/g) ?? []) assert.ok(!covers(rule, ...name.split(":")), `${rule} ${name}`);
   }
 });
+
+test("random values have their length and alphabet, and favor no character", async () => {
+  const { generate } = await load("random");
+  assert.match(generate("Digits", 6), /^\d{6}$/);
+  assert.equal(Buffer.from(generate("Base64", 32), "base64").length, 32);
+  for (let i = 0; i < 50; i++) assert.match(generate("With symbols", 4), /^(?=.*\d)(?=.*[a-z])(?=.*[A-Z]).*[-._~]/);
+  for (const length of [3, 4097, 8.5, NaN]) assert.throws(() => generate("Hex", length), /from 4 to 4096/);
+  const sample = Array.from({ length: 50 }, () => generate("Letters and digits", 4096)).join("");
+  assert.equal(new Set(sample).size, 62);
+  // Bytes modulo 62 would give these a share of 0.156. The tolerance is 13 standard deviations.
+  assert.ok(Math.abs(sample.match(/[A-H]/g).length / sample.length - 8 / 62) < 0.01);
+});
+
+test("a merge keeps each side's added, changed and removed fields", async () => {
+  const { mergeFields } = await load("fields");
+  const merged = mergeFields('{"a":1,"b":1,"c":1,"d":1}', '{"a":"1","c":1,"d":1,"e":1}', '{"a":3,"b":1,"c":2,"f":1.0}');
+  assert.equal(merged, '{"a":"1","c":2,"f":1.0,"e":1}');
+});

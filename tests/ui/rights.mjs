@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { button, card, click, ctl, put, row, screenshot, see, signedIn, type, visit } from "./harness.mjs";
+import { button, card, click, ctl, inspect, put, row, see, signedIn, type, visit } from "./harness.mjs";
 
 test("the pages follow rules for single keys, and say who may and why", async (t) => {
   await put("keyed", { MINE: "m", SHOWN: "s", HIDDEN: "h" });
@@ -18,7 +18,7 @@ test("the pages follow rules for single keys, and say who may and why", async (t
 
   const page = await signedIn(t, "secret?namespace=keyed&key=MINE");
   await see(row(card(page, "Who has access"), "kim"), "role keyed, rule 1");
-  await screenshot(page, "rights-secret");
+  await inspect(page, "rights-secret");
   await visit(page, "access");
   await type(page, "Namespace", "keyed");
   await type(page, "Key", "HIDDEN");
@@ -27,5 +27,5 @@ test("the pages follow rules for single keys, and say who may and why", async (t
   await see(card(page, "Check a secret"), "none: except keyed:HIDDEN");
   await see(card(page, "Who has access"), "everyday");
   assert.equal(await row(card(page, "Who has access"), "kim").count(), 0);
-  await screenshot(page, "rights-access");
+  await inspect(page, "rights-access");
 });

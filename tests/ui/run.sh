@@ -5,7 +5,7 @@
 set -eu
 cd "$(dirname "$0")/../.."
 tools=$PWD/.build/ui
-packages="playwright-core@1.64.1 typescript@5.9.3 prettier@3.10.3"
+packages="playwright-core@1.64.1 typescript@5.9.3 prettier@3.10.3 axe-core@4.14.1"
 
 if [ "$(cat "$tools/.installed" 2>/dev/null)" != "$packages" ]; then
 	# shellcheck disable=SC2086

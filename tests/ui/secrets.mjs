@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { card, click, get, put, row, screenshot, see, settled, signedIn, type, visit } from "./harness.mjs";
+import { card, click, get, inspect, put, row, see, settled, signedIn, type, valueReads, visit } from "./harness.mjs";
 
 test("edit by fields, conflict, roll back, delete and undelete", async (t) => {
   const first = '{"password":"one","id":12345678901234567890,"pem":"a\\r\\nb"}';
@@ -15,7 +15,7 @@ test("edit by fields, conflict, roll back, delete and undelete", async (t) => {
   await put("shop/prod", { database: "theirs" });
   await click(page, "Save");
   await see(dialog, "changed by somebody else");
-  await screenshot(page, "conflict", false);
+  await inspect(page, "conflict", false);
   assert.equal((await current()).text, "theirs");
   await click(page, "Replace version 2");
   await see(page, "Stored version 3");
@@ -27,6 +27,7 @@ test("edit by fields, conflict, roll back, delete and undelete", async (t) => {
   await click(dialog, "Roll back");
   await see(page, "Stored version 4");
   await click(page, "Delete");
+  await inspect(page, "delete", false);
   await click(dialog, "Delete");
   await see(page, "This secret is deleted");
   assert.equal(await current(), null);
@@ -35,18 +36,18 @@ test("edit by fields, conflict, roll back, delete and undelete", async (t) => {
   assert.equal((await current()).text, first);
   await see(page, "12345678901234567890");
   await see(card(page, "Readers"), "everyday");
-  await screenshot(page, "secret");
+  await inspect(page, "secret");
   assert.equal(await page.locator(".track span").count(), 5);
   assert.equal(await card(page, "Holders").locator(".machine").count(), 5);
   await click(row(page, "v2"), "View");
   await see(dialog, "theirs");
+  await inspect(page, "version", false);
 });
 
 test("a value is fetched on request, and hides itself", async (t) => {
   await put("billing", { PIN: "for-your-eyes" });
   const page = await signedIn(t, "access");
-  const reads = [];
-  page.on("request", (r) => /\/PIN($|\?)|batch/.test(r.url()) && reads.push(r.url()));
+  const reads = valueReads(page);
   await page.clock.install();
   await visit(page, "secrets?namespace=billing");
   await page.getByRole("link", { name: "PIN" }).click();
@@ -54,6 +55,7 @@ test("a value is fetched on request, and hides itself", async (t) => {
   assert.deepEqual(reads, []);
   await click(page, "Reveal");
   await see(page, "for-your-eyes");
+  await see(card(page, "Readers"), "everyday");
   await page.clock.fastForward(31_000);
   await click(page, "Copy value");
   await see(page, "Copied.");
@@ -85,7 +87,7 @@ test("a .env file is stored whole or not at all, and namespaces are compared", a
   await click(page, "Preview");
   for (const [key, effect] of Object.entries({ SMTP: "same", SESSION: "new", API: "changed", UNUSED: "left out" }))
     await see(row(page, key), effect);
-  await screenshot(page, "import");
+  await inspect(page, "import");
   await put("shop/staging", { API_KEY: "faster" });
   await click(page, "Store 2 changes");
   await see(page, "API_KEY was changed by somebody else");
@@ -97,13 +99,10 @@ test("a .env file is stored whole or not at all, and namespaces are compared", a
   assert.equal((await get("shop/staging", "SESSION_KEY")).text, "a$b#c");
 
   await page.locator("main").getByRole("link", { name: "Compare" }).click();
-  await type(page, "Right", "shop/prod");
-  await click(page, "Compare");
   await click(page, "Read and compare values");
   for (const [key, result] of Object.entries({ SMTP: "same", SESSION: "missing", API: "different" }))
     await see(row(page, key), result);
   assert.doesNotMatch(await page.content(), /live-key/);
-  await screenshot(page, "compare");
 });
 
 test("hostile names, labels and values stay text", async (t) => {

@@ -10,10 +10,10 @@ import {
   click,
   ctl,
   env,
+  inspect,
   nodes,
   open,
   put,
-  screenshot,
   see,
   settled,
   signedIn,
@@ -28,7 +28,9 @@ const stored = (page) => page.evaluate(() => Object.values(sessionStorage).join(
 test("a pasted token is not stored, and signing out revokes its child", async (t) => {
   const page = await open(t, `${nodes[0]}/ui`);
   await see(page, "Sign in to DSV");
-  await screenshot(page, "sign-in");
+  await inspect(page, "sign-in");
+  await page.locator("img").evaluate((logo) => logo.removeAttribute("alt"));
+  await assert.rejects(inspect(page, "flawed"), /image-alt/, "axe-core must work under the security policy");
   const sent = [];
   page.on("request", (r) => sent.push(r.headers().authorization));
   for (const [text, answer] of [
@@ -73,6 +75,7 @@ test("dsvctl ui signs one tab in for each link", async (t) => {
   assert.equal(statSync(file).mode & 0o077, 0);
   const page = await open(t, `file://${file}`);
   await see(page, "nodes answer");
+  await see(page.locator(".brand"), new URL(nodes[0]).host);
   assert.doesNotMatch(page.url(), /ticket/);
   assert.doesNotMatch(await stored(page), /dsv\./);
   await click(page, "Sign out");

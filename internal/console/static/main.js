@@ -4,14 +4,19 @@
 /** @import {Visit} from "./lib/types.js" */
 import { credentials, hasStatus, request } from "./lib/api.js";
 import { div, fill, h } from "./lib/dom.js";
+import { hasEditedDialog, mayLeaveDialog } from "./lib/forms.js";
 import { returnFromProvider } from "./lib/oidc.js";
 import { address, currentRoute } from "./lib/routes.js";
 import { forget, may, redeem, resume, session, signOut } from "./lib/session.js";
-import { badge, button, failure, link, notice, toast } from "./lib/widgets.js";
+import { showName } from "./lib/text.js";
+import { button, failure, link, notice, toast } from "./lib/widgets.js";
 import { accessPage } from "./pages/access.js";
 import { auditPage } from "./pages/audit.js";
 import { clusterPage } from "./pages/cluster.js";
 import { comparePage } from "./pages/compare.js";
+import { drafts, dropUntouched, unsavedNamespaces } from "./pages/draft.js";
+import { expiringPage } from "./pages/expiring.js";
+import { exposedPage } from "./pages/exposed.js";
 import { importPage } from "./pages/import.js";
 import { secretPage } from "./pages/secret.js";
 import { secretsPage } from "./pages/secrets.js";
@@ -24,31 +29,50 @@ const PAGES = {
   secret: { title: "Secret", render: secretPage, parent: "secrets" },
   import: { title: "Import", render: importPage, parent: "secrets" },
   compare: { title: "Compare", render: comparePage },
+  expiring: { title: "Expiring", render: expiringPage },
   audit: { title: "Audit", render: auditPage },
+  exposed: { title: "After a leak", render: exposedPage, parent: "audit" },
   access: { title: "Access", render: accessPage },
 };
 
 const app = /** @type {HTMLElement} */ (document.getElementById("app"));
 let visit = new AbortController();
 
+/** The caller who made the drafts. They outlast a session, but nobody else gets them. */
+let author = "";
+
 /** @param {Content} [reason] why the person must sign in */
 function show(reason) {
   visit.abort();
   visit = new AbortController();
+  dropUntouched();
   if (!session.me) {
     document.title = "Sign in · DSV";
     fill(app, signInPage(reason));
     return;
   }
+  if (session.me.caller !== author) drafts.clear();
+  author = session.me.caller;
   const route = currentRoute();
   const home = may("observe") ? "cluster" : "secrets";
   const name = Object.hasOwn(PAGES, route.page) ? route.page : home;
   const page = PAGES[name];
   const main = h("main", { class: "stack", tabindex: -1 }, page.render({ query: route.query, signal: visit.signal }));
-  document.title = `${page.title} · DSV`;
+  const listed = name === "secrets" ? route.query.namespace : "";
+  main.prepend(
+    ...unsavedNamespaces()
+      .filter((namespace) => namespace !== listed)
+      .map(reminder),
+  );
+  document.title = [page.title, session.settings.cluster, "DSV"].filter(Boolean).join(" · ");
   fill(app, topBar(page.parent ?? name), main);
   main.focus();
   scrollTo(0, 0);
+}
+
+/** @param {string} namespace */
+function reminder(namespace) {
+  return notice("warn", "You have unsaved changes in ", link(showName(namespace), "secrets", { namespace }), ".");
 }
 
 /** @param {string} current */
@@ -60,13 +84,20 @@ function topBar(current) {
   return h(
     "header",
     { class: "top" },
-    div("brand", h("img", { src: "logo.svg", alt: "" }), "DSV", cluster && badge(cluster)),
+    div(
+      "brand",
+      h("img", { src: "logo.svg", alt: "" }),
+      "DSV",
+      cluster && h("span", { class: "badge plain", title: cluster }, cluster),
+    ),
     h("nav", { "aria-label": "Pages" }, tabs),
     div("account", link(session.me?.name, "access"), button("Sign out", leave, "small")),
   );
 }
 
 function leave() {
+  if (unsavedNamespaces().length > 0 && !confirm("Sign out, and discard your unsaved changes?")) return;
+  drafts.clear();
   signOut().then(
     () => toast("Signed out."),
     (error) => {
@@ -100,10 +131,24 @@ function focusSearch(event) {
   search.focus();
 }
 
+/** @param {HashChangeEvent} event */
+function navigate(event) {
+  if (!mayLeaveDialog()) history.pushState(null, "", event.oldURL || location.href);
+  else if (currentRoute().query.ticket) start();
+  else show();
+}
+
+/** @param {BeforeUnloadEvent} event */
+function guardUnsaved(event) {
+  if (unsavedNamespaces().length > 0 || hasEditedDialog()) event.preventDefault();
+}
+
 credentials.onRefused = () => {
   forget();
-  show(notice("warn", "Your session has ended. Sign in again."));
+  const kept = unsavedNamespaces().length > 0 && " Your unsaved changes stay until this tab loads another page.";
+  show(notice("warn", "Your session has ended. Sign in again.", kept));
 };
-addEventListener("hashchange", () => (currentRoute().query.ticket ? start() : show()));
+addEventListener("hashchange", navigate);
+addEventListener("beforeunload", guardUnsaved);
 addEventListener("keydown", focusSearch);
 start();

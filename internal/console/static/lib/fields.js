@@ -34,6 +34,31 @@ export function joinFields(fields) {
   return `{${members.join(",")}}`;
 }
 
+/** @param {string} json */
+const fieldsByName = (json) => new Map(splitFields(json)?.map((field) => [field.name, field]));
+
+/** Returns the names of the fields that differ between two objects, or are in only one. @param {string} a @param {string} b */
+export function changedFields(a, b) {
+  const [inA, inB] = [a, b].map(fieldsByName);
+  const names = new Set([...inA.keys(), ...inB.keys()]);
+  return [...names].filter((name) => JSON.stringify(inA.get(name)) !== JSON.stringify(inB.get(name)));
+}
+
+/**
+ * Returns the object theirs, with the fields that mine has changed, added or removed since base.
+ * @param {string} base @param {string} mine @param {string} theirs
+ */
+export function mergeFields(base, mine, theirs) {
+  const edited = fieldsByName(mine);
+  const merged = fieldsByName(theirs);
+  for (const name of changedFields(base, mine)) {
+    const field = edited.get(name);
+    if (field) merged.set(name, field);
+    else merged.delete(name);
+  }
+  return joinFields([...merged.values()]);
+}
+
 /** @param {string} text */
 function isJSON(text) {
   try {

@@ -16,6 +16,15 @@ export const input = (attributes = {}) => h("input", { ...PRIVATE, ...attributes
 /** @param {Attributes} attributes */
 export const textarea = (attributes = {}) => h("textarea", { ...PRIVATE, ...attributes });
 
+/** @param {string[]} choices @param {Attributes} attributes */
+export function select(choices, attributes) {
+  return h(
+    "select",
+    attributes,
+    choices.map((choice) => h("option", {}, choice)),
+  );
+}
+
 /** @param {string} label @param {HTMLElement} control */
 export function field(label, control) {
   control.id = crypto.randomUUID();
@@ -102,12 +111,31 @@ export function form(action, ...content) {
 export function openDialog(title, ...content) {
   const dialog = h("dialog", { "aria-label": title }, div("stack", h("h2", {}, title), content));
   dialog.onclose = () => dialog.remove();
+  dialog.oninput = () => dialog.toggleAttribute("data-edited", dialog.querySelector(".value-input") !== null);
+  dialog.onkeydown = (event) => {
+    const staysOpen = event.key === "Escape" && (isSending() || !mayLeaveDialog());
+    const isHeldEnter = event.key === "Enter" && event.repeat; // The key that opened the dialog must not confirm it.
+    if (staysOpen || isHeldEnter) event.preventDefault();
+  };
   document.querySelector("main")?.append(dialog);
   dialog.showModal();
 }
 
+export function closeDialog() {
+  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
+}
+
+const isSending = () => document.querySelector("dialog form[aria-busy]") !== null;
+
+export const hasEditedDialog = () => document.querySelector("dialog[open][data-edited]") !== null;
+
+/** Asks the person if input would be lost. */
+export const mayLeaveDialog = () => !hasEditedDialog() || confirm("Discard what you have entered?");
+
 /** @param {string} closeText @param {...Content} others */
 export function dialogActions(closeText, ...others) {
-  const close = button(closeText, () => close.closest("dialog")?.close());
+  const close = button(closeText, () => {
+    if (!isSending()) closeDialog();
+  });
   return div("actions end", close, others);
 }

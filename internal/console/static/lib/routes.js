@@ -4,7 +4,8 @@
 import { queryString } from "./api.js";
 
 /** @param {string} page @param {Query} query */
-export const address = (page, query = {}) => `#/${page}${queryString(query).replaceAll("%2F", "/")}`;
+export const address = (page, query = {}) =>
+  `#/${page}${queryString(query).replaceAll("%2F", "/").replaceAll("%2C", ",")}`;
 
 export function currentRoute() {
   const [page, query] = location.hash.slice("#/".length).split("?");

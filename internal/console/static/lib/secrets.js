@@ -1,11 +1,17 @@
 // Lists, reads and writes secrets.
 
-/** @import {Found, Name, Operation, Path, Written} from "./types.js" */
+/** @import {Query} from "./api.js" */
+/** @import {Found, Limits, Name, Operation, Path, Written} from "./types.js" */
 import { hasStatus, pages, request } from "./api.js";
 import { showName } from "./text.js";
 
 export const MAX_BATCH = 256;
+const MAX_BATCH_BYTES = 4 << 20;
+const MAX_BATCH_LABELED = 8;
 const MAX_PAGE = 1000;
+
+/** Gets the event "read" whenever this tab has read a single value. */
+export const activity = new EventTarget();
 
 /** A write was refused, because the secret is no longer as the person saw it. */
 export class Conflict extends Error {}
@@ -22,26 +28,47 @@ const namespaceURL = (namespace) => "/v1/ns/" + pathElement(namespace);
 /** @param {Path} path */
 export const secretURL = ({ namespace, key }) => `${namespaceURL(namespace)}/secrets/${pathElement(key)}`;
 
-/** Returns the namespaces that the caller may list. @param {AbortSignal} signal @returns {Promise<string[]>} */
-export async function listNamespaces(signal) {
-  const all = await Array.fromAsync(pages("/v1/ns", { limit: MAX_PAGE, deleted: true }, signal));
+/**
+ * Returns the namespaces that the caller may list.
+ * @param {AbortSignal} signal @param {boolean} deleted includes those without a live secret @returns {Promise<string[]>}
+ */
+export async function listNamespaces(signal, deleted = true) {
+  const all = await Array.fromAsync(pages("/v1/ns", { limit: MAX_PAGE, deleted }, signal));
   return all.flatMap((page) => page.namespaces ?? []);
 }
 
 /**
- * Yields the secrets of a namespace in pages, deleted ones included.
- * @param {string} namespace @param {AbortSignal} signal @returns {AsyncGenerator<Name[]>}
+ * Yields the secrets of a namespace in pages, by default with the deleted ones.
+ * @param {string} namespace @param {AbortSignal} signal @param {Query} filter @returns {AsyncGenerator<Name[]>}
  */
-export async function* listSecrets(namespace, signal) {
-  for await (const page of pages(namespaceURL(namespace) + "/secrets", { limit: MAX_PAGE, deleted: true }, signal)) {
+export async function* listSecrets(namespace, signal, filter = { deleted: true }) {
+  for await (const page of pages(namespaceURL(namespace) + "/secrets", { limit: MAX_PAGE, ...filter }, signal)) {
     yield (page.names ?? []).map((/** @type {Name} */ name) => ({ ...name, namespace }));
   }
 }
 
+/** Returns the secrets by key, deleted ones included. @param {string} namespace @param {AbortSignal} signal */
+export async function secretsByKey(namespace, signal) {
+  const names = (await Array.fromAsync(listSecrets(namespace, signal))).flat();
+  return new Map(names.map((name) => [name.key, name]));
+}
+
+/** @param {Name} [name] */
+export const isLive = (name) => name !== undefined && !name.deleted;
+
 /** Returns the live secrets by key. @param {string} namespace @param {AbortSignal} signal */
 export async function liveSecrets(namespace, signal) {
-  const names = (await Array.fromAsync(listSecrets(namespace, signal))).flat();
-  return new Map(names.filter((name) => !name.deleted).map((name) => [name.key, name]));
+  return new Map([...(await secretsByKey(namespace, signal))].filter(([, name]) => isLive(name)));
+}
+
+/** Returns the limits in effect, or none if the caller may not know them. @param {string} namespace @returns {Promise<Limits>} */
+export async function limitsOf(namespace) {
+  try {
+    return (await request(namespaceURL(namespace) + "/limits")).effective;
+  } catch (error) {
+    if (hasStatus(error, 403, 404)) return {};
+    throw error;
+  }
 }
 
 /** Returns the entry of one secret in its list. @param {Path} path @returns {Promise<Name | undefined>} */
@@ -52,13 +79,25 @@ export async function findName({ namespace, key }) {
   return names?.[0]?.key === key ? { ...names[0], namespace } : undefined;
 }
 
+/** Reports from its history whether the last version of a secret is marked as a JSON object. @param {Path} path */
+export async function hadFields(path) {
+  try {
+    return Boolean((await request(secretURL(path) + "/versions")).versions?.at(-1)?.json);
+  } catch (error) {
+    if (hasStatus(error, 404)) return false;
+    throw error;
+  }
+}
+
 /** Version 0 is the live one. @param {Path} path @param {number} version @returns {Promise<Found>} */
 export async function read(path, version = 0) {
-  return { value: "", ...(await request(secretURL(path), { query: { version } })) };
+  const found = await request(secretURL(path), { query: { version } });
+  activity.dispatchEvent(new Event("read"));
+  return { value: "", ...found };
 }
 
 /**
- * Reads live secrets in the order of keys, in as many batches as their number and size demand.
+ * Reads live secrets in the order of keys, in as many batches as their number and size demand. They have no labels.
  * @param {string} namespace @param {string[]} keys @param {AbortSignal} signal @returns {Promise<Found[]>}
  */
 export async function readMany(namespace, keys, signal) {
@@ -70,11 +109,37 @@ export async function readMany(namespace, keys, signal) {
       const { results } = await request(namespaceURL(namespace) + "/batch", { body: { operations }, signal });
       found.push(...results);
     } catch (error) {
+      if (hasStatus(error, 404) && error.index > 0)
+        throw new Error(`${showName(operations[error.index - 1].key)} was deleted or has expired meanwhile.`);
       if (!hasStatus(error, 413) || operations.length === 1) throw error;
       size = Math.ceil(operations.length / 2);
     }
   }
-  return found;
+  return found.map((secret) => ({ value: "", ...secret }));
+}
+
+/** Splits writes into batches that each fit one transaction. @param {Operation[]} operations */
+export function splitBatches(operations) {
+  /** @type {{operations: Operation[], bytes: number, labeled: number}[]} */
+  const batches = [];
+  for (const operation of operations) {
+    const bytes = atob(operation.value ?? "").length;
+    const labeled = operation.metadata ? 1 : 0;
+    const last = batches.at(-1);
+    const fits =
+      last &&
+      last.operations.length < MAX_BATCH &&
+      last.bytes + bytes <= MAX_BATCH_BYTES &&
+      last.labeled + labeled <= MAX_BATCH_LABELED;
+    if (fits) {
+      last.operations.push(operation);
+      last.bytes += bytes;
+      last.labeled += labeled;
+    } else {
+      batches.push({ operations: [operation], bytes, labeled });
+    }
+  }
+  return batches.map((batch) => batch.operations);
 }
 
 /**

@@ -18,6 +18,11 @@ export function may(verb, namespace, key) {
   return session.me?.rules?.some((rule) => rule.verbs.includes(verb) && covers(rule.prefix, namespace, key)) ?? false;
 }
 
+/** Reports whether one rule gives the caller a verb on all secrets. @param {string} verb */
+export function mayEverywhere(verb) {
+  return session.me?.rules?.some((rule) => rule.verbs.includes(verb) && ["", "/"].includes(rule.prefix)) ?? false;
+}
+
 /** @param {string} token */
 async function use(token) {
   session.me = await request("/v1/whoami", { token });

@@ -26,6 +26,15 @@ export function fromNow(time) {
   return Math.abs(seconds) < 2 ? "just now" : relative.format(Math.round(seconds / size), unit);
 }
 
+/** Returns a text like "90 days", in the largest unit that is exact. @param {number} seconds */
+export function duration(seconds) {
+  const [unit, size] = UNITS.find(([, size]) => seconds % size === 0) ?? ["second", 1];
+  return plural(seconds / size, unit);
+}
+
+/** @param {string} text @param {string} wanted */
+export const contains = (text, wanted) => text.toLowerCase().includes(wanted.trim().toLowerCase());
+
 /** A negative count is unknown. @param {number} count */
 export const number = (count) => (count < 0 ? "–" : count.toLocaleString("en"));
 
@@ -43,6 +52,9 @@ export function showName(name) {
     return name; // It is not UTF-8.
   }
 }
+
+/** @param {{namespace: string, key: string}} path */
+export const showPath = ({ namespace, key }) => `${showName(namespace)}:${showName(key)}`;
 
 /** Is the inverse of showName. @param {string} text */
 export function spellNamespace(text) {

@@ -26,6 +26,7 @@
  *   backup?: {restorable: string | null}}} Status
  *
  * @typedef {Record<string, string>} Labels
+ * @typedef {{ttl_seconds?: number, max_versions?: number}} Limits
  * @typedef {{namespace: string, key: string}} Path
  * @typedef {Path & {version: number, deleted?: boolean, stolen?: boolean, expires?: string, due?: string,
  *   labels?: Labels}} Name

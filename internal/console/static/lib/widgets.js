@@ -8,7 +8,7 @@ import { div, fill, h } from "./dom.js";
 import { address } from "./routes.js";
 import { dateTime, daysUntil, fromNow, number, showName } from "./text.js";
 
-const ROWS_AT_ONCE = 100;
+export const ROWS_AT_ONCE = 100;
 
 /** @param {...Content} content */
 export const muted = (...content) => h("span", { class: "muted" }, content);
@@ -39,20 +39,33 @@ export const secretLink = ({ namespace, key }, text = showName(key)) =>
 /** @param {string} time */
 export const when = (time) => h("time", { datetime: time, title: dateTime(time) }, fromNow(time));
 
+/** @param {string} time @returns {Tone} */
+function urgency(time) {
+  const days = daysUntil(time);
+  if (days < 0) return "bad";
+  return days < 14 ? "warn" : "plain";
+}
+
 /** @param {?string} [time] */
 export function expiry(time) {
   if (!time) return muted("never");
-  const days = daysUntil(time);
-  return days < 14 ? badge(when(time), days < 0 ? "bad" : "warn") : when(time);
+  const tone = urgency(time);
+  return tone === "plain" ? when(time) : badge(when(time), tone);
+}
+
+/** @param {{expires?: string, due?: string}} secret */
+export function deadlines({ expires, due }) {
+  return [
+    expires && badge([daysUntil(expires) < 0 ? "expired " : "expires ", when(expires)], urgency(expires)),
+    due && badge(["due ", when(due)], urgency(due)),
+  ];
 }
 
 /** @param {Labels} labels */
-export function labelList(labels = {}) {
-  return div(
-    "chips",
-    Object.entries(labels).map(([name, value]) => badge(`${name}=${value}`)),
-  );
-}
+export const labelBadges = (labels = {}) => Object.entries(labels).map(([name, value]) => badge(`${name}=${value}`));
+
+/** @param {Labels} [labels] */
+export const labelList = (labels) => div("chips", labelBadges(labels));
 
 /** @param {string} title @param {Content} subtitle @param {...Content} actions */
 export function heading(title, subtitle, ...actions) {
@@ -133,7 +146,7 @@ export function deferred(load) {
 }
 
 /**
- * Returns a table that builds its rows only when they are to be seen.
+ * Returns a table that builds its rows only when they are to be seen. A column without a name has actions.
  * @template Item
  * @param {string[]} columns @param {Item[]} items @param {(item: Item) => Content[]} cells @param {number} step
  */
@@ -160,7 +173,7 @@ export function table(columns, items, cells, step = ROWS_AT_ONCE) {
     h(
       "tr",
       {},
-      columns.map((name) => h("th", { scope: "col" }, name)),
+      columns.map((name) => h("th", { scope: "col" }, name || h("span", { class: "unseen" }, "Actions"))),
     ),
   );
   return div("table", h("table", {}, head, body), more);

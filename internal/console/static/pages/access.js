@@ -107,7 +107,11 @@ function tokenCells({ id, name, prefixes, verbs, expires, ...token }) {
     div("titles", h("strong", {}, name), muted(h("code", {}, id))),
     role ? `role ${role}` : rights(prefixes.map((prefix) => ({ prefix, verbs }))),
     expiry(expires),
-    change("Revoke…", ["token", "revoke", id]),
+    div(
+      "tools spaced",
+      may("audit") && link("Reads", "exposed", { caller: `token:${id}` }, "button small"),
+      change("Revoke…", ["token", "revoke", id]),
+    ),
   ];
 }
 

@@ -2,6 +2,7 @@
 
 /** @import {AuditEvent, AuditGap, AuditUse, Coverage, Visit} from "../lib/types.js" */
 import { pages } from "../lib/api.js";
+import { readCaller } from "../lib/callers.js";
 import { div, h } from "../lib/dom.js";
 import { field, form, input, submit, timeField } from "../lib/forms.js";
 import { go } from "../lib/routes.js";
@@ -14,7 +15,11 @@ const OPERATIONS = `read compare metadata list watch create update put delete un
 
 /** @param {Visit} visit */
 export function auditPage({ query, signal }) {
-  const top = heading("Audit", "Who did what, from the records of all nodes.");
+  const top = heading(
+    "Audit",
+    "Who did what, from the records of all nodes.",
+    may("audit") && link("After a leak", "exposed", { caller: query.caller }, "button"),
+  );
   if (!may("audit")) return [top, div("card", needs("audit"))];
   return [
     top,
@@ -43,7 +48,7 @@ function filters(query) {
     go("audit", {
       namespace: spellNamespace(namespace.value),
       key: spellKey(key.value),
-      caller: caller.value.trim(),
+      caller: readCaller(caller.value),
       operation: operation.value,
       outcome: outcome.value.trim(),
       since: since.read(),

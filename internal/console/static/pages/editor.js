@@ -3,17 +3,44 @@
 /** @import {Found, Labels, Name, Operation, Path, Written} from "../lib/types.js" */
 import { hasStatus } from "../lib/api.js";
 import { div, fill, h } from "../lib/dom.js";
-import { dialogActions, field, form, input, namespaceInput, openDialog, submit, timeField } from "../lib/forms.js";
-import { go } from "../lib/routes.js";
-import { Conflict, read, write } from "../lib/secrets.js";
+import { ownExpiry, rotationNote } from "../lib/effects.js";
+import {
+  closeDialog,
+  dialogActions,
+  field,
+  form,
+  input,
+  namespaceInput,
+  openDialog,
+  submit,
+  timeField,
+} from "../lib/forms.js";
+import { iconButton } from "../lib/icons.js";
+import { go, reload } from "../lib/routes.js";
+import { Conflict, hadFields, read, write } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
-import { dateTime, daysUntil, showName, spellKey, spellNamespace } from "../lib/text.js";
-import { muted, notice, toast } from "../lib/widgets.js";
+import { dateTime, daysUntil, showName, showPath, spellKey, spellNamespace } from "../lib/text.js";
+import { button, muted, notice, toast } from "../lib/widgets.js";
 import { pairsInput, valueInput } from "./value-input.js";
 import { valueViewer } from "./value.js";
 
-/** @param {string} namespace @param {string} key */
-export function openCreator(namespace, key = "") {
+/**
+ * Returns the button that gives a secret in a table a new value, if the caller may.
+ * @param {Name} name @param {string} title @param {AbortSignal} signal @param {() => unknown} done
+ */
+export function editButton(name, title, signal, done = reload) {
+  const { namespace, key } = name;
+  if (name.deleted)
+    return may("create", namespace, key) && button("New value", () => openCreator(namespace, key, done), "small");
+  return may("update", namespace, key) && iconButton("Edit", title, () => openEditor(name, signal, done));
+}
+
+/**
+ * @param {string} namespace @param {string} key @param {(path: Path) => unknown} done
+ * @param {string} model is a namespace. If the key has had fields there, the new secret gets fields too.
+ */
+export async function openCreator(namespace, key = "", done = (path) => go("secret", path), model = namespace) {
+  const json = key !== "" && may("history", model, key) && (await hadFields({ namespace: model, key }));
   const namespaceBox = namespaceInput(namespace);
   const keyBox = input({
     value: showName(key),
@@ -21,9 +48,12 @@ export function openCreator(namespace, key = "") {
     placeholder: "DB_PASSWORD",
     autofocus: namespace !== "",
   });
-  const content = contentInputs({});
-  const create = async () =>
-    store(spellNamespace(namespaceBox.value), { op: "create", key: spellKey(keyBox.value), ...(await content.read()) });
+  const content = contentInputs({ json });
+  async function create() {
+    const path = { namespace: spellNamespace(namespaceBox.value), key: spellKey(keyBox.value) };
+    await store(path.namespace, { op: "create", key: path.key, ...(await content.read()) });
+    done(path);
+  }
   openDialog(
     "New secret",
     form(
@@ -38,9 +68,9 @@ export function openCreator(namespace, key = "") {
 /**
  * The write names the version that was edited. After a conflict the input stays, and the person can look at the other
  * version and replace exactly that one.
- * @param {Name} name @param {AbortSignal} signal
+ * @param {Name} name @param {AbortSignal} signal @param {() => unknown} done
  */
-export async function openEditor(name, signal) {
+export async function openEditor(name, signal, done = reload) {
   const readable = may("read", name.namespace, name.key);
   const secret = readable ? await read(name) : name;
   signal.throwIfAborted();
@@ -55,6 +85,7 @@ export async function openEditor(name, signal) {
       if (expected === secret.version && isSameVersion(secret, entered)) {
         const moved = entered.due !== secret.due;
         await describe(name, expected, moved ? { ...entered.metadata, due: entered.due ?? null } : entered.metadata);
+        done();
         return;
       }
       await store(name.namespace, {
@@ -63,6 +94,7 @@ export async function openEditor(name, signal) {
         if_version: expected,
         ...entered,
       });
+      done();
     } catch (error) {
       if (!(error instanceof Conflict) || !readable) throw error;
       expected = await liveVersion(name);
@@ -74,9 +106,10 @@ export async function openEditor(name, signal) {
     }
   }
   const unseen = !readable && notice("warn", "You may not read this value. Saving replaces it, with all its fields.");
+  const rotation = rotationNote(secret);
   openDialog(
-    `Edit ${showName(name.key)}`,
-    form(save, unseen, content.element, conflict, dialogActions("Cancel", saver)),
+    `Edit ${showPath(name)}`,
+    form(save, unseen, rotation && notice("warn", rotation), content.element, conflict, dialogActions("Cancel", saver)),
   );
 }
 
@@ -86,20 +119,13 @@ function isSameVersion(a, b) {
 }
 
 /**
- * Returns the expiry that a writer has given a value. One that a limit has set must not be written back, and only a
- * read tells the two apart.
- * @param {Partial<Found>} secret
- */
-const ownExpiry = (secret) => (secret.ttl_seconds || secret.value === undefined ? undefined : secret.expires);
-
-/**
  * Changes only labels and the due date. A needless version would wake watchers, and under a limit destroy the oldest one.
  * @param {Path} path @param {number} version @param {Operation["metadata"]} metadata
  */
 async function describe({ namespace, key }, version, metadata) {
   if (metadata) await write(namespace, [{ op: "set_metadata", key, if_version: version, metadata }]);
   toast(metadata ? `Saved the ${metadata.labels ? "labels" : "due date"}.` : "Nothing was changed.");
-  go("secret", { namespace, key });
+  closeDialog();
 }
 
 /** Returns 0 if no version is live. @param {Path} path */
@@ -112,12 +138,12 @@ async function liveVersion(path) {
   }
 }
 
-/** Writes a value, and shows its secret. @param {string} namespace @param {Operation} operation */
+/** Writes a value, and closes the dialog. @param {string} namespace @param {Operation} operation */
 export async function store(namespace, operation) {
   const [written] = await write(namespace, [operation]);
   const { version, unchanged } = written;
   toast(unchanged ? `Saved. The value is still version ${version}.` : `Stored version ${version}.${dates(written)}`);
-  go("secret", { namespace, key: operation.key });
+  closeDialog();
 }
 
 /** Says what has become of the expiry and the due date. @param {Written} written */
@@ -162,7 +188,7 @@ function contentInputs(secret) {
   }
   return {
     element: [
-      value.element,
+      div("pairs", div("heading", h("h3", {}, "Value"), value.tabs), value.element),
       div("pairs", h("h3", {}, "Labels (not secret)"), labels.element),
       div("fields", expires.element, due.element),
       muted(

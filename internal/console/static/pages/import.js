@@ -5,6 +5,7 @@
 /** @typedef {{key: string, effect: string, tone: Tone, note?: string, operation?: Operation}} Step */
 import { div, fill, h } from "../lib/dom.js";
 import { parseDotenv } from "../lib/dotenv.js";
+import { rotationNote } from "../lib/effects.js";
 import { splitFields } from "../lib/fields.js";
 import { field, form, namespaceChoices, namespaceInput, submit, textarea } from "../lib/forms.js";
 import { go } from "../lib/routes.js";
@@ -80,7 +81,7 @@ async function plan(namespace, values, signal) {
       key,
       effect: found.has(key) ? "changed" : "overwritten",
       tone: "warn",
-      note: `Replaces version ${current.version}${lost.length > 0 ? `, and drops ${lost.join(" and ")}` : ""}.`,
+      note: `Replaces version ${current.version}${lost.length > 0 ? `, and drops ${lost.join(" and ")}` : ""}. ${rotationNote(live.get(key) ?? {})}`,
       operation: { op: "update", key, value, json, if_version: current.version },
     };
   });

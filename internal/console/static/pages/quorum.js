@@ -76,7 +76,7 @@ const dot = (text, tone) => h("span", { class: `dot ${tone}` }, text);
 
 /** @param {string} kind @param {string} title @param {string} job @param {Node[]} boxes */
 const tier = (kind, title, job, boxes) =>
-  div(`tier ${kind}`, h("h3", {}, title, " ", muted(job)), div("machines", boxes));
+  div(`tier ${kind}`, h("h2", {}, title, " ", muted(job)), div("machines", boxes));
 
 /** @param {string} name @param {string} state @param {Tone} tone @param {...Node} more */
 export const machine = (name, state, tone, ...more) =>

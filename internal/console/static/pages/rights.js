@@ -2,6 +2,7 @@
 
 /** @import {Path, Token} from "../lib/types.js" */
 import { pages, request } from "../lib/api.js";
+import { readCaller } from "../lib/callers.js";
 import { div, h } from "../lib/dom.js";
 import { field, form, input, submit } from "../lib/forms.js";
 import { go } from "../lib/routes.js";
@@ -58,7 +59,7 @@ function question(path, chosen, name) {
       namespace: spellNamespace(namespace.value),
       key: spellKey(key.value),
       kind: kind.value,
-      caller: caller.value.trim(),
+      caller: readCaller(caller.value).replace(/^token:/, ""),
     });
   const others = may("observe") && [field("Kind", kind), field("Caller", caller)];
   return form(ask, div("filters", field("Namespace", namespace), field("Key", key), others, submit("Check")));

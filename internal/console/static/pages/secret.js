@@ -3,10 +3,10 @@
 /** @import {AuditUse, History, Name, Path, Version, Visit} from "../lib/types.js" */
 /** @import {Tone} from "../lib/widgets.js" */
 import { hasStatus, request } from "../lib/api.js";
-import { div, h } from "../lib/dom.js";
+import { div, fill, h } from "../lib/dom.js";
 import { dialogActions, form, openDialog, submit } from "../lib/forms.js";
 import { reload } from "../lib/routes.js";
-import { findName, read, secretURL, write } from "../lib/secrets.js";
+import { activity, findName, read, secretURL, write } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { dateTime, daysUntil, number, shellWord, showName } from "../lib/text.js";
 import {
@@ -62,7 +62,7 @@ export function secretPage({ query: { namespace = "", key = "" }, signal }) {
       div(
         "columns",
         card("Holders", history ? deferred(() => holders(path, signal)) : needs("history")),
-        card("Readers", may("audit", namespace, key) ? deferred(() => readers(path, signal)) : needs("audit")),
+        card("Readers", may("audit", namespace, key) ? currentReaders(path, signal) : needs("audit")),
       ),
       rightsCards(path, signal),
     ];
@@ -224,6 +224,7 @@ function confirmRollback(name, version, itsExpiry) {
       due,
       expires: limit ? undefined : expires,
     });
+    reload();
   }
   openDialog(
     `Roll back to version ${version}?`,
@@ -249,6 +250,19 @@ async function holders(path, signal) {
     ),
     muted(`The shards of version ${newest.version}. One shard alone reveals nothing.`),
   ];
+}
+
+/** Asks again whenever this page has read a value. @param {Path} path @param {AbortSignal} signal */
+function currentReaders(path, signal) {
+  const element = div("stack");
+  const load = () =>
+    fill(
+      element,
+      deferred(() => readers(path, signal)),
+    );
+  activity.addEventListener("read", load, { signal });
+  load();
+  return element;
 }
 
 /** @param {Path} path @param {AbortSignal} signal */

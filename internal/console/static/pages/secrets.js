@@ -1,32 +1,15 @@
-// The namespaces, and the secrets of one of them or of a search. No value is read here.
+// The namespaces, and the secrets of one of them or of a search.
 
-/** @import {Content} from "../lib/dom.js" */
-/** @import {Name, Visit} from "../lib/types.js" */
-import { div, fill, h, refill } from "../lib/dom.js";
+/** @import {Visit} from "../lib/types.js" */
+import { div, fill, h } from "../lib/dom.js";
 import { field, form, input, namespaceInput, submit } from "../lib/forms.js";
 import { go } from "../lib/routes.js";
 import { listNamespaces, listSecrets } from "../lib/secrets.js";
-import { selects } from "../lib/selector.js";
 import { may } from "../lib/session.js";
-import { plural, shellWord, showName, spellKey, spellNamespace } from "../lib/text.js";
-import {
-  badge,
-  button,
-  card,
-  command,
-  deferred,
-  emptyState,
-  expiry,
-  failure,
-  heading,
-  labelList,
-  link,
-  muted,
-  secretLink,
-  table,
-  whileBusy,
-} from "../lib/widgets.js";
+import { contains, shellWord, showName, spellKey, spellNamespace } from "../lib/text.js";
+import { button, card, command, deferred, emptyState, failure, heading, link, muted, table } from "../lib/widgets.js";
 import { openCreator } from "./editor.js";
+import { matches, secretList } from "./secret-list.js";
 import { namespaceTree } from "./tree.js";
 
 /** @param {Visit} visit */
@@ -35,7 +18,7 @@ export function secretsPage({ query: { namespace = "", search = "" }, signal }) 
   const top = heading(
     showName(namespace) || "Secrets",
     search ? `Names and labels with “${search}”` : "Values are fetched only when you ask for them.",
-    here && may("list", here) && link("Compare", "compare", { left: namespace }, "button"),
+    here && may("list") && link("Compare", "compare", { around: namespace }, "button"),
     may("create", here) && [
       link("Import .env", "import", { namespace }, "button"),
       button("New secret", () => openCreator(namespace), "primary"),
@@ -48,28 +31,14 @@ export function secretsPage({ query: { namespace = "", search = "" }, signal }) 
     deferred(async () => namespacesBelow(namespace, await namespaces.catch(() => listNamespaces(signal))));
   let content;
   if (search) {
-    content = secretList(searchAll(namespaces, search, signal), true, () =>
-      emptyState("Nothing found", "The search covers names and labels, and never values."),
-    );
+    const nothing = () => emptyState("Nothing found", "The search covers names and labels, and never values.");
+    content = secretList("", () => searchAll(namespaces, search, signal), nothing, signal);
   } else if (namespace && may("list", namespace)) {
-    content = secretList(listSecrets(namespace, signal), false, overview);
+    content = secretList(namespace, () => listSecrets(namespace, signal), overview, signal);
   } else {
     content = div("card", overview());
   }
   return [top, div("browser", sidebar(namespaces, namespace), content)];
-}
-
-/** @param {string} text @param {string} wanted */
-const contains = (text, wanted) => text.toLowerCase().includes(wanted.trim().toLowerCase());
-
-/** @param {Name} name @param {string} wanted */
-function matches({ key, labels = {} }, wanted) {
-  return (
-    !wanted ||
-    contains(showName(key), wanted) ||
-    Object.entries(labels).some((label) => contains(label.join("="), wanted)) ||
-    selects(wanted.trim(), labels)
-  );
 }
 
 /** @param {Promise<string[]>} namespaces @param {string} wanted @param {AbortSignal} signal */
@@ -98,9 +67,8 @@ function sidebar(namespaces, current) {
     },
     (error) => fill(tree, failure(error)),
   );
-  return h(
-    "aside",
-    { class: "stack" },
+  return div(
+    "stack",
     form(() => go("secrets", { search: search.value }), search),
     tree,
   );
@@ -110,66 +78,6 @@ function sidebar(namespaces, current) {
 function scrollToCurrent(tree) {
   const current = tree.querySelector("[aria-current]");
   if (current) tree.scrollTop = current.getBoundingClientRect().bottom - tree.getBoundingClientRect().bottom;
-}
-
-/**
- * Shows the first page at once, and takes in the others as they arrive.
- * @param {AsyncGenerator<Name[]>} source @param {boolean} fullNames @param {() => Content} ifEmpty
- */
-function secretList(source, fullNames, ifEmpty) {
-  /** @type {Name[]} */
-  const names = [];
-  const filter = input({
-    type: "search",
-    placeholder: "Filter by key or label",
-    "aria-label": "Filter",
-    oninput: show,
-  });
-  const deleted = input({ type: "checkbox", onchange: show });
-  const total = h("span", { class: "muted", role: "status" }, "Loading…");
-  const rows = div("stack");
-  const element = div("card", div("toolbar", filter, h("label", {}, deleted, "Show deleted"), total), rows);
-  let complete = false;
-
-  function show() {
-    const found = names.filter((name) => matches(name, filter.value));
-    const shown = found.filter((name) => deleted.checked || !name.deleted);
-    const hidden = found.length - shown.length;
-    refill(total, [plural(shown.length, "secret"), hidden > 0 && `, ${hidden} deleted`, !complete && " so far…"]);
-    fill(
-      rows,
-      shown.length > 0 &&
-        table(["Key", "Version", "Labels", "Expires or due"], shown, (name) => secretCells(name, fullNames)),
-    );
-  }
-
-  async function load() {
-    for await (const page of source) {
-      names.push(...page);
-      if (page.length > 0) show();
-    }
-    complete = true;
-    if (names.length > 0) show();
-    else fill(element, ifEmpty());
-  }
-  whileBusy(element, load, (error) => element.prepend(failure(error)));
-  return element;
-}
-
-/** @param {Name} name @param {boolean} fullName */
-function secretCells(name, fullName) {
-  const text = fullName ? `${showName(name.namespace)}:${showName(name.key)}` : undefined;
-  return [
-    div(
-      "chips",
-      secretLink(name, text),
-      name.deleted && badge(name.expires ? "expired" : "deleted", "bad"),
-      name.stolen && badge("needs a new value", "bad"),
-    ),
-    name.version,
-    name.labels && labelList(name.labels),
-    div("chips", name.expires && expiry(name.expires), name.due && [muted("due"), expiry(name.due)]),
-  ];
 }
 
 /** @param {string} parent @param {string[]} all */

@@ -1,11 +1,13 @@
 // The inputs of the editor: a value as text, fields or a file, and lists of names with values.
 
 /** @import {Field} from "../lib/fields.js" */
-import { div, fill, h } from "../lib/dom.js";
+import { div, fill } from "../lib/dom.js";
 import { joinFields, splitFields } from "../lib/fields.js";
 import { input, textarea } from "../lib/forms.js";
+import { iconButton } from "../lib/icons.js";
 import { decodeValue, encodeValue, toBase64 } from "../lib/text.js";
 import { badge, button, failure, muted, notice } from "../lib/widgets.js";
+import { generator } from "./generator.js";
 
 const MAX_VALUE = 1 << 20;
 
@@ -27,9 +29,9 @@ const lineEnds = (text) => [...new Set(text.match(/\r\n?|\n/g))];
 
 /**
  * Returns control with a warning about changes of text that nobody can see, such as an Enter that was meant to save.
- * @param {HTMLTextAreaElement} control @param {string} text
+ * @param {HTMLTextAreaElement} control @param {string} text @param {boolean} generates adds a generator
  */
-function withWarning(control, text) {
+function withWarning(control, text, generates) {
   const warnings = div("pairs");
   const mixed = lineEnds(text).length > 1;
   control.oninput = () => {
@@ -40,7 +42,8 @@ function withWarning(control, text) {
       mixed && notice("warn", "This value has mixed line ends. An edit turns them all into LF."),
     );
   };
-  return div("pairs", control, warnings);
+  const random = generates ? generator(control) : undefined;
+  return div("pairs", div("entry", control, random?.trigger), random?.options, warnings);
 }
 
 /** @param {Field[]} pairs */
@@ -71,13 +74,14 @@ export function pairsInput(noun, initial) {
     const row = div(
       "pair",
       nameInput,
-      withWarning(textInput, text),
+      withWarning(textInput, text, noun === "Field" && !raw),
       raw && badge("JSON"),
-      button("Remove", remove, "small"),
+      iconButton("Remove", `${noun.toLowerCase()} ${name}`.trim(), remove),
     );
     function remove() {
       readers.delete(reader);
       row.remove();
+      rows.dispatchEvent(new Event("input", { bubbles: true }));
       adder.focus();
     }
     readers.add(reader);
@@ -97,10 +101,15 @@ export function pairsInput(noun, initial) {
 
 /** One way to enter a value. Its value is base64. @typedef {{element: Node, text: () => string, value?: () => Promise<string>}} Mode */
 
-/** @param {string} text @returns {Mode} */
-function textMode(text) {
-  const element = textarea({ "aria-label": "Value", rows: 4, class: "secret" });
-  return { element: withWarning(element, text), text: preset(element, text) };
+/** @param {string} text @param {string} label @returns {Mode} */
+function textMode(text, label) {
+  const element = textarea({
+    "aria-label": label,
+    rows: text.split("\n", 8).length,
+    placeholder: "value",
+    class: "secret",
+  });
+  return { element: withWarning(element, text, true), text: preset(element, text) };
 }
 
 /** @param {string} text @returns {Mode} */
@@ -133,14 +142,21 @@ function fileMode(text, binary) {
   };
 }
 
-/** @param {{value?: string, json?: boolean}} secret */
-export function valueInput({ value = "", json = false }) {
+/**
+ * Returns the input that suits a value, and the tabs that choose another.
+ * @param {{value?: string, json?: boolean}} secret
+ */
+export function valueInput({ value = "", json = false }, label = "Value") {
   const text = decodeValue(value);
   /** @type {Record<string, (text: string) => Mode>} */
-  const modes = { Text: textMode, Fields: fieldsMode, File: (kept) => fileMode(kept, text === null ? value : "") };
+  const modes = {
+    Text: (kept) => textMode(kept, label),
+    Fields: fieldsMode,
+    File: (kept) => fileMode(kept, text === null ? value : ""),
+  };
   const tabs = Object.keys(modes).map((name) => button(name, () => choose(name), "small"));
-  const body = div("pairs");
-  let mode = textMode(text ?? "");
+  const body = div("pairs value-input");
+  let mode = textMode(text ?? "", label);
   let chosen = "Text";
 
   /** @param {string} name */
@@ -157,6 +173,7 @@ export function valueInput({ value = "", json = false }) {
 
   async function read() {
     const entered = mode.value ? await mode.value() : encodeValue(mode.text());
+    if (atob(entered).length > MAX_VALUE) throw new Error("The value is larger than the limit of 1 MiB.");
     if (json && !splitFields(decodeValue(entered) ?? ""))
       throw new Error(
         "This secret has fields, but the value is not a JSON object. To drop them, use dsvctl secret put.",
@@ -164,7 +181,16 @@ export function valueInput({ value = "", json = false }) {
     return { value: entered, json: json || chosen === "Fields" };
   }
 
+  function changed() {
+    if (chosen === "File") return Boolean(body.querySelector("input")?.value);
+    try {
+      return mode.text() !== text;
+    } catch {
+      return true; // Only an edit makes fields invalid.
+    }
+  }
+
   if (text === null) choose("File");
   else choose(json ? "Fields" : "Text");
-  return { element: div("pairs", div("heading", h("h3", {}, "Value"), div("segments", tabs)), body), read };
+  return { element: body, tabs: div("segments", tabs), read, changed };
 }

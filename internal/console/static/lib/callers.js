@@ -1,0 +1,11 @@
+// Reads the name of a caller, so that a pasted token reaches neither an address nor a node.
+
+/** Returns a name as it is, and "token:ID" for the id or the text of a token. @param {string} text */
+export function readCaller(text) {
+  const given = text.trim();
+  const id = /^[0-9a-f]{16}$|(?<=dsv\.)[0-9a-f]{16}\b/.exec(given);
+  if (id) return `token:${id[0]}`;
+  if (/dsv\.p\.|eyJ[\w-]+\.eyJ/.test(given))
+    throw new Error("This is a JWT, a child token or that of a login, and was not sent. Give the caller's name or id.");
+  return given;
+}

@@ -1,0 +1,53 @@
+// Says what a new value does to a secret besides replacing the old one.
+
+/** @import {Found, Labels, Limits} from "./types.js" */
+import { dateTime, decodeValue, duration, plural } from "./text.js";
+
+/** The label that names the program which rotates a secret. */
+export const RENEWED_BY = "renewed-by";
+
+/**
+ * Returns the expiry that a writer has given a value. One that a limit has set must not be written back, and only a
+ * read tells the two apart.
+ * @param {Partial<Found>} secret
+ */
+export const ownExpiry = (secret) => (secret.ttl_seconds || secret.value === undefined ? undefined : secret.expires);
+
+/** @param {Partial<Found>} secret */
+export function expiryNote(secret) {
+  if (!secret.expires) return "";
+  const date = dateTime(secret.expires);
+  if (ownExpiry(secret)) return `The new value keeps the expiry of ${date}.`;
+  return secret.ttl_seconds
+    ? "A limit gives the new value the whole time again."
+    : `The new value drops the expiry of ${date}.`;
+}
+
+/** @param {{labels?: Labels}} secret */
+export function rotationNote({ labels = {} }) {
+  const program = labels[RENEWED_BY];
+  return program ? `${program} renews this secret. A change by hand can stop that, or be overwritten.` : "";
+}
+
+/** @param {string} value */
+export function certificateNote(value) {
+  const hasCertificate = decodeValue(value)?.includes("-----BEGIN CERTIFICATE-----");
+  return hasCertificate ? "For a reminder before the certificate ends, give the secret a due date." : "";
+}
+
+/** @param {Limits} limits */
+export function limitNotes({ ttl_seconds: ttl, max_versions: most }) {
+  const notes = [];
+  if (ttl) notes.push(`In this namespace, a new value expires after ${duration(ttl)} at the latest.`);
+  if (most) notes.push(`This namespace keeps ${plural(most, "version")} of a secret, and a write destroys older ones.`);
+  return notes;
+}
+
+/** Names what a reader cannot see in a text. @param {string} text */
+export function whitespaceNote(text) {
+  const notes = [];
+  if (/^\s/.test(text)) notes.push("Begins with white space.");
+  if (/\s$/.test(text)) notes.push(/[\r\n]$/.test(text) ? "Ends with a newline." : "Ends with white space.");
+  if (text.includes("\r\n")) notes.push("Has CRLF line ends.");
+  return notes.join(" ");
+}

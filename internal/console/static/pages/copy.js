@@ -1,0 +1,145 @@
+// The dialog that copies secrets to a namespace which lacks them. It never replaces a live value.
+
+/** @import {Found, Limits, Name, Operation} from "../lib/types.js" */
+/** @import {Column} from "./grid.js" */
+import { div, fill, h } from "../lib/dom.js";
+import { RENEWED_BY, limitNotes } from "../lib/effects.js";
+import { isProduction } from "../lib/environments.js";
+import { closeDialog, dialogActions, field, form, input, openDialog, select, submit } from "../lib/forms.js";
+import { isLive, limitsOf, readMany, secretsByKey, splitBatches, write } from "../lib/secrets.js";
+import { may } from "../lib/session.js";
+import { plural, showName } from "../lib/text.js";
+import { button, deadlines, labelBadges, messageOf, muted, notice, table, toast } from "../lib/widgets.js";
+import { openCreator } from "./editor.js";
+
+/** @param {Column} source @param {Column} target @param {string} key */
+export function copyable(source, target, key) {
+  return isLive(source.names.get(key)) && may("read", source.namespace, key) && may("create", target.namespace, key);
+}
+
+/** @param {Column[]} columns @param {Column} target @param {string[]} keys @param {() => unknown} done @param {AbortSignal} signal */
+export async function openCopier(columns, target, keys, done, signal) {
+  const limits = await limitsOf(target.namespace);
+  signal.throwIfAborted();
+  const at = columns.indexOf(target);
+  const earlierFirst = [...columns.slice(0, at).reverse(), ...columns.slice(at + 1)];
+  const sources = earlierFirst.filter((source) => keys.some((key) => copyable(source, target, key)));
+  const from = select(
+    sources.map((source) => showName(source.namespace)),
+    { onchange: offer },
+  );
+  const list = div("stack choices");
+  const copier = submit("");
+  const remaining = new Set(keys);
+  /** @type {Set<string>} */
+  let chosen = new Set();
+
+  function offered() {
+    const source = sources[from.selectedIndex];
+    return [...source.names.values()].filter(({ key }) => remaining.has(key) && copyable(source, target, key));
+  }
+
+  function offer() {
+    const harmless = offered().filter((name) => keys.length === 1 || !doubt(name, target));
+    chosen = new Set(harmless.map((name) => name.key));
+    show();
+  }
+
+  function show() {
+    const names = offered();
+    const elsewhere = remaining.size - names.length;
+    fill(
+      list,
+      table(["Key", "Details"], names, cells),
+      elsewhere > 0 && muted(`Other sources have ${plural(elsewhere, "more key")}.`),
+    );
+    showCount();
+  }
+
+  function showCount() {
+    fill(copier, `Copy ${plural(chosen.size, "secret")}`);
+    copier.disabled = chosen.size === 0;
+  }
+
+  /** @param {Name} name */
+  function cells(name) {
+    const box = input({ type: "checkbox", checked: chosen.has(name.key) });
+    box.onchange = () => {
+      if (box.checked) chosen.add(name.key);
+      else chosen.delete(name.key);
+      showCount();
+    };
+    return [
+      h("label", { class: "cell name" }, box, showName(name.key)),
+      div("chips", deadlines(name), labelBadges(copiedLabels(name)), muted(doubt(name, target))),
+    ];
+  }
+
+  async function copy() {
+    const source = sources[from.selectedIndex];
+    const [found, names] = await Promise.all([
+      readMany(source.namespace, [...chosen], signal),
+      secretsByKey(source.namespace, signal),
+    ]);
+    const operations = found.map((secret) => creation({ ...secret, labels: names.get(secret.key)?.labels }, limits));
+    let copied = 0;
+    try {
+      for (const batch of splitBatches(operations)) {
+        await write(target.namespace, batch);
+        copied += batch.length;
+        for (const { key } of batch) {
+          chosen.delete(key);
+          remaining.delete(key);
+        }
+      }
+    } catch (error) {
+      show();
+      done();
+      throw copied > 0 ? new Error(`Copied ${copied} of ${found.length}. For the rest: ${messageOf(error)}`) : error;
+    }
+    closeDialog();
+    toast(`Copied ${plural(copied, "secret")} to ${showName(target.namespace)}.`);
+    done();
+  }
+
+  function enterInstead() {
+    closeDialog();
+    return openCreator(target.namespace, keys[0], done, sources[from.selectedIndex].namespace);
+  }
+
+  offer();
+  openDialog(
+    `Copy to ${showName(target.namespace)}`,
+    form(
+      copy,
+      field("From", from),
+      list,
+      limitNotes(limits).map((text) => notice("warn", text)),
+      muted("A copy has the value, labels, expiry and due date of its source, and does not follow later changes."),
+      dialogActions("Cancel", keys.length === 1 && button("Enter another value", enterInstead), copier),
+    ),
+  );
+}
+
+/** Returns the reason why a copy may be unwanted, if there is one. @param {Name} name @param {Column} target */
+function doubt({ namespace, key, labels = {}, stolen }, target) {
+  if (stolen) return "A theft has exposed this value.";
+  if (labels[RENEWED_BY]) return `${labels[RENEWED_BY]} renews only the source, so the copy may stop working.`;
+  if (isProduction(namespace) && !isProduction(target.namespace)) return "This is a value of production.";
+  return target.names.get(key)?.version ? "It was deleted or has expired in the target." : "";
+}
+
+/** Nothing renews a copy, so it must not have the label that delays its alert. @param {Name} name */
+function copiedLabels({ labels = {} }) {
+  return Object.fromEntries(Object.entries(labels).filter(([name]) => name !== RENEWED_BY));
+}
+
+/** @param {Found} found @param {Limits} limits of the target @returns {Operation} */
+function creation(found, limits) {
+  const { key, value, json, due } = found;
+  const labels = copiedLabels(found);
+  const limitStartsAgain = found.ttl_seconds && limits.ttl_seconds;
+  const expires = limitStartsAgain ? undefined : found.expires;
+  const metadata = Object.keys(labels).length > 0 ? { labels } : undefined;
+  return { op: "create", key, value, json, due, expires, metadata };
+}

@@ -1,0 +1,191 @@
+// The grid of keys by namespaces. Values are compared or shown only on request.
+
+/** @import {Name} from "../lib/types.js" */
+/** @import {Tone} from "../lib/widgets.js" */
+import { div, fill, h } from "../lib/dom.js";
+import { input } from "../lib/forms.js";
+import { MAX_BATCH, isLive, readMany, secretsByKey } from "../lib/secrets.js";
+import { may } from "../lib/session.js";
+import { contains, number, showName, showPath } from "../lib/text.js";
+import { badge, button, emptyState, failure, link, muted, secretLink, table, whileBusy } from "../lib/widgets.js";
+import { copyable, openCopier } from "./copy.js";
+import { editButton, openCreator } from "./editor.js";
+import { inlineViewer } from "./value.js";
+
+/** One namespace, with its deleted secrets too. @typedef {{namespace: string, names: Map<string, Name>}} Column */
+/** Equal values have the same letter, by namespace. @typedef {{key: string, letters: Map<string, string>}} Row */
+
+/** @type {Record<string, Tone>} */
+const TONES = { missing: "bad", different: "warn", present: "plain", same: "good" };
+
+/** @param {string[]} namespaces @param {AbortSignal} signal */
+export async function grid(namespaces, signal) {
+  let { columns, rows } = await loadGrid(namespaces, signal);
+  if (rows.length === 0) return emptyState("No secrets that you may list", "Check the names of the namespaces.");
+  const filter = input({ type: "search", placeholder: "Filter by key", "aria-label": "Filter", oninput: show });
+  const onlyDifferences = input({ type: "checkbox", onchange: show });
+  const totals = h("div", { class: "chips", role: "status" });
+  const fillers = div("actions");
+  const body = h("div", { class: "stack grid", tabindex: -1 });
+  const filtered = () => rows.filter((row) => contains(showName(row.key), filter.value));
+
+  function show() {
+    const found = filtered();
+    const results = Map.groupBy(found, (row) => resultOf(row, columns));
+    fill(
+      totals,
+      [...results].map(([result, group]) => badge(`${number(group.length)} ${result}`, TONES[result])),
+    );
+    fill(
+      fillers,
+      columns.map((column) =>
+        filler(
+          column,
+          found.map((row) => row.key),
+        ),
+      ),
+    );
+    const differs = (/** @type {Row} */ row) => ["missing", "different"].includes(resultOf(row, columns));
+    fill(
+      body,
+      table(
+        ["Key", ...namespaces.map(showName), "Result"],
+        onlyDifferences.checked ? found.filter(differs) : found,
+        cells,
+      ),
+    );
+    const heads = body.querySelectorAll("th");
+    for (const [i, namespace] of namespaces.entries())
+      fill(heads[i + 1], link(showName(namespace), "secrets", { namespace }, "name"));
+  }
+
+  function refresh() {
+    async function load() {
+      ({ columns, rows } = await loadGrid(namespaces, signal));
+      show();
+      body.focus({ preventScroll: true });
+    }
+    return whileBusy(body, load, (error) => body.prepend(failure(error)));
+  }
+
+  /** @param {Column} target @param {string[]} keys */
+  function filler(target, keys) {
+    const wanted = keys.filter((key) => lacks(target, key) && columns.some((source) => copyable(source, target, key)));
+    const open = () => openCopier(columns, target, wanted, refresh, signal);
+    return wanted.length > 0 && button(`Copy missing to ${showName(target.namespace)}`, open, "small");
+  }
+
+  /** @param {Row} row */
+  function cells(row) {
+    const result = resultOf(row, columns);
+    return [
+      h("code", {}, showName(row.key)),
+      ...columns.map((column) => cell(row, column)),
+      badge(result, TONES[result]),
+    ];
+  }
+
+  /** @param {Row} row @param {Column} column */
+  function cell({ key, letters }, column) {
+    if (lacks(column, key)) return gap(column, key);
+    const name = column.names.get(key);
+    if (!name) return muted("no access");
+    const title = showPath(name);
+    const viewer = may("read", name.namespace, key) ? inlineViewer(name, title, signal) : undefined;
+    const letter = letters.get(name.namespace);
+    const tools = div("tools", viewer?.buttons, editButton(name, title, signal, refresh));
+    return [
+      div(
+        "cell",
+        secretLink(name, `v${name.version}`),
+        letter && badge(letter, letter === "A" ? "plain" : "warn"),
+        tools,
+      ),
+      viewer?.display,
+    ];
+  }
+
+  /** @param {Column} target @param {string} key */
+  function gap(target, key) {
+    const { namespace } = target;
+    const before = target.names.get(key);
+    const hasSource = columns.some((source) => copyable(source, target, key));
+    const add = () =>
+      hasSource ? openCopier(columns, target, [key], refresh, signal) : openCreator(namespace, key, refresh);
+    const adder = button("Add", add, "small");
+    adder.ariaLabel = `Add ${showPath({ namespace, key })}`;
+    const state = before?.version ? secretLink(before, before.expires ? "expired" : "deleted") : "missing";
+    return div("cell gap", state, may("create", namespace, key) && adder);
+  }
+
+  async function compare() {
+    const found = filtered();
+    for (let at = 0; at < found.length; at += MAX_BATCH) {
+      await compareValues(found.slice(at, at + MAX_BATCH), columns, signal);
+      show();
+    }
+    legend.hidden = false;
+  }
+
+  const legend = h("p", { class: "muted", hidden: true }, "In each row, equal values have the same letter.");
+  const comparable = namespaces.filter((namespace) => may("read", namespace)).length > 1;
+  show();
+  return [
+    div(
+      "toolbar",
+      filter,
+      h("label", {}, onlyDifferences, "Only differences"),
+      comparable && button("Read and compare values", compare),
+    ),
+    div("heading", totals, fillers),
+    legend,
+    body,
+  ];
+}
+
+/** @param {string[]} namespaces @param {AbortSignal} signal @returns {Promise<{columns: Column[], rows: Row[]}>} */
+async function loadGrid(namespaces, signal) {
+  /** @param {string} namespace @returns {Promise<Column>} */
+  async function loadColumn(namespace) {
+    return { namespace, names: may("list", namespace) ? await secretsByKey(namespace, signal) : new Map() };
+  }
+  const columns = await Promise.all(namespaces.map(loadColumn));
+  const names = columns.flatMap((column) => [...column.names.values()]);
+  const keys = new Set(names.filter((name) => !name.deleted || name.expires).map((name) => name.key));
+  return { columns, rows: [...keys].sort().map((key) => ({ key, letters: new Map() })) };
+}
+
+/** A key that the caller may not list can exist all the same. @param {Column} column @param {string} key */
+const lacks = ({ namespace, names }, key) => !isLive(names.get(key)) && may("list", namespace, key);
+
+/** @param {Row} row @param {Column[]} columns */
+function resultOf({ key, letters }, columns) {
+  if (columns.some((column) => lacks(column, key))) return "missing";
+  if (new Set(letters.values()).size > 1) return "different";
+  return letters.size === columns.length ? "same" : "present";
+}
+
+/** Gives the rows their letters. It reads no value that has no other to compare with. @param {Row[]} rows @param {Column[]} columns @param {AbortSignal} signal */
+async function compareValues(rows, columns, signal) {
+  /** @param {Column} column @param {string} key */
+  const readable = ({ namespace, names }, key) => isLive(names.get(key)) && may("read", namespace, key);
+  const shared = rows
+    .map((row) => row.key)
+    .filter((key) => columns.filter((column) => readable(column, key)).length > 1);
+  const reads = columns.map((column) =>
+    readMany(
+      column.namespace,
+      shared.filter((key) => readable(column, key)),
+      signal,
+    ),
+  );
+  const byKey = Map.groupBy((await Promise.all(reads)).flat(), (found) => found.key);
+  for (const row of rows) {
+    const all = byKey.get(row.key) ?? [];
+    const distinct = [...new Set(all.map((found) => found.value))];
+    row.letters = new Map(all.map((found) => [found.namespace, letterOf(distinct.indexOf(found.value))]));
+  }
+}
+
+/** @param {number} index */
+const letterOf = (index) => String.fromCharCode("A".charCodeAt(0) + index);

@@ -1,0 +1,194 @@
+// The list of secrets, with its filter and the bar that saves its changes.
+
+/** @import {Content} from "../lib/dom.js" */
+/** @import {Name} from "../lib/types.js" */
+import { div, fill, h, refill } from "../lib/dom.js";
+import { parseDotenv } from "../lib/dotenv.js";
+import { input } from "../lib/forms.js";
+import { MAX_BATCH, readMany } from "../lib/secrets.js";
+import { selects } from "../lib/selector.js";
+import { may } from "../lib/session.js";
+import { contains, plural, showName } from "../lib/text.js";
+import { ROWS_AT_ONCE, button, failure, messageOf, table, toast, whileBusy } from "../lib/widgets.js";
+import { Change, draftOf, unsaved } from "./draft.js";
+import { review } from "./review.js";
+import { COLUMNS, newRowCells, secretRow } from "./secret-row.js";
+
+/** @param {Name} name @param {string} wanted */
+export function matches({ key, labels = {} }, wanted) {
+  return (
+    !wanted ||
+    contains(showName(key), wanted) ||
+    Object.entries(labels).some((label) => contains(label.join("="), wanted)) ||
+    selects(wanted.trim(), labels)
+  );
+}
+
+/**
+ * Shows the first page at once, and takes in the others as they arrive. The namespace is empty for a search.
+ * @param {string} namespace @param {() => AsyncGenerator<Name[]>} source @param {() => Content} ifEmpty
+ * @param {AbortSignal} signal
+ */
+export function secretList(namespace, source, ifEmpty, signal) {
+  /** @type {Name[]} */
+  let names = [];
+  let complete = false;
+  /** @type {Map<Name, ReturnType<typeof secretRow>>} */
+  const rows = new Map();
+  const filter = input({
+    type: "search",
+    placeholder: "Filter by key or label",
+    "aria-label": "Filter",
+    oninput: show,
+  });
+  const deleted = input({ type: "checkbox", onchange: show });
+  const total = h("span", { class: "muted", role: "status" }, "Loading…");
+  const bar = saveBar(namespace, { saved: refresh, refused, discarded: show }, signal);
+  const body = h("div", { class: "stack secrets", tabindex: -1, oninput: bar.update });
+  body.onkeydown = bar.onKey;
+  body.onpaste = paste;
+  const actions =
+    namespace &&
+    div(
+      "actions",
+      may("read", namespace) && [button("Reveal all", revealAll), button("Hide all", hideAll, "hide-all")],
+      may("create", namespace) && button("Add row", add),
+    );
+  const problem = div("stack");
+  const toolbar = div("toolbar", filter, h("label", {}, deleted, "Show deleted"), total, actions);
+  const element = div("card list", problem, toolbar, body, bar.element);
+
+  /** @param {Name | Change} item */
+  function cells(item) {
+    if (item instanceof Change) return newRowCells(item, show, signal);
+    const row = rows.get(item) ?? secretRow(item, { namespace, signal, onChange: bar.update, refresh });
+    rows.set(item, row);
+    return row.cells();
+  }
+
+  function show() {
+    const found = names.filter((name) => matches(name, filter.value));
+    const shown = found.filter((name) => deleted.checked || !name.deleted || name.expires);
+    const hidden = found.length - shown.length;
+    refill(total, [plural(shown.length, "secret"), hidden > 0 && `, ${hidden} deleted`, !complete && " so far…"]);
+    const { items, pinned } = withChanges(shown, names, draftOf(namespace));
+    const focused = body.querySelector(":focus");
+    fill(body, items.length > 0 && table(COLUMNS, items, cells, ROWS_AT_ONCE + pinned));
+    if (focused instanceof HTMLElement) (focused.isConnected ? focused : body).focus({ preventScroll: true });
+    bar.update();
+  }
+
+  function add() {
+    const change = new Change(namespace);
+    draftOf(namespace).add(change);
+    show();
+    change.keyInput.focus();
+  }
+
+  /** Lines of KEY=value that are pasted as a key become rows, so no value ends up in a name. @param {ClipboardEvent} event */
+  function paste(event) {
+    const draft = draftOf(namespace);
+    const target = [...draft].find((change) => change.keyInput === event.target);
+    const text = event.clipboardData?.getData("text") ?? "";
+    if (!target || !text.includes("=")) return;
+    event.preventDefault();
+    try {
+      const values = parseDotenv(text);
+      if (values.size > MAX_BATCH)
+        throw new Error(`One save takes up to ${MAX_BATCH} changes. Use dsvctl secret import.`);
+      for (const [key, value] of values) draft.add(Change.filled(namespace, key, value));
+      if (!target.touched) draft.delete(target);
+      show();
+    } catch (error) {
+      toast(messageOf(error), "bad");
+    }
+  }
+
+  async function revealAll() {
+    const visible = [...rows.values()].filter((row) => row.viewer?.display.isConnected);
+    const found = await readMany(
+      namespace,
+      visible.map((row) => row.name.key),
+      signal,
+    );
+    for (const [i, row] of visible.entries()) row.viewer?.show(found[i]);
+  }
+
+  function hideAll() {
+    for (const row of rows.values()) row.viewer?.hide();
+  }
+
+  async function refused() {
+    await refresh();
+    toast("Nothing was saved. See the marked rows.", "warn");
+    body.querySelector(".obstacle:not(:empty)")?.scrollIntoView({ block: "center" });
+  }
+
+  /** Keeps the old rows until all new ones are there, so the page does not jump. */
+  async function reloadNames() {
+    names = (await Array.fromAsync(source())).flat();
+    hideAll();
+    rows.clear();
+  }
+
+  async function refresh() {
+    fill(problem);
+    await whileBusy(body, reloadNames, (error) => fill(problem, failure(error)));
+    show();
+  }
+
+  async function load() {
+    const loaded = names; // A refresh meanwhile replaces names, and must not get these pages too.
+    show();
+    for await (const page of source()) {
+      loaded.push(...page);
+      if (page.length > 0) show();
+    }
+    complete = true;
+    if (names.length > 0 || draftOf(namespace).size > 0) show();
+    else fill(element, ifEmpty());
+  }
+  whileBusy(element, load, (error) => fill(problem, failure(error)));
+  return element;
+}
+
+/**
+ * Puts those changes first that the filter or the length of the list would hide.
+ * @param {Name[]} shown @param {Name[]} all @param {Set<Change>} draft
+ */
+function withChanges(shown, all, draft) {
+  const inSight = new Set(shown.slice(0, ROWS_AT_ONCE).map((name) => name.key));
+  const first = [...draft]
+    .filter((change) => !inSight.has(change.fixedKey))
+    .map((change) => all.find((name) => name.key === change.fixedKey) ?? change);
+  return { items: [...new Set([...first, ...shown])], pinned: first.length };
+}
+
+/** @param {string} namespace @param {Record<"saved" | "refused" | "discarded", () => void>} on @param {AbortSignal} signal */
+function saveBar(namespace, on, signal) {
+  const count = h("strong", { role: "status" });
+  const reviewer = button("Review and save", () => review(namespace, on, signal), "primary");
+  const element = div("save-bar heading", count, div("actions", button("Discard", discard), reviewer));
+
+  function discard() {
+    if (!confirm(`Discard ${count.textContent}?`)) return;
+    draftOf(namespace).clear();
+    on.discarded();
+  }
+
+  function update() {
+    const { length } = unsaved(namespace);
+    element.hidden = length === 0;
+    refill(count, plural(length, "unsaved change"));
+  }
+
+  /** Enter saves from a value of one line, and Ctrl-Enter from anywhere. @param {KeyboardEvent} event */
+  function onKey(event) {
+    if (event.key !== "Enter" || event.shiftKey || event.isComposing) return;
+    const inOneLine = event.target instanceof HTMLTextAreaElement && !event.target.value.includes("\n");
+    if (!inOneLine && !event.ctrlKey && !event.metaKey) return;
+    event.preventDefault();
+    reviewer.click();
+  }
+  return { element, update, onKey };
+}

@@ -1,0 +1,167 @@
+// One row of the list of secrets, at rest or with its unsaved change.
+
+/** @import {Name} from "../lib/types.js" */
+import { div, fill } from "../lib/dom.js";
+import { rotationNote } from "../lib/effects.js";
+import { iconButton } from "../lib/icons.js";
+import { read } from "../lib/secrets.js";
+import { may } from "../lib/session.js";
+import { showName, showPath } from "../lib/text.js";
+import { badge, button, deadlines, failure, labelBadges, muted, notice, secretLink } from "../lib/widgets.js";
+import { Change, draftOf } from "./draft.js";
+import { editButton } from "./editor.js";
+import { inlineViewer } from "./value.js";
+
+/**
+ * What a row needs of its list. The results of a search have no namespace, and are edited in a dialog.
+ * @typedef {{namespace: string, signal: AbortSignal, onChange: () => void, refresh: () => void}} List
+ */
+
+export const COLUMNS = ["Key", "Value", "Version", ""];
+
+/** @param {Name} name @param {List} list */
+export function secretRow(name, list) {
+  const { namespace, key } = name;
+  const title = list.namespace ? showName(key) : showPath(name);
+  const viewer = !name.deleted && may("read", namespace, key) ? inlineViewer(name, title, list.signal) : undefined;
+  const value = div("pairs");
+  const tools = div("tools");
+  const findChange = () => [...draftOf(list.namespace)].find((change) => change.fixedKey === key);
+  const editsInPlace = list.namespace && !name.deleted;
+  const editor = editsInPlace
+    ? may("update", namespace, key) && iconButton("Edit", title, edit)
+    : editButton(name, title, list.signal, list.refresh);
+  const remover =
+    editsInPlace &&
+    may("delete", namespace, key) &&
+    iconButton("Delete", title, () => begin(new Change(namespace, name, true)));
+
+  async function edit() {
+    begin(new Change(namespace, viewer ? await read(name) : name));
+  }
+
+  /** @param {Change} change */
+  function begin(change) {
+    list.signal.throwIfAborted();
+    if (findChange()) return;
+    viewer?.hide();
+    draftOf(namespace).add(change);
+    update();
+  }
+
+  function update() {
+    render();
+    const text = value.querySelector("textarea");
+    (text ?? tools.querySelector("button"))?.focus();
+    const isStoredLine = text && !text.value.includes("\n") && !findChange()?.touched;
+    if (isStoredLine) text.select();
+    list.onChange();
+  }
+
+  function render() {
+    const change = findChange();
+    if (change) {
+      fill(value, changeView(change, update, list.signal));
+      fill(tools, undoButton(change, title, update));
+    } else {
+      fill(value, viewer?.display ?? div("chips", absence(name)));
+      fill(tools, viewer?.buttons, editor, remover);
+    }
+  }
+
+  const marks = div(
+    "chips",
+    name.stolen && badge("needs a new value", "bad"),
+    deadlines(name),
+    labelBadges(name.labels),
+  );
+  const about = div("about", secretLink(name, title), marks);
+  function cells() {
+    render();
+    return [about, value, muted(`v${name.version}`), tools];
+  }
+  return { cells, name, viewer };
+}
+
+/** @param {Name} name */
+function absence({ deleted, expires }) {
+  return deleted ? badge(expires ? "reads fail" : "deleted", "bad") : muted("You may not read it.");
+}
+
+/** Returns the cells of a change whose key is not in the list. @param {Change} change @param {() => void} update @param {AbortSignal} signal */
+export function newRowCells(change, update, signal) {
+  const title = showName(change.fixedKey);
+  return [
+    title ? div("about name", title) : change.keyInput,
+    changeView(change, update, signal),
+    !change.base && badge("new", "good"),
+    div("tools", undoButton(change, title || "the new row", update)),
+  ];
+}
+
+/** @param {Change} change @param {string} title @param {() => void} update */
+function undoButton(change, title, update) {
+  return iconButton("Undo", title, () => {
+    draftOf(change.namespace).delete(change);
+    update();
+  });
+}
+
+/** @param {Change} change @param {() => void} update @param {AbortSignal} signal */
+function changeView(change, update, signal) {
+  const rotation = rotationNote(change.base ?? {});
+  const error = div("pairs obstacle", change.error !== "" && failure(change.error));
+  const conflict = div("pairs obstacle", change.conflict && conflictView(change, update, signal));
+  const element = div(
+    `pairs change ${change.verb}`,
+    change.deletes ? div("chips", badge("will be deleted", "bad")) : change.value.element,
+    rotation && notice("warn", rotation),
+    error,
+    conflict,
+  );
+  const mark = () => element.classList.toggle("touched", change.touched);
+  mark();
+  function onInput() {
+    mark();
+    change.error = "";
+    fill(error);
+  }
+  element.oninput = onInput;
+  change.keyInput.oninput = () => {
+    onInput();
+    change.conflict = false;
+    fill(conflict);
+  };
+  return element;
+}
+
+/** @param {Change} change @param {() => void} update @param {AbortSignal} signal */
+function conflictView(change, update, signal) {
+  const { namespace, key, liveVersion: version } = change;
+  async function keepMine() {
+    await change.rebase();
+    const onlyOpened = [...draftOf(namespace)].find((other) => other.fixedKey === key && !other.touched);
+    if (onlyOpened) draftOf(namespace).delete(onlyOpened);
+    update();
+  }
+  function keepTheirs() {
+    draftOf(namespace).delete(change);
+    update();
+  }
+  const readable = version > 0 && may("read", namespace, key);
+  const theirs = readable && inlineViewer({ namespace, key }, `the stored ${showName(key)}`, signal);
+  const hasEffect = version > 0 || !change.deletes;
+  return [
+    notice("warn", conflictText(change)),
+    theirs && div("theirs", muted("Stored"), theirs.display, div("tools", theirs.buttons)),
+    div("actions", hasEffect && button("Keep my change", keepMine), button("Drop my change", keepTheirs)),
+  ];
+}
+
+/** @param {Change} change */
+function conflictText({ base, liveVersion }) {
+  if (!liveVersion) return "This secret was deleted or has expired meanwhile.";
+  if (!base) return `This key exists already, at version ${liveVersion}.`;
+  const merge = base.json ? " If it has fields, your change replaces only those that you have edited." : "";
+  return `Somebody has stored version ${liveVersion} meanwhile.${merge}`;
+}
