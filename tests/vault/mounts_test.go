@@ -6,7 +6,11 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/api"
+	"github.com/dsvault/dsv/internal/server/api/vault"
 	"github.com/dsvault/dsv/tests/kit/apitest"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 const (
@@ -27,6 +31,18 @@ func TestMounts(t *testing.T) {
 		"refusals":   testRefusals,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, u) })
+	}
+}
+
+func TestMountsBelowTheirLevel(t *testing.T) {
+	c := core.New(t, core.Options{Level: meta.MountLevel - 1})
+	n := apitest.Serve(t, c.Nodes[0].Coord, func(c *api.Config) { c.Protocols = append(c.Protocols, vault.New(nil)) })
+	for request, status := range map[string]int{"kv" + version2: 204, "kv/prod" + version2: 400, "kv" + version1: 400} {
+		name, body, _ := strings.Cut(request, " ")
+		r := apitest.Call(t, n, "POST", "/v1/sys/mounts/"+name, string(c.Token.Reveal()), body)
+		if r.StatusCode != status || status == 400 && !strings.Contains(r.Text, "dsvctl log upgrade") {
+			t.Errorf("%s: %d %s", request, r.StatusCode, r.Text)
+		}
 	}
 }
 

@@ -30,7 +30,6 @@ func TestOnACluster(t *testing.T) {
 		"plain stays plain":    testPlainStaysPlain,
 		"names":                testNames,
 		"reserved names":       testReservedNames,
-		"nested mounts":        testNestedMounts,
 		"bad input":            testBadInput,
 		"verbs":                testVerbs,
 		"partial rights":       testPartialRights,
@@ -99,23 +98,6 @@ func testReservedNames(t *testing.T, u user) {
 	}
 }
 
-func testNestedMounts(t *testing.T, u user) {
-	for _, request := range []string{
-		`POST sys/mounts/nest/prod {"type":"kv-v2"}`,
-		`POST sys/mounts/nest/prod/ {"type":"kv","options":{"version":"2"}}`,
-		`POST sys/mounts/nest%2Fprod {"type":"kv-v2"}`,
-		`POST sys/mounts/nest/prod/tune {"options":{"version":"2"}}`,
-		"GET sys/mounts/nest/prod",
-		"GET sys/mounts/nest/prod/tune",
-	} {
-		u.want(t, request, 405, `Use the mount \"nest\"`)
-	}
-	u.want(t, `POST sys/mounts/nest/ {"type":"kv-v2"}`, 204, "")
-	u.want(t, `POST sys/mounts/prod {"type":"kv-v2"}`, 204, "", "X-Vault-Namespace", "nest")
-	u.want(t, "PUT nest/prod/data/db"+anyData, 200, "")
-	u.want(t, "GET nest/data/prod/db", 200, `"version":1`)
-}
-
 func testBadInput(t *testing.T, u user) {
 	largest := strings.Repeat("x", dsv.MaxValue-len(`{"a":""}`))
 	u.want(t, `PUT bad/data/k {"data":{"a":"`+largest+`"}}`, 200, "")
@@ -136,7 +118,7 @@ func testBadInput(t *testing.T, u user) {
 	u.want(t, "GET bad/metadata/k", 200, `"current_metadata_version":0,"current_version":1`)
 	u.want(t, "GET database/creds/app", 405, "only the KV engine")
 	u.want(t, "PUT transit/keys/k/config "+`{"exportable":true}`, 400, "only the KV engine")
-	u.want(t, "DELETE sys/mounts/bad", 405, "unsupported")
+	u.want(t, "DELETE sys/mounts/bad", 400, "no recorded mount")
 }
 
 func testVerbs(t *testing.T, u user) {

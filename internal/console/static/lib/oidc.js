@@ -42,7 +42,9 @@ export async function returnFromProvider(provider) {
   if (answer.has("error")) throw refusal(Object.fromEntries(answer));
 
   const jwt = await fetchIDToken(provider, answer.get("code") ?? "", pending.verifier);
-  const [binding, issuer] = pending.binding.split("/").reverse();
+  const slash = pending.binding.indexOf("/"); // The node finds the end of an issuer whose name has slashes.
+  const issuer = slash < 0 ? undefined : pending.binding.slice(0, slash);
+  const binding = pending.binding.slice(slash + 1);
   const { token } = await request("/v1/login", { body: { jwt, issuer, binding } });
   await begin(token);
 }

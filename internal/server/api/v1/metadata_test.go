@@ -16,6 +16,7 @@ func playMetadata(t *testing.T, d doc, got map[string]bool) {
 		secret = secretPattern
 		list   = "/v1/ns/{ns}/secrets"
 		limits = "/v1/ns/{ns}/limits"
+		mount  = "/v1/ns/{ns}/mount"
 		past   = `"intervals":[{"valid_from":"2020-01-01T00:00:00Z","valid_to":null}]`
 	)
 	for _, s := range []struct {
@@ -70,6 +71,17 @@ func playMetadata(t *testing.T, d doc, got map[string]bool) {
 		{"GET", secret, "", 200, `"due":"2100-01-01T`},
 		{"PATCH", secret + "/metadata", `{"due":null}`, 200, `"version":4`},
 		{"GET", list + "?expires_by=2200-01-01T00:00:00Z", "", 200, `"names":[]`},
+		{"GET", mount, "", 404, "not_found"},
+		{"PATCH", mount, `{"description":"d"}`, 404, "not_found"},
+		{"PUT", mount, `{"version":1}`, 409, "--adopt"},
+		{"PUT", mount, `{"default_lease_seconds":60}`, 200, `"adopted":true`},
+		{"PATCH", mount, `{"version":1}`, 400, "downgrade"},
+		{"PATCH", mount, `{"description":"d"}`, 200, `"description":"d","default_lease_seconds":60`},
+		{"GET", mount, "", 200, `"version":2`},
+		{"GET", "/v1/cluster/mounts?below=team-a", "", 200, `"path":"team-a/app"`},
+		{"DELETE", mount, "", 409, "adopted"},
+		{"DELETE", mount + "?keep_secrets=true", "", 204, ""},
+		{"GET", "/v1/cluster/mounts", "", 200, `"mounts":[]`},
 	} {
 		url := strings.NewReplacer("{ns}", "team-a%2Fapp", "{key}", "K").Replace(s.target)
 		r := apitest.Call(t, n, s.method, url, string(c.Token.Reveal()), s.body)
