@@ -14,7 +14,7 @@ import (
 // java returns the command line of a class that run.sh has compiled. Its options suit a short run.
 func java(folder, class string) []string {
 	dir := filepath.Join(tools, folder)
-	return []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", dir + ":" + dir + "/*", class}
+	return []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dfile.encoding=UTF-8", "-cp", dir + ":" + dir + "/*", class}
 }
 
 // spring runs the guide's configuration with a right to one key. In the long form, it keeps one token for ten TTLs.

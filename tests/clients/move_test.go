@@ -28,12 +28,7 @@ func TestMove(t *testing.T) {
 	t.Run("before", func(t *testing.T) { runTeamClients(t, bao, jwt) })
 
 	s := startDSV(t)
-	steps := mover.command(t, "sh", "-exc", strings.Join(examples(t, page, "sh"), ""))
-	steps.Dir = dir
-	steps.Env = append(steps.Env, "PATH="+s.cluster.Program("")+":"+os.Getenv("PATH"),
-		"DSV_ADDR="+strings.Join(s.cluster.Endpoints(), ","), "DSV_CA="+s.caFile, "DSV_TOKEN="+s.token,
-		"DSV_ADMIN_TOKEN_FILE="+s.cluster.Layout().AdminToken())
-	printed := output(t, steps)
+	printed := s.moveFrom(t, mover, dir, strings.Join(examples(t, page, "sh"), ""))
 	t.Log(printed, "\n", awaitText(t, filepath.Join(dir, "access.yaml"), "ci/jwt/shop"))
 	for _, want := range []string{"transit/encrypt/shop", "prod-2"} {
 		if !strings.Contains(printed, want) {
@@ -41,10 +36,49 @@ func TestMove(t *testing.T) {
 		}
 	}
 
-	bao.must(t, "PUT", "sys/seal", "")
 	t.Run("after", func(t *testing.T) { runTeamClients(t, s.server, jwt) })
 	reports := s.with(strings.TrimSpace(awaitText(t, filepath.Join(dir, "reports.token"), "dsv.")))
 	reports.must(t, "GET", "legacy/smtp", "").want(t, `data.password="mail"`)
+
+	t.Run("pods in a namespace", func(t *testing.T) { movePods(t, bao, loginSite{site: s, issuer: provider}) })
+}
+
+// moveFrom runs a script of DSV's administrator, for whom the variables of Vault name the old server.
+func (s site) moveFrom(t *testing.T, old server, dir, script string) string {
+	cmd := old.command(t, "sh", "-exc", script)
+	cmd.Dir = dir
+	cmd.Env = append(cmd.Env, "PATH="+s.cluster.Program("")+":"+os.Getenv("PATH"),
+		"DSV_ADDR="+strings.Join(s.cluster.Endpoints(), ","), "DSV_CA="+s.caFile, "DSV_TOKEN="+s.token,
+		"DSV_ADMIN_TOKEN_FILE="+s.cluster.Layout().AdminToken())
+	return output(t, cmd)
+}
+
+// movePods moves a namespace of OpenBao with a Kubernetes role. Pods log in only at DSV, since OpenBao would need an
+// API server.
+func movePods(t *testing.T, bao server, l loginSite) {
+	const header = "X-Vault-Namespace: eu"
+	bao.must(t, "POST", "sys/namespaces/eu", "{}")
+	bao.mount(t, "apps", header)
+	bao.must(t, "PUT", "apps/data/db", `{"data":{"password":"eu-1"}}`, header)
+	bao.must(t, "PUT", "sys/policies/acl/web", `{"policy":"path \"apps/data/db\" {capabilities=[\"read\"]}"}`, header)
+	bao.must(t, "POST", "sys/auth/k8s", `{"type":"kubernetes"}`, header)
+	bao.must(t, "POST", "auth/k8s/role/web",
+		`{"bound_service_account_names":"web","bound_service_account_namespaces":"shop-*","policies":"web"}`, header)
+
+	dir := t.TempDir()
+	writeFile(t, dir, "keys.json", l.issuer.JWKS())
+	l.moveFrom(t, bao, dir, `export VAULT_NAMESPACE=eu
+		dsvctl role import vault: --out eu.yaml --accept read,kubernetes \
+			--keys-file k8s=keys.json --audience k8s=dsv --issuer-url k8s=`+l.issuer.URL+`
+		dsvctl access apply eu.yaml
+		dsvctl secret import --history --mounts -n eu vault:`)
+
+	login := l.login(t, "PUT", "k8s", "web", l.issuer.Sign(pod("shop-1", "web")), header)
+	login.want(t, "status=200")
+	l.with(login.text("auth.client_token")).must(t, "GET", "apps/data/db", "", header).want(t, `data.data.password="eu-1"`)
+	for _, stranger := range []issuer.Claims{pod("bank", "web"), pod("shop-1", "other")} {
+		l.login(t, "PUT", "k8s", "web", l.issuer.Sign(stranger), header).want(t, "status=403")
+	}
 }
 
 // runTeamClients runs hvac and an agent, which both log in with the JWT in a file.
