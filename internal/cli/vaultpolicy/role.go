@@ -72,10 +72,12 @@ func (t *translation) addRole(policies []string, vars variables) []string {
 		names = append(names, name)
 	}
 	t.made[key] = names
-	if len(policies) == 1 {
-		t.used[policies[0]] = true
-	}
 	for _, policy := range policies {
+		if len(policies) == 1 {
+			t.used[policy] = true
+		} else {
+			t.joined[policy] = true
+		}
 		t.explain(policy, t.patternsOf([]string{policy}, vars))
 	}
 	t.reportRole(policies, names, r)

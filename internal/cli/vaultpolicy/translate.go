@@ -51,6 +51,7 @@ type translation struct {
 	known   map[string]*rights  // by their policies and variables
 	made    map[string][]string // the roles for some policies and their rules
 	used    map[string]bool     // the policies that have been translated alone
+	joined  map[string]bool     // the policies that are a part of a joint role
 }
 
 // Translate makes a role of each policy and of each set whose policies restrict each other, an issuer of each mount for
@@ -68,6 +69,7 @@ func Translate(source *Source, options Options) (*Result, error) {
 		known:   map[string]*rights{},
 		made:    map[string][]string{},
 		used:    map[string]bool{},
+		joined:  map[string]bool{},
 	}
 	vars, err := t.givenVariables()
 	if err := errors.Join(err, t.checkSets(), t.checkLoginOptions()); err != nil {
@@ -78,13 +80,11 @@ func Translate(source *Source, options Options) (*Result, error) {
 			return nil, err
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(source.Policies)) {
-		if !t.used[name] && t.addRole([]string{name}, vars) == nil && name != defaultPolicy {
-			t.omit("policy "+name, "no role, since nothing of it grants a right to a secret")
-		}
-	}
 	for _, set := range options.Sets {
 		t.addSet(policyNames(set), vars)
+	}
+	for _, name := range slices.Sorted(maps.Keys(source.Policies)) {
+		t.addPolicy(name, vars)
 	}
 	for name, err := range source.unreadable {
 		t.omit("policy "+name, "%v", err)
@@ -118,6 +118,19 @@ func (t *translation) checkSets() error {
 		}
 	}
 	return nil
+}
+
+// addPolicy gives a policy a role of its own, unless it has one or counts only in joint roles.
+func (t *translation) addPolicy(name string, vars variables) {
+	alone := []string{name}
+	grantsNothing := len(t.rightsOf(alone, vars).rules()) == 0
+	if t.used[name] || t.joined[name] && grantsNothing {
+		return
+	}
+	t.addRole(alone, vars)
+	if grantsNothing && name != defaultPolicy {
+		t.omit("policy "+name, "no role, since nothing of it grants a right to a secret")
+	}
 }
 
 func (t *translation) addSet(policies []string, vars variables) {

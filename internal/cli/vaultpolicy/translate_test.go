@@ -117,6 +117,9 @@ func TestPoliciesThatRestrictEachOtherBecomeOneRole(t *testing.T) {
 	wantRules(t, result, "all.no-prod", "s:x=read")
 	wantRules(t, result, "all.no-prod-2", "s except s/prod=read")
 	wantReport(t, result, "give its tokens --role all.no-prod-2\n", "give its tokens --role all --role old\n")
+	if len(result.Omitted) > 0 {
+		t.Errorf("all has come, but the report says %v", result.Omitted)
+	}
 }
 
 func TestLimitsOfRolesNeverGrantMore(t *testing.T) {
