@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/cli/run"
 	"github.com/dsvault/dsv/internal/cli/terminal"
@@ -52,7 +53,7 @@ editor may keep copies elsewhere: for vim, set EDITOR='vim -i NONE'.`,
 		if err != nil {
 			return err
 		}
-		defer os.RemoveAll(dir)
+		defer disk.RemoveAll(dir)
 		path := filepath.Join(dir, "secrets.env")
 		if err := os.WriteFile(path, ed.Text, 0o600); err != nil {
 			return err

@@ -95,5 +95,5 @@ func (u *uiRun) openPrivately(link string) (remove func()) {
 	if os.WriteFile(file, []byte(page), 0o600) == nil {
 		run.Browser(u.getenv, file)
 	}
-	return func() { _ = os.RemoveAll(dir) }
+	return func() { _ = disk.RemoveAll(dir) }
 }

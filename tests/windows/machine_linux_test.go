@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/dsvault/dsv/tests/kit/programs"
 	"github.com/dsvault/dsv/tests/kit/pty"
 )
@@ -112,6 +114,7 @@ func (m *machine) put(secret, value string) {
 }
 
 // private checks a file's content, and the mode to which Wine has mapped its access control list.
+// Wine gives the group what the user has, so only the bits for others tell.
 func (m *machine) private(path, text string) {
 	m.Helper()
 	if !filepath.IsAbs(path) {
@@ -120,7 +123,7 @@ func (m *machine) private(path, text string) {
 	info, err := os.Stat(path)
 	check(m.T, err)
 	content, _ := os.ReadFile(path) // A folder has none.
-	if info.Mode().Perm()&0o077 != 0 || !bytes.Contains(content, []byte(text)) {
+	if info.Mode().Perm()&0o007 != 0 || !bytes.Contains(content, []byte(text)) {
 		m.Errorf("%s has mode %v and %q, want a private file with %q", path, info.Mode(), content, text)
 	}
 }
@@ -139,6 +142,7 @@ type process struct {
 	t      *testing.T
 	cmd    *exec.Cmd
 	screen *os.File // gives its output; on a console it also takes keys
+	output *os.File // the other end
 	shown  []byte
 }
 
@@ -168,7 +172,7 @@ func (m *machine) launch(cmd *exec.Cmd, screen, output *os.File) *process {
 		_ = cmd.Wait()
 		_ = screen.Close()
 	})
-	return &process{t: m.T, cmd: cmd, screen: screen}
+	return &process{t: m.T, cmd: cmd, screen: screen, output: output}
 }
 
 // await reads until the output matches, and returns the last group of the match.
@@ -186,6 +190,12 @@ func (p *process) await(pattern string) string {
 	}
 	groups := wanted.FindSubmatch(p.shown)
 	return string(groups[len(groups)-1])
+}
+
+// readsKeys reports whether Wine's console has taken the terminal over. Until its first read, Linux echoes the keys.
+func (p *process) readsKeys() bool {
+	state, err := unix.IoctlGetTermios(int(p.output.Fd()), unix.TCGETS)
+	return err == nil && state.Lflag&unix.ECHO == 0
 }
 
 // ends types keys, if there are any, and checks the exit code.

@@ -12,7 +12,7 @@ export WINEPREFIX="$PWD/.build/wine" WINEDEBUG=-all WINEDLLOVERRIDES='mscoree,ms
 mkdir -p "$WINEPREFIX"
 trap 'wineserver --kill || true' EXIT
 # Wine's services start now, since they would keep the pipes of the first test open.
-wineserver --persistent
+wineserver --persistent >"$WINEPREFIX/server.log" 2>&1
 wineboot </dev/null >"$WINEPREFIX/boot.log" 2>&1
 
 # Go's runtime loads this library, which Wine 8 lacks. Its one function is forwarded to an equal one.

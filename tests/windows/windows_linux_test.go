@@ -97,13 +97,14 @@ func batchFiles(m *machine) {
 	m.dsvctl(126, `write .\npm`, "run -n app -- npm")
 	m.dsvctl(5, "", `run -n app -- .\npm exit 5`)
 	npm := strings.Fields(`dsvctl run -n app -- .\npm args`)
-	for _, args := range [][]string{{"start", "two words", "", `C:\a b\`}, {"a&echo", "x|y", ">out", "(b)"}, {"100%"}, {"%PW%"}, {"!PW!"}} {
+	for _, args := range [][]string{{"start", "two words", "", `C:\a b\`}, {"a&echo", "x|y", ">out", "(b)"}, {"!PW!"}} {
 		m.expect(0, fmt.Sprintf("%q\n", args), slices.Concat(npm, args)...)
 	}
 	m.expect(0, "", append(npm, `"&echo x>out&"`)...)
 	if _, err := os.Stat(filepath.Join(m.dir, "out")); err == nil {
 		m.Error("an argument was run as a command")
 	}
+	m.expect(126, "in the place of a %", append(npm, "%PW%")...)
 	m.expect(126, "line end", append(npm, "a\nb")...)
 }
 
@@ -136,7 +137,7 @@ func privateFiles(m *machine) {
 	m.dsvctl(0, "", "env render -n app t.env --out open.env --mode 600")
 	m.private("open.env", "hunter2")
 
-	m.dsvctl(0, "", "token create colleague --prefix app --verb read --out token")
+	m.dsvctl(0, "", "token create --name colleague --prefix app --verb read --out token")
 	m.private("token", "")
 	if got := m.dsvctl(0, "", "secret get app:PW --token-file token"); got != "hunter2" {
 		m.Errorf("a private token file gave %q", got)
@@ -194,6 +195,7 @@ func console(m *machine) {
 
 	p = m.startOnConsole("secret put typed:PW")
 	p.await("PW")
+	m.eventually("the console reads keys", p.readsKeys)
 	p.ends(0, "sécret\r")
 	p.await("version")
 	if bytes.Contains(p.shown, []byte("cret")) {

@@ -47,3 +47,6 @@ func Allocated(info fs.FileInfo) int64 { return info.Sys().(*syscall.Stat_t).Blo
 
 // Exists returns nil if there is such a file. It costs less than os.Stat.
 func Exists(path string) error { return syscall.Access(path, 0) }
+
+// RemoveAll is os.RemoveAll.
+func RemoveAll(dir string) error { return os.RemoveAll(dir) }

@@ -16,10 +16,6 @@ import (
 	"github.com/dsvault/dsv/internal/base/disk"
 )
 
-// percentVariable has the value %. A command line of cmd.exe has no escape for that sign, but what a variable yields is
-// not expanded again.
-const percentVariable = "DSVCTL_PERCENT"
-
 // maxBatchLine is the longest line that cmd.exe takes.
 const maxBatchLine = 8191
 
@@ -36,7 +32,7 @@ func interpret(cmd *exec.Cmd, line string) {
 }
 
 // wrapBatchFile prepares a command for a .cmd or .bat file, and leaves others alone. Package exec quotes for programs,
-// so cmd.exe would run what follows an & in an argument, and put a secret in the place of %NAME%.
+// so cmd.exe would run what follows an & in an argument.
 func wrapBatchFile(cmd *exec.Cmd) error {
 	path := disk.Abs(cmd.Path) // This drops dots and blanks at the end, as the system will.
 	if ext := strings.ToLower(filepath.Ext(path)); ext != ".cmd" && ext != ".bat" {
@@ -46,11 +42,10 @@ func wrapBatchFile(cmd *exec.Cmd) error {
 	for _, arg := range cmd.Args[1:] {
 		line += " " + quoteForBatch(arg)
 	}
-	if strings.Contains(line, "%") {
-		line = strings.ReplaceAll(line, "%", "%"+percentVariable+"%")
-		cmd.Env = append(cmd.Environ(), percentVariable+"=%")
-	}
 	switch {
+	case strings.Contains(line, "%"): // No escape lasts, since a batch file may expand its arguments again.
+		return errors.New("is a batch file, and cmd.exe could put a secret in the place of a % in its arguments: " +
+			"pass that text in a variable, or start the program behind the batch file")
 	case strings.ContainsAny(line, "\r\n"):
 		return errors.New("is a batch file, and cmd.exe would cut its arguments off at a line end")
 	case utf8.RuneCountInString(line) > maxBatchLine:

@@ -68,7 +68,7 @@ func FileDir(getenv func(string) string, parent string, note output.NoteFunc) (d
 		return "", nil, err
 	}
 	return dir, func() {
-		if err := os.RemoveAll(dir); err != nil {
+		if err := disk.RemoveAll(dir); err != nil {
 			note("WARNING: the program's secret files are not removed: %v", err)
 		}
 		_ = alive.Close()
@@ -86,7 +86,7 @@ func Cleanup(dir string, stdin io.Reader) error {
 	// Windows removes no open file, and the program may not have ended yet.
 	deadline := time.Now().Add(5 * time.Second)
 	for {
-		if err := os.RemoveAll(dir); err == nil || time.Now().After(deadline) {
+		if err := disk.RemoveAll(dir); err == nil || time.Now().After(deadline) {
 			return err
 		}
 		time.Sleep(50 * time.Millisecond)

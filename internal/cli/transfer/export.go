@@ -74,7 +74,7 @@ func (all Secrets) WriteFolder(dir string, note output.NoteFunc) error {
 	if err != nil {
 		return outfile.CannotWrite(dir, err)
 	}
-	defer os.RemoveAll(temp)
+	defer disk.RemoveAll(temp)
 	for name, v := range all {
 		file := filepath.Join(temp, strings.Replace(name, ":", "/", 1))
 		if _, err := os.Lstat(file); err == nil || strings.Contains("/"+strings.Replace(name, ":", "/", 1), "/.") ||
