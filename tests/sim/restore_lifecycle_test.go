@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
 // lifecycleStates has, for each key, the writes that bring a secret into one of the states of level 4.
@@ -50,7 +51,7 @@ func (w *world) describeEntries(key string) string {
 func TestLifecycleStatesOutlastRepairAndRestore(t *testing.T) {
 	withPartitions(t, 1, func(w *world) {
 		kept := auth.NewToken()
-		verbs := strings.Fields("read history create update delete undelete destroy import")
+		verbs := strings.Fields("read list history create update delete undelete destroy import")
 		issue, err := auth.Issue(kept, auth.Request{Name: "kept", Prefixes: []string{""}, Verbs: verbs})
 		w.must(err)
 		w.administer(issue)
@@ -67,6 +68,12 @@ func TestLifecycleStatesOutlastRepairAndRestore(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			want[key] = w.describeEntries(key)
 		}
+		c, s, _ := w.session(0)
+		for _, name := range []string{"kv/prod", "kv/test"} {
+			_, err := c.EnableMount(context.Background(), s, pathOf(name, "K").NS, dsv.MountChange{Version: 1}, coordinator.Meta{})
+			w.must(err)
+		}
+		w.must(c.DisableMount(context.Background(), s, pathOf("kv/test", "K").NS, false, coordinator.Meta{}))
 
 		// The restore has only k backups, so it needs each shard that the first node has repaired.
 		w.crash(0, true)
@@ -79,6 +86,13 @@ func TestLifecycleStatesOutlastRepairAndRestore(t *testing.T) {
 		w.restartFor(30 * time.Second)
 		w.checkQuiet()
 
+		c, s, _ = w.session(0)
+		for name, disabled := range map[string]bool{"kv/prod": false, "kv/test": true} {
+			got, err := c.MountOf(context.Background(), s, pathOf(name+"/app", "K").NS)
+			if err != nil || got.Path != name || got.Version != 1 || got.Disabled != disabled {
+				w.t.Errorf("the mount %s is %+v, %v", name, got, err)
+			}
+		}
 		for key := range want {
 			if got := w.describeEntries(key); got != want[key] {
 				w.t.Errorf("%s is\n%swant\n%s", key, got, want[key])

@@ -13,7 +13,7 @@ const systemLease = 32 * 24 * 3600
 
 // defaultLease returns after how many seconds the clients of a mount read an entry again.
 func defaultLease(mount dsv.Mount) int64 {
-	return cmp.Or(mount.DefaultLeaseSeconds, min(systemLease, cmp.Or(mount.MaxLeaseSeconds, systemLease)))
+	return cmp.Or(mount.DefaultLeaseSeconds, systemLease)
 }
 
 // readKV1 is GET {mount}/*. It reads the last version.

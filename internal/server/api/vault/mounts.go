@@ -89,7 +89,7 @@ func describeMount(mount dsv.Mount) object {
 // describeOptions returns the options as they were given, because Terraform compares them with its files.
 func describeOptions(mount dsv.Mount) object {
 	if mount.ImplicitVersion {
-		return nil
+		return object{}
 	}
 	return object{"version": strconv.FormatInt(mount.Version, 10)}
 }
@@ -130,7 +130,7 @@ func (c *call) readTuning() error {
 	}
 	tuning := describeLeases(defaultLease(mount), cmp.Or(mount.MaxLeaseSeconds, systemLease))
 	tuning["description"] = mount.Description
-	if options := describeOptions(mount); options != nil {
+	if options := describeOptions(mount); len(options) > 0 {
 		tuning["options"] = options
 	}
 	return c.replyFlat(tuning)

@@ -113,7 +113,9 @@ func (c *call) enableMount() error {
 	if err != nil {
 		return err
 	}
-	c.warnings = append(c.warnings, mount.Warnings...)
+	if strings.Contains(c.wildcard(), "/") { // A slash that only comes from the namespace has misled no client.
+		c.warnings = append(c.warnings, mount.Warnings...)
+	}
 	return c.done()
 }
 
