@@ -2,6 +2,8 @@ package config
 
 import (
 	"cmp"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"strings"
 
@@ -19,6 +21,12 @@ const (
 	Etcd     = "etcd"
 	Postgres = "postgres"
 	MySQL    = "mysql"
+)
+
+// The values of store.verify.
+const (
+	verifyFull = "full"
+	verifyCA   = "ca"
 )
 
 // StoreDrivers lists the values of store.driver.
@@ -40,6 +48,8 @@ type StoreConfig struct {
 	PasswordFile string `yaml:"password_file,omitempty"`
 	// Certificate of the server's CA, PEM.
 	CA string `yaml:"ca,omitempty"`
+	// full (the default) checks the CA and the host name. ca checks the CA alone, which must sign for no other server.
+	Verify string `yaml:"verify,omitempty"`
 	// Client certificate, PEM. Default: none.
 	Cert string `yaml:"cert,omitempty"`
 	// Private key of `cert`, PEM, mode 0600.
@@ -81,7 +91,7 @@ func (c *Config) checkStore(f *Faults) {
 }
 
 func (s StoreConfig) describesServer() bool {
-	text := cmp.Or(s.Database, s.Namespace, s.User, s.PasswordFile, s.CA, s.Cert, s.Key)
+	text := cmp.Or(s.Database, s.Namespace, s.User, s.PasswordFile, s.CA, s.Verify, s.Cert, s.Key)
 	return text != "" || len(s.Addresses) > 0 || s.Plaintext
 }
 
@@ -113,7 +123,10 @@ func (s StoreConfig) checkLogin(f *Faults) {
 	if s.Driver == Etcd && s.User != "" {
 		required(f, "store.password_file", s.PasswordFile)
 	}
+	oneOf(f, "store.verify", cmp.Or(s.Verify, verifyFull), verifyFull, verifyCA)
 	switch {
+	case s.Plaintext && s.Verify != "":
+		f.Add("store.verify", "has no effect with store.plaintext: remove one of them")
 	case s.Plaintext && cmp.Or(s.CA, s.Cert, s.Key) != "":
 		f.Add("store.plaintext", "must be false: store has certificates")
 	case !s.Plaintext && s.CA == "":
@@ -152,6 +165,19 @@ func (c *Config) StoreClient() (driver.Config, *identity.Identity, error) {
 	if err != nil {
 		return client, nil, err
 	}
-	client.TLS = id.BrokerTLS
+	client.TLS = func(host string) *tls.Config {
+		return id.ServiceTLS(host, func(leaf *x509.Certificate) error { return s.checkName(leaf, host) })
+	}
 	return client, id, nil
+}
+
+// checkName checks the names in the server's certificate as store.verify says.
+func (s StoreConfig) checkName(leaf *x509.Certificate, host string) error {
+	if s.Verify == verifyCA {
+		return nil
+	}
+	if err := leaf.VerifyHostname(host); err != nil {
+		return fmt.Errorf("%w. If store.ca signs for this server alone, as MySQL's own does, set store.verify to ca", err)
+	}
+	return nil
 }

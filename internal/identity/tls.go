@@ -120,6 +120,11 @@ func HTTPClientTLS(caFile string) (*tls.Config, error) {
 // address: that is checked against the certificate, and our certificate is shown. TLS
 // 1.2 is accepted there. For long connections see ServerTLS.
 func (i *Identity) BrokerTLS(host string) *tls.Config {
+	return i.ServiceTLS(host, func(leaf *x509.Certificate) error { return leaf.VerifyHostname(host) })
+}
+
+// ServiceTLS is BrokerTLS with the caller's own check of the names in a certificate that the CA has signed.
+func (i *Identity) ServiceTLS(host string, checkName func(leaf *x509.Certificate) error) *tls.Config {
 	return &tls.Config{
 		MinVersion:           tls.VersionTLS12,
 		ServerName:           host,
@@ -130,7 +135,7 @@ func (i *Identity) BrokerTLS(host string) *tls.Config {
 				return err
 			}
 			leaf := cs.PeerCertificates[0]
-			if err := leaf.VerifyHostname(host); err != nil {
+			if err := checkName(leaf); err != nil {
 				return fmt.Errorf("%w: %w", ErrWrongPeer, err)
 			}
 			if id, err := certID(leaf); err == nil { // brokers may have certificates without one

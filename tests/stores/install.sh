@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs those of the named servers that are missing: etcd, postgres and mariadb from Debian, which are the default,
-# and mysql, redis and valkey from conda-forge, with micromamba. It needs root for that, and starts nothing.
+# and mysql, mysql8, redis and valkey from conda-forge, with micromamba. It needs root for that, and starts nothing.
 set -euo pipefail
 unpacked=/opt/dsv-test-servers # package servers looks here too
 PATH=$PATH:/usr/sbin:$unpacked/usr/bin
@@ -23,7 +23,7 @@ is_installed() {
 	etcd) has etcd ;;
 	postgres) has_postgres initdb && has_postgres psql ;;
 	mariadb) has mariadbd mariadb-install-db && test -d "$unpacked/usr/lib/mysql/plugin" ;;
-	mysql | redis | valkey) test -d "$unpacked/$1-server/bin" ;;
+	mysql | mysql8 | redis | valkey) test -d "$unpacked/$1-server/bin" ;;
 	*)
 		echo "$0: there is no server $1" >&2
 		exit 2
@@ -54,6 +54,7 @@ for name; do
 	etcd) update; unpack etcd-server ;;
 	postgres) update; install_postgres ;;
 	mariadb) update; apt_install mariadb-server-core mariadb-client-core; unpack mariadb-server ;; # for its plugins
+	mysql8) (umask 022 && micromamba create -qy -p "$unpacked/$name-server" -c conda-forge mysql-server=8) ;;
 	*) (umask 022 && micromamba create -qy -p "$unpacked/$name-server" -c conda-forge "$name-server") ;;
 	esac
 done

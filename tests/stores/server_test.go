@@ -1,13 +1,16 @@
 package stores
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -75,7 +78,9 @@ func testWrongCredentials(t *testing.T, at *site) {
 	}
 	otherHost := *at
 	otherHost.client.TLS = func(string) *tls.Config { return at.client.TLS("another.example") }
-	refused(otherHost, "certificate")
+	if at.server.Config.Verify == "" {
+		refused(otherHost, "certificate")
+	}
 	if at.client.User != "" {
 		at.client.Password = password("wrong")
 		refused(*at, "password")
@@ -105,7 +110,8 @@ func testUnfitSettings(t *testing.T, at *site) {
 	}
 }
 
-// A user with rights on the namespace alone is enough, and the driver logs in again after a restart.
+// A user with rights on the namespace alone is enough, and the driver logs in again after a restart, a new password and
+// a restore.
 func TestEtcdUser(t *testing.T) {
 	long.Only(t)
 	t.Parallel()
@@ -124,6 +130,39 @@ func TestEtcdUser(t *testing.T) {
 	at.server.Config.PasswordFile = filepath.Join(t.TempDir(), "password")
 	must(t, os.WriteFile(at.server.Config.PasswordFile, []byte("secret"), 0o600))
 	at.client.User = "n1"
-	at.client.Password = password("secret")
-	underLoad(t, at.open(t), func() { at.restartServer(t) })
+	var current atomic.Value
+	current.Store("secret")
+	at.client.Password = func() (dsv.Secret, error) { return password(current.Load().(string))() }
+	st := at.open(t)
+	underLoad(t, st, func() {
+		at.restartServer(t)
+		at.restartServer(t) // The first start may bring a recent token back from etcd's log.
+	})
+
+	asRoot := clientv3.Config{Endpoints: at.client.Addresses, TLS: at.client.TLS("127.0.0.1"), Username: "root", Password: "secret"}
+	root, err := clientv3.New(asRoot)
+	must(t, err)
+	do(root.UserChangePassword(ctx, "n1", "next")) // This ends the user's tokens.
+	must(t, root.Close())
+	if _, err := at.tryConnect(t); !strings.Contains(fmt.Sprint(err), "password") {
+		t.Errorf("with the old password: %v", err)
+	}
+	current.Store("next")
+	await(t, nil, func() error { return put(st, "k", "v") })
+
+	must(t, at.server.Backup(ctx))
+	for i := range 100 {
+		await(t, nil, func() error { return put(st, "k", fmt.Sprint(i)) })
+	}
+	must(t, st.Close())
+	db := at.connect(t)
+	read := func() error {
+		soon, cancel := context.WithTimeout(ctx, 3*time.Second)
+		defer cancel()
+		_, err := db.Get(soon, [][]byte{[]byte(driver.HeadKey)})
+		return err
+	}
+	await(t, nil, read) // Its token is newer than the backup.
+	must(t, at.server.Restore(ctx))
+	await(t, nil, read)
 }

@@ -27,33 +27,36 @@ func TestDrivers(t *testing.T) {
 	for name := range drivers.All() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			server := servers.New(t, name, "")
-			run := func(name string, test func(*testing.T, *site)) {
-				t.Run(name, func(t *testing.T) { test(t, newSite(t, server)) })
-			}
-			run("ValuesAreSealed", testValuesAreSealed)
-			run("MovedValueIsDamage", testMovedValueIsDamage)
-			run("AnotherKey", testAnotherKey)
-			run("Files", testFiles)
-			run("SecondProcessFences", testSecondProcessFences)
-			run("OtherOwner", testOtherOwner)
-			run("OvertakenReaders", testOvertakenReaders)
-			run("ConflictWritesNothing", testConflictWritesNothing)
-			run("Note", testNote)
-			if server.Config.OnServer() {
-				run("ForeignWrite", testForeignWrite)
-				run("WrongCredentials", testWrongCredentials)
-				run("Killed", testKilled)
-				run("OneMemberKilled", testOneMemberKilled)
-				run("CutOff", testCutOff)
-				run("Restored", testRestored)
-				run("UnfitSettings", testUnfitSettings)
-			} else {
-				run("FileDeleted", testFileDeleted)
-			}
-			t.Run("Conformance", conformance(server).Run)
+			testServer(t, servers.New(t, name, ""))
 		})
 	}
+}
+
+func testServer(t *testing.T, server *servers.Server) {
+	run := func(name string, test func(*testing.T, *site)) {
+		t.Run(name, func(t *testing.T) { test(t, newSite(t, server)) })
+	}
+	run("ValuesAreSealed", testValuesAreSealed)
+	run("MovedValueIsDamage", testMovedValueIsDamage)
+	run("AnotherKey", testAnotherKey)
+	run("Files", testFiles)
+	run("SecondProcessFences", testSecondProcessFences)
+	run("OtherOwner", testOtherOwner)
+	run("OvertakenReaders", testOvertakenReaders)
+	run("ConflictWritesNothing", testConflictWritesNothing)
+	run("Note", testNote)
+	if server.Config.OnServer() {
+		run("ForeignWrite", testForeignWrite)
+		run("WrongCredentials", testWrongCredentials)
+		run("Killed", testKilled)
+		run("OneMemberKilled", testOneMemberKilled)
+		run("CutOff", testCutOff)
+		run("Restored", testRestored)
+		run("UnfitSettings", testUnfitSettings)
+	} else {
+		run("FileDeleted", testFileDeleted)
+	}
+	t.Run("Conformance", conformance(server).Run)
 }
 
 func conformance(server *servers.Server) storetest.Backend {

@@ -21,10 +21,6 @@ const connectWithin = 5 * time.Second
 
 // connect returns a client of the members at some addresses.
 func connect(cfg driver.Config, secure *hostTLS, addresses ...string) (*clientv3.Client, error) {
-	password, err := cfg.ReadPassword()
-	if err != nil {
-		return nil, err
-	}
 	pauses := backoff.DefaultConfig
 	pauses.MaxDelay = 2 * time.Second // By default a node would stay away for up to two minutes longer than etcd.
 	options := []grpc.DialOption{
@@ -36,10 +32,11 @@ func connect(cfg driver.Config, secure *hostTLS, addresses ...string) (*clientv3
 	if cfg.TLS != nil {
 		options = append(options, grpc.WithTransportCredentials(secure))
 	}
+	if cfg.User != "" {
+		options = append(options, newLogin(cfg).dialOptions()...)
+	}
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints:            addresses,
-		Username:             cfg.User,
-		Password:             password,
 		DialTimeout:          connectWithin,
 		DialKeepAliveTime:    10 * time.Second,
 		DialKeepAliveTimeout: connectWithin,

@@ -26,6 +26,16 @@ func New(tb testing.TB, name, parent string) *Server {
 	return s.owned(tb, err)
 }
 
+// NewMySQL8 is New for the driver mysql with MySQL 8 in the place of MariaDB. It skips the test without DSV_TEST_MYSQL8.
+func NewMySQL8(tb testing.TB) *Server {
+	tb.Helper()
+	if os.Getenv("DSV_TEST_MYSQL8") == "" {
+		tb.Skip("this needs MySQL 8: run make test-mysql8")
+	}
+	s, err := start(tb.Context(), config.MySQL, "", (*Server).setUpMySQL8)
+	return s.owned(tb, err)
+}
+
 // owned takes the results of a start, and has the server end with the test.
 func (s *Server) owned(tb testing.TB, err error) *Server {
 	tb.Helper()

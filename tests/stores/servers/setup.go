@@ -74,11 +74,30 @@ func (s *Server) setUpMariaDB() error {
 	s.addMember(ports[0], "mariadbd", "--no-defaults", data, "--bind-address="+loopback, "--port="+strconv.Itoa(ports[0]),
 		"--socket=socket", "--skip-name-resolve", "--init-file="+s.path("init.sql"),
 		"--ssl-cert="+s.path("tls.crt"), "--ssl-key="+s.path("tls.key"))
-	statements := fmt.Appendf(nil, "CREATE DATABASE IF NOT EXISTS dsv;\n"+
-		"CREATE USER IF NOT EXISTS dsv IDENTIFIED BY '%s' REQUIRE SSL;\n"+
-		"GRANT CREATE, SELECT, INSERT, UPDATE, DELETE ON dsv.* TO dsv;\n", s.password)
 	return errors.Join(
-		s.write("init.sql", statements),
+		s.writeMySQLUser(),
 		s.run("", "mariadb-install-db", "--no-defaults", data, "--skip-test-db", "--skip-name-resolve", "--force"),
 	)
+}
+
+func (s *Server) writeMySQLUser() error {
+	return s.write("init.sql", fmt.Appendf(nil, "CREATE DATABASE IF NOT EXISTS dsv;\n"+
+		"CREATE USER IF NOT EXISTS dsv IDENTIFIED BY '%s' REQUIRE SSL;\n"+
+		"GRANT CREATE, SELECT, INSERT, UPDATE, DELETE ON dsv.* TO dsv;\n", s.password))
+}
+
+// setUpMySQL8 leaves the server the certificate that it makes for itself, which names no host.
+func (s *Server) setUpMySQL8() error {
+	ports, err := dev.FreePorts(1)
+	if err != nil {
+		return err
+	}
+	s.useLogin()
+	s.Config.CA = s.path("data/ca.pem")
+	s.Config.Verify = "ca"
+	const mysqld = "mysql8-server/bin/mysqld"
+	data := "--datadir=" + s.path("data")
+	s.addMember(ports[0], mysqld, "--no-defaults", data, "--bind-address="+loopback, "--port="+strconv.Itoa(ports[0]),
+		"--socket=socket", "--mysqlx=OFF", "--skip-name-resolve", "--init-file="+s.path("init.sql"))
+	return errors.Join(s.writeMySQLUser(), s.run("", mysqld, "--no-defaults", data, "--initialize-insecure"))
 }

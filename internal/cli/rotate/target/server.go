@@ -3,6 +3,7 @@ package target
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -19,6 +20,12 @@ import (
 // LockTimeout is how long a server lets a silent worker keep the lock on a user. It then ends that connection.
 const LockTimeout = 5 * time.Second
 
+// The values of the key verify.
+const (
+	verifyFull = "full"
+	verifyCA   = "ca"
+)
+
 // Server has the keys of a rotation file that say how to reach a database.
 type Server struct {
 	Addresses  []string `yaml:"addresses"`
@@ -27,6 +34,7 @@ type Server struct {
 	Cert       string   `yaml:"cert"`
 	Key        string   `yaml:"key"`
 	ServerName string   `yaml:"server_name"`
+	Verify     string   `yaml:"verify"` // "" is verifyFull
 }
 
 // Complete checks the keys, gives each address a port, and makes the names of files relative to dir.
@@ -39,6 +47,12 @@ func (s *Server) Complete(dir string, defaultPort int) error {
 		return dsv.Invalid("cert", "and key go together: give both or neither")
 	case s.isPlain() && s.CA+s.Cert+s.ServerName != "":
 		return dsv.Invalid("tls", "is false, so ca, cert, key and server_name have no effect: remove them")
+	case !slices.Contains([]string{"", verifyFull, verifyCA}, s.Verify):
+		return dsv.Invalid("verify", "must be full or ca")
+	case s.isPlain() && s.Verify != "":
+		return dsv.Invalid("verify", "has no effect while tls is false: remove one of them")
+	case s.Verify == verifyCA && s.CA == "":
+		return dsv.Invalid("verify", "is ca, so any public certificate would pass: name the server's own CA in the key ca")
 	}
 	for i, address := range s.Addresses {
 		host, port, err := net.SplitHostPort(address)
@@ -75,7 +89,11 @@ func (s *Server) Endpoints() []string { return s.Addresses }
 // Each calls do for one address after the other, and names the address in the first error.
 func (s *Server) Each(do func(address string) error) error {
 	for _, address := range s.Addresses {
-		if err := do(address); err != nil {
+		err := do(address)
+		if _, wrongName := errors.AsType[x509.HostnameError](err); wrongName {
+			return fmt.Errorf("%s: %w. Set server_name, or verify: ca if the CA signs for this server alone", address, err)
+		}
+		if err != nil {
 			return fmt.Errorf("%s: %w", address, err)
 		}
 	}
@@ -100,6 +118,10 @@ func (s *Server) TLSFor(address string) (*tls.Config, error) {
 		if !config.RootCAs.AppendCertsFromPEM(textfile.PEM(text)) {
 			return nil, fmt.Errorf("%s has no certificate in PEM", s.CA)
 		}
+		if s.Verify == verifyCA {
+			config.InsecureSkipVerify = true // VerifyConnection checks the chain.
+			config.VerifyConnection = signedBy(config.RootCAs)
+		}
 	}
 	if s.Cert != "" {
 		pair, err := tls.LoadX509KeyPair(s.Cert, s.Key)
@@ -109,6 +131,18 @@ func (s *Server) TLSFor(address string) (*tls.Config, error) {
 		config.Certificates = []tls.Certificate{pair}
 	}
 	return config, nil
+}
+
+// signedBy returns a check of a server's chain that ignores its names.
+func signedBy(roots *x509.CertPool) func(tls.ConnectionState) error {
+	return func(state tls.ConnectionState) error {
+		options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
+		for _, cert := range state.PeerCertificates[1:] { // A client's handshake fails earlier if there is none.
+			options.Intermediates.AddCert(cert)
+		}
+		_, err := state.PeerCertificates[0].Verify(options)
+		return err
+	}
 }
 
 // SQL has the keys that all SQL databases share. Changes go to the first address. The others are replicas and proxies.
