@@ -33,6 +33,7 @@ type row struct {
 // Floors of the house, from the ground up.
 const (
 	ground = iota
+	helpers
 	leaf
 	backends
 	storeLayers
@@ -129,7 +130,7 @@ var house = []row{
 	{pkg: "internal/base/limit", floor: ground, why: "what each of many senders may hold; keepers, holders and the API have the same rules"},
 	{pkg: "internal/base/crypt", floor: ground, why: "derives, uses and wipes keys; the log, the shards, gossip and backups do that in the same way"},
 	{pkg: "internal/base/dial", floor: ground, why: "TCP connections by name; nodes, keepers and brokers must all be reached while a name server is silent"},
-	{pkg: "internal/base/awscreds", floor: ground, outside: []string{"gopkg.in/ini.v1"}, why: "finds AWS credentials; backups and the login to Kafka look in the same places"},
+	{pkg: "internal/base/awscreds", floor: helpers, outside: []string{"gopkg.in/ini.v1"}, why: "finds AWS credentials; backups and the login to Kafka look in the same places"},
 	{pkg: "internal/base/tokenfile", floor: ground, why: "a JWT's file while it is rewritten; the client and the login to Kafka both read one"},
 	{pkg: "internal/base/lists", floor: ground, why: "what package slices lacks"},
 	{pkg: "internal/base/parse", floor: ground, why: "numbers, durations and times; flags, files and HTTP parameters spell them alike"},

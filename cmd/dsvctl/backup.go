@@ -28,8 +28,9 @@ The command needs a token with the verb backup, or an administrator's, and the
 file people/cluster.yaml from dsvctl init, which is not secret. The token only
 signs, and is never sent. dsvctl status shows the age of the backups.
 
-For S3, set AWS_ENDPOINT_URL. Credentials come from AWS_ACCESS_KEY_ID and
-AWS_SECRET_ACCESS_KEY, a profile, or the role of the pod or machine.
+S3 is Amazon's, unless AWS_ENDPOINT_URL_S3 names another. Credentials come from
+AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a profile, or the role of the pod
+or machine.
 
 Exit code 6: the file is written, but may be incomplete.`,
 		Example: "  dsvctl token create --name backup --verb backup --out backup.token\n" +

@@ -100,11 +100,11 @@ func find(ctx context.Context) (value credentials.Value, origin string, err erro
 		return value, fmt.Sprintf("the profile %q (AWS_PROFILE)", name), err
 	}
 	if os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "" {
-		value, err = fromRole(ctx, http.DefaultClient, cmp.Or(os.Getenv("AWS_ENDPOINT_URL_STS"), os.Getenv("AWS_ENDPOINT_URL")))
+		value, err = fromWebIdentity(ctx)
 		return value, "the web identity (AWS_WEB_IDENTITY_TOKEN_FILE, AWS_ROLE_ARN)", err
 	}
 	value, noProfile := fromProfile(ctx)
-	onlySettings := errors.Is(noProfile, errNoKeys) && !defaultProfileHasRole()
+	onlySettings := errors.Is(noProfile, errNoKeys)
 	if !errors.Is(noProfile, errNoProfile) && !onlySettings {
 		return value, "the default profile", noProfile
 	}
@@ -134,12 +134,20 @@ func fromEnvironment() (credentials.Value, error) {
 
 var (
 	errNoProfile = errors.New("it is in neither ~/.aws/config nor ~/.aws/credentials")
-	errNoKeys    = errors.New("it has no keys, SSO login or credential_process. role_arn is not followed: " +
+	errNoKeys    = errors.New("it has no keys, SSO login or credential_process")
+	errRole      = errors.New("its role_arn is not followed: " +
 		"use a second profile with credential_process = aws configure export-credentials --profile NAME")
 )
 
 func fromProfile(ctx context.Context) (credentials.Value, error) {
-	value, err := new(credentials.FileAWSCredentials).RetrieveWithCredContext(&credentials.CredContext{Context: ctx})
+	if profileHasRole() { // The library would sign with the profile's own keys, which are another identity.
+		return credentials.Value{}, errRole
+	}
+	client, err := serviceClient()
+	if err != nil {
+		return credentials.Value{}, err
+	}
+	value, err := new(credentials.FileAWSCredentials).RetrieveWithCredContext(&credentials.CredContext{Context: ctx, Client: client})
 	switch {
 	case err == nil && !complete(value):
 		return value, errNoKeys
@@ -149,13 +157,19 @@ func fromProfile(ctx context.Context) (credentials.Value, error) {
 	return value, err
 }
 
-// defaultProfileHasRole reports whether the default profile asks for an identity by role_arn.
-func defaultProfileHasRole() bool {
+// profileHasRole reports whether the selected profile asks for an identity by role_arn.
+func profileHasRole() bool {
 	home, _ := os.UserHomeDir() // Without one, only the variables name files.
 	files, err := ini.LooseLoad(
 		cmp.Or(os.Getenv("AWS_CONFIG_FILE"), filepath.Join(home, ".aws", "config")),
 		cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(home, ".aws", "credentials")))
-	return err == nil && files.Section("default").HasKey("role_arn")
+	if err != nil {
+		return false
+	}
+	// HasKey would also look in "a" for the profile "a.b".
+	hasRole := func(section string) bool { return files.Section(section).KeysHash()["role_arn"] != "" }
+	name := cmp.Or(os.Getenv("AWS_PROFILE"), "default")
+	return hasRole(name) || hasRole("profile "+name)
 }
 
 // isAbsent reports whether err means that there is no such profile, and not that the profile fails. The library has
@@ -166,6 +180,19 @@ func isAbsent(err error) bool {
 	}
 	_, noHome := os.UserHomeDir()
 	return strings.HasPrefix(err.Error(), "section ") || noHome != nil && err.Error() == noHome.Error()
+}
+
+func fromWebIdentity(ctx context.Context) (credentials.Value, error) {
+	client, err := serviceClient()
+	if err != nil {
+		return credentials.Value{}, err
+	}
+	endpoint := stsEndpoint()
+	value, err := fromRole(ctx, client, endpoint)
+	if err != nil && endpoint != os.Getenv("AWS_ENDPOINT_URL_STS") {
+		err = fmt.Errorf("%w. AWS_ENDPOINT_URL also names STS: for S3 alone, set AWS_ENDPOINT_URL_S3 instead", err)
+	}
+	return value, err
 }
 
 func fromInstance(ctx context.Context, client *http.Client) (credentials.Value, error) {

@@ -48,6 +48,9 @@ func TestPlaces(t *testing.T) {
 		"mistyped profile":      {"AWS_CONFIG_FILE=file AWS_PROFILE=b", "[profile a]\n" + keys, `"b" (AWS_PROFILE): it is in neither`},
 		"profile with a role":   {"AWS_CONFIG_FILE=file AWS_PROFILE=a", "[profile a]\nrole_arn = x", "role_arn is not followed"},
 		"default with a role":   {"AWS_CONFIG_FILE=file", "[default]\nrole_arn = x", "role_arn is not followed"},
+		"keys and a role":       {"AWS_CONFIG_FILE=file AWS_PROFILE=a", "[profile a]\nrole_arn = x\n" + keys, "role_arn is not followed"},
+		"default with both":     {"AWS_SHARED_CREDENTIALS_FILE=file", "[default]\nrole_arn = x\n" + keys, "role_arn is not followed"},
+		"a role of another":     {"AWS_CONFIG_FILE=file AWS_PROFILE=a.b", "[profile a]\nrole_arn = x\n[profile a.b]\n" + keys, "key FILE"},
 		"default with a region": {"AWS_CONFIG_FILE=file", "[default]\nregion = x", "key INSTANCE"},
 		"no SSO login":          {"AWS_CONFIG_FILE=file", "[default]\nsso_role_name=r\nsso_account_id=1\nsso_session=s", "aws sso login"},
 		"only other profiles":   {"AWS_CONFIG_FILE=file", "[profile a]\n" + keys, "key INSTANCE"},
@@ -90,5 +93,22 @@ func TestCredentialsOutlastAFailedRenewal(t *testing.T) {
 	s.expires = time.Now()
 	if _, err := s.Get(t.Context()); err == nil {
 		t.Error("expired credentials are returned")
+	}
+}
+
+// This test only computes addresses, and dials none.
+func TestAmazonS3IsNotTakenForSTS(t *testing.T) {
+	t.Setenv("AWS_ENDPOINT_URL_STS", "")
+	for shared, servesSTS := range map[string]bool{
+		"https://s3.amazonaws.com":                     false,
+		"https://s3-fips.us-east-1.amazonaws.com:443/": false,
+		"https://s3.cn-north-1.amazonaws.com.cn":       false,
+		"https://s3-own.eu-west-1.elb.amazonaws.com":   true,
+		"https://s3.example.com":                       true,
+	} {
+		t.Setenv("AWS_ENDPOINT_URL", shared)
+		if got := stsEndpoint(); (got == shared) != servesSTS {
+			t.Errorf("with %s, STS is at %q", shared, got)
+		}
 	}
 }

@@ -37,14 +37,47 @@ func placeOf(path string) (place, error) {
 	} else if !ok {
 		return directory{}, nil
 	}
-	u, err := url.Parse(cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL")))
-	if err != nil || u.Scheme != "https" && u.Scheme != "http" || strings.Trim(u.Path, "/") != "" {
-		return nil, dsv.Invalid("AWS_ENDPOINT_URL", "must name the S3 service as https://HOST[:PORT], for example https://s3.amazonaws.com")
-	}
-	c, err := minio.New(u.Host, &minio.Options{Secure: u.Scheme == "https", Region: awscreds.Region(),
-		Creds: credentials.New(new(provider))})
+	c, err := s3Client()
 	name, _, _ := strings.Cut(rest, "/")
 	return bucket{c, name, "s3://" + name + "/"}, err
+}
+
+// s3Endpoint returns the service that the environment names, or Amazon's. There the client finds the region's host.
+func s3Endpoint() (*url.URL, error) {
+	for _, variable := range []string{"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"} {
+		text := os.Getenv(variable)
+		if text == "" {
+			continue
+		}
+		u, err := url.Parse(text)
+		if err != nil || u.Scheme != "https" && u.Scheme != "http" || strings.Trim(u.Path, "/") != "" {
+			return nil, dsv.Invalid(variable, "must name the S3 service as https://HOST[:PORT], or be unset for Amazon")
+		}
+		return u, nil
+	}
+	return &url.URL{Scheme: "https", Host: "s3.amazonaws.com"}, nil
+}
+
+func s3Client() (*minio.Client, error) {
+	endpoint, err := s3Endpoint()
+	if err != nil {
+		return nil, err
+	}
+	roots, err := awscreds.Roots()
+	if err != nil {
+		return nil, err
+	}
+	transport, err := minio.DefaultTransport(true)
+	if err != nil {
+		return nil, err
+	}
+	transport.TLSClientConfig.RootCAs = cmp.Or(roots, transport.TLSClientConfig.RootCAs)
+	return minio.New(endpoint.Host, &minio.Options{
+		Secure:    endpoint.Scheme == "https",
+		Region:    awscreds.Region(),
+		Creds:     credentials.New(new(provider)),
+		Transport: transport,
+	})
 }
 
 type directory struct{}
