@@ -13,8 +13,10 @@ import (
 	"net/url"
 	"os"
 	"sync"
+	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/base/tokenfile"
 )
 
@@ -62,11 +64,16 @@ func JWTFile(name string) JWTSource {
 }
 
 // GitHubActions asks the runner of a GitHub job for an ID token. The job needs the permission "id-token: write".
+// After a network error, a 429 or a 5xx it asks again, up to ten times in all.
 func GitHubActions(audience string) JWTSource { return gitHubActions(os.Getenv, audience) }
 
 const (
 	gitHubURLVariable   = "ACTIONS_ID_TOKEN_REQUEST_URL"
 	gitHubTokenVariable = "ACTIONS_ID_TOKEN_REQUEST_TOKEN"
+
+	gitHubAttempts     = 10
+	gitHubFirstPause   = 50 * time.Millisecond
+	gitHubLongestPause = time.Second
 )
 
 func gitHubActions(getenv func(string) string, audience string) JWTSource {
@@ -83,18 +90,34 @@ func gitHubActions(getenv func(string) string, audience string) JWTSource {
 			return dsv.Secret{}, err
 		}
 		req.Header.Set("Authorization", "Bearer "+getenv(gitHubTokenVariable))
-		resp, err := (&http.Client{CheckRedirect: noRedirect}).Do(req)
-		if err != nil {
-			return dsv.Secret{}, fmt.Errorf("asking GitHub for an ID token: %w", err)
+		pause := gitHubFirstPause
+		for attempt := 1; ; attempt++ {
+			jwt, transient, err := askGitHub(req)
+			if !transient || attempt == gitHubAttempts || !sleep.For(ctx, pause) {
+				return jwt, err
+			}
+			pause = min(2*pause, gitHubLongestPause)
 		}
-		defer resp.Body.Close()
-		var answer struct{ Value string }
-		err = json.NewDecoder(io.LimitReader(resp.Body, maxTokenFile)).Decode(&answer)
-		if resp.StatusCode != http.StatusOK || err != nil || answer.Value == "" {
-			return dsv.Secret{}, fmt.Errorf("GitHub answered with HTTP %d and no ID token", resp.StatusCode)
-		}
-		return dsv.SecretOf([]byte(answer.Value)), nil
 	}
+}
+
+// askGitHub sends one request for an ID token. transient reports a failure that another attempt may not have.
+func askGitHub(req *http.Request) (jwt dsv.Secret, transient bool, err error) {
+	resp, err := (&http.Client{CheckRedirect: noRedirect}).Do(req)
+	if err != nil {
+		return dsv.Secret{}, true, fmt.Errorf("asking GitHub for an ID token: %w", err)
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxTokenFile))
+	if err != nil {
+		return dsv.Secret{}, true, fmt.Errorf("reading the ID token from GitHub: %w", err)
+	}
+	var answer struct{ Value string }
+	if resp.StatusCode != http.StatusOK || json.Unmarshal(body, &answer) != nil || answer.Value == "" {
+		transient = resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode >= http.StatusInternalServerError
+		return dsv.Secret{}, transient, fmt.Errorf("GitHub answered with HTTP %d and no ID token", resp.StatusCode)
+	}
+	return dsv.SecretOf([]byte(answer.Value)), false, nil
 }
 
 // JWTFromEnv returns the first source that the environment offers, or nil. getenv is usually [os.Getenv].

@@ -26,6 +26,8 @@ type loginRun struct {
 	port       uint16
 	explain    bool
 	printToken bool
+	// offlineUnasked is set if the default scopes have brought an offline token.
+	offlineUnasked bool
 }
 
 func loginCommand(a *app) *cobra.Command {
@@ -101,6 +103,9 @@ func (l *loginRun) run(ctx context.Context) error {
 	if l.way.JWTFile != "" || l.way.Provider.URL != "" {
 		if err := l.savedLogins().Save(ctx, l.way, login); err != nil {
 			return err
+		}
+		if l.offlineUnasked {
+			l.note("note: this login has the scope offline_access, so it can outlast your session at the provider. End it with dsvctl logout")
 		}
 		if overruled {
 			l.note("note: other commands will use the token or JWT that is set, and not this login: " +
@@ -183,6 +188,7 @@ func (l *loginRun) askProvider(ctx context.Context) (dsv.Secret, error) {
 		tokens, err = provider.Browser(ctx, l.port, l.openBrowser)
 	}
 	l.way.RefreshToken = tokens.Refresh
+	l.offlineUnasked = tokens.Refresh != "" && l.way.Provider.Scopes == nil && provider.OfflineAccess()
 	return dsv.SecretOf([]byte(tokens.ID)), err
 }
 
@@ -194,8 +200,8 @@ func (a *app) openBrowser(url string) {
 func logoutCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "logout", Short: "Forget the saved login, and revoke its token", Args: args(0, 0),
-		Long: `Forget the saved login, and revoke its token. An administrator ends the logins of
-somebody else with dsvctl access logout.`,
+		Long: `Forget the saved login, and revoke its token and the provider's refresh token.
+An administrator ends the logins of somebody else with dsvctl access logout.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.logout(cmd.Context()) },
 	}
 }
@@ -212,12 +218,20 @@ func (a *app) logout(ctx context.Context) error {
 		a.note("no login is saved for %s", strings.Join(a.set.Addr, ","))
 		return nil
 	}
-	if err := a.savedLogins().Forget(ctx); err != nil {
+	forgotten, err := a.savedLogins().Forget(ctx)
+	if err != nil {
 		return err
 	}
+	atProvider := a.savedLogins().RevokeRefreshToken(ctx, forgotten)
 	if err := c.RevokeSelf(ctx); err != nil && dsv.KindOf(err) != dsv.KindUnauthenticated {
 		a.note("the login is forgotten here, but a copy of its token would work until %s", output.When(last.Login.Expires))
+		if atProvider != nil {
+			a.note("%v", atProvider)
+		}
 		return err
+	}
+	if atProvider != nil {
+		return atProvider
 	}
 	return a.print(map[string]string{"logged_out": last.Login.Name}, func(w io.Writer) { output.Row(w, "logged out "+last.Login.Name) })
 }

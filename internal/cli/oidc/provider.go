@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -51,7 +52,9 @@ type Provider struct {
 	http  *http.Client
 	// consent asks for the consent page, without which strict providers give no refresh token. Others turn away users
 	// who may not consent, so it is set only if the configuration names the scope offline_access.
-	consent bool
+	consent       bool
+	revocationURL string
+	authMethods   []string // the ways in which the provider says that it takes a client secret
 }
 
 // DiscoveryURL returns the address of an issuer's configuration document.
@@ -65,6 +68,8 @@ type document struct {
 	Device        string   `json:"device_authorization_endpoint"`
 	Token         string   `json:"token_endpoint"`
 	Scopes        []string `json:"scopes_supported"`
+	Revocation    string   `json:"revocation_endpoint"`
+	AuthMethods   []string `json:"token_endpoint_auth_methods_supported"`
 }
 
 // Discover reads the provider's configuration document.
@@ -89,7 +94,7 @@ func Discover(ctx context.Context, cfg Config) (*Provider, error) {
 		endpoint.AuthStyle = oauth2.AuthStyleInParams
 	}
 	consent := slices.Contains(cfg.Scopes, "offline_access")
-	return &Provider{http: client, consent: consent, oauth: oauth2.Config{
+	return &Provider{http: client, consent: consent, revocationURL: doc.Revocation, authMethods: doc.AuthMethods, oauth: oauth2.Config{
 		ClientID:     cfg.ClientID,
 		ClientSecret: cfg.ClientSecret,
 		Endpoint:     endpoint,
@@ -143,27 +148,27 @@ func httpClient(caFile string) (*http.Client, error) {
 	return &http.Client{Transport: transport, Timeout: requestTimeout, CheckRedirect: noRedirect}, nil
 }
 
+// basicClient returns a client that sends the client secret by HTTP Basic (RFC 6749, section 2.3.1).
+func (p *Provider) basicClient() *http.Client {
+	client := *p.http
+	client.Transport = basicTransport{p}
+	return &client
+}
+
+type basicTransport struct{ *Provider }
+
+func (t basicTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	req = req.Clone(req.Context())
+	req.SetBasicAuth(url.QueryEscape(t.oauth.ClientID), url.QueryEscape(t.oauth.ClientSecret))
+	return t.http.Transport.RoundTrip(req)
+}
+
 func (p *Provider) context(ctx context.Context) context.Context {
 	return context.WithValue(ctx, oauth2.HTTPClient, p.http)
 }
 
-// Device has the person enter a code on any device, and waits for that. show tells them where, and the code.
-func (p *Provider) Device(ctx context.Context, show func(url, code string)) (Tokens, error) {
-	if p.oauth.Endpoint.DeviceAuthURL == "" {
-		return Tokens{}, errors.New("the provider offers no login with a code on another device: use a browser")
-	}
-	ctx = p.context(ctx)
-	var options []oauth2.AuthCodeOption
-	if p.oauth.ClientSecret != "" {
-		options = append(options, oauth2.SetAuthURLParam("client_secret", p.oauth.ClientSecret))
-	}
-	grant, err := p.oauth.DeviceAuth(ctx, options...)
-	if err != nil {
-		return Tokens{}, explain(err)
-	}
-	show(cmp.Or(grant.VerificationURIComplete, grant.VerificationURI), grant.UserCode)
-	return tokensOf(p.oauth.DeviceAccessToken(ctx, grant))
-}
+// OfflineAccess reports whether a login asks for a refresh token that outlasts the person's session at the provider.
+func (p *Provider) OfflineAccess() bool { return slices.Contains(p.oauth.Scopes, "offline_access") }
 
 // Refresh gets a new ID token without the person. The old refresh token may be used up afterwards.
 func (p *Provider) Refresh(ctx context.Context, refreshToken string) (Tokens, error) {

@@ -149,6 +149,9 @@ func (s IssuerSpec) readPublic(field, inline, name string, check func([]byte) er
 		name = filepath.Join(s.dir, name)
 	}
 	text, err := textfile.ReadAtMost(name, maxPublicFile)
+	if _, tooLarge := errors.AsType[*textfile.TooLargeError](err); tooLarge && field == "ca" {
+		return "", fmt.Errorf("%w: give only the issuer's own CA. A public one needs no file, since nodes trust those of their system", err)
+	}
 	if err != nil {
 		return "", err
 	}

@@ -98,12 +98,32 @@ func lastingPath(name string) string {
 	return disk.Abs(name)
 }
 
-// Forget removes the cluster's login and its tokens. The provider stays, for the next login.
-func (f File) Forget(ctx context.Context) error {
-	return f.update(ctx, func(saved *Entry) error {
+// Forget removes the cluster's login and its tokens, and returns them for their revocation. The provider stays, for
+// the next login.
+func (f File) Forget(ctx context.Context) (last Entry, err error) {
+	err = f.update(ctx, func(saved *Entry) error {
+		last = *saved
 		*saved = Entry{Addr: saved.Addr, Provider: saved.Provider}
 		return nil
 	})
+	return last, err
+}
+
+// RevokeRefreshToken ends the refresh token of a forgotten login, if it has one. If the provider has no way to do
+// that, it only warns.
+func (f File) RevokeRefreshToken(ctx context.Context, last Entry) error {
+	if last.RefreshToken == "" {
+		return nil
+	}
+	const advice = "A copy of it can log in until you end that session at the provider"
+	err := oidc.Revoke(ctx, last.Provider, last.RefreshToken)
+	switch {
+	case errors.Is(err, oidc.ErrNoRevocation):
+		f.note("warning: the refresh token is forgotten here, but %v. %s", err, advice)
+	case err != nil:
+		return fmt.Errorf("the refresh token is forgotten here, but not revoked: %w. %s", err, advice)
+	}
+	return nil
 }
 
 // update changes the cluster's entry, while other processes wait. After an error the file is as before.

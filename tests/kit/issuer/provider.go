@@ -30,6 +30,7 @@ func (i *Issuer) ServePerson(person Claims) {
 		"POST /device":   p.device,
 		"GET /activate":  p.activate,
 		"POST /token":    p.token,
+		"POST /revoke":   p.revoke,
 	} {
 		i.Mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			_ = r.ParseForm() // A malformed form is refused as an empty one.
@@ -41,6 +42,7 @@ func (i *Issuer) ServePerson(person Claims) {
 	i.Advertise("authorization_endpoint", i.URL+"/authorize")
 	i.Advertise("device_authorization_endpoint", i.URL+"/device")
 	i.Advertise("token_endpoint", i.URL+"/token")
+	i.Advertise("revocation_endpoint", i.URL+"/revoke")
 	i.Advertise("scopes_supported", []string{"openid", "email", "phone", "offline_access"})
 }
 
@@ -89,7 +91,7 @@ func (p *provider) token(w http.ResponseWriter, r *http.Request) {
 	}
 	delete(p.grants, code)
 	challenge := sha256.Sum256([]byte(r.Form.Get("code_verifier")))
-	proven := !r.Form.Has("code") || request.Get("code_challenge") == base64.RawURLEncoding.EncodeToString(challenge[:])
+	proven := r.Form.Has("refresh_token") || request.Get("code_challenge") == base64.RawURLEncoding.EncodeToString(challenge[:])
 	if request == nil || !proven || request.Get("client_id") != r.Form.Get("client_id") {
 		sendJSON(w, http.StatusBadRequest, Claims{"error": "invalid_grant"})
 		return
@@ -103,6 +105,15 @@ func (p *provider) token(w http.ResponseWriter, r *http.Request) {
 		answer["refresh_token"] = p.grant(request)
 	}
 	sendJSON(w, http.StatusOK, answer)
+}
+
+func (p *provider) revoke(w http.ResponseWriter, r *http.Request) {
+	token := r.Form.Get("token")
+	if request := p.grants[token]; request != nil && request.Get("client_id") != r.Form.Get("client_id") {
+		sendJSON(w, http.StatusUnauthorized, Claims{"error": "invalid_client"})
+		return
+	}
+	delete(p.grants, token)
 }
 
 func sendJSON(w http.ResponseWriter, status int, body any) {

@@ -1,0 +1,45 @@
+package oidc
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"golang.org/x/oauth2"
+)
+
+// Device has the person enter a code on any device, and waits for that. show tells them where, and the code.
+// It uses PKCE, which Keycloak demands here too of a client that has it in the browser.
+func (p *Provider) Device(ctx context.Context, show func(url, code string)) (Tokens, error) {
+	if p.oauth.Endpoint.DeviceAuthURL == "" {
+		return Tokens{}, errors.New("the provider offers no login with a code on another device: use a browser")
+	}
+	// Left to guess the style, the library would send each poll in both, and be told to slow down.
+	oauth := p.oauth
+	oauth.Endpoint.AuthStyle = oauth2.AuthStyleInHeader
+	if oauth.ClientSecret == "" || slices.Contains(p.authMethods, "client_secret_post") {
+		oauth.Endpoint.AuthStyle = oauth2.AuthStyleInParams
+	}
+	verifier := oauth2.GenerateVerifier()
+	grant, err := p.authorizeDevice(ctx, oauth2.S256ChallengeOption(verifier))
+	if err != nil {
+		return Tokens{}, explain(err)
+	}
+	show(cmp.Or(grant.VerificationURIComplete, grant.VerificationURI), grant.UserCode)
+	return tokensOf(oauth.DeviceAccessToken(p.context(ctx), grant, oauth2.VerifierOption(verifier)))
+}
+
+// authorizeDevice asks for the codes. It adds the client secret, which the library leaves out of this request.
+func (p *Provider) authorizeDevice(ctx context.Context, options ...oauth2.AuthCodeOption) (*oauth2.DeviceAuthResponse, error) {
+	client := p.http
+	refusesForm := len(p.authMethods) > 0 && !slices.Contains(p.authMethods, "client_secret_post")
+	switch {
+	case p.oauth.ClientSecret == "":
+	case refusesForm:
+		client = p.basicClient()
+	default:
+		options = append(options, oauth2.SetAuthURLParam("client_secret", p.oauth.ClientSecret))
+	}
+	return p.oauth.DeviceAuth(context.WithValue(ctx, oauth2.HTTPClient, client), options...)
+}
