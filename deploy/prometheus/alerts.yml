@@ -103,12 +103,15 @@ groups:
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/reference/alerts.md#dsvalarm
       - alert: DSVRequestsFail
         expr: |
-          sum by (job, cluster, instance) (rate(dsv_http_request_duration_seconds_count{route=~"/v1/ns.*", code=~"5.."}[5m]))
-          / sum by (job, cluster, instance) (rate(dsv_http_request_duration_seconds_count{route=~"/v1/ns.*"}[5m])) > 0.05
+          sum by (job, cluster, instance) (rate(dsv_http_request_duration_seconds_count{route=~"/v1/(ns|.mount.).*", code=~"5.."}[5m]))
+          / sum by (job, cluster, instance) (rate(dsv_http_request_duration_seconds_count{route=~"/v1/(ns|.mount.).*"}[5m])) > 0.05
+          or
+          sum by (job, cluster, instance) (rate(dsv_http_request_duration_seconds_count{route=~"/v1/(login|auth/|token/).*", code=~"5.."}[5m]))
+          / sum by (job, cluster, instance) (rate(dsv_http_request_duration_seconds_count{route=~"/v1/(login|auth/|token/).*"}[5m])) > 0.05
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.instance }} fails {{ $value | humanizePercentage }} of the requests for secrets.'
+          summary: '{{ $labels.instance }} fails {{ $value | humanizePercentage }} of the requests for secrets, or of the logins.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/reference/alerts.md#dsvrequestsfail
       - alert: DSVCertificateEnds
         expr: min by (job, cluster) (dsv_certificate_end_timestamp_seconds - time() < 7 * 86400)

@@ -246,6 +246,29 @@ tests:
     promql_expr_test:
       - {<<: *firing, eval_time: 9m, exp_samples: []}
       - {<<: *firing, eval_time: 12m, exp_samples: [{labels: '{alertname="DSVRequestsFail"}', value: 1}]}
+  - name: requests of Vault's clients fail
+    interval: 1m
+    input_series:
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
+      - {series: 'dsv_http_request_duration_seconds_count{job="dsv", instance="n1", route="/v1/{mount}/data/*", code="503"}', values: 0+10x30}
+      - {series: 'dsv_http_request_duration_seconds_count{job="dsv", instance="n2", route="/v1/{mount}/*", code="503"}', values: 0+10x30}
+    promql_expr_test:
+      - {<<: *firing, eval_time: 12m, exp_samples: [{labels: '{alertname="DSVRequestsFail"}', value: 2}]}
+  - name: logins fail among many reads that work
+    interval: 1m
+    input_series:
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
+      - {series: 'dsv_http_request_duration_seconds_count{job="dsv", instance="n1", route="/v1/ns/{ns}/env", code="200"}', values: 0+900x30}
+      - {series: 'dsv_http_request_duration_seconds_count{job="dsv", instance="n1", route="/v1/login", code="503"}', values: 0+2x30}
+      - {series: 'dsv_http_request_duration_seconds_count{job="dsv", instance="n2", route="/v1/auth/*/login", code="503"}', values: 0+2x30}
+    promql_expr_test:
+      - {<<: *firing, eval_time: 12m, exp_samples: [{labels: '{alertname="DSVRequestsFail"}', value: 2}]}
   - name: a disk is low, and the room of another is unknown
     interval: 1m
     input_series:

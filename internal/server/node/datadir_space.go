@@ -12,11 +12,11 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// space returns the free space and the floor, in bytes. Both are 0 if the store is not on this disk, and free is -1
-// if it cannot be read.
+// space returns the free space and the floor, in bytes. free is -1 if it cannot be read, or if the store is not on
+// this disk, which then has no floor.
 func (d *dataDir) space() (free, floor int64) {
 	if d.localStore() == "" {
-		return 0, 0
+		return -1, 0
 	}
 	free, err := disk.Free(d.path)
 	if err != nil {

@@ -62,7 +62,7 @@ func (n *Node) metrics(add api.AddMetric) {
 		free = 0
 	}
 	count("dsv_disk_free_bytes",
-		"Free space where the store lies; -1 if it cannot be read, 0 if the store was deleted.", free)
+		"Free space where the store lies; -1 if it is unknown, as on a database server; 0 if the store was deleted.", free)
 	count("dsv_disk_floor_bytes", "Free space below which the node takes no new writes.", floor)
 
 	n.auditMetrics(add)

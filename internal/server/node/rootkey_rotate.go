@@ -80,7 +80,7 @@ func (k *rootKey) rotationObstacles() (obstacles []string) {
 		obstacles = append(obstacles, "a new key needs all keepers, and not all of them answer")
 	}
 	free, floor := k.dir.space()
-	if free < floor+disk.Used(k.dir.localStore()) {
+	if local := k.dir.localStore(); local != "" && free < floor+disk.Used(local) {
 		obstacles = append(obstacles, "its disk has no room for a second store")
 	}
 	// A plain directory answers "not empty" and stays. A link or a mount point gives another error.
