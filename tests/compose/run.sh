@@ -8,6 +8,7 @@
 # the Dockerfile that compiles. `docker compose` comes from source.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
+. tests/kit/within.sh
 compose=github.com/docker/compose/v5/cmd@v5.6.0
 
 if ! type docker dockerd iptables ip >/dev/null 2>&1; then
@@ -35,16 +36,6 @@ power_off() {
 	wait "$machine" || true
 	find /sys/fs/cgroup -depth -type d -path '*/dsv-compose*' -delete || true
 } 2>/dev/null
-
-# within SECONDS COMMAND... repeats a command until it succeeds.
-within() {
-	local end=$((SECONDS + $1))
-	shift
-	until "$@" >"$work/last" 2>&1; do
-		[ $SECONDS -lt $end ] || { echo "failed: $*"; cat "$work/last"; return 1; }
-		sleep 1
-	done
-}
 
 dsvctl() { nsenter --net="/proc/$machine/ns/net" bin/dsvctl "$@"; }
 

@@ -19,16 +19,6 @@ power_off() {
 	find /sys/fs/cgroup -depth -type d -path '*/k8s.io*' -delete || true
 } 2>/dev/null
 
-# within SECONDS COMMAND... repeats a command until it succeeds.
-within() {
-	local end=$((SECONDS + $1))
-	shift
-	until "$@" >"$work/last" 2>&1; do
-		[ $SECONDS -lt $end ] || { echo "failed: $*"; cat "$work/last"; return 1; }
-		sleep 1
-	done
-}
-
 # image NAME ENTRYPOINT FOLDER makes an image of a folder, in the form of `docker save`.
 image() {
 	local dir=$work/image-$1
@@ -44,6 +34,10 @@ image() {
 images() {
 	install -D -t "$work/out/usr/local/bin" "$repo/bin/dsvnode" "$repo/bin/dsvctl"
 	sed ':a; /\\$/ { N; s/\\\n//; ta }' "$repo/Dockerfile" | sed -n "s#/out#$work/out#g; s/^RUN install/install/p" | sh -e
+	# No public server can be reached from here. So an authority of this test joins those that the Dockerfile has installed.
+	grep -q "BEGIN CERTIFICATE" "$work/out/etc/ssl/certs/ca-certificates.crt"
+	authority public
+	cat public-ca.crt >>"$work/out/etc/ssl/certs/ca-certificates.crt"
 	image dsv '["dsvnode"]' "$work/out"
 	(cd "$work" && apt-get -qq -o APT::Sandbox::User=root download busybox-static && dpkg -x busybox-static*.deb deb)
 	for program in sh sleep tar; do install -D "$(find "$work/deb" -type f -path '*bin/busybox')" "$work/busybox/usr/local/bin/$program"; done

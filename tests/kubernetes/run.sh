@@ -5,7 +5,9 @@
 set -Eeuo pipefail
 repo=$(cd "$(dirname "$0")/../.." && pwd)
 work=$(mktemp -d) machine=
+. "$repo/tests/kit/within.sh"
 . "$repo/tests/kubernetes/lib.sh"
+. "$repo/tests/kubernetes/jobs.sh"
 trap '[ -z "$machine" ] || power_off; rm -rf "$work"' EXIT
 trap 'kubectl get pods -A; tail -n 5 "$work"/var-log/pods/*/*/*.log' ERR
 cd "$work"
@@ -13,7 +15,7 @@ cd "$work"
 if [ -z "${K8S:-}" ]; then
 	type micromamba >/dev/null || { echo "install micromamba, or set K8S"; exit 1; }
 	K8S=$work/k8s
-	micromamba create -qy -p "$K8S" -c conda-forge kubernetes-{server,node,client}=1.34 kubernetes-helm=4 etcd coredns
+	micromamba create -qy -p "$K8S" -c conda-forge kubernetes-{server,node,client}=1.34 kubernetes-helm=4 etcd coredns rclone
 fi
 if ! type containerd iptables ip curl /usr/lib/cni/ptp >/dev/null 2>&1; then
 	apt-get -qq update
@@ -60,6 +62,8 @@ helm uninstall prod --wait --cascade foreground
 chart --set insecureOneMachine=true
 ready
 printf s3cret | dsvctl secret create DB_PASSWORD -
+
+check_jobs
 
 step "a pod logs in with a projected token"
 printf from-dsv | dsvctl secret create shop/prod:GREETING -

@@ -33,16 +33,11 @@ mkdir "$work/dist" "$work/man"
 # package ARCH PROGRAMS DOCS builds a Debian package from a folder with the programs and one with the documents.
 package() {
 	root=$work/deb-$1
-	install -d "$root/DEBIAN" "$root/usr/share/doc"
-	install -D -m 0755 -t "$root/usr/bin" "$2/dsvnode" "$2/dsvctl"
+	install -d "$root/usr/share/doc"
 	cp -R "$3" "$root/usr/share/doc/dsv"
 	install -m 0644 LICENSE "$root/usr/share/doc/dsv/copyright"
 	install -D -m 0644 -t "$root/usr/share/man/man1" "$work"/man/*
-	install -D -m 0644 -t "$root/lib/systemd/system" deploy/systemd/*.service deploy/systemd/*.timer
-	install -D -m 0644 tools/dist/sysusers.conf "$root/usr/lib/sysusers.d/dsv.conf"
-	install -m 0755 tools/dist/postinst "$root/DEBIAN/"
-	sed "s/@VERSION@/$version/; s/@ARCH@/$1/" tools/dist/control >"$root/DEBIAN/control"
-	dpkg-deb --root-owner-group --build "$root" "$work/dist/dsv_${version}_$1.deb"
+	tools/dist/deb.sh "$root" "$2" "$version" "$1" "$work/dist/dsv_${version}_$1.deb"
 }
 
 tools/dist/manual.sh "$work/manual"
