@@ -37,6 +37,9 @@ type Status struct {
 	Findings     []Finding     `json:"findings,omitempty"`     // each cause once, the worst first, and its effects after it
 	Certificates []Certificate `json:"certificates,omitempty"` // of this node, and of those that it has lately spoken to
 	Backup       BackupStatus  `json:"backup,omitzero"`        // zero from earlier releases
+
+	// Domains has the zones and the shared database servers, with what the loss of each would cost now.
+	Domains []Domain `json:"domains,omitempty"`
 }
 
 // BackupStatus tells of the backups that dsvctl backup has stored. Nodes cannot see whether the files still exist.
@@ -103,6 +106,9 @@ type MemberStatus struct {
 
 	Stopped []Partition `json:"-"`        // of which it gives no shards: it reads them no more, or judges no caller; Why tells
 	MustRun []string    `json:"must_run"` // why this node may not be stopped now, nor its machine replaced; empty if it may
+
+	Zone             string   `json:"zone,omitempty"`
+	DomainsIfStopped []Domain `json:"domains_if_stopped,omitempty"` // what Status.Domains would be while this node is stopped
 }
 
 // KeeperStatus is one keeper.
@@ -115,6 +121,7 @@ type KeeperStatus struct {
 	LastSeen   Time   `json:"last_seen"`
 	Problem    string `json:"problem,omitempty"` // follows "keeper k1 "
 	Trusts     string `json:"-"`                 // its certificate authorities; Why tells if they differ
+	Zone       string `json:"zone,omitempty"`
 }
 
 // LogStatus is the ordered log.

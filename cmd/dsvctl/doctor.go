@@ -69,7 +69,10 @@ func (a *app) examineCluster(ctx context.Context, dir string, hosts []string, ss
 	if err != nil {
 		return nil, err
 	}
-	return doctor.Cluster(ctx, r.OperatorConfig(), ssh, hostsOf(machines)), nil
+	reports := doctor.Cluster(ctx, r.OperatorConfig(), ssh, hostsOf(machines))
+	workstation := &reports[0]
+	workstation.Results = append(workstation.Results, doctor.JudgeDomains(r.Domains())...)
+	return reports, nil
 }
 
 func (a *app) examineMachine(ctx context.Context, root string) ([]doctor.Report, error) {
@@ -118,11 +121,11 @@ func (a *app) printReports(reports []doctor.Report, verbose bool) error {
 				output.Row(w, "  "+d.Advice)
 			}
 		}
-		for _, report := range reports {
+		for i, report := range reports {
 			passed := lists.Pick(report.Results, func(r doctor.Result) (doctor.Result, bool) { return r, r.State == doctor.OK })
 			output.Row(w, fmt.Sprintf("%s: %d of %d checks pass", report.Machine, len(passed), len(report.Results)))
-			if verbose {
-				for _, r := range passed {
+			for _, r := range passed {
+				if verbose || i == 0 && r.Check == doctor.Domains { // All machines have the same domains.
 					output.Row(w, fmt.Sprintf("  %-8s  %s", r.Check, r.Detail))
 				}
 			}

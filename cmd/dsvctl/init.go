@@ -16,7 +16,8 @@ import (
 type initFlags struct {
 	setup.Options
 	file, nodes, keepers, quorum, fingerprint string
-	plaintext                                 bool
+	zones                                     []string
+	plaintext, dryRun                         bool
 }
 
 func initCommand(a *app) *cobra.Command {
@@ -29,6 +30,9 @@ to Kafka. An interrupted run can be repeated with --dir alone: it continues
 where it stopped and changes nothing that exists. Each machine gets a bundle for
 dsvctl install.
 
+With zones, it spreads the shards over them, proposes a quorum, and says what
+the loss of each zone costs: try --dry-run, and see docs/install/zones.md.
+
 For the topology file, see docs/reference/topology.md.`,
 		Example: `  dsvctl init --dir prod --file topology.yaml
   dsvctl init --dir prod --cluster prod --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3,n4=10.0.0.4,n5=10.0.0.5 \
@@ -36,13 +40,17 @@ For the topology file, see docs/reference/topology.md.`,
 		Args: args(0, 0),
 	})
 	c.Flags().BoolVar(&f.Offline, "offline", false, "only write the files; do not contact Kafka")
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "only check the topology, and show what the cluster would survive")
 	return c
 }
 
 // command has c make a cluster. Its arguments are the backups to make it from.
 func (f *initFlags) command(a *app, c *cobra.Command) *cobra.Command {
 	c.RunE = func(cmd *cobra.Command, backups []string) error {
-		err := f.topology(len(backups) > 0, slices.ContainsFunc([]string{"cluster", "nodes", "keepers", "quorum", "brokers", "partitions", "broker-plaintext"}, cmd.Flags().Changed))
+		err := f.topology(len(backups) > 0, slices.ContainsFunc([]string{"cluster", "nodes", "keepers", "zone", "quorum", "brokers", "partitions", "broker-plaintext"}, cmd.Flags().Changed))
+		if err == nil && f.dryRun {
+			return faultsOnce(setup.Preview(f.Topology, a.stdout))
+		}
 		f.Restore = make([]setup.Backup, len(backups))
 		for i := 0; i < len(backups) && err == nil; i++ {
 			f.Restore[i], err = backup.Verify(cmd.Context(), backups[i], f.fingerprint)
@@ -58,7 +66,8 @@ func (f *initFlags) command(a *app, c *cobra.Command) *cobra.Command {
 	fs.StringVar(&f.Topology.Cluster.Name, "cluster", "", "name of the cluster: topics are NAME.log and NAME.control")
 	fs.StringVar(&f.nodes, "nodes", "", "nodes: ID=HOST[:PORT],…; PORT is the API's (8400), the next two are peer and gossip")
 	fs.StringVar(&f.keepers, "keepers", "", "keepers: ID=HOST[:PORT],…; PORT is 8410")
-	fs.StringVar(&f.quorum, "quorum", "", "shards, threshold and write quorum as N,K,W (by default what suits the number of nodes)")
+	fs.StringArrayVar(&f.zones, "zone", nil, "a zone with its nodes and keepers: NAME=ID,…; once for each zone")
+	fs.StringVar(&f.quorum, "quorum", "", "shards, threshold and write quorum as N,K,W (by default what suits the nodes and zones)")
 	fs.StringSliceVar(&f.Topology.Log.Brokers, "brokers", nil, "Kafka brokers: HOST:PORT,…")
 	fs.IntVar(&f.Topology.Log.Partitions, "partitions", 0, "partitions of the log (12)")
 	fs.StringVar(&f.People, "people", "", "key custodians, who unseal the nodes after a total outage: N/M for any N of M, or N/NAME,FILE.pub,… ("+setup.DefaultPeople+")")
@@ -72,7 +81,9 @@ func (f *initFlags) command(a *app, c *cobra.Command) *cobra.Command {
 func (f *initFlags) topology(restoring, byFlags bool) (err error) {
 	t := &f.Topology
 	switch {
-	case f.Dir == "":
+	case f.dryRun && f.file == "" && !byFlags:
+		return usage("--dry-run needs a topology: give --file, or --nodes and the other flags")
+	case f.Dir == "" && !f.dryRun:
 		return usage("--dir is missing: it names the directory of the cluster")
 	case restoring && f.fingerprint == "":
 		return usage("--fingerprint is missing, so forged backups could pass for yours. dsvctl restore --help says where to find it")
@@ -84,10 +95,11 @@ func (f *initFlags) topology(restoring, byFlags bool) (err error) {
 	case !byFlags:
 		return nil
 	}
-	var errs [3]error
+	var errs [4]error
 	t.Nodes, errs[0] = setup.ParseNodes(f.nodes)
 	t.Keepers.Keepers, errs[1] = setup.ParseKeepers(f.keepers)
 	t.Quorum, errs[2] = setup.ParseQuorum(f.quorum)
+	t.Zones, errs[3] = setup.ParseZones(f.zones)
 	t.Log.TLS = !f.plaintext
 	if err := errors.Join(errs[:]...); err != nil {
 		return usage(err.Error())

@@ -27,7 +27,7 @@ can be repeated.
 Run it where the directory of dsvctl init is. --with names an operator key.`,
 			Example: "  dsvctl member replace n2 n6=10.0.0.6 --dir prod --with /media/safe/operator-1.key",
 			Args:    args(2, 2),
-		}, true),
+		}, true, true),
 		memberChange(a, &cobra.Command{
 			Use:   "add NEW=HOST[:PORT] --dir DIR --with FILE",
 			Short: "Add a node, which takes over from the next node that is removed",
@@ -36,7 +36,7 @@ at once. It gets shards only when another node is removed, and then takes over
 some or all of that node's partitions.`,
 			Example: "  dsvctl member add n6=10.0.0.6 --dir prod --with /media/safe/operator-1.key",
 			Args:    args(1, 1),
-		}, false),
+		}, false, true),
 		memberChange(a, &cobra.Command{
 			Use:   "remove OLD --dir DIR --with FILE",
 			Short: "Remove a node, and hand its shards to added nodes",
@@ -45,11 +45,11 @@ keeps serving until they have all its shards. If the cluster has only n nodes,
 add one first, or use dsvctl member replace.`,
 			Example: "  dsvctl member remove n2 --dir prod --with /media/safe/operator-1.key",
 			Args:    args(1, 1),
-		}, true))
+		}, true, false))
 }
 
 // memberChange is a command that changes the members. Its arguments are who leaves, if one does, and who comes, if one does.
-func memberChange(a *app, c *cobra.Command, leaves bool) *cobra.Command {
+func memberChange(a *app, c *cobra.Command, leaves, comes bool) *cobra.Command {
 	var ch setup.MemberChange
 	a.asOperator(c, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, list []string) error {
 		if leaves {
@@ -65,6 +65,9 @@ func memberChange(a *app, c *cobra.Command, leaves bool) *cobra.Command {
 		return r.ChangeMembers(ctx, key, ch)
 	})
 	c.Flags().BoolVar(&ch.Dry, "dry-run", false, "only show what would move, and how many nodes may fail meanwhile")
+	if comes {
+		c.Flags().StringVar(&ch.Zone, "zone", "", "zone of NEW, if the cluster names zones")
+	}
 	if leaves {
 		c.Flags().BoolVar(&ch.Gone, "gone", false, "OLD is off and never comes back: do not wait for its shards")
 		c.Flags().BoolVar(&ch.Stolen, "stolen", false, "OLD is compromised: as --gone, and dsvctl status then reports the secrets at risk")
@@ -87,6 +90,7 @@ shards that a node is missing.`,
 			for _, m := range s.Members {
 				output.Row(w, string(m.Node), m.State, fmt.Sprint(m.Owns), fmt.Sprint(m.Inherits), output.Count(m.Shards), output.Count(m.Holes), m.Addr)
 			}
+			domainLines(w, s.Domains)
 			for _, warning := range s.Warnings {
 				output.Row(w, "WARNING "+warning)
 			}

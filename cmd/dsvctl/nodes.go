@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/placement"
 )
 
 func nodesMayStop(a *app) *cobra.Command {
@@ -25,7 +26,8 @@ func nodesMayStop(a *app) *cobra.Command {
 		Use: "may-stop ID", Short: "Tell whether a node can be stopped or replaced now", Args: args(1, 1),
 		Long: `Tell whether a node can be stopped, or its machine or disk replaced. Yes means
 that every secret can be read and written without it: enough other nodes answer
-and have all their shards.
+and have all their shards. After a yes, standard error says what the loss of a
+zone or a shared database would cost meanwhile. That never changes the answer.
 
 Exit codes: 0 yes; 6 no, and the output says why.`,
 		Example: "  dsvctl nodes may-stop n2 --wait 10m && ssh n2 systemctl restart dsvnode",
@@ -37,7 +39,7 @@ Exit codes: 0 yes; 6 no, and the output says why.`,
 				m, err = memberStatus(cmd.Context(), c, list[0])
 			}
 			if again := len(m.MustRun) > 0 || dsv.KindOf(err) == dsv.KindUnavailable; !again || time.Now().After(end) {
-				return a.tell(list[0], m.MustRun, err)
+				return a.tell(m, err)
 			}
 			if !sleep.For(cmd.Context(), time.Second) {
 				return cmd.Context().Err()
@@ -75,15 +77,25 @@ func (a *app) clientOf(ctx context.Context, m dsv.MemberStatus) (*client.Client,
 	return c, s, err
 }
 
-func (a *app) tell(node string, why []string, err error) error {
+func (a *app) tell(m dsv.MemberStatus, err error) error {
 	if err != nil {
 		return err
 	}
+	why := m.MustRun
 	answer, exit := "yes", error(nil)
 	if len(why) > 0 {
 		answer, exit = "no: "+strings.Join(why, "; "), exitError(exitDegraded)
 	}
-	err = a.print(map[string]any{"node": node, "may_stop": len(why) == 0, "must_run": why}, func(w io.Writer) { output.Row(w, answer) })
+	fields := map[string]any{"node": m.Node, "may_stop": len(why) == 0, "must_run": why}
+	if len(m.DomainsIfStopped) > 0 {
+		fields["domains_if_stopped"] = m.DomainsIfStopped
+	}
+	err = a.print(fields, func(w io.Writer) { output.Row(w, answer) })
+	if len(why) == 0 && a.printsTables() {
+		for _, d := range m.DomainsIfStopped {
+			a.note("while %s is stopped, %s", m.Node, placement.Describe(d))
+		}
+	}
 	return cmp.Or(err, exit)
 }
 

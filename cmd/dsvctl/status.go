@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/terminal"
+	"github.com/dsvault/dsv/internal/placement"
 )
 
 func statusCommand(a *app) *cobra.Command {
@@ -104,6 +105,17 @@ func statusTable(w io.Writer, s dsv.Status) {
 			holds, generation = output.YesNo(k.Holds), strconv.FormatUint(k.Generation, 10)
 		}
 		output.Row(w, string(k.Keeper), output.YesNo(k.Reachable), holds, generation, output.When(k.LastSeen), cmp.Or(k.Problem, "-"), k.Addr)
+	}
+	domainLines(w, s.Domains)
+}
+
+// domainLines says what the loss of each failure domain would cost.
+func domainLines(w io.Writer, domains []dsv.Domain) {
+	if len(domains) > 0 {
+		output.Row(w)
+	}
+	for _, d := range domains {
+		output.Row(w, placement.Describe(d))
 	}
 }
 

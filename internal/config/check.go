@@ -39,6 +39,7 @@ func (c *Config) check(f *Faults) {
 	checkAPI(f, c.API)
 	checkLog(f, c.Log)
 	CheckKeepers(f, "keepers.", c.Keepers)
+	checkZones(f, c.Zones)
 	checkFiles(f, "identity", c.Identity)
 	if c.APIIdentity != c.Identity {
 		checkFiles(f, "api_identity", c.APIIdentity)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/placement"
 )
 
 // Config is the configuration of a node. Its YAML form is the file that `dsvctl init` writes and Load reads.
@@ -33,6 +34,10 @@ type Config struct {
 	Backup      BackupConfig    `yaml:"backup,omitempty"`
 	Console     ConsoleConfig   `yaml:"console,omitempty"`
 	Telemetry   TelemetryConfig `yaml:"telemetry,omitempty"`
+
+	// The IDs of the nodes and keepers in each zone, such as `{a: [n1, k1], b: [n2, k2]}`. Status then says what the loss
+	// of each zone would cost. A change needs no restart, and moves no shard.
+	Zones placement.Zones `yaml:"zones,omitempty,flow"`
 
 	// Warnings has one message for each deprecated setting that Load or Parse accepted. The caller shows them.
 	Warnings []string `yaml:"-"`

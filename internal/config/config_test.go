@@ -56,7 +56,7 @@ func TestConfigFaults(t *testing.T) {
 		{"node id ill-formed", "  id: n1\n", "  id: N1\n", "node.id: has a character outside [a-z0-9-]"},
 		{"no data dir", "  data_dir: data\n", "", "node.data_dir: is missing"},
 		{"unknown key", "node:\n", "node:\n  datadir: x\n", "node.datadir: is no key here: use id, data_dir"},
-		{"unknown block", "node:\n", "nodes: 5\nnode:\n", "nodes: is no key here: use cluster, node, api, peer, gossip, members, quorum, log, keepers, identity, api_identity, keys, cache, store, repair, limits, audit, backup, console, telemetry"},
+		{"unknown block", "node:\n", "nodes: 5\nnode:\n", "nodes: is no key here: use cluster, node, api, peer, gossip, members, quorum, log, keepers, identity, api_identity, keys, cache, store, repair, limits, audit, backup, console, telemetry, zones"},
 		{"provider without TLS", "node:\n", "console: {authorization_url: 'https://a.test/', token_url: 'http://a.test/', client_id: x}\nnode:\n", "console.token_url: must be an https URL: copy it from the provider's /.well-known/openid-configuration"},
 		{"unknown key in a row", "{id: n2, peer", "{zone: a, id: n2, peer", "members[1].zone: is no key here: use id, peer, gossip, api"},
 		{"a key twice", "quorum: {n: 5,", "quorum: {n: 5, n: 5,", "quorum.n: is given twice"},

@@ -24,6 +24,14 @@ func (c Config) Add(id dsv.NodeID, key []byte) Config {
 // Appoint returns c with heirs of a member, and how many partitions each inherits. If only is set,
 // that member inherits everything. Otherwise the members with the fewest partitions do.
 func (c Config) Appoint(old, only dsv.NodeID) (next Config, heirs map[dsv.NodeID]int, err error) {
+	return c.AppointApart(old, only, func([]dsv.NodeID, dsv.NodeID) int { return 0 })
+}
+
+// Neighbours counts the holders that would fail together with a member.
+type Neighbours func(holders []dsv.NodeID, member dsv.NodeID) int
+
+// AppointApart is Appoint, but prefers in each partition the heir with the fewest neighbours among the other holders.
+func (c Config) AppointApart(old, only dsv.NodeID, neighbours Neighbours) (next Config, heirs map[dsv.NodeID]int, err error) {
 	if !slices.Contains(c.Members, old) {
 		return c, nil, dsv.E(dsv.KindInvalid, dsv.CodeInvalid, fmt.Sprintf("%s is no member of the cluster", old))
 	}
@@ -32,10 +40,11 @@ func (c Config) Appoint(old, only dsv.NodeID) (next Config, heirs map[dsv.NodeID
 		next.Next = cloneTable(c.Owners)
 	}
 	load := map[dsv.NodeID]int{}
+	leaving := map[dsv.NodeID]int{}
 	for p, owners := range next.Next {
 		for rank, m := range owners {
 			if load[m]++; m != c.Owners[p][rank] {
-				load[c.Owners[p][rank]] += 2 * c.Partitions // who is leaving comes last
+				leaving[c.Owners[p][rank]]++ // who is leaving comes last
 			}
 		}
 	}
@@ -60,7 +69,10 @@ func (c Config) Appoint(old, only dsv.NodeID) (next Config, heirs map[dsv.NodeID
 						"or use dsvctl member replace with a node that holds nothing: see docs/runbooks/member-change-stuck.md",
 					old, c.Q.N))
 			}
-			heir := slices.MinFunc(free, func(a, b dsv.NodeID) int { return cmp.Or(load[a]-load[b], cmp.Compare(a, b)) })
+			others := slices.Delete(slices.Clone(next.Next[p]), rank, rank+1)
+			heir := slices.MinFunc(free, func(a, b dsv.NodeID) int {
+				return cmp.Or(leaving[a]-leaving[b], neighbours(others, a)-neighbours(others, b), load[a]-load[b], cmp.Compare(a, b))
+			})
 			next.Next[p][rank] = heir
 			load[heir]++
 		}

@@ -962,6 +962,7 @@ type Info struct {
 	Store           string                 `protobuf:"bytes,29,opt,name=store,proto3" json:"store,omitempty"`                                             // its store.driver; empty for badger
 	StoreServer     string                 `protobuf:"bytes,30,opt,name=store_server,json=storeServer,proto3" json:"store_server,omitempty"`              // see dsv.MemberStatus
 	StoreAway       bool                   `protobuf:"varint,31,opt,name=store_away,json=storeAway,proto3" json:"store_away,omitempty"`                   // see dsv.MemberStatus
+	Zone            string                 `protobuf:"bytes,32,opt,name=zone,proto3" json:"zone,omitempty"`                                               // by its own configuration; earlier versions do not tell
 	TooFewKeepers   bool                   `protobuf:"varint,70,opt,name=too_few_keepers,json=tooFewKeepers,proto3" json:"too_few_keepers,omitempty"`     // it would need the key custodians after a restart
 	AuditFailing    bool                   `protobuf:"varint,50,opt,name=audit_failing,json=auditFailing,proto3" json:"audit_failing,omitempty"`          // see dsv.MemberStatus
 	BackupUs        int64                  `protobuf:"varint,60,opt,name=backup_us,json=backupUs,proto3" json:"backup_us,omitempty"`                      // when its newest complete backup began, in microseconds since 1970; 0 if it knows of none
@@ -1217,6 +1218,13 @@ func (x *Info) GetStoreAway() bool {
 		return x.StoreAway
 	}
 	return false
+}
+
+func (x *Info) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
 }
 
 func (x *Info) GetTooFewKeepers() bool {
@@ -2510,7 +2518,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05parts\x18\x01 \x03(\v2\x11.dsv.wire.v1.PartR\x05parts\"0\n" +
 	"\x04Part\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\fR\x04part\"\x85\t\n" +
+	"\x04part\x18\x02 \x01(\fR\x04part\"\x99\t\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\x03R\x06shards\x12\x14\n" +
 	"\x05holes\x18\x02 \x01(\x03R\x05holes\x12\x16\n" +
@@ -2547,7 +2555,8 @@ const file_wire_proto_rawDesc = "" +
 	"\x05store\x18\x1d \x01(\tR\x05store\x12!\n" +
 	"\fstore_server\x18\x1e \x01(\tR\vstoreServer\x12\x1d\n" +
 	"\n" +
-	"store_away\x18\x1f \x01(\bR\tstoreAway\x12&\n" +
+	"store_away\x18\x1f \x01(\bR\tstoreAway\x12\x12\n" +
+	"\x04zone\x18  \x01(\tR\x04zone\x12&\n" +
 	"\x0ftoo_few_keepers\x18F \x01(\bR\rtooFewKeepers\x12#\n" +
 	"\raudit_failing\x182 \x01(\bR\fauditFailing\x12\x1b\n" +
 	"\tbackup_us\x18< \x01(\x03R\bbackupUs\x12\x1d\n" +

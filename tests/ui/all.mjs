@@ -9,4 +9,5 @@ import "./renewals.mjs";
 import "./parsers.mjs";
 import "./pages.mjs";
 import "./rights.mjs";
+import "./domains.mjs";
 import "./outage.mjs";

@@ -38,6 +38,7 @@ const (
 	Clock    Check = "clock"
 	Disk     Check = "disk"
 	Kafka    Check = "kafka"
+	Domains  Check = "domains"
 	SSH      Check = "ssh"
 )
 

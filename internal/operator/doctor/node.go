@@ -32,7 +32,7 @@ func nodeProbes(cfg config.Config, err error) []probe {
 	}
 	_, err = os.Stat(n.dataFile(config.RootCheckFile))
 	n.fresh = err != nil
-	return []probe{n.checkFiles, n.checkName, n.checkPorts, n.checkNetwork, n.checkDisk, n.checkKafka, n.checkClocks}
+	return []probe{n.checkFiles, n.checkName, n.checkPorts, n.checkNetwork, n.checkDisk, n.checkKafka, n.checkClocks, n.checkDomains}
 }
 
 func (n *node) dataFile(name string) string { return filepath.Join(n.cfg.Node.DataDir, name) }
@@ -63,12 +63,12 @@ func (n *node) others() []config.Member {
 }
 
 // keepers returns those that the next start will ask.
-func (n *node) keepers() []dsv.KeeperAddress {
+func (n *node) keepers() dsv.KeeperSet {
 	var reshared dsv.KeeperSet
 	if new(yamlfile.Decoder).Read(n.dataFile(config.KeepersFile), &reshared) != nil {
-		return n.cfg.Keepers.Keepers
+		return n.cfg.Keepers
 	}
-	return reshared.Keepers
+	return reshared
 }
 
 func (n *node) checkNetwork(ctx context.Context) []Result {
@@ -79,7 +79,7 @@ func (n *node) checkNetwork(ctx context.Context) []Result {
 			target{name: name, address: m.Peer, verify: verifier(n.id, identity.RoleNode, m.ID), mayBeOff: n.fresh},
 			target{name: name, address: m.Gossip, mayBeOff: n.fresh})
 	}
-	for _, k := range n.keepers() {
+	for _, k := range n.keepers().Keepers {
 		verify := verifier(n.id, identity.RoleKeeper, k.Keeper)
 		targets = append(targets, target{name: "keeper " + string(k.Keeper), address: k.Addr, verify: verify, mayBeOff: n.fresh})
 	}

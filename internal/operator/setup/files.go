@@ -220,12 +220,18 @@ func (r *Runner) copyKafka(dir string) (err error) {
 	return err
 }
 
-// tellMachines says what the cluster survives, and which bundle or folder belongs to which machine.
-func (r *Runner) tellMachines() {
+// tellTolerance says how many nodes may fail.
+func (r *Runner) tellTolerance() {
 	q := r.t.Quorum
 	r.say("\nOf %d nodes, %d may be off and every secret can be read; %d may be off and every secret can be written.\n"+
 		"%d may be lost for good at any moment; %d if `dsvctl status` said HEALTHY before.\n",
 		len(r.t.Nodes), q.N-q.K, q.N-q.W, q.W-q.K, q.N-q.K)
+}
+
+// tellMachines says what the cluster survives, and which bundle or folder belongs to which machine.
+func (r *Runner) tellMachines() {
+	r.tellTolerance()
+	r.tellZones()
 	if r.Bundles && r.allBundled() {
 		r.tellBundles()
 	} else {
@@ -242,7 +248,7 @@ func (r *Runner) tellMachines() {
 	for _, host := range slices.Sorted(maps.Keys(nodes)) {
 		if nodes[host] > 1 {
 			r.say("WARNING: %s has %d nodes, so it counts as %d in the numbers above, and %d nodes together read every secret. Give each node a machine; if not, give each its own directories.",
-				host, nodes[host], nodes[host], q.K)
+				host, nodes[host], nodes[host], r.t.Quorum.K)
 		}
 	}
 	for _, host := range slices.Sorted(maps.Keys(keepers)) {

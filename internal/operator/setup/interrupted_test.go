@@ -119,7 +119,7 @@ func TestANewLogRemovesNobodyUnasked(t *testing.T) {
 	do(t, Options{Dir: l.Dir})
 	ch := MemberChange{Old: "n1", New: Node{ID: "n6", Host: "127.0.0.1", Ports: Ports{API: 7600}}, Gone: true}
 	interrupt(t, l, ch.command(), func(r *Runner, c meta.Config) meta.Config {
-		next, _, err := plan(c, ch)
+		next, _, err := plan(c, ch, nil)
 		noFault(t, err)
 		noFault(t, r.addMember(&next, ch.New))
 		return next.Retire("n1")

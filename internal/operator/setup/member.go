@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/placement"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
@@ -22,6 +23,7 @@ import (
 type MemberChange struct {
 	Old  dsv.NodeID // "" for nobody
 	New  Node       // without an ID for nobody
+	Zone string     // of New; required if the topology has zones
 	Gone bool       // Old never comes back, so nobody waits for what it has
 	Dry  bool       // only say what would move
 
@@ -42,6 +44,9 @@ func (ch MemberChange) command() string {
 		words = append(words, "--stolen")
 	case ch.Gone:
 		words = append(words, "--gone")
+	}
+	if ch.Zone != "" {
+		words = append(words, "--zone", ShellWord(ch.Zone))
 	}
 	return strings.Join(words, " ")
 }
@@ -64,10 +69,13 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	if err := r.markTheft(ch); err != nil { // The machine is stolen even if the change is refused.
 		return err
 	}
+	if err := r.placeNewNode(ch); err != nil {
+		return err
+	}
 	if slices.Contains(l.found.config.Removed, ch.Old) {
 		return r.finishRemoval(ctx, l, ch, key)
 	}
-	next, heirs, err := plan(l.found.config, ch)
+	next, heirs, err := plan(l.found.config, ch, r.t.Zones)
 	if err != nil {
 		return err
 	}
@@ -89,6 +97,7 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	if len(heirs) > 0 {
 		r.say("margin now %d, and %d until they have all shards. So many nodes may be lost; below 0, too few are known to have all their shards", now, way)
 	}
+	r.tellDomainChange(l.found.config, next, ch.Old)
 	switch _, inherits := l.found.config.Work(ch.Old); {
 	case inherits > 0 && now < 0:
 		return conflict(string(ch.Old), "is taking the place of another member, and may have shards that the others lack: "+
@@ -154,6 +163,10 @@ func (r *Runner) announce(key ed25519.PrivateKey, ch MemberChange) ([]*reported,
 	if ch.New.ID != "" {
 		r.tellNewNode(ch.New)
 	}
+	if ch.Zone != "" {
+		r.say("Copy the block zones from %s into each node's %s, so that they know the zone of %s while it is down.",
+			r.lay.Topology(), configFile, ch.New.ID)
+	}
 	r.say("When this command has ended, give %s to those who can open nodes: "+
 		"they need dsvctl unseal KEY --cluster cluster.yaml once half of the nodes in their key files are gone or off.", r.lay.PeopleCluster())
 	r.say("Renew every other copy of %s then. Make new backups too, since older ones cannot be mixed with later ones: "+
@@ -215,7 +228,7 @@ func (r *Runner) finishRemoval(ctx context.Context, l *configLog, ch MemberChang
 
 // plan returns the CONFIG in which the new node is a member and the leaving node has heirs. heirs says
 // how many partitions each of them takes over.
-func plan(now meta.Config, ch MemberChange) (next meta.Config, heirs map[dsv.NodeID]int, err error) {
+func plan(now meta.Config, ch MemberChange, zones placement.Zones) (next meta.Config, heirs map[dsv.NodeID]int, err error) {
 	next = now
 	switch id := ch.New.ID; {
 	case id != "" && id == ch.Old, slices.Contains(now.Removed, id):
@@ -226,13 +239,13 @@ func plan(now meta.Config, ch MemberChange) (next meta.Config, heirs map[dsv.Nod
 	if ch.Old == "" {
 		return next, nil, nil
 	}
-	return next.Appoint(ch.Old, ch.New.ID)
+	return next.AppointApart(ch.Old, ch.New.ID, zones.Neighbours)
 }
 
 // withNode puts a node, if it has an ID, into the topology in memory, and checks that.
 func (r *Runner) withNode(n Node) error {
 	if n.ID != "" {
-		r.without(n.ID)
+		r.t.Nodes = slices.DeleteFunc(r.t.Nodes, func(m Node) bool { return m.ID == n.ID })
 		r.t.Nodes = append(r.t.Nodes, n)
 	}
 	return r.t.Check()
@@ -241,6 +254,9 @@ func (r *Runner) withNode(n Node) error {
 // without takes a node out of the topology in memory.
 func (r *Runner) without(id dsv.NodeID) {
 	r.t.Nodes = slices.DeleteFunc(r.t.Nodes, func(n Node) bool { return n.ID == id })
+	if !r.t.hasKeeper(id) {
+		r.t.Zones = r.t.Zones.Without(id)
+	}
 }
 
 // addMember makes the files of a new member, and puts its key and addresses into CONFIG.

@@ -171,9 +171,9 @@ func TestAnOwnerLeavesOnlyIfWritesGoOn(t *testing.T) {
 func TestSecondHeir(t *testing.T) {
 	top, first, _ := signedConfigs(t)
 	_, now, _ := meta.ReadChain([][]byte{first}, top.Cluster.ID)
-	now, _, _ = plan(now, MemberChange{Old: "n2", New: Node{ID: "n6"}})
+	now, _, _ = plan(now, MemberChange{Old: "n2", New: Node{ID: "n6"}}, nil)
 	for _, ch := range []MemberChange{{Old: "n2", New: Node{ID: "n7"}}, {Old: "n6", New: Node{ID: "n7"}}} {
-		if _, heirs, err := plan(now, ch); err == nil {
+		if _, heirs, err := plan(now, ch, nil); err == nil {
 			t.Errorf("replace %s n7: heirs %v", ch.Old, heirs)
 		}
 	}

@@ -59,6 +59,7 @@ func (t *Topology) Found(k Keys) error {
 	c := meta.Config{Cluster: t.Cluster.Name, Members: t.members(), Q: t.Quorum, Partitions: t.Log.Partitions, Software: version.Software()}
 	c.MemberKeys = lists.Map(c.Members, func(m dsv.NodeID) []byte { return public(k.Members[m]) })
 	c.Operators = lists.Map(k.Operators[:], public)
+	c.Owners = t.firstHolders()
 	pb, err := c.Sign(signer(k.Operators[0]), meta.Config{})
 	if err != nil {
 		return err

@@ -35,9 +35,9 @@ func TestWhoLeavesInheritsNothing(t *testing.T) {
 	}
 	_, err := c.Sign(make([]byte, 64), meta.Config{})
 	noFault(t, err)
-	c, _, err = plan(c, MemberChange{Old: "n1", New: Node{ID: "n8"}})
+	c, _, err = plan(c, MemberChange{Old: "n1", New: Node{ID: "n8"}}, nil)
 	noFault(t, err)
-	if _, heirs, err := plan(c, MemberChange{Old: "n2", Gone: true}); err != nil || heirs["n1"] > 0 {
+	if _, heirs, err := plan(c, MemberChange{Old: "n2", Gone: true}, nil); err != nil || heirs["n1"] > 0 {
 		t.Errorf("n1 is being replaced, and the heirs of n2 are %v, %v", heirs, err)
 	}
 }

@@ -210,6 +210,12 @@ func (r *Runner) begin() error {
 			return err
 		}
 	}
+	if old == nil && len(r.Restore) == 0 {
+		r.tellChoices(&r.Topology)
+		if err := r.Topology.checkProposal(); err != nil {
+			return err
+		}
+	}
 	if err := os.MkdirAll(r.Dir, 0o700); err != nil {
 		return local(r.Dir, err)
 	}

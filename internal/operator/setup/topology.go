@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/placement"
 )
 
 // The ports of a topology that names none.
@@ -32,7 +33,7 @@ type Topology struct {
 	Config string `yaml:"config,omitempty"`
 	// Fingerprint is that of people.Cluster. It is empty until an operator key is replaced.
 	Fingerprint string `yaml:"fingerprint,omitempty"`
-	// Quorum defaults to the one that suits the number of nodes.
+	// Quorum defaults to the one that suits the nodes and their zones.
 	Quorum dsv.Quorum `yaml:"quorum"`
 	// Log names the brokers. The files of log.kafka are on this machine, and each node gets copies.
 	Log config.LogConfig `yaml:"log"`
@@ -40,9 +41,13 @@ type Topology struct {
 	Nodes []Node `yaml:"nodes"`
 	// Keepers lists the keepers, which all nodes share.
 	Keepers dsv.KeeperSet `yaml:"keepers"`
+	// Zones lists the nodes and keepers of each zone: all of them, or none.
+	Zones placement.Zones `yaml:"zones,omitempty,flow"`
 
 	// Warnings has the messages about deprecated keys that LoadTopology accepted. Run prints them.
 	Warnings []string `yaml:"-"`
+
+	proposed bool // The quorum follows from the zones, and the operator has not named it.
 }
 
 // Node is one node of a topology.
@@ -112,6 +117,7 @@ func (t *Topology) check(f *config.Faults) {
 		return
 	}
 	t.checkAsConfig(f)
+	t.checkZones(f)
 }
 
 // checkAsConfig checks the configuration that the first node will get, and reports its faults under the keys of
@@ -148,7 +154,8 @@ func (t *Topology) fill() {
 	t.Log.Keep = cmp.Or(t.Log.Keep, d.Log.Keep)
 	t.Keepers.Threshold = cmp.Or(t.Keepers.Threshold, d.Keepers.Threshold)
 	if t.Quorum == (dsv.Quorum{}) {
-		t.Quorum = quorumFor(len(t.Nodes))
+		t.Quorum = t.proposedQuorum()
+		t.proposed = len(t.Zones) > 0
 	}
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
@@ -196,6 +203,7 @@ func (t *Topology) configure(c *config.Config, n Node) {
 	c.Cluster = t.Cluster
 	c.Quorum = t.Quorum
 	c.Keepers = t.Keepers
+	c.Zones = t.Zones
 	c.Log = t.Log
 	c.Log.Kafka = kafkaIn("", t.Log.Kafka)
 	c.Node = config.SelfConfig{ID: n.ID, DataDir: n.DataDir}

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/placement"
 )
 
 // ParseNodes reads the value of `dsvctl init --nodes`: ID=HOST or ID=HOST:PORT, separated by commas. PORT is that
@@ -28,6 +29,22 @@ func ParseKeepers(s string) ([]dsv.KeeperAddress, error) {
 	return lists.Map(items, func(k flagItem) dsv.KeeperAddress {
 		return dsv.KeeperAddress{Keeper: k.id, Addr: join(k.host, cmp.Or(k.port, defaultKeeperPort))}
 	}), err
+}
+
+// ParseZones reads the values of `dsvctl init --zone`, each NAME=ID,ID,…
+func ParseZones(values []string) (placement.Zones, error) {
+	zones := placement.Zones{}
+	for _, value := range values {
+		name, ids, _ := strings.Cut(value, "=")
+		if ids == "" || strings.Contains(ids, "=") {
+			return nil, dsv.Invalid("--zone", "must be NAME=ID,…, like a=n1,n2,k1: give the flag once for each zone")
+		}
+		name = strings.TrimSpace(name)
+		for id := range strings.SplitSeq(ids, ",") {
+			zones[name] = append(zones[name], dsv.NodeID(strings.TrimSpace(id)))
+		}
+	}
+	return zones, nil
 }
 
 // ParseQuorum reads the value of `dsvctl init --quorum`: N,K,W. An empty value gives the zero quorum, which

@@ -96,7 +96,7 @@ func (m merger) run(old oldTopology) {
 	}
 
 	// The old default did not grow with the number of nodes.
-	if m.given["cluster"] && t.Quorum == (dsv.Quorum{}) {
+	if m.given["cluster"] && t.Quorum == (dsv.Quorum{}) && len(t.Zones) == 0 {
 		t.Quorum = quorumFor(min(len(t.Nodes), 5))
 	}
 }

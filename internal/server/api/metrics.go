@@ -77,6 +77,9 @@ func addClusterMetrics(add AddMetric, st dsv.Status) {
 	}
 	add("dsv_cluster_margin", "How many more members may be lost before a secret cannot be read.",
 		float64(st.Margin), nil)
+	for _, d := range st.Domains {
+		addDomainMetrics(add, d)
+	}
 	add("dsv_cluster_members", "Members of the cluster.",
 		float64(len(st.Members)), nil)
 	add("dsv_cluster_members_reachable", "Members that are open and answer this node, itself included.",

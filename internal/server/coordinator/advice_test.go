@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/placement"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/status"
@@ -35,6 +36,8 @@ func (*probe) Findings() []*health.Finding                      { return nil }
 func (*probe) Certificates() []dsv.Certificate                  { return nil }
 func (*probe) LastAnswer(dsv.NodeID) *wire.Info                 { return nil }
 func (*probe) Backups(map[dsv.NodeID]*wire.Info) status.Backups { return status.Backups{} }
+
+func (*probe) Placement() (placement.Zones, dsv.KeeperSet) { return nil, dsv.KeeperSet{} }
 
 // observer asks one node for the status.
 type observer struct {

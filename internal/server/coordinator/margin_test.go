@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/placement"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/status"
@@ -26,9 +27,11 @@ func (memberList) MissingKeepers() int              { return 0 }
 func (memberList) LastAnswer(dsv.NodeID) *wire.Info { return nil }
 
 func (memberList) Backups(map[dsv.NodeID]*wire.Info) status.Backups { return status.Backups{} }
-func (memberList) Findings() []*health.Finding                      { return nil }
-func (memberList) Start(dsv.NodeID) status.Start                    { return status.Start{} }
-func (memberList) Self() dsv.MemberStatus                           { return dsv.MemberStatus{} }
+
+func (memberList) Placement() (placement.Zones, dsv.KeeperSet) { return nil, dsv.KeeperSet{} }
+func (memberList) Findings() []*health.Finding                 { return nil }
+func (memberList) Start(dsv.NodeID) status.Start               { return status.Start{} }
+func (memberList) Self() dsv.MemberStatus                      { return dsv.MemberStatus{} }
 
 // firstOfFive returns a coordinator of n1 that knows of n2 to n5.
 func firstOfFive(n *core.Node) *coordinator.Coordinator {

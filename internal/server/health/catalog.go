@@ -108,6 +108,10 @@ var (
 	DatabaseRolledBack = define("database-rolled-back", Degraded, "runbooks/database-changed", noEffect)
 	// StoreFenced means that another process has claimed the node's namespace. The node ends.
 	StoreFenced = define("store-fenced", Degraded, "runbooks/database-changed", noEffect)
+	// ZoneUnsafe means that one zone of several can lose secrets, or give them away. The operator may have chosen that.
+	ZoneUnsafe = define("zone-unsafe", Warning, "runbooks/zones", noEffect)
+	// ZonesUnclear means that a node or keeper has no zone while others have, or that two nodes disagree about one.
+	ZonesUnclear = define("zones-unclear", Warning, "runbooks/zones", noEffect)
 	// DatabaseShared means that one database server has the stores of too many members.
 	DatabaseShared = define("database-shared", Warning, "runbooks/database-shared", noEffect)
 	// StoreInMemory means that a member loses its shards when it stops.

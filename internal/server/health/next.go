@@ -50,6 +50,8 @@ func init() {
 	advise("Check the node's database, and the network to it.", DatabaseAway)
 	advise("Find out why the database has lost commits.", DatabaseRolledBack)
 	advise("Find the other process that uses this node's namespace.", StoreFenced)
+	advise("Move nodes or keepers to other zones. Until then, keep recent backups outside that zone.", ZoneUnsafe)
+	advise("Give each node the same block zones in its dsv.yaml, with all nodes and keepers.", ZonesUnclear)
 	advise("Give each node a database server of its own. Until then, fail over only to a synchronous replica.", DatabaseShared)
 	advise("Move the node's store to a disk or a database.", StoreInMemory)
 	advise("Delete the old store, then restart the node.", RetiredStoreRemains)

@@ -7,12 +7,14 @@ import (
 	"log/slog"
 	"os"
 	"reflect"
+	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/placement"
 	"github.com/dsvault/dsv/internal/server/health"
 )
 
@@ -35,7 +37,19 @@ type fileWatcher struct {
 	wake        chan struct{} // has an element if run is to check at once
 	nextStart   lastError     // the outcome of checkNextStart
 	rosterSaved lastError     // the outcome of saveRoster
+
+	fileZones atomic.Pointer[placement.Zones] // nil until the file is read again
 }
+
+// zones returns the zones of the newest configuration file that had no fault.
+func (w *fileWatcher) zones() placement.Zones {
+	if zones := w.fileZones.Load(); zones != nil {
+		return *zones
+	}
+	return w.started.Zones
+}
+
+func (w *fileWatcher) setZones(zones placement.Zones) { w.fileZones.Store(&zones) }
 
 // reload implements Node.Reload.
 func (w *fileWatcher) reload() error {
@@ -50,6 +64,8 @@ func (w *fileWatcher) reload() error {
 	}
 	w.key.setFileKeepers(file.Keepers)
 	w.members.setFile(file.Members)
+	w.setZones(file.Zones)
+	file.Zones = w.started.Zones
 	file.Keepers = w.started.Keepers // Status reports a change of the keepers.
 	if !reflect.DeepEqual(file, w.started) {
 		w.log.Warn("the configuration file has changed: the addresses of other members count now, " +
@@ -105,6 +121,7 @@ func (w *fileWatcher) checkConfig() error {
 		return err
 	}
 	w.key.setFileKeepers(file.Keepers)
+	w.setZones(file.Zones)
 	err = errors.Join(
 		w.checkKeyFile(file.Keys.Member, w.creds.memberKey),
 		w.checkKeyFile(file.Keys.Log, w.creds.logKey),

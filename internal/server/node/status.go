@@ -6,6 +6,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/placement"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/status"
@@ -27,6 +28,7 @@ func (n *Node) describe(info *wire.Info) {
 	info.BackupUs, info.BackupEra = backup.Micros, backup.Era
 	info.BackupCoverage = backup.Coverage
 	n.describeStore(info)
+	info.Zone = n.files.zones().Of(n.cfg.Node.ID)
 	if n.creds.id != nil {
 		info.Trusts = n.creds.id.Trusts()
 	}
@@ -77,6 +79,10 @@ func (p probe) Keepers() []dsv.KeeperStatus { return p.n.key.keepers.Status() }
 func (p probe) MissingKeepers() int         { return p.n.key.missingKeepers() }
 
 func (p probe) LastAnswer(id dsv.NodeID) *wire.Info { return p.n.monitor.lastAnswer(id) }
+
+func (p probe) Placement() (placement.Zones, dsv.KeeperSet) {
+	return p.n.files.zones(), p.n.key.keepers.Set()
+}
 
 func (p probe) Start(id dsv.NodeID) status.Start {
 	heard := p.n.gossip.Member(id)

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/placement"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/server/tracing"
 	"github.com/dsvault/dsv/internal/state"
@@ -189,6 +190,9 @@ func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 	m.Store = fmt.Sprintf("%.20s", cmp.Or(i.Store, "badger"))
 	m.StoreServer = fmt.Sprintf("%.100s", i.StoreServer)
 	m.StoreAway = i.StoreAway
+	if placement.ValidName(i.Zone) {
+		m.Zone = i.Zone
+	}
 	for p, at := range i.Positions[:max(len(i.Positions)-1, 0)] { // the last is the control topic
 		noVote := at.Offset >= 0 && bytes.Equal(at.HeadDigest, make([]byte, 32)) // See replica.SyncMonitor.Positions.
 		if i.Refusing || at.Lost || noVote {

@@ -51,7 +51,8 @@ func (r *report) addMembers(ctx context.Context, self dsv.MemberStatus) {
 		}
 	}
 	r.st.Margin = r.margin()
-	r.add(storeWarnings(r.st)...)
+	r.addLayout()
+	r.add(memoryWarning(r.st.Members))
 	r.addBackups(answers)
 }
 
@@ -171,6 +172,12 @@ func (r *report) allAnswer() bool { return r.st.Reachable == len(r.st.Members) }
 
 // servesReaders reports whether a member gives readers the shards that it has.
 func (r *report) servesReaders(m dsv.MemberStatus) bool { return r.answers(m) && !m.AuditFailing }
+
+// takesWrites reports whether a member stores new shards.
+func (r *report) takesWrites(m dsv.MemberStatus) bool {
+	hasDisk := !diskFull(m) && m.State != stateDiskless
+	return r.answers(m) && hasDisk && !r.stalled(m)
+}
 
 // stalled reports whether a member takes no writes for a reason of its own. A log that is down is reported once.
 func (r *report) stalled(m dsv.MemberStatus) bool { return m.Stalled && r.st.Log.Available }

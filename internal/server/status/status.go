@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/placement"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
@@ -29,6 +30,8 @@ type Probe interface {
 	Members() []dsv.MemberStatus
 	// Keepers returns the keepers of this node.
 	Keepers() []dsv.KeeperStatus
+	// Placement returns the zones in this node's configuration, and the keepers in force.
+	Placement() (placement.Zones, dsv.KeeperSet)
 	// Findings returns what is wrong with this node, besides what its replica finds.
 	Findings() []*health.Finding
 	// Certificates returns the certificates that this node knows of.
@@ -67,6 +70,7 @@ func (rp *Reporter) report(ctx context.Context, e effort) (dsv.Status, error) {
 	began := time.Now()
 	r := rp.survey(ctx, e)
 	r.setMustRun()
+	r.setDomains()
 	r.st.Alarms = health.Messages(r.alarms)
 	r.st.Warnings = health.Messages(r.warnings)
 	r.st.Certificates = rp.cfg.Probe.Certificates()
@@ -125,19 +129,25 @@ type report struct {
 	effort   effort
 	started  time.Time // of the Reporter
 	st       dsv.Status
+	layout   placement.Layout
 	told     map[dsv.NodeID]*wire.Info // the answers of the other members
 	reasons  []*health.Finding         // They explain the state, together with the alarms.
 	alarms   []*health.Finding         // They count for the state.
 	warnings []*health.Finding         // They do not.
+	standing []*health.Finding         // They may be by choice and last for years, so they would hide new warnings.
 }
 
-func (r *report) findings() []*health.Finding { return slices.Concat(r.reasons, r.alarms, r.warnings) }
+func (r *report) findings() []*health.Finding {
+	return slices.Concat(r.reasons, r.alarms, r.warnings, r.standing)
+}
 
 // add lists findings as warnings or as alarms, by their severity. It skips nil.
 func (r *report) add(findings ...*health.Finding) {
 	for _, f := range findings {
 		switch {
 		case f == nil:
+		case f.Kind == health.ZoneUnsafe:
+			r.standing = append(r.standing, f)
 		case f.Kind.Severity() <= health.Warning:
 			r.warnings = append(r.warnings, f)
 		default:

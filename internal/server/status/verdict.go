@@ -230,10 +230,7 @@ func (r *report) upgradeFindings() []*health.Finding {
 // quorumFindings returns the reasons why writes or reads fail.
 func (r *report) quorumFindings() []*health.Finding {
 	var found []*health.Finding
-	writable := r.fewest(func(m dsv.MemberStatus) bool {
-		hasDisk := !diskFull(m) && m.State != stateDiskless
-		return r.answers(m) && hasDisk && !r.stalled(m)
-	})
+	writable := r.fewest(r.takesWrites)
 	if writable < r.st.W {
 		found = append(found, health.NoWriteQuorum.Newf("of some secrets only %d holders answer and are fit for writes, "+
 			"and writes need %d. Some writes may succeed all the same", writable, r.st.W))

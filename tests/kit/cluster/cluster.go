@@ -28,6 +28,7 @@ import (
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/placement"
 	"github.com/dsvault/dsv/internal/server/dev"
 	"github.com/dsvault/dsv/tests/kafka"
 	"github.com/dsvault/dsv/tests/kit/programs"
@@ -44,9 +45,10 @@ type Options struct {
 	Nodes      int      // 0 is 5
 	Keepers    int      // 0 is 3
 	Quorum     dsv.Quorum
-	Partitions int           // 0 is 12
-	KeepLog    time.Duration // log.keep; 0 is its default
-	Kafka      int           // real Kafka brokers; 0 is the embedded broker
+	Zones      placement.Zones // with them, a zero Quorum is left to dsvctl init
+	Partitions int             // 0 is 12
+	KeepLog    time.Duration   // log.keep; 0 is its default
+	Kafka      int             // real Kafka brokers; 0 is the embedded broker
 	Heap       string
 	Java       []string      // more flags for the JVMs of the brokers
 	Env        []string      // of the nodes
@@ -94,7 +96,7 @@ func (o Options) withDefaults() Options {
 	if o.Keepers == 0 {
 		o.Keepers = 3
 	}
-	if o.Quorum == (dsv.Quorum{}) {
+	if o.Quorum == (dsv.Quorum{}) && o.Zones == nil {
 		o.Quorum = dsv.Quorum{N: 5, K: 3, W: 4}
 	}
 	if o.Partitions == 0 {
@@ -246,6 +248,7 @@ func (c *Cluster) plan() error {
 	}
 	q := c.opt.Quorum
 	c.topo = setup.Topology{Cluster: config.ClusterConfig{Name: "test"}, Quorum: dsv.Quorum{N: q.N, K: q.K, W: q.W}, Log: config.LogConfig{Partitions: c.opt.Partitions, Keep: c.opt.KeepLog, TLS: true}, Keepers: dsv.KeeperSet{Threshold: 2}}
+	c.topo.Zones = c.opt.Zones
 	data := cmp.Or(c.opt.Data, c.lay.Node(""))
 	for i := range c.opt.Nodes {
 		id := dsv.NodeID("n" + strconv.Itoa(i+1))

@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/placement"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/server/health"
@@ -329,6 +330,8 @@ func (noProbe) MissingKeepers() int              { return 0 }
 func (noProbe) LastAnswer(dsv.NodeID) *wire.Info { return nil }
 
 func (noProbe) Backups(map[dsv.NodeID]*wire.Info) status.Backups { return status.Backups{} }
-func (noProbe) Findings() []*health.Finding                      { return nil }
-func (noProbe) Start(dsv.NodeID) status.Start                    { return status.Start{} }
-func (noProbe) Self() dsv.MemberStatus                           { return dsv.MemberStatus{} }
+
+func (noProbe) Placement() (placement.Zones, dsv.KeeperSet) { return nil, dsv.KeeperSet{} }
+func (noProbe) Findings() []*health.Finding                 { return nil }
+func (noProbe) Start(dsv.NodeID) status.Start               { return status.Start{} }
+func (noProbe) Self() dsv.MemberStatus                      { return dsv.MemberStatus{} }

@@ -17,13 +17,15 @@
  *   shards: number, holes: number, lag: number, disk_free_bytes: number, disk_floor_bytes: number, software: string,
  *   must_run: ?string[],
  *   last_backup?: string}} Member
+ * @typedef {{kind: string, name: string, nodes?: string[], keepers?: string[], shards: number, costs: string[],
+ *   exposes: string[]}} Domain
  * @typedef {{keeper: string, reachable: boolean, holds: boolean}} Keeper
  * @typedef {{id: string, severity: string, text: string, runbook: string, since?: string, next?: string,
  *   caused_by?: string}} Finding
  * @typedef {{node: string, state: string, n: number, k: number, w: number, reachable: number, margin: number,
  *   members: Member[], keepers: Keeper[], log: {available: boolean, brokers: string[]}, partitions: object[],
  *   why: string[], warnings: string[], findings?: Finding[], certificates?: {subject: string, expires: string}[],
- *   backup?: {restorable: string | null}}} Status
+ *   backup?: {restorable: string | null}, domains?: Domain[]}} Status
  *
  * @typedef {Record<string, string>} Labels
  * @typedef {{ttl_seconds?: number, max_versions?: number}} Limits

@@ -7,6 +7,7 @@ import { div, h, refill } from "../lib/dom.js";
 import { may, session } from "../lib/session.js";
 import { dateTime, number } from "../lib/text.js";
 import { badge, card, command, expiry, heading, messageOf, muted, needs, notice, table, when } from "../lib/widgets.js";
+import { domainsCard } from "./domains.js";
 import { condition, quorumPicture } from "./quorum.js";
 
 const POLL_MS = 2000;
@@ -46,7 +47,7 @@ export function clusterPage({ signal }) {
     refill(summary, heading("Cluster", answering, div(`state dot ${tone}`, state)));
     refill(findings, findingsCard(status));
     refill(picture, div("card", quorumPicture(status)));
-    refill(nodes, card("Nodes", nodeTable(status.members)));
+    refill(nodes, [card("Nodes", nodeTable(status.members)), status.domains && domainsCard(status.domains)]);
     refill(certificates, card("Certificates", certificateTable(status)));
     refill(backups, card("Backups", backupTable(status)));
   }

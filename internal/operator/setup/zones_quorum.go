@@ -1,0 +1,105 @@
+package setup
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"text/tabwriter"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/placement"
+)
+
+// fewestZones is how many zones it takes to survive the loss of one while none holds k shards.
+const fewestZones = 3
+
+// proposedQuorum returns the quorum of a topology that names none.
+func (t *Topology) proposedQuorum() dsv.Quorum {
+	nodes := t.members()
+	usual := quorumFor(len(nodes))
+	repeatsID := len(slices.Compact(t.members())) < len(nodes) // Check reports that.
+	if repeatsID || t.Zones.Count(nodes) < fewestZones {
+		return usual
+	}
+	return t.Zones.Choices(nodes, usual)[0].Quorum
+}
+
+// checkProposal refuses to take unasked a quorum that gives up something which the nodes would have without zones.
+// A quorum never changes, so a warning afterwards would come too late.
+func (t *Topology) checkProposal() error {
+	q := t.Quorum
+	usual := quorumFor(len(t.Nodes))
+	var price string
+	switch {
+	case !t.proposed:
+		return nil
+	case q.K < usual.K:
+		price = fmt.Sprintf("%d nodes together read secrets, not %d", q.K, usual.K)
+	case q.W == q.N && usual.W < usual.N:
+		price = "writes stop at each restart of a node"
+	default:
+		return nil
+	}
+	return dsv.Invalid("quorum", fmt.Sprintf("must be chosen: the proposed one loses nothing with a zone, but %s. "+
+		"Accept it with --quorum %d,%d,%d or the topology's key quorum, take another, or add nodes", price, q.N, q.K, q.W))
+}
+
+// tellChoices shows the quorums that a new cluster could have on its zones, with the price of each.
+func (r *Runner) tellChoices(t *Topology) {
+	nodes := t.members()
+	zones := t.Zones.Count(nodes)
+	if zones < 2 {
+		return
+	}
+	choices := t.Zones.Choices(nodes, quorumFor(len(nodes)))
+	if taken := t.Zones.Judge(nodes, t.Quorum); !slices.Contains(choices, taken) {
+		choices = append(choices, taken)
+	}
+	r.say("Quorums for %d nodes in %d zones. The choice is for good:", len(nodes), zones)
+	w := tabwriter.NewWriter(r.out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "  N,K,W\tA ZONE IS DESTROYED\tA ZONE IS AWAY\tA NODE RESTARTS\tSECRETS ARE READ BY")
+	for _, c := range choices {
+		fmt.Fprintf(w, "  %d,%d,%d%s\t%s\t%s\t%s\t%d nodes%s\n", c.N, c.K, c.W, t.markOf(c),
+			either(c.KeepsData, "nothing is lost", "DATA CAN BE LOST"),
+			either(c.KeepsWriting, "writes go on", "writes stop"),
+			either(c.Restarts(), "writes go on", "writes stop"),
+			c.K, either(c.KeepsSecrecy, "", ", or ONE ZONE"))
+	}
+	_ = w.Flush()
+	if zones <= fewestZones {
+		r.say("It takes four zones to both keep writing without a zone and lose nothing with it. " +
+			"Three zones do best with two nodes in each.")
+	}
+}
+
+func (t *Topology) markOf(c placement.Choice) string {
+	switch {
+	case c.Quorum == t.Quorum && !t.proposed:
+		return " (yours)"
+	case c.Quorum == t.proposedQuorum():
+		return either(c.KeepsData, " (proposed)", " (default)")
+	}
+	return ""
+}
+
+func either(condition bool, yes, no string) string {
+	if condition {
+		return yes
+	}
+	return no
+}
+
+// Preview checks a topology, and writes to out what a new cluster of it would survive. It makes nothing.
+func Preview(t Topology, out io.Writer) error {
+	if err := t.Check(); err != nil {
+		return err
+	}
+	r := &Runner{t: t, out: out}
+	r.tellChoices(&t)
+	r.tellTolerance()
+	conf := meta.Config{Q: t.Quorum, Members: t.members(), Owners: t.firstHolders()}
+	r.tellDomains("Failure domains", t.layout(conf).Assess(placement.Faults{}))
+	r.say("nothing was made")
+	return t.checkProposal()
+}

@@ -1,0 +1,113 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/placement"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/peer"
+)
+
+// addLayout finds out where the members and keepers are, and warns of domains that are unsafe even while all is well.
+func (r *report) addLayout() {
+	r.layout = placement.Layout{
+		Quorum:    r.st.Quorum,
+		Holders:   r.Replica.Config().Owners,
+		Databases: map[string][]dsv.NodeID{},
+	}
+	r.layout.Zones, r.layout.Keepers = r.Probe.Placement()
+	for i := range r.st.Members {
+		r.place(&r.st.Members[i])
+	}
+	for i, k := range r.st.Keepers {
+		r.st.Keepers[i].Zone = r.layout.Zones.Of(k.Keeper)
+	}
+	r.add(layoutWarnings(r.layout)...)
+}
+
+// place adds a member to the layout. This node's file goes before what the member says, since that may be a lie.
+func (r *report) place(m *dsv.MemberStatus) {
+	said := *m
+	if last := r.Probe.LastAnswer(m.Node); last != nil && r.told[m.Node] == nil {
+		peer.SetStatus(&said, last) // A member that is down stays where it was.
+	}
+	l := &r.layout
+	l.Nodes = append(l.Nodes, m.Node)
+	if said.StoreServer != "" {
+		server := said.Store + " " + said.StoreServer
+		l.Databases[server] = append(l.Databases[server], m.Node)
+	}
+	configured := l.Zones.Of(m.Node)
+	m.Zone = cmp.Or(configured, said.Zone)
+	switch {
+	case said.Zone == "" || said.Zone == configured:
+	case configured == "":
+		l.Zones = l.Zones.With(m.Node, said.Zone)
+	default:
+		r.add(health.ZonesUnclear.Newf("the zones are unclear: %s says that it is in %s, and the file of %s has it in %s",
+			m.Node, said.Zone, r.st.Node, configured))
+	}
+}
+
+// layoutWarnings returns the findings about a layout, whatever the state of its nodes.
+func layoutWarnings(l placement.Layout) []*health.Finding {
+	var found []*health.Finding
+	if unplaced := l.Unplaced(); len(unplaced) > 0 {
+		found = append(found, health.ZonesUnclear.Newf("the zones are unclear: none is named for %s, "+
+			"so the loss of a zone may cost more than status says", placement.Join(unplaced)))
+	}
+	for _, d := range l.Assess(placement.Faults{}) {
+		switch {
+		case !placement.Unsafe(d):
+		case d.Kind == dsv.DomainDatabase:
+			found = append(found, sharedDatabase(d))
+		case len(d.Nodes) < len(l.Nodes): // Nobody expects a cluster to outlive its only site.
+			found = append(found, health.ZoneUnsafe.Newf("too much depends on %s", placement.Describe(d)))
+		}
+	}
+	return found
+}
+
+func sharedDatabase(d dsv.Domain) *health.Finding {
+	text := fmt.Sprintf("%s share one database server (%q): %s", placement.Join(d.Nodes), d.Name, placement.Stakes(d))
+	if slices.Contains(d.Costs, dsv.CostRecentData) {
+		text += ". A failover to a lagging replica is such a loss for the newest writes"
+	}
+	return health.DatabaseShared.Newf("the margin is not what it seems: %s", text)
+}
+
+// setDomains says what the loss of each domain would cost now, and what while each member is stopped.
+func (r *report) setDomains() {
+	faults := r.faults()
+	r.st.Domains = r.layout.Assess(faults)
+	for i, m := range r.st.Members {
+		r.st.Members[i].DomainsIfStopped = r.layout.Assess(faults.Stop(m.Node))
+	}
+}
+
+// faults errs on the safe side: a member that lacks one shard, or one partition, counts for none.
+func (r *report) faults() placement.Faults {
+	var f placement.Faults
+	for _, m := range r.st.Members {
+		lacksShards := m.Holes > 0 || m.State == stateDiskless
+		away := m.StoreAway || len(m.Stopped) > 0
+		if away || !r.takesWrites(m) {
+			f.NoWrites = append(f.NoWrites, m.Node)
+		}
+		if away || !r.servesReaders(m) || !m.Whole {
+			f.NoReads = append(f.NoReads, m.Node)
+		}
+		if lacksShards {
+			f.NoShards = append(f.NoShards, m.Node)
+		}
+	}
+	for _, k := range r.st.Keepers {
+		if !k.Holds {
+			f.NoShare = append(f.NoShare, k.Keeper)
+		}
+	}
+	return f
+}
