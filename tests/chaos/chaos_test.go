@@ -52,10 +52,10 @@ func TestLinks(t *testing.T) {
 	}
 	defer n.close()
 	var l net.Listener
-	must(t, n.machines[2].do(func() (err error) { l, err = net.Listen("tcp", address(2).String()+":0"); return err }))
+	must(t, n.machines[2].Do(func() (err error) { l, err = net.Listen("tcp", address(2).String()+":0"); return err }))
 	defer l.Close()
 	connect := func() (n1, n2 net.Conn) {
-		must(t, n.machines[1].do(func() (err error) { n1, err = net.Dial("tcp", l.Addr().String()); return err }))
+		must(t, n.machines[1].Do(func() (err error) { n1, err = net.Dial("tcp", l.Addr().String()); return err }))
 		n2, err := l.Accept()
 		must(t, err)
 		t.Cleanup(func() { n1.Close(); n2.Close() })

@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"strings"
@@ -21,6 +20,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/tests/kafka"
+	"github.com/dsvault/dsv/tests/kit/netns"
 	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
@@ -82,14 +82,7 @@ func goInside(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "/proc/self/exe", append(os.Args[1:], "-bin", *bin)...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), inside+"="+dir), os.Stdout, os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGTERM}
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("network namespaces need root: %w", err)
-	}
-	return cmd.Wait()
+	return netns.RunSelf(ctx, inside+"="+dir, append(os.Args[1:], "-bin", *bin)...)
 }
 
 // playAll ends at the first run that fails.

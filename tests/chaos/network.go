@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/dsvault/dsv/tests/kit/netns"
 )
 
 // link is the way of packets from one machine to another, in one direction.
@@ -25,7 +27,7 @@ type link struct {
 // network is machines, and the router between them. They are called "n1", "k1", "b1" and so on.
 // The namespace of this process is the machine of the clients, and its links are always good.
 type network struct {
-	machines []*machine // by the last byte of their address, less one
+	machines []*netns.Machine // by the last byte of their address, less one
 	links    atomic.Pointer[func(from, to string) link]
 }
 
@@ -33,9 +35,9 @@ func address(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, byte(i
 
 // newNetwork takes the wire of the clients, which has the address 0.
 func newNetwork(clients *os.File, names ...string) (*network, error) {
-	n := &network{machines: []*machine{{wire: clients, work: make(chan func())}}}
+	n := &network{machines: []*netns.Machine{{Wire: clients}}}
 	for _, name := range names {
-		m, err := newMachine(name, address(len(n.machines)))
+		m, err := netns.New(name, address(len(n.machines)))
 		if err != nil {
 			n.close()
 			return nil, err
@@ -50,14 +52,14 @@ func newNetwork(clients *os.File, names ...string) (*network, error) {
 
 func (n *network) close() {
 	for _, m := range n.machines {
-		m.close()
+		m.Close()
 	}
 }
 
 // machine is cluster.Options.Machine.
 func (n *network) machine(name string) (host string, start func(*exec.Cmd) error) {
-	i := slices.IndexFunc(n.machines, func(m *machine) bool { return m.name == name })
-	return address(i).String(), func(cmd *exec.Cmd) error { return n.machines[i].do(cmd.Start) }
+	i := slices.IndexFunc(n.machines, func(m *netns.Machine) bool { return m.Name == name })
+	return address(i).String(), func(cmd *exec.Cmd) error { return n.machines[i].Do(cmd.Start) }
 }
 
 // set has links say what becomes of each packet, until end. Several goroutines call it at once.
@@ -67,9 +69,9 @@ func (n *network) set(links func(from, to string) link) (end func()) {
 }
 
 // route passes on what one machine sends.
-func (n *network) route(from *machine) {
-	for b := make([]byte, mtu); ; {
-		size, err := from.wire.Read(b)
+func (n *network) route(from *netns.Machine) {
+	for b := make([]byte, netns.MTU); ; {
+		size, err := from.Wire.Read(b)
 		if err != nil {
 			return
 		}
@@ -78,31 +80,31 @@ func (n *network) route(from *machine) {
 			continue
 		}
 		to, l := n.machines[at], link{}
-		if links := n.links.Load(); links != nil && from.name != "" && to.name != "" {
-			l = (*links)(from.name, to.name)
+		if links := n.links.Load(); links != nil && from.Name != "" && to.Name != "" {
+			l = (*links)(from.Name, to.Name)
 		}
 		if l.tamper != nil && packet[9] == unix.IPPROTO_TCP {
 			var back []byte
 			packet, back = l.tamper(segment(packet))
-			from.get(back, 0)
+			deliver(from, back, 0)
 		}
 		if rand.Float64() < l.loss {
 			continue
 		}
-		to.get(packet, l.delay+rand.N(l.jitter+1))
+		deliver(to, packet, l.delay+rand.N(l.jitter+1))
 		if rand.Float64() < l.twice {
-			to.get(packet, l.delay+rand.N(l.jitter+1))
+			deliver(to, packet, l.delay+rand.N(l.jitter+1))
 		}
 	}
 }
 
-// get has a packet arrive at a machine; nil is none.
-func (m *machine) get(packet []byte, after time.Duration) {
+// deliver has a packet arrive at a machine; nil is none.
+func deliver(m *netns.Machine, packet []byte, after time.Duration) {
 	if after > 0 {
 		packet = slices.Clone(packet)
-		time.AfterFunc(after, func() { m.get(packet, 0) })
+		time.AfterFunc(after, func() { deliver(m, packet, 0) })
 	} else if packet != nil {
-		_, _ = m.wire.Write(packet)
+		_, _ = m.Wire.Write(packet)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/disk"
 	"github.com/dsvault/dsv/tests/kit/history"
+	"github.com/dsvault/dsv/tests/kit/netns"
 )
 
 // run is one cluster, from its start to the verdict.
@@ -74,7 +75,7 @@ func (r *run) play(ctx context.Context) (err error) {
 func (r *run) start(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, *patience*time.Duration(1+r.Kafka))
 	defer cancel()
-	wire, err := plugIn(address(0))
+	wire, err := netns.PlugIn(address(0))
 	if err != nil {
 		return fmt.Errorf("the network needs /dev/net/tun: %w", err)
 	}

@@ -41,6 +41,11 @@ type drill struct {
 	writers int              // if it is not the usual number
 	acked   ledger
 	took    map[string][]time.Duration // by timed reads of each kind
+
+	network  zoneNetwork
+	moreTime time.Duration   // beyond limit
+	retired  int             // secrets of earlier clusters, which were all read back
+	closing  []func() string // lines after the count of lost secrets
 }
 
 // limit of one drill.
@@ -69,6 +74,7 @@ var drills = []struct {
 	{"flood", "a stranger and a token hold thousands of connections, and reads are timed beside it", (*drill).flood},
 	{"disk", "disks are full to the last byte, and a node restarts on one", (*drill).disk},
 	{"failing", "a disk hangs, and later turns read-only", (*drill).failing},
+	{"zone", "under load a zone is killed, cut off and wiped, in layouts of three to five zones", (*drill).zone},
 }
 
 func main() {
@@ -95,17 +101,30 @@ func run(ctx context.Context, names []string) error {
 			return fmt.Errorf("there is no drill %q, only %s", name, strings.Join(known, ", "))
 		}
 	}
+	if err := checkZoneFlags(); err != nil {
+		return err
+	}
 	dir, err := os.MkdirTemp("", "dsv-drill-")
 	if err != nil {
 		return err
 	}
-	bin := filepath.Join(dir, "bin")
-	if err := programs.Build(ctx, bin); err != nil {
-		return errors.Join(err, os.RemoveAll(dir))
+	ownBin := filepath.Join(dir, "bin")
+	bin, isolated := os.LookupEnv(isolatedVar)
+	if !isolated {
+		bin = ownBin
+		if err := programs.Build(ctx, bin); err != nil {
+			return errors.Join(err, os.RemoveAll(dir))
+		}
 	}
 	var failed []error
 	for _, this := range drills {
 		if len(names) > 0 && !slices.Contains(names, this.name) {
+			continue
+		}
+		if this.name == "zone" && !isolated {
+			if err := playIsolated(ctx, bin); err != nil {
+				failed = append(failed, fmt.Errorf("drill zone FAILED: %w", err))
+			}
 			continue
 		}
 		fmt.Printf("\n%s: %s\n", this.name, this.what)
@@ -125,17 +144,20 @@ func run(ctx context.Context, names []string) error {
 	if len(failed) == 0 {
 		return os.RemoveAll(dir)
 	}
-	return errors.Join(append(failed, os.RemoveAll(bin))...)
+	return errors.Join(append(failed, os.RemoveAll(ownBin))...)
 }
 
 func (d *drill) play(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, limit+longer())
+	ctx, cancel := context.WithTimeout(ctx, limit+d.moreTime+longer())
 	defer cancel()
 	if err := d.Run(ctx); err != nil {
 		return err
 	}
 	lost, err := d.compare(ctx, d.nodes)
-	fmt.Printf("lost %d of %d\n", lost, len(d.acked.values))
+	fmt.Printf("lost %d of %d\n", lost, d.retired+len(d.acked.values))
+	for _, line := range d.closing {
+		fmt.Println(line())
+	}
 	if n := len(d.acked.values); err == nil && n < enough {
 		err = fmt.Errorf("%d secrets prove little: it takes %d", n, enough)
 	}
@@ -151,6 +173,7 @@ func (d *drill) close() error {
 	if d.c != nil {
 		errs = append(errs, d.c.Close())
 	}
+	d.network.close()
 	for _, server := range d.servers {
 		errs = append(errs, server.Close())
 	}

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -33,6 +34,13 @@ func (l *ledger) add(p dsv.Path, value string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.values[p] = value
+}
+
+// snapshot returns what is acknowledged so far, while writers may go on.
+func (l *ledger) snapshot() map[dsv.Path]string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return maps.Clone(l.values)
 }
 
 func (l *ledger) count() int {
@@ -86,8 +94,13 @@ func (d *drill) ctl(ctx context.Context, args ...string) ([]byte, error) {
 
 // create stores a new secret, and keeps it in the ledger if that is acknowledged.
 func (d *drill) create(ctx context.Context, cl *client.Client) error {
+	return d.createIn(ctx, cl, "drill/"+strings.ToLower(rand.Text()[:1]))
+}
+
+// createIn is create in a given namespace.
+func (d *drill) createIn(ctx context.Context, cl *client.Client, namespace string) error {
 	name, value := rand.Text(), rand.Text()
-	p, err := dsv.ParsePath("drill/"+strings.ToLower(name[:1]), name)
+	p, err := dsv.ParsePath(namespace, name)
 	if err != nil {
 		return err
 	}
@@ -125,6 +138,7 @@ func (d *drill) store(more int) func(context.Context) error {
 // compare reads every acknowledged secret through some clients. It returns how many
 // are not there as they were written, and one example.
 func (d *drill) compare(ctx context.Context, through []*client.Client) (lost int, example error) {
+	values := d.acked.snapshot()
 	paths := make(chan dsv.Path)
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -132,7 +146,7 @@ func (d *drill) compare(ctx context.Context, through []*client.Client) (lost int
 		wg.Go(func() {
 			for p := range paths {
 				f, err := through[w%len(through)].Get(ctx, p, nil)
-				if err == nil && string(f.Value.Reveal()) != d.acked.values[p] {
+				if err == nil && string(f.Value.Reveal()) != values[p] {
 					err = fmt.Errorf("%s has another value", p)
 				}
 				if err != nil {
@@ -143,7 +157,7 @@ func (d *drill) compare(ctx context.Context, through []*client.Client) (lost int
 			}
 		})
 	}
-	for p := range d.acked.values {
+	for p := range values {
 		paths <- p
 	}
 	close(paths)
@@ -153,12 +167,13 @@ func (d *drill) compare(ctx context.Context, through []*client.Client) (lost int
 
 // readAll is a step: every secret is read.
 func (d *drill) readAll(ctx context.Context) error {
+	count := d.acked.count()
 	began := time.Now()
 	lost, err := d.compare(ctx, d.clients)
 	if err != nil {
-		return fmt.Errorf("%d of %d are not read: %w", lost, len(d.acked.values), err)
+		return fmt.Errorf("%d of %d are not read: %w", lost, count, err)
 	}
-	d.Note("%d in %v", len(d.acked.values), time.Since(began).Round(time.Millisecond))
+	d.Note("%d in %v", count, time.Since(began).Round(time.Millisecond))
 	return nil
 }
 

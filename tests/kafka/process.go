@@ -109,6 +109,17 @@ func (c *Cluster) Kill(i int) error {
 	return c.save()
 }
 
+// Wipe kills broker i, and gives it an empty disk for its next start.
+func (c *Cluster) Wipe(ctx context.Context, i int) error {
+	if err := c.Kill(i); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(c.path(i, "data")); err != nil {
+		return err
+	}
+	return c.format(ctx, i)
+}
+
 // Restart starts broker i on the data it has, killing it first if it runs, and
 // returns when it takes requests.
 func (c *Cluster) Restart(ctx context.Context, i int) error {
