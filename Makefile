@@ -121,7 +121,7 @@ sim: ## random faults and a hostile node on simulated time; SEEDS=20 runs that m
 .PHONY: drill
 drill: ## an operator's bad days, mended by the book; DRILL=power plays one
 	$(if $(filter stores databases,$(or $(DRILL),stores)),tests/stores/install.sh)
-	go run ./tests/drill $(DRILL)
+	go run ./tests/drill $(DRILLFLAGS) $(DRILL)
 
 .PHONY: attacks
 attacks: ## the cluster is attacked, once for each row of docs/design/attacks.md
