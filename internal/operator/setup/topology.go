@@ -47,7 +47,8 @@ type Topology struct {
 	// Warnings has the messages about deprecated keys that LoadTopology accepted. Run prints them.
 	Warnings []string `yaml:"-"`
 
-	proposed bool // The quorum follows from the zones, and the operator has not named it.
+	// Proposed says that Check took the quorum from the zones, since the operator named none.
+	Proposed bool `yaml:"-"`
 }
 
 // Node is one node of a topology.
@@ -155,7 +156,7 @@ func (t *Topology) fill() {
 	t.Keepers.Threshold = cmp.Or(t.Keepers.Threshold, d.Keepers.Threshold)
 	if t.Quorum == (dsv.Quorum{}) {
 		t.Quorum = t.proposedQuorum()
-		t.proposed = len(t.Zones) > 0
+		t.Proposed = len(t.Zones) > 0
 	}
 	for i := range t.Nodes {
 		n := &t.Nodes[i]

@@ -32,7 +32,7 @@ func (t *Topology) checkProposal() error {
 	usual := quorumFor(len(t.Nodes))
 	var price string
 	switch {
-	case !t.proposed:
+	case !t.Proposed:
 		return nil
 	case q.K < usual.K:
 		price = fmt.Sprintf("%d nodes together read secrets, not %d", q.K, usual.K)
@@ -75,7 +75,7 @@ func (r *Runner) tellChoices(t *Topology) {
 
 func (t *Topology) markOf(c placement.Choice) string {
 	switch {
-	case c.Quorum == t.Quorum && !t.proposed:
+	case c.Quorum == t.Quorum && !t.Proposed:
 		return " (yours)"
 	case c.Quorum == t.proposedQuorum():
 		return either(c.KeepsData, " (proposed)", " (default)")
