@@ -149,12 +149,24 @@ func (s *Service) lookUpRenewals(ctx context.Context, chain *auth.Chain) error {
 		if member == s.rep.Node() {
 			return struct{}{}, nil
 		}
-		found, err := s.peers.GetNotes(whileNeeded, member, request)
-		if err == nil {
-			_, err = s.takeNotes(whileNeeded, found)
-		}
-		return struct{}{}, err
+		return struct{}{}, s.lookUpAt(whileNeeded, member, request)
 	})
+	return err
+}
+
+// lookUpAt takes some notes of a member. It fails if this node cannot take one of them yet, so that the member does not
+// count as one without a renewal.
+func (s *Service) lookUpAt(ctx context.Context, member dsv.NodeID, request *wire.NoteList) error {
+	found, err := s.peers.GetNotes(ctx, member, request)
+	if err != nil {
+		return err
+	}
+	refused, err := s.takeNotes(ctx, found)
+	for _, refusal := range refused {
+		if refusal != errUnendorsed && dsv.KindOf(refusal) != dsv.KindUnauthenticated {
+			return refusal
+		}
+	}
 	return err
 }
 
