@@ -34,6 +34,7 @@ var pureNames = map[string][]string{
 		"BindsEmail", "CheckIssuerAt", "CheckRulesAt", "DomainCaseLevel", "RoleNames", "RolesOf", "SeveralRolesLevel",
 		"IsLogoutID", "LogoutLevel", "LogoutType", "ParseLogout", "TargetOf",
 		"Everything", "Manage", "ManageLevel", "OwnerOf", "Prefix",
+		"RenewalLevel", "Widens",
 	},
 	module + "/internal/control/datastore": {"Codec", "Field", "Index", "ItemRows", "NewType", "Set", "Text", "Time", "Type"},
 	module + "/internal/commitlog":         {"Control", "Record"},
