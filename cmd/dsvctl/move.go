@@ -30,9 +30,9 @@ with all versions, dates, labels and its own limits. A TO without a namespace
 stays in that of FROM. The old name is purged once both sides are compared, and
 only if nobody has changed it meanwhile. An interrupted run can be repeated.
 
-It asks first for a namespace, and after a warning: of limits that would change,
-of versions that a theft has exposed, or of a rotation. Rights, the limits of a
-namespace and audit records stay with the old name.
+It asks first for a namespace, and after a warning: of limits or mounts that
+would change, of versions that a theft has exposed, or of a rotation. Rights,
+mounts, the limits of a namespace and audit records stay with the old name.
 
 It takes the verbs read and history on both names, destroy on the old one and
 import on the new one, and list for a namespace.`,

@@ -33,7 +33,44 @@ func (m *Move) findWarnings(ctx context.Context) error {
 				"see docs/guide/move.md", s.From, renewer)
 		}
 	}
+	if err := m.warnOfMounts(ctx); err != nil {
+		return err
+	}
 	return m.warnOfLimits(ctx)
+}
+
+// warnOfMounts names the recorded mounts that secrets leave for none or for another version of KV, and those that would
+// purge them when they are disabled.
+func (m *Move) warnOfMounts(ctx context.Context) error {
+	mounts, err := m.Client.Mounts(ctx, "")
+	if err != nil {
+		return err
+	}
+	warnings := map[string]bool{}
+	for _, s := range m.Secrets {
+		from := mountOf(mounts, s.From.NS)
+		to := mountOf(mounts, s.Path.NS)
+		if from.Path != "" && from.Version != to.Version {
+			warnings[fmt.Sprintf("the mount %s of KV version %d does not move. If Vault's clients need one at the new name, "+
+				"first run dsvctl mount create", from.Path, from.Version)] = true
+		}
+		if to.Path != "" && to.Path != from.Path && !to.Adopted {
+			warnings[fmt.Sprintf("disabling the mount %s will purge what moves into it. To prevent that, "+
+				"run dsvctl mount update %[1]s --adopt", to.Path)] = true
+		}
+	}
+	m.Warnings = append(m.Warnings, slices.Sorted(maps.Keys(warnings))...)
+	return nil
+}
+
+// mountOf returns the mount in which a namespace lies, or the zero one.
+func mountOf(mounts []dsv.Mount, ns dsv.Namespace) dsv.Mount {
+	for _, mount := range mounts {
+		if strings.HasPrefix(ns.String()+"/", mount.Path+"/") {
+			return mount
+		}
+	}
+	return dsv.Mount{}
 }
 
 // warnOfLimits names each limit that will be another, because those of a namespace stay where they are.
