@@ -16,7 +16,6 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/server/txn"
-	"github.com/dsvault/dsv/internal/wire"
 )
 
 // ErrMountLevel refuses to record a mount that older nodes would not understand. It is never wrapped.
@@ -176,15 +175,24 @@ func (c *Coordinator) awaitMembers(ctx context.Context, p dsv.Partition) {
 	const pause = 10 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, settingWait)
 	defer cancel()
-	applied := c.rep.Applied(p)
-	behind := func(at *wire.Position) bool { return at.GetPartition() == uint32(p) && at.GetOffset() < applied }
+	applied := dsv.Position{Partition: p, Offset: c.rep.Applied(p)}
 	lists.AtOnce(c.rep.Config().Members, func(_ int, member dsv.NodeID) {
-		for member != c.rep.Node() && ctx.Err() == nil {
-			info, err := c.peers.Info(ctx, member)
-			if err != nil || !slices.ContainsFunc(info.GetPositions(), behind) {
-				return
-			}
+		for member != c.rep.Node() && ctx.Err() == nil && c.isBehind(ctx, member, applied) {
 			sleep.For(ctx, pause)
 		}
 	})
+}
+
+// isBehind reports whether a member answers, and has not applied a position.
+func (c *Coordinator) isBehind(ctx context.Context, member dsv.NodeID, pos dsv.Position) bool {
+	info, err := c.peers.Info(ctx, member)
+	if err != nil {
+		return false
+	}
+	for _, at := range info.GetPositions() {
+		if at.GetPartition() == uint32(pos.Partition) {
+			return at.GetOffset() < pos.Offset
+		}
+	}
+	return false
 }
