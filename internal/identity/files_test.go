@@ -9,9 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/renameio/v2"
-
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/disk"
 )
 
 func TestParseID(t *testing.T) {
@@ -156,7 +155,7 @@ func TestKeyFile(t *testing.T) {
 func TestAKilledWriterLeavesNoKey(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "ca.key")
-	killed, err := renameio.NewPendingFile(path, renameio.WithTempDir(dir))
+	killed, err := disk.NewPending(path, 0o600)
 	if err != nil {
 		t.Fatal(err)
 	}
