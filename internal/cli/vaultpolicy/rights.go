@@ -12,13 +12,14 @@ import (
 
 // rights is what some policies allow together, in DSV's verbs.
 type rights struct {
+	earning map[operation]regions // where Vault allows each operation that earns a verb
 	granted map[auth.Verb]regions
 	excess  map[auth.Verb]regions // where a verb does more than the policies allow
 	lost    []string              // what the policies allow, and no verb does
 }
 
 func rightsOf(patterns []*pattern, mounts []Mount) *rights {
-	r := &rights{granted: map[auth.Verb]regions{}, excess: map[auth.Verb]regions{}}
+	r := &rights{earning: map[operation]regions{}, granted: map[auth.Verb]regions{}, excess: map[auth.Verb]regions{}}
 	for _, mount := range mounts {
 		if inMount := mount.filter(patterns); len(inMount) > 0 {
 			r.add(inMount, mount)
@@ -45,6 +46,7 @@ func (r *rights) add(patterns []*pattern, mount Mount) {
 	for _, op := range ops {
 		allowed[op] = r.allowed(patterns, mount, op)
 		if op.minor == "" {
+			r.earning[op] = append(r.earning[op], allowed[op]...)
 			granted[op.verbs] = append(granted[op.verbs], allowed[op]...).compact()
 		}
 	}
@@ -111,10 +113,11 @@ func (r *rights) lose(format string, args ...any) {
 	r.lost = append(r.lost, fmt.Sprintf(format, args...))
 }
 
-// includes reports whether r allows all that other does.
+// includes reports whether r allows all that other does. It compares operations, since a verb that has lost one of
+// its two stays the same, but has an excess.
 func (r *rights) includes(other *rights) bool {
-	for verb, where := range other.granted {
-		if len(where.beyond(r.granted[verb])) > 0 {
+	for op, where := range other.earning {
+		if len(where.beyond(r.earning[op])) > 0 {
 			return false
 		}
 	}

@@ -122,6 +122,14 @@ func TestPoliciesThatRestrictEachOtherBecomeOneRole(t *testing.T) {
 	}
 }
 
+func TestAnExcessThatOnlyASetHas(t *testing.T) {
+	result := translate(t, Options{Sets: [][]string{{"all", "keep"}}}, map[string]string{
+		"all":  allow("s/*", "update delete"),
+		"keep": allow("s/metadata/*", "deny"),
+	})
+	wantReport(t, result, Excesses["destroy"]+"\n  role all.keep: s\n")
+}
+
 func TestLimitsOfRolesNeverGrantMore(t *testing.T) {
 	policy := allow("s/data/*", "read")
 	for i := range auth.MaxRules + 1 {
