@@ -240,6 +240,19 @@ test-compose: build ## docker-compose.yml, and its machine after a power cut (ro
 test-deploy: ## alerts and dashboard with a real Prometheus, the chart and the systemd units (root on Debian installs the tools)
 	tests/deploy/run.sh
 
+.PHONY: test-mysql8
+test-mysql8: ## the store on MySQL 8 with its own certificate (root, micromamba)
+	tests/stores/install.sh mysql8
+	DSV_TEST_MYSQL8=1 $(GOTEST) -count=1 $(TESTFLAGS) -run MySQL8 ./tests/stores
+
+.PHONY: test-keycloak
+test-keycloak: ## single sign-on with a real Keycloak, for dsvctl and the console (JDK 17, Maven, Node.js 20, Chromium)
+	tests/keycloak/run.sh
+
+.PHONY: test-systemd
+test-systemd: build ## the package's units and timers under a real systemd, in a container (root on Debian)
+	tests/systemd/run.sh
+
 .PHONY: test-kubernetes
 test-kubernetes: build ## the Kubernetes pages of docs/ on a real Kubernetes of one machine (root on Debian, micromamba)
 	tests/kubernetes/run.sh

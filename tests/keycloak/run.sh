@@ -12,12 +12,6 @@ if [ ! -f "$KEYCLOAK/.built" ]; then
 	JAVA_OPTS_APPEND=-XX:TieredStopAtLevel=1 "$KEYCLOAK/bin/kc.sh" build --db=dev-mem
 	touch "$KEYCLOAK/.built"
 fi
-# The tests use the harness of tests/ui, and so its Playwright.
-if [ ! -d .build/ui/node_modules/playwright-core ]; then
-	npm install --silent --no-audit --no-fund --prefix .build/ui "$(grep -o 'playwright-core@[0-9.]*' tests/ui/run.sh)"
-fi
-if ! command -v "${CHROMIUM:=chromium}" >/dev/null; then
-	apt-get update -qq
-	apt-get install -qq -y --no-install-recommends chromium
-fi
-CHROMIUM=$(command -v "$CHROMIUM") exec go test -count=1 -timeout 20m -v ./tests/keycloak "$@"
+. tests/ui/tools.sh
+use_chromium
+exec go test -count=1 -timeout 20m -v ./tests/keycloak "$@"
