@@ -58,7 +58,7 @@ func ask(call, number, name, paths, results string) string {
 // and have Badger write tables, and so merge them, after a few rows.
 var disks = []overlay.Edit{
 	before("internal/base/disk/disk.go", "func Lock(", "var Sync, Full, FlushAt = func(*os.File) error { return nil }, func() bool { return false }, int64(1 << 40)\n\n"),
-	edit("internal/base/disk/disk.go", "\tif LacksInodes(dir) {\n", "if LacksInodes(dir) || Full() {\n"),
+	edit("internal/base/disk/disk_unix.go", "\tif LacksInodes(dir) {\n", "if LacksInodes(dir) || Full() {\n"),
 	// On a full disk Close leaves Badger running, and so does a start that fails. Here no process ends to stop it.
 	edit("internal/store/badger/badger.go", "if errFull != nil {", "if false {"),
 	after(".build/badger/db.go", "func (db *DB) cleanup() {\n", "defer db.allocPool.Release()\nif c := db.closers.cacheHealth; c != nil { c.Signal() }\n"),
