@@ -155,6 +155,10 @@ type Name struct {
 	Expires Time   `json:"expires,omitzero"` // of its last version; with Deleted, it has expired
 	Labels  Labels `json:"labels,omitzero"`  // not in Changes
 	Due     Time   `json:"due,omitzero"`     // of its last version, unless it was deleted
+
+	// These come with ListOptions.SyncMarks.
+	Changed  int64  `json:"changed,omitempty"`   // the offset in the log of its newest change of any kind
+	SyncMark string `json:"sync_mark,omitempty"` // as in Op
 }
 
 // Names is one page of a list, in byte order.

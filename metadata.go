@@ -23,8 +23,9 @@ type Metadata struct {
 	OldestVersion uint64 `json:"oldest_version"`      // the first that MaxVersions has left; 0 before it has taken any
 	Importing     bool   `json:"importing,omitempty"` // an import has begun, and its last version is not in
 	Created       Time   `json:"created"`
-	Updated       Time   `json:"updated"`      // when it was last written, deleted, undeleted, labeled or limited
-	Due           Time   `json:"due,omitzero"` // of its last version, unless it is deleted
+	Updated       Time   `json:"updated"`             // when it was last written, deleted, undeleted, labeled or limited
+	Due           Time   `json:"due,omitzero"`        // of its last version, unless it is deleted
+	SyncMark      string `json:"sync_mark,omitempty"` // as in Op
 
 	Position Position `json:"-"`
 	Level    uint32   `json:"-"` // of the records that are in force for it; 0 if the node is too old to tell
@@ -63,6 +64,8 @@ type MetadataChange struct {
 const (
 	MaxImportedAuthor    = 128  // bytes of an author
 	MaxImportedIntervals = 1000 // intervals and skipped versions of one request, in all
+	MaxSyncMark          = 64   // bytes of Op.SyncMark
+	MaxSyncOps           = 64   // operations of a batch in which one has a SyncMark
 )
 
 // ImportedVersion is a version that was written elsewhere. Versions are imported in order, from 1 on.
@@ -80,4 +83,8 @@ type ImportedVersion struct {
 	DestroyedBy string     `json:"destroyed_by,omitempty"`
 	Skipped     uint64     `json:"skipped,omitempty"` // so many versions just before it are unknown, and come as destroyed
 	Last        bool       `json:"last,omitempty"`    // it ends the import
+
+	// Amend changes a version that is in already, and needs Last and Op.SyncMark. Intervals begins with the newest one
+	// that it has. Only those, DeletedAt, DeletedBy, Op.Expires and Op.Due are taken over.
+	Amend bool `json:"amend,omitempty"`
 }

@@ -36,6 +36,7 @@ func listing(name, url, prefix string, o *dsv.ListOptions) *call {
 		q.param("limit", strconv.Itoa(o.Limit))
 	}
 	q.flag("deleted", o.Deleted)
+	q.flag("sync_marks", o.SyncMarks)
 	q.param("expires_by", dsv.Time{Time: o.ExpiresBy}.String())
 	for name, value := range o.Labels.All() {
 		q.param("label", name+"="+value)

@@ -80,7 +80,7 @@ var verbsOf = map[metapb.OpKind]Verb{
 	metapb.OpKind_DELETE: Delete, metapb.OpKind_UNDELETE: Undelete, metapb.OpKind_DESTROY: Destroy,
 	metapb.OpKind_DELETE_VERSIONS: Delete, metapb.OpKind_UNDELETE_VERSIONS: Undelete, metapb.OpKind_PURGE: Destroy,
 	metapb.OpKind_SET_METADATA: Update, metapb.OpKind_SET_LIMITS: Update,
-	metapb.OpKind_IMPORT: Import, metapb.OpKind_IMPORT_DESTROYED: Import,
+	metapb.OpKind_IMPORT: Import, metapb.OpKind_IMPORT_DESTROYED: Import, metapb.OpKind_IMPORT_AMEND: Import,
 	metapb.OpKind_SET_MOUNT: MountVerbs,
 }
 
@@ -93,6 +93,9 @@ func VerbsOfOp(op *metapb.Op) Verb {
 	verbs := VerbsOf(op.GetKind())
 	if verbs != 0 && op.GetOptions().GetMetadata().GetMayDestroy() {
 		verbs |= Destroy
+	}
+	if verbs != 0 && op.GetOptions().GetSyncMark() != "" {
+		verbs |= Import
 	}
 	return verbs
 }

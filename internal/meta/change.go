@@ -34,6 +34,7 @@ func (m *machine) change(t *transaction, states []*opState, out *metapb.TxRow) e
 		}
 		res.Labeled = row.GetLabeled()
 		row.ChangedOffset = m.in.Offset
+		row.SyncMark = s.op.GetOptions().GetSyncMark()
 		if err := m.put(s.secret.key, s.secret.old, row); err != nil {
 			return err
 		}
@@ -65,6 +66,8 @@ func (m *machine) changeVersions(t *transaction, s *opState, i int, res *metapb.
 		return m.purge(s, res)
 	case metapb.OpKind_IMPORT, metapb.OpKind_IMPORT_DESTROYED:
 		return m.importVersion(t, s, i, res)
+	case metapb.OpKind_IMPORT_AMEND:
+		return m.amend(s, res)
 	case metapb.OpKind_SET_METADATA:
 		res.Version = s.secret.row.GetLastVersion()
 		return m.setDue(s, res)
@@ -153,9 +156,17 @@ func (m *machine) closeLive(s *opState, v *versionState, res *metapb.OpResult) e
 		return err
 	}
 	res.Version, res.ValidToUs = row.GetLastVersion(), minSet(to, row.GetExpiresUs())
-	row.Live, row.BoundaryUs, row.ExpiresUs = false, to, 0
-	row.DueUs = 0
+	row.BoundaryUs = to
+	s.clearLive()
 	return nil
+}
+
+// clearLive notes in the row of a secret that no interval is open.
+func (s *opState) clearLive() {
+	row := s.secret.row
+	row.Live = false
+	row.ExpiresUs = 0
+	row.DueUs = 0
 }
 
 // closeAt ends the open interval of the live version at a given time, or at its expiry if that is not later.

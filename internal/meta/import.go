@@ -35,7 +35,7 @@ func validImport(op *metapb.Op) bool {
 func mayImport(s *opState) dsv.Code {
 	in, row := s.op.GetOptions().GetImported(), s.secret.row
 	switch {
-	case LastPublic(row) > 0 && !row.GetImporting():
+	case LastPublic(row) > 0 && !row.GetImporting() && !hasSyncMark(s.op):
 		return dsv.CodeExists
 	case in.GetVersion() != LastPublic(row)+uint64(in.GetSkipped())+1:
 		return dsv.CodeVersionMismatch
@@ -48,15 +48,15 @@ func (m *machine) past(t int64) int64 { return max(min(t, m.head.GetTUs()), 1) }
 
 // importIntervals puts the intervals of an imported version in order, behind those of the version before it.
 // An interval may become empty.
-func (m *machine) importIntervals(row *metapb.SecretRow, in *metapb.Imported) (list []*metapb.Interval) {
-	if !row.GetImporting() {
+func (m *machine) importIntervals(row *metapb.SecretRow, intervals []*metapb.Interval) (list []*metapb.Interval) {
+	if LastPublic(row) == 0 {
 		row.BoundaryUs = 0 // Purged versions do not count.
 	}
 	next := func(t int64) int64 {
 		row.BoundaryUs = max(row.GetBoundaryUs(), m.past(t))
 		return row.GetBoundaryUs()
 	}
-	for _, given := range in.GetIntervals() {
+	for _, given := range intervals {
 		iv := &metapb.Interval{FromUs: next(given.GetFromUs()), UndeletedBy: given.GetUndeletedBy()}
 		if given.GetToUs() != 0 {
 			iv.ToUs = next(given.GetToUs())
@@ -70,9 +70,15 @@ func (m *machine) importIntervals(row *metapb.SecretRow, in *metapb.Imported) (l
 // importVersion adds an imported version, and those that it skips. No limit applies.
 func (m *machine) importVersion(t *transaction, s *opState, i int, res *metapb.OpResult) error {
 	in, row := s.op.GetOptions().GetImported(), s.secret.row
-	intervals := m.importIntervals(row, in)
+	intervals := m.importIntervals(row, in.GetIntervals())
 	v := m.importedRow(t, i, intervals)
 	began := intervals[0].GetFromUs()
+	if row.GetLive() {
+		if err := m.closeAt(s, nil, began, ""); err != nil {
+			return err
+		}
+		s.clearLive()
+	}
 	skipped := &metapb.VersionRow{
 		ShareSet:        dsv.ShareSet{Tx: t.Tx, Op: noShards}.Bytes(),
 		Interval:        &metapb.Interval{FromUs: began, ToUs: began},

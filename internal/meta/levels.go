@@ -42,4 +42,6 @@ const (
 	IfUnchangedLevel = 6
 	// MountLevel is the level that brought SET_MOUNT.
 	MountLevel = 6
+	// SyncLevel is the level from which an import can continue a secret.
+	SyncLevel = 6
 )

@@ -56,7 +56,7 @@ func isPut(k metapb.OpKind) bool {
 }
 
 func isImport(k metapb.OpKind) bool {
-	return k == metapb.OpKind_IMPORT || k == metapb.OpKind_IMPORT_DESTROYED
+	return k == metapb.OpKind_IMPORT || k == metapb.OpKind_IMPORT_DESTROYED || k == metapb.OpKind_IMPORT_AMEND
 }
 
 func namesVersions(k metapb.OpKind) bool {
@@ -95,7 +95,8 @@ func validOptions(op *metapb.Op) bool {
 		hasDue(op) && !addsVersion && k != metapb.OpKind_KEEP && k != metapb.OpKind_SET_METADATA,
 		o.GetDueUs() < 0,
 		hasIfPlain(op) && !isPut(k),
-		hasIfUnchanged(op) && k != metapb.OpKind_DELETE && k != metapb.OpKind_PURGE,
+		hasIfUnchanged(op) && k != metapb.OpKind_DELETE && k != metapb.OpKind_PURGE && !hasSyncMark(op),
+		!validSync(op),
 		o.GetMetadata() == nil && onlyMetadata,
 		o.GetMetadata() != nil && !onlyMetadata && !addsVersion,
 		isImport(k) != (o.GetImported() != nil),

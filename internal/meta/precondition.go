@@ -74,6 +74,9 @@ func (m *machine) precondition(s *opState) (dsv.Code, error) {
 	if row.GetImporting() && !fitsImport {
 		return dsv.CodeImporting, nil
 	}
+	if hasSyncMark(s.op) && Exists(row) && row.GetSyncMark() == "" {
+		return dsv.CodeExists, nil
+	}
 	switch kind {
 	case metapb.OpKind_CREATE:
 		if m.live(s) {
@@ -98,6 +101,8 @@ func (m *machine) precondition(s *opState) (dsv.Code, error) {
 		return m.mayFlag(s)
 	case metapb.OpKind_IMPORT, metapb.OpKind_IMPORT_DESTROYED:
 		return mayImport(s), nil
+	case metapb.OpKind_IMPORT_AMEND:
+		return m.mayAmend(s)
 	case metapb.OpKind_KEEP:
 		if n := s.op.GetKeptVersion(); n <= row.GetPurgedTo() || n > row.GetLastVersion() {
 			return dsv.CodeVersionMismatch, nil

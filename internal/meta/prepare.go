@@ -69,6 +69,8 @@ func (p *Prepare) Void(c Config) string {
 		return VoidMalformed
 	case c.Level < IfUnchangedLevel && p.NeedsIfUnchangedLevel():
 		return VoidMalformed
+	case p.NeedsSyncLevel() && (c.Level < SyncLevel || len(p.Keys) > dsv.MaxSyncOps):
+		return VoidMalformed
 	case p.flaggedVersions()*c.Q.N > maxFlaggedShards:
 		return VoidFlagged
 	}
@@ -158,7 +160,7 @@ func validShape(op *metapb.Op) bool {
 	k := op.GetKind()
 	named := op.GetVersions()
 	switch {
-	case k < metapb.OpKind_CREATE || k > metapb.OpKind_SET_MOUNT,
+	case k < metapb.OpKind_CREATE || k > metapb.OpKind_IMPORT_AMEND,
 		op.GetAll() != (k == metapb.OpKind_DESTROY && len(named) == 0),
 		len(named) > 0 && !namesVersions(k),
 		k == metapb.OpKind_PURGE && op.KnownVersion == nil:

@@ -20,6 +20,8 @@ import (
 // author writes a random log. Its records are made as nodes make them, and some are spoiled then.
 // There are few names, so that they collide.
 type author struct {
+	syncs bool // most operations have a sync mark
+
 	*rand.Rand
 	m   *Machine // tells what makes sense now
 	log []commitlog.Record

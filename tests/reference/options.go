@@ -37,23 +37,23 @@ func usesLevel4(p *metapb.Prepare) bool {
 }
 
 func ofLevel6(op *metapb.Op) bool {
-	return hasDue(op) || options(op).IfPlain != nil || options(op).IfUnchangedSince != nil
+	return hasDue(op) || options(op).IfPlain != nil || options(op).IfUnchangedSince != nil || syncs(op)
 }
 
 func hasDue(op *metapb.Op) bool { return options(op).DueUs != nil }
 
 func optionsFit(op *metapb.Op) bool {
 	o := options(op)
-	adds := is(op, create, update, put, bring, bringDestroyed)
+	adds := is(op, create, update, put, bring, bringDestroyed, amend)
 	ok := (!o.IgnoreMissing || is(op, destroy, hide, show)) &&
 		(!o.Json || adds || is(op, keep)) &&
 		(o.TtlS == 0 || is(op, create, update, put, undelete, show)) &&
 		(o.ExpiresUs == 0 || o.ExpiresUs > 0 && (adds || is(op, undelete, show, keep))) &&
 		(o.DueUs == nil || *o.DueUs >= 0 && (adds || is(op, keep, setMetadata))) &&
 		(o.IfPlain == nil || is(op, create, update, put)) &&
-		(o.IfUnchangedSince == nil || is(op, remove, purge)) &&
+		(o.IfUnchangedSince == nil || is(op, remove, purge) || syncs(op)) &&
 		(adds || (o.Metadata != nil) == is(op, setMetadata, setLimits)) &&
-		(o.Imported != nil) == is(op, bring, bringDestroyed)
+		(o.Imported != nil) == is(op, bring, bringDestroyed, amend)
 	if ok && is(op, setLimits) {
 		c := o.Metadata
 		return op.IfVersion == nil && o.IfLastVersion == nil && c.IfRevision == nil && !c.IfExists && !c.ReplaceLabels && len(c.Labels) == 0
@@ -68,7 +68,7 @@ func optionsFit(op *metapb.Op) bool {
 			max(len(in.Written.GetBy()), len(in.Deleted.GetBy()), len(in.Destroyed.GetBy())) <= 128
 		for i, iv := range in.Intervals {
 			ok = ok && max(len(iv.DeletedBy), len(iv.UndeletedBy)) <= 128 &&
-				(iv.ToUs != 0 || i == len(in.Intervals)-1 && in.Last && in.Deleted == nil && is(op, bring))
+				(iv.ToUs != 0 || i == len(in.Intervals)-1 && in.Last && in.Deleted == nil && is(op, bring, amend))
 		}
 	}
 	return ok
@@ -166,6 +166,9 @@ func (s *secret) bring(p *metapb.Prepare, op *metapb.Op, v *version, t int64) {
 		v.intervals = append(v.intervals, iv)
 	}
 	began := v.intervals[0].FromUs
+	if s.live() != 0 {
+		s.newest().interval().ToUs = min(began, cmp.Or(s.expires(), began))
+	}
 	v.Imported = &metapb.Stamp{By: p.Caller, AtUs: t}
 	v.Author, v.RequestedAtUs = in.Written.GetBy(), within(cmp.Or(in.Written.GetAtUs(), in.Intervals[0].FromUs), 0)
 	if op.Options.ExpiresUs != 0 {

@@ -60,6 +60,9 @@ func (a *author) addOptions(p *metapb.Prepare) {
 		for range 2 {
 			a.tryOption(op, s)
 		}
+		if a.syncs && !a.odds(8) {
+			p.Ops[i] = a.syncStep(op.Key, s)
+		}
 	}
 	a.sometimes(3,
 		func() { p.Inherited = changed(nil, a.metadataChange()) },

@@ -53,7 +53,7 @@ func (m *Machine) Rows() map[string][]byte {
 		path := []byte(n.namespace + "\x00" + n.key)
 		add(m.key('s', path), &metapb.SecretRow{LastVersion: s.last(), Live: s.live() != 0, BoundaryUs: s.boundary, ChangedOffset: s.changed, DestroyedTo: s.destroyedTo,
 			PurgedTo: s.purgedTo, TrimmedTo: s.trimmedTo, ExpiresUs: s.expires(), Limits: s.limits, Labeled: len(s.labels) > 0,
-			Revision: s.revision, FirstSetUs: s.firstSet, LastSetUs: s.lastSet, Importing: s.importing, DueUs: s.due()})
+			Revision: s.revision, FirstSetUs: s.firstSet, LastSetUs: s.lastSet, Importing: s.importing, DueUs: s.due(), SyncMark: s.syncMark})
 		if s.due() != 0 {
 			rows[m.key('d', eight(s.due()^math.MinInt64), sum(path)[:20])] = path
 		}

@@ -15,6 +15,7 @@ type secret struct {
 	destroyedTo uint64     // by a DESTROY of all, or a limit
 	purgedTo    uint64
 	lastSet     int64
+	syncMark    string
 	metadata
 }
 
@@ -93,9 +94,13 @@ func (s *secret) refuses(p *metapb.Prepare, op *metapb.Op, t, place int64) dsv.C
 	o, live, exists := options(op), s.current(t) != 0, s.count() > 0 || s.revision > 0
 	named, highest := s.named(op)
 	switch c := o.Metadata; {
-	case s.importing && !is(op, bring, bringDestroyed, purge, setMetadata):
+	case s.importing && !is(op, bring, bringDestroyed, amend, purge, setMetadata):
 		return dsv.CodeImporting
-	case live && is(op, create, undelete), o.Imported != nil && s.count() > 0 && !s.importing:
+	case syncs(op) && exists && s.syncMark == "":
+		return dsv.CodeExists
+	case is(op, amend) && s.refusesAmend(o.Imported) != "":
+		return s.refusesAmend(o.Imported)
+	case live && is(op, create, undelete), o.Imported != nil && s.count() > 0 && !s.importing && !syncs(op):
 		return dsv.CodeExists
 	case s.live() == 0 && is(op, update, remove), s.count() == 0 && is(op, undelete, destroy, hide, show),
 		!exists && is(op, purge), len(named) < len(op.Versions) && !o.IgnoreMissing:
@@ -111,7 +116,7 @@ func (s *secret) refuses(p *metapb.Prepare, op *metapb.Op, t, place int64) dsv.C
 	case op.IfVersion != nil && *op.IfVersion != s.current(t), o.IfLastVersion != nil && *o.IfLastVersion != s.count(),
 		o.IfUnchangedSince != nil && (*o.IfUnchangedSince < max(s.changed, place-place%dsv.LogPlaces) || *o.IfUnchangedSince >= place),
 		is(op, keep) && (op.KeptVersion <= s.purgedTo || op.KeptVersion > s.last()),
-		o.Imported != nil && o.Imported.Version != s.count()+uint64(o.Imported.Skipped)+1:
+		is(op, bring, bringDestroyed) && o.Imported.Version != s.count()+uint64(o.Imported.Skipped)+1:
 		return dsv.CodeVersionMismatch
 	case is(op, update, put) && op.IfVersion == nil && o.IfLastVersion == nil && (s.limits.GetCasRequired() || p.Inherited.GetCasRequired()):
 		return dsv.CodeCASRequired
@@ -145,8 +150,9 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 	if m.config.Level >= 2 && len(p.Caller) <= 32 {
 		by = p.Caller
 	}
+	s.syncMark = options(op).SyncMark
 	c := options(op).Metadata
-	if c != nil || is(op, hide, show, purge) {
+	if c != nil || is(op, hide, show, purge, amend) {
 		s.lastSet = max(s.lastSet+1, m.head.TUs)
 	}
 	if c != nil {
@@ -197,6 +203,8 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 		if s.live() != 0 {
 			r.ValidFromUs, r.ExpiresUs, r.DueUs = s.boundary, s.expires(), s.due()
 		}
+	case is(op, amend):
+		s.amend(op.Options, m.head.TUs, r)
 	case is(op, setMetadata) && hasDue(op):
 		s.newest().DueUs, r.DueUs = *op.Options.DueUs, *op.Options.DueUs
 	case is(op, remove):

@@ -208,6 +208,11 @@ func (r *run) play(faults func(*run)) {
 			defer asking.Done()
 			r.mountClient(load)
 		})
+		asking.Add(1)
+		r.wg.Go(func() {
+			defer asking.Done()
+			r.syncClient(load)
+		})
 	}
 	if r.enemy != nil {
 		r.enemy.begin()

@@ -204,6 +204,27 @@ var secretLines = []line{
 		shows: []string{value("two"), "ada", "2020-01-01", `"importing":true`},
 	},
 	{
+		name:  "copies from another cluster, with their sync marks",
+		kinds: []string{"op IMPORT_AMEND"},
+		level: 6,
+		write: func(c *cell) {
+			step := func(mark string, value dsv.Secret, v dsv.ImportedVersion) {
+				v.Last = true
+				op := dsv.Op{Kind: dsv.OpImport, Key: c.path("K").Key, Value: value, Import: &v, SyncMark: mark}
+				c.ok(c.api().Batch(c.ctx, c.path("K").NS, []dsv.Op{op}, nil))
+			}
+			deleted := dsv.Interval{From: dsv.TimeOf(2), To: dsv.TimeOf(3), DeletedBy: "ada"}
+			step("first", secret("one"), dsv.ImportedVersion{Version: 1, Intervals: []dsv.Interval{{From: dsv.TimeOf(1)}}})
+			step("second", secret("two"), dsv.ImportedVersion{Version: 2, Intervals: []dsv.Interval{{From: dsv.TimeOf(2)}}})
+			step("third", dsv.Secret{}, dsv.ImportedVersion{Version: 2, Amend: true, Intervals: []dsv.Interval{deleted, {From: dsv.TimeOf(4)}}})
+		},
+		read: func(r *reader) {
+			r.secrets(2, "K")
+			r.get("secrets?sync_marks=true")
+		},
+		shows: []string{value("two"), "ada", `"sync_mark":"third"`},
+	},
+	{
 		name:  "outcomes and idempotency keys",
 		kinds: []string{"row mt", "row mi"},
 		write: func(c *cell) {

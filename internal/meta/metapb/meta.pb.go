@@ -44,6 +44,7 @@ const (
 	OpKind_IMPORT            OpKind = 13
 	OpKind_IMPORT_DESTROYED  OpKind = 14
 	OpKind_SET_MOUNT         OpKind = 15 // from level 6 on. It has no key, and stands alone; its namespace is the first segment of the mount
+	OpKind_IMPORT_AMEND      OpKind = 16 // from level 6 on: what has become of an imported version at its source
 )
 
 // Enum value maps for OpKind.
@@ -65,6 +66,7 @@ var (
 		13: "IMPORT",
 		14: "IMPORT_DESTROYED",
 		15: "SET_MOUNT",
+		16: "IMPORT_AMEND",
 	}
 	OpKind_value = map[string]int32{
 		"OP_KIND_UNSPECIFIED": 0,
@@ -83,6 +85,7 @@ var (
 		"IMPORT":              13,
 		"IMPORT_DESTROYED":    14,
 		"SET_MOUNT":           15,
+		"IMPORT_AMEND":        16,
 	}
 )
 
@@ -1293,8 +1296,9 @@ type OpOptions struct {
 	Imported         *Imported              `protobuf:"bytes,7,opt,name=imported,proto3" json:"imported,omitempty"`
 	DueUs            *int64                 `protobuf:"varint,8,opt,name=due_us,json=dueUs,proto3,oneof" json:"due_us,omitempty"`                                     // from level 6 on; with SET_METADATA, 0 removes the due date
 	IfPlain          *bool                  `protobuf:"varint,9,opt,name=if_plain,json=ifPlain,proto3,oneof" json:"if_plain,omitempty"`                               // from level 6 on: whether there must be a last version, live or not, that lacks the mark json
-	IfUnchangedSince *int64                 `protobuf:"varint,12,opt,name=if_unchanged_since,json=ifUnchangedSince,proto3,oneof" json:"if_unchanged_since,omitempty"` // from level 6 on, DELETE and PURGE: a place in this log after which the secret has not changed
+	IfUnchangedSince *int64                 `protobuf:"varint,12,opt,name=if_unchanged_since,json=ifUnchangedSince,proto3,oneof" json:"if_unchanged_since,omitempty"` // from level 6 on, DELETE, PURGE and with sync_mark: a place in this log after which the secret has not changed
 	Mount            *Mount                 `protobuf:"bytes,10,opt,name=mount,proto3" json:"mount,omitempty"`                                                        // of SET_MOUNT
+	SyncMark         string                 `protobuf:"bytes,13,opt,name=sync_mark,json=syncMark,proto3" json:"sync_mark,omitempty"`                                  // from level 6 on: see dsv.Op
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -1404,6 +1408,13 @@ func (x *OpOptions) GetMount() *Mount {
 		return x.Mount
 	}
 	return nil
+}
+
+func (x *OpOptions) GetSyncMark() string {
+	if x != nil {
+		return x.SyncMark
+	}
+	return ""
 }
 
 // A mount, as a SET_MOUNT has it and as its row keeps it. See dsv.Mount.
@@ -3570,7 +3581,8 @@ type SecretRow struct {
 	FirstSetUs    int64   `protobuf:"varint,12,opt,name=first_set_us,json=firstSetUs,proto3" json:"first_set_us,omitempty"` // time of the first of them
 	LastSetUs     int64   `protobuf:"varint,13,opt,name=last_set_us,json=lastSetUs,proto3" json:"last_set_us,omitempty"`    // and of the last
 	Importing     bool    `protobuf:"varint,14,opt,name=importing,proto3" json:"importing,omitempty"`
-	DueUs         int64   `protobuf:"varint,15,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"` // from level 6 on: of the last version while live is set
+	DueUs         int64   `protobuf:"varint,15,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"`         // from level 6 on: of the last version while live is set
+	SyncMark      string  `protobuf:"bytes,16,opt,name=sync_mark,json=syncMark,proto3" json:"sync_mark,omitempty"` // from level 6 on: of the operation that changed it last
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3708,6 +3720,13 @@ func (x *SecretRow) GetDueUs() int64 {
 		return x.DueUs
 	}
 	return 0
+}
+
+func (x *SecretRow) GetSyncMark() string {
+	if x != nil {
+		return x.SyncMark
+	}
+	return ""
 }
 
 type MountsRow struct {
@@ -4082,7 +4101,7 @@ const file_meta_proto_rawDesc = "" +
 	" \x01(\x04H\x01R\fknownVersion\x88\x01\x01\x120\n" +
 	"\aoptions\x18\v \x01(\v2\x16.dsv.meta.v1.OpOptionsR\aoptionsB\r\n" +
 	"\v_if_versionB\x10\n" +
-	"\x0e_known_version\"\xef\x03\n" +
+	"\x0e_known_version\"\x8c\x04\n" +
 	"\tOpOptions\x12+\n" +
 	"\x0fif_last_version\x18\x01 \x01(\x04H\x00R\rifLastVersion\x88\x01\x01\x12%\n" +
 	"\x0eignore_missing\x18\x02 \x01(\bR\rignoreMissing\x12\x12\n" +
@@ -4096,7 +4115,8 @@ const file_meta_proto_rawDesc = "" +
 	"\bif_plain\x18\t \x01(\bH\x02R\aifPlain\x88\x01\x01\x121\n" +
 	"\x12if_unchanged_since\x18\f \x01(\x03H\x03R\x10ifUnchangedSince\x88\x01\x01\x12(\n" +
 	"\x05mount\x18\n" +
-	" \x01(\v2\x12.dsv.meta.v1.MountR\x05mountB\x12\n" +
+	" \x01(\v2\x12.dsv.meta.v1.MountR\x05mount\x12\x1b\n" +
+	"\tsync_mark\x18\r \x01(\tR\bsyncMarkB\x12\n" +
 	"\x10_if_last_versionB\t\n" +
 	"\a_due_usB\v\n" +
 	"\t_if_plainB\x15\n" +
@@ -4298,7 +4318,7 @@ const file_meta_proto_rawDesc = "" +
 	"\vDestruction\x12\x0e\n" +
 	"\x02by\x18\x01 \x01(\tR\x02by\x12\x13\n" +
 	"\x05at_us\x18\x02 \x01(\x03R\x04atUs\x12\x14\n" +
-	"\x05after\x18\x03 \x01(\x04R\x05after\"\xe2\x03\n" +
+	"\x05after\x18\x03 \x01(\x04R\x05after\"\xff\x03\n" +
 	"\tSecretRow\x12!\n" +
 	"\flast_version\x18\x01 \x01(\x04R\vlastVersion\x12\x12\n" +
 	"\x04live\x18\x02 \x01(\bR\x04live\x12\x1f\n" +
@@ -4319,7 +4339,8 @@ const file_meta_proto_rawDesc = "" +
 	"firstSetUs\x12\x1e\n" +
 	"\vlast_set_us\x18\r \x01(\x03R\tlastSetUs\x12\x1c\n" +
 	"\timporting\x18\x0e \x01(\bR\timporting\x12\x15\n" +
-	"\x06due_us\x18\x0f \x01(\x03R\x05dueUs\"2\n" +
+	"\x06due_us\x18\x0f \x01(\x03R\x05dueUs\x12\x1b\n" +
+	"\tsync_mark\x18\x10 \x01(\tR\bsyncMark\"2\n" +
 	"\tMountsRow\x12%\n" +
 	"\x0echanged_offset\x18\x01 \x01(\x03R\rchangedOffset\"7\n" +
 	"\tLabelsRow\x12*\n" +
@@ -4346,7 +4367,7 @@ const file_meta_proto_rawDesc = "" +
 	"expires_us\x18\x10 \x01(\x03R\texpiresUs\x12,\n" +
 	"\adeleted\x18\x11 \x01(\v2\x12.dsv.meta.v1.StampR\adeleted\x12.\n" +
 	"\bimported\x18\x12 \x01(\v2\x12.dsv.meta.v1.StampR\bimported\x12\x15\n" +
-	"\x06due_us\x18\x13 \x01(\x03R\x05dueUs*\xfd\x01\n" +
+	"\x06due_us\x18\x13 \x01(\x03R\x05dueUs*\x8f\x02\n" +
 	"\x06OpKind\x12\x17\n" +
 	"\x13OP_KIND_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
@@ -4369,7 +4390,8 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"\x06IMPORT\x10\r\x12\x14\n" +
 	"\x10IMPORT_DESTROYED\x10\x0e\x12\r\n" +
-	"\tSET_MOUNT\x10\x0f*@\n" +
+	"\tSET_MOUNT\x10\x0f\x12\x10\n" +
+	"\fIMPORT_AMEND\x10\x10*@\n" +
 	"\aTxState\x12\x18\n" +
 	"\x14TX_STATE_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tCOMMITTED\x10\x01\x12\f\n" +

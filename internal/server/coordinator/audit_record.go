@@ -80,6 +80,7 @@ var kindOperations = map[metapb.OpKind]dsv.AuditOp{
 	metapb.OpKind_DESTROY:           dsv.AuditDestroy,
 	metapb.OpKind_PURGE:             dsv.AuditPurge,
 	metapb.OpKind_IMPORT:            dsv.AuditImport,
+	metapb.OpKind_IMPORT_AMEND:      dsv.AuditImport,
 	metapb.OpKind_IMPORT_DESTROYED:  dsv.AuditImport,
 }
 

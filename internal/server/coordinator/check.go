@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 )
 
 // CheckWrite refuses a write that is malformed or not authorized. It looks nothing up.
@@ -48,6 +49,9 @@ func (s *Session) CheckBatch(ns dsv.Namespace, ops []dsv.Op, m Meta) error {
 
 func (s *Session) checkOp(ns dsv.Namespace, op dsv.Op) error {
 	verbs := VerbsOf(op.Kind)
+	if verbs != 0 && op.SyncMark != "" {
+		verbs |= auth.Import
+	}
 	if verbs == 0 {
 		return dsv.Invalid("op", "must be get, create, update, put, delete, undelete, destroy, "+
 			"delete_versions, undelete_versions, set_metadata, purge or import")

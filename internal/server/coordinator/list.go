@@ -46,6 +46,12 @@ func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o 
 				Hides: s.hides(auth.List, ns),
 			})
 			out.Names = append([]dsv.Name{}, lists.Map(names, c.name)...)
+			if o.SyncMarks {
+				for i, n := range names {
+					out.Names[i].Changed = n.Changed
+					out.Names[i].SyncMark = n.SyncMark
+				}
+			}
 			out.Next = ""
 			if more {
 				out.Next = names[len(names)-1].Key.String()

@@ -77,6 +77,7 @@ func (c *Coordinator) metadataOf(tx store.Txn, path dsv.Path, row *metapb.Secret
 		Effective:   limitsOf(meta.CombineLimits(row.GetLimits(), inherited)),
 		Revision:    row.GetRevision(),
 		LastVersion: meta.LastPublic(row),
+		SyncMark:    row.GetSyncMark(),
 		Importing:   row.GetImporting(),
 		Created:     dsv.TimeOf(created),
 		Updated:     dsv.TimeOf(max(row.GetLastSetUs(), row.GetBoundaryUs())),

@@ -50,11 +50,17 @@ var opFields = []opField{
 	{
 		name:  "if_unchanged_since",
 		given: func(op dsv.Op) bool { return op.IfUnchangedSince != "" },
-		kinds: []dsv.OpKind{dsv.OpDelete, dsv.OpPurge},
+		kinds: []dsv.OpKind{dsv.OpDelete, dsv.OpPurge, dsv.OpImport, dsv.OpDestroy, dsv.OpSetMetadata},
 		toLog: func(o *metapb.OpOptions, op callerOp) {
 			since, _ := dsv.ParsePosition(op.IfUnchangedSince) // checkPositions refuses a malformed one.
 			o.IfUnchangedSince = &since.Offset
 		},
+	},
+	{
+		name:  "sync_mark",
+		given: func(op dsv.Op) bool { return op.SyncMark != "" },
+		kinds: []dsv.OpKind{dsv.OpImport, dsv.OpDestroy, dsv.OpSetMetadata},
+		toLog: func(o *metapb.OpOptions, op callerOp) { o.SyncMark = op.SyncMark },
 	},
 	{
 		name:  "ignore_missing",

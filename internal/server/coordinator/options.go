@@ -32,6 +32,10 @@ func checkOptions(op dsv.Op) error {
 		return dsv.Invalid("value", "is marked as JSON, but is not a JSON object")
 	case op.TTLSeconds != 0 && !op.Expires.IsZero():
 		return dsv.Invalid("expires", "excludes ttl_seconds: give one of the two")
+	case len(op.SyncMark) > dsv.MaxSyncMark, !utf8.ValidString(op.SyncMark):
+		return dsv.Invalid("sync_mark", fmt.Sprintf("must be text of up to %d bytes", dsv.MaxSyncMark))
+	case op.IfUnchangedSince != "" && op.SyncMark == "" && op.Kind != dsv.OpDelete && op.Kind != dsv.OpPurge:
+		return dsv.Invalid("if_unchanged_since", "does not belong to the operation "+string(op.Kind)+" without sync_mark")
 	case !validTTL(op.TTLSeconds):
 		return errTTL
 	case op.Kind == dsv.OpSetMetadata && op.Metadata == nil:
@@ -80,6 +84,10 @@ func checkImport(op dsv.Op) error {
 		return dsv.Invalid("import.version", "must be at least 1, and greater than skipped")
 	case len(in.Intervals) == 0:
 		return dsv.Invalid("import.intervals", "is missing or empty")
+	case in.Amend && (op.SyncMark == "" || !in.Last):
+		return dsv.Invalid("import.amend", "needs sync_mark and import.last")
+	case in.Amend && (in.Destroyed || in.Skipped > 0 || op.Value.Reveal() != nil):
+		return dsv.Invalid("import.amend", "excludes a value, destroyed and skipped")
 	case in.Destroyed && op.Value.Reveal() != nil:
 		return dsv.Invalid("value", "does not belong to a destroyed version")
 	case !in.Destroyed && stamp(in.DestroyedBy, in.DestroyedAt) != nil:
@@ -109,6 +117,9 @@ func checkImport(op dsv.Op) error {
 func (s *Session) checkTotals(ns dsv.Namespace, ops ...dsv.Op) error {
 	rows, labeled := 0, 0
 	for _, op := range ops {
+		if op.SyncMark != "" && len(ops) > dsv.MaxSyncOps {
+			return dsv.Invalid("operations", fmt.Sprintf("must be %d at most if one has sync_mark", dsv.MaxSyncOps))
+		}
 		rows += len(op.Versions)
 		if op.Import != nil {
 			rows += len(op.Import.Intervals) + int(min(op.Import.Skipped, meta.MaxDestroyed))
@@ -157,6 +168,9 @@ func checkExpiries(req *txn.Request) error {
 }
 
 func logKind(op dsv.Op) metapb.OpKind {
+	if op.Import != nil && op.Import.Amend {
+		return metapb.OpKind_IMPORT_AMEND
+	}
 	if op.Kind == dsv.OpImport && !op.HasValue() {
 		return metapb.OpKind_IMPORT_DESTROYED
 	}

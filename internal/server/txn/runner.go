@@ -51,6 +51,8 @@ var ErrLevel = dsv.Invalid("", "this request needs records of level 4, as labels
 // errDueLevel is ErrLevel for a due date. Clients tell it by its field.
 var errDueLevel = dsv.Invalid("due", "needs records of level 6: upgrade all nodes, then run dsvctl log upgrade")
 
+var errSyncLevel = dsv.Invalid("sync_mark", errDueLevel.Detail)
+
 var errIfUnchangedLevel = dsv.Invalid("if_unchanged_since", errDueLevel.Detail)
 
 // Run runs one transaction until it is decided or ctx ends. Errors are *dsv.Error. After
@@ -191,6 +193,9 @@ func (a *attempt) seal(conf *meta.Config) error {
 	a.prepare, err = a.r.rep.Shards().ReadPrepare(b)
 	if err == nil && conf.Level < meta.DueLevel && a.prepare.NeedsDueLevel() {
 		return errDueLevel
+	}
+	if err == nil && conf.Level < meta.SyncLevel && a.prepare.NeedsSyncLevel() {
+		return errSyncLevel
 	}
 	if err == nil && conf.Level < meta.IfUnchangedLevel && a.prepare.NeedsIfUnchangedLevel() {
 		return errIfUnchangedLevel

@@ -95,6 +95,7 @@ func (r *opReader) option(d *decoder, name string) error {
 	}
 	return into(map[string]any{
 		"if_last_version": &r.IfLastVersion,
+		"sync_mark":       &r.SyncMark,
 		"ignore_missing":  &r.IgnoreMissing,
 		"json":            &r.JSON,
 		"force":           &r.Force,
@@ -132,6 +133,7 @@ func importFields(v *dsv.ImportedVersion) map[string]any {
 		"destroyed_at": &v.DestroyedAt,
 		"destroyed_by": &v.DestroyedBy,
 		"skipped":      (*count)(&v.Skipped),
+		"amend":        &v.Amend,
 		"last":         &v.Last,
 	}
 }

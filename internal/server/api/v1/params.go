@@ -178,6 +178,10 @@ func listOptions[T any](c call, prefix string, parse func(string) (T, error)) (o
 	if err != nil {
 		return o, err
 	}
+	o.SyncMarks, err = c.boolParam("sync_marks")
+	if err != nil {
+		return o, err
+	}
 	o.Consistency, o.MinPosition, err = c.consistency()
 	return o, err
 }

@@ -97,7 +97,7 @@ func (Protocol) Routes() []api.Route {
 		},
 		{
 			Method: get, Pattern: space + "/secrets", Guard: api.Namespace, Verbs: auth.List,
-			Handle: handler(call.list, "prefix", "after", "limit", "deleted", "consistency", "label", "expires_by"),
+			Handle: handler(call.list, "prefix", "after", "limit", "deleted", "consistency", "label", "expires_by", "sync_marks"),
 		},
 		{
 			Method: post, Pattern: space + "/batch", Guard: api.Namespace, Verbs: batchVerbs, Write: true,
