@@ -45,7 +45,7 @@ It needs a token with the verb observe and, without --dry-run, an administrator'
 	apply.Flags().StringVar(&prefix, "prefix", "", "keep to the roles and bindings that are named PREFIX:NAME")
 	apply.Flags().BoolVar(&dryRun, "dry-run", false, "show the difference, and change nothing")
 	return group("access", "Ask who may use a secret, keep access in a file, and end logins",
-		accessWho(a), accessExplain(a), apply, accessLogout(a))
+		accessWho(a), accessExplain(a), apply, accessExport(a), accessLogout(a))
 }
 
 // applyChanges signs and sends changes until one fails, and prints those that were made.

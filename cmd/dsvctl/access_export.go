@@ -1,0 +1,43 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/policyfile"
+)
+
+func accessExport(a *app) *cobra.Command {
+	var prefixFlag string
+	cmd := a.remote(&cobra.Command{
+		Use: "export", Short: "Print roles, issuers and bindings as a file for access apply", Args: args(0, 0),
+		Long: `Print the roles, issuers and bindings in YAML, as access apply reads them. The
+file has no tokens and nothing secret. It is what one node says, so read it
+before you apply it. It needs a token with the verb observe.`,
+		Example: "  dsvctl access export > access.yaml",
+	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
+		prefix, err := auth.ParsePrefix(prefixFlag)
+		if err != nil {
+			return usage("--prefix is no namespace: name a team's, or leave the flag out for all")
+		}
+		if a.flags.Output == "json" {
+			return usage("access export prints YAML: leave out -o json")
+		}
+		current, err := listItems(cmd.Context(), c)
+		if err != nil {
+			return err
+		}
+		text, leftOut, err := policyfile.Export(current, prefix)
+		if err != nil {
+			return err
+		}
+		for _, what := range leftOut {
+			a.note("left out: %s", what)
+		}
+		_, err = a.stdout.Write(text)
+		return err
+	})
+	cmd.Flags().StringVar(&prefixFlag, "prefix", "", "keep to the roles and bindings that are named PREFIX:NAME")
+	return cmd
+}
