@@ -28,12 +28,14 @@ type importOptions struct {
 	history     bool
 	mounts      bool
 	sourceToken string
+	sync        syncOptions
 }
 
 func secretImport(a *app) *cobra.Command {
 	var o importOptions
 	cmd := a.remote(&cobra.Command{
-		Use: "import FILE|FOLDER|vault:MOUNT[/PATH]|-", Short: "Store the secrets of a file, a folder, Vault or OpenBao", Args: args(1, 1),
+		Use: "import FILE|FOLDER|vault:MOUNT[/PATH]|dsv:CONTEXT[/NS]|-", Args: args(1, 1),
+		Short: "Store the secrets of a file, a folder, Vault or another DSV",
 		Long: `Store the secrets of a source in the namespace and below it. If one secret
 cannot be stored, none is. An interrupted run can be repeated: secrets that
 already have the same value are skipped. The token needs the verbs read and
@@ -60,6 +62,13 @@ import, history and read. The names are checked first; then the secrets come one
 by one, and an interrupted run can be repeated. At the end both sides are
 compared, and exit code 5 means that they differ.
 
+With --history and dsv:CONTEXT, another cluster's secrets come with their
+labels, limits and mounts, into the same namespaces unless -n is given. A later
+run brings only what has changed, also deletions and destroys. It refuses a
+secret that was written here, and exit code 5 means that the sides still differ.
+Both tokens need list, read and history, and this cluster's also import, create,
+update and destroy.
+
 With --mounts, the source's mount is recorded as adopted: see dsvctl mount. A
 path above mounts, or vault: alone, brings each KV mount below it in turn. The
 token also needs the verbs list, update and destroy.
@@ -74,9 +83,13 @@ refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
 		Example: "  dsvctl secret import -n team-a vault:secret/team-a --dry-run\n  dsvctl secret import -n team-a/app secrets.json\n" +
 			"  dsvctl secret import -n secret vault:secret --history\n" +
 			"  dsvctl secret import -n / vault: --history --mounts\n" +
+			"  dsvctl secret import --context new dsv:old --history\n" +
 			"  sops -d --output-type json secrets.yaml | dsvctl secret import -n team-a/app -",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		ctx, from := cmd.Context(), list[0]
+		if cluster, found := strings.CutPrefix(from, "dsv:"); found {
+			return o.importCluster(ctx, a, c, cluster)
+		}
 		ns, err := o.namespace(a, from)
 		if err != nil {
 			return err
@@ -87,6 +100,7 @@ refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
 		return o.importOne(ctx, a, c, from, ns)
 	})
 	o.storeOptions.register(cmd)
+	o.sync.register(cmd)
 	cmd.Flags().StringSliceVar(&o.except, "except", nil, "leave out these names or patterns, like 'DB_*' or sub/namespace:KEY")
 	cmd.Flags().BoolVar(&o.literal, "literal", false, "store ambiguous values of a .env, INI or CSV file as they are written, and name each")
 	cmd.Flags().StringVar(&o.format, "format", "", "format of the file: "+strings.Join(transfer.Formats, ", ")+" (default: by its content)")
@@ -95,7 +109,7 @@ refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
 	o.allowEncryptedFlag(cmd)
 	cmd.Flags().BoolVar(&o.history, "history", false, "bring all versions with their numbers, times, deletions and authors")
 	cmd.Flags().BoolVar(&o.mounts, "mounts", false, "record the KV mounts of the source, so that Vault's clients find their entries")
-	cmd.Flags().StringVar(&o.sourceToken, "source-token-file", "", "token for a cluster of release 4b0478b (default: operator.token in its directory)")
+	cmd.Flags().StringVar(&o.sourceToken, "source-token-file", "", "token for the source cluster (default: its context's, or operator.token in its directory)")
 	for _, other := range []string{"update", "format", "literal"} {
 		cmd.MarkFlagsMutuallyExclusive("history", other)
 	}
@@ -123,12 +137,14 @@ func (o *importOptions) importOne(ctx context.Context, a *app, c *client.Client,
 // namespace returns where the secrets go, and refuses flags that do not fit the source.
 func (o *importOptions) namespace(a *app, from string) (_ string, err error) {
 	switch legacy := migrate.IsLegacy(from); {
+	case o.sync != syncOptions{}:
+		return "", usage("--prune, --verify and --drop-deleted-versions are for a source dsv:CONTEXT")
 	case legacy && !o.history: // As a folder it would give keys and stores.
 		return "", usage(from + " is a directory of release 4b0478b: give --history to import its secrets")
 	case legacy: // DSV_NAMESPACE must not move a whole cluster below one namespace.
 		a.set.Namespace = cmp.Or(a.flags.Namespace, "/")
 	case o.sourceToken != "":
-		return "", usage("--source-token-file is for the directory of a cluster of release 4b0478b")
+		return "", usage("--source-token-file is for the directory of a cluster of release 4b0478b, or for dsv:CONTEXT")
 	}
 	if a.set.Namespace != "/" {
 		_, err = a.namespace()

@@ -35,10 +35,15 @@ func (c Cluster) Names(ctx context.Context) ([]string, error) {
 	}
 	var names []string
 	for _, l := range listed {
-		names = append(names, strings.TrimLeft(strings.TrimPrefix(l.Path.String(), c.Namespace), "/:"))
+		names = append(names, c.Name(l.Path))
 	}
 	slices.Sort(names)
 	return names, nil
+}
+
+// Name is the inverse of Path.
+func (c Cluster) Name(p dsv.Path) string {
+	return strings.TrimLeft(strings.TrimPrefix(p.String(), c.Namespace), "/:")
 }
 
 // Path returns the secret that one of the Names stands for.
@@ -70,7 +75,10 @@ func (c Cluster) History(ctx context.Context, name string) (History, error) {
 		Keeps:  metadata.Effective.MaxVersions,
 		Origin: &Origin{Metadata: metadata, Arrived: metadata.Created},
 	}
-	for _, v := range stored.Versions {
+	for i, v := range stored.Versions {
+		if v.Version != uint64(i+1) || len(v.Intervals) == 0 {
+			return History{}, dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node tells a history of "+p.String()+" that no secret can have")
+		}
 		h.Versions = append(h.Versions, versionOf(v, stored.Authors))
 		if v.Stolen {
 			h.Origin.Stolen = append(h.Origin.Stolen, v.Version)

@@ -34,7 +34,7 @@ func (s *Secret) Compare(ctx context.Context) (difference string, _ error) {
 			what = "its times"
 		}
 		if what == "" && !want.Destroyed {
-			if what, err = s.compareValue(ctx, want.Version); err != nil {
+			if what, err = s.CompareValue(ctx, want.Version); err != nil {
 				return "", err
 			}
 		}
@@ -59,7 +59,8 @@ func (s *Secret) Compare(ctx context.Context) (difference string, _ error) {
 	return "", nil
 }
 
-func (s *Secret) compareValue(ctx context.Context, version uint64) (what string, _ error) {
+// CompareValue reads a version on both sides, and returns "" if it has the same value.
+func (s *Secret) CompareValue(ctx context.Context, version uint64) (what string, _ error) {
 	want, err := s.Source.Value(ctx, s.Name, version)
 	if err != nil {
 		return "", err

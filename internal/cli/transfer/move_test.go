@@ -24,18 +24,27 @@ type moves struct {
 	rights *auth.Caller
 }
 
-func TestMovesAndRemovals(t *testing.T) {
-	m := moves{T: t}
-	cluster, err := dev.Start(t.Context(), dev.Options{Memory: true})
-	m.must(cluster, err)
-	defer cluster.Close()
+// startCluster returns a client of a new cluster in memory.
+func startCluster(t testing.TB) *client.Client {
+	cluster, err := dev.Start(context.WithoutCancel(t.Context()), dev.Options{Memory: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { cluster.Close() })
 	for _, line := range cluster.Exports() {
 		name, value, _ := strings.Cut(strings.TrimPrefix(line, "export "), "=")
 		t.Setenv(name, strings.Trim(value, "'"))
 	}
-	m.c, err = client.FromEnv()
-	m.must(nil, err)
-	defer m.c.Close()
+	c, err := client.FromEnv()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
+}
+
+func TestMovesAndRemovals(t *testing.T) {
+	m := moves{T: t, c: startCluster(t)}
 	me, err := m.c.WhoAmI(t.Context())
 	m.must(me, err)
 	for name, test := range map[string]func(moves){

@@ -1,0 +1,86 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/transfer"
+	"github.com/dsvault/dsv/internal/contexts"
+)
+
+// syncOptions are the flags that only an import from another cluster takes.
+type syncOptions struct{ prune, verify, dropDeleted bool }
+
+func (o *syncOptions) register(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&o.prune, "prune", false, "from dsv: purge the copies of what the source no longer has")
+	cmd.Flags().BoolVar(&o.verify, "verify", false, "from dsv: compare every value that earlier runs have brought")
+	cmd.Flags().BoolVar(&o.dropDeleted, "drop-deleted-versions", false, "from dsv: accept that deleted versions come without their values")
+}
+
+// importCluster imports from CONTEXT[/NAMESPACE].
+func (o *importOptions) importCluster(ctx context.Context, a *app, c *client.Client, from string) error {
+	name, tree, _ := strings.Cut(strings.TrimSuffix(from, "/"), "/")
+	switch {
+	case name == "":
+		return usage("name the source like dsv:CONTEXT or dsv:CONTEXT/NAMESPACE: see dsvctl context list")
+	case !o.history:
+		return usage("secrets come from another cluster with all their versions: give --history")
+	}
+	source, err := a.contextClient(name, o.sourceToken)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	s := transfer.Sync{
+		Source:      source,
+		Target:      c,
+		From:        tree,
+		To:          strings.Trim(cmp.Or(a.flags.Namespace, tree), "/"), // A default must not move a cluster below one namespace.
+		Except:      o.except,
+		DropDeleted: o.sync.dropDeleted,
+		Prune:       o.sync.prune,
+		Verify:      o.sync.verify,
+		DryRun:      o.dry,
+		Note:        a.note,
+	}
+	err = s.Run(ctx)
+	if !o.dry || err != nil && len(s.Changes) == 0 {
+		return err
+	}
+	plan := map[string]any{"secrets": append([]transfer.SyncChange{}, s.Changes...)}
+	return cmp.Or(err, a.print(plan, func(w io.Writer) {
+		for _, change := range s.Changes {
+			output.Row(w, change.State, change.Secret, output.Some(change.Versions, "version"))
+		}
+	}))
+}
+
+// contextClient returns a client of a second cluster. The credentials in flags and variables are the first one's, so it
+// gets only tokenFile, that of its context, or its saved login.
+func (a *app) contextClient(name, tokenFile string) (*client.Client, error) {
+	all, err := contexts.For(a.getenv).Load()
+	if err != nil {
+		return nil, err
+	}
+	named, err := all.Get(name)
+	if err != nil {
+		return nil, err
+	}
+	other := *a
+	other.set = settings{options: options{Addr: named.Addr, CA: named.CA, TokenFile: cmp.Or(tokenFile, named.TokenFile), Timeout: a.set.Timeout}}
+	if !other.set.hasToken() {
+		saved := other.savedLogins()
+		login, found := saved.Load()
+		if !found {
+			return nil, usage("the context " + name + " has no token: give --source-token-file, or run dsvctl login --context " + name)
+		}
+		other.set.autoLogin = saved.AutoLogin(login)
+	}
+	return other.client()
+}

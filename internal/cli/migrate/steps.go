@@ -1,0 +1,162 @@
+package migrate
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dsvault/dsv"
+)
+
+// destroyedAtOnce is how many versions one destroy may name.
+const destroyedAtOnce = 1000
+
+// gone reports whether nobody can get the version's value back.
+func (v Version) gone() bool { return v.Destroyed && !v.Recoverable }
+
+func (v Version) open() bool { return v.Intervals[len(v.Intervals)-1].To.IsZero() }
+
+// Divergence says why no Steps lead from a copy to its source, or returns "". Both come from a [Cluster].
+func Divergence(source, copied History) string {
+	have := len(copied.Versions)
+	if have == 0 {
+		return ""
+	}
+	metadata := copied.Origin.Metadata
+	ahead := have > len(source.Versions) || have == len(source.Versions) && metadata.Importing
+	if ahead || ParseMark(metadata.SyncMark).Lineage != source.lineage(have) {
+		return "has versions that the source has lost by a purge or a restore"
+	}
+	for i, got := range copied.Versions {
+		want := source.Versions[i]
+		added := len(want.Intervals) - len(got.Intervals)
+		isFinal := i < have-1 || metadata.Importing
+		switch {
+		case got.gone() && !want.Destroyed:
+			return fmt.Sprintf("lacks the value of version %d, which the source has again", got.Version)
+		case added < 0, added > 0 && isFinal, added == 0 && want.open() && !got.open():
+			return fmt.Sprintf("has a change of version %d that the source has lost by a restore", got.Version)
+		}
+	}
+	return ""
+}
+
+// Steps returns the operations that bring a copy without Divergence up to its source, still without keys and values.
+// The copy may be the zero History. After any number of them, Steps returns the rest.
+func Steps(source, copied History, mark Mark) []dsv.Op {
+	have, all := len(copied.Versions), len(source.Versions)
+	inUse := have > 0 && !copied.Origin.Metadata.Importing
+	var ops []dsv.Op
+	add := func(op dsv.Op, versions int) {
+		op.SyncMark = Mark{Source: mark.Source, Lineage: source.lineage(versions)}.String()
+		ops = append(ops, op)
+	}
+
+	earlier := copied.Versions
+	if inUse { // Only the last version can get more intervals, so these come before its successor.
+		earlier = earlier[:have-1]
+		if op, needed := amendment(source.untilReplaced(have-1, copied), copied.Versions[have-1]); needed {
+			add(op, have)
+		}
+	}
+	for i := have; i < all; i++ {
+		v := source.Versions[i]
+		if inUse {
+			v = source.untilReplaced(i, copied)
+		}
+		v.Last = inUse || i == all-1
+		add(dsv.Op{Kind: dsv.OpImport, Import: &v.ImportedVersion, JSON: v.JSON, Expires: v.Expires, Due: v.Due}, i+1)
+	}
+	for i, got := range earlier {
+		if op, needed := amendment(source.Versions[i], got); needed {
+			add(op, all)
+		}
+	}
+
+	mark.Lineage = source.lineage(all)
+	change := metadataChange(source, copied)
+	outdated := change != nil || copied.Origin == nil || copied.Origin.Metadata.SyncMark != mark.String()
+	if len(ops) == 0 && outdated {
+		add(source.restatement(), all)
+	}
+	if change != nil {
+		ops[len(ops)-1].Metadata = change
+	}
+	for numbers := range slices.Chunk(destroyedSince(source, copied), destroyedAtOnce) {
+		add(dsv.Op{Kind: dsv.OpDestroy, Versions: numbers}, all)
+	}
+	if len(ops) > 0 {
+		ops[len(ops)-1].SyncMark = mark.String()
+	}
+	return ops
+}
+
+// untilReplaced returns a version with its interval open if the import of the next will end it in the same way.
+// So readers of the copy find a value between the two steps.
+func (h History) untilReplaced(i int, copied History) Version {
+	v := h.Versions[i]
+	canBeLive := !v.Destroyed
+	if i < len(copied.Versions) {
+		canBeLive = copied.Versions[i].open()
+	}
+	if i == len(h.Versions)-1 || !canBeLive || !v.DeletedAt.IsZero() {
+		return v
+	}
+	v.Intervals = slices.Clone(v.Intervals)
+	newest := &v.Intervals[len(v.Intervals)-1]
+	if newest.DeletedBy == "" && sameInstant(newest.To, h.Versions[i+1].Intervals[0].From) {
+		newest.To = dsv.Time{}
+	}
+	return v
+}
+
+// amendment returns the operation that makes got like want, but for a destroy.
+func amendment(want, got Version) (_ dsv.Op, needed bool) {
+	in := &dsv.ImportedVersion{
+		Amend:     true,
+		Last:      true,
+		Version:   want.Version,
+		Intervals: want.Intervals[len(got.Intervals)-1:],
+		DeletedAt: want.DeletedAt,
+		DeletedBy: want.DeletedBy,
+	}
+	sameIntervals := len(in.Intervals) == 1 && want.open() == got.open()
+	sameDates := sameInstant(want.Expires, got.Expires) && (want.gone() || sameInstant(want.Due, got.Due))
+	same := sameIntervals && sameDates && want.DeletedAt.IsZero() == got.DeletedAt.IsZero()
+	return dsv.Op{Kind: dsv.OpImport, Import: in, Expires: want.Expires, Due: want.Due}, !same
+}
+
+// restatement returns an operation that changes no version, to carry a mark or metadata.
+func (h History) restatement() dsv.Op {
+	if len(h.Versions) == 0 {
+		return dsv.Op{Kind: dsv.OpSetMetadata, Metadata: new(dsv.MetadataChange)}
+	}
+	last := h.Versions[len(h.Versions)-1]
+	op, _ := amendment(last, last)
+	return op
+}
+
+func destroyedSince(source, copied History) (numbers []uint64) {
+	for i, got := range copied.Versions {
+		if source.Versions[i].gone() && !got.gone() {
+			numbers = append(numbers, got.Version)
+		}
+	}
+	return numbers
+}
+
+// metadataChange returns nil if the copy has the labels and limits of its source.
+func metadataChange(source, copied History) *dsv.MetadataChange {
+	if source.Labels == copied.Labels && source.Limits == copied.Limits {
+		return nil
+	}
+	return &dsv.MetadataChange{Labels: source.Labels, ReplaceLabels: true, LimitsChange: LimitsChange(copied.Limits, source.Limits)}
+}
+
+// LimitsChange returns the change from old limits to new ones. It takes the verb destroy only if MaxVersions differs.
+func LimitsChange(old, want dsv.Limits) dsv.LimitsChange {
+	change := dsv.LimitsChange{TTLSeconds: &want.TTLSeconds, CASRequired: &want.CASRequired}
+	if want.MaxVersions != old.MaxVersions {
+		change.MaxVersions = &want.MaxVersions
+	}
+	return change
+}

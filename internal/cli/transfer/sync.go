@@ -1,0 +1,258 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/migrate"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+// Sync is one run of an import from another cluster. It lists both sides, and looks closer only at the secrets whose
+// [migrate.Mark] is not current. It keeps no state of its own, and never writes to the source.
+type Sync struct {
+	Source, Target *client.Client
+	From, To       string // namespaces, with all below them; "" stands for all
+	Except         []string
+	DropDeleted    bool // deleted versions may come without their values
+	Prune          bool // copies of what the source no longer has are purged
+	Verify         bool // all secrets are looked at, and all values compared
+	DryRun         bool
+	Note           output.NoteFunc
+
+	// Changes is what Run has done, or would do.
+	Changes []SyncChange
+
+	source, target side
+	filter         Importer
+}
+
+// SyncChange is what happens to one secret.
+type SyncChange struct {
+	Secret   string `json:"secret"`
+	State    string `json:"state"`    // new, changed, replaced or purged
+	Versions int    `json:"versions"` // that come
+}
+
+// side is one of the two clusters.
+type side struct {
+	migrate.Cluster
+	id      string
+	tree    auth.Prefix
+	rights  *auth.Caller
+	secrets map[string]migrate.Listed // by their names below the namespace
+}
+
+func (s *side) open(ctx context.Context, c *client.Client, namespace string) (err error) {
+	s.Cluster = migrate.Cluster{Client: c, Namespace: namespace, Below: true}
+	if s.tree, err = auth.ParsePrefix(namespace); err != nil {
+		return err
+	}
+	scope, err := c.SettingScope(ctx)
+	if err != nil {
+		return err
+	}
+	s.id = scope.Cluster
+	me, err := c.WhoAmI(ctx)
+	if err != nil {
+		return err
+	}
+	s.rights = auth.CallerWith(me.Rules)
+	s.secrets, err = s.list(ctx)
+	return err
+}
+
+func (s *side) list(ctx context.Context) (map[string]migrate.Listed, error) {
+	listed, err := s.List(ctx, dsv.ListOptions{Deleted: true, SyncMarks: true})
+	if dsv.KindOf(err) == dsv.KindInvalid { // An older node does not know the option.
+		listed, err = s.List(ctx, dsv.ListOptions{Deleted: true})
+	}
+	byName := make(map[string]migrate.Listed, len(listed))
+	for _, l := range listed {
+		byName[s.Name(l.Path)] = l
+	}
+	return byName, err
+}
+
+func (s *side) listsAll() bool { return s.rights.AllowTree(auth.List, s.tree) == nil }
+
+// atSource says which of the two clusters an error is from.
+func atSource(err error) error {
+	if err == nil {
+		return nil
+	}
+	e := *dsv.AsError(err)
+	e.Op = strings.TrimSpace("at the source: " + e.Op)
+	return &e
+}
+
+// Run succeeds only if the target then has all that the source has. After a fault of one secret, the others still come.
+func (s *Sync) Run(ctx context.Context) error {
+	if err := s.open(ctx); err != nil {
+		return err
+	}
+	work, faults := s.plan()
+	if len(faults) > 0 {
+		return refusal(faults, "nothing was imported")
+	}
+	s.warn()
+	faults, err := collectFaults(ctx, s.Note, "checked", work, s.syncSecret)
+	s.Changes = lists.Pick(work, func(p *pair) (SyncChange, bool) { return p.change, p.change.State != "" })
+	if err != nil {
+		s.Note("the import is not complete. Run the same command again: it goes on from here")
+		return err
+	}
+	for _, step := range []func(context.Context) ([]dsv.Fault, error){s.syncSettings, s.changedMeanwhile} {
+		more, err := step(ctx)
+		if err != nil {
+			return err
+		}
+		faults = append(faults, more...)
+	}
+	s.summarize(len(work))
+	if len(faults) > 0 {
+		return refusal(faults, "the two sides still differ")
+	}
+	return nil
+}
+
+func (s *Sync) open(ctx context.Context) error {
+	if err := s.source.open(ctx, s.Source, s.From); err != nil {
+		return atSource(err)
+	}
+	if err := s.target.open(ctx, s.Target, s.To); err != nil {
+		return err
+	}
+	overlap := within(s.From, s.To) || within(s.To, s.From)
+	switch {
+	case s.source.id == s.target.id && overlap:
+		return dsv.Invalid("", "the source and the target are the same cluster, and their namespaces overlap: choose the target with --context")
+	case s.Prune && !s.source.listsAll():
+		return dsv.E(dsv.KindDenied, dsv.CodeDenied, "--prune takes a token that may list all of "+cmp.Or(s.From, "/")+" at the source")
+	}
+	return nil
+}
+
+// within reports whether a namespace is tree, or lies below it.
+func within(ns, tree string) bool { return tree == "" || strings.HasPrefix(ns+"/", tree+"/") }
+
+// plan returns the secrets that need a closer look, and the faults that the two lists show.
+func (s *Sync) plan() (work []*pair, faults []dsv.Fault) {
+	s.filter = Importer{Namespace: s.To, Except: s.Except}
+	for _, name := range slices.Sorted(maps.Keys(s.source.secrets)) {
+		if s.filter.skips(name) {
+			continue
+		}
+		p, fault := s.pairOf(name)
+		if fault != nil {
+			faults = append(faults, *fault)
+			continue
+		}
+		isCurrent := p.mark.State != "" && p.mark.State == migrate.ParseMark(s.target.secrets[name].SyncMark).State
+		if s.Verify || !isCurrent {
+			work = append(work, p)
+		}
+	}
+	work = append(work, s.orphans()...)
+	s.filter.checkExcept()
+	if len(s.source.secrets)+len(work) == 0 {
+		faults = append(faults, dsv.Fault{Name: cmp.Or(s.From, "/"), Code: dsv.CodeNotFound, Detail: "has no secret at the source"})
+	}
+	return work, append(faults, s.filter.faults...)
+}
+
+func (s *Sync) pairOf(name string) (*pair, *dsv.Fault) {
+	original := s.source.secrets[name]
+	path, err := s.target.Path(name)
+	if err != nil {
+		return nil, faultOf(original.Path, dsv.CodeOf(err), "cannot be stored: %v", err)
+	}
+	p := &pair{name: name, path: path, mark: migrate.MarkOf(s.source.id, original)}
+	if here, exists := s.target.secrets[name]; exists && !p.owns(here.SyncMark) {
+		return nil, p.writtenHere()
+	}
+	if fault := lacks(s.source.rights, auth.Read|auth.History, original.Path); fault != nil {
+		fault.Detail += " at the source"
+		return nil, fault
+	}
+	return p, lacks(s.target.rights, auth.List|auth.Read|auth.History|auth.Import, path)
+}
+
+// orphans returns the copies whose originals the source would list if it had them.
+func (s *Sync) orphans() (found []*pair) {
+	for name, here := range s.target.secrets {
+		if _, listed := s.source.secrets[name]; listed || s.filter.skips(name) {
+			continue
+		}
+		original, err := s.source.Path(name)
+		if err != nil || lacks(s.source.rights, auth.List, original) != nil {
+			continue
+		}
+		p := &pair{name: name, path: here.Path, mark: migrate.MarkOf(s.source.id, migrate.Listed{Path: original})}
+		if p.owns(here.SyncMark) {
+			found = append(found, p)
+		}
+	}
+	slices.SortFunc(found, func(a, b *pair) int { return cmp.Compare(a.name, b.name) })
+	return found
+}
+
+func (s *Sync) warn() {
+	if !s.source.listsAll() {
+		s.Note("WARNING: the source's token may list only a part of %s, and the rest stays behind", cmp.Or(s.From, "/"))
+	}
+	exposed, isOld := 0, false
+	for _, l := range s.source.secrets {
+		isOld = isOld || l.Changed == 0
+		if l.Stolen {
+			exposed++
+		}
+	}
+	if isOld {
+		s.Note("note: the source's release does not tell what has changed, so each secret is looked at. Upgrade its nodes for faster runs")
+	}
+	if exposed > 0 {
+		s.Note("WARNING: a theft has exposed %s, and the copies will not show that: replace the values at the source", output.Some(exposed, "secret"))
+	}
+}
+
+// changedMeanwhile lists the source again, so that a forgotten writer does not go unnoticed.
+func (s *Sync) changedMeanwhile(ctx context.Context) ([]dsv.Fault, error) {
+	if s.DryRun {
+		return nil, nil
+	}
+	now, err := s.source.list(ctx)
+	if err != nil {
+		return nil, atSource(err)
+	}
+	all := maps.Clone(now)
+	maps.Copy(all, s.source.secrets)
+	var changed []string
+	for name, l := range all {
+		if now[name].Name != s.source.secrets[name].Name && !s.filter.skips(name) {
+			changed = append(changed, l.Path.String())
+		}
+	}
+	if len(changed) == 0 {
+		return nil, nil
+	}
+	detail := fmt.Sprintf("has changed at the source meanwhile (%s in all): run the command again", output.Some(len(changed), "secret"))
+	return []dsv.Fault{{Name: slices.Min(changed), Code: dsv.CodeVersionMismatch, Detail: detail}}, nil
+}
+
+func (s *Sync) summarize(checked int) {
+	count := map[string]int{}
+	for _, change := range s.Changes {
+		count[change.State]++
+	}
+	s.Note("%s at the source, %d looked at: %d new, %d changed, %d replaced, %d purged", output.Some(len(s.source.secrets), "secret"),
+		checked, count[syncNew], count[syncChanged], count[syncReplaced], count[syncPurged])
+}

@@ -1,0 +1,176 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/migrate"
+)
+
+// The states of a SyncChange.
+const (
+	syncNew      = "new"
+	syncChanged  = "changed"
+	syncReplaced = "replaced"
+	syncPurged   = "purged"
+)
+
+// pair is a secret at the source, and its copy. Either may be missing.
+type pair struct {
+	name   string
+	path   dsv.Path // of the copy
+	mark   migrate.Mark
+	change SyncChange
+}
+
+// owns reports whether a secret with this sync mark is an untouched copy of the pair's original.
+func (p *pair) owns(mark string) bool { return migrate.ParseMark(mark).Source == p.mark.Source }
+
+func (p *pair) writtenHere() *dsv.Fault {
+	return faultOf(p.path, dsv.CodeExists, "was written on both sides: keep this one with --except, or remove it with dsvctl secret purge")
+}
+
+// syncSecret takes it for a fault of this secret alone if a writer on either side comes between.
+func (s *Sync) syncSecret(ctx context.Context, p *pair) (*dsv.Fault, error) {
+	fault, err := s.catchUp(ctx, p)
+	switch dsv.KindOf(err) {
+	case dsv.KindNotFound, dsv.KindGone, dsv.KindConflict, dsv.KindPrecondition:
+		return faultOf(p.path, dsv.CodeVersionMismatch, "has changed meanwhile (%v): run the command again", err), nil
+	}
+	return fault, err
+}
+
+func (s *Sync) catchUp(ctx context.Context, p *pair) (*dsv.Fault, error) {
+	// The copy is read first. Otherwise a second importer could take it further than the source as this one has seen it.
+	copied, err := s.target.History(ctx, p.name)
+	if err != nil {
+		return nil, err
+	}
+	source, err := s.source.History(ctx, p.name)
+	switch {
+	case err != nil:
+		return nil, atSource(err)
+	case source.Origin == nil && copied.Origin == nil:
+		return nil, nil
+	case copied.Origin != nil && !p.owns(copied.Origin.Metadata.SyncMark):
+		return p.writtenHere(), nil
+	case source.Origin != nil && source.Origin.Metadata.Importing:
+		return faultOf(p.path, dsv.CodeImporting, "is not complete at the source: first finish the import or the move that brings it there"), nil
+	}
+	divergence, err := s.divergence(ctx, p, source, copied)
+	if err != nil {
+		return nil, err
+	}
+	if divergence != "" && !s.Prune {
+		return faultOf(p.path, dsv.CodeVersionMismatch, "%s: give --prune to follow the source, or keep it with --except", divergence), nil
+	}
+	state, ops := p.steps(source, copied, divergence != "")
+	if len(ops) == 0 {
+		return nil, nil
+	}
+	if fault := s.checkSteps(p, source, ops); fault != nil {
+		return fault, nil
+	}
+	if !s.DryRun {
+		if err := s.apply(ctx, p, copied, ops); err != nil {
+			return nil, err
+		}
+	}
+	p.change = SyncChange{Secret: p.path.String(), State: state, Versions: lists.Count(ops, addsVersion)}
+	return nil, nil
+}
+
+func addsVersion(op dsv.Op) bool { return op.Import != nil && !op.Import.Amend }
+
+// divergence says why only a purge can make the copy like its source, or returns "".
+func (s *Sync) divergence(ctx context.Context, p *pair, source, copied migrate.History) (string, error) {
+	if source.Origin == nil {
+		return "is gone at the source", nil
+	}
+	if why := migrate.Divergence(source, copied); why != "" || !s.Verify {
+		return why, nil
+	}
+	both := migrate.Secret{Source: s.source.Cluster, Name: p.name, Target: s.Target, Path: p.path}
+	for i, v := range copied.Versions {
+		if v.Destroyed || source.Versions[i].Destroyed {
+			continue
+		}
+		if what, err := both.CompareValue(ctx, v.Version); what != "" || err != nil {
+			return fmt.Sprintf("has another value in version %d than the source", v.Version), err
+		}
+	}
+	return "", nil
+}
+
+func (p *pair) steps(source, copied migrate.History, diverged bool) (state string, _ []dsv.Op) {
+	purge := []dsv.Op{{Kind: dsv.OpPurge}}
+	switch {
+	case source.Origin == nil:
+		return syncPurged, purge
+	case diverged:
+		return syncReplaced, append(purge, migrate.Steps(source, migrate.History{}, p.mark)...)
+	case copied.Origin == nil:
+		return syncNew, migrate.Steps(source, copied, p.mark)
+	}
+	return syncChanged, migrate.Steps(source, copied, p.mark)
+}
+
+// checkSteps refuses all steps of a secret if one would lose a value, or be denied.
+func (s *Sync) checkSteps(p *pair, source migrate.History, ops []dsv.Op) *dsv.Fault {
+	verbs := auth.Import
+	var hidden []uint64
+	for _, op := range ops {
+		if addsVersion(op) && source.Versions[op.Import.Version-1].Recoverable {
+			hidden = append(hidden, op.Import.Version)
+		}
+		limitsVersions := op.Metadata != nil && op.Metadata.MaxVersions != nil
+		if op.Kind == dsv.OpDestroy || op.Kind == dsv.OpPurge || limitsVersions {
+			verbs |= auth.Destroy
+		}
+		if op.Kind == dsv.OpSetMetadata {
+			verbs |= auth.Update
+		}
+	}
+	if len(hidden) > 0 && !s.DropDeleted {
+		return faultOf(p.path, dsv.CodeDeleted, "has the deleted %s at the source, which nobody can read: run dsvctl secret undelete --versions there, "+
+			"or accept the loss with --drop-deleted-versions", versionList(hidden))
+	}
+	return lacks(s.target.rights, verbs, p.path)
+}
+
+// apply reads all values before the first step, which may be a purge. The log refuses a step if anything else has
+// changed the copy since the one before.
+func (s *Sync) apply(ctx context.Context, p *pair, copied migrate.History, ops []dsv.Op) error {
+	ops = slices.Clone(ops)
+	for i, op := range ops {
+		if !op.HasValue() {
+			continue
+		}
+		value, err := s.source.Value(ctx, p.name, op.Import.Version)
+		if err != nil {
+			return atSource(err)
+		}
+		defer value.Wipe()
+		ops[i].Value = value
+	}
+	var since string
+	if copied.Origin != nil {
+		since = copied.Origin.Metadata.Position.String()
+	} else {
+		ops[0].IfLastVersion = new(uint64)
+	}
+	for _, op := range ops {
+		op.Key = p.path.Key
+		op.IfUnchangedSince = since
+		done, err := s.Target.Batch(ctx, p.path.NS, []dsv.Op{op}, nil)
+		if err != nil {
+			return err
+		}
+		since = done.Position.String()
+	}
+	return nil
+}
