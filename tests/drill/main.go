@@ -42,6 +42,8 @@ type drill struct {
 	acked   ledger
 	took    map[string][]time.Duration // by timed reads of each kind
 
+	successor *cluster.Cluster // to which c moves
+
 	network  zoneNetwork
 	moreTime time.Duration   // beyond limit
 	retired  int             // secrets of earlier clusters, which were all read back
@@ -74,6 +76,7 @@ var drills = []struct {
 	{"flood", "a stranger and a token hold thousands of connections, and reads are timed beside it", (*drill).flood},
 	{"disk", "disks are full to the last byte, and a node restarts on one", (*drill).disk},
 	{"failing", "a disk hangs, and later turns read-only", (*drill).failing},
+	{"grow", "under load a cluster of four nodes moves to one of five", (*drill).grow},
 	{"zone", "under load a zone is killed, cut off and wiped, in layouts of three to five zones", (*drill).zone},
 }
 
@@ -172,6 +175,9 @@ func (d *drill) close() error {
 	}
 	if d.c != nil {
 		errs = append(errs, d.c.Close())
+	}
+	if d.successor != nil {
+		errs = append(errs, d.successor.Close())
 	}
 	d.network.close()
 	for _, server := range d.servers {
