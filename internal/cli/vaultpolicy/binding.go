@@ -38,6 +38,8 @@ type loginRole struct {
 	ClaimsType    string            `json:"bound_claims_type"`
 	ClaimMappings map[string]string `json:"claim_mappings"`
 	UserClaim     string            `json:"user_claim"`
+	UserIsPointer bool              `json:"user_claim_json_pointer"`
+	GroupsClaim   string            `json:"groups_claim"`
 
 	Accounts          []string `json:"bound_service_account_names"`
 	Namespaces        []string `json:"bound_service_account_namespaces"`
@@ -57,10 +59,19 @@ func (r loginRole) check() error {
 		return errors.New("it has token_num_uses, and DSV counts no uses")
 	case r.PolicyTemplates:
 		return errors.New("claims choose its policies: make a binding for each value")
+	case strings.HasPrefix(r.UserClaim, "/") && !r.UserIsPointer:
+		return errors.New("its user_claim is no JSON pointer in Vault, and would be one in a binding")
 	case r.NamespaceSelector != "" && len(r.Namespaces) == 0:
 		return errors.New("it selects namespaces by their labels, which no JWT has")
 	}
 	return nil
+}
+
+// demandsAnyGroup reports whether only groups_claim makes Vault refuse a JWT that lacks that claim.
+func (r loginRole) demandsAnyGroup() bool {
+	_, isBound := r.Claims[r.GroupsClaim]
+	isSubject := r.GroupsClaim == "sub" && r.Subject != ""
+	return r.GroupsClaim != "" && !isBound && !isSubject
 }
 
 // addBinding adds the binding for a login role, or returns why there is none.
@@ -75,6 +86,10 @@ func (t *translation) addBinding(path string, m method, issuer policyfile.Issuer
 		binding, notes = role.podBinding(t.options.Audiences[m.path], issuer.URL)
 	} else if binding, err = role.jwtBinding(t.options.Audiences[m.path]); err != nil {
 		return err
+	}
+	if role.demandsAnyGroup() {
+		binding.Claims[role.GroupsClaim] = policyfile.Values{"*"}
+		notes = append(notes, fmt.Sprintf("it refuses a JWT without a group in %s, where Vault also takes an empty list", role.GroupsClaim))
 	}
 	notes = append(notes, role.lifetimes.apply(&binding, m.tuning)...)
 
@@ -166,6 +181,9 @@ func boundValues(claim string, bound any, globs bool) (values policyfile.Values,
 	for _, value := range auth.ClaimValues(map[string]any{"bound": bound}, "bound") {
 		if !globs && strings.Contains(value, "*") {
 			return nil, fmt.Errorf("the * in its value of %s is no wildcard in Vault, and would be one in a binding", claim)
+		}
+		if strings.HasPrefix(value, `\!`) {
+			return nil, fmt.Errorf(`the \! in its value of %s is no escape in Vault, and would be one in a binding`, claim)
 		}
 		if strings.HasPrefix(value, "!") {
 			value = `\` + value

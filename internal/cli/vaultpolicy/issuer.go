@@ -31,6 +31,7 @@ type methodConfig struct {
 	Keys         []string `json:"jwt_validation_pubkeys"`
 	BoundIssuer  string   `json:"bound_issuer"`
 	DefaultRole  string   `json:"default_role"`
+	Algorithms   []string `json:"jwt_supported_algs"`
 
 	KubernetesIssuer string   `json:"issuer"`
 	KubernetesKeys   []string `json:"pem_keys"`
@@ -82,13 +83,20 @@ func (t *translation) addMethod(m method) error {
 	if m.isKubernetes() && issuer.Keys == "" {
 		t.note(about, "the nodes must reach %s without credentials. Otherwise give --keys-file %s=FILE", issuer.URL, m.path)
 	}
-	if m.config.DefaultRole != "" {
-		t.note(about, "a login that names no role gets all bindings that admit it, and not only %s", m.config.DefaultRole)
+	if len(m.config.Algorithms) > 0 {
+		t.note(about, "jwt_supported_algs does not come: DSV takes each algorithm that it knows for the issuer's keys")
 	}
+	var others []string
 	for _, role := range slices.Sorted(maps.Keys(m.roles)) {
 		if err := t.addBinding(auth.BindingPath(name, role), m, issuer, m.roles[role]); err != nil {
 			t.omit(about+"/role/"+role, "%v", err)
+		} else if !strings.EqualFold(role, m.config.DefaultRole) {
+			others = append(others, role)
 		}
+	}
+	if m.config.DefaultRole != "" && len(others) > 0 {
+		t.exceed(excessDefaultRole, about, fmt.Sprintf("its clients must name the role %s, or they may also get %s",
+			m.config.DefaultRole, strings.Join(others, ", ")))
 	}
 	return nil
 }

@@ -12,20 +12,22 @@ import (
 
 // The kinds of excess that are not named after a verb.
 const (
-	excessKubernetes = "kubernetes"
-	excessIdentity   = "identity"
+	excessKubernetes  = "kubernetes"
+	excessIdentity    = "identity"
+	excessDefaultRole = "default-role"
 )
 
 // Excesses says for each kind of excess what DSV allows beyond Vault.
 var Excesses = map[string]string{
-	"read":           "also reaches expired versions, and the earlier values of KV version 1",
-	"list":           "also shows labels, versions, limits and the folders on the way",
-	"create":         "also writes to a secret whose last version is deleted",
-	"update":         "also sets labels and limits, and with all other verbs manages mounts",
-	"delete":         "deletes both the last version and earlier ones",
-	"destroy":        "both destroys versions and purges a secret with its history",
-	excessKubernetes: "a deleted pod's JWT logs in for up to 2 hours, without a TokenReview",
-	excessIdentity:   "entities, groups and MFA no longer restrict a login",
+	"read":            "also reaches expired versions, and the earlier values of KV version 1",
+	"list":            "also shows labels, versions, limits and the folders on the way",
+	"create":          "also writes to a secret whose last version is deleted",
+	"update":          "also sets labels and limits, and with all other verbs manages mounts",
+	"delete":          "deletes both the last version and earlier ones",
+	"destroy":         "both destroys versions and purges a secret with its history",
+	excessKubernetes:  "a deleted pod's JWT logs in for up to 2 hours, without a TokenReview",
+	excessIdentity:    "entities, groups and MFA no longer restrict a login",
+	excessDefaultRole: "a login that names no role gets the rights of all bindings that admit it",
 }
 
 // Finding is one line of a report.

@@ -12,7 +12,9 @@ import (
 
 // addJWTRoles gives the server roles that can be imported, and one for each reason why others cannot.
 func addJWTRoles(bao openBao, provider *issuer.Issuer) {
-	alias := bao.enable("ci", "jwt", object{"oidc_discovery_url": provider.URL, "oidc_discovery_ca_pem": provider.CA})
+	alias := bao.enable("ci", "jwt", object{
+		"oidc_discovery_url": provider.URL, "oidc_discovery_ca_pem": provider.CA, "default_role": "plain", "jwt_supported_algs": "RS256",
+	})
 	bao.policy("team", allow("secret/data/{{"+alias+".metadata.team}}/*", "read"))
 	bao.post("sys/policies/acl/passing", object{"policy": allow("secret/data/*", "read"), "ttl": "1h"})
 	for name, fields := range map[string]object{
@@ -25,6 +27,12 @@ func addJWTRoles(bao openBao, provider *issuer.Issuer) {
 		"star":     {"bound_subject": "repo:acme/*"},
 		"stranger": {"bound_subject": ""},
 		"passing":  {"token_policies": "passing"},
+		"grouped":  {"groups_claim": "teams", "token_type": "batch", "token_ttl": "5m"},
+		"anygroup": {"groups_claim": "groups", "bound_subject": ""},
+		"escape":   {"bound_claims": object{"x": `\!y`}},
+		"pointer":  {"user_claim": "/a/b"},
+		"twice":    {"bound_claims": object{"sub": "other"}},
+		"empty":    {"bound_claims": object{"x": []string{}}},
 	} {
 		role := object{"role_type": "jwt", "user_claim": "sub", "bound_audiences": "v", "bound_subject": "job", "token_policies": "all"}
 		maps.Copy(role, fields)
@@ -60,12 +68,15 @@ func TestLoginsOnOpenBao(t *testing.T) {
 	wantRules(t, result, "pod", "secret/apps/{service_account_namespace}=read")
 	wantReport(t, result, "auth/approle: ", "role/cidr: it binds", "role/uses: it has", "role/star: the *", "would admit strangers",
 		"role/passing: its policies grant no", "group interns: no binding", "binding ci/plain: Vault restricts", `Excess "kubernetes"`)
+	wantReport(t, result, `Excess "default-role"`, "role plain, or they may also get batch, grouped, joint, team", "jwt_supported_algs",
+		`role/escape: the \!`, "role/pointer: its user_claim", "role/twice: ", "role/empty: ", "role/anygroup: ")
 
 	want := map[string]string{
-		"ci/plain": "[all] [v] map[n:[12345678901] ok:[true] sub:[job] x:[!y]] map[] 10m0s 2h0m0s 0s",
-		"ci/joint": "[all.no-prod] [v] map[sub:[job]] map[] 0s 0s 1h0m0s",
-		"ci/batch": "[all] [v] map[sub:[job]] map[] 5m0s 0s 0s",
-		"ci/team":  "[team] [v] map[sub:[job]] map[team:/org/team] 24h0m0s 768h0m0s 0s",
+		"ci/plain":   "[all] [v] map[n:[12345678901] ok:[true] sub:[job] x:[!y]] map[] 10m0s 2h0m0s 0s",
+		"ci/joint":   "[all.no-prod] [v] map[sub:[job]] map[] 0s 0s 1h0m0s",
+		"ci/batch":   "[all] [v] map[sub:[job]] map[] 5m0s 0s 0s",
+		"ci/grouped": "[all] [v] map[sub:[job] teams:[*]] map[] 5m0s 0s 0s",
+		"ci/team":    "[team] [v] map[sub:[job]] map[team:/org/team] 24h0m0s 768h0m0s 0s",
 		"k8s/web": "[pod] [https://pods.example] map[/kubernetes.io/namespace:[*] /kubernetes.io/serviceaccount/name:[web]] " +
 			"map[service_account_namespace:/kubernetes.io/namespace] 1h0m0s 768h0m0s 0s",
 	}
