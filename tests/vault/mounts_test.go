@@ -185,7 +185,7 @@ func testRefusals(t *testing.T, u user) {
 		"POST team/auth/oidc/oidc/auth_url": "dsvctl login",
 		"GET team/sys/policies/acl/x":       "dsvctl role",
 		"GET identity/entity/name/x":        "dsvctl binding",
-		"POST sys/remount":                  "copy them",
+		"POST sys/remount":                  "dsvctl secret move",
 		"GET pki/ca/pem":                    "only the KV engine",
 		"LIST database/config":              "only the KV engine",
 	} {

@@ -28,7 +28,7 @@ var lacking = []struct{ prefix, reason string }{
 	{"sys/wrapping/", "DSV has no response wrapping: hand over a short-lived child token instead"},
 	{"sys/leases/", "DSV has no leases: see dsvctl rotate, and the expiry of secrets"},
 	{"sys/namespaces", "namespaces need no creating in DSV: write a secret into one, or enable a mount there"},
-	{"sys/remount", "a mount is a part of the names of its secrets, and cannot move: copy them, and disable it"},
+	{"sys/remount", "a mount cannot move: enable the new one, run dsvctl secret move --recursive OLD: NEW:, and disable the old one"},
 	{"sys/mounts/", "a mount can be enabled, read, tuned and disabled: see dsvctl mount"},
 	{"sys/audit", "DSV's audit log is always on: see dsvctl audit"},
 	{"sys/storage/", "DSV has backups in place of snapshots: see dsvctl backup"},
