@@ -25,6 +25,7 @@ func runLogins(t *testing.T, s site, bao server) {
 		"renewal":          l.renewal,
 		"hvac":             l.hvac,
 		"nested mounts":    l.nestedLoginMounts,
+		"letter case":      l.letterCase,
 		"agent":            l.agent,
 		"OpenTofu":         l.openTofu,
 		"OpenTofu mount":   l.openTofuMountAndToken,
@@ -75,6 +76,20 @@ func trustIssuer(t *testing.T, s site) loginSite {
 // bind creates a binding to the role shop.
 func (l loginSite) bind(t *testing.T, args string) {
 	l.dsvctl(t, strings.Fields("binding create --role shop --audience dsv "+args)...)
+}
+
+// letterCase names roles and policies as users wrote them in Vault, which keeps them in lower case.
+func (l loginSite) letterCase(t *testing.T) {
+	l.bind(t, "jwt/myapp --subject cased")
+	l.bind(t, "jwt/MYAPP --subject cased")
+	jwt := l.issuer.Sign(issuer.Claims{"aud": "dsv", "sub": "cased"})
+	for role, want := range map[string]string{"MyApp": "myapp", "MYAPP": "MYAPP"} {
+		a := l.with("").must(t, "POST", "auth/jwt/login", `{"role":"`+role+`","jwt":"`+jwt+`"}`)
+		if got := a.text("auth.metadata.role"); got != want {
+			t.Errorf("the role %s gives the binding %s, want %s", role, got, want)
+		}
+		l.with(a.text("auth.client_token")).must(t, "POST", "auth/token/create", `{"policies":["Shop"]}`)
+	}
 }
 
 func pod(namespace, account string) issuer.Claims {

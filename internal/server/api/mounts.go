@@ -19,4 +19,5 @@ type Mounts interface {
 		m coordinator.Meta) (dsv.Mount, error)
 	DisableMount(ctx context.Context, s *coordinator.Session, path dsv.Namespace, keepSecrets bool, m coordinator.Meta) error
 	HasIssuer(name string) bool
+	HasBinding(issuer, name string) bool
 }

@@ -59,3 +59,8 @@ func addToPage[T any](page *policyPage, list *[]T, cursor string, describe func(
 func (c *Coordinator) HasIssuer(name string) bool {
 	return c.rep.Tokens().Policy().IssuerNamed(name) != nil
 }
+
+// HasBinding reports whether this node knows a binding. Nobody may learn that before a JWT's signature is verified.
+func (c *Coordinator) HasBinding(issuer, name string) bool {
+	return c.rep.Tokens().Policy().BindingNamed(issuer, name) != nil
+}

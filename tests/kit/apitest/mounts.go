@@ -34,3 +34,5 @@ func (c *Coordinator) DisableMount(context.Context, *coordinator.Session, dsv.Na
 }
 
 func (c *Coordinator) HasIssuer(string) bool { return false }
+
+func (c *Coordinator) HasBinding(string, string) bool { return false }

@@ -50,7 +50,9 @@ func (c *call) loginAppRole(body *params) (dsv.Login, error) {
 
 // loginJWT serves the methods jwt and kubernetes. The mount is the name of an issuer, and the role that of a binding.
 func (c *call) loginJWT(body *params) (dsv.Login, error) {
-	request := dsv.LoginRequest{Issuer: c.issuer(), Binding: body.text("role"), JWT: body.credential("jwt")}
+	issuer, role := c.issuer(), body.text("role")
+	isBinding := func(name string) bool { return c.Coord.HasBinding(issuer, name) }
+	request := dsv.LoginRequest{Issuer: issuer, Binding: storedName(role, isBinding), JWT: body.credential("jwt")}
 	defer request.JWT.Wipe()
 	switch {
 	case body.err != nil:
@@ -71,8 +73,17 @@ func (c *call) loginJWT(body *params) (dsv.Login, error) {
 	if token.IssuerKind == "kubernetes" {
 		refusal = kubernetesRefusal
 	}
-	kind, text := refusal(dsv.AsError(err).Faults[0], request.Binding)
+	kind, text := refusal(dsv.AsError(err).Faults[0], role)
 	return token, reworded(err, kind, text)
+}
+
+// storedName returns a name in lower case if only that spelling exists. Vault stores the names of login roles and
+// policies so, and an import takes them from there, while clients go on sending what their users wrote.
+func storedName(name string, exists func(string) bool) string {
+	if lower := strings.ToLower(name); lower != name && !exists(name) && exists(lower) {
+		return lower
+	}
+	return name
 }
 
 // issuer returns the issuer that a login's mount stands for. One with the client's namespace in its name comes first.

@@ -135,10 +135,11 @@ func (c *call) createChild() error {
 // may get all of the parent's.
 func childRoles(asked []string, parent dsv.Login) ([]string, error) {
 	var kept []string
+	parentHas := func(role string) bool { return slices.Contains(parent.Roles, role) }
 	for _, policy := range asked {
-		switch {
-		case slices.Contains(parent.Roles, policy):
-			kept = append(kept, policy)
+		switch role := storedName(policy, parentHas); {
+		case parentHas(role):
+			kept = append(kept, role)
 		case policy != defaultPolicy:
 			return nil, invalid("child policies must be subset of parent: %.80q is no role of the parent token", policy)
 		}
