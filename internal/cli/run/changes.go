@@ -3,6 +3,7 @@ package run
 import (
 	"context"
 	"io"
+	"slices"
 	"strconv"
 	"time"
 
@@ -56,17 +57,29 @@ type Watcher struct {
 	Below     bool
 	Note      output.NoteFunc
 
-	before *dsv.Changes // the last answer for one namespace
-	cursor string       // of the last answer with Below
+	cursor    string       // of the last answer
+	isOldNode bool         // it can watch only one namespace, and takes a secret without a value yet for a removed one
+	before    *dsv.Changes // the last answer of such a node
 }
 
 // Start sets the point from which changes are reported.
 func (w *Watcher) Start(ctx context.Context) error {
+	if !w.Below { // A right to a namespace below this one is not enough.
+		first, err := w.Client.Watch(ctx, w.Namespace, "", nil)
+		if err != nil {
+			return err
+		}
+		w.before = &first
+	}
 	_, err := w.poll(ctx)
-	if w.Below && dsv.KindOf(err) == dsv.KindNotFound {
+	if dsv.KindOf(err) != dsv.KindNotFound {
+		return err
+	}
+	if w.Below {
 		return dsv.Invalid("", "this node is too old to watch the namespaces below one: upgrade it, or leave out --recursive")
 	}
-	return err
+	w.isOldNode = true
+	return nil
 }
 
 // Each calls handle for one change after the other, until ctx ends, handle fails, or the cluster refuses the caller.
@@ -112,13 +125,14 @@ func (w *Watcher) Each(ctx context.Context, handle func(Change) error) error {
 
 // poll makes one request. After an error, the next one asks for the same changes.
 func (w *Watcher) poll(ctx context.Context) ([]Change, error) {
-	if w.Below {
+	if !w.isOldNode {
 		got, err := w.Client.WatchTree(ctx, w.Namespace.String(), w.cursor)
 		if err != nil {
 			return nil, err
 		}
 		w.cursor = got.Cursor
-		return changesOf(got.Changes)
+		isUnwanted := func(n dsv.Name) bool { return !w.Below && n.Namespace != w.Namespace.String() }
+		return changesOf(slices.DeleteFunc(got.Changes, isUnwanted))
 	}
 	got, err := w.Client.Watch(ctx, w.Namespace, "", w.before)
 	if err != nil {

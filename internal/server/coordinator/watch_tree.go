@@ -198,12 +198,35 @@ func (w *treeWatch) scan(tx store.Txn, p dsv.Partition, applied, now int64) erro
 		}
 		slices.SortStableFunc(changed, byNewestChange)
 		for _, l := range changed {
-			if l.Changed <= applied {
-				w.changes = append(w.changes, treeChange{ns, l})
+			if l.Changed > applied {
+				continue
+			}
+			if err := w.add(tx, p, treeChange{ns, l}); err != nil {
+				return err
 			}
 		}
 	}
 	w.cursor.offsets[p] = max(since, applied)
+	return nil
+}
+
+// add collects a change. A secret that has only metadata or an unfinished import would look as if it were removed,
+// so it is left out. If its name was purged before, that is told instead, since the watcher may not know it yet.
+func (w *treeWatch) add(tx store.Txn, p dsv.Partition, change treeChange) error {
+	if !change.Live {
+		row, _, err := meta.LookupSecret(tx, p, dsv.Path{NS: change.ns, Key: change.Key})
+		if err != nil {
+			return err
+		}
+		awaitsValue := row.GetImporting() || meta.Exists(row) && change.Version == 0
+		if awaitsValue && row.GetPurgedTo() == 0 {
+			return nil
+		}
+		if awaitsValue {
+			change.Listed = meta.Listed{Key: change.Key}
+		}
+	}
+	w.changes = append(w.changes, change)
 	return nil
 }
 

@@ -61,3 +61,37 @@ func TestWatchTree(t *testing.T) {
 		}
 	})
 }
+
+func TestWatchTreeCallsNoArrivingSecretRemoved(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		answer, err := n.Coord.WatchTree(ctx, n.Session(), "app", "")
+		c.Must(err)
+		after := func(want string, ops ...dsv.Op) {
+			t.Helper()
+			for _, op := range ops {
+				do(t, n, n.Session(), op, "")
+			}
+			answer, err = n.Coord.WatchTree(ctx, n.Session(), "app", answer.Cursor)
+			got := ""
+			for _, name := range answer.Changes {
+				got += fmt.Sprint(name.Version, name.Deleted)
+			}
+			if err != nil || got != want {
+				t.Fatalf("%q, %v; want %q", got, err, want)
+			}
+		}
+		ago := func(d time.Duration) dsv.Time { return dsv.Time{Time: time.Now().Add(-d)} }
+		imported := func(version uint64, interval dsv.Interval) dsv.Op {
+			in := &dsv.ImportedVersion{Version: version, Intervals: []dsv.Interval{interval}, Last: interval.To.IsZero()}
+			return dsv.Op{Kind: dsv.OpImport, Import: in}
+		}
+		first := dsv.Interval{From: ago(2 * time.Hour), To: ago(time.Hour)}
+		limit := dsv.LimitsChange{MaxVersions: new(int64(5))}
+		after("", dsv.Op{Kind: dsv.OpSetMetadata, Metadata: &dsv.MetadataChange{LimitsChange: limit}})
+		after("", imported(1, first))
+		after("2 false", imported(2, dsv.Interval{From: first.To}))
+		after("2 true", dsv.Op{Kind: dsv.OpDelete})
+		after("0 true", dsv.Op{Kind: dsv.OpPurge}, imported(1, first))
+	})
+}
