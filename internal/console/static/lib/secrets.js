@@ -110,7 +110,7 @@ export async function readMany(namespace, keys, signal) {
       found.push(...results);
     } catch (error) {
       if (hasStatus(error, 404) && error.index > 0)
-        throw new Error(`${showName(operations[error.index - 1].key)} was deleted or has expired meanwhile.`);
+        throw new Error(`${showName(operations[error.index - 1].key)} was deleted or moved, or has expired.`);
       if (!hasStatus(error, 413) || operations.length === 1) throw error;
       size = Math.ceil(operations.length / 2);
     }

@@ -55,7 +55,8 @@ async function exposure(caller, since, signal) {
   /** @type {Read[]} */
   const reads = answer.reads ?? [];
   const current = reads.filter(mayBeCurrent);
-  const past = reads.filter((read) => !mayBeCurrent(read));
+  const purged = reads.filter(mayHaveMoved);
+  const past = reads.filter((read) => !mayBeCurrent(read) && !mayHaveMoved(read));
   const caveats = [
     coverageNotice(answer),
     !mayEverywhere("audit") && notice("warn", "You may audit only some secrets. Reads of the others are left out."),
@@ -83,8 +84,14 @@ async function exposure(caller, since, signal) {
     ),
     card(
       "Needs a new value",
-      current.length > 0 ? readTable(current, signal) : muted("No version in these records is still current."),
+      current.length > 0 ? readTable(current, signal) : muted("No version is still current under these names."),
     ),
+    purged.length > 0 &&
+      card(
+        "Purged or moved",
+        notice("warn", "If one of these was moved, replace the value under its new name."),
+        readTable(purged, signal),
+      ),
     past.length > 0 &&
       card(
         "Replaced or destroyed",
@@ -99,6 +106,9 @@ async function exposure(caller, since, signal) {
 
 /** Is also true for a version that an undelete would bring back, and for one of unknown state. @param {Read} read */
 const mayBeCurrent = ({ state }) => state !== "past" && state !== "destroyed";
+
+/** A move ends with a purge, after which a read has no version. @param {Read} read */
+const mayHaveMoved = ({ state, version }) => state === "destroyed" && !version;
 
 /** @param {Read[]} reads */
 function revocations(reads) {

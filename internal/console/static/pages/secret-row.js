@@ -160,7 +160,7 @@ function conflictView(change, update, signal) {
 
 /** @param {Change} change */
 function conflictText({ base, liveVersion }) {
-  if (!liveVersion) return "This secret was deleted or has expired meanwhile.";
+  if (!liveVersion) return "This secret was deleted or moved, or has expired.";
   if (!base) return `This key exists already, at version ${liveVersion}.`;
   const merge = base.json ? " If it has fields, your change replaces only those that you have edited." : "";
   return `Somebody has stored version ${liveVersion} meanwhile.${merge}`;
