@@ -107,7 +107,7 @@ func contextUse(a *app) *cobra.Command {
 				return usage("give either the name of a context or --none")
 			}
 			return a.changeContexts(cmd, func(s *contexts.Set) (err error) {
-				s.Current = cmp.Or(list...)
+				s.Use(cmp.Or(list...))
 				if !none {
 					_, err = s.Get(s.Current)
 				}
@@ -130,7 +130,7 @@ func contextDelete(a *app) *cobra.Command {
 				}
 				delete(s.Contexts, list[0])
 				if s.Current == list[0] {
-					s.Current = ""
+					s.Use("")
 				}
 				return nil
 			})

@@ -101,6 +101,7 @@ func (l *loginRun) run(ctx context.Context) error {
 
 	// A job's login is not saved: the next job on the same machine would find it.
 	if l.way.JWTFile != "" || l.way.Provider.URL != "" {
+		l.way.Only = l.set.context.Addr
 		if err := l.savedLogins().Save(ctx, l.way, login); err != nil {
 			return err
 		}
@@ -135,7 +136,10 @@ func (l *loginRun) chooseWay() {
 	}
 	last, _ := l.savedLogins().Load()
 	p := &way.Provider
-	p.URL = cmp.Or(p.URL, l.set.Login.Provider.URL, last.Provider.URL)
+	if l.set.context.Name == "" { // The provider of config.yaml may be that of another cluster.
+		p.URL = cmp.Or(p.URL, l.set.Login.Provider.URL)
+	}
+	p.URL = cmp.Or(p.URL, last.Provider.URL)
 	for _, known := range []oidc.Config{l.set.Login.Provider, last.Provider} {
 		if known.URL != p.URL {
 			continue

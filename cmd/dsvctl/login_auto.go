@@ -39,7 +39,12 @@ func (a *app) loadLogin(file loginOptions) {
 	}
 }
 
-func (a *app) savedLogins() savedlogin.File { return savedlogin.For(a.set.Addr, a.getenv, a.note) }
+func (a *app) savedLogins() savedlogin.File {
+	if a.set.context.Name != "" { // Its login also counts if --addr picks one of its nodes.
+		return savedlogin.For(a.set.context.Addr, a.getenv, a.note)
+	}
+	return savedlogin.For(a.set.Addr, a.getenv, a.note)
+}
 
 func (s *settings) hasToken() bool { return s.token.Len() > 0 || s.TokenFile != "" }
 

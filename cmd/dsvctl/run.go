@@ -42,7 +42,7 @@ memory, and no other user can read it. dsvctl stays as the parent, and removes
 the file when the program ends.
 
 The new variables replace existing ones, and most programs prefer them to their
-own .env files. The program does not get dsvctl's own DSV_* variables. If
+own .env files. Of dsvctl's variables, the program gets only DSV_CONTEXT. If
 another variable has the token, there is a warning. The program replaces dsvctl,
 so the terminal, signals and exit code are the program's.
 Signals that were ignored, like SIGPIPE under systemd, may no longer be.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/project"
+	"github.com/dsvault/dsv/internal/cli/run"
 	"github.com/dsvault/dsv/internal/contexts"
 )
 
@@ -24,11 +25,15 @@ func (a *app) loadContext(file options) options {
 	a.getenv = s.context.Env(a.getenv)
 	s.announce = sync.OnceValue(func() error {
 		a.tellUnused(ignored)
+		run.PassContext(contexts.For(a.getenv).ForChildren(s.context, s.project.Context))
 		return cmp.Or(projectErr, contextErr)
 	})
 
 	if c := s.context; c.Name != "" { // The other keys of config.yaml belong to another cluster.
-		file = options{Addr: c.Addr, CA: c.CA, TokenFile: c.TokenFile, Namespace: c.Namespace, Output: file.Output, Timeout: file.Timeout}
+		file = options{
+			Addr: c.Addr, CA: c.CA, TokenFile: c.TokenFile, Namespace: c.Namespace,
+			Output: file.Output, Timeout: file.Timeout, Login: loginOptions{Provider: file.Login.Provider},
+		}
 	}
 	if names := s.project.Namespaces; len(names) > 0 && a.flags.Namespace == "" && a.getenv("DSV_NAMESPACE") == "" {
 		file.Namespace = names[len(names)-1]

@@ -7,6 +7,9 @@ import (
 	"strings"
 )
 
+// None stands in the place of a name, and turns contexts off.
+const None = "-"
+
 // Request is what a command line and a project file say about the cluster. Any part may be empty.
 type Request struct {
 	Addr    Addrs  // of --addr
@@ -28,7 +31,7 @@ type Choice struct {
 func (f File) Choose(r Request) (Choice, error) {
 	named := cmp.Or(r.Flag, f.getenv("DSV_CONTEXT"), r.Project)
 	fromEnv := envAddrs(f.getenv)
-	if named == "" && len(fromEnv) > 0 {
+	if named == None || named == "" && len(fromEnv) > 0 {
 		return Choice{}, nil
 	}
 	s, err := f.Load()
@@ -53,6 +56,18 @@ func (f File) Choose(r Request) (Choice, error) {
 		return Choice{Context: c, Name: name, Note: note, overrulesEnv: true}, nil
 	}
 	return Choice{Context: c, Name: name}, nil
+}
+
+// ForChildren returns the DSV_CONTEXT for the programs that a command starts, or "" if they need none. It keeps a
+// dsvctl among them from turning to a context that the command has not used.
+func (f File) ForChildren(c Choice, project string) string {
+	if c.Name != "" {
+		return c.Name
+	}
+	if s, err := f.Load(); err == nil && s.Current == "" && project == "" {
+		return ""
+	}
+	return None
 }
 
 // clusterVariables belong to the cluster of DSV_ADDR.

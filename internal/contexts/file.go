@@ -24,6 +24,15 @@ import (
 type Set struct {
 	Current  string             `yaml:"current,omitempty" json:"current,omitempty"`
 	Contexts map[string]Context `yaml:"contexts" json:"contexts"`
+
+	// Automatic says that nobody has chosen Current. It then gives way to a config.yaml that is written later.
+	Automatic bool `yaml:"automatic,omitempty" json:"-"`
+}
+
+// Use makes a context the current one by the user's choice, or with "" none.
+func (s *Set) Use(name string) {
+	s.Current = name
+	s.Automatic = false
 }
 
 // Names returns the names of all contexts, sorted.
@@ -74,6 +83,9 @@ func (f File) Load() (Set, error) {
 		}
 		s.Contexts[name] = c
 	}
+	if s.Automatic && f.configNamesCluster() {
+		s.Use("")
+	}
 	return s, nil
 }
 
@@ -118,6 +130,7 @@ func (f File) Update(ctx context.Context, change func(*Set) error) error {
 func (f File) Put(s *Set, name string, c Context) {
 	if len(s.Contexts) == 0 && c.Addr.Covers(envAddrs(f.getenv)) && !f.configNamesCluster() {
 		s.Current = name
+		s.Automatic = true
 	}
 	s.Contexts[name] = c
 }
@@ -132,6 +145,7 @@ func (f File) configNamesCluster() bool {
 	if err := d.Read(f.ConfigPath(), &keys); err != nil {
 		return !errors.Is(err, fs.ErrNotExist)
 	}
+	delete(keys, "login")
 	delete(keys, "output")
 	delete(keys, "timeout")
 	return len(keys) > 0

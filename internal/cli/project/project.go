@@ -74,7 +74,10 @@ func Here() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return filepath.EvalSymlinks(dir)
+	if resolved, err := filepath.EvalSymlinks(dir); err == nil { // On Windows, that fails below a junction.
+		dir = resolved
+	}
+	return dir, nil
 }
 
 // Above lists the project files in dir and its parents, the nearest first. It reads none.

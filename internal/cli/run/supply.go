@@ -54,7 +54,22 @@ func withoutOurs(env []string) []string {
 	return slices.DeleteFunc(env, isOurs)
 }
 
-func isOurs(variable string) bool { return strings.HasPrefix(foldName(variable), "DSV_") }
+func isOurs(variable string) bool {
+	name, _, _ := strings.Cut(foldName(variable), "=")
+	return strings.HasPrefix(name, "DSV_") && name != contextVariable
+}
+
+// contextVariable is the only variable of dsvctl that programs inherit. It holds a name, and no credential.
+const contextVariable = "DSV_CONTEXT"
+
+// PassContext sets DSV_CONTEXT for all programs that are started from now on. With "", they get none.
+func PassContext(name string) {
+	if name == "" {
+		_ = os.Unsetenv(contextVariable)
+		return
+	}
+	_ = os.Setenv(contextVariable, name) // A name has no NUL.
+}
 
 // inherited looks a variable up as the program would inherit it.
 func inherited(name string) (string, bool) {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -21,6 +22,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/userdir"
 	"github.com/dsvault/dsv/internal/cli/oidc"
 	"github.com/dsvault/dsv/internal/cli/outfile"
+	"github.com/dsvault/dsv/internal/contexts"
 )
 
 // Entry is what dsvctl login keeps for one cluster: the token, and the way to the next one.
@@ -32,6 +34,9 @@ type Entry struct {
 	RefreshToken string      `json:"refresh_token,omitempty"`
 	Token        string      `json:"token,omitempty"` // "" after dsvctl logout
 	Login        dsv.Login   `json:"login"`
+
+	// Only has the addresses of the context in which the login was made, if any. Its tokens go to no others.
+	Only contexts.Addrs `json:"only,omitempty"`
 }
 
 func (s *Entry) setLogin(login dsv.Login) {
@@ -71,10 +76,15 @@ func (f File) read() (all []Entry, own int) {
 	return append(all, Entry{Addr: f.addr}), len(all)
 }
 
-// Load returns the cluster's entry, and whether somebody is logged in.
+// Load returns the cluster's entry, and whether somebody is logged in at these addresses.
 func (f File) Load() (Entry, bool) {
 	all, own := f.read()
-	return all[own], all[own].Token != ""
+	saved := all[own]
+	if saved.Only != nil && !saved.Only.Covers(f.addr) {
+		f.note("note: the saved login is only for %s: other addresses need a new dsvctl login", strings.Join(saved.Only, ","))
+		return saved, false
+	}
+	return saved, saved.Token != ""
 }
 
 // Save replaces the cluster's entry by a new login, and the way in which it was got.
