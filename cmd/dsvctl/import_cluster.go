@@ -56,7 +56,7 @@ func (o *importOptions) importCluster(ctx context.Context, a *app, c *client.Cli
 	plan := map[string]any{"secrets": append([]transfer.SyncChange{}, s.Changes...)}
 	return cmp.Or(err, a.print(plan, func(w io.Writer) {
 		for _, change := range s.Changes {
-			output.Row(w, change.State, change.Secret, output.Some(change.Versions, "version"))
+			output.Row(w, change.State, change.Secret, output.Some(change.Versions, "new version"), output.Some(change.Destroyed, "destroyed version"))
 		}
 	}))
 }

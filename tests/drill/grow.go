@@ -122,7 +122,7 @@ func (g *growth) narrowImport(ctx context.Context) error {
 	if err := g.do(ctx, "token", "create", "--context", "old", "--name", "part", "--role", "part", "--out", token); err != nil {
 		return err
 	}
-	said, err := g.dsvctl(ctx, []int{0}, importArgs("--source-token-file", token)...)
+	said, err := g.dsvctl(ctx, []int{sidesDiffer}, importArgs("--source-token-file", token)...)
 	if err != nil || !strings.Contains(said, "only a part") {
 		return fmt.Errorf("no warning: %v %s", err, said)
 	}

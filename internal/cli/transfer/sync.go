@@ -37,9 +37,10 @@ type Sync struct {
 
 // SyncChange is what happens to one secret.
 type SyncChange struct {
-	Secret   string `json:"secret"`
-	State    string `json:"state"`    // new, changed, replaced or purged
-	Versions int    `json:"versions"` // that come
+	Secret    string `json:"secret"`
+	State     string `json:"state"`     // new, changed, replaced or purged
+	Versions  int    `json:"versions"`  // that come
+	Destroyed int    `json:"destroyed"` // versions that the copy had
 }
 
 // side is one of the two clusters.
@@ -118,6 +119,10 @@ func (s *Sync) Run(ctx context.Context) error {
 		faults = append(faults, more...)
 	}
 	s.summarize(len(work))
+	if !s.source.listsAll() {
+		faults = append(faults, dsv.Fault{Name: cmp.Or(s.From, "/"), Code: dsv.CodeVersionMismatch,
+			Detail: "may have more, since the source's token lists only a part of it: name that part, like dsv:CONTEXT/NAMESPACE"})
+	}
 	if len(faults) > 0 {
 		return refusal(faults, "the two sides still differ")
 	}
@@ -146,9 +151,9 @@ func within(ns, tree string) bool { return tree == "" || strings.HasPrefix(ns+"/
 
 // plan returns the secrets that need a closer look, and the faults that the two lists show.
 func (s *Sync) plan() (work []*pair, faults []dsv.Fault) {
-	s.filter = Importer{Namespace: s.To, Except: s.Except}
+	s.filter = Importer{Namespace: s.To, Except: s.Except, matched: map[string]bool{}}
 	for _, name := range slices.Sorted(maps.Keys(s.source.secrets)) {
-		if s.filter.skips(name) {
+		if s.skips(name) {
 			continue
 		}
 		p, fault := s.pairOf(name)
@@ -167,6 +172,24 @@ func (s *Sync) plan() (work []*pair, faults []dsv.Fault) {
 		faults = append(faults, dsv.Fault{Name: cmp.Or(s.From, "/"), Code: dsv.CodeNotFound, Detail: "has no secret at the source"})
 	}
 	return work, append(faults, s.filter.faults...)
+}
+
+// skips is Importer.skips, where a pattern that ends with a slash also stands for a namespace and all below it.
+func (s *Sync) skips(name string) bool {
+	sub, _, isBelow := strings.Cut(name, ":")
+	inTree := isBelow && s.skipsTree(sub)
+	return s.filter.skips(name) || inTree
+}
+
+func (s *Sync) skipsTree(sub string) (skip bool) {
+	for _, pattern := range s.Except {
+		tree, isTree := strings.CutSuffix(pattern, "/")
+		if isTree && (within(sub, tree) || within(s.To+"/"+sub, tree)) {
+			s.filter.matched[pattern] = true
+			skip = true
+		}
+	}
+	return skip
 }
 
 func (s *Sync) pairOf(name string) (*pair, *dsv.Fault) {
@@ -189,7 +212,7 @@ func (s *Sync) pairOf(name string) (*pair, *dsv.Fault) {
 // orphans returns the copies whose originals the source would list if it had them.
 func (s *Sync) orphans() (found []*pair) {
 	for name, here := range s.target.secrets {
-		if _, listed := s.source.secrets[name]; listed || s.filter.skips(name) {
+		if _, listed := s.source.secrets[name]; listed || s.skips(name) {
 			continue
 		}
 		original, err := s.source.Path(name)
@@ -206,9 +229,6 @@ func (s *Sync) orphans() (found []*pair) {
 }
 
 func (s *Sync) warn() {
-	if !s.source.listsAll() {
-		s.Note("WARNING: the source's token may list only a part of %s, and the rest stays behind", cmp.Or(s.From, "/"))
-	}
 	exposed, isOld := 0, false
 	for _, l := range s.source.secrets {
 		isOld = isOld || l.Changed == 0
@@ -237,7 +257,7 @@ func (s *Sync) changedMeanwhile(ctx context.Context) ([]dsv.Fault, error) {
 	maps.Copy(all, s.source.secrets)
 	var changed []string
 	for name, l := range all {
-		if now[name].Name != s.source.secrets[name].Name && !s.filter.skips(name) {
+		if now[name].Name != s.source.secrets[name].Name && !s.skips(name) {
 			changed = append(changed, l.Path.String())
 		}
 	}
@@ -252,7 +272,26 @@ func (s *Sync) summarize(checked int) {
 	count := map[string]int{}
 	for _, change := range s.Changes {
 		count[change.State]++
+		switch {
+		case s.DryRun:
+		case change.State == syncPurged, change.State == syncReplaced:
+			s.Note("%s %s", change.State, change.Secret)
+		case change.Destroyed > 0:
+			s.Note("destroyed %s of %s", output.Some(change.Destroyed, "version"), change.Secret)
+		}
 	}
 	s.Note("%s at the source, %d looked at: %d new, %d changed, %d replaced, %d purged", output.Some(len(s.source.secrets), "secret"),
 		checked, count[syncNew], count[syncChanged], count[syncReplaced], count[syncPurged])
+	if n := lists.Count(slices.Collect(maps.Keys(s.source.secrets)), s.skips); n > 0 {
+		s.Note("left out by --except: %s", output.Some(n, "secret"))
+	}
+	var own []string
+	for name, l := range s.target.secrets {
+		if _, listed := s.source.secrets[name]; !listed && l.SyncMark == "" && !s.skips(name) {
+			own = append(own, l.Path.String())
+		}
+	}
+	if len(own) > 0 {
+		s.Note("written here, and not at the source: %s, such as %s", output.Some(len(own), "secret"), slices.Min(own))
+	}
 }

@@ -81,6 +81,9 @@ func (s *Sync) catchUp(ctx context.Context, p *pair) (*dsv.Fault, error) {
 		}
 	}
 	p.change = SyncChange{Secret: p.path.String(), State: state, Versions: lists.Count(ops, addsVersion)}
+	for _, op := range ops {
+		p.change.Destroyed += len(op.Versions)
+	}
 	return nil, nil
 }
 

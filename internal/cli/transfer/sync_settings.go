@@ -18,12 +18,15 @@ func (s *Sync) syncSettings(ctx context.Context) (faults []dsv.Fault, _ error) {
 	if err != nil && dsv.KindOf(err) != dsv.KindNotFound { // An older release has no mounts.
 		return nil, atSource(err)
 	}
-	for _, from := range s.namespaces(mounts) {
+	wanted := slices.DeleteFunc(slices.Clone(mounts), func(m dsv.Mount) bool {
+		return s.skipsTree(strings.TrimPrefix(m.Path, s.From+"/"))
+	})
+	for _, from := range s.namespaces(wanted) {
 		if faults, err = withRefusal(faults, "the limits of "+from, s.syncLimits(ctx, from)); err != nil {
 			return nil, err
 		}
 	}
-	for _, mount := range mounts {
+	for _, mount := range wanted {
 		if faults, err = withRefusal(faults, "the mount "+mount.Path, s.syncMount(ctx, mount)); err != nil {
 			return nil, err
 		}
@@ -49,7 +52,7 @@ func (s *Sync) namespaces(mounts []dsv.Mount) []string {
 		}
 	}
 	for name, l := range s.source.secrets {
-		if !s.filter.skips(name) {
+		if !s.skips(name) {
 			add(l.Namespace)
 		}
 	}

@@ -31,6 +31,7 @@ func TestSyncs(t *testing.T) {
 		"late writers":     syncs.lateWriters,
 		"restored source":  syncs.restoredSource,
 		"forgotten writer": syncs.forgottenWriter,
+		"except":           syncs.except,
 		"settings":         syncs.settings,
 	} {
 		t.Run(name, func(t *testing.T) { test(syncs{moves{T: t, c: c}}) })
@@ -201,6 +202,17 @@ func (t syncs) forgottenWriter() {
 	if faults, err := s.changedMeanwhile(t.Context()); err != nil || len(faults) != 1 {
 		t.Errorf("got %v and %v after a destroy during the run", faults, err)
 	}
+}
+
+func (t syncs) except() {
+	from, to := t.secret()
+	deep, _ := Under(from.NS.String(), "shop/a/b:K")
+	t.must(nil, t.put(deep, "1", nil))
+	s := t.between(from, to, Sync{Except: []string{"shop/"}})
+	if err := s.Run(t.Context()); err != nil || len(s.Changes) != 1 {
+		t.Errorf("got %v and %v, want only %s", s.Changes, err, to)
+	}
+	t.refuses("matches nothing", from, to, Sync{Except: []string{"sho/"}})
 }
 
 func (t syncs) settings() {
