@@ -68,6 +68,7 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 			return conflict(o.Dir, "is the directory of a cluster that has had a log: restore into a new directory, and with an empty Kafka")
 		}
 		r.Topology.fill()
+		r.Topology.keepQuorumOf(o.Restore[0])
 		if err := r.checkBackups(); err != nil {
 			return err
 		}

@@ -25,6 +25,15 @@ func (t *Topology) proposedQuorum() dsv.Quorum {
 	return t.Zones.Choices(nodes, usual)[0].Quorum
 }
 
+// keepQuorumOf replaces a proposed quorum by that of a backup, since a restored cluster has it in any zones.
+// It leaves a faulty backup to checkBackups.
+func (t *Topology) keepQuorumOf(b Backup) {
+	if was, err := b.Config(); err == nil && t.Proposed {
+		t.Quorum = was.Q
+		t.Proposed = false
+	}
+}
+
 // checkProposal refuses to take unasked a quorum that gives up something which the nodes would have without zones.
 // A quorum never changes, so a warning afterwards would come too late.
 func (t *Topology) checkProposal() error {

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"encoding/base64"
 	"fmt"
 	"io"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/placement"
+	"github.com/dsvault/dsv/internal/recovery"
 )
 
 // zoned returns a topology with so many nodes in each zone, like "2+2+1". Neighbours by name share a zone.
@@ -59,6 +61,22 @@ func TestLayoutsInTheManual(t *testing.T) {
 	}
 	if rows < 5 {
 		t.Errorf("the page has %d layouts", rows)
+	}
+}
+
+func TestRestoreOntoOtherZonesKeepsTheQuorum(t *testing.T) {
+	was := zoned("1+1+1+1")
+	noFault(t, was.Check())
+	noFault(t, was.Found(NewKeys(&was)))
+	first, err := base64.StdEncoding.DecodeString(was.Config)
+	noFault(t, err)
+	o := Options{Dir: t.TempDir(), Topology: zoned("2+1+1"), Offline: true}
+	for _, id := range was.members() {
+		header := recovery.Header{Cluster: was.Cluster.Name, ClusterID: was.Cluster.ID, Node: id, Configs: [][]byte{first}}
+		o.Restore = append(o.Restore, Backup{File: "file", Header: header})
+	}
+	if out := do(t, o); !strings.Contains(out, "it holds 2 shards, enough to read secrets") {
+		t.Errorf("the restore does not judge the new zones by the old quorum:\n%s", out)
 	}
 }
 
