@@ -47,6 +47,10 @@ type Op struct {
 	Metadata      *MetadataChange  `json:"metadata,omitempty"`        // of set_metadata; a create, update, put or import may have it too
 	Import        *ImportedVersion `json:"import,omitempty"`          // of an import
 
+	// MovedTo is NAMESPACE:KEY of an imported copy of the secret that a purge removes. A restore from backups of both
+	// sides of the purge then keeps the secret. It needs IfUnchangedSince and the verb history on the copy, and no batch takes it.
+	MovedTo string `json:"moved_to,omitempty"`
+
 	// IfUnchangedSince is the Position of a read, as text. A delete or purge with it is refused if anything of the secret
 	// has changed since, or if the log was rebuilt. It needs records of level 6.
 	IfUnchangedSince string `json:"if_unchanged_since,omitempty"`

@@ -37,6 +37,7 @@ type WriteOptions struct {
 	Due           time.Time
 
 	IfUnchangedSince *dsv.Position // of a delete or purge, as in dsv.Op
+	MovedTo          dsv.Path      // of a purge, as in dsv.Op
 }
 
 // givesOptions reports whether o has fields that only a JSON body can carry.
@@ -59,6 +60,9 @@ func (o *WriteOptions) addTo(op dsv.Op) dsv.Op {
 	}
 	op.Metadata = o.Metadata
 	op.Due = dsv.Time{Time: o.Due}
+	if o.MovedTo != (dsv.Path{}) {
+		op.MovedTo = o.MovedTo.String()
+	}
 	if o.IfUnchangedSince != nil {
 		op.IfUnchangedSince = o.IfUnchangedSince.String()
 	}

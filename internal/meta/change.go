@@ -222,6 +222,7 @@ func (m *machine) destroy(s *opState, res *metapb.OpResult) error {
 			return err
 		}
 		v.row.DestructionOfAll = by
+		m.noteMove(s, v.row)
 		return m.retire(s, v, res)
 	}
 	for _, v := range s.named {

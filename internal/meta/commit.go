@@ -242,7 +242,9 @@ type DecidedOp struct {
 	AllGone     bool           // all versions above GoneAfter up to GoneThrough were destroyed; Gone is empty then
 	GoneAfter   uint64
 	GoneThrough uint64
-	HasTrimmed  bool // max_versions has destroyed a version of the secret, now or earlier
+	HasTrimmed  bool   // max_versions has destroyed a version of the secret, now or earlier
+	MovedOffset int64  // of the last purge that has moved the secret, now or earlier; 0 if none has
+	PurgedTo    uint64 // the last version that an earlier purge has taken
 }
 
 // finish writes out as the outcome of the transaction and reports the decision.
@@ -272,6 +274,8 @@ func (m *machine) finish(t *transaction, out *metapb.TxRow, states []*opState) (
 			o.GoneThrough = states[i].goneThrough
 			o.AllGone = o.GoneThrough > 0
 			o.HasTrimmed = states[i].secret.row.GetTrimmedTo() > 0
+			o.MovedOffset = states[i].secret.row.GetMovedOffset()
+			o.PurgedTo = out.GetResults()[i].GetPurgedTo()
 		}
 	}
 	m.eff.Decided = d

@@ -110,7 +110,7 @@ func (p *Prepare) readOps() (void string) {
 	named, labeled, seen := uint64(0), 0, map[dsv.Key]bool{}
 	p.Keys = make([]dsv.Key, len(ops))
 	for i, op := range ops {
-		if !p.readKey(i) || !validShape(op) || !validOptions(op) {
+		if !p.readKey(i) || !validShape(op) || !validOptions(op) || !p.validMove(op) {
 			return VoidMalformed
 		}
 		if !validDigests(op) {

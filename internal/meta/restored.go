@@ -13,12 +13,16 @@ import (
 // Ended is a version that one state has, and that a later state has destroyed.
 type Ended struct {
 	Path      dsv.Path
-	Number    uint64 // see Version.Number
-	Public    uint64 // the number by which callers know it in the earlier state
-	Set       string // its share set
-	Live      bool   // it is the current version in the earlier state
-	OnPurpose bool   // a destroy or a purge has taken it; otherwise only max_versions has
+	Number    uint64   // see Version.Number
+	Public    uint64   // the number by which callers know it in the earlier state
+	Set       string   // its share set
+	Live      bool     // it is the current version in the earlier state
+	OnPurpose bool     // a destroy or a purge has taken it; otherwise only max_versions or a move has
+	MovedTo   dsv.Path // its next name, if it has moved. OnPurpose then lacks what other partitions know: ask Fates
 }
+
+// Moved reports whether a move has taken the version from its name.
+func (e Ended) Moved() bool { return e.MovedTo != dsv.Path{} }
 
 // Survivors has the versions of a state that are not destroyed, to find those that a later state has destroyed.
 // Give it the pieces of the state in order. The zero value is ready.
@@ -71,30 +75,26 @@ func (s *Survivors) Add(piece *metapb.State) error {
 func (s *Survivors) EndedIn(read func(each func(*metapb.State) error) error) ([]Ended, error) {
 	secrets := secretRows{}
 	var ended []Ended
-	found := map[string]bool{}          // the share sets in ended
-	allThrough := map[dsv.Path]uint64{} // the last version that a destroy of all has taken
+	found := map[string]bool{} // the share sets in ended
+	var fates Fates
 	visit := func(path dsv.Path, n uint64, v *metapb.VersionRow) {
-		if v.GetDestructionOfAll() != nil {
-			allThrough[path] = max(allThrough[path], n)
-		}
 		e, ok := s.bySet[string(v.GetShareSet())]
 		same := ok && e.Path == path && e.Number == n
 		destroyed := v.GetDestroyed() || n <= secrets[path].GetDestroyedTo()
 		if same && destroyed && !found[e.Set] {
-			e.OnPurpose = v.GetDestroyed()
 			ended = append(ended, e)
 			found[e.Set] = true
 		}
 	}
 	err := read(func(piece *metapb.State) error {
 		secrets.read(piece, visit)
-		return nil
+		return fates.Add(piece)
 	})
 
 	for i, e := range ended {
-		secret := secrets[e.Path]
-		lastWasNoTrim := secret.GetDestroyedTo() > secret.GetTrimmedTo()
-		ended[i].OnPurpose = e.OnPurpose || lastWasNoTrim || e.Number <= max(allThrough[e.Path], secret.GetPurgedTo())
+		move, _ := fates.moveOf(e.Path, e.Number)
+		ended[i].MovedTo = move.To
+		ended[i].OnPurpose = fates.OnPurpose(e.Path, e.Number)
 	}
 	return ended, err
 }

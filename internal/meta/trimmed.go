@@ -8,9 +8,11 @@ import (
 
 // LastTrim returns an offset and a time, in µs, after which max_versions has destroyed no version in a partition.
 // Secrets that were purged since do not count. Both are 0 if no secret has a trimmed version. It reads all secrets.
+// The offset counts moves too, whose shards are kept in the same way.
 func LastTrim(tx store.Txn, p dsv.Partition) (offset, at int64, err error) {
 	err = store.Scan(tx, rowKey(p, kindSecret, 0), func(it store.Row) error {
 		row, err := unmarshal[metapb.SecretRow](it)
+		offset = max(offset, row.GetMovedOffset())
 		if err != nil || row.GetTrimmedTo() == 0 {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -34,6 +35,9 @@ const completePatience = 10 * time.Second
 
 var errNotCurrent = errors.New("this node cannot show that it has the present state, " +
 	"so its backup might lack the newest secrets. Back up another node, and see docs/operate/backups.md")
+
+// errMidMove says that a node has applied the purge of a moved secret before its copy, which is in another partition.
+var errMidMove = errors.New("the copy of a moved secret is not applied yet")
 
 // sendBackup writes a backup to w. If the node is still incomplete after completePatience, the header says so. If it
 // is not current then, sendBackup writes a refusal instead, and the header that it returns has no Shares.
@@ -65,8 +69,11 @@ func (s *Source) sendBackup(w io.Writer) (Header, error) {
 			case !current:
 				return writeReport(w, Report{}, errNotCurrent)
 			}
-			return s.writeBackup(w, tx, &h)
+			return s.writeBackup(w, tx, &h, patience.Err() == nil)
 		})
+		if errors.Is(err, errMidMove) {
+			retry, err = true, nil
+		}
 		if err != nil || !retry {
 			return h, err
 		}
@@ -75,8 +82,8 @@ func (s *Source) sendBackup(w io.Writer) (Header, error) {
 }
 
 // writeBackup completes h, and writes it and the rows of tx to w. A store that fails its verification gets no seal, so
-// no reader accepts that backup.
-func (s *Source) writeBackup(w io.Writer, tx store.Txn, h *Header) error {
+// no reader accepts that backup. With mayWait, it returns errMidMove before it writes anything.
+func (s *Source) writeBackup(w io.Writer, tx store.Txn, h *Header, mayWait bool) error {
 	r, err := s.Report()
 	if err != nil {
 		return err
@@ -90,13 +97,15 @@ func (s *Source) writeBackup(w io.Writer, tx store.Txn, h *Header) error {
 	}
 
 	conf, _ := h.Config() // Without a CONFIG, no reader accepts the backup.
-	for p := range dsv.Partition(conf.Partitions) {
-		coverage, err := state.CoverageOf(tx, p)
-		if err != nil {
-			return err
-		}
-		h.Coverage = append(h.Coverage, state.EncodeCoverage(coverage)...)
+	coverage, err := state.CoverageOfAll(tx, conf.Partitions)
+	if err != nil {
+		return err
 	}
+	lacksCopy := func(c state.Coverage) bool { return c.Needed > max(c.Offset, 0) }
+	if mayWait && slices.ContainsFunc(coverage, lacksCopy) {
+		return errMidMove
+	}
+	h.Coverage = state.EncodeCoverage(coverage...)
 
 	key := s.Backup.Key
 	aead := backupCipher(key)

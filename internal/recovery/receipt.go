@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"crypto/tls"
 	"fmt"
 	"hash/fnv"
@@ -73,8 +74,12 @@ func RestorableUntil(complete map[dsv.NodeID]Complete, conf meta.Config, lastTri
 // clockMargin allows for the difference between the clocks of two machines.
 const clockMargin = time.Duration(meta.MaxSkew) * time.Microsecond
 
-// coverAllPartitions reports whether in each partition k holders have the shards for the state of one of them.
+// coverAllPartitions reports whether in each partition k holders have the shards for the state of one of them, and
+// whether these states have the copy of each secret that one of them has purged as moved.
 func coverAllPartitions(coverage map[dsv.NodeID][]state.Coverage, conf meta.Config) bool {
+	// A restore takes the newest state that k holders have reached, and goes back no further than to a covered one.
+	reached := make([]int64, len(conf.Owners))
+	covered := make([]int64, len(conf.Owners))
 	for p, holders := range conf.Owners {
 		held := lists.Pick(holders, func(node dsv.NodeID) (state.Coverage, bool) {
 			if coverage[node] == nil {
@@ -82,10 +87,31 @@ func coverAllPartitions(coverage map[dsv.NodeID][]state.Coverage, conf meta.Conf
 			}
 			return coverage[node][p], true
 		})
-		covered := func(of state.Coverage) bool {
+		slices.SortFunc(held, func(a, b state.Coverage) int { return cmp.Compare(b.Offset, a.Offset) })
+		newest := slices.IndexFunc(held, func(of state.Coverage) bool {
 			return lists.Count(held, func(c state.Coverage) bool { return c.Covers(of.Offset) }) >= conf.Q.K
+		})
+		if newest < 0 {
+			return false
 		}
-		if !slices.ContainsFunc(held, covered) {
+		reached[p] = held[conf.Q.K-1].Offset
+		covered[p] = held[newest].Offset
+	}
+
+	backups := slices.Collect(maps.Values(coverage))
+	for p, offset := range reached {
+		vouches := func(backup []state.Coverage) bool { return backup[p].Offset >= offset && hasCopies(covered, backup) }
+		if !slices.ContainsFunc(backups, vouches) {
+			return false
+		}
+	}
+	return true
+}
+
+// hasCopies reports whether the states at some offsets have the copies of all secrets that a backup has as moved.
+func hasCopies(offsets []int64, backup []state.Coverage) bool {
+	for p, c := range backup {
+		if c.Needed > max(offsets[p], 0) {
 			return false
 		}
 	}

@@ -10,6 +10,25 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 )
 
+// The old name lies in partition 0, and its copy is complete at offset 15 of partition 1, which has other holders.
+func TestASetNeedsTheCopiesOfMovedSecrets(t *testing.T) {
+	var conf meta.Config
+	conf.Q = dsv.Quorum{N: 2, K: 2, W: 2}
+	conf.Members = []dsv.NodeID{"n1", "n2", "n3"}
+	conf.Owners = append(conf.Owners, conf.Members[:2], conf.Members[1:])
+	at := func(n, needed int64) recovery.Complete {
+		coverage := state.EncodeCoverage(state.Coverage{Offset: n}, state.Coverage{Offset: n, Needed: needed})
+		return recovery.Complete{Time: time.Unix(n, 0), Coverage: coverage}
+	}
+	for early, isSet := range map[dsv.NodeID]bool{"n2": true, "n1": true, "n3": false} {
+		backups := map[dsv.NodeID]recovery.Complete{"n1": at(20, 15), "n2": at(20, 15), "n3": at(20, 15)}
+		backups[early] = at(10, 0)
+		if until := recovery.RestorableUntil(backups, conf, time.Time{}); until.IsZero() == isSet {
+			t.Errorf("with %s from before the move: until %v", early, until)
+		}
+	}
+}
+
 func TestASetNeedsTheShardsOfOneState(t *testing.T) {
 	var conf meta.Config
 	conf.Q = dsv.Quorum{N: 3, K: 2, W: 3}

@@ -14,7 +14,7 @@ import (
 const maxGaps = 32
 
 // Gap is the offsets from From up to, but without, To. The states at these offsets have a version that max_versions
-// has destroyed since, and of which the store has no shard.
+// or a move has destroyed since, and of which the store has no shard.
 type Gap struct{ From, To int64 }
 
 // Coverage tells for which states of one partition a store has the shards: those up to Offset, without the Gaps.
@@ -22,6 +22,9 @@ type Gap struct{ From, To int64 }
 type Coverage struct {
 	Offset int64
 	Gaps   []Gap // in order, and disjoint
+	// Needed is the offset from which this partition has the copies of all secrets that the store's other partitions
+	// have purged as moved.
+	Needed int64
 }
 
 // Covers reports whether the store has the shards of the state at an offset.
@@ -53,7 +56,7 @@ func (c *Coverage) AddGap(gap Gap) {
 }
 
 // EncodeCoverage returns the stored form of a list: for each element its offset, the number of its gaps, and their
-// bounds, all as varints.
+// bounds, all as varints. Each Needed follows at the end, unless all are 0: earlier releases read only that form.
 func EncodeCoverage(list ...Coverage) (b []byte) {
 	for _, c := range list {
 		b = binary.AppendVarint(b, c.Offset)
@@ -61,6 +64,11 @@ func EncodeCoverage(list ...Coverage) (b []byte) {
 		for _, g := range c.Gaps {
 			b = binary.AppendVarint(b, g.From)
 			b = binary.AppendVarint(b, g.To)
+		}
+	}
+	if slices.ContainsFunc(list, func(c Coverage) bool { return c.Needed != 0 }) {
+		for _, c := range list {
+			b = binary.AppendVarint(b, c.Needed)
 		}
 	}
 	return b
@@ -84,6 +92,11 @@ func DecodeCoverage(b []byte, n int) ([]Coverage, error) {
 		}
 		for range gaps {
 			list[i].Gaps = append(list[i].Gaps, Gap{From: next(), To: next()})
+		}
+	}
+	if len(b) > 0 {
+		for i := range list {
+			list[i].Needed = next()
 		}
 	}
 	if malformed || len(b) > 0 {
@@ -111,7 +124,28 @@ func WriteTrims(tx store.Txn, p dsv.Partition, trims Coverage) error {
 	return tx.Put(keptKey(p, trimsKind), EncodeCoverage(trims))
 }
 
-// CoverageOf returns the coverage of a partition in a backup of tx.
+// CoverageOfAll returns the coverage of each partition in a backup of tx.
+func CoverageOfAll(tx store.Txn, partitions int) (list []Coverage, err error) {
+	list = make([]Coverage, partitions)
+	for p := range dsv.Partition(partitions) {
+		if list[p], err = CoverageOf(tx, p); err != nil {
+			return nil, err
+		}
+	}
+	for p := range dsv.Partition(partitions) {
+		err := meta.EachMove(tx, p, func(move meta.Move) {
+			if to := meta.PartitionOf(move.To.NS, partitions); to != p {
+				list[to].Needed = max(list[to].Needed, move.Copied())
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+// CoverageOf returns the coverage of one partition, without Needed.
 func CoverageOf(tx store.Txn, p dsv.Partition) (Coverage, error) {
 	c, err := ReadTrims(tx, p)
 	if err != nil {

@@ -139,6 +139,9 @@ func (a *author) tryOption(op *metapb.Op, s *secret) {
 	}
 	if a.m.config.GetLevel() >= meta.GroupLevel && (is(op, remove, purge) && a.odds(3) || a.odds(30)) {
 		o.IfUnchangedSince = new(pick(a, s.changed, s.changed-1, a.m.head.Offset, a.m.head.Offset+1, -1))
+		if a.odds(2) {
+			o.MovedTo = &metapb.Copy{Namespace: "new", Key: pick(a, "K", "L", ""), PurgedTo: 2, Offset: 7}
+		}
 	}
 	if !optionsFit(op) && !a.odds(20) {
 		op.Options = before

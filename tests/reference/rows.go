@@ -51,7 +51,7 @@ func (m *Machine) Rows() map[string][]byte {
 	}
 	for n, s := range m.secrets {
 		path := []byte(n.namespace + "\x00" + n.key)
-		add(m.key('s', path), &metapb.SecretRow{LastVersion: s.last(), Live: s.live() != 0, BoundaryUs: s.boundary, ChangedOffset: s.changed, DestroyedTo: s.destroyedTo,
+		add(m.key('s', path), &metapb.SecretRow{LastVersion: s.last(), Live: s.live() != 0, BoundaryUs: s.boundary, ChangedOffset: s.changed, DestroyedTo: s.destroyedTo, MovedOffset: s.moved,
 			PurgedTo: s.purgedTo, TrimmedTo: s.trimmedTo, ExpiresUs: s.expires(), Limits: s.limits, Labeled: len(s.labels) > 0,
 			Revision: s.revision, FirstSetUs: s.firstSet, LastSetUs: s.lastSet, Importing: s.importing, DueUs: s.due(), SyncMark: s.syncMark})
 		if s.due() != 0 {

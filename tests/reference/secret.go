@@ -12,6 +12,7 @@ type secret struct {
 	versions    []*version // number 1 first
 	boundary    int64      // the latest beginning or end of an interval
 	changed     int64      // place of the newest change
+	moved       int64      // place of the last purge that has moved versions
 	destroyedTo uint64     // by a DESTROY of all, or a limit
 	purgedTo    uint64
 	lastSet     int64
@@ -215,6 +216,7 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 		end(by)
 		if s.destroyedTo < s.last() {
 			s.newest().DestructionOfAll = destruction
+			s.noteMove(options(op).MovedTo, m.head.Offset)
 		}
 		s.destroyedTo = s.last()
 	case is(op, destroy, hide):

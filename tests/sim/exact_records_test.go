@@ -61,7 +61,9 @@ func (w *records) noOrphans(tx store.Txn, node dsv.NodeID, p dsv.Partition) erro
 	versions, _, err := meta.Versions(tx, p, nil, 1_000_000)
 	destroyed := map[string]bool{}
 	for _, v := range versions {
-		keptForBackups := v.Trimmed && !state.Absent(tx, state.KeptKey(p, v.Path, v.Number))
+		secret, _, _ := meta.LookupSecret(tx, p, v.Path)
+		mayHaveMoved := v.CommittedOffset < secret.GetMovedOffset()
+		keptForBackups := (v.Trimmed || mayHaveMoved) && !state.Absent(tx, state.KeptKey(p, v.Path, v.Number))
 		destroyed[string(v.ShareSet.AppendBinary(nil))] = v.Destroyed && !keptForBackups
 	}
 	return errors.Join(err, state.EachShardListChunk(tx, p, func(piece *metapb.State) error {

@@ -11,10 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/people"
 )
 
-// extractAll checks the backups and extracts from them without a cluster. The function that it returns compares that
-// with the cluster that was restored from them, and with what its rebuild has said.
-func (s *trimStory) extractAll() (compare func(said string)) {
-	ctx := context.Background()
+func (s *trimStory) backupSet() extract.Set {
 	top, err := setup.LoadTopology(s.lay.Topology())
 	s.must(err)
 	set := extract.Set{Backups: s.files, Fingerprint: top.Cluster.ID, Warn: s.t.Logf, Progress: func(extract.Progress) {}}
@@ -23,6 +20,14 @@ func (s *trimStory) extractAll() (compare func(said string)) {
 		s.must(err)
 		set.Keys = append(set.Keys, key)
 	}
+	return set
+}
+
+// extractAll checks the backups and extracts from them without a cluster. The function that it returns compares that
+// with the cluster that was restored from them, and with what its rebuild has said.
+func (s *trimStory) extractAll() (compare func(said string)) {
+	ctx := context.Background()
+	set := s.backupSet()
 	report, err := set.Check(ctx, extract.Selection{})
 	s.must(err)
 

@@ -23,10 +23,12 @@ type trimStory struct {
 	files []string
 }
 
-func withTrimStory(t *testing.T, f func(s *trimStory)) {
-	withPartitions(t, 1, func(w *world) {
+func withTrimStory(t *testing.T, f func(s *trimStory)) { withTrimStoryIn(t, 1, f) }
+
+func withTrimStoryIn(t *testing.T, partitions int, f func(s *trimStory)) {
+	withPartitions(t, partitions, func(w *world) {
 		s := &trimStory{world: w, kept: auth.NewToken()}
-		verbs := strings.Fields("read history create update delete destroy observe")
+		verbs := strings.Fields("read history create update delete destroy import observe")
 		issue, err := auth.Issue(s.kept, auth.Request{Name: "kept", Prefixes: []string{""}, Verbs: verbs})
 		w.must(err)
 		w.administer(issue)
@@ -52,26 +54,36 @@ func (s *trimStory) puts(key string, values ...string) {
 }
 
 // backUpNext backs up the first node that has no backup yet.
-func (s *trimStory) backUpNext() {
+func (s *trimStory) backUpNext() { s.backUpNextWhile(func() {}) }
+
+// backUpNextWhile calls during between the header of the backup and its rows.
+func (s *trimStory) backUpNextWhile(during func()) {
 	time.Sleep(time.Second)
 	i := len(s.files)
 	var b bytes.Buffer
-	s.must(s.askAsAdmin(i).Backup(context.Background(), func(r *recovery.Reader) error { return r.Copy(&b, nil) }))
+	s.must(s.askAsAdmin(i).Backup(context.Background(), func(r *recovery.Reader) error {
+		during()
+		return r.Copy(&b, nil)
+	}))
 	s.files = append(s.files, filepath.Join(s.dir, string(s.nodes[i].id)+".dsvbackup"))
 	s.must(os.WriteFile(s.files[i], b.Bytes(), 0o600))
 	time.Sleep(time.Second)
+}
+
+func (s *trimStory) trustingAll() setup.Rebuilding {
+	how := setup.Rebuilding{Keep: []string{s.kept.ID}}
+	for _, n := range s.nodes[:len(s.files)] {
+		how.Trust = append(how.Trust, string(n.id))
+	}
+	return how
 }
 
 // restoreAll restores from all backups, waits until no shard is missing, and returns what the rebuild has said.
 func (s *trimStory) restoreAll() string {
 	compareWithExtract := s.extractAll()
 	s.restore(s.files, func(*slot) {})
-	how := setup.Rebuilding{Keep: []string{s.kept.ID}}
-	for _, n := range s.nodes[:len(s.files)] {
-		how.Trust = append(how.Trust, string(n.id))
-	}
 	said := new(strings.Builder)
-	s.must(s.rebuildLog(said, how))
+	s.must(s.rebuildLog(said, s.trustingAll()))
 	s.restartFor(30 * time.Second)
 	s.checkQuiet()
 	compareWithExtract(said.String())

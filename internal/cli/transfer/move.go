@@ -85,7 +85,11 @@ func purgeSource(ctx context.Context, s *Moved) (*dsv.Fault, error) {
 	if copyIsGone {
 		return faultOf(s.From, dsv.CodeVersionMismatch, "stays, because its copy %s was purged meanwhile", s.Path), nil
 	}
-	_, err = s.Target.Purge(ctx, s.From, &client.WriteOptions{IfUnchangedSince: &s.History.Origin.Metadata.Position})
+	options := &client.WriteOptions{IfUnchangedSince: &s.History.Origin.Metadata.Position}
+	if versions > 0 { // A restore must not take this purge for the end of the values.
+		options.MovedTo = s.Path
+	}
+	_, err = s.Target.Purge(ctx, s.From, options)
 	switch dsv.CodeOf(err) {
 	case dsv.CodeVersionMismatch:
 		return faultOf(s.From, dsv.CodeVersionMismatch, "has changed since it was copied to %s, so both stay. %s", s.Path, keepOne), nil

@@ -1294,6 +1294,7 @@ type OpOptions struct {
 	TtlS             uint32                 `protobuf:"varint,5,opt,name=ttl_s,json=ttlS,proto3" json:"ttl_s,omitempty"`
 	Metadata         *MetadataChange        `protobuf:"bytes,6,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	Imported         *Imported              `protobuf:"bytes,7,opt,name=imported,proto3" json:"imported,omitempty"`
+	MovedTo          *Copy                  `protobuf:"bytes,14,opt,name=moved_to,json=movedTo,proto3" json:"moved_to,omitempty"`                                     // from level 6 on: of a PURGE that stands alone and has if_unchanged_since
 	DueUs            *int64                 `protobuf:"varint,8,opt,name=due_us,json=dueUs,proto3,oneof" json:"due_us,omitempty"`                                     // from level 6 on; with SET_METADATA, 0 removes the due date
 	IfPlain          *bool                  `protobuf:"varint,9,opt,name=if_plain,json=ifPlain,proto3,oneof" json:"if_plain,omitempty"`                               // from level 6 on: whether there must be a last version, live or not, that lacks the mark json
 	IfUnchangedSince *int64                 `protobuf:"varint,12,opt,name=if_unchanged_since,json=ifUnchangedSince,proto3,oneof" json:"if_unchanged_since,omitempty"` // from level 6 on, DELETE, PURGE and with sync_mark: a place in this log after which the secret has not changed
@@ -1382,6 +1383,13 @@ func (x *OpOptions) GetImported() *Imported {
 	return nil
 }
 
+func (x *OpOptions) GetMovedTo() *Copy {
+	if x != nil {
+		return x.MovedTo
+	}
+	return nil
+}
+
 func (x *OpOptions) GetDueUs() int64 {
 	if x != nil && x.DueUs != nil {
 		return *x.DueUs
@@ -1417,6 +1425,144 @@ func (x *OpOptions) GetSyncMark() string {
 	return ""
 }
 
+// The imported copy of a secret, as the coordinator of its PURGE has found it.
+type Copy struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	PurgedTo      uint64                 `protobuf:"varint,3,opt,name=purged_to,json=purgedTo,proto3" json:"purged_to,omitempty"` // as in its SecretRow
+	Offset        int64                  `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`                     // of the COMMIT of its last imported version, in its own partition
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Copy) Reset() {
+	*x = Copy{}
+	mi := &file_meta_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Copy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Copy) ProtoMessage() {}
+
+func (x *Copy) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Copy.ProtoReflect.Descriptor instead.
+func (*Copy) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Copy) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *Copy) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Copy) GetPurgedTo() uint64 {
+	if x != nil {
+		return x.PurgedTo
+	}
+	return 0
+}
+
+func (x *Copy) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+// A PURGE with moved_to.
+type Moved struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	To            *Copy                  `protobuf:"bytes,1,opt,name=to,proto3" json:"to,omitempty"`
+	Offset        int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`                     // of the PURGE
+	PurgedTo      uint64                 `protobuf:"varint,3,opt,name=purged_to,json=purgedTo,proto3" json:"purged_to,omitempty"` // this and the next: as in the SecretRow before it
+	DestroyedTo   uint64                 `protobuf:"varint,4,opt,name=destroyed_to,json=destroyedTo,proto3" json:"destroyed_to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Moved) Reset() {
+	*x = Moved{}
+	mi := &file_meta_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Moved) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Moved) ProtoMessage() {}
+
+func (x *Moved) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Moved.ProtoReflect.Descriptor instead.
+func (*Moved) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Moved) GetTo() *Copy {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *Moved) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *Moved) GetPurgedTo() uint64 {
+	if x != nil {
+		return x.PurgedTo
+	}
+	return 0
+}
+
+func (x *Moved) GetDestroyedTo() uint64 {
+	if x != nil {
+		return x.DestroyedTo
+	}
+	return 0
+}
+
 // A mount, as a SET_MOUNT has it and as its row keeps it. See dsv.Mount.
 type Mount struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -1435,7 +1581,7 @@ type Mount struct {
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_meta_proto_msgTypes[14]
+	mi := &file_meta_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1447,7 +1593,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[14]
+	mi := &file_meta_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1460,7 +1606,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{14}
+	return file_meta_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Mount) GetPath() string {
@@ -1542,7 +1688,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_meta_proto_msgTypes[15]
+	mi := &file_meta_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1554,7 +1700,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[15]
+	mi := &file_meta_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1567,7 +1713,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{15}
+	return file_meta_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Ack) GetHolder() uint32 {
@@ -1625,7 +1771,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_meta_proto_msgTypes[16]
+	mi := &file_meta_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1637,7 +1783,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[16]
+	mi := &file_meta_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1650,7 +1796,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{16}
+	return file_meta_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Commit) GetPrepare() []byte {
@@ -1686,7 +1832,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_meta_proto_msgTypes[17]
+	mi := &file_meta_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1698,7 +1844,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[17]
+	mi := &file_meta_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1711,7 +1857,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{17}
+	return file_meta_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Group) GetCommits() []*GroupCommit {
@@ -1747,7 +1893,7 @@ type GroupCommit struct {
 
 func (x *GroupCommit) Reset() {
 	*x = GroupCommit{}
-	mi := &file_meta_proto_msgTypes[18]
+	mi := &file_meta_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1759,7 +1905,7 @@ func (x *GroupCommit) String() string {
 func (*GroupCommit) ProtoMessage() {}
 
 func (x *GroupCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[18]
+	mi := &file_meta_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1772,7 +1918,7 @@ func (x *GroupCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCommit.ProtoReflect.Descriptor instead.
 func (*GroupCommit) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{18}
+	return file_meta_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *GroupCommit) GetPrepare() []byte {
@@ -1814,7 +1960,7 @@ type GroupAck struct {
 
 func (x *GroupAck) Reset() {
 	*x = GroupAck{}
-	mi := &file_meta_proto_msgTypes[19]
+	mi := &file_meta_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1826,7 +1972,7 @@ func (x *GroupAck) String() string {
 func (*GroupAck) ProtoMessage() {}
 
 func (x *GroupAck) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[19]
+	mi := &file_meta_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1839,7 +1985,7 @@ func (x *GroupAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAck.ProtoReflect.Descriptor instead.
 func (*GroupAck) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{19}
+	return file_meta_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GroupAck) GetHolder() uint32 {
@@ -1878,7 +2024,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_meta_proto_msgTypes[20]
+	mi := &file_meta_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1890,7 +2036,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[20]
+	mi := &file_meta_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1903,7 +2049,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{20}
+	return file_meta_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Join) GetNode() string {
@@ -1964,7 +2110,7 @@ type Tick struct {
 
 func (x *Tick) Reset() {
 	*x = Tick{}
-	mi := &file_meta_proto_msgTypes[21]
+	mi := &file_meta_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1976,7 +2122,7 @@ func (x *Tick) String() string {
 func (*Tick) ProtoMessage() {}
 
 func (x *Tick) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[21]
+	mi := &file_meta_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1989,7 +2135,7 @@ func (x *Tick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tick.ProtoReflect.Descriptor instead.
 func (*Tick) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{21}
+	return file_meta_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Tick) GetNonce() uint64 {
@@ -2010,7 +2156,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_meta_proto_msgTypes[22]
+	mi := &file_meta_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2022,7 +2168,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[22]
+	mi := &file_meta_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2035,7 +2181,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{22}
+	return file_meta_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Config) GetDocument() []byte {
@@ -2080,7 +2226,7 @@ type ConfigDocument struct {
 
 func (x *ConfigDocument) Reset() {
 	*x = ConfigDocument{}
-	mi := &file_meta_proto_msgTypes[23]
+	mi := &file_meta_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2092,7 +2238,7 @@ func (x *ConfigDocument) String() string {
 func (*ConfigDocument) ProtoMessage() {}
 
 func (x *ConfigDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[23]
+	mi := &file_meta_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2105,7 +2251,7 @@ func (x *ConfigDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigDocument.ProtoReflect.Descriptor instead.
 func (*ConfigDocument) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{23}
+	return file_meta_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ConfigDocument) GetCluster() string {
@@ -2261,7 +2407,7 @@ type Address struct {
 
 func (x *Address) Reset() {
 	*x = Address{}
-	mi := &file_meta_proto_msgTypes[24]
+	mi := &file_meta_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2273,7 +2419,7 @@ func (x *Address) String() string {
 func (*Address) ProtoMessage() {}
 
 func (x *Address) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[24]
+	mi := &file_meta_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2286,7 +2432,7 @@ func (x *Address) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Address.ProtoReflect.Descriptor instead.
 func (*Address) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{24}
+	return file_meta_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Address) GetMember() string {
@@ -2328,7 +2474,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_meta_proto_msgTypes[25]
+	mi := &file_meta_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2340,7 +2486,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[25]
+	mi := &file_meta_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2353,7 +2499,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{25}
+	return file_meta_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Place) GetNext() int64 {
@@ -2386,7 +2532,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_meta_proto_msgTypes[26]
+	mi := &file_meta_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2398,7 +2544,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[26]
+	mi := &file_meta_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2411,7 +2557,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{26}
+	return file_meta_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Setting) GetType() string {
@@ -2478,7 +2624,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_meta_proto_msgTypes[27]
+	mi := &file_meta_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2490,7 +2636,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[27]
+	mi := &file_meta_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2503,7 +2649,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{27}
+	return file_meta_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Token) GetId() string {
@@ -2615,7 +2761,7 @@ type HeadRow struct {
 
 func (x *HeadRow) Reset() {
 	*x = HeadRow{}
-	mi := &file_meta_proto_msgTypes[28]
+	mi := &file_meta_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2627,7 +2773,7 @@ func (x *HeadRow) String() string {
 func (*HeadRow) ProtoMessage() {}
 
 func (x *HeadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[28]
+	mi := &file_meta_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2640,7 +2786,7 @@ func (x *HeadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadRow.ProtoReflect.Descriptor instead.
 func (*HeadRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{28}
+	return file_meta_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *HeadRow) GetOffset() int64 {
@@ -2725,7 +2871,7 @@ type ConfigRow struct {
 
 func (x *ConfigRow) Reset() {
 	*x = ConfigRow{}
-	mi := &file_meta_proto_msgTypes[29]
+	mi := &file_meta_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2737,7 +2883,7 @@ func (x *ConfigRow) String() string {
 func (*ConfigRow) ProtoMessage() {}
 
 func (x *ConfigRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[29]
+	mi := &file_meta_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2750,7 +2896,7 @@ func (x *ConfigRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigRow.ProtoReflect.Descriptor instead.
 func (*ConfigRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{29}
+	return file_meta_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ConfigRow) GetClusterId() string {
@@ -2784,7 +2930,7 @@ type StoresRow struct {
 
 func (x *StoresRow) Reset() {
 	*x = StoresRow{}
-	mi := &file_meta_proto_msgTypes[30]
+	mi := &file_meta_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2796,7 +2942,7 @@ func (x *StoresRow) String() string {
 func (*StoresRow) ProtoMessage() {}
 
 func (x *StoresRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[30]
+	mi := &file_meta_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2809,7 +2955,7 @@ func (x *StoresRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoresRow.ProtoReflect.Descriptor instead.
 func (*StoresRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{30}
+	return file_meta_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *StoresRow) GetStores() []*StoreEntry {
@@ -2833,7 +2979,7 @@ type StoreEntry struct {
 
 func (x *StoreEntry) Reset() {
 	*x = StoreEntry{}
-	mi := &file_meta_proto_msgTypes[31]
+	mi := &file_meta_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2845,7 +2991,7 @@ func (x *StoreEntry) String() string {
 func (*StoreEntry) ProtoMessage() {}
 
 func (x *StoreEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[31]
+	mi := &file_meta_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2858,7 +3004,7 @@ func (x *StoreEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreEntry.ProtoReflect.Descriptor instead.
 func (*StoreEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{31}
+	return file_meta_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *StoreEntry) GetNode() string {
@@ -2919,7 +3065,7 @@ type CheckpointRow struct {
 
 func (x *CheckpointRow) Reset() {
 	*x = CheckpointRow{}
-	mi := &file_meta_proto_msgTypes[32]
+	mi := &file_meta_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2931,7 +3077,7 @@ func (x *CheckpointRow) String() string {
 func (*CheckpointRow) ProtoMessage() {}
 
 func (x *CheckpointRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[32]
+	mi := &file_meta_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2944,7 +3090,7 @@ func (x *CheckpointRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRow.ProtoReflect.Descriptor instead.
 func (*CheckpointRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{32}
+	return file_meta_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CheckpointRow) GetMark() int64 {
@@ -3006,7 +3152,7 @@ type Confirmation struct {
 
 func (x *Confirmation) Reset() {
 	*x = Confirmation{}
-	mi := &file_meta_proto_msgTypes[33]
+	mi := &file_meta_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3018,7 +3164,7 @@ func (x *Confirmation) String() string {
 func (*Confirmation) ProtoMessage() {}
 
 func (x *Confirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[33]
+	mi := &file_meta_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3031,7 +3177,7 @@ func (x *Confirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmation.ProtoReflect.Descriptor instead.
 func (*Confirmation) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{33}
+	return file_meta_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Confirmation) GetNode() string {
@@ -3067,7 +3213,7 @@ type TxRow struct {
 
 func (x *TxRow) Reset() {
 	*x = TxRow{}
-	mi := &file_meta_proto_msgTypes[34]
+	mi := &file_meta_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3079,7 +3225,7 @@ func (x *TxRow) String() string {
 func (*TxRow) ProtoMessage() {}
 
 func (x *TxRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[34]
+	mi := &file_meta_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3092,7 +3238,7 @@ func (x *TxRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxRow.ProtoReflect.Descriptor instead.
 func (*TxRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{34}
+	return file_meta_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *TxRow) GetState() TxState {
@@ -3179,7 +3325,7 @@ type OpShape struct {
 
 func (x *OpShape) Reset() {
 	*x = OpShape{}
-	mi := &file_meta_proto_msgTypes[35]
+	mi := &file_meta_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3191,7 +3337,7 @@ func (x *OpShape) String() string {
 func (*OpShape) ProtoMessage() {}
 
 func (x *OpShape) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[35]
+	mi := &file_meta_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3204,7 +3350,7 @@ func (x *OpShape) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpShape.ProtoReflect.Descriptor instead.
 func (*OpShape) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{35}
+	return file_meta_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *OpShape) GetKey() string {
@@ -3269,7 +3415,7 @@ type OpResult struct {
 
 func (x *OpResult) Reset() {
 	*x = OpResult{}
-	mi := &file_meta_proto_msgTypes[36]
+	mi := &file_meta_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3281,7 +3427,7 @@ func (x *OpResult) String() string {
 func (*OpResult) ProtoMessage() {}
 
 func (x *OpResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[36]
+	mi := &file_meta_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3294,7 +3440,7 @@ func (x *OpResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpResult.ProtoReflect.Descriptor instead.
 func (*OpResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{36}
+	return file_meta_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *OpResult) GetKey() string {
@@ -3386,7 +3532,7 @@ type Replaced struct {
 
 func (x *Replaced) Reset() {
 	*x = Replaced{}
-	mi := &file_meta_proto_msgTypes[37]
+	mi := &file_meta_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3398,7 +3544,7 @@ func (x *Replaced) String() string {
 func (*Replaced) ProtoMessage() {}
 
 func (x *Replaced) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[37]
+	mi := &file_meta_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3411,7 +3557,7 @@ func (x *Replaced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replaced.ProtoReflect.Descriptor instead.
 func (*Replaced) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{37}
+	return file_meta_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Replaced) GetJson() bool {
@@ -3447,7 +3593,7 @@ type Interval struct {
 
 func (x *Interval) Reset() {
 	*x = Interval{}
-	mi := &file_meta_proto_msgTypes[38]
+	mi := &file_meta_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3459,7 +3605,7 @@ func (x *Interval) String() string {
 func (*Interval) ProtoMessage() {}
 
 func (x *Interval) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[38]
+	mi := &file_meta_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3472,7 +3618,7 @@ func (x *Interval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Interval.ProtoReflect.Descriptor instead.
 func (*Interval) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{38}
+	return file_meta_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Interval) GetFromUs() int64 {
@@ -3515,7 +3661,7 @@ type Destruction struct {
 
 func (x *Destruction) Reset() {
 	*x = Destruction{}
-	mi := &file_meta_proto_msgTypes[39]
+	mi := &file_meta_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3527,7 +3673,7 @@ func (x *Destruction) String() string {
 func (*Destruction) ProtoMessage() {}
 
 func (x *Destruction) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[39]
+	mi := &file_meta_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3540,7 +3686,7 @@ func (x *Destruction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destruction.ProtoReflect.Descriptor instead.
 func (*Destruction) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{39}
+	return file_meta_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Destruction) GetBy() string {
@@ -3581,15 +3727,16 @@ type SecretRow struct {
 	FirstSetUs    int64   `protobuf:"varint,12,opt,name=first_set_us,json=firstSetUs,proto3" json:"first_set_us,omitempty"` // time of the first of them
 	LastSetUs     int64   `protobuf:"varint,13,opt,name=last_set_us,json=lastSetUs,proto3" json:"last_set_us,omitempty"`    // and of the last
 	Importing     bool    `protobuf:"varint,14,opt,name=importing,proto3" json:"importing,omitempty"`
-	DueUs         int64   `protobuf:"varint,15,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"`         // from level 6 on: of the last version while live is set
-	SyncMark      string  `protobuf:"bytes,16,opt,name=sync_mark,json=syncMark,proto3" json:"sync_mark,omitempty"` // from level 6 on: of the operation that changed it last
+	MovedOffset   int64   `protobuf:"varint,17,opt,name=moved_offset,json=movedOffset,proto3" json:"moved_offset,omitempty"` // from level 6 on: of the last PURGE that has moved versions
+	DueUs         int64   `protobuf:"varint,15,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"`                   // from level 6 on: of the last version while live is set
+	SyncMark      string  `protobuf:"bytes,16,opt,name=sync_mark,json=syncMark,proto3" json:"sync_mark,omitempty"`           // from level 6 on: of the operation that changed it last
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SecretRow) Reset() {
 	*x = SecretRow{}
-	mi := &file_meta_proto_msgTypes[40]
+	mi := &file_meta_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3601,7 +3748,7 @@ func (x *SecretRow) String() string {
 func (*SecretRow) ProtoMessage() {}
 
 func (x *SecretRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[40]
+	mi := &file_meta_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3614,7 +3761,7 @@ func (x *SecretRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRow.ProtoReflect.Descriptor instead.
 func (*SecretRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{40}
+	return file_meta_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SecretRow) GetLastVersion() uint64 {
@@ -3715,6 +3862,13 @@ func (x *SecretRow) GetImporting() bool {
 	return false
 }
 
+func (x *SecretRow) GetMovedOffset() int64 {
+	if x != nil {
+		return x.MovedOffset
+	}
+	return 0
+}
+
 func (x *SecretRow) GetDueUs() int64 {
 	if x != nil {
 		return x.DueUs
@@ -3738,7 +3892,7 @@ type MountsRow struct {
 
 func (x *MountsRow) Reset() {
 	*x = MountsRow{}
-	mi := &file_meta_proto_msgTypes[41]
+	mi := &file_meta_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3750,7 +3904,7 @@ func (x *MountsRow) String() string {
 func (*MountsRow) ProtoMessage() {}
 
 func (x *MountsRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[41]
+	mi := &file_meta_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3763,7 +3917,7 @@ func (x *MountsRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MountsRow.ProtoReflect.Descriptor instead.
 func (*MountsRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{41}
+	return file_meta_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *MountsRow) GetChangedOffset() int64 {
@@ -3782,7 +3936,7 @@ type LabelsRow struct {
 
 func (x *LabelsRow) Reset() {
 	*x = LabelsRow{}
-	mi := &file_meta_proto_msgTypes[42]
+	mi := &file_meta_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3794,7 +3948,7 @@ func (x *LabelsRow) String() string {
 func (*LabelsRow) ProtoMessage() {}
 
 func (x *LabelsRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[42]
+	mi := &file_meta_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3807,7 +3961,7 @@ func (x *LabelsRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelsRow.ProtoReflect.Descriptor instead.
 func (*LabelsRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{42}
+	return file_meta_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *LabelsRow) GetLabels() []*Label {
@@ -3838,13 +3992,14 @@ type VersionRow struct {
 	Deleted       *Stamp `protobuf:"bytes,17,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	Imported      *Stamp `protobuf:"bytes,18,opt,name=imported,proto3" json:"imported,omitempty"`
 	DueUs         int64  `protobuf:"varint,19,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"` // from level 6 on
+	Moved         *Moved `protobuf:"bytes,20,opt,name=moved,proto3" json:"moved,omitempty"`               // from level 6 on: when this one was the last
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VersionRow) Reset() {
 	*x = VersionRow{}
-	mi := &file_meta_proto_msgTypes[43]
+	mi := &file_meta_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3856,7 +4011,7 @@ func (x *VersionRow) String() string {
 func (*VersionRow) ProtoMessage() {}
 
 func (x *VersionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[43]
+	mi := &file_meta_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3869,7 +4024,7 @@ func (x *VersionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRow.ProtoReflect.Descriptor instead.
 func (*VersionRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{43}
+	return file_meta_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *VersionRow) GetShareSet() []byte {
@@ -3998,6 +4153,13 @@ func (x *VersionRow) GetDueUs() int64 {
 	return 0
 }
 
+func (x *VersionRow) GetMoved() *Moved {
+	if x != nil {
+		return x.Moved
+	}
+	return nil
+}
+
 var File_meta_proto protoreflect.FileDescriptor
 
 const file_meta_proto_rawDesc = "" +
@@ -4101,7 +4263,7 @@ const file_meta_proto_rawDesc = "" +
 	" \x01(\x04H\x01R\fknownVersion\x88\x01\x01\x120\n" +
 	"\aoptions\x18\v \x01(\v2\x16.dsv.meta.v1.OpOptionsR\aoptionsB\r\n" +
 	"\v_if_versionB\x10\n" +
-	"\x0e_known_version\"\x8c\x04\n" +
+	"\x0e_known_version\"\xba\x04\n" +
 	"\tOpOptions\x12+\n" +
 	"\x0fif_last_version\x18\x01 \x01(\x04H\x00R\rifLastVersion\x88\x01\x01\x12%\n" +
 	"\x0eignore_missing\x18\x02 \x01(\bR\rignoreMissing\x12\x12\n" +
@@ -4110,7 +4272,8 @@ const file_meta_proto_rawDesc = "" +
 	"expires_us\x18\x04 \x01(\x03R\texpiresUs\x12\x13\n" +
 	"\x05ttl_s\x18\x05 \x01(\rR\x04ttlS\x127\n" +
 	"\bmetadata\x18\x06 \x01(\v2\x1b.dsv.meta.v1.MetadataChangeR\bmetadata\x121\n" +
-	"\bimported\x18\a \x01(\v2\x15.dsv.meta.v1.ImportedR\bimported\x12\x1a\n" +
+	"\bimported\x18\a \x01(\v2\x15.dsv.meta.v1.ImportedR\bimported\x12,\n" +
+	"\bmoved_to\x18\x0e \x01(\v2\x11.dsv.meta.v1.CopyR\amovedTo\x12\x1a\n" +
 	"\x06due_us\x18\b \x01(\x03H\x01R\x05dueUs\x88\x01\x01\x12\x1e\n" +
 	"\bif_plain\x18\t \x01(\bH\x02R\aifPlain\x88\x01\x01\x121\n" +
 	"\x12if_unchanged_since\x18\f \x01(\x03H\x03R\x10ifUnchangedSince\x88\x01\x01\x12(\n" +
@@ -4120,7 +4283,17 @@ const file_meta_proto_rawDesc = "" +
 	"\x10_if_last_versionB\t\n" +
 	"\a_due_usB\v\n" +
 	"\t_if_plainB\x15\n" +
-	"\x13_if_unchanged_since\"\x9c\x02\n" +
+	"\x13_if_unchanged_since\"k\n" +
+	"\x04Copy\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1b\n" +
+	"\tpurged_to\x18\x03 \x01(\x04R\bpurgedTo\x12\x16\n" +
+	"\x06offset\x18\x04 \x01(\x03R\x06offset\"\x82\x01\n" +
+	"\x05Moved\x12!\n" +
+	"\x02to\x18\x01 \x01(\v2\x11.dsv.meta.v1.CopyR\x02to\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1b\n" +
+	"\tpurged_to\x18\x03 \x01(\x04R\bpurgedTo\x12!\n" +
+	"\fdestroyed_to\x18\x04 \x01(\x04R\vdestroyedTo\"\x9c\x02\n" +
 	"\x05Mount\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x18\n" +
@@ -4318,7 +4491,7 @@ const file_meta_proto_rawDesc = "" +
 	"\vDestruction\x12\x0e\n" +
 	"\x02by\x18\x01 \x01(\tR\x02by\x12\x13\n" +
 	"\x05at_us\x18\x02 \x01(\x03R\x04atUs\x12\x14\n" +
-	"\x05after\x18\x03 \x01(\x04R\x05after\"\xff\x03\n" +
+	"\x05after\x18\x03 \x01(\x04R\x05after\"\xa2\x04\n" +
 	"\tSecretRow\x12!\n" +
 	"\flast_version\x18\x01 \x01(\x04R\vlastVersion\x12\x12\n" +
 	"\x04live\x18\x02 \x01(\bR\x04live\x12\x1f\n" +
@@ -4338,13 +4511,14 @@ const file_meta_proto_rawDesc = "" +
 	"\ffirst_set_us\x18\f \x01(\x03R\n" +
 	"firstSetUs\x12\x1e\n" +
 	"\vlast_set_us\x18\r \x01(\x03R\tlastSetUs\x12\x1c\n" +
-	"\timporting\x18\x0e \x01(\bR\timporting\x12\x15\n" +
+	"\timporting\x18\x0e \x01(\bR\timporting\x12!\n" +
+	"\fmoved_offset\x18\x11 \x01(\x03R\vmovedOffset\x12\x15\n" +
 	"\x06due_us\x18\x0f \x01(\x03R\x05dueUs\x12\x1b\n" +
 	"\tsync_mark\x18\x10 \x01(\tR\bsyncMark\"2\n" +
 	"\tMountsRow\x12%\n" +
 	"\x0echanged_offset\x18\x01 \x01(\x03R\rchangedOffset\"7\n" +
 	"\tLabelsRow\x12*\n" +
-	"\x06labels\x18\x01 \x03(\v2\x12.dsv.meta.v1.LabelR\x06labels\"\xa5\x05\n" +
+	"\x06labels\x18\x01 \x03(\v2\x12.dsv.meta.v1.LabelR\x06labels\"\xcf\x05\n" +
 	"\n" +
 	"VersionRow\x12\x1b\n" +
 	"\tshare_set\x18\x01 \x01(\fR\bshareSet\x121\n" +
@@ -4367,7 +4541,8 @@ const file_meta_proto_rawDesc = "" +
 	"expires_us\x18\x10 \x01(\x03R\texpiresUs\x12,\n" +
 	"\adeleted\x18\x11 \x01(\v2\x12.dsv.meta.v1.StampR\adeleted\x12.\n" +
 	"\bimported\x18\x12 \x01(\v2\x12.dsv.meta.v1.StampR\bimported\x12\x15\n" +
-	"\x06due_us\x18\x13 \x01(\x03R\x05dueUs*\x8f\x02\n" +
+	"\x06due_us\x18\x13 \x01(\x03R\x05dueUs\x12(\n" +
+	"\x05moved\x18\x14 \x01(\v2\x12.dsv.meta.v1.MovedR\x05moved*\x8f\x02\n" +
 	"\x06OpKind\x12\x17\n" +
 	"\x13OP_KIND_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
@@ -4410,7 +4585,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_meta_proto_goTypes = []any{
 	(OpKind)(0),            // 0: dsv.meta.v1.OpKind
 	(TxState)(0),           // 1: dsv.meta.v1.TxState
@@ -4428,53 +4603,55 @@ var file_meta_proto_goTypes = []any{
 	(*Check)(nil),          // 13: dsv.meta.v1.Check
 	(*Op)(nil),             // 14: dsv.meta.v1.Op
 	(*OpOptions)(nil),      // 15: dsv.meta.v1.OpOptions
-	(*Mount)(nil),          // 16: dsv.meta.v1.Mount
-	(*Ack)(nil),            // 17: dsv.meta.v1.Ack
-	(*Commit)(nil),         // 18: dsv.meta.v1.Commit
-	(*Group)(nil),          // 19: dsv.meta.v1.Group
-	(*GroupCommit)(nil),    // 20: dsv.meta.v1.GroupCommit
-	(*GroupAck)(nil),       // 21: dsv.meta.v1.GroupAck
-	(*Join)(nil),           // 22: dsv.meta.v1.Join
-	(*Tick)(nil),           // 23: dsv.meta.v1.Tick
-	(*Config)(nil),         // 24: dsv.meta.v1.Config
-	(*ConfigDocument)(nil), // 25: dsv.meta.v1.ConfigDocument
-	(*Address)(nil),        // 26: dsv.meta.v1.Address
-	(*Place)(nil),          // 27: dsv.meta.v1.Place
-	(*Setting)(nil),        // 28: dsv.meta.v1.Setting
-	(*Token)(nil),          // 29: dsv.meta.v1.Token
-	(*HeadRow)(nil),        // 30: dsv.meta.v1.HeadRow
-	(*ConfigRow)(nil),      // 31: dsv.meta.v1.ConfigRow
-	(*StoresRow)(nil),      // 32: dsv.meta.v1.StoresRow
-	(*StoreEntry)(nil),     // 33: dsv.meta.v1.StoreEntry
-	(*CheckpointRow)(nil),  // 34: dsv.meta.v1.CheckpointRow
-	(*Confirmation)(nil),   // 35: dsv.meta.v1.Confirmation
-	(*TxRow)(nil),          // 36: dsv.meta.v1.TxRow
-	(*OpShape)(nil),        // 37: dsv.meta.v1.OpShape
-	(*OpResult)(nil),       // 38: dsv.meta.v1.OpResult
-	(*Replaced)(nil),       // 39: dsv.meta.v1.Replaced
-	(*Interval)(nil),       // 40: dsv.meta.v1.Interval
-	(*Destruction)(nil),    // 41: dsv.meta.v1.Destruction
-	(*SecretRow)(nil),      // 42: dsv.meta.v1.SecretRow
-	(*MountsRow)(nil),      // 43: dsv.meta.v1.MountsRow
-	(*LabelsRow)(nil),      // 44: dsv.meta.v1.LabelsRow
-	(*VersionRow)(nil),     // 45: dsv.meta.v1.VersionRow
+	(*Copy)(nil),           // 16: dsv.meta.v1.Copy
+	(*Moved)(nil),          // 17: dsv.meta.v1.Moved
+	(*Mount)(nil),          // 18: dsv.meta.v1.Mount
+	(*Ack)(nil),            // 19: dsv.meta.v1.Ack
+	(*Commit)(nil),         // 20: dsv.meta.v1.Commit
+	(*Group)(nil),          // 21: dsv.meta.v1.Group
+	(*GroupCommit)(nil),    // 22: dsv.meta.v1.GroupCommit
+	(*GroupAck)(nil),       // 23: dsv.meta.v1.GroupAck
+	(*Join)(nil),           // 24: dsv.meta.v1.Join
+	(*Tick)(nil),           // 25: dsv.meta.v1.Tick
+	(*Config)(nil),         // 26: dsv.meta.v1.Config
+	(*ConfigDocument)(nil), // 27: dsv.meta.v1.ConfigDocument
+	(*Address)(nil),        // 28: dsv.meta.v1.Address
+	(*Place)(nil),          // 29: dsv.meta.v1.Place
+	(*Setting)(nil),        // 30: dsv.meta.v1.Setting
+	(*Token)(nil),          // 31: dsv.meta.v1.Token
+	(*HeadRow)(nil),        // 32: dsv.meta.v1.HeadRow
+	(*ConfigRow)(nil),      // 33: dsv.meta.v1.ConfigRow
+	(*StoresRow)(nil),      // 34: dsv.meta.v1.StoresRow
+	(*StoreEntry)(nil),     // 35: dsv.meta.v1.StoreEntry
+	(*CheckpointRow)(nil),  // 36: dsv.meta.v1.CheckpointRow
+	(*Confirmation)(nil),   // 37: dsv.meta.v1.Confirmation
+	(*TxRow)(nil),          // 38: dsv.meta.v1.TxRow
+	(*OpShape)(nil),        // 39: dsv.meta.v1.OpShape
+	(*OpResult)(nil),       // 40: dsv.meta.v1.OpResult
+	(*Replaced)(nil),       // 41: dsv.meta.v1.Replaced
+	(*Interval)(nil),       // 42: dsv.meta.v1.Interval
+	(*Destruction)(nil),    // 43: dsv.meta.v1.Destruction
+	(*SecretRow)(nil),      // 44: dsv.meta.v1.SecretRow
+	(*MountsRow)(nil),      // 45: dsv.meta.v1.MountsRow
+	(*LabelsRow)(nil),      // 46: dsv.meta.v1.LabelsRow
+	(*VersionRow)(nil),     // 47: dsv.meta.v1.VersionRow
 }
 var file_meta_proto_depIdxs = []int32{
-	18, // 0: dsv.meta.v1.Record.commit:type_name -> dsv.meta.v1.Commit
-	22, // 1: dsv.meta.v1.Record.join:type_name -> dsv.meta.v1.Join
-	23, // 2: dsv.meta.v1.Record.tick:type_name -> dsv.meta.v1.Tick
-	24, // 3: dsv.meta.v1.Record.config:type_name -> dsv.meta.v1.Config
-	28, // 4: dsv.meta.v1.Record.setting:type_name -> dsv.meta.v1.Setting
+	20, // 0: dsv.meta.v1.Record.commit:type_name -> dsv.meta.v1.Commit
+	24, // 1: dsv.meta.v1.Record.join:type_name -> dsv.meta.v1.Join
+	25, // 2: dsv.meta.v1.Record.tick:type_name -> dsv.meta.v1.Tick
+	26, // 3: dsv.meta.v1.Record.config:type_name -> dsv.meta.v1.Config
+	30, // 4: dsv.meta.v1.Record.setting:type_name -> dsv.meta.v1.Setting
 	3,  // 5: dsv.meta.v1.Record.state:type_name -> dsv.meta.v1.State
 	4,  // 6: dsv.meta.v1.Record.mark:type_name -> dsv.meta.v1.Mark
 	5,  // 7: dsv.meta.v1.Record.confirm:type_name -> dsv.meta.v1.Confirm
-	19, // 8: dsv.meta.v1.Record.group:type_name -> dsv.meta.v1.Group
+	21, // 8: dsv.meta.v1.Record.group:type_name -> dsv.meta.v1.Group
 	6,  // 9: dsv.meta.v1.State.rows:type_name -> dsv.meta.v1.Row
 	14, // 10: dsv.meta.v1.Prepare.ops:type_name -> dsv.meta.v1.Op
 	13, // 11: dsv.meta.v1.Prepare.checks:type_name -> dsv.meta.v1.Check
 	8,  // 12: dsv.meta.v1.Prepare.inherited:type_name -> dsv.meta.v1.Limits
 	9,  // 13: dsv.meta.v1.MetadataChange.labels:type_name -> dsv.meta.v1.Label
-	40, // 14: dsv.meta.v1.Imported.intervals:type_name -> dsv.meta.v1.Interval
+	42, // 14: dsv.meta.v1.Imported.intervals:type_name -> dsv.meta.v1.Interval
 	11, // 15: dsv.meta.v1.Imported.written:type_name -> dsv.meta.v1.Stamp
 	11, // 16: dsv.meta.v1.Imported.deleted:type_name -> dsv.meta.v1.Stamp
 	11, // 17: dsv.meta.v1.Imported.destroyed:type_name -> dsv.meta.v1.Stamp
@@ -4483,32 +4660,35 @@ var file_meta_proto_depIdxs = []int32{
 	15, // 20: dsv.meta.v1.Op.options:type_name -> dsv.meta.v1.OpOptions
 	10, // 21: dsv.meta.v1.OpOptions.metadata:type_name -> dsv.meta.v1.MetadataChange
 	12, // 22: dsv.meta.v1.OpOptions.imported:type_name -> dsv.meta.v1.Imported
-	16, // 23: dsv.meta.v1.OpOptions.mount:type_name -> dsv.meta.v1.Mount
-	17, // 24: dsv.meta.v1.Commit.acks:type_name -> dsv.meta.v1.Ack
-	20, // 25: dsv.meta.v1.Group.commits:type_name -> dsv.meta.v1.GroupCommit
-	21, // 26: dsv.meta.v1.Group.acks:type_name -> dsv.meta.v1.GroupAck
-	27, // 27: dsv.meta.v1.ConfigDocument.places:type_name -> dsv.meta.v1.Place
-	26, // 28: dsv.meta.v1.ConfigDocument.addresses:type_name -> dsv.meta.v1.Address
-	33, // 29: dsv.meta.v1.StoresRow.stores:type_name -> dsv.meta.v1.StoreEntry
-	35, // 30: dsv.meta.v1.CheckpointRow.confirmed:type_name -> dsv.meta.v1.Confirmation
-	1,  // 31: dsv.meta.v1.TxRow.state:type_name -> dsv.meta.v1.TxState
-	38, // 32: dsv.meta.v1.TxRow.results:type_name -> dsv.meta.v1.OpResult
-	37, // 33: dsv.meta.v1.TxRow.shapes:type_name -> dsv.meta.v1.OpShape
-	0,  // 34: dsv.meta.v1.OpShape.kind:type_name -> dsv.meta.v1.OpKind
-	0,  // 35: dsv.meta.v1.OpResult.kind:type_name -> dsv.meta.v1.OpKind
-	39, // 36: dsv.meta.v1.OpResult.replaced:type_name -> dsv.meta.v1.Replaced
-	8,  // 37: dsv.meta.v1.SecretRow.limits:type_name -> dsv.meta.v1.Limits
-	9,  // 38: dsv.meta.v1.LabelsRow.labels:type_name -> dsv.meta.v1.Label
-	40, // 39: dsv.meta.v1.VersionRow.interval:type_name -> dsv.meta.v1.Interval
-	41, // 40: dsv.meta.v1.VersionRow.destruction:type_name -> dsv.meta.v1.Destruction
-	41, // 41: dsv.meta.v1.VersionRow.destruction_of_all:type_name -> dsv.meta.v1.Destruction
-	11, // 42: dsv.meta.v1.VersionRow.deleted:type_name -> dsv.meta.v1.Stamp
-	11, // 43: dsv.meta.v1.VersionRow.imported:type_name -> dsv.meta.v1.Stamp
-	44, // [44:44] is the sub-list for method output_type
-	44, // [44:44] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	16, // 23: dsv.meta.v1.OpOptions.moved_to:type_name -> dsv.meta.v1.Copy
+	18, // 24: dsv.meta.v1.OpOptions.mount:type_name -> dsv.meta.v1.Mount
+	16, // 25: dsv.meta.v1.Moved.to:type_name -> dsv.meta.v1.Copy
+	19, // 26: dsv.meta.v1.Commit.acks:type_name -> dsv.meta.v1.Ack
+	22, // 27: dsv.meta.v1.Group.commits:type_name -> dsv.meta.v1.GroupCommit
+	23, // 28: dsv.meta.v1.Group.acks:type_name -> dsv.meta.v1.GroupAck
+	29, // 29: dsv.meta.v1.ConfigDocument.places:type_name -> dsv.meta.v1.Place
+	28, // 30: dsv.meta.v1.ConfigDocument.addresses:type_name -> dsv.meta.v1.Address
+	35, // 31: dsv.meta.v1.StoresRow.stores:type_name -> dsv.meta.v1.StoreEntry
+	37, // 32: dsv.meta.v1.CheckpointRow.confirmed:type_name -> dsv.meta.v1.Confirmation
+	1,  // 33: dsv.meta.v1.TxRow.state:type_name -> dsv.meta.v1.TxState
+	40, // 34: dsv.meta.v1.TxRow.results:type_name -> dsv.meta.v1.OpResult
+	39, // 35: dsv.meta.v1.TxRow.shapes:type_name -> dsv.meta.v1.OpShape
+	0,  // 36: dsv.meta.v1.OpShape.kind:type_name -> dsv.meta.v1.OpKind
+	0,  // 37: dsv.meta.v1.OpResult.kind:type_name -> dsv.meta.v1.OpKind
+	41, // 38: dsv.meta.v1.OpResult.replaced:type_name -> dsv.meta.v1.Replaced
+	8,  // 39: dsv.meta.v1.SecretRow.limits:type_name -> dsv.meta.v1.Limits
+	9,  // 40: dsv.meta.v1.LabelsRow.labels:type_name -> dsv.meta.v1.Label
+	42, // 41: dsv.meta.v1.VersionRow.interval:type_name -> dsv.meta.v1.Interval
+	43, // 42: dsv.meta.v1.VersionRow.destruction:type_name -> dsv.meta.v1.Destruction
+	43, // 43: dsv.meta.v1.VersionRow.destruction_of_all:type_name -> dsv.meta.v1.Destruction
+	11, // 44: dsv.meta.v1.VersionRow.deleted:type_name -> dsv.meta.v1.Stamp
+	11, // 45: dsv.meta.v1.VersionRow.imported:type_name -> dsv.meta.v1.Stamp
+	17, // 46: dsv.meta.v1.VersionRow.moved:type_name -> dsv.meta.v1.Moved
+	47, // [47:47] is the sub-list for method output_type
+	47, // [47:47] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -4530,14 +4710,14 @@ func file_meta_proto_init() {
 	file_meta_proto_msgTypes[8].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[12].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[13].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[35].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[37].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   44,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -57,6 +57,7 @@ type rebuild struct {
 	restoring bool     // dir was made by dsvctl restore, and has had no log yet
 
 	destroyed [][]meta.Ended // by partition, the versions that a restore brings back as destroyed
+	fates     meta.Fates     // of the versions in the backups of a restore
 
 	revocations []*auth.Setting // that the chosen settings lack, and that the new log repeats
 }

@@ -83,6 +83,9 @@ func (b *rebuild) backupSnapshots(
 	_, conf, _ := newestChain(nodes, b.clusterID()) // run has checked the error.
 	b.revocations = nil
 	b.destroyed = make([][]meta.Ended, b.partitions()+1)
+	if err := b.readFates(ctx, nodes, conf); err != nil {
+		return nil, nil, err
+	}
 	for p := range b.partitions() + 1 {
 		same, err := b.backupSnapshot(ctx, nodes, conf, p, newest)
 		if err != nil {
@@ -91,7 +94,7 @@ func (b *rebuild) backupSnapshots(
 		places = append(places, same[0].Places[p])
 		from = append(from, same)
 	}
-	return places, from, nil
+	return places, from, b.checkMoves(ctx, from, conf, newest)
 }
 
 // backupSnapshot returns the nodes that have the snapshot from which a partition is restored.
@@ -137,6 +140,9 @@ func (b *rebuild) backupSnapshot(
 		b.say("only in other backups, and so lost: %s", what)
 	}
 	b.tellDestroyed(c.destroyed)
+	for _, move := range c.undone {
+		b.say("moved between the backups, and restored under its old name: %s", move)
+	}
 	for _, path := range c.shardless {
 		b.say("lost, since too few of these backups have its shards: a version of %s", path)
 	}

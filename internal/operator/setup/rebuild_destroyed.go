@@ -22,14 +22,15 @@ import (
 type restorable struct {
 	choice
 	destroyed []meta.Ended
+	undone    []string // the moves of secrets that come back under their old names
 }
 
-// lostValues counts the secrets whose current value max_versions has taken from too many backups.
+// lostValues counts the secrets whose current value max_versions or a move has taken from too many backups.
 func (r restorable) lostValues() int {
 	return lists.Count(r.destroyed, func(e meta.Ended) bool { return e.Live && !e.OnPurpose })
 }
 
-// bestRestorable evaluates the snapshot that same have. If max_versions has taken current values of it, an older
+// bestRestorable evaluates the snapshot that same have. If trims or moves have taken current values of it, an older
 // trusted backup may still form a set with the others, and then its snapshot is returned.
 func (b *rebuild) bestRestorable(ctx context.Context, same, nodes []*reported, conf meta.Config, p int) restorable {
 	wanted := b.restorableOf(ctx, same, nodes, conf, p)
@@ -43,7 +44,7 @@ func (b *rebuild) bestRestorable(ctx context.Context, same, nodes []*reported, c
 		}
 		r := b.restorableOf(ctx, earlier, nodes, conf, p)
 		if r.lostValues() == 0 && len(r.shardless) <= len(wanted.shardless) && r.unsure == nil {
-			b.say("%s: max_versions has left too few shards of %d values in the backup of %s, so an older one counts",
+			b.say("%s: max_versions or a move has left too few shards of %d values in the backup of %s, so an older one counts",
 				b.partitionName(p), wanted.lostValues(), ids(same))
 			return r
 		}
@@ -68,6 +69,7 @@ func (b *rebuild) restorableOf(ctx context.Context, same, nodes []*reported, con
 	}
 
 	bySet := map[string]meta.Ended{}
+	var moved []meta.Ended
 	for _, group := range bySnapshot(later, index) {
 		ended, err := survivors.EndedIn(func(each func(*metapb.State) error) error {
 			return readSnapshot(ctx, group, p, each)
@@ -79,8 +81,12 @@ func (b *rebuild) restorableOf(ctx context.Context, same, nodes []*reported, con
 		trusted := slices.ContainsFunc(group, b.trusts)
 		for _, e := range ended {
 			_, few := r.fewShards[e.Set]
-			if few && r.allTold || e.OnPurpose && trusted {
-				e.OnPurpose = e.OnPurpose || bySet[e.Set].OnPurpose
+			if e.Moved() {
+				moved = append(moved, e)
+			}
+			copyDestroyed := e.Moved() && b.fates.OnPurpose(e.Path, e.Number)
+			if few && r.allTold || e.OnPurpose && trusted || copyDestroyed {
+				e.OnPurpose = e.OnPurpose || copyDestroyed || bySet[e.Set].OnPurpose
 				bySet[e.Set] = e
 			}
 		}
@@ -88,6 +94,11 @@ func (b *rebuild) restorableOf(ctx context.Context, same, nodes []*reported, con
 	r.destroyed = slices.SortedFunc(maps.Values(bySet), func(x, y meta.Ended) int {
 		return cmp.Or(cmp.Compare(x.Path.String(), y.Path.String()), cmp.Compare(x.Number, y.Number))
 	})
+
+	r.undone = sortedSet(lists.Pick(moved, func(e meta.Ended) (string, bool) {
+		_, destroyed := bySet[e.Set]
+		return fmt.Sprintf("%s, moved to %s", e.Path, e.MovedTo), !destroyed
+	}))
 
 	r.shardless = nil
 	for set, path := range r.fewShards {
@@ -106,9 +117,12 @@ func (b *rebuild) tellDestroyed(destroyed []meta.Ended) {
 		if e.Live {
 			what += ", which leaves that secret without a value"
 		}
-		if e.OnPurpose {
+		switch {
+		case e.OnPurpose:
 			b.say("destroyed between the backups, and so restored as destroyed: %s", what)
-		} else {
+		case e.Moved():
+			b.say("lost, since its move to %s has left too few shards in these backups, and restored as destroyed: %s", e.MovedTo, what)
+		default:
 			b.say("lost, since max_versions has left too few shards in these backups, and restored as destroyed: %s", what)
 		}
 	}

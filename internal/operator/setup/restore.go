@@ -87,7 +87,7 @@ func (r *Runner) checkBackupTopology(b Backup) error {
 func (r *Runner) tellRestore() error {
 	r.tellMachines()
 	if r.asOf.IsZero() {
-		r.say("\nWARNING: too few backups are known to be complete, or max_versions has destroyed too much between them. " +
+		r.say("\nWARNING: too few backups are known to be complete, or secrets were moved or trimmed between them. " +
 			"Where they lack shards, versions of any age may be lost; else the last writes. " +
 			"Add backups of other nodes if there are some, or take ones that are closer in time.")
 	} else {

@@ -63,6 +63,15 @@ var opFields = []opField{
 		toLog: func(o *metapb.OpOptions, op callerOp) { o.SyncMark = op.SyncMark },
 	},
 	{
+		name:  "moved_to",
+		given: func(op dsv.Op) bool { return op.MovedTo != "" },
+		kinds: []dsv.OpKind{dsv.OpPurge},
+		toLog: func(o *metapb.OpOptions, op callerOp) {
+			namespace, key, _ := strings.Cut(op.MovedTo, ":")
+			o.MovedTo = &metapb.Copy{Namespace: namespace, Key: key} // findCopy checks and completes it.
+		},
+	},
+	{
 		name:  "ignore_missing",
 		given: func(op dsv.Op) bool { return op.IgnoreMissing },
 		kinds: []dsv.OpKind{dsv.OpDestroy, dsv.OpDeleteVersions, dsv.OpUndeleteVersions},

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -53,7 +54,15 @@ func (c *Coordinator) Write(ctx context.Context, s *Session, ns dsv.Namespace, o
 	if err := c.checkPositions(ns, op); err != nil {
 		return dsv.Written{}, err
 	}
-	out, _, err := c.run(ctx, s, c.request(s, ns, []dsv.Op{op}, m), comparisonOf(op, m))
+	req := c.request(s, ns, []dsv.Op{op}, m)
+	if options := req.Ops[0].Options; options.GetMovedTo() != nil {
+		to, err := c.findCopy(ctx, s, dsv.Path{NS: ns, Key: op.Key}, options)
+		if err != nil {
+			return dsv.Written{}, err
+		}
+		options.MovedTo = to
+	}
+	out, _, err := c.run(ctx, s, req, comparisonOf(op, m))
 	if err != nil || len(out) == 0 {
 		return dsv.Written{}, withOp(err, string(op.Kind), dsv.Path{NS: ns, Key: op.Key}.String())
 	}
@@ -91,6 +100,9 @@ func (c *Coordinator) Batch(
 	}
 	if err := c.checkPositions(ns, ops...); err != nil {
 		return dsv.BatchResult{}, err
+	}
+	if slices.ContainsFunc(ops, func(op dsv.Op) bool { return op.MovedTo != "" }) {
+		return dsv.BatchResult{}, dsv.Invalid("moved_to", "is not for a batch: purge each secret by itself")
 	}
 	if ops[0].Kind == dsv.OpGet {
 		out, err = c.batchGet(ctx, s, ns, ops)

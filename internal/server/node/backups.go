@@ -39,6 +39,8 @@ type ledgerContent struct {
 	Nodes map[dsv.NodeID]storedBackup `json:"nodes"`
 	// Restorable outlasts the entries of its set, which newer backups of another era replace one by one.
 	Restorable time.Time `json:"restorable"`
+	// Seen is the time of the newest backup that was known when Restorable was found.
+	Seen time.Time `json:"seen,omitzero"`
 }
 
 type storedBackup struct {
@@ -118,9 +120,23 @@ func (l *backupLedger) summary(conf meta.Config) status.Backups {
 	until := recovery.RestorableUntil(ofEra, conf, l.lastTrim)
 	if until.After(l.content.Restorable) || inFuture(l.content.Restorable) {
 		l.content.Restorable = until
+		l.content.Seen = until
+		for _, b := range ofEra {
+			if b.Time.After(l.content.Seen) {
+				l.content.Seen = b.Time
+			}
+		}
 		l.markChanged()
 	}
-	return status.Backups{Newest: newest, Restorable: l.content.Restorable}
+	// While a round of backups is under way, its files need not fit those of the round before.
+	var since []dsv.NodeID
+	for node, b := range ofEra {
+		if b.Time.After(l.content.Seen) && b.Time.After(l.content.Restorable) {
+			since = append(since, node)
+		}
+	}
+	noSet := len(since) > 0 && conf.Fewest(since) >= conf.Q.K
+	return status.Backups{Newest: newest, Restorable: l.content.Restorable, NoSet: noSet}
 }
 
 // openBackupLedger reads the ledger, and saves its changes until ctx ends.

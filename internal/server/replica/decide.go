@@ -156,7 +156,7 @@ func sweepSome(tx store.Txn, late []dsv.TxID, out *shardChanges) error {
 }
 
 // dropDestroyedBy removes the shards of the versions that operation i has destroyed, or keeps them if it has trimmed
-// them. Of a whole range of versions it handles no more than budget allows, and clearDestroyed does the rest.
+// or moved them. Of a whole range of versions it handles no more than budget allows, and clearDestroyed does the rest.
 func (s *Shards) dropDestroyedBy(tx store.Txn, d *meta.Decision, i int, budget *int, out *shardChanges) error {
 	o := d.Ops[i]
 	for _, set := range o.Gone {
@@ -178,8 +178,9 @@ func (s *Shards) dropDestroyedBy(tx store.Txn, d *meta.Decision, i int, budget *
 	}
 
 	versions := state.Destroyed{Partition: d.Tx.Partition, Path: o.Path, After: o.GoneAfter, Through: o.GoneThrough}
-	isTrim := meta.HasShards(o.Kind)
-	if isTrim {
+	isMove := o.MovedOffset == d.Status.DecidedOffset
+	keeps := meta.HasShards(o.Kind) || isMove
+	if keeps {
 		versions.TrimmedAfter, versions.TrimmedBy = o.GoneAfter, d.Status.DecidedOffset
 		out.trimmed = true
 	}
@@ -187,13 +188,23 @@ func (s *Shards) dropDestroyedBy(tx store.Txn, d *meta.Decision, i int, budget *
 	if err != nil {
 		return err
 	}
-	if !isTrim && s.keepsAny(out) {
+	overtakesMove := !keeps && o.MovedOffset != 0 && versions.After < o.PurgedTo
+	if overtakesMove { // A name has one range, so the shards that its move had yet to keep go too.
+		err := s.changeTrims(tx, versions.Partition, func(trims *state.Coverage) error {
+			trims.AddGap(state.Gap{To: o.MovedOffset})
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if !keeps && s.keepsAny(out) {
 		first, err := state.FirstKept(tx, versions.Partition, versions.Path)
 		if err != nil {
 			return err
 		}
-		if first > 0 {
-			versions.After = min(versions.After, first-1)
+		if first > 0 { // What is kept from before a purge belongs to a secret that has moved away.
+			versions.After = min(versions.After, max(first-1, o.PurgedTo))
 		}
 	}
 	return s.clearSome(tx, versions, budget, out)

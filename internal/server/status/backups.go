@@ -12,6 +12,7 @@ import (
 type Backups struct {
 	Newest     map[dsv.NodeID]time.Time // the newest complete backup of each node
 	Restorable time.Time                // see dsv.BackupStatus
+	NoSet      bool                     // enough nodes have made backups since, but these cannot be restored together
 	MaxAge     time.Duration            // 0 if the node expects no backups
 }
 
@@ -32,5 +33,7 @@ func (r *report) addBackups(answers map[dsv.NodeID]*wire.Info) {
 			b.Restorable.UTC().Format(time.RFC3339), b.MaxAge))
 	case !known && time.Since(r.started) > b.MaxAge:
 		r.add(health.BackupOld.Newf("no set of backups that can be restored is known: it takes %d nodes", r.st.K))
+	case b.NoSet:
+		r.add(health.BackupOld.Newf("the newest backups are no set: a restore may lose secrets that were moved or trimmed between them"))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -21,8 +22,10 @@ type catalog struct {
 	selection  Selection
 	partitions []partition
 	contents   map[dsv.ShareSet]*content
-	secrets    []*secret // the selected ones, in the order of their names; set by choose
-	hasBelow   bool      // the selection leaves out a namespace below its own
+	secrets    []*secret   // the selected ones, in the order of their names; set by choose
+	fates      meta.Fates  // of all secrets, since a selected one may have moved anywhere
+	torn       []meta.Move // from or to the selection, whose secrets the set has under no name; set by choose
+	hasBelow   bool        // the selection leaves out a namespace below its own
 }
 
 func newCatalog(all sources, sel Selection) *catalog {
@@ -77,7 +80,7 @@ func (c *catalog) readMetadata(m *merger) error {
 		if err := p.findSnapshots(c.sources, c.conf); err != nil {
 			return err
 		}
-		if err := p.findEnded(c.sources, differs); err != nil {
+		if err := p.findEnded(c.sources, differs, &c.fates); err != nil {
 			return err
 		}
 	}
@@ -124,6 +127,10 @@ func (c *catalog) choose() {
 			}
 		}
 	}
+	offsets := lists.Map(c.partitions, func(p partition) int64 { return p.taken().offset })
+	c.torn = slices.DeleteFunc(c.fates.Torn(offsets), func(m meta.Move) bool {
+		return !c.selection.has(m.From) && !c.selection.has(m.To)
+	})
 	slices.SortFunc(c.secrets, func(a, b *secret) int {
 		return cmp.Or(cmp.Compare(a.path.NS.String(), b.path.NS.String()), cmp.Compare(a.path.Key.String(), b.path.Key.String()))
 	})
@@ -154,16 +161,15 @@ func (c *catalog) loadTables(m *merger) (differs map[dsv.Path]bool, err error) {
 		path, ofSecret := meta.SecretOfRow(key)
 		c.hasBelow = c.hasBelow || ofSecret && c.selection.leavesOut(path.NS)
 		needed := ofSecret && c.needs(path)
-		if !needed && !meta.IsHeadRow(key) {
-			if err := m.take(key, nil); err != nil {
-				return nil, err
-			}
-			continue
-		}
+		stays := needed || meta.IsHeadRow(key)
 
 		var first []byte
 		equal := 0
 		err := m.take(key, func(src *source, value []byte) {
+			isNew := equal == 0 || !bytes.Equal(value, first)
+			if ofSecret && isNew {
+				c.fates.AddRow(&metapb.Row{Key: key, Value: value})
+			}
 			if equal == 0 {
 				first = value
 			}
@@ -171,7 +177,9 @@ func (c *catalog) loadTables(m *merger) (differs map[dsv.Path]bool, err error) {
 				value = first
 				equal++
 			}
-			src.metadata.rows = append(src.metadata.rows, store.Row{Key: key, Value: value})
+			if stays {
+				src.metadata.rows = append(src.metadata.rows, store.Row{Key: key, Value: value})
+			}
 		})
 		if err != nil {
 			return nil, err

@@ -27,6 +27,7 @@ type partition struct {
 // snapshot is the state of a partition in one backup.
 type snapshot struct {
 	base    *source
+	offset  int64
 	newer   sources               // the others that have read at least as far, the furthest first
 	ended   map[string]meta.Ended // its versions that those have destroyed, by share set
 	secrets []*secret
@@ -60,13 +61,13 @@ func (p *partition) findSnapshots(all sources, conf meta.Config) error {
 		newer := slices.DeleteFunc(slices.Clone(newestFirst), func(src *source) bool {
 			return src == base || offsets[src] < offsets[base]
 		})
-		p.snapshots = append(p.snapshots, &snapshot{base: base, newer: newer})
+		p.snapshots = append(p.snapshots, &snapshot{base: base, offset: offsets[base], newer: newer})
 	}
 	return nil
 }
 
 // findEnded sets the ended versions of each snapshot. Only secrets in which the backups differ can have any.
-func (p *partition) findEnded(all sources, differs map[dsv.Path]bool) error {
+func (p *partition) findEnded(all sources, differs map[dsv.Path]bool, fates *meta.Fates) error {
 	pieces := map[*source]*metapb.State{}
 	for _, src := range all {
 		piece := new(metapb.State)
@@ -93,7 +94,8 @@ func (p *partition) findEnded(all sources, differs map[dsv.Path]bool) error {
 				return err
 			}
 			for _, e := range ended {
-				e.OnPurpose = e.OnPurpose || snap.ended[e.Set].OnPurpose
+				e.OnPurpose = fates.OnPurpose(e.Path, e.Number)
+				e.MovedTo = cmp.Or(e.MovedTo, snap.ended[e.Set].MovedTo)
 				snap.ended[e.Set] = e
 			}
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/meta"
 )
 
 // Report says what a set has given.
@@ -27,7 +28,7 @@ type Kind string
 
 // The kinds of findings.
 const (
-	// Lost is a version that cannot be rebuilt, or a partition with too few backups.
+	// Lost is a version that cannot be rebuilt, a moved secret that has no name, or a partition with too few backups.
 	Lost Kind = "lost"
 	// Changed is a secret that was written, deleted or destroyed between the backups. The set has it as it was before.
 	Changed Kind = "changed"
@@ -77,10 +78,27 @@ func (c *catalog) newReport() Report {
 		r.add(Finding{Kind: Behind, Detail: "no node could read the log to its end when it was backed up, " +
 			"so there may have been newer versions"})
 	}
+	for _, move := range c.torn {
+		r.add(tornFinding(move))
+		r.Lost++
+	}
 	if c.hasBelow {
 		r.add(Finding{Kind: LeftOut, Detail: "the namespaces below " + c.selection.Namespace.String() + " need --recursive"})
 	}
 	return r
+}
+
+func tornFinding(move meta.Move) Finding {
+	detail := fmt.Sprintf("was moved to %s, and the set has the old name after that and the new name before it. Take another set", move.To)
+	return Finding{Kind: Lost, Secret: move.From.String(), Detail: detail}
+}
+
+// errTorn returns an error if a move has left a selected secret under no name.
+func (c *catalog) errTorn() error {
+	if len(c.torn) == 0 {
+		return nil
+	}
+	return dsv.E(dsv.KindUnavailable, dsv.CodeNotEnoughShards, tornFinding(c.torn[0]).String())
 }
 
 func (r *Report) add(f Finding) { r.Findings = append(r.Findings, f) }
@@ -154,6 +172,8 @@ func (c *catalog) whyNot(sec *secret, v *version) string {
 		return "was destroyed between the backups"
 	case v.err != nil:
 		return "cannot be rebuilt from its shards: " + v.err.Error()
+	case v.moved():
+		return fmt.Sprintf("was moved to %s between the backups. It %s", v.movedTo, shards)
 	case v.fate == trimmedLater:
 		return "fell to max_versions between the backups. It " + shards
 	}
@@ -175,6 +195,9 @@ func (sec *secret) history() []Version {
 }
 
 func (c *catalog) errNoSecret() error {
+	if err := c.errTorn(); err != nil {
+		return err
+	}
 	detail := fmt.Sprintf("%s has no value in the backups, which are as of %s. Check the name, or take backups of another time",
 		c.selection, c.asOf().Format(time.RFC3339))
 	if c.hasBelow {
@@ -185,6 +208,9 @@ func (c *catalog) errNoSecret() error {
 
 // errNoValue says why a version was not rebuilt, and which ones were. Number 0 stands for the last version.
 func (c *catalog) errNoValue(sec *secret, number uint64) error {
+	if err := c.errTorn(); err != nil {
+		return err
+	}
 	kind, code := dsv.KindNotFound, dsv.CodeNotFound
 	f := Finding{Secret: sec.path.String(), Version: number}
 	i := len(sec.versions) - 1

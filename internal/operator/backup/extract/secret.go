@@ -33,7 +33,7 @@ type fate uint8
 
 const (
 	unchanged      fate = iota
-	trimmedLater        // by max_versions
+	trimmedLater        // by max_versions, or by a move
 	destroyedLater      // on purpose
 	contradicted        // another value has its number
 )
@@ -49,8 +49,11 @@ type version struct {
 	due       int64
 	json      bool
 	fate      fate
-	witness   *source // whose backup contradicts it
+	movedTo   dsv.Path // between the backups
+	witness   *source  // whose backup contradicts it
 }
+
+func (v *version) moved() bool { return v.movedTo != dsv.Path{} }
 
 // read fills a secret from a snapshot. If the backups differ in it, it reads the newer ones too.
 func (c *catalog) read(sec *secret, snap *snapshot) error {
@@ -70,7 +73,13 @@ func (c *catalog) read(sec *secret, snap *snapshot) error {
 			return fmt.Errorf("%s: %w", src.File, err)
 		}
 	}
+	if move, arrived := c.fates.ArrivalAfter(sec.path, snap.offset); arrived {
+		sec.change = fmt.Sprintf("was moved here between the backups, so ask for %s", move.From)
+	}
 	for i, v := range sec.versions {
+		if v.moved() {
+			sec.change = fmt.Sprintf("was moved to %s between the backups", v.movedTo)
+		}
 		v.content = new(content)
 		if v.state != dsv.VersionDestroyed && v.fate != contradicted {
 			v.content = c.contentOf(history[i])
@@ -96,6 +105,7 @@ func (s *snapshot) versionOf(stored meta.Version) *version {
 		v.validFrom = stored.Intervals[0].From
 	}
 	e, ended := s.ended[string(stored.ShareSet.AppendBinary(nil))]
+	v.movedTo = e.MovedTo
 	switch {
 	case ended && e.OnPurpose:
 		v.fate = destroyedLater

@@ -94,6 +94,7 @@ func (r *opReader) option(d *decoder, name string) error {
 		return err
 	}
 	return into(map[string]any{
+		"moved_to":        &r.MovedTo,
 		"if_last_version": &r.IfLastVersion,
 		"sync_mark":       &r.SyncMark,
 		"ignore_missing":  &r.IgnoreMissing,

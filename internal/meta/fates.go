@@ -1,0 +1,170 @@
+package meta
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// Fates knows which versions were destroyed on purpose, and which have only moved. It takes the rows of any states of
+// one log, of all partitions and in any order, since no later record undoes what it notes. The zero value is ready.
+type Fates struct {
+	secrets map[dsv.Path]*fate
+	moves   []Move
+}
+
+// fate is what has ended the versions of one name.
+type fate struct {
+	named     map[uint64]bool // destroyed by their numbers
+	lastOfAll []uint64        // for each destroy of all and each plain purge, the last version that it took
+	through   uint64          // these and moves have taken the versions up to this one
+	moves     []Move          // away from this name
+	arrival   Move            // the last one to it
+}
+
+func (f *Fates) of(path dsv.Path) *fate {
+	if f.secrets == nil {
+		f.secrets = map[dsv.Path]*fate{}
+	}
+	if f.secrets[path] == nil {
+		f.secrets[path] = &fate{named: map[uint64]bool{}}
+	}
+	return f.secrets[path]
+}
+
+// Add takes a piece of a state.
+func (f *Fates) Add(piece *metapb.State) error {
+	for _, r := range piece.GetRows() {
+		f.AddRow(r)
+	}
+	return nil
+}
+
+// AddRow takes one row of a state.
+func (f *Fates) AddRow(r *metapb.Row) {
+	key := r.GetKey()
+	if len(key) < prefixLen {
+		return
+	}
+	switch key[prefixLen-1] {
+	case kindSecret:
+		path, secret, _ := facts(r)
+		through := secret.GetPurgedTo()
+		if lastWasNoTrim := secret.GetDestroyedTo() > secret.GetTrimmedTo(); lastWasNoTrim {
+			through = secret.GetDestroyedTo()
+		}
+		if through > 0 {
+			s := f.of(path)
+			s.through = max(s.through, through)
+		}
+	case kindVersion:
+		v := new(metapb.VersionRow)
+		if path, n, ok := versionOfKey(key); ok && proto.Unmarshal(r.GetValue(), v) == nil {
+			f.addVersion(path, n, v)
+		}
+	}
+}
+
+func (f *Fates) addVersion(path dsv.Path, n uint64, v *metapb.VersionRow) {
+	if v.GetDestroyed() {
+		f.of(path).named[n] = true
+	}
+	move, moved := moveIn(path, n, v)
+	switch {
+	case moved:
+		if _, known := f.moveOf(path, n); !known {
+			s := f.of(path)
+			s.moves = append(s.moves, move)
+			f.moves = append(f.moves, move)
+		}
+		if to := f.of(move.To); move.Copied() > to.arrival.Copied() {
+			to.arrival = move
+		}
+	case v.GetDestructionOfAll() != nil:
+		s := f.of(path)
+		s.lastOfAll = append(s.lastOfAll, n)
+		s.through = max(s.through, n)
+	}
+}
+
+// ArrivalAfter returns the last move to a name, if its copy was not complete at an offset.
+func (f *Fates) ArrivalAfter(path dsv.Path, offset int64) (Move, bool) {
+	s := f.secrets[path]
+	if s == nil || s.arrival.row == nil {
+		return Move{}, false
+	}
+	return s.arrival, s.arrival.Copied() > offset
+}
+
+// moveOf returns the move that has taken a version from a name.
+func (f *Fates) moveOf(path dsv.Path, n uint64) (Move, bool) {
+	if s := f.secrets[path]; s != nil {
+		for _, move := range s.moves {
+			if move.row.GetPurgedTo() < n && n <= move.Last {
+				return move, true
+			}
+		}
+	}
+	return Move{}, false
+}
+
+// route returns the moves of a version from name to name. It ends even if forged rows lead in a circle.
+func (f *Fates) route(path dsv.Path, n uint64) (moves []Move) {
+	for range f.moves {
+		move, moved := f.moveOf(path, n)
+		if !moved {
+			break
+		}
+		moves = append(moves, move)
+		path, n = move.To, move.inCopy(n)
+	}
+	return moves
+}
+
+// OnPurpose reports whether a destroy or a plain purge has taken a version, under this name or one to which it has moved.
+func (f *Fates) OnPurpose(path dsv.Path, n uint64) bool {
+	trimmed := false // A trimmed version arrives as destroyed by its number, though nobody has asked for that.
+	for _, move := range f.route(path, n) {
+		s := f.secrets[path]
+		tookIt := func(last uint64) bool { return n <= last && last < move.Last }
+		if s.named[n] && !trimmed || slices.ContainsFunc(s.lastOfAll, tookIt) {
+			return true
+		}
+		trimmed = trimmed || n <= move.row.GetDestroyedTo()
+		path, n = move.To, move.inCopy(n)
+	}
+	s := f.secrets[path]
+	return s != nil && (s.named[n] && !trimmed || n <= s.through)
+}
+
+// Torn returns the moves that leave a secret under no name, if each partition is taken at its offset: the old name is
+// purged there, and no copy is complete. A secret whose versions were all destroyed on purpose does not count.
+func (f *Fates) Torn(offsets []int64) (torn []Move) {
+	offsetOf := func(path dsv.Path) int64 { return offsets[PartitionOf(path.NS, len(offsets))] }
+	isCopied := func(m Move) bool { return m.Copied() <= offsetOf(m.To) }
+	for _, move := range f.moves {
+		if move.Purged() > offsetOf(move.From) || isCopied(move) {
+			continue
+		}
+		hasLaterCopy := slices.ContainsFunc(f.route(move.From, move.Last), isCopied)
+		if !hasLaterCopy && !f.allOnPurpose(move) {
+			torn = append(torn, move)
+		}
+	}
+	return torn
+}
+
+// allOnPurpose reports whether no version of a move is wanted any more. It looks at a bounded number, since the row may
+// be forged, and says no if there are more.
+func (f *Fates) allOnPurpose(move Move) bool {
+	versions := move.Last - move.row.GetDestroyedTo()
+	for i := range min(versions, MaxDestroyed) {
+		if !f.OnPurpose(move.From, move.Last-i) {
+			return false
+		}
+	}
+	return versions <= MaxDestroyed
+}

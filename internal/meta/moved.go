@@ -1,0 +1,80 @@
+package meta
+
+import (
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Move is a purge that has named a copy of its secret. For callers it is like any purge. But the versions were not
+// meant to end, so holders keep their shards like those of trimmed versions, and a restore brings them back.
+type Move struct {
+	From, To dsv.Path
+	Last     uint64 // the Version.Number of the last version that has moved
+	row      *metapb.Moved
+}
+
+// Purged returns the offset of the purge, in the partition of From.
+func (m Move) Purged() int64 { return m.row.GetOffset() }
+
+// Copied returns the offset from which the copy is complete, in the partition of To.
+func (m Move) Copied() int64 { return m.row.GetTo().GetOffset() }
+
+// inCopy returns the Version.Number that a version has under the new name.
+func (m Move) inCopy(n uint64) uint64 { return n - m.row.GetPurgedTo() + m.row.GetTo().GetPurgedTo() }
+
+// moveIn returns the move that the row of a version notes, if any.
+func moveIn(path dsv.Path, n uint64, v *metapb.VersionRow) (Move, bool) {
+	row := v.GetMoved()
+	if row == nil {
+		return Move{}, false
+	}
+	to, err := dsv.ParsePath(row.GetTo().GetNamespace(), row.GetTo().GetKey())
+	return Move{From: path, To: to, Last: n, row: row}, err == nil
+}
+
+// validMove reports whether an operation may have the moved_to that it has. It must stand alone, because a full batch
+// has no room for a second name in each row. Its if_unchanged_since makes it void below IfUnchangedLevel.
+func (p *Prepare) validMove(op *metapb.Op) bool {
+	to := op.GetOptions().GetMovedTo()
+	if to == nil {
+		return true
+	}
+	_, err := dsv.ParsePath(to.GetNamespace(), to.GetKey())
+	return err == nil && op.GetKind() == metapb.OpKind_PURGE && hasIfUnchanged(op) && len(p.Msg.GetOps()) == 1
+}
+
+// noteMove notes in the rows of a secret and of its last version where a purge has moved it, if anywhere.
+func (m *machine) noteMove(s *opState, last *metapb.VersionRow) {
+	to := s.op.GetOptions().GetMovedTo()
+	if to == nil {
+		return
+	}
+	s.secret.row.MovedOffset = m.in.Offset
+	last.Moved = &metapb.Moved{To: to, Offset: m.in.Offset, PurgedTo: s.secret.row.GetPurgedTo(), DestroyedTo: s.goneAfter}
+}
+
+// AsCopy returns how a purge names the copy of which v is the last imported version.
+func (v Version) AsCopy() *metapb.Copy {
+	return &metapb.Copy{Namespace: v.Path.NS.String(), Key: v.Path.Key.String(), PurgedTo: v.purgedTo, Offset: v.CommittedOffset}
+}
+
+// EachMove calls visit with every move of a partition's secrets. It reads all secrets.
+func EachMove(tx store.Txn, p dsv.Partition, visit func(Move)) error {
+	visitVersion := func(it store.Row) error {
+		row, err := unmarshal[metapb.VersionRow](it)
+		path, n, _ := versionOfKey(it.Key)
+		if move, ok := moveIn(path, n, row); ok {
+			visit(move)
+		}
+		return err
+	}
+	return store.Scan(tx, rowKey(p, kindSecret, 0), func(it store.Row) error {
+		row, err := unmarshal[metapb.SecretRow](it)
+		if err != nil || row.GetMovedOffset() == 0 {
+			return err
+		}
+		path, _ := pathOf(it.Key[prefixLen:])
+		return store.Scan(tx, versionPrefix(p, path), visitVersion)
+	})
+}

@@ -1,0 +1,65 @@
+package setup
+
+// This file handles the secrets that were moved between the backups of a restore. The two names of one may lie in
+// different partitions.
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/meta"
+)
+
+// readFates sets b.fates from the newest trusted snapshot of each partition.
+func (b *rebuild) readFates(ctx context.Context, nodes []*reported, conf meta.Config) error {
+	b.fates = meta.Fates{}
+	trusted := filter(nodes, b.trusts)
+	if conf.Level < meta.IfUnchangedLevel || len(trusted) == 0 {
+		return nil
+	}
+	for p := range b.partitions() {
+		groups := bySnapshot(trusted, p)
+		if err := b.addFates(ctx, groups[len(groups)-1], p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *rebuild) addFates(ctx context.Context, same []*reported, p int) error {
+	if err := readSnapshot(ctx, same, dsv.Partition(p), b.fates.Add); err != nil {
+		return fmt.Errorf("%s in the backup of %s: %w", b.partitionName(p), ids(same), err)
+	}
+	return nil
+}
+
+// checkMoves names the moves that the chosen snapshots tear apart. Unless the operator accepts losses, it refuses if
+// a moved version comes back under no name.
+func (b *rebuild) checkMoves(ctx context.Context, from [][]*reported, conf meta.Config, acceptsLosses bool) error {
+	if conf.Level < meta.IfUnchangedLevel {
+		return nil
+	}
+	offsets := make([]int64, b.partitions())
+	for p := range offsets {
+		offsets[p] = from[p][0].Places[p].Next - 1
+		if slices.ContainsFunc(from[p], b.trusts) {
+			continue // readFates has read this snapshot, or a later one.
+		}
+		if err := b.addFates(ctx, from[p], p); err != nil {
+			return err
+		}
+	}
+	torn := b.fates.Torn(offsets)
+	for _, move := range torn {
+		b.say("lost, since these backups have its old name after a move and its new name before it: %s, moved to %s", move.From, move.To)
+	}
+	shardless := lists.Count(slices.Concat(b.destroyed...), func(e meta.Ended) bool { return e.Moved() && !e.OnPurpose })
+	if len(torn)+shardless == 0 || acceptsLosses {
+		return nil
+	}
+	return conflict("the backups", "lose secrets that were moved between them, as named above, so nothing was done. Take another set, "+
+		"or accept the loss with --newest: see docs/runbooks/restore-refused.md#a-moved-secret-is-lost")
+}

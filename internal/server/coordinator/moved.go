@@ -1,0 +1,43 @@
+package coordinator
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// findCopy returns the secret that the moved_to of a purge names, as the log notes it. Backups count only if they
+// reach the offset in it, so that is never the caller's word.
+func (c *Coordinator) findCopy(ctx context.Context, s *Session, from dsv.Path, o *metapb.OpOptions) (*metapb.Copy, error) {
+	to, err := dsv.ParsePath(o.GetMovedTo().GetNamespace(), o.GetMovedTo().GetKey())
+	switch {
+	case err != nil, to == from:
+		return nil, dsv.Invalid("moved_to", "must be NAMESPACE:KEY of another secret")
+	case o.IfUnchangedSince == nil:
+		return nil, dsv.Invalid("moved_to", "needs if_unchanged_since")
+	}
+	if err := s.Authorize(OnSecret(auth.History, to)); err != nil {
+		return nil, err
+	}
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+	var read dsv.ReadOptions
+	fresh, err := c.waitFresh(ctx, c.rep.PartitionOf(to.NS), read.Consistency, read.MinPosition)
+	if err != nil {
+		return nil, err
+	}
+	versions, _, err := c.versions(ctx, s, to, fresh)
+	if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
+		return nil, err
+	}
+	complete := len(versions) > 0 && versions[len(versions)-1].Last
+	for _, v := range slices.Backward(versions) {
+		if complete && v.Imported != nil {
+			return v.AsCopy(), nil
+		}
+	}
+	return nil, dsv.Invalid("moved_to", "names "+to.String()+", which has no complete import")
+}
