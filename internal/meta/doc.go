@@ -44,7 +44,7 @@
 // It also brought rules with keys, wildcards, variables and exceptions.
 // Likewise several roles, the variables of bindings, logouts, and addresses whose domain has no letter case.
 // Likewise the max_ttl and period of bindings, their oldest valid revision, and nomad_namespace as an identity.
-// In this package it brought mounts, due dates, OpOptions.if_plain, OpOptions.if_unchanged_since and OpResult.replaced too.
+// In this package it brought mounts, due dates, OpOptions.if_plain, OpOptions.if_unchanged_since, OpOptions.moved_to and OpResult.replaced too.
 // Likewise OpOptions.sync_mark and IMPORT_AMEND.
 //
 // A node stops in front of a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and

@@ -120,12 +120,8 @@ func TestRestoreAcrossMoves(t *testing.T) {
 	})
 }
 
-// wantLoudLoss checks that status, the check and the rebuild all tell of a moved secret that the backups lack.
+// wantLoudLoss checks that the check and the rebuild both tell of a moved secret that the backups lack.
 func (s *trimStory) wantLoudLoss(key, why string) {
-	status := s.status(0)
-	if !status.Backup.Restorable.IsZero() || !strings.Contains(fmt.Sprintf("%+v", status), "the newest backups are no set") {
-		s.t.Errorf("status does not warn: %+v", status)
-	}
 	report, err := s.backupSet().Check(context.Background(), extract.Selection{})
 	if !report.Has(extract.Lost) || !strings.Contains(fmt.Sprint(report.Findings), simPath(key).String()+" was moved to") {
 		s.t.Errorf("the check finds %v, %v", report.Findings, err)
@@ -156,12 +152,17 @@ func TestBackupsThatLackAMovedShardAreNoSet(t *testing.T) {
 		s.ready(2)
 		s.checkQuiet()
 		s.backUpNext()
+		status := s.status(0)
+		if !status.Backup.Restorable.IsZero() || !strings.Contains(fmt.Sprintf("%+v", status), "the newest backups are no set") {
+			s.t.Errorf("status does not warn: %+v", status)
+		}
 		s.wantLoudLoss("one", "lost, since its move to")
 	})
 }
 
-// A trim sends the partition of the new name back to the oldest backup, while that of the old name stays after the move.
-func TestBackupsThatTearAMoveAreNoSet(t *testing.T) {
+// Three backups are a set. With a fourth, a trim sends the partition of the new name back to the oldest backup,
+// while that of the old name stays after the move.
+func TestRestoreRefusesToTearAMove(t *testing.T) {
 	long.Only(t)
 	withTrimStoryIn(t, 2, func(s *trimStory) {
 		neighbour := elsewhere("one") + "2"
@@ -174,6 +175,10 @@ func TestBackupsThatTearAMoveAreNoSet(t *testing.T) {
 			s.backUpNext()
 			s.backUpNext()
 		})
+		got, _, err := s.backupSet().Secret(context.Background(), simPath("one"), 0)
+		if err != nil || string(got.Value.Reveal()) != "a" {
+			s.t.Errorf("the first three backups give %q, %v", got.Value.Reveal(), err)
+		}
 		s.backUpNext()
 		s.wantLoudLoss("one", "its old name after a move and its new name before it")
 	})

@@ -51,6 +51,7 @@ func TestMovesAndRemovals(t *testing.T) {
 		"each state":         moves.eachState,
 		"interruptions":      moves.interruptions,
 		"writes meanwhile":   moves.writesMeanwhile,
+		"false copies":       moves.falseCopies,
 		"opposite moves":     moves.oppositeMoves,
 		"writes after plans": moves.writesAfterPlans,
 	} {
@@ -74,6 +75,30 @@ func (t moves) secret() (from, to dsv.Path) {
 	to, _ = dsv.ParsePath(fmt.Sprint("new", n), "K")
 	t.must(nil, cmp.Or(t.put(from, "1", nil), t.put(from, "2", nil)))
 	return from, to
+}
+
+// A purge that names no complete copy removes nothing.
+func (t moves) falseCopies() {
+	from, free := t.secret()
+	notImported, _ := t.secret()
+	other, imported := t.secret()
+	t.must(nil, t.move(t.Context(), other, imported))
+	seen, err := t.c.Metadata(t.Context(), from, nil)
+	t.must(seen, err)
+	batch := []dsv.Op{{Kind: dsv.OpPurge, Key: from.Key, IfUnchangedSince: seen.Position.String(), MovedTo: imported.String()}}
+	errs := []error{
+		errOf(t.c.Batch(t.Context(), from.NS, batch, nil)),
+		errOf(t.c.Purge(t.Context(), from, &client.WriteOptions{MovedTo: imported})),
+	}
+	for _, to := range []dsv.Path{from, free, notImported} {
+		errs = append(errs, errOf(t.c.Purge(t.Context(), from, &client.WriteOptions{IfUnchangedSince: &seen.Position, MovedTo: to})))
+	}
+	for i, err := range errs {
+		if err == nil || dsv.AsError(err).Field != "moved_to" {
+			t.Errorf("purge %d: %v", i, err)
+		}
+	}
+	t.must(t.c.Get(t.Context(), from, nil))
 }
 
 func errOf(_ any, err error) error { return err }
