@@ -195,13 +195,15 @@ func TestLinger(t *testing.T) {
 			t.Errorf("two records took %v, a round trip is %v", d, 2*way)
 		}
 		count := faults.CountProduce(w.broker)
-		if d := burst(100); d > 4*way+time.Millisecond { // one request is on its way at a time
-			t.Errorf("a hundred records took %v, a round trip is %v", d, 2*way)
-		}
+		first := burst(100)
 		// The first two end all lingering, and what comes while they are sent can go out behind
 		// each of them: two requests more, if the machine is busy.
 		if n := count(); n > 5 {
 			t.Errorf("a hundred records took %d requests", n)
+		}
+		// One request is on its way at a time, so those extra ones delay a burst. Too long a linger would delay each.
+		if d := min(first, burst(100), burst(100)); d > 4*way+time.Millisecond {
+			t.Errorf("a hundred records took %v, a round trip is %v", d, 2*way)
 		}
 		network.DelayBoth("n", brokers, 300*time.Microsecond)
 		before := count()
