@@ -32,7 +32,7 @@ type Sync struct {
 	Changes []SyncChange
 
 	source, target side
-	filter         Importer
+	matched        map[string]bool // the patterns of Except that have left something out
 }
 
 // SyncChange is what happens to one secret.
@@ -151,7 +151,7 @@ func within(ns, tree string) bool { return tree == "" || strings.HasPrefix(ns+"/
 
 // plan returns the secrets that need a closer look, and the faults that the two lists show.
 func (s *Sync) plan() (work []*pair, faults []dsv.Fault) {
-	s.filter = Importer{Namespace: s.To, Except: s.Except, matched: map[string]bool{}}
+	s.matched = map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(s.source.secrets)) {
 		if s.skips(name) {
 			continue
@@ -167,29 +167,10 @@ func (s *Sync) plan() (work []*pair, faults []dsv.Fault) {
 		}
 	}
 	work = append(work, s.orphans()...)
-	s.filter.checkExcept()
 	if len(s.source.secrets)+len(work) == 0 {
 		faults = append(faults, dsv.Fault{Name: cmp.Or(s.From, "/"), Code: dsv.CodeNotFound, Detail: "has no secret at the source"})
 	}
-	return work, append(faults, s.filter.faults...)
-}
-
-// skips is Importer.skips, where a pattern that ends with a slash also stands for a namespace and all below it.
-func (s *Sync) skips(name string) bool {
-	sub, _, isBelow := strings.Cut(name, ":")
-	inTree := isBelow && s.skipsTree(sub)
-	return s.filter.skips(name) || inTree
-}
-
-func (s *Sync) skipsTree(sub string) (skip bool) {
-	for _, pattern := range s.Except {
-		tree, isTree := strings.CutSuffix(pattern, "/")
-		if isTree && (within(sub, tree) || within(s.To+"/"+sub, tree)) {
-			s.filter.matched[pattern] = true
-			skip = true
-		}
-	}
-	return skip
+	return work, append(faults, s.unmatched()...)
 }
 
 func (s *Sync) pairOf(name string) (*pair, *dsv.Fault) {

@@ -212,7 +212,16 @@ func (t syncs) except() {
 	if err := s.Run(t.Context()); err != nil || len(s.Changes) != 1 {
 		t.Errorf("got %v and %v, want only %s", s.Changes, err, to)
 	}
-	t.refuses("matches nothing", from, to, Sync{Except: []string{"sho/"}})
+	for _, pattern := range []string{"sho/", "/", "shop/a/*", to.NS.String() + "*"} {
+		t.refuses("matches nothing", from, to, Sync{Except: []string{pattern}})
+	}
+	t.must(nil, t.put(from, "later", nil))
+	for pattern, want := range map[string]int{to.NS.String() + "/": 0, "K*": 0, "shop/a/b:*": 1, to.String(): 1} {
+		s := t.between(from, to, Sync{Except: []string{pattern}, DryRun: true})
+		if err := s.Run(t.Context()); err != nil || len(s.Changes) != want {
+			t.Errorf("except %s: got %v and %v, want %d changes", pattern, s.Changes, err, want)
+		}
+	}
 }
 
 func (t syncs) settings() {

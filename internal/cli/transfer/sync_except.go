@@ -1,0 +1,63 @@
+package transfer
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+)
+
+// skips reports whether Except leaves out a secret. A pattern is KEY, NAMESPACE:KEY, or NAMESPACE/ for a subtree.
+// Unlike in an import of a file, a KEY never matches a namespace: shop/* would spare one level of shop, and let the
+// source's destroys reach the others.
+func (s *Sync) skips(name string) (skip bool) {
+	sub, key, isBelow := strings.Cut(name, ":")
+	if !isBelow {
+		sub, key = "", name
+	}
+	for _, pattern := range s.Except {
+		spellings := []string{key}
+		if strings.Contains(pattern, ":") {
+			spellings = append(spellings, name, path.Join(s.To, sub)+":"+key)
+		}
+		if matchesAny(pattern, spellings) || s.namesTreeOf(pattern, sub) {
+			s.matched[pattern] = true
+			skip = true
+		}
+	}
+	return skip
+}
+
+func matchesAny(pattern string, names []string) bool {
+	return slices.ContainsFunc(names, func(name string) bool {
+		asStored, _ := path.Match(pattern, name)
+		asShown, _ := path.Match(pattern, dsv.Unescape(name))
+		return asStored || asShown
+	})
+}
+
+// skipsTree reports whether Except leaves out all of a namespace, which is given by its name below From.
+func (s *Sync) skipsTree(sub string) bool {
+	return slices.ContainsFunc(s.Except, func(pattern string) bool { return s.namesTreeOf(pattern, sub) })
+}
+
+// namesTreeOf takes a lone slash for no subtree, since that is what an unset variable leaves of "$TEAM/".
+func (s *Sync) namesTreeOf(pattern, sub string) bool {
+	tree, isTree := strings.CutSuffix(pattern, "/")
+	if !isTree || tree == "" {
+		return false
+	}
+	return within(sub, tree) || within(path.Join(s.To, sub), tree)
+}
+
+// unmatched returns a fault for each pattern that has left out nothing.
+func (s *Sync) unmatched() (faults []dsv.Fault) {
+	for _, pattern := range s.Except {
+		if !s.matched[pattern] {
+			detail := "of --except matches nothing: write KEY, NAMESPACE:KEY, or NAMESPACE/ for all in and below it"
+			faults = append(faults, dsv.Fault{Name: pattern, Code: dsv.CodeInvalid, Detail: detail})
+		}
+	}
+	return faults
+}
