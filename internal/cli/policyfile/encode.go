@@ -14,7 +14,10 @@ func NewDocument() Document {
 }
 
 // Encode returns the YAML that [Read] reads. It leaves out empty sections, so that they delete nothing.
-func (d Document) Encode() ([]byte, error) {
+func (d Document) Encode() ([]byte, error) { return d.encode(false) }
+
+// encode keeps the empty sections of a complete document, which then delete what a cluster has of their kind.
+func (d Document) encode(complete bool) ([]byte, error) {
 	var root yaml.Node
 	if err := root.Encode(d); err != nil {
 		return nil, err
@@ -24,7 +27,9 @@ func (d Document) Encode() ([]byte, error) {
 			dropUnset(spec)
 		}
 	}
-	dropUnset(&root)
+	if !complete {
+		dropUnset(&root)
+	}
 	inlineLists(&root)
 
 	var text bytes.Buffer

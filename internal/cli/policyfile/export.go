@@ -41,7 +41,7 @@ func Export(current []Item, prefix auth.Prefix) (text []byte, notes []string, er
 		}
 		exported = append(exported, item)
 	}
-	if text, err = doc.Encode(); err != nil {
+	if text, err = doc.encode(true); err != nil {
 		return nil, nil, err
 	}
 	return text, notes, checkExport(text, exported)

@@ -27,15 +27,34 @@ bindings:
 
 func itemsIn(t *testing.T, text []byte) []Item {
 	t.Helper()
+	return fileIn(t, text, auth.Everything).Items
+}
+
+func fileIn(t *testing.T, text []byte, prefix auth.Prefix) *File {
+	t.Helper()
 	name := filepath.Join(t.TempDir(), "access.yaml")
 	if err := os.WriteFile(name, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	f, err := Read(name, auth.Everything)
+	f, err := Read(name, prefix)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return f.Items
+	return f
+}
+
+func TestAnExportDeletesTheLastOfAKind(t *testing.T) {
+	items := itemsIn(t, []byte(toExport))
+	shop, _ := auth.ParsePrefix("shop")
+	for prefix, want := range map[auth.Prefix]int{auth.Everything: len(items) - 1, shop: 1} {
+		text, _, err := Export(nil, prefix)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if changes, err := Plan(fileIn(t, text, prefix), items); err != nil || len(changes) != want {
+			t.Errorf("%v: got %d changes and %v, want %d deletions from\n%s", prefix, len(changes), err, want, text)
+		}
+	}
 }
 
 func TestAnExportReadsBack(t *testing.T) {
