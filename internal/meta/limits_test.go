@@ -111,7 +111,7 @@ func (w *world) weigh(body any) (Effects, *weighed) {
 
 // Badger's limits of a transaction with the memtable that package store gives it.
 const (
-	txnBytes = 15 * (24 << 20) / 100
+	txnBytes = 15 * (24<<20 + 256<<10) / 100
 	txnRows  = txnBytes / 96
 )
 
@@ -130,6 +130,15 @@ func TestLargestRecordsFitATransaction(t *testing.T) {
 	for i, m := range w.cfg.Members {
 		w.do(w.join(m, 1, i+1))
 	}
+	// The offsets of a rebuilt log take more bytes in each row.
+	rebuilt := w.cfg
+	rebuilt.Generation = 100
+	rebuilt.Places = []Place{{Next: 1}, {Next: 1}}
+	w.off = int64(rebuilt.Generation)*dsv.LogPlaces - 1
+	if eff := w.do(must(rebuilt.Sign(keyOf("operator-1"), w.cfg))(t)); eff.Void != "" {
+		t.Fatal(eff.Void)
+	}
+	w.cfg = rebuilt
 	space := strings.Repeat(strings.Repeat("s", dsv.MaxSegment)+"/", dsv.MaxSegments-1) + strings.Repeat("s", dsv.MaxSegment)
 	callerLength := MaxCaller
 	long := func(p *metapb.Prepare) {
@@ -217,7 +226,19 @@ func TestLargestRecordsFitATransaction(t *testing.T) {
 			op.Kind, op.Options = metapb.OpKind_IMPORT, &metapb.OpOptions{Imported: in, Json: true, ExpiresUs: maxAppend, DueUs: new(int64(maxAppend)), Metadata: limits}
 		}
 	}
+	// A name from which a secret has moved keeps the offset of that.
+	moveAll := func() {
+		w.do(commit(w.begin(batch(dsv.MaxBatchOps, create), long)))
+		for _, op := range batch(dsv.MaxBatchOps, metapb.OpKind_PURGE) {
+			op.KnownVersion = new(uint64(1))
+			op.Options = &metapb.OpOptions{IfUnchangedSince: new(w.off), MovedTo: &metapb.Copy{Namespace: space, Key: key(-1)}}
+			if eff := w.do(commit(w.begin([]*metapb.Op{op}, long))); eff.Decided == nil || eff.Decided.Status.State != TxCommitted {
+				t.Fatalf("a move: void %q, %+v", eff.Void, eff.Decided)
+			}
+		}
+	}
 	importAll := func() {
+		moveAll()
 		numbers = nil
 		for n := range MaxDestroyed {
 			w.do(commit(w.begin(batch(1, put, imported(n+1, MaxDestroyed)), long)))
@@ -239,6 +260,11 @@ func TestLargestRecordsFitATransaction(t *testing.T) {
 	w.do(commit(w.begin(batch(dsv.MaxBatchOps, del)[1:], long)))
 	largest("destroy some of one, and undelete the others", append(batch(1, destroy, named(numbers...)), batch(dsv.MaxBatchOps, undelete)[1:]...))
 	callerLength = MaxCaller
+
+	synced := func(op *metapb.Op) { op.Options.SyncMark = strings.Repeat("m", dsv.MaxSyncMark) }
+	space = strings.ReplaceAll(space, "u", "v")
+	largest("import with a sync mark", batch(dsv.MaxSyncOps, put, imported(1, 1), synced))
+	largest("continue that import", batch(dsv.MaxSyncOps, put, imported(2, 2), synced))
 
 	keyLength = dsv.MaxName
 	importAll()

@@ -18,7 +18,7 @@ import (
 // That is enough for the shards of the largest batch with k = 2, and for the changes of the largest record
 // (TestLargestRecordsFitATransaction). Memory use is up to four times this size: each memtable has a mapped
 // write-ahead log, and a second memtable fills while the first is flushed.
-const memTableSize = 24 << 20
+const memTableSize = 24<<20 + 256<<10
 
 // valueThreshold is the size in bytes from which Badger would put a value into its value log, where damage
 // reads as an empty value. The store refuses values of that size.

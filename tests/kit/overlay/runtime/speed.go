@@ -45,5 +45,5 @@ var lessWork = []overlay.Edit{
 	edit(".build/badger/skl/arena.go", "out := &Arena{buf: make([]byte, n)}", `buf, err := syscall.Mmap(-1, 0, int(n), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON|syscall.MAP_NORESERVE)
 	y.Check(err)
 	out := &Arena{buf: buf}`),
-	edit("internal/store/badger/engine.go", "const memTableSize = 24 << 20", "const memTableSize = 2 << 20"),
+	edit("internal/store/badger/engine.go", "const memTableSize = 24<<20 + 256<<10", "const memTableSize = 2 << 20"),
 }
