@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
 // readFates sets b.fates from the newest trusted snapshot of each partition.
@@ -21,12 +22,25 @@ func (b *rebuild) readFates(ctx context.Context, nodes []*reported, conf meta.Co
 		return nil
 	}
 	for p := range b.partitions() {
-		groups := bySnapshot(trusted, p)
-		if err := b.addFates(ctx, groups[len(groups)-1], p); err != nil {
+		if err := b.addFates(ctx, b.newestReadable(ctx, trusted, p), p); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// newestReadable returns the nodes with the newest snapshot that can be read whole, or else those with the oldest.
+// So a damaged backup that the restore does not need neither stops it nor adds a row.
+func (b *rebuild) newestReadable(ctx context.Context, nodes []*reported, p int) []*reported {
+	groups := bySnapshot(nodes, p)
+	for _, same := range slices.Backward(groups[1:]) {
+		err := readSnapshot(ctx, same, dsv.Partition(p), func(*metapb.State) error { return nil })
+		if err == nil {
+			return same
+		}
+		b.say("WARNING: %s in the backup of %s could not be read, so its moves and destroys are not known: %v", b.partitionName(p), ids(same), err)
+	}
+	return groups[0]
 }
 
 func (b *rebuild) addFates(ctx context.Context, same []*reported, p int) error {
