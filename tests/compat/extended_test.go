@@ -78,6 +78,7 @@ func (c *content) readExtended(t *testing.T, from *client.Client) {
 		metadata, err := from.Metadata(t.Context(), path, nil)
 		must(t, err)
 		metadata.Position = dsv.Position{}
+		metadata.Level = 0 // It describes the log, and older nodes do not tell it.
 		c.Metadata[name] = metadata
 		limits, err := from.Limits(t.Context(), path.NS, nil)
 		must(t, err)

@@ -46,8 +46,7 @@ func (p *Protocol) table() []api.Route {
 		route.Write = true
 		return route
 	}
-	puts := func(pattern string, handle func(*call) error) api.Route {
-		route := writes(post, pattern, api.Secret, auth.Update, handle)
+	orCreates := func(route api.Route) api.Route {
 		route.VerbsFor = func(c *api.Call) auth.Verb { return coordinator.VerbsOf(writeKind(c)) }
 		return route
 	}
@@ -56,7 +55,7 @@ func (p *Protocol) table() []api.Route {
 		// Values.
 		reads(get, data, api.Secret, auth.Read, (*call).readData),
 		reads(get, "/v1/{mount}/subkeys/*", api.Secret, auth.Read, (*call).readSubkeys),
-		puts(data, (*call).writeData),
+		orCreates(writes(post, data, api.Secret, auth.Update, (*call).writeData)),
 		writes(patch, data, api.Secret, auth.Read|auth.Update, (*call).patchData),
 
 		// Versions.
@@ -81,7 +80,7 @@ func (p *Protocol) table() []api.Route {
 
 		// Version 1. Match gives the last row, and Resolve the others.
 		reads(get, kv1, api.Secret, auth.Read, (*call).readKV1),
-		puts(kv1, (*call).writeKV1),
+		orCreates(writes(post, kv1, api.Secret, auth.Update, (*call).writeKV1)),
 		writes(del, kv1, api.Secret, auth.Delete, (*call).deleteLatest),
 		reads(list, kv1, api.Authenticated, auth.List, (*call).listNames),
 		reads(scan, kv1, api.Authenticated, auth.List, (*call).listNames),
