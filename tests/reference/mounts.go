@@ -76,3 +76,13 @@ func (m *Machine) addMountRows(rows map[string][]byte) {
 		rows[m.key('o', []byte("h"))] = marshal(&metapb.MountsRow{ChangedOffset: m.mountsChanged})
 	}
 }
+
+// loadMountRow takes one of the rows that addMountRows gives.
+func (m *Machine) loadMountRow(key string, value []byte, err *error) {
+	if key == "h" {
+		m.mountsChanged = parse[metapb.MountsRow](value, err).ChangedOffset
+		return
+	}
+	mount := parse[metapb.Mount](value, err)
+	m.mounts[mount.Path] = mount
+}

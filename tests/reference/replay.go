@@ -95,7 +95,10 @@ func (m *Machine) Load(rows []*metapb.Row) (err error) {
 			s := parse[metapb.SecretRow](r.Value, &err)
 			m.secrets[name{path[0], path[1]}] = &secret{boundary: s.BoundaryUs, changed: s.ChangedOffset, destroyedTo: s.DestroyedTo,
 				purgedTo: s.PurgedTo, lastSet: s.LastSetUs, metadata: metadata{labels: labels[string(rest)], limits: s.Limits,
-					revision: s.Revision, firstSet: s.FirstSetUs, trimmedTo: s.TrimmedTo, importing: s.Importing}}
+					revision: s.Revision, firstSet: s.FirstSetUs, trimmedTo: s.TrimmedTo, importing: s.Importing},
+				moved: s.MovedOffset, syncMark: s.SyncMark}
+		case 'o':
+			m.loadMountRow(string(rest), r.Value, &err)
 		case 'l':
 			labels[string(rest)] = metadata{}.labelsAfter(&metapb.MetadataChange{Labels: parse[metapb.LabelsRow](r.Value, &err).Labels})
 		case 'a':
