@@ -127,7 +127,7 @@ var house = []row{
 	{pkg: "internal/dotenv", floor: leaf, outside: []string{"github.com/go-json-experiment/json"}, why: "text in, text out; dsvctl uses it without a node"},
 	{pkg: "internal/identity", floor: leaf, outside: []string{"github.com/spiffe/go-spiffe/v2"},
 		why: "certificates, TLS and files with secrets; every wire stands on it"},
-	{pkg: "internal/base/disk", floor: ground, why: "locks, private files and room of directories; the store, the broker and dsvctl init have the same disks"},
+	{pkg: "internal/base/disk", floor: helpers, why: "locks, private files and room of directories; the store, the broker and dsvctl init have the same disks"},
 	{pkg: "internal/base/limit", floor: ground, why: "what each of many senders may hold; keepers, holders and the API have the same rules"},
 	{pkg: "internal/base/crypt", floor: ground, why: "derives, uses and wipes keys; the log, the shards, gossip and backups do that in the same way"},
 	{pkg: "internal/base/dial", floor: ground, why: "TCP connections by name; nodes, keepers and brokers must all be reached while a name server is silent"},

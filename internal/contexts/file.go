@@ -10,12 +10,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv/internal/base/disk"
-	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/base/userdir"
 	"github.com/dsvault/dsv/internal/base/yamlfile"
 )
@@ -99,10 +97,7 @@ func (f File) Update(ctx context.Context, change func(*Set) error) error {
 	if err := os.MkdirAll(filepath.Dir(f.path), 0o700); err != nil {
 		return err
 	}
-	unlock, err := disk.Lock(f.path + ".lock")
-	for errors.Is(err, disk.ErrInUse) && sleep.For(ctx, 20*time.Millisecond) {
-		unlock, err = disk.Lock(f.path + ".lock")
-	}
+	unlock, err := disk.AwaitLock(ctx, f.path+".lock")
 	if err != nil {
 		return fmt.Errorf("%s: %w", f.path, err)
 	}

@@ -4,15 +4,29 @@ package disk
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"runtime"
 	"syscall"
+	"time"
+
+	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
 // ErrInUse says that somebody else has the lock.
 var ErrInUse = errors.New("it is in use by another process")
+
+// AwaitLock is Lock, but waits for another owner until ctx ends.
+func AwaitLock(ctx context.Context, path string) (unlock func() error, err error) {
+	for {
+		unlock, err = Lock(path)
+		if !errors.Is(err, ErrInUse) || !sleep.For(ctx, 20*time.Millisecond) {
+			return unlock, err
+		}
+	}
+}
 
 // Lock makes a file and locks it until unlock is called or the process ends.
 func Lock(path string) (unlock func() error, err error) {

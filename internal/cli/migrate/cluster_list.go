@@ -2,10 +2,10 @@ package migrate
 
 import (
 	"context"
-	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
 )
 
 // errBadName keeps a hostile node from choosing the name of a file, what a shell runs when it completes a word, or
@@ -43,8 +43,11 @@ func Namespaces(ctx context.Context, c *client.Client, o dsv.ListOptions) ([]str
 
 // Covers reports whether a namespace is a part of the source.
 func (c Cluster) Covers(ns dsv.Namespace) bool {
-	isBelow := c.Namespace == "" || strings.HasPrefix(ns.String(), c.Namespace+"/")
-	return ns.String() == c.Namespace || c.Below && isBelow
+	if !c.Below {
+		return ns.String() == c.Namespace
+	}
+	tree, _ := auth.ParsePrefix(c.Namespace) // A malformed one covers nothing.
+	return tree.Covers(ns)
 }
 
 // List reads all pages of the secrets that o selects.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/yamlfile"
 	"github.com/dsvault/dsv/internal/cli/rotate/command"
 	"github.com/dsvault/dsv/internal/cli/rotate/mysql"
@@ -117,7 +118,8 @@ func ReadFile(name string) ([]Entry, error) {
 		path = strings.Trim(path+"."+e.Field, ".")
 		faults = append(faults, &yamlfile.Error{Line: lineOf(decoder.Lines, path), Path: path, Cause: e.Detail})
 	}
-	if _, err := dsv.ParseNamespace(doc.Records); err != nil {
+	records, err := dsv.ParseNamespace(doc.Records)
+	if err != nil {
 		fail("", dsv.Invalid("records", dsv.AsError(err).Detail))
 		clear(doc.Secrets)
 	} else if len(doc.Secrets) == 0 {
@@ -127,7 +129,7 @@ func ReadFile(name string) ([]Entry, error) {
 	accounts := map[string]dsv.Path{}
 	byName := func(a, b secretName) int { return cmp.Compare(a.String(), b.String()) }
 	for _, secret := range slices.SortedFunc(maps.Keys(doc.Secrets), byName) {
-		e, err := doc.Secrets[secret].entry(secret.Path, doc.Records, filepath.Dir(name))
+		e, err := doc.Secrets[secret].entry(secret.Path, records, filepath.Dir(name))
 		if err == nil {
 			err = claimAccounts(accounts, e)
 		}
@@ -154,7 +156,7 @@ func lineOf(lines map[string]int, path string) int {
 func valueOr[T any](given *T, otherwise T) T { return *cmp.Or(given, &otherwise) }
 
 // entry returns a *dsv.Error whose Field is the key that is wrong.
-func (s *spec) entry(secret dsv.Path, records, dir string) (Entry, error) {
+func (s *spec) entry(secret dsv.Path, records dsv.Namespace, dir string) (Entry, error) {
 	e := Entry{
 		Secret:  secret,
 		Every:   s.Every,
@@ -173,8 +175,8 @@ func (s *spec) entry(secret dsv.Path, records, dir string) (Entry, error) {
 	if err != nil {
 		return e, err
 	}
-	if within(secret.NS.String(), records) {
-		return e, dsv.Invalid("", "lies in "+records+", which has the records: choose another namespace with the key records")
+	if auth.PrefixOf(records).Covers(secret.NS) {
+		return e, dsv.Invalid("", "lies in "+records.String()+", which has the records: choose another namespace with the key records")
 	}
 	targets := s.targets()
 	if len(targets) != 1 {
@@ -188,11 +190,11 @@ func (s *spec) entry(secret dsv.Path, records, dir string) (Entry, error) {
 		return e, dsv.Invalid(key+"."+err.Field, err.Detail)
 	}
 	e.Target = targets[key]
-	if within(records, secret.NS.String()) {
-		return e, dsv.Invalid("", "would have its record in "+records+", which its readers may read: choose another namespace with the key records")
+	if auth.PrefixOf(secret.NS).Covers(records) {
+		return e, dsv.Invalid("", "would have its record in "+records.String()+", which its readers may read: choose another namespace with the key records")
 	}
-	if e.Record, err = dsv.ParsePath(records+"/"+secret.NS.String(), secret.Key.String()); err != nil {
-		return e, dsv.Invalid("", "cannot have a record in "+records+": its "+err.Error())
+	if e.Record, err = dsv.ParsePath(records.String()+"/"+secret.NS.String(), secret.Key.String()); err != nil {
+		return e, dsv.Invalid("", "cannot have a record in "+records.String()+": its "+err.Error())
 	}
 	return e, nil
 }
@@ -203,9 +205,6 @@ func checkTime(key string, d, shortest time.Duration) error {
 	}
 	return nil
 }
-
-// within reports whether a namespace is tree or lies below it.
-func within(ns, tree string) bool { return strings.HasPrefix(ns+"/", tree+"/") }
 
 // claimAccounts refuses a user that an earlier entry has too. Each would end the passwords of the other.
 func claimAccounts(taken map[string]dsv.Path, e Entry) error {

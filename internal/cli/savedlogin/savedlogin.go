@@ -11,13 +11,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/disk"
-	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/base/userdir"
 	"github.com/dsvault/dsv/internal/cli/oidc"
@@ -144,10 +142,7 @@ func (f File) update(ctx context.Context, change func(*Entry) error) error {
 	if err := os.MkdirAll(filepath.Dir(f.path), 0o700); err != nil {
 		return err
 	}
-	unlock, err := disk.Lock(f.path + ".lock")
-	for errors.Is(err, disk.ErrInUse) && sleep.For(ctx, 20*time.Millisecond) {
-		unlock, err = disk.Lock(f.path + ".lock")
-	}
+	unlock, err := disk.AwaitLock(ctx, f.path+".lock")
 	if err != nil {
 		return fmt.Errorf("%s: %w", f.path, err)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 )
@@ -66,7 +67,7 @@ func (m *Move) warnOfMounts(ctx context.Context) error {
 // mountOf returns the mount in which a namespace lies, or the zero one.
 func mountOf(mounts []dsv.Mount, ns dsv.Namespace) dsv.Mount {
 	for _, mount := range mounts {
-		if strings.HasPrefix(ns.String()+"/", mount.Path+"/") {
+		if auth.PrefixOf(namespaceOf(mount.Path)).Covers(ns) {
 			return mount
 		}
 	}

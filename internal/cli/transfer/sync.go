@@ -136,7 +136,8 @@ func (s *Sync) open(ctx context.Context) error {
 	if err := s.target.open(ctx, s.Target, s.To); err != nil {
 		return err
 	}
-	overlap := within(s.From, s.To) || within(s.To, s.From)
+	from, to := s.source.tree, s.target.tree
+	overlap := from == to || from.Covers(to.Namespace()) || to.Covers(from.Namespace())
 	switch {
 	case s.source.id == s.target.id && overlap:
 		return dsv.Invalid("", "the source and the target are the same cluster, and their namespaces overlap: choose the target with --context")
@@ -145,9 +146,6 @@ func (s *Sync) open(ctx context.Context) error {
 	}
 	return nil
 }
-
-// within reports whether a namespace is tree, or lies below it.
-func within(ns, tree string) bool { return tree == "" || strings.HasPrefix(ns+"/", tree+"/") }
 
 // plan returns the secrets that need a closer look, and the faults that the two lists show.
 func (s *Sync) plan() (work []*pair, faults []dsv.Fault) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 )
 
 // skips reports whether Except leaves out a secret. A pattern is KEY, NAMESPACE:KEY, or NAMESPACE/ for a subtree.
@@ -44,11 +45,15 @@ func (s *Sync) skipsTree(sub string) bool {
 
 // namesTreeOf takes a lone slash for no subtree, since that is what an unset variable leaves of "$TEAM/".
 func (s *Sync) namesTreeOf(pattern, sub string) bool {
-	tree, isTree := strings.CutSuffix(pattern, "/")
-	if !isTree || tree == "" {
-		return false
-	}
-	return within(sub, tree) || within(path.Join(s.To, sub), tree)
+	name, isTree := strings.CutSuffix(pattern, "/")
+	tree := auth.PrefixOf(namespaceOf(name))
+	return isTree && (tree.Covers(namespaceOf(sub)) || tree.Covers(namespaceOf(path.Join(s.To, sub))))
+}
+
+// namespaceOf returns the zero Namespace for a text that names none. No prefix covers that, and its own covers nothing.
+func namespaceOf(name string) dsv.Namespace {
+	ns, _ := dsv.ParseNamespace(name)
+	return ns
 }
 
 // unmatched returns a fault for each pattern that has left out nothing.

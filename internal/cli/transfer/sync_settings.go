@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 )
 
@@ -47,7 +48,7 @@ func withRefusal(faults []dsv.Fault, name string, err error) ([]dsv.Fault, error
 func (s *Sync) namespaces(mounts []dsv.Mount) []string {
 	found := map[string]bool{}
 	add := func(ns string) {
-		for ; ns != "." && !found[ns] && within(ns, s.From); ns = path.Dir(ns) {
+		for ; ns != "." && !found[ns] && s.source.tree.Covers(namespaceOf(ns)); ns = path.Dir(ns) {
 			found[ns] = true
 		}
 	}
@@ -110,7 +111,7 @@ func (s *Sync) syncLimits(ctx context.Context, name string) error {
 // hasOwnSecrets reports whether the target has, or may hide, secrets in or below a namespace that are no copies.
 func (s *Sync) hasOwnSecrets(ns dsv.Namespace) bool {
 	for _, l := range s.target.secrets {
-		if l.SyncMark == "" && within(l.Namespace, ns.String()) {
+		if l.SyncMark == "" && auth.PrefixOf(ns).Covers(l.Path.NS) {
 			return true
 		}
 	}
