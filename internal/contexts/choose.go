@@ -31,10 +31,13 @@ type Choice struct {
 func (f File) Choose(r Request) (Choice, error) {
 	named := cmp.Or(r.Flag, f.getenv("DSV_CONTEXT"), r.Project)
 	fromEnv := envAddrs(f.getenv)
-	if named == None || named == "" && len(fromEnv) > 0 {
+	if named == None {
 		return Choice{}, nil
 	}
 	s, err := f.Load()
+	if named == "" && len(fromEnv) > 0 { // A faulty file does not stop a command that needs none.
+		return f.withoutCurrent(s, "DSV_ADDR"), nil
+	}
 	name := cmp.Or(named, s.Current)
 	if err != nil || name == "" {
 		return Choice{}, err
@@ -48,7 +51,9 @@ func (f File) Choose(r Request) (Choice, error) {
 	case err != nil && (len(given) == 0 || r.Flag != ""):
 		return Choice{}, err
 	case !c.Addr.Covers(given) && named == "":
-		return Choice{}, nil
+		return f.withoutCurrent(s, source), nil
+	case !c.Addr.Covers(given) && f.onlyPinIsIn(c):
+		return Choice{}, fmt.Errorf("the context %s is end-to-end, but %s names another address: leave out one of the two", name, source)
 	case !c.Addr.Covers(given):
 		return Choice{Note: fmt.Sprintf("the context %s is not used, because %s names another address", name, source)}, nil
 	case r.Flag != "" && !c.Addr.Covers(fromEnv):
@@ -56,6 +61,19 @@ func (f File) Choose(r Request) (Choice, error) {
 		return Choice{Context: c, Name: name, Note: note, overrulesEnv: true}, nil
 	}
 	return Choice{Context: c, Name: name}, nil
+}
+
+// withoutCurrent is the choice of a command whose address comes from source. It has a note if that ends end-to-end mode.
+func (f File) withoutCurrent(s Set, source string) Choice {
+	if !f.onlyPinIsIn(s.Contexts[s.Current]) {
+		return Choice{}
+	}
+	return Choice{Note: fmt.Sprintf("this command is not end-to-end, because %s goes before the context %s", source, s.Current)}
+}
+
+// onlyPinIsIn reports whether a command is end-to-end with a context, and not without it.
+func (f File) onlyPinIsIn(c Context) bool {
+	return c.Fingerprint != "" && f.getenv("DSV_FINGERPRINT") == ""
 }
 
 // ForChildren returns the DSV_CONTEXT for the programs that a command starts, or "" if they need none. It keeps a
@@ -73,7 +91,7 @@ func (f File) ForChildren(c Choice, project string) string {
 // clusterVariables belong to the cluster of DSV_ADDR.
 var clusterVariables = []string{
 	"DSV_ADDR", "DSV_CA", "DSV_CA_PEM", "DSV_NAMESPACE", "DSV_TOKEN", "DSV_TOKEN_FILE", "DSV_ADMIN_TOKEN", "DSV_ADMIN_TOKEN_FILE",
-	"DSV_JWT", "DSV_JWT_FILE", "DSV_BINDING", "DSV_AUDIENCE",
+	"DSV_JWT", "DSV_JWT_FILE", "DSV_BINDING", "DSV_AUDIENCE", "DSV_FINGERPRINT", "DSV_GATEWAY_TOKEN_FILE",
 }
 
 // Env returns the environment that goes with the choice. It lacks the variables of another cluster, whose token

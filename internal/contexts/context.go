@@ -22,12 +22,19 @@ type Context struct {
 	AdminTokenFile string `yaml:"admin_token_file,omitempty" json:"admin_token_file,omitempty"`
 	Namespace      string `yaml:"namespace,omitempty" json:"namespace,omitempty"`
 
+	// Fingerprint pins the cluster's members, and so turns end-to-end mode on.
+	Fingerprint string `yaml:"fingerprint,omitempty" json:"fingerprint,omitempty"`
+	// GatewayTokenFile has the ordinary token for what needs a gateway in that mode, such as audit queries.
+	GatewayTokenFile string `yaml:"gateway_token_file,omitempty" json:"gateway_token_file,omitempty"`
+
 	// DevDir marks a context that dsvnode dev keeps current, with the directory of that cluster.
 	DevDir string `yaml:"dev_dir,omitempty" json:"dev_dir,omitempty"`
 }
 
 // Files returns the settings that name a file.
-func (c *Context) Files() []*string { return []*string{&c.CA, &c.TokenFile, &c.AdminTokenFile} }
+func (c *Context) Files() []*string {
+	return []*string{&c.CA, &c.TokenFile, &c.AdminTokenFile, &c.GatewayTokenFile}
+}
 
 var validName = lazy.Regexp(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
