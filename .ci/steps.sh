@@ -9,7 +9,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 names=()
-declare -A commands
+declare -A commands in_background
 # Debian's packages by a program of theirs. A suite that has a script of its own installs the rest there.
 declare -A packages=(
 	[curl]=curl
@@ -27,6 +27,13 @@ declare -A packages=(
 step() {
 	names+=("$1")
 	commands[$1]=$2
+}
+
+# background_step declares a step that only computes. It runs beside the later steps at the lowest priority, and so
+# uses the time in which they wait for servers. Its output comes at the end.
+background_step() {
+	step "$@"
+	in_background[$1]=1
 }
 
 has() { command -v "$1" >/dev/null; }
@@ -77,14 +84,30 @@ matching() {
 	fi
 }
 
-# run_steps prints the time of each step. It goes on after a failure, so that one run shows all of them.
+# run_step NAME NICENESS runs a step, prints its time, and returns its status.
+run_step() {
+	local from=$SECONDS status=0
+	printf '\n== %s: %s\n' "$1" "${commands[$1]}"
+	nice -n "$2" bash -c "${commands[$1]}" || status=$?
+	printf '== %s took %d s\n' "$1" $((SECONDS - from))
+	return "$status"
+}
+
+# run_steps goes on after a failure, so that one run shows all of them. It keeps output in the folder $scratch.
 run_steps() {
-	local name from failed=()
+	local name failed=()
+	local -A pids=()
 	for name in "$@"; do
-		printf '\n== %s: %s\n' "$name" "${commands[$name]}"
-		from=$SECONDS
-		bash -c "${commands[$name]}" || failed+=("$name")
-		printf '== %s took %d s\n' "$name" $((SECONDS - from))
+		if [ -n "${in_background[$name]-}" ]; then
+			run_step "$name" 19 >"$scratch/$name.log" 2>&1 &
+			pids[$name]=$!
+		else
+			run_step "$name" 0 || failed+=("$name")
+		fi
+	done
+	for name in "${!pids[@]}"; do
+		wait "${pids[$name]}" || failed+=("$name")
+		cat "$scratch/$name.log"
 	done
 	if ((${#failed[@]} > 0)); then
 		printf '\n== failed: %s\n' "${failed[*]}"
@@ -111,7 +134,10 @@ main() {
 	# TestPowerCutOfADisk makes its disks here: ext4 on loop devices.
 	STORE_LOOP_DIR=$(mktemp -d)
 	export STORE_LOOP_DIR
-	trap 'rm -rf "$STORE_LOOP_DIR"' EXIT
+	scratch=$(mktemp -d)
+	trap 'rm -rf "$STORE_LOOP_DIR" "$scratch"' EXIT
+	# Steps that start together would each patch Badger, in one folder.
+	third_party/badger.sh >/dev/null
 	# shellcheck disable=SC2086
 	run_steps $chosen
 }

@@ -80,3 +80,16 @@ func TestAnUnknownStepRunsNothing(t *testing.T) {
 		t.Errorf("error %v, and output:\n%s", err, out)
 	}
 }
+
+func TestABackgroundStepFailsTheRun(t *testing.T) {
+	const script = `source ../.ci/steps.sh
+		scratch=$1
+		background_step early "echo its output; exit 3"
+		step late true
+		run_steps early late`
+	out, err := exec.Command("bash", "-c", script, "../.ci/run", t.TempDir()).CombinedOutput()
+	want := regexp.MustCompile(`(?s)== late took .*\nits output\n.*== failed: early\n$`)
+	if err == nil || !want.Match(out) {
+		t.Errorf("error %v, and output:\n%s", err, out)
+	}
+}

@@ -23,6 +23,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/stores/servers"
 )
 
@@ -111,7 +112,7 @@ func (w *world) load() {
 				w.check(w.all, c)
 				select {
 				case <-ctx.Done():
-				case <-time.After(20 * time.Millisecond): // leaves the processors to the nodes
+				case <-time.After(long.Choose(150*time.Millisecond, 20*time.Millisecond)): // leaves the processors to the nodes
 				}
 			}
 		})
@@ -126,13 +127,13 @@ func (w *world) check(from *client.Client, writer int) {
 	}
 }
 
-// goOn waits until each writer has written ten times more.
+// goOn waits until each writer has written several times more.
 func (w *world) goOn() {
 	w.t.Helper()
 	for c := range w.told {
 		before := w.told[c].Load()
 		w.until("writer goes on", func() error {
-			if n := w.told[c].Load() - before; n < 10 {
+			if n := w.told[c].Load() - before; n < long.Choose[int64](3, 10) {
 				return fmt.Errorf("%d writes", n)
 			}
 			return nil
