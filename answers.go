@@ -251,6 +251,7 @@ type Token struct {
 	Created   Time     `json:"created"`
 	CreatedBy string   `json:"created_by"`
 	Expires   Time     `json:"expires"`
+	EndToEnd  bool     `json:"end_to_end,omitempty"`
 
 	// Text is always empty.
 	//

@@ -100,6 +100,9 @@ const (
 	CodeRevisionMismatch Code = "revision_mismatch" // 412: of a secret's metadata
 	CodeTooManyLabels    Code = "too_many_labels"   // 409
 	CodeImporting        Code = "importing"         // 409: the import of the secret is not complete
+
+	CodeProtected   Code = "protected"   // 403: only end-to-end callers are served under this prefix
+	CodeUnprotected Code = "unprotected" // 403: end-to-end callers write values only under a protected prefix
 )
 
 // Codes returns the codes above. A later release may answer with others.
@@ -110,7 +113,7 @@ func Codes() []Code {
 		CodeTooLarge, CodeUnsupportedMedia, CodeIdempotencyReuse, CodeUnprocessable, CodeTooMany,
 		CodeNotEnoughShards, CodeLogUnavailable, CodeLogDiverged, CodeWriteQuorum, CodeSealed, CodeNotReady,
 		CodeOutcomeUnknown, CodeDiskFull, CodeExpired, CodeDeleted, CodeCASRequired, CodeRevisionMismatch,
-		CodeTooManyLabels, CodeImporting,
+		CodeTooManyLabels, CodeImporting, CodeProtected, CodeUnprotected,
 	}
 }
 

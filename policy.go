@@ -80,4 +80,7 @@ type Identity struct {
 	Accessor string   `json:"accessor,omitempty"` // of the token, as in a Login
 	Rules    []Rule   `json:"rules"`
 	Expires  Time     `json:"expires"`
+
+	EndToEnd  bool      `json:"end_to_end,omitempty"`
+	Protected Protected `json:"protected,omitempty"` // all such prefixes of the cluster
 }

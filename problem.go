@@ -51,6 +51,8 @@ var titles = map[Code]string{
 	CodeNotReady:         "The node is not ready",
 	CodeOutcomeUnknown:   "The outcome is not known yet",
 	CodeDiskFull:         "The disk is full",
+	CodeProtected:        "Only for end-to-end clients",
+	CodeUnprotected:      "Not under a protected prefix",
 }
 
 // Problem is e as a caller gets it: without operation, path and cause.

@@ -40,6 +40,8 @@ type Status struct {
 
 	// Domains has the zones and the shared database servers, with what the loss of each would cost now.
 	Domains []Domain `json:"domains,omitempty"`
+
+	Protected Protected `json:"protected,omitempty"`
 }
 
 // BackupStatus tells of the backups that dsvctl backup has stored. Nodes cannot see whether the files still exist.

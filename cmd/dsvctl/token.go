@@ -83,6 +83,9 @@ that of an admin for one prefix:
 		if verbs, _ := auth.ParseVerbs(r.Verbs); verbs.SignsOnly() { // Issue has checked them.
 			textOf = t.AdminText
 		}
+		if r.EndToEnd {
+			textOf = t.EndToEndText
+		}
 		text := textOf()
 		defer text.Wipe()
 		a.warnOfOutput(file)
@@ -104,6 +107,7 @@ that of an admin for one prefix:
 	completes(cmd, "verb", (auth.AllVerbs | auth.SigningVerbs).Names()...)
 	_ = cmd.RegisterFlagCompletionFunc("prefix", a.completeNamespaces) // the flag exists
 	f.DurationVar(&r.Life, "ttl", r.Life, "lifetime, like 30d or 12h; 0d never expires")
+	f.BoolVar(&r.EndToEnd, "end-to-end", false, "make a token for protected prefixes, which no node ever sees: see dsvctl protect --help")
 	f.StringVar(&out, "out", "", "write the text to this file and not to standard output")
 	return cmd
 }
@@ -240,7 +244,8 @@ func (a *app) printNewToken(id string, r auth.Request, text dsv.Secret, file str
 		Roles    []string `json:"roles,omitempty"`
 		Text     string   `json:"token,omitempty"`
 		File     string   `json:"file,omitempty"`
-	}{ID: id, Name: r.Name, Prefixes: r.Prefixes, Verbs: r.Verbs, Role: auth.Only(r.Roles), Roles: r.Roles, File: file}
+		EndToEnd bool     `json:"end_to_end,omitempty"`
+	}{ID: id, Name: r.Name, Prefixes: r.Prefixes, Verbs: r.Verbs, Role: auth.Only(r.Roles), Roles: r.Roles, File: file, EndToEnd: r.EndToEnd}
 	if file == "" {
 		v.Text = string(text.Reveal())
 	}

@@ -20,6 +20,7 @@ type Caller struct {
 	Bindings      []string  // their names for a login; the first gives the ID
 	ExpiresMicros int64     // 0 = never
 	Rights        []RuleSet // one for each role, and they add up
+	EndToEnd      bool      // Its token, or the one at the root of its chain, is end-to-end.
 
 	deletedRoles []string
 	group        *roleGroup // of the first roles, or nil
@@ -181,6 +182,7 @@ func (c *Caller) Describe() dsv.Identity {
 		Bindings: c.Bindings,
 		Rules:    describeRules(c.Rules()),
 		Expires:  dsv.TimeOf(c.ExpiresMicros),
+		EndToEnd: c.EndToEnd,
 	}
 	if len(c.Bindings) > 0 {
 		id.Binding = c.Bindings[0]

@@ -21,7 +21,7 @@ const (
 // ParseSigner returns the signer of any token: a static one, a pass or a child. It does not keep text, and verifies
 // only that secret and chain belong together. The error is KindUnauthenticated.
 func ParseSigner(cluster string, text []byte) (*Signer, error) {
-	encoded, chained := bytes.CutPrefix(text, []byte(chainScheme))
+	encoded, chained := bytes.CutPrefix(bytes.TrimPrefix(text, []byte(dsv.EndToEndPrefix)), []byte(chainScheme))
 	if !chained {
 		t, err := ParseToken(text)
 		if err != nil {

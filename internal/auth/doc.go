@@ -23,6 +23,12 @@
 // The token of a login, and the child of any token, is not in the log. Its text, dsv.p.<secret and chain>, carries
 // a [Chain] of signatures instead. [ParseSigner] reads all kinds, and package login decides whether a chain counts.
 //
+// # End-to-end tokens
+//
+// A token is end-to-end from its creation or never, and its children are like it. Its text has "e2e." in front, so
+// that clients refuse to send it, but only its grant decides. Such a caller connects to each holder with the token's
+// key, and nobody else is served under a protected prefix: see [CheckOrdinary].
+//
 // # Grants
 //
 // What a token may do is a grant: roles, or verbs on namespace prefixes, with an expiry time. A prefix

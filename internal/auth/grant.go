@@ -70,6 +70,7 @@ type Grant struct {
 	ExpiresMicros int64     // first microsecond in which it no longer counts; 0 = never
 	CreatedMicros int64
 	CreatedBy     string
+	EndToEnd      bool // Its bearer speaks to the holders itself, and no gateway accepts it.
 }
 
 // Validate reports every fault of g: a KindInvalid error for each, joined.
@@ -108,6 +109,9 @@ func (g Grant) Validate() error {
 	case g.Verbs == 0 || g.Verbs&^(AllVerbs|Admin|Backup) != 0:
 		bad("verbs", "must be one or more of "+AllVerbs.String())
 	}
+	if g.EndToEnd && g.Verbs.SignsOnly() {
+		bad("verbs", "has "+(g.Verbs&SigningVerbs).String()+", whose token only signs, and cannot be end-to-end")
+	}
 	if g.ExpiresMicros < 0 {
 		bad("expires_us", "is negative")
 	}
@@ -119,6 +123,9 @@ func (g Grant) Validate() error {
 
 // CountsAt reports whether a grant uses only what a level of records has.
 func (g Grant) CountsAt(level uint32) bool {
+	if g.EndToEnd && level < EndToEndLevel {
+		return false
+	}
 	if len(g.Roles) > 1 {
 		return level >= SeveralRolesLevel
 	}
@@ -132,6 +139,7 @@ func (g Grant) CountsAt(level uint32) bool {
 func (g *Grant) Caller(revision uint64, policy *Policy) *Caller {
 	c := &Caller{ID: "token:" + g.ID, Name: g.Name, Revision: revision, ExpiresMicros: g.ExpiresMicros}
 	c.Account = c.ID
+	c.EndToEnd = g.EndToEnd
 	c.addRoles(policy, g.Roles, nil)
 	if len(g.Prefixes) > 0 {
 		rules := make([]Rule, len(g.Prefixes))
@@ -153,13 +161,14 @@ func FromProto(m *metapb.Token) (Grant, error) {
 		CreatedMicros: m.GetCreatedUs(),
 		CreatedBy:     m.GetCreatedBy(),
 		Roles:         TokenRoles(m),
+		EndToEnd:      isEndToEnd(m),
 	}
 	var faults []error
 	if len(g.Roles) == 1 && m.GetRole() == "" {
 		faults = append(faults, dsv.Invalid("roles", "must be two or more"))
 	}
-	if len(m.GetKey()) == len(g.Key) {
-		copy(g.Key[:], m.GetKey())
+	if key := TokenKey(m); len(key) == len(g.Key) {
+		copy(g.Key[:], key)
 	}
 	for _, s := range m.GetPrefixes() {
 		p, err := ParsePrefix(s)
@@ -186,7 +195,7 @@ func Describe(m *metapb.Token) dsv.Token {
 	verbs, _ := ParseVerbs(m.GetVerbs()) // a setting may repeat them
 	roles := RoleNames(TokenRoles(m))
 	return dsv.Token{ID: m.GetId(), Name: m.GetName(), Prefixes: append([]string{}, m.GetPrefixes()...), Verbs: verbs.Names(),
-		Role: strings.Join(roles, ","), Roles: roles,
+		Role: strings.Join(roles, ","), Roles: roles, EndToEnd: isEndToEnd(m),
 		Created: dsv.TimeOf(m.GetCreatedUs()), CreatedBy: m.GetCreatedBy(), Expires: dsv.TimeOf(m.GetExpiresUs())}
 }
 

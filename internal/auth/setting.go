@@ -28,6 +28,7 @@ type Request struct {
 	Verbs    []string      // see AllVerbs, or admin alone
 	Roles    []string      // in place of Prefixes and Verbs
 	Life     time.Duration // from when the log has it; 0 = for ever
+	EndToEnd bool          // see [Token.EndToEndText]
 }
 
 // Issue returns the setting that puts a new token in force once an administrator has signed
@@ -47,6 +48,10 @@ func Issue(t Token, r Request) (*metapb.Setting, error) {
 	}
 	key := t.Public()
 	row := &metapb.Token{Id: t.ID, Key: key[:], Name: r.Name, Prefixes: r.Prefixes, Verbs: r.Verbs, LifeUs: r.Life.Microseconds()}
+	if r.EndToEnd {
+		row.Key = nil
+		row.EndToEndKey = key[:]
+	}
 	if roles := sortedSet(r.Roles); len(roles) == 1 {
 		row.Role = roles[0]
 	} else {

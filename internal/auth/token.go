@@ -34,11 +34,14 @@ func NewToken() Token {
 	return Token{ID: hex.EncodeToString(id[:]), Secret: dsv.SecretOf(secret)}
 }
 
-// ParseToken reads the text of a token. It accepts exactly what Text and AdminText write
+// ParseToken reads the text of a token. It accepts exactly what Text, AdminText and EndToEndText write
 // and does not keep b. The error is KindUnauthenticated and repeats nothing of
 // b.
 func ParseToken(b []byte) (Token, error) {
-	b = bytes.TrimPrefix(b, []byte(dsv.AdminPrefix))
+	b, admin := bytes.CutPrefix(b, []byte(dsv.AdminPrefix))
+	if !admin {
+		b = bytes.TrimPrefix(b, []byte(dsv.EndToEndPrefix))
+	}
 	if len(b) != textSize || !bytes.HasPrefix(b, []byte(scheme)) || b[len(scheme)+idSize] != '.' {
 		return Token{}, errRefused
 	}

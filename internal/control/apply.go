@@ -104,7 +104,7 @@ func (s *step) revoke(id string, level uint32) error {
 		tombstone.Name = active.GetName()
 	}
 	if level >= meta.RevokedKeysLevel { // It proves that a later request has come with this very token.
-		tombstone.Key = active.GetKey()
+		tombstone.Key = auth.TokenKey(active)
 	}
 	if err := activeTokens.remove(s, id); err != nil {
 		return err

@@ -164,6 +164,9 @@ func tokenOf(tx store.Txn, level uint32, s *metapb.Setting, at int64) (*metapb.T
 	if err != nil {
 		return nil, err
 	}
+	if grant.EndToEnd && !grant.CountsAt(level) {
+		return nil, dsv.Invalid("", "an end-to-end token needs level 6: upgrade all nodes, then run dsvctl log upgrade")
+	}
 	if grant.Verbs == auth.Backup && !grant.CountsAt(level) {
 		return nil, dsv.Invalid("", "the verb backup needs level 5: upgrade all nodes, then run dsvctl log upgrade")
 	}

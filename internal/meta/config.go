@@ -35,6 +35,8 @@ type Config struct {
 	Software   string  // the version of DSV that raised the level, for people
 	Salt       []byte  // see meta.proto
 
+	Protected dsv.Protected // What one CONFIG protects, all later ones do.
+
 	Owners    [][]dsv.NodeID // of each partition: the n members that hold its shards, in rank order (rank = shard index)
 	Next      [][]dsv.NodeID // the owners once all heirs have taken over; nil if there are no heirs
 	Removed   []dsv.NodeID   // former members; sorted, distinct
@@ -67,7 +69,7 @@ const (
 
 // Sign returns the record of c, which is to follow before, the zero Config for the first. It
 // sets what follows from that: Epoch, ClusterID and Sum, and the Owners of the first. A new cluster
-// begins with the highest level.
+// begins with the highest level. What before protects stays protected.
 func (c *Config) Sign(operator ed25519.PrivateKey, before Config) (*metapb.Config, error) {
 	c.Epoch = before.Epoch + 1
 	if before.Epoch == 0 {
@@ -78,6 +80,7 @@ func (c *Config) Sign(operator ed25519.PrivateKey, before Config) (*metapb.Confi
 	} else {
 		c.Closed = false
 	}
+	c.Protected = c.Protected.With(before.Protected...)
 	if c.Owners == nil {
 		c.Owners = c.spread()
 	}
@@ -85,6 +88,7 @@ func (c *Config) Sign(operator ed25519.PrivateKey, before Config) (*metapb.Confi
 		Operators: c.Operators, N: uint32(c.Q.N), K: uint32(c.Q.K), W: uint32(c.Q.W), Partitions: uint32(c.Partitions),
 		Generation: uint32(c.Generation), Closed: c.Closed, Level: c.Level, Software: c.Software, Salt: c.Salt,
 		Owners: c.encodeOwners(c.Owners), Next: c.encodeOwners(c.Next), Removed: convert[string](c.Removed), Stolen: convert[string](c.Stolen)}
+	doc.Protected = c.Protected
 	doc.Places = lists.Map(c.Places, func(p Place) *metapb.Place { return &metapb.Place{Next: p.Next, Sum: p.Sum[:]} })
 	for _, a := range c.Addresses {
 		doc.Addresses = append(doc.Addresses, &metapb.Address{Member: string(a.Member), Peer: a.Peer, Gossip: a.Gossip, Api: a.API})
@@ -122,8 +126,8 @@ func (c Config) sum() []byte {
 
 // Accept reads a CONFIG that follows before, the zero Config if it is the first. void says why it
 // has no effect, "" if it has one. The name, k, n, w and the number of partitions stay, and a
-// member never changes its rank. The level never falls. For a CONFIG that only a later version
-// understands, void is VoidTooOld, and c.TooOld says which.
+// member never changes its rank. The level never falls, and no prefix loses its protection. For a CONFIG that
+// only a later version understands, void is VoidTooOld, and c.TooOld says which.
 func Accept(before Config, pb *metapb.Config) (c Config, void string) {
 	c, err := configOf(pb.GetDocument(), before)
 	tooOld := errors.Is(err, ErrTooOld)
@@ -138,7 +142,7 @@ func Accept(before Config, pb *metapb.Config) (c Config, void string) {
 	case c.Epoch != before.Epoch+1:
 		return c, VoidEpoch
 	case tooOld: // the operator's signature is all that can be judged
-	case c.Level < before.Level:
+	case c.Level < before.Level, !c.keepsProtected(before):
 		return c, VoidConfigured
 	case before.Epoch > 0 && (c.Cluster != before.Cluster || c.Q != before.Q || c.Partitions != before.Partitions):
 		return c, VoidConfigured
@@ -185,7 +189,7 @@ func (c Config) valid() bool {
 		c.Places != nil && len(c.Places) != c.Partitions+1:
 		return false
 	}
-	return c.validOwners()
+	return c.validOwners() && c.validProtected()
 }
 
 // Holders returns the n members that hold shards of a namespace, in rank order.
@@ -218,6 +222,7 @@ func configOf(document []byte, before Config) (c Config, err error) {
 	if c.Level > Level {
 		return c, c.TooOld()
 	}
+	c.Protected = doc.GetProtected()
 	c.Removed, c.Stolen = convert[dsv.NodeID](doc.GetRemoved()), convert[dsv.NodeID](doc.GetStolen())
 	if c.Owners, err = c.decodeOwners(doc.GetOwners()); err == nil {
 		c.Next, err = c.decodeOwners(doc.GetNext())

@@ -44,4 +44,6 @@ const (
 	MountLevel = 6
 	// SyncLevel is the level from which an import can continue a secret.
 	SyncLevel = 6
+	// ProtectedLevel is the level from which a CONFIG may have protected prefixes.
+	ProtectedLevel = 6
 )

@@ -2220,6 +2220,7 @@ type ConfigDocument struct {
 	Salt          []byte                 `protobuf:"bytes,18,opt,name=salt,proto3" json:"salt,omitempty"`              // nobody but the operator knows it in advance, so no node knows the next CONFIG's id
 	Level         uint32                 `protobuf:"varint,20,opt,name=level,proto3" json:"level,omitempty"`           // of records that may stand behind it; who does not understand these stops in front of it
 	Software      string                 `protobuf:"bytes,21,opt,name=software,proto3" json:"software,omitempty"`      // the version of DSV that raised the level, for people
+	Protected     []string               `protobuf:"bytes,22,rep,name=protected,proto3" json:"protected,omitempty"`    // from level 6 on: see dsv.Protected; sorted, and none under another
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2392,6 +2393,13 @@ func (x *ConfigDocument) GetSoftware() string {
 		return x.Software
 	}
 	return ""
+}
+
+func (x *ConfigDocument) GetProtected() []string {
+	if x != nil {
+		return x.Protected
+	}
+	return nil
 }
 
 // Where a member is reached, as host:port.
@@ -2613,11 +2621,12 @@ type Token struct {
 	ExpiresUs     int64                  `protobuf:"varint,6,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"` // 0 = never. The machine sets this and the next two
 	CreatedUs     int64                  `protobuf:"varint,7,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"`
 	CreatedBy     string                 `protobuf:"bytes,8,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
-	LifeUs        int64                  `protobuf:"varint,9,opt,name=life_us,json=lifeUs,proto3" json:"life_us,omitempty"`    // from the append time on; 0 = for ever
-	Role          string                 `protobuf:"bytes,10,opt,name=role,proto3" json:"role,omitempty"`                      // level 4: the name of a role, in place of prefixes and verbs
-	RoleId        string                 `protobuf:"bytes,11,opt,name=role_id,json=roleId,proto3" json:"role_id,omitempty"`    // The machine sets it
-	Roles         []string               `protobuf:"bytes,12,rep,name=roles,proto3" json:"roles,omitempty"`                    // level 6: two or more names. They count only without a role, which older nodes refuse
-	RoleIds       []string               `protobuf:"bytes,13,rep,name=role_ids,json=roleIds,proto3" json:"role_ids,omitempty"` // The machine sets them, one for each of roles
+	LifeUs        int64                  `protobuf:"varint,9,opt,name=life_us,json=lifeUs,proto3" json:"life_us,omitempty"`                    // from the append time on; 0 = for ever
+	Role          string                 `protobuf:"bytes,10,opt,name=role,proto3" json:"role,omitempty"`                                      // level 4: the name of a role, in place of prefixes and verbs
+	RoleId        string                 `protobuf:"bytes,11,opt,name=role_id,json=roleId,proto3" json:"role_id,omitempty"`                    // The machine sets it
+	Roles         []string               `protobuf:"bytes,12,rep,name=roles,proto3" json:"roles,omitempty"`                                    // level 6: two or more names. They count only without a role, which older nodes refuse
+	RoleIds       []string               `protobuf:"bytes,13,rep,name=role_ids,json=roleIds,proto3" json:"role_ids,omitempty"`                 // The machine sets them, one for each of roles
+	EndToEndKey   []byte                 `protobuf:"bytes,14,opt,name=end_to_end_key,json=endToEndKey,proto3" json:"end_to_end_key,omitempty"` // level 6: of an end-to-end token. It counts only without a key, which older nodes refuse
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2739,6 +2748,13 @@ func (x *Token) GetRoles() []string {
 func (x *Token) GetRoleIds() []string {
 	if x != nil {
 		return x.RoleIds
+	}
+	return nil
+}
+
+func (x *Token) GetEndToEndKey() []byte {
+	if x != nil {
+		return x.EndToEndKey
 	}
 	return nil
 }
@@ -4340,7 +4356,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x05nonce\x18\x01 \x01(\x04R\x05nonce\"B\n" +
 	"\x06Config\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\fR\bdocument\x12\x1c\n" +
-	"\tsignature\x18\x02 \x01(\fR\tsignature\"\x9f\x04\n" +
+	"\tsignature\x18\x02 \x01(\fR\tsignature\"\xbd\x04\n" +
 	"\x0eConfigDocument\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
@@ -4367,7 +4383,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x06stolen\x18\x11 \x03(\tR\x06stolen\x12\x12\n" +
 	"\x04salt\x18\x12 \x01(\fR\x04salt\x12\x14\n" +
 	"\x05level\x18\x14 \x01(\rR\x05level\x12\x1a\n" +
-	"\bsoftware\x18\x15 \x01(\tR\bsoftware\"_\n" +
+	"\bsoftware\x18\x15 \x01(\tR\bsoftware\x12\x1c\n" +
+	"\tprotected\x18\x16 \x03(\tR\tprotected\"_\n" +
 	"\aAddress\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x12\x12\n" +
 	"\x04peer\x18\x02 \x01(\tR\x04peer\x12\x16\n" +
@@ -4382,7 +4399,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x16\n" +
 	"\x06author\x18\x04 \x01(\tR\x06author\x12\x1a\n" +
 	"\brevision\x18\x05 \x01(\x04R\brevision\x12\x1c\n" +
-	"\tsignature\x18\x06 \x01(\fR\tsignature\"\xc3\x02\n" +
+	"\tsignature\x18\x06 \x01(\fR\tsignature\"\xe8\x02\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x12\n" +
@@ -4400,7 +4417,8 @@ const file_meta_proto_rawDesc = "" +
 	" \x01(\tR\x04role\x12\x17\n" +
 	"\arole_id\x18\v \x01(\tR\x06roleId\x12\x14\n" +
 	"\x05roles\x18\f \x03(\tR\x05roles\x12\x19\n" +
-	"\brole_ids\x18\r \x03(\tR\aroleIds\"\x97\x02\n" +
+	"\brole_ids\x18\r \x03(\tR\aroleIds\x12#\n" +
+	"\x0eend_to_end_key\x18\x0e \x01(\fR\vendToEndKey\"\x97\x02\n" +
 	"\aHeadRow\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x11\n" +
 	"\x04t_us\x18\x02 \x01(\x03R\x03tUs\x12\x11\n" +

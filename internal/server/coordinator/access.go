@@ -108,6 +108,25 @@ func (s *Session) Can(a Access) bool {
 }
 
 func (s *Session) decide(a Access) error {
+	if err := s.decideByRights(a); err != nil {
+		return err
+	}
+	return s.decideByProtection(a)
+}
+
+// decideByProtection keeps an ordinary caller from the protected prefixes. A list or a watch above one may begin, and
+// leaves it out. A mount above one may change, since its row governs no secret.
+func (s *Session) decideByProtection(a Access) error {
+	switch {
+	case len(s.Protected) == 0, s.Caller.EndToEnd, a.Verbs&auth.SecretVerbs == 0:
+		return nil
+	case a.Scope == ScopeWholeTree && a != OnMount(a.Tree.Namespace()):
+		return auth.CheckOrdinaryTree(s.Protected, a.Tree)
+	}
+	return auth.CheckOrdinary(s.Protected, a.place().NS)
+}
+
+func (s *Session) decideByRights(a Access) error {
 	switch a.Scope {
 	case ScopeSecret:
 		return s.Caller.Allow(a.Verbs, a.Path.NS, a.Path.Key)
@@ -167,11 +186,13 @@ func (c *Coordinator) reauthorize(ctx context.Context, s *Session, a Access) (*S
 	if err != nil {
 		return nil, err
 	}
-	if caller.Revision == s.Caller.Revision {
+	protected := c.rep.Protected()
+	if caller.Revision == s.Caller.Revision && slices.Equal(protected, s.Protected) {
 		return s, nil
 	}
 	now := *s
 	now.Caller = caller
+	now.Protected = protected
 	if now.Can(a) {
 		return &now, nil
 	}

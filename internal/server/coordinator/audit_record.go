@@ -157,7 +157,7 @@ func (c *Coordinator) RefusedCaller(token dsv.Secret) audit.Caller {
 		return audit.Caller{ID: chain.CallerID(), Name: chain.LoginName(), Account: "binding:" + chain.RootID(), Refused: true}
 	}
 	root, _ := replica.Read(c.rep, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, signer.ID) })
-	if !c.cfg.Logins.IsGenuine(signer, root.GetKey()) {
+	if !c.cfg.Logins.IsGenuine(signer, auth.TokenKey(root)) {
 		return audit.Caller{}
 	}
 	caller := audit.Named("token", signer.ID)

@@ -76,6 +76,13 @@ func (c *Coordinator) checkLoginLevel() error {
 // Describe returns the session's token without its text.
 func (s *Session) Describe() dsv.Login { return s.Bearer().Describe() }
 
+// Identity returns what callers see of themselves. The protected prefixes tell them what their lists leave out.
+func (s *Session) Identity() dsv.Identity {
+	id := s.Bearer().Identity()
+	id.Protected = s.Protected
+	return id
+}
+
 // Bearer returns the bearer of the session's token.
 func (s *Session) Bearer() Bearer { return bearerOf(s.Caller, s.Signer, s.Signer.Chain) }
 

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -44,6 +45,10 @@ func (c *Coordinator) DisableMount(ctx context.Context, s *Session, path dsv.Nam
 
 // emptyMount returns nil once a path has no secrets. It purges them for as long as they belong to its mount.
 func (c *Coordinator) emptyMount(ctx context.Context, s *Session, path dsv.Namespace, m Meta) error {
+	// Lists leave a protected prefix out, so the mount would seem empty once all its other secrets are purged.
+	if all := OnWholeTree(auth.Destroy, auth.PrefixOf(path)); !s.Can(all) {
+		return s.Authorize(all)
+	}
 	o := dsv.ListOptions{Prefix: path.String(), Limit: purgeBatch, Deleted: true}
 	for {
 		page, err := c.Namespaces(ctx, s, o)

@@ -20,6 +20,8 @@ func (c *Coordinator) ExplainRefusal(token dsv.Secret) string {
 	switch {
 	case err != nil && bytes.HasPrefix(token.Reveal(), []byte("eyJ")):
 		return "this is a JWT and no token: log in with it to get one"
+	case err != nil && bytes.HasPrefix(token.Reveal(), []byte(dsv.EndToEndPrefix)):
+		return unknown
 	case err != nil && !bytes.HasPrefix(token.Reveal(), []byte("dsv.")):
 		return `this is no token of DSV, which begins with "dsv."`
 	case err != nil:
@@ -38,7 +40,7 @@ func (c *Coordinator) ExplainRefusal(token dsv.Secret) string {
 	}
 	root, _ := replica.Read(c.rep, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, signer.ID) })
 	switch {
-	case !c.cfg.Logins.IsGenuine(signer, root.GetKey()):
+	case !c.cfg.Logins.IsGenuine(signer, auth.TokenKey(root)):
 		return unknown
 	case root.GetExpiresUs() != 0 && hasPassed(root.GetExpiresUs()):
 		return expiredAt(root.GetExpiresUs())

@@ -21,6 +21,8 @@ type Session struct {
 	Trail  *audit.Trail // makes the gateway's audit records; it may be nil
 	// Span is the span of the request, or nil if it is not traced.
 	Span *tracing.Span
+	// Protected are the prefixes under which an ordinary caller has no verb but audit.
+	Protected dsv.Protected
 
 	// Hold charges bytes of memory to the caller before a large answer takes them, and may refuse.
 	// It may be nil.
@@ -67,10 +69,13 @@ func (c *Coordinator) Authenticate(ctx context.Context, token dsv.Secret) (*Sess
 	if err != nil {
 		return nil, cmp.Or(c.rep.Health().Refusal(health.TokensUnread), err)
 	}
+	if err := caller.AllowGateway(); err != nil {
+		return nil, err
+	}
 	if !cached {
 		c.cacheSigner(sum, signer)
 	}
-	return &Session{Caller: caller, Signer: signer}, nil
+	return &Session{Caller: caller, Signer: signer, Protected: c.rep.Protected()}, nil
 }
 
 // callerOf returns the caller of a chain, or without one that of the signer's static token.

@@ -115,6 +115,12 @@ func (p *Peers) authorizeStage(ctx context.Context, rep *replica.Replica, q *met
 	if err != nil {
 		return err
 	}
+	return AllowPrepare(caller, q)
+}
+
+// AllowPrepare returns an error unless a caller has the rights for all operations of a PREPARE. The replica applies the
+// protected prefixes when it stages.
+func AllowPrepare(caller *auth.Caller, q *meta.Prepare) error {
 	for i, o := range q.Msg.GetOps() {
 		err := caller.Allow(auth.VerbsOfOp(o), q.NS, q.Keys[i])
 		if o.GetKind() == metapb.OpKind_SET_LIMITS { // The namespaces below inherit them.
@@ -210,7 +216,10 @@ func (p *Peers) authenticate(
 	if err == auth.ErrOtherStore { // errors.Is would match every error with the same code.
 		return nil, ErrOtherStore
 	}
-	return caller, err
+	if err != nil {
+		return nil, err
+	}
+	return caller, caller.AllowGateway()
 }
 
 // judge returns the caller whom a proof shows to this node's store in a partition.

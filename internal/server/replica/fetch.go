@@ -27,6 +27,8 @@ type FetchRequest struct {
 	Next int64
 	// Mounts narrows a question about a namespace to the mounts that begin with it. So no write of a secret delays it.
 	Mounts bool
+	// EndToEnd is as in a StageRequest.
+	EndToEnd bool
 }
 
 // MaxStaged is how many transactions an Answer names at most.
@@ -91,6 +93,10 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 		}
 		return err
 	})
+	if err := s.checkFetcher(q); err != nil {
+		clear(a.Shard)
+		return Answer{}, err
+	}
 	if q.Probe {
 		clear(a.Shard)
 		a.Shard = nil

@@ -131,14 +131,16 @@ func (ps *partitions) ConfigOf(p dsv.Partition) *meta.Config {
 func (ps *partitions) ControlEpoch() uint64 { return ps.ConfigOf(commitlog.Control).Epoch }
 
 // Config returns the newest CONFIG of any partition, which is the zero Config before the first one.
-func (ps *partitions) Config() meta.Config {
+func (ps *partitions) Config() meta.Config { return *ps.newestConfig() }
+
+func (ps *partitions) newestConfig() *meta.Config {
 	newest := &noConfig
 	for _, p := range ps.all {
 		if conf := ps.ConfigOf(p.id); conf.Epoch > newest.Epoch {
 			newest = conf
 		}
 	}
-	return *newest
+	return newest
 }
 
 // checkConfig refuses a CONFIG that differs from this node's configuration, or that removes this node.

@@ -60,6 +60,9 @@ type StageRequest struct {
 	*meta.Prepare
 	From   dsv.NodeID // the node that asks
 	Shards [][]byte   // one for each operation; empty where the operation writes no value
+
+	// EndToEnd says that an end-to-end caller asks, on a connection of its own. No message of a node can set it.
+	EndToEnd bool
 }
 
 // ReadPrepare decodes a PREPARE, and refuses one that the log would never accept.
@@ -160,6 +163,9 @@ func (s *Shards) check(ctx context.Context, q StageRequest, passed []*stage) (*s
 	conf := s.parts.ConfigOf(p)
 	if q.Msg.GetEpoch() != conf.Epoch {
 		return nil, ErrEpoch
+	}
+	if err := s.checkProtection(q, conf); err != nil {
+		return nil, err
 	}
 	if s.lacksVersion(q) {
 		return nil, ErrUnknownVersion

@@ -100,6 +100,7 @@ func (rp *Reporter) survey(ctx context.Context, e effort) *report {
 			Log:     dsv.LogStatus{Brokers: []string{}},
 		},
 	}
+	r.st.Protected = rep.Protected()
 	self := rp.cfg.Probe.Self()
 	self.Node = rep.Node()
 	self.Level = meta.Level

@@ -12,4 +12,4 @@ func (c call) listPolicy() error {
 }
 
 // whoami is GET /v1/whoami.
-func (c call) whoami() error { return c.reply(c.Session.Bearer().Identity(), nil) }
+func (c call) whoami() error { return c.reply(c.Session.Identity(), nil) }

@@ -1,0 +1,42 @@
+package auth
+
+import (
+	"fmt"
+
+	"github.com/dsvault/dsv"
+)
+
+// CheckOrdinary refuses a caller who is not end-to-end in a protected namespace.
+func CheckOrdinary(protected dsv.Protected, ns dsv.Namespace) error {
+	if !protected.Covers(ns.String()) {
+		return nil
+	}
+	return explained(dsv.CodeProtected, fmt.Sprintf(
+		"the prefix %v is protected: no node may see its values, so no gateway serves it. "+
+			"Use dsvctl or the Go client with an end-to-end token and the cluster's fingerprint",
+		protected.Touching(ns.String())))
+}
+
+// CheckOrdinaryTree is CheckOrdinary for a change that acts on all namespaces under a prefix.
+func CheckOrdinaryTree(protected dsv.Protected, tree Prefix) error {
+	below := protected.Touching(tree.String())
+	if err := CheckOrdinary(protected, tree.ns); err != nil || len(below) == 0 {
+		return err
+	}
+	return explained(dsv.CodeProtected, fmt.Sprintf(
+		"this would also act on the protected prefix %s, which only end-to-end tokens may change", below[0]))
+}
+
+// CheckEndToEndValue refuses a value that an end-to-end caller would write where a gateway could read it.
+func CheckEndToEndValue(protected dsv.Protected, ns dsv.Namespace) error {
+	if protected.Covers(ns.String()) {
+		return nil
+	}
+	return explained(dsv.CodeUnprotected, fmt.Sprintf(
+		"namespace %v is not protected, so an end-to-end token writes no value there. "+
+			"Use an ordinary token, or have the operator run dsvctl protect", ns))
+}
+
+func explained(code dsv.Code, detail string) error {
+	return &dsv.Error{Kind: dsv.KindDenied, Code: code, Detail: detail, Err: ErrExplained}
+}
