@@ -140,7 +140,7 @@ var house = []row{
 	{pkg: "internal/base/lazy", floor: ground, why: "regular expressions that a start of dsvctl does not pay for"},
 	{pkg: "internal/base/sleep", floor: ground, why: "a pause that ends with its context; every loop that tries again needs one"},
 	{pkg: "internal/meta/metapb", floor: leaf, outside: []string{"google.golang.org/protobuf"},
-		users: []string{"internal/meta", "internal/auth", "internal/control", "internal/state", "internal/server/replica", "internal/server/txn", "internal/server/peer", "internal/recovery", "internal/server/coordinator", "internal/operator/setup", "internal/operator/backup/extract"},
+		users: []string{"internal/meta", "internal/request", "internal/auth", "internal/control", "internal/state", "internal/server/replica", "internal/server/txn", "internal/server/peer", "internal/recovery", "internal/server/coordinator", "internal/operator/setup", "internal/operator/backup/extract"},
 		why:   "generated data of the log's language; whoever builds, judges or reads a record speaks it, leaves and doors do not"},
 
 	{pkg: "internal/auth", floor: judges, never: []string{"internal/store", "internal/commitlog", "internal/server/gossip", "internal/shard"},
@@ -155,6 +155,7 @@ var house = []row{
 		why: "the deterministic machine: no clock, no randomness, no log, no network"},
 	{pkg: "internal/control", floor: controlFloor, only: []string{"", "internal/auth", "internal/commitlog", "internal/control/datastore", "internal/meta", "internal/meta/metapb", "internal/store"},
 		why: "the state machine of the control topic: deterministic, like meta"},
+	{pkg: "internal/request", floor: controlFloor, why: "what a gateway and an end-to-end client both do with a request; no I/O"},
 	{pkg: "internal/server/cache", floor: snapshots, never: []string{"internal/shard", "internal/keeper", "internal/server/gossip", "internal/commitlog"},
 		why: "the settings in memory, kept equal to the store; holds no value, key or shard"},
 	{pkg: "internal/state", floor: snapshots, never: []string{"internal/server/gossip", "internal/keeper", "internal/dotenv"},

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"context"
 	"slices"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -20,38 +20,13 @@ const getsAtOnce = 16
 // maxPadded bounds the values of one batch of gets, padded. All that one batch can write fits.
 const maxPadded = 2 * dsv.MaxBatchBytes
 
-// Question asks for one version of a secret, as dsv.ReadOptions do.
-type Question struct {
-	Key     dsv.Key
-	Version uint64
-	At      time.Time
-	Value   bool // the value is wanted too
-}
-
-// Answer answers a Question. Err is a 404 or 410.
-type Answer struct {
-	dsv.Found
-	Err error
-}
-
 // batchGet reads many secrets as of one point in the order. All must exist.
 func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op) (dsv.BatchResult, error) {
-	asked := lists.Map(ops, func(o dsv.Op) Question { return Question{Key: o.Key, Version: o.Version, Value: true} })
-	answers, err := c.Read(ctx, s, ns, asked, dsv.Strict)
+	answers, err := c.Read(ctx, s, ns, request.QuestionsOf(ops), dsv.Strict)
 	if err != nil {
 		return dsv.BatchResult{}, err
 	}
-	var out dsv.BatchResult
-	for i, a := range answers {
-		if a.Err != nil {
-			wipe(answers)
-			path := dsv.Path{NS: ns, Key: ops[i].Key}
-			return dsv.BatchResult{}, dsv.AtIndex(withOp(a.Err, "batch", path.String()), i+1)
-		}
-		out.Found = append(out.Found, a.Found)
-		out.Position = a.Position
-	}
-	return out, nil
+	return request.BatchOf(ns, ops, answers)
 }
 
 // Read answers one or more questions about a namespace as of one point in the order: a snapshot says which
@@ -109,7 +84,7 @@ func (c *Coordinator) Read(
 		return nil, err
 	}
 	if size > maxPadded {
-		return nil, batchTooLarge("ask for more bytes than one batch may have: read fewer at a time")
+		return nil, request.BatchTooLarge("ask for more bytes than one batch may have: read fewer at a time")
 	}
 	if err := s.Reserve(bytesPerByte * size); err != nil {
 		return nil, err
@@ -126,7 +101,7 @@ func (c *Coordinator) Read(
 		}
 	}
 	if err := group.Wait(); err != nil {
-		wipe(out)
+		request.Wipe(out)
 		return nil, err
 	}
 	return out, nil
@@ -176,10 +151,4 @@ func (c *Coordinator) readValue(
 		err = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "a version was destroyed while it was read: ask again")
 	}
 	return dsv.AtIndex(withOp(err, "batch", path.String()), index)
-}
-
-func wipe(list []Answer) {
-	for _, a := range list {
-		a.Value.Wipe()
-	}
 }

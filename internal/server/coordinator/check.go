@@ -3,83 +3,43 @@ package coordinator
 import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/request"
 )
 
-// CheckWrite refuses a write that is malformed or not authorized. It looks nothing up.
+// The types of package request that the methods of a Coordinator take and return.
+type (
+	Meta         = request.Meta
+	Precondition = request.Precondition
+	Question     = request.Question
+	Answer       = request.Answer
+	KeyState     = request.KeyState
+)
+
+// The states of an idempotency key.
+const (
+	KeyOpen      = request.KeyOpen
+	KeyRejected  = request.KeyRejected
+	KeyCommitted = request.KeyCommitted
+)
+
+// CheckEnvOptions is [request.CheckEnvOptions].
+func CheckEnvOptions(op dsv.Op) error { return request.CheckEnvOptions(op) }
+
+// CheckWrite is [request.CheckWrite] with the session's rights.
 func (s *Session) CheckWrite(ns dsv.Namespace, op dsv.Op, m Meta) error {
-	if err := m.Validate(); err != nil {
-		return err
-	}
-	if err := s.checkOp(ns, op); err != nil {
-		return err
-	}
-	return s.checkTotals(ns, op)
+	return request.CheckWrite(ns, op, m, s.authorizeSecret)
 }
 
-// CheckBatch is CheckWrite for operations that are done together. Its errors name the operation by its
-// 1-based index.
+// CheckBatch is [request.CheckBatch] with the session's rights.
 func (s *Session) CheckBatch(ns dsv.Namespace, ops []dsv.Op, m Meta) error {
-	if err := m.Validate(); err != nil {
-		return err
-	}
-	if len(ops) == 0 {
-		return dsv.Invalid("operations", "is missing or empty")
-	}
-	seen := make(map[dsv.Key]bool, len(ops))
-	size := 0
-	for i, op := range ops {
-		err := s.checkOp(ns, op)
-		size += op.Value.Len()
-		switch {
-		case err != nil:
-		case seen[op.Key]:
-			err = dsv.Invalid("key", "appears in two operations: use each key once in a batch")
-		case (op.Kind == dsv.OpGet) != (ops[0].Kind == dsv.OpGet):
-			err = dsv.Invalid("op", "mixes gets with writes: send two batches")
-		case size > dsv.MaxBatchBytes:
-			err = batchTooLarge("hold more than 4 MiB of values")
-		}
-		if err != nil {
-			return dsv.AtIndex(err, i+1)
-		}
-		seen[op.Key] = true
-	}
-	return s.checkTotals(ns, ops...)
+	return request.CheckBatch(ns, ops, m, s.authorizeSecret)
 }
 
-func (s *Session) checkOp(ns dsv.Namespace, op dsv.Op) error {
-	verbs := VerbsOf(op.Kind)
-	if verbs != 0 && op.SyncMark != "" {
-		verbs |= auth.Import
-	}
-	if verbs == 0 {
-		return dsv.Invalid("op", "must be get, create, update, put, delete, undelete, destroy, "+
-			"delete_versions, undelete_versions, set_metadata, purge or import")
-	}
-	if _, err := dsv.ParseKey(op.Key.String()); err != nil {
-		return err
-	}
-	if err := s.Authorize(OnSecret(verbs, dsv.Path{NS: ns, Key: op.Key})); err != nil {
-		return err
-	}
-	switch {
-	case op.HasValue() && op.Value.Reveal() == nil:
-		return dsv.Invalid("value", `is missing: give "value" (base64) or "text"`)
-	case op.Kind == dsv.OpDestroy && op.All && len(op.Versions) > 0:
-		return dsv.Invalid("versions", "excludes all: give one of the two")
-	case op.Kind == dsv.OpDestroy && !op.All && len(op.Versions) == 0:
-		return dsv.Invalid("versions", `is missing: give "versions" or "all": true`)
-	}
-	last := uint64(0)
-	for _, v := range op.Versions {
-		if v <= last {
-			return dsv.Invalid("versions", "must be numbers from 1 on, ascending and distinct")
-		}
-		last = v
-	}
-	return checkOptions(op)
+func (s *Session) authorizeSecret(verbs auth.Verb, path dsv.Path) error {
+	return s.Authorize(OnSecret(verbs, path))
 }
 
-func batchTooLarge(detail string) error {
-	return &dsv.Error{Kind: dsv.KindTooLarge, Code: dsv.CodeTooLarge, Field: "operations", Detail: detail}
+func (s *Session) author() request.Author {
+	mayDestroy := func(path dsv.Path) bool { return s.Can(onMetadata(auth.Destroy, path)) }
+	return request.Author{ID: s.Caller.ID, Chain: s.Signer.Chain, MayDestroy: mayDestroy}
 }

@@ -3,9 +3,6 @@ package coordinator
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -166,16 +163,4 @@ func (c *Coordinator) hasLapsed(ref dsv.TokenRef, chain *auth.Chain) bool {
 	}
 	_, err := c.rep.Tokens().CallerOf(chain, time.Now().UnixMicro())
 	return err != nil || hasPassed(c.cfg.Logins.EndOf(chain))
-}
-
-// idempotencyKey returns the key under which the log keeps a request's outcome. A child with fewer rights has its
-// parent's caller id, and must neither learn of the parent's keys nor use them up.
-func (s *Session) idempotencyKey(given string) string {
-	narrowings := s.Signer.Chain.Narrowings()
-	if given == "" || len(narrowings) == 0 {
-		return given
-	}
-	scope := sha256.Sum256(narrowings)
-	sum := sha256.Sum256(slices.Concat(scope[:], []byte(given)))
-	return hex.EncodeToString(sum[:])
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -97,7 +98,7 @@ func (c *Coordinator) WriteEntry(
 			req.Ops[0].Options = cmp.Or(req.Ops[0].Options, new(metapb.OpOptions))
 			req.Ops[0].Options.IfPlain = new(wasPlain)
 		}
-		written, _, refusal := c.run(ctx, s, req, compareNothing)
+		written, _, refusal := c.run(ctx, s, req, request.CompareNothing)
 		if refusal == nil {
 			return written[0], wasPlain, nil
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -38,7 +39,7 @@ func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o 
 				Limit:      o.Limit,
 				Deleted:    o.Deleted,
 				Now:        time.Now().UnixMicro(),
-				ExpiresBy:  micros(o.ExpiresBy),
+				ExpiresBy:  request.Micros(o.ExpiresBy),
 				WithLabels: true,
 				Matches: func(l dsv.Labels) bool {
 					return l.Match(o.Labels) && (selectors == nil || parse.Selectors(selectors).Matches(l.Map()))

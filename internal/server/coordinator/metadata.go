@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/server/txn"
 	"github.com/dsvault/dsv/internal/store"
@@ -122,7 +123,7 @@ func (c *Coordinator) withLabels(lookup func(store.Txn) (match, error)) func(sto
 
 // written returns the answers of a committed request. That of a single write has the secret's labels.
 func (c *Coordinator) written(req *txn.Request, st meta.TxStatus, tx dsv.TxID, pos dsv.Position) []dsv.Written {
-	out := results(req.NS, st, tx, pos)
+	out := request.Results(req.NS, st, tx, pos)
 	if len(out) == 1 && st.Results[0].GetLabeled() {
 		// The write has taken effect, so it must not fail if the labels cannot be read.
 		out[0].Labels, _ = replica.Read(c.rep, func(tx store.Txn) (dsv.Labels, error) {
@@ -178,13 +179,12 @@ func (c *Coordinator) SetLimits(
 	if err := s.Authorize(onMetadata(auth.VerbsOf(metapb.OpKind_SET_LIMITS), dsv.Path{NS: ns})); err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
-	if err := cmp.Or(m.Validate(), checkLimits(change)); err != nil {
+	if err := cmp.Or(m.Validate(), request.CheckLimits(change)); err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
 	req := c.request(s, ns, nil, m)
-	options := &metapb.OpOptions{Metadata: s.logMetadata(dsv.Path{NS: ns}, dsv.MetadataChange{LimitsChange: change})}
-	req.Ops = []txn.Op{{Kind: metapb.OpKind_SET_LIMITS, Options: options}}
-	_, pos, err := c.run(ctx, s, req, compareNothing)
+	req.Ops = []txn.Op{s.author().SetLimits(ns, change)}
+	_, pos, err := c.run(ctx, s, req, request.CompareNothing)
 	if err != nil {
 		return dsv.NamespaceLimits{}, err
 	}

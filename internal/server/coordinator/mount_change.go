@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/txn"
 )
 
@@ -162,7 +163,7 @@ func (c *Coordinator) setMount(
 func (c *Coordinator) writeMount(ctx context.Context, s *Session, row *metapb.Mount, m Meta) error {
 	req := c.request(s, meta.MountHome(pathOfMount(row)), nil, Meta{RequestID: m.RequestID})
 	req.Ops = []txn.Op{{Kind: metapb.OpKind_SET_MOUNT, Options: &metapb.OpOptions{Mount: row}}}
-	_, pos, err := c.run(ctx, s, req, compareNothing)
+	_, pos, err := c.run(ctx, s, req, request.CompareNothing)
 	if err != nil {
 		return err
 	}

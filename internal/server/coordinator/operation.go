@@ -7,6 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -53,7 +54,7 @@ func (c *Coordinator) Operation(ctx context.Context, s *Session, t dsv.TxID) (ds
 		State:     st.State.String(),
 		Code:      st.Code,
 		Position:  pos,
-		Results:   results(dsv.Namespace{}, st, t, pos),
+		Results:   request.Results(dsv.Namespace{}, st, t, pos),
 	}
 	if st.State == meta.TxNone {
 		out.State = dsv.Pending

@@ -8,9 +8,9 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
-	"github.com/dsvault/dsv/internal/server/txn"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -119,7 +119,7 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 		return result{}, err
 	}
 	if q.path.Extended() && c.rep.ConfigOf(p).Level < meta.OptionsLevel { // Older holders cannot parse the name.
-		return result{}, txn.ErrLevel
+		return result{}, request.ErrLevel
 	}
 	if _, err := c.reauthorize(ctx, q.by, q.access()); err != nil { // The request may have waited for a position.
 		return result{}, err

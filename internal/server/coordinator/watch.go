@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -48,7 +49,7 @@ func (c *Coordinator) Watch(
 	defer cancel()
 	p := c.rep.PartitionOf(ns)
 	out.Changes = []dsv.Name{}
-	told := cmp.Or(micros(asOf), time.Now().UnixMicro())
+	told := cmp.Or(request.Micros(asOf), time.Now().UnixMicro())
 	out.AsOf = dsv.TimeOf(told)
 	if from == nil {
 		out.Position, err = c.snapshot(ctx, s, auth.Watch, ns, false, lookupNothing)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	shared "github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/server/txn"
@@ -24,8 +25,9 @@ func bubble(t *testing.T, opt core.Options, f func(*testing.T, *core.Cluster)) {
 func request(c *core.Cluster, key, value string) *txn.Request {
 	p := core.Path("app", key)
 	caller := c.Signer(c.Token)
-	return &txn.Request{Sent: new(sync.WaitGroup), NS: p.NS, Caller: "token:" + caller.ID, Proof: peer.Proof{Caller: caller}, RequestedAt: time.Now(),
-		Ops: []txn.Op{{Kind: metapb.OpKind_PUT, Key: p.Key, Value: dsv.SecretOf([]byte(value))}}}
+	return &txn.Request{Sent: new(sync.WaitGroup), Proof: peer.Proof{Caller: caller}, Write: shared.Write{
+		NS: p.NS, Caller: "token:" + caller.ID, RequestedAt: time.Now(),
+		Ops: []txn.Op{{Kind: metapb.OpKind_PUT, Key: p.Key, Value: dsv.SecretOf([]byte(value))}}}}
 }
 
 // run runs a request at a node within a limit.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
 )
@@ -20,7 +21,7 @@ func (a *attempt) settle(e replica.Event) (Result, error) {
 	case s.State == meta.TxCommitted, !s.DuplicateOf.IsZero():
 		return res, nil
 	}
-	return res, Rejection(s, a.req)
+	return res, a.req.Rejection(s)
 }
 
 // noQuorum returns an error with the holders that refused and, if the time is over, those
@@ -45,8 +46,7 @@ func (a *attempt) noQuorum(timeout bool) error {
 // giveUp ends an attempt. Unless its COMMIT was handed over, it has no effect, and cause is its error.
 func (a *attempt) giveUp(cause error) (Result, error) {
 	if a.handed() {
-		return Result{Tx: a.tx}, &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Operation: a.tx.String(),
-			Detail: "it is not known yet whether the write took effect; ask for this operation to find out"}
+		return Result{Tx: a.tx}, request.UnknownOutcome(a.tx)
 	}
 	a.revoke()
 	return Result{Tx: a.tx}, cause

@@ -9,16 +9,14 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
-	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -43,17 +41,6 @@ var errAgain = errors.New("txn: the txid was refused")
 
 // errLimits is errAgain because the holders know other limits of the namespace.
 var errLimits = fmt.Errorf("%w for its limits", errAgain)
-
-// ErrLevel refuses what older nodes of the cluster might not understand.
-var ErrLevel = dsv.Invalid("", "this request needs records of level 4, as labels, limits, expiry, JSON secrets, imports "+
-	"and long or escaped names do: upgrade all nodes, then run dsvctl log upgrade")
-
-// errDueLevel is ErrLevel for a due date. Clients tell it by its field.
-var errDueLevel = dsv.Invalid("due", "needs records of level 6: upgrade all nodes, then run dsvctl log upgrade")
-
-var errSyncLevel = dsv.Invalid("sync_mark", errDueLevel.Detail)
-
-var errIfUnchangedLevel = dsv.Invalid("if_unchanged_since", errDueLevel.Detail)
 
 // Run runs one transaction until it is decided or ctx ends. Errors are *dsv.Error. After
 // KindUnavailable nothing took effect. After KindUnknownOutcome the transaction may still
@@ -153,69 +140,18 @@ func (r *Runner) attempt(ctx context.Context, req *Request) (res Result, err err
 // seal encrypts every value, splits it into shards, and makes PREPARE, which stays the same for all
 // holders and for the log.
 func (a *attempt) seal(conf *meta.Config) error {
-	p := &metapb.Prepare{
-		Txid: a.tx.Bytes(), Coordinator: string(a.r.rep.Node()), Namespace: a.req.NS.String(), RequestedAtUs: a.req.RequestedAt.UnixMicro(),
-		Caller: a.req.Caller, RequestId: a.req.RequestID, IdempotencyKey: a.req.IdempotencyKey, Epoch: conf.Epoch, Checks: a.req.Checks,
-		CallerName: a.req.CallerName,
-	}
-	a.shards = make([][][]byte, len(a.req.Ops))
-	for i, o := range a.req.Ops {
-		op := &metapb.Op{Key: o.Key.String(), Kind: o.Kind, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions, KeptVersion: o.Version, Asked: o.Asked}
-		op.Options = o.Options
-		path := dsv.Path{NS: a.req.NS, Key: o.Key}
-		if o.Kind == metapb.OpKind_DESTROY && conf.Level >= meta.OvertakenLevel || o.Kind == metapb.OpKind_PURGE {
-			known, err := a.knownVersion(path, o.Versions)
-			if err != nil {
-				return err
-			}
-			op.KnownVersion = &known
-		}
-		if meta.HasShards(o.Kind) {
-			b := shard.Binding{ClusterID: a.r.rep.ClusterID(), Path: path, Set: dsv.ShareSet{Tx: a.tx, Op: uint16(i)}}
-			s, err := shard.Seal(a.r.rep.Quorum(), b, o.Value)
-			if err != nil {
-				return err
-			}
-			a.shards[i], op.Digests, op.PaddedSize = s.Shards, s.Digests, uint32(s.PaddedSize)
-		}
-		p.Ops = append(p.Ops, op)
-	}
-	if conf.Level >= meta.OptionsLevel && slices.ContainsFunc(p.Ops, meta.ObeysLimits) {
-		var err error
-		if p.Inherited, err = a.r.rep.Shards().InheritedLimits(a.req.NS); err != nil {
-			return err
-		}
-	}
-	b, err := proto.Marshal(p)
+	basis, err := replica.Read(a.r.rep, func(tx store.Txn) (request.Basis, error) { return a.req.ReadBasis(tx, conf) })
 	if err != nil {
 		return err
 	}
-	a.prepare, err = a.r.rep.Shards().ReadPrepare(b)
-	if err == nil && conf.Level < meta.DueLevel && a.prepare.NeedsDueLevel() {
-		return errDueLevel
+	var b []byte
+	if b, a.shards, err = a.req.Seal(conf, a.tx, a.r.rep.Node(), basis); err != nil {
+		return err
 	}
-	if err == nil && conf.Level < meta.SyncLevel && a.prepare.NeedsSyncLevel() {
-		return errSyncLevel
+	if a.prepare, err = a.r.rep.Shards().ReadPrepare(b); err != nil {
+		return err
 	}
-	if err == nil && conf.Level < meta.IfUnchangedLevel && a.prepare.NeedsIfUnchangedLevel() {
-		return errIfUnchangedLevel
-	}
-	if err == nil && conf.Level < meta.OptionsLevel && a.prepare.NeedsOptionsLevel() {
-		return ErrLevel
-	}
-	return err
-}
-
-// knownVersion returns the last version that a destroy of the named versions, or of all, would take from a secret.
-// Holders need not have later ones.
-func (a *attempt) knownVersion(path dsv.Path, named []uint64) (uint64, error) {
-	return replica.Read(a.r.rep, func(tx store.Txn) (uint64, error) {
-		secret, _, err := meta.LookupSecret(tx, a.tx.Partition, path)
-		if len(named) == 0 {
-			return secret.GetLastVersion(), err
-		}
-		return secret.GetPurgedTo() + min(meta.LastPublic(secret), slices.Max(named)), err
-	})
+	return request.CheckLevel(a.prepare, conf.Level)
 }
 
 // stage sends one node the part of a rank and calls done with the answer, once at most. It does not block.

@@ -110,7 +110,7 @@ var Variants = []Variant{
 
 	// PREPARE has the SHA-256 of a value, with which anybody can test a guess.
 	{Name: "hash-of-value-in-log", Seed: 1, Exact: true, Edits: []Edit{
-		{"internal/server/txn/runner.go", "a.shards[i], op.Digests, op.PaddedSize =", `p.RequestId = fmt.Sprintf("%x", shard.Digest(o.Value.Reveal())); a.shards[i], op.Digests, op.PaddedSize =`}}},
+		{"internal/request/prepare.go", "shards[i], op.Digests, op.PaddedSize =", `p.RequestId = dsv.StoreID(shard.Digest(o.Value.Reveal())).String(); shards[i], op.Digests, op.PaddedSize =`}}},
 	// A row has its shard in the clear.
 	{Name: "shard-not-sealed", Seed: 1, Exact: true, Edits: []Edit{
 		{"internal/state/shard_cipher.go", "return gcm.Seal(row, zeroNonce[:], shard, aad)", "_, _ = gcm, aad; return append(row, shard...)"},

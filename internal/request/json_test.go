@@ -1,4 +1,4 @@
-package coordinator
+package request
 
 import (
 	"encoding/json"

@@ -1,10 +1,11 @@
-package coordinator
+package request
 
 import (
 	"slices"
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
@@ -19,15 +20,15 @@ type opField struct {
 	// A write with the option is made even if its value is current already. With keptSame, Meta.KeepSame prevents that.
 	forces, keptSame bool
 
-	// toLog sets the option as the log has it. It is nil for a field that txn.Op has itself, or that the log does not get.
+	// toLog sets the option as the log has it. It is nil for a field that Op has itself, or that the log does not get.
 	toLog func(*metapb.OpOptions, callerOp)
 }
 
 // callerOp is an operation with its caller and namespace.
 type callerOp struct {
 	dsv.Op
-	session *Session
-	ns      dsv.Namespace
+	author Author
+	ns     dsv.Namespace
 }
 
 // opFields has a row for each field of [dsv.Op].
@@ -52,7 +53,7 @@ var opFields = []opField{
 		given: func(op dsv.Op) bool { return op.IfUnchangedSince != "" },
 		kinds: []dsv.OpKind{dsv.OpDelete, dsv.OpPurge, dsv.OpImport, dsv.OpDestroy, dsv.OpSetMetadata},
 		toLog: func(o *metapb.OpOptions, op callerOp) {
-			since, _ := dsv.ParsePosition(op.IfUnchangedSince) // checkPositions refuses a malformed one.
+			since, _ := dsv.ParsePosition(op.IfUnchangedSince) // CheckPositions refuses a malformed one.
 			o.IfUnchangedSince = &since.Offset
 		},
 	},
@@ -68,7 +69,7 @@ var opFields = []opField{
 		kinds: []dsv.OpKind{dsv.OpPurge},
 		toLog: func(o *metapb.OpOptions, op callerOp) {
 			namespace, key, _ := strings.Cut(op.MovedTo, ":")
-			o.MovedTo = &metapb.Copy{Namespace: namespace, Key: key} // findCopy checks and completes it.
+			o.MovedTo = &metapb.Copy{Namespace: namespace, Key: key} // A node checks and completes it.
 		},
 	},
 	{
@@ -97,7 +98,7 @@ var opFields = []opField{
 		inEnv:    true,
 		forces:   true,
 		keptSame: true,
-		toLog:    func(o *metapb.OpOptions, op callerOp) { o.ExpiresUs = micros(op.Expires.Time) },
+		toLog:    func(o *metapb.OpOptions, op callerOp) { o.ExpiresUs = Micros(op.Expires.Time) },
 	},
 	{
 		name:   "ttl_seconds",
@@ -111,7 +112,7 @@ var opFields = []opField{
 		given: func(op dsv.Op) bool { return !op.Due.IsZero() },
 		kinds: putsAnd(dsv.OpImport),
 		inEnv: true,
-		toLog: func(o *metapb.OpOptions, op callerOp) { o.DueUs = new(micros(op.Due.Time)) },
+		toLog: func(o *metapb.OpOptions, op callerOp) { o.DueUs = new(Micros(op.Due.Time)) },
 	},
 	{
 		name:   "metadata",
@@ -120,9 +121,9 @@ var opFields = []opField{
 		inEnv:  true,
 		forces: true,
 		toLog: func(o *metapb.OpOptions, op callerOp) {
-			o.Metadata = op.session.logMetadata(dsv.Path{NS: op.ns, Key: op.Key}, *op.Metadata)
+			o.Metadata = op.author.logMetadata(dsv.Path{NS: op.ns, Key: op.Key}, *op.Metadata)
 			if due := op.Metadata.Due; due != nil {
-				o.DueUs = new(micros(due.Time))
+				o.DueUs = new(Micros(due.Time))
 			}
 		},
 	},
@@ -152,4 +153,28 @@ func CheckEnvOptions(op dsv.Op) error {
 	names := lists.Pick(opFields, func(f opField) (string, bool) { return f.name, f.inEnv })
 	last := len(names) - 1
 	return dsv.Invalid("values", "takes no other options than "+strings.Join(names[:last], ", ")+" and "+names[last])
+}
+
+// logKinds maps the operations that change a secret to their kinds in the log.
+var logKinds = map[dsv.OpKind]metapb.OpKind{
+	dsv.OpCreate:   metapb.OpKind_CREATE,
+	dsv.OpUpdate:   metapb.OpKind_UPDATE,
+	dsv.OpPut:      metapb.OpKind_PUT,
+	dsv.OpDelete:   metapb.OpKind_DELETE,
+	dsv.OpUndelete: metapb.OpKind_UNDELETE,
+	dsv.OpDestroy:  metapb.OpKind_DESTROY,
+
+	dsv.OpDeleteVersions:   metapb.OpKind_DELETE_VERSIONS,
+	dsv.OpUndeleteVersions: metapb.OpKind_UNDELETE_VERSIONS,
+	dsv.OpSetMetadata:      metapb.OpKind_SET_METADATA,
+	dsv.OpPurge:            metapb.OpKind_PURGE,
+	dsv.OpImport:           metapb.OpKind_IMPORT,
+}
+
+// VerbsOf returns the verbs that an operation needs. An unknown operation has none, and is never allowed.
+func VerbsOf(kind dsv.OpKind) auth.Verb {
+	if kind == dsv.OpGet {
+		return auth.Read
+	}
+	return auth.VerbsOf(logKinds[kind])
 }

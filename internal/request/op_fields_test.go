@@ -1,4 +1,4 @@
-package coordinator
+package request
 
 import (
 	"reflect"
@@ -39,7 +39,7 @@ func TestEachFieldOfAnOpHasARow(t *testing.T) {
 	if len(fields) != len(opFields) {
 		t.Errorf("dsv.Op has %d fields, and opFields %d rows", len(fields), len(opFields))
 	}
-	var s Session
+	var s Author
 	plain := s.logOp(dsv.Namespace{}, dsv.Op{})
 	for i, field := range fields {
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")

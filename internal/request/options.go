@@ -1,4 +1,4 @@
-package coordinator
+package request
 
 import (
 	"fmt"
@@ -9,15 +9,12 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/go-json-experiment/json/jsontext"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/go-json-experiment/json/jsontext"
-
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/server/txn"
 )
 
 // checkOptions refuses options that an operation has no use for, or that are out of range.
@@ -44,7 +41,7 @@ func checkOptions(op dsv.Op) error {
 		return dsv.Invalid("metadata.due", "is for a version that exists: give the due date of a new one as due, beside its value")
 	}
 	if op.Metadata != nil {
-		if err := checkLimits(op.Metadata.LimitsChange); err != nil {
+		if err := CheckLimits(op.Metadata.LimitsChange); err != nil {
 			return err
 		}
 	}
@@ -65,7 +62,8 @@ var errTTL = dsv.Invalid("ttl_seconds", "must be between 0 and 100 years")
 
 func validTTL(seconds int64) bool { return seconds >= 0 && seconds <= dsv.MaxTTLSeconds }
 
-func checkLimits(c dsv.LimitsChange) error {
+// CheckLimits refuses limits that are out of range.
+func CheckLimits(c dsv.LimitsChange) error {
 	if n := c.MaxVersions; n != nil && (*n < 0 || *n > math.MaxUint32) {
 		return dsv.Invalid("max_versions", "must be between 0 and 4294967295")
 	}
@@ -114,7 +112,7 @@ func checkImport(op dsv.Op) error {
 }
 
 // checkTotals refuses operations that together write more rows than one transaction may.
-func (s *Session) checkTotals(ns dsv.Namespace, ops ...dsv.Op) error {
+func checkTotals(ns dsv.Namespace, ops ...dsv.Op) error {
 	rows, labeled := 0, 0
 	for _, op := range ops {
 		if op.SyncMark != "" && len(ops) > dsv.MaxSyncOps {
@@ -129,39 +127,39 @@ func (s *Session) checkTotals(ns dsv.Namespace, ops ...dsv.Op) error {
 		}
 	}
 	isNew := func(op dsv.Op) bool {
-		return logKind(op) > metapb.OpKind_KEEP || op.Key.Extended() || s.logOptions(ns, op) != nil
+		return logKind(op) > metapb.OpKind_KEEP || op.Key.Extended() || op.Metadata != nil || new(Author).logOptions(ns, op) != nil
 	}
 	switch {
 	case len(ops) > 1 && rows > meta.MaxNamedInBatch && slices.ContainsFunc(ops, isNew):
-		return batchTooLarge(fmt.Sprintf("name more than %d versions and intervals: send several batches", meta.MaxNamedInBatch))
+		return BatchTooLarge(fmt.Sprintf("name more than %d versions and intervals: send several batches", meta.MaxNamedInBatch))
 	case rows > meta.MaxDestroyed:
 		return dsv.Invalid("versions", fmt.Sprintf("and intervals are more than %d in all: send several requests", meta.MaxDestroyed))
 	case labeled > meta.MaxLabeledOps:
-		return batchTooLarge(fmt.Sprintf("set the labels of more than %d secrets: send several batches", meta.MaxLabeledOps))
+		return BatchTooLarge(fmt.Sprintf("set the labels of more than %d secrets: send several batches", meta.MaxLabeledOps))
 	}
 	return nil
 }
 
-// checkPositions refuses a condition whose position is not one of the namespace's partition.
-func (c *Coordinator) checkPositions(ns dsv.Namespace, ops ...dsv.Op) error {
+// CheckPositions refuses a condition whose position is not one of the namespace's partition.
+func CheckPositions(p dsv.Partition, ops ...dsv.Op) error {
 	for _, op := range ops {
 		if op.IfUnchangedSince == "" {
 			continue
 		}
 		since, err := dsv.ParsePosition(op.IfUnchangedSince)
-		if err != nil || since.Partition != c.rep.PartitionOf(ns) {
+		if err != nil || since.Partition != p {
 			return dsv.Invalid("if_unchanged_since", "must be the DSV-Position of a read in this namespace")
 		}
 	}
 	return nil
 }
 
-// checkExpiries refuses to replace a version by one that has expired already.
-func checkExpiries(req *txn.Request) error {
-	for _, op := range req.Ops {
+// CheckExpiries refuses to replace a version by one that has expired already.
+func (w *Write) CheckExpiries() error {
+	for _, op := range w.Ops {
 		expires := op.Options.GetExpiresUs()
 		if expires != 0 && op.Options.GetImported() == nil && expires <= time.Now().UnixMicro() {
-			return withOp(dsv.Invalid("expires", "lies in the past"), "", dsv.Path{NS: req.NS, Key: op.Key}.String())
+			return WithOp(dsv.Invalid("expires", "lies in the past"), "", dsv.Path{NS: w.NS, Key: op.Key}.String())
 		}
 	}
 	return nil
@@ -178,25 +176,25 @@ func logKind(op dsv.Op) metapb.OpKind {
 }
 
 // logOp returns a checked write as a transaction has it.
-func (s *Session) logOp(ns dsv.Namespace, op dsv.Op) txn.Op {
-	return txn.Op{
+func (a Author) logOp(ns dsv.Namespace, op dsv.Op) Op {
+	return Op{
 		Kind:      logKind(op),
 		Key:       op.Key,
 		Value:     op.Value,
 		IfVersion: op.IfVersion,
 		All:       op.All,
 		Versions:  op.Versions,
-		Options:   s.logOptions(ns, op),
+		Options:   a.logOptions(ns, op),
 	}
 }
 
 // logOptions returns the options of a checked operation as the log has them. Without any it returns nil, so that
 // the operation needs no higher level.
-func (s *Session) logOptions(ns dsv.Namespace, op dsv.Op) *metapb.OpOptions {
+func (a Author) logOptions(ns dsv.Namespace, op dsv.Op) *metapb.OpOptions {
 	o := new(metapb.OpOptions)
 	for _, field := range optionsOf(op) {
 		if field.toLog != nil {
-			field.toLog(o, callerOp{Op: op, session: s, ns: ns})
+			field.toLog(o, callerOp{Op: op, author: a, ns: ns})
 		}
 	}
 	if proto.Size(o) == 0 {
@@ -207,7 +205,7 @@ func (s *Session) logOptions(ns dsv.Namespace, op dsv.Op) *metapb.OpOptions {
 
 // logMetadata leaves it to the log whether the verb destroy is needed. Many clients send max_versions with every
 // change, and only the log knows whether it is another.
-func (s *Session) logMetadata(path dsv.Path, c dsv.MetadataChange) *metapb.MetadataChange {
+func (a Author) logMetadata(path dsv.Path, c dsv.MetadataChange) *metapb.MetadataChange {
 	out := &metapb.MetadataChange{
 		CasRequired:   c.CASRequired,
 		ReplaceLabels: c.ReplaceLabels,
@@ -216,7 +214,7 @@ func (s *Session) logMetadata(path dsv.Path, c dsv.MetadataChange) *metapb.Metad
 	}
 	if c.MaxVersions != nil {
 		out.MaxVersions = new(uint32(*c.MaxVersions))
-		out.MayDestroy = s.Can(onMetadata(auth.Destroy, path))
+		out.MayDestroy = a.MayDestroy(path)
 	}
 	if c.TTLSeconds != nil {
 		out.TtlS = new(uint32(*c.TTLSeconds))
@@ -238,8 +236,8 @@ func logImport(in *dsv.ImportedVersion) *metapb.Imported {
 	}
 	for _, iv := range in.Intervals {
 		out.Intervals = append(out.Intervals, &metapb.Interval{
-			FromUs:      micros(iv.From.Time),
-			ToUs:        micros(iv.To.Time),
+			FromUs:      Micros(iv.From.Time),
+			ToUs:        Micros(iv.To.Time),
 			UndeletedBy: iv.UndeletedBy,
 			DeletedBy:   iv.DeletedBy,
 		})
@@ -251,11 +249,11 @@ func stamp(by string, at dsv.Time) *metapb.Stamp {
 	if by == "" && at.IsZero() {
 		return nil
 	}
-	return &metapb.Stamp{By: by, AtUs: micros(at.Time)}
+	return &metapb.Stamp{By: by, AtUs: Micros(at.Time)}
 }
 
-// micros returns a time as the log has it: 0 for none, and positive otherwise.
-func micros(t time.Time) int64 {
+// Micros returns a time as the log has it: 0 for none, and positive otherwise.
+func Micros(t time.Time) int64 {
 	if t.IsZero() {
 		return 0
 	}

@@ -1,0 +1,141 @@
+package request
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// CompareTimeout bounds a read whose value is only compared.
+const CompareTimeout = 500 * time.Millisecond
+
+// Comparison says what must be as it is for an update or put to be left out as unchanged.
+type Comparison uint8
+
+// The comparisons.
+const (
+	CompareNothing Comparison = iota // it is never left out
+	CompareValue
+	CompareVersion // the value, its mark and a due date that is given, and nothing expires
+)
+
+// ComparisonOf returns the comparison of a single write.
+func ComparisonOf(op dsv.Op, m Meta) Comparison {
+	if op.Kind != dsv.OpUpdate && op.Kind != dsv.OpPut {
+		return CompareNothing
+	}
+	for _, field := range optionsOf(op) {
+		if field.forces && !(field.keptSame && m.KeepSame) {
+			return CompareNothing
+		}
+	}
+	if m.KeepSame {
+		return CompareValue
+	}
+	return CompareVersion
+}
+
+// Current is the live version of a secret, as far as a comparison needs it.
+type Current struct {
+	Number, Public uint64 // as in meta.Version
+	Expires, Due   int64
+	JSON           bool
+	Limits         *metapb.Limits // of the secret and its namespaces together
+}
+
+// CurrentOf describes a version whose namespace has the limits inherited.
+func CurrentOf(v meta.Version, inherited *metapb.Limits) Current {
+	return Current{
+		Number:  v.Number,
+		Public:  v.Public(),
+		Expires: v.Expires,
+		Due:     v.Due,
+		JSON:    v.JSON,
+		Limits:  meta.CombineLimits(v.Limits, inherited),
+	}
+}
+
+// Unchanged reports whether the log would accept op, and make a version like v of it. value is that of v.
+func (c Comparison) Unchanged(op Op, v Current, value dsv.Secret) bool {
+	conditionHolds := op.IfVersion == nil || *op.IfVersion == v.Public
+	if c == CompareNothing || !conditionHolds || value.Reveal() == nil || !value.Equal(op.Value) {
+		return false
+	}
+	expires := v.Expires != 0 || v.Limits.GetTtlS() != 0
+	refused := v.Limits.GetCasRequired() && op.IfVersion == nil
+	due := op.Options.GetDueUs()
+	sameDue := due == 0 || due == v.Due // The same value is no younger, so its due date stays.
+	return c == CompareValue || !expires && !refused && sameDue && v.JSON == op.Options.GetJson()
+}
+
+// LeftOut returns the answer to an unchanged write without an idempotency key. version is a public number.
+func (w *Write) LeftOut(version uint64, pos dsv.Position) []dsv.Written {
+	return []dsv.Written{{Namespace: w.NS.String(), Key: w.Ops[0].Key.String(), Version: version, Unchanged: true, Position: pos}}
+}
+
+// Keeping returns the transaction for an unchanged write with an idempotency key. It writes only its answer.
+func (w *Write) Keeping(number uint64) Write {
+	op := w.Ops[0]
+	keep := *w
+	keep.Ops = []Op{{
+		Kind:      metapb.OpKind_KEEP,
+		Asked:     op.Kind,
+		Key:       op.Key,
+		IfVersion: op.IfVersion,
+		Version:   number,
+		Options:   op.Options,
+	}}
+	return keep
+}
+
+// Repeats returns nil if w gets the results of first, which is kept under its idempotency key. Both must have the same
+// operations and values. stored reads a value by its meta.Version.Number, or returns the zero Secret for one that is
+// not to be compared.
+func (w *Write) Repeats(first meta.TxStatus, stored func(dsv.Path, uint64) (dsv.Secret, error)) error {
+	if !slices.EqualFunc(first.Shapes, w.Ops, sameShape) {
+		return ErrReused
+	}
+	if first.State == meta.TxRejected {
+		return w.Rejection(first)
+	}
+	for i, op := range w.Ops {
+		if op.Value.Reveal() == nil || i >= len(first.Results) {
+			continue
+		}
+		value, err := stored(w.Path(i), first.Results[i].GetVersion())
+		if err != nil {
+			return err
+		}
+		differs := value.Reveal() != nil && !value.Equal(op.Value)
+		value.Wipe()
+		if differs {
+			return ErrReused
+		}
+	}
+	return nil
+}
+
+func sameShape(s *metapb.OpShape, o Op) bool {
+	sameTarget := s.GetKey() == o.Key.String() && s.GetKind() == o.Kind
+	sameVersions := s.GetAll() == o.All && slices.Equal(s.GetVersions(), o.Versions)
+	sameOptions := slices.Equal(s.GetOptions(), meta.OptionsSum(o.Options))
+	return sameTarget && sameVersions && sameOptions && sameCondition(s.IfVersion, o.IfVersion)
+}
+
+func sameCondition(a, b *uint64) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return *a == *b
+}
+
+// ErrReused refuses a write whose idempotency key has the answer to another.
+var ErrReused = &dsv.Error{
+	Kind:   dsv.KindUnprocessable,
+	Code:   dsv.CodeIdempotencyReuse,
+	Field:  "Idempotency-Key",
+	Detail: "was used for another request; use a new one",
+}

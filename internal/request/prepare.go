@@ -1,0 +1,118 @@
+package request
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// ErrLevel refuses what older nodes of the cluster might not understand.
+var ErrLevel = dsv.Invalid("", "this request needs records of level 4, as labels, limits, expiry, JSON secrets, imports "+
+	"and long or escaped names do: upgrade all nodes, then run dsvctl log upgrade")
+
+// errDueLevel is ErrLevel for a due date. Clients tell it by its field.
+var errDueLevel = dsv.Invalid("due", "needs records of level 6: upgrade all nodes, then run dsvctl log upgrade")
+
+var errSyncLevel = dsv.Invalid("sync_mark", errDueLevel.Detail)
+
+var errIfUnchangedLevel = dsv.Invalid("if_unchanged_since", errDueLevel.Detail)
+
+// Basis is what PREPARE takes from the state of a node. Each holder checks it against its own.
+type Basis struct {
+	Inherited *metapb.Limits
+	// Known has the last version that each destroy or purge would take, by the index of the operation. Holders need not
+	// have later ones.
+	Known map[int]uint64
+}
+
+// ReadBasis looks the basis of w up. Of its operations, only kinds, keys and versions count.
+func (w *Write) ReadBasis(tx store.Txn, conf *meta.Config) (b Basis, err error) {
+	b.Known = map[int]uint64{}
+	for i, op := range w.Ops {
+		if !op.needsKnownVersion(conf.Level) {
+			continue
+		}
+		secret, _, err := meta.LookupSecret(tx, meta.PartitionOf(w.NS, conf.Partitions), w.Path(i))
+		if err != nil {
+			return b, err
+		}
+		b.Known[i] = secret.GetLastVersion()
+		if len(op.Versions) > 0 {
+			b.Known[i] = secret.GetPurgedTo() + min(meta.LastPublic(secret), slices.Max(op.Versions))
+		}
+	}
+	b.Inherited, err = meta.InheritedLimits(tx, conf.Partitions, w.NS)
+	return b, err
+}
+
+func (o Op) needsKnownVersion(level uint32) bool {
+	return o.Kind == metapb.OpKind_DESTROY && level >= meta.OvertakenLevel || o.Kind == metapb.OpKind_PURGE
+}
+
+// Seal encrypts every value and splits it. It returns the encoded PREPARE, and the shards by operation and rank.
+// The caller wipes those, also after an error.
+func (w *Write) Seal(conf *meta.Config, tx dsv.TxID, coordinator dsv.NodeID, basis Basis) (prepare []byte, shards [][][]byte, err error) {
+	p := &metapb.Prepare{
+		Txid:           tx.Bytes(),
+		Coordinator:    string(coordinator),
+		Namespace:      w.NS.String(),
+		RequestedAtUs:  w.RequestedAt.UnixMicro(),
+		Caller:         w.Caller,
+		CallerName:     w.CallerName,
+		RequestId:      w.RequestID,
+		IdempotencyKey: w.IdempotencyKey,
+		Epoch:          conf.Epoch,
+		Checks:         w.Checks,
+	}
+	shards = make([][][]byte, len(w.Ops))
+	for i, o := range w.Ops {
+		op := &metapb.Op{
+			Key:         o.Key.String(),
+			Kind:        o.Kind,
+			IfVersion:   o.IfVersion,
+			All:         o.All,
+			Versions:    o.Versions,
+			KeptVersion: o.Version,
+			Asked:       o.Asked,
+			Options:     o.Options,
+		}
+		if o.needsKnownVersion(conf.Level) {
+			op.KnownVersion = new(basis.Known[i])
+		}
+		if meta.HasShards(o.Kind) {
+			b := shard.Binding{ClusterID: conf.ClusterID, Path: w.Path(i), Set: dsv.ShareSet{Tx: tx, Op: uint16(i)}}
+			s, err := shard.Seal(conf.Q, b, o.Value)
+			if err != nil {
+				return nil, shards, err
+			}
+			shards[i], op.Digests, op.PaddedSize = s.Shards, s.Digests, uint32(s.PaddedSize)
+		}
+		p.Ops = append(p.Ops, op)
+	}
+	if conf.Level >= meta.OptionsLevel && slices.ContainsFunc(p.Ops, meta.ObeysLimits) {
+		p.Inherited = basis.Inherited
+	}
+	prepare, err = proto.Marshal(p)
+	return prepare, shards, err
+}
+
+// CheckLevel refuses a PREPARE that needs a higher level of records.
+func CheckLevel(p *meta.Prepare, level uint32) error {
+	switch {
+	case level < meta.DueLevel && p.NeedsDueLevel():
+		return errDueLevel
+	case level < meta.SyncLevel && p.NeedsSyncLevel():
+		return errSyncLevel
+	case level < meta.IfUnchangedLevel && p.NeedsIfUnchangedLevel():
+		return errIfUnchangedLevel
+	case level < meta.OptionsLevel && p.NeedsOptionsLevel():
+		return ErrLevel
+	}
+	return nil
+}

@@ -1,0 +1,49 @@
+package request
+
+import (
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+)
+
+// Question asks for one version of a secret, as dsv.ReadOptions do.
+type Question struct {
+	Key     dsv.Key
+	Version uint64
+	At      time.Time
+	Value   bool // the value is wanted too
+}
+
+// Answer answers a Question. Err is a 404 or 410.
+type Answer struct {
+	dsv.Found
+	Err error
+}
+
+// QuestionsOf returns what a batch of gets asks.
+func QuestionsOf(gets []dsv.Op) []Question {
+	return lists.Map(gets, func(o dsv.Op) Question { return Question{Key: o.Key, Version: o.Version, Value: true} })
+}
+
+// BatchOf returns the result of a batch of gets. Unless all secrets exist, it fails and wipes the answers.
+func BatchOf(ns dsv.Namespace, gets []dsv.Op, answers []Answer) (dsv.BatchResult, error) {
+	var out dsv.BatchResult
+	for i, a := range answers {
+		if a.Err != nil {
+			Wipe(answers)
+			path := dsv.Path{NS: ns, Key: gets[i].Key}
+			return dsv.BatchResult{}, dsv.AtIndex(WithOp(a.Err, "batch", path.String()), i+1)
+		}
+		out.Found = append(out.Found, a.Found)
+		out.Position = a.Position
+	}
+	return out, nil
+}
+
+// Wipe wipes the values of answers.
+func Wipe(list []Answer) {
+	for _, a := range list {
+		a.Value.Wipe()
+	}
+}

@@ -1,0 +1,118 @@
+package request
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// Meta goes with every write.
+type Meta struct {
+	RequestID      string
+	IdempotencyKey string    // "" = none
+	RequestedAt    time.Time // kept beside the version; decides nothing
+
+	// Preconditions are about other secrets of the namespace. The write takes effect only if all still hold.
+	// They are ignored while the log has records of level 1.
+	Preconditions []Precondition
+
+	// KeepSame leaves a current version with the same value as it is, even if it has or would get an expiry.
+	KeepSame bool
+}
+
+// Precondition says which version of a secret is live. Version 0 says that none is.
+type Precondition struct {
+	Key     dsv.Key
+	Version uint64
+}
+
+// Validate refuses a malformed idempotency key.
+func (m Meta) Validate() error {
+	bad := func(r rune) bool { return r < ' ' || r > '~' }
+	if len(m.IdempotencyKey) > dsv.MaxIdempotency || strings.ContainsFunc(m.IdempotencyKey, bad) {
+		return dsv.Invalid("Idempotency-Key", "must be 1 to 128 printable ASCII characters")
+	}
+	return nil
+}
+
+// Op is one operation of a transaction.
+type Op struct {
+	Kind      metapb.OpKind
+	Key       dsv.Key
+	Value     dsv.Secret
+	IfVersion *uint64
+	All       bool
+	Versions  []uint64
+	Version   uint64        // KEEP: the version
+	Asked     metapb.OpKind // KEEP: what the caller asked for
+	Options   *metapb.OpOptions
+}
+
+// Write is one transaction in one namespace. All its operations take effect or none.
+type Write struct {
+	NS             dsv.Namespace
+	Ops            []Op
+	Checks         []*metapb.Check // secrets that were read, and must be as they were
+	Caller         string
+	CallerName     string // of a caller who has logged in
+	RequestID      string
+	IdempotencyKey string // see ScopedKey
+	RequestedAt    time.Time
+}
+
+// Author is the caller of a write.
+type Author struct {
+	ID    string
+	Chain *auth.Chain // nil for a static token
+
+	// MayDestroy reports whether the caller has the verb destroy on a secret, or without a key on all in and below a
+	// namespace. It is called only for a change of max_versions.
+	MayDestroy func(dsv.Path) bool
+}
+
+// NewWrite returns the transaction of checked operations.
+func NewWrite(by Author, ns dsv.Namespace, ops []dsv.Op, m Meta) Write {
+	if m.RequestedAt.IsZero() {
+		m.RequestedAt = time.Now()
+	}
+	return Write{
+		NS:  ns,
+		Ops: lists.Map(ops, func(op dsv.Op) Op { return by.logOp(ns, op) }),
+		Checks: lists.Map(m.Preconditions, func(p Precondition) *metapb.Check {
+			return &metapb.Check{Key: p.Key.String(), Version: p.Version}
+		}),
+		Caller:         by.ID,
+		CallerName:     by.Chain.LoginName(),
+		RequestID:      m.RequestID,
+		IdempotencyKey: ScopedKey(by.Chain, m.IdempotencyKey),
+		RequestedAt:    m.RequestedAt,
+	}
+}
+
+// SetLimits returns the operation that changes the limits of a namespace.
+func (a Author) SetLimits(ns dsv.Namespace, change dsv.LimitsChange) Op {
+	metadata := a.logMetadata(dsv.Path{NS: ns}, dsv.MetadataChange{LimitsChange: change})
+	return Op{Kind: metapb.OpKind_SET_LIMITS, Options: &metapb.OpOptions{Metadata: metadata}}
+}
+
+// Path returns the path of an operation.
+func (w *Write) Path(op int) dsv.Path { return dsv.Path{NS: w.NS, Key: w.Ops[op].Key} }
+
+// ScopedKey returns the idempotency key under which the log keeps a request's outcome. A child with fewer rights has
+// its parent's caller id, and must neither learn of the parent's keys nor use them up.
+func ScopedKey(chain *auth.Chain, given string) string {
+	narrowings := chain.Narrowings()
+	if given == "" || len(narrowings) == 0 {
+		return given
+	}
+	scope := sha256.Sum256(narrowings)
+	sum := sha256.Sum256(slices.Concat(scope[:], []byte(given)))
+	return hex.EncodeToString(sum[:])
+}
