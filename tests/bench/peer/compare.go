@@ -19,6 +19,9 @@ func compare(ctx context.Context, o options, systems []*system) error {
 	defer table.Flush()
 	fmt.Fprintln(table, "row\tclients\tsystem\tper second\tp50 ms\tp99 ms\tCPU µs: nodes\tbroker\tclient\tratio (range)")
 	for _, r := range o.rows {
+		if r.fault != noFault {
+			continue
+		}
 		step("measuring %s", r.name)
 		turns, err := takeTurns(ctx, o, r, systems)
 		if err != nil {
@@ -34,19 +37,41 @@ func compare(ctx context.Context, o options, systems []*system) error {
 		}
 	}
 	printMemory(table, systems)
+	return compareFailures(ctx, table, o, systems)
+}
+
+func prepare(ctx context.Context, o options, r row, systems []*system) error {
+	if r.prepare == nil {
+		return nil
+	}
+	for _, s := range systems {
+		if err := r.prepare(s, ctx, o); err != nil {
+			return fmt.Errorf("%s: %w", s.name, err)
+		}
+	}
+	for _, s := range systems {
+		s.settle(30 * time.Second)
+	}
 	return nil
 }
 
 // takeTurns returns the turns of each system. Who goes first alternates.
 func takeTurns(ctx context.Context, o options, r row, systems []*system) ([][]turn, error) {
-	var connected []clients
+	if err := prepare(ctx, o, r, systems); err != nil {
+		return nil, err
+	}
+	var takeTurn []func() (turn, error)
 	for _, s := range systems {
+		if r.burst {
+			takeTurn = append(takeTurn, func() (turn, error) { return s.startPrograms(ctx, r.clients) })
+			continue
+		}
 		cs, err := s.connect(ctx, r.clients)
 		if err != nil {
 			return nil, err
 		}
 		defer cs.close()
-		connected = append(connected, cs)
+		takeTurn = append(takeTurn, func() (turn, error) { return cs.drive(ctx, r.do, o.phase) })
 	}
 	if err := systems[0].profiler.heap(ctx, r.name+".before"); err != nil {
 		return nil, err
@@ -56,7 +81,7 @@ func takeTurns(ctx context.Context, o options, r row, systems []*system) ([][]tu
 		for place := range systems {
 			i := (pair + place) % len(systems)
 			profiled := systems[i].profiler.start(ctx, r.name, pair, o.phase)
-			t, err := connected[i].drive(ctx, r.do, o.phase)
+			t, err := takeTurn[i]()
 			if err := cmp.Or(err, profiled()); err != nil {
 				return nil, err
 			}
@@ -83,12 +108,17 @@ func printMedians(w io.Writer, turns []turn) {
 	column("%.0f", func(t turn) float64 { return t.client.Seconds() * 1e6 })
 }
 
+// printRatio compares the median time of a lone client, the whole time of a burst, and otherwise the rate.
 func printRatio(w io.Writer, r row, ours, theirs []turn) {
 	what := "rate"
 	figure := func(t turn) float64 { return t.perSecond }
 	if r.clients == 1 {
 		what = "time"
 		figure = func(t turn) float64 { return t.p50.Seconds() }
+	}
+	if r.burst {
+		what = "time"
+		figure = func(t turn) float64 { return t.length.Seconds() }
 	}
 	var ratios []float64
 	for i := range ours {

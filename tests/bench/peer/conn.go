@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 )
 
@@ -20,6 +21,7 @@ type conn struct {
 	net.Conn
 	reader  *bufio.Reader
 	headers string
+	timeout time.Duration // of one call
 
 	request, entry []byte
 	response       bytes.Buffer
@@ -31,19 +33,24 @@ func (s *system) dial(ctx context.Context, addr string) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	headers := fmt.Sprintf("Host: %s\r\nX-Vault-Token: %s\r\n", addr, s.token)
-	return &conn{Conn: c, reader: bufio.NewReader(c), headers: headers}, nil
+	headers := fmt.Sprintf("Host: %s\r\nAuthorization: Bearer %s\r\n", addr, s.token)
+	return &conn{Conn: c, reader: bufio.NewReader(c), headers: headers, timeout: time.Minute}, nil
 }
 
 // call returns the body of a successful response, which is valid until the next call.
 func (c *conn) call(method, path string, body []byte) ([]byte, error) {
+	return c.send(method, path, "Content-Type: application/json", body)
+}
+
+// send is call with the header lines that go with the body.
+func (c *conn) send(method, path, bodyHeaders string, body []byte) ([]byte, error) {
 	c.request = fmt.Appendf(c.request[:0], "%s /v1/%s HTTP/1.1\r\n%s", method, path, c.headers)
 	if body != nil {
-		c.request = fmt.Appendf(c.request, "Content-Type: application/json\r\nContent-Length: %d\r\n", len(body))
+		c.request = fmt.Appendf(c.request, "%s\r\nContent-Length: %d\r\n", bodyHeaders, len(body))
 	}
 	c.request = append(c.request, "\r\n"...)
 	c.request = append(c.request, body...)
-	if err := c.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(c.timeout)); err != nil {
 		return nil, err
 	}
 	if _, err := c.Write(c.request); err != nil {
@@ -72,6 +79,18 @@ func (c *conn) put(path string, size int) error {
 	return err
 }
 
+// putNative is put through DSV's own API, with an idempotency key as the Go client sends one.
+func (c *conn) putNative(path string) error {
+	folder, key, _ := strings.Cut(path, "/")
+	c.entry = appendEntry(c.entry[:0], "", smallValue)
+	headers := fmt.Sprintf("Content-Type: application/octet-stream\r\nIdempotency-Key: %016x", rand.Uint64())
+	_, err := c.send(http.MethodPut, nativeRoute(folder)+"/secrets/"+key+"?upsert=true", headers, c.entry)
+	return err
+}
+
+// nativeRoute returns the route of the namespace that KV v2 shows as a folder.
+func nativeRoute(folder string) string { return "ns/secret%2F" + folder }
+
 // store writes a secret for get.
 func (c *conn) store(path string) error {
 	_, err := c.call(http.MethodPost, "secret/data/"+path, fmt.Appendf(nil, `{"data":%s}`, storedEntry(path)))
@@ -81,10 +100,18 @@ func (c *conn) store(path string) error {
 // get reads a stored secret, and checks that the value is its own.
 func (c *conn) get(path string) error {
 	body, err := c.call(http.MethodGet, "secret/data/"+path, nil)
-	if err == nil && !bytes.Contains(body, []byte(`"value":"`+path+" ")) {
+	if err != nil {
+		return err
+	}
+	return checkStored(path, body)
+}
+
+// checkStored returns an error unless body has the entry of path.
+func checkStored(path string, body []byte) error {
+	if !bytes.Contains(body, []byte(`"value":"`+path+" ")) {
 		return fmt.Errorf("%s has a wrong value: %s", path, body)
 	}
-	return err
+	return nil
 }
 
 // storedEntry returns an entry whose value begins with its path.

@@ -16,6 +16,7 @@ import (
 // turn is what one system did in one phase of load.
 type turn struct {
 	perSecond float64
+	length    time.Duration
 	p50, p99  time.Duration
 	// These are the processor times for one operation.
 	nodes, broker, client time.Duration
@@ -55,9 +56,7 @@ func (cs clients) close() {
 func (cs clients) drive(ctx context.Context, do operation, length time.Duration) (turn, error) {
 	s := cs.system
 	times := make([][]time.Duration, len(cs.conns))
-	nodes := usage.CPU(s.nodes...)
-	broker := usage.CPU(s.brokers...)
-	client := usage.CPU(os.Getpid())
+	finish := s.startTurn()
 	start := time.Now()
 	group, ctx := errgroup.WithContext(ctx)
 	for i, c := range cs.conns {
@@ -75,18 +74,29 @@ func (cs clients) drive(ctx context.Context, do operation, length time.Duration)
 	if err := group.Wait(); err != nil {
 		return turn{}, fmt.Errorf("%s: %w", s.name, err)
 	}
-	all := slices.Concat(times...)
-	count := time.Duration(len(all))
-	t := turn{
-		perSecond: float64(len(all)) / time.Since(start).Seconds(),
-		nodes:     (usage.CPU(s.nodes...) - nodes) / count,
-		broker:    (usage.CPU(s.brokers...) - broker) / count,
-		client:    (usage.CPU(os.Getpid()) - client) / count,
+	return finish(slices.Concat(times...)), nil
+}
+
+// startTurn reads the clocks. finish reads them again, and takes the time of each operation.
+func (s *system) startTurn() (finish func([]time.Duration) turn) {
+	nodes := usage.CPU(s.nodes...)
+	broker := usage.CPU(s.brokers...)
+	client := usage.CPU(os.Getpid())
+	start := time.Now()
+	return func(all []time.Duration) turn {
+		count := time.Duration(len(all))
+		t := turn{
+			length:    time.Since(start),
+			perSecond: float64(len(all)) / time.Since(start).Seconds(),
+			nodes:     (usage.CPU(s.nodes...) - nodes) / count,
+			broker:    (usage.CPU(s.brokers...) - broker) / count,
+			client:    (usage.CPU(os.Getpid()) - client) / count,
+		}
+		slices.Sort(all)
+		t.p50 = all[len(all)/2]
+		t.p99 = all[len(all)*99/100]
+		return t
 	}
-	slices.Sort(all)
-	t.p50 = all[len(all)/2]
-	t.p99 = all[len(all)*99/100]
-	return t, nil
 }
 
 // settle waits until the system has nearly stopped working, so that it takes no time from the next turn.

@@ -1,4 +1,4 @@
-// Command peer drives DSV and OpenBao in turn with the same client through the KV v2 API, and prints their ratios.
+// Command peer drives DSV and OpenBao in turn with the same load, and prints their ratios.
 // docs/design/performance.md has the method.
 //
 //	make bench-peer
@@ -24,19 +24,22 @@ import (
 )
 
 type options struct {
-	rows     []row
-	pairs    int
-	phase    time.Duration
-	warm     time.Duration
-	keys     int
-	bin      string
-	bao      string
-	against  string
-	alone    bool
-	embedded bool
-	profile  string
-	scale    []int
-	idle     time.Duration
+	rows           []row
+	pairs          int
+	phase          time.Duration
+	warm           time.Duration
+	keys           int
+	many           int
+	outage         time.Duration
+	raftMultiplier int
+	bin            string
+	bao            string
+	against        string
+	alone          bool
+	embedded       bool
+	profile        string
+	scale          []int
+	idle           time.Duration
 }
 
 func main() {
@@ -57,6 +60,9 @@ func parseFlags() (o options) {
 	flag.DurationVar(&o.phase, "phase", 2*time.Second, "length of a turn")
 	flag.DurationVar(&o.warm, "warm", 30*time.Second, "load on each system before the first turn")
 	flag.IntVar(&o.keys, "keys", 2000, "number of secrets among which reads choose")
+	flag.IntVar(&o.many, "many", 100_000, "the same for read-many")
+	flag.DurationVar(&o.outage, "outage", 8*time.Second, "least time for which a node stays killed or paused")
+	flag.IntVar(&o.raftMultiplier, "raft-multiplier", 5, "OpenBao's performance_multiplier: 5 is its own default, and 1 elects fastest")
 	flag.StringVar(&o.bin, "bin", "", "folder with dsvnode and dsvctl (default: built for the run)")
 	flag.StringVar(&o.bao, "bao", "bao", "OpenBao's program")
 	flag.StringVar(&o.against, "against", "", "compare with the dsvnode and dsvctl of this folder in place of OpenBao")
@@ -79,8 +85,8 @@ func parseFlags() (o options) {
 }
 
 func run(ctx context.Context, o options) error {
-	if o.pairs < 1 || o.keys < 1 || o.phase <= 0 || o.idle <= 0 {
-		return errors.New("-pairs, -keys, -phase and -idle must be above zero")
+	if o.pairs < 1 || o.keys < 1 || o.many < 1 || o.phase <= 0 || o.idle <= 0 {
+		return errors.New("-pairs, -keys, -many, -phase and -idle must be above zero")
 	}
 	dir, err := os.MkdirTemp("", "dsv-bench-")
 	if err != nil {
@@ -130,8 +136,10 @@ func startOther(ctx context.Context, o options, ours *system, dir string) (*syst
 	case o.scale != nil:
 		return startDSV(ctx, o, "empty", o.bin, dir)
 	default:
-		return startOpenBao(ctx, o.bao, ours.cluster, dir)
+		return startOpenBao(ctx, o, ours.cluster, dir)
 	}
 }
 
-func step(format string, a ...any) { fmt.Fprintf(os.Stderr, "# "+format+"\n", a...) }
+func step(format string, a ...any) {
+	fmt.Fprintln(os.Stderr, "#", time.Now().Format(time.TimeOnly), fmt.Sprintf(format, a...))
+}

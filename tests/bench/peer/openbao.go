@@ -17,13 +17,16 @@ import (
 
 const raftNodes = 3
 
-// baoConfig takes a node's folder, its API address, its cluster address, a certificate and its key.
+// baoConfig takes a node's folder, its API address, its cluster address, a certificate, its key, and raft's multiplier.
+// Standbys answer no reads, because theirs can be stale.
 const baoConfig = `
 log_level    = "warn"
 api_addr     = "https://%[2]s"
 cluster_addr = "https://%[3]s"
+disable_standby_reads = true
 storage "raft" {
   path = "%[1]s"
+  performance_multiplier = %[6]d
 }
 listener "tcp" {
   address         = "%[2]s"
@@ -38,18 +41,28 @@ audit "file" "file" {
 }
 `
 
+// openBao has what it takes to start a node again.
+type openBao struct {
+	system  *system
+	program string
+	servers []*exec.Cmd
+	addrs   []string // of all nodes
+	unseal  object
+}
+
 // startOpenBao starts three raft nodes with the certificate of one of DSV's. Clients get the root token and the active
-// node: a standby would forward their writes, and its reads can be stale.
-func startOpenBao(ctx context.Context, program string, ours *cluster.Cluster, dir string) (_ *system, err error) {
+// node: a standby would forward their requests.
+func startOpenBao(ctx context.Context, o options, ours *cluster.Cluster, dir string) (_ *system, err error) {
 	step("starting OpenBao")
 	ports, err := dev.FreePorts(2 * raftNodes)
 	if err != nil {
 		return nil, err
 	}
-	var servers []*exec.Cmd
 	s := &system{name: "OpenBao", tls: ours.Roots()}
+	b := &openBao{system: s, program: o.bao}
+	s.failover = b
 	s.stop = func() {
-		for _, server := range servers {
+		for _, server := range b.servers {
 			_ = server.Process.Kill()
 			_ = server.Wait()
 		}
@@ -62,30 +75,34 @@ func startOpenBao(ctx context.Context, program string, ours *cluster.Cluster, di
 		}
 	}()
 	files := setup.Identity(ours.Layout().Node(ours.NodeID(0)))
-	var addrs []string
 	for i := range raftNodes {
 		home := filepath.Join(dir, fmt.Sprint("bao", i))
 		api := fmt.Sprint("127.0.0.1:", ports[2*i])
 		raft := fmt.Sprint("127.0.0.1:", ports[2*i+1])
-		server, err := startBaoNode(program, home, fmt.Sprintf(baoConfig, home, api, raft, files.Cert, files.Key))
+		config := fmt.Sprintf(baoConfig, home, api, raft, files.Cert, files.Key, o.raftMultiplier)
+		if err := makeBaoHome(home, config); err != nil {
+			return nil, err
+		}
+		server, err := startBaoNode(o.bao, home)
 		if err != nil {
 			return nil, err
 		}
-		servers = append(servers, server)
+		b.servers = append(b.servers, server)
 		s.nodes = append(s.nodes, server.Process.Pid)
-		addrs = append(addrs, api)
+		b.addrs = append(b.addrs, api)
 	}
-	s.addrs = addrs[:1]
-	return s, formRaft(ctx, s, addrs, files.CA)
+	s.addrs = b.addrs[:1]
+	return s, b.formRaft(ctx, files.CA)
 }
 
-func startBaoNode(program, home, config string) (*exec.Cmd, error) {
+func makeBaoHome(home, config string) error {
 	if err := os.Mkdir(home, 0o700); err != nil {
-		return nil, err
+		return err
 	}
-	if err := os.WriteFile(filepath.Join(home, "bao.hcl"), []byte(config), 0o600); err != nil {
-		return nil, err
-	}
+	return os.WriteFile(filepath.Join(home, "bao.hcl"), []byte(config), 0o600)
+}
+
+func startBaoNode(program, home string) (*exec.Cmd, error) {
 	log, err := os.Create(filepath.Join(home, "log"))
 	if err != nil {
 		return nil, err
@@ -113,6 +130,8 @@ type baoCall struct {
 type baoAnswer struct {
 	Keys      []string
 	RootToken string `json:"root_token"`
+	Leader    string `json:"leader_address"`
+	Applied   uint64 `json:"raft_applied_index"`
 	Data      struct {
 		Voters []string
 		Audit  object `json:"file/"`
@@ -120,30 +139,31 @@ type baoAnswer struct {
 }
 
 // formRaft returns when all nodes vote, the audit device is on, and the mount "secret" serves.
-func formRaft(ctx context.Context, s *system, addrs []string, caFile string) error {
+func (b *openBao) formRaft(ctx context.Context, caFile string) error {
+	s := b.system
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
 	ca, err := os.ReadFile(caFile)
 	if err != nil {
 		return err
 	}
-	active := addrs[0]
+	active := b.addrs[0]
 	first, err := baoCall{active, "POST", "sys/init", object{"secret_shares": 1, "secret_threshold": 1}, nil}.await(ctx, s)
 	if err != nil {
 		return err
 	}
 	s.token = first.RootToken
-	unseal := object{"key": first.Keys[0]}
+	b.unseal = object{"key": first.Keys[0]}
 	join := object{"leader_api_addr": "https://" + active, "leader_ca_cert": string(ca)}
 	calls := []baoCall{
-		{active, "POST", "sys/unseal", unseal, nil},
+		{active, "POST", "sys/unseal", b.unseal, nil},
 		{active, "POST", "sys/mounts/secret", object{"type": "kv", "options": object{"version": "2"}}, nil},
 		{active, "POST", "sys/storage/raft/autopilot/configuration", object{"server_stabilization_time": "1s"}, nil},
 	}
-	for _, standby := range addrs[1:] {
+	for _, standby := range b.addrs[1:] {
 		calls = append(calls,
 			baoCall{standby, "POST", "sys/storage/raft/join", join, nil},
-			baoCall{standby, "POST", "sys/unseal", unseal, nil})
+			baoCall{standby, "POST", "sys/unseal", b.unseal, nil})
 	}
 	calls = append(calls,
 		baoCall{active, "GET", "sys/storage/raft/autopilot/state", nil, func(a baoAnswer) bool { return len(a.Data.Voters) == raftNodes }},

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -19,38 +20,65 @@ const manyNamespaces = 100
 // operation makes one request.
 type operation func(*system, *conn) error
 
-// row is one kind of load. With one client its figure is the median time, and otherwise the rate.
+// row is one kind of load.
 type row struct {
 	name    string
 	clients int
+	prepare func(*system, context.Context, options) error // stores what the load needs; may be nil
 	do      operation
+	burst   bool  // in place of do, all clients start once, as programs do
+	fault   fault // in place of do, a node fails
 }
 
+// allRows has the rows in the order of a full run, in which the store only grows.
 var allRows = []row{
-	{"create", 64, create(1, smallValue)},
-	{"create-spread", 64, create(manyNamespaces, smallValue)},
-	{"create256", 256, create(1, smallValue)},
-	{"create256-spread", 256, create(manyNamespaces, smallValue)},
-	{"update", 64, update},
-	{"read", 64, read},
-	{"read-any", 64, readAny},
-	{"lone-read", 1, read},
-	{"lone-create", 1, create(1, smallValue)},
-	{"lone-create-spread", 1, create(manyNamespaces, smallValue)},
-	{"large", 16, create(1, largeValue)},
-	{"large-spread", 16, create(manyNamespaces, largeValue)},
+	{name: "create", clients: 64, do: create(1, smallValue)},
+	{name: "create-spread", clients: 64, do: create(manyNamespaces, smallValue)},
+	{name: "create256", clients: 256, do: create(1, smallValue)},
+	{name: "create256-spread", clients: 256, do: create(manyNamespaces, smallValue)},
+	{name: "update", clients: 64, do: update},
+	{name: "native-update", clients: 64, prepare: (*system).storeUpdated, do: nativeUpdate},
+	{name: "read", clients: 64, prepare: (*system).storeWorkingSet, do: read},
+	{name: "read-any", clients: 64, prepare: (*system).storeWorkingSet, do: readAny},
+	{name: "lone-read", clients: 1, prepare: (*system).storeWorkingSet, do: read},
+	{name: "lone-create", clients: 1, do: create(1, smallValue)},
+	{name: "lone-create-spread", clients: 1, do: create(manyNamespaces, smallValue)},
+	{name: "programs", clients: 200, prepare: (*system).storeForPrograms, burst: true},
+	{name: "read-many", clients: 64, prepare: (*system).storeMany, do: readAny},
+	{name: "large", clients: 16, do: create(1, largeValue)},
+	{name: "large-spread", clients: 16, do: create(manyNamespaces, largeValue)},
+	{name: "kill", clients: 8, fault: kill},
+	{name: "pause", clients: 8, fault: pause},
 }
-
-func (r row) reads() bool { return slices.Contains(strings.Split(r.name, "-"), "read") }
 
 func create(namespaces int64, size int) operation {
-	return func(s *system, c *conn) error {
-		n := s.created.Add(1)
-		return c.put(fmt.Sprintf("app%d/NEW%d", n%namespaces, n), size)
-	}
+	return func(s *system, c *conn) error { return c.put(s.newPath(namespaces), size) }
+}
+
+// newPath names a secret that does not exist yet.
+func (s *system) newPath(namespaces int64) string {
+	n := s.created.Add(1)
+	return fmt.Sprintf("app%d/NEW%d", n%namespaces, n)
 }
 
 func update(_ *system, c *conn) error { return c.put("app0/HOT", smallValue) }
+
+// updatedKeys is the number of secrets among which nativeUpdate chooses.
+const updatedKeys = 1000
+
+func updatedPath(n int) string { return fmt.Sprintf("app%d/UPDATED%d", n%manyNamespaces, n) }
+
+func nativeUpdate(s *system, c *conn) error {
+	return s.putNatively(c, updatedPath(rand.IntN(updatedKeys)))
+}
+
+// putNatively writes a new value through the system's own API, which for OpenBao is KV v2.
+func (s *system) putNatively(c *conn, path string) error {
+	if s.cluster == nil {
+		return c.put(path, smallValue)
+	}
+	return c.putNative(path)
+}
 
 // read chooses within the working set.
 func read(s *system, c *conn) error { return c.get(s.workingPath(rand.IntN(s.workingSet))) }

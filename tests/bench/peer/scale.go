@@ -4,12 +4,8 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"path"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/tests/bench/usage"
 )
@@ -26,18 +22,12 @@ func compareSizes(ctx context.Context, o options, systems []*system) error {
 		return err
 	}
 	for _, size := range o.scale {
-		step("filling to %d secrets", size)
 		start := time.Now()
-		if err := fill(ctx, full, api, size); err != nil {
+		if err := full.fill(ctx, size); err != nil {
 			return err
 		}
 		fmt.Printf("\n%d secrets, filled in %.0f s\n", size, time.Since(start).Seconds())
 		full.settle(time.Minute)
-		for _, s := range systems {
-			if err := s.warmWorkingSet(ctx); err != nil {
-				return err
-			}
-		}
 		if err := compare(ctx, o, systems); err != nil {
 			return err
 		}
@@ -46,52 +36,6 @@ func compareSizes(ctx context.Context, o options, systems []*system) error {
 		}
 	}
 	return nil
-}
-
-// fill stores secrets for reads until there are so many.
-func fill(ctx context.Context, s *system, api *client.Client, size int) error {
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(5)
-	for s.readable < size {
-		end := min(size, s.readable+manyNamespaces*dsv.MaxBatchOps)
-		batches := map[string][]string{}
-		for ; s.readable < end; s.readable++ {
-			secret := storedPath(s.readable)
-			folder := path.Dir(secret)
-			batches[folder] = append(batches[folder], path.Base(secret))
-		}
-		for folder, keys := range batches {
-			group.Go(func() error { return storeBatch(ctx, api, folder, keys) })
-		}
-	}
-	return group.Wait()
-}
-
-func storeBatch(ctx context.Context, api *client.Client, folder string, keys []string) error {
-	namespace, err := dsv.ParseNamespace("secret/" + folder)
-	if err != nil {
-		return err
-	}
-	var ops []dsv.Op
-	for _, name := range keys {
-		key, err := dsv.ParseKey(name)
-		if err != nil {
-			return err
-		}
-		value := dsv.SecretOf(storedEntry(folder + "/" + name))
-		ops = append(ops, dsv.Op{Kind: dsv.OpCreate, Key: key, Value: value, JSON: true})
-	}
-	// While all nodes of one machine compact their stores, a batch can outlast the client's own retries.
-	const tries = 8
-	once := &client.WriteOptions{IdempotencyKey: keys[0]}
-	for range tries {
-		_, err = api.Batch(ctx, namespace, ops, once)
-		if kind := dsv.KindOf(err); kind != dsv.KindUnavailable && kind != dsv.KindUnknownOutcome {
-			break
-		}
-		step("%v", err)
-	}
-	return err
 }
 
 // timeRun prints how long `dsvctl run -- env` takes from its start to the end of env.

@@ -22,6 +22,7 @@ type system struct {
 	stop    func()
 
 	cluster  *cluster.Cluster // nil for OpenBao
+	failover failover
 	profiler profiler
 
 	created    atomic.Int64 // numbers the keys of creates
@@ -64,6 +65,7 @@ func startDSV(ctx context.Context, o options, name, bin, dir string) (s *system,
 	} else {
 		s.brokers = c.Kafka().PIDs()
 	}
+	s.failover = dsvFailover{s}
 	s.profiler = profiler{sockets: dir, pids: s.nodes, into: o.profile}
 	return s, nil
 }
