@@ -35,6 +35,7 @@ test("a pasted token is not stored, and signing out revokes its child", async (t
   page.on("request", (r) => sent.push(r.headers().authorization));
   for (const [text, answer] of [
     ["admin.dsv.a.b", "It was not sent"],
+    ["e2e.dsv.a.b", "This is an end-to-end token"],
     ["hunter2", "This is not a token"],
     ["dsv.a.b", "This token is wrong"],
     [token, "Sign out"],

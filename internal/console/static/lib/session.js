@@ -15,7 +15,13 @@ export const session = { settings: {}, me: null };
  * @param {string} verb @param {string} [namespace] @param {string} [key]
  */
 export function may(verb, namespace, key) {
+  if (verb !== "audit" && namespace && isProtected(namespace)) return false;
   return session.me?.rules?.some((rule) => rule.verbs.includes(verb) && covers(rule.prefix, namespace, key)) ?? false;
+}
+
+/** Reports whether only end-to-end clients reach a namespace, or with "" all of them. @param {string} namespace */
+export function isProtected(namespace) {
+  return session.me?.protected?.some((prefix) => !prefix || `${namespace}/`.startsWith(`${prefix}/`)) ?? false;
 }
 
 /** Reports whether one rule gives the caller a verb on all secrets. @param {string} verb */
@@ -56,6 +62,8 @@ export async function redeem(ticket) {
 export async function signInWithToken(token) {
   if (token.includes("admin."))
     throw new Error("This is an admin token, which only signs changes. It was not sent. Use an everyday token.");
+  if (token.startsWith("e2e."))
+    throw new Error("This is an end-to-end token, which no node may see. It was not sent. Use it with dsvctl.");
   if (!/^dsv[\x21-\x7e]+$/.test(token))
     throw new Error("This is not a token. A token is one word that begins with dsv.");
   let child;

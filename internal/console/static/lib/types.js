@@ -5,9 +5,9 @@
  * @typedef {{cluster?: string, relay?: boolean, provider?: Provider}} Settings
  * @typedef {{prefix: string, verbs: string[]}} Rule
  * @typedef {{caller: string, name: string, role?: string, roles?: string[], issuer?: string, binding?: string,
- *   bindings?: string[], rules: Rule[], expires: ?string}} Identity
+ *   bindings?: string[], rules: Rule[], expires: ?string, protected?: string[]}} Identity
  * @typedef {{id: string, name: string, role?: string, roles?: string[], prefixes: string[], verbs: string[],
- *   expires: ?string}} Token
+ *   expires: ?string, end_to_end?: boolean}} Token
  * @typedef {{name: string, rules: Rule[]}} Role
  * @typedef {{name: string, kind: string, issuer: string}} Issuer
  * @typedef {{name: string, issuer: string, role: string, roles?: string[], audiences: string[],

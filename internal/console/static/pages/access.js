@@ -104,7 +104,7 @@ async function tokens({ name, after }, signal) {
 function tokenCells({ id, name, prefixes, verbs, expires, ...token }) {
   const role = roleNames(token);
   return [
-    div("titles", h("strong", {}, name), muted(h("code", {}, id))),
+    div("titles", h("strong", {}, name), muted(h("code", {}, id), token.end_to_end && ", end-to-end")),
     role ? `role ${role}` : rights(prefixes.map((prefix) => ({ prefix, verbs }))),
     expiry(expires),
     div(

@@ -7,7 +7,7 @@ import { div, fill, h } from "../lib/dom.js";
 import { dialogActions, form, openDialog, submit } from "../lib/forms.js";
 import { reload } from "../lib/routes.js";
 import { activity, findName, read, secretURL, write } from "../lib/secrets.js";
-import { may } from "../lib/session.js";
+import { isProtected, may } from "../lib/session.js";
 import { dateTime, daysUntil, number, shellWord, showName } from "../lib/text.js";
 import {
   button,
@@ -29,6 +29,7 @@ import {
 } from "../lib/widgets.js";
 import { callerOf, coverageNotice } from "./audit.js";
 import { openCreator, openEditor, store } from "./editor.js";
+import { protectedNotice } from "./protected.js";
 import { machine } from "./quorum.js";
 import { rightsCards } from "./rights.js";
 import { timeline } from "./timeline.js";
@@ -43,6 +44,7 @@ const SHARD_TONES = { good: "good", missing: "warn", damaged: "bad", silent: "ba
 export function secretPage({ query: { namespace = "", key = "" }, signal }) {
   const path = { namespace, key };
   const parent = ["in ", link(showName(namespace), "secrets", { namespace })];
+  if (isProtected(namespace)) return [heading(showName(key), parent), protectedNotice(namespace)];
   return deferred(async () => {
     const { name, history } = await describe(path, signal);
     if (!name) {

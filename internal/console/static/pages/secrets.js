@@ -5,10 +5,11 @@ import { div, fill, h } from "../lib/dom.js";
 import { field, form, input, namespaceInput, submit } from "../lib/forms.js";
 import { go } from "../lib/routes.js";
 import { listNamespaces, listSecrets } from "../lib/secrets.js";
-import { may } from "../lib/session.js";
+import { isProtected, may, session } from "../lib/session.js";
 import { contains, shellWord, showName, spellKey, spellNamespace } from "../lib/text.js";
 import { button, card, command, deferred, emptyState, failure, heading, link, muted, table } from "../lib/widgets.js";
 import { openCreator } from "./editor.js";
+import { protectedNotice } from "./protected.js";
 import { matches, secretList } from "./secret-list.js";
 import { namespaceTree } from "./tree.js";
 
@@ -24,7 +25,7 @@ export function secretsPage({ query: { namespace = "", search = "" }, signal }) 
       button("New secret", () => openCreator(namespace), "primary"),
     ],
   );
-  if (!may("list")) return [top, openByName(namespace)];
+  if (!may("list")) return [top, isProtected(namespace) ? protectedNotice(namespace) : openByName(namespace)];
 
   const namespaces = listNamespaces(signal);
   const overview = () =>
@@ -33,6 +34,8 @@ export function secretsPage({ query: { namespace = "", search = "" }, signal }) 
   if (search) {
     const nothing = () => emptyState("Nothing found", "The search covers names and labels, and never values.");
     content = secretList("", () => searchAll(namespaces, search, signal), nothing, signal);
+  } else if (isProtected(namespace)) {
+    content = protectedNotice(namespace);
   } else if (namespace && may("list", namespace)) {
     content = secretList(namespace, () => listSecrets(namespace, signal), overview, signal);
   } else {
@@ -56,7 +59,8 @@ function sidebar(namespaces, current) {
   const tree = h("nav", { class: "tree", "aria-label": "Namespaces" });
   /** @param {string[]} all */
   function show(all) {
-    const found = all.filter((name) => contains(showName(name), search.value));
+    const withProtected = [...all, ...(session.me?.protected ?? []).filter(Boolean)].sort();
+    const found = withProtected.filter((name) => contains(showName(name), search.value));
     fill(tree, namespaceTree(found, current), search.value && muted("Enter searches keys and labels too."));
   }
   namespaces.then(
