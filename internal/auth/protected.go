@@ -37,6 +37,20 @@ func CheckEndToEndValue(protected dsv.Protected, ns dsv.Namespace) error {
 			"Use an ordinary token, or have the operator run dsvctl protect", ns))
 }
 
+// UnderProtection returns what is left of somebody's rights to a secret that is protected.
+func (s *TokenSet) UnderProtection(rights dsv.Rights) dsv.Rights {
+	g := s.grants[bucketOf(rights.ID)][rights.ID]
+	isToken := rights.Kind == dsv.RightsOfToken && g != nil
+	if isToken && (g.EndToEnd || g.Verbs.SignsOnly()) {
+		return rights
+	}
+	if rights.Kind != dsv.RightsOfRole {
+		verbs, _ := ParseVerbs(rights.Verbs) // Explain has written them.
+		rights.Verbs = (verbs &^ SecretVerbs).Names()
+	}
+	return withNote(rights, "the secret is protected: only end-to-end tokens have more than audit")
+}
+
 func explained(code dsv.Code, detail string) error {
 	return &dsv.Error{Kind: dsv.KindDenied, Code: code, Detail: detail, Err: ErrExplained}
 }

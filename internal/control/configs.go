@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -78,6 +79,20 @@ func Configs(tx store.Txn) ([]*metapb.Config, error) {
 		}
 	}
 	return all[:count], nil
+}
+
+// SeenProtected returns the prefixes of all CONFIGs that NoteConfig has stored. Like shards, these rows stay when a
+// rebuilt log replaces a node's state by an older one.
+func SeenProtected(tx store.Txn) (protected dsv.Protected, _ error) {
+	seen, err := readConfigs(tx, seenConfigsPrefix)
+	for _, c := range seen {
+		doc := new(metapb.ConfigDocument)
+		if proto.Unmarshal(c.GetDocument(), doc) != nil {
+			return nil, errRow
+		}
+		protected = protected.With(doc.GetProtected()...)
+	}
+	return protected, err
 }
 
 func readConfigs(tx store.Txn, prefix string) ([]*metapb.Config, error) {

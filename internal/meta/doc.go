@@ -46,6 +46,7 @@
 // Likewise the max_ttl and period of bindings, their oldest valid revision, and nomad_namespace as an identity.
 // In this package it brought mounts, due dates, OpOptions.if_plain, OpOptions.if_unchanged_since, OpOptions.moved_to and OpResult.replaced too.
 // Likewise OpOptions.sync_mark and IMPORT_AMEND.
+// It also brought the protected prefixes of a CONFIG, and end-to-end tokens.
 //
 // A node stops in front of a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and
 // goes on from there once a later version runs. Only the operator can stop a node in this way.

@@ -1,25 +1,37 @@
 package meta
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/dsvault/dsv"
 )
 
-// validProtected reports whether the protected prefixes are well-formed, and in their shortest sorted form.
-func (c Config) validProtected() bool {
-	if len(c.Protected) == 0 {
-		return true
-	}
-	if c.Level < ProtectedLevel || len(c.Protected) > dsv.MaxProtected {
-		return false
-	}
-	for _, prefix := range c.Protected {
-		if ns, _ := dsv.ParseNamespace(prefix); ns.String() != prefix {
-			return false
+// maxProtectedBytes bounds all protected prefixes together, since reports and backups carry every CONFIG.
+const maxProtectedBytes = 4 << 10
+
+// CheckProtected returns a KindInvalid error for prefixes that no CONFIG can have.
+func CheckProtected(prefixes dsv.Protected) error {
+	size := 0
+	for _, prefix := range prefixes {
+		size += len(prefix)
+		if _, err := dsv.ParseNamespace(prefix); err != nil && prefix != "" {
+			return dsv.Invalid("prefix", fmt.Sprintf("%.80q %s", prefix, dsv.AsError(err).Detail))
 		}
 	}
-	return slices.Equal(c.Protected, c.Protected.With())
+	if len(prefixes) > dsv.MaxProtected || size > maxProtectedBytes {
+		return dsv.Invalid("", fmt.Sprintf("a cluster has at most %d protected prefixes, of %d bytes in all: "+
+			"protect a namespace above several of them", dsv.MaxProtected, maxProtectedBytes))
+	}
+	return nil
+}
+
+// validProtected reports whether the protected prefixes are well-formed, and in their shortest sorted form.
+func (c Config) validProtected() bool {
+	if c.Level < ProtectedLevel {
+		return len(c.Protected) == 0
+	}
+	return CheckProtected(c.Protected) == nil && slices.Equal(c.Protected, c.Protected.With())
 }
 
 // keepsProtected reports whether c protects all that the CONFIG before it did.

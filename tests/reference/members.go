@@ -17,6 +17,9 @@ func (m *Machine) configure(c *metapb.Config) bool {
 	if !read(c.Document, d) || !sound(d) || int(m.partition) >= len(d.Owners) && !control || d.Epoch != m.config.GetEpoch()+1 || !m.namesLog(d) {
 		return false
 	}
+	if !protectsSoundly(m.config, d) {
+		return false
+	}
 	old, operators, before := m.config, d.Operators, []byte(nil)
 	row := &metapb.ConfigRow{ClusterId: hex.EncodeToString(sum(c.Document)), Document: c.Document}
 	if old != nil {

@@ -41,11 +41,17 @@ func (m *Machine) set(s *metapb.Setting) bool {
 		}
 		if m.config.Level >= 6 {
 			t.Key = old.GetKey()
+			if len(t.Key) == 0 {
+				t.Key = old.GetEndToEndKey()
+			}
 		}
 		m.revoked[s.Id] = t
 		delete(m.tokens, s.Id)
 	case s.Revision == 1 && old == nil && proto.Unmarshal(s.Value, t) == nil && t.Id == s.Id && t.LifeUs >= 0 && t.LifeUs <= 10_000*365*day:
 		if _, err := auth.FromProto(t); err != nil || isAdmin(t) && s.Author != auth.Operator && m.config.Level >= 2 {
+			return false
+		}
+		if endToEnd := len(t.Key) == 0; endToEnd && m.config.Level < 6 {
 			return false
 		}
 		if isPrefixAdmin(t) && (s.Author != auth.Operator || m.config.Level < 6) {

@@ -25,6 +25,7 @@ func TestRandomSettings(t *testing.T) {
 			key := ed25519.NewKeyFromSeed(a.random())
 			token := &metapb.Token{Id: fmt.Sprintf("%016x", i), Key: key[32:], Name: "a", Prefixes: []string{""}, Verbs: []string{pick(a, "admin", "read")}, LifeUs: pick[int64](a, 0, 0, second/4)}
 			a.sometimes(6, func() { token.Id = recent() }, func() { token.Verbs = []string{"fly"} }, func() { token.LifeUs = -1 })
+			a.sometimes(4, func() { token.Key, token.EndToEndKey = nil, token.Key }, func() { token.EndToEndKey = a.random() })
 			s := &metapb.Setting{Type: auth.TokenType, Id: token.Id, Value: marshal(token), Revision: 1}
 			if a.odds(3) {
 				s = auth.Revocation(pick(a, recent(), recent(), token.Id))

@@ -120,6 +120,8 @@ func (s *Session) decideByProtection(a Access) error {
 	switch {
 	case len(s.Protected) == 0, s.Caller.EndToEnd, a.Verbs&auth.SecretVerbs == 0:
 		return nil
+	case a == InMount(a.Tree.Namespace()): // Without its mount, a path of Vault would be refused for a wrong reason.
+		return nil
 	case a.Scope == ScopeWholeTree && a != OnMount(a.Tree.Namespace()):
 		return auth.CheckOrdinaryTree(s.Protected, a.Tree)
 	}

@@ -21,6 +21,10 @@ func (c *Coordinator) Who(_ context.Context, s *Session, path dsv.Path, after st
 	list := []dsv.Rights{}
 	page := new(policyPage)
 	for cursor, rights := range c.rep.Tokens().Who(path, after, time.Now().UnixMicro()) {
+		rights = c.withProtection(rights, path)
+		if len(rights.Verbs) == 0 {
+			continue
+		}
 		if addToPage(page, &list, cursor, func() dsv.Rights { return rights }); page.next != "" {
 			break
 		}
@@ -38,12 +42,21 @@ func (c *Coordinator) Explain(_ context.Context, s *Session, path dsv.Path, who 
 		if err := s.Authorize(OnCluster()); err != nil {
 			return dsv.Rights{}, err
 		}
-		return c.rep.Tokens().Explain(who, path, time.Now().UnixMicro())
+		rights, err := c.rep.Tokens().Explain(who, path, time.Now().UnixMicro())
+		return c.withProtection(rights, path), err
 	}
 	rights := auth.Explain(s.Caller, path)
 	narrows := func(l auth.Link) bool { return !l.Keeps.IsZero() }
 	if chain := s.Signer.Chain; chain != nil && slices.ContainsFunc(chain.Links, narrows) {
 		rights.Notes = append(rights.Notes, "this child token has only some of its parent's roles or verbs")
 	}
-	return rights, nil
+	return c.withProtection(rights, path), nil
+}
+
+// withProtection takes from an explanation the verbs that a protected prefix refuses.
+func (c *Coordinator) withProtection(rights dsv.Rights, path dsv.Path) dsv.Rights {
+	if !c.rep.Protected().Covers(path.NS.String()) {
+		return rights
+	}
+	return c.rep.Tokens().UnderProtection(rights)
 }

@@ -34,6 +34,8 @@ type partitions struct {
 	control *part
 	all     []*part // the control topic, and then data
 	cache   *cache.Cache
+
+	protectedBefore dsv.Protected // by the CONFIGs that this store had applied before the start
 }
 
 func newPartitions(e *env, count int, life *lifecycle, monitor *health.Monitor) *partitions {

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"cmp"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
@@ -9,30 +11,55 @@ import (
 
 // Protected returns the protected prefixes by the newest CONFIG of any partition, so a control topic that lags hides
 // none. The caller must not change them.
-func (ps *partitions) Protected() dsv.Protected { return ps.newestConfig().Protected }
+func (ps *partitions) Protected() dsv.Protected {
+	newest := ps.newestConfig()
+	if newest.Generation < ps.env.log.Generation() { // The snapshots of a rebuilt log may be older than this node's shards.
+		return newest.Protected.With(ps.protectedBefore...)
+	}
+	return newest.Protected
+}
 
 // checkProtection refuses a stage on the wrong side of the protected prefixes. conf is the CONFIG of the stage's epoch.
 // This cannot be decided with the caller's rights, because the holder may reach that epoch only afterwards.
 func (s *Shards) checkProtection(q StageRequest, conf *meta.Config) error {
-	protected := s.parts.Protected()
+	check, protected := checkOrdinaryOp, s.parts.Protected()
+	if q.EndToEnd {
+		check, protected = checkEndToEndOp, conf.Protected
+	}
 	for _, o := range q.Msg.GetOps() {
-		var err error
-		switch {
-		case q.EndToEnd && meta.HasShards(o.GetKind()):
-			err = auth.CheckEndToEndValue(conf.Protected, q.NS)
-		case q.EndToEnd:
-		case o.GetKind() == metapb.OpKind_SET_LIMITS:
-			err = auth.CheckOrdinaryTree(protected, auth.PrefixOf(q.NS))
-		case o.GetKind() == metapb.OpKind_SET_MOUNT:
-			err = auth.CheckOrdinary(protected, meta.MountPath(o))
-		default:
-			err = auth.CheckOrdinary(protected, q.NS)
-		}
-		if err != nil {
+		if err := check(protected, q.NS, o); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func checkOrdinaryOp(protected dsv.Protected, ns dsv.Namespace, o *metapb.Op) error {
+	switch {
+	case o.GetKind() == metapb.OpKind_SET_LIMITS:
+		return auth.CheckOrdinaryTree(protected, auth.PrefixOf(ns))
+	case o.GetKind() == metapb.OpKind_SET_MOUNT:
+		return auth.CheckOrdinary(protected, meta.MountPath(o))
+	case o.GetOptions().GetMovedTo() != nil:
+		return cmp.Or(auth.CheckOrdinary(protected, ns), auth.CheckOrdinary(protected, movedTo(o)))
+	}
+	return auth.CheckOrdinary(protected, ns)
+}
+
+func checkEndToEndOp(protected dsv.Protected, ns dsv.Namespace, o *metapb.Op) error {
+	switch {
+	case meta.HasShards(o.GetKind()):
+		return auth.CheckEndToEndValue(protected, ns)
+	case o.GetOptions().GetMovedTo() != nil:
+		return auth.CheckEndToEndValue(protected, movedTo(o))
+	}
+	return nil
+}
+
+// movedTo returns the namespace of the copy that the PURGE of a move names.
+func movedTo(o *metapb.Op) dsv.Namespace {
+	ns, _ := dsv.ParseNamespace(o.GetOptions().GetMovedTo().GetNamespace()) // ReadPrepare has checked it.
+	return ns
 }
 
 // checkFetcher refuses an ordinary caller under a protected prefix. Call it after the snapshot is taken: a shard that

@@ -202,6 +202,10 @@ func (r *Replica) load(tx store.Txn) error {
 		return err
 	}
 	r.control.setHead(head)
+	r.protectedBefore, err = control.SeenProtected(tx)
+	if err != nil {
+		return err
+	}
 	return r.shards.load(tx)
 }
 
