@@ -52,14 +52,23 @@ func (a *app) local(c *cobra.Command, run func(r *setup.Runner, list []string) e
 func (a *app) asOperator(c *cobra.Command, run func(context.Context, *setup.Runner, ed25519.PrivateKey, []string) error) *cobra.Command {
 	with := c.Flags().String("with", "", "file with the operator key that signs the change")
 	return a.local(c, func(r *setup.Runner, list []string) error {
-		if *with == "" {
-			return usage("--with is missing: it names the file with a key of the operator")
-		}
-		key, err := setup.OperatorKey(*with)
+		key, err := operatorKey(*with)
 		if err != nil {
-			return dsv.Invalid("--with", err.Error())
+			return err
 		}
 		defer clear(key)
 		return run(c.Context(), r, key, list)
 	})
+}
+
+// operatorKey reads the file of --with. The caller clears the key.
+func operatorKey(path string) (ed25519.PrivateKey, error) {
+	if path == "" {
+		return nil, usage("--with is missing: it names the file with a key of the operator")
+	}
+	key, err := setup.OperatorKey(path)
+	if err != nil {
+		return nil, dsv.Invalid("--with", err.Error())
+	}
+	return key, nil
 }

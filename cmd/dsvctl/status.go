@@ -89,6 +89,9 @@ func statusTable(w io.Writer, s dsv.Status) {
 	findingLines(w, s)
 	logLine(w, s)
 	backupLine(w, s)
+	if len(s.Protected) > 0 {
+		output.Row(w, "protected, for end-to-end clients only: "+s.Protected.String())
+	}
 	if len(s.Members) > 0 && s.Members[0].People != "" {
 		output.Row(w, fmt.Sprintf("people who can open %s: %s", s.Members[0].Node, s.Members[0].People))
 	}

@@ -72,6 +72,9 @@ func (a *app) tokenTable(w io.Writer, list []dsv.Token) {
 		if len(t.Verbs) == 0 {
 			prefixes, verbs = "-", "role:"+strings.Join(listOr(t.Roles, t.Role), ",")
 		}
+		if t.EndToEnd {
+			verbs += " (end-to-end)"
+		}
 		output.Row(w, t.ID, t.Name, prefixes, verbs, date(t.Created), t.CreatedBy, date(t.Expires))
 	}
 }

@@ -43,6 +43,7 @@ func devCommand(h hangups) *cobra.Command {
 	c.Flags().StringVar(&opt.Dir, "dir", envOr("DSV_DEV_DIR", defaultDevDir()), "directory of the cluster")
 	c.Flags().BoolVar(&opt.Memory, "memory", false, "keep everything in memory and write no file; gone when it ends")
 	c.Flags().IntVar(&opt.FirstPort, "port", devPort, "first of 19 ports on loopback, when the cluster is made; 0 takes free ones")
+	c.Flags().StringArrayVar(&opt.Protect, "protect", nil, "prefix to protect for good, to try end-to-end mode; repeat for more")
 	c.Flags().BoolVar(&noContext, "no-context", false, "leave the contexts of dsvctl as they are")
 	telemetryFlags(c, &telemetry)
 	return c
@@ -72,6 +73,21 @@ func addContext(cmd *cobra.Command, c contexts.Context) {
 	}
 }
 
+// tellEndToEnd says how to reach the protected prefixes.
+func tellEndToEnd(cmd *cobra.Command, c *dev.Cluster, addsContext bool) {
+	out := cmd.OutOrStdout()
+	fmt.Fprintf(out, "# protected: %v; for end-to-end mode, add to the exports:\n#   %s\n", c.Protected(), c.EndToEndExport())
+	if !addsContext {
+		return
+	}
+	name, _, err := contexts.For(os.Getenv).AddDev(cmd.Context(), c.EndToEndContext())
+	if err != nil {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: dsvctl has no context for end-to-end mode: %v\n", err)
+		return
+	}
+	fmt.Fprintf(out, "# or, without any export: dsvctl --context %s secret list\n", name)
+}
+
 func runDev(cmd *cobra.Command, opt dev.Options, t config.TelemetryConfig, h hangups, addsContext bool) error {
 	log, level := node.NewLogger(t, cmd.ErrOrStderr())
 	asked := level.Level()
@@ -83,6 +99,9 @@ func runDev(cmd *cobra.Command, opt dev.Options, t config.TelemetryConfig, h han
 	c, err := dev.Start(ctx, opt)
 	level.Set(asked)
 	if running, ok := errors.AsType[*dev.RunningError](err); ok {
+		if len(opt.Protect) > 0 {
+			return dsv.Invalid("protect", "has done nothing, since another process runs this cluster: end that one first")
+		}
 		fmt.Fprintf(out, "# the cluster in %s runs already, in another process; paste into another shell:\n%s\n", opt.Dir, strings.Join(running.Exports, "\n"))
 		if addsContext {
 			addContext(cmd, running.Context)
@@ -109,6 +128,9 @@ func runDev(cmd *cobra.Command, opt dev.Options, t config.TelemetryConfig, h han
 	fmt.Fprintln(out, strings.Join(c.Exports(), "\n"))
 	if addsContext {
 		addContext(cmd, c.Context())
+	}
+	if len(opt.Protect) > 0 {
+		tellEndToEnd(cmd, c, addsContext)
 	}
 	fmt.Fprintf(out, "# the console is at %s/ui/; dsvctl ui opens it signed in\n", c.Endpoints()[0])
 	fmt.Fprintln(out, "# dsvctl status; Ctrl-C ends the cluster")

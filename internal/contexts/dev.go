@@ -11,9 +11,10 @@ import (
 // AddDev adds or renews the context of the development cluster in c.DevDir. It replaces none that a person has added.
 func (f File) AddDev(ctx context.Context, c Context) (name string, isCurrent bool, err error) {
 	err = f.Update(ctx, func(s *Set) error {
-		name = s.devName(c.DevDir)
+		name = s.devName(c)
 		if known := s.Contexts[name]; known.DevDir == c.DevDir { // The user may have changed its other settings.
 			known.Addr = c.Addr
+			known.Fingerprint = c.Fingerprint
 			c = known
 		}
 		f.Put(s, name, c)
@@ -23,16 +24,22 @@ func (f File) AddDev(ctx context.Context, c Context) (name string, isCurrent boo
 	return name, isCurrent, err
 }
 
-// devName returns the name that the cluster in dir has, or else the first of dev, dev-2, … that is free.
-func (s *Set) devName(dir string) string {
+// devName returns the name that the cluster of c has, or else the first of dev, dev-2, … that is free.
+// Its context for end-to-end mode is a second one, named dev-e2e.
+func (s *Set) devName(c Context) string {
+	pinned := c.Fingerprint != ""
 	for _, name := range s.Names() {
-		if s.Contexts[name].DevDir == dir {
+		if known := s.Contexts[name]; known.DevDir == c.DevDir && (known.Fingerprint != "") == pinned {
 			return name
 		}
 	}
-	name := "dev"
+	base := "dev"
+	if pinned {
+		base = "dev-e2e"
+	}
+	name := base
 	for n := 2; !s.isFree(name); n++ {
-		name = "dev-" + strconv.Itoa(n)
+		name = base + "-" + strconv.Itoa(n)
 	}
 	return name
 }

@@ -137,8 +137,12 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	if nodes, err = r.announce(key, ch); err != nil {
 		return err
 	}
-	if err := r.awaitHeirs(ctx, nodes, l.found.config, heirs, ch.Old); err != nil || ch.Old == "" {
+	if err := r.awaitHeirs(ctx, nodes, l.found.config, heirs, ch.Old); err != nil {
 		return err
+	}
+	if ch.Old == "" {
+		r.tellFingerprint()
+		return nil
 	}
 	if !ch.Gone {
 		if err := r.awaitAuditCopies(ctx, nodes, ch.Old); err != nil {
@@ -148,6 +152,7 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 			return err
 		}
 	}
+	r.tellFingerprint()
 	return r.dropMember(ch.Old)
 }
 
@@ -219,6 +224,7 @@ func (r *Runner) finishRemoval(ctx context.Context, l *configLog, ch MemberChang
 	if err != nil {
 		return err
 	}
+	r.tellFingerprint()
 	err = r.dropMember(ch.Old)
 	if c := l.found.config; c.Fewest(wholeOf(askOnce(ctx, nodes, c.Epoch, (*recovery.Node).FreshReport))) < c.Q.N { // nobody knows any more who its heirs were
 		r.say("WARNING: not all owners have their shards yet. Delete nothing of %s before dsvctl status says HEALTHY", ch.Old)

@@ -55,11 +55,16 @@ func public(seed dsv.Secret) []byte { return signer(seed).Public().(ed25519.Publ
 
 // Found makes the first CONFIG, which names the public keys and is signed by the first
 // operator's, and gives the topology the cluster id that follows from it.
-func (t *Topology) Found(k Keys) error {
+func (t *Topology) Found(k Keys, protect ...string) error {
 	c := meta.Config{Cluster: t.Cluster.Name, Members: t.members(), Q: t.Quorum, Partitions: t.Log.Partitions, Software: version.Software()}
 	c.MemberKeys = lists.Map(c.Members, func(m dsv.NodeID) []byte { return public(k.Members[m]) })
 	c.Operators = lists.Map(k.Operators[:], public)
 	c.Owners = t.firstHolders()
+	protected, err := ParseProtected(protect)
+	if err != nil {
+		return err
+	}
+	c.Protected = protected
 	pb, err := c.Sign(signer(k.Operators[0]), meta.Config{})
 	if err != nil {
 		return err
@@ -227,6 +232,7 @@ func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node ds
 			"until then the node takes no part.", node, path, configFile)
 		r.say("Renew all copies of this directory: in an older one, dsvctl log rebuild believes whoever has the old key. " +
 			"See docs/operate/keys.md.")
+		r.tellFingerprint()
 	}
 	return nil
 }

@@ -16,6 +16,9 @@ func View(dir string) (*Runner, error) {
 	return &Runner{Options: Options{Dir: dir}, lay: Layout{dir}, t: *t, out: io.Discard}, nil
 }
 
+// SayTo changes where the runner writes what it does.
+func (r *Runner) SayTo(out io.Writer) { r.out = out }
+
 // OperatorConfig returns the members and the log, with the operator's certificate and Kafka login.
 func (r *Runner) OperatorConfig() config.Config {
 	c := r.t.NodeConfig(Node{})

@@ -35,9 +35,10 @@ import (
 
 // Options of a cluster in one process.
 type Options struct {
-	Dir       string // of the cluster; made by the first start
-	Memory    bool   // keep everything in memory and write no file; Dir is not used
-	FirstPort int    // of a block of ports on loopback; 0 takes free ones
+	Dir       string   // of the cluster; made by the first start
+	Memory    bool     // keep everything in memory and write no file; Dir is not used
+	FirstPort int      // of a block of ports on loopback; 0 takes free ones
+	Protect   []string // prefixes to protect for good, with / for all
 	Logger    *slog.Logger
 }
 
@@ -54,6 +55,9 @@ type Cluster struct {
 	topo   setup.Topology
 	broker *commitlog.Broker
 	mem    *memory // nil with a directory
+
+	protection    setup.Protection
+	endToEndToken dsv.Secret
 
 	nodes       map[dsv.NodeID]*node.Node
 	keepers     errgroup.Group
@@ -89,6 +93,10 @@ func Start(ctx context.Context, opt Options) (*Cluster, error) {
 
 // start gives up when ctx ends. The keepers run until life ends.
 func (c *Cluster) start(ctx, life context.Context) error {
+	protected, err := setup.ParseProtected(c.opt.Protect)
+	if err != nil {
+		return err
+	}
 	prepare := c.prepareDir
 	if c.opt.Memory {
 		prepare = c.prepareMemory
@@ -118,6 +126,9 @@ func (c *Cluster) start(ctx, life context.Context) error {
 	}
 	if err := c.makeVaultToken(ctx); err != nil { // The nodes must run all the same, as for dsvctl log rebuild.
 		c.opt.Logger.Warn("Vault's clients get no token of their own, and share the everyday one", "err", err)
+	}
+	if len(protected) > 0 {
+		return c.protect(ctx, protected)
 	}
 	return nil
 }
@@ -236,6 +247,7 @@ func (c *Cluster) Close() error {
 	if c.mem != nil {
 		c.mem.wipe()
 	}
+	c.endToEndToken.Wipe()
 	return errors.Join(errs...)
 }
 

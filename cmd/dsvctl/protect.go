@@ -1,0 +1,95 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"math"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+const whatProtectionStops = `  - all ordinary tokens and all logins, except for audit queries
+  - Vault's clients, curl and the console
+  - clients that cannot reach each node's API port
+Above it, ordinary tokens no longer list or watch what it holds, change limits,
+or purge a mount.`
+
+type protectOptions struct {
+	*app
+	with string
+	yes  bool
+}
+
+func protectCommand(a *app) *cobra.Command {
+	o := &protectOptions{app: a}
+	cmd := &cobra.Command{
+		Use:   "protect [PREFIX…] --dir DIR [--with FILE]",
+		Short: "Keep a prefix's values from all nodes, or show the fingerprint",
+		Long: `Under a protected prefix, clients split and combine values themselves, so no
+node sees a value or a token. They need the fingerprint that this command
+prints, and a token from dsvctl token create --end-to-end.
+
+THIS CANNOT BE UNDONE. In and below the prefix, these stop working:
+` + whatProtectionStops + `
+
+A prefix is a namespace, or / for all. Without one, the command only shows the
+protected prefixes and the current fingerprint. See docs/operate/protect.md.`,
+		Example: `  dsvctl protect payments --dir prod --with /media/safe/operator-1.key
+  dsvctl protect --dir prod`,
+		Args: args(0, math.MaxInt),
+	}
+	cmd.Flags().StringVar(&o.with, "with", "", "file with the operator key that signs the change")
+	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask")
+	return a.local(cmd, func(r *setup.Runner, list []string) error {
+		r.SayTo(a.stderr)
+		p, err := o.run(cmd.Context(), r, list)
+		if err != nil {
+			return err
+		}
+		return a.print(p, func(w io.Writer) {
+			output.Row(w, "protected", cmp.Or(p.Prefixes.String(), "(nothing)"))
+			output.Row(w, "fingerprint", p.Fingerprint)
+		})
+	})
+}
+
+func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string) (none setup.Protection, _ error) {
+	if len(list) == 0 && (o.yes || o.with != "") {
+		return none, usage("PREFIX is missing. To only show what is protected, leave out --with and --yes")
+	}
+	if len(list) == 0 {
+		return r.Protection(ctx)
+	}
+	prefixes, err := setup.ParseProtected(list)
+	if err != nil {
+		return none, err
+	}
+	key, err := operatorKey(o.with)
+	if err != nil {
+		return none, err
+	}
+	defer clear(key)
+	p, err := r.Protect(ctx, key, prefixes, func(added dsv.Protected) error {
+		o.waiting.End()
+		fmt.Fprintf(o.stderr, "In and below %v, these stop working for good:\n%s\n", added, whatProtectionStops)
+		return o.confirmName(ctx, "protecting a prefix in the cluster of "+r.Dir+" cannot be undone", added.String(), o.yes)
+	})
+	if err != nil {
+		return none, err
+	}
+	o.note("Give each client the fingerprint, and a token from dsvctl token create --end-to-end.")
+	o.note("Replace the values that are there already: gateways have seen them.")
+	for _, prefix := range prefixes {
+		if records := "rotation/" + prefix; !p.Prefixes.Covers(records) && !(dsv.Protected{"rotation"}).Covers(prefix) {
+			o.note("To use dsvctl rotate in %s, protect its records too: %s.", prefix, records)
+		}
+	}
+	o.note("Then make new backups, and renew all copies of %s.", r.Dir)
+	return p, nil
+}

@@ -1,0 +1,152 @@
+package setup
+
+import (
+	"context"
+	"crypto/ed25519"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+const (
+	// protectTime is how long Protect waits for a node that answers to read the change.
+	protectTime = 10 * time.Second
+	// protectPause is the time between two questions to such a node.
+	protectPause = 50 * time.Millisecond
+)
+
+// Protection is what an operator hands out to end-to-end clients.
+type Protection struct {
+	Prefixes    dsv.Protected `json:"protected"`
+	Fingerprint string        `json:"fingerprint"` // of the newest CONFIG
+}
+
+// ParseProtected reads prefixes as people write them, with / for all namespaces. The error is KindInvalid.
+func ParseProtected(given []string) (dsv.Protected, error) {
+	var prefixes dsv.Protected
+	for _, text := range given {
+		switch {
+		case text == "/":
+			text = ""
+		case text == "": // A variable that is not set must not protect everything for good.
+			return nil, dsv.Invalid("prefix", "is empty: name a namespace, or / for all of them")
+		case strings.ContainsAny(text, ",*:"):
+			return nil, dsv.Invalid("prefix", "must be one namespace, without a key or a pattern: it covers all below it")
+		}
+		prefixes = append(prefixes, text)
+	}
+	if err := meta.CheckProtected(prefixes); err != nil {
+		return nil, err
+	}
+	return prefixes.With(), nil
+}
+
+// spellProtected returns what ParseProtected reads.
+func spellProtected(p dsv.Protected) []string {
+	return lists.Map(p, func(prefix string) string { return dsv.Protected{prefix}.String() })
+}
+
+// Protect has the holders serve only end-to-end callers under some prefixes, for good. It changes nothing unless confirm
+// accepts those of them that are new. After an error it can be run again.
+func (r *Runner) Protect(
+	ctx context.Context, key ed25519.PrivateKey, prefixes dsv.Protected, confirm func(added dsv.Protected) error,
+) (Protection, error) {
+	l, err := r.openLog(ctx, "dsvctl protect "+strings.Join(spellProtected(prefixes), " "), key)
+	if err != nil {
+		return Protection{}, err
+	}
+	defer l.close()
+	if err := l.protect(ctx, key, prefixes, confirm); err != nil {
+		return Protection{}, err
+	}
+	if err := r.awaitProtection(ctx, key, l.found.config); err != nil {
+		return Protection{}, err
+	}
+	return protectionOf(l.found.configs, l.found.config), nil
+}
+
+func (l *configLog) protect(
+	ctx context.Context, key ed25519.PrivateKey, prefixes dsv.Protected, confirm func(dsv.Protected) error,
+) error {
+	next := l.found.config
+	added := slices.DeleteFunc(slices.Clone(prefixes), next.Protected.Covers)
+	if len(added) == 0 { // An earlier run may have reached only the control topic.
+		return l.spread(ctx)
+	}
+	if next.Level < meta.ProtectedLevel {
+		return dsv.Invalid("", "a protected prefix needs level 6: upgrade all nodes, then run dsvctl log upgrade")
+	}
+	next.Protected = next.Protected.With(added...)
+	if err := meta.CheckProtected(next.Protected); err != nil {
+		return err
+	}
+	if err := confirm(added); err != nil {
+		return err
+	}
+	return l.enforce(ctx, next, key)
+}
+
+// awaitProtection waits until the nodes that answer have read a CONFIG, and warns of the members that have not.
+func (r *Runner) awaitProtection(ctx context.Context, key ed25519.PrivateKey, conf meta.Config) error {
+	nodes, err := r.nodes(key)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, protectTime)
+	defer cancel()
+	lists.AtOnce(nodes, func(_ int, n *reported) {
+		for {
+			n.Report, n.err = n.Node.Report(ctx)
+			if n.err != nil || n.Epoch >= conf.Epoch || !sleep.For(ctx, protectPause) {
+				return
+			}
+		}
+	})
+	for _, id := range conf.Members {
+		confirms := func(n *reported) bool { return n.ID == id && n.err == nil && n.Epoch >= conf.Epoch }
+		if !slices.ContainsFunc(nodes, confirms) {
+			r.say("WARNING: %s has not confirmed this. Until it has read the log, it gives ordinary callers its shards "+
+				"of the old values, and takes no new ones: see dsvctl status", id)
+		}
+	}
+	return nil
+}
+
+// Protection reads from the log what is protected now.
+func (r *Runner) Protection(ctx context.Context) (Protection, error) {
+	l, err := r.openLog(ctx, "dsvctl protect", nil)
+	if err != nil {
+		return Protection{}, err
+	}
+	defer l.close()
+	return protectionOf(l.found.configs, l.found.config), nil
+}
+
+// KnownProtection is Protection as the last command in this directory has seen it.
+func (r *Runner) KnownProtection() (Protection, error) {
+	configs, conf, err := r.known()
+	if err != nil || len(configs) == 0 {
+		return Protection{}, err
+	}
+	return protectionOf(configs, conf), nil
+}
+
+func protectionOf(configs []*metapb.Config, newest meta.Config) Protection {
+	return Protection{
+		Prefixes:    append(dsv.Protected{}, newest.Protected...),
+		Fingerprint: meta.Fingerprints(configs)[len(configs)-1],
+	}
+}
+
+// tellFingerprint follows a change of the members or their keys, which end-to-end clients have pinned.
+func (r *Runner) tellFingerprint() {
+	if p, _ := r.KnownProtection(); len(p.Prefixes) > 0 { // The command has just read that file.
+		r.say("Give the end-to-end clients of %v the new fingerprint %s: see docs/operate/protect.md", p.Prefixes, p.Fingerprint)
+	}
+}

@@ -1,0 +1,61 @@
+package dev
+
+import (
+	"context"
+	"os"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+)
+
+// makeToken has the administrator sign a new token, and returns its text.
+func (c *Cluster) makeToken(ctx context.Context, r auth.Request) (dsv.Secret, error) {
+	cfg := client.Config{Endpoints: c.Endpoints()}
+	var adminText dsv.Secret
+	if c.mem != nil {
+		cfg.CAPEM = c.mem.ca.PEM()
+		adminText = clone(c.mem.admin)
+	} else {
+		cfg.CAFile = c.lay.CACert()
+		text, err := os.ReadFile(c.lay.AdminToken())
+		if err != nil {
+			return dsv.Secret{}, err
+		}
+		adminText = client.TokenOf(text)
+	}
+	defer adminText.Wipe()
+	admin, err := auth.ParseToken(adminText.Reveal())
+	if err != nil {
+		return dsv.Secret{}, err
+	}
+	defer admin.Secret.Wipe()
+	return issue(ctx, cfg, admin, r)
+}
+
+// issue has the cluster accept a new token, and returns its text.
+func issue(ctx context.Context, cfg client.Config, admin auth.Token, r auth.Request) (dsv.Secret, error) {
+	api, err := client.New(cfg)
+	if err != nil {
+		return dsv.Secret{}, err
+	}
+	defer api.Close()
+	token := auth.NewToken()
+	defer token.Secret.Wipe()
+	setting, err := auth.Issue(token, r)
+	if err != nil {
+		return dsv.Secret{}, err
+	}
+	scope, err := api.SettingScope(ctx)
+	if err != nil {
+		return dsv.Secret{}, err
+	}
+	admin.Sign(auth.Scope(setting, scope), setting)
+	if _, err := api.PutSetting(ctx, auth.ToSend(setting)); err != nil {
+		return dsv.Secret{}, err
+	}
+	if r.EndToEnd {
+		return token.EndToEndText(), nil
+	}
+	return token.Text(), nil
+}
