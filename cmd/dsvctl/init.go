@@ -69,7 +69,7 @@ func (f *initFlags) command(a *app, c *cobra.Command) *cobra.Command {
 	fs.StringArrayVar(&f.zones, "zone", nil, "a zone with its nodes and keepers: NAME=ID,…; once for each zone")
 	fs.StringVar(&f.quorum, "quorum", "", "shards, threshold and write quorum as N,K,W (by default what suits the nodes and zones)")
 	fs.StringSliceVar(&f.Topology.Log.Brokers, "brokers", nil, "Kafka brokers: HOST:PORT,…")
-	fs.IntVar(&f.Topology.Log.Partitions, "partitions", 0, "partitions of the log (12)")
+	fs.IntVar(&f.Topology.Log.Partitions, "partitions", 0, "partitions of the log (1, or 12 with more nodes than shards; a restore takes those of the backups)")
 	fs.StringVar(&f.People, "people", "", "key custodians, who unseal the nodes after a total outage: N/M for any N of M, or N/NAME,FILE.pub,… ("+setup.DefaultPeople+")")
 	lifeFlag(fs, &f.CertificateLife)
 	fs.BoolVar(&f.plaintext, "broker-plaintext", false, "speak plain TCP to the brokers")

@@ -78,7 +78,7 @@ func (s *site) follow(commands []string) {
 	}
 	s.expect(0, "dsvctl secret get -n team/app GREETING", "hello")
 	s.expect(0, "dsvctl doctor --dir prod --verbose "+host(1),
-		"node n1 listens", "keeper k1 listens", "reaches node n2, .* keeper k3", "agrees with the nodes", "13 partitions answer")
+		"node n1 listens", "keeper k1 listens", "reaches node n2, .* keeper k3", "agrees with the nodes", "2 partitions answer")
 }
 
 // startKafka starts a Kafka with an authority of its own, and gives the workstation a login.

@@ -70,6 +70,7 @@ func (r *Runner) checkBackupTopology(b Backup) error {
 		return dsv.Invalid("BACKUP", b.File+": "+err.Error())
 	}
 	t := &r.Topology
+	t.keepPartitions(was.Partitions)
 	sameNodes := was.Cluster == t.Cluster.Name && slices.Equal(was.Members, t.members())
 	sameLayout := was.Q == t.Quorum && was.Partitions == t.Log.Partitions
 	if !sameNodes || !sameLayout {

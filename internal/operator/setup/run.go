@@ -251,6 +251,7 @@ func (r *Runner) resume(old Topology) error {
 	if asked.Cluster.ID == "" {
 		asked.Cluster.ID, asked.Config = old.Cluster.ID, old.Config
 	}
+	asked.keepPartitions(old.Log.Partitions)
 	asked.Log.Kafka.ManagedSettings = old.Log.Kafka.ManagedSettings
 	if !bytes.Equal(crypt.Must(yaml.Marshal(asked)), crypt.Must(yaml.Marshal(old))) {
 		return conflict(r.lay.Topology(), "differs from the requested topology, which cannot change after a cluster is made: "+

@@ -49,6 +49,8 @@ type Topology struct {
 
 	// Proposed says that Check took the quorum from the zones, since the operator named none.
 	Proposed bool `yaml:"-"`
+	// PartitionsProposed says that Check chose the number of partitions, since the operator named none.
+	PartitionsProposed bool `yaml:"-"`
 }
 
 // Node is one node of a topology.
@@ -151,12 +153,15 @@ func inTopology(s string) string {
 // fill sets the defaults.
 func (t *Topology) fill() {
 	d := config.Default()
-	t.Log.Partitions = cmp.Or(t.Log.Partitions, d.Log.Partitions)
 	t.Log.Keep = cmp.Or(t.Log.Keep, d.Log.Keep)
 	t.Keepers.Threshold = cmp.Or(t.Keepers.Threshold, d.Keepers.Threshold)
 	if t.Quorum == (dsv.Quorum{}) {
 		t.Quorum = t.proposedQuorum()
 		t.Proposed = len(t.Zones) > 0
+	}
+	if t.Log.Partitions == 0 {
+		t.Log.Partitions = t.proposedPartitions()
+		t.PartitionsProposed = true
 	}
 	for i := range t.Nodes {
 		n := &t.Nodes[i]

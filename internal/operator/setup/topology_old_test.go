@@ -46,6 +46,7 @@ func TestOldTopologyEqualsCurrent(t *testing.T) {
 		{"the id of a CONFIG", oldFormTopology + "id: 6f1d\nconfig: AAAA\n", func(want *Topology) {
 			want.Cluster.ID = "6f1d"
 			want.Config = "AAAA"
+			want.Log.Partitions = 12
 		}, "id is deprecated: use cluster.id"},
 		{"a mixture", goodTopology + "partitions: 4\n", func(want *Topology) {
 			want.Log.Partitions = 4
@@ -62,7 +63,7 @@ func TestOldTopologyEqualsCurrent(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(Topology{}, "Warnings")); diff != "" {
+			if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(Topology{}, "Warnings", "PartitionsProposed")); diff != "" {
 				t.Error(diff)
 			}
 			if !strings.Contains(strings.Join(got.Warnings, "\n"), c.warning) {

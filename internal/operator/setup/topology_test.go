@@ -44,7 +44,7 @@ func TestTopologyDefaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if top.Quorum != (dsv.Quorum{N: 5, K: 3, W: 4}) || top.Log.Partitions != 12 || top.Keepers.Threshold != 2 || !top.Log.TLS || top.Cluster.ID != "" {
+	if top.Quorum != (dsv.Quorum{N: 5, K: 3, W: 4}) || top.Log.Partitions != 1 || top.Keepers.Threshold != 2 || !top.Log.TLS || top.Cluster.ID != "" {
 		t.Errorf("%+v", top)
 	}
 	want := []Ports{{8400, 8401, 8402}, {9000, 9001, 9002}, {8400, 8401, 8402}, {1, 7, 9}, {8400, 8401, 8402}}

@@ -28,6 +28,7 @@ func atPort(port int) string { return net.JoinHostPort(loopback, strconv.Itoa(po
 // plan returns the topology of a new cluster.
 func plan(firstPort int) (setup.Topology, error) {
 	t := setup.Topology{Cluster: config.ClusterConfig{Name: "dev"}, Log: config.LogConfig{TLS: true}}
+	t.Log.Partitions = config.Default().Log.Partitions // A program that is tried here must not count on one partition.
 	ports, err := portsFrom(firstPort, 3*Nodes+Keepers+1)
 	if err != nil {
 		return t, err

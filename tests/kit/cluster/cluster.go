@@ -46,7 +46,7 @@ type Options struct {
 	Keepers    int      // 0 is 3
 	Quorum     dsv.Quorum
 	Zones      placement.Zones // with them, a zero Quorum is left to dsvctl init
-	Partitions int             // 0 is 12
+	Partitions int             // 0 is 12; a negative number leaves the choice to dsvctl init
 	KeepLog    time.Duration   // log.keep; 0 is its default
 	Kafka      int             // real Kafka brokers; 0 is the embedded broker
 	Heap       string
@@ -136,6 +136,13 @@ func (c *Cluster) start(ctx context.Context) error {
 	}
 	if err := c.init(ctx, verb, slices.Concat(args, []string{"--file", file}, c.opt.Init)...); err != nil {
 		return err
+	}
+	if c.opt.Partitions < 0 {
+		made, err := setup.LoadTopology(c.lay.Topology())
+		if err != nil {
+			return err
+		}
+		c.topo.Log.Partitions = made.Log.Partitions
 	}
 	for i, n := range c.topo.Nodes {
 		err := c.setDrain(n.ID)
@@ -247,7 +254,7 @@ func (c *Cluster) plan() error {
 		return listens, c.opt.Front(what, loopback(port), listens)
 	}
 	q := c.opt.Quorum
-	c.topo = setup.Topology{Cluster: config.ClusterConfig{Name: "test"}, Quorum: dsv.Quorum{N: q.N, K: q.K, W: q.W}, Log: config.LogConfig{Partitions: c.opt.Partitions, Keep: c.opt.KeepLog, TLS: true}, Keepers: dsv.KeeperSet{Threshold: 2}}
+	c.topo = setup.Topology{Cluster: config.ClusterConfig{Name: "test"}, Quorum: dsv.Quorum{N: q.N, K: q.K, W: q.W}, Log: config.LogConfig{Partitions: max(c.opt.Partitions, 0), Keep: c.opt.KeepLog, TLS: true}, Keepers: dsv.KeeperSet{Threshold: 2}}
 	c.topo.Zones = c.opt.Zones
 	data := cmp.Or(c.opt.Data, c.lay.Node(""))
 	for i := range c.opt.Nodes {
