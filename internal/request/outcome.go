@@ -2,6 +2,7 @@ package request
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
@@ -119,4 +120,12 @@ func WithOp(err error, op string, path string) error {
 	e.Op = cmp.Or(e.Op, op)
 	e.Path = cmp.Or(e.Path, path)
 	return &e
+}
+
+// ErrLate ends a request that has run out of time and has had no effect.
+var ErrLate = &dsv.Error{
+	Kind:       dsv.KindUnavailable,
+	Code:       dsv.CodeNotReady,
+	Detail:     "no answer in time",
+	RetryAfter: time.Second,
 }

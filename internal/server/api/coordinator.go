@@ -7,7 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/server/coordinator"
-	"github.com/dsvault/dsv/internal/server/envfile"
+	"github.com/dsvault/dsv/internal/server/gatewayenv"
 )
 
 // Coordinator is what the API needs of a [coordinator.Coordinator]. Each method that takes a session
@@ -20,7 +20,7 @@ type Coordinator interface {
 
 	Logins
 	Mounts
-	envfile.Secrets
+	gatewayenv.Secrets
 	Auditor
 
 	Get(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error)

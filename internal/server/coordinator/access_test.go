@@ -80,7 +80,7 @@ func TestOneFileDecidesAccess(t *testing.T) {
 		}
 		return nil
 	}
-	for _, dir := range []string{"../api", "../coordinator", "../envfile"} {
+	for _, dir := range []string{"../api", "../coordinator", "../gatewayenv"} {
 		if err := filepath.WalkDir(dir, visit); err != nil {
 			t.Fatal(err)
 		}

@@ -15,15 +15,11 @@ type (
 	KeyState     = request.KeyState
 )
 
-// The states of an idempotency key.
-const (
-	KeyOpen      = request.KeyOpen
-	KeyRejected  = request.KeyRejected
-	KeyCommitted = request.KeyCommitted
-)
+// KeyOpen is [request.KeyOpen].
+const KeyOpen = request.KeyOpen
 
-// CheckEnvOptions is [request.CheckEnvOptions].
-func CheckEnvOptions(op dsv.Op) error { return request.CheckEnvOptions(op) }
+// ErrLate is [request.ErrLate].
+var ErrLate = request.ErrLate
 
 // CheckWrite is [request.CheckWrite] with the session's rights.
 func (s *Session) CheckWrite(ns dsv.Namespace, op dsv.Op, m Meta) error {

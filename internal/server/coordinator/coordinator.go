@@ -70,14 +70,6 @@ func New(cfg Config) *Coordinator {
 	return &Coordinator{cfg: cfg, rep: cfg.Replica, peers: cfg.Peers, status: reporter, signers: signers, mounts: mounts}
 }
 
-// ErrLate ends a request that has run out of time and has had no effect.
-var ErrLate = &dsv.Error{
-	Kind:       dsv.KindUnavailable,
-	Code:       dsv.CodeNotReady,
-	Detail:     "no answer in time",
-	RetryAfter: time.Second,
-}
-
 func (c *Coordinator) deadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, c.cfg.Timeout)
 }

@@ -1,22 +1,15 @@
 package v1
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"net/http"
 	"slices"
-	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/envfile"
 	"github.com/dsvault/dsv/internal/server/api"
-	"github.com/dsvault/dsv/internal/server/envfile"
-)
-
-// The limits of a .env file.
-const (
-	maxEnvText  = 1 << 20 // bytes
-	maxEnvLines = 50_000
+	"github.com/dsvault/dsv/internal/server/gatewayenv"
 )
 
 // env is POST …/env.
@@ -33,13 +26,7 @@ func (c call) env() error {
 	if err := c.readEnv(q); err != nil {
 		return err
 	}
-	if !utf8.Valid(q.Text) {
-		return dsv.Invalid("text", "is not UTF-8")
-	}
-	if bytes.Count(q.Text, []byte("\n")) > maxEnvLines {
-		return api.TooLarge("text", maxEnvLines, "lines")
-	}
-	e, err := envfile.Process(c.Context(), c.Coord, c.Session, req)
+	e, err := gatewayenv.Process(c.Context(), c.Coord, c.Session, req)
 	if err != nil {
 		return err
 	}
@@ -48,10 +35,6 @@ func (c call) env() error {
 
 // envOptions reads all of a request but its body.
 func (c call) envOptions() (envfile.Request, error) {
-	answer := c.query.Get("answer")
-	if !slices.Contains([]string{"", dsv.AnswerRendered, dsv.AnswerValues, dsv.AnswerNothing}, answer) {
-		return envfile.Request{}, dsv.Invalid("answer", "must be rendered, values or nothing")
-	}
 	m, metaErr := c.meta()
 	o, optionsErr := c.readOptions()
 	update, updateErr := c.boolParam("update")
@@ -60,7 +43,7 @@ func (c call) envOptions() (envfile.Request, error) {
 		EnvRequest: dsv.EnvRequest{
 			Update:      update,
 			DryRun:      dryRun,
-			Answer:      answer,
+			Answer:      c.query.Get("answer"),
 			Dialect:     c.query.Get("dialect"),
 			At:          o.At,
 			Consistency: o.Consistency,
@@ -88,14 +71,14 @@ func (c call) sendEnv(e dsv.Env) error {
 // readEnv reads the body: JSON, or the file itself.
 func (c call) readEnv(q *dsv.EnvRequest) error {
 	if c.hasRawBody() {
-		text, err := c.ReadBody(maxEnvText, "text")
+		text, err := c.ReadBody(envfile.MaxText, "text")
 		q.Text = text.Reveal()
 		return err
 	}
-	return c.jsonBody(dsv.MaxBatchBytes+maxEnvText, func(d *decoder, name string) error {
+	return c.jsonBody(dsv.MaxBatchBytes+envfile.MaxText, func(d *decoder, name string) error {
 		switch name {
 		case "text":
-			text, err := d.secretText(name, maxEnvText)
+			text, err := d.secretText(name, envfile.MaxText)
 			q.Text = text.Reveal()
 			return err
 		case "values":

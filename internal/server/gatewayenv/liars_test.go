@@ -1,4 +1,4 @@
-package envfile_test
+package gatewayenv_test
 
 import (
 	"fmt"
@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/envfile"
+	"github.com/dsvault/dsv/internal/server/gatewayenv"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
@@ -44,7 +44,7 @@ func TestLiarsLoseNoUpdateOfAFile(t *testing.T) {
 					}
 					put(t, c.Nodes[0], "K", "new")
 					q := dsv.EnvRequest{Text: []byte("A=enc('a')\nK=enc('old')\n"), Update: true}
-					_, err := envfile.Process(ctx, n.Coord, n.Session(), request(q, key))
+					_, err := gatewayenv.Process(ctx, n.Coord, n.Session(), request(q, key))
 					c.Must(err)
 					time.Sleep(5 * time.Second)
 					if f, err := get(c.Nodes[0], "K"); string(f.Value.Reveal()) != "old" {

@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/dotenv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/request"
 )
 
 // read looks up every secret that the file refers to or would replace. A secret that the caller may not read
@@ -23,19 +23,19 @@ func (a *attempt) read(ctx context.Context) error {
 		named[r.ID()] = true
 	}
 	compares := a.compares()
-	questions := map[dsv.Namespace][]coordinator.Question{}
+	questions := map[dsv.Namespace][]request.Question{}
 	for _, r := range a.refs {
 		r.Back = 0 // readEarlier counts back from the version that is found here.
 		id := r.ID()
 		if _, seen := a.found[id]; seen {
 			continue
 		}
-		a.found[id] = coordinator.Answer{Err: auth.ErrDenied}
+		a.found[id] = request.Answer{Err: auth.ErrDenied}
 		_, stored := a.values[id]
 		if stored && !compares || !a.mayRead(r, stored) {
 			continue
 		}
-		questions[r.NS] = append(questions[r.NS], coordinator.Question{
+		questions[r.NS] = append(questions[r.NS], request.Question{
 			Key:     r.Key,
 			Version: r.Version,
 			At:      r.At,
@@ -53,14 +53,14 @@ func (a *attempt) read(ctx context.Context) error {
 // mayRead reports whether the caller may read the secret of r. A secret that the file itself stores is only
 // compared, so a missing right refuses nothing there.
 func (a *attempt) mayRead(r dotenv.Ref, stored bool) bool {
-	access := coordinator.OnSecret(auth.Read, dsv.Path{NS: r.NS, Key: r.Key})
+	path := dsv.Path{NS: r.NS, Key: r.Key}
 	if stored || r.Kind != dotenv.Secret {
-		return a.session.Can(access)
+		return a.caller.Can(auth.Read, path)
 	}
-	return a.session.Authorize(access) == nil
+	return a.authorize(auth.Read, path)
 }
 
-func (a *attempt) readNamespace(ctx context.Context, ns dsv.Namespace, questions []coordinator.Question) error {
+func (a *attempt) readNamespace(ctx context.Context, ns dsv.Namespace, questions []request.Question) error {
 	answers, err := a.ask(ctx, ns, questions)
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (a *attempt) readNamespace(ctx context.Context, ns dsv.Namespace, questions
 			a.values[id] = answer.Value
 		}
 		if ns == a.Namespace && q.Version == 0 && q.At.IsZero() {
-			a.preconditions = append(a.preconditions, coordinator.Precondition{Key: q.Key, Version: answer.Version})
+			a.preconditions = append(a.preconditions, request.Precondition{Key: q.Key, Version: answer.Version})
 		}
 	}
 	return nil
@@ -84,7 +84,7 @@ var errEarlierExpired = dsv.E(dsv.KindNotFound, dsv.CodeExpired, "the version ha
 // readEarlier looks up the references like NAME@-1. A version never changes its value, so they belong to
 // the same snapshot as the versions that they count back from.
 func (a *attempt) readEarlier(ctx context.Context) error {
-	questions := map[dsv.Namespace][]coordinator.Question{}
+	questions := map[dsv.Namespace][]request.Question{}
 	ids := map[dsv.Namespace][]string{}
 	instants := map[string]time.Time{}
 	for _, r := range a.refs {
@@ -92,9 +92,9 @@ func (a *attempt) readEarlier(ctx context.Context) error {
 			continue
 		}
 		current := a.found[dotenv.Ref{NS: r.NS, Key: r.Key, At: r.At}.ID()]
-		a.found[r.ID()] = coordinator.Answer{Err: cmp.Or(current.Err, errNoEarlier)}
+		a.found[r.ID()] = request.Answer{Err: cmp.Or(current.Err, errNoEarlier)}
 		if current.Err == nil && current.Version > r.Back {
-			q := coordinator.Question{Key: r.Key, Version: current.Version - r.Back, Value: a.Answer != dsv.AnswerNothing}
+			q := request.Question{Key: r.Key, Version: current.Version - r.Back, Value: a.Answer != dsv.AnswerNothing}
 			questions[r.NS] = append(questions[r.NS], q)
 			ids[r.NS] = append(ids[r.NS], r.ID())
 			instants[r.ID()] = cmp.Or(r.At, time.Now())
@@ -109,7 +109,7 @@ func (a *attempt) readEarlier(ctx context.Context) error {
 			if expires := answers[i].Expires; !expires.IsZero() && !expires.After(instants[id]) {
 				// Only a caller who names its number, or a time before its expiry, gets an expired value.
 				answers[i].Value.Wipe()
-				answers[i] = coordinator.Answer{Err: errEarlierExpired}
+				answers[i] = request.Answer{Err: errEarlierExpired}
 			}
 			a.found[id] = answers[i]
 			if answers[i].Err == nil {
@@ -122,10 +122,10 @@ func (a *attempt) readEarlier(ctx context.Context) error {
 
 var errNoEarlier error = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "the secret has no such earlier version")
 
-func (a *attempt) ask(ctx context.Context, ns dsv.Namespace, questions []coordinator.Question) ([]coordinator.Answer, error) {
-	answers, err := a.secrets.Read(ctx, a.session, ns, questions, a.Consistency)
+func (a *attempt) ask(ctx context.Context, ns dsv.Namespace, questions []request.Question) ([]request.Answer, error) {
+	answers, err := a.secrets.Read(ctx, ns, questions, a.Consistency)
 	if errors.Is(err, context.DeadlineExceeded) && dsv.KindOf(err) == dsv.KindInternal {
-		err = coordinator.ErrLate // Otherwise the API would report a write with an unknown outcome.
+		err = request.ErrLate // Otherwise the API would report a write with an unknown outcome.
 	}
 	if err != nil {
 		return nil, dsv.AtIndex(err, 0) // The index of a question means nothing to the caller.

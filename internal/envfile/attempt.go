@@ -4,27 +4,29 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/request"
 )
 
 // attempt is one pass over a file, from its reads to its write. The keys of its maps are reference IDs.
 type attempt struct {
 	*file
 
-	found  map[string]coordinator.Answer // what the reads returned
-	values map[string]dsv.Secret         // to render with: what the file stores, or else what was read
-	stores map[string]string             // the state of each enc(), as in dsv.Reference
+	found  map[string]request.Answer // what the reads returned
+	values map[string]dsv.Secret     // to render with: what the file stores, or else what was read
+	stores map[string]string         // the state of each enc(), as in dsv.Reference
 
 	ops           []dsv.Op
-	preconditions []coordinator.Precondition
+	preconditions []request.Precondition
 	out           dsv.Env
+	refused       error // of the whole file; see authorize
 }
 
 // try makes one attempt. It wipes the values that were read, except those that it returns.
 func (f *file) try(ctx context.Context) (dsv.Env, error) {
 	a := &attempt{
 		file:   f,
-		found:  map[string]coordinator.Answer{},
+		found:  map[string]request.Answer{},
 		values: map[string]dsv.Secret{},
 		stores: map[string]string{},
 	}
@@ -48,10 +50,23 @@ func (a *attempt) run(ctx context.Context) error {
 		return err
 	}
 	a.resolve()
+	if a.refused != nil {
+		return a.refused
+	}
 	if err := a.render(ctx); err != nil {
 		return err
 	}
 	return a.store(ctx)
+}
+
+// authorize reports whether the caller has verbs on a secret. It keeps a refusal that no right would mend, such as
+// that of a protected prefix, so that the caller learns its reason.
+func (a *attempt) authorize(verbs auth.Verb, p dsv.Path) bool {
+	err := a.caller.Authorize(verbs, p)
+	if a.refused == nil && dsv.CodeOf(err) != dsv.CodeDenied {
+		a.refused = err
+	}
+	return err == nil
 }
 
 // hasEnc reports whether the file has an enc() for a reference ID. It is valid once resolve has seen the enc().

@@ -10,17 +10,17 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/dotenv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/request"
 )
 
 // maxDerivedKeys bounds the rejected attempts, of all requests together, that one idempotency key outlasts.
 const maxDerivedKeys = 512 * maxAttempts
 
 // store writes what resolve has found, or refuses the file for its faults. It must run after the reads,
-// which bring this node up to date on the idempotency key.
+// which bring the nodes up to date on the idempotency key.
 func (a *attempt) store(ctx context.Context) error {
 	m := a.Meta
-	key, committed, err := a.nextKey()
+	key, committed, err := a.nextKey(ctx)
 	m.IdempotencyKey = key
 	switch {
 	case a.DryRun || err != nil:
@@ -39,7 +39,7 @@ func (a *attempt) store(ctx context.Context) error {
 	if a.compares() { // A write with preconditions cannot be repeated, and only a comparison spares the repetition.
 		m.Preconditions = a.preconditions
 	}
-	result, err := a.secrets.Batch(ctx, a.session, a.Namespace, a.ops, m)
+	result, err := a.secrets.Batch(ctx, a.Namespace, a.ops, m)
 	if err != nil {
 		return a.writeError(err)
 	}
@@ -56,15 +56,15 @@ func (a *attempt) store(ctx context.Context) error {
 // confirmUnchanged finishes a file whose enc() values are all stored already. Dishonest holders could hide a
 // write, so the log has to confirm the versions. An update that changes nothing then uses up the idempotency
 // key, so that a repetition of the request cannot undo a later change.
-func (a *attempt) confirmUnchanged(ctx context.Context, m coordinator.Meta) error {
-	questions := lists.Map(a.plan.Stores, func(st dotenv.Store) coordinator.Question {
-		return coordinator.Question{Key: st.Key}
+func (a *attempt) confirmUnchanged(ctx context.Context, m request.Meta) error {
+	questions := lists.Map(a.plan.Stores, func(st dotenv.Store) request.Question {
+		return request.Question{Key: st.Key}
 	})
-	now, err := a.secrets.Read(ctx, a.session, a.Namespace, questions, dsv.Index)
+	now, err := a.secrets.Read(ctx, a.Namespace, questions, dsv.Index)
 	if err != nil {
 		return err
 	}
-	same := func(answer coordinator.Answer, st dotenv.Store) bool {
+	same := func(answer request.Answer, st dotenv.Store) bool {
 		return answer.Err == nil && answer.Version == a.found[a.id(st.Key)].Version
 	}
 	if !slices.EqualFunc(now, a.plan.Stores, same) {
@@ -80,7 +80,7 @@ func (a *attempt) confirmUnchanged(ctx context.Context, m coordinator.Meta) erro
 	update.Expires = now[n].Expires
 	update.Due = now[n].Due
 	m.KeepSame = true
-	written, err := a.secrets.Write(ctx, a.session, a.Namespace, update, m)
+	written, err := a.secrets.Write(ctx, a.Namespace, update, m)
 	if err != nil {
 		return a.writeError(err)
 	}
@@ -94,7 +94,7 @@ func (a *attempt) confirmUnchanged(ctx context.Context, m coordinator.Meta) erro
 // nextKey returns the idempotency key for this attempt, and whether a write under it has taken effect.
 // The log keeps a rejection under its key, so keys are derived from the request's, and an attempt uses the
 // first that was not rejected. A request without a key gets "".
-func (a *attempt) nextKey() (key string, committed bool, err error) {
+func (a *attempt) nextKey(ctx context.Context) (key string, committed bool, err error) {
 	if a.Meta.IdempotencyKey == "" {
 		return "", false, nil
 	}
@@ -104,9 +104,9 @@ func (a *attempt) nextKey() (key string, committed bool, err error) {
 	}
 	for n := 1; ; n++ {
 		key = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, n, " ", a.Meta.IdempotencyKey)))
-		state, err := a.secrets.Answered(a.session, a.Namespace, key)
-		if err != nil || state != coordinator.KeyRejected || n == last {
-			return key, state == coordinator.KeyCommitted, err
+		state, err := a.secrets.Answered(ctx, a.Namespace, key)
+		if err != nil || state != request.KeyRejected || n == last {
+			return key, state == request.KeyCommitted, err
 		}
 	}
 }
@@ -131,7 +131,7 @@ func (a *attempt) writeError(err error) error {
 
 // can reports whether the caller has a verb on a key of the request's namespace.
 func (f *file) can(verb auth.Verb, key dsv.Key) bool {
-	return f.session.Can(coordinator.OnSecret(verb, dsv.Path{NS: f.Namespace, Key: key}))
+	return f.caller.Can(verb, dsv.Path{NS: f.Namespace, Key: key})
 }
 
 // compares reports whether the enc() values are compared with what is stored. That needs the verb read on all of their

@@ -7,7 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/dotenv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/request"
 )
 
 // resolve finds the state of each reference, the faults, and the operations to write.
@@ -88,8 +88,7 @@ func (a *attempt) resolveEnc(r dotenv.Ref) string {
 	case exists:
 		op.Kind = dsv.OpUpdate
 	}
-	access := coordinator.OnSecret(coordinator.VerbsOf(op.Kind), dsv.Path{NS: a.Namespace, Key: r.Key})
-	if err := a.session.Authorize(access); err != nil {
+	if !a.authorize(request.VerbsOf(op.Kind), dsv.Path{NS: a.Namespace, Key: r.Key}) {
 		return string(dsv.CodeDenied)
 	}
 	a.ops = append(a.ops, op)
@@ -143,7 +142,7 @@ func (a *attempt) explain(r dotenv.Ref, code dsv.Code) (dsv.Fault, bool) {
 		if r.Kind == dotenv.Secret {
 			verb = "read"
 		}
-		detail = "may not be " + verb + " in " + r.NS.String() + " by " + a.session.Caller.String()
+		detail = "may not be " + verb + " in " + r.NS.String() + " by " + a.caller.String()
 	default:
 		return dsv.Fault{}, false
 	}

@@ -1,4 +1,4 @@
-package envfile_test
+package gatewayenv_test
 
 import (
 	"context"
@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/envfile"
 	"github.com/dsvault/dsv/internal/server/coordinator"
-	"github.com/dsvault/dsv/internal/server/envfile"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/dotenv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/request"
 )
 
 const (
@@ -21,11 +21,13 @@ var errTooMuchWork = dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge,
 // or when the caller's quota of memory is used up. reserved counts the steps whose memory is reserved
 // already, so that work which is repeated is charged once.
 func (f *file) metered(ctx context.Context, reserved *int, work func(dotenv.Meter) error) error {
-	end, err := f.secrets.Turn(ctx, f.session)
-	if err != nil {
-		return err
+	if f.Quota != nil {
+		end, err := f.Quota.Turn(ctx)
+		if err != nil {
+			return err
+		}
+		defer end()
 	}
-	defer end()
 	steps := 0
 	return dotenv.Metered(work, func(more int) error {
 		steps += more
@@ -33,10 +35,12 @@ func (f *file) metered(ctx context.Context, reserved *int, work func(dotenv.Mete
 		case steps > maxSteps:
 			return errTooMuchWork
 		case ctx.Err() != nil:
-			return coordinator.ErrLate
+			return request.ErrLate
+		case f.Quota == nil:
+			return nil
 		}
 		unreserved := max(0, steps-*reserved)
 		*reserved += unreserved
-		return f.session.Reserve(stepBytes * unreserved)
+		return f.Quota.Reserve(stepBytes * unreserved)
 	})
 }

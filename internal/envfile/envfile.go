@@ -5,27 +5,16 @@ import (
 	"errors"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/request"
 )
-
-// Secrets is what Process needs of a [coordinator.Coordinator].
-type Secrets interface {
-	Read(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, asked []coordinator.Question,
-		how dsv.Consistency) ([]coordinator.Answer, error)
-	Write(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op,
-		m coordinator.Meta) (dsv.Written, error)
-	Batch(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, ops []dsv.Op,
-		m coordinator.Meta) (dsv.BatchResult, error)
-	Answered(s *coordinator.Session, ns dsv.Namespace, key string) (coordinator.KeyState, error)
-	Turn(ctx context.Context, s *coordinator.Session) (end func(), _ error)
-}
 
 // Request is a .env file, and what to do with it.
 type Request struct {
 	dsv.EnvRequest
-	Namespace dsv.Namespace    // takes the enc() values, and is the default for references
-	Meta      coordinator.Meta // of the write; Process sets its preconditions
-	MaxValue  int              // bytes of an enc() value; 0 means dsv.MaxValue
+	Namespace dsv.Namespace // takes the enc() values, and is the default for references
+	Meta      request.Meta  // of the write; Process sets its preconditions
+	MaxValue  int           // bytes of an enc() value; 0 means dsv.MaxValue
+	Quota     Quota         // nil if the process serves no other caller
 }
 
 // maxAttempts bounds how often a file is read again because its secrets changed before it was stored.
@@ -45,11 +34,14 @@ var (
 // precondition of the write, so those reads and the write are one point. An enc() whose secret already has
 // the value changes nothing, so a request can be repeated. Both need the verb read on all secrets that the file
 // stores. The caller wipes the values in the result.
-func Process(ctx context.Context, secrets Secrets, s *coordinator.Session, req Request) (dsv.Env, error) {
-	f := &file{Request: req, secrets: secrets, session: s}
+func Process(ctx context.Context, secrets Secrets, req Request) (dsv.Env, error) {
+	f := &file{Request: req, secrets: secrets}
 	err := f.parse(ctx)
 	defer f.plan.Wipe()
 	if err != nil {
+		return dsv.Env{}, err
+	}
+	if f.caller, err = secrets.Caller(ctx, f.paths()); err != nil {
 		return dsv.Env{}, err
 	}
 	for n := 1; ; n++ {

@@ -1,14 +1,22 @@
 package envfile
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/dotenv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/request"
+)
+
+// The limits of a file.
+const (
+	MaxText  = 1 << 20 // bytes
+	maxLines = 50_000
 )
 
 // maxFaults bounds the faults in one answer. Each reference of the largest file can have one.
@@ -18,7 +26,7 @@ const maxFaults = dotenv.MaxEnc + dotenv.MaxSecret
 type file struct {
 	Request
 	secrets Secrets
-	session *coordinator.Session
+	caller  Caller
 
 	refs        []dotenv.Ref // each with its namespace
 	plan        dotenv.Plan  // holds the enc() values, so it must be wiped
@@ -28,9 +36,12 @@ type file struct {
 // parse sets refs and plan, and refuses what is wrong whatever the secrets are. The plan must be wiped even
 // after an error.
 func (f *file) parse(ctx context.Context) error {
+	if err := f.checkForm(); err != nil {
+		return err
+	}
 	values := map[string]dsv.Secret{}
 	for _, op := range f.Values {
-		if err := coordinator.CheckEnvOptions(op); err != nil {
+		if err := request.CheckEnvOptions(op); err != nil {
 			return err
 		}
 		values[op.Key.String()] = op.Value
@@ -65,6 +76,37 @@ func (f *file) parse(ctx context.Context) error {
 		f.refs[i] = r.In(f.Namespace, f.At)
 	}
 	return f.checkStores()
+}
+
+// checkForm refuses a request that is not worth parsing.
+func (f *file) checkForm() error {
+	switch {
+	case !slices.Contains([]string{"", dsv.AnswerRendered, dsv.AnswerValues, dsv.AnswerNothing}, f.Answer):
+		return dsv.Invalid("answer", "must be rendered, values or nothing")
+	case len(f.Text) > MaxText:
+		return textTooLarge(MaxText, "bytes")
+	case !utf8.Valid(f.Text):
+		return dsv.Invalid("text", "is not UTF-8")
+	case bytes.Count(f.Text, []byte("\n")) > maxLines:
+		return textTooLarge(maxLines, "lines")
+	}
+	return nil
+}
+
+func textTooLarge(limit int, unit string) error {
+	return &dsv.Error{Kind: dsv.KindTooLarge, Code: dsv.CodeTooLarge, Field: "text", Detail: fmt.Sprintf("is larger than %d %s", limit, unit)}
+}
+
+// paths returns each secret that the file names, once.
+func (f *file) paths() (all []dsv.Path) {
+	seen := map[dsv.Path]bool{}
+	for _, r := range f.refs {
+		if p := (dsv.Path{NS: r.NS, Key: r.Key}); !seen[p] {
+			seen[p] = true
+			all = append(all, p)
+		}
+	}
+	return all
 }
 
 // storesKey reports whether the file has an enc() for the secret of r.

@@ -1,4 +1,4 @@
-package envfile_test
+package gatewayenv_test
 
 import (
 	"fmt"
@@ -9,7 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/server/coordinator"
-	"github.com/dsvault/dsv/internal/server/envfile"
+	"github.com/dsvault/dsv/internal/server/gatewayenv"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -20,7 +20,7 @@ func TestTheKeyOfAFileOutlastsRefusals(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, i := c.Nodes[0], 0
 		run := func(other func()) error {
-			_, err := envfile.Process(ctx, between{n.Coord, other}, n.Session(), request(dsv.EnvRequest{Text: []byte("A=enc(\"a\")\nU=secret(U)\n")}, "k"))
+			_, err := gatewayenv.Process(ctx, between{n.Coord, other}, n.Session(), request(dsv.EnvRequest{Text: []byte("A=enc(\"a\")\nU=secret(U)\n")}, "k"))
 			return err
 		}
 		put(t, n, "U", "0")
@@ -49,10 +49,10 @@ func TestAFileThatItsTwinOvertakesReadsAgain(t *testing.T) {
 		_, err := a.Put(y, "y1")
 		c.Must(err)
 		q := request(dsv.EnvRequest{Text: []byte("X=enc(\"x\")\nY=secret(Y)\n")}, "k")
-		e, err := envfile.Process(ctx, overtaken{b.Coord, sync.OnceFunc(func() {
+		e, err := gatewayenv.Process(ctx, overtaken{b.Coord, sync.OnceFunc(func() {
 			_, err := a.Put(y, "y2")
 			c.Must(err)
-			_, err = envfile.Process(ctx, a.Coord, a.Session(), q)
+			_, err = gatewayenv.Process(ctx, a.Coord, a.Session(), q)
 			c.Must(err)
 			time.Sleep(10 * time.Millisecond)
 		})}, b.Session(), q)
