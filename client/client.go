@@ -46,8 +46,10 @@ type Config struct {
 	// While the file is missing or holds no token or a part of one, the last token stays in use. A pipe is read once.
 	TokenFile string
 
-	// HedgeAfter, if it is more than 0, sends a read to the next endpoint as well whenever none has answered for so
-	// long. A node that hangs then costs this time, and not AttemptTimeout. Writes and watches are never hedged.
+	// HedgeAfter says when a call goes to a second node while the first has not answered.
+	//   - 0: when the first node hangs, as the package's documentation describes. With Once or HTTPClient, never.
+	//   - More than 0: whenever no node has answered a read for so long. Writes and watches are then never hedged.
+	//   - Less than 0: never.
 	HedgeAfter time.Duration
 
 	// Login has the client get its tokens by logging in with a JWT. It excludes Token and TokenFile.
@@ -71,6 +73,7 @@ type Client struct {
 	cfg       Config // with its defaults
 	endpoints []string
 	current   atomic.Uint32 // index of the endpoint that answered last
+	detector  *detector     // nil unless calls are hedged by default
 	token     credentials
 	trust     trust
 }
@@ -122,6 +125,10 @@ func newClient(cfg Config, token *tokenSource, tokenErr *dsv.Error) (*Client, er
 		return nil, faultsOf(faults)
 	}
 	c.trust.file, c.trust.node, c.trust.now = cfg.CAFile, cfg.Node, transport(roots, cfg.Node)
+	hedgesByDefault := cfg.HedgeAfter == 0 && !cfg.Once && cfg.HTTPClient == nil
+	if hedgesByDefault && len(c.endpoints) > 1 {
+		c.detector = newDetector(c)
+	}
 	return c, nil
 }
 

@@ -37,6 +37,10 @@ func serve(t *testing.T, answer http.HandlerFunc) *fake {
 	t.Helper()
 	f := &fake{}
 	f.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/livez" || r.URL.Path == "/readyz" { // No fake is ready, so a busy machine causes no hedge.
+			http.NotFound(w, r)
+			return
+		}
 		b, _ := io.ReadAll(r.Body)
 		f.mu.Lock()
 		f.keys = append(f.keys, r.Header.Get("Idempotency-Key"))

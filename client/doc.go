@@ -14,6 +14,10 @@
 //   - 504 of a node (the outcome is not known) and everything else: never. The error
 //     then holds the operation's id, which [Client.Operation] settles on any node.
 //
+// If a node is silent for unusually long, the client probes it and another node. If only the other
+// one answers, reads and writes of secrets with an idempotency key go there as well, and later calls begin there.
+// A write still takes effect once. See [Config.HedgeAfter].
+//
 // A call whose token a node refuses is sent once more if [Config.TokenFile] has another token by then,
 // or after a new login if [Config.Login] is set.
 //

@@ -3,10 +3,16 @@ package client
 import (
 	"context"
 	"iter"
+	"net/http"
+	"net/http/httptrace"
+	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
 // tried is the result of sending a call to one endpoint.
@@ -14,63 +20,185 @@ type tried struct {
 	at     uint32 // the index of the endpoint
 	answer *answer
 	err    *dsv.Error
+	resent bool // another copy of the request may have taken effect
 }
 
 // tries sends q to each endpoint, beginning at first, for as long as the caller asks for results.
 func (c *Client) tries(ctx context.Context, q *call, first uint32) iter.Seq[tried] {
+	order := make([]uint32, len(c.endpoints))
+	for i := range order {
+		order[i] = (first + uint32(i)) % uint32(len(order))
+	}
 	return func(yield func(tried) bool) {
-		isLongPoll := q.op == "watch"
-		if c.cfg.HedgeAfter > 0 && q.read && !isLongPoll {
-			c.hedge(ctx, q, first, yield)
+		if c.hedges(q) {
+			h := hedge{c: c, q: q, untried: order, results: make(chan tried, len(order))}
+			h.run(ctx, yield)
 			return
 		}
-		for i := range uint32(len(c.endpoints)) {
-			if !yield(c.tryAt(ctx, q, first+i)) {
+		for _, at := range order {
+			if !yield(c.tryAt(ctx, *q, at)) {
 				return
 			}
 		}
 	}
 }
 
-func (c *Client) tryAt(ctx context.Context, q *call, at uint32) tried {
-	at %= uint32(len(c.endpoints))
-	a, err := c.try(ctx, c.endpoints[at], q)
-	return tried{at, a, err}
+func (c *Client) tryAt(ctx context.Context, q call, at uint32) tried {
+	a, err := c.try(ctx, c.endpoints[at], &q)
+	return tried{at, a, err, q.resent}
 }
 
-// hedge starts the next try when one has failed, or when HedgeAfter has passed. It yields results as they arrive.
-func (c *Client) hedge(ctx context.Context, q *call, first uint32, yield func(tried) bool) {
+// hedges reports whether q may go to another node before its try has timed out.
+func (c *Client) hedges(q *call) bool {
+	if c.cfg.HedgeAfter > 0 {
+		return q.read && q.op != "watch"
+	}
+	aboutOneNode := q.once || q.op == "store verify"
+	return c.detector != nil && q.again() && !aboutOneNode
+}
+
+// overlaps reports whether two nodes may work on q at once. Of the writes, these are the single transactions, which
+// the log decides once for each idempotency key. Calls that take long by design are left out.
+func (q *call) overlaps() bool {
+	switch {
+	case q.op == "watch", q.op == "request", q.extraTime > 0:
+		return false
+	case q.read:
+		return q.method != http.MethodPost || slices.Contains([]string{"batch", "env", "login"}, q.op)
+	}
+	route := strings.Split(q.url, "/") // "", "v1", "ns", the namespace, and so on
+	return q.op == "batch" || len(route) > 5 && route[4] == "secrets"
+}
+
+// hedge is one round of a call in which the next try starts when the newest one has failed or is overdue.
+type hedge struct {
+	c       *Client
+	q       *call
+	untried []uint32
+	open    int // tries whose results were not taken yet
+	results chan tried
+	tasks   sync.WaitGroup
+}
+
+// flight is a try that has started.
+type flight struct {
+	at        uint32
+	began     time.Time
+	connected atomic.Bool // until then, the node has nothing of the request
+	cancel    context.CancelCauseFunc
+}
+
+// run yields results as they arrive. Only the error of a write waits for the other tries, since one of them may succeed.
+func (h *hedge) run(ctx context.Context, yield func(tried) bool) {
 	ctx, cancel := context.WithCancel(ctx)
-	total := uint32(len(c.endpoints))
-	results := make(chan tried, total)
-	var running sync.WaitGroup
-	defer func() {
-		cancel()
-		running.Wait()
-		close(results)
-		for late := range results {
-			if late.answer != nil {
-				clear(late.answer.body) // It may hold a value.
-			}
+	defer h.wait()
+	defer cancel()
+	var newest *flight
+	var held []tried
+	for h.open+len(h.untried) > 0 {
+		if len(h.untried) > 0 {
+			newest = h.start(ctx)
 		}
-	}()
-	for started, ended := uint32(0), uint32(0); ended < total; {
-		var overdue <-chan time.Time
-		if started < total {
-			own := *q
-			own.header = q.header.Clone()
-			at := first + started
-			running.Go(func() { results <- c.tryAt(ctx, &own, at) })
-			started++
-			overdue = time.After(c.cfg.HedgeAfter)
+		result, ended := h.next(ctx, newest)
+		if !ended {
+			continue
 		}
-		select {
-		case <-overdue:
-		case result := <-results:
-			ended++
-			if !yield(result) {
+		h.open--
+		if result.err == nil {
+			yield(result)
+			return
+		}
+		held = append(held, result)
+		if !harmless(h.q, result.err) || ctx.Err() != nil {
+			h.untried = nil
+		}
+		if !h.q.read && h.open > 0 {
+			continue
+		}
+		for i, failed := range held {
+			failed.resent = failed.resent || slices.ContainsFunc(held[i+1:], tried.inDoubt)
+			if !yield(failed) {
 				return
 			}
+		}
+		held = nil
+	}
+}
+
+// inDoubt reports whether a write that has failed may have taken effect.
+func (t tried) inDoubt() bool {
+	return t.resent || t.err.Kind == dsv.KindUnknownOutcome || t.err.Kind == dsv.KindInternal
+}
+
+// start sends the call to the first untried endpoint.
+func (h *hedge) start(ctx context.Context) *flight {
+	f := &flight{at: h.untried[0], began: time.Now()}
+	h.untried = h.untried[1:]
+	h.open++
+	ctx, f.cancel = context.WithCancelCause(ctx)
+	detector := h.c.detector
+	if detector != nil {
+		ctx = httptrace.WithClientTrace(ctx, detector.trace(f))
+	}
+	own := *h.q
+	own.header = own.header.Clone()
+	h.tasks.Go(func() {
+		result := h.c.tryAt(ctx, own, f.at)
+		if detector != nil && result.err == nil && own.overlaps() {
+			detector.answered(time.Since(f.began))
+		}
+		h.results <- result
+	})
+	return f
+}
+
+// next returns the next result, or false if another try is due before that.
+func (h *hedge) next(ctx context.Context, newest *flight) (tried, bool) {
+	if len(h.untried) == 0 {
+		return <-h.results, true
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	due := make(chan uint32, 1)
+	others := h.untried
+	h.tasks.Go(func() {
+		if at, ok := h.overdue(ctx, newest, others); ok {
+			due <- at
+		}
+	})
+	select {
+	case result := <-h.results:
+		return result, true
+	case at := <-due:
+		i := slices.Index(others, at)
+		h.untried = slices.Concat(others[i:], others[:i])
+	}
+	switch {
+	case h.c.cfg.HedgeAfter > 0:
+		return tried{}, false
+	case !newest.connected.Load():
+		newest.cancel(context.DeadlineExceeded) // Then only one node gets the request.
+	case h.q.overlaps():
+		return tried{}, false
+	}
+	return <-h.results, true
+}
+
+// overdue waits until one of the others should be asked, and returns it.
+func (h *hedge) overdue(ctx context.Context, f *flight, others []uint32) (uint32, bool) {
+	if after := h.c.cfg.HedgeAfter; after > 0 {
+		return others[0], sleep.For(ctx, after)
+	}
+	return h.c.detector.watch(ctx, h.q, f, others)
+}
+
+// wait returns when all tries have ended.
+func (h *hedge) wait() {
+	h.tasks.Wait()
+	close(h.results)
+	for late := range h.results {
+		if late.answer != nil {
+			clear(late.answer.body) // It may hold a value.
 		}
 	}
 }

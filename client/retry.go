@@ -64,7 +64,7 @@ func (c *Client) doAs(ctx context.Context, q *call, token string) (*answer, erro
 	if token != "" {
 		q.header.Set("Authorization", "Bearer "+token)
 	}
-	q.header.Set("User-Agent", cmp.Or(c.cfg.UserAgent, "dsv-client"))
+	q.header.Set("User-Agent", c.userAgent())
 	if strings.HasPrefix(q.url, "/v1/ns/-/") { // in a path this name stands for the header
 		q.header.Set("X-DSV-Namespace", "-")
 	}
@@ -91,6 +91,8 @@ func (c *Client) doAs(ctx context.Context, q *call, token string) (*answer, erro
 	}
 }
 
+func (c *Client) userAgent() string { return cmp.Or(c.cfg.UserAgent, "dsv-client") }
+
 // round sends q to each endpoint once, until one answers. more reports that
 // another round is harmless and may help.
 func (c *Client) round(ctx context.Context, q *call, failed *failures) (_ *answer, more bool) {
@@ -103,7 +105,7 @@ func (c *Client) round(ctx context.Context, q *call, failed *failures) (_ *answe
 			}
 			return result.answer, false
 		}
-		if q.resent && !q.read && failed.unknown == nil {
+		if result.resent && !q.read && failed.unknown == nil {
 			failed.add(unreachable(q, c.endpoints[at], true, io.ErrUnexpectedEOF), true)
 		}
 		again := harmless(q, err)

@@ -1,0 +1,183 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptrace"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/sleep"
+)
+
+const (
+	// A node is suspected after twice the usual time of a call, within these bounds.
+	minPatience = 50 * time.Millisecond
+	maxPatience = time.Second
+
+	// A node hangs if it stays silent for this many times as long as another one took for a probe.
+	silenceFactor = 3
+
+	// A node can answer probes and be stuck all the same, as when it is cut off from its peers. So a call whose body has
+	// at most smallBody bytes is hedged after stuckFactor times the patience, once in callsPerHedge calls at most.
+	smallBody     = 8 << 10
+	stuckFactor   = 6
+	callsPerHedge = 20
+)
+
+// detector is the failure detector that decides when a call is hedged. Time alone cannot tell a node that hangs from
+// a busy cluster or a large call, which a second request would make slower still. So it compares nodes by probes.
+type detector struct {
+	c     *Client
+	nodes []nodeState // by endpoint
+
+	mu     sync.Mutex
+	usual  time.Duration // a moving average of the time of a call
+	credit int           // calls that have succeeded since the last hedge of a stuck one
+}
+
+type nodeState struct {
+	heard     atomic.Uint64 // counts its handshakes and responses
+	probing   chan struct{} // is a lock, so that concurrent calls share one probe
+	hungUntil uint64        // the node counts as hung while heard is below this; probing guards it
+}
+
+func newDetector(c *Client) *detector {
+	d := &detector{c: c, nodes: make([]nodeState, len(c.endpoints))}
+	for i := range d.nodes {
+		d.nodes[i].probing = make(chan struct{}, 1)
+	}
+	return d
+}
+
+// trace notes the signs of life that a try gets.
+func (d *detector) trace(f *flight) *httptrace.ClientTrace {
+	heard := &d.nodes[f.at].heard
+	return &httptrace.ClientTrace{
+		GotConn: func(conn httptrace.GotConnInfo) {
+			f.connected.Store(true)
+			if !conn.Reused {
+				heard.Add(1)
+			}
+		},
+		GotFirstResponseByte: func() { heard.Add(1) },
+	}
+}
+
+// answered notes a call that has succeeded.
+func (d *detector) answered(took time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.usual += (min(took, maxPatience) - d.usual) / 8
+	d.credit = min(d.credit+1, callsPerHedge)
+}
+
+func (d *detector) patience() time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return min(max(2*d.usual, minPatience), maxPatience)
+}
+
+// spendCredit reports whether the budget allows the hedge of a stuck call.
+func (d *detector) spendCredit() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.credit < callsPerHedge {
+		return false
+	}
+	d.credit = 0
+	return true
+}
+
+// watch returns one of the others as soon as it is a better place for q than the node of f. It looks at growing
+// intervals, and returns false when ctx ends or q cannot move any more.
+func (d *detector) watch(ctx context.Context, q *call, f *flight, others []uint32) (uint32, bool) {
+	node := &d.nodes[f.at]
+	for wait := d.patience(); ; wait *= 2 {
+		heard := node.heard.Load()
+		silent := func() bool { return node.heard.Load() == heard }
+		if !sleep.For(ctx, wait) || f.connected.Load() && !q.overlaps() {
+			return 0, false
+		}
+		if at, ok := d.replaceIfHung(ctx, q, f, others, wait, silent); ok {
+			return at, true
+		}
+		stuck := len(q.body) <= smallBody && time.Since(f.began) >= stuckFactor*d.patience()
+		if stuck && ctx.Err() == nil && d.spendCredit() {
+			if at, _, ok := d.findReady(ctx, q, others, wait, func() bool { return true }); ok {
+				return at, true
+			}
+		}
+	}
+}
+
+// replaceIfHung returns a node that answers while that of f stays silent. Later calls begin there.
+func (d *detector) replaceIfHung(
+	ctx context.Context, q *call, f *flight, others []uint32, wait time.Duration, silent func() bool,
+) (uint32, bool) {
+	node := &d.nodes[f.at]
+	select {
+	case node.probing <- struct{}{}:
+		defer func() { <-node.probing }()
+	case <-ctx.Done():
+		return 0, false
+	}
+	if !silent() {
+		return 0, false
+	}
+	heard := node.heard.Load()
+	current := d.c.current.Load()
+	if heard < node.hungUntil && slices.Contains(others, current) { // Another call has found it out.
+		return current, true
+	}
+	if f.connected.Load() { // Otherwise the handshake is the probe.
+		ctx, cancel := context.WithCancel(ctx)
+		var probe sync.WaitGroup
+		defer probe.Wait()
+		defer cancel()
+		probe.Go(func() { _ = d.probe(ctx, f.at, "/livez") }) // Any response ends the silence.
+		sleep.For(ctx, wait/2)
+	}
+	at, took, ok := d.findReady(ctx, q, others, 2*wait, silent)
+	if !ok || !sleep.For(ctx, silenceFactor*took) || !silent() {
+		return 0, false
+	}
+	node.hungUntil = heard + 1
+	d.c.current.Store(at)
+	return at, true
+}
+
+// findReady returns the first of the nodes that can serve q, and how long it took to say so. Each node has twice the
+// time of the one before, so that a busy cluster gets few probes.
+func (d *detector) findReady(
+	ctx context.Context, q *call, nodes []uint32, timeout time.Duration, needed func() bool,
+) (at uint32, took time.Duration, ok bool) {
+	route := "/readyz?for=write"
+	if q.read {
+		route = "/readyz?for=read"
+	}
+	for _, at := range nodes {
+		if ctx.Err() != nil || !needed() {
+			break
+		}
+		began := time.Now()
+		limited, cancel := context.WithTimeout(ctx, timeout)
+		err := d.probe(limited, at, route)
+		cancel()
+		if err == nil {
+			return at, time.Since(began), true
+		}
+		timeout = min(2*timeout, d.c.cfg.AttemptTimeout)
+	}
+	return 0, 0, false
+}
+
+// probe asks a route that needs no token.
+func (d *detector) probe(ctx context.Context, at uint32, route string) *dsv.Error {
+	q := reading("probe", http.MethodGet, "", route)
+	q.header.Set("User-Agent", d.c.userAgent())
+	return d.c.tryAt(httptrace.WithClientTrace(ctx, d.trace(&flight{at: at})), *q, at).err
+}
