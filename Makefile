@@ -272,6 +272,10 @@ bench-peer: ## DSV and a real OpenBao in turn, as ratios (JDK 17, Maven, pip); B
 bench-scale: ## rates and memory with up to a million secrets, an idle node, and dsvctl run (JDK 17, Maven)
 	go run ./tests/bench/peer -scale 100000,1000000 $(BENCHFLAGS)
 
+.PHONY: bench-start
+bench-start: ## the start of dsvctl run with a context and a fallback, in turn with variables alone
+	go test -vet=off ./cmd/dsvctl -run '^$$' -bench RunStart -benchtime 200x $(BENCHFLAGS)
+
 .PHONY: bench-audit
 bench-audit: ## reads in turn with the revision before the audit log, and queries of 10,000,000 records
 	tests/audit/bench.sh
