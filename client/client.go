@@ -55,6 +55,12 @@ type Config struct {
 	// Login has the client get its tokens by logging in with a JWT. It excludes Token and TokenFile.
 	Login *AutoLogin
 
+	// Fingerprint pins the cluster's members, and selects the end-to-end mode: no node gets the token or a value.
+	// It needs an end-to-end token and package e2e. No authority counts then, and HedgeAfter has no effect.
+	Fingerprint string
+	// Connect is set by package e2e. It is called for each token, which is in Token then.
+	Connect func(Config) (Holders, error)
+
 	// HTTPClient replaces the built-in transport, and with it RootCAs, CAFile and CAPEM. Redirects are
 	// never followed. ReshareKeepers and RotateRootKey sign a connection of their own, which uses those fields.
 	//
@@ -76,6 +82,7 @@ type Client struct {
 	detector  *detector     // nil unless calls are hedged by default
 	token     credentials
 	trust     trust
+	connected connected // only with a fingerprint
 }
 
 // New validates cfg. It reports every fault at once, as one KindInvalid error.
@@ -114,6 +121,9 @@ func newClient(cfg Config, token *tokenSource, tokenErr *dsv.Error) (*Client, er
 	default:
 		c.token = newLoginSource(*cfg.Login, c.Login)
 	}
+	if fault := fingerprintFault(cfg); fault != "" {
+		bad("fingerprint", fault)
+	}
 	if cfg.Timeout < 0 || cfg.AttemptTimeout < 0 {
 		bad("timeout", "is negative")
 	}
@@ -134,6 +144,7 @@ func newClient(cfg Config, token *tokenSource, tokenErr *dsv.Error) (*Client, er
 
 // Close lets idle connections go. The client stays usable.
 func (c *Client) Close() {
+	c.connected.close()
 	c.trust.transport().CloseIdleConnections()
 	if c.cfg.HTTPClient != nil {
 		c.cfg.HTTPClient.CloseIdleConnections()

@@ -37,6 +37,8 @@ type call struct {
 	once   bool // what is asked for is how things are now: each address is asked once at most
 
 	extraTime time.Duration // is added to both timeouts
+
+	atHolders func(context.Context, Holders) error // replaces the request for an end-to-end client
 }
 
 // again reports that trying anew is harmless even where the first try may have had
@@ -120,12 +122,16 @@ func answerOf(q *call, endpoint string, resp *http.Response) (*answer, *dsv.Erro
 	if resp.StatusCode/100 != 2 || resp.Header.Get("DSV-Code") == "" {
 		return nil, refused(q, endpoint, resp, b)
 	}
-	position, err := dsv.ParsePosition(resp.Header.Get("DSV-Position"))
+	return newAnswer(resp.StatusCode, resp.Header, b), nil
+}
+
+func newAnswer(status int, header http.Header, body []byte) *answer {
+	position, err := dsv.ParsePosition(header.Get("DSV-Position"))
 	if err != nil {
 		position.Offset = -1
 	}
-	lag, _ := strconv.ParseInt(resp.Header.Get("DSV-Lag"), 10, 64) // 0 where there is none
-	return &answer{resp.StatusCode, resp.Header, b, position, time.Duration(lag) * time.Millisecond}, nil
+	lag, _ := strconv.ParseInt(header.Get("DSV-Lag"), 10, 64) // 0 where there is none
+	return &answer{status, header, body, position, time.Duration(lag) * time.Millisecond}
 }
 
 // refused returns the error that a node answered with. An answer without DSV-Code comes from a proxy,

@@ -28,5 +28,7 @@
 // from the last try that was answered, or is dsv.KindUnknownOutcome if any try may have taken effect.
 // An error without an answer has the code [CodeUnreachable].
 //
+// With [Config.Fingerprint] and package e2e, the client speaks to the holders itself, and no node sees a value.
+//
 // Values are base64 on the wire and leave this package as [dsv.Secret].
 package client

@@ -17,8 +17,13 @@ import (
 // and DSV_CA_PEM or else DSV_CA. The client follows the token file; see [Config.TokenFile].
 // Without a token it logs in by [JWTFromEnv], with DSV_BINDING and DSV_AUDIENCE if they are set.
 // The error is KindInvalid.
-func FromEnv() (*Client, error) {
+func FromEnv() (*Client, error) { return FromEnvWith(nil) }
+
+// FromEnvWith is FromEnv with a [Config.Connect]. Without one, DSV_FINGERPRINT is refused.
+func FromEnvWith(connect func(Config) (Holders, error)) (*Client, error) {
 	cfg := Config{Endpoints: strings.Split(os.Getenv("DSV_ADDR"), ","), CAPEM: []byte(os.Getenv("DSV_CA_PEM"))}
+	cfg.Fingerprint = os.Getenv("DSV_FINGERPRINT")
+	cfg.Connect = connect
 	if len(cfg.CAPEM) == 0 {
 		cfg.CAFile = os.Getenv("DSV_CA")
 	}

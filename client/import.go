@@ -18,6 +18,10 @@ const maxSkipped = 100_000
 func (c *Client) Import(ctx context.Context, p dsv.Path, op dsv.Op, o *WriteOptions) (dsv.Written, error) {
 	op.Kind = dsv.OpImport
 	body := dsv.Op{Import: op.Import, JSON: op.JSON, Expires: op.Expires, Due: op.Due, Metadata: op.Metadata}
+	if c.EndToEnd() {
+		body.Kind, body.Value = op.Kind, op.Value
+		return c.writeAtHolders(ctx, "import", p, body, o)
+	}
 	return c.writeJSON(ctx, c.change("import", http.MethodPost, p, "/import", o), body, valueOf(op))
 }
 

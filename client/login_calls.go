@@ -43,6 +43,11 @@ func (c *Client) CreateChild(ctx context.Context, r dsv.ChildRequest) (dsv.Login
 	if r.Life < 0 {
 		return dsv.Login{}, dsv.Invalid("life", "is negative")
 	}
+	if c.EndToEnd() {
+		return atHolders(ctx, c, "token child", "", func(ctx context.Context, h Holders) (dsv.Login, error) {
+			return h.CreateChild(ctx, r)
+		})
+	}
 	q := reading("token child", http.MethodPost, "", "/v1/token/children")
 	q.json(struct {
 		TTL   int64    `json:"ttl_seconds,omitempty"`
@@ -55,6 +60,11 @@ func (c *Client) CreateChild(ctx context.Context, r dsv.ChildRequest) (dsv.Login
 // LookupChild describes a child of the client's token by its accessor, or any token by its text. The error is
 // KindNotFound if that token has ended, and KindDenied for the accessor of another's child.
 func (c *Client) LookupChild(ctx context.Context, ref dsv.TokenRef) (id dsv.Identity, err error) {
+	if c.EndToEnd() {
+		return atHolders(ctx, c, "token lookup", "", func(ctx context.Context, h Holders) (dsv.Identity, error) {
+			return h.LookupChild(ctx, ref)
+		})
+	}
 	err = c.askAboutToken(ctx, "lookup", ref, &id)
 	return id, err
 }
@@ -62,6 +72,10 @@ func (c *Client) LookupChild(ctx context.Context, ref dsv.TokenRef) (id dsv.Iden
 // RevokeChild ends a child of the client's token by its accessor, or any child or login by its text. Its children end
 // too. It can be repeated.
 func (c *Client) RevokeChild(ctx context.Context, ref dsv.TokenRef) error {
+	if c.EndToEnd() {
+		_, err := c.do(ctx, &call{op: "token revoke", atHolders: func(ctx context.Context, h Holders) error { return h.RevokeChild(ctx, ref) }})
+		return err
+	}
 	return c.askAboutToken(ctx, "revoke", ref, nil)
 }
 
@@ -87,6 +101,10 @@ func (c *Client) askAboutToken(ctx context.Context, action string, ref dsv.Token
 
 // RevokeSelf ends the client's token and its children. That token must come from a login, or be a child.
 func (c *Client) RevokeSelf(ctx context.Context) error {
+	if c.EndToEnd() {
+		_, err := c.do(ctx, &call{op: "token revoke", atHolders: func(ctx context.Context, h Holders) error { return h.RevokeSelf(ctx) }})
+		return err
+	}
 	_, err := c.do(ctx, &call{op: "token revoke", method: http.MethodPost, url: "/v1/token/revoke", header: make(http.Header, 4)})
 	return err
 }

@@ -24,6 +24,9 @@ func (c *Client) SetMetadata(ctx context.Context, p dsv.Path, change dsv.Metadat
 	if o.givesOptions() {
 		return dsv.Written{}, dsv.Invalid("options", "has fields that do not go with a change of metadata")
 	}
+	if c.EndToEnd() {
+		return c.writeAtHolders(ctx, "set metadata", p, dsv.Op{Kind: dsv.OpSetMetadata, Metadata: &change}, o)
+	}
 	q := c.change("set metadata", http.MethodPatch, p, "/metadata", o)
 	q.json(change)
 	return c.written(ctx, q)
@@ -44,6 +47,9 @@ func (c *Client) flagVersions(ctx context.Context, op string, p dsv.Path, versio
 	if len(versions) == 0 {
 		return dsv.Written{}, dsv.Invalid("versions", "is empty: name the versions")
 	}
+	if c.EndToEnd() {
+		return c.writeAtHolders(ctx, op, p, o.addTo(dsv.Op{Kind: dsv.OpKind(op + "_versions"), Versions: ascending(versions)}), o)
+	}
 	q := c.change(op, http.MethodPost, p, "/"+op+"-versions", o)
 	q.json(o.addTo(dsv.Op{Versions: ascending(versions)}))
 	return c.written(ctx, q)
@@ -51,6 +57,9 @@ func (c *Client) flagVersions(ctx context.Context, op string, p dsv.Path, versio
 
 // Purge destroys all versions of a secret, and removes its history, labels and limits. Its next version is 1.
 func (c *Client) Purge(ctx context.Context, p dsv.Path, o *WriteOptions) (dsv.Written, error) {
+	if c.EndToEnd() {
+		return c.writeAtHolders(ctx, "purge", p, o.addTo(dsv.Op{Kind: dsv.OpPurge}), o)
+	}
 	return c.written(ctx, c.change("purge", http.MethodPost, p, "/purge", o))
 }
 
@@ -69,6 +78,11 @@ func (c *Client) Limits(ctx context.Context, ns dsv.Namespace, o *dsv.ReadOption
 func (c *Client) SetLimits(
 	ctx context.Context, ns dsv.Namespace, change dsv.LimitsChange, o *WriteOptions,
 ) (l dsv.NamespaceLimits, err error) {
+	if c.EndToEnd() {
+		return atHolders(ctx, c, "set limits", ns.String(), func(ctx context.Context, h Holders) (dsv.NamespaceLimits, error) {
+			return h.SetLimits(ctx, ns, change, *cmp.Or(o, &WriteOptions{}))
+		})
+	}
 	q := &call{op: "set limits", name: ns.String(), method: http.MethodPatch, url: nsURL(ns) + "/limits", header: http.Header{}}
 	c.meta(q, o)
 	q.json(change)

@@ -61,6 +61,9 @@ func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
 // doAs sends q to the current endpoint and, where that is harmless, to the others, in rounds until one
 // answers or the time is over. All tries use one token, because an idempotency key holds for one token only.
 func (c *Client) doAs(ctx context.Context, q *call, token string) (*answer, error) {
+	if c.EndToEnd() {
+		return c.doAtHolders(ctx, q, token)
+	}
 	if token != "" {
 		q.header.Set("Authorization", "Bearer "+token)
 	}

@@ -85,6 +85,9 @@ func (c *Client) Put(ctx context.Context, p dsv.Path, value dsv.Secret, o *Write
 }
 
 func (c *Client) write(ctx context.Context, op, method string, p dsv.Path, query string, value dsv.Secret, o *WriteOptions) (dsv.Written, error) {
+	if c.EndToEnd() {
+		return c.writeAtHolders(ctx, op, p, o.addTo(dsv.Op{Kind: dsv.OpKind(op), Value: value}), o)
+	}
 	q := c.change(op, method, p, query, o)
 	if o.givesOptions() {
 		return c.writeJSON(ctx, q, o.addTo(dsv.Op{}), valueOf(dsv.Op{Kind: dsv.OpPut, Value: value}))
@@ -104,11 +107,17 @@ func (c *Client) writeJSON(ctx context.Context, q *call, op dsv.Op, value dsv.Se
 
 // Delete closes the current interval; the history stays.
 func (c *Client) Delete(ctx context.Context, p dsv.Path, o *WriteOptions) (dsv.Written, error) {
+	if c.EndToEnd() {
+		return c.writeAtHolders(ctx, "delete", p, o.addTo(dsv.Op{Kind: dsv.OpDelete}), o)
+	}
 	return c.written(ctx, c.change("delete", http.MethodDelete, p, "", o))
 }
 
 // Undelete brings the last version back.
 func (c *Client) Undelete(ctx context.Context, p dsv.Path, o *WriteOptions) (dsv.Written, error) {
+	if c.EndToEnd() {
+		return c.writeAtHolders(ctx, "undelete", p, o.addTo(dsv.Op{Kind: dsv.OpUndelete}), o)
+	}
 	return c.written(ctx, c.change("undelete", http.MethodPost, p, "/undelete", o))
 }
 
@@ -126,6 +135,10 @@ func (c *Client) DestroyAll(ctx context.Context, p dsv.Path, o *WriteOptions) (d
 }
 
 func (c *Client) destroy(ctx context.Context, p dsv.Path, which dsv.Op, o *WriteOptions) (dsv.Written, error) {
+	if c.EndToEnd() {
+		which.Kind = dsv.OpDestroy
+		return c.writeAtHolders(ctx, "destroy", p, o.addTo(which), o)
+	}
 	q := c.change("destroy", http.MethodPost, p, "/destroy", o)
 	q.json(o.addTo(which))
 	return c.written(ctx, q)
@@ -196,6 +209,12 @@ func (c *Client) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o *W
 	ops = slices.Clone(ops)
 	for i := range ops {
 		ops[i].Versions = ascending(ops[i].Versions)
+		ops[i].Value = valueOf(ops[i])
+	}
+	if c.EndToEnd() {
+		return atHolders(ctx, c, "batch", ns.String(), func(ctx context.Context, h Holders) (dsv.BatchResult, error) {
+			return h.Batch(ctx, ns, ops, *cmp.Or(o, &WriteOptions{}))
+		})
 	}
 	q.body = append(dsv.AppendList([]byte(`{"operations":`), ops, valueOf), '}')
 	defer clear(q.body)
@@ -237,6 +256,9 @@ func (f foundWire) found() dsv.Found {
 
 // Get reads a value. Options that are nil ask for the newest version, strictly.
 func (c *Client) Get(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (dsv.Found, error) {
+	if c.EndToEnd() {
+		return c.readAtHolders(ctx, "get", p, o, true)
+	}
 	var f foundWire
 	a, err := c.fetch(ctx, read("get", http.MethodGet, p, "", o), &f)
 	if err != nil {
@@ -248,6 +270,9 @@ func (c *Client) Get(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (dsv.F
 
 // Head is Get without the value, for existence.
 func (c *Client) Head(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (dsv.Found, error) {
+	if c.EndToEnd() {
+		return c.readAtHolders(ctx, "head", p, o, false)
+	}
 	a, err := c.do(ctx, read("head", http.MethodHead, p, "", o))
 	if err != nil {
 		return dsv.Found{}, err

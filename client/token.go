@@ -50,7 +50,8 @@ func (c *Client) TokenIsIn(text string) bool {
 // tokenSource holds the client's token, and follows the token file if there is one. It opens the file by
 // name each time, so it sees a rename, a rewrite in place and a swapped symbolic link alike.
 type tokenSource struct {
-	file string // absolute; "" if the token never changes
+	file     string // absolute; "" if the token never changes
+	endToEnd bool   // the client has a fingerprint
 
 	mu     sync.Mutex
 	token  string
@@ -63,7 +64,7 @@ type tokenSource struct {
 
 // newTokenSource reads the first token. A configuration without a token is valid.
 func newTokenSource(cfg Config) (*tokenSource, *dsv.Error) {
-	s := &tokenSource{token: string(cfg.Token.Reveal()), readAt: time.Now()}
+	s := &tokenSource{token: string(cfg.Token.Reveal()), readAt: time.Now(), endToEnd: cfg.Fingerprint != ""}
 	if cfg.TokenFile != "" {
 		if s.token != "" {
 			return nil, dsv.Invalid("token", "is given twice: use one of Token and TokenFile")
@@ -78,7 +79,7 @@ func newTokenSource(cfg Config) (*tokenSource, *dsv.Error) {
 			s.file = absolute(cfg.TokenFile)
 		}
 	}
-	if fault := tokenFault(s.token); fault != "" {
+	if fault := tokenFaultIn(s.endToEnd, s.token); fault != "" {
 		return nil, dsv.Invalid("token", fault)
 	}
 	s.whole = s.token
@@ -161,16 +162,17 @@ func (s *tokenSource) reload() error {
 	if err != nil {
 		return err
 	}
-	if fault := tokenFault(token); fault != "" {
+	if fault := tokenFaultIn(s.endToEnd, token); fault != "" {
 		return errors.New("has a text that " + fault)
 	}
-	tooShort := len(token) < tokenLength && len(s.token) >= tokenLength
+	bare := strings.TrimPrefix(token, dsv.EndToEndPrefix)
+	tooShort := len(bare) < tokenLength && len(s.token) >= tokenLength
 	begunAgain := len(token) < len(s.token) && strings.HasPrefix(s.token, token)
 	if tooShort || begunAgain || token == s.doubted { // a writer is halfway through
 		return errors.New("has only a part of a token")
 	}
 	s.token = token
-	if len(token) == tokenLength && !strings.HasPrefix(token, chainPrefix) {
+	if len(bare) == tokenLength && !strings.HasPrefix(bare, chainPrefix) {
 		s.whole = token
 	}
 	return nil
@@ -198,6 +200,8 @@ func tokenFault(token string) string {
 	case strings.HasPrefix(token, dsv.AdminPrefix):
 		return "is an administrator's, which signs changes and is never sent, or one for backups: " +
 			"use another one here, like the file named token that dsvctl init made"
+	case strings.HasPrefix(token, dsv.EndToEndPrefix):
+		return "is an end-to-end token, which is never sent: it needs the cluster's fingerprint, in DSV_FINGERPRINT or the context"
 	case token != "" && !strings.HasPrefix(token, "dsv."): // it may be a key, which no node must see
 		return `does not begin with "dsv.", so it is no token and was not sent`
 	}

@@ -50,6 +50,9 @@ type Entry struct {
 	Count     uint64 // of occurrences; 0 means 1
 }
 
+// Client stands in place of the gateway where a holder gives a shard to an end-to-end client. No node has this name.
+const Client dsv.NodeID = "(client)"
+
 // OutcomeOf returns the outcome of an action that has ended with err.
 func OutcomeOf(err error) dsv.Code {
 	if err == nil {

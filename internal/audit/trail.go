@@ -76,6 +76,37 @@ func (t *Trail) Record(e Entry) {
 	_ = t.log.Record(e)
 }
 
+// RecordShard records that this holder gives a shard to the request's end-to-end client. After an error it must not.
+func (t *Trail) RecordShard(path dsv.Path, set dsv.ShareSet, version uint64) error {
+	if t == nil {
+		return nil
+	}
+	t.mu.Lock()
+	caller := t.request.Caller
+	t.recorded = true
+	t.mu.Unlock()
+	return t.log.Record(Entry{
+		Operation: dsv.AuditRead,
+		Caller:    caller,
+		Path:      path,
+		Set:       set,
+		Version:   version,
+		GivenTo:   Client,
+		Address:   t.address,
+		RequestID: t.requestID,
+	})
+}
+
+// OmitSuccess has Finish record only a failure, because the request is a step of something that is recorded later.
+func (t *Trail) OmitSuccess() {
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.recorded = true
+}
+
 // Route describes a request of which nothing else is known.
 type Route struct {
 	Method, Pattern string

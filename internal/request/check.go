@@ -1,6 +1,7 @@
 package request
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/dsvault/dsv"
@@ -91,4 +92,10 @@ func checkOp(ns dsv.Namespace, op dsv.Op, authorize Authorizer) error {
 // BatchTooLarge returns the error for operations that exceed a limit together.
 func BatchTooLarge(detail string) error {
 	return &dsv.Error{Kind: dsv.KindTooLarge, Code: dsv.CodeTooLarge, Field: "operations", Detail: detail}
+}
+
+// ValueTooLarge returns the error for a value of more than limit bytes.
+func ValueTooLarge(limit int) error {
+	detail := fmt.Sprintf("is larger than %d bytes", limit)
+	return &dsv.Error{Kind: dsv.KindTooLarge, Code: dsv.CodeTooLarge, Field: "value", Detail: detail}
 }

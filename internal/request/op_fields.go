@@ -178,3 +178,43 @@ func VerbsOf(kind dsv.OpKind) auth.Verb {
 	}
 	return auth.VerbsOf(logKinds[kind])
 }
+
+// plainFields are the fields that an operation takes. checkOptions checks the others.
+var plainFields = map[dsv.OpKind][]string{
+	dsv.OpGet:      {"version"},
+	dsv.OpCreate:   {"value", "text", "if_version"},
+	dsv.OpUpdate:   {"value", "text", "if_version"},
+	dsv.OpPut:      {"value", "text", "if_version"},
+	dsv.OpDelete:   {"if_version"},
+	dsv.OpUndelete: {"if_version"},
+	dsv.OpDestroy:  {"versions", "all", "if_version"},
+
+	dsv.OpDeleteVersions:   {"versions", "if_version"},
+	dsv.OpUndeleteVersions: {"versions", "if_version"},
+	dsv.OpSetMetadata:      {"if_version"},
+	dsv.OpPurge:            {"if_version"},
+	dsv.OpImport:           {"value", "text"},
+}
+
+// CheckFields refuses those of the named plain fields that do not go with an operation.
+func CheckFields(kind dsv.OpKind, given []string) error {
+	takes, known := plainFields[kind]
+	for _, name := range given {
+		if known && !slices.Contains(takes, name) {
+			return dsv.Invalid(name, "does not go with "+string(kind))
+		}
+	}
+	return nil
+}
+
+// CheckFieldsOf makes the checks of a protocol for an operation that has passed none.
+func CheckFieldsOf(op dsv.Op) error {
+	if op.Value.Len() > dsv.MaxValue {
+		return ValueTooLarge(dsv.MaxValue)
+	}
+	given := lists.Pick(optionsOf(op), func(f opField) (string, bool) { return f.name, f.kinds == nil })
+	if op.Value.Reveal() != nil {
+		given = append(given, "value")
+	}
+	return CheckFields(op.Kind, given)
+}

@@ -1,6 +1,7 @@
 package request
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
@@ -115,4 +117,20 @@ func ScopedKey(chain *auth.Chain, given string) string {
 	scope := sha256.Sum256(narrowings)
 	sum := sha256.Sum256(slices.Concat(scope[:], []byte(given)))
 	return hex.EncodeToString(sum[:])
+}
+
+// WriteOf returns the namespace and the operations that the author of a PREPARE has asked for, without values.
+func WriteOf(p *meta.Prepare) Write {
+	w := Write{NS: p.NS}
+	for i, op := range p.Msg.GetOps() {
+		w.Ops = append(w.Ops, Op{
+			Kind:      cmp.Or(op.GetAsked(), op.GetKind()),
+			Key:       p.Keys[i],
+			IfVersion: op.IfVersion,
+			All:       op.GetAll(),
+			Versions:  op.GetVersions(),
+			Options:   op.GetOptions(),
+		})
+	}
+	return w
 }

@@ -120,6 +120,9 @@ func ofShards(gaps []gap) []gap {
 
 // markFor returns the mark of fetches at some times, of which a gateway has told nothing.
 func (q *Query) markFor(gateway dsv.NodeID, gaps []gap, times ...int64) string {
+	if gateway == audit.Client { // There was no gateway that could have told.
+		return ""
+	}
 	if len(q.chainsOf(gateway)) == 0 && !q.answers(gateway) {
 		return dsv.AuditGatewaySilent
 	}

@@ -58,6 +58,7 @@ func (c *Call) begin(status int) http.Header {
 		h.Set("Dsv-Code", "ok") // By this header, clients tell a node's answer from a proxy's login page.
 	}
 	h["X-Request-Id"] = []string{c.ID}
+	c.stamp(h)
 	return h
 }
 
@@ -83,17 +84,10 @@ func (c *Call) writeError(e *dsv.Error) {
 	c.protocol.WriteError(c, e)
 }
 
-// unauthenticated returns the refusal of a token, with a cause that its bearer may know.
-func unauthenticated(cause string) *dsv.Error {
-	e := dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "no usable identity: "+cause)
-	e.Err = auth.ErrExplained
-	return e
-}
-
 var (
-	errNoToken = unauthenticated(`the request has no token in a header "Authorization: Bearer TOKEN"`)
+	errNoToken = coordinator.Unauthenticated(`the request has no token in a header "Authorization: Bearer TOKEN"`)
 	// errUnauthenticated stands for a refusal after the gateway has accepted the token.
-	errUnauthenticated = unauthenticated("the token has just expired or been revoked: get a new one")
+	errUnauthenticated = coordinator.Unauthenticated("the token has just expired or been revoked: get a new one")
 	errOutcomeUnknown  = dsv.E(dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown,
 		"it is not known whether the write took effect: repeat it with its idempotency key, or read the secret first")
 	errInternal = dsv.E(dsv.KindInternal, dsv.CodeInternal,

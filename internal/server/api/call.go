@@ -33,9 +33,10 @@ type Call struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	memory   account
-	trail    *audit.Trail  // nil with the guards Public and Retired
-	span     *tracing.Span // nil unless the request is traced
-	status   int           // 0 until the answer has begun
+	trail    *audit.Trail        // nil with the guards Public and Retired
+	span     *tracing.Span       // nil unless the request is traced
+	direct   *coordinator.Direct // nil unless an end-to-end client has named its token
+	status   int                 // 0 until the answer has begun
 }
 
 // Context returns the context for requests to the coordinator. ReadBody and EndChunk replace it with one that

@@ -137,14 +137,7 @@ func (c *Call) Authenticate() (err error) {
 	case token == "":
 		return errNoToken
 	}
-	secret := dsv.SecretOf([]byte(token))
-	defer secret.Wipe()
-	c.Session, err = c.Coord.Authenticate(c.ctx, secret)
-	if err != nil {
-		c.describeRefusal(secret, err)
-		if dsv.KindOf(err) == dsv.KindUnauthenticated {
-			return unauthenticated(c.Coord.ExplainRefusal(secret))
-		}
+	if c.Session, err = c.sessionOf(token); err != nil {
 		return err
 	}
 	c.Session.Hold = c.Hold
@@ -152,6 +145,20 @@ func (c *Call) Authenticate() (err error) {
 	c.Session.Span = c.span
 	c.trail.Describe(audit.Entry{Caller: audit.CallerOf(c.Session.Caller)})
 	return nil
+}
+
+func (c *Call) sessionOfBearer(token string) (*coordinator.Session, error) {
+	secret := dsv.SecretOf([]byte(token))
+	defer secret.Wipe()
+	session, err := c.Coord.Authenticate(c.ctx, secret)
+	if err == nil {
+		return session, nil
+	}
+	c.describeRefusal(secret, err)
+	if dsv.KindOf(err) == dsv.KindUnauthenticated {
+		return nil, coordinator.Unauthenticated(c.Coord.ExplainRefusal(secret))
+	}
+	return nil, err
 }
 
 // authorize checks the caller's rights for the route. It depends only on the path, the query and the headers.

@@ -31,6 +31,8 @@ const (
 type Config struct {
 	// Protocols are served side by side. The first one also answers requests that match no route.
 	Protocols []Protocol
+	// Direct, if set, is served on the connections of end-to-end clients, which alone show a certificate.
+	Direct Protocol
 
 	// State returns the node's coordinator, or nil and the reason why the node is sealed. It is called for
 	// every request and must not block.
@@ -77,7 +79,7 @@ func New(cfg Config) *Server {
 	}
 	s.router = newRouter(cfg.Protocols, s.serve)
 	s.http = &http.Server{
-		Handler:           s.Handler(),
+		Handler:           s.withDirect(s.Handler()),
 		ReadHeaderTimeout: readHeaderTimeout,
 		ReadTimeout:       readTimeout,
 		WriteTimeout:      writeTimeout,

@@ -6,8 +6,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/request"
 )
 
 // This file makes every access decision of the gateway, for the API and .env files too. A test keeps it so.
@@ -201,28 +201,9 @@ func (c *Coordinator) reauthorize(ctx context.Context, s *Session, a Access) (*S
 	return nil, now.Authorize(a)
 }
 
-// logKinds maps the operations that change a secret to their kinds in the log.
-var logKinds = map[dsv.OpKind]metapb.OpKind{
-	dsv.OpCreate:   metapb.OpKind_CREATE,
-	dsv.OpUpdate:   metapb.OpKind_UPDATE,
-	dsv.OpPut:      metapb.OpKind_PUT,
-	dsv.OpDelete:   metapb.OpKind_DELETE,
-	dsv.OpUndelete: metapb.OpKind_UNDELETE,
-	dsv.OpDestroy:  metapb.OpKind_DESTROY,
-
-	dsv.OpDeleteVersions:   metapb.OpKind_DELETE_VERSIONS,
-	dsv.OpUndeleteVersions: metapb.OpKind_UNDELETE_VERSIONS,
-	dsv.OpSetMetadata:      metapb.OpKind_SET_METADATA,
-	dsv.OpPurge:            metapb.OpKind_PURGE,
-	dsv.OpImport:           metapb.OpKind_IMPORT,
-}
-
 // VerbsOf returns the verbs that an operation needs. An unknown operation has none, and is never allowed.
 func VerbsOf(kind dsv.OpKind) auth.Verb {
-	if kind == dsv.OpGet {
-		return auth.Read
-	}
-	return auth.VerbsOf(logKinds[kind])
+	return request.VerbsOf(kind)
 }
 
 // Command is an administrator's request to one node. It is signed for that node's store and for one

@@ -150,6 +150,11 @@ func (c *Coordinator) RefusedCaller(token dsv.Secret) audit.Caller {
 	if err != nil {
 		return audit.Caller{}
 	}
+	return c.refusedSigner(signer)
+}
+
+// refusedSigner is RefusedCaller for a caller who has the signer's key.
+func (c *Coordinator) refusedSigner(signer *auth.Signer) audit.Caller {
 	if chain := signer.Chain; chain != nil && chain.Pass != nil {
 		if !c.cfg.Logins.IsGenuine(signer, nil) {
 			return audit.Caller{}
@@ -187,4 +192,8 @@ func describeLogin(ctx context.Context, method string, l dsv.Login, err error) {
 		e.Detail += strings.TrimSpace(": " + string(reason.Code) + " " + reason.Name)
 	}
 	audit.TrailOf(ctx).Describe(e)
+}
+
+func (s *Session) describeRevocation(chain *auth.Chain) {
+	s.Trail.Describe(audit.Entry{Operation: dsv.AuditRequest, Detail: "revoke " + chain.Accessor().String() + " of " + chain.CallerID()})
 }

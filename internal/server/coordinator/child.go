@@ -8,14 +8,14 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/request"
 )
 
 var (
 	errChildrenLevel = dsv.E(dsv.KindInvalid, dsv.CodeInvalid,
 		"a child with fewer rights, and a revocation by accessor, need level 6: upgrade all nodes, then run dsvctl log upgrade")
 	errPeriodLevel = dsv.Invalid("period", "needs level 6: upgrade all nodes, then run dsvctl log upgrade")
-	// errNoToken is not KindUnauthenticated, or the client would take its own token to be refused.
-	errNoToken = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no such token: it has expired, was revoked, or is mistyped")
+	errNoToken     = request.ErrNoToken
 )
 
 // CreateChild returns a new token with the caller's identity, and with all or some of its rights. Its end is fixed.
@@ -79,10 +79,7 @@ func (c *Coordinator) childEnds(s *Session, life auth.Lifetime) (link auth.Link,
 		}
 		link.EndMicros, link.Lease = life.OfChild(time.Now(), parentEnd)
 	default:
-		link.EndMicros = time.Now().Add(life.TTL).UnixMicro()
-		if parentEnd != 0 {
-			link.EndMicros = min(link.EndMicros, parentEnd)
-		}
+		link.EndMicros = request.ChildEnd(life.TTL, parentEnd)
 	}
 	return link, nil
 }
@@ -127,7 +124,7 @@ func (c *Coordinator) RevokeToken(ctx context.Context, s *Session, ref dsv.Token
 		return errNoToken
 	}
 	// A note that this node has is sent again, since an earlier try may have reached too few members.
-	s.Trail.Describe(audit.Entry{Operation: dsv.AuditRequest, Detail: "revoke " + chain.Accessor().String() + " of " + chain.CallerID()})
+	s.describeRevocation(chain)
 	return c.cfg.Logins.Revoke(ctx, signer, chain)
 }
 
@@ -136,7 +133,7 @@ func (c *Coordinator) RevokeToken(ctx context.Context, s *Session, ref dsv.Token
 func (c *Coordinator) resolve(s *Session, ref dsv.TokenRef) (*auth.Signer, *auth.Chain, error) {
 	switch {
 	case (ref.Token.Len() == 0) == (ref.Accessor == ""):
-		return nil, nil, dsv.Invalid("token", "or else accessor must be given, and not both")
+		return nil, nil, request.ErrTokenRef
 	case s.Signer.Chain == nil && ref.Accessor == s.Signer.ID:
 		return s.Signer, nil, nil
 	case auth.IsID(ref.Accessor): // It is that of another static token.

@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/limit"
 	"github.com/dsvault/dsv/internal/repair"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/login"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
@@ -76,11 +77,5 @@ func (c *Coordinator) deadline(ctx context.Context) (context.Context, context.Ca
 
 // withOp adds the operation and its path to an error, unless the error has them already.
 func withOp(err error, op string, path string) error {
-	if err == nil {
-		return nil
-	}
-	e := *dsv.AsError(err)
-	e.Op = cmp.Or(e.Op, op)
-	e.Path = cmp.Or(e.Path, path)
-	return &e
+	return request.WithOp(err, op, path)
 }

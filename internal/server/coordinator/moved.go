@@ -25,6 +25,9 @@ func (c *Coordinator) findCopy(ctx context.Context, s *Session, from dsv.Path, o
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
 	var read dsv.ReadOptions
+	if s.Direct != nil { // This node need not hold the copy, and asks no other.
+		read.Consistency = dsv.Index
+	}
 	fresh, err := c.waitFresh(ctx, c.rep.PartitionOf(to.NS), read.Consistency, read.MinPosition)
 	if err != nil {
 		return nil, err

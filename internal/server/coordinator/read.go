@@ -29,7 +29,8 @@ type query struct {
 	minTransit int                   // the least that the read counts against maxTransit, in bytes
 	onlySize   int                   // if positive, only a value of this padded size is combined
 
-	purpose dsv.AuditOp // of the value, if the caller does not get it
+	onlyKeys []dsv.Key   // narrow an end-to-end query about a namespace
+	purpose  dsv.AuditOp // of the value, if the caller does not get it
 }
 
 // access returns the least that the caller of a query needs.
@@ -130,6 +131,9 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	}
 	r := c.newQuorumRead(q, holders)
 	defer r.close()
+	if q.by.Direct != nil {
+		return r.runAlone(ctx)
+	}
 	if q.path.Key.IsZero() && !q.fresh {
 		r.applied = notLooked // A scan can take long, so it is done once, when the holders have answered.
 	} else if err := r.look(ctx); err != nil {

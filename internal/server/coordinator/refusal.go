@@ -12,21 +12,34 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
+const unknownToken = "this cluster does not know the token: it is of another cluster, cut off or mistyped"
+
+// Unauthenticated returns the refusal of a token, with a cause that its bearer may know.
+func Unauthenticated(cause string) *dsv.Error {
+	e := dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "no usable identity: "+cause)
+	e.Err = auth.ErrExplained
+	return e
+}
+
 // ExplainRefusal says why Authenticate has refused a token. Only who has the whole token learns what became of it.
 // So the answer does not tell whether an id exists.
 func (c *Coordinator) ExplainRefusal(token dsv.Secret) string {
-	const unknown = "this cluster does not know the token: it is of another cluster, cut off or mistyped"
 	signer, err := auth.ParseSigner(c.rep.ClusterID(), token.Reveal())
 	switch {
 	case err != nil && bytes.HasPrefix(token.Reveal(), []byte("eyJ")):
 		return "this is a JWT and no token: log in with it to get one"
 	case err != nil && bytes.HasPrefix(token.Reveal(), []byte(dsv.EndToEndPrefix)):
-		return unknown
+		return unknownToken
 	case err != nil && !bytes.HasPrefix(token.Reveal(), []byte("dsv.")):
 		return `this is no token of DSV, which begins with "dsv."`
 	case err != nil:
-		return unknown
+		return unknownToken
 	}
+	return c.explainSigner(signer)
+}
+
+// explainSigner is ExplainRefusal for a caller who has the signer's key.
+func (c *Coordinator) explainSigner(signer *auth.Signer) string {
 	chain := signer.Chain
 	switch {
 	case chain != nil && hasPassed(chain.HardEndMicros()):
@@ -41,7 +54,7 @@ func (c *Coordinator) ExplainRefusal(token dsv.Secret) string {
 	root, _ := replica.Read(c.rep, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, signer.ID) })
 	switch {
 	case !c.cfg.Logins.IsGenuine(signer, auth.TokenKey(root)):
-		return unknown
+		return unknownToken
 	case root.GetExpiresUs() != 0 && hasPassed(root.GetExpiresUs()):
 		return expiredAt(root.GetExpiresUs())
 	case chain != nil:

@@ -19,6 +19,8 @@ type Session struct {
 	Caller *auth.Caller
 	Signer *auth.Signer // proves the caller's identity to the holders
 	Trail  *audit.Trail // makes the gateway's audit records; it may be nil
+	// Direct is nil unless the caller is an end-to-end client.
+	Direct *Direct
 	// Span is the span of the request, or nil if it is not traced.
 	Span *tracing.Span
 	// Protected are the prefixes under which an ordinary caller has no verb but audit.

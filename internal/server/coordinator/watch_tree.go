@@ -5,55 +5,15 @@ import (
 	"context"
 	"math"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
-
-// treeCursor says what the watcher of a tree has been told.
-type treeCursor struct {
-	asOf    int64   // expiries up to this instant, in µs
-	first   int64   // the first offset of the log
-	offsets []int64 // changes up to these, by partition
-}
-
-// cursorBase keeps the numbers in a cursor short.
-const cursorBase = 36
-
-func (t treeCursor) String() string {
-	parts := []string{strconv.FormatInt(t.asOf, cursorBase), strconv.FormatInt(t.first, cursorBase)}
-	for _, offset := range t.offsets {
-		parts = append(parts, strconv.FormatInt(offset-t.first, cursorBase))
-	}
-	return strings.Join(parts, ".")
-}
-
-var errCursor = dsv.Invalid("cursor", "is not one that a watch of this cluster has returned")
-
-func parseTreeCursor(text string, partitions int) (treeCursor, error) {
-	var numbers []int64
-	for part := range strings.SplitSeq(text, ".") {
-		n, err := strconv.ParseInt(part, cursorBase, 62) // The sum of two cannot overflow.
-		if err != nil {
-			return treeCursor{}, errCursor
-		}
-		numbers = append(numbers, n)
-	}
-	if len(numbers) != 2+partitions {
-		return treeCursor{}, errCursor
-	}
-	t := treeCursor{asOf: numbers[0], first: numbers[1]}
-	for _, n := range numbers[2:] {
-		t.offsets = append(t.offsets, t.first+n)
-	}
-	return t, nil
-}
 
 // WatchTree is Watch for a namespace and all below it, or with "" for all namespaces. These lie in all partitions, so
 // a cursor takes the place of a position. Without one, it returns the present one at once.
@@ -85,7 +45,7 @@ type treeWatch struct {
 	s      *Session
 	access Access
 
-	cursor     treeCursor
+	cursor     request.TreeCursor
 	nextExpiry []int64 // in the tree, by partition; 0 before the first scan
 	changes    []treeChange
 }
@@ -98,7 +58,7 @@ type treeChange struct {
 // begin sets the cursor to the end of the log.
 func (w *treeWatch) begin(ctx context.Context) error {
 	rep := w.c.rep
-	w.cursor = treeCursor{asOf: time.Now().UnixMicro(), first: rep.Log().First()}
+	w.cursor = request.TreeCursor{AsOf: time.Now().UnixMicro(), First: rep.Log().First()}
 	ends := rep.Log().Ends(ctx)
 	for p := range dsv.Partition(rep.Partitions()) {
 		if err := rep.Health().CanRead(p); err != nil {
@@ -107,26 +67,26 @@ func (w *treeWatch) begin(ctx context.Context) error {
 		if err := w.c.waitEnd(ctx, p, ends); err != nil {
 			return err
 		}
-		w.cursor.offsets = append(w.cursor.offsets, rep.Applied(p))
+		w.cursor.Offsets = append(w.cursor.Offsets, rep.Applied(p))
 	}
 	return nil
 }
 
 // resume waits until this node has reached a cursor, which another node may have returned.
 func (w *treeWatch) resume(ctx context.Context, cursor string) (err error) {
-	if w.cursor, err = parseTreeCursor(cursor, w.c.rep.Partitions()); err != nil {
+	if w.cursor, err = request.ParseTreeCursor(cursor, w.c.rep.Partitions()); err != nil {
 		return err
 	}
-	if w.cursor.first < w.c.rep.Log().First() {
+	if w.cursor.First < w.c.rep.Log().First() {
 		return errPositionGone
 	}
-	for p, offset := range w.cursor.offsets {
+	for p, offset := range w.cursor.Offsets {
 		from := dsv.Position{Partition: dsv.Partition(p), Offset: offset}
 		if _, err := w.c.waitFresh(ctx, from.Partition, dsv.Local, &from); err != nil {
 			return err
 		}
 	}
-	w.nextExpiry = make([]int64, len(w.cursor.offsets))
+	w.nextExpiry = make([]int64, len(w.cursor.Offsets))
 	return nil
 }
 
@@ -151,13 +111,13 @@ func (w *treeWatch) advance(ctx context.Context) (err error) {
 	if w.s, err = w.c.reauthorize(ctx, w.s, w.access); err != nil {
 		return err
 	}
-	now := max(time.Now().UnixMicro(), w.cursor.asOf)
+	now := max(time.Now().UnixMicro(), w.cursor.AsOf)
 	for p := range dsv.Partition(w.c.rep.Partitions()) {
 		if err := w.c.rep.Health().CanRead(p); err != nil {
 			return err
 		}
 		applied := w.c.rep.Applied(p)
-		if applied <= w.cursor.offsets[p] && now < w.nextExpiry[p] {
+		if applied <= w.cursor.Offsets[p] && now < w.nextExpiry[p] {
 			continue
 		}
 		scan := func(tx store.Txn) error { return w.scan(tx, p, applied, now) }
@@ -165,21 +125,21 @@ func (w *treeWatch) advance(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	w.cursor.asOf = now
+	w.cursor.AsOf = now
 	return nil
 }
 
 // scan collects the changes of a partition up to the offset applied. The snapshot may have later ones, which Touched
 // need not know yet, so those are left to the next scan.
 func (w *treeWatch) scan(tx store.Txn, p dsv.Partition, applied, now int64) error {
-	since := w.cursor.offsets[p]
+	since := w.cursor.Offsets[p]
 	spaces, err := w.namespaces(tx, p)
 	if err != nil {
 		return err
 	}
 	w.nextExpiry[p] = math.MaxInt64
 	for _, ns := range spaces {
-		expiry, err := meta.NextExpiry(tx, p, ns, w.cursor.asOf)
+		expiry, err := meta.NextExpiry(tx, p, ns, w.cursor.AsOf)
 		if err != nil {
 			return err
 		}
@@ -189,7 +149,7 @@ func (w *treeWatch) scan(tx store.Txn, p dsv.Partition, applied, now int64) erro
 		if w.c.rep.Touched(ns) <= since && !meta.Expired(expiry, now) {
 			continue
 		}
-		changed, more, err := meta.List(tx, p, changesQuery(w.s, ns, since, w.cursor.asOf, now))
+		changed, more, err := meta.List(tx, p, changesQuery(w.s, ns, since, w.cursor.AsOf, now))
 		if err != nil {
 			return err
 		}
@@ -206,7 +166,7 @@ func (w *treeWatch) scan(tx store.Txn, p dsv.Partition, applied, now int64) erro
 			}
 		}
 	}
-	w.cursor.offsets[p] = max(since, applied)
+	w.cursor.Offsets[p] = max(since, applied)
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/wire"
 )
 
 // Revoke ends an authenticated pass or child, and all its children. by is the token itself or its parent. It succeeds
@@ -25,6 +26,13 @@ func (s *Service) Revoke(ctx context.Context, by *auth.Signer, chain *auth.Chain
 		e.Code = dsv.CodeOutcomeUnknown
 		e.Detail += ". The token may work until the others have fetched the revocation from those"
 	}
+	return err
+}
+
+// TakeRevocation verifies and stores the note of an end-to-end client, which sends it to all members itself.
+func (s *Service) TakeRevocation(ctx context.Context, chain *auth.Chain, signature []byte) error {
+	n := note{chain: chain, revocation: signature}
+	_, err := s.PutNotes(ctx, s.rep.Node(), &wire.Notes{Notes: []*wire.Note{n.message()}})
 	return err
 }
 

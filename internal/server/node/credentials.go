@@ -1,6 +1,7 @@
 package node
 
 import (
+	"crypto/ed25519"
 	"crypto/tls"
 	"errors"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
@@ -75,6 +77,7 @@ func keyOrFile(given dsv.Secret, path string) (dsv.Secret, error) {
 
 // apiTLS returns the TLS configuration of the API port. A client of the unseal or recovery protocol must see a
 // certificate that names this node. It gets the API's certificate if that one does, and otherwise the node's own.
+// An end-to-end client sees the member key.
 func (c *credentials) apiTLS(cfg config.Config) *tls.Config {
 	forClients := c.apiID.HTTPServerTLS()
 	forOldClients := allowTLS12(forClients)
@@ -84,9 +87,13 @@ func (c *credentials) apiTLS(cfg config.Config) *tls.Config {
 	}
 	forOperators.NextProtos = []string{people.Protocol, recovery.Protocol}
 	isForOperators := func(protocol string) bool { return slices.Contains(forOperators.NextProtos, protocol) }
+	forEndToEnd := direct.ServerTLS(ed25519.NewKeyFromSeed(c.memberKey.Reveal()))
 	forClients.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		if slices.ContainsFunc(hello.SupportedProtos, isForOperators) {
 			return forOperators, nil
+		}
+		if slices.Contains(hello.SupportedProtos, direct.Protocol) {
+			return forEndToEnd, nil
 		}
 		if !cfg.API.RequireTLS13 && !slices.Contains(hello.SupportedVersions, tls.VersionTLS13) {
 			return forOldClients, nil

@@ -107,6 +107,7 @@ func (n *Node) newAPI() *api.Server {
 		MaxInFlight:    n.cfg.API.MaxInFlight,
 		RequestTimeout: n.cfg.API.RequestTimeout,
 		Protocols:      n.protocols(),
+		Direct:         n.directProtocol(),
 		Other: map[string]func(*tls.Conn, func()){
 			people.Protocol: func(c *tls.Conn, authenticated func()) {
 				authenticated() // The gate has a limit of its own for unauthenticated clients.

@@ -1,10 +1,12 @@
 package node
 
 import (
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/console"
 	"github.com/dsvault/dsv/internal/server/api"
+	"github.com/dsvault/dsv/internal/server/api/holder"
 	"github.com/dsvault/dsv/internal/server/api/ui"
 	v1 "github.com/dsvault/dsv/internal/server/api/v1"
 	"github.com/dsvault/dsv/internal/server/api/vault"
@@ -22,6 +24,17 @@ func (n *Node) protocols() []api.Protocol {
 		protocols = append(protocols, ui.Protocol{Site: site})
 	}
 	return protocols
+}
+
+// directProtocol returns what end-to-end clients are served.
+func (n *Node) directProtocol() api.Protocol {
+	return holder.Protocol{Protocol: v1.Protocol{}, Addresses: func() map[dsv.NodeID]string {
+		addresses := map[dsv.NodeID]string{}
+		for _, m := range n.members.all() {
+			addresses[m.ID] = m.API
+		}
+		return addresses
+	}}
 }
 
 // publicFacts describes the cluster to callers without a token. It works on a sealed node too.

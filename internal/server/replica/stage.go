@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -63,6 +64,9 @@ type StageRequest struct {
 
 	// EndToEnd says that an end-to-end caller asks, on a connection of its own. No message of a node can set it.
 	EndToEnd bool
+	// Account is that caller's, and owns the stage in place of From. So it pays for the room, and since no node has such
+	// a name, nobody can abort the stage.
+	Account string
 }
 
 // ReadPrepare decodes a PREPARE, and refuses one that the log would never accept.
@@ -225,7 +229,7 @@ func (s *Shards) stageRows(q StageRequest, rank int, level uint32) (*state.Stage
 		return nil, nil, dsv.Invalid("shards", "must be one for each operation")
 	}
 	st := &state.Staged{
-		Coordinator: string(q.From),
+		Coordinator: cmp.Or(q.Account, string(q.From)),
 		Prepare:     q.Digest[:],
 		Namespace:   q.NS.String(),
 		Bytes:       uint32(len(ops)) * opBytes,

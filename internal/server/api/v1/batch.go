@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/request"
 )
 
 // batch is POST …/batch.
@@ -121,33 +122,10 @@ func (r *opReader) field(d *decoder, name string) (err error) {
 // maxDestroy bounds the versions that one destroy names.
 const maxDestroy = 1000
 
-// opFields are the fields that an operation takes. The coordinator checks the options.
-var opFields = map[dsv.OpKind][]string{
-	dsv.OpGet:      {"version"},
-	dsv.OpCreate:   {"value", "text", "if_version"},
-	dsv.OpUpdate:   {"value", "text", "if_version"},
-	dsv.OpPut:      {"value", "text", "if_version"},
-	dsv.OpDelete:   {"if_version"},
-	dsv.OpUndelete: {"if_version"},
-	dsv.OpDestroy:  {"versions", "all", "if_version"},
-
-	dsv.OpDeleteVersions:   {"versions", "if_version"},
-	dsv.OpUndeleteVersions: {"versions", "if_version"},
-	dsv.OpSetMetadata:      {"if_version"},
-	dsv.OpPurge:            {"if_version"},
-	dsv.OpImport:           {"value", "text"},
-}
-
 // check refuses a field that does not go with the operation.
 func (r *opReader) check() error {
 	if slices.Contains(r.given, "versions") && len(r.Versions) == 0 && r.Kind != dsv.OpDestroy {
 		return dsv.Invalid("versions", "is empty") // It must not be taken for the last version.
 	}
-	takes, known := opFields[r.Kind]
-	for _, name := range r.given {
-		if known && !slices.Contains(takes, name) {
-			return dsv.Invalid(name, "does not go with "+string(r.Kind))
-		}
-	}
-	return nil
+	return request.CheckFields(r.Kind, r.given)
 }

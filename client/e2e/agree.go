@@ -1,0 +1,156 @@
+package e2e
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+)
+
+// question is a message that changes nothing, and to which the members must give equal answers.
+type question struct {
+	message
+	ns dsv.Namespace // whose holders are asked; zero for all members
+	// complete, if set, reports whether the round has all that a successful answer needs. It sees the shards.
+	complete func(agreement) bool
+}
+
+// agreement is an answer that enough members have given.
+type agreement struct {
+	cluster *cluster
+	equal   replies
+	all     replies // of its round
+	weak    bool    // one liar could have hidden a write
+}
+
+// lowest returns the lowest offset of the equal answers, which an honest holder has reached too.
+func (a agreement) lowest() int64 {
+	return slices.Min(lists.Map(a.equal, func(r *reply) int64 { return r.applied }))
+}
+
+func (a agreement) decode(message any) error {
+	if json.Unmarshal(a.equal[0].parts[0], message) != nil {
+		return errAgreedMalformed
+	}
+	return nil
+}
+
+// agreed returns the answer of the holders of a namespace to a request.
+func agreed[A any](ctx context.Context, s *session, ns dsv.Namespace, m message) (answer A, _ error) {
+	a, err := s.agree(ctx, question{message: m, ns: ns})
+	if err != nil {
+		return answer, err
+	}
+	err = a.decode(&answer)
+	return answer, err
+}
+
+// agree asks in rounds until the members agree. A refusal on which they agree is the error.
+func (s *session) agree(ctx context.Context, q question) (a agreement, err error) {
+	p := &poll{s: s, question: q, linger: extraWait}
+	err = s.retry(ctx, func(c *cluster) (err error) {
+		a, err = p.round(ctx, c)
+		return err
+	})
+	return a, err
+}
+
+// poll is the state of a question between its rounds. tests/model/e2e_read.pml is its model.
+type poll struct {
+	s *session
+	question
+	rounds int
+	linger time.Duration
+	// informed is the id of a CONFIG under which the floor covers a quorum's snapshots, and so every acknowledged write.
+	informed string
+}
+
+// quorum is how many holders include two that have staged any acknowledged write.
+func (p *poll) quorum(c *cluster) int {
+	if p.ns.IsZero() {
+		return c.Q.K
+	}
+	return max(c.Q.K, c.Q.N-c.Q.W+2)
+}
+
+func (p *poll) round(ctx context.Context, c *cluster) (agreement, error) {
+	need := p.quorum(c)
+	if p.informed == c.id {
+		need = c.Q.K
+	}
+	m := p.message
+	a := agreement{cluster: c}
+	done := false
+	r := round{
+		members: c.holders(p.ns),
+		first:   need,
+		ask:     func(_ int, to member) *reply { return p.s.ask(ctx, to, m).under(c) },
+		done: func(got replies) bool {
+			a.all, a.equal = got, got.mostEqual()
+			done = len(a.equal) >= need && p.completes(a)
+			// More answers without the floor are unlikely to be equal, and one of them may never come.
+			split := p.rounds == 0 && len(a.equal) < need && lists.Count(got, (*reply).answered) >= need
+			return done || split
+		},
+		lingers: func(got replies) bool { return lists.Count(got, (*reply).answered) >= c.Q.K },
+		linger:  p.linger,
+	}
+	if p.rounds > 0 {
+		r.first = len(r.members)
+	}
+	got := p.s.gather(ctx, r)
+	defer got.wipe()
+	answers := got.where((*reply).answered)
+	undisputed := len(a.equal) >= c.Q.K && len(a.equal) == len(answers) && !slices.ContainsFunc(got, hasOtherConfig)
+	if !done && undisputed && len(a.equal) < need && ctx.Err() == nil {
+		a.weak = true
+		done = p.completes(a)
+	}
+	if done {
+		for _, other := range answers.where(func(r *reply) bool { return !r.equals(a.equal[0]) }) {
+			other.from.noteTrouble()
+		}
+		return a, a.equal[0].refusal()
+	}
+
+	p.learn(c, answers)
+	switch {
+	case len(a.equal) >= need, a.weak:
+		p.linger *= 2 // A large shard may be on its way.
+		return a, tooFewShards(r.members, got, c.Q.K)
+	case len(answers) < c.Q.K, slices.ContainsFunc(got, hasOtherConfig):
+		return a, tooFew(r.members, got, need)
+	}
+	return a, errAgain
+}
+
+func hasOtherConfig(r *reply) bool { return r.failure == errOtherConfig }
+
+func (p *poll) completes(a agreement) bool {
+	return p.complete == nil || !a.equal[0].succeeded() || p.complete(a)
+}
+
+// learn raises the floor to the highest offset of a round's answers.
+func (p *poll) learn(c *cluster, answers replies) {
+	p.rounds++
+	snapshots := answers.where(func(r *reply) bool { return r.applied >= 0 })
+	for _, r := range snapshots {
+		p.floor = max(p.floor, r.applied)
+	}
+	if len(snapshots) >= p.quorum(c) {
+		p.informed = c.id
+	}
+}
+
+func tooFewShards(holders []member, got replies, k int) error {
+	return &dsv.Error{
+		Kind:       dsv.KindUnavailable,
+		Code:       dsv.CodeNotEnoughShards,
+		Detail:     "too few holders answered with a good shard: try again, or ask dsvctl status",
+		Silent:     tooFew(holders, got, k).Silent,
+		RetryAfter: time.Second,
+	}
+}

@@ -1,0 +1,175 @@
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/request"
+)
+
+const (
+	// maxAck bounds an acknowledgement in bytes, so that no holder can make COMMIT too large.
+	maxAck = 2 << 10
+	// commitHedge is the least time for which one holder alone has COMMIT. A second record would only be void.
+	commitHedge = 100 * time.Millisecond
+)
+
+// attempt runs a transaction under one id.
+type attempt struct {
+	t        *transaction
+	cluster  *cluster
+	tx       dsv.TxID
+	preimage [32]byte // of tx; no member sees it before COMMIT
+	prepare  []byte
+	holders  []member // those that have acknowledged come first
+
+	mu   sync.Mutex
+	acks []*metapb.Ack // by rank; late ones are added while COMMIT is under way
+}
+
+// stage returns nil once w holders have acknowledged. After an error nothing can take effect.
+func (a *attempt) stage(ctx context.Context, w *request.Write, coordinator dsv.NodeID, begun direct.Begun) error {
+	if ctx.Err() != nil { // A stage would make reads of its secrets use the log until it expires.
+		return errAgain
+	}
+	c := a.cluster
+	_, _ = rand.Read(a.preimage[:])
+	a.tx = dsv.TxIDOf(c.partitionOf(w.NS), begun.T0, coordinator, a.preimage[:])
+	a.acks = make([]*metapb.Ack, c.Q.N)
+	holders := c.holders(w.NS)
+	members := slices.Concat(holders, c.ranked(c.Heirs(a.tx.Partition)))
+	messages, err := a.seal(w, coordinator, begun.Basis, members)
+	if err != nil {
+		return err
+	}
+	ofHolder := func(r *reply) bool { return slices.Contains(holders, r.from) }
+	got := a.t.s.gather(ctx, round{
+		members: members,
+		first:   len(members),
+		ask: func(i int, to member) *reply {
+			defer clear(messages[i].body)
+			r := a.t.s.ask(ctx, to, messages[i])
+			if ofHolder(r) {
+				a.takeAck(r)
+			}
+			return r
+		},
+		done: func(got replies) bool {
+			got = got.where(ofHolder)
+			return lists.Count(got, (*reply).succeeded) >= c.Q.W || got.refusal(c.Q.K) != nil
+		},
+		lingers: func(got replies) bool {
+			return lists.Count(got, func(r *reply) bool { return ofHolder(r) && !r.succeeded() }) > c.Q.N-c.Q.W
+		},
+		linger: extraWait,
+	}).where(ofHolder)
+
+	acked := got.where((*reply).succeeded)
+	if len(acked) >= c.Q.W {
+		others := acked.missing(holders)
+		a.holders = append(slices.DeleteFunc(slices.Clone(holders), func(m member) bool { return slices.Contains(others, m) }), others...)
+		return nil
+	}
+	// A conflict is about the transaction's id, and former holders refuse under another CONFIG.
+	current := got.where(func(r *reply) bool { return r.under(c).status != http.StatusConflict })
+	return cmp.Or(current.refusal(c.Q.K), tooFewForWrite(holders, got, c.Q.W))
+}
+
+// seal makes PREPARE, and returns the message for each member with the shards of its rank.
+func (a *attempt) seal(w *request.Write, coordinator dsv.NodeID, basis request.Basis, members []member) ([]message, error) {
+	prepare, shards, err := w.Seal(&a.cluster.Config, a.tx, coordinator, basis)
+	defer crypt.Wipe(slices.Concat(shards...))
+	if err != nil {
+		return nil, err
+	}
+	a.prepare = prepare
+	return lists.Map(members, func(m member) message {
+		parts := make([][]byte, 1+len(shards))
+		parts[0] = prepare
+		for i, byRank := range shards {
+			if byRank != nil {
+				parts[1+i] = byRank[m.rank]
+			}
+		}
+		return a.t.post(direct.PathStage, direct.Stage{IdempotencyKey: a.t.key}, parts...)
+	}), nil
+}
+
+// takeAck keeps an acknowledgement under the rank of its connection. Only members know the stores that sign them.
+func (a *attempt) takeAck(r *reply) {
+	ack := new(metapb.Ack)
+	if !r.decode(ack) {
+		return
+	}
+	if len(ack.GetSignature()) == 0 || proto.Size(ack) > maxAck {
+		r.failure = errMalformed
+		return
+	}
+	ack.Holder = uint32(r.from.rank)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.acks[r.from.rank] = ack
+}
+
+func tooFewForWrite(holders []member, got replies, w int) error {
+	e := tooFew(holders, got, w)
+	if e.Code == dsv.CodeNotReady || e.Code == client.CodeUnreachable && e.Have > 0 {
+		e.Code, e.Phase = dsv.CodeWriteQuorum, dsv.PhaseWriting
+	}
+	e.Detail = "nothing took effect: " + e.Detail
+	return e
+}
+
+// commit hands COMMIT to one holder, and to the others if that brings no outcome. From here on nothing counts but a
+// verdict that k holders report. Every error is KindUnknownOutcome.
+func (a *attempt) commit(ctx context.Context) (verdict direct.Verdict, _ error) {
+	s, k := a.t.s, a.cluster.Q.K
+	outcome := a.t.post(direct.PathOutcome, direct.Outcome{Operation: a.tx.String(), Epoch: a.cluster.Epoch})
+	verdicts := func(got replies) replies { return got.where((*reply).succeeded).mostEqual() }
+	for rest := firstRest; ; rest = min(3*rest, longRest) {
+		again := rest > firstRest
+		got := s.gather(ctx, round{
+			members: a.holders,
+			first:   k,
+			hedge:   max(s.hedge(), commitHedge),
+			ask: func(i int, to member) *reply {
+				if i == 0 || i >= k || again {
+					return s.ask(ctx, to, a.commitMessage())
+				}
+				return s.ask(ctx, to, outcome)
+			},
+			done:    func(got replies) bool { return len(verdicts(got)) >= k },
+			lingers: func(got replies) bool { return len(got) >= k },
+			linger:  extraWait + rest,
+		})
+		equal := verdicts(got)
+		if len(equal) >= k && equal[0].decode(&verdict) && verdict.Tx == a.tx && verdict.Status.State.Final() {
+			return verdict, nil
+		}
+		if got.refusal(k) != nil || !sleep.For(ctx, rest) {
+			return verdict, request.UnknownOutcome(a.tx)
+		}
+	}
+}
+
+// commitMessage returns COMMIT with the acknowledgements that have come by now.
+func (a *attempt) commitMessage() message {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	acks := lists.Pick(a.acks, func(ack *metapb.Ack) (*metapb.Ack, bool) { return ack, ack != nil })
+	return a.t.post(direct.PathCommit, direct.Commit{Preimage: a.preimage[:], Acks: acks}, a.prepare)
+}

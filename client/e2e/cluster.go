@@ -1,0 +1,92 @@
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/meta"
+)
+
+// member is a member of one CONFIG, or an endpoint whose member is not known yet.
+type member struct {
+	name    dsv.NodeID
+	rank    int // in the partition that is asked about
+	link    *link
+	address string // only of an endpoint
+}
+
+func (m member) String() string { return cmp.Or(string(m.name), m.address) }
+
+func (m member) noteTrouble() {
+	if m.link != nil {
+		m.link.noteTrouble()
+	}
+}
+
+// cluster is a CONFIG with the ways to its members. It never changes.
+type cluster struct {
+	meta.Config
+	id    string
+	links map[dsv.NodeID]*link
+}
+
+func (s *session) clusterOf(conf meta.Config) *cluster {
+	c := &cluster{Config: conf, id: conf.ID(), links: map[dsv.NodeID]*link{}}
+	for i, name := range conf.Members {
+		c.links[name] = s.linkTo(string(conf.MemberKeys[i]))
+	}
+	return c
+}
+
+// ranked returns the named members, each with its index as its rank, and the least troubled first. A key counts once.
+func (c *cluster) ranked(names []dsv.NodeID) []member {
+	members := make([]member, 0, len(names))
+	for rank, name := range names {
+		l := c.links[name]
+		if l != nil && !slices.ContainsFunc(members, func(m member) bool { return m.link == l }) {
+			members = append(members, member{name: name, rank: rank, link: l})
+		}
+	}
+	slices.SortFunc(members, func(a, b member) int { return cmp.Compare(a.link.troubled.Load(), b.link.troubled.Load()) })
+	return members
+}
+
+// holders returns those of a namespace, or all members for the zero one.
+func (c *cluster) holders(ns dsv.Namespace) []member {
+	if ns.IsZero() {
+		return c.ranked(c.Members)
+	}
+	return c.ranked(c.Holders(ns))
+}
+
+func (c *cluster) partitionOf(ns dsv.Namespace) dsv.Partition {
+	return meta.PartitionOf(ns, c.Partitions)
+}
+
+// refresh returns the CONFIG that k members of the pinned one report as active, unless another call has replaced stale
+// meanwhile. The epoch never falls.
+func (s *session) refresh(ctx context.Context, stale *cluster) (*cluster, error) {
+	select {
+	case s.refreshing <- struct{}{}:
+		defer func() { <-s.refreshing }()
+	case <-ctx.Done():
+		return nil, dsv.E(dsv.KindUnavailable, client.CodeUnreachable, "too few members have answered in time")
+	}
+	if c := s.active.Load(); c != stale {
+		return c, nil
+	}
+	v := &survey{s: s, votes: map[*link]string{}, reported: map[string]meta.Config{}}
+	conf, err := v.run(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if stale != nil && conf.Epoch < stale.Epoch {
+		conf = stale.Config
+	}
+	c := s.clusterOf(conf)
+	s.active.Store(c)
+	return c, nil
+}

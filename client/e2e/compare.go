@@ -1,0 +1,91 @@
+package e2e
+
+import (
+	"context"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/shard"
+)
+
+// keptUnder returns the verdict under one of the caller's idempotency keys.
+func (s *session) keptUnder(ctx context.Context, ns dsv.Namespace, key string) (direct.Verdict, error) {
+	return agreed[direct.Verdict](ctx, s, ns, post(direct.PathKey, direct.Key{Namespace: ns.String(), IdempotencyKey: key}))
+}
+
+// answered returns the state of one of the caller's idempotency keys.
+func (s *session) answered(ctx context.Context, ns dsv.Namespace, key string) (request.KeyState, error) {
+	if key == "" {
+		return request.KeyOpen, nil
+	}
+	first, err := s.keptUnder(ctx, ns, key)
+	return request.KeyStateOf(first.Status), err
+}
+
+// repeat answers a write from the verdict under its idempotency key. As at a gateway, a value is not compared if the
+// caller may not read it, or if it is gone.
+func (t *transaction) repeat(ctx context.Context, first direct.Verdict) error {
+	valued := lists.Pick(t.Ops, func(op request.Op) (dsv.Path, bool) {
+		return dsv.Path{NS: t.NS, Key: op.Key}, op.Value.Reveal() != nil
+	})
+	mayRead, err := t.s.allowed(ctx, auth.Read, valued)
+	if err != nil {
+		return notCompared(err)
+	}
+	err = t.Repeats(first.Status, func(path dsv.Path, number uint64) (dsv.Secret, error) {
+		if !mayRead(path) {
+			return dsv.Secret{}, nil
+		}
+		asked := []direct.Question{{Key: path.Key.String(), Number: number, Shard: true}}
+		got, err := t.s.fetch(ctx, t.NS, direct.Read{Questions: asked, MinPosition: new(first.Position())})
+		if err == nil && dsv.CodeOf(got.answers[0].Err) == dsv.CodeDeleted {
+			err = got.answers[0].Err
+		}
+		if err != nil {
+			return dsv.Secret{}, notCompared(err)
+		}
+		return got.answers[0].Value, nil
+	})
+	if err != nil {
+		return err
+	}
+	return t.succeed(first)
+}
+
+func notCompared(cause error) error {
+	return &dsv.Error{
+		Kind:   dsv.KindUnknownOutcome,
+		Code:   dsv.CodeOutcomeUnknown,
+		Detail: "a write under this idempotency key was decided, and it is not known whether it had the same values",
+		Err:    cause,
+	}
+}
+
+// unchanged returns the version that the write would make again, or nil. Whatever is not certain in time counts as
+// different, and the log then decides.
+func (t *transaction) unchanged(ctx context.Context, begun direct.Begun) (*request.Current, dsv.Position) {
+	op := t.Ops[0]
+	if t.compare == request.CompareNothing || begun.PaddedSize != shard.PaddedSize(op.Value.Len()) {
+		return nil, dsv.Position{}
+	}
+	short, cancel := context.WithTimeout(ctx, request.CompareTimeout)
+	defer cancel()
+	got, err := t.s.fetch(short, t.NS, direct.Read{Questions: []direct.Question{{Key: op.Key.String(), Shard: true}}, Current: true})
+	defer request.Wipe(got.answers)
+	if err != nil || got.pending || got.items[0].Current == nil {
+		return nil, dsv.Position{}
+	}
+	current, found := got.items[0].Current, got.answers[0]
+	if !t.compare.Unchanged(op, *current, found.Value) {
+		return nil, dsv.Position{}
+	}
+	// Dishonest holders could hide a write, so the log has to confirm the version.
+	logged, err := t.s.Read(ctx, t.Path(0), dsv.ReadOptions{Consistency: dsv.Index}, false)
+	if err != nil || logged.Version != found.Version || !logged.ValidFrom.Equal(found.ValidFrom.Time) {
+		return nil, dsv.Position{}
+	}
+	return current, found.Position
+}

@@ -1,0 +1,100 @@
+package e2e
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/direct"
+)
+
+const (
+	dialTimeout = 2 * time.Second // for a connection with its handshake
+	maxHead     = 16 << 10        // bytes of an answer's headers
+	maxAnswer   = 64 << 20
+)
+
+// conn is a connection to a peer that has proved a key. It carries one request at a time. An http.Transport would not
+// do, because it chooses connections by address.
+type conn struct {
+	tls    *tls.Conn
+	key    string
+	budget io.LimitedReader
+	in     *bufio.Reader
+	out    *bufio.Writer
+	used   time.Time
+}
+
+func (s *session) dial(ctx context.Context, address string) (*conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	raw, err := s.transport.Dial(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	conf := s.tls.Clone()
+	conf.ServerName, _, _ = net.SplitHostPort(address) // A proxy may route by it.
+	c := &conn{tls: tls.Client(raw, conf)}
+	if err := c.tls.HandshakeContext(ctx); err != nil {
+		raw.Close()
+		return nil, fmt.Errorf("TLS with %s: %w", address, err)
+	}
+	c.key = string(direct.PeerKey(new(c.tls.ConnectionState())))
+	c.budget.R = c.tls
+	c.in = bufio.NewReader(&c.budget)
+	c.out = bufio.NewWriter(c.tls)
+	return c, nil
+}
+
+// close does not wait for the peer, which may read nothing.
+func (c *conn) close() { c.tls.NetConn().Close() }
+
+// exchange sends a request and reads the whole answer. After an error the connection is closed.
+func (c *conn) exchange(req *http.Request) (resp *http.Response, err error) {
+	defer func() {
+		if err != nil {
+			c.close()
+		}
+	}()
+	deadline, _ := req.Context().Deadline()
+	if err := c.tls.SetDeadline(deadline); err != nil {
+		return nil, err
+	}
+	sendErr := cmp.Or(req.Write(c.out), c.out.Flush()) // A member may have refused before it has read the body.
+	c.budget.N = maxHead
+	if resp, err = http.ReadResponse(c.in, req); err != nil {
+		return nil, cmp.Or(sendErr, err)
+	}
+	if resp.ContentLength < 0 || resp.ContentLength > maxAnswer {
+		return nil, errors.New("its answer has no length, or more than 64 MiB")
+	}
+	c.budget.N = resp.ContentLength
+	body, err := dsv.ReadSecret(resp.Body, int(resp.ContentLength))
+	resp.Body = wholeBody{bytes.NewBuffer(body.Reveal())}
+	resp.Close = resp.Close || sendErr != nil
+	return resp, err
+}
+
+// wholeBody is a body whose bytes can be taken without a copy.
+type wholeBody struct{ *bytes.Buffer }
+
+func (wholeBody) Close() error { return nil }
+
+// bodyOf returns the body of an answer, which Transport.Wrap may have replaced.
+func bodyOf(resp *http.Response) ([]byte, error) {
+	defer resp.Body.Close()
+	if whole, ok := resp.Body.(wholeBody); ok {
+		return whole.Bytes(), nil
+	}
+	body, err := dsv.ReadSecret(resp.Body, maxAnswer)
+	return body.Reveal(), err
+}

@@ -1,0 +1,89 @@
+// Package e2e gives a [client.Client] the end-to-end mode, in which no node sees a value or a token. The client splits
+// and combines values itself, speaks to each holder, and believes only what k of them say alike.
+//
+// Use [New] or [FromEnv] in place of those of package client, with an end-to-end token and the cluster's fingerprint.
+// Calls for status, audit and administration need a gateway, and fail with [client.CodeNeedsGateway].
+//
+// docs/design/end-to-end.md has the protocol. In this package, link.go reaches one member, gather.go asks several,
+// agree.go compares their answers, and survey.go finds out who they are.
+package e2e
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/request"
+)
+
+// New is [client.New] for a configuration that may have a Fingerprint.
+func New(cfg client.Config) (*client.Client, error) {
+	cfg.Connect = Transport{}.Connect
+	return client.New(cfg)
+}
+
+// FromEnv is [client.FromEnv] with DSV_FINGERPRINT.
+func FromEnv() (*client.Client, error) { return client.FromEnvWith(Transport{}.Connect) }
+
+// Transport says how members are reached. The zero value uses TCP, through the proxy in HTTPS_PROXY if there is one.
+type Transport struct {
+	// Dial, if set, opens the connections below TLS.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Wrap, if set, is called for each request, which then goes through its result. That sees the member's shards.
+	// member is "" where the client asks one of its endpoints who it is.
+	Wrap func(member dsv.NodeID, next http.RoundTripper) http.RoundTripper
+}
+
+// Connect is the function for [client.Config.Connect]. It opens no connection yet.
+func (t Transport) Connect(cfg client.Config) (client.Holders, error) {
+	signer, err := auth.ParseSigner("", cfg.Token.Reveal()) // Its key and its name are the same in every cluster.
+	if err != nil {
+		return nil, dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "no usable identity: the token is missing, cut off or mistyped")
+	}
+	if t.Dial == nil {
+		t.Dial = dialWithProxy
+	}
+	return &session{
+		cfg:        cfg,
+		transport:  t,
+		tls:        direct.ClientTLS(signer.Key()),
+		name:       signer.Name(),
+		author:     request.Author{ID: "token:" + signer.ID, Chain: signer.Chain},
+		links:      map[string]*link{},
+		refreshing: make(chan struct{}, 1),
+	}, nil
+}
+
+// session implements [client.Holders]. It is safe for concurrent use.
+type session struct {
+	cfg       client.Config
+	transport Transport
+	tls       *tls.Config
+	name      string // of the token
+	author    request.Author
+
+	active     atomic.Pointer[cluster] // nil until k members have confirmed one
+	refreshing chan struct{}           // a lock that a context can give up waiting for
+	pinned     *cluster                // nil until a node has supplied it; refreshing guards it
+	usual      atomic.Int64            // a moving average of the time that a round takes
+	closed     atomic.Bool
+
+	mu    sync.Mutex
+	links map[string]*link // by member key
+}
+
+func (s *session) Close() {
+	s.closed.Store(true)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.links {
+		l.closeIdle()
+	}
+}

@@ -1,0 +1,89 @@
+package e2e
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
+)
+
+// maxCause bounds what an error repeats of one member, in characters.
+const maxCause = 240
+
+// tooFew returns the error of a round in which fewer than need members have succeeded. It names each of the others
+// with its cause.
+func tooFew(members []member, got replies, need int) *dsv.Error {
+	e := &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Need: need, RetryAfter: time.Second}
+	causes := map[string]string{}
+	for _, m := range got.missing(members) {
+		causes[m.String()] = "it does not answer in time"
+	}
+	unreachable := len(causes)
+	for _, r := range got {
+		switch {
+		case r.succeeded():
+			e.Have++
+		case r.answered():
+			causes[r.from.String()] = r.refusal().Error()
+		default:
+			causes[r.from.String()] = r.failure.Error()
+		}
+		if r.status == 0 {
+			unreachable++
+		}
+	}
+	e.Silent = slices.Sorted(maps.Keys(causes))
+	advice := "Try again, or ask dsvctl status"
+	if len(members)-unreachable < need {
+		e.Code = client.CodeUnreachable
+		advice = "An end-to-end client must reach each member's API port: check the network, and dsvctl status"
+	}
+	if common := commonFailure(got, len(members)-need+1); common != nil {
+		e.Kind, e.Code, e.Phase = common.Kind, common.Code, common.Phase
+	}
+	named := lists.Map(e.Silent, func(name string) string { return name + ": " + printable(causes[name]) })
+	e.Detail = fmt.Sprintf("only %d of the %d members that are needed have served it (%s). %s", e.Have, need, strings.Join(named, "; "), advice)
+	return e
+}
+
+// commonFailure returns an error without effect whose code so many members, and more than one, have answered with.
+func commonFailure(got replies, members int) *dsv.Error {
+	counts := map[dsv.Code]int{}
+	for _, r := range got {
+		known := slices.Contains(dsv.Codes(), dsv.CodeOf(r.failure))
+		if !known || !passing(r.failure) && dsv.KindOf(r.failure) != dsv.KindDiskFull {
+			continue
+		}
+		e := dsv.AsError(r.failure)
+		counts[e.Code]++
+		if counts[e.Code] >= max(members, 2) {
+			return e
+		}
+	}
+	return nil
+}
+
+// printable makes the text of a single member fit for a terminal.
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return unicode.ReplacementChar
+	}, fmt.Sprintf("%.*s", maxCause, text))
+}
+
+// wrongFingerprint returns the error for a fingerprint that does not fit the cluster.
+func wrongFingerprint(cause string) error {
+	return dsv.E(dsv.KindUnavailable, client.CodeFingerprint,
+		cause+". Get the current fingerprint from the operator, whom dsvctl protect --dir DIR shows it")
+}
+
+// errAgreedMalformed is for an answer that k members have given alike.
+var errAgreedMalformed = dsv.E(dsv.KindInternal, dsv.CodeInternal, "the members' answer is not what the protocol says")

@@ -1,0 +1,199 @@
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	maxIdle      = 256 // connections to one member
+	idleTimeout  = time.Minute
+	maxAddresses = 8 // of one member
+)
+
+var (
+	errNoAddress = errors.New("no node knows its address")
+	errOtherKey  = errors.New("answers with another key than the member's")
+)
+
+// link is the way to whoever has one member key. Addresses are only hints: no request goes to another key.
+type link struct {
+	s   *session
+	key string
+	// troubled is when the member was last slow, wrong or unreachable. The lowest are asked first. It begins at random,
+	// which spreads clients over the members.
+	troubled atomic.Int64
+
+	mu        sync.Mutex
+	addresses []string // the one that has worked last comes first
+	idle      []*conn
+	failure   error // of the last request
+	probing   bool  // a request is under way in spite of failure
+}
+
+func (s *session) linkTo(key string) *link {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.links[key] == nil {
+		s.links[key] = &link{s: s, key: key}
+		s.links[key].troubled.Store(int64(rand.Int32()))
+	}
+	return s.links[key]
+}
+
+func (l *link) noteTrouble() { l.troubled.Store(time.Now().UnixNano()) }
+
+// suggest adds an address. If there are too many, the oldest suggestion makes room.
+func (l *link) suggest(address string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !slices.Contains(l.addresses, address) {
+		l.addresses = slices.Insert(l.addresses, min(1, len(l.addresses)), address)
+		l.addresses = l.addresses[:min(len(l.addresses), maxAddresses)]
+	}
+}
+
+// RoundTrip sends a request, which must be safe to repeat. While the member fails, only one request at a time tries
+// it, and the others fail at once.
+func (l *link) RoundTrip(req *http.Request) (*http.Response, error) {
+	if err := l.admit(); err != nil {
+		return nil, err
+	}
+	resp, err := l.send(req)
+	if err != nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.failure, l.probing = err, false
+	}
+	return resp, err
+}
+
+func (l *link) admit() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.probing {
+		return l.failure
+	}
+	l.probing = l.failure != nil
+	return nil
+}
+
+func (l *link) send(req *http.Request) (*http.Response, error) {
+	if kept := l.take(); kept != nil {
+		resp, err := l.use(kept, req)
+		if err == nil {
+			return resp, nil
+		}
+		l.closeIdle() // The member may have restarted.
+		if errors.Is(err, os.ErrDeadlineExceeded) || req.GetBody == nil {
+			return nil, err
+		}
+		req = req.Clone(req.Context())
+		if req.Body, err = req.GetBody(); err != nil {
+			return nil, err
+		}
+	}
+	fresh, err := l.connect(req.Context())
+	if err != nil {
+		return nil, err
+	}
+	return l.use(fresh, req)
+}
+
+// connect tries each address, and returns the error of the first if none has the member.
+func (l *link) connect(ctx context.Context) (_ *conn, first error) {
+	l.mu.Lock()
+	addresses := slices.Clone(l.addresses)
+	l.mu.Unlock()
+	for _, address := range addresses {
+		c, err := l.s.dial(ctx, address)
+		if err == nil && c.key == l.key {
+			l.reached(address)
+			return c, nil
+		}
+		if err == nil {
+			c.close()
+			err = fmt.Errorf("%s %w", address, errOtherKey)
+		}
+		first = cmp.Or(first, err)
+	}
+	return nil, cmp.Or(first, errNoAddress)
+}
+
+// reached notes that the member has just proved its key at an address.
+func (l *link) reached(address string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	others := slices.DeleteFunc(l.addresses, func(a string) bool { return a == address })
+	l.addresses = slices.Insert(others, 0, address)
+	l.failure, l.probing = nil, false
+}
+
+// use sends a request on a connection to the member, and keeps that for the next.
+func (l *link) use(c *conn, req *http.Request) (*http.Response, error) {
+	resp, err := c.exchange(req)
+	if err != nil {
+		return nil, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.failure, l.probing = nil, false
+	if resp.Close || len(l.idle) == maxIdle || l.s.closed.Load() {
+		c.close()
+		return resp, nil
+	}
+	c.used = time.Now()
+	l.idle = append(l.idle, c)
+	return resp, nil
+}
+
+// take returns the idle connection that was used last, or nil.
+func (l *link) take() *conn {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for len(l.idle) > 0 && time.Since(l.idle[0].used) > idleTimeout {
+		l.idle[0].close()
+		l.idle = l.idle[1:]
+	}
+	if len(l.idle) == 0 {
+		return nil
+	}
+	c := l.idle[len(l.idle)-1]
+	l.idle = l.idle[:len(l.idle)-1]
+	return c
+}
+
+func (l *link) closeIdle() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, c := range l.idle {
+		c.close()
+	}
+	l.idle = nil
+}
+
+// endpoint is an address of the client's configuration, for one request that is public.
+type endpoint struct {
+	s       *session
+	address string
+	link    *link // of whoever has answered
+}
+
+func (e *endpoint) RoundTrip(req *http.Request) (*http.Response, error) {
+	c, err := e.s.dial(req.Context(), e.address)
+	if err != nil {
+		return nil, err
+	}
+	e.link = e.s.linkTo(c.key)
+	e.link.reached(e.address)
+	return e.link.use(c, req)
+}

@@ -1,0 +1,141 @@
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/shard"
+)
+
+func (s *session) Read(ctx context.Context, p dsv.Path, o dsv.ReadOptions, value bool) (dsv.Found, error) {
+	q := direct.Read{
+		Questions:   []direct.Question{questionOf(request.Question{Key: p.Key, Version: o.Version, At: o.At, Value: value})},
+		Consistency: o.Consistency,
+		Labels:      value,
+	}
+	if o.Consistency != dsv.Strict { // That promises more than a position.
+		q.MinPosition = o.MinPosition
+	}
+	got, err := s.fetch(ctx, p.NS, q)
+	if err == nil {
+		err = got.answers[0].Err
+	}
+	if err != nil {
+		return dsv.Found{}, err
+	}
+	return got.answers[0].Found, nil
+}
+
+// read answers questions about a namespace as of one point in the order. The caller wipes the values.
+func (s *session) read(ctx context.Context, ns dsv.Namespace, asked []request.Question, how dsv.Consistency) ([]request.Answer, error) {
+	got, err := s.fetch(ctx, ns, direct.Read{Questions: lists.Map(asked, questionOf), Consistency: how})
+	return got.answers, err
+}
+
+func questionOf(q request.Question) direct.Question {
+	out := direct.Question{Key: q.Key.String(), Version: q.Version, Shard: q.Value}
+	if !q.At.IsZero() {
+		out.AtMicros = new(q.At.UnixMicro())
+	}
+	return out
+}
+
+// reading is one read with its results.
+type reading struct {
+	ns        dsv.Namespace
+	questions []direct.Question
+
+	items   []direct.Item
+	answers []request.Answer
+	pending bool // a write may have been hidden, or may still be decided
+	err     error
+}
+
+func (s *session) fetch(ctx context.Context, ns dsv.Namespace, q direct.Read) (reading, error) {
+	q.Namespace = ns.String()
+	r := reading{ns: ns, questions: q.Questions}
+	_, err := s.agree(ctx, question{message: post(direct.PathRead, q), ns: ns, complete: r.complete})
+	return r, cmp.Or(err, r.err)
+}
+
+// complete makes the answers of an agreement, and reports false if it needs more shards.
+func (r *reading) complete(a agreement) bool {
+	r.items = nil
+	if a.decode(&r.items) != nil || len(r.items) != len(r.questions) {
+		r.err = errAgreedMalformed
+		return true
+	}
+	position := dsv.Position{Partition: a.cluster.partitionOf(r.ns), Offset: a.lowest()}
+	answers := make([]request.Answer, len(r.items))
+	for i, item := range r.items {
+		answers[i].Found = item.Found
+		answers[i].Position = position
+		r.err = nil
+		if item.Problem != nil {
+			answers[i].Err = item.Problem.AsError(item.Problem.Status)
+		} else if r.questions[i].Shard {
+			answers[i].Value, r.err = r.combine(a, i)
+		}
+		if r.err != nil {
+			request.Wipe(answers)
+			return !errors.Is(r.err, shard.ErrTooFew)
+		}
+	}
+	r.answers = answers
+	r.joinProgress(a)
+	return true
+}
+
+// combine returns the value of an item, under the name that was asked for. Any holder's shard will do that matches the
+// agreed digest.
+func (r *reading) combine(a agreement, index int) (dsv.Secret, error) {
+	const firstShard = 2 // of the parts
+	item, q := r.items[index], a.cluster.Q
+	key, keyErr := dsv.ParseKey(r.questions[index].Key)
+	set, setErr := dsv.ShareSetFromBytes(item.ShareSet)
+	if keyErr != nil || setErr != nil || len(item.Digests) != q.N {
+		return dsv.Secret{}, errAgreedMalformed
+	}
+	good := make(map[int]shard.Verified, q.K)
+	for _, reply := range a.all {
+		if len(reply.parts) <= firstShard+index {
+			continue
+		}
+		rank := reply.from.rank
+		if verified, err := shard.Verify(q, reply.parts[firstShard+index], set, rank, item.Digests[rank]); err == nil {
+			good[rank] = verified
+		}
+	}
+	binding := shard.Binding{ClusterID: a.cluster.ClusterID, Path: dsv.Path{NS: r.ns, Key: key}, Set: set}
+	value, err := shard.CombineVerified(q, binding, item.Digests, good)
+	if errors.Is(err, shard.ErrCorrupt) {
+		detail := fmt.Sprintf("%s has stored shards of version %d of %v that make no value: write a new version, and destroy that one",
+			item.Found.Author, item.Found.Version, binding.Path)
+		err = &dsv.Error{Kind: dsv.KindInternal, Code: dsv.CodeInternal, Detail: detail, Err: err}
+	}
+	return value, err
+}
+
+// joinProgress takes the most cautious of what the holders say of their own progress.
+func (r *reading) joinProgress(a agreement) {
+	r.pending = a.weak
+	for _, reply := range a.equal {
+		var own direct.Progress
+		if len(reply.parts) < 2 || direct.Decode(reply.parts[1], &own) != nil {
+			continue
+		}
+		r.pending = r.pending || own.Pending
+		for i := range r.answers {
+			answer := &r.answers[i]
+			answer.Lag = max(answer.Lag, own.Lag)
+			answer.NotFinal = answer.NotFinal || r.questions[i].AtMicros != nil && slices.Contains(own.NotFinal, i)
+		}
+	}
+}

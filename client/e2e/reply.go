@@ -1,0 +1,179 @@
+package e2e
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"maps"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/direct"
+)
+
+// message is a request to one member.
+type message struct {
+	target string      // path and query
+	header http.Header // may be nil
+	body   []byte      // nil for a GET
+	id     string      // the same at all members, which repeat it in a refusal
+	floor  int64       // see direct.HeaderFloor
+}
+
+func post(path string, request any, parts ...[]byte) message {
+	return message{target: path, body: direct.Encode(request, parts...), id: rand.Text()}
+}
+
+// reply is what has come of a message.
+type reply struct {
+	from member
+	// failure is why the member has given no answer, and may give one later. A refusal or a "not found" is an answer.
+	failure error
+	status  int
+	header  http.Header
+	parts   [][]byte // at least one in an answer
+	applied int64    // the offset of its snapshot, or -1
+}
+
+var (
+	errMalformed   = errors.New("its answer is malformed")
+	errOtherConfig = errors.New("it has another CONFIG in force")
+)
+
+// ask sends a message to a member. It does not end with ctx, since that would cost the connection.
+func (s *session) ask(ctx context.Context, to member, m message) *reply {
+	return s.askThrough(ctx, to.link, to, m)
+}
+
+func (s *session) askThrough(ctx context.Context, way http.RoundTripper, to member, m message) *reply {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.cfg.AttemptTimeout)
+	defer cancel()
+	method := http.MethodGet
+	if m.body != nil {
+		method = http.MethodPost
+	}
+	req, err := http.NewRequestWithContext(ctx, method, "https://member"+m.target, bytes.NewReader(m.body))
+	if err != nil {
+		return &reply{from: to, failure: err}
+	}
+	maps.Copy(req.Header, m.header)
+	req.Header["User-Agent"] = []string{cmp.Or(s.cfg.UserAgent, "dsv-client")}
+	if m.target != direct.PathConfig {
+		req.Header["X-Request-Id"] = []string{m.id}
+		req.Header[direct.HeaderCaller] = []string{s.name}
+	}
+	if m.floor > 0 {
+		req.Header[direct.HeaderFloor] = []string{strconv.FormatInt(m.floor, 10)}
+	}
+	if s.transport.Wrap != nil {
+		way = s.transport.Wrap(to.name, way)
+	}
+	resp, err := way.RoundTrip(req)
+	if err != nil {
+		return &reply{from: to, failure: err}
+	}
+	r := &reply{from: to, status: resp.StatusCode, header: resp.Header}
+	r.failure = r.read(resp, strings.HasPrefix(m.target, "/e2e/"))
+	return r
+}
+
+func (r *reply) read(resp *http.Response, inParts bool) error {
+	body, err := bodyOf(resp)
+	if err != nil {
+		return err
+	}
+	r.parts = [][]byte{body}
+	if r.status >= http.StatusInternalServerError || r.status == http.StatusTooManyRequests {
+		return r.refusal()
+	}
+	if r.applied, err = strconv.ParseInt(cmp.Or(r.header.Get(direct.HeaderApplied), "-1"), 10, 64); err != nil {
+		return errMalformed
+	}
+	if r.status == http.StatusOK && inParts {
+		if r.parts, err = direct.Split(body); err != nil {
+			return errMalformed
+		}
+	}
+	return nil
+}
+
+func (r *reply) answered() bool { return r.failure == nil }
+
+func (r *reply) succeeded() bool { return r.answered() && r.status == http.StatusOK }
+
+// refusal returns the error that the member has answered with, or nil.
+func (r *reply) refusal() error {
+	if r.status == http.StatusOK {
+		return nil
+	}
+	var p dsv.Problem
+	if direct.Decode(r.parts[0], &p) != nil {
+		return errMalformed
+	}
+	return p.AsError(r.status)
+}
+
+// under makes an answer a failure unless it was given under the client's CONFIG.
+func (r *reply) under(c *cluster) *reply {
+	if r.answered() && r.header.Get(direct.HeaderConfig) != c.id {
+		r.failure = errOtherConfig
+	}
+	return r
+}
+
+// decode reads the message of a successful answer that nobody has confirmed, and reports whether there is one.
+// A malformed one becomes a failure.
+func (r *reply) decode(message any) bool {
+	if r.succeeded() && direct.Decode(r.parts[0], message) != nil {
+		r.failure = errMalformed
+	}
+	return r.succeeded()
+}
+
+func (r *reply) equals(other *reply) bool {
+	return r.answered() && other.answered() && r.status == other.status && bytes.Equal(r.parts[0], other.parts[0]) &&
+		r.header.Get(direct.HeaderHoldersChanged) == other.header.Get(direct.HeaderHoldersChanged)
+}
+
+// replies come from distinct members.
+type replies []*reply
+
+func (all replies) where(keep func(*reply) bool) replies {
+	return lists.Pick(all, func(r *reply) (*reply, bool) { return r, keep(r) })
+}
+
+// mostEqual returns the largest set of equal answers.
+func (all replies) mostEqual() (most replies) {
+	for i, r := range all {
+		if len(all)-i <= len(most) {
+			break
+		}
+		if equal := all[i:].where(r.equals); len(equal) > len(most) {
+			most = equal
+		}
+	}
+	return most
+}
+
+// refusal returns the error with which k members refuse alike, or nil.
+func (all replies) refusal(k int) error {
+	if equal := all.where(func(r *reply) bool { return !r.succeeded() }).mostEqual(); len(equal) >= k {
+		return equal[0].refusal()
+	}
+	return nil
+}
+
+// wipe overwrites the shards.
+func (all replies) wipe() {
+	for _, r := range all {
+		if len(r.parts) > 1 {
+			crypt.Wipe(r.parts[1:])
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/sleep"
+)
+
+// Between two tries the client rests, longer each time.
+const (
+	firstRest = 10 * time.Millisecond
+	longRest  = 2 * time.Second
+)
+
+// errAgain asks for another try at once, since the last one has made progress.
+var errAgain = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
+	"the holders do not agree in time: the secrets change all the time, or some holders lag. Try again, or ask dsvctl status")
+
+// quickTries is how often errAgain gets its way in one call.
+const quickTries = 8
+
+// retry calls try with the active CONFIG until it succeeds, fails for good, or the time is over. try must return
+// KindUnavailable or KindTooMany only if it has had no effect.
+func (s *session) retry(ctx context.Context, try func(*cluster) error) error {
+	var last error
+	rest := firstRest
+	for n := 1; ; n++ {
+		again, err := s.tryOnce(ctx, try)
+		switch {
+		case !passing(err):
+			return err
+		case ctx.Err() != nil:
+			return cmp.Or(last, err) // A try that was cut off says less.
+		}
+		last = err
+		if again && n <= quickTries {
+			continue
+		}
+		if s.cfg.Once {
+			return err
+		}
+		if s.cfg.Waiting != nil {
+			s.cfg.Waiting(err)
+		}
+		if deadline, _ := ctx.Deadline(); time.Until(deadline) < 2*rest || !sleep.For(ctx, rest) {
+			return err
+		}
+		rest = min(3*rest, longRest)
+	}
+}
+
+// tryOnce asks for the active CONFIG before the first try, and after one that has failed.
+func (s *session) tryOnce(ctx context.Context, try func(*cluster) error) (again bool, err error) {
+	c := s.active.Load()
+	if c == nil {
+		if c, err = s.refresh(ctx, nil); err != nil {
+			return false, err
+		}
+	}
+	err = try(c)
+	if err == errAgain || !passing(err) || ctx.Err() != nil {
+		return err == errAgain, err
+	}
+	now, unconfirmed := s.refresh(ctx, c)
+	if dsv.CodeOf(unconfirmed) == client.CodeFingerprint {
+		return false, unconfirmed
+	}
+	return unconfirmed == nil && now.id != c.id, err
+}
+
+// passing reports whether another try may succeed.
+func passing(err error) bool {
+	kind := dsv.KindOf(err)
+	return kind == dsv.KindTooMany || kind == dsv.KindUnavailable && dsv.CodeOf(err) != client.CodeFingerprint
+}

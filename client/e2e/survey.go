@@ -1,0 +1,180 @@
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+var errNotPinned = errors.New("it has no CONFIG with this fingerprint")
+
+// survey finds the active CONFIG. It runs under session.refreshing.
+type survey struct {
+	s        *session
+	reported map[string]meta.Config // by fingerprint; each descends from the pinned one
+	votes    map[*link]string       // the fingerprint that each key has reported
+}
+
+// run asks the endpoints, and then the pinned members unless k of them were among those.
+func (v *survey) run(ctx context.Context) (meta.Config, error) {
+	s := v.s
+	question := message{target: direct.PathConfig}
+	endpoints := lists.Map(s.cfg.Endpoints, endpointAt)
+	got := s.gather(ctx, round{
+		members: endpoints,
+		first:   len(endpoints),
+		ask: func(_ int, to member) *reply {
+			e := &endpoint{s: s, address: to.address}
+			r := s.askThrough(ctx, e, to, question)
+			r.from.link = e.link
+			return r
+		},
+		done:    v.take,
+		lingers: func(replies) bool { return s.pinned != nil },
+		linger:  extraWait,
+	})
+	if s.pinned == nil {
+		return meta.Config{}, noPinnedConfig(endpoints, got)
+	}
+	members := s.pinned.ranked(s.pinned.Members)
+	if v.active().Epoch == 0 {
+		ask := func(_ int, to member) *reply { return s.ask(ctx, to, question) }
+		got = s.gather(ctx, round{members: members, first: s.pinned.Q.K, ask: ask, done: v.take})
+	}
+	conf := v.active()
+	if conf.Epoch == 0 {
+		return conf, v.unconfirmed(members, got)
+	}
+	for _, m := range members {
+		if v.votes[m.link] == "" { // The others have a connection already.
+			m.noteTrouble()
+		}
+	}
+	return conf, nil
+}
+
+func endpointAt(text string) member {
+	u := url.URL{Host: strings.TrimPrefix(text, "https://")}
+	return member{address: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443"))}
+}
+
+// take reads the newest reply, and reports whether the active CONFIG is known.
+func (v *survey) take(got replies) bool {
+	r := got[len(got)-1]
+	var told direct.Cluster
+	if !r.decode(&told) {
+		return false
+	}
+	fingerprint, err := v.readChain(told.Configs)
+	if err != nil {
+		r.failure = err
+		return false
+	}
+	v.votes[r.from.link] = fingerprint
+	for _, c := range []*cluster{v.s.pinned, v.s.clusterOf(v.reported[fingerprint])} {
+		for name, l := range c.links {
+			address := told.Addresses[name]
+			if u, err := url.Parse("//" + address); err == nil && u.Host == address && u.Port() != "" {
+				l.suggest(address)
+			}
+		}
+	}
+	return v.active().Epoch != 0
+}
+
+// readChain verifies CONFIGs that include the pinned one, and returns the fingerprint of the last.
+func (v *survey) readChain(chain [][]byte) (string, error) {
+	configs := make([]*metapb.Config, len(chain))
+	for i, b := range chain {
+		configs[i] = new(metapb.Config)
+		if proto.Unmarshal(b, configs[i]) != nil {
+			return "", errMalformed
+		}
+	}
+	fingerprints := meta.Fingerprints(configs)
+	pin := slices.Index(fingerprints, v.s.cfg.Fingerprint)
+	if pin < 0 {
+		return "", errNotPinned
+	}
+	for _, i := range []int{pin, len(chain) - 1} {
+		if _, known := v.reported[fingerprints[i]]; known {
+			continue
+		}
+		_, conf, err := meta.ReadChain(chain[:i+1], fingerprints[0])
+		if err != nil {
+			return "", err
+		}
+		v.reported[fingerprints[i]] = conf
+	}
+	if v.s.pinned == nil {
+		v.s.pinned = v.s.clusterOf(v.reported[fingerprints[pin]])
+	}
+	return fingerprints[len(chain)-1], nil
+}
+
+// active returns the CONFIG that k pinned members have reported, or the zero one.
+func (v *survey) active() meta.Config {
+	pinned := v.s.pinned
+	counts := map[string]int{}
+	for _, m := range pinned.ranked(pinned.Members) {
+		vote := v.votes[m.link]
+		counts[vote]++
+		if vote != "" && counts[vote] == pinned.Q.K {
+			return v.reported[vote]
+		}
+	}
+	return meta.Config{}
+}
+
+func noPinnedConfig(endpoints []member, got replies) error {
+	others := lists.Pick(got, func(r *reply) (string, bool) { return r.from.address, r.failure == errNotPinned })
+	if len(others) == 0 {
+		return tooFew(endpoints, got, 1)
+	}
+	slices.Sort(others)
+	return wrongFingerprint("the cluster at " + strings.Join(others, ", ") + " has never had this fingerprint: it is mistyped, or of another cluster")
+}
+
+// unconfirmed returns why fewer than k pinned members have reported the same CONFIG.
+func (v *survey) unconfirmed(members []member, got replies) error {
+	k := v.s.pinned.Q.K
+	gone := lists.Pick(members, func(m member) (string, bool) { return m.String(), v.seemsGone(m, got) })
+	slices.Sort(gone)
+	if len(members)-len(gone) < k {
+		return wrongFingerprint("the fingerprint is too old: of its members, " + strings.Join(gone, ", ") + " have left or have other keys")
+	}
+	if lists.Count(got, (*reply).succeeded) >= k {
+		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "the members report different CONFIGs: try again, or ask dsvctl status")
+	}
+	e := tooFew(members, got, k)
+	if len(gone) > 0 {
+		e.Detail += ". A newer fingerprint would do without " + strings.Join(gone, ", ")
+	}
+	return e
+}
+
+// seemsGone reports whether a pinned member has not answered, and a later CONFIG lacks its key. That only chooses the
+// error, since no such CONFIG is confirmed.
+func (v *survey) seemsGone(m member, got replies) bool {
+	if v.votes[m.link] != "" {
+		return false
+	}
+	for _, conf := range v.reported {
+		if string(conf.KeyOf(m.name)) != m.link.key {
+			return true
+		}
+	}
+	return slices.ContainsFunc(got, func(r *reply) bool { return r.from == m && r.failure == errNotPinned })
+}

@@ -1,0 +1,135 @@
+package e2e
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"math"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/request"
+)
+
+// signer returns the token's signer for the cluster.
+func (s *session) signer(c *cluster) *auth.Signer {
+	return crypt.Must(auth.ParseSigner(c.ClusterID, s.cfg.Token.Reveal())) // Connect has read the token.
+}
+
+func (s *session) CreateChild(ctx context.Context, r dsv.ChildRequest) (dsv.Login, error) {
+	terms, err := agreed[direct.ChildTerms](ctx, s, dsv.Namespace{}, post(direct.PathChild, direct.Child{Roles: r.Roles, Verbs: r.Verbs}))
+	if err != nil {
+		return dsv.Login{}, err
+	}
+	child := terms.Login
+	end := request.ChildEnd(r.Life, request.Micros(child.Expires.Time))
+	chain, secret, err := s.signer(s.active.Load()).Child(terms.Restore, auth.Link{EndMicros: end, Keeps: terms.Keeps})
+	if err != nil {
+		return dsv.Login{}, err
+	}
+	defer secret.Wipe()
+	child.Token = chain.EndToEndText(secret)
+	child.Accessor = chain.AccessorText()
+	child.Expires = dsv.TimeOf(end)
+	child.TTL = max(1, int64(math.Round(time.Until(child.Expires.Time).Seconds())))
+	return child, nil
+}
+
+func (s *session) LookupChild(ctx context.Context, ref dsv.TokenRef) (id dsv.Identity, err error) {
+	err = s.about(ref, func(as *session, accessor string) (err error) {
+		id, err = agreed[dsv.Identity](ctx, as, dsv.Namespace{}, post(direct.PathLookup, direct.Token{Accessor: accessor}))
+		return err
+	})
+	return id, err
+}
+
+func (s *session) RevokeChild(ctx context.Context, ref dsv.TokenRef) error {
+	return s.about(ref, func(as *session, accessor string) error {
+		return as.revoke(ctx, accessor)
+	})
+}
+
+func (s *session) RevokeSelf(ctx context.Context) error { return s.revoke(ctx, s.accessor()) }
+
+func (s *session) accessor() string {
+	if s.author.Chain == nil {
+		return s.name
+	}
+	return s.author.Chain.AccessorText()
+}
+
+// about calls do with the accessor of a token, and with a session that may act for it. The text of a token is never
+// sent, so unless it is a child of the client's, it gets a session of its own.
+func (s *session) about(ref dsv.TokenRef, do func(as *session, accessor string) error) error {
+	switch {
+	case (ref.Token.Len() == 0) == (ref.Accessor == ""):
+		return request.ErrTokenRef
+	case ref.Accessor != "":
+		return do(s, ref.Accessor)
+	case !bytes.HasPrefix(ref.Token.Reveal(), []byte(dsv.EndToEndPrefix)):
+		return client.ErrNeedsGateway
+	}
+	cfg := s.cfg
+	cfg.Token = ref.Token
+	holders, err := s.transport.Connect(cfg)
+	if err != nil {
+		return request.ErrNoToken
+	}
+	defer holders.Close()
+	other := holders.(*session)
+	if _, err := s.signer(new(cluster)).ChainOf(other.accessor()); err == nil {
+		return do(s, other.accessor())
+	}
+	if err = do(other, other.accessor()); dsv.KindOf(err) == dsv.KindUnauthenticated {
+		return request.ErrNoToken
+	}
+	return err
+}
+
+// revoke sends a note to all members. It succeeds once all but k-1 have it, so that every k include one of them.
+func (s *session) revoke(ctx context.Context, accessor string) error {
+	stored := false // by some member, in any try
+	// A member that has the note of the client's own token refuses that token.
+	hasNote := func(r *reply) bool {
+		return r.succeeded() || stored && r.answered() && r.status == http.StatusUnauthorized
+	}
+	err := s.retry(ctx, func(c *cluster) error {
+		note := direct.Token{Accessor: accessor}
+		signer := s.signer(c)
+		if chain, err := signer.ChainOf(accessor); err == nil { // Otherwise the members say what is wrong.
+			note.Revocation = signer.Revocation(chain)
+		}
+		m := post(direct.PathRevoke, note)
+		members := c.ranked(c.Members)
+		need := len(members) - (c.Q.K - 1)
+		got := s.gather(ctx, round{
+			members: members,
+			first:   len(members),
+			ask:     func(_ int, to member) *reply { return s.ask(ctx, to, m).under(c) },
+			done: func(got replies) bool {
+				stored = stored || slices.ContainsFunc(got, (*reply).succeeded)
+				return false // Each further member makes up for a liar.
+			},
+			lingers: func(got replies) bool { return lists.Count(got, hasNote) >= need || got.refusal(c.Q.K) != nil },
+			linger:  extraWait,
+		})
+		if lists.Count(got, hasNote) >= need {
+			return nil
+		}
+		return cmp.Or(got.refusal(c.Q.K), error(tooFew(members, got, need)))
+	})
+	if stored && passing(err) {
+		unknown := *dsv.AsError(err)
+		unknown.Kind, unknown.Code = dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown
+		unknown.Detail += ". The token may work until the others have fetched the revocation"
+		return &unknown
+	}
+	return err
+}

@@ -1,0 +1,157 @@
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
+)
+
+// transaction is one write of the caller, through all its attempts. tests/model/e2e_write.pml is its model.
+type transaction struct {
+	request.Write
+	s       *session
+	asked   []dsv.Op
+	key     string // the idempotency key as the caller has given it
+	compare request.Comparison
+
+	// These are set by a run that succeeds. A write that is left out has no verdict.
+	written []dsv.Written
+	verdict direct.Verdict
+}
+
+func (t *transaction) run(ctx context.Context) error {
+	if _, err := dsv.ParseNamespace(t.NS.String()); err != nil {
+		return err
+	}
+	t.RequestID = cmp.Or(t.RequestID, rand.Text())
+	return t.s.retry(ctx, func(c *cluster) error {
+		if err := request.CheckPositions(c.partitionOf(t.NS), t.asked...); err != nil {
+			return err
+		}
+		coordinator, begun, err := t.begin(ctx, c)
+		if err != nil {
+			return err
+		}
+		if err = t.try(ctx, c, coordinator.name, begun); passing(err) {
+			coordinator.noteTrouble() // It may have lied, so another one begins the next attempt.
+		}
+		return err
+	})
+}
+
+func (t *transaction) post(path string, request any, parts ...[]byte) message {
+	return message{target: path, body: direct.Encode(request, parts...), id: t.RequestID}
+}
+
+// begin returns the first holder that tells what PREPARE needs.
+func (t *transaction) begin(ctx context.Context, c *cluster) (from member, begun direct.Begun, _ error) {
+	m := t.post(direct.PathBegin, direct.Begin{
+		Key: direct.Key{Namespace: t.NS.String(), IdempotencyKey: t.key},
+		Ops: lists.Map(t.Ops, func(op request.Op) direct.Op {
+			return direct.Op{Kind: op.Kind, Key: op.Key.String(), Versions: op.Versions}
+		}),
+	})
+	holders := c.holders(t.NS)
+	got := t.s.gather(ctx, round{
+		members: holders,
+		first:   1,
+		ask:     func(_ int, to member) *reply { return t.s.ask(ctx, to, m).under(c) },
+		done: func(got replies) bool {
+			begun = direct.Begun{}
+			return got[len(got)-1].decode(&begun) || got.refusal(c.Q.K) != nil
+		},
+		lingers: func(got replies) bool { return lists.Count(got, hasOtherConfig) >= c.Q.K },
+	})
+	if good := got.where((*reply).succeeded); len(good) > 0 {
+		return good[0].from, begun, nil
+	}
+	return from, begun, cmp.Or(got.refusal(c.Q.K), tooFewForWrite(holders, got, c.Q.W))
+}
+
+// try writes once, unless the write repeats an earlier one or would change nothing.
+func (t *transaction) try(ctx context.Context, c *cluster, coordinator dsv.NodeID, begun direct.Begun) error {
+	if err := t.checkProtected(ctx, c); err != nil {
+		return err
+	}
+	expired := t.CheckExpiries() // Only a repetition may have that fault.
+	if t.key != "" && len(t.Checks) == 0 && (begun.KeyUsed || expired != nil) {
+		first, err := t.s.keptUnder(ctx, t.NS, t.key)
+		if err != nil {
+			return err
+		}
+		if first.Status.State != meta.TxNone {
+			return t.repeat(ctx, first)
+		}
+	}
+	if expired != nil {
+		return expired
+	}
+	todo := t.Write
+	if same, position := t.unchanged(ctx, begun); same != nil {
+		if t.key == "" {
+			t.written = t.LeftOut(same.Public, position)
+			return nil
+		}
+		todo = t.Keeping(same.Number)
+	}
+	a := &attempt{t: t, cluster: c}
+	if err := a.stage(ctx, &todo, coordinator, begun); err != nil {
+		return err
+	}
+	verdict, err := a.commit(ctx)
+	if err != nil {
+		return err
+	}
+	return t.settle(ctx, verdict)
+}
+
+// checkProtected refuses a value that a gateway could read, before any shard leaves.
+func (t *transaction) checkProtected(ctx context.Context, c *cluster) error {
+	refusal := auth.CheckEndToEndValue(c.Protected, t.NS)
+	if refusal == nil || !slices.ContainsFunc(t.asked, dsv.Op.HasValue) {
+		return nil
+	}
+	if now, err := t.s.refresh(ctx, c); err == nil && now.id != c.id {
+		return errAgain
+	}
+	return dsv.E(dsv.KindDenied, dsv.CodeOf(refusal), dsv.AsError(refusal).Detail)
+}
+
+// settle ends an attempt with the verdict that k holders have reported.
+func (t *transaction) settle(ctx context.Context, v direct.Verdict) error {
+	st := v.Status
+	ours := st.Caller == t.Caller && st.Namespace == t.NS.String()
+	switch {
+	case !ours, st.Code == meta.CodeOvertaken:
+		return errAgain
+	case st.State == meta.TxCommitted:
+		return t.succeed(v)
+	case st.DuplicateOf.IsZero():
+		return t.Rejection(st)
+	case st.Code == dsv.CodeIdempotencyReuse, len(t.Checks) > 0:
+		return request.ErrReused
+	}
+	first, err := agreed[direct.Verdict](ctx, t.s, dsv.Namespace{}, t.post(direct.PathOutcome, direct.Outcome{Operation: st.DuplicateOf.String()}))
+	if err != nil {
+		return notCompared(err)
+	}
+	return t.repeat(ctx, first)
+}
+
+func (t *transaction) succeed(v direct.Verdict) error {
+	if len(v.Status.Results) != len(t.Ops) {
+		return errAgreedMalformed
+	}
+	t.verdict = v
+	t.written = request.Results(t.NS, v.Status, v.Tx, v.Position())
+	t.written[0].Labels = v.Labels
+	return nil
+}

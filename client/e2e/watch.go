@@ -1,0 +1,137 @@
+package e2e
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/request"
+)
+
+const (
+	// watchHedge is longer than a member waits for changes.
+	watchHedge = 3 * time.Second
+	// maxChanges is how many secrets a member names in one answer.
+	maxChanges = 10_000
+)
+
+// hints is one member's answer to a watch of either kind.
+type hints struct {
+	Changes []dsv.Name `json:"changes"`
+	AsOf    dsv.Time   `json:"as_of"`
+	Cursor  string     `json:"cursor"`
+
+	position dsv.Position
+	cursor   request.TreeCursor
+}
+
+func (s *session) watch(ctx context.Context, m message, ns dsv.Namespace, prefix string) (http.Header, []byte, error) {
+	foreign := func(n dsv.Name) bool {
+		_, err := dsv.ParseKey(n.Key)
+		return err != nil || n.Namespace != "" || !strings.HasPrefix(n.Key, prefix)
+	}
+	all, err := s.pollChanges(ctx, m, ns, func(c *cluster, r *reply, h *hints) bool {
+		var err error
+		h.position, err = dsv.ParsePosition(r.header.Get("Dsv-Position"))
+		hasPlace := err == nil && h.position.Partition == c.partitionOf(ns) && h.AsOf.UnixMicro() > 0
+		return hasPlace && !slices.ContainsFunc(h.Changes, foreign)
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	lowest := slices.MinFunc(all, func(a, b hints) int { return cmp.Compare(a.position.Offset, b.position.Offset) })
+	earliest := slices.MinFunc(all, func(a, b hints) int { return a.AsOf.Compare(b.AsOf.Time) })
+	body, err := json.Marshal(dsv.Changes{Changes: joinChanges(all), AsOf: earliest.AsOf})
+	return http.Header{"Dsv-Position": {lowest.position.String()}}, body, err
+}
+
+func (s *session) watchTree(ctx context.Context, m message, below string) (http.Header, []byte, error) {
+	tree, err := auth.ParsePrefix(below)
+	if err != nil {
+		return nil, nil, err
+	}
+	foreign := func(n dsv.Name) bool {
+		path, err := dsv.ParsePath(n.Namespace, n.Key)
+		return err != nil || !tree.Covers(path.NS)
+	}
+	all, err := s.pollChanges(ctx, m, dsv.Namespace{}, func(c *cluster, _ *reply, h *hints) bool {
+		var err error
+		h.cursor, err = request.ParseTreeCursor(h.Cursor, c.Partitions)
+		return err == nil && h.cursor.AsOf > 0 && !slices.ContainsFunc(h.Changes, foreign)
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	cursor := all[0].cursor
+	for _, h := range all[1:] {
+		cursor = cursor.Lowest(h.cursor)
+	}
+	body, err := json.Marshal(dsv.TreeChanges{Changes: joinChanges(all), Cursor: cursor.String()})
+	return nil, body, err
+}
+
+// pollChanges returns the hints of k members, of which one is honest. accept completes them, or refuses them.
+func (s *session) pollChanges(ctx context.Context, m message, ns dsv.Namespace, accept func(*cluster, *reply, *hints) bool) (all []hints, err error) {
+	err = s.retry(ctx, func(c *cluster) error {
+		all = nil
+		members := c.holders(ns)
+		got := s.gather(ctx, round{
+			members: members,
+			first:   c.Q.K,
+			hedge:   watchHedge,
+			ask:     func(_ int, to member) *reply { return s.ask(ctx, to, m).under(c) },
+			done: func(got replies) bool {
+				var h hints
+				switch r := got[len(got)-1]; {
+				case !r.succeeded():
+				case h.read(r.parts[0]) && accept(c, r, &h):
+					all = append(all, h)
+				default:
+					r.failure = errMalformed
+				}
+				return len(all) == c.Q.K || got.refusal(c.Q.K) != nil
+			},
+		})
+		if len(all) == c.Q.K {
+			return nil
+		}
+		return cmp.Or(got.refusal(c.Q.K), error(tooFew(members, got, c.Q.K)))
+	})
+	return all, err
+}
+
+func (h *hints) read(body []byte) bool {
+	const maxFields = 16 // of a change
+	return bytes.Count(body, []byte(",")) <= maxFields*maxChanges && json.Unmarshal(body, h) == nil
+}
+
+// joinChanges returns each secret that any member has named, as most of them have described it.
+func joinChanges(all []hints) []dsv.Name {
+	joined := []dsv.Name{}
+	places := map[direct.Name]int{}
+	votes := map[dsv.Name]int{}
+	for _, h := range all {
+		for change := range lists.Set(h.Changes) {
+			votes[change]++
+		}
+		for _, change := range h.Changes {
+			name := direct.Name{Namespace: change.Namespace, Key: change.Key}
+			if i, known := places[name]; !known {
+				places[name] = len(joined)
+				joined = append(joined, change)
+			} else if votes[change] > votes[joined[i]] {
+				joined[i] = change
+			}
+		}
+	}
+	return joined
+}

@@ -1,0 +1,119 @@
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/request"
+)
+
+// metaOf draws no idempotency key: the client tries again only when it knows that nothing took effect.
+func metaOf(o client.WriteOptions) request.Meta {
+	return request.Meta{RequestID: rand.Text(), IdempotencyKey: o.IdempotencyKey, RequestedAt: o.RequestedAt}
+}
+
+// byHolders leaves the caller's rights to the holders.
+func byHolders(auth.Verb, dsv.Path) error { return nil }
+
+func (s *session) Write(ctx context.Context, ns dsv.Namespace, op dsv.Op, o client.WriteOptions) (dsv.Written, error) {
+	return s.write(ctx, ns, op, metaOf(o))
+}
+
+func (s *session) write(ctx context.Context, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error) {
+	if err := cmp.Or(request.CheckFieldsOf(op), request.CheckWrite(ns, op, m, byHolders)); err != nil {
+		return dsv.Written{}, err
+	}
+	t, err := s.newTransaction(ctx, ns, []dsv.Op{op}, m)
+	if err != nil {
+		return dsv.Written{}, err
+	}
+	t.compare = request.ComparisonOf(op, m)
+	if options := t.Ops[0].Options; options.GetMovedTo() != nil {
+		move := direct.Move{From: direct.NameOf(t.Path(0)), Options: options}
+		if options.MovedTo, err = agreed[*metapb.Copy](ctx, s, dsv.Namespace{}, post(direct.PathCopy, move)); err != nil {
+			return dsv.Written{}, err
+		}
+	}
+	if err := t.run(ctx); err != nil {
+		return dsv.Written{}, err
+	}
+	return t.written[0], nil
+}
+
+func (s *session) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o client.WriteOptions) (dsv.BatchResult, error) {
+	return s.batch(ctx, ns, ops, metaOf(o))
+}
+
+func (s *session) batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (dsv.BatchResult, error) {
+	if len(ops) > dsv.MaxBatchOps {
+		return dsv.BatchResult{}, request.BatchTooLarge(fmt.Sprintf("are more than %d", dsv.MaxBatchOps))
+	}
+	for i, op := range ops {
+		if err := request.CheckFieldsOf(op); err != nil {
+			return dsv.BatchResult{}, dsv.AtIndex(err, i+1)
+		}
+	}
+	if err := request.CheckBatch(ns, ops, m, byHolders); err != nil {
+		return dsv.BatchResult{}, err
+	}
+	if ops[0].Kind == dsv.OpGet {
+		answers, err := s.read(ctx, ns, request.QuestionsOf(ops), dsv.Strict)
+		if err != nil {
+			return dsv.BatchResult{}, err
+		}
+		return request.BatchOf(ns, ops, answers)
+	}
+	t, err := s.newTransaction(ctx, ns, ops, m)
+	if err == nil {
+		err = t.run(ctx)
+	}
+	if err != nil {
+		return dsv.BatchResult{}, err
+	}
+	return dsv.BatchResult{Written: t.written, Position: t.verdict.Position()}, nil
+}
+
+func (s *session) SetLimits(ctx context.Context, ns dsv.Namespace, change dsv.LimitsChange, o client.WriteOptions) (dsv.NamespaceLimits, error) {
+	m := metaOf(o)
+	if err := cmp.Or(m.Validate(), request.CheckLimits(change)); err != nil {
+		return dsv.NamespaceLimits{}, err
+	}
+	author, err := s.authorFor(ctx, []dsv.Path{{NS: ns}})
+	if err != nil {
+		return dsv.NamespaceLimits{}, err
+	}
+	t := &transaction{s: s, Write: request.NewWrite(author, ns, nil, m), key: m.IdempotencyKey}
+	t.Ops = []request.Op{author.SetLimits(ns, change)}
+	if err := t.run(ctx); err != nil {
+		return dsv.NamespaceLimits{}, err
+	}
+	limits := t.verdict.Limits
+	limits.Position = t.verdict.Position()
+	return limits, nil
+}
+
+func (s *session) newTransaction(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (*transaction, error) {
+	limited := lists.Pick(ops, func(op dsv.Op) (dsv.Path, bool) {
+		return dsv.Path{NS: ns, Key: op.Key}, op.Metadata != nil && op.Metadata.MaxVersions != nil
+	})
+	author, err := s.authorFor(ctx, limited)
+	if err != nil {
+		return nil, err
+	}
+	return &transaction{s: s, Write: request.NewWrite(author, ns, ops, m), asked: ops, key: m.IdempotencyKey}, nil
+}
+
+// authorFor returns the caller of a write that sets max_versions of some paths.
+func (s *session) authorFor(ctx context.Context, limited []dsv.Path) (author request.Author, err error) {
+	author = s.author
+	author.MayDestroy, err = s.allowed(ctx, auth.Destroy, limited)
+	return author, err
+}

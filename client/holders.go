@@ -1,0 +1,165 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"strings"
+	"sync"
+
+	"github.com/dsvault/dsv"
+)
+
+// The codes of errors that only an end-to-end client has.
+const (
+	CodeNeedsGateway dsv.Code = "needs_gateway"     // KindInvalid: only a client without a fingerprint can make this call
+	CodeFingerprint  dsv.Code = "wrong_fingerprint" // KindUnavailable: it is of another cluster, or its members are gone
+)
+
+// Holders makes the calls of one end-to-end token at the members themselves. Package e2e implements it, and programs
+// neither call nor implement it: a later release may add methods. Each retries until its context's deadline.
+type Holders interface {
+	Read(ctx context.Context, p dsv.Path, o dsv.ReadOptions, value bool) (dsv.Found, error)
+	Write(ctx context.Context, ns dsv.Namespace, op dsv.Op, o WriteOptions) (dsv.Written, error)
+	Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o WriteOptions) (dsv.BatchResult, error)
+	SetLimits(ctx context.Context, ns dsv.Namespace, change dsv.LimitsChange, o WriteOptions) (dsv.NamespaceLimits, error)
+
+	// Query answers a GET of the native API that reads no value. target is its path and query.
+	Query(ctx context.Context, target string, header http.Header) (http.Header, []byte, error)
+
+	CreateChild(ctx context.Context, r dsv.ChildRequest) (dsv.Login, error)
+	LookupChild(ctx context.Context, ref dsv.TokenRef) (dsv.Identity, error)
+	RevokeChild(ctx context.Context, ref dsv.TokenRef) error
+	RevokeSelf(ctx context.Context) error
+
+	// Close lets the connections go. Calls that are under way go on.
+	Close()
+}
+
+// ErrNeedsGateway refuses a call that an end-to-end client cannot make. Compare with [errors.Is].
+var ErrNeedsGateway = dsv.E(dsv.KindInvalid, CodeNeedsGateway,
+	"needs a gateway, which a client with a fingerprint never uses: make this call with an ordinary token, and without the fingerprint")
+
+// EndToEnd reports whether the client has a fingerprint, and so sends no token and no value to any node.
+func (c *Client) EndToEnd() bool { return c.cfg.Fingerprint != "" }
+
+// fingerprintFault says why the fingerprint of cfg cannot be used, or returns "".
+func fingerprintFault(cfg Config) string {
+	const digits = 64
+	switch {
+	case cfg.Fingerprint == "":
+		return ""
+	case len(cfg.Fingerprint) != digits || strings.Trim(cfg.Fingerprint, "0123456789abcdef") != "":
+		return "must be 64 characters of [0-9a-f], as dsvctl protect prints it"
+	case cfg.Connect == nil:
+		return "needs package client/e2e: use its New or FromEnv"
+	case cfg.Login != nil:
+		return "excludes a login: use an end-to-end token"
+	case cfg.HTTPClient != nil || cfg.Node != "":
+		return "excludes HTTPClient and Node, since the client connects to each member"
+	}
+	return ""
+}
+
+// tokenFaultIn is tokenFault for a client with or without a fingerprint.
+func tokenFaultIn(endToEnd bool, token string) string {
+	rest, marked := strings.CutPrefix(token, dsv.EndToEndPrefix)
+	switch {
+	case !endToEnd || token == "":
+		return tokenFault(token)
+	case !marked || rest == "":
+		return `does not begin with "e2e.", and only such a token goes with a fingerprint: ` +
+			"get one from dsvctl token create --end-to-end, or leave the fingerprint out"
+	}
+	return tokenFault(rest)
+}
+
+// connected has the Holders of the token that was used last.
+type connected struct {
+	mu      sync.Mutex
+	token   string
+	holders Holders
+}
+
+func (c *connected) as(cfg *Config, endpoints []string, token string) (Holders, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.holders != nil && c.token == token {
+		return c.holders, nil
+	}
+	own := *cfg
+	own.Endpoints = endpoints
+	own.Token = dsv.SecretOf([]byte(token))
+	holders, err := cfg.Connect(own)
+	if err != nil {
+		return nil, err
+	}
+	if c.holders != nil {
+		c.holders.Close()
+	}
+	c.token, c.holders = token, holders
+	return holders, nil
+}
+
+func (c *connected) close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.holders != nil {
+		c.holders.Close()
+		c.holders = nil
+	}
+}
+
+// doAtHolders is doAs for an end-to-end client. No call of such a client gets past it to a gateway.
+func (c *Client) doAtHolders(ctx context.Context, q *call, token string) (_ *answer, err error) {
+	defer func() {
+		if err != nil {
+			named := *dsv.AsError(err)
+			named.Op, named.Path = q.op, q.name
+			err = &named
+		}
+	}()
+	if q.atHolders == nil && q.method != http.MethodGet {
+		return nil, ErrNeedsGateway
+	}
+	holders, err := c.connected.as(&c.cfg, c.endpoints, token)
+	if err != nil {
+		return nil, err
+	}
+	if q.atHolders != nil {
+		return nil, q.atHolders(ctx, holders)
+	}
+	header, body, err := holders.Query(ctx, q.url, q.header)
+	if err != nil {
+		return nil, err
+	}
+	return newAnswer(http.StatusOK, header, body), nil
+}
+
+// atHolders makes a call of an end-to-end client. op and name are for errors.
+func atHolders[T any](ctx context.Context, c *Client, op, name string, do func(context.Context, Holders) (T, error)) (out T, err error) {
+	q := &call{op: op, name: name}
+	q.atHolders = func(ctx context.Context, h Holders) (err error) {
+		out, err = do(ctx, h)
+		return err
+	}
+	_, err = c.do(ctx, q)
+	return out, err
+}
+
+func (c *Client) readAtHolders(ctx context.Context, op string, p dsv.Path, o *dsv.ReadOptions, value bool) (dsv.Found, error) {
+	return atHolders(ctx, c, op, p.String(), func(ctx context.Context, h Holders) (dsv.Found, error) {
+		return h.Read(ctx, p, *cmp.Or(o, &dsv.ReadOptions{}), value)
+	})
+}
+
+// writeAtHolders completes op with the key of p and with the condition of o.
+func (c *Client) writeAtHolders(ctx context.Context, name string, p dsv.Path, op dsv.Op, o *WriteOptions) (dsv.Written, error) {
+	options := *cmp.Or(o, &WriteOptions{})
+	op.Key = p.Key
+	op.IfVersion = options.IfVersion
+	op.Value = valueOf(op)
+	return atHolders(ctx, c, name, p.String(), func(ctx context.Context, h Holders) (dsv.Written, error) {
+		return h.Write(ctx, p.NS, op, options)
+	})
+}

@@ -1,0 +1,184 @@
+package direct
+
+import (
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/request"
+)
+
+// The paths, each with its request and its answer. All but the first take POST. A direct connection also has the
+// routes of the native API that only read metadata.
+const (
+	PathConfig  = "/e2e/config"  // nothing; Cluster
+	PathRead    = "/e2e/read"    // Read; a list of Item, then Progress, then a part for the shard of each item
+	PathRights  = "/e2e/rights"  // a list of Name; a list of auth.Verb
+	PathCopy    = "/e2e/copy"    // Move; metapb.Copy
+	PathKey     = "/e2e/key"     // Key; Verdict
+	PathBegin   = "/e2e/begin"   // Begin; Begun
+	PathStage   = "/e2e/stage"   // Stage, then PREPARE, then a part for the shard of each operation; metapb.Ack
+	PathCommit  = "/e2e/commit"  // Commit, then PREPARE; Verdict
+	PathOutcome = "/e2e/outcome" // Outcome; Verdict
+	PathChild   = "/e2e/child"   // Child; ChildTerms
+	PathLookup  = "/e2e/lookup"  // Token; dsv.Identity
+	PathRevoke  = "/e2e/revoke"  // Token; true
+)
+
+// The headers of a request.
+const (
+	HeaderCaller = "Dsv-Caller" // see auth.Signer.Name
+	HeaderFloor  = "Dsv-Floor"  // the highest offset that a holder has reported for this read
+)
+
+// The headers of an answer. Only one that comes from a snapshot of a partition has the last two.
+const (
+	HeaderConfig         = "Dsv-Config"          // the id of the CONFIG in force
+	HeaderHoldersChanged = "Dsv-Holders-Changed" // the offset of the newest change of holders
+	HeaderApplied        = "Dsv-Applied"         // the offset of the snapshot
+)
+
+// Cluster is what a member tells anybody.
+type Cluster struct {
+	Configs   [][]byte              `json:"configs"`   // for meta.ReadChain; the last is active
+	Addresses map[dsv.NodeID]string `json:"addresses"` // hints
+}
+
+// Read asks about secrets of one namespace, as of one snapshot.
+type Read struct {
+	Namespace   string          `json:"namespace"`
+	Questions   []Question      `json:"questions"`
+	Consistency dsv.Consistency `json:"consistency,omitempty"`
+	MinPosition *dsv.Position   `json:"min_position,omitempty"`
+	Labels      bool            `json:"labels,omitempty"`
+	Current     bool            `json:"current,omitempty"` // asks for Item.Current
+}
+
+// Question asks for one version.
+type Question struct {
+	Key      string `json:"key"`
+	Version  uint64 `json:"version,omitempty"`
+	Number   uint64 `json:"number,omitempty"` // a meta.Version.Number, in place of Version
+	AtMicros *int64 `json:"at_us,omitempty"`
+	Shard    bool   `json:"shard,omitempty"`
+}
+
+// Item answers a Question.
+type Item struct {
+	Found    dsv.Found        `json:"found"`
+	Problem  *dsv.Problem     `json:"problem,omitempty"` // a 404 or 410
+	ShareSet []byte           `json:"share_set,omitempty"`
+	Digests  [][]byte         `json:"digests,omitempty"`
+	Current  *request.Current `json:"current,omitempty"`
+}
+
+// Progress is the part of a read's answer in which holders may differ.
+type Progress struct {
+	NotFinal []int         `json:"not_final,omitempty"` // indexes of items
+	Lag      time.Duration `json:"lag_ns,omitempty"`
+	Pending  bool          `json:"pending,omitempty"` // a staged write may still be decided
+}
+
+// Name names a secret, or without a key all in and below a namespace.
+type Name struct {
+	Namespace string `json:"namespace"`
+	Key       string `json:"key,omitempty"`
+}
+
+// NameOf returns the name of a path.
+func NameOf(path dsv.Path) Name { return Name{path.NS.String(), path.Key.String()} }
+
+// Path parses the name.
+func (n Name) Path() (path dsv.Path, err error) {
+	if n.Key == "" {
+		path.NS, err = dsv.ParseNamespace(n.Namespace)
+		return path, err
+	}
+	return dsv.ParsePath(n.Namespace, n.Key)
+}
+
+// Move asks for the copy that a purge names.
+type Move struct {
+	From    Name              `json:"from"`
+	Options *metapb.OpOptions `json:"options"`
+}
+
+// Key names one of the caller's idempotency keys, as the caller has given it.
+type Key struct {
+	Namespace      string `json:"namespace"`
+	IdempotencyKey string `json:"idempotency_key,omitempty"`
+}
+
+// Begin asks one holder for what PREPARE needs.
+type Begin struct {
+	Key
+	Ops []Op `json:"ops"`
+}
+
+// Op is an operation of a Begin.
+type Op struct {
+	Kind     metapb.OpKind `json:"kind"`
+	Key      string        `json:"key,omitempty"`
+	Versions []uint64      `json:"versions,omitempty"`
+}
+
+// Begun answers a Begin. If it is false, the holders refuse the stage, or the client asks in vain, or it writes a value
+// that was current already.
+type Begun struct {
+	T0         int64         `json:"t0"`
+	Basis      request.Basis `json:"basis"`
+	KeyUsed    bool          `json:"key_used,omitempty"`
+	PaddedSize int           `json:"padded_size,omitempty"` // of the first secret's live version, if the caller may read it
+}
+
+// Stage goes with PREPARE and a holder's shards.
+type Stage struct {
+	IdempotencyKey string `json:"idempotency_key,omitempty"` // as in Key
+}
+
+// Commit is a COMMIT without its PREPARE.
+type Commit struct {
+	Preimage []byte        `json:"preimage"`
+	Acks     []*metapb.Ack `json:"acks"` // by rank
+}
+
+// Outcome asks what has become of a transaction.
+type Outcome struct {
+	Operation string `json:"operation"`
+	Epoch     uint64 `json:"epoch,omitempty"` // of its PREPARE; 0 if it is known to be decided
+}
+
+// Verdict is the outcome of a transaction. Its state is meta.TxExpired whenever the caller's PREPARE can never take
+// effect, and meta.TxNone only for an unused idempotency key.
+type Verdict struct {
+	Tx     dsv.TxID            `json:"tx"`
+	Status meta.TxStatus       `json:"status"`
+	Labels dsv.Labels          `json:"labels,omitzero"` // of the secret of a single write
+	Limits dsv.NamespaceLimits `json:"limits,omitzero"` // after a change of them
+}
+
+// Position returns the place of the verdict in the log.
+func (v Verdict) Position() dsv.Position {
+	return dsv.Position{Partition: v.Tx.Partition, Offset: v.Status.DecidedOffset}
+}
+
+// Child asks what a child of the caller's token has to say.
+type Child struct {
+	Roles []string `json:"roles,omitempty"`
+	Verbs []string `json:"verbs,omitempty"`
+}
+
+// ChildTerms answers a Child.
+type ChildTerms struct {
+	Keeps   auth.Narrowing `json:"keeps"`
+	Restore string         `json:"restore,omitempty"` // see auth.Signer.Child
+	Login   dsv.Login      `json:"login"`             // with the parent's accessor and end
+}
+
+// Token names the caller's token or one of its children.
+type Token struct {
+	Accessor   string `json:"accessor"`
+	Revocation []byte `json:"revocation,omitempty"` // see auth.Signer.Revocation
+}

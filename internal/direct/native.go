@@ -1,0 +1,20 @@
+package direct
+
+// NativeRoutes returns the patterns of the native API that a direct connection serves with GET. None of them has a
+// value or a token, or makes a node ask another.
+func NativeRoutes() []string {
+	return []string{
+		"/v1/whoami",
+		"/v1/access/explain",
+		"/v1/operations/{id}",
+		"/v1/cluster/mounts",
+		"/v1/ns",
+		"/v1/ns/watch",
+		"/v1/ns/{ns}/watch",
+		"/v1/ns/{ns}/mount",
+		"/v1/ns/{ns}/limits",
+		"/v1/ns/{ns}/secrets",
+		"/v1/ns/{ns}/secrets/{key}/versions",
+		"/v1/ns/{ns}/secrets/{key}/metadata",
+	}
+}

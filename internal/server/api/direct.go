@@ -1,0 +1,68 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"net/http"
+	"strconv"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+)
+
+// Member is the part of a [coordinator.Coordinator] that serves end-to-end clients. With Config.Direct, the
+// Coordinator of Config.State must have it.
+type Member interface {
+	AuthenticateDirect(ctx context.Context, d *coordinator.Direct, trail *audit.Trail) (*coordinator.Session, error)
+	Configs() ([][]byte, error)
+	Holder(s *coordinator.Session) coordinator.Holder
+}
+
+// Member returns Coord for a request on a direct connection.
+func (c *Call) Member() Member { return c.Coord.(Member) }
+
+// withDirect serves direct connections with the routes of Config.Direct alone, and all others with gateway.
+func (s *Server) withDirect(gateway http.Handler) http.Handler {
+	if s.cfg.Direct == nil {
+		return gateway
+	}
+	holder := newRouter([]Protocol{s.cfg.Direct}, s.serve)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if direct.PeerKey(r.TLS) != nil {
+			holder.ServeHTTP(w, r)
+		} else {
+			gateway.ServeHTTP(w, r)
+		}
+	})
+}
+
+// sessionOf authenticates a request's credential: a token, or on a direct connection the name of one.
+func (c *Call) sessionOf(credential string) (*coordinator.Session, error) {
+	key := direct.PeerKey(c.R.TLS)
+	if key == nil {
+		return c.sessionOfBearer(credential)
+	}
+	if c.direct == nil {
+		floor, err := strconv.ParseInt(cmp.Or(c.Header(direct.HeaderFloor), "-1"), 10, 64)
+		if err != nil {
+			return nil, dsv.Invalid(direct.HeaderFloor, "is no offset")
+		}
+		c.direct = &coordinator.Direct{Caller: credential, Key: key, Floor: floor}
+	}
+	return c.Member().AuthenticateDirect(c.ctx, c.direct, c.trail)
+}
+
+// stamp tells an end-to-end client what state the answer comes from.
+func (c *Call) stamp(h http.Header) {
+	if c.direct == nil {
+		return
+	}
+	h[direct.HeaderConfig] = []string{hex.EncodeToString(c.direct.Config[:])}
+	if head := c.direct.Snapshot; head != nil {
+		h[direct.HeaderHoldersChanged] = []string{strconv.FormatInt(head.OwnersChangedAt, 10)}
+		h[direct.HeaderApplied] = []string{strconv.FormatInt(head.Offset, 10)}
+	}
+}

@@ -1,0 +1,123 @@
+// Package holder has the routes of a direct connection, on which a member serves an end-to-end client. They pass the
+// same pipeline as all others, with its quotas and its audit trail.
+package holder
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/server/api"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+)
+
+// Protocol is the protocol for [api.Config.Direct].
+type Protocol struct {
+	api.Protocol // the native one, which spells names and errors
+
+	// Addresses returns host:port of each member's API.
+	Addresses func() map[dsv.NodeID]string
+}
+
+// Token returns the name of the caller's token.
+func (Protocol) Token(h http.Header) (name string, sent bool) {
+	if names := h[direct.HeaderCaller]; len(names) == 1 {
+		return names[0], true
+	}
+	return "", false
+}
+
+// Routes returns those of package direct.
+func (p Protocol) Routes() []api.Route {
+	native := slices.DeleteFunc(p.Protocol.Routes(), func(r api.Route) bool {
+		return r.Method != http.MethodGet || !slices.Contains(direct.NativeRoutes(), r.Pattern)
+	})
+	return append(native,
+		api.Route{Method: http.MethodGet, Pattern: direct.PathConfig, Guard: api.Signed, Handle: p.config},
+		withParts(direct.PathRead, read),
+		withParts(direct.PathStage, stage),
+		withParts(direct.PathCommit, commit),
+		plain(direct.PathRights, coordinator.Holder.Rights),
+		plain(direct.PathCopy, coordinator.Holder.Copy),
+		plain(direct.PathKey, coordinator.Holder.Key),
+		plain(direct.PathBegin, coordinator.Holder.Begin),
+		plain(direct.PathOutcome, coordinator.Holder.Outcome),
+		plain(direct.PathChild, coordinator.Holder.Child),
+		plain(direct.PathLookup, coordinator.Holder.Lookup),
+		plain(direct.PathRevoke, coordinator.Holder.Revoke),
+	)
+}
+
+func (p Protocol) config(c *api.Call) error {
+	configs, err := c.Member().Configs()
+	return send(c, direct.Cluster{Configs: configs, Addresses: p.Addresses()}, err)
+}
+
+// withParts returns a route whose handler gets the message and the parts after it. They are wiped when it returns.
+func withParts[Q any](path string, handle func(*api.Call, coordinator.Holder, Q, [][]byte) error) api.Route {
+	return api.Route{Method: http.MethodPost, Pattern: path, Guard: api.Authenticated, Handle: func(c *api.Call) error {
+		body, err := c.ReadBody(direct.MaxBody, "body")
+		if err != nil {
+			return err
+		}
+		defer body.Wipe()
+		parts, err := direct.Split(body.Reveal())
+		if err != nil {
+			return err
+		}
+		var q Q
+		if err := direct.Decode(parts[0], &q); err != nil {
+			return err
+		}
+		return handle(c, c.Member().Holder(c.Session), q, parts[1:])
+	}}
+}
+
+// plain returns a route that takes one message and answers with one.
+func plain[Q, A any](path string, serve func(coordinator.Holder, context.Context, Q) (A, error)) api.Route {
+	return withParts(path, func(c *api.Call, h coordinator.Holder, q Q, _ [][]byte) error {
+		answer, err := serve(h, c.Context(), q)
+		return send(c, answer, err)
+	})
+}
+
+func read(c *api.Call, h coordinator.Holder, q direct.Read, _ [][]byte) error {
+	got, err := h.Read(c.Context(), q)
+	defer crypt.Wipe(got.Shards)
+	progress, _ := json.Marshal(got.Progress) // Plain fields always encode.
+	return send(c, got.Items, err, append([][]byte{progress}, got.Shards...)...)
+}
+
+func stage(c *api.Call, h coordinator.Holder, q direct.Stage, parts [][]byte) error {
+	if len(parts) == 0 {
+		return direct.ErrMalformed
+	}
+	// A client may exit once w others have acknowledged, and this holder should have its shard all the same.
+	deadline, _ := c.Context().Deadline()
+	ctx, cancel := context.WithDeadline(context.WithoutCancel(c.Context()), deadline)
+	defer cancel()
+	ack, err := h.Stage(ctx, q, parts[0], parts[1:], c.MaxValue())
+	return send(c, ack, err)
+}
+
+func commit(c *api.Call, h coordinator.Holder, q direct.Commit, parts [][]byte) error {
+	if len(parts) != 1 {
+		return direct.ErrMalformed
+	}
+	verdict, err := h.Commit(c.Context(), q, parts[0])
+	return send(c, verdict, err)
+}
+
+// send answers with a message and further parts, or returns err.
+func send(c *api.Call, message any, err error, parts ...[]byte) error {
+	if err != nil {
+		return err
+	}
+	body := direct.Encode(message, parts...)
+	defer clear(body)
+	return c.Send(http.StatusOK, direct.MediaType, body)
+}

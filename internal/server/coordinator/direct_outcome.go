@@ -1,0 +1,90 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Outcome waits for the verdict of one of the caller's transactions, for half the time of a request at most.
+func (h Holder) Outcome(ctx context.Context, q direct.Outcome) (direct.Verdict, error) {
+	t, err := dsv.ParseTxID(q.Operation)
+	if err != nil || int(t.Partition) >= h.c.rep.Partitions() {
+		return direct.Verdict{}, direct.ErrMalformed
+	}
+	return h.awaitVerdict(ctx, t, q.Epoch)
+}
+
+func (h Holder) awaitVerdict(ctx context.Context, t dsv.TxID, epoch uint64) (direct.Verdict, error) {
+	ctx, cancel := context.WithTimeout(ctx, h.c.cfg.Timeout/2)
+	defer cancel()
+	for {
+		next := dsv.Position{Partition: t.Partition, Offset: h.c.rep.Applied(t.Partition) + 1}
+		if v, err := h.verdict(t, epoch); err != nil || v.Status.State != meta.TxNone {
+			return v, err
+		}
+		if ctx.Err() != nil || h.c.rep.WaitApplied(ctx, next) != nil {
+			return direct.Verdict{}, request.UnknownOutcome(t)
+		}
+	}
+}
+
+// verdict returns what this node has applied of a transaction whose PREPARE has an epoch.
+func (h Holder) verdict(t dsv.TxID, epoch uint64) (direct.Verdict, error) {
+	// The epoch is read first. A COMMIT that the later snapshot lacks then comes after that CONFIG, and is void.
+	superseded := epoch != 0 && h.c.rep.ConfigOf(t.Partition).Epoch > epoch
+	st, err := h.c.lookupTx(t)
+	if err = cmp.Or(h.c.rep.Health().CanRead(t.Partition), err); err != nil {
+		return direct.Verdict{}, err
+	}
+	decided := st.State == meta.TxCommitted || st.State == meta.TxRejected
+	switch {
+	case st.State == meta.TxForgotten:
+		return direct.Verdict{}, errOutcomeForgotten
+	case st.State == meta.TxNone && superseded, decided && st.Caller != h.s.Caller.ID:
+		st = meta.TxStatus{State: meta.TxExpired}
+	case decided && !h.s.mayHaveWritten(st):
+		return direct.Verdict{}, auth.ErrDenied
+	}
+	v := direct.Verdict{Tx: t, Status: st}
+	if len(st.Results) != 1 {
+		return v, nil
+	}
+	result := st.Results[0]
+	path, err := direct.Name{Namespace: st.Namespace, Key: result.GetKey()}.Path()
+	switch {
+	case err != nil:
+	case result.GetKind() == metapb.OpKind_SET_LIMITS:
+		v.Limits, err = h.c.appliedLimits(path.NS, v.Position())
+	case result.GetLabeled():
+		v.Labels, err = replica.Read(h.c.rep, func(tx store.Txn) (dsv.Labels, error) { return meta.LookupLabels(tx, t.Partition, path) })
+	}
+	return v, err
+}
+
+// Key strictly reads the verdict that is kept under one of the caller's idempotency keys.
+func (h Holder) Key(ctx context.Context, q direct.Key) (direct.Verdict, error) {
+	w, err := h.writeUnder(q)
+	if err != nil {
+		return direct.Verdict{}, err
+	}
+	if err := h.s.Authorize(AnyOnNamespace(auth.SecretVerbs, w.NS)); err != nil {
+		return direct.Verdict{}, err
+	}
+	if _, err := h.c.snapshot(ctx, h.s, auth.SecretVerbs, w.NS, false, lookupNothing); err != nil {
+		return direct.Verdict{}, err
+	}
+	first, used, err := h.c.answered(w)
+	if !used {
+		return direct.Verdict{}, err
+	}
+	return h.verdict(first, 0)
+}

@@ -1,0 +1,235 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// runAlone is run for an end-to-end client. The only evidence is this holder's own: it waits for the verdicts of what
+// it has staged and for the client's floor, or else for a barrier. It combines no value.
+func (r *quorumRead) runAlone(ctx context.Context) (result, error) {
+	rep, d := r.c.rep, r.q.by.Direct
+	r.ownersChangedAt = rep.Head(r.partition).OwnersChangedAt
+	d.Config = rep.ConfigOf(r.partition).Sum
+	if !rep.CurrentStore(r.partition, rep.Node(), rep.Identity().ID()) {
+		return result{}, replica.ErrNotJoined
+	}
+	keys := r.q.onlyKeys
+	if r.q.mounts || !r.q.path.Key.IsZero() {
+		keys = []dsv.Key{r.q.path.Key}
+	}
+	if !r.q.fresh {
+		r.count(replica.Answer{Staged: rep.Shards().Undecided(r.q.path.NS, keys...)})
+	}
+	r.decided = d.Floor
+	if err := r.settle(ctx); err != nil {
+		return result{}, err
+	}
+
+	var head meta.Head
+	lookup := r.q.lookup
+	r.q.lookup = func(tx store.Txn) (_ match, err error) {
+		if head, err = meta.ReadHead(tx, r.partition); err != nil {
+			return match{}, err
+		}
+		return lookup(tx)
+	}
+	if err := r.look(ctx); err != nil {
+		return result{}, err
+	}
+	if head.OwnersChangedAt != r.ownersChangedAt { // What was staged before the change proves nothing after it.
+		return result{}, replica.ErrEpoch
+	}
+	d.Snapshot = &head
+	return r.result(dsv.Secret{})
+}
+
+// Holding is a holder's answer to a read.
+type Holding struct {
+	Items    []direct.Item
+	Progress direct.Progress
+	Shards   [][]byte // by item; empty where there is none
+}
+
+// Read answers questions from one snapshot, and records each shard that it gives. The caller wipes the shards, also
+// after an error.
+func (h Holder) Read(ctx context.Context, q direct.Read) (out Holding, _ error) {
+	ns, keys, err := parseRead(q)
+	if err != nil {
+		return out, err
+	}
+	if err := h.s.authorizeKeys(auth.Read, ns, keys); err != nil {
+		return out, err
+	}
+	if len(keys) == 1 {
+		h.s.Trail.Describe(audit.Entry{Path: dsv.Path{NS: ns, Key: keys[0]}})
+	}
+	matches, err := h.look(ctx, q, ns, keys, &out.Progress)
+	if err != nil {
+		return out, err
+	}
+	for i, m := range matches {
+		item, err := h.item(dsv.Path{NS: ns, Key: keys[i]}, q, i, m)
+		if err != nil {
+			return out, err
+		}
+		out.Items = append(out.Items, item)
+	}
+	if len(keys) == 1 && matches[0].err != nil && !q.Current {
+		h.s.Trail.Record(audit.Entry{Operation: dsv.AuditRead, Outcome: audit.OutcomeOf(matches[0].err), Path: dsv.Path{NS: ns, Key: keys[0]}})
+	}
+	out.Shards, err = h.shards(ctx, out.Items, matches)
+	return out, err
+}
+
+func parseRead(q direct.Read) (ns dsv.Namespace, keys []dsv.Key, err error) {
+	switch {
+	case len(q.Questions) == 0:
+		return ns, nil, direct.ErrMalformed
+	case len(q.Questions) > direct.MaxQuestions:
+		return ns, nil, errTooManyQuestions
+	case !slices.Contains([]dsv.Consistency{"", dsv.Strict, dsv.Index, dsv.Local}, q.Consistency):
+		return ns, nil, dsv.Invalid("consistency", "must be strict, index or local")
+	}
+	for _, question := range q.Questions {
+		key, err := dsv.ParseKey(question.Key)
+		if err = cmp.Or(err, readOptionsOf(question).Check()); err != nil {
+			return ns, nil, err
+		}
+		keys = append(keys, key)
+	}
+	ns, err = dsv.ParseNamespace(q.Namespace)
+	return ns, keys, err
+}
+
+func readOptionsOf(q direct.Question) dsv.ReadOptions {
+	o := dsv.ReadOptions{Version: q.Version}
+	if q.AtMicros != nil {
+		o.At = time.UnixMicro(*q.AtMicros)
+	}
+	return o
+}
+
+// look finds the version of each question, and fills in progress.
+func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys []dsv.Key, progress *direct.Progress) ([]match, error) {
+	c := h.c
+	p := c.rep.PartitionOf(ns)
+	if err := h.s.Reserve(len(keys) * 2 * versionBytes); err != nil {
+		return nil, err
+	}
+	fresh, err := c.waitFresh(ctx, p, q.Consistency, q.MinPosition)
+	if err != nil {
+		return nil, err
+	}
+	options := lists.Map(q.Questions, readOptionsOf)
+	if !fresh {
+		c.moveClock(ctx, slices.MaxFunc(options, func(a, b dsv.ReadOptions) int { return a.At.Compare(b.At) }), p)
+	}
+	matches := make([]match, len(keys))
+	lookup := func(tx store.Txn) (_ match, err error) {
+		for i, key := range keys {
+			path := dsv.Path{NS: ns, Key: key}
+			find := c.version(path, options[i])
+			if number := q.Questions[i].Number; number != 0 {
+				find = c.stored(path, number)
+			}
+			if q.Labels && len(keys) == 1 {
+				find = c.withLabels(find)
+			}
+			if matches[i], err = find(tx); err != nil {
+				break
+			}
+		}
+		return match{}, err
+	}
+	r, err := c.read(ctx, &query{path: dsv.Path{NS: ns}, onlyKeys: keys, by: h.s, verb: auth.Read, fresh: fresh, lookup: lookup})
+	if err != nil {
+		return nil, err
+	}
+	progress.Pending = r.pending
+	progress.Lag = c.rep.Lag(p)
+	for i, o := range options {
+		if notFinal(o, *h.s.Direct.Snapshot) {
+			progress.NotFinal = append(progress.NotFinal, i)
+		}
+	}
+	now, err := c.reauthorize(ctx, h.s, AnyOnNamespace(auth.Read, ns)) // Nobody else checks the caller after the waits.
+	if err == nil && now != h.s {
+		err = now.authorizeKeys(auth.Read, ns, keys)
+	}
+	return matches, err
+}
+
+// item returns the answer to the question at an index.
+func (h Holder) item(path dsv.Path, q direct.Read, index int, m match) (direct.Item, error) {
+	if m.err == nil && m.version.Deleted != nil { // A question by Number must not reveal what a delete hides.
+		m.err = errDeleted
+	}
+	if dsv.KindOf(m.err) == dsv.KindNotFound {
+		m = match{err: m.err}
+	}
+	item := direct.Item{Found: found(path, m.version, readOptionsOf(q.Questions[index]).At)}
+	if m.err != nil {
+		item.Problem = new(dsv.AsError(m.err).Problem(""))
+		return item, nil
+	}
+	item.Found.Labels = m.labels
+	item.Found.TTLSeconds = h.c.limitTTL(m.version)
+	if q.Questions[index].Shard {
+		item.ShareSet = m.version.ShareSet.Bytes()
+		item.Digests = m.version.Digests
+	}
+	if !q.Current {
+		return item, nil
+	}
+	inherited, err := h.c.rep.Shards().InheritedLimits(path.NS)
+	item.Current = new(request.CurrentOf(m.version, inherited))
+	return item, err
+}
+
+// shards returns this holder's shard of each item that names a share set.
+func (h Holder) shards(ctx context.Context, items []direct.Item, matches []match) ([][]byte, error) {
+	size := 0
+	for _, item := range items {
+		if item.ShareSet != nil {
+			size += item.Found.PaddedSize
+		}
+	}
+	if size > maxPadded {
+		return nil, request.BatchTooLarge("ask for more bytes than one batch may have: read fewer at a time")
+	}
+	if err := h.s.Reserve(size); err != nil {
+		return nil, err
+	}
+	shards := make([][]byte, len(items))
+	for i, m := range matches {
+		if items[i].ShareSet == nil {
+			continue
+		}
+		v := m.version
+		fetch := replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Version: v.Number, Local: true, Next: math.MaxInt64, EndToEnd: true}
+		answer, err := h.c.rep.Shards().Fetch(ctx, fetch)
+		if err != nil {
+			return shards, err
+		}
+		if len(answer.Shard) > 0 && h.s.Trail.RecordShard(v.Path, v.ShareSet, v.Number) == nil {
+			shards[i] = answer.Shard
+		} else {
+			clear(answer.Shard)
+		}
+	}
+	return shards, nil
+}

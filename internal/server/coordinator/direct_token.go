@@ -1,0 +1,53 @@
+package coordinator
+
+import (
+	"context"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/control"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/server/replica"
+)
+
+// Child returns what the client needs to make a child of its token.
+func (h Holder) Child(_ context.Context, q direct.Child) (terms direct.ChildTerms, err error) {
+	h.s.Trail.Describe(audit.Entry{Operation: dsv.AuditLogin, Detail: "child token"})
+	if terms.Keeps, err = h.s.Caller.Narrowing(q.Roles, q.Verbs); err != nil {
+		return terms, err
+	}
+	terms.Login = bearerOf(h.s.Caller.Narrowed(terms.Keeps), h.s.Signer, h.s.Signer.Chain).Describe()
+	terms.Login.TTL = 0 // It depends on this node's clock.
+	terms.Restore, err = replica.Read(h.c.rep, control.LastRestore)
+	return terms, err
+}
+
+// Lookup describes the caller's token or one of its children.
+func (h Holder) Lookup(ctx context.Context, q direct.Token) (dsv.Identity, error) {
+	found, err := h.c.LookupToken(ctx, h.s, dsv.TokenRef{Accessor: q.Accessor})
+	if err != nil {
+		return dsv.Identity{}, err
+	}
+	return found.Identity(), nil
+}
+
+// Revoke stores at this node a revocation that the client has signed. It also succeeds for a child that has ended.
+func (h Holder) Revoke(ctx context.Context, q direct.Token) (ended bool, _ error) {
+	ref := dsv.TokenRef{Accessor: q.Accessor}
+	_, chain, err := h.c.resolve(h.s, ref)
+	switch {
+	case err != nil:
+		return false, err
+	case chain == nil:
+		return false, errStaticToken
+	}
+	h.s.describeRevocation(chain)
+	err = h.c.cfg.Logins.TakeRevocation(ctx, chain, q.Revocation)
+	switch {
+	case dsv.KindOf(err) != dsv.KindUnauthenticated:
+		return err == nil, err
+	case h.c.hasLapsed(ref, chain):
+		return true, nil
+	}
+	return false, errNoToken
+}

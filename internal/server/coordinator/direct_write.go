@@ -1,0 +1,246 @@
+package coordinator
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/server/txn"
+	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Begin returns what a client needs to build PREPARE. It fails if the log does not answer, since that is the last
+// moment at which the client can be told that nothing took effect.
+func (h Holder) Begin(ctx context.Context, q direct.Begin) (out direct.Begun, _ error) {
+	rep := h.c.rep
+	w, err := h.authorizeBegin(q)
+	if err != nil {
+		return out, err
+	}
+	h.s.Trail.OmitSuccess()
+	p := rep.PartitionOf(w.NS)
+	conf := rep.ConfigOf(p)
+	h.s.Direct.Config = conf.Sum
+	if _, out.KeyUsed, err = h.c.answered(w); err != nil {
+		return out, err
+	}
+	if !out.KeyUsed {
+		if err := h.probeLog(ctx, p); err != nil {
+			return out, err
+		}
+	}
+	out.T0 = rep.EstimateE(p)
+	err = rep.View(func(tx store.Txn) (err error) {
+		out.Basis, err = w.ReadBasis(tx, conf)
+		if err != nil || !h.s.Can(OnSecret(auth.Read, w.Path(0))) {
+			return err
+		}
+		live, _, err := meta.Newest(tx, p, w.Path(0))
+		out.PaddedSize = live.PaddedSize
+		return err
+	})
+	return out, err
+}
+
+func (h Holder) authorizeBegin(q direct.Begin) (*request.Write, error) {
+	w, err := h.writeUnder(q.Key)
+	if err != nil {
+		return nil, err
+	}
+	if len(q.Ops) == 0 || len(q.Ops) > dsv.MaxBatchOps {
+		return nil, direct.ErrMalformed
+	}
+	for i, op := range q.Ops {
+		path, err := direct.Name{Namespace: q.Namespace, Key: op.Key}.Path()
+		if err == nil {
+			err = h.s.Authorize(onMetadata(auth.VerbsOf(op.Kind), path))
+		}
+		if err != nil && len(q.Ops) > 1 {
+			err = dsv.AtIndex(err, i+1)
+		}
+		if err != nil {
+			return nil, err
+		}
+		w.Ops = append(w.Ops, request.Op{Kind: op.Kind, Key: path.Key, Versions: op.Versions})
+	}
+	return w, nil
+}
+
+// writeUnder returns a write of the caller that has no operations yet.
+func (h Holder) writeUnder(key direct.Key) (*request.Write, error) {
+	m := Meta{IdempotencyKey: key.IdempotencyKey}
+	ns, err := dsv.ParseNamespace(key.Namespace)
+	return new(request.NewWrite(h.s.author(), ns, nil, m)), cmp.Or(err, m.Validate())
+}
+
+// probeLog returns nil if this node may append to a partition, and the log has just answered.
+func (h Holder) probeLog(ctx context.Context, p dsv.Partition) error {
+	rep := h.c.rep
+	if err := rep.Health().CanWrite(p); err != nil {
+		return err
+	}
+	if err := rep.SyncClock(ctx, p); err != nil || rep.Log().Good() {
+		return err
+	}
+	_, err := rep.Barrier(ctx, p)
+	return err
+}
+
+// Copy returns what the log is to note of the copy that a purge names.
+func (h Holder) Copy(ctx context.Context, q direct.Move) (*metapb.Copy, error) {
+	from, err := q.From.Path()
+	if err != nil {
+		return nil, err
+	}
+	h.s.Trail.OmitSuccess()
+	return h.c.findCopy(ctx, h.s, from, q.Options)
+}
+
+// Stage durably stores this holder's part of a write, after the checks of a gateway and those of a holder. maxValue is
+// the size of the largest value that this node accepts.
+func (h Holder) Stage(ctx context.Context, q direct.Stage, prepare []byte, shards [][]byte, maxValue int) (*metapb.Ack, error) {
+	p, err := h.readPrepare(ctx, prepare)
+	if err != nil {
+		return nil, err
+	}
+	if p.Msg.GetIdempotencyKey() != request.ScopedKey(h.s.Signer.Chain, q.IdempotencyKey) {
+		return nil, dsv.Invalid("Idempotency-Key", "is not the one in PREPARE")
+	}
+	if err := h.checkOps(ctx, p, maxValue); err != nil {
+		return nil, err
+	}
+	h.s.Trail.OmitSuccess()
+	return h.c.rep.Shards().Stage(ctx, replica.StageRequest{
+		Prepare:  p,
+		From:     dsv.NodeID(p.Msg.GetCoordinator()),
+		Shards:   shards,
+		EndToEnd: true,
+		Account:  h.s.Caller.Account,
+	})
+}
+
+// readPrepare returns a PREPARE of the caller, who has the rights for it. It decodes one of each caller at a time,
+// because a forged one takes much time and memory.
+func (h Holder) readPrepare(ctx context.Context, b []byte) (*meta.Prepare, error) {
+	unlock, err := h.c.cpu.Lock(ctx, h.s.Caller.Account+" prepares")
+	if err != nil {
+		return nil, errBusy
+	}
+	defer unlock()
+	p, err := h.c.rep.Shards().ReadPrepare(bytes.Clone(b)) // The request's body gets wiped.
+	if err != nil {
+		return nil, err
+	}
+	if p.Msg.GetCaller() != h.s.Caller.ID || p.Msg.GetCallerName() != h.s.Signer.Chain.LoginName() {
+		return nil, dsv.Invalid("caller", "is not who has connected")
+	}
+	return p, peer.AllowPrepare(h.s.Caller, p)
+}
+
+// checkOps makes those checks of a gateway that neither a holder nor the log repeats.
+func (h Holder) checkOps(ctx context.Context, p *meta.Prepare, maxValue int) error {
+	size := 0
+	for i, op := range p.Msg.GetOps() {
+		size += int(op.GetPaddedSize())
+		switch {
+		case op.GetKind() == metapb.OpKind_SET_MOUNT:
+			return dsv.Invalid("kind", "changes a mount, which needs a gateway")
+		case int(op.GetPaddedSize()) > shard.PaddedSize(maxValue):
+			return request.ValueTooLarge(maxValue)
+		case size > maxPadded:
+			return request.BatchTooLarge("hold more than 4 MiB of values")
+		case op.GetOptions().GetMovedTo() == nil:
+			continue
+		case len(p.Keys) > 1:
+			return dsv.Invalid("moved_to", "is not for a batch")
+		}
+		to, err := h.c.findCopy(ctx, h.s, p.Path(i), op.GetOptions())
+		if err != nil {
+			return err
+		}
+		if !proto.Equal(to, op.GetOptions().GetMovedTo()) {
+			return dsv.Invalid("moved_to", "names a copy that has changed meanwhile")
+		}
+	}
+	return new(request.WriteOf(p)).CheckExpiries()
+}
+
+// Commit appends the COMMIT of an undecided transaction if it would count, and is Outcome from then on. The holder that
+// appends records the write, as a gateway does.
+func (h Holder) Commit(ctx context.Context, q direct.Commit, prepare []byte) (direct.Verdict, error) {
+	p, err := h.readPrepare(ctx, prepare)
+	if err != nil {
+		return direct.Verdict{}, err
+	}
+	if v, err := h.verdict(p.Tx, p.Msg.GetEpoch()); err != nil || v.Status.State != meta.TxNone {
+		return v, err
+	}
+	commit, err := h.verifyCommit(q, p)
+	if err != nil {
+		return direct.Verdict{}, err
+	}
+	if err := h.c.rep.Health().CanWrite(p.Tx.Partition); err != nil {
+		return direct.Verdict{}, err
+	}
+	if err := h.c.rep.SyncClock(ctx, p.Tx.Partition); err != nil {
+		return direct.Verdict{}, err
+	}
+	if err := h.c.rep.Append(p.Tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: commit}}, nil); err != nil {
+		return direct.Verdict{}, replica.LogError(err)
+	}
+	v, err := h.awaitVerdict(context.WithoutCancel(ctx), p.Tx, p.Msg.GetEpoch()) // A client that leaves is recorded too.
+	h.recordCommit(p, v)
+	return v, err
+}
+
+// verifyCommit returns a COMMIT with w acknowledgements that the holders' current stores have signed.
+func (h Holder) verifyCommit(q direct.Commit, p *meta.Prepare) (*metapb.Commit, error) {
+	rep := h.c.rep
+	holders, err := rep.Holders(p.NS)
+	if err != nil {
+		return nil, err
+	}
+	id := dsv.TxIDOf(p.Tx.Partition, p.Tx.T0, dsv.NodeID(p.Msg.GetCoordinator()), q.Preimage)
+	if len(q.Preimage) != sha256.Size || id != p.Tx || len(q.Acks) > len(holders) {
+		return nil, direct.ErrMalformed
+	}
+	commit := &metapb.Commit{Prepare: p.Bytes, Preimage: q.Preimage}
+	for rank, holder := range holders {
+		i := slices.IndexFunc(q.Acks, func(a *metapb.Ack) bool { return int(a.GetHolder()) == rank })
+		signed := i >= 0 && rep.Shards().Acknowledged(q.Acks[i], p.Digest)
+		if signed && rep.CurrentStore(p.Tx.Partition, holder, dsv.StoreID(q.Acks[i].GetStoreId())) {
+			commit.Acks = append(commit.Acks, q.Acks[i])
+		}
+	}
+	if len(commit.Acks) < rep.Quorum().W {
+		return nil, dsv.E(dsv.KindUnavailable, dsv.CodeWriteQuorum, "too few acknowledgements are signed by the holders' stores")
+	}
+	return commit, nil
+}
+
+func (h Holder) recordCommit(p *meta.Prepare, v direct.Verdict) {
+	req := &txn.Request{Write: request.WriteOf(p)}
+	var err error
+	switch v.Status.State {
+	case meta.TxNone:
+		err = request.UnknownOutcome(p.Tx)
+	case meta.TxRejected:
+		err = req.Rejection(v.Status)
+	case meta.TxExpired:
+		err = ErrLate
+	}
+	h.s.recordWrites(req, request.Results(p.NS, v.Status, p.Tx, v.Position()), err)
+}
