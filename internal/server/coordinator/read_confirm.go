@@ -71,7 +71,12 @@ func (r *quorumRead) enough(began time.Time) bool {
 // they were asked, because the answer of a replaced store proves nothing.
 func (r *quorumRead) confirm(ctx context.Context) error {
 	simple := len(r.staged) == 0 && r.decided <= r.applied
-	if err := r.settle(ctx); err != nil {
+	switch err := r.settle(ctx); {
+	case errors.Is(err, errPending):
+		r.confirmed = true // A comparison makes no use of a pending result, so any state will do.
+		r.pending = true
+		return nil
+	case err != nil:
 		return err
 	}
 	r.confirmed = true
@@ -95,9 +100,15 @@ func (r *quorumRead) settle(ctx context.Context) error {
 	return r.barrier(ctx)
 }
 
+// errPending ends a comparison that has met a pending write. A barrier would not make it count.
+var errPending = dsv.E(dsv.KindConflict, "pending", "another write to the secret is under way")
+
 // barrier appends a record to the log and waits until it is applied here. Staged transactions no longer
 // matter then: each is either decided here, or was not acknowledged when the read began.
 func (r *quorumRead) barrier(ctx context.Context) error {
+	if r.q.purpose == dsv.AuditCompare && !r.confirmed && len(r.staged) > 0 {
+		return errPending
+	}
 	_, err := r.c.rep.Barrier(ctx, r.partition)
 	if err == nil {
 		r.pending = r.pending || r.unnamed || len(r.staged) > 0

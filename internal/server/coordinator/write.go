@@ -89,7 +89,9 @@ func (c *Coordinator) run(
 		if err := c.cfg.Runner.Admit(req); err != nil { // Refuse early: the read can take long.
 			return nil, dsv.Position{}, err
 		}
-		same, pos, err := c.unchanged(ctx, s, req.NS, req.Ops[0], compare)
+		c.cfg.Runner.Announce(req)
+		defer req.Withdraw()
+		same, pos, err := c.unchanged(ctx, s, req, compare)
 		switch {
 		case err != nil:
 			return nil, pos, err
@@ -147,8 +149,9 @@ func afterSending(sent *sync.WaitGroup, release func()) func() {
 // be read in time, or is not of the version that if_version names, counts as different: the log
 // then decides. So does one with another write pending, which may come much later (see replica.ErrOverdue).
 func (c *Coordinator) unchanged(
-	ctx context.Context, s *Session, ns dsv.Namespace, op txn.Op, compare request.Comparison,
+	ctx context.Context, s *Session, req *txn.Request, compare request.Comparison,
 ) (meta.Version, dsv.Position, error) {
+	ns, op := req.NS, req.Ops[0]
 	path := dsv.Path{NS: ns, Key: op.Key}
 	if !s.Can(OnSecret(auth.Read, path)) {
 		return meta.Version{}, dsv.Position{}, nil
@@ -175,6 +178,7 @@ func (c *Coordinator) unchanged(
 	if err != nil || !compare.Unchanged(op, request.CurrentOf(got.version, inherited), got.value) {
 		return meta.Version{}, got.position, nil
 	}
+	req.Withdraw()
 	// Dishonest holders could hide a write, so the log has to confirm the version.
 	f, err := c.Head(ctx, s, path, dsv.ReadOptions{Consistency: dsv.Index})
 	if err != nil && ctx.Err() != nil {

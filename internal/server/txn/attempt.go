@@ -86,14 +86,17 @@ func (a *attempt) run(ctx context.Context, conf *meta.Config) (Result, error) {
 		}
 	}()
 	if a.groupable(conf) {
-		q := a.r.queues.of(a)
+		q := a.r.queues.of(a.holders, a.shardBytes())
 		defer q.leave(a)
-		q.enter(a).await(ctx, a)
+		g := q.enter(a)
+		a.req.Withdraw()
+		g.await(ctx, a)
 		if a.step == stepUnstaged && ctx.Err() != nil { // A stage would make reads of its secrets use the log until it expires.
 			return Result{Tx: a.tx}, quorumError(0, a.need, nil, nil)
 		}
 	}
 	if a.step == stepUnstaged {
+		a.req.Withdraw()
 		a.step = stepStaging
 		a.phases.enter(phaseStage)
 		if err := a.askLog(); err != nil {

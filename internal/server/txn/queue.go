@@ -17,6 +17,8 @@ const (
 	maxQueueWait = 250 * time.Millisecond
 	// maxLinger is the longest that a group waits for the callers of the group before it.
 	maxLinger = 20 * time.Millisecond
+	// maxAnnounced is the longest that it waits for writes that are announced.
+	maxAnnounced = 100 * time.Millisecond
 
 	// A write is small, large, or never grouped, by the bytes of the shards that each holder gets.
 	maxSmallBytes = 8 << 10
@@ -30,6 +32,7 @@ const (
 //
 // Callers who write again as soon as they have their answer would just miss the next group, and so wait for two. Hence
 // that group lingers until it has as many writes as there were at once, for a quarter of a write's time at most.
+// For writes that are announced it waits up to a whole write's time.
 type queues struct {
 	mu    sync.Mutex
 	byKey map[queueKey]*queue
@@ -51,6 +54,9 @@ type queue struct {
 
 	expected    int // the size at which next lingers no more
 	lingerUntil time.Time
+
+	announced      int // see Runner.Announce
+	announcedUntil time.Time
 
 	next  *group      // nil if no write waits
 	timer *time.Timer // starts next
@@ -75,11 +81,11 @@ func (a *attempt) shardBytes() (n int) {
 	return n
 }
 
-// of returns the queue for a groupable attempt.
-func (qs *queues) of(a *attempt) *queue {
-	names := lists.Map(a.holders, func(h dsv.NodeID) string { return string(h) })
+// of returns the queue for a groupable write that gives each holder so many bytes.
+func (qs *queues) of(holders []dsv.NodeID, shardBytes int) *queue {
+	names := lists.Map(holders, func(h dsv.NodeID) string { return string(h) })
 	slices.Sort(names)
-	key := queueKey{holders: strings.Join(names, " "), large: a.shardBytes() > maxSmallBytes}
+	key := queueKey{holders: strings.Join(names, " "), large: shardBytes > maxSmallBytes}
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
 	if qs.byKey[key] == nil {
@@ -120,6 +126,7 @@ func (q *queue) leave(a *attempt) {
 	}
 	delete(q.started, a)
 	q.lingerUntil = time.Now().Add(min(q.usual/4, maxLinger))
+	q.announcedUntil = time.Now().Add(min(q.usual, maxAnnounced))
 	if q.next != nil {
 		q.schedule()
 	}
@@ -132,6 +139,8 @@ func (q *queue) schedule() {
 	switch {
 	case len(q.started) > 0 && patience > 0:
 		q.startAfter(patience)
+	case len(q.started) == 0 && q.announced > 0 && time.Now().Before(q.announcedUntil):
+		q.startAfter(time.Until(q.announcedUntil))
 	case len(q.started) == 0 && q.writes < q.expected && linger > 0:
 		q.startAfter(linger)
 	default:

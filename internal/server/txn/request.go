@@ -14,6 +14,8 @@ type Request struct {
 	request.Write
 	Proof peer.Proof
 	Sent  *sync.WaitGroup // after Run, it counts the stages that still take room on links
+
+	withdraw func() // nil unless a group waits for it
 }
 
 // Result of a transaction that committed, or that repeats an earlier one.

@@ -1,0 +1,53 @@
+package txn
+
+import (
+	"sync"
+	"time"
+
+	"github.com/dsvault/dsv/internal/shard"
+)
+
+// Announce says that a request with one value will probably be run after one read. The next group then waits for it,
+// as it would have had the request without that read. The caller must call Withdraw, which Run may do earlier.
+func (r *Runner) Announce(req *Request) {
+	holders, err := r.rep.Holders(req.NS)
+	if err != nil { // Run reports it.
+		return
+	}
+	bytes := shard.EncodedSize(shard.PaddedSize(req.Ops[0].Value.Len()), r.rep.Quorum().K)
+	if q := r.queues.of(holders, bytes); bytes <= maxLargeBytes && q.announce() {
+		req.withdraw = sync.OnceFunc(q.withdraw)
+	}
+}
+
+// Withdraw ends the effect of Announce, if there is one.
+func (req *Request) Withdraw() {
+	if req.withdraw != nil {
+		req.withdraw()
+	}
+}
+
+// announce reports whether the next group waits for one more write. After its lingering it does so only up to its
+// expected size, so that a stream of updates that change nothing does not keep it waiting.
+func (q *queue) announce() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	inTime := len(q.started) > 0 || time.Now().Before(q.lingerUntil)
+	if !inTime && q.writes+q.announced >= q.expected {
+		return false
+	}
+	q.announced++
+	if q.next != nil {
+		q.schedule()
+	}
+	return true
+}
+
+func (q *queue) withdraw() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.announced--
+	if q.next != nil {
+		q.schedule()
+	}
+}
