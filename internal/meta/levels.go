@@ -44,6 +44,8 @@ const (
 	MountLevel = 6
 	// SyncLevel is the level from which an import can continue a secret.
 	SyncLevel = 6
+	// BLAKE3Level is the level from which holders take shards whose digests are made with BLAKE3.
+	BLAKE3Level = 6
 	// ProtectedLevel is the level from which a CONFIG may have protected prefixes.
 	ProtectedLevel = 6
 )

@@ -87,7 +87,7 @@ func (w *Write) Seal(conf *meta.Config, tx dsv.TxID, coordinator dsv.NodeID, bas
 		}
 		if meta.HasShards(o.Kind) {
 			b := shard.Binding{ClusterID: conf.ClusterID, Path: w.Path(i), Set: dsv.ShareSet{Tx: tx, Op: uint16(i)}}
-			s, err := shard.Seal(conf.Q, b, o.Value)
+			s, err := shard.SealWith(hashFor(conf, o.Value), conf.Q, b, o.Value)
 			if err != nil {
 				return nil, shards, err
 			}
@@ -100,6 +100,14 @@ func (w *Write) Seal(conf *meta.Config, tx dsv.TxID, coordinator dsv.NodeID, bas
 	}
 	prepare, err = proto.Marshal(p)
 	return prepare, shards, err
+}
+
+// hashFor returns the fastest hash for the shards of a value that all nodes understand.
+func hashFor(conf *meta.Config, value dsv.Secret) shard.Hash {
+	if conf.Level < meta.BLAKE3Level {
+		return shard.SHA256
+	}
+	return shard.FastestHash(conf.Q, value.Len())
 }
 
 // CheckLevel refuses a PREPARE that needs a higher level of records.

@@ -57,6 +57,9 @@ func gather(q dsv.Quorum, good []Shard, digests [][]byte) ([]byte, error) {
 		if s.PaddedSize != padded {
 			return nil, fmt.Errorf("%w: two padded sizes", ErrCorrupt)
 		}
+		if s.Hash != good[0].Hash {
+			return nil, fmt.Errorf("%w: two hashes", ErrCorrupt)
+		}
 		given[s.Rank] = s.Fragment
 	}
 	fragments := slices.Clone(given)
@@ -70,7 +73,7 @@ func gather(q dsv.Quorum, good []Shard, digests [][]byte) ([]byte, error) {
 			continue
 		}
 		share := keyOfShards(good, placeOf(rank))
-		putHeader(other, set, rank, q, padded)
+		putHeader(other, good[0].Hash, set, rank, q, padded)
 		copy(other[offKeyShare:], share)
 		clear(share)
 		copy(other[headerSize:], fragment)

@@ -195,7 +195,7 @@ func TestWrongKeyShareUnderARightDigest(t *testing.T) {
 func TestParseRefuses(t *testing.T) {
 	s := seal(t, quorums[1], testBinding("PARSE"), []byte("v"))
 	for name, damage := range map[string]func(b []byte) []byte{
-		"format":      func(b []byte) []byte { b[0] = 2; return b },
+		"format":      func(b []byte) []byte { b[0] = 3; return b },
 		"no set":      func(b []byte) []byte { clear(b[offSet:offRank]); return b },
 		"rank n":      func(b []byte) []byte { b[offRank] = 5; return b },
 		"k 1":         func(b []byte) []byte { b[offK] = 1; return b },

@@ -33,7 +33,7 @@
 // # One encoded shard
 //
 //	offset  bytes
-//	     0      1  format, 1
+//	     0      1  format: 1 if its digest is SHA-256, 2 if it is BLAKE3; the same in a whole share set
 //	     1     28  share set
 //	    29      1  rank, 0 to n-1: the holder's place, and the row of the code
 //	    30      1  k
@@ -51,7 +51,7 @@
 // # What is trusted
 //
 // Key shares that are too few, damaged or mixed give a wrong key and no error.
-// So nothing is combined before its SHA-256 equals the digest in the metadata,
+// So nothing is combined before its hash equals the digest in the metadata,
 // and nothing is returned before the tag of the cipher is right. Data keys, key shares and padded plaintext are overwritten as soon as
 // they have served; the expanded key inside crypto/aes cannot be.
 package shard

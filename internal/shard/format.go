@@ -2,17 +2,15 @@ package shard
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/dsvault/dsv"
 )
 
 const (
-	format1 = 1
-
 	keySize = 32
 
 	offSet      = 1
@@ -31,12 +29,10 @@ func EncodedSize(paddedSize, k int) int { return headerSize + fragmentSize(padde
 // fragmentSize is the share of a ciphertext that one of k fragments holds.
 func fragmentSize(padded, k int) int { return (padded + tagSize + k - 1) / k }
 
-// Digest is the SHA-256 of one encoded shard, as the metadata keeps it.
-func Digest(encoded []byte) []byte { return new(sha256.Sum256(encoded))[:] }
-
 // Shard is one decoded shard. It shares the memory it was parsed from. It says
 // what the bytes claim; only Check says that they are right.
 type Shard struct {
+	Hash       Hash
 	Set        dsv.ShareSet
 	Rank       int // of its holder, 0 to n-1
 	k, n       int
@@ -55,8 +51,8 @@ func (s Shard) Format(w fmt.State, _ rune) {
 }
 
 // putHeader writes everything before the key share.
-func putHeader(b []byte, set dsv.ShareSet, rank int, q dsv.Quorum, padded int) {
-	b[0] = format1
+func putHeader(b []byte, hash Hash, set dsv.ShareSet, rank int, q dsv.Quorum, padded int) {
+	b[0] = byte(hash)
 	set.AppendBinary(b[offSet:offSet])
 	b[offRank], b[offK], b[offN] = byte(rank), byte(q.K), byte(q.N)
 	binary.BigEndian.PutUint32(b[offPadded:], uint32(padded))
@@ -69,8 +65,8 @@ func Parse(encoded []byte) (Shard, error) {
 	switch {
 	case len(encoded) == 0:
 		return Shard{}, ErrMissing
-	case len(encoded) < headerSize || encoded[0] != format1:
-		return Shard{}, fmt.Errorf("%w: it has no header of format 1", ErrDamaged)
+	case len(encoded) < headerSize || !slices.Contains(hashes, Hash(encoded[0])):
+		return Shard{}, fmt.Errorf("%w: it has no header of a known format", ErrDamaged)
 	}
 	set, err := dsv.ShareSetFromBytes(encoded[offSet:offRank])
 	if err != nil || set.IsZero() {
@@ -78,6 +74,7 @@ func Parse(encoded []byte) (Shard, error) {
 	}
 	s := Shard{
 		Set: set, Rank: int(encoded[offRank]), k: int(encoded[offK]), n: int(encoded[offN]),
+		Hash:     Hash(encoded[0]),
 		KeyShare: encoded[offKeyShare:headerSize:headerSize],
 		Fragment: encoded[headerSize:len(encoded):len(encoded)],
 	}

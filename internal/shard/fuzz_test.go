@@ -12,7 +12,7 @@ import (
 func fuzzSealed(t testing.TB, q dsv.Quorum) (Binding, Sealed) {
 	t.Helper()
 	b, random := testBinding("FUZZ"), stream("fuzz")
-	s, err := sealer{byteReader(random), twinSplit(random, anywhere)}.seal(q, b, dsv.SecretOf([]byte("value")))
+	s, err := sealer{byteReader(random), twinSplit(random, anywhere)}.seal(SHA256, q, b, dsv.SecretOf([]byte("value")))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		out := make([]byte, headerSize)
-		putHeader(out, s.Set, s.Rank, dsv.Quorum{K: s.k, N: s.n}, s.PaddedSize)
+		putHeader(out, s.Hash, s.Set, s.Rank, dsv.Quorum{K: s.k, N: s.n}, s.PaddedSize)
 		copy(out[offKeyShare:], s.KeyShare)
 		if !bytes.Equal(append(out, s.Fragment...), in) {
 			t.Fatal("a second encoding")

@@ -88,7 +88,6 @@ func (h *Helpers) Part(own Shard, secrets map[int][]byte) ([]byte, error) {
 func (h *Helpers) Remake(set dsv.ShareSet, padded int, digest []byte, parts map[int][]byte) ([]byte, error) {
 	size := fragmentSize(padded, h.q.K)
 	out := make([]byte, headerSize+size)
-	putHeader(out, set, h.lost, h.q, padded)
 	rows, want := make([][]byte, h.q.N), make([]bool, h.q.N)
 	for _, rank := range h.ranks {
 		part := parts[rank]
@@ -102,9 +101,13 @@ func (h *Helpers) Remake(set dsv.ShareSet, padded int, digest []byte, parts map[
 	if err := codeOf(h.q).ReconstructSome(rows, want); err != nil && len(h.ranks) > 1 {
 		return nil, fmt.Errorf("shard: decode: %w", err)
 	}
-	if !bytes.Equal(Digest(out), digest) {
-		clear(out)
-		return nil, fmt.Errorf("%w: what the helpers gave does not fit its digest", ErrDamaged)
+	for _, hash := range hashes { // Only the lost shard said which one it was.
+		putHeader(out, hash, set, h.lost, h.q, padded)
+		if !bytes.Equal(Digest(out), digest) {
+			continue
+		}
+		return out, nil
 	}
-	return out, nil
+	clear(out)
+	return nil, fmt.Errorf("%w: what the helpers gave does not fit its digest", ErrDamaged)
 }

@@ -33,10 +33,9 @@ func bucket(n int) int {
 	return power
 }
 
-// pad returns length, value and zeros, with room at the end for the tag.
-func pad(value []byte) []byte {
-	size := PaddedSize(len(value))
-	b := make([]byte, size, size+tagSize)
+// pad returns length, value and zeros, at the beginning of a buffer of zeros that has room for them.
+func pad(zeros, value []byte) []byte {
+	b := zeros[:PaddedSize(len(value))]
 	binary.BigEndian.PutUint32(b, uint32(len(value)))
 	copy(b[lengthSize:], value)
 	return b

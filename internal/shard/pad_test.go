@@ -81,7 +81,7 @@ func TestSizeLeaksOnlyTheBucket(t *testing.T) {
 func TestUnpad(t *testing.T) {
 	for _, n := range []int{0, 60, 61, 92, 1000} {
 		want := randomBytes(n)
-		if got, ok := unpad(pad(want)); !ok || !bytes.Equal(got, want) || cap(got) != n {
+		if got, ok := unpad(pad(make([]byte, PaddedSize(n)), want)); !ok || !bytes.Equal(got, want) || cap(got) != n {
 			t.Errorf("%d bytes: %v", n, ok)
 		}
 	}

@@ -62,7 +62,12 @@ type Sealed struct {
 // read. It refuses a quorum that does not validate, a binding with an empty
 // part and a value of more than dsv.MaxValue bytes, each with a *dsv.Error.
 func Seal(q dsv.Quorum, b Binding, value dsv.Secret) (Sealed, error) {
-	return sealer{rand.Reader, shamir.Split}.seal(q, b, value)
+	return SealWith(SHA256, q, b, value)
+}
+
+// SealWith is Seal with a choice of the hash, where Seal takes SHA256.
+func SealWith(hash Hash, q dsv.Quorum, b Binding, value dsv.Secret) (Sealed, error) {
+	return sealer{rand.Reader, shamir.Split}.seal(hash, q, b, value)
 }
 
 // sealer is where randomness comes from; tests hand in their own.
@@ -71,7 +76,7 @@ type sealer struct {
 	split  splitFunc
 }
 
-func (s sealer) seal(q dsv.Quorum, b Binding, value dsv.Secret) (Sealed, error) {
+func (s sealer) seal(hash Hash, q dsv.Quorum, b Binding, value dsv.Secret) (Sealed, error) {
 	if err := b.validate(q); err != nil {
 		return Sealed{}, err
 	}
@@ -89,26 +94,26 @@ func (s sealer) seal(q dsv.Quorum, b Binding, value dsv.Secret) (Sealed, error) 
 	}
 	defer crypt.Wipe(keyShares)
 
-	text := pad(value.Reveal())
-	padded := len(text)
-	text = crypt.GCM(key[:]).Seal(text[:0], zeroNonce[:], text, b.aad()) // in place: no plaintext stays behind
-	return spread(q, b.Set, keyShares, text, padded)
+	padded := PaddedSize(value.Len())
+	all := make([]byte, q.N*EncodedSize(padded, q.K))
+	text := pad(all, value.Reveal())
+	crypt.GCM(key[:]).Seal(text[:0], zeroNonce[:], text, b.aad()) // in place: no plaintext stays behind
+	return spread(hash, q, b.Set, keyShares, all, padded)
 }
 
-// spread cuts the ciphertext into fragments and writes the n encoded shards.
-func spread(q dsv.Quorum, set dsv.ShareSet, keyShares [][]byte, text []byte, padded int) (Sealed, error) {
+// spread turns all, which has the ciphertext and then zeros, into the n encoded shards.
+func spread(hash Hash, q dsv.Quorum, set dsv.ShareSet, keyShares [][]byte, all []byte, padded int) (Sealed, error) {
 	size := EncodedSize(padded, q.K)
-	all := make([]byte, q.N*size)
 	out := Sealed{Shards: make([][]byte, q.N), Digests: make([][]byte, q.N), PaddedSize: padded}
 	fragments := make([][]byte, q.N)
-	for rank := range q.N {
+	for rank := q.N - 1; rank >= 0; rank-- { // Each fragment moves towards the end, so the last one goes first.
 		b := all[rank*size : (rank+1)*size : (rank+1)*size]
-		putHeader(b, set, rank, q, padded)
+		if rank < q.K {
+			copy(b[headerSize:], all[rank*fragmentSize(padded, q.K):])
+		}
+		putHeader(b, hash, set, rank, q, padded)
 		copy(b[offKeyShare:headerSize], keyShares[rank])
 		out.Shards[rank], fragments[rank] = b, b[headerSize:]
-	}
-	for rank := range q.K {
-		text = text[copy(fragments[rank], text):]
 	}
 	if err := codeOf(q).Encode(fragments); err != nil {
 		return Sealed{}, fmt.Errorf("shard: encode: %w", err)

@@ -172,7 +172,7 @@ func TestSealWipesTheDataKey(t *testing.T) {
 		shares, err = twinSplit(stream("wipe"), anywhere)(secret, n, k)
 		return shares, err
 	}}
-	if _, err := s.seal(q, testBinding("WIPE"), dsv.SecretOf([]byte("v"))); err != nil {
+	if _, err := s.seal(SHA256, q, testBinding("WIPE"), dsv.SecretOf([]byte("v"))); err != nil {
 		t.Fatal(err)
 	}
 	for _, b := range append(shares, key) {
@@ -184,7 +184,7 @@ func TestSealWipesTheDataKey(t *testing.T) {
 		key = secret
 		return nil, errors.New("no")
 	}}
-	if _, err := failing.seal(q, testBinding("WIPE"), dsv.Secret{}); err == nil || !bytes.Equal(key, make([]byte, keySize)) {
+	if _, err := failing.seal(SHA256, q, testBinding("WIPE"), dsv.Secret{}); err == nil || !bytes.Equal(key, make([]byte, keySize)) {
 		t.Fatal("key is left after a failure", err)
 	}
 }

@@ -93,7 +93,7 @@ func TestVectors(t *testing.T) {
 				return
 			}
 			random := stream(v.Seed)
-			got, err := sealer{byteReader(random), twinSplit(random, anywhere)}.seal(q, b, dsv.SecretOf(value))
+			got, err := sealer{byteReader(random), twinSplit(random, anywhere)}.seal(SHA256, q, b, dsv.SecretOf(value))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -253,6 +253,9 @@ func (s *Shards) stageRows(q StageRequest, rank int, level uint32) (*state.Stage
 		if parsed.PaddedSize != int(o.GetPaddedSize()) { // A repair goes by this size.
 			return nil, nil, dsv.Invalid("padded_size", "does not match the size of the shard")
 		}
+		if parsed.Hash == shard.BLAKE3 && level < meta.BLAKE3Level { // After a rollback, nobody could read it.
+			return nil, nil, dsv.Invalid("shard", "has a BLAKE3 digest, which needs records of level 6")
+		}
 		row := s.seal.Seal(q.Path(i), set, rank, q.Shards[i])
 		st.Bytes += uint32(len(row))
 		rows = append(rows, store.Row{Key: state.ShardKey(set), Value: row})
