@@ -10,4 +10,5 @@ import "./parsers.mjs";
 import "./pages.mjs";
 import "./rights.mjs";
 import "./domains.mjs";
+import "./protected.mjs";
 import "./outage.mjs";

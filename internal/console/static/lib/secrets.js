@@ -3,6 +3,7 @@
 /** @import {Query} from "./api.js" */
 /** @import {Found, Limits, Name, Operation, Path, Written} from "./types.js" */
 import { hasStatus, pages, request } from "./api.js";
+import { isProtected } from "./session.js";
 import { showName } from "./text.js";
 
 export const MAX_BATCH = 256;
@@ -148,6 +149,8 @@ export function splitBatches(operations) {
  * @returns {Promise<Written[]>}
  */
 export async function write(namespace, operations) {
+  if (isProtected(namespace))
+    throw new Error(`${showName(namespace)} is protected: no node may see its values. Nothing was sent. Use dsvctl.`);
   try {
     const answer = await request(namespaceURL(namespace) + "/batch", {
       body: { operations },
