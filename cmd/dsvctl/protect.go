@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -86,7 +87,9 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string
 	o.note("Give each client the fingerprint, and a token from dsvctl token create --end-to-end.")
 	o.note("Replace the values that are there already: gateways have seen them.")
 	for _, prefix := range prefixes {
-		if records := "rotation/" + prefix; !p.Prefixes.Covers(records) && !(dsv.Protected{"rotation"}).Covers(prefix) {
+		records := "rotation/" + prefix
+		isRecords := strings.HasPrefix(prefix+"/", "rotation/")
+		if !isRecords && !p.Prefixes.Covers(records) {
 			o.note("To use dsvctl rotate in %s, protect its records too: %s.", prefix, records)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // CheckOrdinary refuses a caller who is not end-to-end in a protected namespace.
@@ -45,10 +46,19 @@ func (s *TokenSet) UnderProtection(rights dsv.Rights) dsv.Rights {
 		return rights
 	}
 	if rights.Kind != dsv.RightsOfRole {
-		verbs, _ := ParseVerbs(rights.Verbs) // Explain has written them.
-		rights.Verbs = (verbs &^ SecretVerbs).Names()
+		rights.Verbs = withoutSecretVerbs(rights.Verbs)
+		left := lists.Pick(rights.Rules, func(r dsv.RuleEffect) (dsv.RuleEffect, bool) {
+			r.Verbs = withoutSecretVerbs(r.Verbs)
+			return r, len(r.Verbs) > 0
+		})
+		rights.Rules = append([]dsv.RuleEffect{}, left...)
 	}
 	return withNote(rights, "the secret is protected: only end-to-end tokens have more than audit")
+}
+
+func withoutSecretVerbs(names []string) []string {
+	verbs, _ := ParseVerbs(names) // An explanation has only known ones.
+	return (verbs &^ SecretVerbs).Names()
 }
 
 func explained(code dsv.Code, detail string) error {

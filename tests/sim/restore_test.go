@@ -34,6 +34,7 @@ func (w *world) restore(files []string, move func(*slot)) {
 	w.startBroker()
 	t := setup.Topology{Cluster: w.topo.Cluster, Quorum: top.Quorum, Log: w.topo.Log, Keepers: w.topo.Keepers}
 	t.Log.Brokers = w.broker.Addrs()
+	t.Protected = top.Protected
 	for _, s := range w.nodes {
 		move(s)
 		t.Nodes = append(t.Nodes, s.described())

@@ -130,6 +130,9 @@ func (l *configLog) read(ctx context.Context) error {
 			err = l.r.writeTopology()
 		}
 	}
+	if err == nil {
+		err = l.r.noteProtected(found.config)
+	}
 	return err
 }
 

@@ -55,12 +55,12 @@ func public(seed dsv.Secret) []byte { return signer(seed).Public().(ed25519.Publ
 
 // Found makes the first CONFIG, which names the public keys and is signed by the first
 // operator's, and gives the topology the cluster id that follows from it.
-func (t *Topology) Found(k Keys, protect ...string) error {
+func (t *Topology) Found(k Keys) error {
 	c := meta.Config{Cluster: t.Cluster.Name, Members: t.members(), Q: t.Quorum, Partitions: t.Log.Partitions, Software: version.Software()}
 	c.MemberKeys = lists.Map(c.Members, func(m dsv.NodeID) []byte { return public(k.Members[m]) })
 	c.Operators = lists.Map(k.Operators[:], public)
 	c.Owners = t.firstHolders()
-	protected, err := ParseProtected(protect)
+	protected, err := ParseProtected(t.Protected)
 	if err != nil {
 		return err
 	}

@@ -52,6 +52,13 @@ func spellProtected(p dsv.Protected) []string {
 	return lists.Map(p, func(prefix string) string { return dsv.Protected{prefix}.String() })
 }
 
+// coversAll reports whether a valid list of a topology protects all that another does.
+func coversAll(valid, given []string) bool {
+	own, _ := ParseProtected(valid)
+	others, err := ParseProtected(given)
+	return err == nil && slices.Equal(own, own.With(others...))
+}
+
 // Protect has the holders serve only end-to-end callers under some prefixes, for good. It changes nothing unless confirm
 // accepts those of them that are new. After an error it can be run again.
 func (r *Runner) Protect(
@@ -144,9 +151,54 @@ func protectionOf(configs []*metapb.Config, newest meta.Config) Protection {
 	}
 }
 
+// noteProtected keeps the topology's list as the log has it, for a restore from older backups.
+func (r *Runner) noteProtected(conf meta.Config) error {
+	now := spellProtected(conf.Protected)
+	if slices.Equal(now, r.t.Protected) {
+		return nil
+	}
+	if !coversAll(now, r.t.Protected) {
+		r.say("WARNING: %s has listed a prefix that is not protected. Only dsvctl protect adds one.", r.lay.Topology())
+	}
+	r.t.Protected = now
+	return r.writeTopology()
+}
+
 // tellFingerprint follows a change of the members or their keys, which end-to-end clients have pinned.
 func (r *Runner) tellFingerprint() {
 	if p, _ := r.KnownProtection(); len(p.Prefixes) > 0 { // The command has just read that file.
 		r.say("Give the end-to-end clients of %v the new fingerprint %s: see docs/operate/protect.md", p.Prefixes, p.Fingerprint)
 	}
+}
+
+// protectedAfterRestore returns what the first CONFIG after a restore protects. The topology may know of prefixes that
+// were protected only after the backups, whose newest CONFIG is conf.
+func protectedAfterRestore(t *Topology, conf meta.Config) (dsv.Protected, error) {
+	wanted, err := ParseProtected(t.Protected)
+	if err != nil {
+		return nil, err
+	}
+	if len(wanted) > 0 && conf.Level < meta.ProtectedLevel {
+		return nil, dsv.Invalid("BACKUP", "is from before level 6, so the restore cannot protect "+wanted.String()+
+			". Take the key protected out of the topology, and afterwards run dsvctl log upgrade and dsvctl protect")
+	}
+	all := conf.Protected.With(wanted...)
+	return all, meta.CheckProtected(all)
+}
+
+// checkRestoredProtection tells what a restore will protect, before anything is made.
+func (r *Runner) checkRestoredProtection() error {
+	newest := slices.MaxFunc(r.Restore, func(a, b Backup) int { return len(a.Configs) - len(b.Configs) })
+	conf, _ := newest.Config() // CompareBackups has verified each chain.
+	all, err := protectedAfterRestore(&r.Topology, conf)
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	r.Topology.Protected = spellProtected(all) // They stay even if the node with the newest backup never starts.
+	r.say("These prefixes stay protected: %v", all)
+	if later := slices.DeleteFunc(all, conf.Protected.Covers); len(later) > 0 {
+		r.say("WARNING: the backups are older than the protection of %v. "+
+			"Gateways may have seen the values that come back there: replace them.", later)
+	}
+	return nil
 }

@@ -223,6 +223,10 @@ func (b *rebuild) run(ctx context.Context, key ed25519.PrivateKey, how Rebuildin
 	restored = restored || b.restoring
 	if restored { // The members have new keys, and a token that was revoked since the backup must not count.
 		next.MemberKeys = memberKeys
+		next.Protected, err = protectedAfterRestore(&b.dir.t, l.now)
+		if err != nil {
+			return err
+		}
 		// The salt makes sure that no earlier run has signed this CONFIG. Ahead of the revocations it would void them.
 		next.Salt = b.endChildren(cfg.Incarnation[:], b.answered(nodes), how.Keep)
 		b.say("The operator's keys, and which nodes were stolen, are as in the backups. " +

@@ -47,7 +47,7 @@ func (r *Runner) checkBackups() error {
 			"A node that was added, or whose dsvctl member replace had not ended, owns none", fewest, conf.Q.K))
 	}
 	r.asOf = completeUntil(r.Restore, conf)
-	return nil
+	return r.checkRestoredProtection()
 }
 
 // completeUntil returns the latest time up to which k complete backups of each partition have all writes. It is zero if

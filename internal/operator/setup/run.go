@@ -248,6 +248,9 @@ func (r *Runner) resume(old Topology) error {
 	if len(r.Restore) == 0 {
 		asked.Fingerprint = old.Fingerprint
 	}
+	if coversAll(old.Protected, asked.Protected) { // dsvctl protect may have added some since.
+		asked.Protected = old.Protected
+	}
 	if asked.Cluster.ID == "" {
 		asked.Cluster.ID, asked.Config = old.Cluster.ID, old.Config
 	}

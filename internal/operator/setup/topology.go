@@ -33,6 +33,8 @@ type Topology struct {
 	Config string `yaml:"config,omitempty"`
 	// Fingerprint is that of people.Cluster. It is empty until an operator key is replaced.
 	Fingerprint string `yaml:"fingerprint,omitempty"`
+	// Protected lists the prefixes that init or a restore protects, with / for all. Later it follows the log.
+	Protected []string `yaml:"protected,omitempty,flow"`
 	// Quorum defaults to the one that suits the nodes and their zones.
 	Quorum dsv.Quorum `yaml:"quorum"`
 	// Log names the brokers. The files of log.kafka are on this machine, and each node gets copies.
@@ -121,6 +123,9 @@ func (t *Topology) check(f *config.Faults) {
 	}
 	t.checkAsConfig(f)
 	t.checkZones(f)
+	if _, err := ParseProtected(t.Protected); err != nil {
+		f.Add("protected", "cannot be used: %v", err)
+	}
 }
 
 // checkAsConfig checks the configuration that the first node will get, and reports its faults under the keys of

@@ -26,12 +26,13 @@ func (c *Cluster) prepareMemory(ctx context.Context) (err error) {
 	if c.topo, err = plan(c.opt.FirstPort); err != nil {
 		return err
 	}
+	c.topo.Protected = c.opt.Protect
 	if err := c.topo.Check(); err != nil { // fills it in
 		return err
 	}
 	m := &memory{keys: setup.NewKeys(&c.topo), logKey: identity.NewKey(), gossipKey: identity.NewKey()}
 	c.mem = m
-	if err := c.topo.Found(m.keys, c.opt.Protect...); err != nil {
+	if err := c.topo.Found(m.keys); err != nil {
 		return err
 	}
 	if m.ca, err = identity.NewCA(c.topo.Cluster.Name, setup.DefaultCertificateLife); err != nil {
