@@ -60,7 +60,9 @@ func (fs *folds) add(key *foldKey, r *auditpb.Record, sequence uint64) (full boo
 	if fs.open == nil {
 		fs.open = map[foldKey]*fold{}
 	}
-	fs.open[*key] = &fold{time: r.Time, sequence: sequence, version: r.Version, last: r.Time}
+	if fs.open[*key] == nil { // One write may have a record twice, and the first may have been repeated by now.
+		fs.open[*key] = &fold{time: r.Time, sequence: sequence, version: r.Version, last: r.Time}
+	}
 	return len(fs.open) >= maxFolds
 }
 

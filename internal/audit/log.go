@@ -3,6 +3,7 @@ package audit
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -73,17 +74,20 @@ func New(cfg Config) *Log {
 	return l
 }
 
-// Record returns nil once the operating system has e, or an earlier record of this minute that e repeats. With
+// Record returns nil once the operating system has each entry, or an earlier record of this minute that it repeats. With
 // Config.Sync it waits for the disk. After an error, the caller must not give a shard to a reader.
-func (l *Log) Record(e Entry) error {
-	if l == nil {
+//
+// The entries share one write. They must have the same GivenTo.
+func (l *Log) Record(entries ...Entry) error {
+	if l == nil || len(entries) == 0 {
 		return nil
 	}
-	if e.GivenTo != "" && l.sender.leaving() {
+	givesShard := entries[0].GivenTo != ""
+	if givesShard && l.sender.leaving() {
 		return errClosed
 	}
-	sequence, err := l.foldOrWrite(e)
-	if err != nil && err != errClosed && e.GivenTo == "" { // A holder that cannot record gives no shard.
+	sequence, err := l.foldOrWrite(entries)
+	if err != nil && err != errClosed && !givesShard { // A holder that cannot record gives no shard.
 		now := time.Now().UnixMicro()
 		l.unrecorded.add(&auditpb.Period{From: now - patience.Microseconds(), Until: now + 1})
 	}
@@ -91,45 +95,77 @@ func (l *Log) Record(e Entry) error {
 		err = l.writer.awaitDurable(sequence)
 	}
 	if err != nil && err != errClosed {
-		l.missed.Add(1)
+		l.missed.Add(int64(len(entries)))
 	}
 	return err
 }
 
-// foldOrWrite returns the sequence number of the record that stands for e.
-func (l *Log) foldOrWrite(e Entry) (uint64, error) {
+// foldOrWrite returns the highest sequence number of the records that stand for the entries.
+func (l *Log) foldOrWrite(entries []Entry) (uint64, error) {
 	if err := l.writer.err(); err != nil {
 		return 0, err
 	}
-	e.Count = max(e.Count, 1)
 	now := time.Now().UnixMicro()
-	key := &foldKey{Entry: e.identity(), minute: MinuteOf(now)}
-	if sequence, ok := l.folds.repeat(key, e.Count, now); ok {
-		return sequence, nil
+	fresh, folded := l.fold(entries, now)
+	if len(fresh) == 0 {
+		return folded, nil
 	}
 	if err := l.writer.lock(); err != nil {
 		return 0, err
 	}
-	if e.GivenTo != "" && e.GivenTo != l.cfg.Node { // If this write hangs, the gateway asks another holder.
-		defer l.writer.unlock()
-		return l.charge(e, now)
+	write := func() (uint64, error) {
+		written, err := l.charge(fresh, now)
+		return max(folded, written), err
 	}
-	first := e // Only this copy escapes, so a repetition allocates nothing.
-	return l.writer.unlockAfter(func() (uint64, error) { return l.charge(first, now) })
+	if to := fresh[0].GivenTo; to != "" && to != l.cfg.Node { // If this write hangs, the gateway asks another holder.
+		defer l.writer.unlock()
+		return write()
+	}
+	return l.writer.unlockAfter(write)
 }
 
-// charge writes an entry if its caller's budget allows. It must be called with the writer's lock.
-func (l *Log) charge(e Entry, now int64) (uint64, error) {
-	key := &foldKey{Entry: e.identity(), minute: MinuteOf(now)}
-	if sequence, ok := l.folds.repeat(key, e.Count, now); ok { // Another request came first.
-		return sequence, nil
+// fold counts the entries that repeat a record, and returns the highest sequence number of those records. It copies only
+// the other entries, so a repetition allocates nothing.
+func (l *Log) fold(entries []Entry, now int64) (fresh []Entry, highest uint64) {
+	for i, e := range entries {
+		e.Count = max(e.Count, 1)
+		sequence, ok := l.folds.repeat(&foldKey{Entry: e.identity(), minute: MinuteOf(now)}, e.Count, now)
+		highest = max(highest, sequence)
+		if !ok {
+			fresh = append(slices.Grow(fresh, len(entries)-i), e)
+		}
 	}
-	r := e.record(now)
-	account := l.budgets.of(&e)
-	if account.spend(costOf(r)) {
-		return l.write(key, r)
+	return fresh, highest
+}
+
+// charge writes entries as far as their callers' budgets allow, and returns the highest sequence number. It must be
+// called with the writer's lock.
+func (l *Log) charge(entries []Entry, now int64) (highest uint64, _ error) {
+	keys := make([]foldKey, 0, len(entries))
+	records := make([]*auditpb.Record, 0, len(entries))
+	for _, e := range entries {
+		key := foldKey{Entry: e.identity(), minute: MinuteOf(now)}
+		if sequence, ok := l.folds.repeat(&key, e.Count, now); ok { // Another request came first.
+			highest = max(highest, sequence)
+			continue
+		}
+		r := e.record(now)
+		account := l.budgets.of(&e)
+		if account.spend(costOf(r)) {
+			keys = append(keys, key)
+			records = append(records, r)
+			continue
+		}
+		sequence, err := l.sum(e, account, now)
+		if err != nil {
+			return 0, err
+		}
+		highest = max(highest, sequence)
 	}
-	return l.sum(e, account, now)
+	if len(records) == 0 {
+		return highest, nil
+	}
+	return l.write(keys, records)
 }
 
 // sum counts an entry of an account that is over its budget. It must be called with the writer's lock.
@@ -147,16 +183,22 @@ func (l *Log) sum(e Entry, account *account, now int64) (uint64, error) {
 	r := key.record(now)
 	r.Count = e.Count
 	r.Summed = true
-	return l.write(key, r)
+	return l.write([]foldKey{*key}, []*auditpb.Record{r})
 }
 
-// write appends the first record of a fold. It must be called with the writer's lock.
-func (l *Log) write(key *foldKey, r *auditpb.Record) (uint64, error) {
-	sequence, err := l.writer.append(r)
+// write appends the first record of each fold, and returns the sequence number of the last. It must be called with the
+// writer's lock.
+func (l *Log) write(keys []foldKey, records []*auditpb.Record) (sequence uint64, _ error) {
+	first, err := l.writer.append(records...)
 	if err != nil {
 		return 0, err
 	}
-	if full := l.folds.add(key, r, sequence); full {
+	full := false
+	for i, r := range records {
+		sequence = first + uint64(i)
+		full = l.folds.add(&keys[i], r, sequence)
+	}
+	if full {
 		for _, count := range l.folds.end(noMinute) {
 			_, _ = l.writer.append(count) // The writer remembers a failure.
 		}

@@ -58,22 +58,25 @@ func (t *Trail) Describe(e Entry) {
 	t.request.Detail = cmp.Or(e.Detail, t.request.Detail)
 }
 
-// Record records a part of the request. If the node cannot record, the request goes on: the holders have their own
-// records, and a finding tells the operator.
-func (t *Trail) Record(e Entry) {
+// Record completes the entries in place, and records them as parts of the request. If the node cannot record, the request
+// goes on: the holders have their own records, and a finding tells the operator.
+func (t *Trail) Record(entries ...Entry) {
 	if t == nil {
 		return
 	}
 	t.mu.Lock()
-	e.Caller = t.request.Caller
-	if e.Operation != dsv.AuditCompare && e.Outcome != dsv.AuditSuperseded {
-		t.recorded = true
-		t.failed = t.failed || e.Outcome != ""
+	for i := range entries {
+		e := &entries[i]
+		e.Caller = t.request.Caller
+		e.Address = t.address
+		e.RequestID = t.requestID
+		if e.Operation != dsv.AuditCompare && e.Outcome != dsv.AuditSuperseded {
+			t.recorded = true
+			t.failed = t.failed || e.Outcome != ""
+		}
 	}
 	t.mu.Unlock()
-	e.Address = t.address
-	e.RequestID = t.requestID
-	_ = t.log.Record(e)
+	_ = t.log.Record(entries...)
 }
 
 // RecordShard records that this holder gives a shard to the request's end-to-end client. After an error it must not.

@@ -137,12 +137,16 @@ func (w *writer) work(ctx context.Context) {
 	}
 }
 
-// append must be called with the lock.
-func (w *writer) append(r *auditpb.Record) (sequence uint64, err error) {
+// append returns the sequence number of the first record. It must be called with the lock.
+func (w *writer) append(records ...*auditpb.Record) (sequence uint64, err error) {
 	if failure := w.failure.Load(); failure != nil {
 		return 0, *failure
 	}
-	sequence, err = w.chain.Load().Append(wire.Marshal(r), r.Time, tagsOf(r))
+	encoded := make([]chain.Record, len(records))
+	for i, r := range records {
+		encoded[i] = chain.Record{Bytes: wire.Marshal(r), Time: r.Time, Tags: tagsOf(r)}
+	}
+	sequence, err = w.chain.Load().Append(encoded...)
 	if err != nil {
 		w.fail(err)
 	}

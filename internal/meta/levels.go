@@ -42,6 +42,8 @@ const (
 	IfUnchangedLevel = 6
 	// MountLevel is the level that brought SET_MOUNT.
 	MountLevel = 6
+	// BatchFetchLevel is the level from which all holders can give several shards in one answer.
+	BatchFetchLevel = 6
 	// SyncLevel is the level from which an import can continue a secret.
 	SyncLevel = 6
 	// BLAKE3Level is the level from which holders take shards whose digests are made with BLAKE3.

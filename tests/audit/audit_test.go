@@ -23,6 +23,7 @@ func TestAuditLog(t *testing.T) {
 	w := start(t, cluster.Options{})
 	t.Run("questions", w.questions)
 	t.Run("rights", w.rights)
+	t.Run("batches", w.batches)
 	t.Run("logins and secrecy", w.loginsAndSecrecy)
 	t.Run("revoked tokens", w.revokedTokens)
 	t.Run("random kills", w.randomKills)

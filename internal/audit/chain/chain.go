@@ -35,7 +35,7 @@ type Chain struct {
 	cfg    Config
 	run    [8]byte
 	opened Head
-	frame  []byte // Append's buffer
+	frames []byte // Append's buffer
 
 	copyName string // empty for the node's own chain: see OpenCopy
 
@@ -48,26 +48,54 @@ type Chain struct {
 	durable  Head
 }
 
-// Append hands a record to the operating system, and returns its sequence number.
-func (c *Chain) Append(record []byte, time int64, tags Tags) (uint64, error) {
-	if len(record) > MaxRecord {
+// Record is a record with what Describe returns for it.
+type Record struct {
+	Bytes []byte
+	Time  int64
+	Tags  Tags
+}
+
+// Append hands records to the operating system, in one write for each segment. It returns the sequence number of the
+// first, and the others follow that.
+func (c *Chain) Append(records ...Record) (uint64, error) {
+	if slices.ContainsFunc(records, func(r Record) bool { return len(r.Bytes) > MaxRecord }) {
 		return 0, errors.New("the record is too large")
 	}
-	s := c.active()
-	if !s.fits(record) {
+	first := c.active().Next()
+	for {
+		count, err := c.fillActive(records)
+		if err != nil {
+			return 0, err
+		}
+		records = records[count:]
+		if len(records) == 0 {
+			return first, nil
+		}
 		if err := c.Cut(); err != nil {
 			return 0, err
 		}
-		s = c.active()
 	}
-	c.frame = s.appendFrame(c.frame[:0], record)
-	if _, err := s.file.WriteAt(c.frame, s.End); err != nil {
+}
+
+// fillActive writes as many of the records as fit into the active segment.
+func (c *Chain) fillActive(records []Record) (count int, err error) {
+	s := c.active()
+	c.frames, count = s.appendFrames(c.frames[:0], records)
+	if count == 0 {
+		return 0, nil
+	}
+	if _, err := s.file.WriteAt(c.frames, s.End); err != nil {
 		return 0, err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s.add(c.frame, time, tags)
-	return s.Next() - 1, nil
+	rest := c.frames
+	for _, r := range records[:count] {
+		frame := cutFrame(rest)
+		s.add(frame, r.Time, r.Tags)
+		rest = rest[len(frame):]
+	}
+	return count, nil
 }
 
 func (c *Chain) active() *Segment {

@@ -45,7 +45,7 @@ func content(sequence uint64) []byte { return fmt.Appendf(nil, "%4000d", sequenc
 func fill(t testing.TB, c *Chain, n int) {
 	t.Helper()
 	for range n {
-		_, err := c.Append(content(c.active().Next()), time.Now().UnixMicro(), Tags{})
+		_, err := c.Append(Record{Bytes: content(c.active().Next()), Time: time.Now().UnixMicro()})
 		must(t, err)
 	}
 }
@@ -92,6 +92,22 @@ func TestAChainGoesOnAfterAKill(t *testing.T) {
 	}
 	fill(t, c, 1)
 	mustHave(t, c, 2*perSegment+1)
+}
+
+func TestOneAppendSpansSegments(t *testing.T) {
+	cfg := configFor(NewMemory())
+	c := open(t, cfg)
+	fill(t, c, 3)
+	var records []Record
+	for i := range uint64(2 * perSegment) {
+		records = append(records, Record{Bytes: content(4 + i), Time: time.Now().UnixMicro()})
+	}
+	if first, err := c.Append(records...); first != 4 || err != nil {
+		t.Fatalf("the first record has number %d: %v", first, err)
+	}
+	must(t, c.Sync())
+	mustHave(t, c, 3+len(records))
+	mustHave(t, open(t, cfg), 3+len(records))
 }
 
 func TestAPowerCutLeavesNoGap(t *testing.T) {

@@ -162,17 +162,20 @@ func (s *Segment) openStruct(label string, b []byte, into any) bool {
 	return err == nil
 }
 
-// fits reports whether the segment has room for a record, and then still for its index.
-func (s *Segment) fits(record []byte) bool {
-	frame := lengthSize + len(record) + sealSize
-	index := len(s.index) + entrySize + sealSize
-	return int(s.End)+frame+index <= SegmentSize
-}
-
-// appendFrame appends the frame of the segment's next record to b.
-func (s *Segment) appendFrame(b, record []byte) []byte {
-	b = binary.BigEndian.AppendUint16(b, uint16(len(record)+sealSize))
-	return s.aead.Seal(b, nil, record, binary.BigEndian.AppendUint64(nil, s.Next()))
+// appendFrames appends to b the frames of the segment's next records, as many as leave room for its index.
+func (s *Segment) appendFrames(b []byte, records []Record) (frames []byte, count int) {
+	room := SegmentSize - int(s.End) - len(s.index) - sealSize
+	sequence := make([]byte, 8)
+	for i, r := range records {
+		room -= lengthSize + len(r.Bytes) + sealSize + entrySize
+		if room < 0 {
+			return b, i
+		}
+		binary.BigEndian.PutUint64(sequence, s.Next()+uint64(i))
+		b = binary.BigEndian.AppendUint16(b, uint16(len(r.Bytes)+sealSize))
+		b = s.aead.Seal(b, nil, r.Bytes, sequence)
+	}
+	return b, len(records)
 }
 
 // openFrame appends the record in a frame to b.

@@ -11,6 +11,8 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -73,11 +75,13 @@ func (c *Coordinator) Read(
 		}
 		return match{}, nil
 	}
-	pos, err := c.snapshot(ctx, s, auth.Read, ns, fresh, lookup)
+	q := &query{path: dsv.Path{NS: ns}, by: s, verb: auth.Read, fresh: fresh, lookup: lookup}
+	snapshot, err := c.read(ctx, q)
 	if dsv.CodeOf(err) == dsv.CodeLogUnavailable && !fresh {
 		// The undecided write may be to a secret that nobody asks for.
 		if err = c.confirmEach(ctx, s, ns, asked); err == nil {
-			pos, err = c.snapshot(ctx, s, auth.Read, ns, true, lookup)
+			q.fresh = true
+			snapshot, err = c.read(ctx, q)
 		}
 	}
 	if err != nil {
@@ -89,18 +93,15 @@ func (c *Coordinator) Read(
 	if err := s.Reserve(bytesPerByte * size); err != nil {
 		return nil, err
 	}
-	var group errgroup.Group
-	group.SetLimit(getsAtOnce)
+	var wanted []wantedValue
 	for i, q := range asked {
-		out[i].Position = pos
+		out[i].Position = snapshot.position
 		out[i].TTLSeconds = c.limitTTL(versions[i])
 		if q.Value && out[i].Err == nil {
-			group.Go(func() error {
-				return c.readValue(ctx, s, dsv.Path{NS: ns, Key: q.Key}, versions[i].Number, &out[i].Found, i+1)
-			})
+			wanted = append(wanted, wantedValue{version: &versions[i], into: &out[i].Value, index: i + 1})
 		}
 	}
-	if err := group.Wait(); err != nil {
+	if err := c.readValues(ctx, s, p, wanted, snapshot.states); err != nil {
 		request.Wipe(out)
 		return nil, err
 	}
@@ -130,25 +131,60 @@ func (c *Coordinator) confirmEach(ctx context.Context, s *Session, ns dsv.Namesp
 // only so many requests from one node.
 const batchTransit = maxTransit / 128
 
-// readValue fills in the value of f. index is the 1-based index of its question.
-func (c *Coordinator) readValue(
-	ctx context.Context, s *Session, path dsv.Path, number uint64, f *dsv.Found, index int,
-) error {
-	r, err := c.read(ctx, &query{
-		path:       path,
-		by:         s,
-		verb:       auth.Read,
-		lookup:     c.stored(path, number),
-		value:      true,
-		fresh:      true,
-		minTransit: batchTransit,
-	})
-	f.Value = r.value
-	if err == nil {
-		return nil
-	}
+// wantedValue is a value that a batch has to read.
+type wantedValue struct {
+	version *meta.Version
+	into    *dsv.Secret
+	index   int // of its question, from 1
+}
+
+// failure returns the batch's error for that of this value.
+func (w wantedValue) failure(err error) error {
 	if dsv.KindOf(err) == dsv.KindGone { // There may be a newer version.
 		err = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "a version was destroyed while it was read: ask again")
 	}
-	return dsv.AtIndex(withOp(err, "batch", path.String()), index)
+	return dsv.AtIndex(withOp(err, "batch", w.version.Path.String()), w.index)
+}
+
+// readValues fills in values of one namespace: the small ones together, and each other one alone. answered has the ranks
+// of the holders that have just answered.
+func (c *Coordinator) readValues(
+	ctx context.Context, s *Session, p dsv.Partition, wanted []wantedValue, answered map[int]state.ShardState,
+) error {
+	var group errgroup.Group
+	group.SetLimit(getsAtOnce)
+	together := len(wanted) > 1 && c.rep.ConfigOf(p).Level >= meta.BatchFetchLevel
+	var small []wantedValue
+	for _, w := range wanted {
+		if together && w.version.PaddedSize/c.rep.Quorum().K <= smallRead {
+			small = append(small, w)
+		} else {
+			group.Go(func() error { return c.readAlone(ctx, s, w) })
+		}
+	}
+	for part := range slices.Chunk(small, peer.MaxBatch) {
+		group.Go(func() error { return c.readTogether(ctx, s, part, answered) })
+	}
+	return group.Wait()
+}
+
+func (c *Coordinator) readAlone(ctx context.Context, s *Session, w wantedValue) error {
+	r, err := c.read(ctx, c.queryOf(s, w))
+	*w.into = r.value
+	if err != nil {
+		return w.failure(err)
+	}
+	return nil
+}
+
+func (c *Coordinator) queryOf(s *Session, w wantedValue) *query {
+	return &query{
+		path:       w.version.Path,
+		by:         s,
+		verb:       auth.Read,
+		lookup:     c.stored(w.version.Path, w.version.Number),
+		value:      true,
+		fresh:      true,
+		minTransit: batchTransit,
+	}
 }

@@ -68,12 +68,18 @@ func (r *quorumRead) take(reply peer.Reply) {
 		r.count(answer)
 	}
 	found := r.shards.add(r.c.rep.Quorum(), &r.match.version, reply.Rank, answer.State, answer.Shard)
-	if found != answer.State && r.c.lines.Allow(string(reply.Node)) {
-		r.c.cfg.Logger.Warn("a holder's shard does not match its digest", "holder", reply.Node, "path", r.q.path)
+	if found != answer.State {
+		r.c.warnOfShard(reply.Node, r.q.path)
 	}
 	withheld := found == state.ShardNotAsked && !r.asked.Set.IsZero() // The holder cannot write its audit log.
 	if found.Lost() || withheld {
 		r.gathering.More(1)
+	}
+}
+
+func (c *Coordinator) warnOfShard(holder dsv.NodeID, path dsv.Path) {
+	if c.lines.Allow(string(holder)) {
+		c.cfg.Logger.Warn("a holder's shard does not match its digest", "holder", holder, "path", path)
 	}
 }
 

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
@@ -20,20 +21,30 @@ func (p *Peers) fetch(
 	ctx context.Context, rep *replica.Replica, q replica.FetchRequest, caller audit.Caller, gateway dsv.NodeID,
 ) (replica.Answer, error) {
 	a, err := rep.Shards().Fetch(ctx, q)
-	if err != nil || len(a.Shard) == 0 {
+	if err != nil {
 		return a, err
 	}
-	given := audit.Entry{
-		Operation: dsv.AuditRead,
-		Caller:    caller,
-		Path:      q.Path,
-		Set:       q.Set,
-		Version:   q.Version,
-		GivenTo:   gateway,
+	entryOf := func(ref state.ShardRef) audit.Entry {
+		return audit.Entry{
+			Operation: dsv.AuditRead,
+			Caller:    caller,
+			Path:      ref.Path,
+			Set:       ref.Set,
+			Version:   ref.Version,
+			GivenTo:   gateway,
+		}
 	}
-	if p.Audit.Record(given) != nil {
-		clear(a.Shard)
-		a.Shard = nil
+	given := slices.Grow(make([]audit.Entry, 0, 1), len(a.Batch)) // A single entry stays on the stack.
+	if len(a.Shard) > 0 {
+		given = append(given, entryOf(state.ShardRef{Path: q.Path, Version: q.Version, Set: q.Set}))
+	}
+	for i, shard := range a.Batch {
+		if len(shard) > 0 {
+			given = append(given, entryOf(q.Batch[i]))
+		}
+	}
+	if p.Audit.Record(given...) != nil {
+		a.Wipe()
 		a.State = state.ShardNotAsked
 	}
 	return a, nil

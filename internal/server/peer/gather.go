@@ -22,7 +22,7 @@ type Reply struct {
 // Gathering asks the holders of one key. Start and More send the requests, Next returns the
 // replies. One goroutine uses it and ends it with Close.
 type Gathering struct {
-	ShardSize int // bytes of the shard that is asked for; set it before More
+	ShardSize int // bytes of the shards that each holder is asked for; set it before More
 
 	peers   *Peers
 	ctx     context.Context
@@ -169,7 +169,11 @@ func (g *Gathering) askRemote(rank int) {
 		g.replies <- Reply{Node: node, Rank: rank, Err: err}
 		return
 	}
-	g.giveUp[rank] = g.peers.pool.Go(node, kindFetch, encodeFetch(g.req, signed), func(resp []byte, err error) {
+	kind, encode := byte(kindFetch), encodeFetch
+	if len(g.req.Batch) > 0 {
+		kind, encode = kindFetchBatch, encodeFetchBatch
+	}
+	g.giveUp[rank] = g.peers.pool.Go(node, kind, encode(g.req, signed), func(resp []byte, err error) {
 		r := Reply{Node: node, Rank: rank, Err: err}
 		if err == nil {
 			r.Answer, r.Err = decodeAnswer(resp, g.ShardSize)
@@ -240,7 +244,7 @@ func (g *Gathering) wipe() {
 	for {
 		select {
 		case r := <-g.replies:
-			clear(r.Answer.Shard)
+			r.Answer.Wipe()
 		default:
 			return
 		}
@@ -261,7 +265,7 @@ func (g *Gathering) Close() {
 	}
 	clear(g.giveUp)
 	if g.own != nil {
-		clear(g.own.Answer.Shard)
+		g.own.Answer.Wipe()
 	}
 	g.closed.Store(true)
 	g.wipe()

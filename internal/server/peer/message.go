@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/placement"
 	"github.com/dsvault/dsv/internal/server/replica"
@@ -38,6 +39,8 @@ const (
 	kindStageGroup = 12
 
 	kindRenew = 13
+
+	kindFetchBatch = 14
 )
 
 // MaxLost is how many lost shards one request may name.
@@ -115,6 +118,7 @@ func decodeFetch(b []byte) (q replica.FetchRequest, p *wire.Proof, err error) {
 func encodeAnswer(a replica.Answer) []byte {
 	m := &wire.Answer{Store: a.Store[:], Decided: a.Decided, Owners: a.OwnersChangedAt, State: uint32(a.State), Shard: a.Shard}
 	m.Staged = lists.Map(a.Staged, dsv.TxID.Bytes)
+	m.Batch = a.Batch
 	return wire.Marshal(m)
 }
 
@@ -126,12 +130,15 @@ func decodeAnswer(b []byte, shardSize int) (a replica.Answer, err error) {
 	defer func() {
 		if clear(b); err != nil {
 			clear(m.Shard)
+			crypt.Wipe(m.Batch)
 		}
 	}()
-	if len(b) > shardSize+maxSmallAnswer || wire.Unmarshal(b, m, replica.MaxStaged) != nil || copy(a.Store[:], m.Store) != len(a.Store) {
+	const elements = max(replica.MaxStaged, MaxBatch)
+	if len(b) > shardSize+maxSmallAnswer || wire.Unmarshal(b, m, elements) != nil || copy(a.Store[:], m.Store) != len(a.Store) {
 		return a, errMessage
 	}
 	a.Decided, a.OwnersChangedAt, a.State, a.Shard = m.Decided, m.Owners, state.ShardState(m.State), m.Shard
+	a.Batch = m.Batch
 	for _, b := range m.Staged {
 		t, err := dsv.TxIDFromBytes(b)
 		if err != nil {

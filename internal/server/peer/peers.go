@@ -39,6 +39,7 @@ type Peers struct {
 	rep      atomic.Pointer[replica.Replica]
 	reading  limit.Queue                     // by member: see readPrepare
 	auditing limit.Queue                     // by member: see serveAudit
+	fetching limit.Queue                     // by member: see batchesAtOnce
 	lacking  sync.Map                        // dsv.NodeID -> true while it says that it lacks shards
 	stores   atomic.Pointer[replica.Replica] // rep, and before that what is not served yet
 

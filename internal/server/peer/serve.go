@@ -37,6 +37,8 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 		return p.serveStage(ctx, rep, from, req)
 	case kindStageGroup:
 		return p.serveStageGroup(ctx, rep, from, req)
+	case kindFetchBatch:
+		return p.serveFetchBatch(ctx, rep, from, req)
 	case kindRevoke:
 		m := new(wire.Revoke)
 		err1 := wire.Unmarshal(req, m, 0)

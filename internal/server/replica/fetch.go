@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/state"
@@ -29,7 +30,12 @@ type FetchRequest struct {
 	Mounts bool
 	// EndToEnd is as in a StageRequest.
 	EndToEnd bool
+	// Batch, in a local request about a namespace, asks for several shards of that namespace.
+	Batch []state.ShardRef
 }
+
+// MaxBatchShard is the size of the largest shard that a batch may ask for, in bytes.
+const MaxBatchShard = 8 << 10
 
 // MaxStaged is how many transactions an Answer names at most.
 const MaxStaged = 256
@@ -47,6 +53,16 @@ type Answer struct {
 	Staged []dsv.TxID
 	State  state.ShardState
 	Shard  []byte
+	// Batch has the shards of FetchRequest.Batch. One that the holder does not give is empty.
+	Batch [][]byte
+}
+
+// Wipe overwrites and drops the shards.
+func (a *Answer) Wipe() {
+	clear(a.Shard)
+	a.Shard = nil
+	crypt.Wipe(a.Batch)
+	clear(a.Batch)
 }
 
 // Fetch answers a FetchRequest. A store whose JOIN is not applied yet refuses all but local requests, because it may
@@ -72,41 +88,69 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 	}
 	mayHaveDestroyed := s.mayHaveDestroyed()
 	err = s.db.View(func(tx store.Txn) (err error) {
+		if len(q.Batch) > 0 {
+			a.Staged = nil
+			a.Batch, err = s.giveBatch(tx, p, q.Batch, rank, mayHaveDestroyed)
+			return err
+		}
 		a.Decided, err = decidedAt(tx, p, q)
 		if err != nil || q.Path.Key.IsZero() || q.Set.IsZero() {
 			return err
 		}
-		if mayHaveDestroyed {
-			if ok, err := s.mayServe(tx, p, q); !ok {
-				a.State = state.ShardMissing
-				return err
-			}
-		}
-		a.State, a.Shard, err = s.readShard(tx, q.Path, q.Set, rank)
-		if err != nil || a.State == state.ShardGood {
-			return err
-		}
-		// Only the shard of a true version is reported, or anybody could fill the queue of reports.
-		v, ok, err := meta.LookupVersion(tx, p, q.Path, q.Version)
-		if ok && !v.Destroyed && v.ShareSet == q.Set {
-			s.reportLost(tx, v)
-		}
+		a.State, a.Shard, err = s.give(tx, p, state.ShardRef{Path: q.Path, Version: q.Version, Set: q.Set}, rank, mayHaveDestroyed)
 		return err
 	})
 	if err := s.checkFetcher(q); err != nil {
-		clear(a.Shard)
+		a.Wipe()
 		return Answer{}, err
 	}
-	if q.Probe {
-		clear(a.Shard)
-		a.Shard = nil
+	if q.Probe || err != nil {
+		a.Wipe()
 	}
 	return a, err
 }
 
+// give reads a shard for a reader, and reports it if it is lost.
+func (s *Shards) give(
+	tx store.Txn, p dsv.Partition, q state.ShardRef, rank int, mayHaveDestroyed bool,
+) (state.ShardState, []byte, error) {
+	if mayHaveDestroyed {
+		if ok, err := s.mayServe(tx, p, q); !ok {
+			return state.ShardMissing, nil, err
+		}
+	}
+	found, b, err := s.readShard(tx, q.Path, q.Set, rank)
+	if err != nil || found == state.ShardGood {
+		return found, b, err
+	}
+	// Only the shard of a true version is reported, or anybody could fill the queue of reports.
+	v, ok, err := meta.LookupVersion(tx, p, q.Path, q.Version)
+	if ok && !v.Destroyed && v.ShareSet == q.Set {
+		s.reportLost(tx, v)
+	}
+	return found, nil, err
+}
+
+// giveBatch returns Answer.Batch, which the caller wipes also after an error.
+func (s *Shards) giveBatch(
+	tx store.Txn, p dsv.Partition, batch []state.ShardRef, rank int, mayHaveDestroyed bool,
+) (shards [][]byte, err error) {
+	shards = make([][]byte, len(batch))
+	for i, ref := range batch {
+		_, shards[i], err = s.give(tx, p, ref, rank, mayHaveDestroyed)
+		if err != nil {
+			return shards, err
+		}
+		if len(shards[i]) > MaxBatchShard {
+			return shards, dsv.Invalid("batch", "names a shard that is so large that it must be fetched alone")
+		}
+	}
+	return shards, nil
+}
+
 // mayServe reports whether the share set that is asked for is certainly not that of a destroyed version. The asker
 // may lie about the version that has it.
-func (s *Shards) mayServe(tx store.Txn, p dsv.Partition, q FetchRequest) (bool, error) {
+func (s *Shards) mayServe(tx store.Txn, p dsv.Partition, q state.ShardRef) (bool, error) {
 	if s.checked.Load() { // Then the shards of versions that were destroyed by number are gone.
 		secret, _, err := meta.LookupSecret(tx, p, q.Path)
 		if err != nil || secret.GetDestroyedTo() == 0 {

@@ -1,0 +1,186 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/state"
+)
+
+// batchHedge is how long a batch waits for a reply before it asks the other holders.
+const batchHedge = time.Second / 4
+
+// batchRead reads small values of one namespace with one message to each holder. Their versions are known, so it
+// confirms nothing.
+type batchRead struct {
+	c       *Coordinator
+	by      *Session
+	wanted  []wantedValue
+	shards  []combiner // for each wanted value
+	holders []dsv.NodeID
+	quorum  dsv.Quorum
+
+	gathering *peer.Gathering
+	replies   []replica.Answer // own the bytes of the shards
+	failed    error            // of a holder; a denial takes precedence
+}
+
+// readTogether fills in up to peer.MaxBatch small values. answered is as for readValues.
+func (c *Coordinator) readTogether(ctx context.Context, s *Session, wanted []wantedValue, answered map[int]state.ShardState) error {
+	ns := wanted[0].version.Path.NS
+	holders, err := c.rep.Holders(ns)
+	if err != nil {
+		return wanted[0].failure(err)
+	}
+	release, err := acquireTransit(ctx, &c.reads, s, int64(min(len(wanted), getsAtOnce))*batchTransit)
+	if err != nil {
+		return wanted[0].failure(err)
+	}
+	defer release()
+	r := &batchRead{c: c, by: s, wanted: wanted, holders: holders, quorum: c.rep.Quorum()}
+	if err := r.reauthorize(ctx); err != nil {
+		return err
+	}
+	if reachable := lists.Count(holders, c.peers.Reachable); reachable < r.quorum.K {
+		return wanted[0].failure(r.single(0).tooFew(reachable))
+	}
+	r.ask(ctx, ns, answered)
+	defer r.close()
+	r.gather(ctx)
+	return r.combineAll(ctx)
+}
+
+// reauthorize applies the rights that the caller has now, since the request may have waited.
+func (r *batchRead) reauthorize(ctx context.Context) error {
+	for _, w := range r.wanted {
+		now, err := r.c.reauthorize(ctx, r.by, OnSecret(auth.Read, w.version.Path))
+		if err != nil {
+			return w.failure(err)
+		}
+		if now == r.by { // Nothing has changed since all were authorized.
+			break
+		}
+	}
+	return nil
+}
+
+// ask asks k holders if so many have just answered, and otherwise one more, so that no single one delays the read.
+func (r *batchRead) ask(ctx context.Context, ns dsv.Namespace, answered map[int]state.ShardState) {
+	batch := lists.Map(r.wanted, func(w wantedValue) state.ShardRef {
+		return state.ShardRef{Path: w.version.Path, Version: w.version.Number, Set: w.version.ShareSet}
+	})
+	req := replica.FetchRequest{Path: dsv.Path{NS: ns}, Local: true, Batch: batch}
+	r.gathering = r.c.peers.Gather(ctx, r.holders, req, r.by.proof(auth.Read))
+	for _, w := range r.wanted {
+		r.gathering.ShardSize += w.version.PaddedSize / r.quorum.K
+		r.shards = append(r.shards, newCombiner())
+	}
+	r.gathering.Prefer(func(rank int) bool {
+		_, ok := answered[rank]
+		return ok
+	})
+	if len(answered) >= r.quorum.K {
+		r.gathering.More(r.quorum.K)
+	} else {
+		r.gathering.More(r.quorum.K + 1)
+	}
+}
+
+// close abandons the requests to the holders, and wipes the shards.
+func (r *batchRead) close() {
+	r.gathering.Close()
+	for i := range r.replies {
+		r.replies[i].Wipe()
+	}
+}
+
+// gather takes replies until each value has k shards, or no more can come.
+func (r *batchRead) gather(ctx context.Context) {
+	incomplete := func(shards combiner) bool { return shards.count() < r.quorum.K }
+	for slices.ContainsFunc(r.shards, incomplete) {
+		reply, ok := r.gathering.Next(ctx, batchHedge)
+		switch {
+		case ok:
+			if whole := r.take(reply); !whole {
+				r.gathering.More(1)
+			}
+		case ctx.Err() != nil, r.gathering.Left()+r.gathering.Outstanding() == 0:
+			return
+		default:
+			r.gathering.More(r.gathering.Left())
+		}
+	}
+}
+
+// take passes the shards of a reply on to the combiners, and reports whether all are good.
+func (r *batchRead) take(reply peer.Reply) (whole bool) {
+	r.replies = append(r.replies, reply.Answer)
+	if r.failed == nil || isDenial(reply.Err) {
+		r.failed = reply.Err
+	}
+	if reply.Err != nil || len(reply.Answer.Batch) != len(r.wanted) {
+		return false
+	}
+	whole = true
+	for i, b := range reply.Answer.Batch {
+		reported := state.ShardGood
+		if len(b) == 0 {
+			reported = state.ShardMissing
+		}
+		version := r.wanted[i].version
+		found := r.shards[i].add(r.quorum, version, reply.Rank, reported, b)
+		if found != reported {
+			r.c.warnOfShard(reply.Node, version.Path)
+		}
+		whole = whole && found == state.ShardGood
+	}
+	return whole
+}
+
+// combineAll fills in the values, records the outcome of each, and returns the first error.
+func (r *batchRead) combineAll(ctx context.Context) (first error) {
+	entries := make([]audit.Entry, len(r.wanted))
+	for i, w := range r.wanted {
+		value, err := r.combine(ctx, i)
+		*w.into = value
+		if err != nil && first == nil {
+			first = w.failure(err)
+		}
+		entries[i] = audit.Entry{
+			Operation: dsv.AuditRead,
+			Outcome:   audit.OutcomeOf(err),
+			Path:      w.version.Path,
+			Set:       w.version.ShareSet,
+			Version:   w.version.Number,
+		}
+	}
+	r.by.Trail.Record(entries...)
+	return first
+}
+
+func (r *batchRead) combine(ctx context.Context, i int) (dsv.Secret, error) {
+	shards := &r.shards[i]
+	if version := r.wanted[i].version; shards.count() >= r.quorum.K {
+		return shards.combine(r.quorum, r.c.rep.ClusterID(), version.Path, version)
+	}
+	single := r.single(i)
+	single.shards = *shards
+	err := single.look(ctx) // The version may have been destroyed meanwhile.
+	return dsv.Secret{}, cmp.Or(err, single.match.err, single.tooFew(shards.count()))
+}
+
+// single returns the read of one value alone as it would stand now, so that both fail with the same errors.
+func (r *batchRead) single(i int) *quorumRead {
+	single := r.c.newQuorumRead(r.c.queryOf(r.by, r.wanted[i]), r.holders)
+	single.gathering = r.gathering
+	single.failed = r.failed
+	return single
+}
