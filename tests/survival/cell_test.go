@@ -150,6 +150,7 @@ func (r *reader) try(names ...string) {
 		found, err := as.Get(r.ctx, r.path("K"), nil)
 		r.note(name, "reads "+string(found.Value.Reveal()), err)
 		who, err := as.WhoAmI(r.ctx)
+		who.Protected = nil // Later cells add to them.
 		r.note(name+" is", who, err)
 		if dsv.KindOf(err) == dsv.KindUnauthenticated && r.line.lost != nil {
 			r.note(name+" is told", dsv.AsError(err).Detail, nil)

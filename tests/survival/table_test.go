@@ -13,7 +13,7 @@ import (
 )
 
 // lines are the rows of the table.
-var lines = slices.Concat(secretLines, moveLines, rotationLines, accessLines, delegationLines, renewalLines, clusterLines)
+var lines = slices.Concat(secretLines, moveLines, rotationLines, accessLines, delegationLines, renewalLines, protectedLines, clusterLines)
 
 // line is one kind of state.
 type line struct {

@@ -181,6 +181,9 @@ func (s *Session) hides(verb auth.Verb, ns dsv.Namespace) func(dsv.Key) bool {
 	return func(key dsv.Key) bool { return !s.Can(OnSecret(verb, dsv.Path{NS: ns, Key: key})) }
 }
 
+// authorizeBearer refuses a caller whose token must not have been sent to this node.
+func authorizeBearer(caller *auth.Caller) error { return caller.AllowGateway() }
+
 // reauthorize is Authorize after a wait, in which the token may have ended or its rights changed. It returns the
 // session with the rights of now.
 func (c *Coordinator) reauthorize(ctx context.Context, s *Session, a Access) (*Session, error) {

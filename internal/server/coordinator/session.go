@@ -71,7 +71,7 @@ func (c *Coordinator) Authenticate(ctx context.Context, token dsv.Secret) (*Sess
 	if err != nil {
 		return nil, cmp.Or(c.rep.Health().Refusal(health.TokensUnread), err)
 	}
-	if err := caller.AllowGateway(); err != nil {
+	if err := authorizeBearer(caller); err != nil {
 		return nil, err
 	}
 	if !cached {
