@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
@@ -60,8 +61,11 @@ func TokenOf(text []byte) dsv.Secret {
 // under the idempotency key: after a try without an answer, one is KindUnknownOutcome.
 // JSON, Expires, Due and Metadata of a value go with the version that it makes.
 func (c *Client) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o *WriteOptions) (dsv.Env, error) {
+	if c.EndToEnd() {
+		return c.envAtHolders(ctx, ns, r, o)
+	}
 	q := &call{op: "env", name: ns.String(), method: http.MethodPost, url: nsURL(ns) + "/env", header: http.Header{"Content-Type": {"application/json"}}}
-	if q.read = r.DryRun || !bytes.Contains(r.Text, []byte("enc(")); !q.read {
+	if q.read = !mayStore(r); !q.read {
 		c.meta(q, o)
 	}
 	q.flag("update", r.Update)
@@ -97,6 +101,25 @@ func (c *Client) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o 
 	}
 	return got.Env, err
 }
+
+func (c *Client) envAtHolders(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o *WriteOptions) (dsv.Env, error) {
+	r.Values = lists.Map(r.Values, func(v dsv.Op) dsv.Op {
+		op := envOptions(v)
+		op.Kind = dsv.OpPut
+		op.Key = v.Key
+		op.Value = v.Value
+		return op
+	})
+	var options WriteOptions
+	if o != nil && mayStore(r) {
+		options = *o
+	}
+	return atHolders(ctx, c, "env", ns.String(), func(ctx context.Context, h Holders) (dsv.Env, error) {
+		return h.Env(ctx, ns, r, options)
+	})
+}
+
+func mayStore(r dsv.EnvRequest) bool { return !r.DryRun && bytes.Contains(r.Text, []byte("enc(")) }
 
 // envOptions returns what counts of a value of an enc(), beside its key and bytes.
 func envOptions(v dsv.Op) dsv.Op {

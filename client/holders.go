@@ -22,6 +22,7 @@ type Holders interface {
 	Read(ctx context.Context, p dsv.Path, o dsv.ReadOptions, value bool) (dsv.Found, error)
 	Write(ctx context.Context, ns dsv.Namespace, op dsv.Op, o WriteOptions) (dsv.Written, error)
 	Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o WriteOptions) (dsv.BatchResult, error)
+	Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o WriteOptions) (dsv.Env, error)
 	SetLimits(ctx context.Context, ns dsv.Namespace, change dsv.LimitsChange, o WriteOptions) (dsv.NamespaceLimits, error)
 
 	// Query answers a GET of the native API that reads no value. target is its path and query.

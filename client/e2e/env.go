@@ -1,0 +1,95 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/envfile"
+	"github.com/dsvault/dsv/internal/request"
+)
+
+// Env processes the file in this process. It works on copies, since envfile wipes the values that it has stored.
+func (s *session) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o client.WriteOptions) (dsv.Env, error) {
+	if _, err := dsv.ParseNamespace(ns.String()); err != nil {
+		return dsv.Env{}, err
+	}
+	r.Text = bytes.Clone(r.Text)
+	defer clear(r.Text)
+	r.Values = slices.Clone(r.Values)
+	for i, op := range r.Values {
+		r.Values[i].Value = dsv.SecretOf(append([]byte{}, op.Value.Reveal()...)) // An empty value is not a missing one.
+		defer r.Values[i].Value.Wipe()
+	}
+	out, err := envfile.Process(ctx, envSecrets{s}, envfile.Request{EnvRequest: r, Namespace: ns, Meta: metaOf(o)})
+	if err != nil {
+		return dsv.Env{}, err
+	}
+	return out, nil
+}
+
+// envSecrets implements [envfile.Secrets].
+type envSecrets struct{ s *session }
+
+func (e envSecrets) Read(ctx context.Context, ns dsv.Namespace, asked []request.Question, how dsv.Consistency) ([]request.Answer, error) {
+	return e.s.read(ctx, ns, asked, how)
+}
+
+func (e envSecrets) Write(ctx context.Context, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error) {
+	return e.s.write(ctx, ns, op, m)
+}
+
+func (e envSecrets) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (dsv.BatchResult, error) {
+	return e.s.batch(ctx, ns, ops, m)
+}
+
+func (e envSecrets) Answered(ctx context.Context, ns dsv.Namespace, key string) (request.KeyState, error) {
+	return e.s.answered(ctx, ns, key)
+}
+
+func (e envSecrets) Caller(ctx context.Context, secrets []dsv.Path) (envfile.Caller, error) {
+	verbs, err := e.s.rights(ctx, secrets)
+	if err != nil {
+		return nil, err
+	}
+	c := envCaller{s: e.s, verbs: make(map[dsv.Path]auth.Verb, len(secrets))}
+	for i, p := range secrets {
+		c.verbs[p] = verbs[i]
+	}
+	c.name = sync.OnceValue(func() string {
+		me, _ := e.s.whoami(ctx) // A fault can do without the name.
+		roles := lists.Map(me.Roles, func(role string) auth.RuleSet { return auth.RuleSet{Role: role} })
+		return (&auth.Caller{ID: e.s.author.ID, Name: me.Name, Rights: roles}).String()
+	})
+	return c, nil
+}
+
+// envCaller has the rights that k holders have reported.
+type envCaller struct {
+	s     *session
+	verbs map[dsv.Path]auth.Verb
+	name  func() string // It costs a round trip, and only a fault needs it.
+}
+
+func (c envCaller) Can(verbs auth.Verb, p dsv.Path) bool { return c.verbs[p].Has(verbs) }
+
+// Authorize also refuses a value outside the protected prefixes, so that a dry run does.
+func (c envCaller) Authorize(verbs auth.Verb, p dsv.Path) error {
+	switch {
+	case !c.Can(verbs, p):
+		return auth.ErrDenied
+	case verbs == auth.Read:
+		return nil
+	}
+	if e := dsv.AsError(auth.CheckEndToEndValue(c.s.active.Load().Protected, p.NS)); e != nil {
+		return dsv.E(e.Kind, e.Code, e.Detail) // Its cause is a mark for nodes.
+	}
+	return nil
+}
+
+func (c envCaller) String() string { return c.name() }
