@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
 )
 
 // How long a query of the audit log may take.
@@ -31,6 +32,12 @@ func (j *job) mayBreakReaders(ctx context.Context, ending versions, patience tim
 	switch err := j.findReaders(ctx, ending); {
 	case err == nil:
 		return len(j.result.Readers) > 0
+	case dsv.CodeOf(err) == client.CodeNeedsGateway:
+		j.warn("%s: in end-to-end mode that takes a second, ordinary token with the verb audit, as in DSV_GATEWAY_TOKEN_FILE", unknown)
+		return false
+	case dsv.KindOf(err) == dsv.KindDenied && j.client.EndToEnd():
+		j.warn("%s: the second token lacks the verb audit", unknown)
+		return false
 	case dsv.KindOf(err) == dsv.KindDenied:
 		j.warn("%s: this token lacks the verb audit", unknown)
 		return false
@@ -76,5 +83,5 @@ func (j *job) findReaders(ctx context.Context, ending versions) error {
 }
 
 func (j *job) readsOf(ctx context.Context, p dsv.Path, since time.Time) (dsv.AuditReads, error) {
-	return j.client.AuditReads(ctx, dsv.AuditFilter{Namespace: p.NS.String(), Key: p.Key.String(), Since: since}, dsv.AuditByCaller)
+	return cmp.Or(j.Audit, j.client).AuditReads(ctx, dsv.AuditFilter{Namespace: p.NS.String(), Key: p.Key.String(), Since: since}, dsv.AuditByCaller)
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/protection"
 )
 
 // atOnce is how many secrets a pass works on at a time.
@@ -60,6 +61,9 @@ type Options struct {
 	Now    bool // Rotate once, whatever the schedule and the readers are.
 	DryRun bool // Change nothing.
 	Check  bool // Change nothing, ask no target, and fail what is overdue or stuck.
+
+	// Audit asks who has read a secret, in place of a client that is end-to-end. It may be nil.
+	Audit *client.Client
 }
 
 // Run makes one pass. A secret that fails has the cause in its Result, and stops no other.
@@ -72,14 +76,16 @@ func Run(ctx context.Context, c *client.Client, entries []Entry, o Options) (Rep
 type pass struct {
 	Options
 	client     *client.Client
+	view       protection.View
 	noDueDates atomic.Bool // The cluster has refused one.
 }
 
 func (p *pass) changesNothing() bool { return p.DryRun || p.Check }
 
 func (p *pass) each(ctx context.Context, entries []Entry, do func(*job, context.Context) error) (Report, error) {
-	// Without this call, each secret would wait in turn for a cluster that is down.
-	if _, err := p.client.WhoAmI(ctx); err != nil && dsv.KindOf(err) != dsv.KindNotFound {
+	// This call also keeps each secret from waiting in turn for a cluster that is down.
+	var err error
+	if p.view, err = protection.Ask(ctx, p.client); err != nil {
 		return Report{}, err
 	}
 	report := Report{Secrets: make([]Result, len(entries))}
@@ -89,7 +95,11 @@ func (p *pass) each(ctx context.Context, entries []Entry, do func(*job, context.
 		jobs.Go(func() error {
 			j := &job{pass: p, Entry: &entries[i], result: &report.Secrets[i]}
 			*j.result = Result{Secret: j.Secret.String(), State: Current}
-			j.conclude(do(j, ctx))
+			err := j.checkProtection()
+			if err == nil {
+				err = do(j, ctx)
+			}
+			j.conclude(err)
 			return nil
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/protection"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -63,6 +64,15 @@ func (h *HistoryImport) inspect(ctx context.Context, c *client.Client) (err erro
 			h.in.fault(0, name, "cannot be stored: "+err.Error())
 		default:
 			all = append(all, &migrate.Secret{Source: h.source, Name: name, Target: c, Path: p})
+		}
+	}
+	view, err := protection.Ask(ctx, c)
+	if err != nil {
+		return err
+	}
+	for _, s := range all {
+		if err := view.CheckWrite(s.Path.NS); err != nil {
+			return err
 		}
 	}
 	h.in.checkExcept()

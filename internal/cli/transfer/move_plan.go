@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/protection"
 )
 
 // moveLevel is the level of records from which a purge can require that its secret has not changed.
@@ -46,6 +47,9 @@ func (m *Move) Plan(ctx context.Context) error {
 	if err := m.findSecrets(ctx); err != nil {
 		return err
 	}
+	if err := m.checkProtection(ctx); err != nil {
+		return err
+	}
 	for _, check := range []moveStep{m.checkRights, m.inspect} {
 		faults, err := m.each(ctx, "checked", check)
 		if err != nil {
@@ -73,6 +77,11 @@ func (m *Move) findSecrets(ctx context.Context) error {
 	if err := mayListAll(m.Rights, m.From.NS, m.Below); err != nil {
 		return err
 	}
+	if m.Below {
+		if err := protection.CheckWhole(ctx, m.Client, source.Namespace); err != nil {
+			return err
+		}
+	}
 	names, err := source.Names(ctx)
 	if err != nil {
 		return err
@@ -93,6 +102,28 @@ func (m *Move) findSecrets(ctx context.Context) error {
 			return dsv.Invalid("", fmt.Sprintf("%s would become %s, which lies in the source too: move in two steps, through another namespace", from, to))
 		}
 		add(name, from, to)
+	}
+	return nil
+}
+
+// checkProtection refuses a move out of the protected prefixes, and warns of one into them.
+func (m *Move) checkProtection(ctx context.Context) error {
+	view, err := protection.Ask(ctx, m.Client)
+	if err != nil {
+		return err
+	}
+	entering := 0
+	for _, s := range m.Secrets {
+		if err := view.CheckCopy(s.From.NS, view, s.Path.NS); err != nil {
+			return err
+		}
+		if view.Protects(s.Path.NS) && !view.Protects(s.From.NS) {
+			entering++
+		}
+	}
+	if entering > 0 {
+		m.warn("%s will be protected, and out of reach of ordinary tokens and Vault's clients. "+
+			"Gateways have seen the values: replace them afterwards", output.Some(entering, "secret"))
 	}
 	return nil
 }

@@ -43,6 +43,9 @@ func (m *Move) findWarnings(ctx context.Context) error {
 // warnOfMounts names the recorded mounts that secrets leave for none or for another version of KV, and those that would
 // purge them when they are disabled.
 func (m *Move) warnOfMounts(ctx context.Context) error {
+	if m.Client.EndToEnd() { // The new names are protected, so no mount serves or purges them.
+		return nil
+	}
 	mounts, err := m.Client.Mounts(ctx, "")
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/protection"
 )
 
 // Removal deletes or purges all secrets in and below a namespace. Call Plan, and then Run.
@@ -38,6 +39,9 @@ func (r *Removal) Outcome() string {
 // Plan finds the secrets, and refuses all if the token may not remove one of them. It writes nothing.
 func (r *Removal) Plan(ctx context.Context) error {
 	if err := mayListAll(r.Rights, r.Namespace, true); err != nil {
+		return err
+	}
+	if err := protection.CheckWhole(ctx, r.Client, r.Namespace.String()); err != nil {
 		return err
 	}
 	listed, err := r.tree().List(ctx, dsv.ListOptions{Deleted: true})

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/cli/lifetime"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/protection"
 	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
@@ -41,7 +42,11 @@ type part struct {
 
 // Check tries all secrets without storing, so a fault leaves nothing half done. from names their source in an error.
 func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[string]Attributes) (*Plan, error) {
-	attrs, err := t.restartTTLs(ctx, attrs)
+	view, err := protection.Ask(ctx, t.Client)
+	if err != nil {
+		return nil, err
+	}
+	attrs, err = t.restartTTLs(ctx, attrs)
 	if err != nil {
 		return nil, err
 	}
@@ -50,6 +55,9 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		p, err := Under(t.Namespace, name)
 		if err != nil {
+			return nil, err
+		}
+		if err := view.CheckWrite(p.NS); err != nil { // Even the try would show a gateway the values.
 			return nil, err
 		}
 		q := open[p.NS]

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/protection"
 )
 
 // Sync is one run of an import from another cluster. It lists both sides, and looks closer only at the secrets whose
@@ -49,6 +50,7 @@ type side struct {
 	id      string
 	tree    auth.Prefix
 	rights  *auth.Caller
+	view    protection.View
 	secrets map[string]migrate.Listed // by their names below the namespace
 }
 
@@ -62,13 +64,16 @@ func (s *side) open(ctx context.Context, c *client.Client, namespace string) (er
 		return err
 	}
 	s.id = scope.Cluster
-	me, err := c.WhoAmI(ctx)
+	if s.secrets, err = s.list(ctx); err != nil {
+		return err
+	}
+	me, err := c.WhoAmI(ctx) // It comes last, so that it knows each prefix that the list has left out.
 	if err != nil {
 		return err
 	}
 	s.rights = auth.CallerWith(me.Rules)
-	s.secrets, err = s.list(ctx)
-	return err
+	s.view = protection.Of(c, me)
+	return nil
 }
 
 func (s *side) list(ctx context.Context) (map[string]migrate.Listed, error) {
@@ -150,6 +155,7 @@ func (s *Sync) open(ctx context.Context) error {
 // plan returns the secrets that need a closer look, and the faults that the two lists show.
 func (s *Sync) plan() (work []*pair, faults []dsv.Fault) {
 	s.matched = map[string]bool{}
+	faults = s.hiddenAtSource()
 	for _, name := range slices.Sorted(maps.Keys(s.source.secrets)) {
 		if s.skips(name) {
 			continue
@@ -176,6 +182,9 @@ func (s *Sync) pairOf(name string) (*pair, *dsv.Fault) {
 	path, err := s.target.Path(name)
 	if err != nil {
 		return nil, faultOf(original.Path, dsv.CodeOf(err), "cannot be stored: %v", err)
+	}
+	if err := s.source.view.CheckCopy(original.Path.NS, s.target.view, path.NS); err != nil {
+		return nil, faultOf(original.Path, dsv.CodeOf(err), "cannot come: %s", dsv.AsError(err).Detail)
 	}
 	p := &pair{name: name, path: path, mark: migrate.MarkOf(s.source.id, original)}
 	if here, exists := s.target.secrets[name]; exists && !p.owns(here.SyncMark) {

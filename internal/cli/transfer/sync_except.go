@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -54,6 +55,24 @@ func (s *Sync) namesTreeOf(pattern, sub string) bool {
 func namespaceOf(name string) dsv.Namespace {
 	ns, _ := dsv.ParseNamespace(name)
 	return ns
+}
+
+// hiddenAtSource returns a fault for each protected prefix that the source does not list, unless Except leaves it out.
+// Its secrets would otherwise count as gone, and Prune would purge their copies.
+func (s *Sync) hiddenAtSource() (faults []dsv.Fault) {
+	for _, prefix := range s.source.view.Hidden(s.From) {
+		sub := strings.TrimPrefix(strings.TrimPrefix(prefix, s.From), "/")
+		for _, pattern := range s.Except {
+			if s.namesTreeOf(pattern, sub) {
+				s.matched[pattern] = true
+			}
+		}
+		if !s.skipsTree(sub) {
+			detail := "is protected at the source: import it between two end-to-end contexts, and give --except " + sub + "/ here"
+			faults = append(faults, dsv.Fault{Name: cmp.Or(prefix, "/"), Code: dsv.CodeProtected, Detail: detail})
+		}
+	}
+	return faults
 }
 
 // unmatched returns a fault for each pattern that has left out nothing.

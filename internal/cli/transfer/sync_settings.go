@@ -28,6 +28,10 @@ func (s *Sync) syncSettings(ctx context.Context) (faults []dsv.Fault, _ error) {
 		}
 	}
 	for _, mount := range wanted {
+		if s.Target.EndToEnd() {
+			s.Note("note: the mount %s does not come in end-to-end mode, since it serves only Vault's clients", mount.Path)
+			continue
+		}
 		if faults, err = withRefusal(faults, "the mount "+mount.Path, s.syncMount(ctx, mount)); err != nil {
 			return nil, err
 		}

@@ -55,6 +55,7 @@ type Client struct {
 	note      func(format string, list ...any)
 
 	answered    atomic.Bool // some server has, with whatever status
+	isDSV       atomic.Bool // It has answered as a node of DSV.
 	toldOfPause sync.Once
 	mu          sync.Mutex
 	succeededAt time.Time
@@ -64,6 +65,8 @@ type Client struct {
 type vaultAnswer struct {
 	Data   json.RawMessage
 	Errors []string
+
+	Protected dsv.Protected // only from the whoami of DSV
 
 	status int
 	header http.Header
@@ -94,6 +97,9 @@ func FromEnv(c Config) (*Client, error) {
 	token := strings.TrimSpace(cmp.Or(env("TOKEN"), string(saved)))
 	if env("ADDR") == "" || token == "" {
 		return nil, dsv.Invalid("", "set VAULT_ADDR and VAULT_TOKEN, or BAO_ADDR and BAO_TOKEN")
+	}
+	if strings.HasPrefix(token, dsv.EndToEndPrefix) {
+		return nil, dsv.Invalid("", "the token for Vault is an end-to-end token, which must never be sent: import from dsv:CONTEXT")
 	}
 	addr, err := url.Parse(strings.TrimRight(env("ADDR"), "/"))
 	if err != nil || !isHTTP(addr) {
@@ -134,6 +140,7 @@ func (v *Client) get(ctx context.Context, route string, query url.Values) (vault
 	for backoff := vaultFirstPause; ; backoff = min(2*backoff, vaultLongestPause) {
 		answer, err := v.follow(ctx, route, query)
 		if err == nil {
+			v.isDSV.Store(answer.header.Get("DSV-Code") != "")
 			err = v.refusal(route, answer)
 		}
 		if err == nil {
@@ -216,7 +223,7 @@ func (v *Client) follow(ctx context.Context, route string, query url.Values) (va
 	target := url.URL{Scheme: v.addr.Scheme, User: v.addr.User, Host: v.addr.Host}
 	target.Path, target.RawQuery = v.addr.Path+"/v1/"+route, query.Encode()
 	for range vaultMaxRedirects {
-		answer, err := v.send(ctx, target.String())
+		answer, err := v.send(ctx, target.String(), v.header())
 		redirected := answer.status == http.StatusTemporaryRedirect || answer.status == http.StatusPermanentRedirect
 		if err != nil || !redirected {
 			return answer, err
@@ -247,18 +254,24 @@ func (e *vaultUnreachable) Unwrap() error {
 	return dsv.E(dsv.KindUnavailable, client.CodeUnreachable, "Vault: "+e.cause.Error())
 }
 
-func (v *Client) send(ctx context.Context, target string) (vaultAnswer, error) {
+func (v *Client) header() http.Header {
+	h := http.Header{}
+	h.Set("X-Vault-Token", v.token)
+	h.Set("X-Vault-Request", "true") // Vault Agent can be set to require it
+	if v.namespace != "" {
+		h.Set("X-Vault-Namespace", v.namespace)
+	}
+	return h
+}
+
+func (v *Client) send(ctx context.Context, target string, header http.Header) (vaultAnswer, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
 	if err != nil {
 		return vaultAnswer{}, err
 	}
-	req.Header.Set("X-Vault-Token", v.token)
-	req.Header.Set("X-Vault-Request", "true") // Vault Agent can be set to require it
-	if v.namespace != "" {
-		req.Header.Set("X-Vault-Namespace", v.namespace)
-	}
+	req.Header = header
 	sender := http.Client{
 		Transport:     v.transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

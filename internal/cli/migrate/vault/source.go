@@ -33,6 +33,9 @@ type Source struct {
 // Open finds the engine of a selection.
 func (v *Client) Open(ctx context.Context, chosen Selection) (*Source, error) {
 	kv, err := v.openKV(ctx, chosen.Path)
+	if err == nil {
+		err = v.refuseProtected(ctx, chosen.Path)
+	}
 	var refusal error
 	if err == nil && chosen.History && kv.versioned {
 		refusal, err = kv.readLimits(ctx)
