@@ -14,14 +14,15 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/kit/need"
 	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
-var clientVariable = regexp.MustCompile(`^DSV_(ADDR|CA|CONTEXT|NAMESPACE|TOKEN|ADMIN_TOKEN|JWT)(_FILE|_PEM)?$`)
+var clientVariable = regexp.MustCompile(`^DSV_(ADDR|CA|CONTEXT|NAMESPACE|TOKEN|ADMIN_TOKEN|GATEWAY_TOKEN|FINGERPRINT|JWT)(_FILE|_PEM)?$`)
 
 // startDevCluster runs `dsvnode dev` until the test ends, and returns the export lines that it prints.
-func startDevCluster(t *testing.T) string {
+func startDevCluster(t *testing.T, flags ...string) string {
 	t.Helper()
 	bin, err := programs.Dir()
 	if err != nil {
@@ -37,6 +38,7 @@ func startDevCluster(t *testing.T) string {
 		}
 	}
 	cmd := exec.Command("dsvnode", "dev", "--dir", filepath.Join(dir, "dev"), "--port", "0")
+	cmd.Args = append(cmd.Args, flags...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	stdout, err := cmd.StdoutPipe()
@@ -141,6 +143,23 @@ func brokenNode(t *testing.T) string {
 func TestReadme(t *testing.T) {
 	startDevCluster(t)
 	typePage(t, "", "../README.md", "DB_PASSWORD=secret(DB_PASSWORD)\n", "demo has hunter2\n", "betterhunter2")
+}
+
+// TestEndToEndGuide types that guide's examples, and in the long form runs its program.
+func TestEndToEndGuide(t *testing.T) {
+	const page = "../docs/guide/end-to-end.md"
+	exports := startDevCluster(t, "--protect", "pay")
+	typePage(t, "", page, "the till has hunter2\n", "the prefix pay is protected")
+	if !long.Enabled() {
+		return
+	}
+	root, err := filepath.Abs("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("MODULE_ROOT", root)
+	exports += "\n" + regexp.MustCompile(`export DSV_FINGERPRINT=.*`).FindString(exports)
+	runProgram(t, exports, page, "go", "main.go", `go run -C "$MODULE_ROOT" "$1"`, "true hunter2\n")
 }
 
 // TestGuide types the examples of all guides. They share one cluster, as they do for a reader.

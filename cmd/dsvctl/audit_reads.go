@@ -68,6 +68,13 @@ const historyPatience = 6 * time.Second
 func (a *app) readersFor(ctx context.Context, c *client.Client, p dsv.Path) []dsv.AuditUse {
 	ctx, cancel := context.WithTimeout(ctx, historyPatience)
 	defer cancel()
+	c, err := a.auditClient(c)
+	if err != nil {
+		a.note("readers are missing: %v", err)
+	}
+	if c == nil {
+		return nil
+	}
 	if me, err := rightsOf(ctx, c); err != nil || !me.VerbsOn(p).Has(auth.Audit) {
 		return nil
 	}
@@ -266,6 +273,11 @@ func (a *app) findUnused(
 	me, err := a.warnOfPart(ctx, c, f)
 	if err != nil {
 		return nil, none, err
+	}
+	if a.set.direct != nil { // Only the end-to-end token lists protected secrets.
+		if c, err = a.withOwnToken().client(); err != nil {
+			return nil, none, err
+		}
 	}
 	names, err := a.names(ctx, c, f.Namespace, true, dsv.ListOptions{})
 	names = slices.DeleteFunc(names, func(n dsv.Name) bool {

@@ -20,8 +20,15 @@ import (
 // TestScriptsOnACluster runs testdata/cluster/*.txtar against five real nodes. Each script keeps to
 // namespaces that begin with its name.
 func TestScriptsOnACluster(t *testing.T) {
+	_, params := scriptCluster(t)
+	params.Dir = "testdata/cluster"
+	testscript.Run(t, params)
+}
+
+// scriptCluster starts five nodes, and returns the parameters for scripts that use them in the ordinary mode.
+func scriptCluster(t *testing.T, protected ...string) (*dev.Cluster, testscript.Params) {
 	dir := t.TempDir()
-	c, err := dev.Start(t.Context(), dev.Options{Dir: dir})
+	c, err := dev.Start(t.Context(), dev.Options{Dir: dir, Protect: protected})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,8 +37,9 @@ func TestScriptsOnACluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	testscript.Run(t, testscript.Params{
-		Dir: "testdata/cluster", RequireExplicitExec: true,
+	return c, testscript.Params{
+		RequireExplicitExec: true,
+		Condition:           modeIs("ordinary"),
 		Setup: func(env *testscript.Env) error {
 			for _, line := range c.Exports() {
 				name, value, _ := strings.Cut(strings.TrimPrefix(line, "export "), "=")
@@ -47,7 +55,7 @@ func TestScriptsOnACluster(t *testing.T) {
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){"code": code, "mode": mode, "await": awaitText, "cable": cable},
-	})
+	}
 }
 
 // awaitText waits until a file matches: await PATTERN FILE

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/client/e2e"
 	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/output"
@@ -29,11 +30,16 @@ with an address that it does not have, so its token goes to no other cluster.`
 
 func contextAdd(a *app) *cobra.Command {
 	var update bool
+	var mode endToEndOptions
 	cmd := &cobra.Command{
 		Use: "add NAME --addr URL,…", Short: "Save a cluster under a name", Args: args(1, 1),
 		Long: `Save --addr, --ca, --token-file, --admin-token-file and --namespace under a name.
 Variables are not saved, and files are not copied. Without a token file, use
-dsvctl login. The context becomes current if no other cluster is configured.`,
+dsvctl login. The context becomes current if no other cluster is configured.
+
+With --fingerprint the context is end-to-end: no node sees its token or a value.
+That takes a token of dsvctl token create --end-to-end. Audit queries, status
+and administration need a gateway, and use --gateway-token-file.`,
 		Example: `  dsvctl context add prod --addr https://n1:8400,https://n2:8400 --ca ca.crt
   dsvctl context add prod --update -n shop/prod`,
 		RunE: func(cmd *cobra.Command, list []string) error {
@@ -46,7 +52,7 @@ dsvctl login. The context becomes current if no other cluster is configured.`,
 				if exists && !update {
 					return dsv.E(dsv.KindConflict, dsv.CodeExists, "the context "+name+" exists already: to change it, give --update")
 				}
-				c, err := a.contextOfFlags(old)
+				c, err := a.contextOfFlags(old, mode)
 				if err == nil {
 					contexts.For(a.getenv).Put(s, name, c)
 				}
@@ -55,15 +61,20 @@ dsvctl login. The context becomes current if no other cluster is configured.`,
 		},
 	}
 	cmd.Flags().BoolVar(&update, "update", false, "change the given settings of a context that exists")
+	cmd.Flags().StringVar(&mode.fingerprint, "fingerprint", "", "the cluster's fingerprint, which turns end-to-end mode on (DSV_FINGERPRINT)")
+	cmd.Flags().StringVar(&mode.gatewayTokenFile, "gateway-token-file", "", "in end-to-end mode, file with a second, ordinary token (DSV_GATEWAY_TOKEN_FILE)")
 	a.adminFlag(cmd)
 	return cmd
 }
 
 // contextOfFlags returns c with the settings that the flags give.
-func (a *app) contextOfFlags(c contexts.Context) (contexts.Context, error) {
+func (a *app) contextOfFlags(c contexts.Context, mode endToEndOptions) (contexts.Context, error) {
 	if len(a.flags.Addr) > 0 {
 		if c.TokenFile != "" && a.flags.TokenFile == "" && !c.Addr.Covers(a.flags.Addr) {
 			return c, usage("the context's token would go to a new address: if that is meant, give --token-file " + c.TokenFile + " too")
+		}
+		if c.GatewayTokenFile != "" && mode.gatewayTokenFile == "" && !c.Addr.Covers(a.flags.Addr) {
+			return c, usage("the context's second token would go to a new address: if that is meant, give --gateway-token-file " + c.GatewayTokenFile + " too")
 		}
 		c.Addr = a.flags.Addr
 		c.DevDir = ""
@@ -75,6 +86,11 @@ func (a *app) contextOfFlags(c contexts.Context) (contexts.Context, error) {
 	c.TokenFile = cmp.Or(a.flags.TokenFile, c.TokenFile)
 	c.AdminTokenFile = cmp.Or(a.adminFile, c.AdminTokenFile)
 	c.Namespace = cmp.Or(a.flags.Namespace, c.Namespace)
+	c.Fingerprint = cmp.Or(mode.fingerprint, c.Fingerprint)
+	c.GatewayTokenFile = cmp.Or(mode.gatewayTokenFile, c.GatewayTokenFile)
+	if c.GatewayTokenFile != "" && c.Fingerprint == "" {
+		return c, usage("--gateway-token-file is for end-to-end mode: give --fingerprint too")
+	}
 	if strings.Contains(c.Namespace, ",") {
 		return c, usage("a context has one namespace: dsvctl setup saves several for a project")
 	}
@@ -94,8 +110,13 @@ func (a *app) contextOfFlags(c contexts.Context) (contexts.Context, error) {
 		}
 		*path = disk.Abs(*path)
 	}
-	_, err := client.New(client.Config{Endpoints: c.Addr, CAFile: c.CA, TokenFile: c.TokenFile})
-	return c, err
+	if _, err := e2e.New(client.Config{Endpoints: c.Addr, CAFile: c.CA, TokenFile: c.TokenFile, Fingerprint: c.Fingerprint}); err != nil {
+		return c, err
+	}
+	if _, err := client.New(client.Config{Endpoints: c.Addr, TokenFile: c.GatewayTokenFile}); err != nil {
+		return c, usage("--gateway-token-file takes an ordinary token: " + err.Error())
+	}
+	return c, nil
 }
 
 func contextUse(a *app) *cobra.Command {
@@ -165,7 +186,11 @@ func (a *app) printContexts() error {
 		output.Row(w, "NAME", "CURRENT", "NAMESPACE", "ADDRESS")
 		for _, name := range s.Names() {
 			c := s.Contexts[name]
-			output.Row(w, name, output.YesNo(name == s.Current), cmp.Or(c.Namespace, "-"), shortAddrs(c.Addr))
+			address := shortAddrs(c.Addr)
+			if c.Fingerprint != "" {
+				address += " (end-to-end)"
+			}
+			output.Row(w, name, output.YesNo(name == s.Current), cmp.Or(c.Namespace, "-"), address)
 		}
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/protection"
 	"github.com/dsvault/dsv/internal/cli/transfer"
 )
 
@@ -25,6 +26,11 @@ func (o *readOptions) readAll(
 	ctx context.Context, a *app, c *client.Client, ns string, below bool,
 ) (_ transfer.Secrets, attrs map[string]transfer.Attributes, _ error) {
 	layers := append(lists.Map(o.fallbacks, dsv.Namespace.String), strings.Trim(ns, "/"))
+	if below {
+		if err := protection.CheckWhole(ctx, c, layers...); err != nil {
+			return nil, nil, err
+		}
+	}
 	names, err := o.namesIn(ctx, a, c, layers, below)
 	if err != nil {
 		return nil, nil, err

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/dsvault/dsv"
@@ -103,6 +104,10 @@ func hint(e *dsv.Error) string {
 		return "what became of it: dsvctl operation " + e.Operation
 	case e.Kind == dsv.KindUnknownOutcome:
 		return "it may have been done: look before you run it again"
+	case e.Code == client.CodeFingerprint:
+		return "save the new one with dsvctl context add NAME --update --fingerprint, or set DSV_FINGERPRINT"
+	case e.Code == dsv.CodeProtected && slices.Contains([]string{"create", "update", "put", "batch", "env"}, e.Op):
+		return "if this command had a value to store, a gateway has seen it: choose another one"
 	case e.Code == dsv.CodeExpired:
 		return "to give it a new value: dsvctl secret put; to use the old one longer: dsvctl secret undelete --expires"
 	case e.Code == dsv.CodeDeleted:

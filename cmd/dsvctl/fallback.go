@@ -67,6 +67,7 @@ func (o *fallbackFlags) open(a *app, read *readOptions, subject fallback.Subject
 	subject.Addr = a.set.Addr
 	subject.CAFile = a.set.CA
 	subject.CAPEM = a.set.caPEM
+	subject.Fingerprint = a.set.fingerprint
 	subject.Namespaces = append(lists.Map(read.fallbacks, dsv.Namespace.String), a.set.Namespace)
 	return fallback.Open(fallback.Options{
 		Path: o.path, KeyPath: o.keyPath, MaxStale: o.maxStale, Patience: a.flags.Timeout, Subject: subject, Note: a.note, Probe: a.probe,

@@ -19,6 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/protection"
 )
 
 func nsCommand(a *app) *cobra.Command {
@@ -30,6 +31,9 @@ func nsCommand(a *app) *cobra.Command {
 		o.Prefix, o.Consistency = strings.Trim(cmp.Or(append(list, a.flags.Namespace)...), "/"), read.how
 		all, err := migrate.Namespaces(cmd.Context(), c, o)
 		if err != nil {
+			return err
+		}
+		if err := a.warnOfProtected(cmd.Context(), c, o.Prefix); err != nil {
 			return err
 		}
 		if len(all) == 0 {
@@ -63,22 +67,37 @@ func (a *app) names(ctx context.Context, c *client.Client, ns string, below bool
 
 // warnOfUnlisted warns if the token's rules may hide secrets of a namespace or, with below, of those below it.
 func (a *app) warnOfUnlisted(ctx context.Context, c *client.Client, ns string, below bool) error {
-	me, err := rightsOf(ctx, c)
+	id, err := c.WhoAmI(ctx)
 	if dsv.KindOf(err) == dsv.KindNotFound { // The node is too old to tell.
 		return nil
 	}
 	if err != nil {
 		return err
 	}
+	me := auth.CallerWith(id.Rules)
 	tree, _ := auth.ParsePrefix(strings.Trim(ns, "/")) // The node has accepted it.
 	denied := me.AllowNamespace(auth.List, tree.Namespace())
 	if below {
 		denied = me.AllowTree(auth.List, tree)
+		a.tellHidden(protection.Of(c, id), tree.String())
 	}
 	if denied != nil {
 		a.note("WARNING: this token may list only a part of %s, and the rest is left out", cmp.Or(ns, "/"))
 	}
 	return nil
+}
+
+// warnOfProtected warns if a list or a watch of a tree leaves out protected prefixes.
+func (a *app) warnOfProtected(ctx context.Context, c *client.Client, tree string) error {
+	view, err := protection.Ask(ctx, c)
+	a.tellHidden(view, tree)
+	return err
+}
+
+func (a *app) tellHidden(view protection.View, tree string) {
+	if hidden := view.Hidden(tree); len(hidden) > 0 {
+		a.note("WARNING: the protected secrets of %v are left out: only an end-to-end context reaches them", hidden)
+	}
 }
 
 // onlyLive drops the secrets that are not live. It names the expired ones, because nobody has removed them.

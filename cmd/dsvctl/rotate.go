@@ -34,6 +34,10 @@ and docs/reference/rotation.md the keys of the file.`,
 		if o.Check && o.Now {
 			return usage("--check changes nothing, so it does not go with --now")
 		}
+		var err error
+		if o.Audit, err = a.auditClient(c); err != nil {
+			return err
+		}
 		report, err := rotate.Run(cmd.Context(), c, entries, o)
 		if err != nil {
 			return err

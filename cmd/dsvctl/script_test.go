@@ -23,7 +23,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"dsvctl": main})
+	testscript.Main(m, map[string]func(){"dsvctl": scriptMain})
 }
 
 type nodeKey struct{}
@@ -41,6 +41,7 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata",
 		RequireExplicitExec: true,
+		Condition:           modeIs("ordinary"),
 		Setup: func(env *testscript.Env) error {
 			v := apitest.New()
 			n := apitest.Serve(t, v, nil)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/client/e2e"
 	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/base/yamlfile"
@@ -58,6 +59,10 @@ type settings struct {
 	autoLogin  *client.AutoLogin // nil if there is a token, or no way to log in
 	hedgeAfter time.Duration     // as in client.Config
 
+	endToEndOptions
+	direct            *settings // as they were before turnToGateway, or nil
+	lacksGatewayToken bool
+
 	context  contexts.Choice
 	project  project.File
 	layers   []string     // the project's namespaces, if Namespace is the last of them
@@ -69,6 +74,7 @@ func (s *settings) dropCredentials() {
 	s.TokenFile = ""
 	s.token = dsv.Secret{}
 	s.autoLogin = nil
+	s.lacksGatewayToken = false
 }
 
 // load works the settings out. It opens no connection.
@@ -120,7 +126,7 @@ func (a *app) load(cmd *cobra.Command) error {
 	if s.Output != "table" && s.Output != "json" && s.Output != "yaml" {
 		return usage("output must be table, json or yaml")
 	}
-	return nil
+	return a.loadEndToEnd(cmd)
 }
 
 // notBlank refuses a flag that is given with an empty value, as by --out "$FILE" where FILE
@@ -156,9 +162,13 @@ func (a *app) client() (*client.Client, error) {
 	if len(s.Addr) == 0 {
 		return nil, usage("no node to ask: give --addr, or set DSV_ADDR, or choose a cluster with dsvctl context")
 	}
+	if err := s.checkMode(); err != nil {
+		return nil, err
+	}
 	cfg := client.Config{
 		Endpoints: s.Addr, Node: s.node, Token: s.token, TokenFile: s.TokenFile, CAFile: s.CA, CAPEM: []byte(s.caPEM),
 		Timeout: s.Timeout, HedgeAfter: s.hedgeAfter, Once: s.once, Login: s.autoLogin, UserAgent: "dsvctl/" + version(),
+		Fingerprint: s.fingerprint,
 	}
 	a.warnIfReadable(s.TokenFile)
 	if a.tellsOfWaiting() {
@@ -168,7 +178,7 @@ func (a *app) client() (*client.Client, error) {
 			told.Do(func() { a.note("%v\ntrying again; Ctrl-C ends it", err) })
 		}
 	}
-	return client.New(cfg)
+	return e2e.New(cfg)
 }
 
 func (a *app) readToken(path string) (dsv.Secret, error) {

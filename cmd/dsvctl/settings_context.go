@@ -25,7 +25,7 @@ func (a *app) loadContext(file options) options {
 	a.getenv = s.context.Env(a.getenv)
 	s.announce = sync.OnceValue(func() error {
 		a.tellUnused(ignored)
-		run.PassContext(contexts.For(a.getenv).ForChildren(s.context, s.project.Context))
+		run.PassContext(contexts.For(a.getenv).ForChildren(s.context, s.project.Context), a.getenv("DSV_FINGERPRINT"))
 		return cmp.Or(projectErr, contextErr)
 	})
 

@@ -121,7 +121,7 @@ func (a *app) revokeChild(ctx context.Context, list []string, file string) error
 		return err
 	}
 	defer ref.Token.Wipe()
-	c, err := a.observer().client()
+	c, err := a.observer().withOwnToken().client()
 	if err != nil {
 		return err
 	}

@@ -56,6 +56,11 @@ func (o *watchOptions) watch(ctx context.Context, a *app, w *run.Watcher) error 
 	if err := w.Start(ctx); err != nil {
 		return err
 	}
+	if o.below {
+		if err := a.warnOfProtected(ctx, w.Client, w.Namespace.String()); err != nil {
+			return err
+		}
+	}
 	a.waiting.End()
 	if names := (run.Supply{}).WithToken(w.Client); len(names) > 0 && o.command != "" {
 		a.note("WARNING: the command of --exec gets dsvctl's token in %s, and so all its rights: unset that", strings.Join(names, ", "))

@@ -29,6 +29,12 @@ func whoamiCommand(a *app) *cobra.Command {
 		return a.print(answer, func(w io.Writer) {
 			identityRows(w, id)
 			output.Row(w, "cluster", shortAddrs(answer.Addr))
+			if c.EndToEnd() {
+				output.Row(w, "mode", "end-to-end")
+			}
+			if len(id.Protected) > 0 {
+				output.Row(w, "protected", id.Protected.String())
+			}
 			if answer.Context != "" {
 				output.Row(w, "context", answer.Context)
 			}

@@ -17,6 +17,8 @@ type Subject struct {
 	// The addresses and the CA tell clusters apart, since a cluster that is away cannot say its name.
 	Addr          contexts.Addrs
 	CAFile, CAPEM string
+	// Fingerprint is that of end-to-end mode, which must not take what a single gateway has answered.
+	Fingerprint string
 
 	Namespaces []string // the layers, in their order
 	Template   []byte   // nil for the secrets of the namespaces
@@ -25,9 +27,10 @@ type Subject struct {
 
 // binding has the digests of a subject's parts, so that a refusal can name the part that differs.
 type binding struct {
-	Cluster    string `json:"cluster"`
-	Namespaces string `json:"namespaces"`
-	Template   string `json:"template"`
+	Cluster     string `json:"cluster"`
+	Namespaces  string `json:"namespaces"`
+	Template    string `json:"template"`
+	Fingerprint string `json:"fingerprint,omitempty"` // as it is
 }
 
 // binding reads the CA's file anew, as a client does: it may be replaced while a watcher runs.
@@ -37,9 +40,10 @@ func (s Subject) binding() binding {
 		ca, _ = textfile.Read(s.CAFile) // An unreadable file matches no readable one.
 	}
 	return binding{
-		Cluster:    digest(s.Addr.Canonical(), string(ca)),
-		Namespaces: digest(s.Namespaces),
-		Template:   digest(s.Template, slices.Sorted(slices.Values(s.Only))),
+		Cluster:     digest(s.Addr.Canonical(), string(ca)),
+		Namespaces:  digest(s.Namespaces),
+		Template:    digest(s.Template, slices.Sorted(slices.Values(s.Only))),
+		Fingerprint: s.Fingerprint,
 	}
 }
 
@@ -52,6 +56,8 @@ func (b binding) check(wanted binding) error {
 	switch {
 	case b.Cluster != wanted.Cluster:
 		return errors.New("it was written for a cluster with other addresses or another CA")
+	case b.Fingerprint != wanted.Fingerprint:
+		return errors.New("it was written in the other mode, or under another fingerprint")
 	case b.Namespaces != wanted.Namespaces:
 		return errors.New("it was written for other namespaces")
 	case b.Template != wanted.Template:

@@ -18,6 +18,9 @@ var outageStatuses = []int{http.StatusTooManyRequests, http.StatusBadGateway, ht
 
 // IsOutage reports whether an error says that the cluster is unreachable, sealed, overloaded or without a quorum.
 func IsOutage(err error) bool {
+	if dsv.CodeOf(err) == client.CodeFingerprint { // Like a refused certificate, that does not pass by itself.
+		return false
+	}
 	if answered, ok := errors.AsType[*client.Answered](err); ok {
 		return slices.Contains(outageStatuses, answered.Status)
 	}

@@ -56,19 +56,28 @@ func withoutOurs(env []string) []string {
 
 func isOurs(variable string) bool {
 	name, _, _ := strings.Cut(foldName(variable), "=")
-	return strings.HasPrefix(name, "DSV_") && name != contextVariable
+	return strings.HasPrefix(name, "DSV_") && name != contextVariable && name != fingerprintVariable
 }
 
-// contextVariable is the only variable of dsvctl that programs inherit. It holds a name, and no credential.
-const contextVariable = "DSV_CONTEXT"
+// Programs inherit only these variables of dsvctl, which hold no credential. They keep a dsvctl among those programs
+// with the same cluster, and in end-to-end mode.
+const (
+	contextVariable     = "DSV_CONTEXT"
+	fingerprintVariable = "DSV_FINGERPRINT"
+)
 
-// PassContext sets DSV_CONTEXT for all programs that are started from now on. With "", they get none.
-func PassContext(name string) {
-	if name == "" {
-		_ = os.Unsetenv(contextVariable)
+// PassContext sets DSV_CONTEXT and DSV_FINGERPRINT for all programs that are started from now on. "" unsets one.
+func PassContext(name, fingerprint string) {
+	pass(contextVariable, name)
+	pass(fingerprintVariable, fingerprint)
+}
+
+func pass(variable, value string) {
+	if value == "" {
+		_ = os.Unsetenv(variable)
 		return
 	}
-	_ = os.Setenv(contextVariable, name) // A name has no NUL.
+	_ = os.Setenv(variable, value) // Neither has a NUL.
 }
 
 // inherited looks a variable up as the program would inherit it.

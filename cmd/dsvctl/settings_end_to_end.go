@@ -1,0 +1,94 @@
+package main
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+)
+
+// In end-to-end mode, these commands and those below them go to a gateway, with the second token. None carries a value.
+var gatewayCommands = []string{
+	"audit", "status", "shards", "store", "member", "nodes", "keys", "keepers", "backup", "mount", "logout",
+	"access", "role", "issuer", "binding", "token create", "token list", "token revoke",
+}
+
+// ordinaryCommands would show a gateway values or a JWT, so end-to-end mode refuses them.
+var ordinaryCommands = []string{"login", "ui"}
+
+// endToEndOptions are the settings of end-to-end mode.
+type endToEndOptions struct {
+	fingerprint      string // "" in the ordinary mode
+	gatewayTokenFile string
+}
+
+var errNoEndToEndToken = usage("end-to-end mode takes a token of dsvctl token create --end-to-end, and no login: " +
+	"give --token-file, or set DSV_TOKEN_FILE")
+
+func needsGateway(detail string) error {
+	return dsv.E(dsv.KindInvalid, client.CodeNeedsGateway, detail)
+}
+
+// loadEndToEnd works the mode out, once the credentials are known.
+func (a *app) loadEndToEnd(cmd *cobra.Command) error {
+	s := &a.set
+	s.fingerprint = cmp.Or(a.getenv("DSV_FINGERPRINT"), s.context.Fingerprint)
+	s.gatewayTokenFile = cmp.Or(a.getenv("DSV_GATEWAY_TOKEN_FILE"), s.context.GatewayTokenFile)
+	isCommand := func(name string) bool { return strings.HasPrefix(cmd.CommandPath()+" ", "dsvctl "+name+" ") }
+	switch {
+	case s.fingerprint == "":
+	case slices.ContainsFunc(ordinaryCommands, isCommand):
+		return needsGateway(cmd.CommandPath() + " does not work in end-to-end mode: use a context without a fingerprint, and no DSV_FINGERPRINT")
+	case slices.ContainsFunc(gatewayCommands, isCommand):
+		s.turnToGateway()
+	}
+	return nil
+}
+
+// turnToGateway replaces the end-to-end token by the second one.
+func (s *settings) turnToGateway() {
+	s.direct = new(*s)
+	s.dropCredentials()
+	s.fingerprint = ""
+	s.TokenFile = s.gatewayTokenFile
+	s.lacksGatewayToken = s.TokenFile == ""
+}
+
+// checkMode refuses a client that lacks the token for its mode. No other credential takes that token's place.
+func (s *settings) checkMode() error {
+	switch {
+	case s.lacksGatewayToken:
+		return needsGateway("this needs a gateway, which must not see an end-to-end token. " +
+			"Name a second, ordinary token with DSV_GATEWAY_TOKEN_FILE, or with dsvctl context add --gateway-token-file")
+	case s.fingerprint != "" && !s.hasToken():
+		return errNoEndToEndToken
+	}
+	return nil
+}
+
+// auditClient returns the client for the audit queries of a command that has c. In end-to-end mode without a second
+// token it returns nil.
+func (a *app) auditClient(c *client.Client) (*client.Client, error) {
+	switch {
+	case !c.EndToEnd():
+		return c, nil
+	case a.set.gatewayTokenFile == "":
+		return nil, nil
+	}
+	second := *a
+	second.set.turnToGateway()
+	return second.client()
+}
+
+// withOwnToken returns a copy of the app as it was before turnToGateway.
+func (a *app) withOwnToken() *app {
+	own := *a
+	if a.set.direct != nil {
+		own.set = *a.set.direct
+	}
+	return &own
+}
