@@ -93,7 +93,7 @@ func (p *poll) round(ctx context.Context, c *cluster) (agreement, error) {
 			done = len(a.equal) >= need && p.completes(a)
 			// More answers without the floor are unlikely to be equal, and one of them may never come.
 			split := p.rounds == 0 && len(a.equal) < need && lists.Count(got, (*reply).answered) >= need
-			return done || split
+			return done || split || got.outdate(c)
 		},
 		lingers: func(got replies) bool { return lists.Count(got, (*reply).answered) >= c.Q.K },
 		linger:  p.linger,
@@ -126,8 +126,6 @@ func (p *poll) round(ctx context.Context, c *cluster) (agreement, error) {
 	}
 	return a, errAgain
 }
-
-func hasOtherConfig(r *reply) bool { return r.failure == errOtherConfig }
 
 func (p *poll) completes(a agreement) bool {
 	return p.complete == nil || !a.equal[0].succeeded() || p.complete(a)

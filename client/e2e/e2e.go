@@ -74,6 +74,7 @@ type session struct {
 	pinned     *cluster                // nil until a node has supplied it; refreshing guards it
 	usual      atomic.Int64            // a moving average of the time that a round takes
 	closed     atomic.Bool
+	groups     groups
 
 	mu    sync.Mutex
 	links map[string]*link // by member key

@@ -23,14 +23,25 @@ func (s *session) Read(ctx context.Context, p dsv.Path, o dsv.ReadOptions, value
 	if o.Consistency != dsv.Strict { // That promises more than a position.
 		q.MinPosition = o.MinPosition
 	}
-	got, err := s.fetch(ctx, p.NS, q)
-	if err == nil {
-		err = got.answers[0].Err
+	var answer request.Answer
+	var err error
+	if strict := cmp.Or(o.Consistency, dsv.Strict) == dsv.Strict && q.MinPosition == nil; strict && value && o.At.IsZero() {
+		answer, err = s.get(ctx, p.NS, q.Questions[0])
+	} else {
+		answer, err = s.fetchOne(ctx, p.NS, q)
 	}
-	if err != nil {
+	if err = cmp.Or(err, answer.Err); err != nil {
 		return dsv.Found{}, err
 	}
-	return got.answers[0].Found, nil
+	return answer.Found, nil
+}
+
+func (s *session) fetchOne(ctx context.Context, ns dsv.Namespace, q direct.Read) (request.Answer, error) {
+	got, err := s.fetch(ctx, ns, q)
+	if err != nil {
+		return request.Answer{}, err
+	}
+	return got.answers[0], nil
 }
 
 // read answers questions about a namespace as of one point in the order. The caller wipes the values.

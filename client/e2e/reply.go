@@ -169,6 +169,11 @@ func (all replies) refusal(k int) error {
 	return nil
 }
 
+// outdate reports whether k members have another CONFIG than the client, so that a round need wait for no more.
+func (all replies) outdate(c *cluster) bool { return lists.Count(all, hasOtherConfig) >= c.Q.K }
+
+func hasOtherConfig(r *reply) bool { return r.failure == errOtherConfig }
+
 // wipe overwrites the shards.
 func (all replies) wipe() {
 	for _, r := range all {

@@ -66,9 +66,8 @@ func (t *transaction) begin(ctx context.Context, c *cluster) (from member, begun
 		ask:     func(_ int, to member) *reply { return t.s.ask(ctx, to, m).under(c) },
 		done: func(got replies) bool {
 			begun = direct.Begun{}
-			return got[len(got)-1].decode(&begun) || got.refusal(c.Q.K) != nil
+			return got[len(got)-1].decode(&begun) || got.refusal(c.Q.K) != nil || got.outdate(c)
 		},
-		lingers: func(got replies) bool { return lists.Count(got, hasOtherConfig) >= c.Q.K },
 	})
 	if good := got.where((*reply).succeeded); len(good) > 0 {
 		return good[0].from, begun, nil

@@ -98,7 +98,7 @@ func (s *session) pollChanges(ctx context.Context, m message, ns dsv.Namespace, 
 				default:
 					r.failure = errMalformed
 				}
-				return len(all) == c.Q.K || got.refusal(c.Q.K) != nil
+				return len(all) == c.Q.K || got.refusal(c.Q.K) != nil || got.outdate(c)
 			},
 		})
 		if len(all) == c.Q.K {

@@ -16,6 +16,7 @@ const MediaType = "application/vnd.dsv.parts"
 // Limits of a request.
 const (
 	MaxQuestions = meta.MaxChecks                       // secrets of one read
+	MaxGets      = 64                                   // secrets of a read with labels
 	MaxBody      = meta.MaxRecord + 2*dsv.MaxBatchBytes // bytes
 
 	maxParts    = 2 + MaxQuestions

@@ -52,7 +52,7 @@ type Read struct {
 	Questions   []Question      `json:"questions"`
 	Consistency dsv.Consistency `json:"consistency,omitempty"`
 	MinPosition *dsv.Position   `json:"min_position,omitempty"`
-	Labels      bool            `json:"labels,omitempty"`
+	Labels      bool            `json:"labels,omitempty"`  // each question is a get of its own, which has them
 	Current     bool            `json:"current,omitempty"` // asks for Item.Current
 }
 

@@ -82,14 +82,15 @@ func (h Holder) Read(ctx context.Context, q direct.Read) (out Holding, _ error) 
 		return out, err
 	}
 	for i, m := range matches {
-		item, err := h.item(dsv.Path{NS: ns, Key: keys[i]}, q, i, m)
+		path := dsv.Path{NS: ns, Key: keys[i]}
+		if q.Labels && m.err != nil {
+			h.s.Trail.Record(audit.Entry{Operation: dsv.AuditRead, Outcome: audit.OutcomeOf(m.err), Path: path})
+		}
+		item, err := h.item(path, q, i, m)
 		if err != nil {
 			return out, err
 		}
 		out.Items = append(out.Items, item)
-	}
-	if len(keys) == 1 && matches[0].err != nil && !q.Current {
-		h.s.Trail.Record(audit.Entry{Operation: dsv.AuditRead, Outcome: audit.OutcomeOf(matches[0].err), Path: dsv.Path{NS: ns, Key: keys[0]}})
 	}
 	out.Shards, err = h.shards(ctx, out.Items, matches)
 	return out, err
@@ -97,7 +98,7 @@ func (h Holder) Read(ctx context.Context, q direct.Read) (out Holding, _ error) 
 
 func parseRead(q direct.Read) (ns dsv.Namespace, keys []dsv.Key, err error) {
 	switch {
-	case len(q.Questions) == 0:
+	case len(q.Questions) == 0, q.Labels && len(q.Questions) > direct.MaxGets:
 		return ns, nil, direct.ErrMalformed
 	case len(q.Questions) > direct.MaxQuestions:
 		return ns, nil, errTooManyQuestions
@@ -146,7 +147,7 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 			if number := q.Questions[i].Number; number != 0 {
 				find = c.stored(path, number)
 			}
-			if q.Labels && len(keys) == 1 {
+			if q.Labels {
 				find = c.withLabels(find)
 			}
 			if matches[i], err = find(tx); err != nil {
@@ -178,13 +179,16 @@ func (h Holder) item(path dsv.Path, q direct.Read, index int, m match) (direct.I
 	if m.err == nil && m.version.Deleted != nil { // A question by Number must not reveal what a delete hides.
 		m.err = errDeleted
 	}
-	if dsv.KindOf(m.err) == dsv.KindNotFound {
+	if dsv.KindOf(m.err) == dsv.KindNotFound || m.err != nil && q.Questions[index].Number != 0 {
 		m = match{err: m.err}
 	}
 	item := direct.Item{Found: found(path, m.version, readOptionsOf(q.Questions[index]).At)}
 	if m.err != nil {
 		item.Problem = new(dsv.AsError(m.err).Problem(""))
 		return item, nil
+	}
+	if err := h.s.Reserve(bytesPerByte * len(m.labels.String())); err != nil {
+		return item, err
 	}
 	item.Found.Labels = m.labels
 	item.Found.TTLSeconds = h.c.limitTTL(m.version)

@@ -224,11 +224,11 @@ func (h Holder) verifyCommit(q direct.Commit, p *meta.Prepare) (*metapb.Commit, 
 		if signed && rep.CurrentStore(p.Tx.Partition, holder, dsv.StoreID(q.Acks[i].GetStoreId())) {
 			commit.Acks = append(commit.Acks, q.Acks[i])
 		}
+		if len(commit.Acks) == rep.Quorum().W { // Every node would have to verify a spare one.
+			return commit, nil
+		}
 	}
-	if len(commit.Acks) < rep.Quorum().W {
-		return nil, dsv.E(dsv.KindUnavailable, dsv.CodeWriteQuorum, "too few acknowledgements are signed by the holders' stores")
-	}
-	return commit, nil
+	return nil, dsv.E(dsv.KindUnavailable, dsv.CodeWriteQuorum, "too few acknowledgements are signed by the holders' stores")
 }
 
 func (h Holder) recordCommit(p *meta.Prepare, v direct.Verdict) {
