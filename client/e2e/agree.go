@@ -134,7 +134,7 @@ func (p *poll) completes(a agreement) bool {
 // learn raises the floor to the highest offset of a round's answers.
 func (p *poll) learn(c *cluster, answers replies) {
 	p.rounds++
-	snapshots := answers.where(func(r *reply) bool { return r.applied >= 0 })
+	snapshots := answers.where((*reply).fromSnapshot)
 	for _, r := range snapshots {
 		p.floor = max(p.floor, r.applied)
 	}

@@ -48,7 +48,11 @@ func tooFew(members []member, got replies, need int) *dsv.Error {
 		e.Kind, e.Code, e.Phase = common.Kind, common.Code, common.Phase
 	}
 	named := lists.Map(e.Silent, func(name string) string { return name + ": " + printable(causes[name]) })
-	e.Detail = fmt.Sprintf("only %d of the %d members that are needed have served it (%s). %s", e.Have, need, strings.Join(named, "; "), advice)
+	count := "no member serves it"
+	if e.Have > 0 {
+		count = fmt.Sprintf("it needs %d members, and has only %d", need, e.Have)
+	}
+	e.Detail = fmt.Sprintf("%s (%s). %s", count, strings.Join(named, "; "), advice)
 	return e
 }
 

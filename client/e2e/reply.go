@@ -137,8 +137,13 @@ func (r *reply) decode(message any) bool {
 }
 
 func (r *reply) equals(other *reply) bool {
-	return r.answered() && other.answered() && r.status == other.status && bytes.Equal(r.parts[0], other.parts[0]) &&
-		r.header.Get(direct.HeaderHoldersChanged) == other.header.Get(direct.HeaderHoldersChanged)
+	sameHolders := r.header.Get(direct.HeaderHoldersChanged) == other.header.Get(direct.HeaderHoldersChanged)
+	sameKind := r.status == other.status && r.fromSnapshot() == other.fromSnapshot()
+	return r.answered() && other.answered() && sameHolders && sameKind && bytes.Equal(r.parts[0], other.parts[0])
+}
+
+func (r *reply) fromSnapshot() bool {
+	return r.applied >= 0
 }
 
 // replies come from distinct members.

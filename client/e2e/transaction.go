@@ -21,6 +21,7 @@ type transaction struct {
 	asked   []dsv.Op
 	key     string // the idempotency key as the caller has given it
 	compare request.Comparison
+	doubted []dsv.NodeID // coordinators whose word has led to an invalid PREPARE
 
 	// These are set by a run that succeeds. A write that is left out has no verdict.
 	written []dsv.Written
@@ -59,7 +60,7 @@ func (t *transaction) begin(ctx context.Context, c *cluster) (from member, begun
 			return direct.Op{Kind: op.Kind, Key: op.Key.String(), Versions: op.Versions}
 		}),
 	})
-	holders := c.holders(t.NS)
+	holders := slices.DeleteFunc(c.holders(t.NS), func(m member) bool { return slices.Contains(t.doubted, m.name) })
 	got := t.s.gather(ctx, round{
 		members: holders,
 		first:   1,
@@ -103,13 +104,25 @@ func (t *transaction) try(ctx context.Context, c *cluster, coordinator dsv.NodeI
 	}
 	a := &attempt{t: t, cluster: c}
 	if err := a.stage(ctx, &todo, coordinator, begun); err != nil {
-		return err
+		return t.doubt(c, coordinator, err)
 	}
 	verdict, err := a.commit(ctx)
 	if err != nil {
 		return err
 	}
 	return t.settle(ctx, verdict)
+}
+
+// doubt returns errAgain for an invalid PREPARE, until k coordinators have led to one. One of them is honest.
+func (t *transaction) doubt(c *cluster, coordinator dsv.NodeID, refusal error) error {
+	if dsv.KindOf(refusal) != dsv.KindInvalid {
+		return refusal
+	}
+	t.doubted = append(t.doubted, coordinator)
+	if len(t.doubted) < c.Q.K {
+		return errAgain
+	}
+	return refusal
 }
 
 // checkProtected refuses a value that a gateway could read, before any shard leaves.
