@@ -60,9 +60,11 @@ func (t *Trail) Describe(e Entry) {
 
 // Record completes the entries in place, and records them as parts of the request. If the node cannot record, the request
 // goes on: the holders have their own records, and a finding tells the operator.
-func (t *Trail) Record(entries ...Entry) {
+func (t *Trail) Record(entries ...Entry) { _ = t.record(entries) }
+
+func (t *Trail) record(entries []Entry) error {
 	if t == nil {
-		return
+		return nil
 	}
 	t.mu.Lock()
 	for i := range entries {
@@ -76,28 +78,17 @@ func (t *Trail) Record(entries ...Entry) {
 		}
 	}
 	t.mu.Unlock()
-	_ = t.log.Record(entries...)
+	return t.log.Record(entries...)
 }
 
-// RecordShard records that this holder gives a shard to the request's end-to-end client. After an error it must not.
-func (t *Trail) RecordShard(path dsv.Path, set dsv.ShareSet, version uint64) error {
-	if t == nil {
-		return nil
+// RecordShards is Record for the shards that this holder gives to the request's end-to-end client. After an error it
+// must give none.
+func (t *Trail) RecordShards(entries ...Entry) error {
+	for i := range entries {
+		entries[i].Operation = dsv.AuditRead
+		entries[i].GivenTo = Client
 	}
-	t.mu.Lock()
-	caller := t.request.Caller
-	t.recorded = true
-	t.mu.Unlock()
-	return t.log.Record(Entry{
-		Operation: dsv.AuditRead,
-		Caller:    caller,
-		Path:      path,
-		Set:       set,
-		Version:   version,
-		GivenTo:   Client,
-		Address:   t.address,
-		RequestID: t.requestID,
-	})
+	return t.record(entries)
 }
 
 // OmitSuccess has Finish record only a failure, because the request is a step of something that is recorded later.

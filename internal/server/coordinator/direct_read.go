@@ -10,11 +10,14 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -218,22 +221,51 @@ func (h Holder) shards(ctx context.Context, items []direct.Item, matches []match
 	if err := h.s.Reserve(size); err != nil {
 		return nil, err
 	}
-	shards := make([][]byte, len(items))
+	shards, err := h.fetchShards(ctx, items, matches)
+	if err != nil {
+		return shards, err
+	}
+	var given []audit.Entry
 	for i, m := range matches {
-		if items[i].ShareSet == nil {
-			continue
-		}
-		v := m.version
-		fetch := replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Version: v.Number, Local: true, Next: math.MaxInt64, EndToEnd: true}
-		answer, err := h.c.rep.Shards().Fetch(ctx, fetch)
-		if err != nil {
-			return shards, err
-		}
-		if len(answer.Shard) > 0 && h.s.Trail.RecordShard(v.Path, v.ShareSet, v.Number) == nil {
-			shards[i] = answer.Shard
-		} else {
-			clear(answer.Shard)
+		if len(shards[i]) > 0 {
+			given = append(given, audit.Entry{Path: m.version.Path, Set: m.version.ShareSet, Version: m.version.Number})
 		}
 	}
+	if h.s.Trail.RecordShards(given...) != nil {
+		crypt.Wipe(shards)
+		clear(shards)
+	}
 	return shards, nil
+}
+
+// fetchShards reads the small shards in one batch, and each other one by itself.
+func (h Holder) fetchShards(ctx context.Context, items []direct.Item, matches []match) ([][]byte, error) {
+	rep := h.c.rep
+	shards := make([][]byte, len(items))
+	batch := replica.FetchRequest{Local: true, EndToEnd: true}
+	var places []int
+	for i, m := range matches {
+		switch v := m.version; {
+		case items[i].ShareSet == nil:
+		case len(items) > 1 && shard.EncodedSize(v.PaddedSize, rep.Quorum().K) <= replica.MaxBatchShard:
+			batch.Path.NS = v.Path.NS
+			batch.Batch = append(batch.Batch, state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet})
+			places = append(places, i)
+		default:
+			alone := replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Version: v.Number, Local: true, Next: math.MaxInt64, EndToEnd: true}
+			answer, err := rep.Shards().Fetch(ctx, alone)
+			if err != nil {
+				return shards, err
+			}
+			shards[i] = answer.Shard
+		}
+	}
+	if len(places) == 0 {
+		return shards, nil
+	}
+	answer, err := rep.Shards().Fetch(ctx, batch)
+	for i, b := range answer.Batch {
+		shards[places[i]] = b
+	}
+	return shards, err
 }
