@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
@@ -114,5 +115,5 @@ func publicError(err error, write bool) *dsv.Error {
 	case write:
 		return errOutcomeUnknown
 	}
-	return coordinator.ErrLate
+	return request.ErrLate
 }

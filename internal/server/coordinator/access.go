@@ -7,7 +7,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/proof"
-	"github.com/dsvault/dsv/internal/request"
 )
 
 // This file makes every access decision of the gateway, for the API and .env files too. A test keeps it so.
@@ -202,11 +201,6 @@ func (c *Coordinator) reauthorize(ctx context.Context, s *Session, a Access) (*S
 		return &now, nil
 	}
 	return nil, now.Authorize(a)
-}
-
-// VerbsOf returns the verbs that an operation needs. An unknown operation has none, and is never allowed.
-func VerbsOf(kind dsv.OpKind) auth.Verb {
-	return request.VerbsOf(kind)
 }
 
 // Command is an administrator's request to one node. It is signed for that node's store and for one

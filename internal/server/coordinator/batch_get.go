@@ -143,7 +143,7 @@ func (w wantedValue) failure(err error) error {
 	if dsv.KindOf(err) == dsv.KindGone { // There may be a newer version.
 		err = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "a version was destroyed while it was read: ask again")
 	}
-	return dsv.AtIndex(withOp(err, "batch", w.version.Path.String()), w.index)
+	return dsv.AtIndex(request.WithOp(err, "batch", w.version.Path.String()), w.index)
 }
 
 // readValues fills in values of one namespace: the small ones together, and each other one alone. answered has the ranks

@@ -8,18 +8,10 @@ import (
 
 // The types of package request that the methods of a Coordinator take and return.
 type (
-	Meta         = request.Meta
-	Precondition = request.Precondition
-	Question     = request.Question
-	Answer       = request.Answer
-	KeyState     = request.KeyState
+	Meta     = request.Meta
+	Question = request.Question
+	Answer   = request.Answer
 )
-
-// KeyOpen is [request.KeyOpen].
-const KeyOpen = request.KeyOpen
-
-// ErrLate is [request.ErrLate].
-var ErrLate = request.ErrLate
 
 // CheckWrite is [request.CheckWrite] with the session's rights.
 func (s *Session) CheckWrite(ns dsv.Namespace, op dsv.Op, m Meta) error {

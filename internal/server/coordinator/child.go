@@ -15,7 +15,6 @@ var (
 	errChildrenLevel = dsv.E(dsv.KindInvalid, dsv.CodeInvalid,
 		"a child with fewer rights, and a revocation by accessor, need level 6: upgrade all nodes, then run dsvctl log upgrade")
 	errPeriodLevel = dsv.Invalid("period", "needs level 6: upgrade all nodes, then run dsvctl log upgrade")
-	errNoToken     = request.ErrNoToken
 )
 
 // CreateChild returns a new token with the caller's identity, and with all or some of its rights. Its end is fixed.
@@ -94,7 +93,7 @@ func (c *Coordinator) LookupToken(ctx context.Context, s *Session, ref dsv.Token
 	}
 	caller, err := c.callerOf(ctx, signer, chain)
 	if dsv.KindOf(err) == dsv.KindUnauthenticated {
-		return Bearer{}, errNoToken
+		return Bearer{}, request.ErrNoToken
 	}
 	return bearerOf(caller, signer, chain), err
 }
@@ -121,7 +120,7 @@ func (c *Coordinator) RevokeToken(ctx context.Context, s *Session, ref dsv.Token
 	case err != nil && c.hasLapsed(ref, chain):
 		return nil
 	case err != nil && (chain == nil || !c.cfg.Logins.HasNote(chain)):
-		return errNoToken
+		return request.ErrNoToken
 	}
 	// A note that this node has is sent again, since an earlier try may have reached too few members.
 	s.describeRevocation(chain)
@@ -144,7 +143,7 @@ func (c *Coordinator) resolve(s *Session, ref dsv.TokenRef) (*auth.Signer, *auth
 	}
 	signer, err := auth.ParseSigner(c.rep.ClusterID(), ref.Token.Reveal())
 	if err != nil {
-		return nil, nil, errNoToken
+		return nil, nil, request.ErrNoToken
 	}
 	return signer, signer.Chain, nil
 }

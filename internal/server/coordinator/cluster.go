@@ -5,6 +5,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/status"
 )
 
@@ -15,7 +16,7 @@ func (c *Coordinator) Reshare(ctx context.Context, m Command, k dsv.KeeperSet) e
 	}
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
-	return withOp(c.cfg.Reshare(ctx, k), "keepers reshare", "")
+	return request.WithOp(c.cfg.Reshare(ctx, k), "keepers reshare", "")
 }
 
 // Rotate restarts this node with a new root key and an empty store, if the cluster can spare the node for now.

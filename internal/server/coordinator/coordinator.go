@@ -15,7 +15,6 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/limit"
 	"github.com/dsvault/dsv/internal/repair"
-	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/login"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
@@ -73,9 +72,4 @@ func New(cfg Config) *Coordinator {
 
 func (c *Coordinator) deadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, c.cfg.Timeout)
-}
-
-// withOp adds the operation and its path to an error, unless the error has them already.
-func withOp(err error, op string, path string) error {
-	return request.WithOp(err, op, path)
 }

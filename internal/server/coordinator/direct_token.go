@@ -7,6 +7,7 @@ import (
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/replica"
 )
 
@@ -49,5 +50,5 @@ func (h Holder) Revoke(ctx context.Context, q direct.Token) (ended bool, _ error
 	case h.c.hasLapsed(ref, chain):
 		return true, nil
 	}
-	return false, errNoToken
+	return false, request.ErrNoToken
 }

@@ -240,7 +240,7 @@ func (h Holder) recordCommit(p *meta.Prepare, v direct.Verdict) {
 	case meta.TxRejected:
 		err = req.Rejection(v.Status)
 	case meta.TxExpired:
-		err = ErrLate
+		err = request.ErrLate
 	}
 	h.s.recordWrites(req, request.Results(p.NS, v.Status, p.Tx, v.Position()), err)
 }

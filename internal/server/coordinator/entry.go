@@ -31,7 +31,7 @@ var errUnreadable = dsv.E(dsv.KindNotFound, dsv.CodeDeleted, "the version is del
 
 // Entry reads one version strictly, with its value if it is readable. Version 0 is the last one, live or not.
 func (c *Coordinator) Entry(ctx context.Context, s *Session, path dsv.Path, version uint64) (out Entry, err error) {
-	defer func() { err = withOp(err, "get", path.String()) }()
+	defer func() { err = request.WithOp(err, "get", path.String()) }()
 	if err := s.Authorize(OnSecret(auth.Read, path)); err != nil {
 		return out, err
 	}
@@ -69,7 +69,7 @@ func (c *Coordinator) WriteEntry(
 		return dsv.Written{}, false, err
 	}
 	path := dsv.Path{NS: ns, Key: op.Key}
-	defer func() { err = withOp(err, string(op.Kind), path.String()) }()
+	defer func() { err = request.WithOp(err, string(op.Kind), path.String()) }()
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
 

@@ -7,6 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -29,7 +30,7 @@ const clockEvery = time.Second
 func (c *Coordinator) get(
 	ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions, value bool,
 ) (_ dsv.Found, err error) {
-	defer func() { err = withOp(err, "get", path.String()) }()
+	defer func() { err = request.WithOp(err, "get", path.String()) }()
 	if err := s.Authorize(OnSecret(auth.Read, path)); err != nil {
 		return dsv.Found{}, err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -23,11 +24,11 @@ func (c *Coordinator) History(ctx context.Context, s *Session, path dsv.Path, o 
 	defer cancel()
 	fresh, err := c.waitFresh(ctx, c.rep.PartitionOf(path.NS), o.Consistency, o.MinPosition)
 	if err != nil {
-		return dsv.History{}, withOp(err, "history", path.String())
+		return dsv.History{}, request.WithOp(err, "history", path.String())
 	}
 	versions, pos, err := c.versions(ctx, s, path, fresh)
 	if err != nil {
-		return dsv.History{}, withOp(err, "history", path.String())
+		return dsv.History{}, request.WithOp(err, "history", path.String())
 	}
 	out := dsv.History{
 		Namespace: path.NS.String(),

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/limit"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -55,7 +56,7 @@ func (c *Coordinator) turn(ctx context.Context, queue string) (end func(), _ err
 }
 
 // view calls f with a snapshot of the store. The first freeScans scans run at once. Later scans run in a
-// turn of the named queue, and fail with ErrLate once ctx has ended.
+// turn of the named queue, and fail with request.ErrLate once ctx has ended.
 func (c *Coordinator) view(ctx context.Context, queue string, freeScans int, f func(store.Txn) error) error {
 	end := func() {}
 	defer func() { end() }()
@@ -64,7 +65,7 @@ func (c *Coordinator) view(ctx context.Context, queue string, freeScans int, f f
 			freeScans--
 			switch {
 			case freeScans < 0 && ctx.Err() != nil:
-				err = ErrLate
+				err = request.ErrLate
 			case freeScans == -1:
 				end, err = c.turn(ctx, queue)
 			}

@@ -61,7 +61,7 @@ func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o 
 		})
 	}
 	out.Lag = c.rep.Lag(p)
-	return out, withOp(err, "list", ns.String())
+	return out, request.WithOp(err, "list", ns.String())
 }
 
 func (c *Coordinator) name(n meta.Listed) dsv.Name {

@@ -25,7 +25,7 @@ func (c *Coordinator) Metadata(
 func (c *Coordinator) readMetadata(
 	ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions, also func(store.Txn, *metapb.SecretRow) error,
 ) (out dsv.Metadata, err error) {
-	defer func() { err = withOp(err, "metadata", path.String()) }()
+	defer func() { err = request.WithOp(err, "metadata", path.String()) }()
 	if err := s.Authorize(OnSecret(auth.History, path)); err != nil {
 		return out, err
 	}
@@ -138,7 +138,7 @@ func (c *Coordinator) written(req *txn.Request, st meta.TxStatus, tx dsv.TxID, p
 func (c *Coordinator) Limits(
 	ctx context.Context, s *Session, ns dsv.Namespace, o dsv.ReadOptions,
 ) (_ dsv.NamespaceLimits, err error) {
-	defer func() { err = withOp(err, "limits", ns.String()) }()
+	defer func() { err = request.WithOp(err, "limits", ns.String()) }()
 	verb := auth.List
 	if !s.Can(AnyOnNamespace(verb, ns)) {
 		verb = auth.Read
@@ -175,7 +175,7 @@ func (c *Coordinator) appliedLimits(ns dsv.Namespace, pos dsv.Position) (dsv.Nam
 func (c *Coordinator) SetLimits(
 	ctx context.Context, s *Session, ns dsv.Namespace, change dsv.LimitsChange, m Meta,
 ) (_ dsv.NamespaceLimits, err error) {
-	defer func() { err = withOp(err, "set limits", ns.String()) }()
+	defer func() { err = request.WithOp(err, "set limits", ns.String()) }()
 	if err := s.Authorize(onMetadata(auth.VerbsOf(metapb.OpKind_SET_LIMITS), dsv.Path{NS: ns})); err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
@@ -183,7 +183,7 @@ func (c *Coordinator) SetLimits(
 		return dsv.NamespaceLimits{}, err
 	}
 	req := c.request(s, ns, nil, m)
-	req.Ops = []txn.Op{s.author().SetLimits(ns, change)}
+	req.Ops = []request.Op{s.author().SetLimits(ns, change)}
 	_, pos, err := c.run(ctx, s, req, request.CompareNothing)
 	if err != nil {
 		return dsv.NamespaceLimits{}, err

@@ -16,7 +16,6 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/request"
-	"github.com/dsvault/dsv/internal/server/txn"
 )
 
 // ErrMountLevel refuses to record a mount that older nodes would not understand. It is never wrapped.
@@ -152,17 +151,17 @@ func (c *Coordinator) setMount(
 			}
 		}
 		if err != nil {
-			return dsv.Mount{}, withOp(err, "mount", path.String())
+			return dsv.Mount{}, request.WithOp(err, "mount", path.String())
 		}
 		c.awaitMembers(ctx, c.mountPartition(path)) // A repeated request waits too, since the first may have been cut off.
 		return mountOf(row), nil
 	}
-	return dsv.Mount{}, ErrLate
+	return dsv.Mount{}, request.ErrLate
 }
 
 func (c *Coordinator) writeMount(ctx context.Context, s *Session, row *metapb.Mount, m Meta) error {
 	req := c.request(s, meta.MountHome(pathOfMount(row)), nil, Meta{RequestID: m.RequestID})
-	req.Ops = []txn.Op{{Kind: metapb.OpKind_SET_MOUNT, Options: &metapb.OpOptions{Mount: row}}}
+	req.Ops = []request.Op{{Kind: metapb.OpKind_SET_MOUNT, Options: &metapb.OpOptions{Mount: row}}}
 	_, pos, err := c.run(ctx, s, req, request.CompareNothing)
 	if err != nil {
 		return err

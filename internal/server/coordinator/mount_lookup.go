@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -83,7 +84,7 @@ func (c *Coordinator) MountOf(ctx context.Context, s *Session, ns dsv.Namespace)
 		err = s.Authorize(InMount(pathOfMount(row)))
 	}
 	if err != nil {
-		return dsv.Mount{}, withOp(err, "mount", ns.String())
+		return dsv.Mount{}, request.WithOp(err, "mount", ns.String())
 	}
 	return mountOf(row), nil
 }
@@ -141,7 +142,7 @@ func (c *Coordinator) Mounts(ctx context.Context, s *Session, below string, how 
 			err = c.view(ctx, s.Caller.Account, freeScans, func(tx store.Txn) error { return meta.EachMount(tx, p, tree.String(), add) })
 		}
 		if err != nil {
-			return nil, withOp(err, "mounts", below)
+			return nil, request.WithOp(err, "mounts", below)
 		}
 	}
 	slices.SortFunc(mounts, func(a, b dsv.Mount) int { return cmp.Compare(a.Path, b.Path) })

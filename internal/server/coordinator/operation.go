@@ -42,7 +42,7 @@ func (c *Coordinator) Operation(ctx context.Context, s *Session, t dsv.TxID) (ds
 	}
 	switch {
 	case err != nil:
-		return dsv.Outcome{}, withOp(err, "operation", "")
+		return dsv.Outcome{}, request.WithOp(err, "operation", "")
 	case st.State == meta.TxForgotten:
 		return dsv.Outcome{}, errOutcomeForgotten
 	case st.Caller != "" && !s.mayHaveWritten(st) && s.Authorize(OnCluster()) != nil:

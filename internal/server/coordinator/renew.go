@@ -6,6 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/request"
 )
 
 // RenewToken extends the token with a text, or the session's own if the text is empty. increment is how long it should
@@ -37,7 +38,7 @@ func (c *Coordinator) sessionOf(ctx context.Context, s *Session, text dsv.Secret
 	}
 	other, err := c.Authenticate(ctx, text)
 	if dsv.KindOf(err) == dsv.KindUnauthenticated {
-		return nil, errNoToken
+		return nil, request.ErrNoToken
 	}
 	return other, err
 }

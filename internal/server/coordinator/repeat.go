@@ -27,10 +27,10 @@ func (c *Coordinator) answered(req *request.Write) (first dsv.TxID, ok bool, err
 }
 
 // Answered returns the state of one of the caller's idempotency keys, as far as this node has applied the log.
-func (c *Coordinator) Answered(s *Session, ns dsv.Namespace, key string) (KeyState, error) {
+func (c *Coordinator) Answered(s *Session, ns dsv.Namespace, key string) (request.KeyState, error) {
 	first, ok, err := c.answered(&request.Write{NS: ns, Caller: s.Caller.ID, IdempotencyKey: request.ScopedKey(s.Signer.Chain, key)})
 	if !ok {
-		return KeyOpen, err
+		return request.KeyOpen, err
 	}
 	st, err := c.lookupTx(first)
 	return request.KeyStateOf(st), err

@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/replica"
 )
 
@@ -36,7 +37,7 @@ func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 	revision, stray, err := c.rep.PutSetting(ctx, set)
 	c.describeSetting(ctx, set, err)
 	if err != nil {
-		return dsv.SettingApplied{}, withOp(err, q.Type, "")
+		return dsv.SettingApplied{}, request.WithOp(err, q.Type, "")
 	}
 	ctx, stop := context.WithTimeout(ctx, settingWait)
 	defer stop()
@@ -52,7 +53,7 @@ func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 		if len(out.Missing) > 0 {
 			detail += fmt.Sprintf("; these nodes have not applied that: %v", out.Missing)
 		}
-		return dsv.SettingApplied{}, withOp(dsv.E(dsv.KindNotFound, dsv.CodeNotFound, detail), q.Type, "")
+		return dsv.SettingApplied{}, request.WithOp(dsv.E(dsv.KindNotFound, dsv.CodeNotFound, detail), q.Type, "")
 	}
 	return out, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/state"
 )
@@ -33,7 +34,7 @@ func (c *Coordinator) Shards(ctx context.Context, s *Session, path dsv.Path) (ds
 	defer stop()
 	versions, _, err := c.versions(strict, s, path, false)
 	if err != nil && (len(versions) == 0 || dsv.KindOf(err) != dsv.KindUnavailable) {
-		return out, withOp(err, "shards", path.String())
+		return out, request.WithOp(err, "shards", path.String())
 	}
 	// If too few holders answer, the versions that this node knows are used: operators ask in just that case.
 	// The newest come first, as the time may not be enough for all.

@@ -32,7 +32,7 @@ func (c *Coordinator) Write(ctx context.Context, s *Session, ns dsv.Namespace, o
 	}
 	out, _, err := c.run(ctx, s, req, request.ComparisonOf(op, m))
 	if err != nil || len(out) == 0 {
-		return dsv.Written{}, withOp(err, string(op.Kind), dsv.Path{NS: ns, Key: op.Key}.String())
+		return dsv.Written{}, request.WithOp(err, string(op.Kind), dsv.Path{NS: ns, Key: op.Key}.String())
 	}
 	return out[0], nil
 }
@@ -53,7 +53,7 @@ func (c *Coordinator) Batch(
 	} else {
 		out.Written, out.Position, err = c.run(ctx, s, c.request(s, ns, ops, m), request.CompareNothing)
 	}
-	return out, withOp(err, "batch", ns.String())
+	return out, request.WithOp(err, "batch", ns.String())
 }
 
 func (c *Coordinator) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta) *txn.Request {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	shared "github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/server/gatewayenv"
 	"github.com/dsvault/dsv/tests/kit/core"
@@ -37,7 +38,7 @@ type overtaken struct {
 	by func()
 }
 
-func (o overtaken) Answered(s *coordinator.Session, ns dsv.Namespace, key string) (coordinator.KeyState, error) {
+func (o overtaken) Answered(s *coordinator.Session, ns dsv.Namespace, key string) (shared.KeyState, error) {
 	defer o.by()
 	return o.Coordinator.Answered(s, ns, key)
 }

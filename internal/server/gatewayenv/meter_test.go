@@ -10,7 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/dotenv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	shared "github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/gatewayenv"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -44,7 +44,7 @@ func TestLargeFilesAreRendered(t *testing.T) {
 func TestWorkOnAFileEndsWithTheRequest(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, full := c.Nodes[0], errors.New("the share is used up")
-		for _, want := range []error{coordinator.ErrLate, full} {
+		for _, want := range []error{shared.ErrLate, full} {
 			ctx, hangUp := context.WithCancel(ctx)
 			s, calls := n.Session(), 0
 			s.Hold = func(int) error {

@@ -27,7 +27,7 @@ func request(c *core.Cluster, key, value string) *txn.Request {
 	caller := c.Signer(c.Token)
 	return &txn.Request{Sent: new(sync.WaitGroup), Proof: peer.Proof{Caller: caller}, Write: shared.Write{
 		NS: p.NS, Caller: "token:" + caller.ID, RequestedAt: time.Now(),
-		Ops: []txn.Op{{Kind: metapb.OpKind_PUT, Key: p.Key, Value: dsv.SecretOf([]byte(value))}}}}
+		Ops: []shared.Op{{Kind: metapb.OpKind_PUT, Key: p.Key, Value: dsv.SecretOf([]byte(value))}}}}
 }
 
 // run runs a request at a node within a limit.

@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	shared "github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/txn"
 	"github.com/dsvault/dsv/tests/kit/core"
@@ -63,7 +64,7 @@ func TestKeep(t *testing.T) {
 		req := func() *txn.Request {
 			r := request(c, "WARM", "v")
 			r.IdempotencyKey = "once"
-			r.Ops = []txn.Op{{Kind: metapb.OpKind_KEEP, Asked: metapb.OpKind_PUT, Key: r.Ops[0].Key, Version: 1}}
+			r.Ops = []shared.Op{{Kind: metapb.OpKind_KEEP, Asked: metapb.OpKind_PUT, Key: r.Ops[0].Key, Version: 1}}
 			return r
 		}
 		res, err := run(c.Nodes[0], 4*time.Second, req())

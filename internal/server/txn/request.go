@@ -24,6 +24,3 @@ type Result struct {
 	Status   meta.TxStatus // its DuplicateOf is the earlier transaction with this idempotency key
 	Position dsv.Position
 }
-
-// Op is one operation of a transaction.
-type Op = request.Op

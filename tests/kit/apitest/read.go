@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/parse"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
@@ -172,8 +173,8 @@ func (c *Coordinator) Changes(_ context.Context, _ *coordinator.Session, ns dsv.
 	return out, err
 }
 
-func (c *Coordinator) Answered(*coordinator.Session, dsv.Namespace, string) (coordinator.KeyState, error) {
-	return coordinator.KeyOpen, nil
+func (c *Coordinator) Answered(*coordinator.Session, dsv.Namespace, string) (request.KeyState, error) {
+	return request.KeyOpen, nil
 }
 
 func (c *Coordinator) Turn(context.Context, *coordinator.Session) (func(), error) {

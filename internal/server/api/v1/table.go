@@ -6,8 +6,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/api"
-	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
 // batchVerbs are the verbs that a batch may need. Any of them passes the guard, and each operation is then
@@ -167,7 +167,7 @@ func writeRoute(method, pattern string, kind dsv.OpKind, success int) api.Route 
 		Method:  method,
 		Pattern: pattern,
 		Guard:   api.Secret,
-		Verbs:   coordinator.VerbsOf(kind),
+		Verbs:   request.VerbsOf(kind),
 		Write:   true,
 		Handle:  handler(func(c call) error { return c.write(kind, success) }),
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/api"
-	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
 // putParams are the query parameters of a PUT.
@@ -19,12 +19,12 @@ var putParams = []string{"upsert"}
 // update, and is refused later.
 func putVerbs(c *api.Call) auth.Verb {
 	if c.Header("If-None-Match") == "*" {
-		return coordinator.VerbsOf(dsv.OpCreate)
+		return request.VerbsOf(dsv.OpCreate)
 	}
 	if v, err := parseQuery(c.R, putParams); err == nil && v.Get("upsert") == "true" {
-		return coordinator.VerbsOf(dsv.OpPut)
+		return request.VerbsOf(dsv.OpPut)
 	}
-	return coordinator.VerbsOf(dsv.OpUpdate)
+	return request.VerbsOf(dsv.OpUpdate)
 }
 
 // put is PUT …/secrets/{key}: update, with ?upsert=true put, with

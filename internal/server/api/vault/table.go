@@ -5,8 +5,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/api"
-	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
 // The methods of the table. PUT counts as POST, and a GET with ?list=true or ?scan=true as LIST or SCAN.
@@ -47,7 +47,7 @@ func (p *Protocol) table() []api.Route {
 		return route
 	}
 	orCreates := func(route api.Route) api.Route {
-		route.VerbsFor = func(c *api.Call) auth.Verb { return coordinator.VerbsOf(writeKind(c)) }
+		route.VerbsFor = func(c *api.Call) auth.Verb { return request.VerbsOf(writeKind(c)) }
 		return route
 	}
 
