@@ -66,12 +66,15 @@ func (r *Repairer) endFilling() {
 	}
 }
 
-// scanAll is scan for all partitions. It works on two at a time, so that the helpers read the next page while this
-// node stores one.
+// pagesAtOnce is how many pages are repaired at a time, so that the helpers read the next while this node stores one.
+// They are of different partitions, if there are several.
+const pagesAtOnce = 2
+
+// scanAll is scan for all partitions.
 func (r *Repairer) scanAll() (found, made int) {
 	var f, m atomic.Int64
 	var group errgroup.Group
-	group.SetLimit(2)
+	group.SetLimit(pagesAtOnce)
 	for p := range dsv.Partition(r.rep.Partitions()) {
 		group.Go(func() error {
 			r.scan(p, &f, &m)
@@ -86,11 +89,14 @@ func (r *Repairer) scanAll() (found, made int) {
 func (r *Repairer) scan(p dsv.Partition, found, made *atomic.Int64) {
 	var after []byte
 	unreadable := new(losses)
+	var pages errgroup.Group
+	pages.SetLimit(max(1, pagesAtOnce/r.rep.Partitions()))
 	for {
 		page, next, err := r.rep.Shards().Missing(p, after, pageSize)
 		if err != nil {
 			r.cfg.Logger.Error("the list of lost shards could not be read", "partition", p, "err", err)
 			found.Add(1)
+			_ = pages.Wait()
 			return
 		}
 		due := page[:0]
@@ -105,11 +111,15 @@ func (r *Repairer) scan(p dsv.Partition, found, made *atomic.Int64) {
 		}
 		found.Add(int64(len(due)))
 		if len(due) > 0 {
-			repaired, failed := r.repair(r.tasks.Ctx, due)
-			made.Add(int64(repaired))
-			unreadable.add(failed...)
+			pages.Go(func() error {
+				repaired, failed := r.repair(r.tasks.Ctx, due)
+				made.Add(int64(repaired))
+				unreadable.add(failed...)
+				return nil
+			})
 		}
 		if next == nil || r.tasks.Ctx.Err() != nil {
+			_ = pages.Wait()
 			r.unreadable[p].Store(unreadable)
 			return
 		}

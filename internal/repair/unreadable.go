@@ -1,6 +1,8 @@
 package repair
 
 import (
+	"sync"
+
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/state"
@@ -12,11 +14,14 @@ const maxNamed = 100
 
 // losses are the shards of one partition that a scan could not repair.
 type losses struct {
+	mu    sync.Mutex // guards add, which ends with the scan
 	count int64
 	first []state.ShardRef
 }
 
 func (l *losses) add(shards ...state.ShardRef) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.count += int64(len(shards))
 	l.first = append(l.first, shards[:min(len(shards), maxNamed-len(l.first))]...)
 }

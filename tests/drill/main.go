@@ -80,6 +80,9 @@ var drills = []struct {
 	{"zone", "under load a zone is killed, cut off and wiped, in layouts of three to five zones", (*drill).zone},
 }
 
+// withDefaultPartitions are the drills whose cluster has as many partitions as dsvctl init proposes. The others have 12.
+var withDefaultPartitions = []string{"power", "member"}
+
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -135,6 +138,9 @@ func run(ctx context.Context, names []string) error {
 		d := &drill{dir: filepath.Join(dir, this.name), took: map[string][]time.Duration{}}
 		d.acked.values = map[dsv.Path]string{}
 		d.options = cluster.Options{Dir: filepath.Join(d.dir, "site"), Bin: bin, Logs: logs}
+		if slices.Contains(withDefaultPartitions, this.name) {
+			d.options.Partitions = -1
+		}
 		this.plan(d)
 		err := errors.Join(os.MkdirAll(d.dir, 0o700), os.MkdirAll(logs, 0o700))
 		if err == nil {

@@ -97,6 +97,9 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	if len(heirs) > 0 {
 		r.say("margin now %d, and %d until they have all shards. So many nodes may be lost; below 0, too few are known to have all their shards", now, way)
 	}
+	if ch.Old == "" && ch.New.ID != "" {
+		r.say("%s will serve requests, and hold no shards until another member is removed", ch.New.ID)
+	}
 	r.tellDomainChange(l.found.config, next, ch.Old)
 	switch _, inherits := l.found.config.Work(ch.Old); {
 	case inherits > 0 && now < 0:

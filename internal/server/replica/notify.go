@@ -17,6 +17,8 @@ const (
 	MaxChanges = 64
 	// eventBuffer has room for all events of one transaction: some void COMMITs, and the decision.
 	eventBuffer = 8
+	// touchCounters is how many counters the namespaces of a partition share. A cluster may have only one partition.
+	touchCounters = 4096
 )
 
 // Event tells a coordinator what an applied record did to its transaction.
@@ -32,7 +34,7 @@ type Event struct {
 type notifier struct {
 	parts   *partitions
 	changes *lru.Cache[dsv.Path, *wire.Change]
-	touched [][256]atomic.Int64 // by partition and by the hash of a namespace: the offset of the newest commit
+	touched [][touchCounters]atomic.Int64 // by partition and by the hash of a namespace: the offset of the newest commit
 
 	mu        sync.Mutex
 	followers map[dsv.TxID]chan Event
@@ -43,7 +45,7 @@ func newNotifier(parts *partitions) *notifier {
 	return &notifier{
 		parts:     parts,
 		changes:   changes,
-		touched:   make([][256]atomic.Int64, len(parts.data)),
+		touched:   make([][touchCounters]atomic.Int64, len(parts.data)),
 		followers: map[dsv.TxID]chan Event{},
 	}
 }
@@ -117,5 +119,5 @@ var touchSeed = maphash.MakeSeed()
 
 // touchedAt returns a counter that some namespaces of one partition share.
 func (n *notifier) touchedAt(ns dsv.Namespace) *atomic.Int64 {
-	return &n.touched[n.parts.PartitionOf(ns)][byte(maphash.String(touchSeed, ns.String()))]
+	return &n.touched[n.parts.PartitionOf(ns)][maphash.String(touchSeed, ns.String())%touchCounters]
 }
