@@ -13,12 +13,12 @@ import (
 
 // In end-to-end mode, these commands and those below them go to a gateway, with the second token. None carries a value.
 var gatewayCommands = []string{
-	"audit", "status", "shards", "store", "member", "nodes", "keys", "keepers", "backup", "mount", "logout",
+	"audit", "status", "store", "member", "nodes", "keys", "keepers", "backup", "mount", "logout",
 	"access", "role", "issuer", "binding", "token create", "token list", "token revoke",
 }
 
-// ordinaryCommands would show a gateway values or a JWT, so end-to-end mode refuses them.
-var ordinaryCommands = []string{"login", "ui"}
+// ordinaryCommands would show a gateway values, shards or a JWT, so end-to-end mode refuses them.
+var ordinaryCommands = []string{"login", "ui", "shards"}
 
 // endToEndOptions are the settings of end-to-end mode.
 type endToEndOptions struct {

@@ -197,3 +197,13 @@ func TestProgramsThatStartAtOnceShareAKey(t *testing.T) {
 		t.Errorf("the directory has %v", left)
 	}
 }
+
+func TestAnOldFingerprintIsNoOutage(t *testing.T) {
+	f, _ := written(t)
+	tooOld := func(context.Context) (resolve.Answer, error) {
+		return resolve.Answer{}, dsv.E(dsv.KindUnavailable, client.CodeFingerprint, "the fingerprint is too old")
+	}
+	if isUsed(t.Context(), f, tooOld) {
+		t.Error("the file was used")
+	}
+}
