@@ -21,7 +21,10 @@ outcome
 group
 checks
 forks
-forks -DSPARES=1'
+forks -DSPARES=1
+e2e_read -DJOINS=1 -DHEIRS=1
+e2e_read -DN=4 -DK=2 -DW=3 -DJOINS=1 -DHEIRS=1 -DLIAR=0
+e2e_write'
 large='secret -DWRITES=2 -DJOINS=1 -DALL_COMMIT=1
 secret -DN=4 -DK=2 -DW=3 -DJOINS=2 -DALL_COMMIT=1
 secret -DN=5 -DK=3 -DW=4 -DALL_COMMIT=1
@@ -42,7 +45,12 @@ group -DN=4 -DW=3
 checks -DOTHERS=6
 forks -DN=4 -DK=2 -DW=3
 forks -DN=5 -DK=3 -DW=4 -DSPARES=1 -DDISKS=3
-forks -DN=5 -DK=2 -DW=4'
+forks -DN=5 -DK=2 -DW=4
+e2e_read -DN=4 -DK=2 -DW=3 -DJOINS=1 -DHEIRS=1 -DLIAR=4
+e2e_read -DN=5 -DK=3 -DW=4 -DJOINS=1 -DHEIRS=1
+e2e_read -DN=5 -DK=3 -DW=4 -DJOINS=1 -DHEIRS=1 -DLIAR=2
+e2e_read -DN=7 -DK=3 -DW=5 -DLIAR=2
+e2e_write -DN=5 -DK=3 -DW=4'
 
 # search MODEL DEFINITIONS... prints a line, and the steps to a fault that should not be there.
 search() {
