@@ -280,6 +280,10 @@ bench-start: ## the start of dsvctl run with a context and a fallback, in turn w
 bench-audit: ## reads in turn with the revision before the audit log, and queries of 10,000,000 records
 	tests/audit/bench.sh
 
+.PHONY: bench-end-to-end
+bench-end-to-end: ## reads, writes and dsvctl run, in turn with the ordinary mode
+	go test -vet=off -run '^$$' -bench . -benchtime 9x ./tests/endtoend
+
 .PHONY: bench-rotation
 bench-rotation: ## a pass of dsvctl rotate over 1,000 random values, of which none is due
 	go test -vet=off -run '^$$' -bench . -benchtime 10x ./tests/rotation

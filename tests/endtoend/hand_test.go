@@ -1,0 +1,118 @@
+package endtoend
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/directtest"
+)
+
+// hand speaks the protocol step by step, with a valid token.
+type hand struct {
+	directtest.View
+	ctx    context.Context
+	caller *directtest.Caller
+	author string
+}
+
+func newHand(t testing.TB, view directtest.View, token dsv.Secret) *hand {
+	signer, err := auth.ParseSigner("", token.Reveal())
+	must(t, err)
+	h := &hand{View: view, ctx: t.Context(), caller: directtest.NewCaller(signer.Name(), signer.Key()), author: "token:" + signer.ID}
+	t.Cleanup(h.caller.Close)
+	return h
+}
+
+func (h *hand) ask(member dsv.NodeID, path string, body []byte) (directtest.Answer, error) {
+	return h.caller.Ask(h.ctx, "https://"+h.Told.Addresses[member]+path, body)
+}
+
+// call is ask for a request that must succeed.
+func (h *hand) call(member dsv.NodeID, path string, body []byte, answer any) error {
+	a, err := h.ask(member, path, body)
+	if err = cmp.Or(err, a.Err()); err != nil {
+		return err
+	}
+	_, err = directtest.Decode(a.Body, answer)
+	return err
+}
+
+// answers returns what each holder answers to a read now, once it has its shard.
+func (h *hand) answers(t *testing.T, path dsv.Path) map[dsv.NodeID]directtest.Answer {
+	questions := []direct.Question{{Key: path.Key.String(), Shard: true}}
+	read := direct.Encode(direct.Read{Namespace: path.NS.String(), Questions: questions, Consistency: dsv.Index})
+	all := map[dsv.NodeID]directtest.Answer{}
+	for _, member := range h.Config.Members {
+		must(t, cluster.Within(h.ctx, patience, func() (err error) {
+			if all[member], err = h.ask(member, direct.PathRead, read); err != nil {
+				return err
+			}
+			parts, err := directtest.Decode(all[member].Body, new([]direct.Item))
+			if err == nil {
+				_, err = shard.Parse(parts[1])
+			}
+			return err
+		}))
+	}
+	return all
+}
+
+// draft is a write of one value that has not been sent.
+type draft struct {
+	path        dsv.Path
+	tx          dsv.TxID
+	preimage    []byte
+	coordinator dsv.NodeID
+
+	prepare *metapb.Prepare
+	shards  [][]byte // by rank
+}
+
+// begin returns a draft that has only its id.
+func (h *hand) begin(t testing.TB, path dsv.Path) draft {
+	d := draft{path: path, preimage: make([]byte, 32), coordinator: h.Config.Members[0]}
+	_, _ = rand.Read(d.preimage)
+	begin := direct.Begin{Key: direct.Key{Namespace: path.NS.String()}, Ops: []direct.Op{{Kind: metapb.OpKind_PUT, Key: path.Key.String()}}}
+	var begun direct.Begun
+	must(t, h.call(d.coordinator, direct.PathBegin, direct.Encode(begin), &begun))
+	d.tx = dsv.TxIDOf(meta.PartitionOf(path.NS, h.Config.Partitions), begun.T0, d.coordinator, d.preimage)
+	return d
+}
+
+// seal returns the draft with PREPARE and the shards of a value.
+func (h *hand) seal(d draft, value string) draft {
+	ops := []dsv.Op{{Kind: dsv.OpPut, Key: d.path.Key, Value: secret(value)}}
+	w := request.NewWrite(request.Author{ID: h.author}, d.path.NS, ops, request.Meta{RequestID: "by-hand"})
+	prepare, shards, err := w.Seal(&h.Config, d.tx, d.coordinator, request.Basis{})
+	d.prepare = meta.ReadPrepare(crypt.Must(prepare, err)).Msg
+	d.shards = shards[0]
+	return d
+}
+
+// write stages a draft at all holders, and commits it.
+func (h *hand) write(d draft) error {
+	prepare := crypt.Must(proto.Marshal(d.prepare))
+	commit := direct.Commit{Preimage: d.preimage}
+	for rank, member := range h.Config.Holders(d.path.NS) {
+		ack := new(metapb.Ack)
+		if err := h.call(member, direct.PathStage, direct.Encode(direct.Stage{}, prepare, d.shards[rank]), ack); err != nil {
+			return err
+		}
+		ack.Holder = uint32(rank)
+		commit.Acks = append(commit.Acks, ack)
+	}
+	return h.call(d.coordinator, direct.PathCommit, direct.Encode(commit, prepare), new(direct.Verdict))
+}

@@ -1,0 +1,199 @@
+package endtoend
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/directtest"
+)
+
+// One liar neither stops a write, nor changes what it does.
+func TestWritesBesideALiar(t *testing.T) {
+	s := shared(t)
+	honest := s.honest(t)
+	begins := func(edit func(*direct.Begun)) behavior {
+		return edits(func(_ exchange, b *direct.Begun, _ [][]byte) { edit(b) })
+	}
+	acks := func(edit func(*metapb.Ack)) behavior {
+		return edits(func(_ exchange, a *metapb.Ack, _ [][]byte) { edit(a) })
+	}
+	for step, lies := range map[string]map[string]behavior{
+		direct.PathBegin: {
+			"a time far ahead":    begins(func(b *direct.Begun) { b.T0 += 1000 * meta.MaxSkew }),
+			"a negative time":     begins(func(b *direct.Begun) { b.T0 = -1000 * meta.MaxSkew }),
+			"a limit on versions": begins(func(b *direct.Begun) { b.Basis.Inherited = &metapb.Limits{MaxVersions: 1} }),
+			"an impossible limit": begins(func(b *direct.Begun) { b.Basis.Inherited = &metapb.Limits{MaxVersions: 1 << 31} }),
+			"no known version":    begins(func(b *direct.Begun) { b.Basis.Known = nil }),
+			"a version far ahead": begins(func(b *direct.Begun) { b.Basis.Known = map[int]uint64{0: 99} }),
+			"a refusal to begin":  s.refuses(dsv.KindDenied, dsv.CodeDenied),
+		},
+		direct.PathStage: {
+			"a false signature":  s.falseAck(),
+			"a short store id":   acks(func(a *metapb.Ack) { a.StoreId = a.StoreId[:len(a.StoreId)/2] }),
+			"another rank":       acks(func(a *metapb.Ack) { a.Holder = 3 }),
+			"a huge proof":       acks(func(a *metapb.Ack) { a.Path = make([]byte, 1<<16) }),
+			"a refusal to stage": s.refuses(dsv.KindInvalid, dsv.CodeInvalid),
+		},
+	} {
+		for name, lie := range lies {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel() // Holders wait before they refuse.
+				path := newPath()
+				put(t, honest, path, "first")
+				put(t, s.deceived(t, 1, lie, step), path, "second")
+				wantValue(t, honest, path, 2, "second")
+				first := &dsv.ReadOptions{Version: 1}
+				_, err := honest.Get(t.Context(), path, first)
+				must(t, err)
+
+				_, err = s.deceived(t, 1, lie, step).Destroy(t.Context(), path, []uint64{1}, nil)
+				must(t, err)
+				if _, err := honest.Get(t.Context(), path, first); dsv.KindOf(err) != dsv.KindGone {
+					t.Errorf("after its destroy, a read of the version gives %v", err)
+				}
+				wantValue(t, honest, path, 2, "second")
+			})
+		}
+	}
+}
+
+// falseAck acknowledges a stage, and stores nothing.
+func (s *site) falseAck() behavior {
+	return s.says(http.StatusOK, direct.Encode(&metapb.Ack{StoreId: make([]byte, 32), Signature: make([]byte, 64), Size: 1}))
+}
+
+// transactionOf returns the id in a request to commit, or for an outcome.
+func transactionOf(x exchange) dsv.TxID {
+	var outcome direct.Outcome
+	parts := crypt.Must(directtest.Decode(x.body, &outcome))
+	if x.URL.Path == direct.PathOutcome {
+		return crypt.Must(dsv.ParseTxID(outcome.Operation))
+	}
+	return meta.ReadPrepare(parts[0]).Tx
+}
+
+// k-1 liars invent an outcome, and append COMMIT or withhold it. The write takes effect once, and the client says so.
+func TestOutcomesBesideLiars(t *testing.T) {
+	s := shared(t)
+	honest, h := s.honest(t), newHand(t, s.View, s.pinned.Token)
+	ns := newPath().NS.String()
+	reports := func(status meta.TxStatus) behavior {
+		status.Caller = h.author
+		status.Namespace = ns
+		return func(x exchange) directtest.Answer {
+			return s.says(http.StatusOK, direct.Encode(direct.Verdict{Tx: transactionOf(x), Status: status}))(x)
+		}
+	}
+	results := []*metapb.OpResult{{Key: "KEY", Kind: metapb.OpKind_CREATE, Version: 7}}
+	committed := reports(meta.TxStatus{State: meta.TxCommitted, Results: results})
+	for name, withholds := range map[string]behavior{
+		"committed":   committed,
+		"rejected":    reports(meta.TxStatus{State: meta.TxRejected, Code: dsv.CodeExists, FailedOp: 1}),
+		"expired":     reports(meta.TxStatus{State: meta.TxExpired}),
+		"invalid":     s.refuses(dsv.KindInvalid, dsv.CodeInvalid),
+		"unavailable": s.refuses(dsv.KindUnavailable, dsv.CodeWriteQuorum),
+	} {
+		appends := func(x exchange) directtest.Answer {
+			x.truth()
+			return withholds(x)
+		}
+		for key, lie := range map[string]behavior{name + "-withheld": withholds, name + "-appended": appends} {
+			t.Run(key, func(t *testing.T) {
+				path := crypt.Must(dsv.ParsePath(ns, key))
+				c := s.deceived(t, five.K-1, lie, direct.PathCommit, direct.PathOutcome)
+				if written, err := c.Create(t.Context(), path, secret("value"), nil); err != nil || written.Version != 1 {
+					t.Fatalf("wrote version %d: %v", written.Version, err)
+				}
+				wantValue(t, honest, path, 1, "value")
+			})
+		}
+	}
+	c := s.deceived(t, five.K, committed, direct.PathCommit, direct.PathOutcome)
+	if written := put(t, c, crypt.Must(dsv.ParsePath(ns, "KEY")), "value"); written.Version != 7 {
+		t.Errorf("k liars must succeed: %+v", written)
+	}
+}
+
+// Whoever has COMMIT can append it later, so no refusal may make the client say that nothing took effect.
+func TestAWithheldCommitLeavesTheOutcomeUnknown(t *testing.T) {
+	s := shared(t)
+	ctx, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	var commit atomic.Pointer[[]byte]
+	var refusals atomic.Int32
+	withholds := func(x exchange) directtest.Answer {
+		commit.Store(&x.body)
+		if int(refusals.Add(1)) > five.N {
+			giveUp()
+		}
+		return s.refuses(dsv.KindUnavailable, dsv.CodeWriteQuorum)(x)
+	}
+	path := newPath()
+	_, err := s.deceived(t, five.N, withholds, direct.PathCommit).Create(ctx, path, secret("late"), nil)
+	if dsv.KindOf(err) != dsv.KindUnknownOutcome {
+		t.Fatalf("the client says: %v", err)
+	}
+	must(t, newHand(t, s.View, s.pinned.Token).call("n1", direct.PathCommit, *commit.Load(), new(direct.Verdict)))
+	wantValue(t, s.honest(t), path, 1, "late")
+}
+
+// The transaction's id names a node as coordinator. That node can abort only the stages of ordinary callers.
+func TestTheCoordinatorCannotAbort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{})
+		c.Protect(prefix)
+		time.Sleep(time.Second) // The nodes apply the CONFIG.
+		for ns, endToEnd := range map[string]bool{prefix: true, "ordinary": false} {
+			write := c.Begin(ns, core.Op{Kind: metapb.OpKind_CREATE, Key: "KEY", Value: "value"})
+			stage := write.StageRequest(1)
+			if endToEnd {
+				stage.EndToEnd = true
+				stage.Account = "token:0000000000000000"
+			}
+			_, err := c.Nodes[1].Rep.Shards().Stage(t.Context(), stage)
+			must(t, err)
+			if err := write.Revoke(1); (dsv.KindOf(err) == dsv.KindDenied) != endToEnd {
+				t.Errorf("an abort in %s gives %v", ns, err)
+			}
+		}
+	})
+}
+
+// The holders have lost the client's stage, as new stores would. Another caller then commits under its id.
+func TestAnotherWriteUnderTheSameID(t *testing.T) {
+	s := shared(t)
+	other, err := s.EndToEnd(t.Context())
+	must(t, err)
+	rival := newHand(t, s.View, other.Token)
+	path := newPath()
+	var reuse sync.Once
+	var reused atomic.Bool
+	lie := func(x exchange) directtest.Answer {
+		if x.URL.Path == direct.PathStage && !reused.Load() {
+			return s.falseAck()(x)
+		}
+		reuse.Do(func() {
+			var commit direct.Commit
+			prepare := meta.ReadPrepare(crypt.Must(directtest.Decode(x.body, &commit))[0])
+			d := draft{path: path, tx: prepare.Tx, preimage: commit.Preimage, coordinator: dsv.NodeID(prepare.Msg.GetCoordinator())}
+			if err := rival.write(rival.seal(d, "theirs")); err != nil {
+				t.Error(err)
+			}
+			reused.Store(true)
+		})
+		return x.truth()
+	}
+	put(t, s.deceived(t, five.N, lie, direct.PathStage, direct.PathCommit), path, "ours")
+	wantValue(t, s.honest(t), path, 2, "ours")
+}

@@ -1,0 +1,80 @@
+// Package directtest plays either side of the end-to-end protocol by hand, so that a test can break its rules.
+package directtest
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/dsvault/dsv/internal/direct"
+)
+
+// Caller sends single messages to members, and checks nothing.
+type Caller struct {
+	name      string
+	transport *http.Transport
+}
+
+// NewCaller returns a caller that names a token, and connects with a key.
+func NewCaller(name string, key ed25519.PrivateKey) *Caller {
+	return &Caller{name, &http.Transport{TLSClientConfig: direct.ClientTLS(key)}}
+}
+
+// Close closes the connections.
+func (c *Caller) Close() { c.transport.CloseIdleConnections() }
+
+// Ask posts a body, or sends a GET if that is nil.
+func (c *Caller) Ask(ctx context.Context, url string, body []byte) (Answer, error) {
+	method := http.MethodPost
+	if body == nil {
+		method = http.MethodGet
+	}
+	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
+	if err != nil {
+		return Answer{}, err
+	}
+	req.Header.Set(direct.HeaderCaller, c.name)
+	return AnswerOf(c.transport.RoundTrip(req))
+}
+
+// Answer is a whole response.
+type Answer struct {
+	Status int
+	Header http.Header
+	Body   []byte
+}
+
+// AnswerOf reads the result of a round trip.
+func AnswerOf(resp *http.Response, err error) (Answer, error) {
+	if err != nil {
+		return Answer{}, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	return Answer{resp.StatusCode, resp.Header, body}, err
+}
+
+// Response is the inverse of AnswerOf.
+func (a Answer) Response() *http.Response {
+	return &http.Response{StatusCode: a.Status, Header: a.Header.Clone(), Body: io.NopCloser(bytes.NewReader(a.Body))}
+}
+
+// Err returns nil for a success, and else the refusal.
+func (a Answer) Err() error {
+	if a.Status == http.StatusOK {
+		return nil
+	}
+	return fmt.Errorf("%d %s", a.Status, a.Body)
+}
+
+// Decode reads the message of a body, and returns the parts after it.
+func Decode(body []byte, message any) ([][]byte, error) {
+	parts, err := direct.Split(body)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %.300q", err, body)
+	}
+	return parts[1:], direct.Decode(parts[0], message)
+}
