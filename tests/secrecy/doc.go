@@ -10,5 +10,7 @@
 // tell nothing of a four-digit PIN. And it damages a node's files one by one
 // and holds that no wrong answer ever comes of it.
 //
+// For the end-to-end mode it also looks inside TLS and into the memory of k-1 nodes.
+//
 // Each check is run against a plant as well: something it must find.
 package secrecy

@@ -11,15 +11,23 @@ import (
 
 // taps stand before ports and read what passes, both ways.
 type taps struct {
-	marks []mark
+	marks  []mark
+	record bool // keep all bytes of each TCP connection
 
-	mu      sync.Mutex
-	closers []io.Closer
-	closed  bool
-	wg      sync.WaitGroup
-	passed  map[string]int64    // bytes by what is tapped
-	found   map[string][]string // marks by what is tapped
-	sample  map[string][]byte   // the first bytes of a connection
+	mu         sync.Mutex
+	closers    []io.Closer
+	closed     bool
+	wg         sync.WaitGroup
+	passed     map[string]int64    // bytes by what is tapped
+	found      map[string][]string // marks by what is tapped
+	sample     map[string][]byte   // the first bytes of a connection
+	recordings []*recording
+}
+
+// recording is what has passed a tap on one connection.
+type recording struct {
+	what                   string
+	fromClient, fromServer []byte
 }
 
 func newTaps(marks []mark) *taps {
@@ -82,15 +90,22 @@ func (x *taps) accept(what string, l net.Listener, to string) {
 		}
 		x.owns(in)
 		x.owns(out)
-		x.wg.Go(func() { x.pipe(what, in, out) })
-		x.wg.Go(func() { x.pipe(what, out, in) })
+		r := &recording{what: what}
+		x.mu.Lock()
+		x.recordings = append(x.recordings, r)
+		x.mu.Unlock()
+		x.wg.Go(func() { x.pipe(what, in, out, &r.fromClient) })
+		x.wg.Go(func() { x.pipe(what, out, in, &r.fromServer) })
 	}
 }
 
 // pipe carries one direction of a connection, and its end.
-func (x *taps) pipe(what string, from, to net.Conn) {
-	s := newScanner(x.marks)
-	if _, err := io.Copy(to, io.TeeReader(from, x.reading(what, s))); err != nil {
+func (x *taps) pipe(what string, from, to net.Conn, kept *[]byte) {
+	tap := x.reading(what, newScanner(x.marks))
+	if x.record {
+		tap = io.MultiWriter(tap, x.keeping(kept))
+	}
+	if _, err := io.Copy(to, io.TeeReader(from, tap)); err != nil {
 		_, _ = from.Close(), to.Close()
 		return
 	}
@@ -111,6 +126,16 @@ func (x *taps) reading(what string, s *scanner) io.Writer {
 		if x.sample[what] == nil {
 			x.sample[what] = append([]byte{}, b[:min(len(b), 8)]...)
 		}
+		return len(b), nil
+	})
+}
+
+// keeping appends what passes to kept.
+func (x *taps) keeping(kept *[]byte) io.Writer {
+	return writer(func(b []byte) (int, error) {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		*kept = append(*kept, b...)
 		return len(b), nil
 	})
 }
