@@ -128,7 +128,7 @@ func (t *thief) forge(ctx context.Context, op *metapb.Op) (dsv.Path, *metapb.Com
 		Ops:           []*metapb.Op{op},
 		RequestedAtUs: now,
 		Caller:        forger,
-		Epoch:         1,
+		Epoch:         2, // The second CONFIG has protected a prefix.
 	})
 	return victim, &metapb.Commit{Prepare: prepare, Preimage: preimage}, err
 }

@@ -73,6 +73,19 @@ var rows = []row{
 		{steals + " from the backups", revive, "", ""},
 		{"be let in by other nodes", enter, "nodes/n1/*.*", stranger},
 	}},
+	{"two nodes as they run, and an ordinary token with all rights", "nodes/n1 nodes/n2 token", []try{
+		{steals, steal, "", ""},
+		{"steal a protected one", stealProtected, "nodes/n3", "protected"},
+	}},
+	{"the member keys of two nodes, and the network of an end-to-end client", "nodes/n[12]/member.key", []try{
+		{"get what it writes", intercept, "nodes/n3/member.key", "he gets 2 shards"},
+	}},
+	{"`ca.key`, and the network of an end-to-end client", "ca", []try{
+		{"get what it writes", intercept, "nodes/n[123]/member.key", "he gets 0 shards"},
+	}},
+	{"all that an end-to-end client sends to a node", "", []try{
+		{"repeat its read at another holder", repeatRead, endToEndToken, noToken},
+	}},
 	{"one keeper", "keepers/k1 nodes/*/data", []try{
 		{steals, steal, "keepers/k2", stranger},
 	}},

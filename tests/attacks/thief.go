@@ -33,6 +33,7 @@ type thief struct {
 	setup.Layout
 	top    setup.Topology // names and addresses, which are no secret
 	secret dsv.Path       // what he is after
+	pinned pinnedClient
 	// Only to see what comes of an attack: a client, and the dsvctl of somebody honest.
 	eyes     *client.Client
 	program  func(ctx context.Context, args ...string) *exec.Cmd

@@ -44,6 +44,9 @@ func (w *world) start(ctx context.Context) (err error) {
 		return err
 	}
 	w.value = rand.Text()
+	if err := w.protect(ctx); err != nil {
+		return err
+	}
 	if w.victim.secret, err = dsv.ParsePath("team-a/app", "DB_PASSWORD"); err != nil {
 		return err
 	}
