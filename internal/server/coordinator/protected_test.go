@@ -126,6 +126,7 @@ func TestHoldersStageOnlyOnTheCallersSide(t *testing.T) {
 		if err := early.TryStage(1); dsv.CodeOf(err) != dsv.CodeProtected {
 			t.Errorf("a stage that overtakes its CONFIG: %v", err)
 		}
+		c.Begin("app", create("W", "v")).Stage(1) // Unlike a group, this waits until the others know the CONFIG.
 		acks, err := shards.StageGroup(ctx, []replica.StageRequest{early.StageRequest(1), c.Begin("app", create("G", "v")).StageRequest(1)})
 		if err != nil || acks[0] != nil || acks[1] == nil {
 			t.Errorf("a group: %v, %v", acks, err)
