@@ -8,15 +8,12 @@ import (
 
 // Cache holds recently written or read rows, as of the newest commit. Reads from tables or servers
 // are slow, and most reads are of a few rows or of rows that were just written.
-//
-// Each row that is used goes to the young generation. When that is full it replaces the old one, so the rows that were
-// not used meanwhile are forgotten. A key is in one generation at most.
 type Cache struct {
 	seed maphash.Seed
 
-	mu         sync.Mutex
-	newest     uint64 // number of the newest commit
-	young, old generation
+	mu     sync.Mutex
+	newest uint64 // number of the newest commit
+	rows   ring
 }
 
 // cached is the value of a key in every commit from since to the newest.
@@ -30,7 +27,7 @@ const MaxValue = 1 << 10
 
 // New returns an empty cache for a store with the given newest commit.
 func New(newest uint64) *Cache {
-	return &Cache{seed: maphash.MakeSeed(), newest: newest, young: newGeneration(0, 0)}
+	return &Cache{seed: maphash.MakeSeed(), newest: newest, rows: newRing()}
 }
 
 // Get returns the value of a key at a commit, if it is cached. The caller must not modify the value.
@@ -38,12 +35,7 @@ func (c *Cache) Get(key []byte, at uint64) (value []byte, known bool) {
 	hash := maphash.Bytes(c.seed, key)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	row, ok := c.young.get(hash, key)
-	if !ok {
-		if row, ok = c.old.get(hash, key); ok {
-			c.put(hash, key, row)
-		}
-	}
+	row, ok := c.rows.get(hash, key)
 	if ok && row.since <= at {
 		return row.value, true
 	}
@@ -55,7 +47,7 @@ func (c *Cache) Add(key, value []byte, at uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if at == c.newest && len(value) <= MaxValue {
-		c.put(maphash.Bytes(c.seed, key), key, cached{value, at})
+		c.rows.put(maphash.Bytes(c.seed, key), key, cached{value, at})
 	}
 }
 
@@ -68,19 +60,9 @@ func (c *Cache) Commit(wrote map[string][]byte, at uint64) {
 		hash := maphash.String(c.seed, key)
 		// A deleted key is seldom read again, so it is not cached.
 		if value == nil || len(value) > MaxValue {
-			c.young.remove(hash)
-			c.old.remove(hash)
+			c.rows.remove(hash)
 		} else {
-			c.put(hash, []byte(key), cached{value, at})
+			c.rows.put(hash, []byte(key), cached{value, at})
 		}
 	}
-}
-
-func (c *Cache) put(hash uint64, key []byte, row cached) {
-	if !c.young.fits(len(key) + len(row.value)) {
-		c.old = c.young
-		c.young = newGeneration(len(c.old.index), generationBytes)
-	}
-	c.old.remove(hash)
-	c.young.put(hash, key, row)
 }
