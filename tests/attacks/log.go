@@ -129,10 +129,14 @@ func (t *thief) sign(ctx context.Context, token auth.Token, s *auth.Setting) (si
 	if err != nil {
 		return nil, err
 	}
+	scope, err := t.eyes.SettingScope(ctx) // Anybody may ask for it.
+	if err != nil {
+		return nil, err
+	}
 	with := func(name string, key ed25519.PrivateKey) {
 		for _, author := range []string{name, auth.Operator, admin.ID} {
 			s := proto.CloneOf(s)
-			auth.SignAs(author, key, t.top.Cluster.ID, s)
+			auth.SignAs(author, key, auth.Scope(s, scope), s)
 			signed = append(signed, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
 		}
 	}
