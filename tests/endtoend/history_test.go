@@ -22,11 +22,11 @@ import (
 
 // Clients crash in the middle of writes, and nodes are killed. In the long form, one also loses its directory.
 func TestLinearizableThroughCrashes(t *testing.T) {
-	others := []dsv.Quorum{{N: 3, K: 2, W: 3}, five, {N: 7, K: 3, W: 5}}
+	others := []dsv.Quorum{{N: 3, K: 2, W: 3}, four, {N: 7, K: 3, W: 5}}
 	for _, q := range long.Choose(nil, others) {
 		t.Run(fmt.Sprint(q.N, " nodes"), func(t *testing.T) { newSite(t, q).crashUnderLoad(t) })
 	}
-	t.Run("4 nodes", sharedFour(t).crashUnderLoad)
+	t.Run("5 nodes", shared(t).crashUnderLoad)
 }
 
 func (s *site) crashUnderLoad(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/tests/kit/directtest"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 const farOffset = "9223372036854775807"
@@ -139,7 +140,8 @@ func TestWatchBesideLiars(t *testing.T) {
 
 // With four nodes, a liar and a lagging holder give k equal answers. This is the trace of OutvotesExtra in tests/model.
 func TestOneAnswerOutweighsALiarAndALaggingHolder(t *testing.T) {
-	s := sharedFour(t)
+	long.Only(t)
+	s := newSite(t, four)
 	honest, h := s.honest(t), newHand(t, s.View, s.pinned.Token)
 	path := newPath()
 	put(t, honest, path, "old")

@@ -47,27 +47,22 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// shared and sharedFour return five and four nodes, which a test must leave running.
-var (
-	shared     = startOnce(five)
-	sharedFour = startOnce(four)
-)
-
-func startOnce(q dsv.Quorum) func(testing.TB) *site {
-	s := new(site)
-	start := sync.OnceValue(func() error {
-		dir, err := os.MkdirTemp("", "dsv-endtoend-")
-		if err != nil {
-			return err
-		}
-		atExit = append(atExit, s.stop, func() { _ = os.RemoveAll(dir) })
-		return s.start(dir, q)
-	})
-	return func(t testing.TB) *site {
-		t.Helper()
-		must(t, start())
-		return s
+var sharedSite = sync.OnceValues(func() (*site, error) {
+	dir, err := os.MkdirTemp("", "dsv-endtoend-")
+	if err != nil {
+		return nil, err
 	}
+	s := new(site)
+	atExit = append(atExit, s.stop, func() { _ = os.RemoveAll(dir) })
+	return s, s.start(dir, five)
+})
+
+// shared returns five nodes, which a test must leave running.
+func shared(t testing.TB) *site {
+	t.Helper()
+	s, err := sharedSite()
+	must(t, err)
+	return s
 }
 
 func newSite(t testing.TB, q dsv.Quorum) *site {
