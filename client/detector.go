@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/http/httptrace"
@@ -17,6 +18,12 @@ const (
 	// A node is suspected after twice the usual time of a call, within these bounds.
 	minPatience = 50 * time.Millisecond
 	maxPatience = time.Second
+
+	// handshakePatience is the patience of a new client, which knows no usual time.
+	handshakePatience = 150 * time.Millisecond
+
+	// probeTimeout is long, because each further node that is probed costs a busy cluster a handshake.
+	probeTimeout = time.Second
 
 	// A node hangs if it stays silent for this many times as long as another one took for a probe.
 	silenceFactor = 3
@@ -35,8 +42,8 @@ type detector struct {
 	nodes []nodeState // by endpoint
 
 	mu     sync.Mutex
-	usual  time.Duration // a moving average of the time of a call
-	credit int           // calls that have succeeded since the last hedge of a stuck one
+	usual  time.Duration // a moving average of the time of a call; 0 before the first
+	credit int           // calls since the last hedge of a stuck one
 }
 
 type nodeState struct {
@@ -67,18 +74,29 @@ func (d *detector) trace(f *flight) *httptrace.ClientTrace {
 	}
 }
 
-// answered notes a call that has succeeded.
+// answered notes a call that a node has settled.
 func (d *detector) answered(took time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.usual += (min(took, maxPatience) - d.usual) / 8
+	took = min(took, maxPatience)
+	d.usual = cmp.Or(d.usual, took)
+	d.usual += (took - d.usual) / 8
 	d.credit = min(d.credit+1, callsPerHedge)
 }
 
 func (d *detector) patience() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.usual == 0 {
+		return handshakePatience
+	}
 	return min(max(2*d.usual, minPatience), maxPatience)
+}
+
+func (d *detector) isNew() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.usual == 0
 }
 
 // spendCredit reports whether the budget allows the hedge of a stuck call.
@@ -102,12 +120,15 @@ func (d *detector) watch(ctx context.Context, q *call, f *flight, others []uint3
 		if !sleep.For(ctx, wait) || f.connected.Load() && !q.overlaps() {
 			return 0, false
 		}
+		if f.connected.Load() && d.isNew() {
+			continue // The node has just answered a handshake, and many programs may be starting together.
+		}
 		if at, ok := d.replaceIfHung(ctx, q, f, others, wait, silent); ok {
 			return at, true
 		}
 		stuck := len(q.body) <= smallBody && time.Since(f.began) >= stuckFactor*d.patience()
 		if stuck && ctx.Err() == nil && d.spendCredit() {
-			if at, _, ok := d.findReady(ctx, q, others, wait, func() bool { return true }); ok {
+			if at, _, ok := d.findReady(ctx, q, others, func() bool { return true }); ok {
 				return at, true
 			}
 		}
@@ -141,7 +162,7 @@ func (d *detector) replaceIfHung(
 		probe.Go(func() { _ = d.probe(ctx, f.at, "/livez") }) // Any response ends the silence.
 		sleep.For(ctx, wait/2)
 	}
-	at, took, ok := d.findReady(ctx, q, others, 2*wait, silent)
+	at, took, ok := d.findReady(ctx, q, others, silent)
 	if !ok || !sleep.For(ctx, silenceFactor*took) || !silent() {
 		return 0, false
 	}
@@ -153,12 +174,13 @@ func (d *detector) replaceIfHung(
 // findReady returns the first of the nodes that can serve q, and how long it took to say so. Each node has twice the
 // time of the one before, so that a busy cluster gets few probes.
 func (d *detector) findReady(
-	ctx context.Context, q *call, nodes []uint32, timeout time.Duration, needed func() bool,
+	ctx context.Context, q *call, nodes []uint32, needed func() bool,
 ) (at uint32, took time.Duration, ok bool) {
 	route := "/readyz?for=write"
 	if q.read {
 		route = "/readyz?for=read"
 	}
+	timeout := probeTimeout
 	for _, at := range nodes {
 		if ctx.Err() != nil || !needed() {
 			break

@@ -78,6 +78,9 @@ func timedClient(t *testing.T, cfg Config, nodes ...timedNode) (*Client, *timedC
 	if err != nil {
 		t.Fatal(err)
 	}
+	if c.detector != nil {
+		c.detector.answered(working.call)
+	}
 	cluster := &timedCluster{nodes: nodes}
 	c.cfg.HTTPClient = &http.Client{Transport: cluster}
 	return c, cluster
@@ -116,7 +119,7 @@ func TestWhichCallsLeaveASilentNode(t *testing.T) {
 		"read":                {"get", Config{}, []timedNode{paused, working}, 2, 84 * ms},
 		"write":               {"put", Config{}, []timedNode{paused, working}, 2, 84 * ms},
 		"no handshake":        {"env", Config{}, []timedNode{unconnected, working}, 1, 59 * ms},
-		"two hang":            {"get", Config{}, []timedNode{unconnected, unconnected, working}, 1, 159 * ms},
+		"two hang":            {"get", Config{}, []timedNode{unconnected, unconnected, working}, 1, 1059 * ms},
 		"the other is sealed": {"get", Config{}, []timedNode{late, {unready: true}}, 1, time.Second},
 		"long call":           {"get", Config{}, []timedNode{{probe: ms, call: 3 * time.Second}, working}, 1, 3 * time.Second},
 		"busy cluster":        {"get", Config{}, []timedNode{busy, busy, busy}, 1, 3300 * ms},
@@ -133,6 +136,19 @@ func TestWhichCallsLeaveASilentNode(t *testing.T) {
 			took, err := timedCall(t, c, tt.op)
 			if err != nil || cluster.calls.Load() != tt.calls || took != tt.took {
 				t.Errorf("%s: %d calls in %s, %v", name, cluster.calls.Load(), took, err)
+			}
+		})
+	}
+}
+
+func TestFirstCallStaysWithANodeThatAcceptsIt(t *testing.T) {
+	overloaded := timedNode{connect: 10 * ms, probe: never, call: 3 * time.Second}
+	for first, want := range map[timedNode]time.Duration{overloaded: 3010 * ms, unconnected: 159 * ms} {
+		synctest.Test(t, func(t *testing.T) {
+			c, cluster := timedClient(t, Config{}, first, working)
+			c.detector = newDetector(c)
+			if took, err := timedCall(t, c, "get"); err != nil || took != want || cluster.calls.Load() != 1 {
+				t.Errorf("%d calls in %s, %v", cluster.calls.Load(), took, err)
 			}
 		})
 	}

@@ -144,7 +144,8 @@ func (h *hedge) start(ctx context.Context) *flight {
 	own.header = own.header.Clone()
 	h.tasks.Go(func() {
 		result := h.c.tryAt(ctx, own, f.at)
-		if detector != nil && result.err == nil && own.overlaps() {
+		settled := result.err == nil || !harmless(&own, result.err)
+		if detector != nil && settled && own.overlaps() {
 			detector.answered(time.Since(f.began))
 		}
 		h.results <- result
