@@ -68,6 +68,11 @@ func compareFailures(ctx context.Context, w io.Writer, o options, systems []*sys
 			writes := median(all[0].writes) / median(all[1].writes)
 			fmt.Fprintf(w, "ratio\t%.3f\t%.3f\n", reads, writes)
 		}
+		times, err := dsvFailover{systems[0]}.timeGets(ctx, r.fault)
+		if err != nil {
+			return fmt.Errorf("%s: %w", r.name, err)
+		}
+		fmt.Fprintf(w, "dsvctl secret get\t%s\t\n", withRange(times))
 	}
 	return nil
 }

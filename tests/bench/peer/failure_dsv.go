@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
@@ -26,6 +28,31 @@ func (s dsvFailover) inject(f fault) (heal func(context.Context) error, err erro
 		return s.cluster.WaitAll(ctx)
 	}
 	return heal, fail()
+}
+
+// timeGets returns the times in ms of several runs of dsvctl, right after the first node has failed.
+func (s dsvFailover) timeGets(ctx context.Context, f fault) (times []float64, _ error) {
+	const runs = 11
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	p, err := nativePath(storedPath(0))
+	if err != nil {
+		return nil, err
+	}
+	s.settle(10 * time.Second)
+	heal, err := s.inject(f)
+	if err != nil {
+		return nil, err
+	}
+	for range runs {
+		start := time.Now()
+		out, err := s.cluster.Ctl(ctx, "secret", "get", p.String()).CombinedOutput()
+		times = append(times, time.Since(start).Seconds()*1e3)
+		if err := cmp.Or(err, checkStored(storedPath(0), out)); err != nil {
+			return nil, fmt.Errorf("dsvctl secret get: %w\n%s", err, out)
+		}
+	}
+	return times, heal(ctx)
 }
 
 func (s dsvFailover) newClient() (failoverClient, error) {
