@@ -113,7 +113,8 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	for _, j := range jobs {
 		if !j.later && (owner || len(j.wrong) > 0 && !slices.ContainsFunc(j.lacks, func(i int) bool { return i < q.N && i != own })) { // else the owner of this rank can still help those who lack theirs
 			lost = append(lost, j.MissingShard)
-			r.cfg.Logger.Error(msgUnrepairable, "secret", j.Path, "version", r.versionOf(j.ShardRef).Public(), "again_in", wait)
+			v := r.versionOf(j.ShardRef)
+			r.cfg.Logger.Error(msgUnrepairable, "secret", j.Path, "author", v.Author, "version", v.Public(), "again_in", wait)
 		}
 	}
 	if len(lost) > 0 {

@@ -33,7 +33,7 @@ func TestUnreadableVersionIsNamedAsCallersKnowIt(t *testing.T) {
 			t.Errorf("the finding does not name version 1: %s", text)
 		}
 	})
-	if text := log.String(); !strings.Contains(text, "version=1 again_in") {
-		t.Errorf("the log does not name version 1:\n%s", text)
+	if text := log.String(); !strings.Contains(text, "version=1 again_in") || !strings.Contains(text, "author=token:") {
+		t.Errorf("the log does not name version 1 and its author:\n%s", text)
 	}
 }

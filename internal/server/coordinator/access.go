@@ -180,6 +180,15 @@ func (s *Session) hides(verb auth.Verb, ns dsv.Namespace) func(dsv.Key) bool {
 	return func(key dsv.Key) bool { return !s.Can(OnSecret(verb, dsv.Path{NS: ns, Key: key})) }
 }
 
+// mayLearnOfLoss reports whether a status may name an unreadable version of a secret. Only ordinary callers get a
+// status, and under a protected prefix audit is the one verb that shows them names.
+func (s *Session) mayLearnOfLoss(path dsv.Path) bool {
+	if s.Protected.Covers(path.NS.String()) {
+		return s.Can(OnSecret(auth.Audit, path))
+	}
+	return s.Can(OnSecret(auth.List, path))
+}
+
 // authorizeBearer refuses a caller whose token must not have been sent to this node.
 func authorizeBearer(caller *auth.Caller) error { return caller.AllowGateway() }
 

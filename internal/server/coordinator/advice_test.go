@@ -146,6 +146,7 @@ func TestAdviceOnUnreadableVersions(t *testing.T) {
 		c := core.New(t, core.Options{Repair: true})
 		appOnly, _ := c.Grant("app", auth.Observe|auth.List, "app")
 		blind, _ := c.Grant("blind", auth.Observe, "")
+		auditor, _ := c.Grant("auditor", auth.Observe|auth.Audit, "")
 		c.Nodes[4].Stop()
 		for _, namespace := range []string{"app", "other"} {
 			c.Eventually(time.Minute, func() error {
@@ -178,6 +179,11 @@ func TestAdviceOnUnreadableVersions(t *testing.T) {
 		expect(t, o.findings(blind), "A token that may list", "!:K")
 		o.findings(c.Token)
 		expect(t, lines(o.coord.Reporter().Findings()), "[unreadable]", "!:K") // Probes and the log show these.
+
+		c.Protect("app")
+		time.Sleep(5 * time.Second)
+		expect(t, o.findings(auditor), "app:K version 1 by token:", "!other:K")
+		expect(t, o.findings(appOnly), "audit the protected ones", "!:K")
 
 		c.Nodes[0].Stop()
 		time.Sleep(5 * time.Second)

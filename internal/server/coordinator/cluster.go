@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/status"
 )
@@ -33,15 +32,14 @@ func (c *Coordinator) Rotate(ctx context.Context, m Command) error {
 	})
 }
 
-// Status returns the state of the cluster as this node sees it. It names only secrets that the caller may list.
+// Status returns the state of the cluster as this node sees it. It names only secrets whose names the caller may know.
 func (c *Coordinator) Status(ctx context.Context, s *Session) (dsv.Status, error) {
 	if err := s.Authorize(OnCluster()); err != nil {
 		return dsv.Status{}, err
 	}
 	st, err := c.status.Report(ctx)
 	if c.cfg.Repair != nil {
-		mayList := func(path dsv.Path) bool { return s.Can(OnSecret(auth.List, path)) }
-		status.NameUnreadable(&st, c.cfg.Repair.UnreadableVersions(), mayList)
+		status.NameUnreadable(&st, c.cfg.Repair.UnreadableVersions(), s.mayLearnOfLoss)
 	}
 	return st, err
 }

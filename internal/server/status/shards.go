@@ -82,13 +82,17 @@ const maxNames = 20
 
 // NameUnreadable adds to a status for one caller which versions this node cannot repair. Findings themselves never
 // name a secret, since everybody who may observe the cluster gets them.
-func NameUnreadable(st *dsv.Status, versions []meta.Version, mayList func(dsv.Path) bool) {
+func NameUnreadable(st *dsv.Status, versions []meta.Version, mayName func(dsv.Path) bool) {
 	i := slices.IndexFunc(st.Findings, func(f dsv.Finding) bool { return f.ID == health.Unreadable.ID() })
 	if i < 0 || st.Members[0].Unreadable <= 0 {
 		return
 	}
 	names := lists.Pick(versions, func(v meta.Version) (string, bool) {
-		return fmt.Sprintf("%s version %d", v.Path, v.Public()), mayList(v.Path)
+		name := fmt.Sprintf("%s version %d", v.Path, v.Public())
+		if st.Protected.Covers(v.Path.NS.String()) { // There the author has made the shards, and may have spoiled them.
+			name += " by " + v.Author
+		}
+		return name, mayName(v.Path)
 	})
 	slices.Sort(names)
 	names = names[:min(len(names), maxNames)]
@@ -98,7 +102,7 @@ func NameUnreadable(st *dsv.Status, versions []meta.Version, mayList func(dsv.Pa
 	case len(versions) == 0:
 		return
 	case len(names) == 0:
-		text = "A token that may list their namespaces gets their names here"
+		text = "A token that may list their namespaces, or audit the protected ones, gets their names here"
 	case more > 0:
 		text += fmt.Sprintf(", and %d more", more)
 	}
