@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"path"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -79,6 +80,7 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string
 	p, err := r.Protect(ctx, key, prefixes, func(added dsv.Protected) error {
 		o.waiting.End()
 		fmt.Fprintf(o.stderr, "In and below %v, these stop working for good:\n%s\n", added, whatProtectionStops)
+		o.noteNamesakes(added)
 		return o.confirmName(ctx, "protecting a prefix in the cluster of "+r.Dir+" cannot be undone", added.String(), o.yes)
 	})
 	if err != nil {
@@ -95,4 +97,14 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string
 	}
 	o.note("Then make new backups, and renew all copies of %s.", r.Dir)
 	return p, nil
+}
+
+// noteNamesakes names the secrets that are spelled like a prefix in Vault's paths, and lie outside it.
+func (o *protectOptions) noteNamesakes(prefixes dsv.Protected) {
+	for _, prefix := range prefixes {
+		if strings.Contains(prefix, "/") {
+			o.note("A prefix is a namespace. A secret %s:%s, which Vault's clients call %s, stays unprotected.",
+				path.Dir(prefix), path.Base(prefix), prefix)
+		}
+	}
 }
