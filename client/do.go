@@ -61,13 +61,16 @@ type answer struct {
 
 // Answered is the cause inside an error that a node answered with, or a proxy.
 type Answered struct {
-	Endpoint  string // that answered, as "https://host:port"
+	Endpoint  string // that answered, as "https://host:port"; empty in end-to-end mode, where several have
 	Status    int
 	RequestID string
 	problem   bool // a node has sent this error, not a proxy
 }
 
 func (a *Answered) Error() string {
+	if a.Endpoint == "" && a.RequestID != "" {
+		return "request " + a.RequestID
+	}
 	text := "HTTP " + strconv.Itoa(a.Status)
 	if !a.problem {
 		return strings.TrimSpace(text + " " + http.StatusText(a.Status))

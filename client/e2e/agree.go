@@ -55,7 +55,7 @@ func (s *session) agree(ctx context.Context, q question) (a agreement, err error
 		a, err = p.round(ctx, c)
 		return err
 	})
-	return a, err
+	return a, ofRequest(err, q.id)
 }
 
 // poll is the state of a question between its rounds. tests/model/e2e_read.pml is its model.

@@ -73,6 +73,18 @@ func commonFailure(got replies, members int) *dsv.Error {
 	return nil
 }
 
+// ofRequest adds to an error the id under which the members have logged its request. It leaves alone one that has a
+// cause already, or that says that they were not reached.
+func ofRequest(err error, id string) error {
+	e, ok := err.(*dsv.Error)
+	if !ok || e.Err != nil || e.Code == client.CodeUnreachable || e.Code == client.CodeFingerprint {
+		return err
+	}
+	named := *e
+	named.Err = &client.Answered{Status: e.Kind.Status(), RequestID: id}
+	return &named
+}
+
 // printable makes the text of a single member fit for a terminal.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -39,6 +40,9 @@ func (s *session) Query(ctx context.Context, target string, header http.Header) 
 		return s.watchTree(ctx, m, u.Query().Get("below"))
 	case "/v1/ns/{ns}/watch":
 		return s.watch(ctx, m, ns, u.Query().Get("prefix"))
+	case "/v1/ns/{ns}/secrets/{key}/shards":
+		key, _ := url.PathUnescape(path.Base(path.Dir(u.EscapedPath()))) // EscapedPath is well-formed.
+		return s.shards(ctx, m, ns, key)
 	case "/v1/ns/{ns}/mount":
 		ns = meta.MountHome(ns)
 	}

@@ -60,6 +60,7 @@ func questionOf(q request.Question) direct.Question {
 
 // reading is one read with its results.
 type reading struct {
+	id        string // of the request
 	ns        dsv.Namespace
 	questions []direct.Question
 
@@ -71,8 +72,9 @@ type reading struct {
 
 func (s *session) fetch(ctx context.Context, ns dsv.Namespace, q direct.Read) (reading, error) {
 	q.Namespace = ns.String()
-	r := reading{ns: ns, questions: q.Questions}
-	_, err := s.agree(ctx, question{message: post(direct.PathRead, q), ns: ns, complete: r.complete})
+	m := post(direct.PathRead, q)
+	r := reading{id: m.id, ns: ns, questions: q.Questions}
+	_, err := s.agree(ctx, question{message: m, ns: ns, complete: r.complete})
 	return r, cmp.Or(err, r.err)
 }
 
@@ -90,7 +92,7 @@ func (r *reading) complete(a agreement) bool {
 		answers[i].Position = position
 		r.err = nil
 		if item.Problem != nil {
-			answers[i].Err = item.Problem.AsError(item.Problem.Status)
+			answers[i].Err = ofRequest(item.Problem.AsError(item.Problem.Status), r.id)
 		} else if r.questions[i].Shard {
 			answers[i].Value, r.err = r.combine(a, i)
 		}

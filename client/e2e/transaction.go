@@ -33,7 +33,7 @@ func (t *transaction) run(ctx context.Context) error {
 		return err
 	}
 	t.RequestID = cmp.Or(t.RequestID, rand.Text())
-	return t.s.retry(ctx, func(c *cluster) error {
+	err := t.s.retry(ctx, func(c *cluster) error {
 		if err := request.CheckPositions(c.partitionOf(t.NS), t.asked...); err != nil {
 			return err
 		}
@@ -46,6 +46,7 @@ func (t *transaction) run(ctx context.Context) error {
 		}
 		return err
 	})
+	return ofRequest(err, t.RequestID)
 }
 
 func (t *transaction) post(path string, request any, parts ...[]byte) message {

@@ -106,7 +106,7 @@ func (s *session) pollChanges(ctx context.Context, m message, ns dsv.Namespace, 
 		}
 		return cmp.Or(got.refusal(c.Q.K), error(tooFew(members, got, c.Q.K)))
 	})
-	return all, err
+	return all, ofRequest(err, m.id)
 }
 
 func (h *hints) read(body []byte) bool {

@@ -17,8 +17,8 @@ var gatewayCommands = []string{
 	"access", "role", "issuer", "binding", "token create", "token list", "token revoke",
 }
 
-// ordinaryCommands would show a gateway values, shards or a JWT, so end-to-end mode refuses them.
-var ordinaryCommands = []string{"login", "ui", "shards"}
+// ordinaryCommands would show a gateway values or a JWT, so end-to-end mode refuses them.
+var ordinaryCommands = []string{"login", "ui"}
 
 // endToEndOptions are the settings of end-to-end mode.
 type endToEndOptions struct {

@@ -16,5 +16,6 @@ func NativeRoutes() []string {
 		"/v1/ns/{ns}/secrets",
 		"/v1/ns/{ns}/secrets/{key}/versions",
 		"/v1/ns/{ns}/secrets/{key}/metadata",
+		"/v1/ns/{ns}/secrets/{key}/shards",
 	}
 }

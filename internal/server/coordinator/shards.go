@@ -18,7 +18,7 @@ import (
 const holderWait = time.Second
 
 // Shards tells, for every version of a secret, what each holder says of its
-// shard. It combines no value.
+// shard. It combines no value. An end-to-end client is told only of this holder, and asks the others itself.
 func (c *Coordinator) Shards(ctx context.Context, s *Session, path dsv.Path) (dsv.Shards, error) {
 	out := dsv.Shards{Namespace: path.NS.String(), Key: path.Key.String(), Versions: []dsv.VersionShards{}}
 	if err := s.Authorize(OnSecret(auth.History, path)); err != nil {
@@ -57,6 +57,10 @@ func (c *Coordinator) shardsOf(
 		defer release()
 	}
 	probe := replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number, Probe: true, Local: true}
+	if s.Direct != nil {
+		out.Holders = []dsv.HolderShard{c.probeOwn(ctx, probe, holders)}
+		return out
+	}
 	g := c.peers.Gather(ctx, holders, probe, s.proof(auth.History))
 	defer g.Close()
 	if ctx.Err() == nil {
@@ -76,4 +80,17 @@ func (c *Coordinator) shardsOf(
 		out.Holders = append(out.Holders, dsv.HolderShard{Node: h, Rank: rank, State: cmp.Or(said[rank], otherwise)})
 	}
 	return out
+}
+
+// probeOwn returns the state of this node's shard for an end-to-end client.
+func (c *Coordinator) probeOwn(ctx context.Context, probe replica.FetchRequest, holders []dsv.NodeID) dsv.HolderShard {
+	own := dsv.HolderShard{Node: c.rep.Node(), Rank: slices.Index(holders, c.rep.Node()), State: state.ShardNotAsked.String()}
+	if ctx.Err() != nil {
+		return own
+	}
+	probe.EndToEnd = true
+	if answer, err := c.rep.Shards().Fetch(ctx, probe); err == nil {
+		own.State = answer.State.String()
+	}
+	return own
 }
