@@ -33,6 +33,9 @@ const (
 	markAgain = 5 * time.Minute
 	// chunkRest is the pause after a chunk, as a multiple of the time that the chunk took.
 	chunkRest = 4
+	// paceSumFor is how long the summing of a snapshot rests at all. The log shows no progress meanwhile, so it should
+	// end well within markAgain.
+	paceSumFor = markAgain / 5
 )
 
 // checkpointer keeps the log short: it writes snapshots into the log, and deletes the records before them.
@@ -187,6 +190,9 @@ func (c *checkpointer) markDue(p *part, row *metapb.CheckpointRow, expired bool)
 		progress.moved = row.GetMoved()
 		progress.movedAt = time.Now()
 	}
+	if progress.busy.Load() { // A new MARK would void the work, and this node would miss it.
+		return false
+	}
 	first := c.log.First()
 	advancing := progress.moved > 0 && time.Since(progress.movedAt) < markAgain
 	if row.GetMark() > max(row.GetWhole(), first) && advancing {
@@ -284,9 +290,15 @@ func (c *checkpointer) takePart(ctx context.Context, tx store.Txn, mark entry) e
 }
 
 func (c *checkpointer) sum(ctx context.Context, tx store.Txn, p dsv.Partition) ([][]byte, error) {
+	paced, cancel := context.WithTimeout(ctx, paceSumFor)
+	defer cancel()
 	c.summing.Lock()
 	defer c.summing.Unlock()
-	return state.SnapshotSums(tx, p, pacer(ctx)) // The wait for the lock is no work, and earns no rest.
+	rest := pacer(paced) // The wait for the lock is no work, and earns no rest.
+	return state.SnapshotSums(tx, p, func() error {
+		_ = rest() // Only the rests end with paced.
+		return ctx.Err()
+	})
 }
 
 // pacer returns a function that rests chunkRest times as long as has passed since its last call.
