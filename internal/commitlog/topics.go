@@ -128,7 +128,8 @@ func (st *topicState) judgeShape(cfg Config, t kadm.TopicDetail) {
 		}
 	}
 	if n, want := len(t.Partitions), cfg.partitionsOf(t.Topic); n < want { // those that somebody has added stay empty
-		st.wrong = append(st.wrong, Setting{t.Topic, "the number of partitions", strconv.Itoa(n), strconv.Itoa(want) + " (in a cluster that has lived, run dsvctl log rebuild --close)"})
+		st.wrong = append(st.wrong, Setting{t.Topic, "the number of partitions", strconv.Itoa(n), strconv.Itoa(want) +
+			" (check log.partitions against cluster.yaml; if it is right, in a cluster that has lived, run dsvctl log rebuild --close)"})
 	}
 	if n := replication(t); len(st.brokers) > 1 && n < replicas {
 		st.wrong = append(st.wrong, Setting{t.Topic, "the replication factor", strconv.Itoa(n), "at least " + strconv.Itoa(replicas) +

@@ -41,6 +41,8 @@ type Config struct {
 
 	// Warnings has one message for each deprecated setting that Load or Parse accepted. The caller shows them.
 	Warnings []string `yaml:"-"`
+	// PartitionsUnnamed says that the file has no log.partitions. The cluster's number then replaces the default.
+	PartitionsUnnamed bool `yaml:"-"`
 }
 
 // ClusterConfig names the cluster.
@@ -119,7 +121,8 @@ type Member struct {
 type LogConfig struct {
 	// host:port of each Kafka broker to bootstrap from.
 	Brokers []string `yaml:"brokers"`
-	// Partitions of NAME.log: 1 to 1024. The number is fixed when the cluster is created.
+	// Partitions of NAME.log: 1 to 1024. The number is fixed when the cluster is created. Without this key, a node
+	// takes its cluster's number.
 	Partitions int `yaml:"partitions,omitempty"`
 	// How long records stay in the log: 1s to 10 years. Older records are deleted once the log has a snapshot
 	// that covers them.

@@ -88,6 +88,7 @@ func parseText(f *Faults, text []byte, dir string, env Env) Config {
 	if env != nil {
 		c.preferWorkloadAPI(f, env)
 	}
+	c.PartitionsUnnamed = !f.Given("log.partitions")
 	c.acceptDeprecated(f)
 	c.check(f)
 	return c

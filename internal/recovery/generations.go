@@ -38,6 +38,32 @@ func Newer(ctx context.Context, cfg commitlog.Config, known meta.Config) (int, e
 	return cfg.Generation, nil
 }
 
+// CountPartitions returns the number of partitions that the cluster's signed CONFIG names. All generations of the log
+// have the same. It ignores cfg.Partitions and cfg.Generation.
+func CountPartitions(ctx context.Context, cfg commitlog.Config) (int, error) {
+	cfg.Generation = 0
+	cfg.Partitions = 1 // A topic may have more.
+	asking, cancel := context.WithTimeout(ctx, kafkaTimeout)
+	defer cancel()
+	later, err := commitlog.Generations(asking, cfg)
+	if err != nil {
+		return 0, err
+	}
+	var failure error
+	for _, generation := range append(later, 0) {
+		cfg.Generation = generation
+		topic, err := readControl(ctx, cfg, meta.Config{})
+		if topic.active.Epoch > 0 {
+			return topic.active.Partitions, nil
+		}
+		failure = cmp.Or(failure, err)
+	}
+	return 0, cmp.Or(failure, errNoConfig)
+}
+
+var errNoConfig = errors.New("the log has no CONFIG of this cluster: " +
+	"run dsvctl init for a new cluster, or check cluster.id and keys.log")
+
 // lacksTopic reports whether err is of a generation that has only one of its two topics. Nobody can follow that.
 func lacksTopic(err error) bool {
 	settings, ok := errors.AsType[*commitlog.SettingsError](err)

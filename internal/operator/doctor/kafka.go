@@ -48,7 +48,12 @@ func openLog(ctx context.Context, cfg config.Config, id *identity.Identity) (*co
 	if newer, _ := commitlog.Generations(listing, client); len(newer) > 0 {
 		client.Generation = newer[0]
 	}
-	return commitlog.Open(ctx, client)
+	log, err := commitlog.Open(ctx, client)
+	if _, wrong := errors.AsType[*commitlog.SettingsError](err); wrong && cfg.PartitionsUnnamed {
+		client.Partitions = 1 // The cluster may have fewer than the default, which only its records tell.
+		return commitlog.Open(ctx, client)
+	}
+	return log, err
 }
 
 func explainKafka(err error) Result {

@@ -7,7 +7,7 @@ import "github.com/dsvault/dsv/internal/config"
 // Writes share a record only within a partition, so one partition is fastest. But a partition has n holders, and it
 // takes several to give further nodes a part of the shards.
 func (t *Topology) proposedPartitions() int {
-	founded := t.Config != "" // Its nodes then go by their own default.
+	founded := t.Config != "" // An earlier release has then given it the default.
 	if founded || len(t.Nodes) > t.Quorum.N {
 		return config.Default().Log.Partitions
 	}

@@ -23,6 +23,7 @@ import (
 type fileWatcher struct {
 	started    config.Config                 // the configuration with which the node started
 	readConfig func() (config.Config, error) // the configuration file as it is now
+	partitions *partitionCount
 	creds      *credentials
 	dir        *dataDir
 	key        *rootKey
@@ -127,7 +128,7 @@ func (w *fileWatcher) checkConfig() error {
 		w.checkKeyFile(file.Keys.Log, w.creds.logKey),
 		w.checkKeyFile(file.Keys.Gossip, w.creds.gossipKey),
 	)
-	if !w.seal.isSet() && !sameFixedSettings(file, w.started) {
+	if !w.seal.isSet() && !w.sameFixedSettings(file, w.started) {
 		err = errors.Join(err, errors.New("the configuration file has another cluster, quorum, log.partitions or "+
 			"node.id than this node has started with. These never change: undo that"))
 	}
@@ -135,8 +136,8 @@ func (w *fileWatcher) checkConfig() error {
 }
 
 // sameFixedSettings reports whether a and b agree on the settings that never change in the life of a store.
-func sameFixedSettings(a, b config.Config) bool {
-	sameCluster := a.Cluster == b.Cluster && a.Quorum == b.Quorum && a.Log.Partitions == b.Log.Partitions
+func (w *fileWatcher) sameFixedSettings(a, b config.Config) bool {
+	sameCluster := a.Cluster == b.Cluster && a.Quorum == b.Quorum && w.partitions.in(a) == w.partitions.in(b)
 	return sameCluster && a.Node.ID == b.Node.ID
 }
 

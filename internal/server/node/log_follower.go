@@ -38,6 +38,7 @@ type logFollower struct {
 	// readClient returns how to reach Kafka according to the configuration file as it is now.
 	readClient func() (commitlog.Config, error)
 	expectNew  bool // see World.NewLog
+	partitions *partitionCount
 	dir        *dataDir
 	members    *membership
 	seal       *seal
@@ -54,6 +55,7 @@ func (f *logFollower) hasLog() bool { return !f.noLog.Load() }
 func (f *logFollower) clientFor(g state.Generation) commitlog.Config {
 	client := f.client
 	client.Generation = g.Number
+	client.Partitions = f.partitions.get()
 	return client
 }
 
@@ -98,7 +100,10 @@ func (f *logFollower) adoptNewest(ctx context.Context, st store.Store, hadState 
 	var last lastError
 	for {
 		err = f.dir.withRoom(ctx, func() (err error) {
-			g, err = recovery.Follow(ctx, st, f.client, f.log)
+			if err := f.partitions.learnFromLog(ctx, f.client); err != nil {
+				return err
+			}
+			g, err = recovery.Follow(ctx, st, f.clientFor(g), f.log)
 			return err
 		})
 		permanent := errors.Is(err, meta.ErrTooOld) || errors.Is(err, store.ErrFailed)

@@ -122,7 +122,7 @@ func (f *logFollower) searchOtherLog(
 func (f *logFollower) nextClient() (commitlog.Config, error) {
 	client, err := f.readClient()
 	if err != nil {
-		return f.client, err
+		return f.clientFor(state.Generation{}), err
 	}
 	return client, nil
 }

@@ -68,6 +68,7 @@ func New(cfg config.Config, world World) (*Node, error) {
 	n.follower = &logFollower{
 		client:     n.logClient(kafka),
 		readClient: n.readLogClient,
+		partitions: newPartitionCount(cfg),
 		expectNew:  world.NewLog,
 		dir:        n.dir,
 		members:    n.members,
@@ -77,6 +78,7 @@ func New(cfg config.Config, world World) (*Node, error) {
 	}
 	n.files = &fileWatcher{
 		started:      cfg,
+		partitions:   n.follower.partitions,
 		readConfig:   world.Config,
 		creds:        creds,
 		dir:          n.dir,
@@ -156,6 +158,7 @@ func (n *Node) readLogClient() (commitlog.Config, error) {
 	if err != nil {
 		return commitlog.Config{}, err
 	}
+	kafka.Partitions = n.follower.partitions.in(file)
 	return n.logClient(kafka), nil
 }
 

@@ -16,7 +16,7 @@ func (n *Node) storeSource(o *opened) recovery.Source {
 	return recovery.Source{
 		Store:      o.store,
 		ClusterID:  n.cfg.Cluster.ID,
-		Partitions: n.cfg.Log.Partitions,
+		Partitions: n.follower.partitions.get(),
 		Host:       sourceHost{n: n},
 		Audit:      n.audit,
 		Backups:    make(chan struct{}, maxBackups),
@@ -33,6 +33,7 @@ func (n *Node) storeSource(o *opened) recovery.Source {
 
 // replicaSource returns a copy of s that also answers the questions that need a replica.
 func (n *Node) replicaSource(s recovery.Source, rep *replica.Replica) *recovery.Source {
+	s.Partitions = rep.Partitions() // A node with an empty store may have learned the number meanwhile.
 	s.Host = sourceHost{n: n, rep: rep}
 	s.Replica = sourceReplica{Replica: rep, n: n}
 	return &s

@@ -89,6 +89,9 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (_ *opened, generati
 	if err := n.dir.restoreBackup(ctx, o.store, o.backupKey); err != nil {
 		return nil, generation, n.dir.withAdvice(err)
 	}
+	if err := n.follower.partitions.learnFromStore(ctx, o.store); err != nil {
+		return nil, generation, n.dir.withAdvice(err)
+	}
 	n.openAudit(ctx, root, o.store)
 	n.openBackupLedger(ctx)
 	// The recovery protocol is answered from here on, since a rebuild of the log needs the stores of waiting nodes.
@@ -124,7 +127,7 @@ func (n *Node) openReplica(ctx context.Context, o *opened) error {
 		Node:        n.cfg.Node.ID,
 		ClusterID:   n.cfg.Cluster.ID,
 		Quorum:      n.cfg.Quorum,
-		Partitions:  n.cfg.Log.Partitions,
+		Partitions:  n.follower.partitions.get(),
 		Store:       o.store,
 		Log:         o.log,
 		RowKey:      o.rowKey,

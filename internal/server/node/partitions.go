@@ -1,0 +1,66 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// partitionCount is the number of partitions of the log. If the node's file names none, the node takes it from a
+// CONFIG before it opens its replica. It is safe for concurrent use.
+type partitionCount struct {
+	assumed int          // counts until the number is known
+	known   atomic.Int64 // 0 until then
+}
+
+func newPartitionCount(cfg config.Config) *partitionCount {
+	c := &partitionCount{assumed: cfg.Log.Partitions}
+	if !cfg.PartitionsUnnamed {
+		c.known.Store(int64(cfg.Log.Partitions))
+	}
+	return c
+}
+
+func (c *partitionCount) get() int { return cmp.Or(int(c.known.Load()), c.assumed) }
+
+// in returns the number that the node would have with a file.
+func (c *partitionCount) in(file config.Config) int {
+	if file.PartitionsUnnamed {
+		return c.get()
+	}
+	return file.Log.Partitions
+}
+
+// learnFromStore leaves the number unknown if the store has no CONFIG.
+func (c *partitionCount) learnFromStore(ctx context.Context, st store.Store) error {
+	if c.known.Load() > 0 {
+		return nil
+	}
+	return store.View(ctx, st, func(tx store.Txn) error {
+		conf, found, err := meta.ReadConfig(tx, commitlog.Control)
+		if found {
+			c.known.Store(int64(conf.Partitions))
+		}
+		return err
+	})
+}
+
+// learnFromLog returns nil only if the number is known afterwards.
+func (c *partitionCount) learnFromLog(ctx context.Context, client commitlog.Config) error {
+	if c.known.Load() > 0 {
+		return nil
+	}
+	count, err := recovery.CountPartitions(ctx, client)
+	if settings, wrong := errors.AsType[*commitlog.SettingsError](err); wrong {
+		return unusableTopics(err, settings.Missing() != "")
+	}
+	c.known.Store(int64(count))
+	return err
+}
