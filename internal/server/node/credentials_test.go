@@ -40,7 +40,7 @@ func TestVersionsOfTLSOnTheAPIPort(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	creds := &credentials{id: id, apiID: id}
+	creds := &credentials{id: id, apiID: id, memberKey: identity.NewKey()}
 	cfg := config.Default()
 	usual := creds.apiTLS(cfg)
 	cfg.API.RequireTLS13 = true
