@@ -70,7 +70,10 @@ func (d *detector) trace(f *flight) *httptrace.ClientTrace {
 				heard.Add(1)
 			}
 		},
-		GotFirstResponseByte: func() { heard.Add(1) },
+		GotFirstResponseByte: func() {
+			f.answering.Store(true)
+			heard.Add(1)
+		},
 	}
 }
 
@@ -126,7 +129,8 @@ func (d *detector) watch(ctx context.Context, q *call, f *flight, others []uint3
 		if at, ok := d.replaceIfHung(ctx, q, f, others, wait, silent); ok {
 			return at, true
 		}
-		stuck := len(q.body) <= smallBody && time.Since(f.began) >= stuckFactor*d.patience()
+		transfers := len(q.body) > smallBody || f.answering.Load() // A second try would take half of a slow link.
+		stuck := !transfers && time.Since(f.began) >= stuckFactor*d.patience()
 		if stuck && ctx.Err() == nil && d.spendCredit() {
 			if at, _, ok := d.findReady(ctx, q, others, func() bool { return true }); ok {
 				return at, true

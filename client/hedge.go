@@ -85,6 +85,7 @@ type flight struct {
 	at        uint32
 	began     time.Time
 	connected atomic.Bool // until then, the node has nothing of the request
+	answering atomic.Bool // the response has begun
 	cancel    context.CancelCauseFunc
 }
 
@@ -95,11 +96,14 @@ func (h *hedge) run(ctx context.Context, yield func(tried) bool) {
 	defer cancel()
 	var newest *flight
 	var held []tried
+	due := true
 	for h.open+len(h.untried) > 0 {
-		if len(h.untried) > 0 {
+		if due && len(h.untried) > 0 {
 			newest = h.start(ctx)
 		}
 		result, ended := h.next(ctx, newest)
+		// Two tries may be too many for a slow link, so by default an older one is not replaced.
+		due = !ended || result.at == newest.at || h.c.detector == nil
 		if !ended {
 			continue
 		}
