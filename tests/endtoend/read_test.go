@@ -13,7 +13,6 @@ import (
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/tests/kit/directtest"
-	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 const farOffset = "9223372036854775807"
@@ -140,7 +139,6 @@ func TestWatchBesideLiars(t *testing.T) {
 
 // With four nodes, a liar and a lagging holder give k equal answers. This is the trace of OutvotesExtra in tests/model.
 func TestOneAnswerOutweighsALiarAndALaggingHolder(t *testing.T) {
-	long.Only(t)
 	s := newSite(t, four)
 	honest, h := s.honest(t), newHand(t, s.View, s.pinned.Token)
 	path := newPath()
