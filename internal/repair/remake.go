@@ -114,7 +114,7 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		if !j.later && (owner || len(j.wrong) > 0 && !slices.ContainsFunc(j.lacks, func(i int) bool { return i < q.N && i != own })) { // else the owner of this rank can still help those who lack theirs
 			lost = append(lost, j.MissingShard)
 			v := r.versionOf(j.ShardRef)
-			r.cfg.Logger.Error(msgUnrepairable, "secret", j.Path, "author", v.Author, "version", v.Public(), "again_in", wait)
+			r.cfg.Logger.Error(msgUnrepairable, "secret", j.Path, "version", v.Public(), "again_in", wait, "author", v.Author)
 		}
 	}
 	if len(lost) > 0 {
