@@ -287,10 +287,15 @@ const seeds = 20
 
 func seedValue(p dsv.Path) string { return "the value of " + p.String() }
 
+// seed uses clients that retry, since a broker that stalls on a busy machine makes a node refuse a write.
 func (w *world) seed(t *testing.T) {
 	for i := range seeds {
 		p := pathOf(t, fmt.Sprintf("seed/%d", i%5), fmt.Sprintf("KEY-%d", i))
-		if _, err := w.at[i%5].Create(t.Context(), p, secret(seedValue(p)), nil); err != nil {
+		retrying, err := w.Client(i % 5)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := retrying.Create(t.Context(), p, secret(seedValue(p)), nil); err != nil {
 			t.Errorf("seed: %v", err)
 			return
 		}
