@@ -25,11 +25,11 @@ var pureNames = map[string][]string{
 	"fmt": {"Errorf", "Sprintf"},
 	module: {
 		"E", "Error", "Invalid", "LogPlaces", "MicrosPerSecond", "KindConflict", "KindDenied", "KindNotFound",
-		"CodeAdministration", "CodeExists", "CodeNotFound", "CodeVersionMismatch", "ParseNamespace",
+		"CodeAdministration", "CodeExists", "CodeNotFound", "CodeVersionMismatch", "ParseNamespace", "Protected",
 	},
 	module + "/internal/auth": {
 		"Admin", "Backup", "Change", "FromProto", "Grant", "IsID", "NewTokenSet", "Operator", "Scope", "Signed", "SignedByAny",
-		"TokenSet", "TokenType",
+		"TokenKey", "TokenSet", "TokenType",
 		"BindingType", "IDPrefix", "IssuerType", "ItemPath", "ItemType", "ParseItem", "PolicyLevel", "RoleType",
 		"BindsEmail", "CheckIssuerAt", "CheckRulesAt", "DomainCaseLevel", "RoleNames", "RolesOf", "SeveralRolesLevel",
 		"IsLogoutID", "LogoutLevel", "LogoutType", "ParseLogout", "TargetOf",
