@@ -66,7 +66,7 @@ func (c *Coordinator) Read(
 			if m.err != nil && dsv.KindOf(m.err) == dsv.KindNotFound {
 				m.version = meta.Version{} // For a precondition, no version of an expired secret is live.
 			}
-			out[i] = Answer{found(path, m.version, q.At), m.err}
+			out[i] = Answer{Found: found(path, m.version, q.At), Err: m.err}
 			versions[i] = m.version
 			out[i].NotFinal = notFinal(o, head)
 			if q.Value && m.err == nil {
