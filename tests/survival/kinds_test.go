@@ -54,6 +54,7 @@ func TestEveryKindHasALine(t *testing.T) {
 	for _, index := range control.Indexes() {
 		declared["setting "+index.Name()] = true
 	}
+	declared["setting claim"] = true // Only the operator's commands know it. It precedes each later CONFIG.
 	declared["row "+datastore.IndexRows] = true
 	// Many rows exist only for a moment, so a store would not show them all.
 	declared.addRows(t, "m", `(?m)^\s*(?:const )?kind[A-Z]\w*\s*= '(.)'`, "meta")

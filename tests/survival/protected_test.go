@@ -11,6 +11,7 @@ var protectedLines = []line{
 	{
 		name:  "protected prefixes",
 		level: meta.ProtectedLevel,
+		kinds: []string{"setting claim"},
 		write: func(c *cell) {
 			c.put("K", "one")
 			c.protect()
