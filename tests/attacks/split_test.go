@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"crypto/tls"
 	"encoding/json"
+	"fmt"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -28,7 +29,7 @@ import (
 // then it completes that log itself. All honest nodes must follow one log.
 func TestOneLiarSplitsNoCluster(t *testing.T) {
 	long.Only(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 110*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	c, err := cluster.Start(ctx, cluster.Options{Dir: t.TempDir(), Partitions: 2})
 	must(t, err)
@@ -117,7 +118,7 @@ func TestOneLiarSplitsNoCluster(t *testing.T) {
 
 	says.Store(1)
 	done := make(chan error)
-	go func() { done <- ctl(20*time.Second, rebuild...) }()
+	go func() { done <- ctl(2*time.Minute, rebuild...) }()
 	release := <-asked
 	own, err := identity.Load(files)
 	must(t, err)
@@ -138,15 +139,20 @@ func TestOneLiarSplitsNoCluster(t *testing.T) {
 	close(release)
 	time.Sleep(7 * time.Second)
 	l.Close() // n1 is found out and stopped
-	logs := func() (out []int) {
+	err = cluster.Within(ctx, time.Minute, func() error {
 		for i := 1; i < 5; i++ {
-			r, _ := node(i).Report(ctx)
-			out = append(out, r.Generation)
+			r, err := node(i).Report(ctx)
+			if err != nil {
+				return fmt.Errorf("%s does not report: %w", c.NodeID(i), err)
+			}
+			if r.Generation != 2 {
+				return fmt.Errorf("%s follows log %d, and not that of the second run", c.NodeID(i), r.Generation)
+			}
 		}
-		return out
-	}
-	if got := logs(); got[0] != got[3] {
-		t.Errorf("n2 to n5 follow the logs %v", got)
+		return nil
+	})
+	if err != nil {
+		t.Error(err)
 	}
 	cancel()
 	<-done

@@ -1,6 +1,7 @@
 package vault_test
 
 import (
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/api"
 	"github.com/dsvault/dsv/internal/server/api/vault"
 	"github.com/dsvault/dsv/tests/kit/apitest"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -224,17 +226,33 @@ func testPaging(t *testing.T, u user) {
 func testLargeFolders(t *testing.T, u user) {
 	long.Only(t)
 	const writers, each = 16, dsv.MaxList/16 + 1
+	// Nodes refuse writes while the broker stalls for a second, so the fill retries a 503, as Vault's clients do.
+	put := func(name string) {
+		err := cluster.Within(t.Context(), 30*time.Second, func() error {
+			status, body := u.call(t, "PUT large/data/"+name+anyData)
+			if status == 503 {
+				return errors.New(body)
+			}
+			if status != 200 {
+				t.Errorf("PUT %s: %d %s", name, status, body)
+			}
+			return nil
+		})
+		if err != nil {
+			t.Errorf("PUT %s: %v", name, err)
+		}
+	}
 	var group sync.WaitGroup
 	for w := range writers {
 		group.Go(func() {
-			for i := range each {
-				u.want(t, fmt.Sprintf("PUT large/data/a/%d-%d", w, i)+anyData, 200, "")
-				u.want(t, fmt.Sprintf("PUT large/data/a/%d-%d/k", w, i)+anyData, 200, "")
+			for i := 0; i < each && !t.Failed(); i++ {
+				put(fmt.Sprintf("a/%d-%d", w, i))
+				put(fmt.Sprintf("a/%d-%d/k", w, i))
 			}
 		})
 	}
 	group.Wait()
-	u.want(t, "PUT large/data/a0/k"+anyData, 200, "")
+	put("a0/k")
 	u.want(t, "LIST large/metadata", 200, `["a/","a0/"]`)
 	for _, request := range []string{"LIST large/metadata/a", "SCAN large/metadata/a"} {
 		if got := len(decode(t, u.want(t, request, 200, "")).Data.Keys); got != 2*writers*each {
