@@ -129,7 +129,11 @@ type Found struct {
 	PaddedSize  int    `json:"padded_size"`
 	State       string `json:"state"`               // VersionCurrent, …
 	NotFinal    bool   `json:"not_final,omitempty"` // the log's time has not passed the instant asked for
-	FromHint    bool   `json:"from_hint,omitempty"` // a local answer that is based on what another node reported
+
+	// FromHint marks a local answer that a node of release 0.4 or earlier has based on the reports of other nodes.
+	//
+	// Deprecated: Later nodes never set it, because they pull the records that they lack.
+	FromHint bool `json:"from_hint,omitempty"`
 
 	Position Position      `json:"-"`
 	Lag      time.Duration `json:"-"` // of the node's reading of the log, for local answers

@@ -42,6 +42,10 @@ type Status struct {
 	Domains []Domain `json:"domains,omitempty"`
 
 	Protected Protected `json:"protected,omitempty"`
+
+	// WriteMargin is how many more members may be lost before a secret cannot be written. It is negative while writes
+	// fail, and nil from a node of release 0.4 or earlier.
+	WriteMargin *int `json:"write_margin,omitempty"`
 }
 
 // BackupStatus tells of the backups that dsvctl backup has stored. Nodes cannot see whether the files still exist.

@@ -1073,7 +1073,7 @@ type Info struct {
 	Whole           bool                   `protobuf:"varint,10,opt,name=whole,proto3" json:"whole,omitempty"`                                            // see dsv.MemberStatus
 	Owners          []*Owners              `protobuf:"bytes,11,rep,name=owners,proto3" json:"owners,omitempty"`                                           // of each partition
 	Positions       []*Position            `protobuf:"bytes,12,rep,name=positions,proto3" json:"positions,omitempty"`                                     // of each partition, then of the control topic
-	Changes         []*Change              `protobuf:"bytes,13,rep,name=changes,proto3" json:"changes,omitempty"`                                         // the newest
+	Changes         [][]byte               `protobuf:"bytes,13,rep,name=changes,proto3" json:"changes,omitempty"`                                         // ignored; it stays, since 0.4 sends more of them than Unmarshal allows of unknown fields
 	Level           uint32                 `protobuf:"varint,14,opt,name=level,proto3" json:"level,omitempty"`                                            // of records that the node understands, see package meta
 	SettingsStopped bool                   `protobuf:"varint,15,opt,name=settings_stopped,json=settingsStopped,proto3" json:"settings_stopped,omitempty"` // the node reads no more of them: that part of the log is damaged
 	Stalled         bool                   `protobuf:"varint,16,opt,name=stalled,proto3" json:"stalled,omitempty"`                                        // see dsv.MemberStatus
@@ -1099,6 +1099,9 @@ type Info struct {
 	BackupEra       uint64                 `protobuf:"fixed64,61,opt,name=backup_era,json=backupEra,proto3" json:"backup_era,omitempty"`                  // of that backup, see recovery.Era
 	BackupCoverage  []byte                 `protobuf:"bytes,62,opt,name=backup_coverage,json=backupCoverage,proto3" json:"backup_coverage,omitempty"`     // of that backup, see recovery.Header
 	Notes           *NoteCursor            `protobuf:"bytes,40,opt,name=notes,proto3" json:"notes,omitempty"`                                             // its newest note, if it has one
+	Repairing       bool                   `protobuf:"varint,80,opt,name=repairing,proto3" json:"repairing,omitempty"`                                    // it has shards that are due for repair, or has yet to check its shards
+	ThroughPeers    bool                   `protobuf:"varint,81,opt,name=through_peers,json=throughPeers,proto3" json:"through_peers,omitempty"`          // it does not read Kafka, and keeps up by pulling
+	Outage          uint32                 `protobuf:"varint,82,opt,name=outage,proto3" json:"outage,omitempty"`                                          // the commitlog.Cause of that
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1217,7 +1220,7 @@ func (x *Info) GetPositions() []*Position {
 	return nil
 }
 
-func (x *Info) GetChanges() []*Change {
+func (x *Info) GetChanges() [][]byte {
 	if x != nil {
 		return x.Changes
 	}
@@ -1399,6 +1402,27 @@ func (x *Info) GetNotes() *NoteCursor {
 	return nil
 }
 
+func (x *Info) GetRepairing() bool {
+	if x != nil {
+		return x.Repairing
+	}
+	return false
+}
+
+func (x *Info) GetThroughPeers() bool {
+	if x != nil {
+		return x.ThroughPeers
+	}
+	return false
+}
+
+func (x *Info) GetOutage() uint32 {
+	if x != nil {
+		return x.Outage
+	}
+	return 0
+}
+
 // Position is how far a node has applied a partition, and the digest of its
 // state at an earlier offset.
 type Position struct {
@@ -1406,9 +1430,10 @@ type Position struct {
 	Partition     uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	Offset        int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	DigestOffset  int64                  `protobuf:"varint,3,opt,name=digest_offset,json=digestOffset,proto3" json:"digest_offset,omitempty"`
-	Digest        []byte                 `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`                           // SHA-256
-	Lost          bool                   `protobuf:"varint,5,opt,name=lost,proto3" json:"lost,omitempty"`                              // the log has lost records that the node has applied
-	HeadDigest    []byte                 `protobuf:"bytes,6,opt,name=head_digest,json=headDigest,proto3" json:"head_digest,omitempty"` // the digest at offset
+	Digest        []byte                 `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`                            // SHA-256
+	Lost          bool                   `protobuf:"varint,5,opt,name=lost,proto3" json:"lost,omitempty"`                               // the log has lost records that the node has applied
+	HeadDigest    []byte                 `protobuf:"bytes,6,opt,name=head_digest,json=headDigest,proto3" json:"head_digest,omitempty"`  // the digest at offset
+	ReadsKafka    bool                   `protobuf:"varint,8,opt,name=reads_kafka,json=readsKafka,proto3" json:"reads_kafka,omitempty"` // it gets the partition from Kafka; releases up to 0.4 do not tell
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1485,34 +1510,36 @@ func (x *Position) GetHeadDigest() []byte {
 	return nil
 }
 
-// Change is the newest decided change of a secret.
-type Change struct {
+func (x *Position) GetReadsKafka() bool {
+	if x != nil {
+		return x.ReadsKafka
+	}
+	return false
+}
+
+// Pull asks a member for records that it has applied. The answer is a Pulled.
+type Pull struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
-	Live          bool                   `protobuf:"varint,4,opt,name=live,proto3" json:"live,omitempty"`
-	ValidFromUs   int64                  `protobuf:"varint,5,opt,name=valid_from_us,json=validFromUs,proto3" json:"valid_from_us,omitempty"` // log time
-	ValidToUs     int64                  `protobuf:"varint,6,opt,name=valid_to_us,json=validToUs,proto3" json:"valid_to_us,omitempty"`       // 0: the version is live
-	Offset        int64                  `protobuf:"varint,7,opt,name=offset,proto3" json:"offset,omitempty"`                                // of the record that decided it
+	Ranges        []*PullRange           `protobuf:"bytes,1,rep,name=ranges,proto3" json:"ranges,omitempty"`                // the most urgent first
+	WaitMs        uint32                 `protobuf:"varint,2,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"` // how long the member may wait for a first record
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Change) Reset() {
-	*x = Change{}
+func (x *Pull) Reset() {
+	*x = Pull{}
 	mi := &file_wire_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Change) String() string {
+func (x *Pull) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Change) ProtoMessage() {}
+func (*Pull) ProtoMessage() {}
 
-func (x *Change) ProtoReflect() protoreflect.Message {
+func (x *Pull) ProtoReflect() protoreflect.Message {
 	mi := &file_wire_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1524,58 +1551,297 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Change.ProtoReflect.Descriptor instead.
-func (*Change) Descriptor() ([]byte, []int) {
+// Deprecated: Use Pull.ProtoReflect.Descriptor instead.
+func (*Pull) Descriptor() ([]byte, []int) {
 	return file_wire_proto_rawDescGZIP(), []int{18}
 }
 
-func (x *Change) GetNamespace() string {
+func (x *Pull) GetRanges() []*PullRange {
 	if x != nil {
-		return x.Namespace
+		return x.Ranges
 	}
-	return ""
+	return nil
 }
 
-func (x *Change) GetKey() string {
+func (x *Pull) GetWaitMs() uint32 {
 	if x != nil {
-		return x.Key
-	}
-	return ""
-}
-
-func (x *Change) GetVersion() uint64 {
-	if x != nil {
-		return x.Version
+		return x.WaitMs
 	}
 	return 0
 }
 
-func (x *Change) GetLive() bool {
+type PullRange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Partition     uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
+	From          int64                  `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"`   // the first offset
+	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"` // how many records at most
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PullRange) Reset() {
+	*x = PullRange{}
+	mi := &file_wire_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PullRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PullRange) ProtoMessage() {}
+
+func (x *PullRange) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[19]
 	if x != nil {
-		return x.Live
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PullRange.ProtoReflect.Descriptor instead.
+func (*PullRange) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *PullRange) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *PullRange) GetFrom() int64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *PullRange) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+// Pulled has one answer for each range of a Pull.
+type Pulled struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ranges        []*PulledRange         `protobuf:"bytes,1,rep,name=ranges,proto3" json:"ranges,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Pulled) Reset() {
+	*x = Pulled{}
+	mi := &file_wire_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Pulled) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Pulled) ProtoMessage() {}
+
+func (x *Pulled) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Pulled.ProtoReflect.Descriptor instead.
+func (*Pulled) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Pulled) GetRanges() []*PulledRange {
+	if x != nil {
+		return x.Ranges
+	}
+	return nil
+}
+
+type PulledRange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Records       [][]byte               `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`                          // each a LogRecord, without a gap from the first offset
+	Applied       int64                  `protobuf:"varint,2,opt,name=applied,proto3" json:"applied,omitempty"`                         // the newest offset that the member has applied
+	ReadsKafka    bool                   `protobuf:"varint,3,opt,name=reads_kafka,json=readsKafka,proto3" json:"reads_kafka,omitempty"` // as in Position
+	Evicted       bool                   `protobuf:"varint,4,opt,name=evicted,proto3" json:"evicted,omitempty"`                         // the member no longer has the first offset in memory
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PulledRange) Reset() {
+	*x = PulledRange{}
+	mi := &file_wire_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PulledRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PulledRange) ProtoMessage() {}
+
+func (x *PulledRange) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PulledRange.ProtoReflect.Descriptor instead.
+func (*PulledRange) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *PulledRange) GetRecords() [][]byte {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
+func (x *PulledRange) GetApplied() int64 {
+	if x != nil {
+		return x.Applied
+	}
+	return 0
+}
+
+func (x *PulledRange) GetReadsKafka() bool {
+	if x != nil {
+		return x.ReadsKafka
 	}
 	return false
 }
 
-func (x *Change) GetValidFromUs() int64 {
+func (x *PulledRange) GetEvicted() bool {
 	if x != nil {
-		return x.ValidFromUs
+		return x.Evicted
+	}
+	return false
+}
+
+// LogRecord is a commitlog.Record. Votes compare its bytes, so all releases must encode it alike.
+type LogRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Partition     uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
+	Offset        int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Epoch         int32                  `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	AppendTimeUs  int64                  `protobuf:"varint,4,opt,name=append_time_us,json=appendTimeUs,proto3" json:"append_time_us,omitempty"`
+	Incarnation   []byte                 `protobuf:"bytes,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Body          []byte                 `protobuf:"bytes,6,opt,name=body,proto3,oneof" json:"body,omitempty"`                               // absent if the record is void
+	DigestBefore  []byte                 `protobuf:"bytes,7,opt,name=digest_before,json=digestBefore,proto3" json:"digest_before,omitempty"` // of the partition's state
+	DigestAfter   []byte                 `protobuf:"bytes,8,opt,name=digest_after,json=digestAfter,proto3" json:"digest_after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogRecord) Reset() {
+	*x = LogRecord{}
+	mi := &file_wire_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogRecord) ProtoMessage() {}
+
+func (x *LogRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogRecord.ProtoReflect.Descriptor instead.
+func (*LogRecord) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *LogRecord) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
 	}
 	return 0
 }
 
-func (x *Change) GetValidToUs() int64 {
-	if x != nil {
-		return x.ValidToUs
-	}
-	return 0
-}
-
-func (x *Change) GetOffset() int64 {
+func (x *LogRecord) GetOffset() int64 {
 	if x != nil {
 		return x.Offset
 	}
 	return 0
+}
+
+func (x *LogRecord) GetEpoch() int32 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *LogRecord) GetAppendTimeUs() int64 {
+	if x != nil {
+		return x.AppendTimeUs
+	}
+	return 0
+}
+
+func (x *LogRecord) GetIncarnation() []byte {
+	if x != nil {
+		return x.Incarnation
+	}
+	return nil
+}
+
+func (x *LogRecord) GetBody() []byte {
+	if x != nil {
+		return x.Body
+	}
+	return nil
+}
+
+func (x *LogRecord) GetDigestBefore() []byte {
+	if x != nil {
+		return x.DigestBefore
+	}
+	return nil
+}
+
+func (x *LogRecord) GetDigestAfter() []byte {
+	if x != nil {
+		return x.DigestAfter
+	}
+	return nil
 }
 
 // Owners is what a member knows of the changes of owners in a partition, as places in the log.
@@ -1590,7 +1856,7 @@ type Owners struct {
 
 func (x *Owners) Reset() {
 	*x = Owners{}
-	mi := &file_wire_proto_msgTypes[19]
+	mi := &file_wire_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1602,7 +1868,7 @@ func (x *Owners) String() string {
 func (*Owners) ProtoMessage() {}
 
 func (x *Owners) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[19]
+	mi := &file_wire_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1615,7 +1881,7 @@ func (x *Owners) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Owners.ProtoReflect.Descriptor instead.
 func (*Owners) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{19}
+	return file_wire_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Owners) GetApplied() int64 {
@@ -1652,7 +1918,7 @@ type Endorse struct {
 
 func (x *Endorse) Reset() {
 	*x = Endorse{}
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1664,7 +1930,7 @@ func (x *Endorse) String() string {
 func (*Endorse) ProtoMessage() {}
 
 func (x *Endorse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1677,7 +1943,7 @@ func (x *Endorse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endorse.ProtoReflect.Descriptor instead.
 func (*Endorse) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{20}
+	return file_wire_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Endorse) GetPass() []byte {
@@ -1717,7 +1983,7 @@ type Endorsement struct {
 
 func (x *Endorsement) Reset() {
 	*x = Endorsement{}
-	mi := &file_wire_proto_msgTypes[21]
+	mi := &file_wire_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1729,7 +1995,7 @@ func (x *Endorsement) String() string {
 func (*Endorsement) ProtoMessage() {}
 
 func (x *Endorsement) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[21]
+	mi := &file_wire_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1742,7 +2008,7 @@ func (x *Endorsement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endorsement.ProtoReflect.Descriptor instead.
 func (*Endorsement) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{21}
+	return file_wire_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Endorsement) GetSignature() []byte {
@@ -1764,7 +2030,7 @@ type Renew struct {
 
 func (x *Renew) Reset() {
 	*x = Renew{}
-	mi := &file_wire_proto_msgTypes[22]
+	mi := &file_wire_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1776,7 +2042,7 @@ func (x *Renew) String() string {
 func (*Renew) ProtoMessage() {}
 
 func (x *Renew) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[22]
+	mi := &file_wire_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1789,7 +2055,7 @@ func (x *Renew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renew.ProtoReflect.Descriptor instead.
 func (*Renew) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{22}
+	return file_wire_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Renew) GetSettings() uint64 {
@@ -1825,7 +2091,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_wire_proto_msgTypes[23]
+	mi := &file_wire_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1837,7 +2103,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[23]
+	mi := &file_wire_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1850,7 +2116,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{23}
+	return file_wire_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Note) GetChain() []byte {
@@ -1885,7 +2151,7 @@ type Notes struct {
 
 func (x *Notes) Reset() {
 	*x = Notes{}
-	mi := &file_wire_proto_msgTypes[24]
+	mi := &file_wire_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1897,7 +2163,7 @@ func (x *Notes) String() string {
 func (*Notes) ProtoMessage() {}
 
 func (x *Notes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[24]
+	mi := &file_wire_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1910,7 +2176,7 @@ func (x *Notes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notes.ProtoReflect.Descriptor instead.
 func (*Notes) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{24}
+	return file_wire_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Notes) GetSettings() uint64 {
@@ -1938,7 +2204,7 @@ type NoteCursor struct {
 
 func (x *NoteCursor) Reset() {
 	*x = NoteCursor{}
-	mi := &file_wire_proto_msgTypes[25]
+	mi := &file_wire_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1950,7 +2216,7 @@ func (x *NoteCursor) String() string {
 func (*NoteCursor) ProtoMessage() {}
 
 func (x *NoteCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[25]
+	mi := &file_wire_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1963,7 +2229,7 @@ func (x *NoteCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteCursor.ProtoReflect.Descriptor instead.
 func (*NoteCursor) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{25}
+	return file_wire_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *NoteCursor) GetProcess() uint64 {
@@ -1992,7 +2258,7 @@ type NoteList struct {
 
 func (x *NoteList) Reset() {
 	*x = NoteList{}
-	mi := &file_wire_proto_msgTypes[26]
+	mi := &file_wire_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2004,7 +2270,7 @@ func (x *NoteList) String() string {
 func (*NoteList) ProtoMessage() {}
 
 func (x *NoteList) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[26]
+	mi := &file_wire_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2017,7 +2283,7 @@ func (x *NoteList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteList.ProtoReflect.Descriptor instead.
 func (*NoteList) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{26}
+	return file_wire_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *NoteList) GetAccessors() [][]byte {
@@ -2053,7 +2319,7 @@ type Renewed struct {
 
 func (x *Renewed) Reset() {
 	*x = Renewed{}
-	mi := &file_wire_proto_msgTypes[27]
+	mi := &file_wire_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2065,7 +2331,7 @@ func (x *Renewed) String() string {
 func (*Renewed) ProtoMessage() {}
 
 func (x *Renewed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[27]
+	mi := &file_wire_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2078,7 +2344,7 @@ func (x *Renewed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renewed.ProtoReflect.Descriptor instead.
 func (*Renewed) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{27}
+	return file_wire_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Renewed) GetAccessor() []byte {
@@ -2113,7 +2379,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_wire_proto_msgTypes[28]
+	mi := &file_wire_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2125,7 +2391,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[28]
+	mi := &file_wire_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2138,7 +2404,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{28}
+	return file_wire_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Audit) GetProof() *Proof {
@@ -2169,7 +2435,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_wire_proto_msgTypes[29]
+	mi := &file_wire_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2181,7 +2447,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[29]
+	mi := &file_wire_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2194,7 +2460,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{29}
+	return file_wire_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Error) GetKind() uint32 {
@@ -2241,17 +2507,18 @@ type State struct {
 	Sealed        bool                   `protobuf:"varint,4,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	Leaving       bool                   `protobuf:"varint,5,opt,name=leaving,proto3" json:"leaving,omitempty"` // the node stops on purpose
 	Software      string                 `protobuf:"bytes,6,opt,name=software,proto3" json:"software,omitempty"`
-	Empty         bool                   `protobuf:"varint,7,opt,name=empty,proto3" json:"empty,omitempty"`     // it began with an empty disk, and does not have its shards yet
-	To            []byte                 `protobuf:"bytes,8,opt,name=to,proto3" json:"to,omitempty"`            // incarnations of the processes that it may be sent to, one behind the other
-	Level         uint32                 `protobuf:"varint,9,opt,name=level,proto3" json:"level,omitempty"`     // of records that the node understands; versions up to level 5 do not tell
-	Waiting       string                 `protobuf:"bytes,10,opt,name=waiting,proto3" json:"waiting,omitempty"` // while it is sealed: the id of the finding that says why
+	Empty         bool                   `protobuf:"varint,7,opt,name=empty,proto3" json:"empty,omitempty"`       // it began with an empty disk, and does not have its shards yet
+	To            []byte                 `protobuf:"bytes,8,opt,name=to,proto3" json:"to,omitempty"`              // incarnations of the processes that it may be sent to, one behind the other
+	Level         uint32                 `protobuf:"varint,9,opt,name=level,proto3" json:"level,omitempty"`       // of records that the node understands; versions up to level 5 do not tell
+	Waiting       string                 `protobuf:"bytes,10,opt,name=waiting,proto3" json:"waiting,omitempty"`   // while it is sealed: the id of the finding that says why
+	Progress      []*Progress            `protobuf:"bytes,11,rep,name=progress,proto3" json:"progress,omitempty"` // of some partitions, in turn
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_wire_proto_msgTypes[30]
+	mi := &file_wire_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2530,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[30]
+	mi := &file_wire_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2543,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{30}
+	return file_wire_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *State) GetNode() string {
@@ -2349,6 +2616,74 @@ func (x *State) GetWaiting() string {
 	return ""
 }
 
+func (x *State) GetProgress() []*Progress {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
+// Progress is how far a node has applied a partition.
+type Progress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Partition     uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
+	Offset        int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	ReadsKafka    bool                   `protobuf:"varint,3,opt,name=reads_kafka,json=readsKafka,proto3" json:"reads_kafka,omitempty"` // as in Position
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Progress) Reset() {
+	*x = Progress{}
+	mi := &file_wire_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Progress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Progress) ProtoMessage() {}
+
+func (x *Progress) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Progress.ProtoReflect.Descriptor instead.
+func (*Progress) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *Progress) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *Progress) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *Progress) GetReadsKafka() bool {
+	if x != nil {
+		return x.ReadsKafka
+	}
+	return false
+}
+
 // StagedRow remembers a stage without its shards.
 type StagedRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2365,7 +2700,7 @@ type StagedRow struct {
 
 func (x *StagedRow) Reset() {
 	*x = StagedRow{}
-	mi := &file_wire_proto_msgTypes[31]
+	mi := &file_wire_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2377,7 +2712,7 @@ func (x *StagedRow) String() string {
 func (*StagedRow) ProtoMessage() {}
 
 func (x *StagedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[31]
+	mi := &file_wire_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2390,7 +2725,7 @@ func (x *StagedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedRow.ProtoReflect.Descriptor instead.
 func (*StagedRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{31}
+	return file_wire_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *StagedRow) GetCoordinator() string {
@@ -2452,7 +2787,7 @@ type StagedOp struct {
 
 func (x *StagedOp) Reset() {
 	*x = StagedOp{}
-	mi := &file_wire_proto_msgTypes[32]
+	mi := &file_wire_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2464,7 +2799,7 @@ func (x *StagedOp) String() string {
 func (*StagedOp) ProtoMessage() {}
 
 func (x *StagedOp) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[32]
+	mi := &file_wire_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2477,7 +2812,7 @@ func (x *StagedOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedOp.ProtoReflect.Descriptor instead.
 func (*StagedOp) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{32}
+	return file_wire_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *StagedOp) GetKey() string {
@@ -2509,7 +2844,7 @@ type HoleRow struct {
 
 func (x *HoleRow) Reset() {
 	*x = HoleRow{}
-	mi := &file_wire_proto_msgTypes[33]
+	mi := &file_wire_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2521,7 +2856,7 @@ func (x *HoleRow) String() string {
 func (*HoleRow) ProtoMessage() {}
 
 func (x *HoleRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[33]
+	mi := &file_wire_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2534,7 +2869,7 @@ func (x *HoleRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoleRow.ProtoReflect.Descriptor instead.
 func (*HoleRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{33}
+	return file_wire_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *HoleRow) GetPath() []byte {
@@ -2658,7 +2993,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05parts\x18\x01 \x03(\v2\x11.dsv.wire.v1.PartR\x05parts\"0\n" +
 	"\x04Part\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\fR\x04part\"\x99\t\n" +
+	"\x04part\x18\x02 \x01(\fR\x04part\"\xdf\t\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\x03R\x06shards\x12\x14\n" +
 	"\x05holes\x18\x02 \x01(\x03R\x05holes\x12\x16\n" +
@@ -2673,8 +3008,8 @@ const file_wire_proto_rawDesc = "" +
 	"\x05whole\x18\n" +
 	" \x01(\bR\x05whole\x12+\n" +
 	"\x06owners\x18\v \x03(\v2\x13.dsv.wire.v1.OwnersR\x06owners\x123\n" +
-	"\tpositions\x18\f \x03(\v2\x15.dsv.wire.v1.PositionR\tpositions\x12-\n" +
-	"\achanges\x18\r \x03(\v2\x13.dsv.wire.v1.ChangeR\achanges\x12\x14\n" +
+	"\tpositions\x18\f \x03(\v2\x15.dsv.wire.v1.PositionR\tpositions\x12\x18\n" +
+	"\achanges\x18\r \x03(\fR\achanges\x12\x14\n" +
 	"\x05level\x18\x0e \x01(\rR\x05level\x12)\n" +
 	"\x10settings_stopped\x18\x0f \x01(\bR\x0fsettingsStopped\x12\x18\n" +
 	"\astalled\x18\x10 \x01(\bR\astalled\x12\x18\n" +
@@ -2703,7 +3038,10 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"backup_era\x18= \x01(\x06R\tbackupEra\x12'\n" +
 	"\x0fbackup_coverage\x18> \x01(\fR\x0ebackupCoverage\x12-\n" +
-	"\x05notes\x18( \x01(\v2\x17.dsv.wire.v1.NoteCursorR\x05notes\"\xb8\x01\n" +
+	"\x05notes\x18( \x01(\v2\x17.dsv.wire.v1.NoteCursorR\x05notes\x12\x1c\n" +
+	"\trepairing\x18P \x01(\bR\trepairing\x12#\n" +
+	"\rthrough_peers\x18Q \x01(\bR\fthroughPeers\x12\x16\n" +
+	"\x06outage\x18R \x01(\rR\x06outage\"\xd9\x01\n" +
 	"\bPosition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12#\n" +
@@ -2711,15 +3049,34 @@ const file_wire_proto_rawDesc = "" +
 	"\x06digest\x18\x04 \x01(\fR\x06digest\x12\x12\n" +
 	"\x04lost\x18\x05 \x01(\bR\x04lost\x12\x1f\n" +
 	"\vhead_digest\x18\x06 \x01(\fR\n" +
-	"headDigestJ\x04\b\a\x10\b\"\xc2\x01\n" +
-	"\x06Change\x12\x1c\n" +
-	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
-	"\x03key\x18\x02 \x01(\tR\x03key\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x12\n" +
-	"\x04live\x18\x04 \x01(\bR\x04live\x12\"\n" +
-	"\rvalid_from_us\x18\x05 \x01(\x03R\vvalidFromUs\x12\x1e\n" +
-	"\vvalid_to_us\x18\x06 \x01(\x03R\tvalidToUs\x12\x16\n" +
-	"\x06offset\x18\a \x01(\x03R\x06offset\"N\n" +
+	"headDigest\x12\x1f\n" +
+	"\vreads_kafka\x18\b \x01(\bR\n" +
+	"readsKafkaJ\x04\b\a\x10\b\"O\n" +
+	"\x04Pull\x12.\n" +
+	"\x06ranges\x18\x01 \x03(\v2\x16.dsv.wire.v1.PullRangeR\x06ranges\x12\x17\n" +
+	"\await_ms\x18\x02 \x01(\rR\x06waitMs\"S\n" +
+	"\tPullRange\x12\x1c\n" +
+	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\x03R\x04from\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\":\n" +
+	"\x06Pulled\x120\n" +
+	"\x06ranges\x18\x01 \x03(\v2\x18.dsv.wire.v1.PulledRangeR\x06ranges\"|\n" +
+	"\vPulledRange\x12\x18\n" +
+	"\arecords\x18\x01 \x03(\fR\arecords\x12\x18\n" +
+	"\aapplied\x18\x02 \x01(\x03R\aapplied\x12\x1f\n" +
+	"\vreads_kafka\x18\x03 \x01(\bR\n" +
+	"readsKafka\x12\x18\n" +
+	"\aevicted\x18\x04 \x01(\bR\aevicted\"\x89\x02\n" +
+	"\tLogRecord\x12\x1c\n" +
+	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x14\n" +
+	"\x05epoch\x18\x03 \x01(\x05R\x05epoch\x12$\n" +
+	"\x0eappend_time_us\x18\x04 \x01(\x03R\fappendTimeUs\x12 \n" +
+	"\vincarnation\x18\x05 \x01(\fR\vincarnation\x12\x17\n" +
+	"\x04body\x18\x06 \x01(\fH\x00R\x04body\x88\x01\x01\x12#\n" +
+	"\rdigest_before\x18\a \x01(\fR\fdigestBefore\x12!\n" +
+	"\fdigest_after\x18\b \x01(\fR\vdigestAfterB\a\n" +
+	"\x05_body\"N\n" +
 	"\x06Owners\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x03R\aapplied\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x14\n" +
@@ -2762,7 +3119,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x14\n" +
 	"\x05field\x18\x05 \x01(\tR\x05field\x12\x16\n" +
 	"\x06detail\x18\x06 \x01(\tR\x06detail\x12\x19\n" +
-	"\bretry_ms\x18\b \x01(\x03R\aretryMsJ\x04\b\x03\x10\x04J\x04\b\x04\x10\x05J\x04\b\a\x10\bJ\x04\b\t\x10\x0f\"\xfb\x01\n" +
+	"\bretry_ms\x18\b \x01(\x03R\aretryMsJ\x04\b\x03\x10\x04J\x04\b\x04\x10\x05J\x04\b\a\x10\bJ\x04\b\t\x10\x0f\"\xae\x02\n" +
 	"\x05State\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12\x18\n" +
@@ -2774,7 +3131,13 @@ const file_wire_proto_rawDesc = "" +
 	"\x02to\x18\b \x01(\fR\x02to\x12\x14\n" +
 	"\x05level\x18\t \x01(\rR\x05level\x12\x18\n" +
 	"\awaiting\x18\n" +
-	" \x01(\tR\awaiting\"\xd9\x01\n" +
+	" \x01(\tR\awaiting\x121\n" +
+	"\bprogress\x18\v \x03(\v2\x15.dsv.wire.v1.ProgressR\bprogress\"a\n" +
+	"\bProgress\x12\x1c\n" +
+	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1f\n" +
+	"\vreads_kafka\x18\x03 \x01(\bR\n" +
+	"readsKafka\"\xd9\x01\n" +
 	"\tStagedRow\x12 \n" +
 	"\vcoordinator\x18\x01 \x01(\tR\vcoordinator\x12\x18\n" +
 	"\aprepare\x18\x02 \x01(\fR\aprepare\x12\x1c\n" +
@@ -2807,7 +3170,7 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_wire_proto_goTypes = []any{
 	(*Hello)(nil),       // 0: dsv.wire.v1.Hello
 	(*StoreProof)(nil),  // 1: dsv.wire.v1.StoreProof
@@ -2827,22 +3190,27 @@ var file_wire_proto_goTypes = []any{
 	(*Part)(nil),        // 15: dsv.wire.v1.Part
 	(*Info)(nil),        // 16: dsv.wire.v1.Info
 	(*Position)(nil),    // 17: dsv.wire.v1.Position
-	(*Change)(nil),      // 18: dsv.wire.v1.Change
-	(*Owners)(nil),      // 19: dsv.wire.v1.Owners
-	(*Endorse)(nil),     // 20: dsv.wire.v1.Endorse
-	(*Endorsement)(nil), // 21: dsv.wire.v1.Endorsement
-	(*Renew)(nil),       // 22: dsv.wire.v1.Renew
-	(*Note)(nil),        // 23: dsv.wire.v1.Note
-	(*Notes)(nil),       // 24: dsv.wire.v1.Notes
-	(*NoteCursor)(nil),  // 25: dsv.wire.v1.NoteCursor
-	(*NoteList)(nil),    // 26: dsv.wire.v1.NoteList
-	(*Renewed)(nil),     // 27: dsv.wire.v1.Renewed
-	(*Audit)(nil),       // 28: dsv.wire.v1.Audit
-	(*Error)(nil),       // 29: dsv.wire.v1.Error
-	(*State)(nil),       // 30: dsv.wire.v1.State
-	(*StagedRow)(nil),   // 31: dsv.wire.v1.StagedRow
-	(*StagedOp)(nil),    // 32: dsv.wire.v1.StagedOp
-	(*HoleRow)(nil),     // 33: dsv.wire.v1.HoleRow
+	(*Pull)(nil),        // 18: dsv.wire.v1.Pull
+	(*PullRange)(nil),   // 19: dsv.wire.v1.PullRange
+	(*Pulled)(nil),      // 20: dsv.wire.v1.Pulled
+	(*PulledRange)(nil), // 21: dsv.wire.v1.PulledRange
+	(*LogRecord)(nil),   // 22: dsv.wire.v1.LogRecord
+	(*Owners)(nil),      // 23: dsv.wire.v1.Owners
+	(*Endorse)(nil),     // 24: dsv.wire.v1.Endorse
+	(*Endorsement)(nil), // 25: dsv.wire.v1.Endorsement
+	(*Renew)(nil),       // 26: dsv.wire.v1.Renew
+	(*Note)(nil),        // 27: dsv.wire.v1.Note
+	(*Notes)(nil),       // 28: dsv.wire.v1.Notes
+	(*NoteCursor)(nil),  // 29: dsv.wire.v1.NoteCursor
+	(*NoteList)(nil),    // 30: dsv.wire.v1.NoteList
+	(*Renewed)(nil),     // 31: dsv.wire.v1.Renewed
+	(*Audit)(nil),       // 32: dsv.wire.v1.Audit
+	(*Error)(nil),       // 33: dsv.wire.v1.Error
+	(*State)(nil),       // 34: dsv.wire.v1.State
+	(*Progress)(nil),    // 35: dsv.wire.v1.Progress
+	(*StagedRow)(nil),   // 36: dsv.wire.v1.StagedRow
+	(*StagedOp)(nil),    // 37: dsv.wire.v1.StagedOp
+	(*HoleRow)(nil),     // 38: dsv.wire.v1.HoleRow
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: dsv.wire.v1.Hello.stores:type_name -> dsv.wire.v1.StoreProof
@@ -2854,20 +3222,22 @@ var file_wire_proto_depIdxs = []int32{
 	13, // 6: dsv.wire.v1.Help.helpers:type_name -> dsv.wire.v1.Helper
 	11, // 7: dsv.wire.v1.Help.lost:type_name -> dsv.wire.v1.Lost
 	15, // 8: dsv.wire.v1.Parts.parts:type_name -> dsv.wire.v1.Part
-	19, // 9: dsv.wire.v1.Info.owners:type_name -> dsv.wire.v1.Owners
+	23, // 9: dsv.wire.v1.Info.owners:type_name -> dsv.wire.v1.Owners
 	17, // 10: dsv.wire.v1.Info.positions:type_name -> dsv.wire.v1.Position
-	18, // 11: dsv.wire.v1.Info.changes:type_name -> dsv.wire.v1.Change
-	25, // 12: dsv.wire.v1.Info.notes:type_name -> dsv.wire.v1.NoteCursor
-	23, // 13: dsv.wire.v1.Notes.notes:type_name -> dsv.wire.v1.Note
-	25, // 14: dsv.wire.v1.NoteList.next:type_name -> dsv.wire.v1.NoteCursor
-	27, // 15: dsv.wire.v1.NoteList.renewed:type_name -> dsv.wire.v1.Renewed
-	2,  // 16: dsv.wire.v1.Audit.proof:type_name -> dsv.wire.v1.Proof
-	32, // 17: dsv.wire.v1.StagedRow.ops:type_name -> dsv.wire.v1.StagedOp
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	29, // 11: dsv.wire.v1.Info.notes:type_name -> dsv.wire.v1.NoteCursor
+	19, // 12: dsv.wire.v1.Pull.ranges:type_name -> dsv.wire.v1.PullRange
+	21, // 13: dsv.wire.v1.Pulled.ranges:type_name -> dsv.wire.v1.PulledRange
+	27, // 14: dsv.wire.v1.Notes.notes:type_name -> dsv.wire.v1.Note
+	29, // 15: dsv.wire.v1.NoteList.next:type_name -> dsv.wire.v1.NoteCursor
+	31, // 16: dsv.wire.v1.NoteList.renewed:type_name -> dsv.wire.v1.Renewed
+	2,  // 17: dsv.wire.v1.Audit.proof:type_name -> dsv.wire.v1.Proof
+	35, // 18: dsv.wire.v1.State.progress:type_name -> dsv.wire.v1.Progress
+	37, // 19: dsv.wire.v1.StagedRow.ops:type_name -> dsv.wire.v1.StagedOp
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -2875,13 +3245,14 @@ func file_wire_proto_init() {
 	if File_wire_proto != nil {
 		return
 	}
+	file_wire_proto_msgTypes[22].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   34,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

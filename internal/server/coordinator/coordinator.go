@@ -36,10 +36,6 @@ type Config struct {
 	Logger  *slog.Logger
 
 	AuditKeep time.Duration // how long every node must keep its audit records
-
-	// Hint returns a key's live version as other nodes report it, and the offset of its newest change, or -1
-	// if they report none. Only local existence queries use it. It may be nil.
-	Hint func(dsv.Path) (f dsv.Found, offset int64)
 }
 
 // Coordinator serves the requests that reach one node.

@@ -50,9 +50,6 @@ func (c *Coordinator) get(
 	mayChange := notFinal(o, c.rep.Head(p))
 	q := &query{path: path, by: s, verb: auth.Read, lookup: c.withLabels(c.version(path, o)), value: value, fresh: fresh, hold: s.Hold}
 	r, err := c.read(ctx, q)
-	if f, ok := c.hinted(q, o, r, err); ok {
-		return f, nil
-	}
 	if err != nil {
 		return dsv.Found{}, err
 	}
@@ -167,22 +164,4 @@ func stateOf(v meta.Version) string {
 		return dsv.VersionCurrent
 	}
 	return dsv.VersionPast
-}
-
-// hinted answers a local existence query from hints where that is newer than
-// what this node has applied; the answer says so.
-func (c *Coordinator) hinted(q *query, o dsv.ReadOptions, r result, err error) (dsv.Found, bool) {
-	existenceQuery := !q.value && o.Consistency == dsv.Local && asksForLatest(o)
-	answered := err == nil || dsv.KindOf(err) == dsv.KindNotFound
-	if c.cfg.Hint == nil || !existenceQuery || !answered {
-		return dsv.Found{}, false
-	}
-	f, offset := c.cfg.Hint(q.path)
-	p := c.rep.PartitionOf(q.path.NS)
-	if offset <= c.rep.Applied(p) || err == nil && r.version.Public() >= f.Version {
-		return dsv.Found{}, false
-	}
-	f.Position = r.position
-	f.Lag = c.rep.Lag(p)
-	return f, true
 }

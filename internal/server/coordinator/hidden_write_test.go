@@ -128,7 +128,7 @@ func TestKHoldersStillConfirmARead(t *testing.T) {
 	})
 }
 
-// An update that changed nothing commits after a delete. Gossip must not tell of the secret as live.
+// An update that changed nothing commits after a delete. The secret must stay deleted.
 func TestAKeepIsNoChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
@@ -139,8 +139,8 @@ func TestAKeepIsNoChange(t *testing.T) {
 		_, err = n.Coord.Write(t.Context(), n.Session(), path.NS, dsv.Op{Kind: dsv.OpDelete, Key: path.Key}, coordinator.Meta{})
 		c.Must(err)
 		n.Applied(0, keep.Commit())
-		if changes := n.Rep.Info().GetChanges(); changes[0].Live {
-			t.Error(changes)
+		if v, live := c.Newest(0, path); live {
+			t.Error(v)
 		}
 	})
 }

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -93,38 +92,6 @@ func (p *peerMonitor) compareDigests(rep *replica.Replica) {
 		return
 	}
 	p.alarms.Raise(health.DigestsDiffer.Newf("%s", strings.Join(found, "; ")))
-}
-
-// hint implements coordinator.Config.Hint. It returns the newest change of path that two members report identically,
-// since one alone may lie. The offset is -1 if there is no such change, or if that change left no live version.
-func (p *peerMonitor) hint(path dsv.Path) (found dsv.Found, offset int64) {
-	var newest *wire.Change
-	firstReporter := map[string]dsv.NodeID{} // by encoded change
-	for _, m := range p.members.all() {
-		for _, c := range p.lastAnswer(m.ID).GetChanges() {
-			ofPath := c.Namespace == path.NS.String() && c.Key == path.Key.String()
-			if !ofPath || c.Offset <= newest.GetOffset() {
-				continue
-			}
-			encoded := string(wire.Marshal(c))
-			firstReporter[encoded] = cmp.Or(firstReporter[encoded], m.ID)
-			if firstReporter[encoded] != m.ID {
-				newest = c
-			}
-		}
-	}
-	if !newest.GetLive() {
-		return dsv.Found{}, -1
-	}
-	found = dsv.Found{
-		Namespace: newest.Namespace,
-		Key:       newest.Key,
-		Version:   newest.Version,
-		State:     dsv.VersionCurrent,
-		ValidFrom: dsv.TimeOf(newest.ValidFromUs),
-		FromHint:  true,
-	}
-	return found, newest.Offset
 }
 
 // awaitConnections gives the other members a second to admit this node. They do so once they have read its JOIN

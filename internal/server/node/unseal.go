@@ -176,7 +176,6 @@ func (n *Node) openCoordinator(o *opened) {
 		Runner:    o.runner,
 		Repair:    o.repair,
 		Logins:    o.logins,
-		Hint:      n.monitor.hint,
 		Probe:     probe{n},
 		Reshare:   n.key.reshare,
 		AuditKeep: n.cfg.Audit.Keep,

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -110,14 +109,14 @@ func combine(c *core.Cluster, n *core.Node, h *core.Hand, shards map[int][]byte)
 func TestInfoIsNoLargerThanTheClusterNeeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
-		longest := &wire.Change{Namespace: strings.Repeat("n", dsv.MaxNamespace), Key: strings.Repeat("k", dsv.MaxName), Version: 1 << 63, ValidFromUs: -1, ValidToUs: -1, Offset: -1}
+		longest := make([]byte, dsv.MaxNamespace+dsv.MaxName+52) // of the 64 changes that release 0.4 sends
 		for _, try := range []struct {
 			honest  bool
-			changes []*wire.Change
+			changes [][]byte
 		}{
-			{true, slices.Repeat([]*wire.Change{longest}, replica.MaxChanges)},
-			{false, slices.Repeat([]*wire.Change{{}}, 1000)},
-			{false, []*wire.Change{{Key: strings.Repeat("k", 1<<20)}}},
+			{true, slices.Repeat([][]byte{longest}, 64)},
+			{false, slices.Repeat([][]byte{{}}, 1000)},
+			{false, [][]byte{make([]byte, 1<<20)}},
 		} {
 			c.Nodes[1].Describe.Set(func(i *wire.Info) { i.Changes = try.changes })
 			if _, err := c.Nodes[0].Peers.Info(t.Context(), "n2"); (err == nil) != try.honest {

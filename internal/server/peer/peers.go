@@ -132,13 +132,16 @@ func (p *Peers) Abort(ctx context.Context, to dsv.NodeID, t dsv.TxID) {
 	p.pool.Go(to, kindRevoke, wire.Marshal(&wire.Revoke{Txid: t.Bytes()}), func([]byte, error) {})(func() {}) // given up at once
 }
 
+// maxOldChanges is how many changes a node of release 0.4 or earlier adds to its Info.
+const maxOldChanges = 64
+
 // Info asks another member about its copy.
 func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 	resp, err := p.pool.Call(ctx, to, kindInfo, nil)
 	if err != nil {
 		return nil, err
 	}
-	info, elements := new(wire.Info), 2*p.stores.Load().Partitions()+1+replica.MaxChanges // each has less than 1 KiB
+	info, elements := new(wire.Info), 2*p.stores.Load().Partitions()+1+maxOldChanges // each has less than 1 KiB
 	if len(resp) > maxSmallAnswer+elements<<10 || wire.Unmarshal(resp, info, elements) != nil {
 		return nil, errMessage
 	}

@@ -129,3 +129,6 @@ func (r *Replica) Lag(id dsv.Partition) time.Duration {
 	}
 	return max(lag, time.Millisecond)
 }
+
+// Pulling reports whether the records of a partition can come only from other nodes.
+func (r *Replica) Pulling(p dsv.Partition) bool { return r.env.log.Silent(p) }

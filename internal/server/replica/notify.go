@@ -5,16 +5,11 @@ import (
 	"sync"
 	"sync/atomic"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/wire"
 )
 
 const (
-	// MaxChanges is the number of secrets whose newest change is remembered.
-	MaxChanges = 64
 	// eventBuffer has room for all events of one transaction: some void COMMITs, and the decision.
 	eventBuffer = 8
 	// touchCounters is how many counters the namespaces of a partition share. A cluster may have only one partition.
@@ -33,7 +28,6 @@ type Event struct {
 // notifier tells coordinators and watchers what was applied.
 type notifier struct {
 	parts   *partitions
-	changes *lru.Cache[dsv.Path, *wire.Change]
 	touched [][touchCounters]atomic.Int64 // by partition and by the hash of a namespace: the offset of the newest commit
 
 	mu        sync.Mutex
@@ -41,10 +35,8 @@ type notifier struct {
 }
 
 func newNotifier(parts *partitions) *notifier {
-	changes, _ := lru.New[dsv.Path, *wire.Change](MaxChanges) // It refuses only a size below 1.
 	return &notifier{
 		parts:     parts,
-		changes:   changes,
 		touched:   make([][touchCounters]atomic.Int64, len(parts.data)),
 		followers: map[dsv.TxID]chan Event{},
 	}
@@ -80,32 +72,12 @@ func (n *notifier) deliver(events []Event) {
 	}
 }
 
-// noteCommits remembers which secrets and namespaces the committed transactions among events have changed.
+// noteCommits remembers which namespaces the committed transactions among events have changed.
 func (n *notifier) noteCommits(events []Event) {
 	for _, e := range events {
 		if e.Decided != nil && e.Decided.Status.State == meta.TxCommitted {
-			n.noteChanges(e)
 			n.touchedAt(e.Decided.NS).Store(e.Position.Offset)
 		}
-	}
-}
-
-func (n *notifier) noteChanges(e Event) {
-	for i, o := range e.Decided.Ops {
-		res := e.Decided.Status.Results[i]
-		liveVersionStays := res.ValidFromUs == 0 && res.ValidToUs == 0
-		if liveVersionStays {
-			continue
-		}
-		n.changes.Add(o.Path, &wire.Change{
-			Namespace:   o.Path.NS.String(),
-			Key:         o.Path.Key.String(),
-			Version:     meta.PublicOf(res),
-			Live:        res.ValidToUs == 0 && res.ExpiresUs == 0, // A hint cannot say when it expires.
-			ValidFromUs: res.ValidFromUs,
-			ValidToUs:   res.ValidToUs,
-			Offset:      e.Position.Offset,
-		})
 	}
 }
 

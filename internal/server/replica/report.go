@@ -58,7 +58,7 @@ func (r *Replica) Stats() Stats {
 	return s
 }
 
-// Info returns what this replica reports to other nodes about its copy. The caller must not change its Changes.
+// Info returns what this replica reports to other nodes about its copy.
 func (r *Replica) Info() *wire.Info {
 	stats := r.Stats()
 	info := &wire.Info{
@@ -69,7 +69,6 @@ func (r *Replica) Info() *wire.Info {
 		Epoch:           r.Config().Epoch,
 		Whole:           r.Whole(),
 		Owners:          r.owners.report(),
-		Changes:         r.changes.Values(),
 		Positions:       r.peers.Positions(),
 		Stalled:         r.health.Has(health.StallsWrites),
 		Refusing:        r.health.Has(health.ClosesAuthenticate),

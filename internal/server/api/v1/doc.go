@@ -20,5 +20,5 @@
 // (RFC 9457): see [dsv.Problem]. DSV-Position is the log position that an answer reflects. DSV-Lag is how many
 // milliseconds the node was behind, for a local answer. With HEAD, raw values and 204, headers carry what a
 // JSON body would: DSV-Version, DSV-Valid-From, DSV-Valid-To, DSV-Requested-At, DSV-Author, DSV-Padded-Size,
-// DSV-State, DSV-Not-Final, DSV-From-Hint and DSV-Operation.
+// DSV-State, DSV-Not-Final and DSV-Operation.
 package v1

@@ -123,7 +123,4 @@ func setFound(h http.Header, f dsv.Found) {
 	if f.NotFinal {
 		h["Dsv-Not-Final"] = []string{"true"}
 	}
-	if f.FromHint {
-		h["Dsv-From-Hint"] = []string{"true"}
-	}
 }
