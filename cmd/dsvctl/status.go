@@ -85,7 +85,7 @@ func (a *app) showStatus(ctx context.Context, c *client.Client, margin int) erro
 
 func statusTable(w io.Writer, s dsv.Status) {
 	output.Row(w, fmt.Sprintf("%s  cluster %s  k=%d n=%d w=%d  reachable %d  margin %d (%s)",
-		strings.ToUpper(s.State), s.Cluster, s.K, s.N, s.W, s.Reachable, s.Margin, marginText(s.Margin)))
+		strings.ToUpper(s.State), s.Cluster, s.K, s.N, s.W, s.Reachable, s.Margin, marginsText(s)))
 	findingLines(w, s)
 	logLine(w, s)
 	backupLine(w, s)
@@ -144,7 +144,15 @@ func memberRow(w io.Writer, s dsv.Status, m dsv.MemberStatus) {
 		output.Count(m.Staged), mebibytes(m.DiskFree), rtt(m.RTT), output.When(m.LastSeen), cmp.Or(m.Software, "?"), m.Addr)
 }
 
-// marginText is the margin in words.
+// marginsText gives the margins of reads and of writes in words. Nodes of release 0.4 or earlier tell only the first.
+func marginsText(s dsv.Status) string {
+	reads := "reads " + marginText(s.Margin)
+	if s.WriteMargin == nil {
+		return reads
+	}
+	return reads + ", writes " + marginText(*s.WriteMargin)
+}
+
 func marginText(margin int) string {
 	switch {
 	case margin > 0:
@@ -152,7 +160,7 @@ func marginText(margin int) string {
 	case margin == 0:
 		return "can lose none"
 	}
-	return fmt.Sprintf("%d too few to read", -margin)
+	return "fail"
 }
 
 // logLine sums up the log and this node's partitions.

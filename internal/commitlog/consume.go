@@ -65,6 +65,11 @@ type consumer struct {
 	diverged map[dsv.Partition]bool
 	fresh    []Divergence // of them, not yet returned by Poll
 	wake     func()       // ends the wait of the Poll under way
+	woken    bool         // Poll is to return, also without a record
+
+	suspended   map[dsv.Partition]*suspension
+	skippedOnce map[dsv.Partition]bool // their cursors for Start are out of date
+	resuming    bool                   // resumeLoop runs
 
 	// Filled by Start, then used by Poll only.
 	parts map[dsv.Partition]*reading
@@ -132,12 +137,33 @@ func (c *consumer) diverge(reasons map[dsv.Partition]string, begins map[dsv.Part
 	for p, reason := range reasons {
 		if !c.diverged[p] {
 			c.diverged[p] = true
+			delete(c.suspended, p)
 			c.fresh = append(c.fresh, Divergence{p, reason, begins[p]})
 		}
 	}
 	if len(c.fresh) > 0 && c.wake != nil {
 		c.wake()
 	}
+}
+
+// Wake makes the Poll under way return, or else the next one.
+func (l *Log) Wake() {
+	l.consumer.mu.Lock()
+	defer l.consumer.mu.Unlock()
+	l.consumer.wakeLocked()
+}
+
+func (c *consumer) wakeLocked() {
+	c.woken = true
+	if c.wake != nil {
+		c.wake()
+	}
+}
+
+func (c *consumer) wasSkipped(p dsv.Partition) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.skippedOnce[p]
 }
 
 func (c *consumer) stopped(p dsv.Partition) bool {
@@ -147,24 +173,23 @@ func (c *consumer) stopped(p dsv.Partition) bool {
 }
 
 // Poll returns what the next fetch brings, and blocks until it brings anything.
-// A Batch has at least one record or divergence, of partitions in any order.
+// A Batch has records of partitions in any order. It can be empty only after Wake or Skip.
 // Only one goroutine may be in Poll.
 //
 // Errors: ErrClosed, or that of ctx.
 func (l *Log) Poll(ctx context.Context) (Batch, error) {
 	for l.life.Err() == nil {
+		l.seek()
 		wait, cancel := context.WithCancel(ctx)
-		b := Batch{Diverged: l.consumer.take(cancel)}
-		if len(b.Diverged) > 0 {
-			cancel()
-			return b, nil
-		}
-		fetches := l.cl.PollFetches(wait)
+		l.consumer.beginWait(cancel)
+		fetches := l.fetch(wait)
 		cancel()
 		l.unpacker.drained()
+		var b Batch
 		l.digest(fetches, &b)
-		b.Diverged = l.consumer.take(nil)
-		if len(b.Records) > 0 || len(b.Diverged) > 0 {
+		diverged, woken := l.consumer.endWait()
+		b.Diverged = diverged
+		if len(b.Records) > 0 || len(b.Diverged) > 0 || woken {
 			return b, nil
 		}
 		if err := ctx.Err(); err != nil {
@@ -173,18 +198,41 @@ func (l *Log) Poll(ctx context.Context) (Batch, error) {
 		if fetches.IsClientClosed() {
 			return Batch{}, ErrClosed
 		}
-		sleep.For(ctx, errorPause)
+		if fetches.NumRecords() == 0 {
+			sleep.For(ctx, errorPause)
+		}
 	}
 	return Batch{}, ErrClosed
 }
 
-// take returns the divergences not yet returned; a later one calls wake.
-func (c *consumer) take(wake func()) []Divergence {
+// fetch waits for fetches until ctx ends, and then takes those that have arrived. So a reader that is woken all the
+// time still gets Kafka's records.
+func (l *Log) fetch(ctx context.Context) kgo.Fetches {
+	if ctx.Err() != nil {
+		ctx = nil // This asks the client library not to wait.
+	}
+	return l.cl.PollFetches(ctx)
+}
+
+// beginWait has wake called as soon as Poll has something else to return than records.
+func (c *consumer) beginWait(wake func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	fresh := c.fresh
-	c.fresh, c.wake = nil, wake
-	return fresh
+	c.wake = wake
+	if len(c.fresh) > 0 || c.woken {
+		wake()
+	}
+}
+
+// endWait returns the divergences that Poll has not returned yet, and whether it was woken.
+func (c *consumer) endWait() (fresh []Divergence, woken bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	fresh, woken = c.fresh, c.woken
+	c.fresh = nil
+	c.woken = false
+	c.wake = nil
+	return fresh, woken
 }
 
 // digest turns fetches into records, partition by partition.
@@ -200,7 +248,11 @@ func (l *Log) digest(fetches kgo.Fetches, b *Batch) {
 				if reason := l.partition(p, t, fp, b); reason != "" {
 					l.consumer.parts[p].stopped = true
 					l.cl.RemoveConsumePartitions(map[string][]int32{t.Topic: {fp.Partition}})
-					l.suspect(p, reason)
+					if s, _ := l.consumer.suspensionOf(p); s != nil {
+						l.failResume(p, s, reason)
+					} else {
+						l.suspect(p, reason)
+					}
 				}
 			}
 		}
@@ -210,8 +262,9 @@ func (l *Log) digest(fetches kgo.Fetches, b *Batch) {
 // partition digests what a fetch brought of one partition and returns why it
 // has to stop, if it has to.
 func (l *Log) partition(p dsv.Partition, t kgo.FetchTopic, fp kgo.FetchPartition, b *Batch) string {
+	suspended, reading := l.consumer.suspensionOf(p)
 	at := l.consumer.parts[p]
-	if at.stopped {
+	if at.stopped || !reading {
 		return ""
 	}
 	if id := l.ids[t.Topic]; t.TopicID != id && t.TopicID != [16]byte{} {
@@ -227,7 +280,17 @@ func (l *Log) partition(p dsv.Partition, t kgo.FetchTopic, fp kgo.FetchPartition
 		if reason := at.admit(r); reason != "" {
 			return reason
 		}
-		b.Records = append(b.Records, l.record(p, r))
+		if suspended == nil {
+			b.Records = append(b.Records, l.record(p, r))
+			continue
+		}
+		resumed, reason := l.confirm(suspended, l.record(p, r))
+		if reason != "" {
+			return reason
+		}
+		if resumed {
+			suspended = nil
+		}
 	}
 	if fp.Err == nil || errors.Is(fp.Err, errUnpackLater) {
 		at.failed = time.Time{}

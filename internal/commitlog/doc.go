@@ -9,7 +9,8 @@
 // A record body is bytes: it goes in, and comes out at every reader of the
 // partition with the offset and the append time the broker gave it. Nothing is
 // skipped or repaired: where the log is not the one that was read before, the
-// partition stops and is reported as diverged.
+// partition stops and is reported as diverged. A reader that has got records
+// from elsewhere says so with Skip, and Poll goes on after them.
 //
 // # Topics
 //

@@ -290,9 +290,10 @@ func (l *Log) Gone() string {
 // Silent reports whether the leader of p has answered no request for a second, Kafka refuses
 // this process, or the log is Gone. It turns false by itself within a second of the first
 // answer. It counts from Connect, from a change of leader, and from the end of a standstill of
-// this process. Before Connect every partition is silent.
-func (l *Log) Silent(p dsv.Partition) bool {
-	h := &l.health
+// this process. Before Connect every partition is silent, and so is one that is Suspended.
+func (l *Log) Silent(p dsv.Partition) bool { return l.health.silent(p) || l.Suspended(p) }
+
+func (h *health) silent(p dsv.Partition) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.refused.Load() || h.gone.Load() != nil || h.silence(p) >= silentAfter

@@ -71,7 +71,13 @@ func New(cfg Config) (*Log, error) {
 	}
 	l.adm = kadm.NewClient(l.cl)
 	l.producer = producer{cl: l.cl, first: l.First(), doubt: l.health.doubt}
-	l.consumer = consumer{suspects: map[dsv.Partition]string{}, diverged: map[dsv.Partition]bool{}, parts: map[dsv.Partition]*reading{}}
+	l.consumer = consumer{
+		suspects:    map[dsv.Partition]string{},
+		diverged:    map[dsv.Partition]bool{},
+		suspended:   map[dsv.Partition]*suspension{},
+		skippedOnce: map[dsv.Partition]bool{},
+		parts:       map[dsv.Partition]*reading{},
+	}
 	l.life, l.end = context.WithCancel(context.Background())
 	return l, nil
 }

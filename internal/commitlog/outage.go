@@ -13,18 +13,22 @@ import (
 // Cause says why the log is down.
 type Cause uint8
 
-// The causes. Those from BrokerSilent on are about single brokers.
+// The causes. Nodes send each other these numbers.
 const (
-	NoOutage       Cause = iota
-	TopicsRefused        // A topic or an ACL is missing.
-	LoginRefused         // Kafka does not accept this process's login.
-	NoLeader             // Some partition has no known leader.
-	TakesNoRecords       // The leaders answer, but acknowledge no records.
-	BrokerSilent         // It does not answer, or cannot be reached.
-	BrokerRefuses        // It refuses connections.
-	BrokerUnnamed        // Its host name does not resolve.
-	BrokerTLS            // The TLS handshake with it fails.
+	NoOutage         Cause = iota
+	TopicsRefused          // A topic or an ACL is missing.
+	LoginRefused           // Kafka does not accept this process's login.
+	NoLeader               // Some partition has no known leader.
+	TakesNoRecords         // The leaders answer, but acknowledge no records.
+	BrokerSilent           // It does not answer, or cannot be reached.
+	BrokerRefuses          // It refuses connections.
+	BrokerUnnamed          // Its host name does not resolve.
+	BrokerTLS              // The TLS handshake with it fails.
+	WithholdsRecords       // The leaders answer, but have not delivered records that other nodes have read.
 )
+
+// OfBroker reports whether a cause is about single brokers.
+func (c Cause) OfBroker() bool { return BrokerSilent <= c && c <= BrokerTLS }
 
 // Outage is what this process has seen of a log that is down.
 type Outage struct {
@@ -44,6 +48,7 @@ func (l *Log) Outage() Outage {
 		return Outage{Cause: TopicsRefused}
 	}
 
+	suspended := slices.ContainsFunc(l.cfg.all(), l.Suspended)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	worst := TakesNoRecords
@@ -67,6 +72,9 @@ func (l *Log) Outage() Outage {
 	}
 	if leaderless && len(causes) == 0 {
 		return Outage{Cause: NoLeader}
+	}
+	if suspended && len(causes) == 0 {
+		return Outage{Cause: WithholdsRecords}
 	}
 	maps.DeleteFunc(causes, func(_ string, cause Cause) bool { return cause != worst })
 	return Outage{Cause: worst, Brokers: slices.Sorted(maps.Keys(causes))}

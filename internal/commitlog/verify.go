@@ -36,6 +36,10 @@ func (l *Log) assign(from map[dsv.Partition]Cursor) {
 		good := map[string]map[int32]kgo.Offset{l.cfg.logTopic(): {}, l.cfg.controlTopic(): {}}
 		verify := l.verifier(from)
 		for p, cur := range from {
+			if l.consumer.wasSkipped(p) { // resumeLoop takes over.
+				delete(from, p)
+				continue
+			}
 			at, reason, sure := verify(p, cur)
 			if reason == "" {
 				silent[p] = time.Now()

@@ -60,6 +60,9 @@ func (r *run) checkRunning() {
 			if was, ok := r.seen.places[own]; ok && h.Offset < was {
 				r.t.Fatalf("I11: the store of %s is at %v, and was at %d", s.id, at, was)
 			}
+			if rep.Log().Suspended(p) && h.Offset > r.seen.places[own] {
+				r.done.add("(node applies pulled records)")
+			}
 			r.seen.digests[at], r.seen.places[own] = h.Digest, h.Offset
 			if s.fails {
 				continue

@@ -20,6 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/tests/kit/inspect"
 )
 
 // The hostile node runs honest code. A relay on each of its connections changes what it says.
@@ -33,8 +34,8 @@ const (
 )
 
 var (
-	requests = map[byte]proto.Message{1: &wire.Stage{}, 2: &wire.Revoke{}, 3: &wire.Fetch{}, 5: &wire.Help{}, 6: &wire.Lost{}, 12: &wire.StageGroup{}, 14: &wire.FetchBatch{}}
-	answers  = map[byte]proto.Message{1: &metapb.Ack{}, 3: &wire.Answer{}, 4: &wire.Info{}, 5: &wire.Parts{}, 12: &wire.StagedGroup{}, 14: &wire.Answer{}}
+	requests = map[byte]proto.Message{1: &wire.Stage{}, 2: &wire.Revoke{}, 3: &wire.Fetch{}, 5: &wire.Help{}, 6: &wire.Lost{}, 12: &wire.StageGroup{}, 14: &wire.FetchBatch{}, 15: &wire.Pull{}}
+	answers  = map[byte]proto.Message{1: &metapb.Ack{}, 3: &wire.Answer{}, 4: &wire.Info{}, 5: &wire.Parts{}, 12: &wire.StagedGroup{}, 14: &wire.Answer{}, 15: &wire.Pulled{}}
 )
 
 type frame struct {
@@ -205,11 +206,26 @@ func (l *relay) lie(f frame) []frame {
 			}
 		}
 		f.body = wire.Marshal(parts)
+	case how < 19 && kind == 15:
+		f.body = forgedRecords(l.rnd, f.body)
 	default:
 		f.body = changed(l.rnd, answers[kind], f.body)
 	}
 	l.run.done.add("(false answer)")
 	return []frame{f}
+}
+
+// forgedRecords returns an answer to a pull whose records keep their offsets and digests, but are void, backdated, or
+// have the body of another.
+func forgedRecords(rnd *rand.Rand, answer []byte) []byte {
+	var previous []byte
+	return inspect.EditPulled(answer, func(rec *wire.LogRecord) {
+		if rnd.IntN(2) == 0 {
+			rec.AppendTimeUs -= 1000
+		} else {
+			rec.Body, previous = previous, rec.Body
+		}
+	})
 }
 
 // changed returns the bytes of a message in which some fields are different.

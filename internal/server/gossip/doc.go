@@ -1,7 +1,9 @@
-// Package gossip tells the nodes of a cluster, with memberlist, who is alive, sealed or
-// leaving. Make a Gossip with New and Start it. Gossip
-// decides no outcome: how far a node is, and what it knows, other nodes ask it themselves. Only a node with an
-// empty disk, which nobody lets in yet, goes by it: see replica.EmptyDisk.
+// Package gossip tells the nodes of a cluster, with memberlist, who is alive, sealed or leaving, and how far each has
+// applied the log. Make a Gossip with New and Start it.
+//
+// Gossip decides no outcome. A node that hears that it is behind pulls the records over the peer connections, where
+// each sender is authenticated. Only a node with an empty disk, which nobody lets in yet, goes by gossip alone: see
+// replica.EmptyDisk.
 //
 // # Trust
 //

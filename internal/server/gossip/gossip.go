@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -28,6 +29,9 @@ const (
 	tellEvery    = time.Second
 	rejoinEvery  = 5 * time.Second
 	pushPullTime = 2 * time.Second // limit of one exchange
+
+	// maxProgress is how many partitions one State tells of, so that it fits into a packet.
+	maxProgress = 48
 )
 
 // Transport carries packets and streams.
@@ -44,6 +48,10 @@ type Config struct {
 	Waiting func() string
 	// Empty reports whether this node began with an empty disk, and does not have its shards yet. nil: never.
 	Empty func() bool
+	// Progress returns how far this node is in each partition, and HearProgress takes what another member has said
+	// of some. They may be nil, and must not block.
+	Progress     func() []*wire.Progress
+	HearProgress func(dsv.NodeID, []*wire.Progress)
 	// Bind is the IP address and port to listen on, UDP and TCP.
 	Bind string
 	// Advertise is the host:port that others reach this node at; "" takes
@@ -66,6 +74,7 @@ type Gossip struct {
 
 	mu      sync.Mutex
 	own     *wire.State
+	turn    int // counts the calls of nextProgress
 	members map[dsv.NodeID]*member
 }
 
@@ -193,7 +202,23 @@ func (g *Gossip) state(to *member) []byte {
 	return g.sealed(g.own)
 }
 
+// nextProgress puts the next partitions into this node's State.
+func (g *Gossip) nextProgress() {
+	if g.cfg.Progress == nil {
+		return
+	}
+	turns := slices.Collect(slices.Chunk(g.cfg.Progress(), maxProgress))
+	if len(turns) == 0 {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.own.Progress = turns[g.turn%len(turns)]
+	g.turn++
+}
+
 func (g *Gossip) tell() {
+	g.nextProgress()
 	for _, to := range g.those(func(m *member) bool { return m.alive }) {
 		if err := g.ml.SendToAddress(to.addr, g.state(&to)); err != nil && g.ctx.Err() == nil {
 			g.cfg.Logger.Debug("gossip: send", "to", to.addr.Name, "err", err)

@@ -159,7 +159,7 @@ func (d *delegate) NotifyMsg(b []byte) {
 func (d *delegate) hear(b []byte) {
 	s := new(wire.State)
 	strange := func(r rune) bool { return r < ' ' || r > '~' }
-	if wire.Unmarshal(b, s, 0) != nil || len(s.Incarnation) != len(dsv.Incarnation{}) || len(s.Software) > maxSoftware || strings.ContainsFunc(s.Software, strange) {
+	if wire.Unmarshal(b, s, maxProgress) != nil || len(s.Incarnation) != len(dsv.Incarnation{}) || len(s.Software) > maxSoftware || strings.ContainsFunc(s.Software, strange) {
 		return
 	}
 	d.about(s.Node, func(m *member) {
@@ -173,6 +173,9 @@ func (d *delegate) hear(b []byte) {
 		}
 		if m.said, m.heard = s, time.Now(); m.alive { // that it leaves may come late
 			m.seen = time.Now()
+		}
+		if hear := d.g.cfg.HearProgress; hear != nil {
+			hear(dsv.NodeID(s.Node), s.Progress)
 		}
 	})
 }

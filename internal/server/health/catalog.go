@@ -68,6 +68,10 @@ var (
 var (
 	// LogDown means that the log does not answer or takes no records.
 	LogDown = define("log-down", ReadOnly, "runbooks/kafka-down", StallsWrites)
+	// LogThroughPeers means that a node does not read Kafka, and keeps up by pulling the records from its peers.
+	LogThroughPeers = define("log-through-peers", Degraded, "runbooks/node-without-kafka", noEffect)
+	// LogCutOff means that k other holders read Kafka, while the node gets records neither from there nor from them.
+	LogCutOff = define("log-cut-off", Degraded, "runbooks/node-without-kafka", FailsReadiness|StallsWrites|Reported)
 	// PartitionSilent means that one partition does not answer, takes no records, or has ended.
 	PartitionSilent = define("partition-silent", ReadOnly, "runbooks/kafka-down", ClosesWrite)
 	// PartitionStopped means that the node's copy of one partition no longer matches the log.
@@ -182,6 +186,8 @@ var (
 	MemberDiverged = define("member-diverged", Degraded, "runbooks/node-diverged", noEffect)
 	// MemberStalled means that a member acknowledges no writes.
 	MemberStalled = define("member-stalled", Degraded, "runbooks/node-lagging", noEffect)
+	// MemberUnjoined means that a member has crashed, and counts as no holder until the log has taken its JOIN.
+	MemberUnjoined = define("member-unjoined", Degraded, "runbooks/kafka-down", noEffect)
 	// MemberEmpty means that a member lacks most of its shards.
 	MemberEmpty = define("member-empty", Degraded, "runbooks/disk-not-mounted", noEffect)
 	// MemberUnsure means that a member is not known to have all its shards.

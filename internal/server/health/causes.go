@@ -4,7 +4,8 @@ package health
 // It has no cycle.
 var causesOf = map[*Kind][]*Kind{
 	RootKeyAtRisk:    {KeeperDown},
-	LogDown:          {TopicsGone, TopicsMissing, TopicsUnusable, LogUnreached, LogClosed},
+	LogDown:          {TopicsGone, TopicsMissing, TopicsUnusable, LogUnreached, LogClosed, LogCutOff},
+	MemberUnjoined:   {LogDown},
 	Lagging:          {TopicsGone, TopicsMissing, LogDown},
 	BrokersOutOfSync: {LogDown},
 	StartStalled:     {TopicsMissing, TopicsUnusable, LogUnreached},
@@ -14,9 +15,11 @@ var causesOf = map[*Kind][]*Kind{
 	MemberUnsure:     {TopicsGone, LogDown, LogDamaged, DigestsDiffer, NoReadQuorum},
 	NoWriteQuorum: {
 		MemberDown, MemberSealed, LogDamaged, DatabaseAway, StoreDeleted, MemberDiverged, MemberStalled, DiskFillsUp,
+		MemberUnjoined,
 	},
 	NoReadQuorum: {
 		Unreadable, MemberDown, MemberSealed, LogDamaged, DatabaseAway, AuditFailing, MemberDiverged, MemberEmpty,
+		MemberUnjoined,
 	},
 }
 

@@ -25,7 +25,9 @@ func init() {
 	advise("Disable the node's service.", MemberRemoved)
 	advise("Compare dsvctl status at each node, to find the one that differs.",
 		SettingsDiverged, ReadsOldLog, LeftBehind, DigestsDiffer)
-	advise("Check this node's connection to Kafka.", TokensStale)
+	advise("Check this node's connection to Kafka.", TokensStale, LogCutOff)
+	advise("Check that node's connection to Kafka. Stop no other node meanwhile.", LogThroughPeers)
+	advise("Let that node reach Kafka again. Until then, read with --consistency local.", MemberUnjoined)
 	advise("Read what the node's log says about its store.", CacheStale, CacheDrift)
 	advise("Check the brokers: their processes, disks and in-sync replicas.", LogDown, PartitionSilent)
 	advise("Check that the brokers run, and the node's addresses, certificates and login for them.", LogUnreached)

@@ -12,23 +12,26 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/server/gossip"
 	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/wire"
 )
 
 func (n *Node) startGossip(ctx context.Context) error {
 	g := gossip.New(gossip.Config{
-		Self:        n.cfg.Node.ID,
-		Incarnation: n.inc,
-		Software:    version.Software(),
-		Bind:        n.cfg.Gossip.Listen,
-		Advertise:   n.cfg.Self().Gossip,
-		Level:       meta.Level,
-		Sealed:      n.seal.isSet,
-		Waiting:     n.start.waiting,
-		Empty:       n.empty,
-		Key:         n.creds.gossipKey,
-		LogKey:      n.creds.logKey,
-		Transport:   n.world.Gossip,
-		Logger:      n.log,
+		Self:         n.cfg.Node.ID,
+		Incarnation:  n.inc,
+		Software:     version.Software(),
+		Bind:         n.cfg.Gossip.Listen,
+		Advertise:    n.cfg.Self().Gossip,
+		Level:        meta.Level,
+		Sealed:       n.seal.isSet,
+		Waiting:      n.start.waiting,
+		Empty:        n.empty,
+		Progress:     n.progress,
+		HearProgress: n.hearProgress,
+		Key:          n.creds.gossipKey,
+		LogKey:       n.creds.logKey,
+		Transport:    n.world.Gossip,
+		Logger:       n.log,
 	})
 	g.SetMembers(gossipAddresses(n.members.all()))
 	if err := g.Start(ctx); err != nil {
@@ -36,6 +39,19 @@ func (n *Node) startGossip(ctx context.Context) error {
 	}
 	n.gossip = g
 	return nil
+}
+
+func (n *Node) progress() []*wire.Progress {
+	if rep := n.Replica(); rep != nil {
+		return rep.Progress()
+	}
+	return nil
+}
+
+func (n *Node) hearProgress(from dsv.NodeID, progress []*wire.Progress) {
+	if rep := n.Replica(); rep != nil {
+		rep.HearProgress(from, progress)
+	}
 }
 
 // empty reports whether this node began with an empty disk, and does not have its shards yet.

@@ -17,7 +17,7 @@ import (
 )
 
 // checks returns the checks that /readyz shows. They fail only if this node cannot serve reads, has lost its store,
-// waits for its disk while others do not, or must finish something before another machine is replaced.
+// waits for its disk or for records while others do not, or must finish something before another machine is replaced.
 //
 // A missing log, missing nodes and full disks can affect all nodes at once, and a load balancer would then drop every
 // node. So they fail a check only if need is "read" or "write".
@@ -75,9 +75,8 @@ func (n *Node) certificateCheck() api.Check {
 // quorumCheck says whether this node could serve a "read" or a "write" of every secret now.
 func (n *Node) quorumCheck(rep *replica.Replica, need string) api.Check {
 	conf := rep.Config()
-	connected := lists.Pick(conf.Members, func(id dsv.NodeID) (dsv.NodeID, bool) { return id, n.peers.Reachable(id) })
-	holders := conf.Fewest(connected)
-	const tooFew = "too few holders are connected to this node: %d, and %ss need %d"
+	holders := n.fewestHolders(rep)
+	const tooFew = "too few holders are connected to this node and have joined the log: %d, and %ss need %d"
 
 	var failure *health.Finding
 	switch {
@@ -87,9 +86,27 @@ func (n *Node) quorumCheck(rep *replica.Replica, need string) api.Check {
 	case holders < conf.Q.W:
 		failure = health.NoWriteQuorum.Newf(tooFew, holders, "write", conf.Q.W)
 	default:
-		failure = rep.Health().Find(health.StallsWrites, health.DiskLow)
+		failure = rep.Health().Find(health.StallsWrites, health.DiskLow, health.LogThroughPeers)
 	}
 	return newCheck(need, failure, nil)
+}
+
+// fewestHolders counts, for each partition, the holders that are connected and have joined it. It returns the
+// smallest count. Nobody can join a partition that has stopped, which is a finding of its own.
+func (n *Node) fewestHolders(rep *replica.Replica) int {
+	conf, own := rep.Config(), rep.Info()
+	fewest := conf.Q.N
+	for i, holders := range conf.Owners {
+		p := dsv.Partition(i)
+		fewest = min(fewest, lists.Count(holders, func(id dsv.NodeID) bool {
+			report := n.monitor.lastAnswer(id)
+			if id == rep.Node() {
+				report = own
+			}
+			return n.peers.Reachable(id) && (!replica.Unjoined(report, p) || rep.StopOf(p).Stopped())
+		}))
+	}
+	return fewest
 }
 
 // startObstacle returns why this node might not start again, or nil. The cause is in words that follow the node's

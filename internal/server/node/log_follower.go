@@ -140,16 +140,17 @@ func unusableTopics(err error, missing bool) *health.Finding {
 	return f
 }
 
-// follow connects to the log and lets rep read it. It returns when rep has joined the cluster.
+// follow starts rep, connects to the log and lets rep read it. It returns when rep has joined the cluster.
 func (f *logFollower) follow(ctx context.Context, l *commitlog.Log, rep *replica.Replica, peers *peer.Peers) error {
 	from, err := rep.Cursors()
 	if err != nil {
 		return err
 	}
+	rep.Start(peers)
 	if err := f.connect(ctx, l, rep, from); err != nil {
 		return err
 	}
-	if err := rep.Start(from, peers.Info); err != nil {
+	if err := rep.ReadLog(from); err != nil {
 		return err
 	}
 	for {

@@ -32,7 +32,7 @@ func (n *Node) metrics(add api.AddMetric) {
 		int64(len(n.key.keepers.Alarms())))
 
 	flag("dsv_log_available", "1 while the ordered log answers this node and takes records.",
-		!findings.Has(health.LogDown))
+		!o.log.Down())
 	flag("dsv_log_damaged", "1 if a part of the log is damaged, and this node refuses what lies there.",
 		findings.Has(health.LogDamaged))
 	flag("dsv_log_misconfigured", "1 if somebody has changed the topics, or this node's rights on them.",

@@ -30,8 +30,8 @@
 //	1 hello       0                     Hello
 //	2 ping        the sender's count    none
 //	3 pong        the ping's            none
-//	4 request     the sender's count    kind u8, time left u32 in ms (0 = no limit), then Stage, Revoke, Fetch, FetchBatch, Help, Lost or nothing
-//	5 response    the request's         Answer, Parts, Info or nothing
+//	4 request     the sender's count    kind u8, time left u32 in ms (0 = no limit), then Stage, Revoke, Fetch, FetchBatch, Help, Lost, Pull or nothing
+//	5 response    the request's         Answer, Parts, Info, Pulled or nothing
 //	6 error       the request's, or 0   Error
 //
 // Ids of requests count up within one direction of one connection and are never

@@ -41,6 +41,8 @@ const (
 	kindRenew = 13
 
 	kindFetchBatch = 14
+
+	kindPull = 15
 )
 
 // MaxLost is how many lost shards one request may name.

@@ -40,6 +40,7 @@ type Peers struct {
 	reading  limit.Queue                     // by member: see readPrepare
 	auditing limit.Queue                     // by member: see serveAudit
 	fetching limit.Queue                     // by member: see batchesAtOnce
+	pulling  limit.Queue                     // by member: see servePull
 	lacking  sync.Map                        // dsv.NodeID -> true while it says that it lacks shards
 	stores   atomic.Pointer[replica.Replica] // rep, and before that what is not served yet
 

@@ -72,6 +72,8 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 		return p.serveLogins(ctx, from, kind, req)
 	case kindAudit:
 		return p.serveAudit(ctx, rep, from, req)
+	case kindPull:
+		return p.servePull(ctx, rep, from, req)
 	case kindInfo:
 		return wire.Marshal(p.info(rep)), nil
 	}

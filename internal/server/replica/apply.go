@@ -32,6 +32,8 @@ type applier struct {
 	shards   *Shards
 	owners   *ownerTracker
 	notifier *notifier
+	recent   *recentRecords
+	puller   *puller
 
 	fail     func(error)
 	onTick   func(p dsv.Partition, nonce uint64) // is called inside the transaction
@@ -47,12 +49,14 @@ type entry struct {
 	commitlog.Record
 	m       *metapb.Record // nil if the record cannot be decoded, which makes it void
 	commits []*meta.Commit // of a COMMIT or a GROUP
+	pulled  bool           // it comes from other members, and not from Kafka
 }
 
 // applied collects what one store transaction changes. publish makes it visible after the commit.
 type applied struct {
 	shards   shardChanges
 	confs    map[dsv.Partition]meta.Config
+	records  []commitlog.Record
 	heads    []meta.Head     // after each record
 	joins    []dsv.Partition // where the current stores may have changed
 	newRanks []dsv.Partition // where this node has got a rank
@@ -65,7 +69,7 @@ type applied struct {
 // run applies the log until ctx ends or the replica fails. It does not wait for the disk, except after a setting. So
 // after a crash of the machine the store can have an earlier position, and the log is read again from there.
 func (a *applier) run(ctx context.Context) {
-	f := &feed{log: a.log, decode: a.decode, onDiverged: a.stopDiverged}
+	f := &feed{log: a.log, puller: a.puller, decode: a.decode, onDiverged: a.stopDiverged}
 	for ctx.Err() == nil {
 		records, err := f.next(ctx)
 		began := time.Now()
@@ -210,12 +214,13 @@ func (a *applier) applyTxn(ctx context.Context, records []entry) (*applied, erro
 	defer func() { _ = tx.Abort() }()
 	out := &applied{confs: map[dsv.Partition]meta.Config{}}
 	run := meta.NewRun(tx)
-	newest := map[dsv.Partition]commitlog.Record{}
+	newest := map[dsv.Partition]entry{}
 	for _, rec := range records {
 		if a.parts.part(rec.Partition).stopped() || a.ended(rec.Partition, out) {
 			continue
 		}
-		newest[rec.Partition] = rec.Record
+		newest[rec.Partition] = rec
+		out.records = append(out.records, rec.Record)
 		if rec.Partition == commitlog.Control {
 			err = a.applySetting(tx, rec, out)
 		} else {
@@ -233,10 +238,8 @@ func (a *applier) applyTxn(ctx context.Context, records []entry) (*applied, erro
 		// This waits for the disk, because a node that starts without the log must know what was revoked.
 		commit = func() error { return a.parts.cache.Commit(ctx, tx) }
 	}
-	for p, rec := range newest {
-		topic := a.log.TopicID(p)
-		row := append(binary.BigEndian.AppendUint32(nil, uint32(rec.Epoch)), topic[:]...)
-		if err := tx.Put(state.EpochKey(p), row); err != nil {
+	for _, rec := range newest {
+		if err := a.putEpoch(tx, rec); err != nil {
 			return nil, err
 		}
 	}
@@ -256,6 +259,25 @@ func (a *applier) ended(p dsv.Partition, out *applied) bool {
 
 // epochRowSize is the size of the row under state.EpochKey: a leader epoch and a topic id.
 const epochRowSize = 4 + 16
+
+// putEpoch stores the leader epoch and the topic of a partition's newest record. A pulled record keeps the stored
+// topic, because Kafka may not have told its own yet, or may have a new one by that name.
+func (a *applier) putEpoch(tx store.Txn, rec entry) error {
+	key := state.EpochKey(rec.Partition)
+	row := make([]byte, epochRowSize)
+	if rec.pulled {
+		stored, err := store.Value(tx, key)
+		if err != nil {
+			return err
+		}
+		copy(row, stored)
+	} else {
+		topic := a.log.TopicID(rec.Partition)
+		copy(row[4:], topic[:])
+	}
+	binary.BigEndian.PutUint32(row, uint32(rec.Epoch))
+	return tx.Put(key, row)
+}
 
 // Cursors returns where to continue reading each partition.
 func (r *Replica) Cursors() (map[dsv.Partition]commitlog.Cursor, error) {
@@ -413,6 +435,7 @@ func (a *applier) publish(out *applied) {
 	}
 
 	a.notifier.deliver(out.events)
+	a.recent.add(out.records, out.heads)
 	if len(out.confs) > 0 {
 		a.parts.leaveIfClosed()
 	}

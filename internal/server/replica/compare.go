@@ -148,6 +148,13 @@ func (p *part) doubtful() bool {
 	return behind || !p.stopped() && c.toAgree.missed(c.agreed)
 }
 
+// behind reports whether this node lacks what k others had applied some seconds ago.
+func (p *part) behind() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.others.toApply.missed(p.head.Offset)
+}
+
 // agreedOffset returns the newest offset at which enough other holders had this node's state.
 func (p *part) agreedOffset() int64 {
 	p.mu.Lock()

@@ -1,7 +1,7 @@
 // Package replica keeps this node's copy of the cluster's data. It applies the records of the log to the store,
 // stores and returns this node's shards, and tells callers when a record is applied. It never dials another node.
 //
-// Begin with [New] and [Replica.Start]. Package state lists the rows of the store.
+// Begin with [New], [Replica.Start] and [Replica.ReadLog]. Package state lists the rows of the store.
 //
 // # Parts
 //
@@ -11,6 +11,8 @@
 //	database       runs store transactions, and turns their errors into those for clients
 //	partitions     holds what is applied in memory: heads, CONFIGs, stores and tokens
 //	applier        reads the log and applies it (feed.go, apply.go)
+//	puller         gets records from peers while Kafka delivers none (pull.go, tally.go)
+//	recentRecords  keeps the newest records for peers that pull
 //	appender       appends records, and runs barriers (append.go, tick.go)
 //	notifier       tells coordinators and watchers what was applied
 //	Shards         stages, serves and removes shards, and knows which are missing

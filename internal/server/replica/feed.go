@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/commitlog"
 )
@@ -22,9 +23,11 @@ const (
 	lastPoll = time.Millisecond
 )
 
-// feed reads the log, and groups the records into batches for the applier. It is not safe for concurrent use.
+// feed takes records from Kafka or from the puller, and groups them into batches for the applier. It is not safe for
+// concurrent use.
 type feed struct {
 	log        *commitlog.Log
+	puller     *puller
 	decode     func(commitlog.Record) entry
 	onDiverged func(commitlog.Divergence)
 
@@ -32,12 +35,22 @@ type feed struct {
 	entries    []entry            // the next batch
 	size       int                // the bytes of entries, before they were decoded
 	pauseUntil time.Time          // a batch that has room left is held back until then
+	pulledLast bool               // the last batch came from the puller
 }
 
 // next returns the records for the next transaction. It waits until there is at least one.
 func (f *feed) next(ctx context.Context) ([]entry, error) {
 	f.fillBatch()
 	for len(f.entries) == 0 {
+		if f.pulledLast {
+			f.log.Wake() // Kafka has its turn, but the puller may have more.
+		} else {
+			f.fillPulled()
+		}
+		f.pulledLast = len(f.entries) > 0
+		if f.pulledLast {
+			break
+		}
 		if err := f.poll(ctx, 0); err != nil {
 			return nil, err
 		}
@@ -68,6 +81,25 @@ func (f *feed) fillBatch() {
 	}
 	clear(f.records[:n])
 	f.records = f.records[n:]
+}
+
+// fillPulled fills an empty batch with the records that the puller offers. It ends after a CONFIG or a JOIN, which may
+// change whose votes count for the later ones.
+func (f *feed) fillPulled() {
+	refused := map[dsv.Partition]bool{}
+	for _, rec := range f.puller.offer() {
+		if refused[rec.Partition] || !f.puller.claim(rec) {
+			refused[rec.Partition] = true
+			continue
+		}
+		e := f.decode(rec)
+		e.pulled = true
+		f.size += len(rec.Body)
+		f.entries = append(f.entries, e)
+		if f.batchFull() || e.m.GetConfig() != nil || e.m.GetJoin() != nil {
+			return
+		}
+	}
 }
 
 // batchFull reports whether the batch takes no more records. A MARK ends a batch, because a checkpoint needs the

@@ -50,7 +50,9 @@ func (r *Replica) registerDetectors(cfg Config) {
 	r.registerIf(health.TokensUnread, func() bool { return !r.control.complete.Load() }, errTokensUnread)
 
 	// The log.
-	r.registerIf(health.LogDown, log.Down, ErrLogDown)
+	r.registerIf(health.LogDown, func() bool { return log.Down() && !r.throughPeers() }, ErrLogDown)
+	r.registerIf(health.LogThroughPeers, r.throughPeers, errThroughPeers)
+	h.Register(r.puller.detectCutOff, health.LogCutOff)
 	h.Register(func() *health.Finding { return health.LogDamaged.Because(r.damage()) }, health.LogDamaged)
 	r.registerIf(health.LogTruncated, r.checkpointer.logTruncated, errLogTruncated)
 	r.registerIf(health.LogClosed, r.anyEnded, errLogClosed)

@@ -118,9 +118,9 @@ func (r *Replica) CheckIsolation() error {
 // and keeps up with the others. Otherwise it is the time since the newest record, and at least 1 ms.
 func (r *Replica) Lag(id dsv.Partition) time.Duration {
 	p := r.part(id)
-	logAnswers := !r.env.log.Silent(id) && !r.env.log.Blocked(id)
-	applying := p.complete.Load() && !p.stopped() && !r.applier.isBlocked()
-	if logAnswers && applying && !r.peers.Behind(id) {
+	readsKafka := p.complete.Load() && !r.env.log.Silent(id) && !r.env.log.Blocked(id)
+	applying := !p.stopped() && !r.applier.isBlocked()
+	if (readsKafka || r.Pulling(id)) && applying && !p.behind() {
 		return 0
 	}
 	lag := r.Idle(id) // This counts from the start at most.
@@ -129,6 +129,3 @@ func (r *Replica) Lag(id dsv.Partition) time.Duration {
 	}
 	return max(lag, time.Millisecond)
 }
-
-// Pulling reports whether the records of a partition can come only from other nodes.
-func (r *Replica) Pulling(p dsv.Partition) bool { return r.env.log.Silent(p) }

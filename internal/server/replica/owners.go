@@ -17,9 +17,6 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// Ask asks another member about its copy.
-type Ask func(context.Context, dsv.NodeID) (*wire.Info, error)
-
 const (
 	// While a change is not confirmed, the pause between two polls doubles from askAgain up to askRarely.
 	askAgain  = 50 * time.Millisecond
@@ -115,12 +112,12 @@ func (o *ownerTracker) await(ctx context.Context, p dsv.Partition) error {
 }
 
 // run polls the other members after each change, until the change is confirmed.
-func (o *ownerTracker) run(ctx context.Context, ask Ask) {
+func (o *ownerTracker) run(ctx context.Context, peers Peers) {
 	pause := askAgain
 	for {
 		var again <-chan time.Time
 		if o.anyUnconfirmed() {
-			if err := o.poll(ctx, ask, askFor+pause); err != nil && ctx.Err() == nil {
+			if err := o.poll(ctx, peers, askFor+pause); err != nil && ctx.Err() == nil {
 				o.logger.Warn("what is known of new stores could not be stored; this node tries again", "err", err)
 			}
 			again = time.After(pause)
@@ -146,7 +143,7 @@ type ownersPoll struct {
 }
 
 // poll asks all members once, and stores what is confirmed as their answers come.
-func (o *ownerTracker) poll(ctx context.Context, ask Ask, limit time.Duration) error {
+func (o *ownerTracker) poll(ctx context.Context, peers Peers, limit time.Duration) error {
 	asking, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	polls := make([]ownersPoll, len(o.parts.data))
@@ -172,7 +169,7 @@ func (o *ownerTracker) poll(ctx context.Context, ask Ask, limit time.Duration) e
 			continue
 		}
 		o.tasks.Go(func() {
-			info, err := ask(asking, m)
+			info, err := peers.Info(asking, m)
 			if err != nil || len(info.GetOwners()) != len(polls) {
 				info = nil
 			}
@@ -209,6 +206,13 @@ func (o *ownerTracker) report() []*wire.Owners {
 		report = append(report, owners)
 	}
 	return report
+}
+
+// Unjoined reports whether a member says that a partition lacks the JOIN of its store, as it does after a crash. It
+// then neither confirms reads nor acknowledges writes there. The report may be nil.
+func Unjoined(report *wire.Info, p dsv.Partition) bool {
+	owners := report.GetOwners()
+	return int(p) < len(owners) && owners[p].GetApplied() < 0
 }
 
 // storeConfirmed durably notes what the answers so far confirm, and then publishes it.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/server/cache"
@@ -52,6 +53,14 @@ func (ps *partitions) part(p dsv.Partition) *part {
 		return ps.control
 	}
 	return ps.data[p]
+}
+
+// find returns the partition that another node has named, or nil if there is none.
+func (ps *partitions) find(id uint32) *part {
+	if id != uint32(commitlog.Control) && id >= uint32(len(ps.data)) {
+		return nil
+	}
+	return ps.part(dsv.Partition(id))
 }
 
 // Partitions returns the number of partitions, without the control topic.
@@ -182,6 +191,20 @@ func (ps *partitions) Holders(ns dsv.Namespace) ([]dsv.NodeID, error) {
 	return conf.Owners[p], nil
 }
 
+// votersOf returns the members whose records count when this node pulls p: its other holders by the newest CONFIG,
+// and for the control topic the other holders of any partition.
+func (ps *partitions) votersOf(p dsv.Partition) []dsv.NodeID {
+	conf := ps.newestConfig()
+	owners := conf.Owners
+	if int(p) < len(owners) {
+		owners = owners[p : p+1]
+	}
+	return lists.Pick(conf.Members, func(m dsv.NodeID) (dsv.NodeID, bool) {
+		holds := func(holders []dsv.NodeID) bool { return slices.Contains(holders, m) }
+		return m, m != ps.env.node && slices.ContainsFunc(owners, holds)
+	})
+}
+
 // Rank returns which shard of a namespace's secrets this node has, as a holder or as a learner. It returns
 // ErrNotHolder if the node is neither.
 func (ps *partitions) Rank(ns dsv.Namespace) (int, error) {
@@ -231,6 +254,14 @@ func (ps *partitions) closesLog(c *meta.Config) bool {
 
 func (ps *partitions) anyEnded() bool {
 	return slices.ContainsFunc(ps.all, func(p *part) bool { return ps.Ended(p.id) })
+}
+
+// hasLog reports whether p has not stopped, and its topic is not gone.
+func (ps *partitions) hasLog(p *part) bool { return !p.stopped() && ps.env.log.Gone() == "" }
+
+// readsKafka reports whether this node gets the new records of p from Kafka.
+func (ps *partitions) readsKafka(p *part) bool {
+	return p.complete.Load() && !p.stopped() && !ps.env.log.Silent(p.id)
 }
 
 // logLost reports whether this process is done with its log: the topics are gone, or every partition has stopped

@@ -88,6 +88,8 @@ type Replica struct {
 	joiner       *joiner
 	scrubber     *scrubber
 	checkpointer *checkpointer
+	recent       *recentRecords
+	puller       *puller
 	applier      *applier
 }
 
@@ -136,7 +138,9 @@ func (r *Replica) assemble(cfg Config) {
 	r.notifier = newNotifier(parts)
 	r.owners = newOwnerTracker(e, life.tasks, db, parts, r.identity)
 	r.shards = newShards(e, cfg, db, parts, r.identity, r.owners, r.health)
-	r.peers = &SyncMonitor{env: e, parts: parts, identity: r.identity, health: r.health}
+	r.recent = &recentRecords{parts: parts}
+	r.peers = &SyncMonitor{env: e, parts: parts, identity: r.identity, health: r.health, recent: r.recent}
+	r.puller = newPuller(e, life.tasks, parts, r.identity, r.health)
 	r.scrubber = &scrubber{env: e, db: db, parts: parts, identity: r.identity, shards: r.shards, onChecked: cfg.Checked}
 	r.joiner = &joiner{
 		env:         e,
@@ -167,6 +171,8 @@ func (r *Replica) assemble(cfg Config) {
 		shards:   r.shards,
 		owners:   r.owners,
 		notifier: r.notifier,
+		recent:   r.recent,
+		puller:   r.puller,
 		fail:     life.fail,
 		onTick:   r.appender.tickApplied,
 		onMark:   r.checkpointer.markApplied,
@@ -202,6 +208,7 @@ func (r *Replica) load(tx store.Txn) error {
 		return err
 	}
 	r.control.setHead(head)
+	r.recent.load()
 	r.protectedBefore, err = control.SeenProtected(tx)
 	if err != nil {
 		return err
@@ -226,28 +233,36 @@ func (r *Replica) loadPart(tx store.Txn, p *part) error {
 	return r.identity.loadStores(tx, p.id)
 }
 
-// Start begins to read the log at from, which Cursors has returned. It returns at once. The start is complete when
-// Health has no finding that delays it.
-func (r *Replica) Start(from map[dsv.Partition]commitlog.Cursor, ask Ask) error {
-	if err := r.env.log.Start(from); err != nil {
-		return err
-	}
-	r.leaveIfClosed()
-	for _, loop := range []func(context.Context){
+// Start begins all work that needs no Kafka, which includes applying the records of peers. It returns at once.
+func (r *Replica) Start(peers Peers) {
+	r.spawn(
 		r.applier.run,
-		r.joiner.run,
 		r.membersLoop,
 		r.settleLoop,
 		r.scrubber.run,
 		r.verifyLoop,
 		r.cacheLoop,
 		r.shards.noteMissingLoop,
-		r.checkpointer.run,
-		func(ctx context.Context) { r.owners.run(ctx, ask) },
-	} {
+		func(ctx context.Context) { r.owners.run(ctx, peers) },
+		func(ctx context.Context) { r.puller.run(ctx, peers) },
+	)
+}
+
+// ReadLog begins to read the connected log at from, which Cursors has returned. It returns at once. The start is
+// complete when Health has no finding that delays it.
+func (r *Replica) ReadLog(from map[dsv.Partition]commitlog.Cursor) error {
+	if err := r.env.log.Start(from); err != nil {
+		return err
+	}
+	r.leaveIfClosed()
+	r.spawn(r.joiner.run, r.checkpointer.run)
+	return nil
+}
+
+func (r *Replica) spawn(loops ...func(context.Context)) {
+	for _, loop := range loops {
 		r.tasks.Go(func() { loop(r.tasks.Ctx) })
 	}
-	return nil
 }
 
 // Leave makes this store neither read nor write its log again, even after a restart, because the operator builds a

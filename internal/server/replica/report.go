@@ -76,6 +76,10 @@ func (r *Replica) Info() *wire.Info {
 		Clock:           time.Now().Unix(),
 		SettingsStopped: r.control.stopped(),
 	}
+	if r.throughPeers() {
+		info.ThroughPeers = true
+		info.Outage = uint32(r.env.log.Outage().Cause)
+	}
 	if f := r.health.Find(health.StoreReplaced); f != nil {
 		info.Displaced = f.Error()
 	}

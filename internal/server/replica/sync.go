@@ -9,7 +9,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/wire"
@@ -23,6 +22,7 @@ type SyncMonitor struct {
 	parts    *partitions
 	identity *StoreIdentity
 	health   *health.Monitor
+	recent   *recentRecords
 
 	heard      atomic.Pointer[peerView] // nil before the first call of Observe
 	leftBehind atomic.Bool              // k others have reported a later log
@@ -60,14 +60,14 @@ func (s *SyncMonitor) Observe(from map[dsv.NodeID]*wire.Info) {
 		if i < len(conf.Owners) {
 			voters = conf.Owners[i]
 		}
-		var others []*wire.Position
-		for _, m := range voters {
-			if positions := from[m].GetPositions(); i < len(positions) {
-				others = append(others, positions[i])
-			}
-		}
+		others := positionsOf(voters, from, i)
 		self := lists.Count(voters, func(m dsv.NodeID) bool { return m == s.node })
 		s.compare(p, others, electorate{k: s.quorum.K, owners: len(voters), self: self})
+
+		readers := lists.Count(positionsOf(s.parts.votersOf(p.id), from, i), (*wire.Position).GetReadsKafka)
+		p.readers.Store(int64(readers))
+		offsets := lists.Map(positionsOf(conf.Members, from, i), (*wire.Position).GetOffset)
+		s.recent.release(p.id, nthLargest(offsets, max(1, len(conf.Members)-1)))
 	}
 
 	reports := slices.Collect(maps.Values(from))
@@ -76,6 +76,17 @@ func (s *SyncMonitor) Observe(from map[dsv.NodeID]*wire.Info) {
 	}
 	next := s.nextView(s.view(), reports)
 	s.heard.Store(&next)
+}
+
+// positionsOf returns the ith position of those members that have reported one.
+func positionsOf(members []dsv.NodeID, reports map[dsv.NodeID]*wire.Info, i int) []*wire.Position {
+	var reported []*wire.Position
+	for _, m := range members {
+		if positions := reports[m].GetPositions(); i < len(positions) {
+			reported = append(reported, positions[i])
+		}
+	}
+	return reported
 }
 
 func (s *SyncMonitor) followsLaterLog(report *wire.Info) bool {
@@ -158,6 +169,7 @@ func (s *SyncMonitor) Positions() []*wire.Position {
 			DigestOffset: at,
 			Digest:       digest[:],
 			Lost:         stop.Reason == state.RecordsLost,
+			ReadsKafka:   s.parts.readsKafka(p),
 		})
 	}
 	return positions
@@ -165,11 +177,10 @@ func (s *SyncMonitor) Positions() []*wire.Position {
 
 // Differs reports whether another node has another state than this one at the same offset.
 func (s *SyncMonitor) Differs(at *wire.Position) bool {
-	id := dsv.Partition(at.GetPartition())
-	if id != commitlog.Control && int(id) >= len(s.parts.data) {
+	p := s.parts.find(at.GetPartition())
+	if p == nil {
 		return false
 	}
-	p := s.parts.part(id)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	_, differs := p.match(at)
@@ -177,12 +188,7 @@ func (s *SyncMonitor) Differs(at *wire.Position) bool {
 }
 
 // Behind reports whether this node lacks what k others had applied some seconds ago, as it does at a deposed leader.
-func (s *SyncMonitor) Behind(id dsv.Partition) bool {
-	p := s.parts.part(id)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.others.toApply.missed(p.head.Offset)
-}
+func (s *SyncMonitor) Behind(id dsv.Partition) bool { return s.parts.part(id).behind() }
 
 // Confirmed reports whether so many holders have confirmed this store's state that any k others include one of them.
 // So no k nodes have versions that this store has never heard of.

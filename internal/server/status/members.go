@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -30,7 +31,7 @@ const (
 	maxClockSkew = 10 * time.Second
 )
 
-// addMembers adds self, the other members and the keepers, and computes the margin.
+// addMembers adds self, the other members and the keepers, and computes the margins.
 func (r *report) addMembers(ctx context.Context, self dsv.MemberStatus) {
 	others := r.Probe.Members()
 	r.st.Software = self.Software
@@ -51,6 +52,7 @@ func (r *report) addMembers(ctx context.Context, self dsv.MemberStatus) {
 		}
 	}
 	r.st.Margin = r.margin()
+	r.st.WriteMargin = new(r.writeMargin())
 	r.addLayout()
 	r.add(memoryWarning(r.st.Members))
 	r.addBackups(answers)
@@ -67,8 +69,19 @@ func (r *report) margin() int {
 		hasShards := !mostlyEmpty(m) && m.Unreadable <= 0 && (repairable || m.Holes <= 0)
 		return r.servesReaders(m) && hasShards
 	})
-	whole := r.fewest(func(m dsv.MemberStatus) bool { return r.servesReaders(m) && m.Whole })
+	whole := r.fewest(func(m dsv.MemberStatus) bool { return r.servesReaders(m) && m.Whole && !r.pulls(m) })
 	return max(whole-k, min(0, usable-k))
+}
+
+// writeMargin returns how many more holders of some secret may fail before it cannot be written. A member that pulls
+// adds to no margin, because it may stall together with any one of those that it pulls from.
+func (r *report) writeMargin() int {
+	spare := r.fewest(r.takesWrites) - r.st.W
+	if !r.logWorks() || r.Replica.Health().Has(health.LogClosed) {
+		return min(spare, -1)
+	}
+	independent := r.fewest(func(m dsv.MemberStatus) bool { return r.takesWrites(m) && !r.pulls(m) })
+	return max(independent-r.st.W, min(0, spare))
 }
 
 // askMembers asks the other members about their copies, and updates their entries. A member that does not answer in
@@ -156,10 +169,36 @@ func (r *report) fewest(passes func(dsv.MemberStatus) bool) int {
 	least := conf.Q.N
 	for p, holders := range conf.Owners {
 		least = min(least, lists.Count(r.st.Members, func(m dsv.MemberStatus) bool {
-			return slices.Contains(holders, m.Node) && !slices.Contains(m.Stopped, dsv.Partition(p)) && passes(m)
+			return slices.Contains(holders, m.Node) && r.serves(m, dsv.Partition(p)) && passes(m)
 		}))
 	}
 	return least
+}
+
+// serves reports whether a member has joined a partition, and has not stopped it.
+func (r *report) serves(m dsv.MemberStatus, p dsv.Partition) bool {
+	return !slices.Contains(m.Stopped, p) && !replica.Unjoined(r.infoOf(m), p)
+}
+
+// unjoined reports whether a member has yet to join a partition that it has not stopped.
+func (r *report) unjoined(m dsv.MemberStatus) bool {
+	return slices.ContainsFunc(r.st.Partitions, func(p dsv.PartitionStatus) bool {
+		return !slices.Contains(m.Stopped, p.Partition) && replica.Unjoined(r.infoOf(m), p.Partition)
+	})
+}
+
+// pulls reports whether a member keeps up through its peers, without Kafka.
+func (r *report) pulls(m dsv.MemberStatus) bool { return r.infoOf(m).GetThroughPeers() }
+
+// logWorks reports whether Kafka serves this node, or the peers that it pulls from.
+func (r *report) logWorks() bool { return r.st.Log.Available || r.own.GetThroughPeers() }
+
+// infoOf returns what a member's replica reports, or nil if the member has not answered.
+func (r *report) infoOf(m dsv.MemberStatus) *wire.Info {
+	if m.Node == r.st.Node {
+		return r.own
+	}
+	return r.told[m.Node]
 }
 
 // answers reports whether a member serves the requests of this node.
@@ -180,7 +219,7 @@ func (r *report) takesWrites(m dsv.MemberStatus) bool {
 }
 
 // stalled reports whether a member takes no writes for a reason of its own. A log that is down is reported once.
-func (r *report) stalled(m dsv.MemberStatus) bool { return m.Stalled && r.st.Log.Available }
+func (r *report) stalled(m dsv.MemberStatus) bool { return m.Stalled && r.logWorks() }
 
 // mostlyEmpty reports whether a member lacks most of its shards, as after a start with an empty disk.
 func mostlyEmpty(m dsv.MemberStatus) bool { return m.Holes > m.Shards }

@@ -47,6 +47,8 @@ func (r *report) unfitForWrites(m dsv.MemberStatus) *health.Finding {
 		return health.MemberStopping.Newf("%s is stopping", m.Node)
 	case m.State == stateDiskless:
 		return health.StoreDeleted.Newf("%s is diskless", m.Node)
+	case r.pulls(m):
+		return health.LogThroughPeers.Newf("%s does not read Kafka, and needs its peers to keep up", m.Node)
 	case !m.Whole:
 		return health.MemberUnsure.Newf("%s does not have all its shards yet, or cannot tell", m.Node)
 	case diskFull(m):
@@ -96,7 +98,7 @@ func (r *report) startHazards() []*health.Finding {
 		hazards = append(hazards, health.Lagging.Newf(
 			"the node that answers is behind in reading the log: one that starts now might not catch up"))
 	}
-	if !r.st.Log.Available || h.Has(health.LogClosed) {
+	if !r.logWorks() || h.Has(health.LogClosed) {
 		hazards = append(hazards, health.LogDown.Newf(
 			"the log does not answer, or is closed: a node that starts now cannot read what it missed"))
 	}

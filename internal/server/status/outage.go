@@ -3,6 +3,7 @@ package status
 import (
 	"strings"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/replica"
@@ -26,6 +27,8 @@ var outages = map[commitlog.Cause]struct{ text, next string }{
 		"Add the broker's host to DNS."},
 	commitlog.BrokerTLS: {"the TLS handshake with Kafka fails at ",
 		"Check the certificates of the broker and of this node, and their authorities."},
+	commitlog.WithholdsRecords: {"Kafka answers, but has not delivered records that other nodes have read",
+		"Check that the node reaches the current leaders in Kafka."},
 }
 
 // logDown returns the finding about a log that is down, with the cause that this node has seen.
@@ -35,4 +38,18 @@ func logDown(o commitlog.Outage) *health.Finding {
 		return health.LogDown.Because(replica.ErrLogDown)
 	}
 	return health.LogDown.Newf("%w: %s%s", replica.ErrLogDown, seen.text, strings.Join(o.Brokers, ", ")).WithNext(seen.next)
+}
+
+// throughPeers returns the finding about a member that pulls, with the cause that it has seen. Members do not tell
+// each other the addresses of the brokers.
+func throughPeers(node dsv.NodeID, cause commitlog.Cause) *health.Finding {
+	const text = "%s does not read Kafka, and keeps up through its peers"
+	seen, ok := outages[cause]
+	switch {
+	case !ok:
+		return health.LogThroughPeers.Newf(text, node)
+	case cause.OfBroker():
+		return health.LogThroughPeers.Newf(text+". It reports: %sa broker's address", node, seen.text)
+	}
+	return health.LogThroughPeers.Newf(text+". It reports: %s", node, seen.text)
 }

@@ -112,7 +112,8 @@ func (rp *Reporter) survey(ctx context.Context, e effort) *report {
 	r.addLog(ctx, stats.Partitions, &self)
 	r.addReplicaFindings(stats)
 	self.Whole = rep.Whole() && !rp.cfg.Peers.LacksNotes() && self.State == stateAlive
-	self.Stalled = rep.Health().Has(health.StallsWrites)
+	r.own = rep.Info()
+	self.Stalled = r.own.Stalled
 	r.addMembers(ctx, self)
 	r.setState()
 	if e == countThefts {
@@ -131,6 +132,7 @@ type report struct {
 	started  time.Time // of the Reporter
 	st       dsv.Status
 	layout   placement.Layout
+	own      *wire.Info                // what this node's replica reports
 	told     map[dsv.NodeID]*wire.Info // the answers of the other members
 	reasons  []*health.Finding         // They explain the state, together with the alarms.
 	alarms   []*health.Finding         // They count for the state.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/server/health"
 )
@@ -36,6 +37,9 @@ func (r *report) memberFindings(m dsv.MemberStatus) []*health.Finding {
 	var found []*health.Finding
 	if f := r.memberCondition(m); f != nil {
 		found = append(found, f)
+	}
+	if r.pulls(m) {
+		found = append(found, throughPeers(m.Node, commitlog.Cause(r.infoOf(m).GetOutage())))
 	}
 	if m.AuditFailing {
 		found = append(found, health.AuditFailing.Newf(
@@ -93,6 +97,7 @@ var plurals = map[*health.Kind]string{
 	health.MemberStopping: "%s are stopping",
 	health.MemberDiverged: "%s give no shards of some or all secrets, since they cannot follow the log",
 	health.MemberStalled:  "%s take no writes",
+	health.MemberUnjoined: "%s did not stop cleanly, and count for no strict read or write until they have reached Kafka",
 	health.MemberUnsure:   "%s cannot tell yet whether they have everything",
 	health.DatabaseAway:   "%s wait for their databases",
 	health.AuditFailing:   "%s cannot write their audit logs, and give readers no shards",
@@ -120,12 +125,15 @@ func (r *report) memberCondition(m dsv.MemberStatus) *health.Finding {
 	case other && m.Stopped != nil:
 		return health.MemberDiverged.Newf("%s gives no shards of some or all secrets, since it cannot follow the log: "+
 			"its own log lines say why, or https://%s/readyz?verbose", m.Node, m.Addr)
+	case r.unjoined(m):
+		return health.MemberUnjoined.Newf("%s did not stop cleanly, "+
+			"and counts for no strict read or write until it has reached Kafka", m.Node)
 	case r.stalled(m) && !diskFull(m):
 		return health.MemberStalled.Newf("%s takes no writes: it cannot follow the log, its disk hangs, "+
 			"or it waits for nodes that are off to learn of a new store or member", m.Node)
 	case m.Holes > 0:
 		return r.missingShards(m)
-	case !m.Whole && !r.st.Log.Available:
+	case !m.Whole && (!r.logWorks() || r.pulls(m)):
 		return health.MemberUnsure.Newf("%s cannot tell yet whether it has everything: it waits for the log", m.Node)
 	case !m.Whole:
 		return health.MemberUnsure.Newf("%s reads the log, checks its disk, is slow to answer, "+
@@ -235,7 +243,7 @@ func (r *report) quorumFindings() []*health.Finding {
 		found = append(found, health.NoWriteQuorum.Newf("of some secrets only %d holders answer and are fit for writes, "+
 			"and writes need %d. Some writes may succeed all the same", writable, r.st.W))
 	}
-	if !r.st.Log.Available {
+	if !r.logWorks() {
 		found = append(found, logDown(r.Replica.Log().Outage()))
 	}
 	if r.st.Margin < 0 {

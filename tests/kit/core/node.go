@@ -152,7 +152,8 @@ func (n *Node) Open(rc replica.Config) error {
 	if err != nil {
 		return err
 	}
-	if err := n.Rep.Start(from, n.Peers.Info); err != nil {
+	n.Rep.Start(n.Peers)
+	if err := n.Rep.ReadLog(from); err != nil {
 		return err
 	}
 	n.Peers.Open(n.Rep)

@@ -65,6 +65,10 @@ var Variants = []Variant{
 			tx = via.Txn
 			if err := run.Flush();`}}},
 
+	// A node that pulls applies what any one holder sends.
+	{Name: "pull-believes-one", Seed: 2, Fault: "cut from the log", Edits: []Edit{
+		{"internal/server/replica/tally.go", "len(voters) < t.k", "len(voters) < 1"}}},
+
 	// Reads.
 
 	// A node says 404 from its own state, which may lag.

@@ -1,0 +1,72 @@
+package replica
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// gossipedProgress is what gossip says of how far the voters are. Any member can forge gossip, so it only starts pulls.
+type gossipedProgress struct {
+	parts *partitions
+
+	mu    sync.Mutex
+	heard map[dsv.Partition]heardProgress
+}
+
+// heardProgress is the gossip about one partition.
+type heardProgress struct {
+	by      map[dsv.NodeID]*wire.Progress
+	ahead   int64 // the highest offset that k voters have applied
+	readers int   // how many voters read the partition from Kafka
+}
+
+// Progress returns what this node gossips about each partition and the control topic.
+func (r *Replica) Progress() []*wire.Progress {
+	return lists.Map(r.all, func(p *part) *wire.Progress {
+		return &wire.Progress{Partition: uint32(p.id), Offset: p.headNow().Offset, ReadsKafka: r.readsKafka(p)}
+	})
+}
+
+// HearProgress takes what a member has gossiped about some partitions. It does not block.
+func (r *Replica) HearProgress(from dsv.NodeID, progress []*wire.Progress) {
+	for _, at := range progress {
+		if p := r.find(at.GetPartition()); p != nil {
+			r.puller.progress.hear(p.id, from, at)
+		}
+	}
+}
+
+func (g *gossipedProgress) hear(p dsv.Partition, from dsv.NodeID, at *wire.Progress) {
+	voters := g.parts.votersOf(p)
+	if !slices.Contains(voters, from) {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	by := g.heard[p].by
+	if by == nil {
+		by = map[dsv.NodeID]*wire.Progress{}
+	}
+	by[from] = at
+	told := lists.Pick(voters, func(node dsv.NodeID) (*wire.Progress, bool) { return by[node], by[node] != nil })
+	g.heard[p] = heardProgress{
+		by:      by,
+		ahead:   nthLargest(lists.Map(told, (*wire.Progress).GetOffset), g.parts.env.quorum.K),
+		readers: lists.Count(told, (*wire.Progress).GetReadsKafka),
+	}
+}
+
+// of returns the highest offset of p that k voters have applied or -1, and how many voters read p from Kafka.
+func (g *gossipedProgress) of(p dsv.Partition) (ahead int64, readers int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	heard, ok := g.heard[p]
+	if !ok {
+		return -1, 0
+	}
+	return heard.ahead, heard.readers
+}

@@ -1,0 +1,285 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+const (
+	// pullEvery is how often the puller decides which partitions to pull, and the pause after a failed pull.
+	pullEvery = 200 * time.Millisecond
+	// firstPullAfter gives a starting node the time to connect to Kafka.
+	firstPullAfter = 2 * time.Second
+	// kafkaFirst is how long a Kafka that answers may take to deliver a record that k voters have.
+	kafkaFirst = time.Second
+	// pullTimeout bounds one pull, which may have to cross a slow link.
+	pullTimeout = 5 * time.Second
+	// shortPullWait is the wait of a pull that lacks the room for some records, and the least time between two pulls
+	// that bring none.
+	shortPullWait = 50 * time.Millisecond
+	// maxAgreedBytes is how many bytes of records may wait for the applier before the puller asks for no more.
+	maxAgreedBytes = 8 << 20
+)
+
+// Peers is what a replica asks of the other members.
+type Peers interface {
+	// Info asks a member about its copy.
+	Info(context.Context, dsv.NodeID) (*wire.Info, error)
+	// Pull returns a member's answer, which has a range for each one that was asked for, and the stores that the
+	// member has proved on the connection.
+	Pull(context.Context, dsv.NodeID, *wire.Pull) (*wire.Pulled, []dsv.StoreID, error)
+}
+
+// puller gets from other members the records that Kafka does not deliver to this node, and offers the feed those on
+// which k of them agree. See docs/design/protocol-gossip.md.
+type puller struct {
+	*env
+	tasks    *Tasks
+	parts    *partitions
+	identity *StoreIdentity
+	health   *health.Monitor
+	progress *gossipedProgress
+
+	active atomic.Bool // pulls is not empty; a healthy node's feed looks at nothing else
+
+	mu     sync.Mutex
+	pulls  map[dsv.Partition]*pull
+	asking map[dsv.NodeID]bool // the voters for which askVoter runs
+}
+
+func newPuller(e *env, tasks *Tasks, parts *partitions, identity *StoreIdentity, monitor *health.Monitor) *puller {
+	return &puller{
+		env:      e,
+		tasks:    tasks,
+		parts:    parts,
+		identity: identity,
+		health:   monitor,
+		progress: &gossipedProgress{parts: parts, heard: map[dsv.Partition]heardProgress{}},
+		pulls:    map[dsv.Partition]*pull{},
+		asking:   map[dsv.NodeID]bool{},
+	}
+}
+
+// pull is a partition that is being pulled.
+type pull struct {
+	tally
+	voters  []dsv.NodeID
+	answers map[dsv.NodeID]pullAnswer
+	offered goal // Kafka's time to deliver the first agreed record
+}
+
+// run starts and ends the pulls until ctx ends.
+func (pl *puller) run(ctx context.Context, peers Peers) {
+	sleep.For(ctx, firstPullAfter)
+	starving := make([]goal, len(pl.parts.all))
+	for sleep.Tick(ctx, pullEvery) {
+		for i, p := range pl.parts.all {
+			if pl.needsPull(p, &starving[i]) {
+				pl.start(ctx, p, peers)
+			} else {
+				pl.end(p)
+			}
+			pl.watchCut(p)
+		}
+	}
+}
+
+// needsPull reports whether other members may have records of p that Kafka does not deliver. starving is the time
+// for the next record while k voters are ahead, which the caller keeps between calls.
+func (pl *puller) needsPull(p *part, starving *goal) bool {
+	if !pl.mayPull(p) {
+		return false
+	}
+	applied := p.headNow().Offset
+	ahead, readers := pl.progress.of(p.id)
+	behind := max(ahead, p.ahead.Load()) > applied
+	if behind {
+		starving.renew(applied, applied+1, kafkaFirst)
+	} else {
+		*starving = goal{}
+	}
+	if !pl.log.Silent(p.id) {
+		return starving.missed(applied) && !pl.health.Has(health.StopsApplying)
+	}
+	return behind || max(readers, int(p.readers.Load())) >= pl.quorum.K || pl.log.Suspended(p.id)
+}
+
+// mayPull reports whether p may take records from other members. A store that has never joined may not: it may have
+// read only the start of the log, whose members and stores were replaced long ago.
+func (pl *puller) mayPull(p *part) bool {
+	recognized := func(p *part) bool { return pl.identity.recognized(p.id) }
+	if !pl.parts.hasLog(p) || pl.parts.Ended(p.id) {
+		return false
+	}
+	if p == pl.parts.control {
+		return slices.ContainsFunc(pl.parts.data, recognized)
+	}
+	return recognized(p)
+}
+
+// start makes sure that p is pulled from each of its voters.
+func (pl *puller) start(ctx context.Context, p *part, peers Peers) {
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	if pl.pulls[p.id] == nil {
+		pl.pulls[p.id] = &pull{tally: tally{partition: p.id, k: pl.quorum.K}, answers: map[dsv.NodeID]pullAnswer{}}
+		pl.pulls[p.id].restart(p.headNow())
+		pl.active.Store(true)
+	}
+	current := pl.current(p)
+	for _, node := range current.voters {
+		if !pl.asking[node] {
+			pl.asking[node] = pl.tasks.Go(func() { pl.askVoter(ctx, node, peers) })
+		}
+	}
+	if len(current.agreed) > 0 { // Kafka's time to deliver them may be over.
+		pl.log.Wake()
+	}
+}
+
+func (pl *puller) end(p *part) {
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	delete(pl.pulls, p.id)
+	pl.active.Store(len(pl.pulls) > 0)
+}
+
+// current returns the pull of p as of the applied records, members and stores, or nil. The caller holds pl.mu.
+func (pl *puller) current(p *part) *pull {
+	current := pl.pulls[p.id]
+	if current == nil {
+		return nil
+	}
+	current.voters = pl.parts.votersOf(p.id)
+	checked := map[*voter]bool{}
+	current.follow(p.headNow(), func(v *voter) bool {
+		if _, ok := checked[v]; !ok {
+			checked[v] = pl.isEligible(current, v)
+		}
+		return checked[v]
+	})
+	return current
+}
+
+func (pl *puller) isEligible(in *pull, v *voter) bool {
+	isCurrent := func(store dsv.StoreID) bool { return pl.identity.isCurrentOf(v.node, store[:]) }
+	return slices.Contains(in.voters, v.node) && slices.ContainsFunc(v.stores, isCurrent)
+}
+
+// askVoter pulls from one member, for as long as that votes in a partition that is being pulled.
+func (pl *puller) askVoter(ctx context.Context, node dsv.NodeID, peers Peers) {
+	for turn := 0; ctx.Err() == nil; turn++ {
+		q := pl.nextRequest(node, turn)
+		if q == nil {
+			return
+		}
+		began := time.Now()
+		call, cancel := context.WithTimeout(ctx, pullTimeout)
+		answer, stores, err := peers.Pull(call, node, q)
+		cancel()
+		if err != nil {
+			pl.forgetAnswers(node)
+			sleep.For(ctx, pullEvery)
+			continue
+		}
+		if !pl.take(&voter{node, stores}, q, answer) {
+			sleep.For(ctx, shortPullWait-time.Since(began))
+		}
+	}
+}
+
+// nextRequest returns the next pull for a voter, or nil if askVoter must end. The control topic comes first, and the
+// other partitions take turns, because an answer may be full before it reaches the last.
+func (pl *puller) nextRequest(node dsv.NodeID, turn int) *wire.Pull {
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	waiting := 0
+	for _, current := range pl.pulls {
+		waiting += current.bytes
+	}
+	q := new(wire.Pull)
+	wait := maxPullWait
+	first := turn % len(pl.parts.data)
+	for _, p := range slices.Concat([]*part{pl.parts.control}, pl.parts.data[first:], pl.parts.data[:first]) {
+		current := pl.current(p)
+		if current == nil || !slices.Contains(current.voters, node) {
+			continue
+		}
+		wanted := current.wanted(node)
+		if waiting > maxAgreedBytes {
+			wanted.Limit = 0
+		}
+		if _, answered := current.answers[node]; !answered || wanted.Limit == 0 {
+			wait = shortPullWait
+		}
+		q.Ranges = append(q.Ranges, wanted)
+	}
+	if len(q.Ranges) == 0 {
+		delete(pl.asking, node)
+		return nil
+	}
+	q.WaitMs = uint32(wait.Milliseconds())
+	return q
+}
+
+// take counts a voter's answer to q, and reports whether that has brought new votes.
+func (pl *puller) take(by *voter, q *wire.Pull, answer *wire.Pulled) (voted bool) {
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	for i, wanted := range q.Ranges {
+		got := answer.Ranges[i]
+		current := pl.current(pl.parts.find(wanted.Partition))
+		if current == nil || !pl.isEligible(current, by) {
+			continue
+		}
+		current.answers[by.node] = pullAnswerOf(wanted, got)
+		records := got.Records[:min(len(got.Records), int(wanted.Limit))]
+		before := len(current.agreed)
+		current.cast(by, wanted.From, records)
+		voted = voted || len(records) > 0
+		if len(current.agreed) > before {
+			pl.log.Wake()
+		}
+	}
+	return voted
+}
+
+// offer returns the agreed records that follow the applied ones, and that Kafka has had its time to deliver. Only the
+// feed calls it, when the applier has applied all earlier records. What the feed does not use is offered again.
+func (pl *puller) offer() []commitlog.Record {
+	if !pl.active.Load() {
+		return nil
+	}
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	var records []commitlog.Record
+	for _, p := range pl.parts.all {
+		current := pl.current(p)
+		if current == nil || len(current.agreed) == 0 || !pl.mayPull(p) {
+			continue
+		}
+		next := current.agreed[0].Offset
+		current.offered.renew(next-1, next, kafkaFirst)
+		late := !pl.log.Delivers(p.id) || current.offered.missed(next-1)
+		if late && sameLog(next, pl.log.First()) {
+			records = append(records, lists.Map(current.agreed, func(r agreedRecord) commitlog.Record { return r.Record })...)
+		}
+	}
+	return records
+}
+
+// claim takes an offered record in place of Kafka's, and reports whether the applier may have it.
+func (pl *puller) claim(rec commitlog.Record) bool {
+	p := pl.parts.part(rec.Partition)
+	return pl.log.Skip(rec, func() bool { return pl.obstacle(p) == nil })
+}

@@ -1,0 +1,117 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// answerCountsFor is how long a voter's answer shows that this node keeps up.
+const answerCountsFor = 3 * time.Second
+
+// Why a node that does not read Kafka cannot keep up through its peers.
+var (
+	errTooFewVoters = errors.New("too few other holders read Kafka and send it their records")
+	errEvicted      = errors.New("the other holders no longer have the records that it lacks in memory")
+	errPullsLag     = errors.New("the records of the other holders come too slowly, or differ")
+)
+
+// errThroughPeers is the cause of health.LogThroughPeers.
+var errThroughPeers = errors.New("this node does not read Kafka, and keeps up through its peers; other nodes take the writes")
+
+// pullAnswer is what a voter's last answer says about a partition.
+type pullAnswer struct {
+	at       time.Time
+	evicted  bool
+	supplies bool // it reads Kafka at or past this node's position, and can send what follows
+}
+
+func pullAnswerOf(wanted *wire.PullRange, got *wire.PulledRange) pullAnswer {
+	return pullAnswer{
+		at:       time.Now(),
+		evicted:  got.Evicted,
+		supplies: got.ReadsKafka && !got.Evicted && got.Applied >= wanted.From-1,
+	}
+}
+
+// forgetAnswers notes that a pull from a voter has failed. Its votes stay.
+func (pl *puller) forgetAnswers(node dsv.NodeID) {
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	for _, current := range pl.pulls {
+		delete(current.answers, node)
+	}
+}
+
+// obstacle returns nil if p keeps up through the peers, and otherwise why it does not.
+func (pl *puller) obstacle(p *part) error {
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	current := pl.pulls[p.id]
+	if current == nil {
+		return errTooFewVoters
+	}
+	var supplying, evicted int
+	for _, node := range current.voters {
+		switch answer := current.answers[node]; {
+		case time.Since(answer.at) > answerCountsFor:
+		case answer.supplies:
+			supplying++
+		case answer.evicted:
+			evicted++
+		}
+	}
+	switch {
+	case supplying+evicted < pl.quorum.K:
+		return errTooFewVoters
+	case supplying < pl.quorum.K:
+		return errEvicted
+	case p.behind():
+		return errPullsLag
+	}
+	return nil
+}
+
+// Pulling reports whether a partition keeps up through the peers, while this node cannot read it from Kafka or
+// append to it.
+func (r *Replica) Pulling(p dsv.Partition) bool {
+	return r.puller.active.Load() && r.env.log.Silent(p) && r.puller.obstacle(r.part(p)) == nil
+}
+
+// throughPeers reports whether some partitions are Pulling, and Kafka serves all the others.
+func (r *Replica) throughPeers() bool {
+	pulling := func(p *part) bool { return r.Pulling(p.id) }
+	stuck := func(p *part) bool { return r.env.log.Silent(p.id) && !r.Pulling(p.id) }
+	return slices.ContainsFunc(r.all, pulling) && !slices.ContainsFunc(r.all, stuck)
+}
+
+// watchCut notes since when p gets records neither from Kafka nor from the peers, although k voters read it from
+// Kafka. It goes only by what they say on the peer connections, because gossip can be forged.
+func (pl *puller) watchCut(p *part) {
+	starved := p.behind() && pl.parts.Idle(p.id) >= maxBehind && !pl.health.Has(health.StopsApplying)
+	alone := (starved || pl.log.Silent(p.id)) && int(p.readers.Load()) >= pl.quorum.K
+	if alone && !p.stopped() && pl.obstacle(p) != nil {
+		p.cutSince.CompareAndSwap(nil, new(time.Now()))
+	} else {
+		p.cutSince.Store(nil)
+	}
+}
+
+// detectCutOff waits maxBehind, because the nodes find a new leader in Kafka at different moments.
+func (pl *puller) detectCutOff() *health.Finding {
+	for _, p := range pl.parts.all {
+		since := p.cutSince.Load()
+		if since == nil || time.Since(*since) < maxBehind {
+			continue
+		}
+		if why := pl.obstacle(p); why != nil {
+			return health.LogCutOff.Newf("Kafka gives other nodes records that this node does not get, "+
+				"and it cannot keep up through its peers: %w", why)
+		}
+	}
+	return nil
+}

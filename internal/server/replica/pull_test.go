@@ -1,0 +1,89 @@
+package replica_test
+
+import (
+	"math"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/tests/kit/core"
+)
+
+var threeNodes = core.Options{Nodes: 3, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}, Partitions: 2}
+
+// appendJunk appends void records to partition 0, and returns an offset after them.
+func appendJunk(c *core.Cluster, count, size int) int64 {
+	l := c.OpenLog("junk", dsv.NewIncarnation())
+	for range count {
+		c.Must(l.Append(0, make([]byte, size), nil))
+	}
+	time.Sleep(3 * time.Second)
+	return c.Tick(0)
+}
+
+func TestABacklogIsPulledAndThenReleased(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, threeNodes)
+		cut := c.Nodes[2]
+		c.CutLog(2)
+		first := c.Tick(0)
+		last := appendJunk(c, 5000, 600)
+		c.Hear(2)
+		if got := cut.Rep.Applied(0); got != last {
+			t.Fatalf("it has applied %d of %d records", got, last)
+		}
+		c.Hear(1)
+		q := &wire.Pull{Ranges: []*wire.PullRange{{From: first, Limit: 9}, {From: last, Limit: 9}}}
+		answer, _, err := cut.Peers.Pull(t.Context(), "n1", q)
+		c.Must(err)
+		if !answer.Ranges[0].Evicted || len(answer.Ranges[1].Records) != 1 {
+			t.Errorf("want only the newest records kept, got %v", answer)
+		}
+	})
+}
+
+func TestAFloodEvictsOnlyItsOwnPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, threeNodes)
+		cut := c.Nodes[2]
+		c.CutLog(2)
+		quiet, control := c.Tick(1), c.Tick(commitlog.Control)
+		last := appendJunk(c, 33*4, 256<<10)
+		c.Hear(8)
+		if cut.Rep.Applied(1) != quiet || cut.Rep.Applied(commitlog.Control) != control {
+			t.Error("it lacks the records of the other partitions")
+		}
+		if err := cut.Rep.Health().Check(health.LogCutOff); err == nil || !strings.Contains(err.Error(), "no longer have") {
+			t.Errorf("it says: %v", err)
+		}
+		c.HealLog(2)
+		cut.Applied(0, last)
+	})
+}
+
+func TestMalformedPulls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, threeNodes)
+		pull := func(ranges ...*wire.PullRange) (*wire.Pulled, error) {
+			answer, _, err := c.Nodes[0].Peers.Pull(t.Context(), "n2", &wire.Pull{Ranges: ranges, WaitMs: math.MaxUint32})
+			return answer, err
+		}
+		for _, ranges := range [][]*wire.PullRange{{{Partition: 2}}, {{Partition: 1 << 16}}, {{}, {}, {}, {}}} {
+			if _, err := pull(ranges...); dsv.KindOf(err) != dsv.KindInvalid {
+				t.Errorf("%v gives %v", ranges, err)
+			}
+		}
+		for _, from := range []int64{math.MinInt64, -1, math.MaxInt64} {
+			began := time.Now()
+			answer, err := pull(&wire.PullRange{From: from, Limit: math.MaxUint32})
+			if err != nil || len(answer.Ranges[0].Records) > 0 || time.Since(began) > time.Second {
+				t.Errorf("from %d: %v, %v after %v", from, answer, err, time.Since(began))
+			}
+		}
+	})
+}
