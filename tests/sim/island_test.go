@@ -124,7 +124,7 @@ func TestMembersChangeFarFromKafka(t *testing.T) {
 	})
 }
 
-// n5 hears from the others that it is behind. A watcher must learn that, and go to another node.
+// n5 hears from the others that it is behind, and cannot pull from them. A watcher must learn that, and go to another node.
 func TestAWatchEndsAtADeposedLeader(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
@@ -135,7 +135,7 @@ func TestAWatchEndsAtADeposedLeader(t *testing.T) {
 		first, err := c.Changes(ctx, s, p.NS, "", nil)
 		w.must(err)
 		defer w.depose(4)()
-		w.put(0, p, "new")
+		w.withoutPulls(func() { w.put(0, p, "new") })
 		time.Sleep(20 * time.Second)
 		if ch, err := c.Changes(ctx, s, p.NS, "", &first.Position); err == nil {
 			w.t.Errorf("the watch goes on, with %d changes", len(ch.Changes))

@@ -42,7 +42,7 @@ func TestStartWithoutTheLog(t *testing.T) {
 				}
 				time.Sleep(time.Second)
 				how.end(w, 4)
-				w.put(0, changed, "two")
+				w.withoutPulls(func() { w.put(0, changed, "two") })
 				w.cutLog()
 				w.start(4)
 				w.ready(4)
@@ -100,7 +100,7 @@ func TestStartWhileTheLogTakesNothing(t *testing.T) {
 }
 
 // What was changed among the tokens while a node was off may be a revocation: without the
-// log it does not learn it, and stays sealed.
+// log and without pulls it does not learn it, and stays sealed.
 func TestStartWithoutTheLogAndTheNewestTokens(t *testing.T) {
 	long.Only(t)
 	dir := t.TempDir()
@@ -111,7 +111,7 @@ func TestStartWithoutTheLogAndTheNewestTokens(t *testing.T) {
 		w.stopNode(4)
 		s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "x", Prefixes: []string{"app"}, Verbs: []string{"read"}})
 		w.must(err)
-		w.administer(s)
+		w.withoutPulls(func() { w.administer(s) })
 		w.cutLog()
 		w.start(4)
 		time.Sleep(time.Minute)
@@ -172,7 +172,7 @@ func TestAllStartWithoutTheLogAndOneMissedARevocation(t *testing.T) {
 	})
 }
 
-// A token is revoked while one node alone cannot read the log. That node hears of it from the
+// A token is revoked while one node alone can neither read the log nor pull. That node hears of it from the
 // others, and so lets in nobody until it knows better.
 func TestRevokedWhileOneNodeHasNoLog(t *testing.T) {
 	long.Only(t)
@@ -194,7 +194,7 @@ func TestRevokedWhileOneNodeHasNoLog(t *testing.T) {
 		w.net.CutBoth(host(4), brokerHost)
 		time.Sleep(time.Minute)
 		w.must(enter()) // nothing has changed
-		w.administer(auth.Revocation(thief.ID))
+		w.withoutPulls(func() { w.administer(auth.Revocation(thief.ID)) })
 		time.Sleep(10 * time.Second)
 		if err := enter(); dsv.KindOf(err) != dsv.KindUnavailable {
 			t.Errorf("10 s later the revoked token gets %v", err)

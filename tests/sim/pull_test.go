@@ -26,6 +26,24 @@ func (w *world) cutAndPull(nodes ...int) {
 	}
 }
 
+// withoutPulls calls change so that n5 cannot pull its records: two voters restart before n5 reaches them again, and
+// so lose the records in their memory.
+func (w *world) withoutPulls(change func()) {
+	voters := []int{1, 2}
+	for _, i := range voters {
+		w.net.CutBoth(host(i), host(4))
+	}
+	change()
+	for _, i := range voters {
+		time.Sleep(time.Second)
+		w.stopNode(i)
+		w.net.Reset(host(i), host(4))
+		w.net.HealBoth(host(i), host(4))
+		w.start(i)
+		w.ready(i)
+	}
+}
+
 func (w *world) awaitFinding(i int, kind *health.Kind, limit time.Duration) {
 	w.t.Helper()
 	w.eventually(limit, func() error {
@@ -150,7 +168,10 @@ func TestAPulledChangeArrivesAtOnce(t *testing.T) {
 		for i := range long.Choose(50, 300) {
 			time.Sleep(317 * time.Millisecond)
 			w.put(0, simPath("K1"), fmt.Sprint(i))
-			w.awaitSameState(4, 50*time.Millisecond)
+			time.Sleep(50 * time.Millisecond) // A round trip and a half fit in.
+			if got := w.nodes[4].replica().LastVersion(simPath("K1")); got != uint64(i+1) {
+				w.t.Fatalf("it has version %d, want %d", got, i+1)
+			}
 		}
 	})
 }
@@ -169,17 +190,7 @@ func TestStatusOfANodeWithoutKafka(t *testing.T) {
 		}
 		w.must(w.nodes[4].replica().Health().Check(health.FailsReadiness))
 
-		// The node misses a record, and two voters restart and so no longer have that in memory.
-		w.stopNode(4)
-		w.put(0, simPath("K1"), "missed")
-		for _, i := range []int{1, 2} {
-			time.Sleep(time.Second)
-			w.stopNode(i)
-			w.start(i)
-			w.ready(i)
-		}
-		w.start(4)
-		w.ready(4)
+		w.withoutPulls(func() { w.put(0, simPath("K1"), "missed") })
 		w.awaitFinding(4, health.LogCutOff, 10*time.Second)
 		if !w.nodes[4].replica().Health().Has(health.FailsReadiness) {
 			w.t.Error("it stays in the load balancer")

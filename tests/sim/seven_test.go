@@ -24,6 +24,7 @@ func TestFourOldStatesDoNotOutvoteThreeNewOnes(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		for i := 3; i < 7; i++ {
 			w.net.CutBoth(host(i), brokerHost)
+			w.net.CutBoth(host(i), host(2)) // Two voters are too few for a pull.
 		}
 		w.administer(auth.Revocation(token.ID))
 		time.Sleep(time.Second)
@@ -34,6 +35,9 @@ func TestFourOldStatesDoNotOutvoteThreeNewOnes(t *testing.T) {
 		}
 		w.healLog()
 		w.restartFor(30 * time.Second)
+		for i := 3; i < 7; i++ {
+			w.net.HealBoth(host(i), host(2))
+		}
 		if w.rebuildLog(io.Discard, setup.Rebuilding{Newest: true}) == nil {
 			w.t.Fatal("the older state was taken on nobody's word")
 		}
