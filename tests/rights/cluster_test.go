@@ -42,10 +42,10 @@ func (c cluster) put(paths ...dsv.Path) {
 }
 
 // unchecked is a gateway whose checks are off. Its holders still see the caller's own token.
-type unchecked struct{ *coordinator.Coordinator }
+type unchecked struct{ *coordinator.Gateway }
 
 func (u unchecked) Authenticate(ctx context.Context, token dsv.Secret) (*coordinator.Session, error) {
-	s, err := u.Coordinator.Authenticate(ctx, token)
+	s, err := u.Gateway.Authenticate(ctx, token)
 	if err == nil {
 		s.Caller = new(*s.Caller)
 		s.Caller.Rights = []auth.RuleSet{auth.NewRuleSet(auth.Rule{Pattern: auth.Everything.Pattern(), Verbs: auth.AllVerbs})}

@@ -37,7 +37,7 @@ type serving struct {
 }
 
 type asked struct {
-	*coordinator.Coordinator
+	*coordinator.Gateway
 	session *coordinator.Session
 }
 

@@ -42,7 +42,7 @@ func (r *run) lifecycleClient(ctx context.Context) {
 }
 
 // insist sends a request to random nodes until one answers it, or the run ends.
-func (l *lifecycle) insist(ask func(*coordinator.Coordinator, *coordinator.Session) error) {
+func (l *lifecycle) insist(ask func(*coordinator.Gateway, *coordinator.Session) error) {
 	var err error
 	for end := time.Now().Add(*length + 15*time.Minute); l.ctx.Err() == nil; time.Sleep(300 * time.Millisecond) {
 		if time.Now().After(end) {
@@ -65,7 +65,7 @@ func (l *lifecycle) insist(ask func(*coordinator.Coordinator, *coordinator.Sessi
 func (l *lifecycle) write(op dsv.Op, m coordinator.Meta) (w dsv.Written) {
 	op.Key = lifecyclePath.Key
 	op.IfLastVersion = new(uint64(len(l.versions)))
-	l.insist(func(c *coordinator.Coordinator, s *coordinator.Session) (err error) {
+	l.insist(func(c *coordinator.Gateway, s *coordinator.Session) (err error) {
 		w, err = c.Write(l.ctx, s, lifecyclePath.NS, op, m)
 		return err
 	})
@@ -78,7 +78,7 @@ func (l *lifecycle) write(op dsv.Op, m coordinator.Meta) (w dsv.Written) {
 func (l *lifecycle) purge(m coordinator.Meta) {
 	op := dsv.Op{Kind: dsv.OpPurge, Key: lifecyclePath.Key, IfUnchangedSince: l.written.String()}
 	refused := false
-	l.insist(func(c *coordinator.Coordinator, s *coordinator.Session) error {
+	l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
 		_, err := c.Write(l.ctx, s, lifecyclePath.NS, op, m)
 		refused = dsv.CodeOf(err) == dsv.CodeVersionMismatch
 		if refused {
@@ -114,7 +114,7 @@ func (l *lifecycle) step(m coordinator.Meta) {
 		l.write(dsv.Op{Kind: dsv.OpSetMetadata, Metadata: &dsv.MetadataChange{Labels: l.labels}}, m)
 	case choice < 4:
 		l.keep = 1 + l.rnd.IntN(4)
-		l.insist(func(c *coordinator.Coordinator, s *coordinator.Session) error {
+		l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
 			_, err := c.SetLimits(l.ctx, s, pathOf("life", "K").NS, dsv.LimitsChange{MaxVersions: new(int64(l.keep))}, m)
 			return err
 		})
@@ -146,7 +146,7 @@ func (l *lifecycle) step(m coordinator.Meta) {
 // check reads one version, which may be the one after the last.
 func (l *lifecycle) check() {
 	n := l.rnd.IntN(len(l.versions) + 1)
-	l.insist(func(c *coordinator.Coordinator, s *coordinator.Session) error {
+	l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
 		asked := time.Now() // by the node's clock
 		e, err := c.Entry(l.ctx, s, lifecyclePath, uint64(n+1))
 		if err != nil && dsv.KindOf(err) != dsv.KindNotFound {

@@ -12,7 +12,7 @@ import (
 // mountClient enables a nested mount, writes into it, raises its version and disables it, each at a random node.
 // A request that has failed may still take effect later, so each round has a mount of its own.
 func (r *run) mountClient(ctx context.Context) {
-	type gateway = *coordinator.Coordinator
+	type gateway = *coordinator.Gateway
 	l := &lifecycle{run: r, rnd: r.random(97)}
 	for round := 0; ctx.Err() == nil; round++ {
 		path := pathOf(fmt.Sprint("life/mount", round), "K").NS

@@ -34,14 +34,14 @@ func (r *run) syncClient(ctx context.Context) {
 		for i, step := range steps {
 			time.Sleep(time.Duration(l.rnd.IntN(2000)) * time.Millisecond)
 			step.op.Key = p.Key
-			l.insist(func(c *coordinator.Coordinator, s *coordinator.Session) error {
+			l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
 				_, err := c.Write(l.ctx, s, p.NS, step.op, coordinator.Meta{IdempotencyKey: fmt.Sprint("sync-", round, "-", i)})
 				if step.refused && dsv.CodeOf(err) == dsv.CodeExists {
 					return nil
 				}
 				return err
 			})
-			l.insist(func(c *coordinator.Coordinator, s *coordinator.Session) error {
+			l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
 				found, err := c.Get(l.ctx, s, p, dsv.ReadOptions{})
 				if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
 					return err

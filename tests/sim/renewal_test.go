@@ -196,7 +196,7 @@ func (r *renewalRun) add() {
 }
 
 // each calls f for all tokens at once, each with a random gateway and a random number below 10.
-func (r *renewalRun) each(f func(l *leased, c *coordinator.Coordinator, die int) (outcome string)) {
+func (r *renewalRun) each(f func(l *leased, c *coordinator.Gateway, die int) (outcome string)) {
 	outcomes := make(chan string)
 	for _, l := range r.tokens {
 		c, die := r.nodes[r.running()].get().Coordinator(), r.rnd.IntN(10)
@@ -209,7 +209,7 @@ func (r *renewalRun) each(f func(l *leased, c *coordinator.Coordinator, die int)
 
 // act renews most tokens and revokes a few. It also tries that with those that have ended.
 func (r *renewalRun) act() {
-	r.each(func(l *leased, c *coordinator.Coordinator, die int) string {
+	r.each(func(l *leased, c *coordinator.Gateway, die int) string {
 		ended := !time.Now().Before(l.possible)
 		s, err := c.Authenticate(r.ctx, l.text)
 		if err != nil || die > 7 {
@@ -241,7 +241,7 @@ func (r *renewalRun) act() {
 }
 
 func (r *renewalRun) check() {
-	r.each(func(l *leased, c *coordinator.Coordinator, _ int) string {
+	r.each(func(l *leased, c *coordinator.Gateway, _ int) string {
 		began := time.Now()
 		promised, possible := l.bounds()
 		s, err := c.Authenticate(r.ctx, l.text)

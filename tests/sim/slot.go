@@ -138,11 +138,11 @@ func (w *world) tryBoot(s *slot, newLog bool) error {
 }
 
 // session is a caller at node i; ok is false while that does not serve.
-func (w *world) session(i int) (*coordinator.Coordinator, *coordinator.Session, bool) {
+func (w *world) session(i int) (*coordinator.Gateway, *coordinator.Session, bool) {
 	return w.sessionAt(w.nodes[i])
 }
 
-func (w *world) sessionAt(at *slot) (*coordinator.Coordinator, *coordinator.Session, bool) {
+func (w *world) sessionAt(at *slot) (*coordinator.Gateway, *coordinator.Session, bool) {
 	defer at.enter()()
 	n := at.get()
 	if n == nil {

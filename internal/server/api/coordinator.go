@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/gatewayenv"
 )
 
-// Coordinator is what the API needs of a [coordinator.Coordinator]. Each method that takes a session
+// Coordinator is what the API needs of a [coordinator.Gateway]. Each method that takes a session
 // authorizes it again, ends by the context's deadline, and returns a *dsv.Error where the caller can do
 // something about it.
 //

@@ -44,7 +44,7 @@ type observer struct {
 	probe
 	c     *core.Cluster
 	node  *core.Node
-	coord *coordinator.Coordinator
+	coord *coordinator.Gateway
 }
 
 func observe(c *core.Cluster, i int) *observer {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -13,14 +14,14 @@ const maxMoves = 1000
 
 // moveFinder follows versions from name to name, for one query of the audit log.
 type moveFinder struct {
-	c     *Coordinator
+	rep   *replica.Replica
 	known map[dsv.Path]meta.Departures
 }
 
 // find is the Moved of a query's configuration. What it cannot read counts as moved to an unknown place, so that no
 // leaked value is called destroyed in error.
 func (f moveFinder) find(path dsv.Path, set dsv.ShareSet) (to dsv.Path, state string, moved bool) {
-	err := f.c.rep.View(func(tx store.Txn) error {
+	err := f.rep.View(func(tx store.Txn) error {
 		left, err := f.departures(tx, path)
 		n, found := left.Numbers[set]
 		if err != nil || !found {
@@ -54,7 +55,7 @@ func (f moveFinder) follow(tx store.Txn, path dsv.Path, n uint64) (_ dsv.Path, s
 
 // departures reads the versions of a name again only if it has moved since.
 func (f moveFinder) departures(tx store.Txn, path dsv.Path) (_ meta.Departures, err error) {
-	p := f.c.rep.PartitionOf(path.NS)
+	p := f.rep.PartitionOf(path.NS)
 	secret, _, err := meta.LookupSecret(tx, p, path)
 	if err != nil || secret.GetMovedOffset() == f.known[path].LastOffset() {
 		return f.known[path], err
@@ -65,7 +66,7 @@ func (f moveFinder) departures(tx store.Txn, path dsv.Path) (_ meta.Departures, 
 
 // stateAt returns no state while this node has not applied the whole copy.
 func (f moveFinder) stateAt(tx store.Txn, path dsv.Path, n uint64) (string, error) {
-	p := f.c.rep.PartitionOf(path.NS)
+	p := f.rep.PartitionOf(path.NS)
 	secret, _, err := meta.LookupSecret(tx, p, path)
 	if err != nil || secret.GetImporting() {
 		return "", err

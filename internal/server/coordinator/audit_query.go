@@ -9,8 +9,11 @@ import (
 	"github.com/dsvault/dsv/internal/audit"
 	auditquery "github.com/dsvault/dsv/internal/audit/query"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/limit"
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -20,39 +23,47 @@ const AuditTimeout = auditquery.Timeout
 // auditsAtOnce bounds the queries of one account.
 const auditsAtOnce = 2
 
+// AuditReader answers queries of the audit log from the records of all members.
+type AuditReader struct {
+	rep     *replica.Replica
+	peers   *peer.Peers
+	keep    time.Duration // as Config.AuditKeep
+	queries limit.Queue   // by account
+}
+
 // AuditEvents returns one page of events, the newest first.
-func (c *Coordinator) AuditEvents(
+func (r *AuditReader) AuditEvents(
 	ctx context.Context, s *Session, f dsv.AuditFilter, after string, limit int,
 ) (dsv.AuditEvents, error) {
-	return queryAudit(ctx, c, s, "list", f, func(q *auditquery.Query) (dsv.AuditEvents, error) {
+	return queryAudit(ctx, r, s, "list", f, func(q *auditquery.Query) (dsv.AuditEvents, error) {
 		return q.Events(ctx, f, after, limit)
 	})
 }
 
 // AuditReads sums up who has read which values.
-func (c *Coordinator) AuditReads(
+func (r *AuditReader) AuditReads(
 	ctx context.Context, s *Session, f dsv.AuditFilter, by dsv.AuditGrouping,
 ) (dsv.AuditReads, error) {
-	return queryAudit(ctx, c, s, "reads", f, func(q *auditquery.Query) (dsv.AuditReads, error) {
+	return queryAudit(ctx, r, s, "reads", f, func(q *auditquery.Query) (dsv.AuditReads, error) {
 		return q.Reads(ctx, f, by)
 	})
 }
 
 // AuditRecords returns one page of an export.
-func (c *Coordinator) AuditRecords(
+func (r *AuditReader) AuditRecords(
 	ctx context.Context, s *Session, f dsv.AuditFilter, after string, limit int,
 ) (dsv.AuditRecords, error) {
-	return queryAudit(ctx, c, s, "export", f, func(q *auditquery.Query) (dsv.AuditRecords, error) {
+	return queryAudit(ctx, r, s, "export", f, func(q *auditquery.Query) (dsv.AuditRecords, error) {
 		return q.Export(ctx, f, after, limit)
 	})
 }
 
 // AuditVerify checks the chain of each node. It needs the verb audit for all namespaces.
-func (c *Coordinator) AuditVerify(ctx context.Context, s *Session) (dsv.AuditChains, error) {
+func (r *AuditReader) AuditVerify(ctx context.Context, s *Session) (dsv.AuditChains, error) {
 	if err := s.Authorize(OnEverything(auth.Audit)); err != nil {
 		return dsv.AuditChains{}, err
 	}
-	return queryAudit(ctx, c, s, "verify", dsv.AuditFilter{}, func(q *auditquery.Query) (dsv.AuditChains, error) {
+	return queryAudit(ctx, r, s, "verify", dsv.AuditFilter{}, func(q *auditquery.Query) (dsv.AuditChains, error) {
 		return q.Verify(ctx)
 	})
 }
@@ -73,41 +84,41 @@ func (s *Session) CheckAudit(f dsv.AuditFilter) error {
 }
 
 func queryAudit[T any](
-	ctx context.Context, c *Coordinator, s *Session, name string, f dsv.AuditFilter,
+	ctx context.Context, r *AuditReader, s *Session, name string, f dsv.AuditFilter,
 	run func(*auditquery.Query) (T, error),
 ) (none T, _ error) {
 	if err := s.CheckAudit(f); err != nil {
 		return none, err
 	}
 	s.Trail.Describe(audit.Entry{Detail: strings.TrimSpace(name + " " + f.Caller)})
-	if err := c.rep.CheckIsolation(); err != nil {
+	if err := r.rep.CheckIsolation(); err != nil {
 		return none, err
 	}
-	release, err := c.audits.Acquire(ctx, s.Caller.Account, 1, auditsAtOnce)
+	release, err := r.queries.Acquire(ctx, s.Caller.Account, 1, auditsAtOnce)
 	if err != nil {
 		return none, err
 	}
 	defer release()
-	versions := versionFinder{c: c, known: map[dsv.ShareSet]foundVersion{}, scanned: map[dsv.Path]uint64{}}
+	versions := versionFinder{rep: r.rep, known: map[dsv.ShareSet]foundVersion{}, scanned: map[dsv.Path]uint64{}}
 	scope := audit.ScopeOf(s.Caller)
-	callerSince, secretSince := c.auditSubjectsSince(f)
+	callerSince, secretSince := r.auditSubjectsSince(f)
 	return run(auditquery.New(auditquery.Config{
 		CallerSince: callerSince,
 		SecretSince: secretSince,
-		Cluster:     c.peers.AuditCluster(s.proof(auth.Audit), scope),
+		Cluster:     r.peers.AuditCluster(s.proof(auth.Audit), scope),
 		Scope:       scope,
-		ClusterID:   c.rep.ClusterID(),
-		K:           c.rep.Quorum().K,
-		Keep:        c.cfg.AuditKeep,
+		ClusterID:   r.rep.ClusterID(),
+		K:           r.rep.Quorum().K,
+		Keep:        r.keep,
 		Version:     versions.find,
-		Moved:       moveFinder{c: c, known: map[dsv.Path]meta.Departures{}}.find,
+		Moved:       moveFinder{rep: r.rep, known: map[dsv.Path]meta.Departures{}}.find,
 	}))
 }
 
 // auditSubjectsSince returns when the caller and the secret of a filter came to be. A time is 0 where that is not
 // certain, so that the query covers all time.
-func (c *Coordinator) auditSubjectsSince(f dsv.AuditFilter) (caller, secret int64) {
-	_ = c.rep.View(func(tx store.Txn) error {
+func (r *AuditReader) auditSubjectsSince(f dsv.AuditFilter) (caller, secret int64) {
+	_ = r.rep.View(func(tx store.Txn) error {
 		if created, err := control.CallerSince(tx, f.Caller); err == nil {
 			caller = created
 		}
@@ -115,7 +126,7 @@ func (c *Coordinator) auditSubjectsSince(f dsv.AuditFilter) (caller, secret int6
 		if err != nil {
 			return nil
 		}
-		first, ok, err := meta.LookupVersion(tx, c.rep.PartitionOf(path.NS), path, 1)
+		first, ok, err := meta.LookupVersion(tx, r.rep.PartitionOf(path.NS), path, 1)
 		if ok && err == nil && first.Imported == nil && len(first.Intervals) > 0 {
 			secret = first.Intervals[0].From
 		}
@@ -126,7 +137,7 @@ func (c *Coordinator) auditSubjectsSince(f dsv.AuditFilter) (caller, secret int6
 
 // versionFinder finds versions by their share sets, for one query.
 type versionFinder struct {
-	c       *Coordinator
+	rep     *replica.Replica
 	known   map[dsv.ShareSet]foundVersion
 	scanned map[dsv.Path]uint64 // secrets whose versions are all known, each with the last one that was purged
 }
@@ -142,7 +153,7 @@ func (f versionFinder) find(path dsv.Path, set dsv.ShareSet, hint uint64) (numbe
 	_, known := f.known[set]
 	_, scanned := f.scanned[path]
 	if !known && !scanned {
-		_ = f.c.rep.View(func(tx store.Txn) error { return f.lookUp(tx, path, set, hint) })
+		_ = f.rep.View(func(tx store.Txn) error { return f.lookUp(tx, path, set, hint) })
 	}
 	if v, ok := f.known[set]; ok {
 		return v.number, v.state
@@ -168,7 +179,7 @@ func auditState(v meta.Version, last uint64) string {
 }
 
 func (f versionFinder) lookUp(tx store.Txn, path dsv.Path, set dsv.ShareSet, hint uint64) error {
-	p := f.c.rep.PartitionOf(path.NS)
+	p := f.rep.PartitionOf(path.NS)
 	last, _, err := meta.LookupPublic(tx, p, path, 0)
 	if err != nil {
 		return err

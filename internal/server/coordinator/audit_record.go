@@ -115,10 +115,10 @@ func (s *Session) recordWrites(req *txn.Request, written []dsv.Written, err erro
 
 // describeSetting tells the request's trail of a signed setting. Anybody can send one, so its author and its contents
 // count only once this node has verified them and sent it to the log.
-func (c *Coordinator) describeSetting(ctx context.Context, set *metapb.Setting, err error) {
+func (a *AccessAdmin) describeSetting(ctx context.Context, set *metapb.Setting, err error) {
 	e := audit.Entry{Operation: dsv.AuditAdmin, Detail: "setting"}
 	if err == nil || dsv.KindOf(err) == dsv.KindUnknownOutcome {
-		e.Caller = c.author(set.Author)
+		e.Caller = authorOf(a.rep, set.Author)
 		e.Detail = control.Summary(set)
 	}
 	audit.TrailOf(ctx).Describe(e)
@@ -129,15 +129,15 @@ func (c *Coordinator) admitCommand(ctx context.Context, m Command, name string) 
 	e := audit.Entry{Operation: dsv.AuditAdmin, Detail: name}
 	err := c.authorizeCommand(m)
 	if err == nil {
-		e.Caller = c.author(m.Author)
+		e.Caller = authorOf(c.rep, m.Author)
 	}
 	audit.TrailOf(ctx).Describe(e)
 	return err
 }
 
-func (c *Coordinator) author(id string) audit.Caller {
+func authorOf(rep *replica.Replica, id string) audit.Caller {
 	author := audit.Author(id)
-	token, _ := replica.Read(c.rep, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, id) })
+	token, _ := replica.Read(rep, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, id) })
 	author.Name = token.GetName() // Without it, the id is enough.
 	return author
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
-	"golang.org/x/sync/singleflight"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -22,7 +21,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/txn"
 )
 
-// Config of a coordinator.
+// Config configures a Gateway.
 type Config struct {
 	Replica *replica.Replica
 	Peers   *peer.Peers
@@ -38,32 +37,27 @@ type Config struct {
 	AuditKeep time.Duration // how long every node must keep its audit records
 }
 
-// Coordinator serves the requests that reach one node.
+// Coordinator authenticates callers, and reads and writes their secrets.
 type Coordinator struct {
-	cfg     Config
-	rep     *replica.Replica
-	peers   *peer.Peers
-	cpu     limit.Queue // one CPU-heavy task per token at a time
-	reads   limit.Queue // bytes in transit from each holder, by token
-	writes  limit.Queue // bytes in transit to each holder, by token
-	audits  limit.Queue // queries of the audit log, by account
-	polling singleflight.Group
-	status  *status.Reporter
-	lines   limit.Lines
-	mounts  *lru.Cache[dsv.Namespace, cachedMount]
+	cfg    Config
+	rep    *replica.Replica
+	peers  *peer.Peers
+	cpu    limit.Queue // one CPU-heavy task per token at a time
+	reads  limit.Queue // bytes in transit from each holder, by token
+	writes limit.Queue // bytes in transit to each holder, by token
+	status *status.Reporter
+	lines  limit.Lines
 
 	signers      *lru.Cache[[sha256.Size]byte, *auth.Signer] // by SHA-256 of the token's text
 	purgePending atomic.Bool                                 // a timer will empty signers
 }
 
-// New makes a coordinator.
-func New(cfg Config) *Coordinator {
+func newCoordinator(cfg Config) *Coordinator {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.Timeout = cmp.Or(cfg.Timeout, 4*time.Second)
 	signers, _ := lru.New[[sha256.Size]byte, *auth.Signer](maxSigners) // fails only without a size
-	mounts, _ := lru.New[dsv.Namespace, cachedMount](maxCachedMounts)
 	reporter := status.New(status.Config{Replica: cfg.Replica, Peers: cfg.Peers, Probe: cfg.Probe, Timeout: cfg.Timeout})
-	return &Coordinator{cfg: cfg, rep: cfg.Replica, peers: cfg.Peers, status: reporter, signers: signers, mounts: mounts}
+	return &Coordinator{cfg: cfg, rep: cfg.Replica, peers: cfg.Peers, status: reporter, signers: signers}
 }
 
 func (c *Coordinator) deadline(ctx context.Context) (context.Context, context.CancelFunc) {

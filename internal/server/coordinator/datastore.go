@@ -19,19 +19,19 @@ import (
 )
 
 // ListTokens returns one page of the tokens that are not revoked and match a query, without their text.
-func (c *Coordinator) ListTokens(ctx context.Context, s *Session, q dsv.TokenQuery) (dsv.TokenPage, error) {
+func (a *AccessAdmin) ListTokens(ctx context.Context, s *Session, q dsv.TokenQuery) (dsv.TokenPage, error) {
 	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Detail: "tokens"})
-	if err := cmp.Or(s.Authorize(OnCluster()), c.rep.CheckIsolation()); err != nil {
+	if err := a.admit(s, 0); err != nil {
 		return dsv.TokenPage{}, err
 	}
 	query, err := parseTokenQuery(q, time.Now())
 	if err != nil {
 		return dsv.TokenPage{}, err
 	}
-	query.Unindexed = !c.rep.Cache().Indexed()
-	ctx, cancel := c.deadline(ctx)
+	query.Unindexed = !a.rep.Cache().Indexed()
+	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
-	found, err := replica.Read(c.rep, func(tx store.Txn) (datastore.Result[*metapb.Token], error) {
+	found, err := replica.Read(a.rep, func(tx store.Txn) (datastore.Result[*metapb.Token], error) {
 		return control.Tokens().Find(datastore.Cancelable(ctx, tx), query)
 	})
 	if err != nil {
@@ -77,14 +77,14 @@ func parseTokenQuery(q dsv.TokenQuery, now time.Time) (datastore.Query, error) {
 
 // VerifyStore has this node reload its settings now. If that takes longer than a request may, the report is not Done:
 // call again with its Reload, which is 0 at first.
-func (c *Coordinator) VerifyStore(ctx context.Context, s *Session, reload uint64) (dsv.StoreReport, error) {
+func (a *AccessAdmin) VerifyStore(ctx context.Context, s *Session, reload uint64) (dsv.StoreReport, error) {
 	if err := s.Authorize(OnCluster()); err != nil {
 		return dsv.StoreReport{}, err
 	}
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	end, _ := ctx.Deadline()
 	ctx, stop := context.WithTimeout(ctx, time.Until(end)/2)
 	defer stop()
-	return c.rep.VerifyStore(ctx, reload)
+	return a.rep.VerifyStore(ctx, reload)
 }

@@ -1,5 +1,6 @@
 // Package coordinator turns requests into transactions and reads. Start at [Coordinator.Write] (one change),
-// [Coordinator.Batch] (many together) and [Coordinator.Get].
+// [Coordinator.Batch] (many together) and [Coordinator.Get]. A [Gateway] puts the Coordinator beside the
+// [MountTable], the [AccessAdmin] and the [AuditReader].
 //
 // Every request brings the [Session] of its caller. [Session.Authorize] checks the caller's rights before
 // anything is looked up (access.go), and limits.go bounds what one caller may have in progress.

@@ -13,15 +13,15 @@ import (
 
 // Who returns one page of the bindings and tokens that have a right to a secret, whether it exists or not. next is the
 // after of the next page, "" on the last.
-func (c *Coordinator) Who(_ context.Context, s *Session, path dsv.Path, after string) (_ []dsv.Rights, next string, _ error) {
+func (a *AccessAdmin) Who(_ context.Context, s *Session, path dsv.Path, after string) (_ []dsv.Rights, next string, _ error) {
 	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Path: path, Detail: "who has access"})
-	if err := cmp.Or(s.Authorize(OnCluster()), c.rep.CheckIsolation(), s.Reserve(4*policyPageSize)); err != nil {
+	if err := a.admit(s, 4*policyPageSize); err != nil {
 		return nil, "", err
 	}
 	list := []dsv.Rights{}
 	page := new(policyPage)
-	for cursor, rights := range c.rep.Tokens().Who(path, after, time.Now().UnixMicro()) {
-		rights = c.withProtection(rights, path)
+	for cursor, rights := range a.rep.Tokens().Who(path, after, time.Now().UnixMicro()) {
+		rights = a.withProtection(rights, path)
 		if len(rights.Verbs) == 0 {
 			continue
 		}
@@ -33,30 +33,30 @@ func (c *Coordinator) Who(_ context.Context, s *Session, path dsv.Path, after st
 }
 
 // Explain says what a subject may do with a secret, whether it exists or not. Any caller may ask about itself.
-func (c *Coordinator) Explain(_ context.Context, s *Session, path dsv.Path, who dsv.Subject) (dsv.Rights, error) {
+func (a *AccessAdmin) Explain(_ context.Context, s *Session, path dsv.Path, who dsv.Subject) (dsv.Rights, error) {
 	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Path: path, Detail: "rights"})
-	if err := cmp.Or(c.rep.CheckIsolation(), s.Reserve(4*policyPageSize)); err != nil {
+	if err := cmp.Or(a.rep.CheckIsolation(), s.Reserve(4*policyPageSize)); err != nil {
 		return dsv.Rights{}, err
 	}
 	if who != (dsv.Subject{}) {
 		if err := s.Authorize(OnCluster()); err != nil {
 			return dsv.Rights{}, err
 		}
-		rights, err := c.rep.Tokens().Explain(who, path, time.Now().UnixMicro())
-		return c.withProtection(rights, path), err
+		rights, err := a.rep.Tokens().Explain(who, path, time.Now().UnixMicro())
+		return a.withProtection(rights, path), err
 	}
 	rights := auth.Explain(s.Caller, path)
 	narrows := func(l auth.Link) bool { return !l.Keeps.IsZero() }
 	if chain := s.Signer.Chain; chain != nil && slices.ContainsFunc(chain.Links, narrows) {
 		rights.Notes = append(rights.Notes, "this child token has only some of its parent's roles or verbs")
 	}
-	return c.withProtection(rights, path), nil
+	return a.withProtection(rights, path), nil
 }
 
 // withProtection takes from an explanation the verbs that a protected prefix refuses.
-func (c *Coordinator) withProtection(rights dsv.Rights, path dsv.Path) dsv.Rights {
-	if !c.rep.Protected().Covers(path.NS.String()) {
+func (a *AccessAdmin) withProtection(rights dsv.Rights, path dsv.Path) dsv.Rights {
+	if !a.rep.Protected().Covers(path.NS.String()) {
 		return rights
 	}
-	return c.rep.Tokens().UnderProtection(rights)
+	return a.rep.Tokens().UnderProtection(rights)
 }

@@ -34,7 +34,7 @@ func (memberList) Start(dsv.NodeID) status.Start               { return status.S
 func (memberList) Self() dsv.MemberStatus                      { return dsv.MemberStatus{} }
 
 // firstOfFive returns a coordinator of n1 that knows of n2 to n5.
-func firstOfFive(n *core.Node) *coordinator.Coordinator {
+func firstOfFive(n *core.Node) *coordinator.Gateway {
 	return coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: memberList{{Node: "n2"}, {Node: "n3"}, {Node: "n4"}, {Node: "n5"}}})
 }
 

@@ -37,16 +37,16 @@ func mountConflict(format string, args ...any) error {
 }
 
 // EnableMount records a mount. If it is enabled with that version already, the change applies to it.
-func (c *Coordinator) EnableMount(ctx context.Context, s *Session, path dsv.Namespace, change dsv.MountChange, m Meta) (dsv.Mount, error) {
+func (t *MountTable) EnableMount(ctx context.Context, s *Session, path dsv.Namespace, change dsv.MountChange, m Meta) (dsv.Mount, error) {
 	if slices.Contains(BuiltInMounts, path.String()) {
 		return dsv.Mount{}, dsv.Invalid("mount", "has a name that Vault's API uses for itself: choose another")
 	}
 	change.Version = cmp.Or(change.Version, 2)
-	mount, err := c.setMount(ctx, s, path, m, func(old *metapb.Mount) (*metapb.Mount, error) {
+	mount, err := t.setMount(ctx, s, path, m, func(old *metapb.Mount) (*metapb.Mount, error) {
 		if isEnabled(old) && old.GetVersion() == change.Version {
 			return mountAfter(old, change)
 		}
-		return c.newMount(ctx, s, path, change)
+		return t.newMount(ctx, s, path, change)
 	})
 	if err != nil {
 		return mount, err
@@ -56,7 +56,7 @@ func (c *Coordinator) EnableMount(ctx context.Context, s *Session, path dsv.Name
 		return mount, nil
 	}
 	// The mount is recorded, so the search for a warning must not fail the request.
-	if outside, err := c.Unmounted(ctx, s, home); err == nil && outside != "" {
+	if outside, err := t.Unmounted(ctx, s, home); err == nil && outside != "" {
 		mount.Warnings = []string{fmt.Sprintf("The namespace %s has secrets outside this mount. "+
 			"What clients wrote with -mount=%s before it was recorded lies under %s/, and stays there.", outside, path, home)}
 	}
@@ -64,12 +64,12 @@ func (c *Coordinator) EnableMount(ctx context.Context, s *Session, path dsv.Name
 }
 
 // newMount returns the row of a mount that is not enabled yet.
-func (c *Coordinator) newMount(ctx context.Context, s *Session, path dsv.Namespace, change dsv.MountChange) (*metapb.Mount, error) {
+func (t *MountTable) newMount(ctx context.Context, s *Session, path dsv.Namespace, change dsv.MountChange) (*metapb.Mount, error) {
 	row, err := mountAfter(&metapb.Mount{Path: path.String()}, change)
 	if err != nil {
 		return nil, err
 	}
-	other, err := c.readMount(ctx, s, path, meta.OverlappingMount)
+	other, err := t.readMount(ctx, s, path, meta.OverlappingMount)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func (c *Coordinator) newMount(ctx context.Context, s *Session, path dsv.Namespa
 	if other != nil && !same {
 		return nil, mountConflict("path is already in use at %s/", other.GetPath())
 	}
-	used, err := c.hasSecrets(ctx, s, path)
+	used, err := t.hasSecrets(ctx, s, path)
 	if err != nil {
 		return nil, err
 	}
@@ -91,14 +91,14 @@ func (c *Coordinator) newMount(ctx context.Context, s *Session, path dsv.Namespa
 }
 
 // hasSecrets reports whether there is a secret in or below a namespace, even a deleted one.
-func (c *Coordinator) hasSecrets(ctx context.Context, s *Session, path dsv.Namespace) (bool, error) {
-	page, err := c.Namespaces(ctx, s, dsv.ListOptions{Prefix: path.String(), Limit: 1, Deleted: true})
+func (t *MountTable) hasSecrets(ctx context.Context, s *Session, path dsv.Namespace) (bool, error) {
+	page, err := t.secrets.Namespaces(ctx, s, dsv.ListOptions{Prefix: path.String(), Limit: 1, Deleted: true})
 	return len(page.Namespaces) > 0, err
 }
 
 // TuneMount changes an enabled mount. No data moves.
-func (c *Coordinator) TuneMount(ctx context.Context, s *Session, path dsv.Namespace, change dsv.MountChange, m Meta) (dsv.Mount, error) {
-	return c.setMount(ctx, s, path, m, func(old *metapb.Mount) (*metapb.Mount, error) {
+func (t *MountTable) TuneMount(ctx context.Context, s *Session, path dsv.Namespace, change dsv.MountChange, m Meta) (dsv.Mount, error) {
+	return t.setMount(ctx, s, path, m, func(old *metapb.Mount) (*metapb.Mount, error) {
 		if !isEnabled(old) {
 			return nil, cmp.Or[error](meta.CheckMount(&metapb.Mount{Path: path.String(), Version: 2}), ErrNoMount)
 		}
@@ -128,24 +128,24 @@ func mountAfter(old *metapb.Mount, change dsv.MountChange) (*metapb.Mount, error
 
 // setMount replaces the row of a mount by what next makes of it, and begins again if another change comes between.
 // next gets nil if there is no row, and returns its argument to change nothing.
-func (c *Coordinator) setMount(
+func (t *MountTable) setMount(
 	ctx context.Context, s *Session, path dsv.Namespace, m Meta, next func(old *metapb.Mount) (*metapb.Mount, error),
 ) (dsv.Mount, error) {
 	if err := s.Authorize(OnMount(path)); err != nil {
 		return dsv.Mount{}, err
 	}
-	if !c.hasMountLevel(path) {
+	if !t.hasMountLevel(path) {
 		return dsv.Mount{}, ErrMountLevel
 	}
 	for ctx.Err() == nil {
-		old, err := c.readMount(ctx, s, path, meta.LookupMount)
+		old, err := t.readMount(ctx, s, path, meta.LookupMount)
 		if err != nil {
 			return dsv.Mount{}, err
 		}
 		row, err := next(old)
 		if err == nil && !proto.Equal(row, old) {
 			row.Revision = old.GetRevision() + 1
-			err = c.writeMount(ctx, s, row, m)
+			err = t.writeMount(ctx, s, row, m)
 			if code := dsv.CodeOf(err); code == dsv.CodeRevisionMismatch || code == dsv.CodeExists {
 				continue
 			}
@@ -153,39 +153,39 @@ func (c *Coordinator) setMount(
 		if err != nil {
 			return dsv.Mount{}, request.WithOp(err, "mount", path.String())
 		}
-		c.awaitMembers(ctx, c.mountPartition(path)) // A repeated request waits too, since the first may have been cut off.
+		t.awaitMembers(ctx, t.mountPartition(path)) // A repeated request waits too, since the first may have been cut off.
 		return mountOf(row), nil
 	}
 	return dsv.Mount{}, request.ErrLate
 }
 
-func (c *Coordinator) writeMount(ctx context.Context, s *Session, row *metapb.Mount, m Meta) error {
-	req := c.request(s, meta.MountHome(pathOfMount(row)), nil, Meta{RequestID: m.RequestID})
+func (t *MountTable) writeMount(ctx context.Context, s *Session, row *metapb.Mount, m Meta) error {
+	req := t.rows.request(s, meta.MountHome(pathOfMount(row)), nil, Meta{RequestID: m.RequestID})
 	req.Ops = []request.Op{{Kind: metapb.OpKind_SET_MOUNT, Options: &metapb.OpOptions{Mount: row}}}
-	_, pos, err := c.run(ctx, s, req, request.CompareNothing)
+	_, pos, err := t.rows.run(ctx, s, req, request.CompareNothing)
 	if err != nil {
 		return err
 	}
-	return c.waitApplied(ctx, pos)
+	return t.rows.waitApplied(ctx, pos)
 }
 
 // awaitMembers waits a moment until all reachable members have applied as much of a partition as this node.
 // A gateway that lacks a mount of version 1 would take some of its paths for routes of version 2.
-func (c *Coordinator) awaitMembers(ctx context.Context, p dsv.Partition) {
+func (t *MountTable) awaitMembers(ctx context.Context, p dsv.Partition) {
 	const pause = 10 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, settingWait)
 	defer cancel()
-	applied := dsv.Position{Partition: p, Offset: c.rep.Applied(p)}
-	lists.AtOnce(c.rep.Config().Members, func(_ int, member dsv.NodeID) {
-		for member != c.rep.Node() && ctx.Err() == nil && c.isBehind(ctx, member, applied) {
+	applied := dsv.Position{Partition: p, Offset: t.rep.Applied(p)}
+	lists.AtOnce(t.rep.Config().Members, func(_ int, member dsv.NodeID) {
+		for member != t.rep.Node() && ctx.Err() == nil && t.isBehind(ctx, member, applied) {
 			sleep.For(ctx, pause)
 		}
 	})
 }
 
 // isBehind reports whether a member answers, and has not applied a position.
-func (c *Coordinator) isBehind(ctx context.Context, member dsv.NodeID, pos dsv.Position) bool {
-	info, err := c.peers.Info(ctx, member)
+func (t *MountTable) isBehind(ctx context.Context, member dsv.NodeID, pos dsv.Position) bool {
+	info, err := t.peers.Info(ctx, member)
 	if err != nil {
 		return false
 	}

@@ -25,11 +25,11 @@ const (
 // DisableMount purges the secrets of a mount with the caller's rights, and then marks it as disabled. That is not
 // atomic, and a repetition goes on where it has failed. An adopted or unrecorded mount must be empty already.
 // With keepSecrets, only the mark is set.
-func (c *Coordinator) DisableMount(ctx context.Context, s *Session, path dsv.Namespace, keepSecrets bool, m Meta) error {
+func (t *MountTable) DisableMount(ctx context.Context, s *Session, path dsv.Namespace, keepSecrets bool, m Meta) error {
 	m = Meta{RequestID: m.RequestID} // One idempotency key cannot serve several transactions.
-	_, err := c.setMount(ctx, s, path, m, func(old *metapb.Mount) (*metapb.Mount, error) {
+	_, err := t.setMount(ctx, s, path, m, func(old *metapb.Mount) (*metapb.Mount, error) {
 		if !keepSecrets {
-			if err := c.emptyMount(ctx, s, path, m); err != nil {
+			if err := t.emptyMount(ctx, s, path, m); err != nil {
 				return nil, err
 			}
 		}
@@ -44,18 +44,18 @@ func (c *Coordinator) DisableMount(ctx context.Context, s *Session, path dsv.Nam
 }
 
 // emptyMount returns nil once a path has no secrets. It purges them for as long as they belong to its mount.
-func (c *Coordinator) emptyMount(ctx context.Context, s *Session, path dsv.Namespace, m Meta) error {
+func (t *MountTable) emptyMount(ctx context.Context, s *Session, path dsv.Namespace, m Meta) error {
 	// Lists leave a protected prefix out, so the mount would seem empty once all its other secrets are purged.
 	if all := OnWholeTree(auth.Destroy, auth.PrefixOf(path)); !s.Can(all) {
 		return s.Authorize(all)
 	}
 	o := dsv.ListOptions{Prefix: path.String(), Limit: purgeBatch, Deleted: true}
 	for {
-		page, err := c.Namespaces(ctx, s, o)
+		page, err := t.secrets.Namespaces(ctx, s, o)
 		if err != nil {
 			return err
 		}
-		row, err := c.readMount(ctx, s, path, meta.LookupMount)
+		row, err := t.readMount(ctx, s, path, meta.LookupMount)
 		if err != nil {
 			return err
 		}
@@ -63,7 +63,7 @@ func (c *Coordinator) emptyMount(ctx context.Context, s *Session, path dsv.Names
 		empty := len(page.Namespaces) == 0 && o.After == ""
 		switch {
 		case empty && ownsSecrets:
-			return c.clearLimits(ctx, s, path, m)
+			return t.clearLimits(ctx, s, path, m)
 		case empty:
 			return nil
 		case !isEnabled(row):
@@ -77,7 +77,7 @@ func (c *Coordinator) emptyMount(ctx context.Context, s *Session, path dsv.Names
 		group.SetLimit(purgeWorkers)
 		for _, name := range page.Namespaces {
 			ns, _ := dsv.ParseNamespace(name) // It comes from the store.
-			group.Go(func() error { return c.purgeNamespace(ctx, s, ns, m) })
+			group.Go(func() error { return t.purgeNamespace(ctx, s, ns, m) })
 		}
 		if err := group.Wait(); err != nil {
 			e := *dsv.AsError(err)
@@ -88,9 +88,9 @@ func (c *Coordinator) emptyMount(ctx context.Context, s *Session, path dsv.Names
 	}
 }
 
-func (c *Coordinator) purgeNamespace(ctx context.Context, s *Session, ns dsv.Namespace, m Meta) error {
+func (t *MountTable) purgeNamespace(ctx context.Context, s *Session, ns dsv.Namespace, m Meta) error {
 	for o := (dsv.ListOptions{Limit: purgeBatch, Deleted: true}); ; {
-		page, err := c.List(ctx, s, ns, o)
+		page, err := t.secrets.List(ctx, s, ns, o)
 		if err != nil || len(page.Names) == 0 {
 			return err
 		}
@@ -98,7 +98,7 @@ func (c *Coordinator) purgeNamespace(ctx context.Context, s *Session, ns dsv.Nam
 			key, _ := dsv.ParseKey(name.Key) // It comes from the store.
 			return dsv.Op{Kind: dsv.OpPurge, Key: key}
 		})
-		_, err = c.Batch(ctx, s, ns, purges, m)
+		_, err = t.secrets.Batch(ctx, s, ns, purges, m)
 		if dsv.CodeOf(err) == dsv.CodeNotFound { // Somebody else has purged one of them.
 			continue
 		}
@@ -110,11 +110,11 @@ func (c *Coordinator) purgeNamespace(ctx context.Context, s *Session, ns dsv.Nam
 }
 
 // clearLimits removes what MOUNT/config has set, so that it expires and trims nothing in a later mount of that path.
-func (c *Coordinator) clearLimits(ctx context.Context, s *Session, path dsv.Namespace, m Meta) error {
-	limits, err := c.Limits(ctx, s, path, dsv.ReadOptions{})
+func (t *MountTable) clearLimits(ctx context.Context, s *Session, path dsv.Namespace, m Meta) error {
+	limits, err := t.secrets.Limits(ctx, s, path, dsv.ReadOptions{})
 	if err != nil || limits.Limits == (dsv.Limits{}) {
 		return err
 	}
-	_, err = c.SetLimits(ctx, s, path, dsv.LimitsChange{MaxVersions: new(int64), TTLSeconds: new(int64), CASRequired: new(bool)}, m)
+	_, err = t.secrets.SetLimits(ctx, s, path, dsv.LimitsChange{MaxVersions: new(int64), TTLSeconds: new(int64), CASRequired: new(bool)}, m)
 	return err
 }

@@ -53,33 +53,33 @@ func pathOfMount(row *metapb.Mount) dsv.Namespace {
 	return path
 }
 
-func (c *Coordinator) mountPartition(ns dsv.Namespace) dsv.Partition {
-	return c.rep.PartitionOf(meta.MountHome(ns))
+func (t *MountTable) mountPartition(ns dsv.Namespace) dsv.Partition {
+	return t.rep.PartitionOf(meta.MountHome(ns))
 }
 
-func (c *Coordinator) hasMountLevel(ns dsv.Namespace) bool {
-	return c.rep.ConfigOf(c.mountPartition(ns)).Level >= meta.MountLevel
+func (t *MountTable) hasMountLevel(ns dsv.Namespace) bool {
+	return t.rep.ConfigOf(t.mountPartition(ns)).Level >= meta.MountLevel
 }
 
 // AppliedMount returns the enabled mount in which a namespace lies as far as this node knows, or the zero Mount.
 // It authorizes nobody, and asks no other node.
-func (c *Coordinator) AppliedMount(ns dsv.Namespace) (dsv.Mount, error) {
-	p := c.mountPartition(ns)
-	applied := c.rep.Applied(p) // This comes first, so that the snapshot is at least as new.
-	if cached, ok := c.mounts.Peek(ns); ok && cached.applied == applied {
+func (t *MountTable) AppliedMount(ns dsv.Namespace) (dsv.Mount, error) {
+	p := t.mountPartition(ns)
+	applied := t.rep.Applied(p) // This comes first, so that the snapshot is at least as new.
+	if cached, ok := t.cache.Peek(ns); ok && cached.applied == applied {
 		return cached.mount, nil
 	}
-	row, err := replica.Read(c.rep, func(tx store.Txn) (*metapb.Mount, error) { return meta.EnabledMountOf(tx, p, ns) })
+	row, err := replica.Read(t.rep, func(tx store.Txn) (*metapb.Mount, error) { return meta.EnabledMountOf(tx, p, ns) })
 	if err == nil {
-		c.mounts.Add(ns, cachedMount{applied, mountOf(row)})
+		t.cache.Add(ns, cachedMount{applied, mountOf(row)})
 	}
 	return mountOf(row), err
 }
 
 // MountOf reads strictly the enabled mount in which a namespace lies, or else the longest disabled one. The caller
 // needs a right in it. If there is none, the Mount is zero, and a right under the first segment is enough.
-func (c *Coordinator) MountOf(ctx context.Context, s *Session, ns dsv.Namespace) (dsv.Mount, error) {
-	row, err := c.readMount(ctx, s, ns, meta.MountOf)
+func (t *MountTable) MountOf(ctx context.Context, s *Session, ns dsv.Namespace) (dsv.Mount, error) {
+	row, err := t.readMount(ctx, s, ns, meta.MountOf)
 	if err == nil && row != nil {
 		err = s.Authorize(InMount(pathOfMount(row)))
 	}
@@ -93,33 +93,33 @@ func (c *Coordinator) MountOf(ctx context.Context, s *Session, ns dsv.Namespace)
 type mountLookup func(store.Txn, dsv.Partition, dsv.Namespace) (*metapb.Mount, error)
 
 // readMount makes a lookup in a state that the holders have confirmed.
-func (c *Coordinator) readMount(ctx context.Context, s *Session, ns dsv.Namespace, find mountLookup) (row *metapb.Mount, err error) {
+func (t *MountTable) readMount(ctx context.Context, s *Session, ns dsv.Namespace, find mountLookup) (row *metapb.Mount, err error) {
 	home := meta.MountHome(ns)
-	if err := s.Authorize(BesideMount(ns)); err != nil || !c.hasMountLevel(ns) {
+	if err := s.Authorize(BesideMount(ns)); err != nil || !t.hasMountLevel(ns) {
 		return nil, err
 	}
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := t.rows.deadline(ctx)
 	defer cancel()
 	lookup := func(tx store.Txn) (_ match, err error) {
-		row, err = find(tx, c.mountPartition(ns), ns)
+		row, err = find(tx, t.mountPartition(ns), ns)
 		return match{}, err
 	}
-	_, err = c.read(ctx, &query{path: dsv.Path{NS: home}, mounts: true, by: s, verb: auth.SecretVerbs, lookup: lookup})
+	_, err = t.rows.read(ctx, &query{path: dsv.Path{NS: home}, mounts: true, by: s, verb: auth.SecretVerbs, lookup: lookup})
 	return row, err
 }
 
 // Mounts returns the recorded mounts at and below a namespace ("" for all) in which the caller has a right, also the
 // disabled ones. They lie in all partitions, so unless the answer may be local, it waits for the end of each.
-func (c *Coordinator) Mounts(ctx context.Context, s *Session, below string, how dsv.Consistency) ([]dsv.Mount, error) {
+func (t *MountTable) Mounts(ctx context.Context, s *Session, below string, how dsv.Consistency) ([]dsv.Mount, error) {
 	tree, err := auth.ParsePrefix(below)
-	if err = cmp.Or(err, c.rep.CheckIsolation()); err != nil {
+	if err = cmp.Or(err, t.rep.CheckIsolation()); err != nil {
 		return nil, err
 	}
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := t.rows.deadline(ctx)
 	defer cancel()
 	var ends map[dsv.Partition]int64
 	if how != dsv.Local {
-		ends = c.rep.Log().Ends(ctx)
+		ends = t.rep.Log().Ends(ctx)
 	}
 	mounts := []dsv.Mount{}
 	add := func(row *metapb.Mount) error {
@@ -129,17 +129,17 @@ func (c *Coordinator) Mounts(ctx context.Context, s *Session, below string, how 
 		mounts = append(mounts, mountOf(row))
 		return s.Reserve(mountBytes + 3*(len(row.GetPath())+len(row.GetDescription())))
 	}
-	for p := range dsv.Partition(c.rep.Partitions()) {
-		if tree != auth.Everything && p != c.mountPartition(tree.Namespace()) {
+	for p := range dsv.Partition(t.rep.Partitions()) {
+		if tree != auth.Everything && p != t.mountPartition(tree.Namespace()) {
 			continue
 		}
-		err := c.rep.Health().CanRead(p)
+		err := t.rep.Health().CanRead(p)
 		if err == nil && how != dsv.Local {
-			err = c.waitEnd(ctx, p, ends)
+			err = t.rows.waitEnd(ctx, p, ends)
 		}
 		if err == nil {
 			const freeScans = 2 // one page each of enabled and of disabled mounts
-			err = c.view(ctx, s.Caller.Account, freeScans, func(tx store.Txn) error { return meta.EachMount(tx, p, tree.String(), add) })
+			err = t.rows.view(ctx, s.Caller.Account, freeScans, func(tx store.Txn) error { return meta.EachMount(tx, p, tree.String(), add) })
 		}
 		if err != nil {
 			return nil, request.WithOp(err, "mounts", below)
@@ -151,20 +151,20 @@ func (c *Coordinator) Mounts(ctx context.Context, s *Session, below string, how 
 
 // Unmounted returns a namespace at or below root that lies in no enabled mount, and has a secret which the caller
 // may list. It returns "" if this node knows none.
-func (c *Coordinator) Unmounted(ctx context.Context, s *Session, root dsv.Namespace) (string, error) {
+func (t *MountTable) Unmounted(ctx context.Context, s *Session, root dsv.Namespace) (string, error) {
 	if !s.Can(Access{Scope: ScopeTree, Verbs: auth.List, Tree: auth.PrefixOf(root)}) {
 		return "", nil
 	}
 	const pageSize = 64
 	o := dsv.ListOptions{Prefix: root.String(), Limit: pageSize, Deleted: true, Consistency: dsv.Local}
 	for {
-		page, err := c.Namespaces(ctx, s, o)
+		page, err := t.secrets.Namespaces(ctx, s, o)
 		if err != nil {
 			return "", err
 		}
 		for _, name := range page.Namespaces {
 			ns, _ := dsv.ParseNamespace(name) // It comes from the store.
-			mount, err := c.AppliedMount(ns)
+			mount, err := t.AppliedMount(ns)
 			if err != nil || mount.Path == "" {
 				return name, err
 			}

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 
@@ -14,12 +13,12 @@ import (
 const policyPageSize = 256 << 10
 
 // ListPolicy returns one page of the bindings, issuers and roles. next is the after of the next page, "" on the last.
-func (c *Coordinator) ListPolicy(_ context.Context, s *Session, after string) (_ dsv.Policy, next string, _ error) {
+func (a *AccessAdmin) ListPolicy(_ context.Context, s *Session, after string) (_ dsv.Policy, next string, _ error) {
 	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Detail: "roles, issuers and bindings"})
-	if err := cmp.Or(s.Authorize(OnCluster()), c.rep.CheckIsolation(), s.Reserve(4*policyPageSize)); err != nil {
+	if err := a.admit(s, 4*policyPageSize); err != nil {
 		return dsv.Policy{}, "", err
 	}
-	policy := c.rep.Tokens().Policy()
+	policy := a.rep.Tokens().Policy()
 	list := dsv.Policy{Roles: []dsv.Role{}, Issuers: []dsv.Issuer{}, Bindings: []dsv.Binding{}}
 	page := &policyPage{after: after}
 	// The cursors ascend, because a blank sorts before every character of a name.
@@ -56,11 +55,11 @@ func addToPage[T any](page *policyPage, list *[]T, cursor string, describe func(
 }
 
 // HasIssuer reports whether this node knows an issuer of that name. A refused login tells anybody as much.
-func (c *Coordinator) HasIssuer(name string) bool {
-	return c.rep.Tokens().Policy().IssuerNamed(name) != nil
+func (a *AccessAdmin) HasIssuer(name string) bool {
+	return a.rep.Tokens().Policy().IssuerNamed(name) != nil
 }
 
 // HasBinding reports whether this node knows a binding. Nobody may learn that before a JWT's signature is verified.
-func (c *Coordinator) HasBinding(issuer, name string) bool {
-	return c.rep.Tokens().Policy().BindingNamed(issuer, name) != nil
+func (a *AccessAdmin) HasBinding(issuer, name string) bool {
+	return a.rep.Tokens().Policy().BindingNamed(issuer, name) != nil
 }

@@ -74,7 +74,7 @@ func TestCounterBesideCrashes(t *testing.T) {
 		bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 			put(t, c.Nodes[0], "K", "1")
 			type handle struct {
-				co *coordinator.Coordinator
+				co *coordinator.Gateway
 				s  *coordinator.Session
 			}
 			var at [5]atomic.Pointer[handle]

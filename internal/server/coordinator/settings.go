@@ -14,7 +14,7 @@ import (
 )
 
 // SettingScope returns what settings have to be signed for. It needs no token, as all tokens may be lost.
-func (c *Coordinator) SettingScope() (dsv.SettingScope, error) { return c.rep.SettingScope() }
+func (a *AccessAdmin) SettingScope() (dsv.SettingScope, error) { return a.rep.SettingScope() }
 
 // settingWait is how long PutSetting waits for members that answer and have not applied the
 // setting.
@@ -23,8 +23,8 @@ const settingWait = 2 * time.Second
 // PutSetting appends a signed setting to the log. Every node verifies the signature when it applies the
 // setting. PutSetting returns when all reachable members have applied it, and names the other members:
 // a revoked token still works there.
-func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.SettingApplied, error) {
-	ctx, cancel := c.deadline(ctx)
+func (a *AccessAdmin) PutSetting(ctx context.Context, q dsv.Setting) (dsv.SettingApplied, error) {
+	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	set := &metapb.Setting{
 		Type:      q.Type,
@@ -34,16 +34,16 @@ func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 		Author:    q.Author,
 		Signature: q.Signature,
 	}
-	revision, stray, err := c.rep.PutSetting(ctx, set)
-	c.describeSetting(ctx, set, err)
+	revision, stray, err := a.rep.PutSetting(ctx, set)
+	a.describeSetting(ctx, set, err)
 	if err != nil {
 		return dsv.SettingApplied{}, request.WithOp(err, q.Type, "")
 	}
 	ctx, stop := context.WithTimeout(ctx, settingWait)
 	defer stop()
-	members := append([]dsv.NodeID{}, c.rep.Config().Members...) // sorted
+	members := append([]dsv.NodeID{}, a.rep.Config().Members...) // sorted
 	lists.AtOnce(members, func(i int, m dsv.NodeID) {
-		if m == c.rep.Node() || c.hasSettings(ctx, m, revision) {
+		if m == a.rep.Node() || a.hasSettings(ctx, m, revision) {
 			members[i] = ""
 		}
 	})
@@ -60,13 +60,13 @@ func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 
 // hasSettings waits until a member has a revision of the settings. It returns false if the member
 // cannot be reached or ctx ends. All callers share one poll, because anybody can replay an old revocation.
-func (c *Coordinator) hasSettings(ctx context.Context, m dsv.NodeID, revision uint64) bool {
+func (a *AccessAdmin) hasSettings(ctx context.Context, m dsv.NodeID, revision uint64) bool {
 	for ctx.Err() == nil {
-		said, err, _ := c.polling.Do(string(m), func() (any, error) {
+		said, err, _ := a.polling.Do(string(m), func() (any, error) {
 			time.Sleep(10 * time.Millisecond)
 			ctx, cancel := context.WithTimeout(context.Background(), settingWait) // its first caller may hang up
 			defer cancel()
-			info, err := c.peers.Info(ctx, m)
+			info, err := a.peers.Info(ctx, m)
 			if info.GetSettingsStopped() {
 				err = replica.ErrStopped
 			}

@@ -59,7 +59,7 @@ func token(t testing.TB, c *dev.Cluster) dsv.Secret {
 	return dsv.Secret{}
 }
 
-func session(t *testing.T, c *dev.Cluster, id dsv.NodeID) (*coordinator.Coordinator, *coordinator.Session) {
+func session(t *testing.T, c *dev.Cluster, id dsv.NodeID) (*coordinator.Gateway, *coordinator.Session) {
 	t.Helper()
 	co := c.Node(id).Coordinator()
 	s, err := co.Authenticate(t.Context(), token(t, c))

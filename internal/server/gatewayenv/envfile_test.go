@@ -17,13 +17,13 @@ import (
 
 // between lets something happen between the reads of a file and its write.
 type between struct {
-	*coordinator.Coordinator
+	*coordinator.Gateway
 	then func()
 }
 
 func (b between) Batch(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, ops []dsv.Op, m coordinator.Meta) (dsv.BatchResult, error) {
 	b.then()
-	return b.Coordinator.Batch(ctx, s, ns, ops, m)
+	return b.Gateway.Batch(ctx, s, ns, ops, m)
 }
 
 // What a file reads and what it stores is one point in the order, also under an idempotency key.

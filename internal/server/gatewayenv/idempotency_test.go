@@ -34,13 +34,13 @@ func TestTheKeyOfAFileOutlastsRefusals(t *testing.T) {
 
 // overtaken lets something happen just after a file has first found its idempotency key unused.
 type overtaken struct {
-	*coordinator.Coordinator
+	*coordinator.Gateway
 	by func()
 }
 
 func (o overtaken) Answered(s *coordinator.Session, ns dsv.Namespace, key string) (shared.KeyState, error) {
 	defer o.by()
-	return o.Coordinator.Answered(s, ns, key)
+	return o.Gateway.Answered(s, ns, key)
 }
 
 // A file that is sent twice is not answered with the write of its twin, and with what it has read before that.

@@ -29,14 +29,14 @@ type opened struct {
 	logins *login.Service
 	runner *txn.Runner
 	repair *repair.Repairer
-	coord  *coordinator.Coordinator
+	coord  *coordinator.Gateway
 }
 
 // parts returns the opened parts. All fields are nil before the store is open.
 func (n *Node) parts() *opened { return cmp.Or(n.opened.Load(), &opened{}) }
 
 // Coordinator returns the part that serves requests, nil before Ready; for tests.
-func (n *Node) Coordinator() *coordinator.Coordinator { return n.parts().coord }
+func (n *Node) Coordinator() *coordinator.Gateway { return n.parts().coord }
 
 // Logins returns the part that knows passes and children, nil before Ready; for tests.
 func (n *Node) Logins() *login.Service { return n.parts().logins }

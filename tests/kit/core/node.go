@@ -49,7 +49,7 @@ type Node struct {
 	Logins *login.Service
 	Runner *txn.Runner
 	Repair *repair.Repairer
-	Coord  *coordinator.Coordinator
+	Coord  *coordinator.Gateway
 	inc    dsv.Incarnation
 
 	running    atomic.Pointer[replica.Replica] // Rep, for other goroutines

@@ -1,0 +1,29 @@
+package coordinator
+
+import (
+	"time"
+
+	"golang.org/x/sync/singleflight"
+
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/replica"
+)
+
+// AccessAdmin lists, explains and changes tokens, roles, issuers and bindings. It reads and writes no secret.
+type AccessAdmin struct {
+	rep     *replica.Replica
+	peers   *peer.Peers
+	timeout time.Duration      // of one request
+	polling singleflight.Group // by member: see hasSettings
+}
+
+// admit returns nil if a caller may see everybody's access, and reserves so many bytes for the answer.
+func (a *AccessAdmin) admit(s *Session, bytes int) error {
+	if err := s.Authorize(OnCluster()); err != nil {
+		return err
+	}
+	if err := a.rep.CheckIsolation(); err != nil {
+		return err
+	}
+	return s.Reserve(bytes)
+}
