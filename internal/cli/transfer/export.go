@@ -1,7 +1,6 @@
 package transfer
 
 import (
-	"cmp"
 	"encoding/json"
 	"maps"
 	"os"
@@ -91,7 +90,10 @@ func (all Secrets) WriteFolder(dir string, note output.NoteFunc) error {
 			strings.EqualFold(filepath.Base(file), "HEAD") { // git runs what the file config says, in .git or beside HEAD
 			return dsv.Invalid("", name+" would be in a hidden folder, could make one a git repository, or has the name of another secret or namespace: export to a file")
 		}
-		if err := cmp.Or(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, v.Reveal(), 0o600)); err != nil {
+		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+			return outfile.CannotWrite(filepath.Join(dir, name), err)
+		}
+		if err := os.WriteFile(file, v.Reveal(), 0o600); err != nil {
 			return outfile.CannotWrite(filepath.Join(dir, name), err)
 		}
 	}

@@ -106,7 +106,10 @@ func (directory) put(_ context.Context, file string, write func(io.Writer) error
 	if err := cmp.Or(write(f), f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	return cmp.Or(os.Rename(f.Name(), file), disk.SyncDir(filepath.Dir(file)))
+	if err := os.Rename(f.Name(), file); err != nil {
+		return err
+	}
+	return disk.SyncDir(filepath.Dir(file))
 }
 
 type bucket struct {

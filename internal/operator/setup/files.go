@@ -2,7 +2,6 @@ package setup
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -26,7 +25,10 @@ func (r *Runner) files() error {
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(r.key(r.lay.LogKey()), r.key(r.lay.GossipKey())); err != nil {
+	if err := r.key(r.lay.LogKey()); err != nil {
+		return err
+	}
+	if err := r.key(r.lay.GossipKey()); err != nil {
 		return err
 	}
 	if err := r.found(); err != nil {
@@ -125,7 +127,10 @@ func (r *Runner) ownKey(path string) (dsv.Secret, error) {
 
 func (r *Runner) node(n Node) error {
 	dir := r.lay.Node(n.ID)
-	if err := cmp.Or(r.copyKey(r.lay.LogKey(), filepath.Join(dir, logKeyFile)), r.copyKey(r.lay.GossipKey(), filepath.Join(dir, gossipKeyFile))); err != nil {
+	if err := r.copyKey(r.lay.LogKey(), filepath.Join(dir, logKeyFile)); err != nil {
+		return err
+	}
+	if err := r.copyKey(r.lay.GossipKey(), filepath.Join(dir, gossipKeyFile)); err != nil {
 		return err
 	}
 	if !exists(r.lay.MemberKey(n.ID)) {

@@ -2,7 +2,6 @@ package setup
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/ed25519"
 	"encoding/base64"
@@ -216,7 +215,10 @@ func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node ds
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(os.Rename(path+".new", path), disk.SyncDir(filepath.Dir(path))); err != nil {
+	if err := os.Rename(path+".new", path); err != nil {
+		return local(path, err)
+	}
+	if err := disk.SyncDir(filepath.Dir(path)); err != nil {
 		return local(path, err)
 	}
 	if node == "" {

@@ -74,8 +74,10 @@ func (b *rebuild) closeLog(ctx context.Context, nodes []*reported, configs []*me
 	}
 
 	// The directory remembers the CONFIG before it is sent, since it may reach only some partitions.
-	brokersErr := b.saveBrokers()
-	if err := cmp.Or(brokersErr, b.dir.remember(configs)); err != nil {
+	if err := b.saveBrokers(); err != nil {
+		return err
+	}
+	if err := b.dir.remember(configs); err != nil {
 		return err
 	}
 	if old != nil {

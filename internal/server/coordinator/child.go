@@ -37,7 +37,13 @@ func (c *Coordinator) CreateChildFor(_ context.Context, s *Session, q ChildSpec)
 		return dsv.Login{}, dsv.Invalid("ttl", "is negative")
 	}
 	keeps, err := s.Caller.Narrowing(q.Roles, q.Verbs)
-	if err := cmp.Or(err, c.checkLoginLevel(), c.rep.CheckIsolation()); err != nil {
+	if err != nil {
+		return dsv.Login{}, err
+	}
+	if err := c.checkLoginLevel(); err != nil {
+		return dsv.Login{}, err
+	}
+	if err := c.rep.CheckIsolation(); err != nil {
 		return dsv.Login{}, err
 	}
 	if !keeps.IsZero() && c.rep.Config().Level < auth.ChildrenLevel {

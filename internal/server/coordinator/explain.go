@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -35,7 +34,10 @@ func (a *AccessAdmin) Who(_ context.Context, s *Session, path dsv.Path, after st
 // Explain says what a subject may do with a secret, whether it exists or not. Any caller may ask about itself.
 func (a *AccessAdmin) Explain(_ context.Context, s *Session, path dsv.Path, who dsv.Subject) (dsv.Rights, error) {
 	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Path: path, Detail: "rights"})
-	if err := cmp.Or(a.rep.CheckIsolation(), s.Reserve(4*policyPageSize)); err != nil {
+	if err := a.rep.CheckIsolation(); err != nil {
+		return dsv.Rights{}, err
+	}
+	if err := s.Reserve(4 * policyPageSize); err != nil {
 		return dsv.Rights{}, err
 	}
 	if who != (dsv.Subject{}) {

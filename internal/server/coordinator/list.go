@@ -85,7 +85,10 @@ func (c *Coordinator) isExposed(stolen int) bool { return stolen >= c.rep.Quorum
 // Namespaces lie in all partitions, so unless o asks for a local answer, it waits for the end of each.
 func (c *Coordinator) Namespaces(ctx context.Context, s *Session, o dsv.ListOptions) (out dsv.Namespaces, err error) {
 	roots, err := s.Listable(o.Prefix)
-	if err = cmp.Or(err, c.rep.CheckIsolation()); err != nil {
+	if err != nil {
+		return out, err
+	}
+	if err := c.rep.CheckIsolation(); err != nil {
 		return out, err
 	}
 	ctx, cancel := c.deadline(ctx)

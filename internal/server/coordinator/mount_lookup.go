@@ -112,7 +112,10 @@ func (t *MountTable) readMount(ctx context.Context, s *Session, ns dsv.Namespace
 // disabled ones. They lie in all partitions, so unless the answer may be local, it waits for the end of each.
 func (t *MountTable) Mounts(ctx context.Context, s *Session, below string, how dsv.Consistency) ([]dsv.Mount, error) {
 	tree, err := auth.ParsePrefix(below)
-	if err = cmp.Or(err, t.rep.CheckIsolation()); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := t.rep.CheckIsolation(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := t.rows.deadline(ctx)

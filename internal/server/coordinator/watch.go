@@ -95,7 +95,10 @@ func (c *Coordinator) Watch(
 		}
 		return m, err
 	})
-	if err = cmp.Or(err, s.Reserve(len(changed)*4*dsv.MaxKey)); err != nil {
+	if err != nil {
+		return out, err
+	}
+	if err := s.Reserve(len(changed) * 4 * dsv.MaxKey); err != nil {
 		return out, err
 	}
 	if s, err = c.reauthorize(ctx, s, access); err != nil { // The scan may have waited too.

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -23,7 +22,10 @@ func (c *Coordinator) WatchTree(ctx context.Context, s *Session, below, cursor s
 		return dsv.TreeChanges{}, err
 	}
 	w := &treeWatch{c: c, s: s, access: Access{Scope: ScopeTree, Verbs: auth.Watch, Tree: tree}}
-	if err := cmp.Or(s.Authorize(w.access), c.rep.CheckIsolation()); err != nil {
+	if err := s.Authorize(w.access); err != nil {
+		return dsv.TreeChanges{}, err
+	}
+	if err := c.rep.CheckIsolation(); err != nil {
 		return dsv.TreeChanges{}, err
 	}
 	ctx, cancel := c.deadline(ctx)

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/dsvault/dsv/internal/recovery"
@@ -50,7 +49,10 @@ func (n *Node) restartObstacle() *health.Finding {
 // it could not restart and follow one.
 func (n *Node) nextLog(generation int) (recovery.Report, error) {
 	client, err := n.follower.nextClient()
-	if err := cmp.Or(err, n.files.checkNextStart()); err != nil {
+	if err != nil {
+		return recovery.Report{}, err
+	}
+	if err := n.files.checkNextStart(); err != nil {
 		return recovery.Report{}, err
 	}
 	if n.diskless() {

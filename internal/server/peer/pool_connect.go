@@ -163,7 +163,9 @@ func (p *Pool) greet(ctx context.Context, r *remote, raw net.Conn, stores Stores
 	if dsv.NodeID(theirs.Node) != r.id || theirs.Dial != n {
 		return nil, fmt.Errorf("%w: %s answered as %s", errFrame, r.id, theirs.Node)
 	}
-	if err := cmp.Or(refusal, p.letIn(ctx, r, &l, theirs)); err != nil {
+	// A peer that refuses this node is checked too, because its hello may tell of a revocation: see Peers.Told.
+	unproven := p.letIn(ctx, r, &l, theirs)
+	if err := cmp.Or(refusal, unproven); err != nil {
 		return nil, err
 	}
 	return newMux(p, r, mine, l), nil

@@ -16,7 +16,10 @@ func auditRoute(name string, query func(call) (any, error), params ...string) ap
 	handle := func(c call) error {
 		c.Extend(coordinator.AuditTimeout)
 		answer, err := query(c)
-		return c.reply(answer, cmp.Or(err, c.Authenticate())) // The token may have been revoked meanwhile.
+		if err != nil {
+			return err
+		}
+		return c.reply(answer, c.Authenticate()) // The token may have been revoked meanwhile.
 	}
 	return api.Route{
 		Method:  http.MethodGet,

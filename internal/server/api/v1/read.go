@@ -1,7 +1,6 @@
 package v1
 
 import (
-	"cmp"
 	"net/http"
 	"strconv"
 	"strings"
@@ -69,7 +68,10 @@ func (c call) namespaces() error {
 		return err
 	}
 	list, err := c.Coord.Namespaces(c.Context(), c.Session, o)
-	return c.reply(list, cmp.Or(err, c.Authenticate())) // The token may have expired during the wait for the log.
+	if err != nil {
+		return err
+	}
+	return c.reply(list, c.Authenticate()) // The token may have expired during the wait for the log.
 }
 
 // list is GET …/secrets.

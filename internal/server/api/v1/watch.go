@@ -27,8 +27,10 @@ func (c call) watch() error {
 	}
 	for {
 		got, err := c.Coord.Watch(c.Context(), c.Session, c.Path.NS, o.Prefix, from, asOf)
-		// During the wait the client may have left, the node been sealed, or the token expired.
-		if err := cmp.Or(err, c.R.Context().Err(), c.CheckSeal(), c.Authenticate()); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := c.checkAfterWait(); err != nil {
 			return err
 		}
 		if c.R.Header.Get("Accept") == mediaJSON {
@@ -56,7 +58,21 @@ func (c call) watchTree() error {
 		return err
 	}
 	got, err := c.Coord.WatchTree(c.Context(), c.Session, o.Prefix, c.query.Get("cursor"))
-	return c.reply(got, cmp.Or(err, c.R.Context().Err(), c.CheckSeal(), c.Authenticate()))
+	if err != nil {
+		return err
+	}
+	return c.reply(got, c.checkAfterWait())
+}
+
+// checkAfterWait fails if the client has left, the node was sealed, or the token has ended meanwhile.
+func (c call) checkAfterWait() error {
+	if err := c.R.Context().Err(); err != nil {
+		return err
+	}
+	if err := c.CheckSeal(); err != nil {
+		return err
+	}
+	return c.Authenticate()
 }
 
 // watchFrom returns the position after which changes are wanted, or nil for "from now on".
