@@ -192,7 +192,7 @@ func TestASlowNodeLeavesTheLog(t *testing.T) {
 		w.put(0, simPath("K1"), "old")
 		time.Sleep(2 * time.Second)
 		w.stopNode(4)
-		w.put(0, simPath("K1"), "new")
+		w.withoutPulls(func() { w.put(0, simPath("K1"), "new") })
 		w.must(w.broker.Fake().DeleteTopic("sim.log"))
 		w.start(4)
 		time.Sleep(20 * time.Second)
