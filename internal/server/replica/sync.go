@@ -42,6 +42,8 @@ type peerView struct {
 
 	diskHangs  bool // this node's disk hangs
 	hangsAlone bool // and k others take writes
+
+	repairing []dsv.NodeID // the others that report wire.Info.Repairing
 }
 
 // view returns the latest peerView, which is zero before the first reports.
@@ -75,6 +77,11 @@ func (s *SyncMonitor) Observe(from map[dsv.NodeID]*wire.Info) {
 		s.leftBehind.Store(true)
 	}
 	next := s.nextView(s.view(), reports)
+	for node, report := range from {
+		if report.GetRepairing() {
+			next.repairing = append(next.repairing, node)
+		}
+	}
 	s.heard.Store(&next)
 }
 
