@@ -6,7 +6,7 @@
 // read or a scrub did not find it. A loop repairs the missing shards in pages; it and its helpers let reads go first
 // (sleep.Yield). A holder that is merely down causes no work.
 //
-// A read of the newest version may find a shard missing. If at most k + Config.TriggerBuffer holders answer and may
-// have a good shard, the read asks every holder that did not show one to repair this shard first. It waits until
-// more than k are good, but no longer than Config.Deadline.
+// A read of a latest value has its shards repaired first if they are low: at most k + Config.TriggerBuffer reachable
+// holders count as good. A holder that the read did not ask counts as good unless it reports that it is repairing.
+// observe.go decides whom to ask and how long to wait, and requests.go bounds the requests.
 package repair

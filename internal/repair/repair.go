@@ -3,13 +3,15 @@ package repair
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
@@ -33,6 +35,9 @@ type Repairer struct {
 	started time.Time
 	first   chan struct{} // full while maxFirst shards are made again for reads
 
+	requests requests           // of this node's reads, to all holders
+	asked    singleflight.Group // by version, because several nodes may ask for the same shard at once
+
 	doubted sync.Map // nodes that gave no answer, a slow or a wrong one, when they were asked for help last: others come first
 
 	slow atomic.Int32 // how often the size of a question is halved: see pace
@@ -55,6 +60,7 @@ func New(cfg Config) *Repairer {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	r := &Repairer{cfg: cfg, rep: cfg.Replica, tasks: replica.NewTasks(), started: time.Now().Truncate(time.Microsecond), first: make(chan struct{}, maxFirst)}
 	r.unreadable = make([]atomic.Pointer[losses], r.rep.Partitions())
+	r.requests = requests{tasks: r.tasks, send: cfg.Peers.AskRepair, queues: map[dsv.NodeID]*queue{}}
 	cfg.Peers.Repair = r.repairForRead
 	return r
 }
@@ -64,76 +70,6 @@ func (r *Repairer) Start() { r.tasks.Go(r.loop) }
 
 // Close ends all work.
 func (r *Repairer) Close() { r.tasks.Close() }
-
-// Observe is told what holders said of their shards of the newest version, by rank, when a
-// read has its answer. If some are lost, all holders that did not show a good one make theirs
-// again. Observe waits until more than k are good, but no longer than Config.Deadline.
-func (r *Repairer) Observe(ctx context.Context, v meta.Version, states map[int]state.ShardState) {
-	others, good := r.doubtful(v, states)
-	if len(others) == 0 {
-		return
-	}
-	answers := make(chan error, len(others))
-	for _, n := range others {
-		began := r.tasks.Go(func() {
-			ctx, cancel := context.WithTimeout(r.tasks.Ctx, repairFor)
-			defer cancel()
-			answers <- r.cfg.Peers.AskRepair(ctx, n, state.ShardRef{Path: v.Path, Version: v.Number}) // its loop tries again
-		})
-		if !began {
-			return
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.cfg.Deadline, readWait))
-	defer cancel()
-	for range others {
-		if good > r.rep.Quorum().K {
-			return
-		}
-		select {
-		case err := <-answers:
-			if err == nil {
-				good++
-			}
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// doubtful returns the holders that did not show a good shard, and how many holders did. It
-// returns none if nothing is lost or the repair is not urgent.
-func (r *Repairer) doubtful(v meta.Version, states map[int]state.ShardState) (others []dsv.NodeID, good int) {
-	anyLost := false
-	for _, s := range states {
-		anyLost = anyLost || s.Lost()
-	}
-	if !anyLost || r.rep.Age(r.rep.PartitionOf(v.Path.NS), v.ShareSetE) < onItsWay {
-		return nil, 0
-	}
-	holders, err := r.rep.Holders(v.Path.NS)
-	if err != nil {
-		return nil, 0
-	}
-	left := 0 // holders that may have a good one
-	for rank, h := range holders {
-		if !r.cfg.Peers.Reachable(h) {
-			continue
-		}
-		if !states[rank].Lost() {
-			left++
-		}
-		if states[rank] == state.ShardGood {
-			good++
-		} else {
-			others = append(others, h)
-		}
-	}
-	if left > r.rep.Quorum().K+r.cfg.TriggerBuffer {
-		return nil, 0
-	}
-	return others, good
-}
 
 // repairForRead makes one shard of this node again for a read, if it is lost.
 func (r *Repairer) repairForRead(ctx context.Context, l state.ShardRef) error {
@@ -146,6 +82,11 @@ func (r *Repairer) repairForRead(ctx context.Context, l state.ShardRef) error {
 	if err := r.rep.Health().Refusal(health.StopsApplying, health.DiskLow); err != nil {
 		return err
 	}
+	_, err, _ := r.asked.Do(fmt.Sprint(l.Path, ":", l.Version), func() (any, error) { return nil, r.repairIfDue(ctx, l) })
+	return err
+}
+
+func (r *Repairer) repairIfDue(ctx context.Context, l state.ShardRef) error {
 	h, ok, err := r.rep.Shards().DueForRepair(l)
 	if err != nil || !ok {
 		return err

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/state"
 )
 
@@ -73,20 +74,28 @@ const pagesAtOnce = 2
 // scanAll is scan for all partitions.
 func (r *Repairer) scanAll() (found, made int) {
 	var f, m atomic.Int64
-	var group errgroup.Group
-	group.SetLimit(pagesAtOnce)
-	for p := range dsv.Partition(r.rep.Partitions()) {
-		group.Go(func() error {
-			r.scan(p, &f, &m)
-			return nil
-		})
-	}
-	_ = group.Wait()
+	r.rep.Shards().Survey(func() (first replica.FirstDue) {
+		byPartition := make([]replica.FirstDue, r.rep.Partitions())
+		var group errgroup.Group
+		group.SetLimit(pagesAtOnce)
+		for p := range dsv.Partition(r.rep.Partitions()) {
+			group.Go(func() error {
+				byPartition[p] = r.scan(p, &f, &m)
+				return nil
+			})
+		}
+		_ = group.Wait()
+		for _, due := range byPartition {
+			first.Merge(due)
+		}
+		return first
+	})
 	return int(f.Load()), int(m.Load())
 }
 
-// scan repairs the due shards of one partition. It counts how many it found, and how many it repaired.
-func (r *Repairer) scan(p dsv.Partition, found, made *atomic.Int64) {
+// scan repairs the due shards of one partition. It counts how many it found, and how many it repaired. It returns
+// when the first of the missing shards was or will be due.
+func (r *Repairer) scan(p dsv.Partition, found, made *atomic.Int64) (first replica.FirstDue) {
 	var after []byte
 	unreadable := new(losses)
 	var pages errgroup.Group
@@ -96,11 +105,13 @@ func (r *Repairer) scan(p dsv.Partition, found, made *atomic.Int64) {
 		if err != nil {
 			r.cfg.Logger.Error("the list of lost shards could not be read", "partition", p, "err", err)
 			found.Add(1)
+			first.Add(time.Now())
 			_ = pages.Wait()
-			return
+			return first
 		}
 		due := page[:0]
 		for _, m := range page {
+			first.Add(m.Due)
 			wait := time.Until(m.Due)
 			switch {
 			case r.postponed(m, wait):
@@ -121,7 +132,7 @@ func (r *Repairer) scan(p dsv.Partition, found, made *atomic.Int64) {
 		if next == nil || r.tasks.Ctx.Err() != nil {
 			_ = pages.Wait()
 			r.unreadable[p].Store(unreadable)
-			return
+			return first
 		}
 		after = next
 	}

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
@@ -37,5 +39,19 @@ func BenchmarkLostDirectory(b *testing.B) {
 			time.Sleep(10 * time.Millisecond)
 		}
 		b.ReportMetric(batches*dsv.MaxBatchOps/time.Since(began).Seconds(), "shards/s")
+	}
+}
+
+// BenchmarkObserveHealthy measures what read repair adds to a read of a healthy cluster.
+func BenchmarkObserveHealthy(b *testing.B) {
+	c := core.New(b, core.Options{})
+	putAll(c, []string{"K"}, "v")
+	settle(c)
+	c.Hear(1)
+	v, _ := c.Newest(0, path("K"))
+	states := map[int]state.ShardState{0: state.ShardGood, 1: state.ShardGood, 2: state.ShardGood}
+	b.ReportAllocs()
+	for b.Loop() {
+		c.Nodes[0].Repair.Observe(ctx, repair.Reading{Version: &v, States: states})
 	}
 }

@@ -79,6 +79,7 @@ func TestReadDoesNotWait(t *testing.T) {
 		if d := time.Since(began); d > 10*time.Millisecond {
 			t.Errorf("the read took %v", d)
 		}
+		time.Sleep(2 * time.Second) // A request that has failed is not repeated at once.
 		disk.Low.Store(false)
 		get(t, c.Nodes[0], "K", "v", 1)
 		time.Sleep(time.Second)

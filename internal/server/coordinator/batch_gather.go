@@ -151,6 +151,7 @@ func (r *batchRead) combineAll(ctx context.Context) (first error) {
 	for i, w := range r.wanted {
 		value, err := r.combine(ctx, i)
 		*w.into = value
+		w.reading.States = r.shards[i].states
 		if err != nil && first == nil {
 			first = w.failure(err)
 		}

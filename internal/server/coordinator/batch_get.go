@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/state"
@@ -94,16 +95,22 @@ func (c *Coordinator) Read(
 		return nil, err
 	}
 	var wanted []wantedValue
+	readings := make([]repair.Reading, len(asked)) // The first ones belong to wanted.
 	for i, q := range asked {
 		out[i].Position = snapshot.position
 		out[i].TTLSeconds = c.limitTTL(versions[i])
 		if q.Value && out[i].Err == nil {
-			wanted = append(wanted, wantedValue{version: &versions[i], into: &out[i].Value, index: i + 1})
+			reading := &readings[len(wanted)]
+			reading.Version = &versions[i]
+			wanted = append(wanted, wantedValue{version: &versions[i], into: &out[i].Value, reading: reading, index: i + 1})
 		}
 	}
 	if err := c.readValues(ctx, s, p, wanted, snapshot.states); err != nil {
 		request.Wipe(out)
 		return nil, err
+	}
+	if c.cfg.Repair != nil {
+		c.cfg.Repair.Observe(ctx, readings[:len(wanted)]...)
 	}
 	return out, nil
 }
@@ -135,7 +142,8 @@ const batchTransit = maxTransit / 128
 type wantedValue struct {
 	version *meta.Version
 	into    *dsv.Secret
-	index   int // of its question, from 1
+	reading *repair.Reading // takes the states of its shards
+	index   int             // of its question, from 1
 }
 
 // failure returns the batch's error for that of this value.
@@ -171,6 +179,7 @@ func (c *Coordinator) readValues(
 func (c *Coordinator) readAlone(ctx context.Context, s *Session, w wantedValue) error {
 	r, err := c.read(ctx, c.queryOf(s, w))
 	*w.into = r.value
+	w.reading.States = r.states
 	if err != nil {
 		return w.failure(err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/shard"
@@ -225,6 +226,7 @@ func (h Holder) shards(ctx context.Context, items []direct.Item, matches []match
 	if err != nil {
 		return shards, err
 	}
+	h.triggerRepair(items, matches, shards)
 	var given []audit.Entry
 	for i, m := range matches {
 		if len(shards[i]) > 0 {
@@ -236,6 +238,30 @@ func (h Holder) shards(ctx context.Context, items []direct.Item, matches []match
 		clear(shards)
 	}
 	return shards, nil
+}
+
+// triggerRepair reports this holder's own shards, as it sees no others. It does not wait for a repair: the client
+// needs this answer to turn to another holder.
+func (h Holder) triggerRepair(items []direct.Item, matches []match, shards [][]byte) {
+	first := slices.IndexFunc(items, func(item direct.Item) bool { return item.ShareSet != nil })
+	if first < 0 || h.c.cfg.Repair == nil {
+		return
+	}
+	rank, err := h.c.rep.Rank(matches[first].version.Path.NS)
+	if err != nil { // This node has lost its rank meanwhile.
+		return
+	}
+	own := map[int]state.ShardState{}
+	for i := range items {
+		if items[i].ShareSet == nil {
+			continue
+		}
+		own[rank] = state.ShardGood
+		if len(shards[i]) == 0 {
+			own[rank] = state.ShardMissing
+		}
+		h.c.cfg.Repair.Trigger(repair.Reading{Version: &matches[i].version, States: own})
+	}
 }
 
 // fetchShards reads the small shards in one batch, and each other one by itself.

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
@@ -52,8 +53,8 @@ func (c *Coordinator) Entry(ctx context.Context, s *Session, path dsv.Path, vers
 	if err != nil && err != errUnreadable {
 		return Entry{}, err
 	}
-	if out.Readable && version == 0 && c.cfg.Repair != nil {
-		c.cfg.Repair.Observe(ctx, r.version, r.states)
+	if out.Readable && c.cfg.Repair != nil {
+		c.cfg.Repair.Observe(ctx, repair.Reading{Version: &r.version, States: r.states})
 	}
 	out.Value = r.value
 	out.Labels = r.labels

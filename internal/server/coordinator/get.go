@@ -7,6 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
@@ -53,9 +54,8 @@ func (c *Coordinator) get(
 	if err != nil {
 		return dsv.Found{}, err
 	}
-	strictLatest := !fresh && asksForLatest(o)
-	if value && strictLatest && c.cfg.Repair != nil {
-		c.cfg.Repair.Observe(ctx, r.version, r.states)
+	if value && c.cfg.Repair != nil {
+		c.cfg.Repair.Observe(ctx, repair.Reading{Version: &r.version, States: r.states})
 	}
 	f := found(path, r.version, o.At)
 	f.Value = r.value

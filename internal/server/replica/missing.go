@@ -70,6 +70,7 @@ func (s *Shards) putMissing(tx store.Txn, m state.MissingShard, out *shardChange
 	if s.identity.clean || state.Absent(tx, state.MissingKey(m.Set)) {
 		out.missing++
 	}
+	out.due.Add(m.Due)
 	return tx.Put(state.MissingKey(m.Set), m.Encode())
 }
 

@@ -64,6 +64,7 @@ func (r *Replica) Info() *wire.Info {
 	info := &wire.Info{
 		Shards:          stats.Shards,
 		Holes:           stats.Missing,
+		Repairing:       r.shards.anyDue() || !r.shards.knowsMissing(),
 		Staged:          stats.Staged,
 		Settings:        r.Tokens().Revision(),
 		Epoch:           r.Config().Epoch,

@@ -40,6 +40,7 @@ type Shards struct {
 	maxStaged int64          // bytes
 	counts    counters
 	kept      keptShards
+	due       dueTracker
 
 	reported chan state.ShardRef // lost shards that reads have found, for noteMissingLoop
 	helping  limit.Queue         // one call of Help for each member at a time
@@ -63,6 +64,7 @@ type shardChanges struct {
 	freed    []freedRoom // what no longer counts as staged
 	clearing bool        // versions are destroyed whose shards are still here
 	trimmed  bool        // max_versions has destroyed a version
+	due      FirstDue    // of the shards that are noted as missing
 
 	shards, missing, staged, damaged, keptBytes int64 // changes of the counters
 }
@@ -110,6 +112,9 @@ func (s *Shards) load(tx store.Txn) error {
 	s.filled.Store(filled != nil)
 	s.counts.shards.Store(int64(shards))
 	s.counts.missing.Store(int64(missing))
+	if missing > 0 { // They count as due until the first survey.
+		s.due.first.Add(time.Now())
+	}
 	if err := s.loadKept(tx); err != nil {
 		return err
 	}
@@ -158,7 +163,7 @@ func (s *Shards) publish(out *shardChanges) {
 	}
 	s.kept.bytes.Add(out.keptBytes)
 	s.counts.shards.Add(out.shards)
-	s.counts.missing.Add(out.missing)
+	s.countMissing(out.missing, out.due)
 	s.counts.staged.Add(out.staged)
 	s.counts.damaged.Add(out.damaged)
 	for _, f := range out.freed {

@@ -1,0 +1,120 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/state"
+)
+
+// Reading is what a read has learned about the shards of one version. The repairer keeps neither field.
+type Reading struct {
+	Version *meta.Version
+	States  map[int]state.ShardState // by rank, of the holders that have answered
+}
+
+func (r Reading) sawLoss() bool {
+	for _, s := range r.States {
+		if s.Lost() {
+			return true
+		}
+	}
+	return false
+}
+
+// shortage is a version whose holders were asked to repair a loss that a read has seen.
+type shortage struct {
+	good    int // shards that the read has seen
+	asked   int
+	answers chan error
+}
+
+// Observe takes all values that one request has read, and starts the repair of the latest versions whose shards are
+// low. Where the request saw a loss, it waits until more than k shards are good, for Config.Deadline in all.
+func (r *Repairer) Observe(ctx context.Context, readings ...Reading) {
+	shortages := r.request(readings)
+	if len(shortages) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.cfg.Deadline, readWait))
+	defer cancel()
+	for _, s := range shortages {
+		for ; s.asked > 0 && s.good <= r.rep.Quorum().K; s.asked-- {
+			select {
+			case err := <-s.answers:
+				if err == nil {
+					s.good++
+				}
+			case <-ctx.Done():
+				return
+			}
+		}
+	}
+}
+
+// Trigger is Observe without the wait.
+func (r *Repairer) Trigger(readings ...Reading) { r.request(readings) }
+
+// request queues the repairs that readings call for, and returns those that are worth a wait. A holder's word that it
+// is repairing never is, so a false one delays nobody.
+func (r *Repairer) request(readings []Reading) (shortages []shortage) {
+	repairing := r.rep.RepairingNodes()
+	for _, reading := range readings {
+		sawLoss := reading.sawLoss()
+		if !sawLoss && len(repairing) == 0 {
+			continue
+		}
+		holders, good := r.doubtful(reading, repairing)
+		if len(holders) == 0 {
+			continue
+		}
+		s := shortage{good: good, answers: make(chan error, len(holders))}
+		ref := state.ShardRef{Path: reading.Version.Path, Version: reading.Version.Number}
+		for _, h := range holders {
+			if r.requests.add(h, request{ref: ref, answer: s.answers}) {
+				s.asked++
+			}
+		}
+		if sawLoss && s.asked > 0 {
+			shortages = append(shortages, s)
+		}
+	}
+	return shortages
+}
+
+// doubtful returns the holders to ask for a repair, and how many holders have shown a good shard. It returns none
+// unless the version is the latest and its shards are low. After a loss it names all that did not show a good shard,
+// and otherwise only those of them that are repairing.
+func (r *Repairer) doubtful(reading Reading, repairing []dsv.NodeID) (ask []dsv.NodeID, good int) {
+	v := reading.Version
+	if !v.Live() || r.rep.Age(r.rep.PartitionOf(v.Path.NS), v.ShareSetE) < onItsWay {
+		return nil, 0
+	}
+	holders, err := r.rep.Holders(v.Path.NS)
+	if err != nil {
+		return nil, 0
+	}
+	sawLoss := reading.sawLoss()
+	presumedGood := 0
+	for rank, h := range holders {
+		switch found := reading.States[rank]; {
+		case !r.cfg.Peers.Reachable(h):
+		case found == state.ShardGood:
+			good++
+		case found.Lost(), slices.Contains(repairing, h):
+			ask = append(ask, h)
+		default:
+			presumedGood++
+			if sawLoss {
+				ask = append(ask, h)
+			}
+		}
+	}
+	if good+presumedGood > r.rep.Quorum().K+r.cfg.TriggerBuffer {
+		return nil, 0
+	}
+	return ask, good
+}
