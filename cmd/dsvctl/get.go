@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -24,19 +25,31 @@ type getOptions struct {
 
 func secretGet(a *app) *cobra.Command {
 	var o getOptions
-	cmd := a.onSecret(&cobra.Command{
+	cmd := a.remote(&cobra.Command{
 		Use: "get [NS:]KEY", Short: "Print the value of a secret", Args: args(1, 1),
+		ValidArgsFunction: a.completeKeys,
 		Long: `Print the value of a secret, byte for byte. On a terminal a line end is added
 where the value has none. With -o json or yaml the value is base64, beside its
 version and times.
+
+NS:KEY:VERSION is the same as NS:KEY --version VERSION. It needs the namespace,
+because a name with one colon is always NS:KEY.
 
 --field takes one field of a value that is a JSON object. A string gives its
 text, and any other field its JSON.
 
 --out replaces a file atomically, and gives it mode 0600. A file that cannot be
 replaced, such as a mount or one with hard links, is rewritten in place.`,
-		Example: "  dsvctl secret get team-a/app:db --field password\n  dsvctl secret get team-a/app:TLS_KEY --out tls.key",
-	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
+		Example: "  dsvctl secret get team-a/app:db --field password\n  dsvctl secret get team-a/app:STRIPE_KEY:2\n  dsvctl secret get team-a/app:TLS_KEY --out tls.key",
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		name, err := o.cutVersion(cmd, list[0])
+		if err != nil {
+			return err
+		}
+		p, err := a.path(name)
+		if err != nil {
+			return err
+		}
 		switch {
 		case cmd.Flags().Changed("version") && o.version == 0:
 			return usage("version must be a whole number from 1")
@@ -70,6 +83,26 @@ replaced, such as a mount or one with hard links, is rewritten in place.`,
 	cmd.MarkFlagsMutuallyExclusive("version", "at")
 	o.consistencyFlag(cmd)
 	return cmd
+}
+
+// cutVersion takes the version from NS:KEY:VERSION, and returns NS:KEY. It returns any other argument as it is.
+// No name has a second colon, since a key spells that as %3A.
+func (o *getOptions) cutVersion(cmd *cobra.Command, arg string) (name string, err error) {
+	parts := strings.SplitN(arg, ":", 3)
+	if len(parts) < 3 {
+		return arg, nil
+	}
+	version, err := strconv.ParseUint(parts[2], 10, 64)
+	if err != nil || version == 0 {
+		return "", usage("the version in NAMESPACE:KEY:VERSION must be a whole number from 1. If the colon is part of the key, write it as %3A")
+	}
+	for _, flag := range []string{"version", "at"} {
+		if cmd.Flags().Changed(flag) {
+			return "", usage(fmt.Sprintf("the name already asks for version %d: leave out --%s or :%s", version, flag, parts[2]))
+		}
+	}
+	o.version = version
+	return parts[0] + ":" + parts[1], nil
 }
 
 func (a *app) printFound(found dsv.Found) error {
