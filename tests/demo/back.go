@@ -11,14 +11,10 @@ import (
 	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
-// holeAfter is when a shard that is missing counts as a hole: before, it may
-// still be on its way to a late holder.
-const holeAfter = 10 * time.Second
-
 func (d *demo) restart(ctx context.Context) error {
-	if err := wait(ctx, time.Until(d.v3At.Add(holeAfter+time.Second))); err != nil {
-		return err
-	}
+	d.c.Node(d.down[1]).Use(d.pausedBin)
+	defer d.c.Node(d.down[1]).Use(d.bin)
+	d.Note("%s runs a build without background repair, for the next step", d.c.NodeID(d.down[1]))
 	for _, i := range d.down {
 		if err := d.c.Node(i).Start(); err != nil {
 			return err
@@ -36,66 +32,6 @@ func (d *demo) restart(ctx context.Context) error {
 		}
 		return err
 	})
-}
-
-func wait(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
-}
-
-// shardLine tells who holds what of the newest version.
-func (d *demo) shardLine(ctx context.Context) (line string, good int, err error) {
-	s, err := d.cl.Shards(ctx, d.path)
-	if err != nil {
-		return "", 0, err
-	}
-	v := s.Versions[len(s.Versions)-1]
-	var parts []string
-	for _, h := range v.Holders {
-		parts = append(parts, string(h.Node)+" "+h.State)
-		if h.State == "good" {
-			good++
-		}
-	}
-	return strings.Join(parts, ", "), good, nil
-}
-
-func (d *demo) repair(ctx context.Context) error {
-	before, good, err := d.shardLine(ctx)
-	if err != nil {
-		return err
-	}
-	if good != 4 {
-		return fmt.Errorf("%d good shards before the read: %s", good, before)
-	}
-	f, err := d.cl.Get(ctx, d.path, nil)
-	if err != nil {
-		return err
-	}
-	var after string
-	err = cluster.Within(ctx, 10*time.Second, func() error {
-		after, good, err = d.shardLine(ctx)
-		if err == nil && good != 5 {
-			err = fmt.Errorf("%d good shards: %s", good, after)
-		}
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	g, err := d.cl.Get(ctx, d.path, nil)
-	if err != nil {
-		return err
-	}
-	if f.Version != 3 || g.Version != 3 || !g.ValidFrom.Equal(f.ValidFrom.Time) || g.Author != f.Author || !g.Value.Equal(f.Value) {
-		return fmt.Errorf("the repair changed more than shards: %d %v %s", g.Version, g.ValidFrom, g.Author)
-	}
-	d.Note("\n             before: %s\n             after:  %s\n             version 3 before and after", before, after)
-	return nil
 }
 
 func (d *demo) member(ctx context.Context, id dsv.NodeID) (dsv.MemberStatus, error) {
@@ -130,8 +66,9 @@ func (d *demo) steady(ctx context.Context, id dsv.NodeID) (m dsv.MemberStatus, e
 }
 
 func (d *demo) wipe(ctx context.Context) error {
-	i := d.down[0]
-	had, err := d.steady(ctx, d.c.NodeID(i))
+	i := d.down[1] // It comes back with the ordinary build.
+	// Every node holds a shard of each version, and this one may lack some that nobody has read.
+	want, err := d.steady(ctx, d.c.NodeID(d.up))
 	if err != nil {
 		return err
 	}
@@ -150,12 +87,12 @@ func (d *demo) wipe(ctx context.Context) error {
 	var full dsv.MemberStatus
 	err = cluster.Within(ctx, 30*time.Second, func() (err error) {
 		full, err = d.member(ctx, d.c.NodeID(i))
-		if err == nil && (full.Holes != 0 || full.Shards != had.Shards) {
+		if err == nil && (full.Holes != 0 || full.Shards != want.Shards) {
 			err = fmt.Errorf("%d shards and %d holes", full.Shards, full.Holes)
 		}
 		return err
 	})
-	d.Note("%s had %d shards; all were gone; now it has %d and %d holes", d.c.NodeID(i), had.Shards, full.Shards, full.Holes)
+	d.Note("%s has all %d shards again, and %d holes", d.c.NodeID(i), full.Shards, full.Holes)
 	return err
 }
 

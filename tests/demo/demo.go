@@ -38,12 +38,17 @@ type demo struct {
 	old   string   // its first value
 	first dsv.Found
 	down  [2]int // nodes killed, holders of the namespace
-	v3At  time.Time
+	up    int    // a holder that is never killed
+
+	pausedBin string // like bin, without background repair
 }
 
 func (d *demo) build(ctx context.Context) error {
 	d.bin = filepath.Join(d.dir, "bin")
-	return programs.Build(ctx, d.bin)
+	if err := programs.Build(ctx, d.bin); err != nil {
+		return err
+	}
+	return d.buildPaused(ctx)
 }
 
 func (d *demo) close() error {
@@ -66,7 +71,7 @@ func (d *demo) plan() {
 	d.Step("status says degraded, and why", d.degraded)
 	d.Step("a write is refused, with nothing done", d.refused)
 	d.Step("both are started again; their keepers unseal them", d.restart)
-	d.Step("the next read repairs the hole, and the version stays what it was", d.repair)
+	d.Step("a read through another node repairs the missing shard, and the version stays what it was", d.repair)
 	d.Step("one node's directory is deleted: it comes back by itself and is refilled", d.wipe)
 	d.Step("a keeper is killed and started empty: the nodes refill it", d.keeper)
 	d.Step("everything is still there, byte for byte", d.render)
@@ -201,6 +206,7 @@ func (d *demo) killOne(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	d.up = h[0]
 	d.down = [2]int{h[3], h[4]}
 	if err := d.c.Node(d.down[1]).Kill(); err != nil {
 		return err
@@ -209,7 +215,6 @@ func (d *demo) killOne(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.v3At = time.Now()
 	if w.Version != 3 {
 		return fmt.Errorf("version %d, not 3", w.Version)
 	}

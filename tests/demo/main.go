@@ -22,8 +22,6 @@ func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
-	defer cancel()
 	if err := run(ctx, *keep, *kafka); err != nil {
 		fmt.Fprintln(os.Stderr, "demo FAILED:", err)
 		os.Exit(1)
@@ -46,6 +44,8 @@ func run(ctx context.Context, dir string, kafka int) (err error) {
 	if err := d.build(ctx); err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute) // A first build may take longer than all steps.
+	defer cancel()
 	d.plan()
 	if err := d.Run(ctx); err != nil {
 		return err
