@@ -60,6 +60,8 @@ type Options struct {
 	// "broker" for each of them): the address that the others dial, and the
 	// one where the process listens. It stands between the two from then on.
 	Front func(what, dialled, listens string) error
+	// CuttableLog puts a proxy before the brokers, embedded or real, for CutLog. It goes with neither Front nor Machine.
+	CuttableLog bool
 	// Machine, where set, gives "n1", "k1", "b1" and so on machines of their own.
 	Machine kafka.Machine
 	// Run, where set, runs each dsvctl of Start, and returns what it has printed. Start then waits for no node.
@@ -74,7 +76,8 @@ type Cluster struct {
 	topo     setup.Topology
 	kafka    *kafka.Cluster
 	broker   *Process
-	brokerAt string // where it listens
+	brokerAt string    // where it listens
+	proxy    *logProxy // nil without Options.CuttableLog
 	nodes    []*Process
 	keepers  []*Process
 	roots    *tls.Config
@@ -118,6 +121,9 @@ func (c *Cluster) start(ctx context.Context) error {
 			return err
 		}
 		c.opt.Bin = bin
+	}
+	if c.opt.CuttableLog {
+		c.proxy = newLogProxy(c.lay)
 	}
 	if err := c.plan(); err != nil {
 		return err
@@ -238,6 +244,8 @@ func (c *Cluster) plan() error {
 	count := 3*c.opt.Nodes + c.opt.Keepers + 1 // no more: this process never frees one
 	if c.opt.Front != nil {
 		count *= 2
+	} else if c.opt.CuttableLog {
+		count++
 	}
 	ports, err := dev.FreePorts(count)
 	if err != nil {
@@ -247,11 +255,12 @@ func (c *Cluster) plan() error {
 	at := c.opt.Machine.At
 	// behind is where a process listens whose port others know.
 	behind := func(machine, what string, port int) (string, error) {
-		if c.opt.Front == nil {
+		front := c.frontOf(what)
+		if front == nil {
 			return at(machine, port), nil
 		}
 		listens := loopback(take())
-		return listens, c.opt.Front(what, loopback(port), listens)
+		return listens, front(what, loopback(port), listens)
 	}
 	q := c.opt.Quorum
 	c.topo = setup.Topology{Cluster: config.ClusterConfig{Name: "test"}, Quorum: dsv.Quorum{N: q.N, K: q.K, W: q.W}, Log: config.LogConfig{Partitions: max(c.opt.Partitions, 0), Keep: c.opt.KeepLog, TLS: true}, Keepers: dsv.KeeperSet{Threshold: 2}}
@@ -288,8 +297,8 @@ func (c *Cluster) plan() error {
 		for i := range brokers {
 			port := base + 10*(i+1) + 1
 			c.topo.Log.Brokers = append(c.topo.Log.Brokers, at(fmt.Sprint("b", i+1), port))
-			if c.opt.Front != nil {
-				if err := c.opt.Front("broker", loopback(port), loopback(kafka.Hidden(port))); err != nil {
+			if front := c.frontOf("broker"); front != nil {
+				if err := front("broker", loopback(port), loopback(kafka.Hidden(port))); err != nil {
 					return err
 				}
 			}
@@ -304,6 +313,14 @@ func (c *Cluster) plan() error {
 	f := setup.Identity(c.lay.Broker())
 	c.broker = c.process("broker", nil, "broker", "--listen", c.brokerAt, "--advertise", c.topo.Log.Brokers[0], "--data-dir", filepath.Join(c.opt.Dir, "broker"), "--ca", f.CA, "--cert", f.Cert, "--key", f.Key)
 	return nil
+}
+
+// frontOf returns what stands before a port, or nil. See Options.Front.
+func (c *Cluster) frontOf(what string) func(what, dialled, listens string) error {
+	if what == "broker" && c.proxy != nil {
+		return c.proxy.front
+	}
+	return c.opt.Front
 }
 
 func (c *Cluster) process(name string, env []string, args ...string) *Process {
@@ -406,6 +423,9 @@ func (c *Cluster) Close() error {
 	}
 	if c.kafka != nil {
 		errs = append(errs, c.kafka.Stop())
+	}
+	if c.proxy != nil {
+		c.proxy.close()
 	}
 	return errors.Join(errs...)
 }
