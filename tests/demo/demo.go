@@ -74,11 +74,14 @@ func (d *demo) plan() {
 	d.Step("a read through another node repairs the missing shard, and the version stays what it was", d.repair)
 	d.Step("one node's directory is deleted: it comes back by itself and is refilled", d.wipe)
 	d.Step("a keeper is killed and started empty: the nodes refill it", d.keeper)
+	d.Step("one node is cut from Kafka, and learns of an update and a delete from its peers", d.inOutage(outage.keepUp))
+	d.Step("status names that node", d.inOutage(outage.status))
+	d.Step("the cut ends, and the node returns to Kafka by itself", d.inOutage(outage.heal))
 	d.Step("everything is still there, byte for byte", d.render)
 }
 
 func (d *demo) start(ctx context.Context) (err error) {
-	d.c, err = cluster.Start(ctx, cluster.Options{Dir: filepath.Join(d.dir, "c"), Bin: d.bin, Kafka: d.kafka})
+	d.c, err = cluster.Start(ctx, cluster.Options{Dir: filepath.Join(d.dir, "c"), Bin: d.bin, Kafka: d.kafka, CuttableLog: true})
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,8 @@
 // Command demo is the main job, from nothing to the end, as real processes with
 // real disks and real TLS: a log, three keepers and five nodes keep, version
-// and serve the secrets of real .env files while nodes are killed, wiped and
-// started again. It prints a line per step and exits 0 only if each one held.
+// and serve the secrets of real .env files while nodes are killed, wiped,
+// started again and cut from Kafka. It prints a line per step and exits 0 only
+// if each one held.
 //
 //	make demo
 package main
