@@ -460,11 +460,12 @@ type Fetch struct {
 	Namespace     string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Key           string                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
 	ShareSet      []byte                 `protobuf:"bytes,4,opt,name=share_set,json=shareSet,proto3" json:"share_set,omitempty"`
-	Probe         bool                   `protobuf:"varint,5,opt,name=probe,proto3" json:"probe,omitempty"`     // the shard's state is enough
-	Local         bool                   `protobuf:"varint,6,opt,name=local,proto3" json:"local,omitempty"`     // only the shard counts: also a store that has not joined answers
-	Version       uint64                 `protobuf:"varint,7,opt,name=version,proto3" json:"version,omitempty"` // that has the share set
-	Next          int64                  `protobuf:"varint,8,opt,name=next,proto3" json:"next,omitempty"`       // the asker has applied all records before this offset; 0: it does not say
-	Mounts        bool                   `protobuf:"varint,9,opt,name=mounts,proto3" json:"mounts,omitempty"`   // without a key, from level 6 on: the question is about mounts, and not about secrets
+	Probe         bool                   `protobuf:"varint,5,opt,name=probe,proto3" json:"probe,omitempty"`        // the shard's state is enough
+	Local         bool                   `protobuf:"varint,6,opt,name=local,proto3" json:"local,omitempty"`        // only the shard counts: also a store that has not joined answers
+	Version       uint64                 `protobuf:"varint,7,opt,name=version,proto3" json:"version,omitempty"`    // that has the share set
+	Next          int64                  `protobuf:"varint,8,opt,name=next,proto3" json:"next,omitempty"`          // the asker has applied all records before this offset; 0: it does not say
+	Mounts        bool                   `protobuf:"varint,9,opt,name=mounts,proto3" json:"mounts,omitempty"`      // without a key, from level 6 on: the question is about mounts, and not about secrets
+	Describe      bool                   `protobuf:"varint,10,opt,name=describe,proto3" json:"describe,omitempty"` // asks for Answer.effects, which earlier versions could take for malformed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -558,6 +559,13 @@ func (x *Fetch) GetNext() int64 {
 func (x *Fetch) GetMounts() bool {
 	if x != nil {
 		return x.Mounts
+	}
+	return false
+}
+
+func (x *Fetch) GetDescribe() bool {
+	if x != nil {
+		return x.Describe
 	}
 	return false
 }
@@ -691,8 +699,9 @@ type Answer struct {
 	Staged        [][]byte               `protobuf:"bytes,3,rep,name=staged,proto3" json:"staged,omitempty"`    // transactions
 	State         uint32                 `protobuf:"varint,4,opt,name=state,proto3" json:"state,omitempty"`     // replica.ShardState
 	Shard         []byte                 `protobuf:"bytes,5,opt,name=shard,proto3" json:"shard,omitempty"`
-	Owners        int64                  `protobuf:"varint,6,opt,name=owners,proto3" json:"owners,omitempty"` // log offset of the newest change of owners that the holder has applied
-	Batch         [][]byte               `protobuf:"bytes,7,rep,name=batch,proto3" json:"batch,omitempty"`    // a shard for each Wanted of a FetchBatch; empty if the holder gives none
+	Owners        int64                  `protobuf:"varint,6,opt,name=owners,proto3" json:"owners,omitempty"`  // log offset of the newest change of owners that the holder has applied
+	Batch         [][]byte               `protobuf:"bytes,7,rep,name=batch,proto3" json:"batch,omitempty"`     // a shard for each Wanted of a FetchBatch; empty if the holder gives none
+	Effects       []*Effect              `protobuf:"bytes,8,rep,name=effects,proto3" json:"effects,omitempty"` // of the first transactions in staged
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -776,6 +785,74 @@ func (x *Answer) GetBatch() [][]byte {
 	return nil
 }
 
+func (x *Answer) GetEffects() []*Effect {
+	if x != nil {
+		return x.Effects
+	}
+	return nil
+}
+
+// Effect is what a staged transaction would do: see replica.Effect.
+type Effect struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	OnlyAdds      bool                   `protobuf:"varint,2,opt,name=only_adds,json=onlyAdds,proto3" json:"only_adds,omitempty"`
+	MaxVersions   uint32                 `protobuf:"varint,3,opt,name=max_versions,json=maxVersions,proto3" json:"max_versions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Effect) Reset() {
+	*x = Effect{}
+	mi := &file_wire_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Effect) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Effect) ProtoMessage() {}
+
+func (x *Effect) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Effect.ProtoReflect.Descriptor instead.
+func (*Effect) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Effect) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Effect) GetOnlyAdds() bool {
+	if x != nil {
+		return x.OnlyAdds
+	}
+	return false
+}
+
+func (x *Effect) GetMaxVersions() uint32 {
+	if x != nil {
+		return x.MaxVersions
+	}
+	return 0
+}
+
 // Lost names a version whose shard a holder has lost. Sent alone it asks the
 // holder to make that shard again before all others; the answer, without content,
 // comes when the shard is there.
@@ -791,7 +868,7 @@ type Lost struct {
 
 func (x *Lost) Reset() {
 	*x = Lost{}
-	mi := &file_wire_proto_msgTypes[11]
+	mi := &file_wire_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -803,7 +880,7 @@ func (x *Lost) String() string {
 func (*Lost) ProtoMessage() {}
 
 func (x *Lost) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[11]
+	mi := &file_wire_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -816,7 +893,7 @@ func (x *Lost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lost.ProtoReflect.Descriptor instead.
 func (*Lost) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{11}
+	return file_wire_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Lost) GetNamespace() string {
@@ -860,7 +937,7 @@ type Help struct {
 
 func (x *Help) Reset() {
 	*x = Help{}
-	mi := &file_wire_proto_msgTypes[12]
+	mi := &file_wire_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -872,7 +949,7 @@ func (x *Help) String() string {
 func (*Help) ProtoMessage() {}
 
 func (x *Help) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[12]
+	mi := &file_wire_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -885,7 +962,7 @@ func (x *Help) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Help.ProtoReflect.Descriptor instead.
 func (*Help) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{12}
+	return file_wire_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Help) GetRank() uint32 {
@@ -919,7 +996,7 @@ type Helper struct {
 
 func (x *Helper) Reset() {
 	*x = Helper{}
-	mi := &file_wire_proto_msgTypes[13]
+	mi := &file_wire_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -931,7 +1008,7 @@ func (x *Helper) String() string {
 func (*Helper) ProtoMessage() {}
 
 func (x *Helper) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[13]
+	mi := &file_wire_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -944,7 +1021,7 @@ func (x *Helper) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Helper.ProtoReflect.Descriptor instead.
 func (*Helper) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{13}
+	return file_wire_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Helper) GetRank() uint32 {
@@ -971,7 +1048,7 @@ type Parts struct {
 
 func (x *Parts) Reset() {
 	*x = Parts{}
-	mi := &file_wire_proto_msgTypes[14]
+	mi := &file_wire_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -983,7 +1060,7 @@ func (x *Parts) String() string {
 func (*Parts) ProtoMessage() {}
 
 func (x *Parts) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[14]
+	mi := &file_wire_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -996,7 +1073,7 @@ func (x *Parts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parts.ProtoReflect.Descriptor instead.
 func (*Parts) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{14}
+	return file_wire_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Parts) GetParts() []*Part {
@@ -1016,7 +1093,7 @@ type Part struct {
 
 func (x *Part) Reset() {
 	*x = Part{}
-	mi := &file_wire_proto_msgTypes[15]
+	mi := &file_wire_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1028,7 +1105,7 @@ func (x *Part) String() string {
 func (*Part) ProtoMessage() {}
 
 func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[15]
+	mi := &file_wire_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1041,7 +1118,7 @@ func (x *Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Part.ProtoReflect.Descriptor instead.
 func (*Part) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{15}
+	return file_wire_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Part) GetState() uint32 {
@@ -1108,7 +1185,7 @@ type Info struct {
 
 func (x *Info) Reset() {
 	*x = Info{}
-	mi := &file_wire_proto_msgTypes[16]
+	mi := &file_wire_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1120,7 +1197,7 @@ func (x *Info) String() string {
 func (*Info) ProtoMessage() {}
 
 func (x *Info) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[16]
+	mi := &file_wire_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1133,7 +1210,7 @@ func (x *Info) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Info.ProtoReflect.Descriptor instead.
 func (*Info) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{16}
+	return file_wire_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Info) GetShards() int64 {
@@ -1440,7 +1517,7 @@ type Position struct {
 
 func (x *Position) Reset() {
 	*x = Position{}
-	mi := &file_wire_proto_msgTypes[17]
+	mi := &file_wire_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1452,7 +1529,7 @@ func (x *Position) String() string {
 func (*Position) ProtoMessage() {}
 
 func (x *Position) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[17]
+	mi := &file_wire_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1465,7 +1542,7 @@ func (x *Position) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Position.ProtoReflect.Descriptor instead.
 func (*Position) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{17}
+	return file_wire_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Position) GetPartition() uint32 {
@@ -1528,7 +1605,7 @@ type Pull struct {
 
 func (x *Pull) Reset() {
 	*x = Pull{}
-	mi := &file_wire_proto_msgTypes[18]
+	mi := &file_wire_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1540,7 +1617,7 @@ func (x *Pull) String() string {
 func (*Pull) ProtoMessage() {}
 
 func (x *Pull) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[18]
+	mi := &file_wire_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1553,7 +1630,7 @@ func (x *Pull) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pull.ProtoReflect.Descriptor instead.
 func (*Pull) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{18}
+	return file_wire_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Pull) GetRanges() []*PullRange {
@@ -1581,7 +1658,7 @@ type PullRange struct {
 
 func (x *PullRange) Reset() {
 	*x = PullRange{}
-	mi := &file_wire_proto_msgTypes[19]
+	mi := &file_wire_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1593,7 +1670,7 @@ func (x *PullRange) String() string {
 func (*PullRange) ProtoMessage() {}
 
 func (x *PullRange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[19]
+	mi := &file_wire_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1606,7 +1683,7 @@ func (x *PullRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullRange.ProtoReflect.Descriptor instead.
 func (*PullRange) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{19}
+	return file_wire_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PullRange) GetPartition() uint32 {
@@ -1640,7 +1717,7 @@ type Pulled struct {
 
 func (x *Pulled) Reset() {
 	*x = Pulled{}
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1652,7 +1729,7 @@ func (x *Pulled) String() string {
 func (*Pulled) ProtoMessage() {}
 
 func (x *Pulled) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1665,7 +1742,7 @@ func (x *Pulled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pulled.ProtoReflect.Descriptor instead.
 func (*Pulled) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{20}
+	return file_wire_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Pulled) GetRanges() []*PulledRange {
@@ -1687,7 +1764,7 @@ type PulledRange struct {
 
 func (x *PulledRange) Reset() {
 	*x = PulledRange{}
-	mi := &file_wire_proto_msgTypes[21]
+	mi := &file_wire_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1699,7 +1776,7 @@ func (x *PulledRange) String() string {
 func (*PulledRange) ProtoMessage() {}
 
 func (x *PulledRange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[21]
+	mi := &file_wire_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1712,7 +1789,7 @@ func (x *PulledRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PulledRange.ProtoReflect.Descriptor instead.
 func (*PulledRange) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{21}
+	return file_wire_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PulledRange) GetRecords() [][]byte {
@@ -1760,7 +1837,7 @@ type LogRecord struct {
 
 func (x *LogRecord) Reset() {
 	*x = LogRecord{}
-	mi := &file_wire_proto_msgTypes[22]
+	mi := &file_wire_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1772,7 +1849,7 @@ func (x *LogRecord) String() string {
 func (*LogRecord) ProtoMessage() {}
 
 func (x *LogRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[22]
+	mi := &file_wire_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1785,7 +1862,7 @@ func (x *LogRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRecord.ProtoReflect.Descriptor instead.
 func (*LogRecord) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{22}
+	return file_wire_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *LogRecord) GetPartition() uint32 {
@@ -1856,7 +1933,7 @@ type Owners struct {
 
 func (x *Owners) Reset() {
 	*x = Owners{}
-	mi := &file_wire_proto_msgTypes[23]
+	mi := &file_wire_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1868,7 +1945,7 @@ func (x *Owners) String() string {
 func (*Owners) ProtoMessage() {}
 
 func (x *Owners) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[23]
+	mi := &file_wire_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1881,7 +1958,7 @@ func (x *Owners) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Owners.ProtoReflect.Descriptor instead.
 func (*Owners) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{23}
+	return file_wire_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Owners) GetApplied() int64 {
@@ -1918,7 +1995,7 @@ type Endorse struct {
 
 func (x *Endorse) Reset() {
 	*x = Endorse{}
-	mi := &file_wire_proto_msgTypes[24]
+	mi := &file_wire_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1930,7 +2007,7 @@ func (x *Endorse) String() string {
 func (*Endorse) ProtoMessage() {}
 
 func (x *Endorse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[24]
+	mi := &file_wire_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1943,7 +2020,7 @@ func (x *Endorse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endorse.ProtoReflect.Descriptor instead.
 func (*Endorse) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{24}
+	return file_wire_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Endorse) GetPass() []byte {
@@ -1983,7 +2060,7 @@ type Endorsement struct {
 
 func (x *Endorsement) Reset() {
 	*x = Endorsement{}
-	mi := &file_wire_proto_msgTypes[25]
+	mi := &file_wire_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1995,7 +2072,7 @@ func (x *Endorsement) String() string {
 func (*Endorsement) ProtoMessage() {}
 
 func (x *Endorsement) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[25]
+	mi := &file_wire_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2008,7 +2085,7 @@ func (x *Endorsement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endorsement.ProtoReflect.Descriptor instead.
 func (*Endorsement) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{25}
+	return file_wire_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Endorsement) GetSignature() []byte {
@@ -2030,7 +2107,7 @@ type Renew struct {
 
 func (x *Renew) Reset() {
 	*x = Renew{}
-	mi := &file_wire_proto_msgTypes[26]
+	mi := &file_wire_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2042,7 +2119,7 @@ func (x *Renew) String() string {
 func (*Renew) ProtoMessage() {}
 
 func (x *Renew) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[26]
+	mi := &file_wire_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2055,7 +2132,7 @@ func (x *Renew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renew.ProtoReflect.Descriptor instead.
 func (*Renew) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{26}
+	return file_wire_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Renew) GetSettings() uint64 {
@@ -2091,7 +2168,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_wire_proto_msgTypes[27]
+	mi := &file_wire_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2103,7 +2180,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[27]
+	mi := &file_wire_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2116,7 +2193,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{27}
+	return file_wire_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Note) GetChain() []byte {
@@ -2151,7 +2228,7 @@ type Notes struct {
 
 func (x *Notes) Reset() {
 	*x = Notes{}
-	mi := &file_wire_proto_msgTypes[28]
+	mi := &file_wire_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2163,7 +2240,7 @@ func (x *Notes) String() string {
 func (*Notes) ProtoMessage() {}
 
 func (x *Notes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[28]
+	mi := &file_wire_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2176,7 +2253,7 @@ func (x *Notes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notes.ProtoReflect.Descriptor instead.
 func (*Notes) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{28}
+	return file_wire_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Notes) GetSettings() uint64 {
@@ -2204,7 +2281,7 @@ type NoteCursor struct {
 
 func (x *NoteCursor) Reset() {
 	*x = NoteCursor{}
-	mi := &file_wire_proto_msgTypes[29]
+	mi := &file_wire_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2216,7 +2293,7 @@ func (x *NoteCursor) String() string {
 func (*NoteCursor) ProtoMessage() {}
 
 func (x *NoteCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[29]
+	mi := &file_wire_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2229,7 +2306,7 @@ func (x *NoteCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteCursor.ProtoReflect.Descriptor instead.
 func (*NoteCursor) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{29}
+	return file_wire_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *NoteCursor) GetProcess() uint64 {
@@ -2258,7 +2335,7 @@ type NoteList struct {
 
 func (x *NoteList) Reset() {
 	*x = NoteList{}
-	mi := &file_wire_proto_msgTypes[30]
+	mi := &file_wire_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2270,7 +2347,7 @@ func (x *NoteList) String() string {
 func (*NoteList) ProtoMessage() {}
 
 func (x *NoteList) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[30]
+	mi := &file_wire_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2283,7 +2360,7 @@ func (x *NoteList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteList.ProtoReflect.Descriptor instead.
 func (*NoteList) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{30}
+	return file_wire_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *NoteList) GetAccessors() [][]byte {
@@ -2319,7 +2396,7 @@ type Renewed struct {
 
 func (x *Renewed) Reset() {
 	*x = Renewed{}
-	mi := &file_wire_proto_msgTypes[31]
+	mi := &file_wire_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2331,7 +2408,7 @@ func (x *Renewed) String() string {
 func (*Renewed) ProtoMessage() {}
 
 func (x *Renewed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[31]
+	mi := &file_wire_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2344,7 +2421,7 @@ func (x *Renewed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renewed.ProtoReflect.Descriptor instead.
 func (*Renewed) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{31}
+	return file_wire_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Renewed) GetAccessor() []byte {
@@ -2379,7 +2456,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_wire_proto_msgTypes[32]
+	mi := &file_wire_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2391,7 +2468,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[32]
+	mi := &file_wire_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2404,7 +2481,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{32}
+	return file_wire_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Audit) GetProof() *Proof {
@@ -2435,7 +2512,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_wire_proto_msgTypes[33]
+	mi := &file_wire_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2447,7 +2524,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[33]
+	mi := &file_wire_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2460,7 +2537,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{33}
+	return file_wire_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Error) GetKind() uint32 {
@@ -2518,7 +2595,7 @@ type State struct {
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_wire_proto_msgTypes[34]
+	mi := &file_wire_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2530,7 +2607,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[34]
+	mi := &file_wire_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2543,7 +2620,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{34}
+	return file_wire_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *State) GetNode() string {
@@ -2635,7 +2712,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_wire_proto_msgTypes[35]
+	mi := &file_wire_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2647,7 +2724,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[35]
+	mi := &file_wire_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2660,7 +2737,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{35}
+	return file_wire_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Progress) GetPartition() uint32 {
@@ -2692,15 +2769,16 @@ type StagedRow struct {
 	Namespace     string                 `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Bytes         uint32                 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"` // of its shards, for the limit on staged bytes
 	Ops           []*StagedOp            `protobuf:"bytes,5,rep,name=ops,proto3" json:"ops,omitempty"`
-	Revoked       bool                   `protobuf:"varint,6,opt,name=revoked,proto3" json:"revoked,omitempty"`                // the shards are gone; reads still name the transaction
-	SinceUs       int64                  `protobuf:"varint,7,opt,name=since_us,json=sinceUs,proto3" json:"since_us,omitempty"` // when it was staged, by this node's clock
+	Revoked       bool                   `protobuf:"varint,6,opt,name=revoked,proto3" json:"revoked,omitempty"`                            // the shards are gone; reads still name the transaction
+	SinceUs       int64                  `protobuf:"varint,7,opt,name=since_us,json=sinceUs,proto3" json:"since_us,omitempty"`             // when it was staged, by this node's clock
+	MaxVersions   uint32                 `protobuf:"varint,8,opt,name=max_versions,json=maxVersions,proto3" json:"max_versions,omitempty"` // that its PREPARE has inherited
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StagedRow) Reset() {
 	*x = StagedRow{}
-	mi := &file_wire_proto_msgTypes[36]
+	mi := &file_wire_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2712,7 +2790,7 @@ func (x *StagedRow) String() string {
 func (*StagedRow) ProtoMessage() {}
 
 func (x *StagedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[36]
+	mi := &file_wire_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2725,7 +2803,7 @@ func (x *StagedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedRow.ProtoReflect.Descriptor instead.
 func (*StagedRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{36}
+	return file_wire_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *StagedRow) GetCoordinator() string {
@@ -2777,17 +2855,25 @@ func (x *StagedRow) GetSinceUs() int64 {
 	return 0
 }
 
+func (x *StagedRow) GetMaxVersions() uint32 {
+	if x != nil {
+		return x.MaxVersions
+	}
+	return 0
+}
+
 type StagedOp struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Kind          uint32                 `protobuf:"varint,2,opt,name=kind,proto3" json:"kind,omitempty"` // metapb.OpKind
+	Kind          uint32                 `protobuf:"varint,2,opt,name=kind,proto3" json:"kind,omitempty"`                         // metapb.OpKind
+	OnlyAdds      bool                   `protobuf:"varint,3,opt,name=only_adds,json=onlyAdds,proto3" json:"only_adds,omitempty"` // see replica.Effect; earlier versions do not tell
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StagedOp) Reset() {
 	*x = StagedOp{}
-	mi := &file_wire_proto_msgTypes[37]
+	mi := &file_wire_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2799,7 +2885,7 @@ func (x *StagedOp) String() string {
 func (*StagedOp) ProtoMessage() {}
 
 func (x *StagedOp) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[37]
+	mi := &file_wire_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2812,7 +2898,7 @@ func (x *StagedOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedOp.ProtoReflect.Descriptor instead.
 func (*StagedOp) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{37}
+	return file_wire_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *StagedOp) GetKey() string {
@@ -2827,6 +2913,13 @@ func (x *StagedOp) GetKind() uint32 {
 		return x.Kind
 	}
 	return 0
+}
+
+func (x *StagedOp) GetOnlyAdds() bool {
+	if x != nil {
+		return x.OnlyAdds
+	}
+	return false
 }
 
 // HoleRow is the row 'h' of a replica: see replica.Hole.
@@ -2844,7 +2937,7 @@ type HoleRow struct {
 
 func (x *HoleRow) Reset() {
 	*x = HoleRow{}
-	mi := &file_wire_proto_msgTypes[38]
+	mi := &file_wire_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2856,7 +2949,7 @@ func (x *HoleRow) String() string {
 func (*HoleRow) ProtoMessage() {}
 
 func (x *HoleRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[38]
+	mi := &file_wire_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2869,7 +2962,7 @@ func (x *HoleRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoleRow.ProtoReflect.Descriptor instead.
 func (*HoleRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{38}
+	return file_wire_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *HoleRow) GetPath() []byte {
@@ -2949,7 +3042,7 @@ const file_wire_proto_rawDesc = "" +
 	"\bstore_id\x18\x02 \x01(\fR\astoreId\x12\x1c\n" +
 	"\tsignature\x18\x03 \x01(\fR\tsignature\"\x1c\n" +
 	"\x06Revoke\x12\x12\n" +
-	"\x04txid\x18\x01 \x01(\fR\x04txid\"\xf0\x01\n" +
+	"\x04txid\x18\x01 \x01(\fR\x04txid\"\x8c\x02\n" +
 	"\x05Fetch\x12(\n" +
 	"\x05proof\x18\x01 \x01(\v2\x12.dsv.wire.v1.ProofR\x05proof\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x10\n" +
@@ -2959,7 +3052,9 @@ const file_wire_proto_rawDesc = "" +
 	"\x05local\x18\x06 \x01(\bR\x05local\x12\x18\n" +
 	"\aversion\x18\a \x01(\x04R\aversion\x12\x12\n" +
 	"\x04next\x18\b \x01(\x03R\x04next\x12\x16\n" +
-	"\x06mounts\x18\t \x01(\bR\x06mounts\"\x81\x01\n" +
+	"\x06mounts\x18\t \x01(\bR\x06mounts\x12\x1a\n" +
+	"\bdescribe\x18\n" +
+	" \x01(\bR\bdescribe\"\x81\x01\n" +
 	"\n" +
 	"FetchBatch\x12(\n" +
 	"\x05proof\x18\x01 \x01(\v2\x12.dsv.wire.v1.ProofR\x05proof\x12\x1c\n" +
@@ -2968,7 +3063,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x06Wanted\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1b\n" +
 	"\tshare_set\x18\x02 \x01(\fR\bshareSet\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x04R\aversion\"\xaa\x01\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\"\xd9\x01\n" +
 	"\x06Answer\x12\x14\n" +
 	"\x05store\x18\x01 \x01(\fR\x05store\x12\x18\n" +
 	"\adecided\x18\x02 \x01(\x03R\adecided\x12\x16\n" +
@@ -2976,7 +3071,12 @@ const file_wire_proto_rawDesc = "" +
 	"\x05state\x18\x04 \x01(\rR\x05state\x12\x14\n" +
 	"\x05shard\x18\x05 \x01(\fR\x05shard\x12\x16\n" +
 	"\x06owners\x18\x06 \x01(\x03R\x06owners\x12\x14\n" +
-	"\x05batch\x18\a \x03(\fR\x05batch\"m\n" +
+	"\x05batch\x18\a \x03(\fR\x05batch\x12-\n" +
+	"\aeffects\x18\b \x03(\v2\x13.dsv.wire.v1.EffectR\aeffects\"Z\n" +
+	"\x06Effect\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1b\n" +
+	"\tonly_adds\x18\x02 \x01(\bR\bonlyAdds\x12!\n" +
+	"\fmax_versions\x18\x03 \x01(\rR\vmaxVersions\"m\n" +
 	"\x04Lost\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x18\n" +
@@ -3137,7 +3237,7 @@ const file_wire_proto_rawDesc = "" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1f\n" +
 	"\vreads_kafka\x18\x03 \x01(\bR\n" +
-	"readsKafka\"\xd9\x01\n" +
+	"readsKafka\"\xfc\x01\n" +
 	"\tStagedRow\x12 \n" +
 	"\vcoordinator\x18\x01 \x01(\tR\vcoordinator\x12\x18\n" +
 	"\aprepare\x18\x02 \x01(\fR\aprepare\x12\x1c\n" +
@@ -3145,10 +3245,12 @@ const file_wire_proto_rawDesc = "" +
 	"\x05bytes\x18\x04 \x01(\rR\x05bytes\x12'\n" +
 	"\x03ops\x18\x05 \x03(\v2\x15.dsv.wire.v1.StagedOpR\x03ops\x12\x18\n" +
 	"\arevoked\x18\x06 \x01(\bR\arevoked\x12\x19\n" +
-	"\bsince_us\x18\a \x01(\x03R\asinceUs\"0\n" +
+	"\bsince_us\x18\a \x01(\x03R\asinceUs\x12!\n" +
+	"\fmax_versions\x18\b \x01(\rR\vmaxVersions\"M\n" +
 	"\bStagedOp\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
-	"\x04kind\x18\x02 \x01(\rR\x04kind\"\x9d\x01\n" +
+	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x1b\n" +
+	"\tonly_adds\x18\x03 \x01(\bR\bonlyAdds\"\x9d\x01\n" +
 	"\aHoleRow\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\fR\x04path\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x1f\n" +
@@ -3170,7 +3272,7 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_wire_proto_goTypes = []any{
 	(*Hello)(nil),       // 0: dsv.wire.v1.Hello
 	(*StoreProof)(nil),  // 1: dsv.wire.v1.StoreProof
@@ -3183,34 +3285,35 @@ var file_wire_proto_goTypes = []any{
 	(*FetchBatch)(nil),  // 8: dsv.wire.v1.FetchBatch
 	(*Wanted)(nil),      // 9: dsv.wire.v1.Wanted
 	(*Answer)(nil),      // 10: dsv.wire.v1.Answer
-	(*Lost)(nil),        // 11: dsv.wire.v1.Lost
-	(*Help)(nil),        // 12: dsv.wire.v1.Help
-	(*Helper)(nil),      // 13: dsv.wire.v1.Helper
-	(*Parts)(nil),       // 14: dsv.wire.v1.Parts
-	(*Part)(nil),        // 15: dsv.wire.v1.Part
-	(*Info)(nil),        // 16: dsv.wire.v1.Info
-	(*Position)(nil),    // 17: dsv.wire.v1.Position
-	(*Pull)(nil),        // 18: dsv.wire.v1.Pull
-	(*PullRange)(nil),   // 19: dsv.wire.v1.PullRange
-	(*Pulled)(nil),      // 20: dsv.wire.v1.Pulled
-	(*PulledRange)(nil), // 21: dsv.wire.v1.PulledRange
-	(*LogRecord)(nil),   // 22: dsv.wire.v1.LogRecord
-	(*Owners)(nil),      // 23: dsv.wire.v1.Owners
-	(*Endorse)(nil),     // 24: dsv.wire.v1.Endorse
-	(*Endorsement)(nil), // 25: dsv.wire.v1.Endorsement
-	(*Renew)(nil),       // 26: dsv.wire.v1.Renew
-	(*Note)(nil),        // 27: dsv.wire.v1.Note
-	(*Notes)(nil),       // 28: dsv.wire.v1.Notes
-	(*NoteCursor)(nil),  // 29: dsv.wire.v1.NoteCursor
-	(*NoteList)(nil),    // 30: dsv.wire.v1.NoteList
-	(*Renewed)(nil),     // 31: dsv.wire.v1.Renewed
-	(*Audit)(nil),       // 32: dsv.wire.v1.Audit
-	(*Error)(nil),       // 33: dsv.wire.v1.Error
-	(*State)(nil),       // 34: dsv.wire.v1.State
-	(*Progress)(nil),    // 35: dsv.wire.v1.Progress
-	(*StagedRow)(nil),   // 36: dsv.wire.v1.StagedRow
-	(*StagedOp)(nil),    // 37: dsv.wire.v1.StagedOp
-	(*HoleRow)(nil),     // 38: dsv.wire.v1.HoleRow
+	(*Effect)(nil),      // 11: dsv.wire.v1.Effect
+	(*Lost)(nil),        // 12: dsv.wire.v1.Lost
+	(*Help)(nil),        // 13: dsv.wire.v1.Help
+	(*Helper)(nil),      // 14: dsv.wire.v1.Helper
+	(*Parts)(nil),       // 15: dsv.wire.v1.Parts
+	(*Part)(nil),        // 16: dsv.wire.v1.Part
+	(*Info)(nil),        // 17: dsv.wire.v1.Info
+	(*Position)(nil),    // 18: dsv.wire.v1.Position
+	(*Pull)(nil),        // 19: dsv.wire.v1.Pull
+	(*PullRange)(nil),   // 20: dsv.wire.v1.PullRange
+	(*Pulled)(nil),      // 21: dsv.wire.v1.Pulled
+	(*PulledRange)(nil), // 22: dsv.wire.v1.PulledRange
+	(*LogRecord)(nil),   // 23: dsv.wire.v1.LogRecord
+	(*Owners)(nil),      // 24: dsv.wire.v1.Owners
+	(*Endorse)(nil),     // 25: dsv.wire.v1.Endorse
+	(*Endorsement)(nil), // 26: dsv.wire.v1.Endorsement
+	(*Renew)(nil),       // 27: dsv.wire.v1.Renew
+	(*Note)(nil),        // 28: dsv.wire.v1.Note
+	(*Notes)(nil),       // 29: dsv.wire.v1.Notes
+	(*NoteCursor)(nil),  // 30: dsv.wire.v1.NoteCursor
+	(*NoteList)(nil),    // 31: dsv.wire.v1.NoteList
+	(*Renewed)(nil),     // 32: dsv.wire.v1.Renewed
+	(*Audit)(nil),       // 33: dsv.wire.v1.Audit
+	(*Error)(nil),       // 34: dsv.wire.v1.Error
+	(*State)(nil),       // 35: dsv.wire.v1.State
+	(*Progress)(nil),    // 36: dsv.wire.v1.Progress
+	(*StagedRow)(nil),   // 37: dsv.wire.v1.StagedRow
+	(*StagedOp)(nil),    // 38: dsv.wire.v1.StagedOp
+	(*HoleRow)(nil),     // 39: dsv.wire.v1.HoleRow
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: dsv.wire.v1.Hello.stores:type_name -> dsv.wire.v1.StoreProof
@@ -3219,25 +3322,26 @@ var file_wire_proto_depIdxs = []int32{
 	2,  // 3: dsv.wire.v1.Fetch.proof:type_name -> dsv.wire.v1.Proof
 	2,  // 4: dsv.wire.v1.FetchBatch.proof:type_name -> dsv.wire.v1.Proof
 	9,  // 5: dsv.wire.v1.FetchBatch.wanted:type_name -> dsv.wire.v1.Wanted
-	13, // 6: dsv.wire.v1.Help.helpers:type_name -> dsv.wire.v1.Helper
-	11, // 7: dsv.wire.v1.Help.lost:type_name -> dsv.wire.v1.Lost
-	15, // 8: dsv.wire.v1.Parts.parts:type_name -> dsv.wire.v1.Part
-	23, // 9: dsv.wire.v1.Info.owners:type_name -> dsv.wire.v1.Owners
-	17, // 10: dsv.wire.v1.Info.positions:type_name -> dsv.wire.v1.Position
-	29, // 11: dsv.wire.v1.Info.notes:type_name -> dsv.wire.v1.NoteCursor
-	19, // 12: dsv.wire.v1.Pull.ranges:type_name -> dsv.wire.v1.PullRange
-	21, // 13: dsv.wire.v1.Pulled.ranges:type_name -> dsv.wire.v1.PulledRange
-	27, // 14: dsv.wire.v1.Notes.notes:type_name -> dsv.wire.v1.Note
-	29, // 15: dsv.wire.v1.NoteList.next:type_name -> dsv.wire.v1.NoteCursor
-	31, // 16: dsv.wire.v1.NoteList.renewed:type_name -> dsv.wire.v1.Renewed
-	2,  // 17: dsv.wire.v1.Audit.proof:type_name -> dsv.wire.v1.Proof
-	35, // 18: dsv.wire.v1.State.progress:type_name -> dsv.wire.v1.Progress
-	37, // 19: dsv.wire.v1.StagedRow.ops:type_name -> dsv.wire.v1.StagedOp
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	11, // 6: dsv.wire.v1.Answer.effects:type_name -> dsv.wire.v1.Effect
+	14, // 7: dsv.wire.v1.Help.helpers:type_name -> dsv.wire.v1.Helper
+	12, // 8: dsv.wire.v1.Help.lost:type_name -> dsv.wire.v1.Lost
+	16, // 9: dsv.wire.v1.Parts.parts:type_name -> dsv.wire.v1.Part
+	24, // 10: dsv.wire.v1.Info.owners:type_name -> dsv.wire.v1.Owners
+	18, // 11: dsv.wire.v1.Info.positions:type_name -> dsv.wire.v1.Position
+	30, // 12: dsv.wire.v1.Info.notes:type_name -> dsv.wire.v1.NoteCursor
+	20, // 13: dsv.wire.v1.Pull.ranges:type_name -> dsv.wire.v1.PullRange
+	22, // 14: dsv.wire.v1.Pulled.ranges:type_name -> dsv.wire.v1.PulledRange
+	28, // 15: dsv.wire.v1.Notes.notes:type_name -> dsv.wire.v1.Note
+	30, // 16: dsv.wire.v1.NoteList.next:type_name -> dsv.wire.v1.NoteCursor
+	32, // 17: dsv.wire.v1.NoteList.renewed:type_name -> dsv.wire.v1.Renewed
+	2,  // 18: dsv.wire.v1.Audit.proof:type_name -> dsv.wire.v1.Proof
+	36, // 19: dsv.wire.v1.State.progress:type_name -> dsv.wire.v1.Progress
+	38, // 20: dsv.wire.v1.StagedRow.ops:type_name -> dsv.wire.v1.StagedOp
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -3245,14 +3349,14 @@ func file_wire_proto_init() {
 	if File_wire_proto != nil {
 		return
 	}
-	file_wire_proto_msgTypes[22].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[23].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   39,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
