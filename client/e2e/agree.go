@@ -16,6 +16,8 @@ type question struct {
 	ns dsv.Namespace // whose holders are asked; zero for all members
 	// complete, if set, reports whether the round has all that a successful answer needs. It sees the shards.
 	complete func(agreement) bool
+	// skippingPuts, if set, returns the body with direct.Read.SkipPuts, for holders that cannot reach the log.
+	skippingPuts func() []byte
 }
 
 // agreement is an answer that enough members have given.
@@ -53,6 +55,12 @@ func (s *session) agree(ctx context.Context, q question) (a agreement, err error
 	p := &poll{s: s, question: q, linger: extraWait}
 	err = s.retry(ctx, func(c *cluster) (err error) {
 		a, err = p.round(ctx, c)
+		if q.skippingPuts != nil && slices.ContainsFunc(a.all, lacksLog) && dsv.KindOf(err) == dsv.KindUnavailable {
+			if second, failure := p.skipPuts().round(ctx, c); failure == nil {
+				a = second
+				return nil
+			}
+		}
 		return err
 	})
 	return a, ofRequest(err, q.id)
@@ -67,6 +75,17 @@ type poll struct {
 	// informed is the id of a CONFIG under which the floor covers a quorum's snapshots, and so every acknowledged write.
 	informed string
 }
+
+// skipPuts returns a poll for one round in which the holders skip staged puts. Its offsets do not cover those puts,
+// so p must not learn from it.
+func (p *poll) skipPuts() *poll {
+	second := &poll{s: p.s, question: p.question, rounds: p.rounds, linger: p.linger}
+	second.body = p.skippingPuts()
+	second.sameOffset = true
+	return second
+}
+
+func lacksLog(r *reply) bool { return dsv.CodeOf(r.failure) == dsv.CodeLogUnavailable }
 
 // quorum is how many holders include two that have staged any acknowledged write.
 func (p *poll) quorum(c *cluster) int {

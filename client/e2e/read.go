@@ -74,7 +74,12 @@ func (s *session) fetch(ctx context.Context, ns dsv.Namespace, q direct.Read) (r
 	q.Namespace = ns.String()
 	m := post(direct.PathRead, q)
 	r := reading{id: m.id, ns: ns, questions: q.Questions}
-	_, err := s.agree(ctx, question{message: m, ns: ns, complete: r.complete})
+	asked := question{message: m, ns: ns, complete: r.complete}
+	if slices.ContainsFunc(q.Questions, func(each direct.Question) bool { return each.Version > 0 }) {
+		q.SkipPuts = true
+		asked.skippingPuts = func() []byte { return direct.Encode(q) }
+	}
+	_, err := s.agree(ctx, asked)
 	return r, cmp.Or(err, r.err)
 }
 

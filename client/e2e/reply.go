@@ -24,6 +24,8 @@ type message struct {
 	body   []byte      // nil for a GET
 	id     string      // the same at all members, which repeat it in a refusal
 	floor  int64       // see direct.HeaderFloor
+
+	sameOffset bool // answers are equal only if their snapshots have one offset
 }
 
 func post(path string, request any, parts ...[]byte) message {
@@ -39,6 +41,8 @@ type reply struct {
 	header  http.Header
 	parts   [][]byte // at least one in an answer
 	applied int64    // the offset of its snapshot, or -1
+
+	sameOffset bool // as in its message
 }
 
 var (
@@ -78,7 +82,7 @@ func (s *session) askThrough(ctx context.Context, way http.RoundTripper, to memb
 	if err != nil {
 		return &reply{from: to, failure: err}
 	}
-	r := &reply{from: to, status: resp.StatusCode, header: resp.Header}
+	r := &reply{from: to, status: resp.StatusCode, header: resp.Header, sameOffset: m.sameOffset}
 	r.failure = r.read(resp, strings.HasPrefix(m.target, "/e2e/"))
 	return r
 }
@@ -137,6 +141,9 @@ func (r *reply) decode(message any) bool {
 }
 
 func (r *reply) equals(other *reply) bool {
+	if r.sameOffset && r.applied != other.applied {
+		return false
+	}
 	sameHolders := r.header.Get(direct.HeaderHoldersChanged) == other.header.Get(direct.HeaderHoldersChanged)
 	sameKind := r.status == other.status && r.fromSnapshot() == other.fromSnapshot()
 	return r.answered() && other.answered() && sameHolders && sameKind && bytes.Equal(r.parts[0], other.parts[0])

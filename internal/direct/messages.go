@@ -54,6 +54,10 @@ type Read struct {
 	MinPosition *dsv.Position   `json:"min_position,omitempty"`
 	Labels      bool            `json:"labels,omitempty"`  // each question is a get of its own, which has them
 	Current     bool            `json:"current,omitempty"` // asks for Item.Current
+
+	// SkipPuts lets a holder ignore staged puts that cannot change the numbered versions in question. It judges by its
+	// own state, so the client must accept only equal answers from one offset. Earlier releases ignore the field.
+	SkipPuts bool `json:"skip_puts,omitempty"`
 }
 
 // Question asks for one version.

@@ -29,8 +29,10 @@ type query struct {
 	minTransit int                   // the least that the read counts against maxTransit, in bytes
 	onlySize   int                   // if positive, only a value of this padded size is combined
 
-	onlyKeys []dsv.Key   // narrow an end-to-end query about a namespace
-	purpose  dsv.AuditOp // of the value, if the caller does not get it
+	version      uint64      // if positive, the answer depends only on the version with this public number, and on labels
+	onlyKeys     []dsv.Key   // narrow an end-to-end query about a namespace
+	onlyVersions []uint64    // nil, or the version for each of onlyKeys; see direct.Read.SkipPuts
+	purpose      dsv.AuditOp // of the value, if the caller does not get it
 }
 
 // access returns the least that the caller of a query needs.
@@ -163,7 +165,7 @@ func (c *Coordinator) newQuorumRead(q *query, holders []dsv.NodeID) *quorumRead 
 		partition:    c.rep.PartitionOf(q.path.NS),
 		holders:      holders,
 		k:            c.rep.Quorum().K,
-		confirmation: confirmation{confirmed: q.fresh, decided: -1, staged: map[dsv.TxID]struct{}{}},
+		confirmation: confirmation{confirmed: q.fresh, decided: -1, staged: stagedWrites{}},
 		shards:       newCombiner(),
 	}
 }

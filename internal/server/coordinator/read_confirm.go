@@ -20,12 +20,12 @@ const (
 type confirmation struct {
 	confirmed bool // the match is the newest state, or as fresh as the query asks for
 
-	ownersChangedAt int64                 // the newest change of holders applied here before they were asked
-	replies         int                   // holders whose answers count
-	decided         int64                 // the largest offset of a decision or change of holders in any answer
-	staged          map[dsv.TxID]struct{} // transactions that holders have staged
-	unnamed         bool                  // a holder has staged more transactions than it has named
-	behind          bool                  // a holder has a log or a store that this node does not know
+	ownersChangedAt int64        // the newest change of holders applied here before they were asked
+	replies         int          // holders whose answers count
+	decided         int64        // the largest offset of a decision or change of holders in any answer
+	staged          stagedWrites // transactions that holders have staged
+	unnamed         bool         // a holder has staged more transactions than it has named
+	behind          bool         // a holder has a log or a store that this node does not know
 
 	// pending is set if a holder has named a write whose decision the read did not wait for, or if one
 	// dishonest holder could have hidden a write.
@@ -33,12 +33,10 @@ type confirmation struct {
 }
 
 // count records what a holder's answer says of the newest state.
-func (c *confirmation) count(a replica.Answer) {
-	c.replies++
-	c.unnamed = c.unnamed || len(a.Staged) >= replica.MaxStaged
-	for _, t := range a.Staged {
-		c.staged[t] = struct{}{}
-	}
+func (r *quorumRead) count(a replica.Answer) {
+	r.replies++
+	r.unnamed = r.unnamed || len(a.Staged) >= replica.MaxStaged
+	r.staged.add(a, r.c.rep.Identity().ID())
 }
 
 // toleratesLiar reports whether one of the replies may be false: any n-w+2 holders include two that have
@@ -87,10 +85,14 @@ func (r *quorumRead) confirm(ctx context.Context) error {
 	return r.lookAgain(ctx)
 }
 
-// settle waits until this node knows everything that the holders named.
+// settle waits until this node knows everything that the holders named, as far as it could change the answer.
 func (r *quorumRead) settle(ctx context.Context) error {
 	if err := r.waitDecided(ctx); err != nil {
 		return err
+	}
+	if r.unaffected(r.q.path, r.q.version, r.staged) {
+		r.pending = true
+		clear(r.staged)
 	}
 	// A partition that has ended decides nothing more.
 	known := !r.unnamed && (r.c.rep.Ended(r.partition) || r.awaitDecisions(ctx))
@@ -110,12 +112,13 @@ func (r *quorumRead) barrier(ctx context.Context) error {
 		return errPending
 	}
 	_, err := r.c.rep.Barrier(ctx, r.partition)
-	if err == nil {
-		r.pending = r.pending || r.unnamed || len(r.staged) > 0
-		clear(r.staged)
-		r.unnamed = false
+	if err != nil {
+		return r.explain(ctx, err)
 	}
-	return err
+	r.pending = r.pending || r.unnamed || len(r.staged) > 0
+	clear(r.staged)
+	r.unnamed = false
+	return nil
 }
 
 // waitDecided waits until this node has applied the largest offset that a holder has named. It

@@ -18,6 +18,7 @@ func (r *quorumRead) ask(ctx context.Context) {
 	clear(r.shards.states)
 	r.ownersChangedAt = r.c.rep.Head(r.partition).OwnersChangedAt
 	req := replica.FetchRequest{Path: r.q.path, Local: r.confirmed, Next: max(r.applied+1, 0), Mounts: r.q.mounts}
+	req.Describe = !r.confirmed && (r.q.version > 0 || r.q.path.Key.IsZero())
 	if r.wantsValue() {
 		req.Set = r.match.shareSet()
 		req.Version = r.match.version.Number

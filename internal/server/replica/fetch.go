@@ -28,6 +28,8 @@ type FetchRequest struct {
 	Next int64
 	// Mounts narrows a question about a namespace to the mounts that begin with it. So no write of a secret delays it.
 	Mounts bool
+	// Describe asks for Answer.Effects.
+	Describe bool
 	// EndToEnd is as in a StageRequest.
 	EndToEnd bool
 	// Batch, in a local request about a namespace, asks for several shards of that namespace.
@@ -51,8 +53,10 @@ type Answer struct {
 	OwnersChangedAt int64
 	// Staged are the undecided transactions that would change the secret. With MaxStaged there may be more.
 	Staged []dsv.TxID
-	State  state.ShardState
-	Shard  []byte
+	// Effects describe the first transactions of Staged. A holder of an earlier release describes none.
+	Effects []Effect
+	State   state.ShardState
+	Shard   []byte
 	// Batch has the shards of FetchRequest.Batch. One that the holder does not give is empty.
 	Batch [][]byte
 }
@@ -81,11 +85,10 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 	if !q.Local && !s.identity.joined(p) {
 		return Answer{}, ErrNotJoined
 	}
-	a := Answer{Store: s.identity.ID(), Decided: -1, OwnersChangedAt: s.parts.Head(p).OwnersChangedAt}
-	a.Staged = s.staged[p].of(q.Path) // The index must be read before the snapshot is taken. See stagedIndex.
-	if q.Mounts {
-		a.Staged = s.staged[p].exactly(q.Path)
-	}
+	ownersChangedAt := s.parts.Head(p).OwnersChangedAt
+	a := s.Undecided(q)
+	a.OwnersChangedAt = ownersChangedAt
+	a.Decided = -1
 	mayHaveDestroyed := s.mayHaveDestroyed()
 	err = s.db.View(func(tx store.Txn) (err error) {
 		if len(q.Batch) > 0 {

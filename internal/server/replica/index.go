@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/state"
 )
 
 // stagedIndex finds the staged transactions of one partition by key and by age. A scan
@@ -22,6 +23,7 @@ type stagedIndex struct {
 }
 
 type stagedEntry struct {
+	row     *state.Staged // as it was first stored
 	paths   []dsv.Path
 	since   time.Time
 	writing bool // its rows are being written
@@ -32,13 +34,13 @@ func newStagedIndex() *stagedIndex {
 }
 
 // begin adds a transaction whose rows are about to be written.
-func (x *stagedIndex) begin(t dsv.TxID, paths []dsv.Path, since time.Time) {
+func (x *stagedIndex) begin(t dsv.TxID, row *state.Staged, paths []dsv.Path, since time.Time) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if _, ok := x.txs[t]; ok { // It is left over from a write that failed.
 		x.removeLocked(t)
 	}
-	x.txs[t] = &stagedEntry{paths: paths, since: since, writing: true}
+	x.txs[t] = &stagedEntry{row: row, paths: paths, since: since, writing: true}
 	for _, p := range paths {
 		x.byPath[p] = append(x.byPath[p], t)
 	}

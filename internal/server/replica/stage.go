@@ -234,6 +234,7 @@ func (s *Shards) stageRows(q StageRequest, rank int, level uint32) (*state.Stage
 		Namespace:   q.NS.String(),
 		Bytes:       uint32(len(ops)) * opBytes,
 		SinceUs:     time.Now().UnixMicro(),
+		MaxVersions: q.Msg.GetInherited().GetMaxVersions(),
 	}
 	rows := make([]store.Row, 0, 1+len(ops))
 	for i, o := range ops {
@@ -241,7 +242,7 @@ func (s *Shards) stageRows(q StageRequest, rank int, level uint32) (*state.Stage
 		if o.GetKind() == metapb.OpKind_DESTROY && o.KnownVersion == nil && level >= meta.OvertakenLevel {
 			return nil, nil, dsv.Invalid("known_version", "is missing")
 		}
-		st.Ops = append(st.Ops, &wire.StagedOp{Key: q.Keys[i].String(), Kind: uint32(o.GetKind())})
+		st.Ops = append(st.Ops, &wire.StagedOp{Key: q.Keys[i].String(), Kind: uint32(o.GetKind()), OnlyAdds: onlyAdds(o)})
 		if !meta.HasShards(o.GetKind()) {
 			continue
 		}

@@ -103,7 +103,7 @@ func (s *Shards) reserve(st *stage) error {
 	if !s.counts.stagedBytes.Take(st.staged.Coordinator, size, s.maxStaged-size) {
 		return ErrStagedFull
 	}
-	index.begin(st.Tx, paths, time.Now())
+	index.begin(st.Tx, st.staged, paths, time.Now())
 	return nil
 }
 

@@ -1,19 +1,76 @@
 package replica
 
-import "github.com/dsvault/dsv"
+import (
+	"slices"
 
-// Undecided returns the staged transactions that would change some secrets of a namespace, or any of its secrets if
-// there are no keys. The zero key stands for its limits and mounts. From MaxStaged on, there may be more.
-// Call it before the snapshot is taken: see stagedIndex.
-func (s *Shards) Undecided(ns dsv.Namespace, keys ...dsv.Key) (staged []dsv.TxID) {
-	index := s.staged[s.parts.PartitionOf(ns)]
-	if len(keys) == 0 {
-		return index.of(dsv.Path{NS: ns})
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// Effect is what a staged transaction would do if it commits. The zero Effect stands for any change.
+type Effect struct {
+	// Key is one of the secrets that it would change. Only an answer about a namespace has it.
+	Key dsv.Key
+	// OnlyAdds says that it would add a version to the secret in question, and change no labels or limits.
+	OnlyAdds bool
+	// MaxVersions is the limit that such a write has inherited from its namespace, or 0.
+	MaxVersions uint32
+}
+
+// With these limits, an Answer with effects is no larger than a gateway accepts.
+const (
+	MaxEffects        = MaxStaged / 2
+	MaxEffectKeyBytes = 4 << 10 // of all keys together
+)
+
+// Undecided returns the Store, Staged and Effects of the answer to a request. Call it before the snapshot is taken:
+// see stagedIndex.
+func (s *Shards) Undecided(q FetchRequest) Answer {
+	index := s.staged[s.parts.PartitionOf(q.Path.NS)]
+	a := Answer{Store: s.identity.ID()}
+	if q.Mounts {
+		a.Staged = index.exactly(q.Path)
+	} else {
+		a.Staged = index.of(q.Path)
 	}
-	for _, key := range keys {
-		if len(staged) < MaxStaged {
-			staged = append(staged, index.exactly(dsv.Path{NS: ns, Key: key})...)
+	if !q.Describe || len(a.Staged) > MaxEffects {
+		return a
+	}
+	keyBytes := 0
+	for _, t := range a.Staged {
+		effect := index.effect(t, q.Path.Key)
+		keyBytes += len(effect.Key.String())
+		if keyBytes > MaxEffectKeyBytes {
+			break
 		}
+		a.Effects = append(a.Effects, effect)
 	}
-	return staged
+	return a
+}
+
+// effect returns what a transaction would do to a secret, or to its namespace if key is zero.
+func (x *stagedIndex) effect(t dsv.TxID, key dsv.Key) Effect {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	e := x.txs[t]
+	addsToKey := func(o *wire.StagedOp) bool { return o.OnlyAdds && o.Key == key.String() }
+	switch {
+	case e == nil || len(e.paths) == 0:
+		return Effect{}
+	case key.IsZero():
+		return Effect{Key: e.paths[0].Key}
+	case slices.ContainsFunc(e.row.Ops, addsToKey):
+		return Effect{OnlyAdds: true, MaxVersions: e.row.MaxVersions}
+	}
+	return Effect{}
+}
+
+// onlyAdds reports whether an operation has the Effect of that name. An import has not, because it changes the past.
+func onlyAdds(o *metapb.Op) bool {
+	switch o.GetKind() {
+	case metapb.OpKind_CREATE, metapb.OpKind_UPDATE, metapb.OpKind_PUT:
+		return o.GetOptions().GetMetadata() == nil
+	}
+	return false
 }

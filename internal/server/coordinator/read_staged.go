@@ -1,0 +1,159 @@
+package coordinator
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// stagedWrites are the transactions that holders have named to a read. They tell whether the read must wait, and for
+// which key.
+type stagedWrites map[dsv.TxID]stagedWrite
+
+type stagedWrite struct {
+	// effect is zero unless all holders that name the transaction describe it alike. One of them may lie, and a
+	// hostile gateway may have staged different writes under one id.
+	effect  replica.Effect
+	first   dsv.StoreID // the first store that has named it
+	vouched bool        // this node has named it, or two others have
+}
+
+// add records the transactions in a holder's answer. own is this node's store.
+func (w stagedWrites) add(a replica.Answer, own dsv.StoreID) {
+	for i, t := range a.Staged {
+		var effect replica.Effect
+		if i < len(a.Effects) {
+			effect = a.Effects[i]
+		}
+		write, named := w[t]
+		if !named {
+			write = stagedWrite{effect: effect, first: a.Store}
+		}
+		if write.effect != effect {
+			write.effect = replica.Effect{}
+		}
+		write.vouched = write.vouched || a.Store == own || a.Store != write.first
+		w[t] = write
+	}
+}
+
+// undecided returns the writes whose verdict a snapshot lacks.
+func (w stagedWrites) undecided(tx store.Txn) (writes []stagedWrite, _ error) {
+	for t, write := range w {
+		status, err := meta.LookupTx(tx, t)
+		if err != nil {
+			return nil, err
+		}
+		if status.State == meta.TxNone {
+			writes = append(writes, write)
+		}
+	}
+	return writes, nil
+}
+
+// unaffected reports whether a numbered version stays as this node has it, whichever of the staged writes commit, and
+// in whatever order. The last version never does, because a put ends its interval.
+func (r *quorumRead) unaffected(path dsv.Path, number uint64, staged stagedWrites) bool {
+	if number == 0 || len(staged) == 0 {
+		return false
+	}
+	stays, err := replica.Read(r.c.rep, func(tx store.Txn) (bool, error) {
+		secret, _, err := meta.LookupSecret(tx, r.partition, path)
+		if err != nil || number >= meta.LastPublic(secret) {
+			return false, err
+		}
+		writes, err := staged.undecided(tx)
+		newer := meta.LastPublic(secret) - number + uint64(len(writes))
+		if r.q.by.Direct != nil { // Other holders may have staged any number of further puts.
+			newer = math.MaxUint64
+		}
+		trimmed := secret.GetPurgedTo()+number <= secret.GetTrimmedTo()
+		affects := func(w stagedWrite) bool {
+			keep := meta.CombineLimits(secret.GetLimits(), &metapb.Limits{MaxVersions: w.effect.MaxVersions}).GetMaxVersions()
+			mayTrim := !trimmed && keep > 0 && newer >= uint64(keep)
+			return !w.effect.OnlyAdds || mayTrim
+		}
+		return !slices.ContainsFunc(writes, affects), err
+	})
+	return stays && err == nil
+}
+
+// countOwn counts what this holder has staged for an end-to-end query. It reports whether it has left out puts that
+// do not affect the versions in query.onlyVersions.
+func (r *quorumRead) countOwn() (skipped bool) {
+	keys := r.q.onlyKeys
+	if len(keys) == 0 {
+		r.count(r.c.rep.Shards().Undecided(replica.FetchRequest{Path: r.q.path, Mounts: r.q.mounts, Describe: true}))
+	}
+	for i, key := range keys {
+		path := dsv.Path{NS: r.q.path.NS, Key: key}
+		own := r.c.rep.Shards().Undecided(replica.FetchRequest{Path: path, Describe: true})
+		if i < len(r.q.onlyVersions) {
+			staged := stagedWrites{}
+			staged.add(own, own.Store)
+			if r.unaffected(path, r.q.onlyVersions[i], staged) {
+				skipped = true
+				continue
+			}
+		}
+		for _, t := range own.Staged {
+			r.staged[t] = stagedWrite{effect: replica.Effect{Key: key}, vouched: true}
+		}
+		if len(r.staged) >= replica.MaxStaged {
+			r.unnamed = true
+			break
+		}
+	}
+	return skipped
+}
+
+// explain gives the error of a barrier a text that says why the read needs the log, and what the caller can do.
+func (r *quorumRead) explain(ctx context.Context, err error) error {
+	if dsv.CodeOf(err) != dsv.CodeLogUnavailable {
+		return err
+	}
+	const orLocal = ", or accept an older state with consistency=local (docs/runbooks/kafka-down.md)"
+	e := *dsv.AsError(err)
+	writes, _ := replica.Read(r.c.rep, r.staged.undecided) // Without them, the text is only less exact.
+	if len(writes) == 0 || r.c.rep.Applied(r.partition) < r.decided {
+		e.Detail = "the log does not answer, and this node may lack the newest state. Use another node" + orLocal
+		return &e
+	}
+	target := "this namespace"
+	if key := r.blockingKey(ctx, writes); !key.IsZero() {
+		target = key.String()
+	}
+	e.Detail = "the log does not answer, so a write to " + target + " is undecided. " +
+		"Read other keys by name (dsvctl run --only)" + orLocal
+	return &e
+}
+
+// blockingKey returns the first key of the writes that the caller may see, or the zero Key. One other holder's word is
+// not enough, because a holder must not choose what the caller is told.
+func (r *quorumRead) blockingKey(ctx context.Context, writes []stagedWrite) (first dsv.Key) {
+	if !r.q.path.Key.IsZero() {
+		return r.q.path.Key
+	}
+	s, err := r.c.reauthorize(ctx, r.q.by, r.q.access())
+	if err != nil {
+		return first
+	}
+	for _, w := range writes {
+		path := dsv.Path{NS: r.q.path.NS, Key: w.effect.Key}
+		if !w.vouched || path.Key.IsZero() {
+			continue
+		}
+		visible := s.Can(OnSecret(auth.List, path)) || s.Can(OnSecret(auth.Read, path))
+		if visible && (first.IsZero() || path.Key.String() < first.String()) {
+			first = path.Key
+		}
+	}
+	return first
+}
