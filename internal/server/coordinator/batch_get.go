@@ -115,7 +115,7 @@ func (c *Coordinator) Read(
 	return out, nil
 }
 
-// confirmEach returns once this node has applied every acknowledged write to the secrets that are asked for.
+// confirmEach returns once this node has applied every acknowledged write that could change an answer.
 func (c *Coordinator) confirmEach(ctx context.Context, s *Session, ns dsv.Namespace, asked []Question) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(getsAtOnce)
@@ -123,6 +123,7 @@ func (c *Coordinator) confirmEach(ctx context.Context, s *Session, ns dsv.Namesp
 		group.Go(func() error {
 			_, err := c.read(ctx, &query{
 				path:       dsv.Path{NS: ns, Key: q.Key},
+				version:    q.Version,
 				by:         s,
 				verb:       auth.Read,
 				lookup:     lookupNothing,

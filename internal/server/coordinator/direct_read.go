@@ -31,13 +31,9 @@ func (r *quorumRead) runAlone(ctx context.Context) (result, error) {
 	if !rep.CurrentStore(r.partition, rep.Node(), rep.Identity().ID()) {
 		return result{}, replica.ErrNotJoined
 	}
-	keys := r.q.onlyKeys
-	if r.q.mounts || !r.q.path.Key.IsZero() {
-		keys = []dsv.Key{r.q.path.Key}
-	}
-	if !r.q.fresh {
-		r.count(replica.Answer{Staged: rep.Shards().Undecided(r.q.path.NS, keys...)})
-	}
+	countedAt := rep.Applied(r.partition)
+	skipped := !r.q.fresh && r.countOwn()
+	r.pending = skipped
 	r.decided = d.Floor
 	if err := r.settle(ctx); err != nil {
 		return result{}, err
@@ -56,6 +52,9 @@ func (r *quorumRead) runAlone(ctx context.Context) (result, error) {
 	}
 	if head.OwnersChangedAt != r.ownersChangedAt { // What was staged before the change proves nothing after it.
 		return result{}, replica.ErrEpoch
+	}
+	if skipped && head.Offset != countedAt { // A later record may have set a limit, by which the puts trim.
+		return result{}, request.ErrLate
 	}
 	d.Snapshot = &head
 	return r.result(dsv.Secret{})
@@ -160,7 +159,11 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 		}
 		return match{}, err
 	}
-	r, err := c.read(ctx, &query{path: dsv.Path{NS: ns}, onlyKeys: keys, by: h.s, verb: auth.Read, fresh: fresh, lookup: lookup})
+	narrowed := &query{path: dsv.Path{NS: ns}, onlyKeys: keys, by: h.s, verb: auth.Read, fresh: fresh, lookup: lookup}
+	if q.SkipPuts {
+		narrowed.onlyVersions = lists.Map(options, func(o dsv.ReadOptions) uint64 { return o.Version })
+	}
+	r, err := c.read(ctx, narrowed)
 	if err != nil {
 		return nil, err
 	}

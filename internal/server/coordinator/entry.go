@@ -49,7 +49,7 @@ func (c *Coordinator) Entry(ctx context.Context, s *Session, path dsv.Path, vers
 		}
 		return match{version: v}, nil
 	}
-	r, err := c.read(ctx, &query{path: path, by: s, verb: auth.Read, lookup: c.withLabels(lookup), value: true, hold: s.Hold})
+	r, err := c.read(ctx, &query{path: path, version: version, by: s, verb: auth.Read, lookup: c.withLabels(lookup), value: true, hold: s.Hold})
 	if err != nil && err != errUnreadable {
 		return Entry{}, err
 	}

@@ -50,6 +50,7 @@ func (c *Coordinator) get(
 	}
 	mayChange := notFinal(o, c.rep.Head(p))
 	q := &query{path: path, by: s, verb: auth.Read, lookup: c.withLabels(c.version(path, o)), value: value, fresh: fresh, hold: s.Hold}
+	q.version = o.Version
 	r, err := c.read(ctx, q)
 	if err != nil {
 		return dsv.Found{}, err

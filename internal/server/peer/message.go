@@ -95,6 +95,7 @@ func encodeFetch(q replica.FetchRequest, p *wire.Proof) []byte {
 		Local:     q.Local,
 		Next:      q.Next,
 		Mounts:    q.Mounts,
+		Describe:  q.Describe,
 	})
 }
 
@@ -109,6 +110,7 @@ func decodeFetch(b []byte) (q replica.FetchRequest, p *wire.Proof, err error) {
 	q.Version, q.Probe, q.Local = m.Version, m.Probe, m.Local
 	q.Next = m.Next
 	q.Mounts = m.Mounts
+	q.Describe = m.Describe
 	if m.Key == "" && q.Set.IsZero() {
 		q.Path.NS, err = dsv.ParseNamespace(m.Namespace)
 	} else {
@@ -120,6 +122,9 @@ func decodeFetch(b []byte) (q replica.FetchRequest, p *wire.Proof, err error) {
 func encodeAnswer(a replica.Answer) []byte {
 	m := &wire.Answer{Store: a.Store[:], Decided: a.Decided, Owners: a.OwnersChangedAt, State: uint32(a.State), Shard: a.Shard}
 	m.Staged = lists.Map(a.Staged, dsv.TxID.Bytes)
+	for _, e := range a.Effects {
+		m.Effects = append(m.Effects, &wire.Effect{Key: e.Key.String(), OnlyAdds: e.OnlyAdds, MaxVersions: e.MaxVersions})
+	}
 	m.Batch = a.Batch
 	return wire.Marshal(m)
 }
@@ -141,6 +146,10 @@ func decodeAnswer(b []byte, shardSize int) (a replica.Answer, err error) {
 	}
 	a.Decided, a.OwnersChangedAt, a.State, a.Shard = m.Decided, m.Owners, state.ShardState(m.State), m.Shard
 	a.Batch = m.Batch
+	for _, e := range m.Effects {
+		key, _ := dsv.ParseKey(e.Key) // A malformed key counts as none.
+		a.Effects = append(a.Effects, replica.Effect{Key: key, OnlyAdds: e.OnlyAdds, MaxVersions: e.MaxVersions})
+	}
 	for _, b := range m.Staged {
 		t, err := dsv.TxIDFromBytes(b)
 		if err != nil {

@@ -133,7 +133,7 @@ func (s *Shards) loadStaged(t dsv.TxID, st *state.Staged) error {
 	s.counts.staged.Add(1)
 	s.counts.stagedBytes.Release(st.Coordinator, -int64(st.Bytes)) // It is taken whatever the limit is.
 	// The age survives the restart, because the brokers can make a node restart.
-	s.staged[t.Partition].begin(t, paths, time.UnixMicro(st.SinceUs))
+	s.staged[t.Partition].begin(t, st, paths, time.UnixMicro(st.SinceUs))
 	s.staged[t.Partition].written(t, true)
 	return nil
 }

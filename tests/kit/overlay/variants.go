@@ -76,7 +76,7 @@ var Variants = []Variant{
 		{"internal/server/coordinator/read.go", "if r.confirmed && !r.needsShards() {", "if r.confirmed && !r.needsShards() || r.match.err == errNotFound {"}}},
 	// A reader ignores the transactions that holders have staged.
 	{Name: "reader-without-staged", Seed: 1, Edits: []Edit{
-		{"internal/server/coordinator/read_confirm.go", "range a.Staged {", "range a.Staged[:0] {"}}},
+		{"internal/server/coordinator/read_staged.go", "range a.Staged {", "range a.Staged[:0] {"}}},
 	// A reader ignores the place of the newest change of the secret.
 	{Name: "reader-without-decided", Seed: 1, Edits: []Edit{
 		{"internal/server/coordinator/read_gather.go", "max(r.decided, answer.Decided,", "max(r.decided,"}}},
