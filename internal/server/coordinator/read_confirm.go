@@ -14,6 +14,7 @@ const (
 	decisionWait = 4 * time.Millisecond  // the decision of a staged transaction is normally on its way
 	appliedWait  = 50 * time.Millisecond // what is in the log is normally on its way to this node
 	quorumWait   = time.Second / 4       // for one more reply than k, where k replies tolerate no false one
+	pullWait     = time.Second / 2       // for all that a read lacks, where records come from peers and no barrier can help
 )
 
 // confirmation is the evidence that a read collects of whether this node's state is the newest.
@@ -26,6 +27,7 @@ type confirmation struct {
 	staged          stagedWrites // transactions that holders have staged
 	unnamed         bool         // a holder has staged more transactions than it has named
 	behind          bool         // a holder has a log or a store that this node does not know
+	pullUntil       time.Time    // the end of pullWait; zero until the read waits for pulled records
 
 	// pending is set if a holder has named a write whose decision the read did not wait for, or if one
 	// dishonest holder could have hidden a write.
@@ -121,6 +123,17 @@ func (r *quorumRead) barrier(ctx context.Context) error {
 	return nil
 }
 
+// limitWait bounds a wait for records. While they come from peers, all waits of a read share pullWait instead.
+func (r *quorumRead) limitWait(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	if !r.c.rep.Pulling(r.partition) {
+		return context.WithTimeout(ctx, limit)
+	}
+	if r.pullUntil.IsZero() {
+		r.pullUntil = time.Now().Add(pullWait)
+	}
+	return context.WithDeadline(ctx, r.pullUntil)
+}
+
 // waitDecided waits until this node has applied the largest offset that a holder has named. It
 // does not wait long, because a holder may name an offset that no log has: a barrier proves as
 // much.
@@ -128,7 +141,7 @@ func (r *quorumRead) waitDecided(ctx context.Context) error {
 	if r.c.rep.Applied(r.partition) >= r.decided {
 		return nil
 	}
-	short, cancel := context.WithTimeout(ctx, appliedWait)
+	short, cancel := r.limitWait(ctx, appliedWait)
 	defer cancel()
 	err := r.c.rep.WaitApplied(short, dsv.Position{Partition: r.partition, Offset: r.decided})
 	switch {
@@ -140,13 +153,13 @@ func (r *quorumRead) waitDecided(ctx context.Context) error {
 	return r.barrier(ctx)
 }
 
-// awaitDecisions waits a few milliseconds until the decisions of all staged transactions are applied here.
+// awaitDecisions waits a moment until the decisions of all staged transactions are applied here.
 // It reports whether they are.
 func (r *quorumRead) awaitDecisions(ctx context.Context) bool {
 	if len(r.staged) == 0 {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, decisionWait)
+	ctx, cancel := r.limitWait(ctx, decisionWait)
 	defer cancel()
 	for t := range r.staged {
 		if !r.awaitDecision(ctx, t) {
