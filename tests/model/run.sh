@@ -22,6 +22,8 @@ group
 checks
 forks
 forks -DSPARES=1
+pulls
+unseen -DLIAR=2
 e2e_read -DJOINS=1 -DHEIRS=1
 e2e_read -DN=4 -DK=2 -DW=3 -DJOINS=1 -DHEIRS=1 -DLIAR=0
 e2e_write'
@@ -46,6 +48,10 @@ checks -DOTHERS=6
 forks -DN=4 -DK=2 -DW=3
 forks -DN=5 -DK=3 -DW=4 -DSPARES=1 -DDISKS=3
 forks -DN=5 -DK=2 -DW=4
+pulls -DN=4 -DK=2 -DRECORDS=2
+pulls -DN=5 -DK=3 -DRECORDS=2
+unseen -DSUCCESSOR=1
+unseen -DN=4 -DK=2 -DLIAR=2
 e2e_read -DN=4 -DK=2 -DW=3 -DJOINS=1 -DHEIRS=1 -DLIAR=4
 e2e_read -DN=5 -DK=3 -DW=4 -DJOINS=1 -DHEIRS=1
 e2e_read -DN=5 -DK=3 -DW=4 -DJOINS=1 -DHEIRS=1 -DLIAR=2
