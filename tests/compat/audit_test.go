@@ -60,13 +60,13 @@ func (old *oldCluster) watchAuditLog(t *testing.T) check {
 	}}
 }
 
-// The nodes of an earlier release keep no copies, so a new disk loses its records. A new root key loses none, though
+// The nodes of releases before 0.4 keep no copies, so a new disk loses its records. A new root key loses none, though
 // both look alike in the log.
 func TestAuditGapsFromBeforeAnUpgrade(t *testing.T) {
 	release.Require(t)
 	t.Parallel()
 	for _, r := range release.Supported {
-		if !r.Extended() {
+		if !r.Extended() || r.HasLevel6() {
 			continue
 		}
 		t.Run(r.Name, func(t *testing.T) {

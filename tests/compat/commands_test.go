@@ -81,12 +81,28 @@ func (s commandSet) walk(t *testing.T, bin, command string) {
 		t.Fatalf("%s --help:\n%s", command, text)
 	}
 	s[command] = parseFlags(text)
-	_, subcommands, _ := strings.Cut(text, "\nAvailable Commands:\n")
-	subcommands, _, _ = strings.Cut(subcommands, "\n\n")
-	for _, match := range subcommandLine.FindAllStringSubmatch(subcommands, -1) {
-		s.walk(t, bin, command+" "+match[1])
+	for _, name := range parseSubcommands(text) {
+		s.walk(t, bin, command+" "+name)
 	}
 }
+
+// parseSubcommands returns the commands that a help lists, under one title or in several groups.
+func parseSubcommands(helpText string) (names []string) {
+	_, usage, _ := strings.Cut(helpText, "\nUsage:\n")
+	for _, section := range strings.Split(usage, "\n\n")[1:] {
+		title, lines, _ := strings.Cut(section, ":\n")
+		if strings.HasPrefix(title, " ") || slices.Contains(otherSections, title) {
+			continue
+		}
+		for _, match := range subcommandLine.FindAllStringSubmatch(lines, -1) {
+			names = append(names, match[1])
+		}
+	}
+	return names
+}
+
+// otherSections are the titles in a help under which no commands are listed.
+var otherSections = []string{"Aliases", "Examples", "Flags", "Global Flags", "Additional help topics"}
 
 func (s commandSet) forgetDefaults() {
 	for _, flags := range s {

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -23,6 +24,10 @@ type content struct {
 	Metadata map[string]dsv.Metadata        // by "namespace:key"
 	Limits   map[string]dsv.NamespaceLimits // by namespace
 	Policy   dsv.Policy
+
+	// These are empty unless the site has level 6.
+	Mounts    []dsv.Mount
+	Protected dsv.Protected
 }
 
 type secret struct {
@@ -71,6 +76,11 @@ func (s site) readContent(t *testing.T, endpoint string) content {
 	if s.extended {
 		all.readExtended(t, c)
 	}
+	if s.level6 {
+		all.Mounts, err = c.Mounts(t.Context(), "")
+		must(t, err)
+		all.readProtected(t, s, c)
+	}
 	return all
 }
 
@@ -118,6 +128,7 @@ type sample struct {
 	activeToken  string // the file of a token that may read the namespace
 	revokedToken string // the file of a token that could
 	roleToken    string // of an extended site: the file of a token whose role may read the namespace
+	rotations    string // of a site of level 6: the folder with rotationFile and its target
 }
 
 // writeSample stores a sample with the dsvctl in bin.
@@ -170,7 +181,22 @@ func writeSample(t *testing.T, s site, bin, namespace string) sample {
 	if s.extended {
 		written.writeExtended(t, s, bin)
 	}
+	if s.level6 {
+		written.writeMounts(t, s, bin)
+		written.writeProtected(t, s, bin)
+		written.writeRotations(t, s, bin)
+	}
 	return written
+}
+
+// commands returns a function that runs the dsvctl in bin. In its command, NS stands for the sample's namespace.
+func (written sample) commands(t *testing.T, s site, bin string) func(stdin, command string, more ...string) {
+	return func(stdin, command string, more ...string) {
+		t.Helper()
+		args := strings.Fields(strings.ReplaceAll(command, "NS", written.namespace))
+		_, err := s.ctl(t, bin, stdin, append(args, more...)...)
+		must(t, err)
+	}
 }
 
 func tokenID(t *testing.T, s site, name string) string {
@@ -209,6 +235,10 @@ func (written sample) check(t *testing.T, s site, all content) {
 	}
 	if written.roleToken != "" {
 		written.checkExtended(t, s, all)
+	}
+	if s.level6 {
+		written.checkMounts(t, s, all)
+		written.checkRotations(t, s, all)
 	}
 	revoked := s.client(t, written.revokedToken, s.endpoints...)
 	if _, err := revoked.Get(t.Context(), path, nil); dsv.KindOf(err) != dsv.KindUnauthenticated {

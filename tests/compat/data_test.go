@@ -30,6 +30,7 @@ var custodians = []string{"person-1", "person-3"}
 type oldCluster struct {
 	*cluster.Cluster
 	site    site
+	release *release.Release
 	bin     string
 	driver  string // of the stores of n2 and n3; "" is Badger, which the others have
 	samples []sample
@@ -100,16 +101,23 @@ func TestDevDirectory(t *testing.T) {
 	for _, r := range release.Supported {
 		t.Run(r.Name, func(t *testing.T) {
 			dir := t.TempDir()
-			s, stop := startDev(t, r.Bin(t), dir)
-			s.extended = r.Extended()
+			var flags []string
+			if r.HasLevel6() {
+				flags = []string{"--protect", protectedPrefix}
+			}
+			s, stop := startDev(t, r.Bin(t), dir, flags...)
+			s.limitTo(r)
+			if s.level6 {
+				s.pin(t, filepath.Join(dir, "end-to-end.token"))
+			}
 			written := writeSample(t, s, r.Bin(t), "dev")
 			want := s.content(t)
 			stop()
 
 			bin := release.Tree.Bin(t)
-			s, stop = startDev(t, bin, dir)
-			s.extended = r.Extended()
-			if s.extended { // The tree's dsvnode dev adds a token, at a level that has all its verbs.
+			restarted, stop := startDev(t, bin, dir)
+			s.endpoints = restarted.endpoints
+			if s.extended && !s.level6 { // The tree's dsvnode dev adds a token that these lack, at a level that has all its verbs.
 				added := "vault-clients " + tokenID(t, s, "vault-clients")
 				want.Tokens[added] = s.content(t).Tokens[added]
 			}
@@ -129,9 +137,12 @@ func TestDevDirectory(t *testing.T) {
 func startOldCluster(t *testing.T, r *release.Release, driver string) *oldCluster {
 	t.Helper()
 	bin := r.Bin(t)
-	old := &oldCluster{bin: bin, driver: driver}
+	old := &oldCluster{release: r, bin: bin, driver: driver}
 	old.Cluster, old.site = startCluster(t, cluster.Options{Bin: bin, Configure: old.newStores(t)})
-	old.site.extended = r.Extended()
+	old.site.limitTo(r)
+	if old.site.level6 {
+		old.site.protect(t, bin)
+	}
 	folders := []string{t.TempDir(), t.TempDir(), t.TempDir()}
 
 	old.samples = append(old.samples, writeSample(t, old.site, bin, "first"))
@@ -292,6 +303,9 @@ func compareAnswers(t *testing.T, s site, oldBin, newBin string) {
 	if s.extended {
 		commands = append(commands, extendedCommands...)
 	}
+	if s.level6 {
+		commands = append(commands, "mount list", "secret history first:DONE", "access who first:PLAIN", "secret get protected:first")
+	}
 	for _, command := range commands {
 		args := append(strings.Fields(command), "-o", "json")
 		oldOut, oldErr := s.ctl(t, oldBin, "value", args...)
@@ -356,7 +370,7 @@ func (old *oldCluster) restore(t *testing.T) {
 		Init:      []string{"--fingerprint", key.Cluster.ID},
 		Configure: old.newStores(t),
 	})
-	s.extended = old.site.extended
+	s.limitTo(old.release)
 	unsealed := regexp.MustCompile(`(?m)^n[123] .*( given |has its root key)`)
 	for _, name := range custodians {
 		eventually(t, func() error {
@@ -383,6 +397,10 @@ func (old *oldCluster) restore(t *testing.T) {
 	defer cancel()
 	must(t, c.WaitAll(ctx))
 
+	if s.level6 {
+		s.pin(t, old.site.endToEndToken) // All members have new keys.
+	}
+
 	// A restore adds tokens of its own, and deletes the bindings.
 	want := old.content
 	want.Tokens = s.content(t).Tokens
@@ -391,4 +409,7 @@ func (old *oldCluster) restore(t *testing.T) {
 	}
 	maps.Copy(want.Tokens, old.content.Tokens)
 	expectContent(t, s, want, old.samples...)
+	if s.level6 {
+		old.samples[0].finishRotations(t, s, old.bin)
+	}
 }

@@ -1,15 +1,18 @@
 // Package compat guards two promises against every release in release.Supported: programs keep working, and data
 // keeps opening. `make test-compat` runs it, together with tests/upgrade, where old and new nodes serve side by side.
 //
-//	goapi_test.go     the exported Go API of dsv and client
+//	goapi_test.go     the exported Go API of dsv, client and the packages below it
 //	gomoves_test.go   the members of Go types that have moved, and left an alias
 //	openapi_test.go   routes, parameters, headers and JSON fields
 //	vault_test.go     Vault's routes, and the fields of their answers
 //	commands_test.go  commands and flags of dsvctl and dsvnode
-//	keys_test.go      keys of dsv.yaml, of the topology and of dsvctl's file; environment variables
+//	keys_test.go      keys of dsv.yaml, of the topology and of dsvctl's files; environment variables
 //	metrics_test.go   metric names and labels
 //	data_test.go      stores, backups, key files and the directory of `dsvnode dev`; the old dsvctl on new nodes
 //	extended_test.go  labels, limits, roles and logins in that data
+//	mounts_test.go    mounts in that data
+//	protected_test.go protected prefixes, end-to-end tokens and their secrets in that data
+//	rotation_test.go  the records of finished and unfinished rotations in that data
 //	level_test.go     all that once the level is raised; backups from both sides of an upgrade
 //	audit_test.go     audit logs
 //	legacy_test.go    directories of release.Legacy, which are refused and left untouched

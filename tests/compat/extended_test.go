@@ -36,12 +36,7 @@ func (written sample) issuerURL() string { return "https://" + written.namespace
 // writeExtended adds labels, limits, an expiry, a deleted version, a purge, a role, an issuer and a binding.
 func (written *sample) writeExtended(t *testing.T, s site, bin string) {
 	t.Helper()
-	ctl := func(stdin, command string, more ...string) {
-		t.Helper()
-		args := strings.Fields(strings.ReplaceAll(command, "NS", written.namespace))
-		_, err := s.ctl(t, bin, stdin, append(args, more...)...)
-		must(t, err)
-	}
+	ctl := written.commands(t, s, bin)
 	const object = `{"user":"shop"}`
 	ctl(object, "secret put NS:LABELED - --json --label owner=billing --expires 30d")
 	ctl("", "secret limits NS:LABELED --max-versions 7 --cas-required")

@@ -10,7 +10,11 @@ import (
 	"github.com/dsvault/dsv/tests/compat/release"
 )
 
-var publicPackages = []string{"github.com/dsvault/dsv", "github.com/dsvault/dsv/client"}
+// publicPackages returns the packages of a release that other modules may import.
+func publicPackages(t *testing.T, r *release.Release) []string {
+	t.Helper()
+	return strings.Fields(r.Run(t, "go", "list", ".", "./client/..."))
+}
 
 func TestGoAPI(t *testing.T) {
 	compareReleases(t, "go", func(t *testing.T, old *release.Release) []string {
@@ -34,7 +38,7 @@ func goBreaks(t *testing.T, from, to *release.Release) []string {
 	tool := apidiff(t)
 	oldExports := filepath.Join(t.TempDir(), "exports")
 	var breaks []string
-	for _, pkg := range publicPackages {
+	for _, pkg := range publicPackages(t, from) {
 		from.Run(t, tool, "-w", oldExports, pkg)
 		var lines []string
 		for line := range strings.Lines(to.Run(t, tool, "-incompatible", oldExports, pkg)) {

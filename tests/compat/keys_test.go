@@ -30,7 +30,8 @@ func TestTopologyKeys(t *testing.T) {
 	})
 }
 
-// The file of dsvctl is read in package main, which no test can import, so this compares the declared keys.
+// The file of dsvctl is read in package main, which no test can import, so this compares the declared keys. So it does
+// for the other files that users write for dsvctl.
 func TestDsvctlKeys(t *testing.T) {
 	compareReleases(t, "dsvctl keys", func(t *testing.T, old *release.Release) []string {
 		return dsvctlKeys(t, old).without(dsvctlKeys(t, release.Tree))
@@ -125,6 +126,7 @@ var scalarSamples = map[string]string{
 	"bool":     "true",
 	"Duration": "1s",
 	"Size":     "1MiB",
+	"Zones":    "{a: [text]}",
 }
 
 // sampleValues returns YAML values of a type as package pkg spells it: one value for each key below the type.
@@ -168,14 +170,30 @@ func yamlKey(field *ast.Field) string {
 	return strings.TrimPrefix(key, "-")
 }
 
-// dsvctlKeys returns the YAML keys that the programs declare in package main. Only dsvctl has any.
+// dsvctlFiles says which file the YAML keys of a package belong to.
+var dsvctlFiles = map[string]string{
+	"main":       "settings",
+	"contexts":   "contexts",
+	"project":    "project",
+	"policyfile": "access",
+	"rotate":     "rotation",
+	"target":     "rotation",
+	"command":    "rotation",
+	"mysql":      "rotation",
+	"postgres":   "rotation",
+	"redis":      "rotation",
+}
+
+// dsvctlKeys returns the YAML keys that a release declares for dsvctlFiles.
 func dsvctlKeys(t *testing.T, r *release.Release) facts {
 	t.Helper()
 	keys := facts{}
 	for name, block := range structTypes(t, r) {
+		pkg, _, _ := strings.Cut(name, ".")
+		file := dsvctlFiles[pkg]
 		for _, field := range block.Fields.List {
-			if strings.HasPrefix(name, "main.") && yamlKey(field) != "" {
-				keys[yamlKey(field)] = true
+			if file != "" && yamlKey(field) != "" {
+				keys[file+" file: "+yamlKey(field)] = true
 			}
 		}
 	}

@@ -15,6 +15,7 @@ import (
 )
 
 // raiseLevel takes the last step of an upgrade, and checks what docs/operate/upgrade.md says of the time after it.
+// If the release has the tree's level already, that step must do no harm.
 func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 	bin := release.Tree.Bin(t)
 	s := old.site
@@ -30,6 +31,14 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 	expectContent(t, s, across.content, old.samples...)
 	for _, c := range checks {
 		t.Run(c.name, c.run)
+	}
+	if old.release.Short() {
+		return
+	}
+	if s.level6 {
+		t.Run("an unfinished rotation goes on", func(t *testing.T) {
+			old.samples[0].finishRotations(t, s, old.bin)
+		})
 	}
 	t.Run("the old dsvctl works as a client", func(t *testing.T) {
 		written := writeSample(t, s, old.bin, "fourth")
@@ -61,10 +70,14 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 	})
 	t.Run("extract from backups across the upgrade", across.extract)
 	t.Run("restore backups across the upgrade", across.restore)
-	t.Run("the old dsvctl refuses a backup after a change that it cannot verify", func(t *testing.T) {
+	t.Run("the old dsvctl backs up after a change only if it can verify that", func(t *testing.T) {
 		s.mustCtl(t, bin, "protect", "payments", "--yes", "--dir", s.lay.Dir, "--with", s.lay.OperatorKey(1))
 		old.settle(t)
 		folder := t.TempDir()
+		if old.release.Level == meta.Level {
+			s.mustCtl(t, bin, "backup", "verify", old.backUp(t, 0, folder), "--cluster", s.lay.PeopleCluster())
+			return
+		}
 		_, err := s.ctl(t, old.bin, "", "backup", "n1", "--out", folder, "--cluster", old.Layout().PeopleCluster())
 		if err == nil || !strings.Contains(err.Error(), "too old") {
 			t.Errorf("it says: %v", err)
@@ -84,14 +97,16 @@ func (old *oldCluster) continueBackups(t *testing.T, i int) string {
 }
 
 // upgradeLog puts the tree's level in force. Status must warn of the backup jobs before, since there is no way back.
+// It must not warn if there is no level to raise.
 func (old *oldCluster) upgradeLog(t *testing.T) {
 	t.Helper()
 	bin := release.Tree.Bin(t)
 	s := old.site
 	eventually(t, func() error {
 		out, err := s.ctl(t, bin, "", "status")
-		if err == nil && !strings.Contains(out, "Upgrade dsvctl, also in all backup jobs") {
-			err = fmt.Errorf("status does not name the backup jobs:\n%s", out)
+		warns := strings.Contains(out, "Upgrade dsvctl, also in all backup jobs")
+		if err == nil && warns != (old.release.Level < meta.Level) {
+			err = fmt.Errorf("at level %d of %d, status names the backup jobs: %v\n%s", old.release.Level, meta.Level, warns, out)
 		}
 		return err
 	})

@@ -18,6 +18,7 @@ import (
 
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
@@ -29,18 +30,34 @@ type site struct {
 	endpoints []string
 	lay       setup.Layout
 	extended  bool // whether to write and read what only an Extended release has
+	level6    bool // the same for mounts, protected secrets and rotations
+
+	// A site of level 6 has these for its end-to-end clients.
+	endToEndToken string // a file
+	fingerprint   string
+}
+
+// limitTo has the tests write and read all that a release knows, and no more.
+func (s *site) limitTo(r *release.Release) {
+	s.extended = r.Extended()
+	s.level6 = r.HasLevel6()
 }
 
 // ctl runs the dsvctl in bin against the site, and returns its standard output. An error includes the standard error.
 func (s site) ctl(t *testing.T, bin, stdin string, args ...string) (string, error) {
+	return run(s.command(t, bin, args...), stdin)
+}
+
+func (s site) command(t *testing.T, bin string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(t.Context(), filepath.Join(bin, "dsvctl"), args...)
 	cmd.Env = []string{
+		"PATH=" + os.Getenv("PATH"), // A rotation runs shell commands.
 		"DSV_ADDR=" + strings.Join(s.endpoints, ","),
 		"DSV_CA=" + s.lay.CACert(),
 		"DSV_TOKEN_FILE=" + s.lay.Token(),
 		"DSV_ADMIN_TOKEN_FILE=" + s.lay.AdminToken(),
 	}
-	return run(cmd, stdin)
+	return cmd
 }
 
 // mustCtl is ctl without input, and fails the test on an error.
@@ -130,13 +147,14 @@ func startCluster(t *testing.T, options cluster.Options) (*cluster.Cluster, site
 }
 
 // startDev runs `dsvnode dev` until its nodes serve. The function that it returns stops the process cleanly.
-func startDev(t *testing.T, bin, dir string) (s site, stop func()) {
+func startDev(t *testing.T, bin, dir string, flags ...string) (s site, stop func()) {
 	t.Helper()
 	logFile, err := os.Create(filepath.Join(t.TempDir(), "dev.log"))
 	must(t, err)
 	defer logFile.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*limit)
 	cmd := exec.CommandContext(ctx, filepath.Join(bin, "dsvnode"), "dev", "--dir", dir, "--port", "0")
+	cmd.Args = append(cmd.Args, flags...)
 	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+t.TempDir()) // It adds a context.
 	cmd.Stderr = logFile
 	t.Cleanup(func() {

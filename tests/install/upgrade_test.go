@@ -30,7 +30,11 @@ func testUpgrade(t *testing.T, deb string) {
 	}
 	s.expect(0, "dsvctl doctor --dir prod")
 	s.expect(0, aptUpgrade, "1 upgraded")
-	s.expect(0, "dsvctl log upgrade --dir prod --with prod/operator-1.key", fmt.Sprintf("level %d .* dsv %s", meta.Level, build))
+	levelSince := build
+	if release.Latest().Level == meta.Level { // The log goes on naming the version that has put its level in force.
+		levelSince = regexp.QuoteMeta(release.Latest().Name + ".")
+	}
+	s.expect(0, "dsvctl log upgrade --dir prod --with prod/operator-1.key", fmt.Sprintf("level %d .* dsv %s", meta.Level, levelSince))
 	s.expect(0, "dsvctl doctor --dir prod", host(5)+": .* dsvctl "+build)
 	s.openAfterPowerCut() // The keepers change their program too, and the secret must come from the disks.
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"regexp"
 	"strings"
 	"sync"
 
@@ -99,18 +98,12 @@ type reader struct {
 // api speaks to the reader's node alone.
 func (r *reader) api() *client.Client { return r.nodes[r.node] }
 
-// addedFields matches the fields of answers that the last release does not send.
-var addedFields = regexp.MustCompile(`,"(accessor|roles|role_ids|bindings)":(null|"[^"]*"|\["[^\]]*"\])`)
-
 // note adds an answer, or a refusal by its status and code.
 func (r *reader) note(what string, answer any, err error) {
 	if err == nil {
 		text, isText := answer.(string)
 		if !isText {
 			encoded, _ := json.Marshal(answer)
-			if r.written.fromRelease {
-				encoded = addedFields.ReplaceAll(encoded, nil)
-			}
 			text = string(encoded)
 		}
 		fmt.Fprintf(&r.text, "%s: %s\n", what, strings.TrimSpace(text))

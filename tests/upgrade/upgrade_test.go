@@ -219,6 +219,10 @@ func TestRollingUpgrade(t *testing.T) {
 func rollingUpgrade(t *testing.T, old *release.Release, this, after string) {
 	before := old.Bin(t)
 	w := start(t, old)
+	fingerprint, err := w.Fingerprint()
+	if err != nil {
+		t.Fatal(err)
+	}
 	w.writeForLevel4()
 	var login dsv.Login
 	if old.Extended() {
@@ -234,6 +238,9 @@ func rollingUpgrade(t *testing.T, old *release.Release, this, after string) {
 		w.checkLevel4()
 		w.checkLogin(login)
 		w.checkAuditLogs()
+		if old.HasLevel6() {
+			w.useEndToEnd(before, "mixed-versions", fingerprint)
+		}
 		w.restart(sqlNode, after)
 	} else {
 		w.level4IsRefused()
@@ -244,10 +251,6 @@ func rollingUpgrade(t *testing.T, old *release.Release, this, after string) {
 	w.restart(0, after)
 	if s, err := w.all.Status(t.Context()); err != nil || !strings.Contains(strings.Join(s.Why, "\n"), "run dsvctl log upgrade") {
 		t.Errorf("status does not say what is left to do: %q, %v", s.Why, err)
-	}
-	fingerprint, err := w.Fingerprint()
-	if err != nil {
-		t.Fatal(err)
 	}
 	if out, err := w.upgrade(after); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -264,20 +267,28 @@ func rollingUpgrade(t *testing.T, old *release.Release, this, after string) {
 	} else {
 		w.useLevel4()
 	}
-	w.useEndToEnd(after, fingerprint)
+	w.useEndToEnd(after, "later-level", fingerprint)
 	// The other nodes must see through both: the tree's program tells them its level, and the release's may not.
-	outdated := this
-	if old == release.Latest() {
-		outdated = before
+	if old.Extended() {
+		w.fallBehind(before, after)
 	}
-	w.tooOld(outdated)
-	if err := errors.Join(w.Node(0).Stop(), os.RemoveAll(w.DataDir(0))); err != nil { // now it reads the log up to there
-		t.Fatal(err)
+	if old == release.Latest() || long.Enabled() {
+		w.fallBehind(this, after)
 	}
-	w.tooOld(outdated)
-	w.restart(0, after)
 	w.checkLevel4()
 	w.end()
+}
+
+// fallBehind runs an outdated program on n1, first with its store and then with an empty disk, on which it reads the
+// log up to the new level. Then n1 gets the current program again.
+func (w *world) fallBehind(outdated, current string) {
+	w.t.Helper()
+	w.tooOld(outdated)
+	if err := errors.Join(w.Node(0).Stop(), os.RemoveAll(w.DataDir(0))); err != nil {
+		w.t.Fatal(err)
+	}
+	w.tooOld(outdated)
+	w.restart(0, current)
 }
 
 // checkAuditLogs has an old and a new node verify the audit logs, which both versions have written to in turn.

@@ -11,11 +11,11 @@ import (
 	"github.com/dsvault/dsv/tests/compat/release"
 )
 
-// A cluster of the last release names its zones while only two nodes are upgraded, and without a restart.
+// A cluster of a release that knows no zones names them while only two nodes are upgraded, and without a restart.
 func TestZonesBesideOldNodes(t *testing.T) {
 	release.Require(t)
 	this := release.Tree.Bin(t)
-	w := start(t, release.Latest())
+	w := start(t, release.Named("0.3"))
 	w.restart(0, this)
 	w.restart(1, this)
 	w.Use(this)

@@ -12,10 +12,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
@@ -24,11 +26,17 @@ import (
 var Supported = []*Release{
 	{Name: "0.2", Level: 3, commit: "a7c61bb1f844eed1b40f274e51517f20e98cfbb4"},
 	{Name: "0.3", Level: 5, commit: "cf7dd172fc44541d3895dddd7284924bdaea3ef1"},
+	{Name: "0.4", Level: 6, commit: "6847f10da3874c888cc5be8174147b1e99960cec"},
 }
 
 // Latest returns the newest of the supported releases.
 func Latest() *Release {
 	return Supported[len(Supported)-1]
+}
+
+// Named returns the supported release with a number, for a test of something that later ones do differently.
+func Named(name string) *Release {
+	return Supported[slices.IndexFunc(Supported, func(r *Release) bool { return r.Name == name })]
 }
 
 // Legacy is the release before the supported ones. Most of its names still work, and its data does not open.
@@ -53,6 +61,18 @@ type Release struct {
 // Vault's routes, audit logs and store drivers.
 func (r *Release) Extended() bool {
 	return r.Level >= 4
+}
+
+// HasLevel6 reports whether a supported release has mounts, protected prefixes and due dates, and what came with them:
+// rotations, zones, and copies of audit records.
+func (r *Release) HasLevel6() bool {
+	return r.Level >= 6
+}
+
+// Short reports whether the tests of a supported release take their short form. Those before 0.3 do, unless the long
+// forms are to run.
+func (r *Release) Short() bool {
+	return !r.Extended() && !long.Enabled()
 }
 
 // Require skips the test unless DSV_TEST_COMPAT is 1. With that setting, a missing history fails the test.
