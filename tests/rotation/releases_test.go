@@ -12,6 +12,9 @@ import (
 func TestOnEarlierReleases(t *testing.T) {
 	long.Only(t)
 	for _, r := range release.Supported {
+		if r.HasLevel6() { // These store due dates, and tests/compat continues their own rotations.
+			continue
+		}
 		t.Run(r.Name, func(t *testing.T) {
 			c := ownCluster(t, r.Bin(t))
 			w := workerOn(siteOn(t, c, []string{"read", "create", "update", "history"}))
