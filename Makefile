@@ -23,14 +23,15 @@ TOOL := GOFLAGS="$$(third_party/badger.sh overlay)" go tool -modfile=tools/go.mo
 # `make build` compiled. The race detector alone needs cgo.
 export CGO_ENABLED ?= 0
 
-# Every target builds with the patched Badger, and so does each go command that a test starts. A go command in another
-# module needs $(PLAIN) before it. With DSV_TEST_PATCHED, a test that needs the patch fails where it would skip.
+# Every target builds with the flags of tools/goflags.sh and the patched Badger, and so does each go command that a test
+# starts. A go command in another module needs $(PLAIN) before it.
+# With DSV_TEST_PATCHED, a test that needs the patch fails where it would skip.
 ifneq ($(filter-out help image,$(MAKECMDGOALS)),)
-PATCHED := $(shell GOFLAGS='$(subst ','\'',$(value GOFLAGS))' third_party/badger.sh)
-ifeq ($(PATCHED),)
+BUILDFLAGS := $(shell GOFLAGS='$(subst ','\'',$(value GOFLAGS))' tools/goflags.sh)
+ifeq ($(BUILDFLAGS),)
 $(error third_party/badger.sh could not patch Badger)
 endif
-override GOFLAGS := $(PATCHED)
+override GOFLAGS := $(BUILDFLAGS)
 export GOFLAGS
 export GOWORK := off
 export DSV_TEST_PATCHED := 1

@@ -8,9 +8,6 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-# Debug data slows each compile and link down, and stack traces do not need it.
-export GOFLAGS=${GOFLAGS:--trimpath -gcflags=all=-dwarf=false -ldflags=-s}
-
 names=()
 declare -A commands in_background
 # Debian's packages by a program of theirs. A suite that has a script of its own installs the rest there.

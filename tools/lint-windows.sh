@@ -3,7 +3,7 @@
 # Their tests are left out, since they need Unix; tests/windows runs the programs under Wine instead.
 set -eu
 cd "$(dirname "$0")/.."
-GOFLAGS=$(third_party/badger.sh overlay)
+GOFLAGS=$(tools/goflags.sh overlay)
 export GOFLAGS CGO_ENABLED=0
 staticcheck=$(go tool -n -modfile=tools/go.mod staticcheck)
 

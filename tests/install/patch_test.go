@@ -11,8 +11,8 @@ import (
 
 const badgerModule = "github.com/dgraph-io/badger/v4"
 
-// patchFiles are all that third_party/badger.sh needs.
-var patchFiles = []string{"go.mod", "go.sum", "third_party/badger.sh", "third_party/badger.patch"}
+// patchFiles are all that it takes to patch Badger and to print the flags of a build.
+var patchFiles = []string{"go.mod", "go.sum", "third_party/badger.sh", "third_party/badger.patch", "tools/goflags.sh"}
 
 // probes are make targets that print what a recipe sees.
 const probes = `
@@ -31,6 +31,9 @@ func TestMakeKeepsTheFlagsOfItsUser(t *testing.T) {
 	dir := copyOf(t, patchFiles...)
 	write(t, filepath.Join(dir, "Makefile"), read(t, filepath.Join(checkout(t), "Makefile"))+probes)
 	const own = "-p=1 '-ldflags=-s -w'"
+	const compile = "-trimpath -tags=grpcnotrace -gcflags=all=-dwarf=false "
+	const defaults = compile + "-ldflags=-s "
+	const debug = "-trimpath=false -gcflags= -ldflags="
 	sh := shell{t, dir, []string{"GOFLAGS=" + own, "MAKEFLAGS="}}
 	modfile := "'-modfile=" + dir + "/.build/go.mod'"
 
@@ -39,11 +42,14 @@ func TestMakeKeepsTheFlagsOfItsUser(t *testing.T) {
 		want string
 	}{
 		{[]string{"badger"}, dir + "/.build/badger"},
-		{[]string{"flags"}, own + " " + modfile},
-		{[]string{"nested"}, own + " " + modfile},
-		{[]string{"nested", "GOFLAGS=-p=3"}, "-p=3 " + modfile},
-		{[]string{"flags", "GOFLAGS=-p=3 -modfile=/another/clone/.build/go.mod"}, "-p=3 " + modfile},
-		{[]string{"plain"}, own},
+		{[]string{"flags"}, compile + own + " " + modfile},
+		{[]string{"nested"}, compile + own + " " + modfile},
+		{[]string{"nested", "GOFLAGS=-p=3"}, defaults + "-p=3 " + modfile},
+		{[]string{"flags", "GOFLAGS=-p=3 -modfile=/another/clone/.build/go.mod"}, defaults + "-p=3 " + modfile},
+		{[]string{"nested", "GOFLAGS=" + defaults}, defaults + modfile},
+		{[]string{"nested", "GOFLAGS=" + debug}, "-tags=grpcnotrace " + debug + " " + modfile},
+		{[]string{"nested", "GOFLAGS=-tags=pprof"}, "-trimpath -gcflags=all=-dwarf=false -ldflags=-s -tags=grpcnotrace,pprof " + modfile},
+		{[]string{"plain"}, compile + own},
 	} {
 		got := sh.run("make", append([]string{"-s", "--no-print-directory"}, c.args...)...)
 		if got != c.want {

@@ -8,11 +8,12 @@ mkdir -p "${1:?usage: build.sh FOLDER}"
 out=$(CDPATH='' cd "$1" && pwd)
 CDPATH='' cd "$(dirname "$0")/../.."
 
-GOFLAGS=$(third_party/badger.sh)
+GOFLAGS=$(tools/goflags.sh)
 export GOFLAGS GOWORK=off CGO_ENABLED=0
 programs=./cmd/...
 [ "$(go env GOOS)" != windows ] || programs=./cmd/dsvctl
-ldflags='-s -w'
+# A release has no symbols and no paths, even if the caller's own flags keep them.
+ldflags=-s
 # In a linked work tree or a submodule, .git is a file, and the go command does not find the commit.
 if [ -f .git ] && commit=$(git rev-parse HEAD 2>/dev/null); then
 	ldflags="$ldflags -X github.com/dsvault/dsv/internal/base/version.stamp=$commit"

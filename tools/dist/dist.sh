@@ -13,7 +13,7 @@ if [ $# -gt 0 ]; then
 fi
 CDPATH='' cd "$(dirname "$0")/../.."
 
-GOFLAGS=$(third_party/badger.sh)
+GOFLAGS=$(tools/goflags.sh)
 export GOFLAGS GOWORK=off CGO_ENABLED=0
 platforms=${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64}
 case $platforms in

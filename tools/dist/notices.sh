@@ -14,7 +14,7 @@ mkdir -p "${1:?usage: notices.sh FOLDER}"
 out=$(CDPATH='' cd "$1" && pwd)
 CDPATH='' cd "$(dirname "$0")/../.."
 
-GOFLAGS=$(third_party/badger.sh)
+GOFLAGS=$(tools/goflags.sh)
 export GOFLAGS GOWORK=off CGO_ENABLED=0 LC_ALL=C
 tab=$(printf '\t')
 work=$(mktemp -d)
