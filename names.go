@@ -73,6 +73,13 @@ func (n Namespace) Extended() bool {
 	return strings.Count(n.s, "/") >= MaxSegments || strings.Contains(n.s, "%")
 }
 
+// LiesUnder reports whether a namespace is the prefix itself or lies below it, in whole segments: "a/b" lies under "a",
+// and "ab" does not. Everything lies under "". Both are spelled as by [Namespace.String], with no slash at either end.
+func LiesUnder(namespace, prefix string) bool {
+	rest, begins := strings.CutPrefix(namespace, prefix)
+	return begins && (prefix == "" || rest == "" || rest[0] == '/')
+}
+
 // Key is a well-formed key inside a namespace, spelled as by [EscapeKey]. The zero value is no key.
 type Key struct{ s string }
 

@@ -82,3 +82,26 @@ func FuzzNames(f *testing.F) {
 		}
 	})
 }
+
+func TestLiesUnder(t *testing.T) {
+	for _, c := range []struct {
+		namespace, prefix string
+		want              bool
+	}{
+		{"a", "a", true},
+		{"a/b/c", "a", true},
+		{"a/b/c", "a/b", true},
+		{"a", "", true},
+		{"", "", true},
+		{"", "a", false},
+		{"a", "a/b", false},
+		{"ab", "a", false},
+		{"a/bc", "a/b", false},
+		{"a%2Fb", "a", false},
+		{"b/a", "a", false},
+	} {
+		if got := dsv.LiesUnder(c.namespace, c.prefix); got != c.want {
+			t.Errorf("LiesUnder(%q, %q) = %v", c.namespace, c.prefix, got)
+		}
+	}
+}

@@ -19,13 +19,13 @@ type Protected []string
 
 // Covers reports whether a namespace is protected. For "" it reports whether all are.
 func (p Protected) Covers(namespace string) bool {
-	return slices.ContainsFunc(p, func(prefix string) bool { return liesUnder(namespace, prefix) })
+	return slices.ContainsFunc(p, func(prefix string) bool { return LiesUnder(namespace, prefix) })
 }
 
 // Touching returns the prefixes that protect anything in or below a namespace, where "" stands for all namespaces.
 func (p Protected) Touching(tree string) (touching Protected) {
 	for _, prefix := range p {
-		if liesUnder(tree, prefix) || liesUnder(prefix, tree) {
+		if LiesUnder(tree, prefix) || LiesUnder(prefix, tree) {
 			touching = append(touching, prefix)
 		}
 	}
@@ -49,9 +49,4 @@ func (p Protected) String() string {
 		names[i] = cmp.Or(prefix, "/")
 	}
 	return strings.Join(names, ", ")
-}
-
-func liesUnder(namespace, prefix string) bool {
-	rest, begins := strings.CutPrefix(namespace, prefix)
-	return begins && (prefix == "" || rest == "" || rest[0] == '/')
 }

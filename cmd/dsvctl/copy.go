@@ -148,7 +148,7 @@ along. An interrupted run can be repeated.`,
 		if whole && !sameKeys || o.below && !whole || from == "" || to == "" {
 			return usage("a whole namespace is written with a colon at its end, in FROM and in TO: team-a/app:")
 		}
-		if o.below && strings.HasPrefix(to, from+"/") {
+		if o.below && copiesIntoItself(from, to) {
 			return usage(to + " lies below " + from + ", so each run would copy the copy: take another namespace")
 		}
 		if whole {
@@ -181,6 +181,14 @@ along. An interrupted run can be repeated.`,
 	o.atFlag(cmd, "the values of that time")
 	o.storeOptions.register(cmd)
 	return cmd
+}
+
+// copiesIntoItself reports whether a recursive copy would find its own copies the next time. The namespaces are as the
+// user has typed them. A copy onto the source itself adds no name, and with --at it brings back earlier values.
+func copiesIntoItself(from, to string) bool {
+	from = strings.Trim(from, "/")
+	to = strings.Trim(to, "/")
+	return to != from && dsv.LiesUnder(to, from)
 }
 
 type exportOptions struct {

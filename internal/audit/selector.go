@@ -12,11 +12,6 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-func under(namespace, tree string) bool {
-	rest, begins := strings.CutPrefix(namespace, tree)
-	return begins && (tree == "" || rest == "" || rest[0] == '/')
-}
-
 // selector finds the records that a filter matches within a scope: first by their tags, and then exactly.
 type selector struct {
 	filter       *auditpb.Filter
@@ -98,7 +93,7 @@ func (s *selector) matchesPath(r *auditpb.Record) bool {
 	case !s.scope.has(r):
 		return false
 	case s.filter.Key == "":
-		return under(r.Namespace, s.filter.Namespace)
+		return dsv.LiesUnder(r.Namespace, s.filter.Namespace)
 	}
 	return r.Namespace == s.filter.Namespace && (r.Key == s.filter.Key || r.Summed)
 }

@@ -43,8 +43,7 @@ func ParsePrefix(s string) (Prefix, error) {
 
 // Covers reports whether ns lies under the prefix; false for the zero ns.
 func (p Prefix) Covers(ns dsv.Namespace) bool {
-	rest, begins := strings.CutPrefix(ns.String(), p.ns.String()) // no namespace begins with a /, so the zero Prefix covers none
-	return !ns.IsZero() && (p.all || begins && (rest == "" || rest[0] == '/'))
+	return p != Prefix{} && !ns.IsZero() && dsv.LiesUnder(ns.String(), p.String())
 }
 
 // PrefixOf returns the prefix that covers a namespace and all below it.

@@ -5,8 +5,8 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/control"
@@ -36,8 +36,7 @@ func hasAllRights(role, earlier *metapb.Role) bool {
 	for _, rule := range earlier.GetRules() {
 		for _, verb := range rule.GetVerbs() {
 			allows := func(r *metapb.Role_Rule) bool {
-				above := r.GetPrefix() == "" || strings.HasPrefix(rule.GetPrefix()+"/", r.GetPrefix()+"/")
-				return above && slices.Contains(r.GetVerbs(), verb)
+				return dsv.LiesUnder(rule.GetPrefix(), r.GetPrefix()) && slices.Contains(r.GetVerbs(), verb)
 			}
 			if !slices.ContainsFunc(role.GetRules(), allows) {
 				return false

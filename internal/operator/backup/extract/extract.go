@@ -11,7 +11,6 @@ package extract
 
 import (
 	"context"
-	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/keeper"
@@ -53,7 +52,7 @@ func (s Selection) has(path dsv.Path) bool {
 }
 
 func (s Selection) isAbove(ns dsv.Namespace) bool {
-	return strings.HasPrefix(ns.String(), s.Namespace.String()+"/")
+	return !s.Namespace.IsZero() && ns != s.Namespace && dsv.LiesUnder(ns.String(), s.Namespace.String())
 }
 
 // leavesOut reports whether only Recursive is missing to select a namespace.
