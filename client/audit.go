@@ -61,6 +61,7 @@ func auditPage(route string, f dsv.AuditFilter, after string, limit int) *call {
 func auditCall(route string, f dsv.AuditFilter, extraTime time.Duration) *call {
 	q := reading("audit", http.MethodGet, f.Namespace, "/v1/audit/"+route)
 	q.extraTime = extraTime
+	q.overlaps = false
 	q.param("namespace", f.Namespace)
 	q.param("key", f.Key)
 	q.param("caller", f.Caller)

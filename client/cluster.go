@@ -11,6 +11,7 @@ import (
 func (c *Client) Status(ctx context.Context) (s dsv.Status, err error) {
 	q := reading("status", http.MethodGet, "", "/v1/cluster")
 	q.once = true
+	q.aboutOneNode = true
 	_, err = c.fetch(ctx, q, &s)
 	return s, err
 }

@@ -45,6 +45,7 @@ func (c *Client) QueryTokens(ctx context.Context, query dsv.TokenQuery) (page ds
 func (c *Client) VerifyStore(ctx context.Context) (report dsv.StoreReport, err error) {
 	for !report.Done && err == nil {
 		q := reading("store verify", http.MethodPost, "", "/v1/store/verify")
+		q.aboutOneNode = true
 		if report.Reload > 0 {
 			q.param("reload", strconv.FormatUint(report.Reload, 10))
 		}

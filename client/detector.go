@@ -120,7 +120,7 @@ func (d *detector) watch(ctx context.Context, q *call, f *flight, others []uint3
 	for wait := d.patience(); ; wait *= 2 {
 		heard := node.heard.Load()
 		silent := func() bool { return node.heard.Load() == heard }
-		if !sleep.For(ctx, wait) || f.connected.Load() && !q.overlaps() {
+		if !sleep.For(ctx, wait) || f.connected.Load() && !q.overlaps {
 			return 0, false
 		}
 		if f.connected.Load() && d.isNew() {

@@ -141,6 +141,45 @@ func TestWhichCallsLeaveASilentNode(t *testing.T) {
 	}
 }
 
+// Only the requests count here: the nodes' one answer does not fit every call.
+func TestWhichCallsOverlap(t *testing.T) {
+	p, _ := dsv.ParsePath("app", "K")
+	value := dsv.SecretOf([]byte("v"))
+	for name, tt := range map[string]struct {
+		nodes int32 // that get the request
+		call  func(context.Context, *Client)
+	}{
+		"delete": {2, func(ctx context.Context, c *Client) { _, _ = c.Delete(ctx, p, nil) }},
+		"list":   {2, func(ctx context.Context, c *Client) { _, _ = c.List(ctx, p.NS, nil) }},
+		"login":  {2, func(ctx context.Context, c *Client) { _, _ = c.Login(ctx, dsv.LoginRequest{JWT: value}) }},
+		"batch of reads": {2, func(ctx context.Context, c *Client) {
+			_, _ = c.Batch(ctx, p.NS, []dsv.Op{{Kind: dsv.OpGet, Key: p.Key}}, nil)
+		}},
+		"batch of writes": {2, func(ctx context.Context, c *Client) {
+			_, _ = c.Batch(ctx, p.NS, []dsv.Op{{Kind: dsv.OpPut, Key: p.Key, Value: value}}, nil)
+		}},
+		"env that only reads": {2, func(ctx context.Context, c *Client) {
+			_, _ = c.Env(ctx, p.NS, dsv.EnvRequest{Text: []byte("K=secret(K)")}, nil)
+		}},
+		"audit":        {1, func(ctx context.Context, c *Client) { _, _ = c.AuditVerify(ctx) }},
+		"child token":  {1, func(ctx context.Context, c *Client) { _, _ = c.CreateChildToken(ctx, time.Hour) }},
+		"limits":       {1, func(ctx context.Context, c *Client) { _, _ = c.SetLimits(ctx, p.NS, dsv.LimitsChange{}, nil) }},
+		"status":       {1, func(ctx context.Context, c *Client) { _, _ = c.Status(ctx) }},
+		"store verify": {1, func(ctx context.Context, c *Client) { _, _ = c.VerifyStore(ctx) }},
+		"raw": {1, func(ctx context.Context, c *Client) {
+			_, _, _ = c.Raw(ctx, RawRequest{Method: http.MethodGet, Path: "/v1/ns/app/secrets/K"})
+		}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c, cluster := timedClient(t, Config{}, timedNode{probe: never, call: time.Second}, working)
+			tt.call(t.Context(), c)
+			if got := cluster.calls.Load(); got != tt.nodes {
+				t.Errorf("%s reaches %d nodes, want %d", name, got, tt.nodes)
+			}
+		})
+	}
+}
+
 func TestFirstCallStaysWithANodeThatAcceptsIt(t *testing.T) {
 	overloaded := timedNode{connect: 10 * ms, probe: never, call: 3 * time.Second}
 	for first, want := range map[timedNode]time.Duration{overloaded: 3010 * ms, unconnected: 159 * ms} {

@@ -36,6 +36,17 @@ type call struct {
 	read   bool // it changes nothing
 	once   bool // what is asked for is how things are now: each address is asked once at most
 
+	// overlaps says that two nodes may work on the call at once. Of the writes, this holds for single transactions, which
+	// the log decides once for each idempotency key. It does not hold for calls that take long by design.
+	overlaps bool
+	// longPoll says that a node keeps the call until something changes, so its silence is no sign of a fault.
+	longPoll bool
+	// aboutOneNode says that each node answers for itself, so a faster node is no substitute for a slow one.
+	aboutOneNode bool
+	// forgetsRefusals says that the log keeps no refusal under the idempotency key. So the refusal of one try does not
+	// tell what became of an earlier one.
+	forgetsRefusals bool
+
 	extraTime time.Duration // is added to both timeouts
 
 	atHolders func(context.Context, Holders) error // replaces the request for an end-to-end client
@@ -45,9 +56,12 @@ type call struct {
 // its effect.
 func (q *call) again() bool { return q.read || q.header["Idempotency-Key"] != nil }
 
-// reading is a call that changes nothing and can always be tried anew.
+// reading is a call that changes nothing and can always be tried anew. A POST may still start work at a node, so it
+// overlaps only if its caller says so.
 func reading(op, method, name, url string) *call {
-	return &call{op: op, name: name, method: method, url: url, header: make(http.Header, 4), read: true}
+	q := &call{op: op, name: name, method: method, url: url, header: make(http.Header, 4), read: true}
+	q.overlaps = method != http.MethodPost
+	return q
 }
 
 // answer is a 2xx answer.

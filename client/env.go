@@ -68,6 +68,8 @@ func (c *Client) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o 
 	if q.read = !mayStore(r); !q.read {
 		c.meta(q, o)
 	}
+	q.overlaps = q.read
+	q.forgetsRefusals = true
 	q.flag("update", r.Update)
 	q.flag("dry_run", r.DryRun)
 	q.param("answer", r.Answer)

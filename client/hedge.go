@@ -3,10 +3,8 @@ package client
 import (
 	"context"
 	"iter"
-	"net/http"
 	"net/http/httptrace"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -51,23 +49,9 @@ func (c *Client) tryAt(ctx context.Context, q call, at uint32) tried {
 // hedges reports whether q may go to another node before its try has timed out.
 func (c *Client) hedges(q *call) bool {
 	if c.cfg.HedgeAfter > 0 {
-		return q.read && q.op != "watch"
+		return q.read && !q.longPoll
 	}
-	aboutOneNode := q.once || q.op == "store verify"
-	return c.detector != nil && q.again() && !aboutOneNode
-}
-
-// overlaps reports whether two nodes may work on q at once. Of the writes, these are the single transactions, which
-// the log decides once for each idempotency key. Calls that take long by design are left out.
-func (q *call) overlaps() bool {
-	switch {
-	case q.op == "watch", q.op == "request", q.extraTime > 0:
-		return false
-	case q.read:
-		return q.method != http.MethodPost || slices.Contains([]string{"batch", "env", "login"}, q.op)
-	}
-	route := strings.Split(q.url, "/") // "", "v1", "ns", the namespace, and so on
-	return q.op == "batch" || len(route) > 5 && route[4] == "secrets"
+	return c.detector != nil && q.again() && !q.aboutOneNode
 }
 
 // hedge is one round of a call in which the next try starts when the newest one has failed or is overdue.
@@ -149,7 +133,7 @@ func (h *hedge) start(ctx context.Context) *flight {
 	h.tasks.Go(func() {
 		result := h.c.tryAt(ctx, own, f.at)
 		settled := result.err == nil || !harmless(&own, result.err)
-		if detector != nil && settled && own.overlaps() {
+		if detector != nil && settled && own.overlaps {
 			detector.answered(time.Since(f.began))
 		}
 		h.results <- result
@@ -183,7 +167,7 @@ func (h *hedge) next(ctx context.Context, newest *flight) (tried, bool) {
 		return tried{}, false
 	case !newest.connected.Load():
 		newest.cancel(context.DeadlineExceeded) // Then only one node gets the request.
-	case h.q.overlaps():
+	case h.q.overlaps:
 		return tried{}, false
 	}
 	return <-h.results, true

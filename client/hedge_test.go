@@ -50,6 +50,9 @@ func TestHedgedReads(t *testing.T) {
 			}
 			q := reading(c.op, http.MethodGet, "", "/")
 			q.read = c.op != "put"
+			if c.op == "watch" {
+				q = watching("", "/")
+			}
 			began := time.Now()
 			_, err = client.do(t.Context(), q)
 			if err != nil || nodes.calls.Load() != c.calls || time.Since(began) != c.took {

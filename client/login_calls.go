@@ -114,6 +114,7 @@ func (c *Client) postCredential(ctx context.Context, url string, body map[string
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
 	q := reading("login", http.MethodPost, "", url)
+	q.overlaps = true
 	q.json(body)
 	defer clear(q.body)
 	return q.newToken(c.doAs(ctx, q, ""))

@@ -59,7 +59,7 @@ func (c *Client) Changes(ctx context.Context, ns dsv.Namespace, prefix string, f
 
 // Watch is Changes for a caller who passes the whole answer before, or nil at first. It reports every expiry.
 func (c *Client) Watch(ctx context.Context, ns dsv.Namespace, prefix string, before *dsv.Changes) (got dsv.Changes, err error) {
-	q := reading("watch", http.MethodGet, ns.String(), nsURL(ns)+"/watch")
+	q := watching(ns.String(), nsURL(ns)+"/watch")
 	q.header["Accept"] = []string{"application/json"}
 	q.param("prefix", prefix)
 	if before != nil {
@@ -74,9 +74,17 @@ func (c *Client) Watch(ctx context.Context, ns dsv.Namespace, prefix string, bef
 // WatchTree is Watch for a namespace and all below it, also those that do not exist yet; "" stands for all namespaces.
 // Begin without a cursor, which returns at once, and then pass the Cursor of the answer before.
 func (c *Client) WatchTree(ctx context.Context, below, cursor string) (got dsv.TreeChanges, err error) {
-	q := reading("watch", http.MethodGet, below, "/v1/ns/watch")
+	q := watching(below, "/v1/ns/watch")
 	q.param("below", below)
 	q.param("cursor", cursor)
 	_, err = c.fetch(ctx, q, &got)
 	return got, err
+}
+
+// watching is a read that the node answers once something has changed.
+func watching(name, url string) *call {
+	q := reading("watch", http.MethodGet, name, url)
+	q.longPoll = true
+	q.overlaps = false
+	return q
 }

@@ -71,7 +71,7 @@ func (c *Client) doAs(ctx context.Context, q *call, token string) (*answer, erro
 	if strings.HasPrefix(q.url, "/v1/ns/-/") { // in a path this name stands for the header
 		q.header.Set("X-DSV-Namespace", "-")
 	}
-	failed := failures{unkept: q.op == "env"}
+	failed := failures{forgetsRefusals: q.forgetsRefusals}
 	for rest := firstRest; ; rest = min(2*rest, longRest) {
 		begin := time.Now()
 		a, more := c.round(ctx, q, &failed)
@@ -134,7 +134,8 @@ func pause(ctx context.Context, d, need time.Duration) bool {
 
 // failures are what the tries of one call came to.
 type failures struct {
-	unkept      bool // the log keeps no refusal of this call
+	forgetsRefusals bool // as in call
+
 	last        *dsv.Error
 	answered    *dsv.Error // the last that a node or a proxy answered with
 	certificate *dsv.Error // the last try that failed on a certificate: that says more than a node that is off
@@ -147,7 +148,7 @@ func (f *failures) add(err *dsv.Error, again bool) {
 		err.Operation, err.Detail = "", "it is not known whether the write took effect, in this try or an earlier one"
 	}
 	// These refusals speak of this try alone.
-	passing := f.unknown != nil && (f.unkept || slices.Contains([]dsv.Kind{dsv.KindDiskFull, dsv.KindUnauthenticated, dsv.KindDenied, dsv.KindInvalid, dsv.KindTooLarge}, err.Kind))
+	passing := f.unknown != nil && (f.forgetsRefusals || slices.Contains([]dsv.Kind{dsv.KindDiskFull, dsv.KindUnauthenticated, dsv.KindDenied, dsv.KindInvalid, dsv.KindTooLarge}, err.Kind))
 	if !again && !passing && err.Code != CodeUnreachable && err.Kind != dsv.KindInternal {
 		*f = failures{} // a node has settled the call, whatever was before
 	}

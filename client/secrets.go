@@ -152,6 +152,7 @@ func ascending(versions []uint64) []uint64 {
 // change is a write on one secret. It has a body only if o needs one.
 func (c *Client) change(op, method string, p dsv.Path, rest string, o *WriteOptions) *call {
 	q := &call{op: op, name: p.String(), method: method, url: secretURL(p) + rest, header: make(http.Header, 8)}
+	q.overlaps = true
 	if o != nil && o.IfVersion != nil {
 		q.header["If-Match"] = []string{`"` + strconv.FormatUint(*o.IfVersion, 10) + `"`}
 	}
@@ -202,6 +203,7 @@ func (c *Client) written(ctx context.Context, q *call) (w dsv.Written, err error
 // writes. Of an operation that fails, the error holds the 1-based Index.
 func (c *Client) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o *WriteOptions) (dsv.BatchResult, error) {
 	q := &call{op: "batch", name: ns.String(), method: http.MethodPost, url: nsURL(ns) + "/batch", header: http.Header{"Content-Type": {"application/json"}}}
+	q.overlaps = true
 	q.read = len(ops) > 0 && ops[0].Kind == dsv.OpGet
 	if !q.read {
 		c.meta(q, o)
