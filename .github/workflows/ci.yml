@@ -1,0 +1,42 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  run:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    # .ci/run needs root on Debian. Its tests mount loop devices, and keep temporary files in /dev/shm.
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init --shm-size 6g
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # Earlier releases are built from the history.
+          persist-credentials: false
+      - name: Let root use the runner's checkout
+        run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 22 # That of Debian 12 is too old for the tests.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - uses: actions/cache@v4
+        with:
+          path: |
+            /go/pkg/mod
+            ~/.cache/go-build
+          key: go-${{ hashFiles('**/go.sum', 'tools/goflags.sh', 'third_party/badger.patch') }}
+      - name: Forget the test results in that cache
+        run: go clean -testcache
+      - run: .ci/run
