@@ -31,7 +31,7 @@ var hooks = []overlay.Edit{
 
 	`),
 	before("internal/server/replica/apply.go", "\tout := &applied{confs: map[dsv.Partition]meta.Config{}}\n", "tx = OnTxn(tx)\n"),
-	after("internal/server/replica/apply.go", "\t\tnewest[rec.Partition] = rec.Record\n", "BeforeRecord(tx, a.log.Scope, rec.Record)\n"),
+	after("internal/server/replica/apply.go", "\t\tnewest[rec.Partition] = rec\n", "BeforeRecord(tx, a.log.Scope, rec.Record)\n"),
 	after("internal/server/replica/apply.go", "\tout.heads = append(out.heads, eff.Head)\n", "defer AfterRecord(tx, rec.Record, eff)\n"),
 	after("internal/server/replica/apply.go", "\tout.heads = append(out.heads, setting.Head)\n", "defer AfterRecord(tx, rec.Record, meta.Effects{Head: setting.Head})\n"),
 
