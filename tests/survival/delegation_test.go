@@ -53,7 +53,7 @@ var delegationLines = []line{
 		},
 		read:  func(r *reader) { r.try("read", "list") },
 		shows: []string{"read: reads one", "list: 403"},
-		lost:  map[*event]loss{restore: childrenEnd},
+		lost:  map[*event]loss{restore: childrenEnd, releaseRestore: childrenEnd},
 	},
 	{
 		name:  "revocations of children by their parent",

@@ -21,7 +21,7 @@ var renewalLines = []line{
 		},
 		read:  func(r *reader) { r.try("child", "grandchild") },
 		shows: []string{"grandchild: reads one"},
-		lost:  map[*event]loss{restore: childrenEnd},
+		lost:  map[*event]loss{restore: childrenEnd, releaseRestore: childrenEnd},
 	},
 	{
 		name:  "the end of renewable children, by revocation or lapse",
@@ -56,7 +56,7 @@ var renewalLines = []line{
 		shows: []string{"pass: reads one"},
 		lost: map[*event]loss{
 			crash: signersAreGone, newDisks: signersAreGone, newMembers: signersAreGone, storeMove: signersAreGone,
-			restore: bindingsAreDeleted,
+			restore: bindingsAreDeleted, releaseRestore: bindingsAreDeleted,
 		},
 	},
 }
