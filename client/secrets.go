@@ -283,10 +283,12 @@ func (c *Client) Head(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (dsv.
 	f := dsv.Found{
 		Namespace: p.NS.String(), Key: p.Key.String(), State: h.Get("DSV-State"), Author: h.Get("DSV-Author"),
 		ValidFrom: headerTime(h, "DSV-Valid-From"), ValidTo: headerTime(h, "DSV-Valid-To"), RequestedAt: headerTime(h, "DSV-Requested-At"),
-		NotFinal: h.Get("DSV-Not-Final") != "", FromHint: h.Get("DSV-From-Hint") != "",
-		JSON: h.Get("DSV-JSON") != "", Expires: headerTime(h, "DSV-Expires"), Due: headerTime(h, "DSV-Due"),
+		NotFinal: h.Get("DSV-Not-Final") != "",
+		JSON:     h.Get("DSV-JSON") != "", Expires: headerTime(h, "DSV-Expires"), Due: headerTime(h, "DSV-Due"),
 		Position: a.position, Lag: a.lag,
 	}
+	//lint:ignore SA1019 Nodes of release 0.4 still send the header.
+	f.FromHint = h.Get("DSV-From-Hint") != ""
 	f.Version, _ = strconv.ParseUint(h.Get("DSV-Version"), 10, 64)
 	f.PaddedSize, _ = strconv.Atoi(h.Get("DSV-Padded-Size"))
 	f.TTLSeconds, _ = strconv.ParseInt(h.Get("DSV-TTL-Seconds"), 10, 64)

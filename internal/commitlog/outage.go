@@ -54,19 +54,30 @@ func (l *Log) Outage() Outage {
 	worst := TakesNoRecords
 	causes := map[string]Cause{} // by address
 	leaderless := false
+	var silent []string
 	for _, p := range l.cfg.all() {
 		if h.silence(p) < silentAfter {
 			continue
 		}
-		lead, known := h.leads[p]
-		addr := h.addrs[lead.broker]
-		if !known || addr == "" {
+		lead, connected := h.leads[p]
+		switch addr := h.addrs[lead.broker]; {
+		case !connected:
+			silent = l.cfg.Brokers
+		case addr == "":
 			leaderless = true
-			continue
+		default:
+			silent = append(slices.Clip(silent), addr)
 		}
-		causes[addr] = BrokerSilent
-		if cause, failed := h.dialed.Load(addr); failed {
+	}
+	for _, addr := range silent {
+		cause, failed := h.dialed.Load(addr)
+		switch {
+		case failed:
 			causes[addr] = cause.(Cause)
+		case len(h.leads) > 0:
+			causes[addr] = BrokerSilent
+		default: // Connect has failed for another reason.
+			leaderless = true
 		}
 		worst = max(worst, causes[addr])
 	}

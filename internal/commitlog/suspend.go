@@ -30,13 +30,13 @@ const (
 type suspension struct {
 	cursor  Cursor        // after the newest skipped record, in Kafka's own offsets
 	skipped []fingerprint // of the records just before cursor
-	vouched func() bool   // see Skip
+	lost    func() bool   // see Skip
 
 	checkAt   time.Time // when the next attempt is due
 	seekTo    *reading  // a place that has passed its check, and waits for Poll
 	reading   bool      // an attempt has reached its third step; otherwise fetched records are dropped
 	delivered time.Time // when Kafka last delivered a skipped record
-	failing   time.Time // since when the attempts fail while nobody vouches, or zero
+	failing   time.Time // since when the attempts fail and lost holds, or zero
 }
 
 // fingerprint identifies the record at an offset.
@@ -56,9 +56,9 @@ func fingerprintOf(r Record) fingerprint {
 // Only the goroutine that calls Poll may call Skip, which also works before Connect.
 //
 // The partition is suspended, and so Silent, until Kafka has shown that it has the same records: an append could
-// otherwise take the offset of a record that Kafka has lost. If Kafka lacks them, the partition diverges, unless
-// vouched reports that other processes read them from Kafka. Then this process has merely reached a stale broker.
-func (l *Log) Skip(r Record, vouched func() bool) bool {
+// otherwise take the offset of a record that Kafka has lost. A broker that lacks them may merely be stale, so the
+// partition diverges only if lost reports that there is other evidence.
+func (l *Log) Skip(r Record, lost func() bool) bool {
 	silent := l.health.silent(r.Partition)
 	c := &l.consumer
 	c.mu.Lock()
@@ -68,7 +68,7 @@ func (l *Log) Skip(r Record, vouched func() bool) bool {
 	}
 	s := c.suspended[r.Partition]
 	if s == nil {
-		s = &suspension{vouched: vouched}
+		s = &suspension{lost: lost}
 		c.suspended[r.Partition] = s
 		c.skippedOnce[r.Partition] = true
 	}
@@ -175,9 +175,9 @@ func (c *consumer) passCheck(s *suspension, at *reading) {
 }
 
 // failResume ends an attempt to resume p. The partition stops once the attempts have failed for longer than a deposed
-// leader answers, with nobody vouching for the records.
+// leader answers, with evidence of a loss all that time.
 func (l *Log) failResume(p dsv.Partition, s *suspension, reason string) {
-	vouched := s.vouched()
+	lost := s.lost()
 	c := &l.consumer
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -185,7 +185,7 @@ func (l *Log) failResume(p dsv.Partition, s *suspension, reason string) {
 	s.checkAt = time.Now().Add(recheckAfter)
 	s.failing = cmp.Or(s.failing, time.Now())
 	switch {
-	case vouched:
+	case !lost:
 		s.failing = time.Time{}
 	case time.Since(s.failing) >= deposedFor && c.suspended[p] == s:
 		c.suspects[p] = reason

@@ -19,12 +19,12 @@ func (w *world) fiveRecords() (*node, []commitlog.Record) {
 	return n, n.waitCount(0, 5)
 }
 
-// startAfter starts a node that has got some records from elsewhere, for which nobody vouches.
+// startAfter starts a node that has got some records from elsewhere, and that takes a failed check for a loss.
 func (w *world) startAfter(records []commitlog.Record) *node {
 	w.t.Helper()
 	n := w.open()
 	for _, r := range records {
-		if !n.Skip(r, func() bool { return false }) {
+		if !n.Skip(r, func() bool { return true }) {
 			w.t.Fatalf("offset %d was refused", r.Offset)
 		}
 	}

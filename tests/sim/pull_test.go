@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -181,7 +182,7 @@ func TestStatusOfANodeWithoutKafka(t *testing.T) {
 		w.wantStatus(0, dsv.Healthy, 2, 1)
 		w.cutAndPull(4)
 		for _, i := range []int{0, 4} {
-			w.wantStatus(i, dsv.Degraded, 1, 0, health.LogThroughPeers)
+			w.wantStatus(i, dsv.Degraded, 2, 0, health.LogThroughPeers)
 			for _, m := range w.status(i).Members {
 				if mayStop := len(m.MustRun) == 0; mayStop != (m.Node == "n5") {
 					w.t.Errorf("n%d says that %s must run for %q", i+1, m.Node, m.MustRun)
@@ -189,6 +190,9 @@ func TestStatusOfANodeWithoutKafka(t *testing.T) {
 			}
 		}
 		w.must(w.nodes[4].replica().Health().Check(health.FailsReadiness))
+		if !w.nodes[4].replica().Info().Stalled {
+			w.t.Error("a node of release 0.4 would take it for healthy")
+		}
 
 		w.withoutPulls(func() { w.put(0, simPath("K1"), "missed") })
 		w.awaitFinding(4, health.LogCutOff, 10*time.Second)
@@ -196,6 +200,7 @@ func TestStatusOfANodeWithoutKafka(t *testing.T) {
 			w.t.Error("it stays in the load balancer")
 		}
 		w.wantStatus(0, dsv.Degraded, 1, 0, health.MemberStalled)
+		w.wantStatus(4, dsv.Degraded, 1, 0, health.LogCutOff)
 
 		w.cutLog() // No node is better off now, so none leaves the load balancer.
 		time.Sleep(10 * time.Second)
@@ -266,6 +271,9 @@ func TestANodeRestartsAndPulls(t *testing.T) {
 			w.mustRead(4, "K1", value)
 		}
 		w.wantStatus(0, dsv.Degraded, 1, 0, health.MemberUnjoined, health.LogThroughPeers)
+		if why := fmt.Sprint(w.status(0).Why); !strings.Contains(why, "Kafka does not answer at") {
+			w.t.Errorf("status does not name the cause: %s", why)
+		}
 		w.healLog()
 		w.awaitKafka(4)
 		w.checkQuiet()
@@ -326,13 +334,20 @@ func TestAStaleBrokerDoesNotStopANodeThatPulls(t *testing.T) {
 			time.Sleep(12 * time.Second)
 			w.mustRead(4, "K1", fmt.Sprint(i))
 		}
-		w.wantStatus(0, dsv.Degraded, 1, 0, health.LogThroughPeers)
+		w.wantStatus(0, dsv.Degraded, 2, 0, health.LogThroughPeers)
+		w.stopNode(2) // Nobody can show for a while that the broker is only stale.
+		w.stopNode(3)
+		time.Sleep(30 * time.Second)
 		end()
+		for _, i := range []int{2, 3} {
+			w.start(i)
+			w.ready(i)
+		}
 		w.awaitKafka(4)
 	})
 }
 
-// Only the node that has pulled the lost records reaches Kafka afterwards, so nobody else can find the loss.
+// At first only the node that has pulled the lost records reaches Kafka. Later one more does, and finds the loss too.
 func TestKafkaLosesPulledRecords(t *testing.T) {
 	withTLS(t, func(w *world) {
 		putBack := w.copyBroker()
@@ -344,7 +359,8 @@ func TestKafkaLosesPulledRecords(t *testing.T) {
 		putBack()
 		w.net.HealBoth(host(4), brokerHost)
 		rep := w.nodes[4].replica()
-		w.eventually(30*time.Second, func() error {
+		time.AfterFunc(20*time.Second, func() { w.net.HealBoth(host(0), brokerHost) })
+		w.eventually(time.Minute, func() error {
 			if rep.Log().Append(0, []byte("x"), nil) == nil {
 				w.t.Fatal("it appends in the place of a lost record")
 			}
@@ -376,5 +392,50 @@ func TestPulledRecordsReachARebuiltLog(t *testing.T) {
 		w.mustRead(4, "K1", "pulled again")
 		w.healLog()
 		w.awaitKafka(4)
+	})
+}
+
+func TestASuspendedNodeTakesACheckpoint(t *testing.T) {
+	long.Only(t)
+	withTLS(t, func(w *world) {
+		w.cutAndPull(4)
+		w.put(0, simPath("K1"), "pulled")
+		w.awaitSameState(4, time.Second)
+		w.withoutPulls(w.trimLog)
+		w.healLog()
+		w.restartFor(time.Minute)
+		w.awaitKafka(4)
+	})
+}
+
+// The write is staged when Kafka fails, and takes effect when Kafka is back.
+func TestWatchesBeginWithoutKafka(t *testing.T) {
+	withTLS(t, func(w *world) {
+		ctx, p := w.t.Context(), simPath("K1")
+		w.put(0, p, "old")
+		w.cutAndPull(4)
+		c, s, _ := w.session(4)
+		tree, err := c.WatchTree(ctx, s, "", "")
+		w.must(err)
+		w.put(0, p, "pulled")
+		if tree, err = c.WatchTree(ctx, s, "", tree.Cursor); err != nil || len(tree.Changes) != 1 {
+			w.t.Errorf("the watch at the node that pulls gives %+v, %v", tree, err)
+		}
+
+		w.net.Cut(brokerHost, host(0))
+		for i := 1; i < 4; i++ {
+			w.net.CutBoth(brokerHost, host(i))
+		}
+		err = w.write(0, p.NS, dsv.Op{Kind: dsv.OpDelete, Key: p.Key})
+		if dsv.KindOf(err) != dsv.KindUnknownOutcome {
+			w.t.Fatalf("the write is not in flight: %v", err)
+		}
+		first, err := c.Changes(ctx, s, p.NS, "", nil)
+		w.must(err)
+		w.healLog()
+		w.awaitKafka(4)
+		if got, err := c.Changes(ctx, s, p.NS, "", &first.Position); err != nil || len(got.Changes) != 1 {
+			w.t.Errorf("the watch that began beside the write gives %+v, %v", got, err)
+		}
 	})
 }

@@ -50,7 +50,11 @@ func (c *Coordinator) waitEnd(ctx context.Context, p dsv.Partition, ends map[dsv
 	end, told := ends[p]
 	if !told {
 		if end, err = c.rep.Log().EndOffset(ctx, p); err != nil { // it fails at once if the log is silent
-			return replica.LogError(err)
+			e := *dsv.AsError(replica.LogError(err))
+			if e.Code == dsv.CodeLogUnavailable {
+				e.Detail = mayLackState
+			}
+			return &e
 		}
 	}
 	if err := c.waitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1}); err != nil {

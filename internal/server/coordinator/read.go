@@ -30,6 +30,7 @@ type query struct {
 	onlySize   int                   // if positive, only a value of this padded size is combined
 
 	version      uint64      // if positive, the answer depends only on the version with this public number, and on labels
+	ignoreStaged bool        // the answer may lack writes whose verdict no holder that answers has applied
 	onlyKeys     []dsv.Key   // narrow an end-to-end query about a namespace
 	onlyVersions []uint64    // nil, or the version for each of onlyKeys; see direct.Read.SkipPuts
 	purpose      dsv.AuditOp // of the value, if the caller does not get it

@@ -92,7 +92,7 @@ func (r *quorumRead) settle(ctx context.Context) error {
 	if err := r.waitDecided(ctx); err != nil {
 		return err
 	}
-	if r.unaffected(r.q.path, r.q.version, r.staged) {
+	if r.q.ignoreStaged || r.unaffected(r.q.path, r.q.version, r.staged) {
 		r.pending = true
 		clear(r.staged)
 	}

@@ -114,21 +114,30 @@ func (r *quorumRead) countOwn() (skipped bool) {
 	return skipped
 }
 
+// These texts give the way out of a read that needs the log.
+const (
+	orLocal      = ", or accept an older state with consistency=local (docs/runbooks/kafka-down.md)"
+	mayLackState = "the log does not answer, and this node may lack the newest state. Use another node" + orLocal
+)
+
 // explain gives the error of a barrier a text that says why the read needs the log, and what the caller can do.
 func (r *quorumRead) explain(ctx context.Context, err error) error {
 	if dsv.CodeOf(err) != dsv.CodeLogUnavailable {
 		return err
 	}
-	const orLocal = ", or accept an older state with consistency=local (docs/runbooks/kafka-down.md)"
 	e := *dsv.AsError(err)
 	writes, _ := replica.Read(r.c.rep, r.staged.undecided) // Without them, the text is only less exact.
 	if len(writes) == 0 || r.c.rep.Applied(r.partition) < r.decided {
-		e.Detail = "the log does not answer, and this node may lack the newest state. Use another node" + orLocal
+		e.Detail = mayLackState
 		return &e
 	}
 	target := "this namespace"
 	if key := r.blockingKey(ctx, writes); !key.IsZero() {
 		target = key.String()
+	}
+	if r.c.rep.Pulling(r.partition) {
+		e.Detail = "this node does not reach the log, and a write to " + target + " is undecided. Use another node"
+		return &e
 	}
 	e.Detail = "the log does not answer, so a write to " + target + " is undecided. " +
 		"Read other keys by name (dsvctl run --only)" + orLocal

@@ -52,7 +52,7 @@ func (c *Coordinator) Watch(
 	told := cmp.Or(request.Micros(asOf), time.Now().UnixMicro())
 	out.AsOf = dsv.TimeOf(told)
 	if from == nil {
-		out.Position, err = c.snapshot(ctx, s, auth.Watch, ns, false, lookupNothing)
+		out.Position, err = c.presentPosition(ctx, s, ns)
 		return out, err
 	}
 	if from.Partition != p || from.Offset < c.rep.Log().First()-1 {
@@ -109,6 +109,18 @@ func (c *Coordinator) Watch(
 	slices.SortStableFunc(changed, byNewestChange)
 	out.Changes = append(out.Changes, lists.Map(changed, c.name)...)
 	return out, nil
+}
+
+// presentPosition returns where a new watch begins. A write that the log leaves undecided does not block that: its
+// record comes after the position, so the watch will report it.
+func (c *Coordinator) presentPosition(ctx context.Context, s *Session, ns dsv.Namespace) (dsv.Position, error) {
+	q := query{path: dsv.Path{NS: ns}, by: s, verb: auth.Watch, lookup: lookupNothing}
+	r, err := c.read(ctx, &q)
+	if dsv.CodeOf(err) == dsv.CodeLogUnavailable {
+		q.ignoreStaged = true
+		r, err = c.read(ctx, &q)
+	}
+	return r.position, err
 }
 
 // changesQuery selects the secrets that have changed after the offset since, or have expired after told and by now.

@@ -57,7 +57,8 @@ type treeChange struct {
 	meta.Listed
 }
 
-// begin sets the cursor to the end of the log.
+// begin sets the cursor to the end of the log. A node that pulls begins at what it has, and so may also report a
+// change of the moment before.
 func (w *treeWatch) begin(ctx context.Context) error {
 	rep := w.c.rep
 	w.cursor = request.TreeCursor{AsOf: time.Now().UnixMicro(), First: rep.Log().First()}
@@ -66,7 +67,7 @@ func (w *treeWatch) begin(ctx context.Context) error {
 		if err := rep.Health().CanRead(p); err != nil {
 			return err
 		}
-		if err := w.c.waitEnd(ctx, p, ends); err != nil {
+		if err := w.c.waitEnd(ctx, p, ends); err != nil && !rep.Pulling(p) {
 			return err
 		}
 		w.cursor.Offsets = append(w.cursor.Offsets, rep.Applied(p))

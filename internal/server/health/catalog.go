@@ -71,7 +71,7 @@ var (
 	// LogThroughPeers means that a node does not read Kafka, and keeps up by pulling the records from its peers.
 	LogThroughPeers = define("log-through-peers", Degraded, "runbooks/node-without-kafka", noEffect)
 	// LogCutOff means that k other holders read Kafka, while the node gets records neither from there nor from them.
-	LogCutOff = define("log-cut-off", Degraded, "runbooks/node-without-kafka", FailsReadiness|StallsWrites|Reported)
+	LogCutOff = define("log-cut-off", Degraded, "runbooks/node-without-kafka", FailsReadiness|StallsWrites)
 	// PartitionSilent means that one partition does not answer, takes no records, or has ended.
 	PartitionSilent = define("partition-silent", ReadOnly, "runbooks/kafka-down", ClosesWrite)
 	// PartitionStopped means that the node's copy of one partition no longer matches the log.

@@ -4,14 +4,14 @@ package health
 // It has no cycle.
 var causesOf = map[*Kind][]*Kind{
 	RootKeyAtRisk:    {KeeperDown},
-	LogDown:          {TopicsGone, TopicsMissing, TopicsUnusable, LogUnreached, LogClosed, LogCutOff},
+	LogDown:          {TopicsGone, TopicsMissing, TopicsUnusable, LogUnreached, LogClosed},
 	MemberUnjoined:   {LogDown},
 	Lagging:          {TopicsGone, TopicsMissing, LogDown},
 	BrokersOutOfSync: {LogDown},
 	StartStalled:     {TopicsMissing, TopicsUnusable, LogUnreached},
 	MemberSealed:     {EmptyDisk},
 	MemberDiverged:   {LogDamaged},
-	MemberStalled:    {TopicsGone, LogDamaged, LogClosed},
+	MemberStalled:    {TopicsGone, LogDamaged, LogClosed, LogCutOff},
 	MemberUnsure:     {TopicsGone, LogDown, LogDamaged, DigestsDiffer, NoReadQuorum},
 	NoWriteQuorum: {
 		MemberDown, MemberSealed, LogDamaged, DatabaseAway, StoreDeleted, MemberDiverged, MemberStalled, DiskFillsUp,

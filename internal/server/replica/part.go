@@ -34,10 +34,11 @@ type part struct {
 	complete atomic.Bool                               // it is applied up to the end that the log had at the start
 	newRank  atomic.Bool                               // this node got a rank, and does not know yet which shards it lacks
 
-	ahead      atomic.Int64              // the highest offset that k other holders have applied
-	confirmedE atomic.Int64              // the clock E of a state that all but k-1 holders have had too
-	readers    atomic.Int64              // how many voters said in the last poll that they read the partition from Kafka
-	cutSince   atomic.Pointer[time.Time] // see puller.watchCut
+	ahead        atomic.Int64              // the highest offset that k other holders have applied
+	confirmedE   atomic.Int64              // the clock E of a state that all but k-1 holders have had too
+	readers      atomic.Int64              // how many voters said in the last poll that they read the partition from Kafka
+	lossReported atomic.Bool               // a holder said in the last poll that Kafka has lost records
+	cutSince     atomic.Pointer[time.Time] // see puller.watchCut
 
 	mu        sync.Mutex
 	head      meta.Head

@@ -281,5 +281,5 @@ func (pl *puller) offer() []commitlog.Record {
 // claim takes an offered record in place of Kafka's, and reports whether the applier may have it.
 func (pl *puller) claim(rec commitlog.Record) bool {
 	p := pl.parts.part(rec.Partition)
-	return pl.log.Skip(rec, func() bool { return pl.obstacle(p) == nil })
+	return pl.log.Skip(rec, func() bool { return pl.lostInKafka(p) })
 }

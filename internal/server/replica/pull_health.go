@@ -76,6 +76,17 @@ func (pl *puller) obstacle(p *part) error {
 	return nil
 }
 
+// lostInKafka reports whether p must stop if Kafka does not confirm its pulled records: it does not keep up, and a
+// voter has found a loss too, or the log is trimmed past them. Otherwise it stays suspended, which hides no loss.
+func (pl *puller) lostInKafka(p *part) bool {
+	trimmed := pl.log.LastBegin(p.id) > p.headNow().Offset+1
+	return (trimmed || p.lossReported.Load()) && pl.obstacle(p) != nil
+}
+
+// Stalled reports whether a member says that it acknowledges no writes. One that pulls does acknowledge them. It sets
+// the field all the same, so that nodes of release 0.4 do not rely on it.
+func Stalled(report *wire.Info) bool { return report.GetStalled() && !report.GetThroughPeers() }
+
 // Pulling reports whether a partition keeps up through the peers, while this node cannot read it from Kafka or
 // append to it.
 func (r *Replica) Pulling(p dsv.Partition) bool {
@@ -109,8 +120,7 @@ func (pl *puller) detectCutOff() *health.Finding {
 			continue
 		}
 		if why := pl.obstacle(p); why != nil {
-			return health.LogCutOff.Newf("Kafka gives other nodes records that this node does not get, "+
-				"and it cannot keep up through its peers: %w", why)
+			return health.LogCutOff.Newf("this node cannot keep up through its peers (%w), and gets no records from Kafka", why)
 		}
 	}
 	return nil

@@ -77,7 +77,8 @@ func (r *Replica) Info() *wire.Info {
 		Clock:           time.Now().Unix(),
 		SettingsStopped: r.control.stopped(),
 	}
-	if r.throughPeers() {
+	if !info.Stalled && r.throughPeers() {
+		info.Stalled = true // See Stalled.
 		info.ThroughPeers = true
 		info.Outage = uint32(r.env.log.Outage().Cause)
 	}

@@ -66,7 +66,7 @@ func (s *SyncMonitor) Observe(from map[dsv.NodeID]*wire.Info) {
 		self := lists.Count(voters, func(m dsv.NodeID) bool { return m == s.node })
 		s.compare(p, others, electorate{k: s.quorum.K, owners: len(voters), self: self})
 
-		readers := lists.Count(positionsOf(s.parts.votersOf(p.id), from, i), (*wire.Position).GetReadsKafka)
+		readers := lists.Count(s.parts.votersOf(p.id), func(m dsv.NodeID) bool { return reportsKafka(from[m], i) })
 		p.readers.Store(int64(readers))
 		offsets := lists.Map(positionsOf(conf.Members, from, i), (*wire.Position).GetOffset)
 		s.recent.release(p.id, nthLargest(offsets, max(1, len(conf.Members)-1)))
@@ -96,6 +96,14 @@ func positionsOf(members []dsv.NodeID, reports map[dsv.NodeID]*wire.Info, i int)
 	return reported
 }
 
+// reportsKafka reports whether a member reads the partition of its ith position from Kafka. A node of release 0.4
+// tells that only for all partitions together.
+func reportsKafka(report *wire.Info, i int) bool {
+	positions := report.GetPositions()
+	readsAll := report.GetWhole() && !report.GetStalled()
+	return i < len(positions) && (readsAll || positions[i].GetReadsKafka())
+}
+
 func (s *SyncMonitor) followsLaterLog(report *wire.Info) bool {
 	return slices.ContainsFunc(report.GetPositions(), func(at *wire.Position) bool {
 		return generationOf(at.GetOffset()) > int64(s.log.Generation())
@@ -110,7 +118,7 @@ func (s *SyncMonitor) nextView(old peerView, reports []*wire.Info) peerView {
 		diskHangs:   s.health.Has(health.DiskHangs),
 	}
 	if v.diskHangs && old.diskHangs { // If all disks hang, the others have noticed that by the second report.
-		takesWrites := func(i *wire.Info) bool { return !i.GetSettingsStopped() && !i.GetStalled() }
+		takesWrites := func(i *wire.Info) bool { return !i.GetSettingsStopped() && !Stalled(i) }
 		v.hangsAlone = lists.Count(reports, takesWrites) >= q.K
 	}
 
@@ -142,6 +150,7 @@ func (s *SyncMonitor) compare(p *part, others []*wire.Position, e electorate) {
 	lost := lists.Count(others, func(at *wire.Position) bool {
 		return at.GetLost() && generationOf(at.GetOffset()) == int64(s.log.Generation())
 	})
+	p.lossReported.Store(lost > 0)
 	recognized := func() bool { return p == s.parts.control || s.identity.recognized(p.id) }
 	outvoted := p.observe(others, e, recognized)
 	switch {

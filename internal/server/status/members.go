@@ -69,12 +69,12 @@ func (r *report) margin() int {
 		hasShards := !mostlyEmpty(m) && m.Unreadable <= 0 && (repairable || m.Holes <= 0)
 		return r.servesReaders(m) && hasShards
 	})
-	whole := r.fewest(func(m dsv.MemberStatus) bool { return r.servesReaders(m) && m.Whole && !r.pulls(m) })
+	whole := r.fewest(func(m dsv.MemberStatus) bool { return r.servesReaders(m) && m.Whole })
 	return max(whole-k, min(0, usable-k))
 }
 
 // writeMargin returns how many more holders of some secret may fail before it cannot be written. A member that pulls
-// adds to no margin, because it may stall together with any one of those that it pulls from.
+// does not add to it, because it may stall together with any one of those that it pulls from.
 func (r *report) writeMargin() int {
 	spare := r.fewest(r.takesWrites) - r.st.W
 	if !r.logWorks() || r.Replica.Health().Has(health.LogClosed) {
@@ -130,7 +130,7 @@ func (r *report) takeInfo(m *dsv.MemberStatus, info *wire.Info, position int64) 
 	m.Shards, m.Holes, m.Staged = info.Shards, info.Holes, info.Staged
 	m.Position = info.Position
 	m.Lag = max(0, position-info.Position)
-	m.Stalled = info.Stalled
+	m.Stalled = replica.Stalled(info)
 	m.Level = int(info.Level)
 
 	// With an older CONFIG, the member may not know that it is a holder.
@@ -138,7 +138,7 @@ func (r *report) takeInfo(m *dsv.MemberStatus, info *wire.Info, position int64) 
 	m.Whole = info.Whole && hasConfig && !slices.ContainsFunc(info.Positions, rep.Sync().Differs)
 
 	// A member that is stalled behind the tokens of this node would wait for them with each request.
-	if info.Stalled && info.Settings < rep.Tokens().Revision() {
+	if m.Stalled && info.Settings < rep.Tokens().Revision() {
 		info = proto.CloneOf(info) // It may be from Probe.LastAnswer.
 		info.Refusing = true
 	}
@@ -190,8 +190,8 @@ func (r *report) unjoined(m dsv.MemberStatus) bool {
 // pulls reports whether a member keeps up through its peers, without Kafka.
 func (r *report) pulls(m dsv.MemberStatus) bool { return r.infoOf(m).GetThroughPeers() }
 
-// logWorks reports whether Kafka serves this node, or the peers that it pulls from.
-func (r *report) logWorks() bool { return r.st.Log.Available || r.own.GetThroughPeers() }
+// logWorks reports whether Kafka serves this node, or k other holders.
+func (r *report) logWorks() bool { return r.st.Log.Available || r.cutAlone }
 
 // infoOf returns what a member's replica reports, or nil if the member has not answered.
 func (r *report) infoOf(m dsv.MemberStatus) *wire.Info {

@@ -31,13 +31,18 @@ var outages = map[commitlog.Cause]struct{ text, next string }{
 		"Check that the node reaches the current leaders in Kafka."},
 }
 
-// logDown returns the finding about a log that is down, with the cause that this node has seen.
-func logDown(o commitlog.Outage) *health.Finding {
+// withOutage adds to a finding why Kafka does not serve this node, as far as it has seen that.
+func withOutage(f *health.Finding, o commitlog.Outage) *health.Finding {
 	seen, ok := outages[o.Cause]
 	if !ok {
-		return health.LogDown.Because(replica.ErrLogDown)
+		return f
 	}
-	return health.LogDown.Newf("%w: %s%s", replica.ErrLogDown, seen.text, strings.Join(o.Brokers, ", ")).WithNext(seen.next)
+	return f.Kind.Newf("%w: %s%s", f.Cause, seen.text, strings.Join(o.Brokers, ", ")).WithNext(seen.next)
+}
+
+// logDown returns the finding about a log that is down.
+func logDown(o commitlog.Outage) *health.Finding {
+	return withOutage(health.LogDown.Because(replica.ErrLogDown), o)
 }
 
 // throughPeers returns the finding about a member that pulls, with the cause that it has seen. Members do not tell

@@ -113,7 +113,8 @@ func (rp *Reporter) survey(ctx context.Context, e effort) *report {
 	r.addReplicaFindings(stats)
 	self.Whole = rep.Whole() && !rp.cfg.Peers.LacksNotes() && self.State == stateAlive
 	r.own = rep.Info()
-	self.Stalled = r.own.Stalled
+	self.Stalled = replica.Stalled(r.own)
+	r.cutAlone = rep.Health().Has(health.LogThroughPeers, health.LogCutOff)
 	r.addMembers(ctx, self)
 	r.setState()
 	if e == countThefts {
@@ -133,6 +134,7 @@ type report struct {
 	st       dsv.Status
 	layout   placement.Layout
 	own      *wire.Info                // what this node's replica reports
+	cutAlone bool                      // other holders read Kafka, and this node does not
 	told     map[dsv.NodeID]*wire.Info // the answers of the other members
 	reasons  []*health.Finding         // They explain the state, together with the alarms.
 	alarms   []*health.Finding         // They count for the state.
@@ -179,6 +181,9 @@ func (r *report) addReplicaFindings(stats replica.Stats) {
 		r.add(h.Find(health.LogClosed))
 	}
 	r.add(h.All(health.Reported)...)
+	if f := h.Find(health.LogCutOff); f != nil {
+		r.add(withOutage(f, r.Replica.Log().Outage()))
+	}
 	// AllPartitionsStopped would repeat LogDamaged.
 	if f := h.Find(health.PreventsServing); f != nil && f.Kind != health.AllPartitionsStopped {
 		r.add(f)
