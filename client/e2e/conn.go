@@ -69,7 +69,10 @@ func (c *conn) exchange(req *http.Request) (resp *http.Response, err error) {
 	if err := c.tls.SetDeadline(deadline); err != nil {
 		return nil, err
 	}
-	sendErr := cmp.Or(req.Write(c.out), c.out.Flush()) // A member may have refused before it has read the body.
+	// The answer is read even if sending fails, since a member may have refused before it has read the body.
+	writeErr := req.Write(c.out)
+	flushErr := c.out.Flush()
+	sendErr := cmp.Or(writeErr, flushErr)
 	c.budget.N = maxHead
 	if resp, err = http.ReadResponse(c.in, req); err != nil {
 		return nil, cmp.Or(sendErr, err)

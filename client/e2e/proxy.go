@@ -45,7 +45,11 @@ func openTunnel(ctx context.Context, proxy *url.URL, address string) (tunnel net
 		return nil, err
 	}
 	deadline, _ := ctx.Deadline()
-	if err := cmp.Or(tunnel.SetDeadline(deadline), sendConnect(tunnel, proxy.User, address)); err != nil {
+	err = tunnel.SetDeadline(deadline)
+	if err == nil {
+		err = sendConnect(tunnel, proxy.User, address)
+	}
+	if err != nil {
 		tunnel.Close()
 		return nil, err
 	}

@@ -67,7 +67,8 @@ func (a *app) applySigned(ctx context.Context, c *client.Client, sign signer, ch
 	if err != nil {
 		a.note("%d of %d changes were made: run this again for the rest", done, len(changes))
 	}
-	return cmp.Or(err, a.printChanges(changes[:done], false))
+	printErr := a.printChanges(changes[:done], false)
+	return cmp.Or(err, printErr)
 }
 
 func (a *app) applyChange(ctx context.Context, c *client.Client, change policyfile.Change, sign signer) (err error) {

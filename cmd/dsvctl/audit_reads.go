@@ -36,7 +36,8 @@ func auditReaders(a *app) *cobra.Command {
 		if len(found.Reads) == 0 && readsAreComplete(found.AuditCoverage) {
 			a.note("no read of %s is recorded: check the name, since a secret that does not exist has none either", p)
 		}
-		return cmp.Or(err, a.tellCoverage(found.AuditCoverage, f.Since))
+		incomplete := a.tellCoverage(found.AuditCoverage, f.Since)
+		return cmp.Or(err, incomplete)
 	})
 	flags.registerTimes(cmd)
 	return cmd
@@ -166,7 +167,8 @@ copy stores the same value again.
 			a.note("past or destroyed versions were read too (%d): they are harmless only if their values no longer work, "+
 				"and a rollback, copy or import stores the same value again", unmarked)
 		}
-		return cmp.Or(err, a.tellCoverage(found.AuditCoverage, f.Since))
+		incomplete := a.tellCoverage(found.AuditCoverage, f.Since)
+		return cmp.Or(err, incomplete)
 	})
 	flags.registerTimes(cmd)
 	cmd.Flags().BoolVar(&current, "current", false, "only versions that are still current, or may be")
@@ -229,7 +231,8 @@ start, and a new secret is listed until its first read.
 			a.note("before you delete one: it may be new or just imported, or a program may have read it once and still run")
 		}
 		if !isComplete(coverage) {
-			return cmp.Or(err, a.tellCoverage(coverage, since))
+			incomplete := a.tellCoverage(coverage, since)
+			return cmp.Or(err, incomplete)
 		}
 		if coverage.ReadsCompleteSince.After(since) {
 			a.note("the records begin at %s", output.When(coverage.ReadsCompleteSince))

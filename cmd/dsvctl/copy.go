@@ -166,9 +166,12 @@ along. An interrupted run can be repeated.`,
 		if sameKeys {
 			to += ":" + source.Key.String()
 		}
-		target, err1 := a.path(to)
-		found, err2 := o.get(ctx, a, c, source, 0)
-		if err := cmp.Or(err1, err2); err != nil {
+		target, err := a.path(to)
+		if err != nil {
+			return err
+		}
+		found, err := o.get(ctx, a, c, source, 0)
+		if err != nil {
 			return err
 		}
 		a.note("copying %s to %s", source, target)

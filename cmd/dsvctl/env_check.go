@@ -51,12 +51,13 @@ access is denied; 5 a secret exists already.`,
 			a.tellUnchecked(e.Parsed)
 		}
 		a.tellLines("WARNING", e.Parsed.Glued())
-		return cmp.Or(a.print(map[string]any{"references": append([]dsv.Reference{}, got.References...)}, func(out io.Writer) {
+		printErr := a.print(map[string]any{"references": append([]dsv.Reference{}, got.References...)}, func(out io.Writer) {
 			output.Row(out, "LINE", "REFERENCE", "STATE", "VERSION")
 			for _, r := range got.References {
 				output.Row(out, strconv.Itoa(r.Line), r.Reference, r.State, cmp.Or(strings.TrimLeft(strconv.FormatUint(r.Version, 10), "0"), "-"))
 			}
-		}), err)
+		})
+		return cmp.Or(printErr, err)
 	})
 	cmd.Flags().BoolVar(&o.strict, "strict", false, "read the values too, and fail for all that dsvctl run would refuse")
 	cmd.Flags().StringSliceVar(&o.allow, "allow", nil, "names that dsvctl run will get with its --allow")

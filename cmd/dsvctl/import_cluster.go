@@ -61,11 +61,12 @@ func (o *importOptions) importCluster(ctx context.Context, a *app, c *client.Cli
 		return err
 	}
 	plan := map[string]any{"secrets": append([]transfer.SyncChange{}, s.Changes...)}
-	return cmp.Or(err, a.print(plan, func(w io.Writer) {
+	printErr := a.print(plan, func(w io.Writer) {
 		for _, change := range s.Changes {
 			output.Row(w, change.State, change.Secret, output.Some(change.Versions, "new version"), output.Some(change.Destroyed, "destroyed version"))
 		}
-	}))
+	})
+	return cmp.Or(err, printErr)
 }
 
 // contextClient returns a client of a second cluster. The credentials in flags and variables are the first one's, so it

@@ -43,7 +43,8 @@ func (a *app) local(c *cobra.Command, run func(r *setup.Runner, list []string) e
 		}
 		defer r.Close()
 		err = run(r, list)
-		return cmp.Or(err, r.RefreshBundles()) // A command that fails may have changed folders too.
+		refreshErr := r.RefreshBundles() // A command that fails may have changed folders too.
+		return cmp.Or(err, refreshErr)
 	}
 	return c
 }

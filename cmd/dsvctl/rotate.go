@@ -43,7 +43,8 @@ and docs/reference/rotation.md the keys of the file.`,
 			return err
 		}
 		err = a.print(report, func(w io.Writer) { rotationTable(w, report) })
-		return cmp.Or(err, cmd.Context().Err(), a.tellRotation(report))
+		degraded := a.tellRotation(report)
+		return cmp.Or(err, cmd.Context().Err(), degraded)
 	})
 	cmd.Flags().BoolVar(&o.Now, "now", false, "rotate at once, and wait for no caller")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "test the passwords and show what is due, but change nothing")
@@ -78,7 +79,8 @@ after a restore, or after somebody has changed a password by hand.`,
 		default:
 			err = a.print(report, nil)
 		}
-		return cmp.Or(err, cmd.Context().Err(), a.tellRotation(report))
+		degraded := a.tellRotation(report)
+		return cmp.Or(err, cmd.Context().Err(), degraded)
 	})
 	cmd.Flags().BoolVar(&o.Reset, "reset", false, "replace all passwords; programs fail from the statements until the next pass")
 	cmd.Flags().BoolVar(&o.Abandon, "abandon", false, "give up an unfinished rotation; stop all workers first")

@@ -67,7 +67,8 @@ func (a *app) verifyStores(ctx context.Context, members ...dsv.MemberStatus) err
 		}
 		all = append(all, v)
 	}
-	return cmp.Or(a.print(map[string]any{"nodes": all}, func(w io.Writer) { verificationTable(w, all) }), exit)
+	printErr := a.print(map[string]any{"nodes": all}, func(w io.Writer) { verificationTable(w, all) })
+	return cmp.Or(printErr, exit)
 }
 
 func verificationTable(w io.Writer, all []verification) {
