@@ -101,7 +101,7 @@ refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
 	})
 	o.storeOptions.register(cmd)
 	o.sync.register(cmd)
-	cmd.Flags().StringSliceVar(&o.except, "except", nil, "leave out these names or patterns, like 'DB_*' or sub/namespace:KEY")
+	cmd.Flags().StringSliceVar(&o.except, "except", nil, "leave out these names or patterns, like 'DB_*', sub/namespace:KEY, or sub/ for a subtree")
 	cmd.Flags().BoolVar(&o.literal, "literal", false, "store ambiguous values of a .env, INI or CSV file as they are written, and name each")
 	cmd.Flags().StringVar(&o.format, "format", "", "format of the file: "+strings.Join(transfer.Formats, ", ")+" (default: by its content)")
 	completes(cmd, "format", transfer.Formats...)

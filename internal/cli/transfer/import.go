@@ -1,8 +1,6 @@
 package transfer
 
 import (
-	"path"
-	"slices"
 	"strings"
 
 	"github.com/dsvault/dsv"
@@ -26,7 +24,7 @@ type Importer struct {
 
 	all        Secrets
 	objects    map[string]Attributes // of those that have any
-	matched    map[string]bool       // patterns of Except
+	matcher    *patterns             // The method except sets it.
 	vault      *vault.Source         // that ReadVault has read, or nil
 	mount      vault.Mount           // of the source, if that is Vault
 	faults     []dsv.Fault
@@ -36,7 +34,7 @@ type Importer struct {
 // Result returns what was read, with the attributes of those secrets that have any. It refuses a source with a fault
 // or without a secret, and from names that in the error.
 func (in *Importer) Result(from string) (Secrets, map[string]Attributes, error) {
-	in.checkExcept()
+	in.faults = append(in.faults, in.except().unmatched()...)
 	switch {
 	case len(in.faults) > 0:
 		return nil, nil, dotenv.Refusal(from, in.faults)
@@ -44,15 +42,6 @@ func (in *Importer) Result(from string) (Secrets, map[string]Attributes, error) 
 		return nil, nil, nothingToImport(from)
 	}
 	return in.all, in.objects, nil
-}
-
-// checkExcept notes a fault for each pattern of --except that has matched no name.
-func (in *Importer) checkExcept() {
-	for _, pattern := range slices.Compact(slices.Sorted(slices.Values(in.Except))) {
-		if !in.matched[pattern] {
-			in.fault(0, pattern, "of --except matches nothing: check how it is written")
-		}
-	}
 }
 
 func nothingToImport(from string) error {
@@ -79,23 +68,12 @@ func (in *Importer) fault(line int, name, detail string) {
 	in.faults = append(in.faults, dsv.Fault{Line: line, Name: name, Code: dsv.CodeInvalid, Detail: detail})
 }
 
-// skips reports whether --except has a name, its key, or its name with the whole namespace.
-func (in *Importer) skips(name string) (skip bool) {
-	if len(in.Except) == 0 {
-		return false
+// except returns the matcher for Except, which is the same for the whole import.
+func (in *Importer) except() *patterns {
+	if in.matcher == nil {
+		in.matcher = &patterns{list: in.Except, target: in.Namespace}
 	}
-	whole, _ := Under(in.Namespace, name)
-	if in.matched == nil {
-		in.matched = map[string]bool{}
-	}
-	for _, pattern := range in.Except {
-		for _, s := range []string{name, name[strings.LastIndexByte(name, ':')+1:], whole.String(), dsv.Unescape(name), dsv.Unescape(whole.Key.String())} {
-			if match, _ := path.Match(pattern, s); match {
-				in.matched[pattern], skip = true, true
-			}
-		}
-	}
-	return skip
+	return in.matcher
 }
 
 const tooLarge = "is larger than 1 MiB, the limit for a secret: split it, or leave it out with --except"

@@ -56,7 +56,7 @@ func (in *Importer) ReadFile(name string, text []byte) (err error) {
 	for _, f := range content.Fields {
 		if len(in.faults) == maxFaults {
 			in.Note("note: the check ends at line %d, after %d faults", f.Line, maxFaults)
-			in.Except = nil // The rest of the file may have their names.
+			in.matcher = new(patterns) // The rest of the file may have the names of Except.
 			break
 		}
 		in.addField(f, content.LeavesOutEmpty || isAlsoEnv)
@@ -72,9 +72,9 @@ func (in *Importer) skipsField(path []string) bool {
 	if len(in.Except) == 0 { // The names of the objects are costly to make.
 		return false
 	}
-	skip := in.skips(strings.Join(path, ":"))
+	skip := in.except().match(strings.Join(path, ":"))
 	for i := range path {
-		skip = in.skips(fieldName(path[:i+1])) || skip
+		skip = in.except().match(fieldName(path[:i+1])) || skip
 	}
 	return skip
 }
@@ -124,7 +124,7 @@ func (in *Importer) readDotenv(name string, text []byte) error {
 		return dsv.Invalid("", name+" has secret() or enc(), so it is a template: store its values with dsvctl env encrypt")
 	}
 	values := file.PlainValues()
-	except := lists.Pick(file.Assignments(), func(x dotenv.Assignment) (string, bool) { return x.Name, in.skips(x.Name) })
+	except := lists.Pick(file.Assignments(), func(x dotenv.Assignment) (string, bool) { return x.Name, in.except().match(x.Name) })
 	m, faults := file.Mark(nil, in.Literal, except...)
 	if len(faults) > 0 {
 		in.Note(advice)
@@ -172,9 +172,9 @@ func (in *Importer) readDialect(text []byte, name string) error {
 		return err
 	}
 	variables, faults := dialect.Read(textfile.Decode(text))
-	in.faults = slices.DeleteFunc(faults, func(f dsv.Fault) bool { return f.Name != "" && in.skips(f.Name) })
+	in.faults = slices.DeleteFunc(faults, func(f dsv.Fault) bool { return f.Name != "" && in.except().match(f.Name) })
 	for _, v := range variables {
-		if !in.skips(v.Name) && !in.refusesCiphertext(0, v.Name, v.Value.Reveal()) {
+		if !in.except().match(v.Name) && !in.refusesCiphertext(0, v.Name, v.Value.Reveal()) {
 			in.add(0, v.Name, v.Value.Reveal())
 		}
 	}

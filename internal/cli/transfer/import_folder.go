@@ -28,11 +28,12 @@ func (in *Importer) readFolder(dir, sub string) error {
 		target, _, _ := outfile.Follow(file)
 		below, isInside := strings.CutPrefix(filepath.ToSlash(target), filepath.ToSlash(top)+"/")
 		switch info, bad := os.Stat(file); {
-		case in.skips(name):
+		case in.except().match(name):
 		case strings.HasPrefix(entry.Name(), "."):
 			in.Note("left out: %s is hidden", file)
 		case bad != nil:
 			err = bad
+		case info.IsDir() && in.except().matchTree(path.Join(sub, entry.Name())):
 		case !isInside || hidden.MatchString("/"+below):
 			in.fault(0, file, "is a link out of the folder, or to something hidden: copy that file into it")
 		case info.IsDir() && strings.Count(sub, "/") < dsv.MaxSegments:

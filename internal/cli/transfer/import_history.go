@@ -60,7 +60,7 @@ func (h *HistoryImport) inspect(ctx context.Context, c *client.Client) (err erro
 	var all []*migrate.Secret
 	for _, name := range h.listed {
 		switch p, err := Under(h.in.Namespace, name); {
-		case h.in.skips(name):
+		case h.in.except().match(name):
 		case err != nil:
 			h.in.fault(0, name, "cannot be stored: "+err.Error())
 		default:
@@ -76,7 +76,7 @@ func (h *HistoryImport) inspect(ctx context.Context, c *client.Client) (err erro
 			return err
 		}
 	}
-	h.in.checkExcept()
+	h.in.faults = append(h.in.faults, h.in.except().unmatched()...)
 	if err := forEach(ctx, h.in.Note, "checked", len(all), func(ctx context.Context, i int) error { return all[i].Inspect(ctx) }); err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (h *HistoryImport) compare(ctx context.Context) error {
 		return err
 	}
 	for _, name := range names {
-		if _, known := slices.BinarySearch(h.listed, name); !known && !h.in.skips(name) {
+		if _, known := slices.BinarySearch(h.listed, name); !known && !h.in.except().match(name) {
 			differences = append(differences, dsv.Fault{Name: name, Code: dsv.CodeNotFound, Detail: "is new at the source: run the command again"})
 		}
 	}

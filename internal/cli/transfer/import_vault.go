@@ -92,5 +92,5 @@ func (in *Importer) VaultHistory(ctx context.Context, c *vault.Client, path stri
 
 func (in *Importer) vaultSelection(path string) vault.Selection {
 	fault := func(name, detail string) { in.fault(0, name, detail) }
-	return vault.Selection{Path: strings.Trim(path, "/"), Skip: in.skips, Fault: fault}
+	return vault.Selection{Path: strings.Trim(path, "/"), Skip: in.except().match, Fault: fault}
 }

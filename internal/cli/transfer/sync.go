@@ -34,7 +34,7 @@ type Sync struct {
 	Changes []SyncChange
 
 	source, target side
-	matched        map[string]bool // the patterns of Except that have left something out
+	except, revive patterns
 }
 
 // SyncChange is what happens to one secret.
@@ -144,6 +144,8 @@ func (s *Sync) Run(ctx context.Context) error {
 }
 
 func (s *Sync) open(ctx context.Context) error {
+	s.except = patterns{list: s.Except, target: s.To, fromCluster: true}
+	s.revive = patterns{list: s.Revive, target: s.To, fromCluster: true}
 	if err := s.source.open(ctx, s.Source, s.From); err != nil {
 		return atSource(err)
 	}
@@ -163,10 +165,9 @@ func (s *Sync) open(ctx context.Context) error {
 
 // plan returns the secrets that need a closer look, and the faults that the two lists show.
 func (s *Sync) plan() (work []*pair, faults []dsv.Fault) {
-	s.matched = map[string]bool{}
 	faults = s.hiddenAtSource()
 	for _, name := range slices.Sorted(maps.Keys(s.source.secrets)) {
-		if s.skips(name) {
+		if s.except.match(name) {
 			continue
 		}
 		p, fault := s.pairOf(name)
@@ -183,7 +184,20 @@ func (s *Sync) plan() (work []*pair, faults []dsv.Fault) {
 	if len(s.source.secrets)+len(work) == 0 {
 		faults = append(faults, dsv.Fault{Name: cmp.Or(s.From, "/"), Code: dsv.CodeNotFound, Detail: "has no secret at the source"})
 	}
-	return work, append(faults, s.unmatched()...)
+	return work, append(faults, s.except.unmatched()...)
+}
+
+// hiddenAtSource returns a fault for each protected prefix that the source does not list, unless Except leaves it out.
+// Its secrets would otherwise count as gone, and Prune would purge their copies.
+func (s *Sync) hiddenAtSource() (faults []dsv.Fault) {
+	for _, prefix := range s.source.view.Hidden(s.From) {
+		sub := strings.TrimPrefix(strings.TrimPrefix(prefix, s.From), "/")
+		if !s.except.matchTree(sub) {
+			detail := "is protected at the source: import it between two end-to-end contexts, and give --except " + sub + "/ here"
+			faults = append(faults, dsv.Fault{Name: cmp.Or(prefix, "/"), Code: dsv.CodeProtected, Detail: detail})
+		}
+	}
+	return faults
 }
 
 func (s *Sync) pairOf(name string) (*pair, *dsv.Fault) {
@@ -199,7 +213,7 @@ func (s *Sync) pairOf(name string) (*pair, *dsv.Fault) {
 	if here, exists := s.target.secrets[name]; exists && !p.owns(here.SyncMark) {
 		return nil, p.writtenHere()
 	}
-	if s.target.purged[name] && !s.revives(name) {
+	if s.target.purged[name] && !s.revive.match(name) {
 		return nil, faultOf(path, dsv.CodeDestroyed, "was purged or moved here: leave it out with --except, or bring it back with --revive %s", path)
 	}
 	if fault := lacks(s.source.rights, auth.Read|auth.History, original.Path); fault != nil {
@@ -212,7 +226,7 @@ func (s *Sync) pairOf(name string) (*pair, *dsv.Fault) {
 // orphans returns the copies whose originals the source would list if it had them.
 func (s *Sync) orphans() (found []*pair) {
 	for name, here := range s.target.secrets {
-		if _, listed := s.source.secrets[name]; listed || s.skips(name) {
+		if _, listed := s.source.secrets[name]; listed || s.except.match(name) {
 			continue
 		}
 		original, err := s.source.Path(name)
@@ -267,7 +281,7 @@ func (s *Sync) changedMeanwhile(ctx context.Context) ([]dsv.Fault, error) {
 	maps.Copy(all, s.source.secrets)
 	var changed []string
 	for name, l := range all {
-		if now[name].Name != s.source.secrets[name].Name && !s.skips(name) {
+		if now[name].Name != s.source.secrets[name].Name && !s.except.match(name) {
 			changed = append(changed, l.Path.String())
 		}
 	}
@@ -294,12 +308,12 @@ func (s *Sync) summarize(checked int) {
 	}
 	s.Note("%s at the source, %d looked at: %d new, %d changed, %d deleted, %d replaced, %d purged", output.Some(len(s.source.secrets), "secret"),
 		checked, count[syncNew], count[syncChanged], count[syncDeleted], count[syncReplaced], count[syncPurged])
-	if n := lists.Count(slices.Collect(maps.Keys(s.source.secrets)), s.skips); n > 0 {
+	if n := lists.Count(slices.Collect(maps.Keys(s.source.secrets)), s.except.match); n > 0 {
 		s.Note("left out by --except: %s", output.Some(n, "secret"))
 	}
 	var own []string
 	for name, l := range s.target.secrets {
-		if _, listed := s.source.secrets[name]; !listed && l.SyncMark == "" && !s.skips(name) {
+		if _, listed := s.source.secrets[name]; !listed && l.SyncMark == "" && !s.except.match(name) {
 			own = append(own, l.Path.String())
 		}
 	}

@@ -20,7 +20,7 @@ func (s *Sync) syncSettings(ctx context.Context) (faults []dsv.Fault, _ error) {
 		return nil, atSource(err)
 	}
 	wanted := slices.DeleteFunc(slices.Clone(mounts), func(m dsv.Mount) bool {
-		return s.skipsTree(strings.TrimPrefix(strings.TrimPrefix(m.Path, s.From), "/"))
+		return s.except.matchTree(strings.TrimPrefix(strings.TrimPrefix(m.Path, s.From), "/"))
 	})
 	for _, from := range s.namespaces(wanted) {
 		if faults, err = withRefusal(faults, "the limits of "+from, s.syncLimits(ctx, from)); err != nil {
@@ -57,7 +57,7 @@ func (s *Sync) namespaces(mounts []dsv.Mount) []string {
 		}
 	}
 	for name, l := range s.source.secrets {
-		if !s.skips(name) {
+		if !s.except.match(name) {
 			add(l.Namespace)
 		}
 	}

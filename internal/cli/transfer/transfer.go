@@ -34,6 +34,12 @@ func Under(ns, name string) (dsv.Path, error) {
 	return migrate.Cluster{Namespace: ns}.Path(name)
 }
 
+// namespaceOf returns the zero Namespace for a text that names none. No prefix covers that, and its own covers nothing.
+func namespaceOf(name string) dsv.Namespace {
+	ns, _ := dsv.ParseNamespace(name)
+	return ns
+}
+
 // progress returns a function that counts work, and tells every two seconds how far it is.
 func progress(note output.NoteFunc, verb string, total int) func(n int) {
 	done, told := 0, time.Now()
