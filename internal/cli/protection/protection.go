@@ -50,7 +50,7 @@ func (v View) CheckWrite(ns dsv.Namespace) error {
 func (v View) CheckCopy(from dsv.Namespace, target View, to dsv.Namespace) error {
 	if v.Protects(from) && !target.Protects(to) {
 		return dsv.E(dsv.KindDenied, dsv.CodeUnprotected, fmt.Sprintf(
-			"%s is protected, but the target %s is not: choose a protected one, or have the operator run dsvctl protect", from, to))
+			"%s is protected, but the target %s is not protected: choose one that is, or have the operator run dsvctl protect", from, to))
 	}
 	return target.CheckWrite(to)
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/output"
-	"github.com/dsvault/dsv/internal/cli/protection"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -67,14 +66,13 @@ func (h *HistoryImport) inspect(ctx context.Context, c *client.Client) (err erro
 			all = append(all, &migrate.Secret{Source: h.source, Name: name, Target: c, Path: p})
 		}
 	}
-	view, err := protection.Ask(ctx, c)
+	check, err := newTargetCheck(ctx, c)
 	if err != nil {
 		return err
 	}
-	for _, s := range all {
-		if err := view.CheckWrite(s.Path.NS); err != nil {
-			return err
-		}
+	arrivalOf := func(s *migrate.Secret) arrival { return arrival{to: s.Path} }
+	if err := check.admit(lists.Map(all, arrivalOf)...); err != nil {
+		return err
 	}
 	h.in.faults = append(h.in.faults, h.in.except().unmatched()...)
 	if err := forEach(ctx, h.in.Note, "checked", len(all), func(ctx context.Context, i int) error { return all[i].Inspect(ctx) }); err != nil {
@@ -101,9 +99,7 @@ func (h *HistoryImport) inspect(ctx context.Context, c *client.Client) (err erro
 	if len(h.Secrets) == 0 {
 		return nothingToImport(h.from)
 	}
-	if entering := lists.Count(h.Secrets, func(s *migrate.Secret) bool { return view.Protects(s.Path.NS) }); entering > 0 {
-		h.in.Note("WARNING: %s", enteringWarning(entering, fromOutside))
-	}
+	check.warn(h.in.Note, lists.Map(h.Secrets, arrivalOf))
 	return h.in.warnOfLimits(ctx, c, h.Secrets, nil)
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/protection"
@@ -48,7 +49,7 @@ func (m *Move) Plan(ctx context.Context) error {
 	if err := m.findSecrets(ctx); err != nil {
 		return err
 	}
-	if err := m.checkProtection(ctx); err != nil {
+	if err := m.checkTarget(ctx); err != nil {
 		return err
 	}
 	for _, check := range []moveStep{m.checkRights, m.inspect} {
@@ -107,24 +108,16 @@ func (m *Move) findSecrets(ctx context.Context) error {
 	return nil
 }
 
-// checkProtection refuses a move out of the protected prefixes, and warns of one into them.
-func (m *Move) checkProtection(ctx context.Context) error {
-	view, err := protection.Ask(ctx, m.Client)
+func (m *Move) checkTarget(ctx context.Context) error {
+	check, err := newTargetCheck(ctx, m.Client)
 	if err != nil {
 		return err
 	}
-	entering := 0
-	for _, s := range m.Secrets {
-		if err := view.CheckCopy(s.From.NS, view, s.Path.NS); err != nil {
-			return err
-		}
-		if view.Protects(s.Path.NS) && !view.Protects(s.From.NS) {
-			entering++
-		}
+	arrivals := lists.Map(m.Secrets, func(s *Moved) arrival { return arrival{from: s.From.NS, to: s.Path} })
+	if err := check.admit(arrivals...); err != nil {
+		return err
 	}
-	if entering > 0 {
-		m.warn("%s", enteringWarning(entering, fromGateways))
-	}
+	m.Warnings = append(m.Warnings, check.warnings(arrivals)...)
 	return nil
 }
 

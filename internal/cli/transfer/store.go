@@ -5,13 +5,13 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/cli/lifetime"
 	"github.com/dsvault/dsv/internal/cli/output"
-	"github.com/dsvault/dsv/internal/cli/protection"
 	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
@@ -43,7 +43,7 @@ type part struct {
 
 // Check tries all secrets without storing, so a fault leaves nothing half done. from names their source in an error.
 func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[string]Attributes) (*Plan, error) {
-	view, err := protection.Ask(ctx, t.Client)
+	check, err := newTargetCheck(ctx, t.Client)
 	if err != nil {
 		return nil, err
 	}
@@ -52,15 +52,18 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 		return nil, err
 	}
 	var parts []*part
+	var arrivals []arrival
 	open := map[dsv.Namespace]*part{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		p, err := Under(t.Namespace, name)
+		a, err := t.arrivalOf(name)
 		if err != nil {
 			return nil, err
 		}
-		if err := view.CheckWrite(p.NS); err != nil { // Even the try would show a gateway the values.
+		if err := check.admit(a); err != nil { // Even the try would show a gateway the values.
 			return nil, err
 		}
+		arrivals = append(arrivals, a)
+		p := a.to
 		q := open[p.NS]
 		with := attrs[name]
 		if renewer := with.Labels.Get(dsv.RenewedByLabel); renewer != "" && t.CopiedFrom != "" {
@@ -113,29 +116,17 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 	if len(faults) > 0 {
 		return nil, dotenv.Refusal(from, faults)
 	}
-	t.warnOfProtection(view, all)
+	check.warn(t.Note, arrivals)
 	return &Plan{Rows: rows, target: t, parts: parts}, nil
 }
 
-func (t Target) warnOfProtection(view protection.View, all Secrets) {
-	isProtected := func(ns, name string) bool {
-		p, err := Under(ns, name)
-		return err == nil && view.Protects(p.NS)
+func (t Target) arrivalOf(name string) (arrival, error) {
+	to, err := Under(t.Namespace, name)
+	if err != nil || t.CopiedFrom == "" {
+		return arrival{to: to}, err
 	}
-	advice := fromOutside
-	if t.CopiedFrom != "" {
-		advice = fromGateways
-	}
-	entering := 0
-	for name := range all {
-		wasProtected := t.CopiedFrom != "" && isProtected(t.CopiedFrom, name)
-		if isProtected(t.Namespace, name) && !wasProtected {
-			entering++
-		}
-	}
-	if entering > 0 {
-		t.Note("WARNING: %s", enteringWarning(entering, advice))
-	}
+	from, err := Under(strings.Trim(t.CopiedFrom, "/"), name)
+	return arrival{from: from.NS, to: to}, err
 }
 
 // withoutRenewer returns the labels for a copy. The program that renews the original knows nothing of the copy, whose

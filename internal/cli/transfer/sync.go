@@ -35,6 +35,7 @@ type Sync struct {
 
 	source, target side
 	except, revive patterns
+	check          targetCheck
 }
 
 // SyncChange is what happens to one secret.
@@ -118,7 +119,7 @@ func (s *Sync) Run(ctx context.Context) error {
 		return refusal(faults, "nothing was imported")
 	}
 	s.warn()
-	s.warnOfProtection(work)
+	s.check.warn(s.Note, lists.Pick(work, s.arrivalOf))
 	faults, err := collectFaults(ctx, s.Note, "checked", work, s.syncSecret)
 	s.Changes = lists.Pick(work, func(p *pair) (SyncChange, bool) { return p.change, p.change.State != "" })
 	if err != nil {
@@ -152,6 +153,7 @@ func (s *Sync) open(ctx context.Context) error {
 	if err := s.target.open(ctx, s.Target, s.To); err != nil {
 		return err
 	}
+	s.check = targetCheck{source: s.source.view, target: s.target.view, staysPurged: s.staysPurged}
 	from, to := s.source.tree, s.target.tree
 	overlap := from == to || from.Covers(to.Namespace()) || to.Covers(from.Namespace())
 	switch {
@@ -206,21 +208,26 @@ func (s *Sync) pairOf(name string) (*pair, *dsv.Fault) {
 	if err != nil {
 		return nil, faultOf(original.Path, dsv.CodeOf(err), "cannot be stored: %v", err)
 	}
-	if err := s.source.view.CheckCopy(original.Path.NS, s.target.view, path.NS); err != nil {
+	switch err := s.check.admit(arrival{from: original.Path.NS, to: path}); {
+	case dsv.CodeOf(err) == dsv.CodeDestroyed:
+		return nil, faultOf(path, dsv.CodeDestroyed, "was purged or moved here: leave it out with --except, or bring it back with --revive %s", path)
+	case err != nil:
 		return nil, faultOf(original.Path, dsv.CodeOf(err), "cannot come: %s", dsv.AsError(err).Detail)
 	}
 	p := &pair{name: name, path: path, mark: migrate.MarkOf(s.source.id, original)}
 	if here, exists := s.target.secrets[name]; exists && !p.owns(here.SyncMark) {
 		return nil, p.writtenHere()
 	}
-	if s.target.purged[name] && !s.revive.match(name) {
-		return nil, faultOf(path, dsv.CodeDestroyed, "was purged or moved here: leave it out with --except, or bring it back with --revive %s", path)
-	}
 	if fault := lacks(s.source.rights, auth.Read|auth.History, original.Path); fault != nil {
 		fault.Detail += " at the source"
 		return nil, fault
 	}
 	return p, lacks(s.target.rights, auth.List|auth.Read|auth.History|auth.Import, path)
+}
+
+func (s *Sync) staysPurged(p dsv.Path) bool {
+	name := s.target.Name(p)
+	return s.target.purged[name] && !s.revive.match(name)
 }
 
 // orphans returns the copies whose originals the source would list if it had them.
@@ -258,14 +265,10 @@ func (s *Sync) warn() {
 	}
 }
 
-func (s *Sync) warnOfProtection(work []*pair) {
-	entering := lists.Count(work, func(p *pair) bool {
-		original, exists := s.source.secrets[p.name]
-		return exists && s.target.view.Protects(p.path.NS) && !s.source.view.Protects(original.Path.NS)
-	})
-	if entering > 0 {
-		s.Note("WARNING: %s", enteringWarning(entering, fromGateways))
-	}
+// arrivalOf reports false for a copy whose original is gone.
+func (s *Sync) arrivalOf(p *pair) (arrival, bool) {
+	original, exists := s.source.secrets[p.name]
+	return arrival{from: original.Path.NS, to: p.path}, exists
 }
 
 // changedMeanwhile lists the source again, so that a forgotten writer does not go unnoticed.

@@ -1,0 +1,78 @@
+package transfer
+
+import (
+	"context"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/protection"
+)
+
+// arrival is a secret that a transfer is about to write.
+type arrival struct {
+	from dsv.Namespace // It is zero unless the source is a cluster.
+	to   dsv.Path
+}
+
+// targetCheck has the rules for the target that all imports, copies and moves share. Each of them calls admit for all
+// its secrets before it sends a value, and shows the warnings for those that it will write.
+type targetCheck struct {
+	source, target protection.View
+
+	// staysPurged reports whether a name was purged or moved at the target, and must not come back.
+	// It is nil for a transfer that may create such names again.
+	staysPurged func(dsv.Path) bool
+}
+
+// newTargetCheck returns the check for secrets that come from the client's own cluster, or from no cluster.
+func newTargetCheck(ctx context.Context, c *client.Client) (targetCheck, error) {
+	view, err := protection.Ask(ctx, c)
+	return targetCheck{source: view, target: view}, err
+}
+
+// admit returns the error for the first secret that must not be written. That for a purged name has CodeDestroyed.
+func (c targetCheck) admit(all ...arrival) error {
+	for _, a := range all {
+		if err := c.checkProtection(a); err != nil {
+			return err
+		}
+		if c.staysPurged != nil && c.staysPurged(a.to) {
+			return dsv.E(dsv.KindConflict, dsv.CodeDestroyed, a.to.String()+" was purged or moved here")
+		}
+	}
+	return nil
+}
+
+func (c targetCheck) checkProtection(a arrival) error {
+	if a.from.IsZero() {
+		return c.target.CheckWrite(a.to.NS)
+	}
+	return c.source.CheckCopy(a.from, c.target, a.to.NS)
+}
+
+// warnings returns what the user must know before secrets of one source are written.
+func (c targetCheck) warnings(all []arrival) []string {
+	entering := lists.Count(all, c.entersProtection)
+	if entering == 0 {
+		return nil
+	}
+	advice := "Gateways have seen the values: replace them afterwards"
+	if all[0].from.IsZero() {
+		advice = "If a gateway or another server has seen the values, replace them afterwards"
+	}
+	return []string{output.Some(entering, "secret") + " will be protected, and out of reach of ordinary tokens and Vault's clients. " + advice}
+}
+
+// warn shows the warnings as notes.
+func (c targetCheck) warn(note output.NoteFunc, all []arrival) {
+	for _, warning := range c.warnings(all) {
+		note("WARNING: %s", warning)
+	}
+}
+
+func (c targetCheck) entersProtection(a arrival) bool {
+	wasProtected := !a.from.IsZero() && c.source.Protects(a.from)
+	return c.target.Protects(a.to.NS) && !wasProtected
+}
