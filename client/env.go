@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/carried"
 )
 
 // FromEnv returns a client by the variables that dsvctl reads: DSV_ADDR, DSV_TOKEN or else DSV_TOKEN_FILE,
@@ -125,5 +126,5 @@ func mayStore(r dsv.EnvRequest) bool { return !r.DryRun && bytes.Contains(r.Text
 
 // envOptions returns what counts of a value of an enc(), beside its key and bytes.
 func envOptions(v dsv.Op) dsv.Op {
-	return dsv.Op{IfVersion: v.IfVersion, JSON: v.JSON, Expires: v.Expires, Due: v.Due, Metadata: v.Metadata}
+	return carried.OfOp(v).Apply(dsv.Op{IfVersion: v.IfVersion, Metadata: v.Metadata})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/carried"
 )
 
 // maxSkipped bounds the versions that ImportHistory makes up for one secret, because each takes a row at every node.
@@ -17,7 +18,7 @@ const maxSkipped = 100_000
 // [Client.ImportHistory] is easier to use.
 func (c *Client) Import(ctx context.Context, p dsv.Path, op dsv.Op, o *WriteOptions) (dsv.Written, error) {
 	op.Kind = dsv.OpImport
-	body := dsv.Op{Import: op.Import, JSON: op.JSON, Expires: op.Expires, Due: op.Due, Metadata: op.Metadata}
+	body := carried.OfOp(op).Apply(dsv.Op{Import: op.Import, Metadata: op.Metadata})
 	if c.EndToEnd() {
 		body.Kind, body.Value = op.Kind, op.Value
 		return c.writeAtHolders(ctx, "import", p, body, o)

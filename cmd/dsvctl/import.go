@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/carried"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/migrate/vault"
 	"github.com/dsvault/dsv/internal/cli/secretfile"
@@ -203,7 +204,7 @@ func (o *importOptions) store(ctx context.Context, a *app, c *client.Client, in 
 		return err
 	}
 	for _, with := range objects {
-		if with != (transfer.Attributes{JSON: true}) { // No secret comes without its expiry or its labels.
+		if with != (transfer.Attributes{Properties: carried.Properties{JSON: true}}) { // No secret comes without its expiry or its labels.
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/carried"
 	"github.com/dsvault/dsv/internal/cli/lifetime"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/dotenv"
@@ -187,13 +188,15 @@ func secretRollback(a *app) *cobra.Command {
 		}
 		defer old.Value.Wipe()
 		a.note("taking the value of version %d, of %s", old.Version, output.When(old.ValidFrom))
-		o := &client.WriteOptions{IfVersion: ifVersion(), JSON: old.JSON, Due: old.Due.Time}
+		o := writeOptionsOf(carried.OfFound(old))
+		o.IfVersion = ifVersion()
 		switch {
 		case old.TTLSeconds > 0: // The limit gives the new version the whole time again.
+			o.Expires = time.Time{}
 		case old.Expires.After(time.Now()):
-			o.Expires = old.Expires.Time
 			a.note("note: the new version keeps the expiry of that value, at %s", output.When(old.Expires))
 		case !old.Expires.IsZero():
+			o.Expires = time.Time{}
 			a.note("WARNING: that version has expired at %s, and the new one does not take over that expiry", output.When(old.Expires))
 		}
 		w, err := c.Update(cmd.Context(), p, old.Value, o)
@@ -207,6 +210,11 @@ func secretRollback(a *app) *cobra.Command {
 	flags.atFlag(cmd, "the value of that time")
 	ifVersion = ifVersionFlag(cmd)
 	return cmd
+}
+
+// writeOptionsOf cannot lie with the other converters in package carried, because the client imports that.
+func writeOptionsOf(p carried.Properties) *client.WriteOptions {
+	return &client.WriteOptions{JSON: p.JSON, Expires: p.Expires.Time, Due: p.Due.Time}
 }
 
 type generateOptions struct {

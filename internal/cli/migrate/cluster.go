@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/carried"
 )
 
 // Cluster is a namespace of a DSV cluster as a [Source]. It may be the target's own cluster.
@@ -131,7 +132,7 @@ func versionOf(v dsv.Version, names map[string]string) Version {
 	}
 	destroyed := v.State == dsv.VersionDestroyed
 	hidden := !destroyed && !v.DeletedAt.IsZero()
-	out := Version{Expires: v.Expires, Due: v.Due, JSON: v.JSON, Recoverable: hidden}
+	out := Version{Properties: carried.OfVersion(v), Recoverable: hidden}
 	out.ImportedVersion = dsv.ImportedVersion{
 		Version:     v.Version,
 		Author:      named(v.Author),

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/carried"
 )
 
 // Compare reads both sides anew, with every value. It returns the first difference, or "" if there is none.
@@ -91,13 +92,8 @@ func differsIn(want Version, got dsv.Version) string {
 
 // differsInMarks compares what only a Cluster knows of each version.
 func differsInMarks(want Version, got dsv.Version) string {
-	switch {
-	case want.JSON != got.JSON:
-		return "whether it has fields"
-	case !sameInstant(want.Due, got.Due):
-		return "its due date"
-	}
-	return ""
+	want.Expires = got.Expires // differsIn compares the expiry, for every source.
+	return want.Difference(carried.OfVersion(got))
 }
 
 func sameInstant(a, b dsv.Time) bool { return a.UnixMicro() == b.UnixMicro() }

@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/carried"
 )
 
 // Source is a vault to import from. History and Value may be called concurrently, but not during Names.
@@ -48,9 +49,7 @@ func (h History) LastsLongerThan(ns dsv.Limits) bool {
 // Version is one version at a source. If it has DeletedAt, the source hides its value, so it is Destroyed too.
 type Version struct {
 	dsv.ImportedVersion
-	Expires     dsv.Time
-	Due         dsv.Time
-	JSON        bool // its value is a JSON object, whatever the others are
+	carried.Properties
 	Recoverable bool // it comes as destroyed, although the source could undelete it
 }
 
@@ -114,7 +113,8 @@ func (s *Secret) Copy(ctx context.Context) (int, error) {
 	}
 	var ops []dsv.Op
 	for _, v := range s.History.Versions {
-		op := dsv.Op{Import: &v.ImportedVersion, JSON: s.History.JSON || v.JSON, Expires: v.Expires, Due: v.Due}
+		op := v.Apply(dsv.Op{Import: &v.ImportedVersion})
+		op.JSON = op.JSON || s.History.JSON
 		if !v.Destroyed {
 			value, err := s.Source.Value(ctx, s.Name, v.Version)
 			if err != nil {

@@ -82,7 +82,7 @@ func Steps(source, copied History, mark Mark) []dsv.Op {
 			v = source.untilReplaced(i, copied)
 		}
 		v.Last = inUse || i == all-1
-		add(dsv.Op{Kind: dsv.OpImport, Import: &v.ImportedVersion, JSON: v.JSON, Expires: v.Expires, Due: v.Due}, i+1)
+		add(v.Apply(dsv.Op{Kind: dsv.OpImport, Import: &v.ImportedVersion}), i+1)
 	}
 	for i, got := range earlier {
 		if op, needed := amendment(source.Versions[i], got); needed {

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	spelling "github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/base/yamlfile"
+	"github.com/dsvault/dsv/internal/carried"
 )
 
 // attributesTag marks a YAML list of a value and its attributes:
@@ -23,10 +24,8 @@ const attributesTag = "!dsv/secret"
 
 // Attributes are what a secret has beside its value.
 type Attributes struct {
-	JSON    bool // Vault's clients see its fields
-	Expires dsv.Time
-	Due     dsv.Time
-	Labels  dsv.Labels
+	carried.Properties
+	Labels dsv.Labels
 
 	TTLSeconds int64 // as in dsv.Found
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/carried"
 )
 
 func FuzzAppendYAML(f *testing.F) {
@@ -20,7 +21,7 @@ func FuzzAppendYAML(f *testing.F) {
 		var with Attributes
 		labels, err := dsv.LabelsOf(map[string]string{label: label, "null": "1"})
 		if err == nil {
-			with = Attributes{JSON: true, Expires: dsv.TimeOf(1800000000123456), Labels: labels}
+			with = Attributes{Properties: carried.Properties{JSON: true, Expires: dsv.TimeOf(1800000000123456)}, Labels: labels}
 		}
 		names := []string{"apiVersion", "kind", "a/b:1", "true"}
 		var text []byte

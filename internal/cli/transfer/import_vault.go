@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/carried"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/migrate/vault"
 )
@@ -31,7 +32,7 @@ func (in *Importer) ReadVault(ctx context.Context, c *vault.Client, path string)
 	in.objects = map[string]Attributes{}
 	for _, name := range names {
 		if value, live := values[name]; live {
-			in.objects[name] = Attributes{JSON: true}
+			in.objects[name] = Attributes{Properties: carried.Properties{JSON: true}}
 			in.add(0, name, value.Reveal())
 		} else {
 			in.Note("left out: the newest version of %s is deleted", name)

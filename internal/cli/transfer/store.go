@@ -157,13 +157,12 @@ func (p *Plan) Store(ctx context.Context) error {
 
 // storeOp returns the operation that stores a value with its attributes. Like a rollback, it drops a past expiry.
 func storeOp(note output.NoteFunc, p dsv.Path, value dsv.Secret, with Attributes) dsv.Op {
-	op := dsv.Op{Key: p.Key, Value: value, JSON: with.JSON, Due: with.Due}
+	op := with.Apply(dsv.Op{Key: p.Key, Value: value})
 	if op.Due.IsZero() {
 		op.Due = lifetime.CertificateEnd(value)
 	}
-	if with.Expires.After(time.Now()) {
-		op.Expires = with.Expires
-	} else if !with.Expires.IsZero() {
+	if !with.Expires.IsZero() && !with.Expires.After(time.Now()) {
+		op.Expires = dsv.Time{}
 		note("WARNING: the value for %s has expired at %s, and the copy does not take over that expiry", p, output.When(with.Expires))
 	}
 	if !with.Labels.IsZero() {

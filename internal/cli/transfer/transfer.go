@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/carried"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/secretfile"
@@ -26,7 +27,7 @@ type Attributes = secretfile.Attributes
 
 // AttributesOf returns those of a secret that was read.
 func AttributesOf(f dsv.Found) Attributes {
-	return Attributes{JSON: f.JSON, Expires: f.Expires, Due: f.Due, Labels: f.Labels, TTLSeconds: f.TTLSeconds}
+	return Attributes{Properties: carried.OfFound(f), Labels: f.Labels, TTLSeconds: f.TTLSeconds}
 }
 
 // Under returns the secret that a name of Secrets means below ns.

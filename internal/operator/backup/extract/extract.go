@@ -13,6 +13,7 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/carried"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/people"
 )
@@ -73,10 +74,8 @@ type Secret struct {
 	Path    dsv.Path
 	Version uint64
 	Value   dsv.Secret
-	JSON    bool // Vault's clients see its fields
-	Expires dsv.Time
-	Due     dsv.Time
 	Labels  dsv.Labels
+	carried.Properties
 }
 
 // Check rebuilds every version of the selected secrets that is not destroyed, and keeps no value. What cannot be

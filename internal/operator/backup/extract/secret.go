@@ -6,6 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/carried"
 	"github.com/dsvault/dsv/internal/meta"
 )
 
@@ -41,16 +42,14 @@ const (
 // version is one version of a secret.
 type version struct {
 	*content
-	number    uint64 // as callers know it
-	state     string
-	live      bool // even if it has expired
-	validFrom int64
-	expires   int64
-	due       int64
-	json      bool
-	fate      fate
-	movedTo   dsv.Path // between the backups
-	witness   *source  // whose backup contradicts it
+	number     uint64 // as callers know it
+	state      string
+	live       bool // even if it has expired
+	validFrom  int64
+	properties carried.Properties
+	fate       fate
+	movedTo    dsv.Path // between the backups
+	witness    *source  // whose backup contradicts it
 }
 
 func (v *version) moved() bool { return v.movedTo != dsv.Path{} }
@@ -94,12 +93,10 @@ func (c *catalog) read(sec *secret, snap *snapshot) error {
 // versionOf returns a version of the snapshot, without its content.
 func (s *snapshot) versionOf(stored meta.Version) *version {
 	v := &version{
-		number:  stored.Public(),
-		state:   stateOf(stored, s.base.Time.UnixMicro()),
-		live:    stored.Live(),
-		expires: stored.Expires,
-		due:     stored.Due,
-		json:    stored.JSON,
+		number:     stored.Public(),
+		state:      stateOf(stored, s.base.Time.UnixMicro()),
+		live:       stored.Live(),
+		properties: propertiesOf(stored),
 	}
 	if len(stored.Intervals) > 0 {
 		v.validFrom = stored.Intervals[0].From
@@ -113,6 +110,10 @@ func (s *snapshot) versionOf(stored meta.Version) *version {
 		v.fate = trimmedLater
 	}
 	return v
+}
+
+func propertiesOf(v meta.Version) carried.Properties {
+	return carried.Properties{JSON: v.JSON, Expires: dsv.TimeOf(v.Expires), Due: dsv.TimeOf(v.Due)}
 }
 
 func stateOf(v meta.Version, now int64) string {
@@ -183,12 +184,10 @@ func changeOf(history, later []meta.Version) string {
 
 func (sec *secret) export(v *version) Secret {
 	return Secret{
-		Path:    sec.path,
-		Version: v.number,
-		Value:   dsv.SecretOf(bytes.Clone(v.value.Reveal())),
-		JSON:    v.json,
-		Expires: dsv.TimeOf(v.expires),
-		Due:     dsv.TimeOf(v.due),
-		Labels:  sec.labels,
+		Path:       sec.path,
+		Version:    v.number,
+		Value:      dsv.SecretOf(bytes.Clone(v.value.Reveal())),
+		Properties: v.properties,
+		Labels:     sec.labels,
 	}
 }

@@ -13,7 +13,7 @@ func YAML(ns dsv.Namespace, secrets []Secret) dsv.Secret {
 	var text []byte
 	for _, s := range secrets {
 		name := strings.TrimLeft(strings.TrimPrefix(s.Path.String(), ns.String()), "/:")
-		with := secretfile.Attributes{JSON: s.JSON, Expires: s.Expires, Due: s.Due, Labels: s.Labels}
+		with := secretfile.Attributes{Properties: s.Properties, Labels: s.Labels}
 		text = secretfile.AppendYAML(text, name, s.Value.Reveal(), with)
 	}
 	return dsv.SecretOf(text)
