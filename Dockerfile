@@ -7,8 +7,9 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-RUN CGO_ENABLED=0 tools/dist/build.sh /out/usr/local/bin
-RUN tools/dist/notices.sh /out/usr/share/doc/dsv
+# A cached base image may have a Go that lacks security fixes.
+RUN GOTOOLCHAIN=$(tools/toolchain.sh) CGO_ENABLED=0 tools/dist/build.sh /out/usr/local/bin
+RUN GOTOOLCHAIN=$(tools/toolchain.sh) tools/dist/notices.sh /out/usr/share/doc/dsv
 # Without the public authorities, no issuer's keys could be fetched, and no backup could go to S3.
 RUN install -D -m 0644 -t /out/etc/ssl/certs /etc/ssl/certs/ca-certificates.crt && \
     install -D -m 0644 -t /out/usr/share/doc/ca-certificates /usr/share/doc/ca-certificates/copyright

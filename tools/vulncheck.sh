@@ -2,10 +2,12 @@
 # Usage: vulncheck.sh [FLAGS of govulncheck]
 #
 # Fails if the programs or the client call code with a known vulnerability, unless dsv.openvex.json says why it does
-# not apply. govulncheck itself has no way to accept a report.
+# not apply. govulncheck itself has no way to accept a report. The scan covers the Go with which a release is built.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
+GOTOOLCHAIN=$(tools/toolchain.sh)
+export GOTOOLCHAIN
 # With GOTOOLCHAIN, the scan would otherwise take the language version of the installed Go.
 PATH=$(go env GOROOT)/bin:$PATH
 work=$(mktemp -d)

@@ -4,7 +4,7 @@ on:
   schedule:
     - cron: "17 5 * * 1" # New reports also concern code that has not changed.
   pull_request:
-    paths: [go.mod, go.sum, dsv.openvex.json, tools/vulncheck.sh]
+    paths: [go.mod, go.sum, dsv.openvex.json, tools/toolchain.sh, tools/vulncheck.sh]
   workflow_dispatch:
   workflow_call:
 

@@ -66,6 +66,7 @@ func checkUnpacked(t *testing.T, bin, docs string) {
 	for _, program := range []string{"dsvnode", "dsvctl"} {
 		info, err := buildinfo.ReadFile(filepath.Join(bin, program))
 		must(t, err)
+		withGo(t, info.GoVersion).run(toolchainScript, "check")
 		for _, dependency := range info.Deps {
 			modules = append(modules, dependency.Path+"@"+dependency.Version)
 		}

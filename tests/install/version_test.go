@@ -37,6 +37,7 @@ func TestSourceArchive(t *testing.T) {
 	sh.run("git", "-C", checkout(t), "archive", "-o", filepath.Join(sh.dir, "dsv.tar"), "HEAD")
 	sh.run("tar", "-xf", "dsv.tar")
 	bin := t.TempDir()
+	sh.env = []string{"GOTOOLCHAIN=" + sh.run(toolchainScript)}
 	sh.run("tools/dist/build.sh", bin)
 	checkVersion(t, bin)
 	checkBadger(t, bin, "patched")

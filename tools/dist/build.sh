@@ -3,11 +3,13 @@
 #
 # Builds dsvnode and dsvctl for release into FOLDER: static, stripped and with the patched Badger.
 # GOOS and GOARCH choose the platform; Windows gets dsvctl alone. The script fails if a program links Badger without the patch.
+# It refuses a Go that lacks security fixes: tools/toolchain.sh prints a GOTOOLCHAIN that has them.
 set -eu
 mkdir -p "${1:?usage: build.sh FOLDER}"
 out=$(CDPATH='' cd "$1" && pwd)
 CDPATH='' cd "$(dirname "$0")/../.."
 
+tools/toolchain.sh check
 GOFLAGS=$(tools/goflags.sh)
 export GOFLAGS GOWORK=off CGO_ENABLED=0
 programs=./cmd/...

@@ -4,6 +4,7 @@
 # Builds a release: for each platform an archive with both commands, the manual and the licence texts, for each Linux
 # a Debian package with the same, and SHA256SUMS. They go into FOLDER, or replace dist/ once all are built.
 # Windows gets dsvctl alone. PLATFORMS="linux/amd64" builds fewer. The script needs dpkg-deb, GNU tar and zip.
+# It builds with the Go that tools/toolchain.sh chooses.
 set -eu
 umask 022
 out=
@@ -13,6 +14,8 @@ if [ $# -gt 0 ]; then
 fi
 CDPATH='' cd "$(dirname "$0")/../.."
 
+GOTOOLCHAIN=$(tools/toolchain.sh)
+export GOTOOLCHAIN
 GOFLAGS=$(tools/goflags.sh)
 export GOFLAGS GOWORK=off CGO_ENABLED=0
 platforms=${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64}
