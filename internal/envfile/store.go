@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/carried"
 	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/request"
 )
@@ -76,9 +77,7 @@ func (a *attempt) confirmUnchanged(ctx context.Context, m request.Meta) error {
 	}
 	first := a.plan.Stores[n]
 	update := dsv.Op{Kind: dsv.OpUpdate, Key: first.Key, Value: first.Value, IfVersion: &now[n].Version}
-	update.JSON = now[n].JSON
-	update.Expires = now[n].Expires
-	update.Due = now[n].Due
+	update = carried.OfFound(now[n].Found).Apply(update)
 	m.KeepSame = true
 	written, err := a.secrets.Write(ctx, a.Namespace, update, m)
 	if err != nil {

@@ -27,6 +27,7 @@ func TestABackupHasWhatWasWrittenBefore(t *testing.T) {
 			if slow {
 				c.DelayLog(0, 200*time.Millisecond)
 			} else {
+				c.NoPulls.Store(true)
 				c.CutLog(0)
 			}
 			last := c.Tick(0)

@@ -184,6 +184,7 @@ func TestNoStaleBackup(t *testing.T) {
 			_, err := recovery.NewReader(&b)
 			return err
 		}
+		c.NoPulls.Store(true)
 		c.CutLog(0)
 		write(c, "K", "v", c.Nodes[1:]...)
 		time.Sleep(time.Minute)

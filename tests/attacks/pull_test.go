@@ -14,8 +14,6 @@ import (
 	"github.com/dsvault/dsv/tests/kit/inspect"
 )
 
-const kindPull = 15
-
 // forgeries change a record, given the bodies of the two last records in the log. They keep all signatures valid, and
 // the offset and the digests as they were.
 var forgeries = map[string]func(rec *wire.LogRecord, first, second []byte){
@@ -47,7 +45,7 @@ func missTwoWrites(c *core.Cluster, victim int, forgery string, liars []*core.No
 func lieInPulls(liars []*core.Node, lie func(answer []byte) []byte) {
 	for _, liar := range liars {
 		liar.Lie.Set(func(kind byte, answer []byte) []byte {
-			if kind != kindPull {
+			if kind != core.KindPull {
 				return answer
 			}
 			return lie(answer)
@@ -130,7 +128,7 @@ func TestForgedGossipOnlyStartsPulls(t *testing.T) {
 		victim := c.Nodes[4]
 		pulls := make(chan struct{}, 1000)
 		c.Nodes[0].Sees.Set(func(kind byte, _ []byte) {
-			if kind == kindPull {
+			if kind == core.KindPull {
 				pulls <- struct{}{}
 			}
 		})

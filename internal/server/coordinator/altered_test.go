@@ -93,6 +93,7 @@ func TestStatusOfNodesThatJudgeNobody(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
 		time.Sleep(time.Second)
+		c.NoPulls.Store(true)
 		c.CutLog(3)
 		c.CutLog(4)
 		c.Grant("new", auth.Read, "app")

@@ -62,6 +62,7 @@ func TestNodeWithoutLogSavesNothing(t *testing.T) {
 			})
 		}
 		is(dsv.Healthy, 2)
+		c.NoPulls.Store(true)
 		c.CutLog(4)
 		is(dsv.Degraded, 2)
 		_, err := n.Put(core.Path("app", "K"), "v")
@@ -207,6 +208,7 @@ func TestNodesThatLagLeaveTheOthersWhole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Repair: true, Nodes: 4, Quorum: dsv.Quorum{N: 4, K: 2, W: 3}})
 		c.Hear(3)
+		c.NoPulls.Store(true)
 		c.CutLog(2)
 		c.CutLog(3)
 		for range 30 {

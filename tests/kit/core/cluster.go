@@ -49,13 +49,14 @@ type Options struct {
 
 // Cluster is nodes around one log.
 type Cluster struct {
-	T      testing.TB
-	Net    *memnet.Net // between nodes, and to the broker
-	Broker *faults.Broker
-	Asked  atomic.Int64 // requests between nodes
-	Nodes  []*Node
-	Token  dsv.Secret // of a caller who may do everything
-	Admin  auth.Token // signs settings
+	T       testing.TB
+	Net     *memnet.Net // between nodes, and to the broker
+	Broker  *faults.Broker
+	Asked   atomic.Int64 // requests between nodes
+	NoPulls atomic.Bool  // all nodes refuse pulls, as those of release 0.4 do, so one that is cut from the log lags
+	Nodes   []*Node
+	Token   dsv.Secret // of a caller who may do everything
+	Admin   auth.Token // signs settings
 	// Operator is the key that has signed CONFIG.
 	Operator ed25519.PrivateKey
 

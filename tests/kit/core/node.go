@@ -163,6 +163,9 @@ func (n *Node) Open(rc replica.Config) error {
 	return nil
 }
 
+// KindPull is the kind of a request for records, as package peer has it.
+const KindPull = 15
+
 func (n *Node) serve(ctx context.Context, from dsv.NodeID, kind byte, req []byte) ([]byte, error) {
 	n.c.Asked.Add(1)
 	if sees := n.Sees.get(); sees != nil {
@@ -170,6 +173,9 @@ func (n *Node) serve(ctx context.Context, from dsv.NodeID, kind byte, req []byte
 	}
 	if err := n.Refuse.get(); err != nil && kind == 3 {
 		return nil, err
+	}
+	if kind == KindPull && n.c.NoPulls.Load() {
+		return nil, dsv.Invalid("kind", "is not one this node knows")
 	}
 	answer, err := n.Peers.Serve(ctx, from, kind, req)
 	if lie := n.Lie.get(); lie != nil && err == nil {
