@@ -33,6 +33,7 @@ func TestAClaimedShardIsNamed(t *testing.T) {
 					_, err := n1.Put(k, "old")
 					a.Must(err)
 					time.Sleep(5 * time.Second)
+					a.NoPulls.Store(true) // Otherwise n2 would get the records that n3 to n5 read after the loss.
 					for i := c.read; i < 5; i++ {
 						a.CutLog(i)
 					}
