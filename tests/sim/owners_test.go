@@ -69,7 +69,12 @@ func TestASpareThatLagsIsNotWhole(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		w.crash(1, true)
 		time.Sleep(20 * time.Second)
-		done, cut := make(chan error, 1), &hook{on: "margin now", f: func() { w.net.CutBoth(host(5), brokerHost) }}
+		sources := []string{brokerHost, host(2), host(3)} // The other two holders are too few for a pull.
+		done, cut := make(chan error, 1), &hook{on: "margin now", f: func() {
+			for _, source := range sources {
+				w.net.CutBoth(host(5), source)
+			}
+		}}
 		go func() { done <- w.changeMembers(context.Background(), cut, setup.MemberChange{Old: "n2", Gone: true}) }()
 		for range 60 {
 			time.Sleep(200 * time.Millisecond)
@@ -77,7 +82,9 @@ func TestASpareThatLagsIsNotWhole(t *testing.T) {
 				w.t.Errorf("the margin is %d, and n1 must run because of %q; n6 has %d shards", st.Margin, st.Members[0].MustRun, n6.replica().Stats().Shards)
 			}
 		}
-		w.net.HealBoth(host(5), brokerHost)
+		for _, source := range sources {
+			w.net.HealBoth(host(5), source)
+		}
 		if w.must(<-done); cut.f != nil {
 			w.t.Error("this shows nothing: n6 was not cut off")
 		}
