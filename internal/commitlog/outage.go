@@ -62,11 +62,11 @@ func (l *Log) Outage() Outage {
 		lead, connected := h.leads[p]
 		switch addr := h.addrs[lead.broker]; {
 		case !connected:
-			silent = l.cfg.Brokers
+			silent = slices.Clone(l.cfg.Brokers)
 		case addr == "":
 			leaderless = true
 		default:
-			silent = append(slices.Clip(silent), addr)
+			silent = append(silent, addr)
 		}
 	}
 	for _, addr := range silent {

@@ -94,16 +94,16 @@ func (n *Node) quorumCheck(rep *replica.Replica, need string) api.Check {
 // fewestHolders counts, for each partition, the holders that are connected and have joined it. It returns the
 // smallest count. Nobody can join a partition that has stopped, which is a finding of its own.
 func (n *Node) fewestHolders(rep *replica.Replica) int {
-	conf, own := rep.Config(), rep.Info()
+	conf := rep.Config()
 	fewest := conf.Q.N
 	for i, holders := range conf.Owners {
 		p := dsv.Partition(i)
 		fewest = min(fewest, lists.Count(holders, func(id dsv.NodeID) bool {
-			report := n.monitor.lastAnswer(id)
+			joined := !replica.Unjoined(n.monitor.lastAnswer(id), p)
 			if id == rep.Node() {
-				report = own
+				joined = rep.StoreOf(p, id).ID == rep.Identity().ID()
 			}
-			return n.peers.Reachable(id) && (!replica.Unjoined(report, p) || rep.StopOf(p).Stopped())
+			return n.peers.Reachable(id) && (joined || rep.StopOf(p).Stopped())
 		}))
 	}
 	return fewest

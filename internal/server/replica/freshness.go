@@ -118,7 +118,7 @@ func (r *Replica) CheckIsolation() error {
 // and keeps up with the others. Otherwise it is the time since the newest record, and at least 1 ms.
 func (r *Replica) Lag(id dsv.Partition) time.Duration {
 	p := r.part(id)
-	readsKafka := p.complete.Load() && !r.env.log.Silent(id) && !r.env.log.Blocked(id)
+	readsKafka := r.readsKafka(p) && !r.env.log.Blocked(id)
 	applying := !p.stopped() && !r.applier.isBlocked()
 	if (readsKafka || r.Pulling(id)) && applying && !p.behind() {
 		return 0

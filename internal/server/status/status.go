@@ -111,8 +111,8 @@ func (rp *Reporter) survey(ctx context.Context, e effort) *report {
 
 	r.addLog(ctx, stats.Partitions, &self)
 	r.addReplicaFindings(stats)
-	self.Whole = rep.Whole() && !rp.cfg.Peers.LacksNotes() && self.State == stateAlive
 	r.own = rep.Info()
+	self.Whole = r.own.Whole && !rp.cfg.Peers.LacksNotes() && self.State == stateAlive
 	self.Stalled = replica.Stalled(r.own)
 	r.cutAlone = rep.Health().Has(health.LogThroughPeers, health.LogCutOff)
 	r.addMembers(ctx, self)
