@@ -387,10 +387,11 @@ func (old *oldCluster) restore(t *testing.T) {
 	for _, token := range old.content.Tokens {
 		tokenIDs = append(tokenIDs, token.ID)
 	}
-	// The command fails while a node still reads its backup.
+	// The command fails while a node still reads its backup. Nodes write records of their own, such as checkpoints, so
+	// even the backups of an idle cluster may differ, and need --trust.
 	eventually(t, func() error {
 		_, err := s.ctl(t, bin, "", "log", "rebuild", "--dir", c.Layout().Dir, "--with", lay.OperatorKey(2),
-			"--keep-token", strings.Join(tokenIDs, ","))
+			"--trust", "n1,n2,n3", "--keep-token", strings.Join(tokenIDs, ","))
 		return err
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
