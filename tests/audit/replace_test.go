@@ -158,7 +158,7 @@ func (w *world) restore(t *testing.T, backups []string) *world {
 	lay := w.Layout()
 	fingerprint := crypt.Must(setup.LoadTopology(lay.Topology())).Cluster.ID
 	c, err := cluster.Start(ctx, cluster.Options{
-		Dir: t.TempDir(), Partitions: 2, Restore: backups, Init: []string{"--fingerprint", fingerprint},
+		Dir: t.TempDir(), Restore: backups, Init: []string{"--fingerprint", fingerprint},
 	})
 	must(t, err)
 	t.Cleanup(func() { _ = c.Close() })

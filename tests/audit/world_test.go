@@ -44,7 +44,7 @@ func eventually(t testing.TB, f func() error) {
 }
 
 func start(t testing.TB, o cluster.Options) *world {
-	o.Dir, o.Partitions = t.TempDir(), 2
+	o.Dir = t.TempDir()
 	c, err := cluster.Start(ctx, o)
 	must(t, err)
 	t.Cleanup(func() { _ = c.Close() })

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"sync"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/disk"
 	"github.com/dsvault/dsv/tests/kit/history"
+	"github.com/dsvault/dsv/tests/kit/ledger"
 )
 
 // check is the verdict on a run whose clients asked for so long.
@@ -36,7 +36,7 @@ func (r *run) check(ctx context.Context, took time.Duration) error {
 	if err != nil {
 		return err
 	}
-	r.settled = r.load.history.Settled(func(in history.Input) history.Output { return learned[in] })
+	r.settled = r.load.history.Settled(func(in history.Input) history.Output { return learned[in.Value] })
 	if err := r.settled.Check(*patience); err != nil {
 		return fmt.Errorf("with the unknown outcomes settled: %w", err)
 	}
@@ -74,23 +74,13 @@ func (r *run) awaitWhole(ctx context.Context, limit time.Duration) error {
 }
 
 func (r *run) whole(ctx context.Context) error {
-	var first dsv.Status
-	var shards int64
-	for i := range nodes {
-		s, own, err := r.status(ctx, i)
-		if err != nil {
-			return err
-		}
-		if i == 0 {
-			first, shards = s, own.Shards
-		}
-		if s.State != dsv.Healthy || own.Staged != 0 || own.Shards != shards {
-			return fmt.Errorf("%s says %s %q %q; it has %d staged rows and %d shards, n1 has %d", name(i), s.State, s.Why, s.Alarms, own.Staged, own.Shards, shards)
-		}
-		for p, at := range s.Partitions {
-			if other := first.Partitions[p]; at.Applied != other.Applied || at.Diverged != "" {
-				return fmt.Errorf("%s has %+v, and n1 %+v", name(i), at, other)
-			}
+	all, err := cluster.Whole(ctx, r.at)
+	if err != nil {
+		return err
+	}
+	for _, s := range all {
+		if shards := cluster.Own(s).Shards; shards != cluster.Own(all[0]).Shards {
+			return fmt.Errorf("%s has %d shards, and n1 has %d", s.Node, shards, cluster.Own(all[0]).Shards)
 		}
 	}
 	return nil
@@ -135,6 +125,7 @@ func (r *run) compareDigests(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	partitions := r.c.Topology().Log.Partitions
 	errs := make([]error, nodes*partitions)
 	var wg sync.WaitGroup
 	for i := range errs {
@@ -185,155 +176,52 @@ func (r *run) status(ctx context.Context, i int) (s dsv.Status, own dsv.MemberSt
 	if s, err = r.at[i].Status(ctx); err != nil {
 		return s, own, fmt.Errorf("%s: %w", name(i), err)
 	}
-	for _, m := range s.Members {
-		if m.Node == s.Node {
-			own = m
-		}
-	}
+	own = cluster.Own(s)
 	if !own.Whole || own.Holes != 0 {
 		err = fmt.Errorf("%s is not whole: it has %d holes and lags by %d, and says %q %q", name(i), own.Holes, own.Lag, s.Why, s.Alarms)
 	}
 	return s, own, err
 }
 
-// readBack reads every version of every key. It returns what became of the writes of unknown outcome.
-func (r *run) readBack(ctx context.Context) (map[history.Input]history.Output, error) {
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	learned := map[history.Input]history.Output{}
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for node := range nodes {
-		wg.Go(func() {
-			for i := node; i < len(r.load.keys) && ctx.Err() == nil; i += nodes {
-				k := r.load.keys[i]
-				versions, err := r.readKey(ctx, node, k.path)
-				for _, w := range k.writes {
-					if err != nil {
-						break
-					}
-					var out history.Output
-					out, err = r.settle(ctx, node, w, versions)
-					mu.Lock()
-					learned[w.in] = out
-					mu.Unlock()
-				}
-				if err != nil {
-					fail(fmt.Errorf("%s: %w", k.path, err))
-				}
-			}
-		})
-	}
-	wg.Wait()
-	return learned, context.Cause(ctx)
-}
-
-// readKey reads all versions of a secret through one node, as a part of the history. It returns the
-// version of each value. Every holder must have a good shard of each.
-func (r *run) readKey(ctx context.Context, node int, p dsv.Path) (map[string]uint64, error) {
-	read := func(in history.Input) (out history.Output, err error) {
-		err = cluster.Within(ctx, *patience, func() (err error) {
-			out = r.load.history.Do(r.Clients+node, in, func() (out history.Output) {
-				out, err = history.Ask(ctx, r.at[node], p, in)
-				return out
-			})
-			if out.Outcome == history.NotFound {
-				return nil
-			}
-			return err
-		})
-		return out, err
-	}
-	versions := map[string]uint64{}
-	for v := uint64(1); ; v++ {
-		out, err := read(history.Input{Key: p.String(), Kind: history.GetVersion, Version: v})
-		if err != nil {
-			return nil, fmt.Errorf("%s does not read version %d: %w", name(node), v, err)
-		}
-		if out.Outcome == history.NotFound {
-			break
-		}
-		if other, twice := versions[out.Value]; twice {
-			return nil, fmt.Errorf("versions %d and %d hold the same write %q", other, v, out.Value)
-		}
-		versions[out.Value] = v
-	}
-	r.tally.add(readBack, len(versions))
-	if _, err := read(history.Input{Key: p.String(), Kind: history.Get}); err != nil || len(versions) == 0 {
-		return versions, err
-	}
-	var lacks error
-	err := cluster.Within(ctx, *patience, func() error {
-		s, err := r.at[node].Shards(ctx, p)
-		if err == nil && len(s.Versions) != len(versions) {
-			lacks = fmt.Errorf("%d versions are read, and %d have shards", len(versions), len(s.Versions))
-		}
-		for _, v := range s.Versions {
-			for _, h := range v.Holders {
-				if h.State == "silent" || h.State == "not-asked" { // a busy machine
-					err = fmt.Errorf("%s does not tell of its shard", h.Node)
-				} else if h.State != "good" {
-					lacks = fmt.Errorf("%s says that it is whole, and its shard of version %d is %s", h.Node, v.Version, h.State)
-				}
-			}
-		}
-		return err
-	})
-	return versions, errors.Join(err, lacks)
-}
-
-// settle holds one write to the versions that are there, and tells what became of it. For a 504 all
-// nodes must tell the same, and it must fit the versions. A delete without an answer stays unknown.
-func (r *run) settle(ctx context.Context, node int, w write, versions map[string]uint64) (history.Output, error) {
-	v, there := versions[w.in.Value]
-	deletes := w.in.Kind == history.Delete
-	if w.out.Outcome != history.Unknown {
-		if w.out.Outcome == history.OK && !deletes && v != w.out.Version {
-			return w.out, fmt.Errorf("version %d was acknowledged as %q, and %s does not read that", w.out.Version, w.in.Value, name(node))
-		}
-		return w.out, nil
-	}
-	if w.operation != "" {
-		o, err := r.outcome(ctx, w.operation)
-		committed := o.State == dsv.Committed
-		if err == nil && !deletes && (committed != there || committed && (len(o.Results) != 1 || o.Results[0].Version != v)) {
-			err = fmt.Errorf("the write of %q is %+v, and its version is %d", w.in.Value, o, v)
-		}
-		if err != nil {
-			return w.out, err
-		}
-		there = committed
-		r.tally.add("writes settled by their id", 1)
-	} else if deletes {
-		return w.out, nil
-	}
-	if !there {
-		return history.Output{Outcome: history.NoEffect}, nil
-	}
-	return history.Output{Version: v}, nil
-}
-
-// outcome asks every node what the log has decided.
-func (r *run) outcome(ctx context.Context, operation string) (first dsv.Outcome, err error) {
-	id, err := dsv.ParseTxID(operation)
+// readBack checks the ledger, and ends the history with a read of each key. It returns what became of each write, by
+// its value. A delete without an answer stays unknown.
+func (r *run) readBack(ctx context.Context) (map[string]history.Output, error) {
+	report, err := ledger.Check(ctx, &r.load.ledger, r.at, ledger.Options{Patience: *patience, OneNode: true, Shards: true})
 	if err != nil {
-		return first, err
+		return nil, err
 	}
-	for i, cl := range r.at {
-		var o dsv.Outcome
-		if err := cluster.Within(ctx, *patience, func() (err error) {
-			if o, err = cl.Operation(ctx, id); err == nil && o.State == dsv.Pending {
-				err = errors.New("it is pending")
-			}
-			return err
-		}); err != nil {
-			return first, fmt.Errorf("operation %s on %s: %w", id, name(i), err)
+	r.tally.add(readBack, report.Versions)
+	learned := map[string]history.Output{}
+	for _, w := range report.Writes {
+		switch w.Fate {
+		case ledger.Acknowledged:
+			learned[w.Value] = history.Output{Version: w.Version}
+		case ledger.Refused:
+			learned[w.Value] = history.Output{Outcome: history.NoEffect}
+		default:
+			learned[w.Value] = history.Output{Outcome: history.Unknown}
 		}
-		if o.Position = (dsv.Position{}); i == 0 {
-			first = o
-		} else if !reflect.DeepEqual(o, first) {
-			return first, fmt.Errorf("operation %s is %+v on n1 and %+v on %s", id, first, o, name(i))
+		if ledger.FateOf(w.Err) == ledger.Unknown {
+			r.tally.add("writes settled by their id", 1)
 		}
 	}
-	return first, nil
+	for i, k := range r.load.keys {
+		if err := cluster.Within(ctx, *patience, func() error { return r.readLast(ctx, i%nodes, k.path) }); err != nil {
+			return nil, fmt.Errorf("%s: %w", k.path, err)
+		}
+	}
+	return learned, nil
+}
+
+// readLast reads a secret as a part of the history, which alone can tell whether it should be deleted.
+func (r *run) readLast(ctx context.Context, node int, p dsv.Path) (err error) {
+	in := history.Input{Key: p.String(), Kind: history.Get}
+	out := r.load.history.Do(r.Clients+node, in, func() (out history.Output) {
+		out, err = history.Ask(ctx, r.at[node], p, in)
+		return out
+	})
+	if out.Outcome == history.NotFound {
+		return nil
+	}
+	return err
 }

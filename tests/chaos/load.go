@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/tests/kit/history"
+	"github.com/dsvault/dsv/tests/kit/ledger"
 )
 
 // Twenty keys are written at a time. A key gives way to a new one after some writes, and is only read
@@ -32,23 +33,18 @@ const (
 	readBack     = "versions read back"
 )
 
-// key is a secret with what its writers were told.
+// key is a secret with the numbers of its writes.
 type key struct {
 	path    dsv.Path
-	writes  []write // but those without effect
+	writes  int // but those without effect
 	unknown int
-}
-
-type write struct {
-	in        history.Input
-	out       history.Output
-	operation string // the id in a 504
 }
 
 // load is the clients.
 type load struct {
 	at        []*client.Client
 	history   *history.Recorder
+	ledger    ledger.Ledger
 	tally     *tally
 	readOnly  atomic.Bool
 	throttled atomic.Bool
@@ -130,7 +126,9 @@ func (l *load) ask(ctx context.Context, r *rand.Rand, c, n int, usual map[histor
 		return out
 	})
 	l.waiting[node].Add(-1)
-	w := write{in: in, out: out}
+	if !reads(in) {
+		l.ledger.Add(ledger.Write{Path: k.path, Value: in.Value, Delete: in.Kind == history.Delete, Fate: ledger.FateOf(err), Version: out.Version, Err: err})
+	}
 	switch e := dsv.AsError(err); {
 	case out.Outcome != history.Unknown && out.Outcome != history.NoEffect:
 		usual[in.Kind] = min(time.Since(began), time.Second)
@@ -143,12 +141,11 @@ func (l *load) ask(ctx context.Context, r *rand.Rand, c, n int, usual map[histor
 	case asking.Err() != nil && e.Code == client.CodeUnreachable:
 		l.tally.add("requests aborted", 1)
 	default:
-		w.operation = e.Operation
 		l.tally.add("requests ended by "+string(e.Code), 1)
 		sleep.For(ctx, 40*time.Millisecond)
 	}
 	if !reads(in) && out.Outcome != history.NoEffect {
-		l.wrote(k, w)
+		l.wrote(k, out)
 	}
 	return nil
 }
@@ -163,18 +160,18 @@ func (l *load) draw(r *rand.Rand) (_ *key, old bool) {
 		return pick(r, l.keys), true
 	}
 	slot := r.IntN(1 + r.IntN(liveKeys))
-	if k := l.live[slot]; k == nil || len(k.writes) >= mostWrites || k.unknown >= mostUnknown {
+	if k := l.live[slot]; k == nil || k.writes >= mostWrites || k.unknown >= mostUnknown {
 		l.live[slot] = &key{path: mustPath(fmt.Sprint("chaos/", slot), fmt.Sprint("KEY-", len(l.keys)))}
 		l.keys = append(l.keys, l.live[slot])
 	}
 	return l.live[slot], false
 }
 
-func (l *load) wrote(k *key, w write) {
+func (l *load) wrote(k *key, out history.Output) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	k.writes = append(k.writes, w)
-	if w.out.Outcome == history.Unknown {
+	k.writes++
+	if out.Outcome == history.Unknown {
 		k.unknown++
 		l.tally.add("writes of unknown outcome", 1)
 	}

@@ -18,8 +18,7 @@ const (
 	nodes = 5
 	spare = 2 // n-k
 
-	keepers    = 3
-	partitions = 4
+	keepers = 3
 )
 
 // planFile is where a failed run leaves its plan.

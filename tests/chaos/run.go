@@ -82,7 +82,7 @@ func (r *run) start(ctx context.Context) (err error) {
 	if r.net, err = newNetwork(wire, r.machines()...); err != nil {
 		return err
 	}
-	o := cluster.Options{Dir: filepath.Join(r.dir, "site"), Logs: r.kept, Nodes: nodes, Keepers: keepers, Partitions: partitions, Kafka: r.Kafka, Machine: r.net.machine}
+	o := cluster.Options{Dir: filepath.Join(r.dir, "site"), Logs: r.kept, Nodes: nodes, Keepers: keepers, Kafka: r.Kafka, Machine: r.net.machine}
 	o.Java = []string{"-XX:TieredStopAtLevel=1"} // else brokers spend their short lives on compiling
 	if o.Bin, err = filepath.Abs(*bin); err != nil {
 		return err

@@ -19,6 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/ledger"
 )
 
 var (
@@ -139,7 +140,7 @@ func (d *drill) backup() {
 	})
 	d.Step("the secrets are back", func(ctx context.Context) error {
 		left := enough
-		for p := range d.acked.values { // in no order, so of all partitions
+		for p := range d.ledger.Values() { // in no order, so of all partitions
 			if err := cluster.Within(ctx, time.Minute, func() error { _, err := d.clients[0].Get(ctx, p, nil); return err }); err != nil {
 				return err
 			}
@@ -147,7 +148,7 @@ func (d *drill) backup() {
 				break
 			}
 		}
-		d.Note("%d of %d are read, %v after dsvctl restore began", enough, d.acked.count(), time.Since(began).Round(time.Second))
+		d.Note("%d of %d are read, %v after dsvctl restore began", enough, d.acknowledged(), time.Since(began).Round(time.Second))
 		return nil
 	})
 	d.Step("the old token that was named works, and the other one does not", func(ctx context.Context) error {
@@ -172,7 +173,7 @@ func (d *drill) backup() {
 
 // batches is a step: there are as many secrets as -secrets says.
 func (d *drill) batches(ctx context.Context) error {
-	for i := 0; d.acked.count() < *secrets; i++ {
+	for i := 0; d.acknowledged() < *secrets; i++ {
 		var p dsv.Path
 		var err error
 		ops := make([]dsv.Op, dsv.MaxBatchOps)
@@ -182,7 +183,7 @@ func (d *drill) batches(ctx context.Context) error {
 			}
 			value := rand.Text()
 			ops[j] = dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte(value))}
-			d.acked.add(p, value) // or the drill ends
+			d.ledger.Add(ledger.Write{Path: p, Value: value, Fate: ledger.Acknowledged, Version: 1}) // or the drill ends
 		}
 		// When five nodes merge large tables at once on two cores, an answer can come too late.
 		once := &client.WriteOptions{IdempotencyKey: rand.Text()}

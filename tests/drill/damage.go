@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/ledger"
 )
 
 // damaged is the partition that loses records.
@@ -22,26 +22,22 @@ const damaged dsv.Partition = 3
 
 // damage: one of twelve partitions of the log is cut short on the broker's disk. The others have to go on.
 func (d *drill) damage() {
-	there := map[dsv.Path]string{} // what lies in the damaged partition
+	d.options.Partitions = 12
+	var there []ledger.Write // what lies in the damaged partition
 	d.Step("nine processes are up", d.start)
 	d.Step("secrets are stored", d.store(enough))
 	d.Step(fmt.Sprintf("Kafka loses half of partition %d", damaged), func(ctx context.Context) error {
-		for p, value := range d.acked.values {
-			if meta.PartitionOf(p.NS, d.c.Topology().Log.Partitions) == damaged {
-				there[p] = value
-				delete(d.acked.values, p)
-			}
-		}
+		there = d.ledger.Remove(func(w ledger.Write) bool { return meta.PartitionOf(w.Path.NS, d.options.Partitions) == damaged })
 		d.Note("%d secrets lie there", len(there))
 		return d.c.DamageLog(ctx, damaged)
 	})
 	goesOn := func(ctx context.Context) error {
-		for p := range there {
+		for _, w := range there[:1] {
 			for _, cl := range d.nodes {
 				if err := cluster.Within(ctx, 30*time.Second, func() error { // until the node has noticed
 					soon, cancel := context.WithTimeout(ctx, time.Second)
 					defer cancel()
-					if _, err := cl.Get(soon, p, nil); dsv.CodeOf(err) != dsv.CodeLogDiverged {
+					if _, err := cl.Get(soon, w.Path, nil); dsv.CodeOf(err) != dsv.CodeLogDiverged {
 						return fmt.Errorf("a secret that lies there: %v", err)
 					}
 					return nil
@@ -49,14 +45,13 @@ func (d *drill) damage() {
 					return err
 				}
 			}
-			break
 		}
 		for i := range d.c.Nodes() {
 			if err := d.c.WaitReady(ctx, i); err != nil {
 				return err
 			}
 		}
-		for until := d.acked.count() + 50; d.acked.count() < until; {
+		for until := d.acknowledged() + 50; d.acknowledged() < until; {
 			soon, cancel := context.WithTimeout(ctx, time.Second)
 			err := d.create(soon, d.clients[until%len(d.clients)])
 			cancel()
@@ -141,7 +136,7 @@ func (d *drill) damage() {
 		return err
 	})
 	d.Step("all nodes are healthy, and every secret is read", func(ctx context.Context) error {
-		maps.Copy(d.acked.values, there)
+		d.ledger.Add(there...)
 		return errors.Join(d.healthy(ctx), d.readAll(ctx))
 	})
 }

@@ -60,7 +60,7 @@ func (d *drill) restartTwo(ctx context.Context) error {
 // program is a step: `dsvctl run` starts a program, which has a secret in its environment.
 func (d *drill) program(flags ...string) func(context.Context) error {
 	return func(ctx context.Context) error {
-		for p, value := range d.acked.values {
+		for p, value := range d.ledger.Values() {
 			args := append([]string{"run", "-n", p.NS.String(), "--only", p.Key.String()}, flags...)
 			out, err := d.c.Ctl(ctx, append(args, "--", "printenv", p.Key.String())...).CombinedOutput()
 			if err != nil || string(out) != value+"\n" {

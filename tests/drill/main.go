@@ -1,7 +1,7 @@
 // Command drill plays an operator's bad days on a whole cluster of real
 // processes, and has it mended as the manual says (docs/operate/drills.md). It prints a line per
 // step. At the end every secret that was ever acknowledged is read back and
-// compared.
+// compared, and no refused write may be there.
 //
 //	make drill                all of them
 //	make drill DRILL=power    one
@@ -20,10 +20,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/disk"
+	"github.com/dsvault/dsv/tests/kit/ledger"
 	"github.com/dsvault/dsv/tests/kit/programs"
 	"github.com/dsvault/dsv/tests/stores/servers"
 )
@@ -39,7 +39,7 @@ type drill struct {
 	clients []*client.Client // each asks another node first, and then the others
 	nodes   []*client.Client // each asks one node alone
 	writers int              // if it is not the usual number
-	acked   ledger
+	ledger  ledger.Ledger
 	took    map[string][]time.Duration // by timed reads of each kind
 
 	successor *cluster.Cluster // to which c moves
@@ -79,9 +79,6 @@ var drills = []struct {
 	{"grow", "under load a cluster of four nodes moves to one of five", (*drill).grow},
 	{"zone", "under load a zone is killed, cut off and wiped, in layouts of three to five zones", (*drill).zone},
 }
-
-// withDefaultPartitions are the drills whose cluster has as many partitions as dsvctl init proposes. The others have 12.
-var withDefaultPartitions = []string{"power", "member"}
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -136,11 +133,7 @@ func run(ctx context.Context, names []string) error {
 		fmt.Printf("\n%s: %s\n", this.name, this.what)
 		logs := filepath.Join(dir, "logs", this.name)
 		d := &drill{dir: filepath.Join(dir, this.name), took: map[string][]time.Duration{}}
-		d.acked.values = map[dsv.Path]string{}
 		d.options = cluster.Options{Dir: filepath.Join(d.dir, "site"), Bin: bin, Logs: logs}
-		if slices.Contains(withDefaultPartitions, this.name) {
-			d.options.Partitions = -1
-		}
 		this.plan(d)
 		err := errors.Join(os.MkdirAll(d.dir, 0o700), os.MkdirAll(logs, 0o700))
 		if err == nil {
@@ -162,12 +155,12 @@ func (d *drill) play(ctx context.Context) error {
 	if err := d.Run(ctx); err != nil {
 		return err
 	}
-	lost, err := d.compare(ctx, d.nodes)
-	fmt.Printf("lost %d of %d\n", lost, d.retired+len(d.acked.values))
+	lost, err := d.checkLedger(ctx)
+	fmt.Printf("lost %d of %d\n", lost, d.retired+d.acknowledged())
 	for _, line := range d.closing {
 		fmt.Println(line())
 	}
-	if n := len(d.acked.values); err == nil && n < enough {
+	if n := d.acknowledged(); err == nil && n < enough {
 		err = fmt.Errorf("%d secrets prove little: it takes %d", n, enough)
 	}
 	return err

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/tests/kit/ledger"
 )
 
 // These two drills print figures for docs/design/performance.md. They need a quiet machine, so CI plays neither.
@@ -26,13 +27,13 @@ func (d *drill) refill() {
 	d.Step("nine processes are up", d.start)
 	d.Step("secrets are stored in batches", func(ctx context.Context) error {
 		err := d.batches(ctx)
-		all := d.acked.count()
-		for p := range d.acked.values { // in no order
-			if len(d.acked.values) > 5*enough {
-				delete(d.acked.values, p)
-			}
-		}
-		d.Note("%d, of which %d are read from here on", all, d.acked.count())
+		all := d.acknowledged()
+		seen := 0
+		d.ledger.Remove(func(ledger.Write) bool {
+			seen++
+			return seen%max(all/(5*enough), 1) != 0
+		})
+		d.Note("%d, of which %d are read from here on", all, d.acknowledged())
 		return err
 	})
 	d.Step("all nodes are healthy", d.healthy)
@@ -163,7 +164,7 @@ func idle(context.Context) error {
 // reads adds a step: one client reads through n1 until work ends, 200 times a second at most. No read may fail.
 func (d *drill) reads(kind string, work func(context.Context) error) {
 	d.Step("reads "+kind, func(ctx context.Context) error {
-		paths, done := slices.Collect(maps.Keys(d.acked.values)), make(chan error, 1)
+		paths, done := slices.Collect(maps.Keys(d.ledger.Values())), make(chan error, 1)
 		go func() { done <- work(ctx) }()
 		var took []time.Duration
 		for i := 0; i == 0 || len(done) == 0; i++ {

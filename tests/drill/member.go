@@ -76,7 +76,7 @@ func (d *drill) change(old, fresh dsv.NodeID, verb string, flags ...string) func
 		}()
 		began := make(chan error, 1)
 		go func() { began <- start(ctx) }()
-		before := d.acked.count()
+		before := d.acknowledged()
 		out, err := d.c.Ctl(ctx, args...).CombinedOutput()
 		if err != nil {
 			err = fmt.Errorf("dsvctl member %s: %w: %s", verb, err, out)
@@ -85,7 +85,7 @@ func (d *drill) change(old, fresh dsv.NodeID, verb string, flags ...string) func
 		if err := errors.Join(err, <-wrote, <-began); err != nil {
 			return err
 		}
-		d.Note("%d secrets written meanwhile", d.acked.count()-before)
+		d.Note("%d secrets written meanwhile", d.acknowledged()-before)
 		if old != "" {
 			err = d.c.Leave(old)
 		}

@@ -28,7 +28,7 @@ func (d *drill) power() {
 
 // cut is the power cut. Writers go on until nobody answers.
 func (d *drill) cut(ctx context.Context) error {
-	before := d.acked.count()
+	before := d.acknowledged()
 	writing, stop := context.WithCancel(ctx)
 	defer stop()
 	done := make(chan struct{})
@@ -37,7 +37,7 @@ func (d *drill) cut(ctx context.Context) error {
 		_ = d.write(writing, 1<<30) // ends with an error, as everything ends
 	}()
 	if err := cluster.Within(ctx, time.Minute, func() error {
-		if n := d.acked.count() - before; n < enough/2 {
+		if n := d.acknowledged() - before; n < enough/2 {
 			return fmt.Errorf("only %d more secrets are acknowledged", n)
 		}
 		return nil
@@ -47,7 +47,7 @@ func (d *drill) cut(ctx context.Context) error {
 	err := d.c.Off()
 	stop()
 	<-done
-	d.Note("%d are acknowledged", d.acked.count())
+	d.Note("%d are acknowledged", d.acknowledged())
 	return errors.Join(err, d.disks[0].CutPower())
 }
 

@@ -7,7 +7,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/ledger"
 )
 
 // enough secrets must be acknowledged in a drill.
@@ -24,30 +24,8 @@ const enough = 1000
 // writers write at the same time, and as many readers read.
 const writers = 16
 
-// ledger is what the cluster has acknowledged.
-type ledger struct {
-	mu     sync.Mutex
-	values map[dsv.Path]string
-}
-
-func (l *ledger) add(p dsv.Path, value string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.values[p] = value
-}
-
-// snapshot returns what is acknowledged so far, while writers may go on.
-func (l *ledger) snapshot() map[dsv.Path]string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return maps.Clone(l.values)
-}
-
-func (l *ledger) count() int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return len(l.values)
-}
+// acknowledged returns the number of writes that the cluster has acknowledged.
+func (d *drill) acknowledged() int { return d.ledger.Count(ledger.Acknowledged) }
 
 // start makes the cluster and its clients.
 func (d *drill) start(ctx context.Context) (err error) {
@@ -92,7 +70,7 @@ func (d *drill) ctl(ctx context.Context, args ...string) ([]byte, error) {
 	return out, err
 }
 
-// create stores a new secret, and keeps it in the ledger if that is acknowledged.
+// create stores a new secret, and records the answer in the ledger.
 func (d *drill) create(ctx context.Context, cl *client.Client) error {
 	return d.createIn(ctx, cl, "drill/"+strings.ToLower(rand.Text()[:1]))
 }
@@ -104,21 +82,18 @@ func (d *drill) createIn(ctx context.Context, cl *client.Client, namespace strin
 	if err != nil {
 		return err
 	}
-	if _, err = cl.Create(ctx, p, dsv.SecretOf([]byte(value)), nil); err == nil {
-		d.acked.add(p, value)
-	}
-	return err
+	return d.ledger.Write(ctx, cl.Create, p, value).Err
 }
 
 // write stores secrets through all nodes until so many more are acknowledged. It
 // ends at the first refusal.
 func (d *drill) write(ctx context.Context, more int) error {
-	until := d.acked.count() + more
+	until := d.acknowledged() + more
 	errs := make([]error, cmp.Or(d.writers, writers))
 	var wg sync.WaitGroup
 	for w := range errs {
 		wg.Go(func() {
-			for errs[w] == nil && d.acked.count() < until {
+			for errs[w] == nil && d.acknowledged() < until {
 				errs[w] = d.create(ctx, d.clients[w%len(d.clients)])
 			}
 		})
@@ -138,18 +113,13 @@ func (d *drill) store(more int) func(context.Context) error {
 // compare reads every acknowledged secret through some clients. It returns how many
 // are not there as they were written, and one example.
 func (d *drill) compare(ctx context.Context, through []*client.Client) (lost int, example error) {
-	values := d.acked.snapshot()
 	paths := make(chan dsv.Path)
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for w := range writers {
 		wg.Go(func() {
 			for p := range paths {
-				f, err := through[w%len(through)].Get(ctx, p, nil)
-				if err == nil && string(f.Value.Reveal()) != values[p] {
-					err = fmt.Errorf("%s has another value", p)
-				}
-				if err != nil {
+				if err := d.ledger.Read(ctx, through[w%len(through)], p); err != nil {
 					mu.Lock()
 					lost, example = lost+1, err
 					mu.Unlock()
@@ -157,7 +127,7 @@ func (d *drill) compare(ctx context.Context, through []*client.Client) (lost int
 			}
 		})
 	}
-	for p := range values {
+	for p := range d.ledger.Values() {
 		paths <- p
 	}
 	close(paths)
@@ -165,9 +135,16 @@ func (d *drill) compare(ctx context.Context, through []*client.Client) (lost int
 	return lost, example
 }
 
+// checkLedger checks all writes, also the refused ones, and returns the number of secrets that fail.
+func (d *drill) checkLedger(ctx context.Context) (int, error) {
+	// A cluster whose log was rebuilt does not know the operations of the old one.
+	report, err := ledger.Check(ctx, &d.ledger, d.nodes, ledger.Options{OneNode: true, NoOperations: true})
+	return report.Failed, err
+}
+
 // readAll is a step: every secret is read.
 func (d *drill) readAll(ctx context.Context) error {
-	count := d.acked.count()
+	count := d.acknowledged()
 	began := time.Now()
 	lost, err := d.compare(ctx, d.clients)
 	if err != nil {

@@ -62,17 +62,17 @@ func (d *drill) startDatabases(ctx context.Context) error {
 // underLoad does some actions while secrets are written and read.
 func (d *drill) underLoad(actions ...action) action {
 	return func(ctx context.Context) error {
-		before := d.acked.count()
+		before := d.acknowledged()
 		longest := d.longest(ctx, func(ctx context.Context) error {
 			sleep.For(ctx, 20*time.Millisecond)
-			cl := d.clients[d.acked.count()%len(d.clients)]
+			cl := d.clients[d.acknowledged()%len(d.clients)]
 			path, _ := d.anyOne()
 			_, err := cl.Get(ctx, path, nil)
 			return errors.Join(err, d.create(ctx, cl))
 		})
 		defer func() {
 			wait := longest()
-			d.Note("%d more secrets, and the longest wait was %v", d.acked.count()-before, wait)
+			d.Note("%d more secrets, and the longest wait was %v", d.acknowledged()-before, wait)
 		}()
 		for _, do := range actions {
 			if err := do(ctx); err != nil {

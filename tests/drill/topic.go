@@ -34,17 +34,17 @@ func (d *drill) topic() {
 			defer close(done)
 			_ = d.write(writing, 1<<30)
 		}()
-		for before := d.acked.count(); d.acked.count() < before+enough/2; time.Sleep(10 * time.Millisecond) {
+		for before := d.acknowledged(); d.acknowledged() < before+enough/2; time.Sleep(10 * time.Millisecond) {
 			select {
 			case <-done:
-				return fmt.Errorf("only %d more secrets are acknowledged", d.acked.count()-before)
+				return fmt.Errorf("only %d more secrets are acknowledged", d.acknowledged()-before)
 			default:
 			}
 		}
 		err := d.c.LoseLog(ctx)
 		stop()
 		<-done
-		d.Note("%d are acknowledged", d.acked.count())
+		d.Note("%d are acknowledged", d.acknowledged())
 		return err
 	})
 	d.Step("a write is refused, with the reason", d.refused(dsv.CodeLogUnavailable))
@@ -136,9 +136,7 @@ func (d *drill) longest(ctx context.Context, f func(context.Context) error) func
 
 // anyOne returns one of the secrets that are acknowledged.
 func (d *drill) anyOne() (dsv.Path, string) {
-	d.acked.mu.Lock()
-	defer d.acked.mu.Unlock()
-	for p, value := range d.acked.values {
+	for p, value := range d.ledger.Values() {
 		return p, value
 	}
 	return dsv.Path{}, ""

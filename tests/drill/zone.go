@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/placement"
 	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/ledger"
 )
 
 var (
@@ -167,11 +168,11 @@ func (d *drill) retire(ctx context.Context) error {
 	if d.c == nil {
 		return nil
 	}
-	if lost, err := d.compare(ctx, d.nodes); err != nil {
-		return fmt.Errorf("the cluster before has lost %d of %d: %w", lost, d.acked.count(), err)
+	if lost, err := d.checkLedger(ctx); err != nil {
+		return fmt.Errorf("the cluster before has lost %d of %d: %w", lost, d.acknowledged(), err)
 	}
-	d.retired += d.acked.count()
-	clear(d.acked.values)
+	d.retired += d.acknowledged()
+	d.ledger = ledger.Ledger{}
 	err := d.c.Close()
 	d.c = nil
 	return errors.Join(err, os.RemoveAll(d.options.Dir))

@@ -37,7 +37,7 @@ func (d *drill) startSteadyLoad(ctx context.Context) *steadyLoad {
 	ctx, l.cancel = context.WithCancel(ctx)
 	l.reads.done = make([]int, len(d.clients))
 	l.writes.done = make([]int, len(d.clients))
-	paths := slices.Collect(maps.Keys(d.acked.values))
+	paths := slices.Collect(maps.Keys(d.ledger.Values()))
 	for worker, cl := range d.clients {
 		read := func(ctx context.Context, turn int) error {
 			_, err := cl.Get(ctx, paths[turn%len(paths)], nil)

@@ -44,7 +44,7 @@ func (w sweep) play(ctx context.Context, dir, bin string) (faults int, err error
 	dir = filepath.Join(dir, strings.ReplaceAll(w.String(), "/", "."))
 	for {
 		j := &job{sweep: w, stage: &stage{no500: w.role == "operator" || w.action == "exit" || w.action == "sleep"}, holds: func() {}, dir: filepath.Join(dir, "cluster"), hits: filepath.Join(dir, w.action)}
-		j.options = cluster.Options{Dir: j.path("site"), Logs: j.dir, Bin: bin, Partitions: 2, KeepLog: w.keep, Env: []string{fail.Env + "=" + j.dir, "GOMAXPROCS=1"}, Run: j.repeat}
+		j.options = cluster.Options{Dir: j.path("site"), Logs: j.dir, Bin: bin, KeepLog: w.keep, Env: []string{fail.Env + "=" + j.dir, "GOMAXPROCS=1"}, Run: j.repeat}
 		if err := j.run(ctx); err != nil {
 			return faults, fmt.Errorf("%w\n       see %s", err, j.dir)
 		}

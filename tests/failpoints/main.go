@@ -187,10 +187,10 @@ func work(ctx context.Context, dir, bin string, queue <-chan trial, passed *atom
 	for ; more; t, more = <-queue {
 		began := time.Now()
 		if err := s.play(ctx, t); err != nil {
-			return errors.Join(fmt.Errorf("%v: %w\n       answers: %v; see %s", t, err, s.writes, dir), s.Close())
+			return errors.Join(fmt.Errorf("%v: %w\n       answers: %v; see %s", t, err, s.answers(), dir), s.Close())
 		}
 		passed.Add(1)
-		fmt.Printf("ok     %-30v %4.1f s  %v\n", t, time.Since(began).Seconds(), s.writes)
+		fmt.Printf("ok     %-30v %4.1f s  %v\n", t, time.Since(began).Seconds(), s.answers())
 	}
 	return errors.Join(s.Close(), os.RemoveAll(dir))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/tests/failpoints/fail"
 	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/ledger"
 )
 
 // stage is a cluster on which one case after the other is played.
@@ -26,14 +27,13 @@ type stage struct {
 	no500  bool // else a request may panic, or get an error that no real step returns
 	path   dsv.Path
 	armed  []func() error // each says if its point is not hit yet
-	mu     sync.Mutex
-	writes []write
+	ledger ledger.Ledger
 }
 
 func start(ctx context.Context, dir, bin string) (*stage, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2**patience)
 	defer cancel()
-	c, err := cluster.Start(ctx, cluster.Options{Dir: dir, Bin: bin, Partitions: 2})
+	c, err := cluster.Start(ctx, cluster.Options{Dir: dir, Bin: bin})
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,9 @@ func (s *stage) connect() error {
 func (s *stage) play(ctx context.Context, t trial) (err error) {
 	victim := map[string]int{"gateway": 0, "holder": 1}[t.role]
 	node := s.Node(victim)
-	s.armed, s.writes, s.no500 = nil, nil, t.action == "exit" || t.action == "sleep"
+	s.armed = nil
+	s.ledger = ledger.Ledger{}
+	s.no500 = t.action == "exit" || t.action == "sleep"
 	if s.path, err = dsv.ParsePath(t.String(), "KEY"); err != nil {
 		return err
 	}
@@ -177,25 +179,6 @@ func (s *stage) destroy(ctx context.Context) error {
 	return err
 }
 
-// write is a value, and what its writer was told.
-type write struct {
-	value   string
-	version uint64
-	err     error
-}
-
-// String is the status of the answer.
-func (w write) String() string {
-	switch e := dsv.AsError(w.err); {
-	case w.err == nil:
-		return "2xx"
-	case e.Code == client.CodeUnreachable:
-		return "none"
-	default:
-		return fmt.Sprint(e.Kind.Status())
-	}
-}
-
 // write writes a new value through a node, and notes the answer.
 func (s *stage) write(ctx context.Context, node int) error {
 	limited, cancel := context.WithTimeout(ctx, *patience)
@@ -207,10 +190,5 @@ func (s *stage) write(ctx context.Context, node int) error {
 }
 
 func (s *stage) put(ctx context.Context, cl *client.Client) error {
-	value := strings.Repeat(rand.Text(), 3)
-	w, err := cl.Put(ctx, s.path, dsv.SecretOf([]byte(value)), nil)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.writes = append(s.writes, write{value, w.Version, err})
-	return err
+	return s.ledger.Write(ctx, cl.Put, s.path, strings.Repeat(rand.Text(), 3)).Err
 }

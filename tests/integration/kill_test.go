@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/dsvault/dsv/tests/kit/ledger"
 )
 
 // TestKillAnyTwoNodesDuringWrites: kill -9 of two of five nodes while 16
@@ -20,40 +22,40 @@ func TestKillAnyTwoNodesDuringWrites(t *testing.T) {
 
 func testKillTwo(t *testing.T, pair [2]int) {
 	w := shared(t)
-	var l ledger
+	var l ledger.Ledger
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	wait := l.load(ctx, t, w, 16, fmt.Sprintf("kill/%d-%d", pair[0], pair[1]), 12)
-	atLeast := func(f fate, n int, what string) {
+	wait := w.load(ctx, t, &l, 16, fmt.Sprintf("kill/%d-%d", pair[0], pair[1]), 12)
+	atLeast := func(f ledger.Fate, n int, what string) {
 		t.Helper()
 		until(t, what, func() error {
-			if got := l.count(f); got < n {
+			if got := l.Count(f); got < n {
 				return fmt.Errorf("%d of %d", got, n)
 			}
 			return nil
 		})
 	}
-	atLeast(done, 150, "writes")
+	atLeast(ledger.Acknowledged, 150, "writes")
 	if err := w.Node(pair[0]).Kill(); err != nil {
 		t.Fatal(err)
 	}
-	atLeast(done, l.count(done)+50, "writes with one node gone")
+	atLeast(ledger.Acknowledged, l.Count(ledger.Acknowledged)+50, "writes with one node gone")
 	if err := w.Node(pair[1]).Kill(); err != nil {
 		t.Fatal(err)
 	}
-	atLeast(noEffect, l.count(noEffect)+100, "refusals with two nodes gone")
-	gone := l.count(done)
+	atLeast(ledger.Refused, l.Count(ledger.Refused)+100, "refusals with two nodes gone")
+	gone := l.Count(ledger.Acknowledged)
 	for _, i := range pair {
 		if err := w.Node(i).Start(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	began := time.Now()
-	atLeast(done, gone+50, "writes after the return")
+	atLeast(ledger.Acknowledged, gone+50, "writes after the return")
 	t.Logf("writes again %v after the start of the two", time.Since(began).Round(time.Millisecond))
 	cancel()
 	wait()
 	w.mend(t)
-	t.Logf("%d acknowledged, %d refused without effect, %d of unknown outcome (504), %d broken off", l.count(done), l.count(noEffect), l.count(unknown), l.count(broken))
-	l.check(t, w)
+	t.Logf("%d acknowledged, %d refused without effect, %d of unknown outcome (504), %d broken off", l.Count(ledger.Acknowledged), l.Count(ledger.Refused), l.Count(ledger.Unknown), l.Count(ledger.Unanswered))
+	w.check(t, &l)
 }

@@ -2,9 +2,9 @@ package integration
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -14,96 +14,30 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/ledger"
 )
 
-// fate is what a client was told of its request.
-type fate int
-
-const (
-	done     fate = iota // acknowledged
-	judged               // 404, 409, 410, 412: refused for what is there
-	noEffect             // 503, 429, or never sent: certainly nothing happened
-	unknown              // 504: the operation's id settles it
-	broken               // the connection broke behind the request: nobody knows
-)
-
-// fateOf reads an error. One that no request may ever meet fails the test.
-func fateOf(t *testing.T, err error) fate {
-	if err == nil {
-		return done
+// expectKnownAnswer fails the test if err is one that no request may get.
+func expectKnownAnswer(t *testing.T, err error) {
+	if ledger.FateOf(err) == ledger.Unexpected || err != nil && dsv.KindOf(err) == dsv.KindDiskFull {
+		t.Errorf("an answer that must not be: %d %s: %v", dsv.KindOf(err).Status(), dsv.CodeOf(err), err)
 	}
-	e := dsv.AsError(err)
-	switch e.Kind {
-	case dsv.KindNotFound, dsv.KindConflict, dsv.KindGone, dsv.KindPrecondition:
-		return judged
-	case dsv.KindUnavailable, dsv.KindTooMany:
-		return noEffect
-	case dsv.KindUnknownOutcome:
-		if e.Code == client.CodeUnreachable {
-			return broken
-		}
-		return unknown
-	}
-	t.Errorf("an answer that must not be: %d %s: %v", e.Kind.Status(), e.Code, err)
-	return broken
-}
-
-// entry is one write and what came of it.
-type entry struct {
-	path    dsv.Path
-	value   string
-	fate    fate
-	version uint64
-	err     *dsv.Error
-	node    int
-	began   time.Time
-	took    time.Duration
-}
-
-// ledger keeps what writers were told, and holds the cluster to it.
-type ledger struct {
-	mu      sync.Mutex
-	entries []entry
-}
-
-func (l *ledger) add(e entry) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.entries = append(l.entries, e)
-}
-
-func (l *ledger) count(f fate) (n int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, e := range l.entries {
-		if e.fate == f {
-			n++
-		}
-	}
-	return n
-}
-
-// put writes through node i and keeps what it was told.
-func (l *ledger) put(t *testing.T, w *world, i int, p dsv.Path, value string) entry {
-	e := entry{path: p, value: value, node: i, began: time.Now()}
-	got, err := w.at[i].Put(t.Context(), p, secret(value), nil)
-	e.took, e.version, e.err, e.fate = time.Since(e.began), got.Version, dsv.AsError(err), fateOf(t, err)
-	l.add(e)
-	return e
 }
 
 // load lets n clients write to some keys of a namespace until ctx ends. A
 // client keeps to one node; after a refusal it waits a little.
-func (l *ledger) load(ctx context.Context, t *testing.T, w *world, n int, ns string, keys int) (wait func()) {
+func (w *world) load(ctx context.Context, t *testing.T, l *ledger.Ledger, n int, ns string, keys int) (wait func()) {
 	var wg sync.WaitGroup
 	for c := range n {
 		wg.Go(func() {
 			r := rand.New(rand.NewPCG(uint64(c), uint64(time.Now().UnixNano())))
 			for i := 0; ctx.Err() == nil; i++ {
 				p := pathOf(t, ns, fmt.Sprintf("KEY-%d", r.IntN(keys)))
-				if e := l.put(t, w, c%w.Nodes(), p, fmt.Sprintf("%s-%d-%d", ns, c, i)); e.fate == done {
+				err := l.Write(t.Context(), w.at[c%w.Nodes()].Put, p, fmt.Sprintf("%s-%d-%d", ns, c, i)).Err
+				if err == nil {
 					continue
 				}
+				expectKnownAnswer(t, err)
 				select {
 				case <-ctx.Done():
 				case <-time.After(40 * time.Millisecond):
@@ -114,88 +48,18 @@ func (l *ledger) load(ctx context.Context, t *testing.T, w *world, n int, ns str
 	return wg.Wait
 }
 
-// check holds the cluster to all that the writers were told: every
-// acknowledged version is there with its value, on every node; what was
-// refused is nowhere; what was not known is settled, the same on every node;
-// and no version is there that nobody wrote.
-func (l *ledger) check(t *testing.T, w *world) {
+// check compares every node with the ledger. All must also tell the same histories.
+func (w *world) check(t *testing.T, l *ledger.Ledger) {
 	t.Helper()
-	byPath := map[dsv.Path][]entry{}
-	for _, e := range l.entries {
-		if e.fate == unknown {
-			e = w.settle(t, e)
-		}
-		byPath[e.path] = append(byPath[e.path], e)
+	if _, err := ledger.Check(t.Context(), l, w.at, ledger.Options{Patience: limit}); err != nil {
+		t.Error(err)
 	}
-	for p, entries := range byPath {
-		checkPath(t, p, entries, w.values(t, p))
-	}
-}
-
-func checkPath(t *testing.T, p dsv.Path, entries []entry, values map[uint64]string) {
-	t.Helper()
-	at := map[string]uint64{}
-	for v, value := range values {
-		if other, twice := at[value]; twice {
-			t.Errorf("%s: version %d and %d hold the same write %q", p, other, v, value)
-		}
-		at[value] = v
-	}
-	for _, e := range entries {
-		v, there := at[e.value]
-		delete(at, e.value)
-		switch e.fate {
-		case done:
-			if values[e.version] != e.value {
-				t.Errorf("%s: %s acknowledged version %d as %q; it holds %q", p, nodeNo(e.node), e.version, e.value, values[e.version])
-			}
-		case noEffect, judged:
-			if there {
-				t.Errorf("%s: %q was refused (%v) and is version %d all the same", p, e.value, e.err, v)
-			}
-		}
-	}
-	for value, v := range at {
-		t.Errorf("%s: version %d holds %q, which nobody wrote", p, v, value)
+	for p := range l.Values() {
+		w.sameHistory(t, p)
 	}
 }
 
 func nodeNo(i int) string { return fmt.Sprintf("node %d", i+1) }
-
-// settle asks every node what became of a 504 until it is decided. All must say
-// the same.
-func (w *world) settle(t *testing.T, e entry) entry {
-	t.Helper()
-	id, err := dsv.ParseTxID(e.err.Operation)
-	if err != nil {
-		t.Errorf("a 504 without the id of its operation: %v", e.err)
-		return e
-	}
-	var first dsv.Outcome
-	for i, cl := range w.at {
-		var o dsv.Outcome
-		until(t, "the operation settles", func() (err error) {
-			o, err = cl.Operation(t.Context(), id)
-			if err == nil && o.State == dsv.Pending {
-				err = fmt.Errorf("%s says it is pending", nodeNo(i))
-			}
-			return err
-		})
-		if i == 0 {
-			first = o
-		} else if o.State != first.State || o.Code != first.Code || !slices.Equal(o.Results, first.Results) {
-			t.Errorf("%s: operation %s is %+v on node 1 and %+v on %s", e.path, id, first, o, nodeNo(i))
-		}
-	}
-	e.fate = noEffect
-	if first.State == dsv.Committed {
-		if len(first.Results) != 1 {
-			t.Fatalf("a committed put without a result: %+v", first)
-		}
-		e.fate, e.version = done, first.Results[0].Version
-	}
-	return e
-}
 
 // sameHistory reads the history of a secret on every node; all must tell the
 // same.
@@ -254,4 +118,47 @@ func (w *world) values(t *testing.T, p dsv.Path) map[uint64]string {
 	}
 	wg.Wait()
 	return out
+}
+
+// firstVersionOnly is a node whose plain reads are stale.
+type firstVersionOnly struct{ *client.Client }
+
+func (n firstVersionOnly) Get(ctx context.Context, p dsv.Path, _ *dsv.ReadOptions) (dsv.Found, error) {
+	return n.Client.Get(ctx, p, &dsv.ReadOptions{Version: 1})
+}
+
+// TestLedgerCatchesFaults brings about each fault on real nodes, behind the ledger's back.
+func TestLedgerCatchesFaults(t *testing.T) {
+	w := shared(t)
+	ctx := t.Context()
+	cl, err := w.Client()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	putAndRefuse := func(ctx context.Context, p dsv.Path, value dsv.Secret, o *client.WriteOptions) (dsv.Written, error) {
+		if _, err := cl.Put(ctx, p, value, o); err != nil {
+			t.Error(err)
+		}
+		return dsv.Written{}, dsv.E(dsv.KindUnavailable, dsv.CodeLogUnavailable, "refused")
+	}
+	for want, fault := range map[error]func(*ledger.Ledger, dsv.Path){
+		ledger.ErrLost: func(_ *ledger.Ledger, p dsv.Path) {
+			if _, err := cl.DestroyAll(ctx, p, nil); err != nil {
+				t.Error(err)
+			}
+		},
+		ledger.ErrStale:      func(l *ledger.Ledger, p dsv.Path) { _ = l.Read(ctx, firstVersionOnly{cl}, p) },
+		ledger.ErrTookEffect: func(l *ledger.Ledger, p dsv.Path) { l.Write(ctx, putAndRefuse, p, "refused") },
+	} {
+		var l ledger.Ledger
+		p := pathOf(t, "ledger", fmt.Sprint("KEY-", rand.Uint64()))
+		w.putUntilDone(t, &l, 0, p)
+		w.putUntilDone(t, &l, 1, p)
+		w.check(t, &l)
+		fault(&l, p)
+		if _, err := ledger.Check(ctx, &l, w.at, ledger.Options{Patience: limit}); !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/kit/ledger"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -22,12 +23,12 @@ func TestLogStopped(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.allAnswer(t, quiet, 1, "still here")
-	var l ledger
+	var l ledger.Ledger
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	wait := l.load(ctx, t, w, 16, "logstop", 16)
+	wait := w.load(ctx, t, &l, 16, "logstop", 16)
 	until(t, "writes", func() error {
-		if n := l.count(done); n < 100 {
+		if n := l.Count(ledger.Acknowledged); n < 100 {
 			return fmt.Errorf("%d", n)
 		}
 		return nil
@@ -49,7 +50,7 @@ func TestLogStopped(t *testing.T) {
 	}
 	returned := time.Now()
 	until(t, "writes after the brokers' return", func() error {
-		if n := l.doneSince(returning); n < 50 {
+		if n := doneSince(&l, returning); n < 50 {
 			return fmt.Errorf("%d", n)
 		}
 		return nil
@@ -57,15 +58,13 @@ func TestLogStopped(t *testing.T) {
 	cancel()
 	wait()
 	w.whole(t)
-	l.checkOutage(t, stopped, returning, returned)
-	l.check(t, w)
+	checkOutage(t, &l, stopped, returning, returned)
+	w.check(t, &l)
 }
 
-func (l *ledger) doneSince(at time.Time) (n int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, e := range l.entries {
-		if e.fate == done && e.began.After(at) {
+func doneSince(l *ledger.Ledger, at time.Time) (n int) {
+	for _, e := range l.Writes() {
+		if e.Fate == ledger.Acknowledged && e.Began.After(at) {
 			n++
 		}
 	}
@@ -97,40 +96,40 @@ func (w *world) answersWithoutLog(t *testing.T, p dsv.Path) {
 }
 
 // checkOutage judges each write by when it was begun.
-func (l *ledger) checkOutage(t *testing.T, stopped, returning, returned time.Time) {
+func checkOutage(t *testing.T, l *ledger.Ledger, stopped, returning, returned time.Time) {
 	t.Helper()
 	var took []time.Duration
 	early, unknowns, late, back := 0, 0, 0, time.Duration(0)
-	for _, e := range l.entries {
-		end := e.began.Add(e.took)
-		switch e.fate {
-		case done:
-			if e.began.After(stopped) && end.Before(returning) {
+	for _, e := range l.Writes() {
+		end := e.Began.Add(e.Took)
+		switch e.Fate {
+		case ledger.Acknowledged:
+			if e.Began.After(stopped) && end.Before(returning) {
 				t.Errorf("a write was acknowledged without a log: %+v", e)
 			}
-			if d := end.Sub(returned); e.began.After(returning) && (back == 0 || d < back) {
+			if d := end.Sub(returned); e.Began.After(returning) && (back == 0 || d < back) {
 				back = d
 			}
 			continue
-		case unknown:
+		case ledger.Unknown:
 			unknowns++
-			if e.began.After(stopped) {
+			if e.Began.After(stopped) {
 				late++
 			}
-			if e.began.After(stopped.Add(time.Second)) && end.Before(returning) {
-				t.Errorf("a write begun %v after the log was gone got 504", e.began.Sub(stopped))
+			if e.Began.After(stopped.Add(time.Second)) && end.Before(returning) {
+				t.Errorf("a write begun %v after the log was gone got 504", e.Began.Sub(stopped))
 			}
 		}
-		if e.began.Before(stopped.Add(time.Second)) {
+		if e.Began.Before(stopped.Add(time.Second)) {
 			early++
 			continue
 		}
 		if !end.Before(returning) {
 			continue
 		}
-		took = append(took, e.took)
-		if e.fate != noEffect || e.err.Code != dsv.CodeLogUnavailable || e.err.Phase != dsv.PhaseOrdering {
-			t.Errorf("%v after the log was gone a write ended with %v (phase %q)", e.began.Sub(stopped), e.err, e.err.Phase)
+		took = append(took, e.Took)
+		if refusal := dsv.AsError(e.Err); e.Fate != ledger.Refused || refusal.Code != dsv.CodeLogUnavailable || refusal.Phase != dsv.PhaseOrdering {
+			t.Errorf("%v after the log was gone a write ended with %v (phase %q)", e.Began.Sub(stopped), e.Err, refusal.Phase)
 		}
 	}
 	if len(took) < 100 {

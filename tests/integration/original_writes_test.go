@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/kit/ledger"
 )
 
 // testFailedWritesLeaveReads: two nodes hang, so writes reach three of five and
@@ -62,27 +63,27 @@ func testFailedWritesLeaveReads(t *testing.T) {
 // Never may a write that got 503 be there when the log goes on; a 504 settles.
 func testRefusedIsNeverKept(t *testing.T) {
 	w := shared(t)
-	var l ledger
+	var l ledger.Ledger
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	wait := l.load(ctx, t, w, 15, "original/15", 10)
-	count := func(f fate, more int) {
+	wait := w.load(ctx, t, &l, 15, "original/15", 10)
+	count := func(f ledger.Fate, more int) {
 		t.Helper()
-		n := l.count(f) + more
+		n := l.Count(f) + more
 		until(t, "writes", func() error {
-			if got := l.count(f); got < n {
+			if got := l.Count(f); got < n {
 				return fmt.Errorf("%d of %d", got, n)
 			}
 			return nil
 		})
 	}
 	for range 2 {
-		count(done, 40)
+		count(ledger.Acknowledged, 40)
 		if err := w.PauseLog(); err != nil {
 			t.Fatal(err)
 		}
 		paused := time.Now()
-		count(noEffect, 150)
+		count(ledger.Refused, 150)
 		until(t, "the end of every request that was in flight", func() error {
 			if d := time.Since(paused); d < 5*time.Second {
 				return fmt.Errorf("%v", d)
@@ -92,16 +93,16 @@ func testRefusedIsNeverKept(t *testing.T) {
 		if err := w.ResumeLog(); err != nil {
 			t.Fatal(err)
 		}
-		count(done, 40)
+		count(ledger.Acknowledged, 40)
 	}
 	cancel()
 	wait()
 	w.whole(t)
-	t.Logf("%d acknowledged, %d refused, %d got 504", l.count(done), l.count(noEffect), l.count(unknown))
-	if l.count(unknown) == 0 {
+	t.Logf("%d acknowledged, %d refused, %d got 504", l.Count(ledger.Acknowledged), l.Count(ledger.Refused), l.Count(ledger.Unknown))
+	if l.Count(ledger.Unknown) == 0 {
 		t.Error("no write was in flight when the log stopped: the test tested half of what it should")
 	}
-	l.check(t, w)
+	w.check(t, &l)
 }
 
 // testSixNodes: six nodes, five shards. Each namespace has a node that holds no

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/ledger"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -20,7 +21,7 @@ func TestANodeLosesKafkaAndReturns(t *testing.T) {
 	brokers := onKafka() * long.Choose(1, 3)
 	w := ownWorld(t, "cut", 5, func(o *cluster.Options) {
 		o.Kafka = brokers
-		o.Partitions = 3
+		o.Partitions = long.Choose(0, 3)
 		o.CuttableLog = true
 	})
 	must := func(err error) {
@@ -29,7 +30,7 @@ func TestANodeLosesKafkaAndReturns(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var book ledger
+	var book ledger.Ledger
 	for _, restart := range long.Choose([]bool{false}, []bool{false, true}) {
 		must(w.CutLog(cutNode))
 		if restart {
@@ -45,7 +46,7 @@ func TestANodeLosesKafkaAndReturns(t *testing.T) {
 		w.keepsUp(t, &book, fmt.Sprint("pulled-", restart))
 
 		load, stop := context.WithCancel(t.Context())
-		wait := book.load(load, t, w, 1, fmt.Sprint("returns-", restart), 4)
+		wait := w.load(load, t, &book, 1, fmt.Sprint("returns-", restart), 4)
 		t.Cleanup(wait)
 		must(w.HealLog(cutNode))
 		healed := time.Now()
@@ -56,7 +57,7 @@ func TestANodeLosesKafkaAndReturns(t *testing.T) {
 		wait()
 		w.healthy(t)
 	}
-	book.check(t, w)
+	w.check(t, &book)
 
 	// Crashed nodes count as no holders until Kafka is back.
 	must(w.PauseLog())
@@ -82,11 +83,11 @@ func TestANodeLosesKafkaAndReturns(t *testing.T) {
 }
 
 // putUntilDone writes new values through node i, and returns the first write that is acknowledged.
-func (w *world) putUntilDone(t *testing.T, book *ledger, i int, p dsv.Path) (e entry) {
+func (w *world) putUntilDone(t *testing.T, book *ledger.Ledger, i int, p dsv.Path) (e ledger.Write) {
 	t.Helper()
 	until(t, "a write through "+nodeNo(i), func() error {
-		if e = book.put(t, w, i, p, time.Now().String()); e.fate != done {
-			return e.err
+		if e = book.Write(t.Context(), w.at[i].Put, p, time.Now().String()); e.Fate != ledger.Acknowledged {
+			return e.Err
 		}
 		return nil
 	})
@@ -94,18 +95,12 @@ func (w *world) putUntilDone(t *testing.T, book *ledger, i int, p dsv.Path) (e e
 }
 
 // keepsUp checks that strict reads at the cut node return each new version, and logs how long they take.
-func (w *world) keepsUp(t *testing.T, book *ledger, ns string) {
+func (w *world) keepsUp(t *testing.T, book *ledger.Ledger, ns string) {
 	var delays []time.Duration
 	for i := range long.Choose(10, 200) {
 		e := w.putUntilDone(t, book, 0, pathOf(t, fmt.Sprint(ns, "/", i%5), "K"))
 		written := time.Now()
-		until(t, "a strict read at the cut node", func() error {
-			found, err := w.at[cutNode].Get(t.Context(), e.path, nil)
-			if err == nil && found.Version < e.version {
-				t.Fatalf("it returns version %d after version %d was acknowledged", found.Version, e.version)
-			}
-			return err
-		})
+		until(t, "a strict read at the cut node", func() error { return book.Read(t.Context(), w.at[cutNode], e.Path) })
 		delays = append(delays, time.Since(written))
 	}
 	slices.Sort(delays)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/kit/ledger"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -144,11 +145,11 @@ func testMetadata(t *testing.T) {
 // No acknowledged version may be missing afterwards.
 func testKillAll(t *testing.T) {
 	w := shared(t)
-	var l ledger
+	var l ledger.Ledger
 	ctx, cancel := context.WithCancel(t.Context())
-	wait := l.load(ctx, t, w, 10, "spike/kill", 10)
+	wait := w.load(ctx, t, &l, 10, "spike/kill", 10)
 	until(t, "100 writes", func() error {
-		if n := l.count(done); n < 100 {
+		if n := l.Count(ledger.Acknowledged); n < 100 {
 			return fmt.Errorf("%d", n)
 		}
 		return nil
@@ -167,6 +168,6 @@ func testKillAll(t *testing.T) {
 	}
 	began := time.Now()
 	w.mend(t)
-	t.Logf("%d acknowledged, %d refused, %d broken off; all serve again %v later", l.count(done), l.count(noEffect), l.count(broken), time.Since(began).Round(time.Millisecond))
-	l.check(t, w)
+	t.Logf("%d acknowledged, %d refused, %d broken off; all serve again %v later", l.Count(ledger.Acknowledged), l.Count(ledger.Refused), l.Count(ledger.Unanswered), time.Since(began).Round(time.Millisecond))
+	w.check(t, &l)
 }

@@ -113,7 +113,7 @@ func (d *wiped) writer(ctx context.Context, t *testing.T) {
 		case kindOf(err) == dsv.KindPrecondition: // one of unknown outcome was kept
 			d.acked[k].Store(v + 1)
 		case ctx.Err() == nil:
-			fateOf(t, err)
+			expectKnownAnswer(t, err)
 		}
 		pause(ctx, 100*time.Millisecond)
 	}

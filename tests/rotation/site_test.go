@@ -41,7 +41,7 @@ var (
 		if err != nil {
 			return nil, err
 		}
-		c, err := cluster.Start(context.Background(), cluster.Options{Dir: dir, Partitions: 2})
+		c, err := cluster.Start(context.Background(), cluster.Options{Dir: dir})
 		closeShared = func() {
 			if c != nil {
 				_ = c.Close()
@@ -82,7 +82,7 @@ func newSite(t testing.TB) *site {
 }
 
 func ownCluster(t testing.TB, bin string) *cluster.Cluster {
-	c, err := cluster.Start(t.Context(), cluster.Options{Dir: t.TempDir(), Partitions: 2, Bin: bin})
+	c, err := cluster.Start(t.Context(), cluster.Options{Dir: t.TempDir(), Bin: bin})
 	if err != nil {
 		t.Fatal(err)
 	}

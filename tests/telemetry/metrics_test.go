@@ -39,7 +39,7 @@ type world struct {
 }
 
 func start(t *testing.T, env ...string) *world {
-	c, err := cluster.Start(t.Context(), cluster.Options{Dir: t.TempDir(), Nodes: 3, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}, Partitions: 2, Env: env})
+	c, err := cluster.Start(t.Context(), cluster.Options{Dir: t.TempDir(), Nodes: 3, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}, Env: env})
 	must(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	token, err := c.Token()

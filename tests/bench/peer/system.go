@@ -34,7 +34,6 @@ type system struct {
 func startDSV(ctx context.Context, o options, name, bin, dir string) (s *system, err error) {
 	step("starting %s", name)
 	options := cluster.Options{Dir: filepath.Join(dir, name), Env: []string{"DSV_LOG_LEVEL=warn", "PPROF_DIR=" + dir}}
-	options.Partitions = -1 // As many as users get.
 	if bin != "" {
 		if options.Bin, err = filepath.Abs(bin); err != nil {
 			return nil, err

@@ -46,7 +46,7 @@ type Options struct {
 	Keepers    int      // 0 is 3
 	Quorum     dsv.Quorum
 	Zones      placement.Zones // with them, a zero Quorum is left to dsvctl init
-	Partitions int             // 0 is 12; a negative number leaves the choice to dsvctl init
+	Partitions int             // 0 is $DSV_TEST_PARTITIONS, or else the choice of dsvctl init
 	KeepLog    time.Duration   // log.keep; 0 is its default
 	Kafka      int             // real Kafka brokers; 0 is the embedded broker
 	Heap       string
@@ -102,9 +102,6 @@ func (o Options) withDefaults() Options {
 	if o.Quorum == (dsv.Quorum{}) && o.Zones == nil {
 		o.Quorum = dsv.Quorum{N: 5, K: 3, W: 4}
 	}
-	if o.Partitions == 0 {
-		o.Partitions = 12
-	}
 	if o.Logs == "" {
 		o.Logs = o.Dir
 	}
@@ -114,6 +111,13 @@ func (o Options) withDefaults() Options {
 func (c *Cluster) start(ctx context.Context) error {
 	if err := os.MkdirAll(c.opt.Dir, 0o700); err != nil {
 		return err
+	}
+	if text := os.Getenv("DSV_TEST_PARTITIONS"); text != "" && c.opt.Partitions == 0 {
+		partitions, err := strconv.Atoi(text)
+		if err != nil {
+			return fmt.Errorf("DSV_TEST_PARTITIONS: %w", err)
+		}
+		c.opt.Partitions = partitions
 	}
 	if c.opt.Bin == "" {
 		bin, err := programs.Dir()
@@ -143,7 +147,7 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err := c.init(ctx, verb, slices.Concat(args, []string{"--file", file}, c.opt.Init)...); err != nil {
 		return err
 	}
-	if c.opt.Partitions < 0 {
+	if c.opt.Partitions == 0 {
 		made, err := setup.LoadTopology(c.lay.Topology())
 		if err != nil {
 			return err
@@ -263,7 +267,7 @@ func (c *Cluster) plan() error {
 		return listens, front(what, loopback(port), listens)
 	}
 	q := c.opt.Quorum
-	c.topo = setup.Topology{Cluster: config.ClusterConfig{Name: "test"}, Quorum: dsv.Quorum{N: q.N, K: q.K, W: q.W}, Log: config.LogConfig{Partitions: max(c.opt.Partitions, 0), Keep: c.opt.KeepLog, TLS: true}, Keepers: dsv.KeeperSet{Threshold: 2}}
+	c.topo = setup.Topology{Cluster: config.ClusterConfig{Name: "test"}, Quorum: dsv.Quorum{N: q.N, K: q.K, W: q.W}, Log: config.LogConfig{Partitions: c.opt.Partitions, Keep: c.opt.KeepLog, TLS: true}, Keepers: dsv.KeeperSet{Threshold: 2}}
 	c.topo.Zones = c.opt.Zones
 	data := cmp.Or(c.opt.Data, c.lay.Node(""))
 	for i := range c.opt.Nodes {

@@ -1,0 +1,41 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+)
+
+// Whole returns the status of each node, or an error unless all are healthy and at rest: they have staged nothing,
+// lack no shard, and have applied the same records. Each client must speak to one node.
+func Whole(ctx context.Context, nodes []*client.Client) ([]dsv.Status, error) {
+	var all []dsv.Status
+	for i, node := range nodes {
+		s, err := node.Status(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("node %d: %w", i+1, err)
+		}
+		all = append(all, s)
+		if own := Own(s); s.State != dsv.Healthy || !own.Whole || own.Staged != 0 || own.Holes != 0 {
+			return nil, fmt.Errorf("%s has %d staged writes and %d holes, and says %s %q %q", s.Node, own.Staged, own.Holes, s.State, s.Why, s.Alarms)
+		}
+		for p, at := range s.Partitions {
+			if first := all[0].Partitions[p]; at.Applied != first.Applied || at.Diverged != "" {
+				return nil, fmt.Errorf("%s has %+v, and %s %+v", s.Node, at, all[0].Node, first)
+			}
+		}
+	}
+	return all, nil
+}
+
+// Own returns what a node's status says about that node.
+func Own(s dsv.Status) dsv.MemberStatus {
+	for _, m := range s.Members {
+		if m.Node == s.Node {
+			return m
+		}
+	}
+	return dsv.MemberStatus{}
+}
