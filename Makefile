@@ -4,9 +4,13 @@
 BROKERS ?= 1
 # Only a test that hangs meets this limit, on a machine of any size.
 TESTFLAGS ?= -timeout 30m
+# `make test` has the product's packages, the main job on real processes, and the suites that alone test a package.
 # The packages that take longest come first, so that none of them runs alone at the end.
-PKG ?= ./cmd/dsvctl ./tests/sim ./tests/secrecy ./tests/integration ./internal/store/badger ./internal/operator/setup \
-	./internal/server/... ./tests/... ./internal/... ./...
+QUICK := ./cmd/dsvctl ./tests/integration ./tests ./internal/store/badger ./internal/operator/setup ./internal/commitlog \
+	./internal/server/... ./tests/direct ./tests/repair ./tests/stores ./tests/telemetry ./tests/vault \
+	./client/... ./cmd/... ./internal/... ./deploy/... .
+# `make test-suites` has all other packages.
+SUITES = ./tests/sim ./tests/secrecy $(filter-out $(shell go list -find $(QUICK)),$(shell go list -find ./...))
 # More than two packages share each core, since many tests wait. `make lint` runs go vet, so go test need not.
 GOTEST := go test -vet=off -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN) + 2)))
 FUZZTIME ?= 10000x
@@ -52,10 +56,15 @@ build: ## dsvnode and dsvctl into bin/, static
 	go build -buildvcs=auto -o bin/ ./cmd/...
 
 # The short forms trade memory for time. In the long forms, the programs collect garbage as they do in production.
+test test-suites: export GOGC ?= $(if $(DSV_TEST_LONG),,300)
+
 .PHONY: test
-test: export GOGC ?= $(if $(DSV_TEST_LONG),,300)
-test: ## the short form of all tests that need nothing but Go; PKG=./internal/meta runs one package
-	TMPDIR="$$(tests/kit/tmpdir.sh)" $(GOTEST) $(TESTFLAGS) $(PKG)
+test: ## the tests of every package, and the main job on real processes; PKG=./internal/meta runs one package
+	@tests/kit/gotest.sh '$(or $(PKG),$(QUICK))' $(TESTFLAGS)
+
+.PHONY: test-suites
+test-suites: ## the other suites that need nothing but Go: simulation, secrecy, logins, audit and more
+	@tests/kit/gotest.sh '$(SUITES)' $(TESTFLAGS)
 
 .PHONY: lint
 lint: ## gofmt, go vet, staticcheck
@@ -97,8 +106,8 @@ test-survival: ## every kind of state outlasts every event, on real processes (n
 # By default, each program would sleep for a second at its exit, and the scripts run dsvctl over a thousand times.
 .PHONY: race
 race: export GORACE ?= atexit_sleep_ms=0
-race: ## `make test` under the race detector (gcc); PKG=./internal/server/txn runs one package
-	CGO_ENABLED=1 go test -race -gcflags=crypto/internal/fips140/edwards25519/...=-race=false -vet=off -cpu 1 $(TESTFLAGS) $(PKG)
+race: ## `make test` and `make test-suites` under the race detector (gcc); PKG=./internal/server/txn runs one package
+	CGO_ENABLED=1 go test -race -gcflags=crypto/internal/fips140/edwards25519/...=-race=false -vet=off -cpu 1 $(TESTFLAGS) $(or $(PKG),./...)
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME each (10000x executions); FUZZ=Token runs those whose names match
@@ -135,7 +144,7 @@ attacks: ## the cluster is attacked, once for each row of docs/design/attacks.md
 	go run ./tests/attacks
 
 .PHONY: attacks-long
-attacks-long: ## the attacks that `make test` skips: all floods, and a liar during log rebuild
+attacks-long: ## the attacks that `make test-suites` skips: all floods, and a liar during log rebuild
 	DSV_TEST_LONG=1 go test -count=1 -v -run 'Floods|OneLiar' ./tests/attacks
 
 .PHONY: failpoints

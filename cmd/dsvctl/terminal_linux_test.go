@@ -16,6 +16,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/tests/kit/apitest"
+	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/kit/pty"
 )
 
@@ -224,7 +225,7 @@ func onTerminal(t *testing.T, env []string, command string) (control, tty *os.Fi
 // readUntil reads what the command writes, up to text.
 func readUntil(t *testing.T, control *os.File, text string) {
 	t.Helper()
-	if err := control.SetReadDeadline(time.Now().Add(20 * time.Second)); err != nil {
+	if err := control.SetReadDeadline(time.Now().Add(long.Patience)); err != nil {
 		t.Fatal(err)
 	}
 	var seen []byte

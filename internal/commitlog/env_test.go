@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/tests/kit/faults"
+	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -110,7 +111,7 @@ func several(t *testing.T, bc commitlog.BrokerConfig, n int) *world {
 }
 
 func ctx(t *testing.T) context.Context {
-	c, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	c, cancel := context.WithTimeout(t.Context(), long.Patience)
 	t.Cleanup(cancel)
 	return c
 }
@@ -223,7 +224,7 @@ func (n *node) stop() {
 // until waits for a condition over what was read, checked at every arrival.
 func (n *node) until(what string, cond func() bool) {
 	n.t.Helper()
-	limit := time.After(20 * time.Second)
+	limit := time.After(long.Patience)
 	for {
 		n.mu.Lock()
 		ok := cond()

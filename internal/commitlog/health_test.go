@@ -7,29 +7,20 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/tests/kafka"
 	"github.com/dsvault/dsv/tests/kit/faults"
+	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/kit/memnet"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// pausable is a world whose brokers can be paused, all at once: the embedded one
-// by a cut of its network.
+// pausable is a world on a real Kafka, whose brokers can be paused all at once.
 func pausable(t *testing.T) (w *world, pause, resume func()) {
-	if os.Getenv("DSV_TEST_KAFKA") == "" {
-		t.Parallel()
-		network := memnet.New()
-		w = embedded(t, commitlog.BrokerConfig{Memory: true, NetListen: network.Listen})
-		w.cfg.Dial = network.DialFrom("n")
-		if err := commitlog.Init(ctx(t), w.cfg); err != nil {
-			t.Fatal(err)
-		}
-		return w, func() { network.CutBoth("n", brokers) }, func() { network.HealBoth("n", brokers) }
-	}
 	w = newWorld(t)
 	c, err := kafka.Load(os.Getenv("DSV_TEST_KAFKA_DIR"))
 	if err != nil {
@@ -51,8 +42,17 @@ func pausable(t *testing.T) (w *world, pause, resume func()) {
 // they are back all of it mends by itself, and what was handed over arrives
 // once, in order.
 func TestPaused(t *testing.T) {
-	w, pause, resume := pausable(t)
-	a := w.start()
+	bubble(t, func(t *testing.T, _ *world, a *node, network *memnet.Net) {
+		testPaused(t, a, 0, func() { network.CutBoth("n", brokers) }, func() { network.HealBoth("n", brokers) })
+	})
+	if os.Getenv("DSV_TEST_KAFKA") != "" {
+		w, pause, resume := pausable(t)
+		testPaused(t, w.start(), long.Patience, pause, resume)
+	}
+}
+
+// testPaused lets each duration be off by slack, which is zero on simulated time.
+func testPaused(t *testing.T, a *node, slack time.Duration, pause, resume func()) {
 	if a.Good() {
 		t.Error("good before any acknowledgement")
 	}
@@ -73,14 +73,14 @@ func TestPaused(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if d := time.Since(begin); d > 100*time.Millisecond {
+	if d := time.Since(begin); d > slack {
 		t.Errorf("three appends took %v", d)
 	}
-	eventually(t, "not good", 400*time.Millisecond, func() bool { return !a.Good() })
+	eventually(t, "not good", 400*time.Millisecond+slack, func() bool { return !a.Good() })
 	for p := range dsv.Partition(partitions) {
-		eventually(t, "silent", 2*time.Second, func() bool { return a.Silent(p) })
+		eventually(t, "silent", 2*time.Second+slack, func() bool { return a.Silent(p) })
 	}
-	if d := time.Since(begin); d < 700*time.Millisecond || d > 1600*time.Millisecond {
+	if d := time.Since(begin); d < 700*time.Millisecond-slack || d > 1600*time.Millisecond+slack {
 		t.Errorf("silent after %v", d)
 	}
 	if err := a.Append(1, nil, func(int64, error) { t.Error("done called") }); !errors.Is(err, commitlog.ErrSilent) {
@@ -90,12 +90,12 @@ func TestPaused(t *testing.T) {
 		t.Errorf("end offset of a silent partition: %v", err)
 	}
 	s := a.Stats()
-	if s.Oldest < 500*time.Millisecond || s.Appended != 4 || s.Acked != 1 {
+	if s.Oldest < 500*time.Millisecond-slack || s.Appended != 4 || s.Acked != 1 {
 		t.Errorf("statistics: %+v", s)
 	}
 	resume()
 	for p := range dsv.Partition(partitions) {
-		eventually(t, "not silent", time.Second, func() bool { return !a.Silent(p) })
+		eventually(t, "not silent", time.Second+slack, func() bool { return !a.Silent(p) })
 	}
 	for k := int64(1); k <= 3; k++ {
 		if off := <-acks; off != k {
@@ -115,8 +115,14 @@ func TestPaused(t *testing.T) {
 
 // An idle log is not silent, read or not, and not good.
 func TestIdle(t *testing.T) {
-	w := newWorld(t)
-	reading, resting := w.start(), w.open()
+	bubble(t, func(t *testing.T, w *world, a *node, _ *memnet.Net) { testIdle(t, a, w.open()) })
+	if os.Getenv("DSV_TEST_KAFKA") != "" {
+		w := newWorld(t)
+		testIdle(t, w.start(), w.open())
+	}
+}
+
+func testIdle(t *testing.T, reading, resting *node) {
 	reading.append(0, "x")
 	begin := time.Now()
 	for time.Since(begin) < 1500*time.Millisecond {
@@ -136,10 +142,13 @@ func TestIdle(t *testing.T) {
 }
 
 // All brokers gone: silent within the second, and back within another by itself.
-func TestBrokerRestart(t *testing.T) {
-	t.Parallel()
+func TestBrokerRestart(t *testing.T) { synctest.Test(t, testBrokerRestart) }
+
+func testBrokerRestart(t *testing.T) {
 	dir := t.TempDir()
-	w := embedded(t, commitlog.BrokerConfig{DataDir: dir})
+	network := memnet.New()
+	w := embedded(t, commitlog.BrokerConfig{DataDir: dir, NetListen: network.Listen})
+	w.cfg.Dial = network.DialFrom("n")
 	if err := commitlog.Init(ctx(t), w.cfg); err != nil {
 		t.Fatal(err)
 	}
@@ -154,7 +163,7 @@ func TestBrokerRestart(t *testing.T) {
 	if d := eventually(t, "silent", 2*time.Second, func() bool { return a.Silent(0) }); d < 500*time.Millisecond || d > 1300*time.Millisecond {
 		t.Errorf("silent after %v", d)
 	}
-	b, err := faults.StartBroker(commitlog.BrokerConfig{DataDir: dir, Listen: addr})
+	b, err := faults.StartBroker(commitlog.BrokerConfig{DataDir: dir, Listen: addr, NetListen: network.Listen})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -234,10 +243,13 @@ func TestLeaderMoves(t *testing.T) {
 }
 
 // A broker that answers and has no room takes no records. The log says so, and goes on by itself.
-func TestNoRoom(t *testing.T) {
-	t.Parallel()
+func TestNoRoom(t *testing.T) { synctest.Test(t, testNoRoom) }
+
+func testNoRoom(t *testing.T) {
+	network := memnet.New()
 	var full atomic.Bool
-	w := embedded(t, commitlog.BrokerConfig{Memory: true, Room: func() bool { return !full.Load() }})
+	w := embedded(t, commitlog.BrokerConfig{Memory: true, NetListen: network.Listen, Room: func() bool { return !full.Load() }})
+	w.cfg.Dial = network.DialFrom("n")
 	full.Store(true)
 	if err := commitlog.Init(ctx(t), w.cfg); !errors.Is(err, kerr.KafkaStorageError) {
 		t.Errorf("topics that the broker may forget: %v", err)

@@ -180,7 +180,7 @@ func badForState() []bad {
 // TestBadInputSameEverywhere: every node refuses the same request with the same
 // status, code, field and index, and nothing is changed by any.
 func TestBadInputSameEverywhere(t *testing.T) {
-	w := shared(t)
+	w := shared(t).patient(t)
 	w.badState(t)
 	before := w.badSnapshot(t)
 	a := w.asker(t)

@@ -129,13 +129,9 @@ func (n firstVersionOnly) Get(ctx context.Context, p dsv.Path, _ *dsv.ReadOption
 
 // TestLedgerCatchesFaults brings about each fault on real nodes, behind the ledger's back.
 func TestLedgerCatchesFaults(t *testing.T) {
-	w := shared(t)
+	w := shared(t).patient(t)
 	ctx := t.Context()
-	cl, err := w.Client()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
+	cl := w.at[0]
 	putAndRefuse := func(ctx context.Context, p dsv.Path, value dsv.Secret, o *client.WriteOptions) (dsv.Written, error) {
 		if _, err := cl.Put(ctx, p, value, o); err != nil {
 			t.Error(err)

@@ -24,7 +24,7 @@ func TestSpikeFaults(t *testing.T) {
 
 // testPutsAtOnce: never may a version be told twice, or a value be missing.
 func testPutsAtOnce(t *testing.T) {
-	w := shared(t)
+	w := shared(t).patient(t)
 	p := pathOf(t, "spike", "HOT")
 	puts := long.Choose(20, 200)
 	told := make([]uint64, puts)
@@ -69,7 +69,7 @@ func kindOf(err error) dsv.Kind {
 // testNumbers: a version's number never names another value later, and a
 // delete destroys nothing.
 func testNumbers(t *testing.T) {
-	w := shared(t)
+	w := shared(t).patient(t)
 	ctx := t.Context()
 	must := func(want uint64) func(got dsv.Written, err error) {
 		t.Helper()
@@ -114,7 +114,7 @@ func testNumbers(t *testing.T) {
 // testMetadata: n versions are n entries, each with its time, on every node,
 // by a strict read and by the node's own copy alone.
 func testMetadata(t *testing.T) {
-	w := shared(t)
+	w := shared(t).patient(t)
 	p := pathOf(t, "spike", "META")
 	const n = 12
 	var last dsv.Written

@@ -23,9 +23,7 @@ var (
 	pairsFlag = flag.Int("pairs", long.Choose(1, 3), "pairs of nodes that TestKillAnyTwoNodesDuringWrites kills; 10 are all there are")
 )
 
-// limit is how long a thing that takes a second on a quiet machine may take on
-// a busy one.
-const limit = 90 * time.Second
+const limit = long.Patience
 
 // world is a cluster with a client per node.
 type world struct {
@@ -287,15 +285,27 @@ const seeds = 20
 
 func seedValue(p dsv.Path) string { return "the value of " + p.String() }
 
-// seed uses clients that retry, since a broker that stalls on a busy machine makes a node refuse a write.
-func (w *world) seed(t *testing.T) {
-	for i := range seeds {
-		p := pathOf(t, fmt.Sprintf("seed/%d", i%5), fmt.Sprintf("KEY-%d", i))
-		retrying, err := w.Client(i % 5)
+// patient returns the same cluster with clients that retry, for a test that injects no fault.
+func (w *world) patient(t *testing.T) *world {
+	t.Helper()
+	other := *w
+	other.at = nil
+	for i := range w.Nodes() {
+		cl, err := w.PatientClient(i)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := retrying.Create(t.Context(), p, secret(seedValue(p)), nil); err != nil {
+		t.Cleanup(cl.Close)
+		other.at = append(other.at, cl)
+	}
+	return &other
+}
+
+func (w *world) seed(t *testing.T) {
+	at := w.patient(t).at
+	for i := range seeds {
+		p := pathOf(t, fmt.Sprintf("seed/%d", i%5), fmt.Sprintf("KEY-%d", i))
+		if _, err := at[i%5].Create(t.Context(), p, secret(seedValue(p)), nil); err != nil {
 			t.Errorf("seed: %v", err)
 			return
 		}

@@ -120,6 +120,7 @@ func (l *lab) run(ctx context.Context, program string, t trial) (output, what st
 		}
 	}()
 	args := []string{"-test.v", "-test.run", "^" + t.test + "$", "-seed", fmt.Sprint(t.seed), "-seeds", "1", "-length", "60s", "-fault", t.fault}
+	args = append(args, "-partitions", "2") // The first seed of each mutant was chosen for this number.
 	if t.test == exact {
 		args = append(args, "-alone", "-test.cpu=1")
 	}

@@ -53,7 +53,7 @@ func TestExact(t *testing.T) {
 func playAlone(t *testing.T, seed uint64) (r result) {
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestExact$", "-test.cpu=1", "-alone",
 		fmt.Sprint("-seed=", seed), fmt.Sprint("-length=", *length), fmt.Sprint("-flips=", *flips), fmt.Sprint("-logs=", *logs), "-quorum="+*quorum,
-		"-fault="+*focus)
+		"-fault="+*focus, fmt.Sprint("-partitions=", *partitionsFlag))
 	cmd.Env = append(os.Environ(), "GOGC=300", "GODEBUG=adaptivestackstart=0,gcshrinkstackoff=1") // for speed alone
 	out, err := cmd.CombinedOutput()
 	said, rest, _ := bytes.Cut(out, []byte(resultMark))

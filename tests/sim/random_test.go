@@ -29,11 +29,12 @@ import (
 )
 
 var (
-	seeds  = flag.Uint64("seeds", 2, "how many random runs, from -seed on")
-	length = flag.Duration("length", 30*time.Second, "for how long faults come in a random run, on simulated time")
-	quorum = flag.String("quorum", "", "n,k,w of all random runs, like 7,3,5; else the seed chooses")
-	focus  = flag.String("fault", "", "the only kind of fault in a random run, like 'disk fails'; else the seed chooses")
-	logs   = flag.Bool("logs", false, "print all that happened in a random run")
+	seeds          = flag.Uint64("seeds", 2, "how many random runs, from -seed on")
+	length         = flag.Duration("length", 30*time.Second, "for how long faults come in a random run, on simulated time")
+	quorum         = flag.String("quorum", "", "n,k,w of all random runs, like 7,3,5; else the seed chooses")
+	focus          = flag.String("fault", "", "the only kind of fault in a random run, like 'disk fails'; else the seed chooses")
+	partitionsFlag = flag.Int("partitions", 0, "the partitions of all random runs; else the seed chooses")
+	logs           = flag.Bool("logs", false, "print all that happened in a random run")
 )
 
 // TestRandom runs a cluster for each seed. The seed gives the quorum, the keys, the faults and their times, and
@@ -147,7 +148,7 @@ type run struct {
 // The seed's remainder by 4 chooses the cluster. With 2 of 4, a read and a write may have only one
 // holder in common, so mistakes show sooner; but it does not bear a liar.
 func newRun(t *testing.T, dir string, seed uint64, done *counts) *run {
-	o := options{quorum: dsv.Quorum{N: 5, K: 3, W: 4}, partitions: 2, tls: true}
+	o := options{quorum: dsv.Quorum{N: 5, K: 3, W: 4}, partitions: *partitionsFlag, tls: true}
 	if seed%4 == 1 || seed%4 == 3 {
 		o.quorum = dsv.Quorum{N: 4, K: 2, W: 3}
 	}
@@ -159,6 +160,9 @@ func newRun(t *testing.T, dir string, seed uint64, done *counts) *run {
 	}
 	r := &run{seed: seed, done: done, story: lockedWriter{new(sync.Mutex), new(bytes.Buffer)}, slots: o.quorum.N}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
+	if o.partitions == 0 {
+		o.partitions = pick(r.random(95), []int{1, 1, 2, 3})
+	}
 	if seed%4 == 2 && *flips == 0 { // with n-k disks damaged, no node is left that may lie
 		r.enemy = &enemy{run: r, id: dsv.NodeID(fmt.Sprint("n", 1+r.random(0).IntN(o.quorum.N)))}
 		o.between = r.enemy.between

@@ -228,7 +228,7 @@ func testLargeFolders(t *testing.T, u user) {
 	const writers, each = 16, dsv.MaxList/16 + 1
 	// Nodes refuse writes while the broker stalls for a second, so the fill retries a 503, as Vault's clients do.
 	put := func(name string) {
-		err := cluster.Within(t.Context(), 30*time.Second, func() error {
+		err := cluster.Within(t.Context(), long.Patience, func() error {
 			status, body := u.call(t, "PUT large/data/"+name+anyData)
 			if status == 503 {
 				return errors.New(body)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -44,6 +45,13 @@ func (s *nameServer) dial(context.Context, string, string) (net.Conn, error) {
 }
 
 func TestSlowNameServers(t *testing.T) {
+	defer func(resolver *net.Resolver) { net.DefaultResolver = resolver }(net.DefaultResolver)
+	// The first lookup makes channels that package net keeps, and those must not belong to a bubble.
+	_, _ = (&net.Resolver{PreferGo: true, Dial: new(nameServer).dial}).LookupHost(t.Context(), "broker.example.")
+	synctest.Test(t, testSlowNameServers)
+}
+
+func testSlowNameServers(t *testing.T) {
 	var server nameServer
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: server.dial}
 	l, err := net.Listen("tcp", "127.0.0.1:0")

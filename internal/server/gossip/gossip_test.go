@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/kit/memnet"
 )
 
@@ -240,7 +241,7 @@ func TestRealNetwork(t *testing.T) {
 		t.Helper()
 		tick := time.NewTicker(10 * time.Millisecond)
 		defer tick.Stop()
-		for limit := time.After(20 * time.Second); !ok(); {
+		for limit := time.After(long.Patience); !ok(); {
 			select {
 			case <-tick.C:
 			case <-limit:

@@ -10,8 +10,8 @@ import (
 
 func TestConformance(t *testing.T) {
 	inMemory := func(*testing.T) (store.Store, func() store.Store) { return OpenMemory(), nil }
-	t.Run("memory", storetest.Backend{New: inMemory, MaxKey: store.MaxKey, Steps: long.Choose(500, 3000)}.Run)
-	t.Run("badger", storetest.Backend{New: onDisk, MaxKey: store.MaxKey, Steps: long.Choose(300, 2000)}.Run)
+	t.Run("memory", storetest.Backend{New: inMemory, InProcess: true, MaxKey: store.MaxKey, Steps: long.Choose(500, 3000)}.Run)
+	t.Run("badger", storetest.Backend{New: onDisk, InProcess: true, MaxKey: store.MaxKey, Steps: long.Choose(300, 2000)}.Run)
 }
 
 // onDisk returns a store that by turns is closed and dies. It comes back with a small memtable, so that it flushes.

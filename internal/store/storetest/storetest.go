@@ -4,6 +4,7 @@ package storetest
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -17,6 +18,8 @@ type Backend struct {
 	MaxKey int
 	// Steps is how many random transactions are compared with a model.
 	Steps int
+	// InProcess says that the store needs no server, and so can run in a synctest bubble.
+	InProcess bool
 }
 
 // Run runs the suite.
@@ -30,7 +33,13 @@ func (b Backend) Run(t *testing.T) {
 	t.Run("Delete", b.testDelete)
 	t.Run("Count", b.testCount)
 	t.Run("BuffersAreCopied", b.testBuffersAreCopied)
-	t.Run("LargestTransactions", b.testLargestTransactions)
+	t.Run("LargestTransactions", func(t *testing.T) {
+		if b.InProcess { // On simulated time, no transaction expires because the machine is slow.
+			synctest.Test(t, b.testLargestTransactions)
+		} else {
+			b.testLargestTransactions(t)
+		}
+	})
 	t.Run("LifeOfATransaction", b.testLifeOfATransaction)
 	t.Run("NoLostUpdate", b.testNoLostUpdate)
 	t.Run("NoWriteSkewOrPhantom", b.testNoWriteSkewOrPhantom)

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"os"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // Endpoint is the base URL of node i (from 0).
@@ -61,11 +63,20 @@ func (c *Cluster) Token() (dsv.Secret, error) {
 
 // Client speaks to some nodes with the everyday token; none named is all.
 func (c *Cluster) Client(nodes ...int) (*client.Client, error) {
+	return c.client(0, nodes)
+}
+
+// PatientClient is a Client that outlasts a busy machine, on which a node refuses writes whenever its broker stalls.
+func (c *Cluster) PatientClient(nodes ...int) (*client.Client, error) {
+	return c.client(long.Patience, nodes)
+}
+
+func (c *Cluster) client(timeout time.Duration, nodes []int) (*client.Client, error) {
 	token, err := c.Token()
 	if err != nil {
 		return nil, err
 	}
-	cc := client.Config{Token: token, CAFile: c.lay.CACert()}
+	cc := client.Config{Token: token, CAFile: c.lay.CACert(), Timeout: timeout}
 	for _, i := range nodes {
 		cc.Endpoints = append(cc.Endpoints, c.Endpoint(i))
 	}

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"os"
 	"testing"
+	"time"
 )
 
 // Enabled reports whether the long forms are to run.
@@ -30,3 +31,6 @@ func Choose[T any](short, full T) T {
 	}
 	return short
 }
+
+// Patience is how long a test on real time waits for something that takes a second on a quiet machine.
+const Patience = 90 * time.Second
