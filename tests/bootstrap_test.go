@@ -274,7 +274,7 @@ func TestBootstrap(t *testing.T) {
 
 	serve := f.start(t, nil, "serve", "--config", f.lay.NodeConfig("n1"))
 	serve.until(t, `"root key collected"`)
-	if said := serve.said.String(); !strings.Contains(said, `"generation":1,"fresh":false`) || strings.Contains(said, "Sending shard") {
+	if said := serve.said.String(); !strings.Contains(said, `"generation":1,"fresh":false`) || strings.Contains(said, "new root key") {
 		t.Errorf("it made another key:\n%s", said)
 	}
 	serve.kill()

@@ -135,3 +135,17 @@ func TestOldDirectoryNeverGivesUp(t *testing.T) {
 		})
 	}
 }
+
+func TestNoShareIsAnnouncedToKeepersThatHoldTheKey(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := newWorld(t)
+		for range 2 {
+			if _, err := w.bootstrap(); err != nil {
+				t.Fatal(err)
+			}
+			if got := strings.Count(w.log.String(), "Sending shard to keeper k1"); got != 1 {
+				t.Fatalf("the share was announced %d times:\n%s", got, w.log.String())
+			}
+		}
+	})
+}

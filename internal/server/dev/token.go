@@ -3,15 +3,19 @@ package dev
 import (
 	"context"
 	"os"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 )
 
+// tokenTimeout outlasts a busy machine, since whoever starts a cluster would rather wait than start again.
+const tokenTimeout = 2 * time.Minute
+
 // makeToken has the administrator sign a new token, and returns its text.
 func (c *Cluster) makeToken(ctx context.Context, r auth.Request) (dsv.Secret, error) {
-	cfg := client.Config{Endpoints: c.Endpoints()}
+	cfg := client.Config{Endpoints: c.Endpoints(), Timeout: tokenTimeout}
 	var adminText dsv.Secret
 	if c.mem != nil {
 		cfg.CAPEM = c.mem.ca.PEM()
