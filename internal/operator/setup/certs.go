@@ -146,7 +146,7 @@ type owner struct {
 
 func (r *Runner) owners() []owner {
 	list := lists.Map(r.t.Nodes, func(n Node) owner {
-		return owner{r.lay.Node(n.ID), identity.RoleNode, string(n.ID), append([]string{n.Host}, n.Names...)}
+		return owner{r.lay.Node(n.ID), identity.RoleNode, string(n.ID), slices.Concat([]string{n.Host}, n.Names, r.t.Names)}
 	})
 	for _, k := range r.t.Keepers.Keepers {
 		list = append(list, owner{r.lay.Keeper(k.Keeper), identity.RoleKeeper, string(k.Keeper), nil}) // no host name: with it, a keeper could pass for a node of its machine

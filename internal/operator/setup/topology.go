@@ -41,6 +41,8 @@ type Topology struct {
 	Log config.LogConfig `yaml:"log"`
 	// Nodes lists the members of the cluster.
 	Nodes []Node `yaml:"nodes"`
+	// Names lists the names and addresses of load balancers. Every node's certificate has them, also a later member's.
+	Names []string `yaml:"names,omitempty,flow"`
 	// Keepers lists the keepers, which all nodes share.
 	Keepers dsv.KeeperSet `yaml:"keepers"`
 	// Zones lists the nodes and keepers of each zone: all of them, or none.
@@ -121,10 +123,26 @@ func (t *Topology) check(f *config.Faults) {
 		config.CheckQuorum(f, t.Quorum, 0)
 		return
 	}
+	t.checkNames(f)
 	t.checkAsConfig(f)
 	t.checkZones(f)
 	if _, err := ParseProtected(t.Protected); err != nil {
 		f.Add("protected", "cannot be used: %v", err)
+	}
+}
+
+// checkNames refuses a shared name with which a node could pass for a node or broker of another machine.
+func (t *Topology) checkNames(f *config.Faults) {
+	nodes := lists.Map(t.Nodes, func(n Node) string { return n.Host })
+	machines := slices.Concat(nodes, lists.Map(t.Log.Brokers, hostOf))
+	for i, name := range t.Names {
+		at := fmt.Sprintf("names[%d]", i)
+		checkHost(f, at, name)
+		same := func(host string) bool { return strings.EqualFold(host, name) }
+		if slices.ContainsFunc(machines, same) && lists.Count(nodes, same) < len(nodes) {
+			f.Add(at, "%q is the host of a node or broker, and every node could pass for it: "+
+				"give the load balancer a name of its own", name)
+		}
 	}
 }
 

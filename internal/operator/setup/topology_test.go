@@ -64,11 +64,15 @@ func TestTopologyFaults(t *testing.T) {
 	for _, c := range []struct{ name, old, new, want string }{
 		{"no name", "cluster: {name: prod}\n", "", "cluster.name: is missing"},
 		{"a bad name", "prod", "my_cluster", `cluster.name: "my_cluster" must be at most 63 of [a-z0-9-]`},
-		{"unknown key", "log:", "zone: a\nlog:", "zone: is no key here: use cluster, config, fingerprint, protected, quorum, log, nodes, keepers, zones"},
+		{"unknown key", "log:", "zone: a\nlog:", "zone: is no key here: use cluster, config, fingerprint, protected, quorum, log, nodes, names, keepers, zones"},
 		{"unknown key of a node", "{id: n1,", "{id: n1, rack: 1,", "nodes[0].rack: is no key here: use id, host, names, ports, data_dir"},
 		{"no host", ", host: vault1.example.com", "", `nodes[0].host: is missing: use a name or an address`},
 		{"a host with a port", "host: vault1.example.com", "host: \"vault1.example.com:8400\"", `nodes[0].host: "vault1.example.com:8400" must be a name or an address, without a port`},
 		{"a bad name of a host", "vault3.example.com", "vault_3!", `nodes[2].names[0]: "vault_3!" must be a name or an address, without a port`},
+		{"a balancer with a port", "log:", "names: [\"dsv.example.com:8400\"]\nlog:", `names[0]: "dsv.example.com:8400" must be a name or an address, without a port`},
+		{"a balancer with a machine's name", "log:", "names: [dsv.example.com, Vault1.example.com, kafka.example.com]\nlog:",
+			`names[1]: "Vault1.example.com" is the host of a node or broker, and every node could pass for it: give the load balancer a name of its own|` +
+				`names[2]: "kafka.example.com" is the host of a node or broker, and every node could pass for it: give the load balancer a name of its own`},
 		{"a node twice", "{id: n2,", "{id: n1,", `nodes[1].id: "n1" is also nodes[0].id: ids must differ`},
 		{"one address twice", "host: vault5.example.com", "host: vault1.example.com", `nodes[4].ports.peer: "vault1.example.com:8401" is also nodes[0].ports.peer: addresses must differ|` +
 			`nodes[4].ports.gossip: "vault1.example.com:8402" is also nodes[0].ports.gossip: addresses must differ|nodes[4].ports.api: "vault1.example.com:8400" is also nodes[0].ports.api: addresses must differ`},
