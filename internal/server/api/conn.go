@@ -101,6 +101,7 @@ type clientConn struct {
 	host            string
 	unauthenticated *limit.Conns
 	authenticated   atomic.Bool // the current request has had a valid token
+	arriving        atomic.Bool // the first request has not ended
 
 	mu      sync.Mutex
 	running int // authenticated requests

@@ -65,6 +65,7 @@ type Server struct {
 	http     *http.Server
 	router   *router
 	conns    connLimiter
+	arrivals arrivals
 	quotas   quotas
 	duration *prometheus.HistogramVec // of requests
 	draining atomic.Bool
@@ -86,7 +87,7 @@ func New(cfg Config) *Server {
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ConnContext:       withConn,
-		ConnState:         s.conns.stateChanged,
+		ConnState:         s.connStateChanged,
 		ErrorLog:          slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),
 		// Setting this map turns HTTP/2 off. An HTTP/2 connection carries hundreds of requests, and the
 		// limits on unauthenticated clients count connections.
@@ -104,14 +105,21 @@ func New(cfg Config) *Server {
 	return s
 }
 
+func (s *Server) connStateChanged(conn net.Conn, state http.ConnState) {
+	s.arrivals.stateChanged(conn, state)
+	s.conns.stateChanged(conn, state)
+}
+
 // Handler returns the routes with their pipeline. The limits on connections apply only through Serve.
 func (s *Server) Handler() http.Handler { return s.router }
 
 // Serve answers on l until Shutdown, and then returns nil. It closes l.
 func (s *Server) Serve(l net.Listener, conf *tls.Config) error {
 	s.http.TLSConfig = conf.Clone()
+	s.arrivals.listener.Store(&l)
+	defer s.arrivals.listener.Store(nil)
 	err := s.http.ServeTLS(limit.Listener{Listener: l, Wrap: s.conns.admit}, "", "")
-	if errors.Is(err, http.ErrServerClosed) {
+	if errors.Is(err, http.ErrServerClosed) || s.arrivals.stopped.Load() {
 		return nil
 	}
 	return err
@@ -124,6 +132,9 @@ func (s *Server) Drain() { s.draining.Store(true) }
 // Shutdown stops listening, waits for the requests in flight until ctx ends, and then cuts them off. That is
 // no error, as a backup may take hours. Shutdown may be called more than once.
 func (s *Server) Shutdown(ctx context.Context) {
+	if s.draining.Load() {
+		s.arrivals.finish(ctx)
+	}
 	if s.http.Shutdown(ctx) != nil {
 		s.cfg.Log.Warn("this node stops, and cuts off the requests and backups that have not ended")
 		_ = s.http.Close()
