@@ -64,6 +64,7 @@ func newClient(t *testing.T, gateway api.Coordinator, token dsv.Secret) client {
 	server := api.New(api.Config{
 		Protocols:      []api.Protocol{v1.Protocol{}, vault.New(func() vault.Cluster { return vault.Cluster{} })},
 		State:          func() (api.Coordinator, string) { return gateway, "" },
+		Checks:         func(string) []api.Check { return nil },
 		Log:            slog.New(slog.DiscardHandler),
 		MaxValue:       dsv.MaxValue,
 		MaxInFlight:    1024,

@@ -35,7 +35,9 @@ func (c *Call) SendEmpty(status int) error {
 // BeginChunk prepares W for the next part of a streamed answer with status 200, and gives the client the
 // full time to read that part. An error that the handler returns afterwards only ends the stream.
 func (c *Call) BeginChunk(contentType string) {
-	c.begin(http.StatusOK).Set("Content-Type", contentType)
+	h := c.begin(http.StatusOK)
+	h.Set("Content-Type", contentType)
+	h.Set("X-Accel-Buffering", "no") // Otherwise nginx holds the stream back until its buffer is full.
 	_ = http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(writeTimeout))
 }
 
@@ -81,6 +83,9 @@ func (c *Call) writeError(e *dsv.Error) {
 	h["Dsv-Code"] = []string{string(e.Code)} // An answer to HEAD has no body for the code.
 	if e.RetryAfter > 0 {
 		h["Retry-After"] = []string{strconv.Itoa(int(math.Ceil(e.RetryAfter.Seconds())))}
+	}
+	if c.shouldReconnect(e) {
+		h.Set("Connection", "close")
 	}
 	c.protocol.WriteError(c, e)
 }

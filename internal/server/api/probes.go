@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/direct"
 )
 
 const mediaText = "text/plain; charset=utf-8"
@@ -84,4 +86,16 @@ func (c *Call) Checks(need string) []Check {
 		checks = append(checks, Check{Name: "running", Reason: "the node is stopping"})
 	}
 	return append(checks, s.cfg.Checks(need)...)
+}
+
+// shouldReconnect reports whether a caller that gets e may do better on a new connection. A load balancer that passes
+// TLS through chooses a node once per connection, so the caller would otherwise stay with a node that fails its probe.
+// End-to-end clients choose their nodes themselves.
+func (c *Call) shouldReconnect(e *dsv.Error) bool {
+	endToEnd := direct.PeerKey(c.R.TLS) != nil
+	unable := e.Kind == dsv.KindUnavailable || e.Kind == dsv.KindDiskFull
+	if !unable || endToEnd {
+		return false
+	}
+	return slices.ContainsFunc(c.Checks("write"), func(check Check) bool { return !check.OK })
 }
