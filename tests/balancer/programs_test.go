@@ -1,0 +1,139 @@
+package balancer
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/server/dev"
+	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/need"
+)
+
+// balancer is a running HAProxy or nginx.
+type balancer struct {
+	cluster *cluster.Cluster
+	program string
+	nodes   []string // base URLs
+	dir     string
+	port    int
+	ca      string // the file that its clients trust
+}
+
+var programs = []string{"haproxy", "nginx"}
+
+// forBoth runs a subtest with each program in front of nodes.
+func forBoth(t *testing.T, c *cluster.Cluster, nodes []string, test func(*testing.T, *balancer)) {
+	for _, program := range programs {
+		t.Run(program, func(t *testing.T) { test(t, startBalancer(t, c, program, nodes)) })
+	}
+}
+
+func startBalancer(t *testing.T, c *cluster.Cluster, program string, nodes []string) *balancer {
+	t.Helper()
+	ports, err := dev.FreePorts(1)
+	must(t, err)
+	b := &balancer{cluster: c, program: program, nodes: nodes, dir: t.TempDir(), port: ports[0]}
+	configure := b.configureHAProxy
+	if program == "nginx" {
+		configure = b.configureNginx
+	}
+	log, err := os.Create(b.file("output"))
+	must(t, err)
+	defer log.Close()
+	cmd := exec.CommandContext(t.Context(), need.Program(t, program), configure(t)...)
+	cmd.Stdout = log
+	cmd.Stderr = log
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	must(t, cmd.Start())
+	t.Cleanup(func() {
+		_ = cmd.Wait() // The end of the test has killed it.
+		if t.Failed() {
+			output := readFile(t, log.Name())
+			t.Logf("%s:\n%s", program, output[max(0, len(output)-4000):])
+		}
+	})
+	probe := b.caller(t, newConnections)
+	eventually(t, func() error {
+		_, err := probe.call(http.MethodGet, "/livez", "")
+		return err
+	})
+	return b
+}
+
+func (b *balancer) url() string { return fmt.Sprintf("https://%s:%d", sharedName, b.port) }
+
+func (b *balancer) file(name string) string { return filepath.Join(b.dir, name) }
+
+// install copies a file of deploy/ with the test's addresses and some more replacements, and returns the copy's path.
+func (b *balancer) install(t *testing.T, name string, replace map[string]string) string {
+	replace["dsv.example.com"] = sharedName
+	for i, node := range b.nodes {
+		replace[fmt.Sprintf("vault%d.example.com:8400", i+1)] = strings.TrimPrefix(node, "https://")
+	}
+	text := readFile(t, filepath.Join("../../deploy", b.program, name))
+	for from, to := range replace {
+		if !strings.Contains(text, from) {
+			t.Fatalf("%s lacks %q", name, from)
+		}
+		text = strings.ReplaceAll(text, from, to)
+	}
+	writeFile(t, b.file(name), text)
+	return b.file(name)
+}
+
+func (b *balancer) configureHAProxy(t *testing.T) (args []string) {
+	b.ca = b.cluster.Layout().CACert()
+	file := b.install(t, "haproxy.cfg", map[string]string{
+		"bind :8400":              fmt.Sprint("bind 127.0.0.1:", b.port),
+		"/etc/haproxy/dsv-ca.crt": b.ca,
+		"user haproxy":            "",
+		"group haproxy":           "",
+	})
+	return []string{"-db", "-f", file}
+}
+
+// nginxMain stands for /etc/nginx/nginx.conf. At the level warn, nginx reports each use of a temporary file.
+const nginxMain = `daemon off;
+master_process off;
+pid nginx.pid;
+error_log stderr warn;
+events {}
+http {
+    access_log off;
+    client_body_temp_path temp;
+    proxy_temp_path temp;
+    fastcgi_temp_path temp;
+    uwsgi_temp_path temp;
+    scgi_temp_path temp;
+    include dsv.conf;
+}
+`
+
+// configureNginx gives nginx a certificate of another authority than the cluster's.
+func (b *balancer) configureNginx(t *testing.T) (args []string) {
+	ca, err := identity.NewCA("company", 24*time.Hour)
+	must(t, err)
+	cert, key, err := ca.Issue(identity.RoleNode, "nginx", []string{sharedName}, 24*time.Hour)
+	must(t, err)
+	b.ca = b.file("company.crt")
+	writeFile(t, b.ca, string(ca.PEM()))
+	writeFile(t, b.file("dsv.crt"), string(cert))
+	writeFile(t, b.file("dsv.key"), string(key))
+	writeFile(t, b.file("nginx.conf"), nginxMain)
+	b.install(t, "dsv.conf", map[string]string{
+		"listen 8400":            fmt.Sprint("listen 127.0.0.1:", b.port),
+		"/etc/nginx/dsv-ca.crt":  b.cluster.Layout().CACert(),
+		"/etc/nginx/dsv.crt":     b.file("dsv.crt"),
+		"/etc/nginx/dsv.key":     b.file("dsv.key"),
+		"/var/log/nginx/dsv.log": b.file("dsv.log"),
+	})
+	return []string{"-p", b.dir, "-c", b.file("nginx.conf")}
+}
