@@ -256,6 +256,10 @@ test-compose: build ## docker-compose.yml, and its machine after a power cut (ro
 test-deploy: ## alerts and dashboard with a real Prometheus, the chart and the systemd units (root on Debian installs the tools)
 	tests/deploy/run.sh
 
+.PHONY: test-balancers
+test-balancers: ## the files for HAProxy and nginx before real nodes (root on Debian fetches both); LONG=1 adds restarts and freezes under load
+	$(if $(LONG),DSV_TEST_LONG=1) tests/balancer/run.sh -v
+
 .PHONY: test-mysql8
 test-mysql8: ## the store on MySQL 8 with its own certificate (root, micromamba)
 	tests/stores/install.sh mysql8
