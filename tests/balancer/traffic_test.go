@@ -14,8 +14,18 @@ import (
 	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
+// TestTraffic puts the balancers before a cluster that runs already.
 func TestTraffic(t *testing.T) {
-	c := startCluster(t, cluster.Options{})
+	c := startWithoutName(t, cluster.Options{})
+	if showsSharedName(c, 0) == nil {
+		t.Fatal("a node has the balancer's name before it was added")
+	}
+	addSharedName(t, c)
+	for i := range c.Nodes() {
+		must(t, c.Node(i).Hangup())
+		eventually(t, func() error { return showsSharedName(c, i) })
+	}
+
 	forBoth(t, c, c.Endpoints(), func(t *testing.T, b *balancer) {
 		t.Run("largest value", b.passesLargestValue)
 		t.Run("watch", b.passesWatch)
