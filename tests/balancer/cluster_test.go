@@ -36,7 +36,6 @@ func startWithoutName(t *testing.T, o cluster.Options) *cluster.Cluster {
 		t.Skip("this test belongs to make test-balancers")
 	}
 	o.Dir = t.TempDir()
-	o.Partitions = -1
 	c, err := cluster.Start(t.Context(), o)
 	must(t, err)
 	t.Cleanup(func() { must(t, c.Close()) })

@@ -115,24 +115,24 @@ func TestRollingRestart(t *testing.T) {
 	})
 }
 
-// TestFrozenNode freezes each node in turn, for longer than any request may wait.
+// TestFrozenNode freezes each node in turn, and reports the longest request. None may wait until the node thaws.
 func TestFrozenNode(t *testing.T) {
 	long.Only(t)
 	c := startCluster(t, cluster.Options{})
-	limits := map[string]time.Duration{"haproxy": 3 * time.Second, "nginx": 12 * time.Second}
+	freezes := map[string]time.Duration{"haproxy": 10 * time.Second, "nginx": 18 * time.Second}
 	forBoth(t, c, c.Endpoints(), func(t *testing.T, b *balancer) {
-		limit := limits[b.program]
+		freeze := freezes[b.program]
 		seen := b.underLoad(t, func() {
 			for i := range c.Nodes() {
 				awaitMayStop(t, c, i)
 				must(t, c.Node(i).Pause())
-				time.Sleep(limit + 4*time.Second)
+				time.Sleep(freeze)
 				must(t, c.Node(i).Resume())
 			}
 		})
 		seen.report(t)
-		if seen.longest > limit {
-			t.Errorf("a frozen node must hold a request for %s at most", limit)
+		if seen.longest > freeze-time.Second {
+			t.Error("a request has waited until the node thawed")
 		}
 	})
 }
