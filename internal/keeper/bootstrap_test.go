@@ -139,13 +139,11 @@ func TestOldDirectoryNeverGivesUp(t *testing.T) {
 func TestNoShareIsAnnouncedToKeepersThatHoldTheKey(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
-		for range 2 {
-			if _, err := w.bootstrap(); err != nil {
-				t.Fatal(err)
-			}
-			if got := strings.Count(w.log.String(), "Sending shard to keeper k1"); got != 1 {
-				t.Fatalf("the share was announced %d times:\n%s", got, w.log.String())
-			}
+		w.dayZero()
+		before := len(w.logs.String())
+		_, err := w.bootstrap()
+		if said := w.logs.String()[before:]; err != nil || !strings.Contains(said, "nothing is overwritten") || strings.Contains(said, "Sending shard") {
+			t.Errorf("error %v, and the log:\n%s", err, said)
 		}
 	})
 }
