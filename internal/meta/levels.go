@@ -50,4 +50,9 @@ const (
 	BLAKE3Level = 6
 	// ProtectedLevel is the level from which a CONFIG may have protected prefixes.
 	ProtectedLevel = 6
+
+	// ZonesLevel is the level from which a CONFIG may name the zones of its members.
+	ZonesLevel = 7
+	// PracticeLevel is the level from which a CONFIG may mark its cluster as a practice restore.
+	PracticeLevel = 7
 )
