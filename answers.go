@@ -68,6 +68,8 @@ type Replaced struct {
 	JSON    bool `json:"json,omitempty"`
 	Expires Time `json:"expires,omitzero"`
 	Due     Time `json:"due,omitzero"`
+
+	Moved bool `json:"moved,omitempty"` // the secret of this name was moved away, so the write has begun another
 }
 
 // BatchResult answers a batch in the order of its operations: Written for
@@ -104,6 +106,8 @@ type Version struct {
 	ImportedAt Time   `json:"imported_at,omitzero"` // times and authors before this are what the importer said
 	ImportedBy string `json:"imported_by,omitempty"`
 	Stolen     bool   `json:"stolen,omitempty"` // as in Name
+
+	Exposure Exposure `json:"exposure,omitempty"` // with Stolen, from records of level 7 on
 }
 
 // History is every version of a secret, ascending.
@@ -173,6 +177,9 @@ type Names struct {
 	Next      string        `json:"next,omitempty"` // ListOptions.After of the next page; "" = this is the last
 	Position  Position      `json:"-"`
 	Lag       time.Duration `json:"-"`
+
+	// Moves comes with ListOptions.SyncMarks, from records of level 7 on. It has the new names that the caller may see.
+	Moves []Move `json:"moves,omitempty"`
 }
 
 // Namespaces is one page of a list of namespaces, in byte order.
@@ -218,6 +225,10 @@ type Reference struct {
 	Expires  Time     `json:"expires,omitzero"`
 	Due      Time     `json:"due,omitzero"`
 	Replaced Replaced `json:"replaced,omitzero"`
+
+	// These are as in Error, for a name that had no value.
+	Gone    Gone   `json:"gone,omitempty"`
+	MovedTo string `json:"moved_to,omitempty"`
 }
 
 // Env is the answer to a .env file.
@@ -226,6 +237,9 @@ type Env struct {
 	Rendered   string      `json:"rendered,omitempty"`   // with AnswerRendered
 	References []Reference `json:"references,omitempty"` // in the order of the text
 	Faults     []Fault     `json:"faults,omitempty"`     // of a dry run
+
+	// Position is that of the reads in the request's own namespace. It is zero without any, and from a node of release 0.4.
+	Position Position `json:"-"`
 }
 
 // States of an operation.

@@ -156,7 +156,7 @@ type AuditCoverage struct {
 // AuditGap is a time of which records of a node are missing.
 type AuditGap struct {
 	Node  NodeID `json:"node"`
-	Kind  string `json:"kind"`  // AuditEnded, AuditLost, AuditExpired, AuditChanged, AuditSilent or AuditUnrecorded
+	Kind  string `json:"kind"`  // AuditEnded, AuditLost, AuditExpired, AuditChanged, AuditSilent, AuditUnrecorded or AuditMoved
 	From  Time   `json:"from"`  // zero if it is not known how far back the gap reaches
 	Until Time   `json:"until"` // zero if it lasts until now
 }
@@ -238,6 +238,7 @@ const (
 	AuditSilent  = "silent"  // the node did not answer
 
 	AuditUnrecorded = "unrecorded" // the node served requests while it could not write its records
+	AuditMoved      = "moved"      // a secret had a name that the caller may not audit; only for gaps, which then have no node
 )
 
 // AuditProblem is one thing that is wrong with a node's records.

@@ -103,6 +103,8 @@ const (
 
 	CodeProtected   Code = "protected"   // 403: only end-to-end callers are served under this prefix
 	CodeUnprotected Code = "unprotected" // 403: end-to-end callers write values only under a protected prefix
+
+	CodeLocked Code = "locked" // 403: the namespace has Limits.NoDestroy
 )
 
 // Codes returns the codes above. A later release may answer with others.
@@ -113,7 +115,7 @@ func Codes() []Code {
 		CodeTooLarge, CodeUnsupportedMedia, CodeIdempotencyReuse, CodeUnprocessable, CodeTooMany,
 		CodeNotEnoughShards, CodeLogUnavailable, CodeLogDiverged, CodeWriteQuorum, CodeSealed, CodeNotReady,
 		CodeOutcomeUnknown, CodeDiskFull, CodeExpired, CodeDeleted, CodeCASRequired, CodeRevisionMismatch,
-		CodeTooManyLabels, CodeImporting, CodeProtected, CodeUnprotected,
+		CodeTooManyLabels, CodeImporting, CodeProtected, CodeUnprotected, CodeLocked,
 	}
 }
 
@@ -123,7 +125,7 @@ const (
 	PhaseWriting  = "writing"  // too few holders stored the write; nothing took effect
 )
 
-// Error is the one error type. Only Kind and Code decide anything; the other
+// Error is the one error type. Only Kind, Code and Gone decide anything; the other
 // fields tell a person. It never holds a value, a key or a token.
 type Error struct {
 	Kind       Kind
@@ -140,6 +142,9 @@ type Error struct {
 	Silent     []string      // holders that did not answer
 	Faults     []Fault       // every fault of a text with many lines
 	Err        error         // cause, may be nil; never shown to a client
+
+	Gone    Gone   // with CodeNotFound
+	MovedTo string // with GoneMoved: NAMESPACE:KEY, if the caller may see that name
 }
 
 // Fault is one of several faults of one request.

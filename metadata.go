@@ -4,11 +4,14 @@ package dsv
 const MaxTTLSeconds = 100 * 365 * 24 * 3600
 
 // Limits govern the writes to a secret, or to all secrets in and below a namespace. The zero value limits nothing.
-// Where several apply, the greatest MaxVersions and the shortest TTLSeconds count, and any CASRequired.
+// Where several apply, the greatest MaxVersions and the shortest TTLSeconds count, and any CASRequired or NoDestroy.
 type Limits struct {
 	MaxVersions int64 `json:"max_versions"` // a write destroys all but the newest so many versions; 0 = not set
 	TTLSeconds  int64 `json:"ttl_seconds"`  // a new version expires after this time at the latest; 0 = not set
 	CASRequired bool  `json:"cas_required"` // an update or put must have IfVersion or IfLastVersion
+
+	// NoDestroy locks a namespace: destroys and purges are refused, and MaxVersions trims nothing. A secret only inherits it.
+	NoDestroy bool `json:"no_destroy,omitempty"`
 }
 
 // Metadata describes a secret as a whole. A secret can have metadata before it has a version.
@@ -37,14 +40,21 @@ type NamespaceLimits struct {
 	Limits    Limits `json:"limits"`    // its own
 	Effective Limits `json:"effective"` // together with those of the namespaces above it
 
+	LockedBy string `json:"locked_by,omitempty"` // the highest namespace whose NoDestroy is in effect
+	SyncMark string `json:"sync_mark,omitempty"` // as in LimitsChange
+
 	Position Position `json:"-"`
 }
 
-// LimitsChange sets the fields of Limits that are not nil. To change MaxVersions, a caller needs the verb destroy.
+// LimitsChange sets the fields of Limits that are not nil. To change MaxVersions or NoDestroy, a caller needs the verb destroy.
 type LimitsChange struct {
 	MaxVersions *int64 `json:"max_versions,omitempty"`
 	TTLSeconds  *int64 `json:"ttl_seconds,omitempty"`
 	CASRequired *bool  `json:"cas_required,omitempty"`
+	NoDestroy   *bool  `json:"no_destroy,omitempty"` // only of a namespace; it needs records of level 7
+
+	// SyncMark is for the limits of a namespace what Op.SyncMark is for a secret. It needs records of level 7.
+	SyncMark string `json:"sync_mark,omitempty"`
 }
 
 // MetadataChange changes the labels, limits and due date of a secret.
@@ -85,6 +95,8 @@ type ImportedVersion struct {
 	Last        bool       `json:"last,omitempty"`    // it ends the import
 
 	// Amend changes a version that is in already, and needs Last and Op.SyncMark. Intervals begins with the newest one
-	// that it has. Only those, DeletedAt, DeletedBy, Op.Expires and Op.Due are taken over.
+	// that it has. Only those, DeletedAt, DeletedBy, Exposure, Op.Expires and Op.Due are taken over.
 	Amend bool `json:"amend,omitempty"`
+
+	Exposure Exposure `json:"exposure,omitempty"` // as in Version; it needs records of level 7
 }

@@ -27,6 +27,8 @@ type Problem struct {
 	Need       int      `json:"need,omitempty"`
 	Silent     []string `json:"silent,omitempty"`
 	Faults     []Fault  `json:"faults,omitempty"`
+	Gone       Gone     `json:"gone,omitempty"`
+	MovedTo    string   `json:"moved_to,omitempty"`
 }
 
 // titles by code; any other code has its status text.
@@ -53,6 +55,7 @@ var titles = map[Code]string{
 	CodeDiskFull:         "The disk is full",
 	CodeProtected:        "Only for end-to-end clients",
 	CodeUnprotected:      "Not under a protected prefix",
+	CodeLocked:           "The namespace is locked",
 }
 
 // Problem is e as a caller gets it: without operation, path and cause.
@@ -61,6 +64,7 @@ func (e *Error) Problem(requestID string) Problem {
 		Type: "urn:dsv:problem:" + string(e.Code), Title: cmp.Or(titles[e.Code], http.StatusText(e.Kind.Status())), Status: e.Kind.Status(), Code: e.Code,
 		Detail: strings.TrimSpace(e.Field + " " + e.Detail), Field: e.Field, RequestID: requestID, Phase: e.Phase,
 		RetryAfter: e.RetryAfter.Seconds(), Operation: e.Operation, Index: e.Index, Silent: e.Silent, Faults: e.Faults,
+		Gone: e.Gone, MovedTo: e.MovedTo,
 	}
 	if e.Detail == "" {
 		p.Detail = string(e.Code)
@@ -76,7 +80,7 @@ func (p Problem) AsError(status int) *Error {
 	e := &Error{
 		Kind: KindOfStatus(status), Code: p.Code, Field: p.Field, Detail: p.Detail, Phase: p.Phase,
 		RetryAfter: time.Duration(p.RetryAfter * float64(time.Second)), Operation: p.Operation, Index: p.Index,
-		Need: p.Need, Silent: p.Silent, Faults: p.Faults,
+		Need: p.Need, Silent: p.Silent, Faults: p.Faults, Gone: p.Gone, MovedTo: p.MovedTo,
 	}
 	if p.Field != "" {
 		e.Detail = strings.TrimPrefix(p.Detail, p.Field+" ") // Error.Error names it

@@ -51,8 +51,9 @@ type Op struct {
 	// sides of the purge then keeps the secret. It needs IfUnchangedSince and the verb history on the copy, and no batch takes it.
 	MovedTo string `json:"moved_to,omitempty"`
 
-	// IfUnchangedSince is the Position of a read, as text. A delete or purge with it is refused if anything of the secret
-	// has changed since, or if the log was rebuilt. It needs records of level 6.
+	// IfUnchangedSince is the Position of a read, as text. A write with it is refused if anything of the secret
+	// has changed since, or if the log was rebuilt. Unlike IfVersion, it also notices another secret under the same name.
+	// It needs records of level 7, or of level 6 for a delete, for a purge and with SyncMark.
 	IfUnchangedSince string `json:"if_unchanged_since,omitempty"`
 
 	// SyncMark makes an import, destroy, purge or set_metadata of a batch a step in keeping a copy of a secret elsewhere. It is a

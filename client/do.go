@@ -166,6 +166,8 @@ func refused(q *call, endpoint string, resp *http.Response, body []byte) *dsv.Er
 			e.Kind, e.Code = dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown
 		}
 	} else {
+		e.Gone = dsv.Gone(h.Get("DSV-Gone"))
+		e.MovedTo = h.Get("DSV-Moved-To")
 		var p dsv.Problem
 		if json.Unmarshal(body, &p) == nil { // an answer to HEAD has no body
 			e = p.AsError(resp.StatusCode)

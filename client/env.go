@@ -97,7 +97,8 @@ func (c *Client) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o 
 			Value []byte
 		} `json:"references"`
 	}
-	_, err := c.fetch(ctx, q, &got)
+	a, err := c.fetch(ctx, q, &got)
+	got.Position = a.position
 	for _, ref := range got.References {
 		ref.Reference.Value = dsv.SecretOf(ref.Value)
 		got.Env.References = append(got.Env.References, ref.Reference)

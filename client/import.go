@@ -14,11 +14,12 @@ import (
 // maxSkipped bounds the versions that ImportHistory makes up for one secret, because each takes a row at every node.
 const maxSkipped = 100_000
 
-// Import adds one version that was written elsewhere. Of op, Import, Value, JSON, Expires, Due and Metadata count.
+// Import adds one version that was written elsewhere. Of op, Import, Value, JSON, Expires, Due, Metadata and IfUnchangedSince count.
 // [Client.ImportHistory] is easier to use.
 func (c *Client) Import(ctx context.Context, p dsv.Path, op dsv.Op, o *WriteOptions) (dsv.Written, error) {
 	op.Kind = dsv.OpImport
 	body := carried.OfOp(op).Apply(dsv.Op{Import: op.Import, Metadata: op.Metadata})
+	body.IfUnchangedSince = o.addTo(op).IfUnchangedSince
 	if c.EndToEnd() {
 		body.Kind, body.Value = op.Kind, op.Value
 		return c.writeAtHolders(ctx, "import", p, body, o)

@@ -21,14 +21,20 @@ func (c *Client) Metadata(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (
 
 // SetMetadata changes the labels, limits and due date of a secret. It makes no version, and only a due date needs one.
 func (c *Client) SetMetadata(ctx context.Context, p dsv.Path, change dsv.MetadataChange, o *WriteOptions) (dsv.Written, error) {
-	if o.givesOptions() {
+	since := o.addTo(dsv.Op{}).IfUnchangedSince
+	others := *cmp.Or(o, &WriteOptions{})
+	others.IfUnchangedSince = nil
+	if others.givesOptions() {
 		return dsv.Written{}, dsv.Invalid("options", "has fields that do not go with a change of metadata")
 	}
 	if c.EndToEnd() {
-		return c.writeAtHolders(ctx, "set metadata", p, dsv.Op{Kind: dsv.OpSetMetadata, Metadata: &change}, o)
+		return c.writeAtHolders(ctx, "set metadata", p, dsv.Op{Kind: dsv.OpSetMetadata, Metadata: &change, IfUnchangedSince: since}, o)
 	}
-	q := c.change("set metadata", http.MethodPatch, p, "/metadata", o)
-	q.json(change)
+	q := c.change("set metadata", http.MethodPatch, p, "/metadata", &others)
+	q.json(struct {
+		dsv.MetadataChange
+		IfUnchangedSince string `json:"if_unchanged_since,omitempty"`
+	}{change, since})
 	return c.written(ctx, q)
 }
 

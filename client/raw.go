@@ -14,6 +14,8 @@ type RawRequest struct {
 	Path           string // begins with /v1/, is escaped as in a URL, and may have a query
 	Body           []byte // JSON, or empty
 	IdempotencyKey string // Without one, only a GET is sent again once it may have reached a node.
+
+	Position *dsv.Position // If it is not nil, it gets the DSV-Position of a successful response, or else zero.
 }
 
 // Raw sends r with the client's token, retries and failover, and returns the status and the body of a successful
@@ -33,6 +35,9 @@ func (c *Client) Raw(ctx context.Context, r RawRequest) (status int, body []byte
 	a, err := c.do(ctx, q)
 	if err != nil {
 		return 0, nil, err
+	}
+	if r.Position != nil {
+		*r.Position = a.position
 	}
 	return a.status, a.body, nil
 }

@@ -36,7 +36,7 @@ type WriteOptions struct {
 	Metadata      *dsv.MetadataChange
 	Due           time.Time
 
-	IfUnchangedSince *dsv.Position // of a delete or purge, as in dsv.Op
+	IfUnchangedSince *dsv.Position // the Position of a read, as in dsv.Op
 	MovedTo          dsv.Path      // of a purge, as in dsv.Op
 }
 

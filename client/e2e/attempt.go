@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/request"
 )
@@ -94,6 +95,10 @@ func (a *attempt) seal(w *request.Write, coordinator dsv.NodeID, basis request.B
 	prepare, shards, err := w.Seal(&a.cluster.Config, a.tx, coordinator, basis)
 	defer crypt.Wipe(slices.Concat(shards...))
 	if err != nil {
+		return nil, err
+	}
+	// Holders would stage what the level in force makes void, and no verdict would come before it expires.
+	if err := request.CheckLevel(meta.ReadPrepare(prepare), a.cluster.Level); err != nil {
 		return nil, err
 	}
 	a.prepare = prepare

@@ -64,28 +64,34 @@ func notCompared(cause error) error {
 	}
 }
 
-// unchanged returns the version that the write would make again, or nil. Whatever is not certain in time counts as
-// different, and the log then decides.
-func (t *transaction) unchanged(ctx context.Context, begun direct.Begun) (*request.Current, dsv.Position) {
+// unchanged returns the version that the write would make again, or nil. Whatever [request.ReadToCompare] leaves in doubt
+// counts as different, and the log then decides.
+func (t *transaction) unchanged(ctx context.Context, begun direct.Begun) (*request.Current, dsv.Position, error) {
 	op := t.Ops[0]
 	if t.compare == request.CompareNothing || begun.PaddedSize != shard.PaddedSize(op.Value.Len()) {
-		return nil, dsv.Position{}
+		return nil, dsv.Position{}, nil
 	}
-	short, cancel := context.WithTimeout(ctx, request.CompareTimeout)
-	defer cancel()
-	got, err := t.s.fetch(short, t.NS, direct.Read{Questions: []direct.Question{{Key: op.Key.String(), Shard: true}}, Current: true})
-	defer request.Wipe(got.answers)
-	if err != nil || got.pending || got.items[0].Current == nil {
-		return nil, dsv.Position{}
-	}
-	current, found := got.items[0].Current, got.answers[0]
-	if !t.compare.Unchanged(op, *current, found.Value) {
-		return nil, dsv.Position{}
+	var same *request.Current
+	var found dsv.Found
+	err := request.ReadToCompare(ctx, func() bool { return begun.Trims }, func(ctx context.Context) (bool, error) {
+		got, err := t.s.fetch(ctx, t.NS, direct.Read{Questions: []direct.Question{{Key: op.Key.String(), Shard: true}}, Current: true})
+		defer request.Wipe(got.answers)
+		if err != nil || got.items[0].Current == nil || !t.compare.Unchanged(op, *got.items[0].Current, got.answers[0].Value) {
+			return false, err
+		}
+		if !got.pending {
+			same = got.items[0].Current
+			found = got.answers[0].Found
+		}
+		return got.pending, nil
+	})
+	if err != nil || same == nil {
+		return nil, dsv.Position{}, err
 	}
 	// Dishonest holders could hide a write, so the log has to confirm the version.
 	logged, err := t.s.Read(ctx, t.Path(0), dsv.ReadOptions{Consistency: dsv.Index}, false)
 	if err != nil || logged.Version != found.Version || !logged.ValidFrom.Equal(found.ValidFrom.Time) {
-		return nil, dsv.Position{}
+		return nil, dsv.Position{}, nil
 	}
-	return current, found.Position
+	return same, found.Position, nil
 }

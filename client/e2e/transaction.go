@@ -46,7 +46,20 @@ func (t *transaction) run(ctx context.Context) error {
 		}
 		return err
 	})
+	if path, missing := t.Missing(err); missing {
+		err = t.s.withGone(ctx, path, err)
+	}
 	return ofRequest(err, t.RequestID)
+}
+
+// withGone adds to the "not found" of a write what a read tells of that name, if the caller may read it.
+func (s *session) withGone(ctx context.Context, path dsv.Path, notFound error) error {
+	if mayRead, err := s.allowed(ctx, auth.Read, []dsv.Path{path}); err != nil || !mayRead(path) {
+		return notFound
+	}
+	_, err := s.Read(ctx, path, dsv.ReadOptions{}, false)
+	told := cmp.Or(dsv.AsError(err), new(dsv.Error))
+	return request.WithGone(notFound, told.Gone, told.MovedTo)
 }
 
 func (t *transaction) post(path string, request any, parts ...[]byte) message {
@@ -96,8 +109,12 @@ func (t *transaction) try(ctx context.Context, c *cluster, coordinator dsv.NodeI
 		return expired
 	}
 	todo := t.Write
-	if same, position := t.unchanged(ctx, begun); same != nil {
-		if t.key == "" {
+	same, position, err := t.unchanged(ctx, begun)
+	if err != nil {
+		return err
+	}
+	if same != nil {
+		if !t.NeedsLog() {
 			t.written = t.LeftOut(same.Public, position)
 			return nil
 		}

@@ -105,7 +105,9 @@ func (a *app) tellGaps(gaps []dsv.AuditGap) {
 		dsv.AuditUnrecorded: "it could not write its audit log",
 	}
 	for _, g := range gaps {
-		if g.Kind != dsv.AuditExpired {
+		if g.Kind == dsv.AuditMoved {
+			a.note("WARNING: records are missing%s: a secret was moved from a name that this token may not audit", periodText(g))
+		} else if g.Kind != dsv.AuditExpired {
 			a.note("WARNING: records of %s are missing%s: %s", g.Node, periodText(g), cmp.Or(causes[g.Kind], g.Kind))
 		}
 	}

@@ -21,7 +21,7 @@ func auditReaders(a *app) *cobra.Command {
 	var flags auditFlags
 	cmd := a.onSecret(&cobra.Command{
 		Use: "readers [NS:]KEY", Short: "Show who has read a secret, and when last", Args: args(1, 1),
-		Long:    "Show each caller who has read a version of a secret.\n\n" + auditExitCodes,
+		Long:    "Show each caller who has read a version of a secret, also under its earlier\nnames.\n\n" + auditExitCodes,
 		Example: "  dsvctl audit readers team-a/app:DB_PASSWORD --since 30d",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		f, err := a.auditFilter(flags, p.String())
@@ -47,8 +47,12 @@ func readersTable(w io.Writer, reads []dsv.AuditUse) {
 	slices.SortStableFunc(reads, func(x, y dsv.AuditUse) int { return y.Last.Compare(x.Last.Time) })
 	output.Row(w, "READ BY", "VERSION", "READS", "FIRST", "LAST", "NOTE")
 	for _, r := range reads {
+		note := useNote(r)
+		if r.MovedTo != "" {
+			note = "read as " + r.Namespace + ":" + r.Key + ", " + note
+		}
 		output.Row(w, callerText(r.Caller, r.CallerName), versionText(r.Version), strconv.FormatUint(r.Count, 10),
-			output.When(r.First), output.When(r.Last), useNote(r))
+			output.When(r.First), output.When(r.Last), note)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/protection"
+	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/cli/transfer"
 )
 
@@ -62,7 +63,9 @@ func (o *readOptions) readAll(
 // namesIn returns the names that any of the layers has, as KEY or sub/namespace:KEY.
 func (o *readOptions) namesIn(ctx context.Context, a *app, c *client.Client, layers []string, below bool) (names []string, _ error) {
 	for _, ns := range layers {
-		list, err := a.names(ctx, c, ns, below, dsv.ListOptions{Deleted: true, Consistency: o.how})
+		// At an earlier time, the names that were purged or moved since may have had values.
+		options := dsv.ListOptions{Deleted: true, SyncMarks: !o.at.IsZero(), Consistency: o.how}
+		list, err := a.names(ctx, c, ns, below, options)
 		if err == nil && !below { // With below, names has warned.
 			err = a.warnOfUnlisted(ctx, c, ns, false)
 		}
@@ -87,6 +90,7 @@ func (o *readOptions) namesIn(ctx context.Context, a *app, c *client.Client, lay
 // getFrom reads a name from the last layer that has it. As in dsvctl run, only a secret that does not exist gives way
 // to an earlier layer, and not one that has expired or may not be read.
 func (o *readOptions) getFrom(ctx context.Context, a *app, c *client.Client, layers []string, name string) (p dsv.Path, found dsv.Found, err error) {
+	var overrides []resolve.Override
 	for _, layer := range slices.Backward(layers) {
 		if p, err = transfer.Under(layer, name); err == nil {
 			found, err = o.get(ctx, a, c, p, 0)
@@ -94,6 +98,14 @@ func (o *readOptions) getFrom(ctx context.Context, a *app, c *client.Client, lay
 		if dsv.CodeOf(err) != dsv.CodeNotFound {
 			break
 		}
+		e := dsv.AsError(err)
+		overrides = append(overrides, resolve.Override{Path: p, Gone: e.Gone, MovedTo: e.MovedTo})
+	}
+	switch {
+	case err == nil:
+		err = resolve.GiveWay(a.note, overrides, p.NS)
+	case dsv.CodeOf(err) == dsv.CodeNotFound:
+		resolve.TellLeftOut(a.note, overrides...)
 	}
 	return p, found, err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/cli/lifetime"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/unchanged"
 )
 
 // dueDate is a flag for a due date: a duration from now, a date, which may be past, or none.
@@ -78,9 +79,16 @@ func (d *dueDate) write(
 func removeDue(ctx context.Context, c *client.Client, p dsv.Path, version uint64) error {
 	live, err := c.Head(ctx, p, nil)
 	if err == nil && live.Version == version && !live.Due.IsZero() {
-		_, err = c.SetMetadata(ctx, p, dsv.MetadataChange{Due: new(dsv.Time)}, &client.WriteOptions{IfVersion: &version})
+		_, err = setDue(ctx, c, p, dsv.Time{}, live.Position, client.WriteOptions{IfVersion: &version})
 	}
 	return err
+}
+
+// setDue changes the due date of a secret that is as it was read.
+func setDue(ctx context.Context, c *client.Client, p dsv.Path, due dsv.Time, read dsv.Position, o client.WriteOptions) (dsv.Written, error) {
+	return unchanged.Write(read, o, func(o *client.WriteOptions) (dsv.Written, error) {
+		return c.SetMetadata(ctx, p, dsv.MetadataChange{Due: &due}, o)
+	})
 }
 
 func secretDue(a *app) *cobra.Command {
@@ -96,6 +104,7 @@ you of it.`,
 		Example: "  dsvctl secret due team-a/app:API_KEY 90d\n  dsvctl secret due team-a/app:TLS_CERT certificate",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		var due dueDate
+		var read dsv.Position
 		o := &client.WriteOptions{IfVersion: ifVersion()}
 		if when := cmd.Flags().Arg(1); when == "certificate" {
 			live, err := c.Get(cmd.Context(), p, nil)
@@ -103,6 +112,7 @@ you of it.`,
 				return err
 			}
 			defer live.Value.Wipe()
+			read = live.Position
 			if due.at = lifetime.CertificateEnd(live.Value); due.at.IsZero() {
 				return usage(p.String() + " has no certificate in PEM or DER: give the date")
 			}
@@ -112,7 +122,7 @@ you of it.`,
 		} else if err := due.Set(when); err != nil {
 			return usage("the due date cannot be read: " + err.Error())
 		}
-		w, err := c.SetMetadata(cmd.Context(), p, dsv.MetadataChange{Due: &due.at}, o)
+		w, err := setDue(cmd.Context(), c, p, due.at, read, *o)
 		if err != nil {
 			return err
 		}

@@ -120,6 +120,8 @@ func hint(e *dsv.Error) string {
 		return "it is neither deleted nor expired; to move its expiry, give --expires and name its live version with --versions"
 	case e.Code == dsv.CodeExists && len(e.Faults) == 0 && strings.Contains(e.Path, ":"):
 		return "to change it: dsvctl secret update"
+	case e.Gone == dsv.GoneMoved: // The usual hints would lead to a second secret under the old name.
+		return ""
 	case e.Code == dsv.CodeNotFound && strings.Contains(e.Path, ":"):
 		ns, key, _ := strings.Cut(e.Path, ":")
 		if e.Op == "update" {
@@ -164,7 +166,10 @@ func (a *app) reportJSON(e *dsv.Error, code int) {
 		Index     int         `json:"index,omitempty"`
 		Silent    []string    `json:"silent,omitempty"`
 		Faults    []dsv.Fault `json:"faults,omitempty"`
-	}{Error: e.Error(), Code: e.Code, Exit: code, Field: e.Field, Phase: e.Phase, Operation: e.Operation, Index: e.Index, Silent: e.Silent, Faults: e.Faults}
+		Gone      dsv.Gone    `json:"gone,omitempty"`
+		MovedTo   string      `json:"moved_to,omitempty"`
+	}{Error: e.Error(), Code: e.Code, Exit: code, Field: e.Field, Phase: e.Phase, Operation: e.Operation, Index: e.Index, Silent: e.Silent, Faults: e.Faults,
+		Gone: e.Gone, MovedTo: e.MovedTo}
 	if at, ok := errors.AsType[*client.Answered](e.Err); ok {
 		out.RequestID = at.RequestID
 	}

@@ -78,7 +78,7 @@ func (f fieldWrite) try(ctx context.Context, c *client.Client, p dsv.Path, o cli
 		return dsv.Written{}, false, dsv.E(dsv.KindConflict, dsv.CodeExists, p.String()+" has the field "+f.name+": --update gives it a new value")
 	}
 	o.IfVersion, o.JSON = &old.Version, old.JSON
-	w, err := f.store(ctx, (*client.Client).Update, object, o)
+	w, err := f.store(ctx, unchangedSince(old.Position, (*client.Client).Update), object, o)
 	return w, dsv.CodeOf(err) == dsv.CodeVersionMismatch || dsv.KindOf(err) == dsv.KindNotFound, err
 }
 
@@ -115,15 +115,16 @@ func withAdvice(err error, advice string) error {
 }
 
 // refuseFields refuses to replace a JSON object by a value without fields. What cannot be read passes.
-func refuseFields(ctx context.Context, c *client.Client, p dsv.Path) error {
+// It returns the position of its read.
+func refuseFields(ctx context.Context, c *client.Client, p dsv.Path) (dsv.Position, error) {
 	old, err := c.Get(ctx, p, nil)
 	defer old.Value.Wipe()
 	if kind := dsv.KindOf(err); err != nil && kind != dsv.KindDenied && kind != dsv.KindNotFound && dsv.CodeOf(err) != dsv.CodeNotEnoughShards {
-		return err
+		return old.Position, err
 	}
 	if !dotenv.IsObject(old.Value) {
-		return nil
+		return old.Position, nil
 	}
-	return dsv.E(dsv.KindConflict, dsv.CodeExists,
+	return old.Position, dsv.E(dsv.KindConflict, dsv.CodeExists,
 		p.String()+" is a JSON object, whose fields would be lost: --field NAME sets one of them, and --replace-fields replaces them all")
 }

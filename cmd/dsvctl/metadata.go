@@ -125,6 +125,7 @@ func secretLimits(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		tellOfTrimming(a.note, change, m.Effective)
 		return a.print(m, func(w io.Writer) { limitRows(w, m.Limits, m.Effective) })
 	})
 }
@@ -132,11 +133,12 @@ func secretLimits(a *app) *cobra.Command {
 func nsLimits(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "limits NS", Short: "Show or set the limits of all secrets in and below a namespace", Args: args(1, 1),
-		Long:              "Show the limits of a namespace, or set those that are given.\n\n" + limitsHelp,
-		Example:           "  dsvctl ns limits team-a --max-versions 10",
+		Long:              "Show the limits of a namespace, or set those that are given.\n\n" + limitsHelp + "\n\n" + lockHelp,
+		Example:           "  dsvctl ns limits team-a --max-versions 10\n  dsvctl ns limits team-a/prod --no-destroy",
 		ValidArgsFunction: a.completeNamespaces,
 	}
 	given := limitFlags(cmd)
+	noDestroy := cmd.Flags().Bool("no-destroy", false, "lock it against destroys, purges and trimming; --no-destroy=false lifts the lock")
 	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		ns, err := dsv.ParseNamespace(strings.Trim(list[0], "/"))
 		if err != nil {
@@ -146,6 +148,9 @@ func nsLimits(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if cmd.Flags().Changed("no-destroy") {
+			change.NoDestroy = noDestroy
+		}
 		var l dsv.NamespaceLimits
 		if change == (dsv.LimitsChange{}) {
 			l, err = c.Limits(cmd.Context(), ns, nil)
@@ -154,6 +159,10 @@ func nsLimits(a *app) *cobra.Command {
 		}
 		if err != nil {
 			return err
+		}
+		tellOfTrimming(a.note, change, l.Effective)
+		if change.NoDestroy != nil && !*change.NoDestroy {
+			tellOfLifting(cmd.Context(), a.note, c, ns, l.LockedBy)
 		}
 		return a.print(l, func(w io.Writer) { limitRows(w, l.Limits, l.Effective) })
 	})
@@ -194,6 +203,7 @@ func limitRows(w io.Writer, own, effective dsv.Limits) {
 	output.Row(w, "max-versions", versions(own.MaxVersions), versions(effective.MaxVersions))
 	output.Row(w, "ttl", ttlText(own.TTLSeconds), ttlText(effective.TTLSeconds))
 	output.Row(w, "cas-required", output.YesNo(own.CASRequired), output.YesNo(effective.CASRequired))
+	output.Row(w, "no-destroy", output.YesNo(own.NoDestroy), output.YesNo(effective.NoDestroy))
 }
 
 func ttlText(seconds int64) string {

@@ -131,7 +131,8 @@ func mountDelete(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delete PATH", Short: "Purge the secrets of a mount, and disable it",
 		Long: `Purge all secrets in and below a mount, and disable it. After a failure, run it
-again. An adopted mount must be empty, unless --keep-secrets is given.
+again. An adopted mount must be empty, unless --keep-secrets is given. If one of
+its secrets is locked, nothing is purged.
 
 ` + mountRights,
 	}
@@ -144,6 +145,13 @@ again. An adopted mount must be empty, unless --keep-secrets is given.
 		}
 		if mount.Path != path.String() {
 			return usage(path.String() + " is no mount: it lies in the mount " + mount.Path)
+		}
+		if !keep && !mount.Adopted {
+			names, err := a.names(ctx, c, mount.Path, true, dsv.ListOptions{Deleted: true})
+			if err != nil {
+				return err
+			}
+			a.note("this purges %s in and below %s, whichever API wrote them; --keep-secrets purges none", output.Some(len(names), "secret"), path)
 		}
 		if err := a.confirmLoss(ctx, "purging the secrets of a mount", path, yes || keep); err != nil {
 			return err

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/terminal"
 	"github.com/dsvault/dsv/internal/cli/transfer"
 )
 
@@ -31,13 +32,13 @@ stays in that of FROM. The old name is purged once both sides are compared, and
 only if nobody has changed it meanwhile. An interrupted run can be repeated.
 
 It asks first for a namespace, and after a warning: of callers who would gain
-access, of limits or mounts that would change, of versions that a theft has
-exposed, or of a rotation. Rights, mounts, the limits of a namespace and audit
-records stay with the old name.
+access, of limits or mounts that would change, or of a rotation. Rights, mounts
+and the limits of a namespace stay with the old name. Audit queries follow the
+secret. A locked namespace lets no secret move away.
 
 It takes the verbs read and history on both names, destroy on the old one and
 import on the new one, and list for a namespace. Only with observe can it tell
-who gains access.`,
+who gains access; without it, it asks at a terminal.`,
 		Example: "  dsvctl secret move team-a/app:DB_PASS DB_PASSWORD\n  dsvctl secret move --recursive team-a: billing:",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) (err error) {
 		m := &transfer.Move{Client: c, Below: o.below, DropDeleted: o.dropDeleted, Note: a.note}
@@ -103,7 +104,8 @@ func (o *moveOptions) move(ctx context.Context, a *app, m *transfer.Move) error 
 		a.note("would move %s", count)
 		return nil
 	}
-	if whole || len(m.Warnings) > 0 {
+	// Without a terminal, unknown readers stop no move: a script whose token lacks the verb observe must keep working.
+	if whole || len(m.Warnings) > 0 || m.ReadersUnknown && terminal.Is(a.stdin) {
 		if err := a.confirmName(ctx, fmt.Sprintf("this moves %s in %s", count, a.clusterName()), source, o.yes); err != nil {
 			return err
 		}

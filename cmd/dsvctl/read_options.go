@@ -66,6 +66,9 @@ func (o *readOptions) get(ctx context.Context, a *app, c *client.Client, p dsv.P
 	if e, ok := errors.AsType[*dsv.Error](err); ok && e.Code == dsv.CodeNotFound && !o.at.IsZero() {
 		dated := *e // The secret may well exist now, so the message names the time that --at stood for.
 		dated.Detail = "the secret had no live version at " + output.When(dsv.Time{Time: o.at.Time})
+		if e.Gone != "" {
+			dated.Detail = "the secret that had this name at " + output.When(dsv.Time{Time: o.at.Time}) + " " + e.Gone.Phrase(e.MovedTo)
+		}
 		return found, &dated
 	}
 	return found, err

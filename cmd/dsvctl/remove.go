@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/terminal"
+	"github.com/dsvault/dsv/internal/cli/unchanged"
 )
 
 func secretDelete(a *app) *cobra.Command {
@@ -58,13 +59,16 @@ func secretDestroy(a *app) *cobra.Command {
 		if all == (len(versions) > 0) {
 			return dsv.Written{}, usage("name the versions with --versions, or give --all")
 		}
-		if err := a.confirmLoss(cmd.Context(), "destroy", p, yes); err != nil {
+		asked, err := confirmLossOf(cmd, a, c, p, yes)
+		if err != nil {
 			return dsv.Written{}, err
 		}
-		if all {
-			return c.DestroyAll(cmd.Context(), p, o)
-		}
-		return c.Destroy(cmd.Context(), p, versionNumbers(versions), o)
+		return unchanged.Write(asked, *o, func(o *client.WriteOptions) (dsv.Written, error) {
+			if all {
+				return c.DestroyAll(cmd.Context(), p, o)
+			}
+			return c.Destroy(cmd.Context(), p, versionNumbers(versions), o)
+		})
 	})
 	cmd.Flags().UintSliceVar(&versions, "versions", nil, "versions to destroy")
 	cmd.Flags().BoolVar(&all, "all", false, "all versions")
@@ -77,10 +81,13 @@ func secretPurge(a *app) *cobra.Command {
 	cmd := a.onSecret(&cobra.Command{
 		Use: "purge ([NS:]KEY | -r NS:)", Short: "Destroy all versions, and remove the history, labels and limits", Args: args(1, 1),
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
-		if err := a.confirmLoss(cmd.Context(), "purge", p, o.yes); err != nil {
+		asked, err := confirmLossOf(cmd, a, c, p, o.yes)
+		if err != nil {
 			return err
 		}
-		w, err := c.Purge(cmd.Context(), p, nil)
+		w, err := unchanged.Write(asked, client.WriteOptions{}, func(o *client.WriteOptions) (dsv.Written, error) {
+			return c.Purge(cmd.Context(), p, o)
+		})
 		if err != nil {
 			return err
 		}
@@ -115,6 +122,15 @@ func (a *app) printChanged(state string, versions *[]uint) func(dsv.Path, dsv.Wr
 		}
 		return a.print(w, func(out io.Writer) { output.Row(out, p.String()+" "+text) })
 	}
+}
+
+// confirmLossOf is confirmLoss for one secret. It returns the position from before its question.
+func confirmLossOf(cmd *cobra.Command, a *app, c *client.Client, p dsv.Path, yes bool) (dsv.Position, error) {
+	asked, err := positionIf(cmd.Context(), !yes && terminal.Is(a.stdin), c, p)
+	if err != nil {
+		return asked, err
+	}
+	return asked, a.confirmLoss(cmd.Context(), cmd.Name(), p, yes)
 }
 
 // confirmLoss asks before a command that cannot be undone, unless yes was given.

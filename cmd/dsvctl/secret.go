@@ -15,6 +15,8 @@ import (
 	"github.com/dsvault/dsv/internal/carried"
 	"github.com/dsvault/dsv/internal/cli/lifetime"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/terminal"
+	"github.com/dsvault/dsv/internal/cli/unchanged"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -74,6 +76,13 @@ func ifVersionFlag(cmd *cobra.Command) func() *uint64 {
 // writeFunc is Client.Create, Update or Put.
 type writeFunc func(c *client.Client, ctx context.Context, p dsv.Path, value dsv.Secret, o *client.WriteOptions) (dsv.Written, error)
 
+// unchangedSince returns a write that is refused if its secret has changed since a read: see [unchanged.Write].
+func unchangedSince(read dsv.Position, write writeFunc) writeFunc {
+	return func(c *client.Client, ctx context.Context, p dsv.Path, value dsv.Secret, o *client.WriteOptions) (dsv.Written, error) {
+		return unchanged.Write(read, *o, func(o *client.WriteOptions) (dsv.Written, error) { return write(c, ctx, p, value, o) })
+	}
+}
+
 type writeOptions struct {
 	inputOptions
 	isJSON bool
@@ -90,6 +99,11 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		o.JSON = flags.isJSON
 		if err := version.addTo(o); err != nil {
+			return dsv.Written{}, err
+		}
+		prompts := cmd.Flags().Arg(1) == "" && terminal.Is(a.stdin)
+		asked, err := positionIf(cmd.Context(), prompts && verb != "create" && flags.field == "", c, p)
+		if err != nil {
 			return dsv.Written{}, err
 		}
 		value, err := flags.value(cmd.Context(), a, cmd.Flags().Arg(1), p.String())
@@ -111,7 +125,7 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 		if mayKeepMark {
 			o.JSON = a.markedJSON(cmd.Context(), c, p)
 		}
-		w, err := version.due.write(cmd.Context(), a, c, write, p, value, *o)
+		w, err := version.due.write(cmd.Context(), a, c, unchangedSince(asked, write), p, value, *o)
 		a.tellFieldsReplaced(p, w)
 		return w, err
 	})
@@ -122,6 +136,14 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 	flags.exactFlag(cmd)
 	flags.trimFlag(cmd)
 	return cmd
+}
+
+// positionIf returns the position for a write that follows a question, or the zero one if none is asked.
+func positionIf(ctx context.Context, asks bool, c *client.Client, p dsv.Path) (dsv.Position, error) {
+	if !asks {
+		return dsv.Position{}, nil
+	}
+	return unchanged.Now(ctx, c, p)
 }
 
 // tellFieldsReplaced says so if a write of a whole value has taken the place of a JSON object.
@@ -199,9 +221,9 @@ func secretRollback(a *app) *cobra.Command {
 			o.Expires = time.Time{}
 			a.note("WARNING: that version has expired at %s, and the new one does not take over that expiry", output.When(old.Expires))
 		}
-		w, err := c.Update(cmd.Context(), p, old.Value, o)
+		w, err := unchangedSince(old.Position, (*client.Client).Update)(c, cmd.Context(), p, old.Value, o)
 		if dsv.KindOf(err) == dsv.KindNotFound { // it is deleted
-			w, err = c.Create(cmd.Context(), p, old.Value, o)
+			w, err = unchangedSince(old.Position, (*client.Client).Create)(c, cmd.Context(), p, old.Value, o)
 		}
 		lifetime.TellDropped(a.note, p.String(), w)
 		return a.printWritten(p, w, err)
@@ -264,9 +286,11 @@ func secretGenerate(a *app) *cobra.Command {
 			write = (*client.Client).Update
 		}
 		if flags.update && !flags.replaceFields {
-			if err := refuseFields(cmd.Context(), c, p); err != nil {
+			read, err := refuseFields(cmd.Context(), c, p)
+			if err != nil {
 				return err
 			}
+			write = unchangedSince(read, write)
 		}
 		w, err := store(cmd.Context(), write, dsv.SecretOf(value), *o)
 		if !flags.replaceFields {

@@ -135,6 +135,7 @@ type Begun struct {
 	Basis      request.Basis `json:"basis"`
 	KeyUsed    bool          `json:"key_used,omitempty"`
 	PaddedSize int           `json:"padded_size,omitempty"` // of the first secret's live version, if the caller may read it
+	Trims      bool          `json:"trims,omitempty"`       // writes of that secret destroy old versions
 }
 
 // Stage goes with PREPARE and a holder's shards.

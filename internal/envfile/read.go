@@ -72,6 +72,9 @@ func (a *attempt) readNamespace(ctx context.Context, ns dsv.Namespace, questions
 		if _, stored := a.values[id]; !stored && answer.Err == nil {
 			a.values[id] = answer.Value
 		}
+		if ns == a.Namespace {
+			a.out.Position = answer.Position
+		}
 		if ns == a.Namespace && q.Version == 0 && q.At.IsZero() {
 			a.preconditions = append(a.preconditions, request.Precondition{Key: q.Key, Version: answer.Version})
 		}

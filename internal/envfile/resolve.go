@@ -1,6 +1,7 @@
 package envfile
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -25,6 +26,7 @@ func (a *attempt) resolve() {
 		if state == dsv.RefFound && !a.hasEnc(r.ID()) {
 			expires = answer.Expires
 		}
+		absence := cmp.Or(dsv.AsError(answer.Err), new(dsv.Error))
 		a.out.References = append(a.out.References, dsv.Reference{
 			Line:      r.Line,
 			Reference: r.String(),
@@ -32,6 +34,8 @@ func (a *attempt) resolve() {
 			Version:   answer.Version,
 			NotFinal:  answer.NotFinal,
 			Expires:   expires,
+			Gone:      absence.Gone,
+			MovedTo:   absence.MovedTo,
 		})
 		if fault, ok := a.explain(r, dsv.Code(state)); ok {
 			a.out.Faults = append(a.out.Faults, fault)
@@ -124,7 +128,9 @@ func (a *attempt) explain(r dotenv.Ref, code dsv.Code) (dsv.Fault, bool) {
 		if !r.At.IsZero() {
 			detail += " at " + r.At.Format(time.RFC3339)
 		}
-		if r.Back > 0 {
+		if e := dsv.AsError(a.found[r.ID()].Err); e != nil && e.Gone != "" {
+			detail += ": it " + e.Gone.Phrase(e.MovedTo)
+		} else if r.Back > 0 {
 			detail += `: until there is such a version, write | default ""`
 		}
 	case dsv.CodeDestroyed:

@@ -96,6 +96,9 @@ func (m *machine) addVersion(t *transaction, s *opState, i int, res *metapb.OpRe
 			return err
 		}
 	}
+	if t.config.Level >= GoneLevel && justMoved(row) {
+		res.Replaced = &metapb.Replaced{Moved: true}
+	}
 	row.LastVersion++
 	v := m.newVersion(t, i)
 	v.Interval = &metapb.Interval{FromUs: from}

@@ -27,6 +27,7 @@ type Version struct {
 	Destruction *metapb.Destruction // nil if it is not known; only History knows it for all versions
 	ofAll       *metapb.Destruction
 	Stolen      int // how many different shards of it thieves have; only History knows it
+	exposure    metapb.Exposure
 
 	JSON     bool
 	Expires  int64          // µs; 0 = never. Intervals and Live do not heed it: see At
@@ -121,7 +122,7 @@ func versionOfRow(s *metapb.SecretRow, tx store.Txn, p dsv.Partition, it store.R
 		Path: path, Number: n, ShareSet: set, RequestedAt: AppendTime(row.GetRequestedAtUs()), Author: row.GetAuthor(),
 		PaddedSize: int(row.GetPaddedSize()), Digests: row.GetDigests(), Destroyed: row.GetDestroyed(),
 		CommittedOffset: row.GetCommittedOffset(), ShareSetE: row.GetShareSetEUs(), Holders: row.GetHolders(),
-		Destruction: row.GetDestruction(), ofAll: row.GetDestructionOfAll(),
+		Destruction: row.GetDestruction(), ofAll: row.GetDestructionOfAll(), exposure: row.GetExposure(),
 		JSON: row.GetJson(), Expires: row.GetExpiresUs(), Due: row.GetDueUs(), Deleted: row.GetDeleted(), Imported: row.GetImported(),
 		Trimmed: n <= s.GetTrimmedTo(), Last: n == s.GetLastVersion() && !s.GetImporting(),
 		Labeled: s.GetLabeled(), Limits: s.GetLimits(), purgedTo: s.GetPurgedTo(),
@@ -236,7 +237,7 @@ func HistoryAfter(
 	if err != nil || !ok {
 		return nil, err
 	}
-	thefts, err := theftsOf(tx, p)
+	thefts, err := exposuresOf(tx, p)
 	if err != nil {
 		return nil, err
 	}
@@ -244,7 +245,7 @@ func HistoryAfter(
 	err = store.Walk(tx, versionPrefix(p, path), page, func(it store.Row) (bool, error) {
 		v, err := versionOfRow(s, tx, p, it)
 		if !v.Destroyed {
-			v.Stolen = thefts.shardsAt(v.CommittedOffset)
+			v.Stolen = thefts.shardsAt(v.CommittedOffset, v.exposure)
 		}
 		if versions = append(versions, v); err == nil && count != nil {
 			err = count(v)

@@ -28,7 +28,8 @@ func validImport(op *metapb.Op) bool {
 			return false
 		}
 	}
-	return len(in.GetIntervals()) > 0 && (destroyed || in.GetDestroyed() == nil)
+	_, knownExposure := metapb.Exposure_name[int32(in.GetExposure())]
+	return knownExposure && len(in.GetIntervals()) > 0 && (destroyed || in.GetDestroyed() == nil)
 }
 
 // mayImport is the precondition of an import: it brings the next version, and all before it were imported.
@@ -72,6 +73,9 @@ func (m *machine) importVersion(t *transaction, s *opState, i int, res *metapb.O
 	in, row := s.op.GetOptions().GetImported(), s.secret.row
 	intervals := m.importIntervals(row, in.GetIntervals())
 	v := m.importedRow(t, i, intervals)
+	if err := m.importExposure(in, v); err != nil {
+		return err
+	}
 	began := intervals[0].GetFromUs()
 	if row.GetLive() {
 		if err := m.closeAt(s, nil, began, ""); err != nil {

@@ -55,4 +55,14 @@ const (
 	ZonesLevel = 7
 	// PracticeLevel is the level from which a CONFIG may mark its cluster as a practice restore.
 	PracticeLevel = 7
+	// IfUnchangedAnyLevel is the level from which every operation on a secret may require that it has not changed.
+	IfUnchangedAnyLevel = 7
+	// LockLevel is the level from which a namespace may have no_destroy.
+	LockLevel = 7
+	// LimitsSyncLevel is the level from which a SET_LIMITS may have a sync mark.
+	LimitsSyncLevel = 7
+	// ExposureLevel is the level from which an import may say that a theft has exposed its version.
+	ExposureLevel = 7
+	// GoneLevel is the level from which results and answers tell what became of the secret that had a name.
+	GoneLevel = 7
 )

@@ -222,6 +222,7 @@ func TestLargestRecordsFitATransaction(t *testing.T) {
 			if n < last {
 				iv.ToUs, in.Deleted = w.now, in.Written
 			}
+			in.Exposure = new(metapb.Exposure_READ)
 			limits := &metapb.MetadataChange{MaxVersions: new(uint32(1)), TtlS: new(uint32(dsv.MaxTTLSeconds)), MayDestroy: true}
 			op.Kind, op.Options = metapb.OpKind_IMPORT, &metapb.OpOptions{Imported: in, Json: true, ExpiresUs: maxAppend, DueUs: new(int64(maxAppend)), Metadata: limits}
 		}

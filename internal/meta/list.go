@@ -22,6 +22,7 @@ type Listed struct {
 
 	SyncMark string
 	Purged   bool
+	Moved    bool // a secret has moved away from this name at some time
 }
 
 // ListQuery selects the secrets of a List.
@@ -71,7 +72,7 @@ func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool
 	if q.After != "" {
 		page.After = append(secretPrefix(p, q.NS, len(q.After)), q.After...)
 	}
-	thefts, err := theftsOf(tx, p)
+	thefts, err := exposuresOf(tx, p)
 	if err != nil {
 		return nil, false, err
 	}
@@ -92,6 +93,7 @@ func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool
 		l.Due = row.GetDueUs()
 		l.SyncMark = row.GetSyncMark()
 		l.Purged = !Exists(row)
+		l.Moved = row.GetMovedOffset() != 0
 		l.Live = row.GetLive() && !Expired(l.Expires, q.Now)
 		if q.WithLabels && row.GetLabeled() {
 			if l.Labels, err = LookupLabels(tx, p, dsv.Path{NS: q.NS, Key: key}); err != nil {

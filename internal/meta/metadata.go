@@ -32,9 +32,9 @@ func LookupLimits(tx store.Txn, p dsv.Partition, ns dsv.Namespace) (*metapb.Limi
 	return limits, err
 }
 
-// InheritedLimits returns the combined limits of a namespace and those above it, or nil if there are none.
+// EffectiveLimits returns the combined limits of a namespace and those above it, or nil if there are none.
 // It reads other partitions, so no record's effect may depend on it: a PREPARE carries the result.
-func InheritedLimits(tx store.Txn, partitions int, ns dsv.Namespace) (all *metapb.Limits, _ error) {
+func EffectiveLimits(tx store.Txn, partitions int, ns dsv.Namespace) (all *metapb.Limits, _ error) {
 	for _, each := range Lineage(ns) {
 		limits, err := LookupLimits(tx, PartitionOf(each, partitions), each)
 		if err != nil {
@@ -51,14 +51,19 @@ func CombineLimits(a, b *metapb.Limits) *metapb.Limits {
 		max(a.GetMaxVersions(), b.GetMaxVersions()),
 		minSet(a.GetTtlS(), b.GetTtlS()),
 		a.GetCasRequired() || b.GetCasRequired(),
+		a.GetNoDestroy() || b.GetNoDestroy(),
 	)
 }
 
-func newLimits(maxVersions, ttl uint32, casRequired bool) *metapb.Limits {
-	if maxVersions == 0 && ttl == 0 && !casRequired {
+func newLimits(maxVersions, ttl uint32, casRequired, noDestroy bool) *metapb.Limits {
+	if maxVersions == 0 && ttl == 0 && !casRequired && !noDestroy {
 		return nil
 	}
-	return &metapb.Limits{MaxVersions: maxVersions, TtlS: ttl, CasRequired: casRequired}
+	limits := &metapb.Limits{MaxVersions: maxVersions, TtlS: ttl, CasRequired: casRequired}
+	if noDestroy {
+		limits.NoDestroy = &noDestroy
+	}
+	return limits
 }
 
 // minSet is min for numbers of which 0 means "not set".
@@ -70,13 +75,15 @@ func limitsAfter(old *metapb.Limits, c *metapb.MetadataChange) *metapb.Limits {
 		*cmp.Or(c.MaxVersions, new(old.GetMaxVersions())),
 		*cmp.Or(c.TtlS, new(old.GetTtlS())),
 		*cmp.Or(c.CasRequired, new(old.GetCasRequired())),
+		*cmp.Or(c.NoDestroy, new(old.GetNoDestroy())),
 	)
 }
 
 // mayChangeLimits reports whether the caller has the right to a change. Even removing max_versions can destroy,
 // because a lower limit of a namespace counts then.
 func mayChangeLimits(old *metapb.Limits, c *metapb.MetadataChange) bool {
-	return c.GetMayDestroy() || c.MaxVersions == nil || c.GetMaxVersions() == old.GetMaxVersions()
+	after := limitsAfter(old, c)
+	return c.GetMayDestroy() || after.GetMaxVersions() == old.GetMaxVersions() && after.GetNoDestroy() == old.GetNoDestroy()
 }
 
 // setLimits decides a transaction whose one operation is SET_LIMITS.
@@ -91,9 +98,18 @@ func (m *machine) setLimits(t *transaction, out *metapb.TxRow) ([]*opState, erro
 		reject(out, dsv.CodeDenied, 1)
 		return nil, nil
 	}
+	setByOthers := CombineLimits(old, nil) != nil && old.GetSyncMark() == ""
+	if hasSyncMark(op) && setByOthers {
+		reject(out, dsv.CodeExists, 1)
+		return nil, nil
+	}
+	after := limitsAfter(old, c)
+	if hasSyncMark(op) && after != nil {
+		after.SyncMark = new(op.GetOptions().GetSyncMark())
+	}
 	out.State = metapb.TxState_COMMITTED
 	out.Results = []*metapb.OpResult{{Kind: op.GetKind()}}
-	return []*opState{{op: op}}, m.replace(limitsKey(m.p, t.NS), limitsAfter(old, c))
+	return []*opState{{op: op}}, m.replace(limitsKey(m.p, t.NS), after)
 }
 
 // maySetMetadata is the precondition of an operation's change of metadata. It also notes the new labels.

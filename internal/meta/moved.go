@@ -11,6 +11,7 @@ import (
 type Move struct {
 	From, To dsv.Path
 	Last     uint64 // the Version.Number of the last version that has moved
+	At       int64  // the time of the purge in µs, or 0 if the row lacks it
 	row      *metapb.Moved
 }
 
@@ -19,6 +20,9 @@ func (m Move) Purged() int64 { return m.row.GetOffset() }
 
 // Copied returns the offset from which the copy is complete, in the partition of To.
 func (m Move) Copied() int64 { return m.row.GetTo().GetOffset() }
+
+// First returns the Version.Number of the first version that has moved.
+func (m Move) First() uint64 { return m.row.GetPurgedTo() + 1 }
 
 // Took reports whether the version with a Version.Number is among those that have moved.
 func (m Move) Took(n uint64) bool { return m.row.GetPurgedTo() < n && n <= m.Last }
@@ -33,7 +37,7 @@ func moveIn(path dsv.Path, n uint64, v *metapb.VersionRow) (Move, bool) {
 		return Move{}, false
 	}
 	to, err := dsv.ParsePath(row.GetTo().GetNamespace(), row.GetTo().GetKey())
-	return Move{From: path, To: to, Last: n, row: row}, err == nil
+	return Move{From: path, To: to, Last: n, At: v.GetDestructionOfAll().GetAtUs(), row: row}, err == nil
 }
 
 // validMove reports whether an operation may have the moved_to that it has. It must stand alone, because a full batch
@@ -55,6 +59,11 @@ func (m *machine) noteMove(s *opState, last *metapb.VersionRow) {
 	}
 	s.secret.row.MovedOffset = m.in.Offset
 	last.Moved = &metapb.Moved{To: to, Offset: m.in.Offset, PurgedTo: s.secret.row.GetPurgedTo(), DestroyedTo: s.goneAfter}
+}
+
+// justMoved reports whether the last change of a name was a move away from it.
+func justMoved(s *metapb.SecretRow) bool {
+	return s.GetMovedOffset() != 0 && s.GetMovedOffset() == s.GetChangedOffset()
 }
 
 // AsCopy returns how a purge names the copy of which v is the last imported version.

@@ -67,7 +67,11 @@ func (p *Prepare) Void(c Config) string {
 		return VoidOps
 	case c.Level < OptionsLevel && p.NeedsOptionsLevel(), c.Level < DueLevel && p.NeedsDueLevel():
 		return VoidMalformed
-	case c.Level < IfUnchangedLevel && p.NeedsIfUnchangedLevel():
+	case c.Level < IfUnchangedLevel && p.NeedsIfUnchangedLevel(), c.Level < IfUnchangedAnyLevel && p.NeedsIfUnchangedAnyLevel():
+		return VoidMalformed
+	case c.Level < LockLevel && p.NeedsLockLevel(), !validInherited(p.Msg.GetInherited()):
+		return VoidMalformed
+	case c.Level < ExposureLevel && p.NeedsExposureLevel(), c.Level < LimitsSyncLevel && p.NeedsLimitsSyncLevel():
 		return VoidMalformed
 	case p.NeedsSyncLevel() && (c.Level < SyncLevel || len(p.Keys) > dsv.MaxSyncOps):
 		return VoidMalformed
@@ -93,6 +97,11 @@ func (p *Prepare) Void(c Config) string {
 
 // Path returns the path of an operation.
 func (p *Prepare) Path(op int) dsv.Path { return dsv.Path{NS: p.NS, Key: p.Keys[op]} }
+
+// validInherited reports whether limits lack the fields that only the row of a namespace has.
+func validInherited(l *metapb.Limits) bool {
+	return l == nil || l.NoDestroy == nil && l.SyncMark == nil
+}
 
 func validTexts(p *metapb.Prepare) bool {
 	_, err := dsv.ParseNodeID(p.GetCoordinator())

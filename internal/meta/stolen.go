@@ -16,9 +16,53 @@ import (
 // the first.
 type thefts []int64
 
-func theftsOf(tx store.Txn, p dsv.Partition) (thefts, error) {
+// exposures is what tells how far the versions of a partition are exposed.
+type exposures struct {
+	thefts   thefts
+	imported int64 // the place of the newest import of an exposed version, or 0
+	k        int   // is set with imported
+}
+
+func exposuresOf(tx store.Txn, p dsv.Partition) (exposures, error) {
 	row, _, err := get[metapb.ConfigRow](tx, configKey(p))
-	return row.GetStolen(), err
+	t := exposures{thefts: row.GetStolen(), imported: row.GetExposedImport()}
+	if err != nil || t.imported == 0 {
+		return t, err
+	}
+	document, err := unmarshal[metapb.ConfigDocument](store.Row{Key: configKey(p), Value: row.GetDocument()})
+	t.k = int(document.GetK())
+	return t, err
+}
+
+// newest returns the place of the last record that can have exposed a version, or 0.
+func (t exposures) newest() int64 { return slices.Max(append([]int64{t.imported}, t.thefts...)) }
+
+// LastExposedImport returns the place of a partition's newest import of an exposed version, or 0.
+func LastExposedImport(tx store.Txn, p dsv.Partition) (int64, error) {
+	t, err := exposuresOf(tx, p)
+	return t.imported, err
+}
+
+// NeedsExposureLevel reports whether the PREPARE is void below ExposureLevel.
+func (p *Prepare) NeedsExposureLevel() bool {
+	return slices.ContainsFunc(p.Msg.GetOps(), func(op *metapb.Op) bool {
+		in := op.GetOptions().GetImported()
+		return in != nil && in.Exposure != nil
+	})
+}
+
+// importExposure raises the exposure of a version to that of its import.
+func (m *machine) importExposure(in *metapb.Imported, v *metapb.VersionRow) error {
+	if in.GetExposure() <= v.GetExposure() {
+		return nil
+	}
+	v.Exposure = in.GetExposure()
+	row, old, err := get[metapb.ConfigRow](m.tx, configKey(m.p))
+	if err != nil || row.GetExposedImport() == m.in.Offset { // A batch must write this large row only once.
+		return err
+	}
+	row.ExposedImport = m.in.Offset
+	return m.put(configKey(m.p), old, row)
 }
 
 // stolenBy returns t with the thefts that now tells of, which follows before.
@@ -38,25 +82,33 @@ func (m *machine) stolenBy(t thefts, before, now Config) thefts {
 }
 
 // of returns how many different shards of the last version of a secret thieves have, 0 if it is destroyed.
-func (t thefts) of(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.SecretRow) (n int, err error) {
-	if t == nil || s.GetLastVersion() <= s.GetDestroyedTo() {
+func (t exposures) of(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.SecretRow) (n int, err error) {
+	if t.newest() == 0 || s.GetLastVersion() <= s.GetDestroyedTo() {
 		return 0, nil
 	}
 	v, _, err := get[metapb.VersionRow](tx, versionKey(p, path, s.GetLastVersion()))
 	if err != nil || v.GetDestroyed() {
 		return 0, err
 	}
-	return t.shardsAt(v.GetCommittedOffset()), nil
+	return t.shardsAt(v.GetCommittedOffset(), v.GetExposure()), nil
 }
 
-// shardsAt returns how many different shards thieves have of a version that was committed at an offset.
-func (t thefts) shardsAt(committed int64) int {
-	return lists.Count(t, func(place int64) bool { return committed < place })
+// shardsAt returns how many different shards thieves have of a version that was committed at an offset. An import
+// splits the value anew, so shards from before it and after it do not add up.
+func (t exposures) shardsAt(committed int64, imported metapb.Exposure) int {
+	here := lists.Count(t.thefts, func(place int64) bool { return committed < place })
+	switch imported {
+	case metapb.Exposure_NEAR:
+		return max(here, t.k-1)
+	case metapb.Exposure_READ:
+		return max(here, t.k)
+	}
+	return here
 }
 
 // countOlder adds to e the versions of a secret before its last one that are not destroyed, and of which thieves
 // have k-1 shards or more.
-func (t thefts) countOlder(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.SecretRow, k int, e *Exposed) error {
+func (t exposures) countOlder(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.SecretRow, k int, e *Exposed) error {
 	if s.GetLastVersion() <= s.GetDestroyedTo()+1 {
 		return nil
 	}
@@ -64,10 +116,12 @@ func (t thefts) countOlder(tx store.Txn, p dsv.Partition, path dsv.Path, s *meta
 	return store.Walk(tx, versionPrefix(p, path), page, func(it store.Row) (bool, error) {
 		v, err := unmarshal[metapb.VersionRow](it)
 		_, number, _ := versionOfKey(it.Key)
-		n := t.shardsAt(v.GetCommittedOffset())
+		n := t.shardsAt(v.GetCommittedOffset(), v.GetExposure())
 		switch {
-		case err != nil || n < k-1 || number >= s.GetLastVersion(): // No later version has more stolen shards.
+		case err != nil || number >= s.GetLastVersion():
 			return false, err
+		case n < k-1: // Only an import gives a later version more stolen shards.
+			return v.GetImported() != nil, nil
 		case v.GetDestroyed():
 		case n < k:
 			e.OlderNear++
@@ -90,13 +144,14 @@ type Exposed struct {
 
 // ListExposed returns the namespaces of a partition that have such secrets, and the place of the
 // newest theft. clean is the place of a theft for which an earlier call found none. If that is still
-// the newest theft, it skips the scan, because only a new theft can expose a secret.
+// the newest theft, it skips the scan, because only a new theft can expose a secret. The import of an exposed
+// version counts as one.
 func ListExposed(tx store.Txn, p dsv.Partition, k int, clean int64) (out []Exposed, theft int64, err error) {
-	t, err := theftsOf(tx, p)
-	if err != nil || t == nil {
+	t, err := exposuresOf(tx, p)
+	if err != nil || t.newest() == 0 {
 		return nil, 0, err
 	}
-	if theft = slices.Max(t); theft == clean {
+	if theft = t.newest(); theft == clean {
 		return nil, theft, nil
 	}
 	err = store.Scan(tx, rowKey(p, kindSecret, 0), func(it store.Row) error {

@@ -8,10 +8,15 @@ import (
 )
 
 // A secret has a sync mark for as long as every operation since its creation has had one. So it has nothing but what an
-// importer has brought, and the importer may go on without overwriting anybody.
+// importer has brought, and the importer may go on without overwriting anybody. The same holds for the limits of a namespace.
 
 // NeedsSyncLevel reports whether the PREPARE is void below SyncLevel.
 func (p *Prepare) NeedsSyncLevel() bool { return slices.ContainsFunc(p.Msg.GetOps(), hasSyncMark) }
+
+// NeedsLimitsSyncLevel reports whether the PREPARE is void below LimitsSyncLevel.
+func (p *Prepare) NeedsLimitsSyncLevel() bool {
+	return slices.ContainsFunc(p.Msg.GetOps(), func(op *metapb.Op) bool { return op.GetKind() == metapb.OpKind_SET_LIMITS && hasSyncMark(op) })
+}
 
 func hasSyncMark(op *metapb.Op) bool { return op.GetOptions().GetSyncMark() != "" }
 
@@ -23,7 +28,7 @@ func validSync(op *metapb.Op) bool {
 	case k == metapb.OpKind_IMPORT_AMEND:
 		return hasSyncMark(op) && in.GetLast() && in.GetSkipped() == 0
 	}
-	return !hasSyncMark(op) || isImport(k) || Destroys(k) || k == metapb.OpKind_SET_METADATA
+	return !hasSyncMark(op) || isImport(k) || Destroys(k) || k == metapb.OpKind_SET_METADATA || k == metapb.OpKind_SET_LIMITS
 }
 
 // mayAmend is the precondition of IMPORT_AMEND, which only adds to the past. It also reads the version.
@@ -60,6 +65,9 @@ func (m *machine) amend(s *opState, res *metapb.OpResult) error {
 		m.touch(s)
 	}
 	if err := m.extendIntervals(s, v, o.GetImported().GetIntervals()); err != nil {
+		return err
+	}
+	if err := m.importExposure(o.GetImported(), v.row); err != nil {
 		return err
 	}
 	from := v.row.GetInterval().GetFromUs()

@@ -12,6 +12,14 @@ func (p *Prepare) NeedsIfUnchangedLevel() bool {
 	return slices.ContainsFunc(p.Msg.GetOps(), hasIfUnchanged)
 }
 
+// NeedsIfUnchangedAnyLevel reports whether the PREPARE is void below IfUnchangedAnyLevel.
+func (p *Prepare) NeedsIfUnchangedAnyLevel() bool {
+	return slices.ContainsFunc(p.Msg.GetOps(), func(op *metapb.Op) bool {
+		k := op.GetKind()
+		return hasIfUnchanged(op) && k != metapb.OpKind_DELETE && k != metapb.OpKind_PURGE && !hasSyncMark(op)
+	})
+}
+
 func hasIfUnchanged(op *metapb.Op) bool {
 	return op.GetOptions() != nil && op.GetOptions().IfUnchangedSince != nil
 }

@@ -1,16 +1,49 @@
 package request
 
 import (
+	"context"
 	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
 // CompareTimeout bounds a read whose value is only compared.
 const CompareTimeout = 500 * time.Millisecond
+
+// Under max_versions, a comparison that another write keeps in doubt is repeated so often, after such a pause.
+const (
+	maxRecompares  = 6
+	recomparePause = 250 * time.Millisecond
+)
+
+// ReadToCompare calls read, which fetches the current value of an update's secret, and gives it CompareTimeout.
+// read reports whether that is the same value, while an undecided write may replace it.
+//
+// An update that stays in doubt is written. Where writes trim, a needless version destroys an older one, so read is
+// called again, with all the time that ctx has. If that runs out too, the update must fail with the error.
+func ReadToCompare(ctx context.Context, trims func() bool, read func(context.Context) (inDoubt bool, _ error)) error {
+	short, cancel := context.WithTimeout(ctx, CompareTimeout)
+	defer cancel()
+	inDoubt, err := read(short)
+	timedOut := err != nil && short.Err() != nil
+	if !timedOut && !inDoubt || !trims() {
+		return nil
+	}
+	if timedOut {
+		inDoubt, _ = read(ctx) // A value that is lost must not keep its successor from being written.
+	}
+	for n := 0; inDoubt && n < maxRecompares && sleep.For(ctx, recomparePause); n++ {
+		inDoubt, _ = read(ctx)
+	}
+	if ctx.Err() != nil {
+		return ErrLate
+	}
+	return nil
+}
 
 // Comparison says what must be as it is for an update or put to be left out as unchanged.
 type Comparison uint8
@@ -71,12 +104,19 @@ func (c Comparison) Unchanged(op Op, v Current, value dsv.Secret) bool {
 	return c == CompareValue || !expires && !refused && sameDue && v.JSON == op.Options.GetJson()
 }
 
-// LeftOut returns the answer to an unchanged write without an idempotency key. version is a public number.
+// NeedsLog reports whether even an unchanged write goes to the log, which keeps the answer under an idempotency key and
+// checks if_unchanged_since.
+func (w *Write) NeedsLog() bool {
+	o := w.Ops[0].Options
+	return w.IdempotencyKey != "" || o != nil && o.IfUnchangedSince != nil
+}
+
+// LeftOut returns the answer to an unchanged write that does not need the log. version is a public number.
 func (w *Write) LeftOut(version uint64, pos dsv.Position) []dsv.Written {
 	return []dsv.Written{{Namespace: w.NS.String(), Key: w.Ops[0].Key.String(), Version: version, Unchanged: true, Position: pos}}
 }
 
-// Keeping returns the transaction for an unchanged write with an idempotency key. It writes only its answer.
+// Keeping returns the transaction for an unchanged write that needs the log. It writes only its answer.
 func (w *Write) Keeping(number uint64) Write {
 	op := w.Ops[0]
 	keep := *w

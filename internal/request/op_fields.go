@@ -1,6 +1,7 @@
 package request
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -41,17 +42,16 @@ var opFields = []opField{
 	{name: "all", given: func(op dsv.Op) bool { return op.All }},
 	{name: "if_version", given: func(op dsv.Op) bool { return op.IfVersion != nil }, inEnv: true},
 	{
-		name:  "if_last_version",
-		given: func(op dsv.Op) bool { return op.IfLastVersion != nil },
-		kinds: putsAnd(dsv.OpDelete, dsv.OpUndelete, dsv.OpDestroy, dsv.OpDeleteVersions, dsv.OpUndeleteVersions,
-			dsv.OpSetMetadata, dsv.OpPurge, dsv.OpImport),
+		name:   "if_last_version",
+		given:  func(op dsv.Op) bool { return op.IfLastVersion != nil },
+		kinds:  allWrites,
 		forces: true,
 		toLog:  func(o *metapb.OpOptions, op callerOp) { o.IfLastVersion = op.IfLastVersion },
 	},
 	{
 		name:  "if_unchanged_since",
 		given: func(op dsv.Op) bool { return op.IfUnchangedSince != "" },
-		kinds: []dsv.OpKind{dsv.OpDelete, dsv.OpPurge, dsv.OpImport, dsv.OpDestroy, dsv.OpSetMetadata},
+		kinds: allWrites,
 		toLog: func(o *metapb.OpOptions, op callerOp) {
 			since, _ := dsv.ParsePosition(op.IfUnchangedSince) // CheckPositions refuses a malformed one.
 			o.IfUnchangedSince = &since.Offset
@@ -134,6 +134,9 @@ var opFields = []opField{
 		toLog: func(o *metapb.OpOptions, op callerOp) { o.Imported = logImport(op.Import) },
 	},
 }
+
+// allWrites are the operations that change a secret.
+var allWrites = slices.Collect(maps.Keys(logKinds))
 
 // putsAnd returns the operations that write a new value now, and others.
 func putsAnd(others ...dsv.OpKind) []dsv.OpKind {

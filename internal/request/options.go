@@ -29,10 +29,12 @@ func checkOptions(op dsv.Op) error {
 		return dsv.Invalid("value", "is marked as JSON, but is not a JSON object")
 	case op.TTLSeconds != 0 && !op.Expires.IsZero():
 		return dsv.Invalid("expires", "excludes ttl_seconds: give one of the two")
-	case len(op.SyncMark) > dsv.MaxSyncMark, !utf8.ValidString(op.SyncMark):
-		return dsv.Invalid("sync_mark", fmt.Sprintf("must be text of up to %d bytes", dsv.MaxSyncMark))
-	case op.IfUnchangedSince != "" && op.SyncMark == "" && op.Kind != dsv.OpDelete && op.Kind != dsv.OpPurge:
-		return dsv.Invalid("if_unchanged_since", "does not belong to the operation "+string(op.Kind)+" without sync_mark")
+	case !validSyncMark(op.SyncMark):
+		return errSyncMark
+	case op.Metadata != nil && op.Metadata.SyncMark != "":
+		return dsv.Invalid("metadata.sync_mark", "is for the limits of a namespace: give that of a secret beside its operation")
+	case op.Metadata != nil && op.Metadata.NoDestroy != nil:
+		return dsv.Invalid("no_destroy", "is a limit of a namespace, and not of one secret")
 	case !validTTL(op.TTLSeconds):
 		return errTTL
 	case op.Kind == dsv.OpSetMetadata && op.Metadata == nil:
@@ -62,10 +64,17 @@ var errTTL = dsv.Invalid("ttl_seconds", "must be between 0 and 100 years")
 
 func validTTL(seconds int64) bool { return seconds >= 0 && seconds <= dsv.MaxTTLSeconds }
 
+var errSyncMark = dsv.Invalid("sync_mark", fmt.Sprintf("must be text of up to %d bytes", dsv.MaxSyncMark))
+
+func validSyncMark(mark string) bool { return len(mark) <= dsv.MaxSyncMark && utf8.ValidString(mark) }
+
 // CheckLimits refuses limits that are out of range.
 func CheckLimits(c dsv.LimitsChange) error {
 	if n := c.MaxVersions; n != nil && (*n < 0 || *n > math.MaxUint32) {
 		return dsv.Invalid("max_versions", "must be between 0 and 4294967295")
+	}
+	if !validSyncMark(c.SyncMark) {
+		return errSyncMark
 	}
 	if c.TTLSeconds != nil && !validTTL(*c.TTLSeconds) {
 		return errTTL
@@ -80,6 +89,8 @@ func checkImport(op dsv.Op) error {
 		return dsv.Invalid("import", "is missing")
 	case in.Version <= in.Skipped:
 		return dsv.Invalid("import.version", "must be at least 1, and greater than skipped")
+	case in.Exposure != "" && logExposures[in.Exposure] == 0:
+		return dsv.Invalid("import.exposure", "must be near or read")
 	case len(in.Intervals) == 0:
 		return dsv.Invalid("import.intervals", "is missing or empty")
 	case in.Amend && (op.SyncMark == "" || !in.Last):
@@ -208,12 +219,15 @@ func (a Author) logOptions(ns dsv.Namespace, op dsv.Op) *metapb.OpOptions {
 func (a Author) logMetadata(path dsv.Path, c dsv.MetadataChange) *metapb.MetadataChange {
 	out := &metapb.MetadataChange{
 		CasRequired:   c.CASRequired,
+		NoDestroy:     c.NoDestroy,
 		ReplaceLabels: c.ReplaceLabels,
 		IfRevision:    c.IfRevision,
 		IfExists:      c.IfExists,
 	}
 	if c.MaxVersions != nil {
 		out.MaxVersions = new(uint32(*c.MaxVersions))
+	}
+	if c.MaxVersions != nil || c.NoDestroy != nil {
 		out.MayDestroy = a.MayDestroy(path)
 	}
 	if c.TTLSeconds != nil {
@@ -225,6 +239,8 @@ func (a Author) logMetadata(path dsv.Path, c dsv.MetadataChange) *metapb.Metadat
 	return out
 }
 
+var logExposures = map[dsv.Exposure]metapb.Exposure{dsv.ExposureNear: metapb.Exposure_NEAR, dsv.ExposureRead: metapb.Exposure_READ}
+
 func logImport(in *dsv.ImportedVersion) *metapb.Imported {
 	out := &metapb.Imported{
 		Version:   in.Version,
@@ -233,6 +249,9 @@ func logImport(in *dsv.ImportedVersion) *metapb.Imported {
 		Written:   stamp(in.Author, in.RequestedAt),
 		Deleted:   stamp(in.DeletedBy, in.DeletedAt),
 		Destroyed: stamp(in.DestroyedBy, in.DestroyedAt),
+	}
+	if in.Exposure != "" {
+		out.Exposure = new(logExposures[in.Exposure])
 	}
 	for _, iv := range in.Intervals {
 		out.Intervals = append(out.Intervals, &metapb.Interval{

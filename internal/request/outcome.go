@@ -34,7 +34,7 @@ func Results(ns dsv.Namespace, st meta.TxStatus, tx dsv.TxID, pos dsv.Position) 
 }
 
 func replacedOf(r *metapb.Replaced) dsv.Replaced {
-	return dsv.Replaced{JSON: r.GetJson(), Expires: dsv.TimeOf(r.GetExpiresUs()), Due: dsv.TimeOf(r.GetDueUs())}
+	return dsv.Replaced{JSON: r.GetJson(), Expires: dsv.TimeOf(r.GetExpiresUs()), Due: dsv.TimeOf(r.GetDueUs()), Moved: r.GetMoved()}
 }
 
 // Rejection returns the error for a rejected transaction. It names the operation that was
@@ -50,6 +50,9 @@ func (w *Write) Rejection(s meta.TxStatus) error {
 	switch s.Code {
 	case dsv.CodeExists:
 		e.Kind, e.Detail = dsv.KindConflict, "the secret exists"
+		if len(w.Ops) == 1 && w.Ops[0].Kind == metapb.OpKind_SET_LIMITS {
+			e.Detail = "the namespace has limits that no import has set"
+		}
 	case dsv.CodeTooManyUndeletes:
 		e.Kind, e.Detail = dsv.KindConflict, "this version was deleted and undeleted 1000 times: write the value again: read it with ?version=N and create the secret with it"
 	case dsv.CodeNotFound:
@@ -75,9 +78,37 @@ func (w *Write) Rejection(s meta.TxStatus) error {
 	case dsv.CodeImporting:
 		e.Kind, e.Detail = dsv.KindConflict, "the import of this secret is not complete: run it again, or purge the secret"
 	case dsv.CodeDenied:
-		e.Kind, e.Detail = dsv.KindDenied, "a limit on versions destroys, so changing it needs the right destroy"
+		e.Kind, e.Detail = dsv.KindDenied, "changing a limit on versions or a lock needs the right destroy"
 	}
 	return e
+}
+
+// Missing returns the secret for whose absence the log has rejected w with err, if that is what err says.
+func (w *Write) Missing(err error) (dsv.Path, bool) {
+	if dsv.CodeOf(err) != dsv.CodeNotFound {
+		return dsv.Path{}, false
+	}
+	i := max(dsv.AsError(err).Index, 1) - 1
+	if i >= len(w.Ops) || w.Ops[i].Key.IsZero() {
+		return dsv.Path{}, false
+	}
+	return w.Path(i), true
+}
+
+// WithGone returns a "not found" that says what became of the secret, if gone does.
+func WithGone(notFound error, gone dsv.Gone, movedTo string) error {
+	if gone == "" {
+		return notFound
+	}
+	e := *dsv.AsError(notFound)
+	e.Gone = gone
+	e.MovedTo = movedTo
+	if gone == dsv.GoneDestroyed {
+		e.Detail += ": its last version was destroyed"
+	} else {
+		e.Detail += ": it " + gone.Phrase(movedTo)
+	}
+	return &e
 }
 
 // KeyState is what has become of the request under an idempotency key.

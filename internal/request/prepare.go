@@ -23,6 +23,8 @@ var errSyncLevel = dsv.Invalid("sync_mark", errDueLevel.Detail)
 
 var errIfUnchangedLevel = dsv.Invalid("if_unchanged_since", errDueLevel.Detail)
 
+const needsLevel7 = "needs records of level 7: upgrade all nodes, then run dsvctl log upgrade"
+
 // Basis is what PREPARE takes from the state of a node. Each holder checks it against its own.
 type Basis struct {
 	Inherited *metapb.Limits
@@ -113,6 +115,14 @@ func hashFor(conf *meta.Config, value dsv.Secret) shard.Hash {
 // CheckLevel refuses a PREPARE that needs a higher level of records.
 func CheckLevel(p *meta.Prepare, level uint32) error {
 	switch {
+	case level < meta.IfUnchangedAnyLevel && p.NeedsIfUnchangedAnyLevel():
+		return dsv.Invalid("if_unchanged_since", needsLevel7)
+	case level < meta.LockLevel && p.NeedsLockLevel():
+		return dsv.Invalid("no_destroy", needsLevel7)
+	case level < meta.LimitsSyncLevel && p.NeedsLimitsSyncLevel():
+		return dsv.Invalid("sync_mark", needsLevel7)
+	case level < meta.ExposureLevel && p.NeedsExposureLevel():
+		return dsv.Invalid("import.exposure", needsLevel7)
 	case level < meta.DueLevel && p.NeedsDueLevel():
 		return errDueLevel
 	case level < meta.SyncLevel && p.NeedsSyncLevel():

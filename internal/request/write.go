@@ -75,7 +75,7 @@ type Author struct {
 	Chain *auth.Chain // nil for a static token
 
 	// MayDestroy reports whether the caller has the verb destroy on a secret, or without a key on all in and below a
-	// namespace. It is called only for a change of max_versions.
+	// namespace. It is called only for a change of max_versions or no_destroy.
 	MayDestroy func(dsv.Path) bool
 }
 
@@ -101,7 +101,7 @@ func NewWrite(by Author, ns dsv.Namespace, ops []dsv.Op, m Meta) Write {
 // SetLimits returns the operation that changes the limits of a namespace.
 func (a Author) SetLimits(ns dsv.Namespace, change dsv.LimitsChange) Op {
 	metadata := a.logMetadata(dsv.Path{NS: ns}, dsv.MetadataChange{LimitsChange: change})
-	return Op{Kind: metapb.OpKind_SET_LIMITS, Options: &metapb.OpOptions{Metadata: metadata}}
+	return Op{Kind: metapb.OpKind_SET_LIMITS, Options: &metapb.OpOptions{Metadata: metadata, SyncMark: change.SyncMark}}
 }
 
 // Path returns the path of an operation.

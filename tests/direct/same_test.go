@@ -46,6 +46,7 @@ func (tr *transcript) note(answer any, err error) {
 func TestAnswersAreThoseOfAGateway(t *testing.T) {
 	scripts := map[string]func(context.Context, *client.Client, *transcript){
 		"versions": versions, "batches": batches, "repeats": repeats, "metadata": metadata, "move": move, "watches": watches,
+		"conditions": conditions, "locks": locks,
 	}
 	for name, script := range scripts {
 		t.Run(name, func(t *testing.T) {
@@ -156,6 +157,31 @@ func move(ctx context.Context, c *client.Client, tr *transcript) {
 	tr.note(c.ImportHistory(ctx, to, []dsv.Op{{Value: text("one"), Import: &dsv.ImportedVersion{Version: 2, Intervals: h.Versions[0].Intervals}}}))
 	tr.note(must(c.Purge(ctx, from, moved)), nil)
 	tr.note(c.Get(ctx, to, nil))
+	tr.note(c.Get(ctx, from, nil))
+	tr.note(c.Delete(ctx, from, nil))
+	_, err := c.Head(ctx, from, nil)
+	tr.note([]any{dsv.AsError(err).Gone, dsv.AsError(err).MovedTo}, nil)
+	tr.note(c.Create(ctx, from, text("another"), nil))
+}
+
+func conditions(ctx context.Context, c *client.Client, tr *transcript) {
+	p := in(tr.ns, "K")
+	seen := &client.WriteOptions{IfUnchangedSince: new(must(c.Create(ctx, p, text("one"), nil)).Position)}
+	tr.note(must(c.SetMetadata(ctx, p, dsv.MetadataChange{}, seen)), nil)
+	tr.note(c.SetMetadata(ctx, p, dsv.MetadataChange{}, seen))
+	tr.note(c.Put(ctx, p, text("one"), seen))
+	tr.note(c.DestroyAll(ctx, p, seen))
+}
+
+func locks(ctx context.Context, c *client.Client, tr *transcript) {
+	p := in(tr.ns, "K")
+	tr.note(c.SetLimits(ctx, tr.ns, dsv.LimitsChange{MaxVersions: new(int64(1)), NoDestroy: new(true)}, nil))
+	must(c.Put(ctx, p, text("one"), nil))
+	must(c.Put(ctx, p, text("two"), nil))
+	tr.note(c.Purge(ctx, p, nil))
+	tr.note(must(c.Get(ctx, p, &dsv.ReadOptions{Version: 1})), nil)
+	tr.note(c.SetLimits(ctx, tr.ns, dsv.LimitsChange{NoDestroy: new(false)}, nil))
+	tr.note(must(c.Purge(ctx, p, nil)), nil)
 }
 
 func watches(ctx context.Context, c *client.Client, tr *transcript) {

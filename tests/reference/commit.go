@@ -131,6 +131,8 @@ func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 	}
 	ok = ok && flagged*int(m.config.N) <= 16000
 	ok = ok && (m.config.Level >= 6 || !slices.ContainsFunc(p.Ops, ofLevel6))
+	ok = ok && (m.config.Level >= 7 || !slices.ContainsFunc(p.Ops, ofLevel7))
+	ok = ok && (p.Inherited == nil || p.Inherited.NoDestroy == nil && p.Inherited.SyncMark == nil)
 	return ok && named <= 1000 && labeled <= 8 && (named <= 256 || len(p.Ops) == 1 || !slices.ContainsFunc(p.Ops, ofLevel4))
 }
 

@@ -40,6 +40,16 @@ func ofLevel6(op *metapb.Op) bool {
 	return hasDue(op) || options(op).IfPlain != nil || options(op).IfUnchangedSince != nil || syncs(op)
 }
 
+func ofLevel7(op *metapb.Op) bool {
+	newCondition := options(op).IfUnchangedSince != nil && !is(op, remove, purge) && !syncs(op)
+	exposes := options(op).Imported != nil && op.Options.Imported.Exposure != nil
+	return newCondition || exposes || locks(op) || is(op, setLimits) && syncs(op)
+}
+
+func locks(op *metapb.Op) bool {
+	return options(op).Metadata != nil && op.Options.Metadata.NoDestroy != nil
+}
+
 func hasDue(op *metapb.Op) bool { return options(op).DueUs != nil }
 
 func optionsFit(op *metapb.Op) bool {
@@ -51,7 +61,9 @@ func optionsFit(op *metapb.Op) bool {
 		(o.ExpiresUs == 0 || o.ExpiresUs > 0 && (adds || is(op, undelete, show, keep))) &&
 		(o.DueUs == nil || *o.DueUs >= 0 && (adds || is(op, keep, setMetadata))) &&
 		(o.IfPlain == nil || is(op, create, update, put)) &&
-		(o.IfUnchangedSince == nil || is(op, remove, purge) || syncs(op)) &&
+		(o.IfUnchangedSince == nil || !is(op, setLimits, setMount)) &&
+		(!locks(op) || is(op, setLimits)) &&
+		o.Imported.GetExposure() >= 0 && o.Imported.GetExposure() <= 2 &&
 		(adds || (o.Metadata != nil) == is(op, setMetadata, setLimits)) &&
 		(o.Imported != nil) == is(op, bring, bringDestroyed, amend)
 	if ok && is(op, setLimits) {
@@ -86,6 +98,13 @@ func changed(old *metapb.Limits, c *metapb.MetadataChange) *metapb.Limits {
 	if c.CasRequired != nil {
 		l.CasRequired = *c.CasRequired
 	}
+	if c.NoDestroy != nil {
+		l.NoDestroy = c.NoDestroy
+	}
+	if !l.GetNoDestroy() {
+		l.NoDestroy = nil
+	}
+	l.SyncMark = nil
 	if proto.Size(l) == 0 {
 		return nil
 	}
@@ -93,7 +112,7 @@ func changed(old *metapb.Limits, c *metapb.MetadataChange) *metapb.Limits {
 }
 
 func denied(old *metapb.Limits, c *metapb.MetadataChange) bool {
-	return !c.MayDestroy && changed(old, c).GetMaxVersions() != old.GetMaxVersions()
+	return !c.MayDestroy && (changed(old, c).GetMaxVersions() != old.GetMaxVersions() || changed(old, c).GetNoDestroy() != old.GetNoDestroy())
 }
 
 // setLimits decides the transaction of a SET_LIMITS.
@@ -103,7 +122,14 @@ func (m *Machine) setLimits(p *metapb.Prepare, o *metapb.TxRow) *metapb.TxRow {
 		o.Code, o.FailedOp = string(dsv.CodeDenied), 1
 		return o
 	}
+	if old := m.limits[p.Namespace]; syncs(p.Ops[0]) && old != nil && old.SyncMark == nil {
+		o.Code, o.FailedOp = string(dsv.CodeExists), 1
+		return o
+	}
 	m.limits[p.Namespace] = changed(m.limits[p.Namespace], c)
+	if now := m.limits[p.Namespace]; syncs(p.Ops[0]) && now != nil {
+		now.SyncMark = &p.Ops[0].Options.SyncMark
+	}
 	o.State, o.Results = metapb.TxState_COMMITTED, []*metapb.OpResult{{Kind: setLimits}}
 	return o
 }

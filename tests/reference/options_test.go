@@ -14,6 +14,9 @@ import (
 
 func TestRandomLogsOfLevel4(t *testing.T) { testRandomOptions(t, meta.OptionsLevel) }
 
+// What level 7 has brought is void in these logs.
+func TestRandomLogsOfLevel6(t *testing.T) { testRandomOptions(t, meta.SyncLevel) }
+
 func TestRandomLogsOfTheNewestLevel(t *testing.T) { testRandomOptions(t, meta.Level) }
 
 func testRandomOptions(t *testing.T, level uint32) {
@@ -72,6 +75,31 @@ func (a *author) addOptions(p *metapb.Prepare) {
 		func() {
 			p.Ops[0] = &metapb.Op{Kind: setLimits, Options: &metapb.OpOptions{Metadata: a.metadataChange()}}
 		})
+	if a.m.config.GetLevel() >= meta.SyncLevel {
+		a.addLevel7(p)
+	}
+}
+
+// addLevel7 gives some requests a field of level 7, also with a zero and where it does not belong.
+func (a *author) addLevel7(p *metapb.Prepare) {
+	op := p.Ops[0]
+	if in := options(op).Imported; in != nil && a.odds(4) {
+		in.Exposure = new(pick[metapb.Exposure](a, 0, 1, 1, 2, 2, 3))
+	}
+	lock := func() {
+		c := &metapb.MetadataChange{NoDestroy: pick(a, nil, new(true), new(false)), CasRequired: new(a.odds(3)), MayDestroy: !a.odds(4)}
+		p.Ops = []*metapb.Op{{Kind: setLimits, Options: &metapb.OpOptions{Metadata: c, SyncMark: pick(a, "", "a")}}}
+		p.Checks = nil
+	}
+	condition := func() {
+		op.Options = options(op)
+		op.Options.IfUnchangedSince = new(a.m.secret(p.Namespace, op.Key).changed - a.Int64N(2))
+	}
+	a.sometimes(6, lock, lock, condition, condition,
+		func() {
+			p.Inherited = pick(a, &metapb.Limits{NoDestroy: new(a.odds(2))}, &metapb.Limits{SyncMark: new("")})
+		},
+		func() { op.Options = &metapb.OpOptions{Metadata: &metapb.MetadataChange{NoDestroy: new(true)}} })
 }
 
 func (a *author) newOperation(key string, s *secret) *metapb.Op {

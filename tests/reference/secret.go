@@ -146,6 +146,9 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 		r.Kind, r.Version, r.Unchanged = op.Asked, op.KeptVersion, true
 		return r
 	}
+	if is(op, create, put) && s.moved != 0 && s.moved == s.changed && m.config.Level >= 7 {
+		r.Replaced = &metapb.Replaced{Moved: true}
+	}
 	m.secrets[name{p.Namespace, op.Key}], s.changed = s, m.head.Offset
 	now, by := max(s.boundary+1, m.head.TUs), ""
 	if m.config.Level >= 2 && len(p.Caller) <= 32 {
@@ -247,6 +250,10 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 				r.ExpiresUs = v.ExpiresUs
 			}
 		}
+	}
+	if in := options(op).Imported; in != nil && in.GetExposure() > s.versions[r.Version-1].Exposure {
+		s.versions[r.Version-1].Exposure = in.GetExposure()
+		m.configRow.ExposedImport = m.head.Offset
 	}
 	if is(op, purge) {
 		s.purgedTo, s.metadata = s.last(), metadata{}

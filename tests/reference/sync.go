@@ -16,7 +16,7 @@ func syncFits(p *metapb.Prepare, op *metapb.Op) bool {
 		return !is(op, amend)
 	}
 	in := op.Options.Imported
-	takesMark := is(op, bring, bringDestroyed, destroy, purge, setMetadata) || is(op, amend) && in.GetLast() && in.GetSkipped() == 0
+	takesMark := is(op, bring, bringDestroyed, destroy, purge, setMetadata, setLimits) || is(op, amend) && in.GetLast() && in.GetSkipped() == 0
 	return takesMark && len(p.Ops) <= 64 && len(op.Options.SyncMark) <= 64
 }
 

@@ -13,14 +13,15 @@ import (
 // lifecyclePath is the one secret of a lifecycle. No other client uses it, so it is not in the history.
 var lifecyclePath = pathOf("life/cycle", "K")
 
-// lifecycle is a client that uses labels, limits, expiry, due dates, flags, purges and imports, one request after the other.
+// lifecycle is a client that uses labels, limits, locks, expiry, due dates, flags, purges and imports, one request after the other.
 // It knows what its secret must be, and reads it at a random node after each write.
 type lifecycle struct {
 	*run
 	rnd      *rand.Rand
 	versions []lifecycleVersion
 	labels   dsv.Labels
-	keep     int // the limit of the namespace above
+	keep     int  // the limit of the namespace above
+	locked   bool // so is that namespace
 	trimmed  int
 	written  dsv.Position // of the last write
 }
@@ -98,6 +99,21 @@ func (l *lifecycle) purge(m coordinator.Meta) {
 	}
 }
 
+// purgeInVain requires that the lock refuses a purge, whichever node gets it.
+func (l *lifecycle) purgeInVain(m coordinator.Meta) {
+	l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
+		_, err := c.Write(l.ctx, s, lifecyclePath.NS, dsv.Op{Kind: dsv.OpPurge, Key: lifecyclePath.Key}, m)
+		if err == nil {
+			l.t.Error("lifecycle: a locked secret was purged")
+		}
+		if dsv.CodeOf(err) == dsv.CodeLocked {
+			return nil
+		}
+		return err
+	})
+	l.done.add("(lifecycle: locked)")
+}
+
 func (l *lifecycle) step(m coordinator.Meta) {
 	text := fmt.Sprintf("c9-%dK is secret", l.rnd.Uint32())
 	value := dsv.SecretOf([]byte(text))
@@ -106,6 +122,8 @@ func (l *lifecycle) step(m coordinator.Meta) {
 		past := &dsv.ImportedVersion{Version: 2, Skipped: 1, Last: true, Intervals: []dsv.Interval{{From: dsv.TimeOf(1)}}}
 		l.write(dsv.Op{Kind: dsv.OpImport, Value: value, Import: past}, m)
 		l.versions = []lifecycleVersion{{}, {value: text}}
+	case choice == 0 && l.locked:
+		l.purgeInVain(m)
 	case choice == 0:
 		l.purge(m)
 		l.versions, l.labels, l.trimmed = nil, dsv.Labels{}, 0
@@ -114,8 +132,9 @@ func (l *lifecycle) step(m coordinator.Meta) {
 		l.write(dsv.Op{Kind: dsv.OpSetMetadata, Metadata: &dsv.MetadataChange{Labels: l.labels}}, m)
 	case choice < 4:
 		l.keep = 1 + l.rnd.IntN(4)
+		l.locked = l.rnd.IntN(3) == 0
 		l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
-			_, err := c.SetLimits(l.ctx, s, pathOf("life", "K").NS, dsv.LimitsChange{MaxVersions: new(int64(l.keep))}, m)
+			_, err := c.SetLimits(l.ctx, s, pathOf("life", "K").NS, dsv.LimitsChange{MaxVersions: new(int64(l.keep)), NoDestroy: &l.locked}, m)
 			return err
 		})
 		l.done.add("(lifecycle: limits)")
@@ -137,7 +156,7 @@ func (l *lifecycle) step(m coordinator.Meta) {
 			l.write(dsv.Op{Kind: dsv.OpSetMetadata, Metadata: &dsv.MetadataChange{Due: &due}}, m)
 			l.versions[len(l.versions)-1].due = due
 		}
-		if l.keep > 0 {
+		if l.keep > 0 && !l.locked {
 			l.trimmed = max(l.trimmed, len(l.versions)-l.keep)
 		}
 	}

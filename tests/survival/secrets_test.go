@@ -106,6 +106,19 @@ var secretLines = []line{
 		shows: []string{`"limits":{"max_versions":0`},
 	},
 	{
+		name:  "locks, and the sync marks of limits",
+		level: meta.LockLevel,
+		write: func(c *cell) {
+			c.ok(c.api().SetLimits(c.ctx, c.ns, dsv.LimitsChange{MaxVersions: new(int64(1)), NoDestroy: new(true), SyncMark: "mark"}, nil))
+			c.put("K", "one", "two")
+		},
+		read: func(r *reader) {
+			r.get("limits")
+			r.secrets(2, "K")
+		},
+		shows: []string{`"no_destroy":true`, `"sync_mark":"mark"`, value("one")},
+	},
+	{
 		name:  "mounts, also disabled ones",
 		kinds: []string{"op SET_MOUNT", "row mo"},
 		level: meta.MountLevel,
@@ -206,7 +219,7 @@ var secretLines = []line{
 	{
 		name:  "copies from another cluster, with their sync marks",
 		kinds: []string{"op IMPORT_AMEND"},
-		level: 6,
+		level: meta.SyncLevel,
 		write: func(c *cell) {
 			step := func(mark string, value dsv.Secret, v dsv.ImportedVersion) {
 				v.Last = true

@@ -31,11 +31,15 @@ func (q *Query) Events(ctx context.Context, f dsv.AuditFilter, after string, lim
 	if place != nil {
 		covered.until = min(covered.until, place.Time)
 	}
+	filters, hidden, err := q.eventFilters(f)
+	if err != nil {
+		return dsv.AuditEvents{}, err
+	}
 	q.survey(ctx, nil)
 	page := dsv.AuditEvents{Events: []dsv.AuditEvent{}}
 	for began := time.Now(); ; {
 		var records []record
-		records, place = q.newest(ctx, encodeFilter(f), place, limit)
+		records, place = q.newest(ctx, filters, place, limit)
 		join, joined := q.join(ctx, records)
 		for i, r := range records {
 			if i == joined || len(page.Events) == limit {
@@ -54,24 +58,26 @@ func (q *Query) Events(ctx context.Context, f dsv.AuditFilter, after string, lim
 		page.Next = encodeCursor(place)
 		covered.from = max(covered.from, place.Time)
 	}
-	page.AuditCoverage = q.coverage(covered, q.cfg.SecretSince)
+	page.AuditCoverage = withHidden(q.coverage(covered, q.cfg.SecretSince), hidden)
 	return page, ctx.Err()
 }
 
 // newest returns all records from a horizon up to a place, the newest first. The horizon is nil if no older ones exist.
 func (q *Query) newest(
-	ctx context.Context, filter *auditpb.Filter, before *auditpb.Place, limit int,
+	ctx context.Context, filters []*auditpb.Filter, before *auditpb.Place, limit int,
 ) (records []record, horizon *auditpb.Place) {
-	// A member can have two records of a read: as its gateway, and as a holder.
-	question := &auditpb.Newest{Filter: filter, Before: before, Limit: uint32(2 * limit)}
 	isBefore := func(p *auditpb.Place) bool { return before == nil || audit.ComparePlaces(p, before) < 0 }
 	beyond := func(p *auditpb.Place) bool { return horizon != nil && audit.ComparePlaces(p, horizon) < 0 }
-	for i, response := range q.askAll(ctx, &auditpb.Request{Question: &auditpb.Request_Newest{Newest: question}}) {
-		for _, r := range response.GetRecords()[:min(len(response.GetRecords()), dsv.MaxList)] {
-			records = append(records, q.sources[i].record(r))
-		}
-		if h := response.GetHorizon(); h != nil && isBefore(h) && !beyond(h) {
-			horizon = h
+	for _, filter := range filters {
+		// A member can have two records of a read: as its gateway, and as a holder.
+		question := &auditpb.Newest{Filter: filter, Before: before, Limit: uint32(2 * limit)}
+		for i, response := range q.askAll(ctx, &auditpb.Request{Question: &auditpb.Request_Newest{Newest: question}}) {
+			for _, r := range response.GetRecords()[:min(len(response.GetRecords()), dsv.MaxList)] {
+				records = append(records, q.sources[i].record(r))
+			}
+			if h := response.GetHorizon(); h != nil && isBefore(h) && !beyond(h) {
+				horizon = h
+			}
 		}
 	}
 	records = slices.DeleteFunc(records, func(r record) bool { return beyond(r.place()) || !isBefore(r.place()) })

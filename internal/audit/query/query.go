@@ -42,9 +42,8 @@ type Config struct {
 	// Version returns the number and the state of the version that has a share set. hint is the number that the
 	// gateway has named.
 	Version func(path dsv.Path, set dsv.ShareSet, hint uint64) (number uint64, state string)
-	// Moved reports whether that version has moved, with its last name and its state there, each zero if unknown.
-	// It may be nil.
-	Moved func(path dsv.Path, set dsv.ShareSet) (to dsv.Path, state string, moved bool)
+	// Moves may be nil. Then no query follows a secret to another name.
+	Moves Moves
 }
 
 // Query is one question to the cluster. A member that fails to answer is not asked again.
@@ -174,25 +173,6 @@ func (q *Query) version(r *auditpb.Record) (number uint64, state string) {
 		return r.Version, ""
 	}
 	return q.cfg.Version(path, set, r.Version)
-}
-
-// followMove gives a read of a moved version the name and the state that its value has now. A name outside the scope
-// stays hidden, and the state is then unknown.
-func (q *Query) followMove(r *auditpb.Record, use *dsv.AuditUse) {
-	set, setErr := dsv.ShareSetFromBytes(r.ShareSet)
-	path, pathErr := dsv.ParsePath(r.Namespace, r.Key)
-	hasItsName := use.Version != 0 && use.State != ""
-	if setErr != nil || pathErr != nil || hasItsName || q.cfg.Moved == nil {
-		return
-	}
-	switch to, state, moved := q.cfg.Moved(path, set); {
-	case !moved:
-	case to.NS.IsZero() || !q.cfg.Scope.HasSecret(to):
-		use.State = ""
-	default:
-		use.MovedTo = to.String()
-		use.State = state
-	}
 }
 
 // caller returns whom a record is about. A sum without a namespace shows in every scope, since it may concern any

@@ -52,12 +52,48 @@ func (t tally) larger(u tally) tally {
 	return t
 }
 
-// Reads sums up who has read which values.
+// use is a row of Reads, with the version that it is about.
+type use struct {
+	dsv.AuditUse
+	path, now dsv.Path // its name in the records, and after its moves; both are zero for a sum
+	set       dsv.ShareSet
+}
+
+// Reads sums up who has read which values, also under the former names of the secrets that the filter selects.
 func (q *Query) Reads(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGrouping) (dsv.AuditReads, error) {
+	moves, hidden, err := q.movesInto(f)
+	if err != nil {
+		return dsv.AuditReads{}, err
+	}
 	q.survey(ctx, nil)
+	uses, err := q.uses(ctx, f, by)
+	if err != nil {
+		return dsv.AuditReads{}, err
+	}
+	follow := q.withFormerReaders
+	if by == dsv.AuditBySecret {
+		follow = q.underPresentNames
+	}
+	if uses, err = follow(ctx, f, uses, moves); err != nil {
+		return dsv.AuditReads{}, err
+	}
+	out := dsv.AuditReads{Reads: make([]dsv.AuditUse, len(uses))}
+	out.AuditCoverage = withHidden(q.coverage(q.periodOf(f), q.cfg.SecretSince), hidden)
+	for i, u := range uses {
+		out.Reads[i] = u.AuditUse
+	}
+	slices.SortFunc(out.Reads, func(a, b dsv.AuditUse) int {
+		bySecret := cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Key, b.Key))
+		return cmp.Or(bySecret, cmp.Compare(a.Version, b.Version), cmp.Compare(a.Caller, b.Caller))
+	})
+	return out, ctx.Err()
+}
+
+// uses sums up the records that a filter matches, in no order.
+func (q *Query) uses(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGrouping) ([]use, error) {
 	subjects, sums := q.fetches(ctx, encodeFilter(f), by == dsv.AuditBySecret)
 	if len(subjects) > maxSubjects {
-		return dsv.AuditReads{}, errTooManyReads
+		return nil, errTooManyReads
 	}
 	type row struct {
 		sample *auditpb.Record
@@ -89,11 +125,11 @@ func (q *Query) Reads(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGroupi
 		rows[subject] = row{fetched.sample, before.reads.plus(reads), before.other.plus(other), mark}
 	}
 
-	out := dsv.AuditReads{Reads: make([]dsv.AuditUse, 0, len(rows))}
-	out.AuditCoverage = q.coverage(q.periodOf(f), q.cfg.SecretSince)
+	out := make([]use, 0, len(rows))
 	for subject, r := range rows {
 		times := cmp.Or(r.reads, r.other)
-		use := dsv.AuditUse{
+		var u use
+		u.AuditUse = dsv.AuditUse{
 			Namespace: subject.Namespace,
 			Key:       subject.Key,
 			First:     timeOf(times.first),
@@ -103,16 +139,17 @@ func (q *Query) Reads(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGroupi
 			Other:     r.other.count,
 			Mark:      r.mark,
 		}
-		use.Caller, use.CallerName = q.caller(r.sample)
-		use.Version, use.State = q.version(r.sample)
-		q.followMove(r.sample, &use)
-		out.Reads = append(out.Reads, use)
+		u.Caller, u.CallerName = q.caller(r.sample)
+		u.Version, u.State = q.version(r.sample)
+		if path, err := dsv.ParsePath(subject.Namespace, subject.Key); err == nil {
+			u.path = path
+			u.now = path
+			u.set, _ = dsv.ShareSetFromBytes(r.sample.ShareSet) // A total for a secret has none.
+		}
+		q.followMove(&u)
+		out = append(out, u)
 	}
-	slices.SortFunc(out.Reads, func(a, b dsv.AuditUse) int {
-		bySecret := cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Key, b.Key))
-		return cmp.Or(bySecret, cmp.Compare(a.Version, b.Version), cmp.Compare(a.Caller, b.Caller))
-	})
-	return out, ctx.Err()
+	return out, nil
 }
 
 // fetches collects the tallies of all members, and among them the gateways' sums. It stops beyond maxSubjects.

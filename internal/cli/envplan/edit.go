@@ -1,6 +1,7 @@
 package envplan
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"regexp"
@@ -12,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/lifetime"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/resolve"
+	"github.com/dsvault/dsv/internal/cli/unchanged"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -24,6 +26,9 @@ type Edit struct {
 	old     *resolve.File
 	read    []dsv.Reference // of old
 	opened  []string        // names whose values were shown
+
+	position dsv.Position             // of read
+	since    map[dsv.Key]dsv.Position // for each edited secret: that position, or the one of its last conflict
 }
 
 // Edit reads the secrets of a file that is to be edited.
@@ -32,7 +37,7 @@ func (p *Planner) Edit(ctx context.Context, c *client.Client, e *resolve.File) (
 	if err != nil {
 		return nil, err
 	}
-	ed := &Edit{planner: *p, c: c, old: e, read: got.References}
+	ed := &Edit{planner: *p, c: c, old: e, read: got.References, position: got.Position, since: map[dsv.Key]dsv.Position{}}
 	ed.planner.Deliberate = func(string) bool { return true } // The values come from the user's editor.
 	ed.Text, ed.opened = e.Parsed.Opened(e.Lookup)
 	return ed, nil
@@ -118,6 +123,19 @@ func (ed *Edit) keepsMark(ctx context.Context, update dsv.Op) (bool, error) {
 	return old.JSON, err
 }
 
+const changedMeanwhile = "was changed by somebody else meanwhile: if you save it again, your value replaces theirs"
+
+// store writes ops unless one of their secrets has changed. The next try accepts that secret as it was at now.
+func (ed *Edit) store(ctx context.Context, e *resolve.File, ops []dsv.Op, now dsv.Position) error {
+	err := unchanged.Batch(ed.since, ops, func(ops []dsv.Op) error { return lifetime.Batch(ctx, ed.c, ed.planner.Note, e.NS, ops) })
+	if dsv.CodeOf(err) != dsv.CodeVersionMismatch || dsv.AsError(err).Index > len(ops) {
+		return err
+	}
+	key := ops[max(dsv.AsError(err).Index, 1)-1].Key
+	ed.since[key] = now
+	return dotenv.Refusal(e.Name, []dsv.Fault{{Name: key.String(), Code: dsv.CodeVersionMismatch, Detail: changedMeanwhile}})
+}
+
 // Save stores what the editor's text has changed, all or none. If there is a file, commit then writes the template to it.
 // After an error Save may be called again.
 func (ed *Edit) Save(ctx context.Context, text []byte, commit func(*outfile.File, []byte) error) error {
@@ -143,10 +161,13 @@ func (ed *Edit) Save(ctx context.Context, text []byte, commit func(*outfile.File
 			f.Detail = "exists already: write secret(" + f.Name + "), or take another name"
 			faults = append(faults, f)
 		case own != nil && own.Version != now.References[i].Version:
-			f.Detail, own.Version = "was changed by somebody else meanwhile: if you save it again, your value replaces theirs", now.References[i].Version
+			f.Detail = changedMeanwhile
+			own.Version = now.References[i].Version
+			ed.since[st.Key] = now.Position
 			faults = append(faults, f)
 		case own != nil && own.Version > 0:
 			op.Kind, op.IfVersion = dsv.OpUpdate, &own.Version
+			ed.since[st.Key] = cmp.Or(ed.since[st.Key], ed.position)
 			if op.JSON, err = ed.keepsMark(ctx, op); err != nil {
 				return err
 			}
@@ -163,7 +184,7 @@ func (ed *Edit) Save(ctx context.Context, text []byte, commit func(*outfile.File
 	}
 	defer file.Drop()
 	if len(ops) > 0 {
-		if err := lifetime.Batch(ctx, ed.c, ed.planner.Note, e.NS, ops); err != nil {
+		if err := ed.store(ctx, e, ops, now.Position); err != nil {
 			return err
 		}
 	}

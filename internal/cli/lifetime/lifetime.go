@@ -14,7 +14,11 @@ import (
 )
 
 // TellDropped names the dates that the replaced version had, and that a write has not given the new one.
+// It also says if the write has taken a name that a move had left free.
 func TellDropped(note output.NoteFunc, name string, w dsv.Written) {
+	if w.Replaced.Moved {
+		note("WARNING: %s had been moved, so this is a new secret. The moved one keeps its value", name)
+	}
 	if old := w.Replaced.Expires; !old.IsZero() && w.Expires.IsZero() {
 		tense := "was to expire"
 		if !old.After(time.Now()) {

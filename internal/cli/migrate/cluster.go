@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -25,7 +26,7 @@ type Origin struct {
 	Metadata dsv.Metadata
 	Arrived  dsv.Time // when it came to be under its name
 	Imported bool     // it came by an import
-	Stolen   []uint64 // the versions that a theft has exposed
+	Stolen   []uint64 // the versions that a theft has exposed, if the cluster is too old to tell their Exposure
 }
 
 // Names implements [Source]. It leaves out what the token may not list.
@@ -56,7 +57,7 @@ func (c Cluster) Path(name string) (dsv.Path, error) {
 	return dsv.ParsePath(strings.TrimPrefix(c.Namespace+"/"+sub, "/"), key)
 }
 
-// History implements [Source]. It is the zero History for a secret that does not exist.
+// History implements [Source]. For a secret that does not exist, it has only Vacated.
 func (c Cluster) History(ctx context.Context, name string) (History, error) {
 	p, err := c.Path(name)
 	if err != nil {
@@ -64,7 +65,7 @@ func (c Cluster) History(ctx context.Context, name string) (History, error) {
 	}
 	metadata, err := c.Client.Metadata(ctx, p, nil)
 	if err != nil {
-		return History{}, unlessNotFound(err)
+		return History{Vacated: vacatedOf(err)}, unlessNotFound(err)
 	}
 	stored, err := c.Client.History(ctx, p, nil)
 	if unlessNotFound(err) != nil {
@@ -81,7 +82,7 @@ func (c Cluster) History(ctx context.Context, name string) (History, error) {
 			return History{}, dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node tells a history of "+p.String()+" that no secret can have")
 		}
 		h.Versions = append(h.Versions, versionOf(v, stored.Authors))
-		if v.Stolen {
+		if v.Stolen && v.Exposure == "" {
 			h.Origin.Stolen = append(h.Origin.Stolen, v.Version)
 		}
 	}
@@ -93,6 +94,20 @@ func (c Cluster) History(ctx context.Context, name string) (History, error) {
 		h.Origin.Imported = true
 	}
 	return h, c.reopenIfExpired(ctx, p, &h.Versions[len(h.Versions)-1])
+}
+
+// Vacated returns words such as "was purged" for a name that a secret has left, and "" for any other.
+func Vacated(gone dsv.Gone, movedTo string) string {
+	if gone != dsv.GonePurged && gone != dsv.GoneMoved {
+		return ""
+	}
+	return gone.Phrase(movedTo)
+}
+
+// vacatedOf is Vacated for the error of a read, which may be nil.
+func vacatedOf(err error) string {
+	e := cmp.Or(dsv.AsError(err), new(dsv.Error))
+	return Vacated(e.Gone, e.MovedTo)
 }
 
 func unlessNotFound(err error) error {
@@ -142,6 +157,7 @@ func versionOf(v dsv.Version, names map[string]string) Version {
 		Destroyed:   destroyed || hidden,
 		DestroyedAt: v.DestroyedAt,
 		DestroyedBy: named(v.DestroyedBy),
+		Exposure:    v.Exposure,
 	}
 	for _, iv := range v.Intervals {
 		iv.UndeletedBy = named(iv.UndeletedBy)

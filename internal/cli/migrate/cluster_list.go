@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"context"
+	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
@@ -17,6 +18,7 @@ type Listed struct {
 	dsv.Name
 	Path     dsv.Path
 	Position dsv.Position // of its page
+	MovedTo  []dsv.Path   // with SyncMarks: where the secrets are that have left this name
 }
 
 // Namespaces reads all pages of a list of namespaces.
@@ -50,8 +52,17 @@ func (c Cluster) Covers(ns dsv.Namespace) bool {
 	return tree.Covers(ns)
 }
 
-// List reads all pages of the secrets that o selects.
-func (c Cluster) List(ctx context.Context, o dsv.ListOptions) (all []Listed, err error) {
+// List reads all pages of the secrets that o selects. It does without SyncMarks if the node is too old for them.
+func (c Cluster) List(ctx context.Context, o dsv.ListOptions) ([]Listed, error) {
+	listed, err := c.list(ctx, o)
+	if o.SyncMarks && dsv.KindOf(err) == dsv.KindInvalid {
+		o.SyncMarks = false
+		return c.list(ctx, o)
+	}
+	return listed, err
+}
+
+func (c Cluster) list(ctx context.Context, o dsv.ListOptions) (all []Listed, err error) {
 	spaces := []string{c.Namespace}
 	if c.Below {
 		notLive := o.Deleted || !o.ExpiresBy.IsZero()
@@ -71,13 +82,22 @@ func (c Cluster) List(ctx context.Context, o dsv.ListOptions) (all []Listed, err
 		if err != nil {
 			return nil, err
 		}
+		movedTo := map[string][]dsv.Path{}
+		for _, move := range page.Moves {
+			namespace, key, _ := strings.Cut(move.To, ":")
+			to, err := dsv.ParsePath(namespace, key)
+			if err != nil {
+				return nil, errBadName
+			}
+			movedTo[move.Key] = append(movedTo[move.Key], to)
+		}
 		for _, name := range page.Names {
 			key, err := dsv.ParseKey(name.Key)
 			if err != nil || !c.Covers(ns) {
 				return nil, errBadName
 			}
 			name.Namespace = ns.String()
-			all = append(all, Listed{Name: name, Path: dsv.Path{NS: ns, Key: key}, Position: page.Position})
+			all = append(all, Listed{Name: name, Path: dsv.Path{NS: ns, Key: key}, Position: page.Position, MovedTo: movedTo[name.Key]})
 		}
 		o.After = page.Next
 		if o.After == "" {

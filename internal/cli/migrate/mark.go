@@ -20,7 +20,8 @@ type Mark struct {
 // MarkOf returns the mark for a secret that a cluster has listed, still without Lineage.
 func MarkOf(cluster string, l Listed) Mark {
 	m := Mark{Source: digest(cluster, l.Path.String())}
-	if l.Changed != 0 { // Older nodes do not tell it.
+	// Older nodes do not tell the newest change, and one more theft is none.
+	if l.Changed != 0 && !l.Stolen {
 		m.State = digest(l.Changed, l.Version, l.Deleted)
 	}
 	return m

@@ -32,7 +32,8 @@ type History struct {
 	Keeps      int64 // how many versions a write at the source leaves, by a limit or by default; 0 = all
 	MaxOfMount bool  // only the mount sets Limits.MaxVersions, so a token without the verb destroy may leave that out
 
-	Origin *Origin // nil unless the source is a Cluster that has the secret
+	Origin  *Origin // nil unless the source is a Cluster that has the secret
+	Vacated string  // see [Vacated]; only a Cluster tells it
 }
 
 // KeepsMoreThan reports whether writes under the limits of a namespace would destroy versions that the source keeps.
@@ -74,6 +75,7 @@ type Secret struct {
 	// Inspect sets these.
 	History History
 	State   State
+	Vacated string // of Path; see [Vacated]
 
 	// Compare sets Unlimited if the secret has come without the max_versions of its mount.
 	Unlimited bool
@@ -90,6 +92,7 @@ func (s *Secret) Inspect(ctx context.Context) (err error) {
 		return err
 	case len(here.Versions) == 0:
 		s.State = New
+		s.Vacated = vacatedOf(err)
 		return nil
 	case here.Versions[0].ImportedAt.IsZero():
 		s.State = Taken

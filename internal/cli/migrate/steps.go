@@ -3,6 +3,7 @@ package migrate
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/dsvault/dsv"
 )
@@ -49,13 +50,39 @@ func (h History) hasValue() bool {
 	return last.open() && !last.Destroyed
 }
 
-// Removals returns what Steps would take from a copy without Divergence: whether it is left without a current value,
-// and the versions that are destroyed although max_versions would keep them.
-func Removals(source, copied History) (deleted bool, destroyed []uint64) {
-	isTrimmed := func(version uint64) bool {
-		return source.Keeps > 0 && int64(version) <= int64(len(source.Versions))-source.Keeps
+// hasExpired reports whether the last version has.
+func (h History) hasExpired() bool {
+	expires := h.Versions[len(h.Versions)-1].Expires
+	return !expires.IsZero() && !expires.After(time.Now())
+}
+
+// Loss is what Steps would take from a copy.
+type Loss struct {
+	Deleted, Expired bool     // it is left without a current value in that way
+	Hidden           []uint64 // versions that get deleted
+	Destroyed        []uint64 // versions that are destroyed although the source's max_versions would keep them
+	Trimmed          []uint64 // the other versions that are destroyed
+}
+
+// LossOf returns the Loss of a copy without Divergence.
+func LossOf(source, copied History) (loss Loss) {
+	loss.Deleted = copied.hasValue() && !source.hasValue()
+	loss.Expired = copied.hasValue() && !copied.hasExpired() && source.hasExpired()
+	for i, got := range copied.Versions {
+		beyondLimit := source.Keeps > 0 && int64(got.Version) <= int64(len(source.Versions))-source.Keeps
+		want := source.Versions[i]
+		if !got.Destroyed && !want.DeletedAt.IsZero() {
+			loss.Hidden = append(loss.Hidden, got.Version)
+		}
+		switch {
+		case got.gone(), !want.gone():
+		case beyondLimit:
+			loss.Trimmed = append(loss.Trimmed, got.Version)
+		default:
+			loss.Destroyed = append(loss.Destroyed, got.Version)
+		}
 	}
-	return copied.hasValue() && !source.hasValue(), slices.DeleteFunc(destroyedSince(source, copied), isTrimmed)
+	return loss
 }
 
 // Steps returns the operations that bring a copy without Divergence up to its source, still without keys and values.
@@ -136,10 +163,12 @@ func amendment(want, got Version) (_ dsv.Op, needed bool) {
 		Intervals: want.Intervals[len(got.Intervals)-1:],
 		DeletedAt: want.DeletedAt,
 		DeletedBy: want.DeletedBy,
+		Exposure:  want.Exposure,
 	}
 	sameIntervals := len(in.Intervals) == 1 && want.open() == got.open()
 	sameDates := sameInstant(want.Expires, got.Expires) && (want.gone() || sameInstant(want.Due, got.Due))
-	same := sameIntervals && sameDates && want.DeletedAt.IsZero() == got.DeletedAt.IsZero()
+	asExposed := want.Exposure == "" || want.Exposure == got.Exposure || got.Exposure == dsv.ExposureRead || got.gone()
+	same := sameIntervals && asExposed && sameDates && want.DeletedAt.IsZero() == got.DeletedAt.IsZero()
 	return dsv.Op{Kind: dsv.OpImport, Import: in, Expires: want.Expires, Due: want.Due}, !same
 }
 
@@ -170,9 +199,13 @@ func metadataChange(source, copied History) *dsv.MetadataChange {
 	return &dsv.MetadataChange{Labels: source.Labels, ReplaceLabels: true, LimitsChange: LimitsChange(copied.Limits, source.Limits)}
 }
 
-// LimitsChange returns the change from old limits to new ones. It takes the verb destroy only if MaxVersions differs.
+// LimitsChange returns the change from old limits to new ones. It never lifts a lock, and takes the verb destroy only
+// if MaxVersions differs or it sets one.
 func LimitsChange(old, want dsv.Limits) dsv.LimitsChange {
 	change := dsv.LimitsChange{TTLSeconds: &want.TTLSeconds, CASRequired: &want.CASRequired}
+	if want.NoDestroy && !old.NoDestroy {
+		change.NoDestroy = &want.NoDestroy
+	}
 	if want.MaxVersions != old.MaxVersions {
 		change.MaxVersions = &want.MaxVersions
 	}

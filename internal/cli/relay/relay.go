@@ -105,17 +105,22 @@ func (rl *Relay) forward(w http.ResponseWriter, r *http.Request) {
 		sendError(w, errTooLarge)
 		return
 	}
+	var position dsv.Position
 	status, answer, err := rl.cluster.Raw(r.Context(), client.RawRequest{
 		Method:         r.Method,
 		Path:           r.URL.RequestURI(),
 		Body:           body,
 		IdempotencyKey: r.Header.Get("Idempotency-Key"),
+		Position:       &position,
 	})
 	if err != nil {
 		sendError(w, dsv.AsError(err))
 		return
 	}
 	defer clear(answer)
+	if position != (dsv.Position{}) { // The console's writes depend on it.
+		w.Header().Set("DSV-Position", position.String())
+	}
 	send(w, status, answer)
 }
 

@@ -62,7 +62,11 @@ func (s *Scope) Fetch(
 		if r := refs[i]; answer.State == dsv.RefDefault || len(got.Faults) == 0 && s.lacksField(r) {
 			ns := cmp.Or(r.NS, s.NS)
 			r.NS = dsv.Namespace{}
-			note("note: line %d: %s does not exist in %s, so its default counts", r.Line, r.ValueID(), ns)
+			why := ""
+			if answer.Gone != "" {
+				why = " (it " + answer.Gone.Phrase(answer.MovedTo) + ")"
+			}
+			note("note: line %d: %s does not exist in %s%s, so its default counts", r.Line, r.ValueID(), ns, why)
 		}
 	}
 	if len(got.Faults) > 0 {

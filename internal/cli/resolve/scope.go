@@ -61,6 +61,8 @@ func (s *Scope) findHomes(ctx context.Context, c *client.Client, note output.Not
 	sought := lists.Pick(refs, func(r dotenv.Ref) (dotenv.Ref, bool) {
 		return dotenv.Ref{Kind: dotenv.Secret, Line: r.Line, Key: r.Key}, r.NS.IsZero() && r.Kind == dotenv.Secret
 	})
+	overrides := map[dsv.Key][]Override{}
+	var refusal error // It waits for the end, so that absent is complete.
 	for _, ns := range slices.Backward(s.layers()) {
 		if len(sought) == 0 {
 			break
@@ -77,7 +79,13 @@ func (s *Scope) findHomes(ctx context.Context, c *client.Client, note output.Not
 			}
 			if dsv.Code(got.References[i].State) == dsv.CodeNotFound {
 				missing = append(missing, r)
+				o := Override{dsv.Path{NS: ns, Key: r.Key}, got.References[i].Gone, got.References[i].MovedTo}
+				overrides[r.Key] = slices.Compact(append(overrides[r.Key], o))
 			} else if ns != s.NS {
+				if err := GiveWay(note, overrides[r.Key], ns); err != nil {
+					refusal = err
+				}
+				delete(overrides, r.Key)
 				s.homes[r.Key] = ns
 			}
 		}
@@ -86,7 +94,7 @@ func (s *Scope) findHomes(ctx context.Context, c *client.Client, note output.Not
 		}
 		sought = missing
 	}
-	return nil
+	return refusal
 }
 
 // placed returns r with the fallback that its secret comes from, if it comes from one.

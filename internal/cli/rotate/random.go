@@ -22,7 +22,7 @@ func (j *job) rotateRandom(ctx context.Context) error {
 		ending = versions{secret.Version - 1, secret.Version - 1}
 		begin, err = j.mayBegin(ctx, secret, secret.ValidFrom.Time, ending)
 	case secret.Version > 0:
-		err = j.findSuccessor(ctx)
+		err = j.findSuccessor(ctx, secret)
 	case j.Check:
 		err = failAs(Overdue, "it has no value yet: check that a worker runs, and what it prints")
 	default:
@@ -32,7 +32,7 @@ func (j *job) rotateRandom(ctx context.Context) error {
 		err = j.publish(ctx, secret, dsv.SecretOf([]byte(j.newPassword())), false)
 	}
 	if dsv.KindOf(err) == dsv.KindPrecondition {
-		err = j.findSuccessor(ctx)
+		err = j.findSuccessor(ctx, secret)
 	}
 	if err == nil && j.Now {
 		j.mayBreakReaders(ctx, ending, forcedPatience)
@@ -41,10 +41,13 @@ func (j *job) rotateRandom(ctx context.Context) error {
 }
 
 // findSuccessor looks again, and fails unless another worker has just given the secret a new value.
-func (j *job) findSuccessor(ctx context.Context) error {
+func (j *job) findSuccessor(ctx context.Context, last current) error {
 	found, err := j.client.Head(ctx, j.Secret, nil)
 	if isAbsent(err) {
 		return errDeleted
+	}
+	if err == nil && last.isLive && found.Version <= last.Version {
+		return errors.New("somebody else has changed or replaced it meanwhile, so it was not rotated: try again")
 	}
 	j.result.State = Rotated
 	j.result.Version = found.Version

@@ -58,7 +58,8 @@ func (j *job) findReaders(ctx context.Context, ending versions) error {
 	}
 	newest := map[string]dsv.AuditUse{}
 	for _, use := range found.Reads {
-		if use.Count > 0 && !use.Summed && use.Version > newest[use.Caller].Version {
+		movedAway := use.MovedTo != "" && use.MovedTo != j.Secret.String()
+		if use.Count > 0 && !use.Summed && !movedAway && use.Version > newest[use.Caller].Version {
 			newest[use.Caller] = use
 		}
 	}

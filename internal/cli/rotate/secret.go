@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/unchanged"
 )
 
 // dueTolerance is by how much a due date may differ from the schedule before a pass moves it.
@@ -24,7 +25,7 @@ func isAbsent(err error) bool {
 
 func ifVersion(version uint64) *client.WriteOptions { return &client.WriteOptions{IfVersion: &version} }
 
-// currentOf takes the results of a read. It tells a secret that was deleted from one that is yet to be created.
+// currentOf takes the results of a read. It tells a secret that was deleted or moved from one that is yet to be created.
 func (j *job) currentOf(ctx context.Context, found dsv.Found, err error) (current, error) {
 	if !isAbsent(err) {
 		found.Value = dsv.Secret{}
@@ -32,13 +33,16 @@ func (j *job) currentOf(ctx context.Context, found dsv.Found, err error) (curren
 		return current{found, true}, err
 	}
 	history, err := j.client.History(ctx, j.Secret, nil)
+	if e := dsv.AsError(err); e != nil && e.Gone == dsv.GoneMoved {
+		return current{}, failAs(Stuck, "it %s: change its name in the file, or put a value under this name", e.Gone.Phrase(e.MovedTo))
+	}
 	if isAbsent(err) || len(history.Versions) == 0 && err == nil {
 		return current{}, nil
 	}
 	if err != nil {
 		return current{}, err
 	}
-	return current{Found: dsv.Found{Version: history.Versions[len(history.Versions)-1].Version}}, nil
+	return current{Found: dsv.Found{Version: history.Versions[len(history.Versions)-1].Version, Position: history.Position}}, nil
 }
 
 // writtenAt returns when a version first became current.
@@ -98,10 +102,11 @@ func (j *job) publish(ctx context.Context, last current, value dsv.Secret, isJSO
 	dated.Due = j.dueDate(time.Now())
 	dated.Metadata = &dsv.MetadataChange{Labels: renewedBy()}
 
-	written, err := j.client.Put(ctx, j.Secret, value, &dated)
+	put := func(o *client.WriteOptions) (dsv.Written, error) { return j.client.Put(ctx, j.Secret, value, o) }
+	written, err := unchanged.Write(last.Position, dated, put)
 	for _, fewer := range []*client.WriteOptions{&marked, bare} {
 		if dsv.KindOf(err) == dsv.KindInvalid { // Nothing was written.
-			written, err = j.client.Put(ctx, j.Secret, value, fewer)
+			written, err = put(fewer)
 		}
 	}
 	if err != nil {
@@ -124,7 +129,10 @@ func (j *job) keepDueDate(ctx context.Context, secret current, published time.Ti
 		return
 	}
 	change := dsv.MetadataChange{Due: &dsv.Time{Time: due}, Labels: renewedBy()}
-	switch _, err := j.client.SetMetadata(ctx, j.Secret, change, ifVersion(secret.Version)); {
+	set := func(o *client.WriteOptions) (dsv.Written, error) {
+		return j.client.SetMetadata(ctx, j.Secret, change, o)
+	}
+	switch _, err := unchanged.Write(secret.Position, *ifVersion(secret.Version), set); {
 	case err == nil, dsv.KindOf(err) == dsv.KindPrecondition: // A newer version brings its own date.
 	case dsv.KindOf(err) == dsv.KindInvalid, isAbsent(err): // Below level 4, a node may lack the route.
 		j.noDueDates.Store(true)

@@ -13,7 +13,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/cli/rotate/target"
+	"github.com/dsvault/dsv/internal/cli/unchanged"
 )
 
 // recordFormat changes if a worker of an earlier release would misread a record.
@@ -122,12 +124,14 @@ func (j *job) store(ctx context.Context, s *state, r record) error {
 	r.Format = recordFormat
 	value := dsv.SecretOf(encode(r))
 	defer value.Wipe()
-	written, err := j.client.Put(ctx, j.Record, value, ifVersion(s.stored.Version))
+	written, err := unchanged.Write(s.stored.Position, *ifVersion(s.stored.Version), func(o *client.WriteOptions) (dsv.Written, error) {
+		return j.client.Put(ctx, j.Record, value, o)
+	})
 	if err != nil {
 		return err
 	}
 	s.record = r
-	s.stored = dsv.Found{Version: written.Version, ValidFrom: written.ValidFrom}
+	s.stored = dsv.Found{Version: written.Version, ValidFrom: written.ValidFrom, Position: written.Position}
 	return nil
 }
 

@@ -71,7 +71,7 @@ func (j *job) untilSettled(ctx context.Context, step func(*state) error) error {
 			break
 		}
 		again, lookErr := j.look(ctx)
-		if lookErr != nil || again.sameAs(s) {
+		if lookErr != nil || again.sameAs(s) && dsv.CodeOf(err) != dsv.CodeVersionMismatch { // A new label or date makes no version.
 			break
 		}
 		s = again

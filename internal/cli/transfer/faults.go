@@ -34,7 +34,7 @@ func collectFaults[T any](
 func refusal(faults []dsv.Fault, outcome string) error {
 	err := &dsv.Error{Kind: dsv.KindConflict, Code: faults[0].Code, Faults: faults, Detail: outcome}
 	switch err.Code {
-	case dsv.CodeDenied, dsv.CodeProtected, dsv.CodeUnprotected:
+	case dsv.CodeDenied, dsv.CodeProtected, dsv.CodeUnprotected, dsv.CodeLocked:
 		err.Kind = dsv.KindDenied
 	case dsv.CodeNotFound:
 		err.Kind = dsv.KindNotFound

@@ -70,7 +70,7 @@ func (h *HistoryImport) inspect(ctx context.Context, c *client.Client) (err erro
 	if err != nil {
 		return err
 	}
-	arrivalOf := func(s *migrate.Secret) arrival { return arrival{to: s.Path} }
+	arrivalOf := func(s *migrate.Secret) arrival { return arrival{to: s.Path, vacated: s.Vacated} }
 	if err := check.admit(lists.Map(all, arrivalOf)...); err != nil {
 		return err
 	}

@@ -28,8 +28,9 @@ type Move struct {
 	Note        output.NoteFunc
 
 	// Plan sets these.
-	Secrets  []*Moved
-	Warnings []string // what will be different under the new names
+	Secrets        []*Moved
+	Warnings       []string // what will be different under the new names
+	ReadersUnknown bool     // nobody could be asked who gains access
 }
 
 // Moved is one secret of a Move.
@@ -60,6 +61,10 @@ func (m *Move) Plan(ctx context.Context) error {
 		if len(faults) > 0 {
 			return refusal(faults, "nothing was moved")
 		}
+	}
+	sources := lists.Map(m.Secrets, func(s *Moved) dsv.Path { return s.From })
+	if err := locksOf(m.Client).refuse(ctx, sources, "nothing was moved"); err != nil {
+		return err
 	}
 	return m.findWarnings(ctx)
 }
@@ -136,6 +141,8 @@ func (m *Move) inspect(ctx context.Context, s *Moved) (_ *dsv.Fault, err error) 
 	origin := s.History.Origin
 	hidden := s.History.Recoverable()
 	switch {
+	case s.History.Vacated != "":
+		return faultOf(s.From, dsv.CodeNotFound, "does not exist: it %s", s.History.Vacated), nil
 	case origin == nil:
 		return faultOf(s.From, dsv.CodeNotFound, "does not exist: check the name, or whether it has moved already"), nil
 	case origin.Metadata.Level < moveLevel:

@@ -15,6 +15,7 @@ import (
 // even a new key in the same namespace can take a secret out of an exception.
 func (m *Move) warnOfReaders(ctx context.Context) error {
 	if !m.mayObserve(ctx) {
+		m.ReadersUnknown = true
 		m.Note("note: rules and their exceptions stay with the old name. To tell who gains access takes an ordinary token with the verb observe")
 		return nil
 	}

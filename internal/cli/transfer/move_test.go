@@ -63,6 +63,7 @@ func TestMovesAndRemovals(t *testing.T) {
 		"false copies":       moves.falseCopies,
 		"opposite moves":     moves.oppositeMoves,
 		"writes after plans": moves.writesAfterPlans,
+		"replaced secrets":   moves.replacedSecrets,
 	} {
 		t.Run(name, func(t *testing.T) { test(moves{t, m.c, auth.CallerWith(me.Rules)}) })
 	}

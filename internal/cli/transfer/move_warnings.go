@@ -23,7 +23,7 @@ func (m *Move) warn(format string, list ...any) {
 func (m *Move) findWarnings(ctx context.Context) error {
 	for _, s := range m.Secrets {
 		if stolen := s.History.Origin.Stolen; len(stolen) > 0 {
-			m.warn("a theft has exposed %s of %s. Under the new name, status and --stolen will not tell: "+
+			m.warn("a theft has exposed %s of %s. Below level 7, status and --stolen will not tell under the new name: "+
 				"first give it a new value, and destroy what is exposed", versionList(stolen), s.From)
 		}
 		if hidden := s.History.Recoverable(); len(hidden) > 0 {

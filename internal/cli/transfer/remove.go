@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/protection"
@@ -36,7 +37,7 @@ func (r *Removal) Outcome() string {
 	return "deleted"
 }
 
-// Plan finds the secrets, and refuses all if the token may not remove one of them. It writes nothing.
+// Plan finds the secrets, and refuses all if the token or a lock does not let it remove one of them. It writes nothing.
 func (r *Removal) Plan(ctx context.Context) error {
 	if err := mayListAll(r.Rights, r.Namespace, true); err != nil {
 		return err
@@ -69,7 +70,10 @@ func (r *Removal) Plan(ctx context.Context) error {
 	if len(r.Secrets) == 0 {
 		return dsv.E(dsv.KindNotFound, dsv.CodeNotFound, fmt.Sprintf("no secret in or below %s is left to be %s", r.Namespace, r.Outcome()))
 	}
-	return nil
+	if !r.Purge {
+		return nil
+	}
+	return locksOf(r.Client).refuse(ctx, lists.Map(r.Secrets, func(l migrate.Listed) dsv.Path { return l.Path }), "nothing was purged")
 }
 
 // Run removes what Plan has found. A secret that was written since then stays, and makes it fail.

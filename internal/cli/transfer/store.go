@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/cli/lifetime"
+	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/dotenv"
@@ -84,6 +85,7 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 		}
 	}
 	var rows []dsv.Reference
+	vacated := map[dsv.Path]string{}
 	var faults []dsv.Fault
 	count := progress(t.Note, "checked", len(all))
 	for _, q := range parts {
@@ -98,6 +100,7 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 		for i, v := range q.Values {
 			r, first := got.References[i], dsv.Code(got.References[len(q.Values)+i].State)
 			r.Reference = dsv.Path{NS: q.ns, Key: v.Key}.String()
+			vacated[dsv.Path{NS: q.ns, Key: v.Key}] = migrate.Vacated(r.Gone, r.MovedTo)
 			f := dsv.Fault{Name: r.Reference, Code: dsv.CodeExists}
 			switch {
 			case first == dsv.CodeDenied || dsv.Code(r.State) == dsv.CodeDenied:
@@ -115,6 +118,9 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 	}
 	if len(faults) > 0 {
 		return nil, dotenv.Refusal(from, faults)
+	}
+	for i, a := range arrivals {
+		arrivals[i].vacated = vacated[a.to]
 	}
 	check.warn(t.Note, arrivals)
 	return &Plan{Rows: rows, target: t, parts: parts}, nil

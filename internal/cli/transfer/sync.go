@@ -25,7 +25,7 @@ type Sync struct {
 	Except         []string
 	Revive         []string // patterns as in Except, of secrets that come although somebody has purged them at the target
 	DropDeleted    bool     // deleted versions may come without their values
-	Prune          bool     // what the source has deleted, destroyed or purged is taken from the copies too
+	Prune          bool     // what the source has deleted, trimmed, destroyed or purged is taken from the copies too
 	Verify         bool     // all secrets are looked at, and all values compared
 	DryRun         bool
 	Note           output.NoteFunc
@@ -46,15 +46,18 @@ type SyncChange struct {
 	Destroyed int    `json:"destroyed"` // versions that the copy had
 }
 
+func (c SyncChange) destroys() bool {
+	return c.Destroyed > 0 || c.State == syncPurged || c.State == syncReplaced
+}
+
 // side is one of the two clusters.
 type side struct {
 	migrate.Cluster
-	id      string
-	tree    auth.Prefix
-	rights  *auth.Caller
-	view    protection.View
-	secrets map[string]migrate.Listed // by their names below the namespace
-	purged  map[string]bool           // the names that anybody but an import has purged or moved away
+	id     string
+	tree   auth.Prefix
+	rights *auth.Caller
+	view   protection.View
+	listing
 }
 
 func (s *side) open(ctx context.Context, c *client.Client, namespace string) (err error) {
@@ -67,7 +70,7 @@ func (s *side) open(ctx context.Context, c *client.Client, namespace string) (er
 		return err
 	}
 	s.id = scope.Cluster
-	if s.secrets, s.purged, err = s.list(ctx); err != nil {
+	if s.listing, err = s.list(ctx); err != nil {
 		return err
 	}
 	me, err := c.WhoAmI(ctx) // It comes last, so that it knows each prefix that the list has left out.
@@ -79,22 +82,31 @@ func (s *side) open(ctx context.Context, c *client.Client, namespace string) (er
 	return nil
 }
 
-func (s *side) list(ctx context.Context) (secrets map[string]migrate.Listed, purged map[string]bool, _ error) {
+// listing is what a side lists, by the names below its namespace.
+type listing struct {
+	secrets map[string]migrate.Listed
+	purged  map[string]bool     // the names that anybody but an import has purged or moved away
+	former  map[string][]string // the earlier names of moved secrets
+}
+
+func (s *side) list(ctx context.Context) (listing, error) {
 	listed, err := s.List(ctx, dsv.ListOptions{Deleted: true, SyncMarks: true})
-	if dsv.KindOf(err) == dsv.KindInvalid { // An older node does not know the option.
-		listed, err = s.List(ctx, dsv.ListOptions{Deleted: true})
-	}
-	secrets = make(map[string]migrate.Listed, len(listed))
-	purged = map[string]bool{}
+	all := listing{make(map[string]migrate.Listed, len(listed)), map[string]bool{}, map[string][]string{}}
 	for _, l := range listed {
+		name := s.Name(l.Path)
 		switch {
 		case !l.Purged:
-			secrets[s.Name(l.Path)] = l
+			all.secrets[name] = l
 		case l.SyncMark == "":
-			purged[s.Name(l.Path)] = true
+			all.purged[name] = true
+		}
+		for _, to := range l.MovedTo {
+			if s.Covers(to.NS) {
+				all.former[s.Name(to)] = append(all.former[s.Name(to)], name)
+			}
 		}
 	}
-	return secrets, purged, err
+	return all, err
 }
 
 func (s *side) listsAll() bool { return s.rights.AllowTree(auth.List, s.tree) == nil }
@@ -118,6 +130,9 @@ func (s *Sync) Run(ctx context.Context) error {
 	if len(faults) > 0 {
 		return refusal(faults, "nothing was imported")
 	}
+	if err := s.checkLocks(ctx, work); err != nil {
+		return err
+	}
 	s.warn()
 	s.check.warn(s.Note, lists.Pick(work, s.arrivalOf))
 	faults, err := collectFaults(ctx, s.Note, "checked", work, s.syncSecret)
@@ -133,6 +148,7 @@ func (s *Sync) Run(ctx context.Context) error {
 		}
 		faults = append(faults, more...)
 	}
+	s.tellDifferences(work)
 	s.summarize(len(work))
 	if !s.source.listsAll() {
 		faults = append(faults, dsv.Fault{Name: cmp.Or(s.From, "/"), Code: dsv.CodeVersionMismatch,
@@ -218,11 +234,31 @@ func (s *Sync) pairOf(name string) (*pair, *dsv.Fault) {
 	if here, exists := s.target.secrets[name]; exists && !p.owns(here.SyncMark) {
 		return nil, p.writtenHere()
 	}
+	if fault := s.checkFormerNames(p); fault != nil {
+		return nil, fault
+	}
 	if fault := lacks(s.source.rights, auth.Read|auth.History, original.Path); fault != nil {
 		fault.Detail += " at the source"
 		return nil, fault
 	}
 	return p, lacks(s.target.rights, auth.List|auth.Read|auth.History|auth.Import, path)
+}
+
+// checkFormerNames keeps a rename at the source from undoing what the target has done to the secret under an earlier name.
+func (s *Sync) checkFormerNames(p *pair) *dsv.Fault {
+	if _, hasCome := s.target.secrets[p.name]; hasCome || s.revive.match(p.name) {
+		return nil
+	}
+	const advice = "leave it out with --except, or bring it with --revive"
+	for _, former := range s.source.former[p.name] {
+		switch here, exists := s.target.secrets[former]; {
+		case s.target.purged[former]:
+			return faultOf(p.path, dsv.CodeDestroyed, "had the name %s, which was purged or moved here: %s %s", former, advice, p.path)
+		case exists && here.SyncMark == "":
+			return faultOf(p.path, dsv.CodeExists, "had the name %s, which was written here: %s %s", former, advice, p.path)
+		}
+	}
+	return nil
 }
 
 func (s *Sync) staysPurged(p dsv.Path) bool {
@@ -250,25 +286,58 @@ func (s *Sync) orphans() (found []*pair) {
 }
 
 func (s *Sync) warn() {
-	exposed, isOld := 0, false
 	for _, l := range s.source.secrets {
-		isOld = isOld || l.Changed == 0
-		if l.Stolen {
-			exposed++
+		if l.Changed == 0 {
+			s.Note("note: the source's release does not tell what has changed, so each secret is looked at. Upgrade its nodes for faster runs")
+			return
 		}
 	}
-	if isOld {
-		s.Note("note: the source's release does not tell what has changed, so each secret is looked at. Upgrade its nodes for faster runs")
+}
+
+// checkLocks refuses the run if it would destroy or purge in a locked namespace.
+func (s *Sync) checkLocks(ctx context.Context, work []*pair) error {
+	locks := locksOf(s.Target)
+	var locked []*pair
+	for _, p := range work {
+		if _, exists := s.target.secrets[p.name]; !exists || !s.Prune {
+			continue
+		}
+		by, err := locks.lockOver(ctx, p.path.NS)
+		if err != nil {
+			return err
+		}
+		if by != "" {
+			locked = append(locked, new(*p))
+		}
 	}
-	if exposed > 0 {
-		s.Note("WARNING: a theft has exposed %s, and the copies will not show that: replace the values at the source", output.Some(exposed, "secret"))
+	trial := *s
+	trial.DryRun = true
+	if _, err := collectFaults(ctx, s.Note, "checked", locked, trial.syncSecret); err != nil {
+		return err
+	}
+	return locks.refuse(ctx, lists.Pick(locked, func(p *pair) (dsv.Path, bool) { return p.path, p.change.destroys() }), "nothing was imported")
+}
+
+// tellDifferences names the copies that a successful run leaves unlike their originals.
+func (s *Sync) tellDifferences(work []*pair) {
+	for _, p := range work {
+		if len(p.kept) > 0 {
+			s.Note("note: %s keeps %s, beyond the source's max-versions: --prune destroys such versions", p.path, versionList(p.kept))
+		}
+		if p.losesExposure {
+			s.Note("WARNING: a theft has exposed %s, which its copy shows only if both clusters have level 7: replace the value at the source", p.path)
+		}
 	}
 }
 
 // arrivalOf reports false for a copy whose original is gone.
 func (s *Sync) arrivalOf(p *pair) (arrival, bool) {
 	original, exists := s.source.secrets[p.name]
-	return arrival{from: original.Path.NS, to: p.path}, exists
+	a := arrival{from: original.Path.NS, to: p.path}
+	if s.target.purged[p.name] {
+		a.vacated = "was purged or moved here"
+	}
+	return a, exists
 }
 
 // changedMeanwhile lists the source again, so that a forgotten writer does not go unnoticed.
@@ -276,15 +345,15 @@ func (s *Sync) changedMeanwhile(ctx context.Context) ([]dsv.Fault, error) {
 	if s.DryRun {
 		return nil, nil
 	}
-	now, _, err := s.source.list(ctx)
+	now, err := s.source.list(ctx)
 	if err != nil {
 		return nil, atSource(err)
 	}
-	all := maps.Clone(now)
+	all := maps.Clone(now.secrets)
 	maps.Copy(all, s.source.secrets)
 	var changed []string
 	for name, l := range all {
-		if now[name].Name != s.source.secrets[name].Name && !s.except.match(name) {
+		if now.secrets[name].Name != s.source.secrets[name].Name && !s.except.match(name) {
 			changed = append(changed, l.Path.String())
 		}
 	}

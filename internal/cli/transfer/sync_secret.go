@@ -26,6 +26,9 @@ type pair struct {
 	path   dsv.Path // of the copy
 	mark   migrate.Mark
 	change SyncChange
+
+	kept          []uint64 // versions that only the source has trimmed
+	losesExposure bool     // one of the clusters is too old to pass on that a theft has exposed it
 }
 
 // owns reports whether a secret with this sync mark is an untouched copy of the pair's original.
@@ -76,6 +79,11 @@ func (s *Sync) catchUp(ctx context.Context, p *pair) (*dsv.Fault, error) {
 	if loss != "" && !s.Prune {
 		return faultOf(p.path, dsv.CodeVersionMismatch, "%s: give --prune to follow the source, or keep it with --except", loss), nil
 	}
+	if !s.Prune {
+		p.kept = migrate.LossOf(source, copied).Trimmed
+	}
+	exposed := s.source.secrets[p.name].Stolen || source.Origin != nil && len(source.Origin.Stolen) > 0
+	p.losesExposure = exposed && !slices.ContainsFunc(source.Versions, func(v migrate.Version) bool { return v.Exposure != "" })
 	state, ops := p.steps(source, copied, divergence != "")
 	if len(ops) == 0 {
 		return nil, nil
@@ -100,18 +108,24 @@ func addsVersion(op dsv.Op) bool { return op.Import != nil && !op.Import.Amend }
 // removal says what a copy would lose by following its source, or returns "". It may be a clean-up of a cluster that
 // its users have left.
 func removal(source, copied migrate.History) string {
-	deleted, destroyed := migrate.Removals(source, copied)
-	switch {
-	case len(destroyed) > 0:
-		return "has " + versionList(destroyed) + " destroyed at the source"
-	case deleted:
+	switch loss := migrate.LossOf(source, copied); {
+	case len(loss.Destroyed) > 0:
+		return "has " + versionList(loss.Destroyed) + " destroyed at the source"
+	case loss.Deleted:
 		return "is deleted at the source"
+	case loss.Expired:
+		return "has expired at the source"
+	case len(loss.Hidden) > 0:
+		return "has " + versionList(loss.Hidden) + " deleted at the source"
 	}
 	return ""
 }
 
 // divergence says why only a purge can make the copy like its source, or returns "".
 func (s *Sync) divergence(ctx context.Context, p *pair, source, copied migrate.History) (string, error) {
+	if source.Vacated != "" {
+		return "is gone at the source, where it " + source.Vacated, nil
+	}
 	if source.Origin == nil {
 		return "is gone at the source", nil
 	}
@@ -138,10 +152,13 @@ func (p *pair) steps(source, copied migrate.History, diverged bool) (state strin
 		return syncPurged, purge
 	case diverged:
 		return syncReplaced, append(purge, migrate.Steps(source, migrate.History{}, p.mark)...)
+	case len(p.kept) > 0: // Without a State in its mark, a run with Prune looks at it again.
+		ops := migrate.Steps(source, copied, migrate.Mark{Source: p.mark.Source})
+		return syncChanged, slices.DeleteFunc(ops, func(op dsv.Op) bool { return op.Kind == dsv.OpDestroy })
 	case copied.Origin == nil:
 		return syncNew, migrate.Steps(source, copied, p.mark)
 	}
-	if deleted, _ := migrate.Removals(source, copied); deleted {
+	if migrate.LossOf(source, copied).Deleted {
 		return syncDeleted, migrate.Steps(source, copied, p.mark)
 	}
 	return syncChanged, migrate.Steps(source, copied, p.mark)
@@ -195,6 +212,11 @@ func (s *Sync) apply(ctx context.Context, p *pair, copied migrate.History, ops [
 		op.Key = p.path.Key
 		op.IfUnchangedSince = since
 		done, err := s.Target.Batch(ctx, p.path.NS, []dsv.Op{op}, nil)
+		if dsv.KindOf(err) == dsv.KindInvalid && op.Import != nil && op.Import.Exposure != "" {
+			p.losesExposure = true
+			op.Import.Exposure = ""
+			done, err = s.Target.Batch(ctx, p.path.NS, []dsv.Op{op}, nil)
+		}
 		if err != nil {
 			return err
 		}

@@ -92,24 +92,43 @@ func (s *Sync) syncLimits(ctx context.Context, name string) error {
 		return atSource(err)
 	}
 	got, err := s.Target.Limits(ctx, to, nil)
+	mark := migrate.MarkOf(s.source.id, migrate.Listed{Path: dsv.Path{NS: from}}).String()
+	setHere := got.Limits != dsv.Limits{} && got.SyncMark != mark
+	if setHere || got.Limits.NoDestroy { // Whether the copies are locked is then the target's choice.
+		want.Limits.NoDestroy = got.Limits.NoDestroy
+	}
 	switch {
 	case err != nil:
 		return err
 	case got.Limits == want.Limits:
+	case setHere:
+		return dsv.E(dsv.KindConflict, dsv.CodeExists, to.String()+" has other limits, which stay. Make both sides alike with dsvctl ns limits")
 	case s.hasOwnSecrets(to):
 		return dsv.E(dsv.KindConflict, dsv.CodeExists, "they would also govern secrets that were written here. Set them with dsvctl ns limits")
 	case s.DryRun:
 		s.Note("would set the limits of %s", to)
 	default:
-		if got, err = s.Target.SetLimits(ctx, to, migrate.LimitsChange(got.Limits, want.Limits), nil); err != nil {
+		if got, err = s.setLimits(ctx, to, migrate.LimitsChange(got.Limits, want.Limits), mark); err != nil {
 			return err
 		}
 		s.Note("set the limits of %s", to)
 	}
+	want.Effective.NoDestroy = want.Effective.NoDestroy || got.Effective.NoDestroy
 	if !s.DryRun && got.Effective != want.Effective {
 		s.Note("WARNING: %s inherits other limits here than at the source: compare dsvctl ns limits on both sides", to)
 	}
 	return nil
+}
+
+// setLimits marks the limits as imported, so that a later run may change them. A target below level 7 takes no mark.
+func (s *Sync) setLimits(ctx context.Context, ns dsv.Namespace, change dsv.LimitsChange, mark string) (dsv.NamespaceLimits, error) {
+	marked := change
+	marked.SyncMark = mark
+	limits, err := s.Target.SetLimits(ctx, ns, marked, nil)
+	if dsv.KindOf(err) == dsv.KindInvalid {
+		return s.Target.SetLimits(ctx, ns, change, nil)
+	}
+	return limits, err
 }
 
 // hasOwnSecrets reports whether the target has, or may hide, secrets in or below a namespace that are no copies.

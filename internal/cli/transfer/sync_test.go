@@ -35,6 +35,11 @@ func TestSyncs(t *testing.T) {
 		"forgotten writer": syncs.forgottenWriter,
 		"except":           syncs.except,
 		"settings":         syncs.settings,
+		"trimmed source":   syncs.trimmedSource,
+		"renamed source":   syncs.renamedSource,
+		"own limits":       syncs.ownLimits,
+		"locked copies":    syncs.lockedCopies,
+		"exposed versions": syncs.exposedVersions,
 	} {
 		t.Run(name, func(t *testing.T) { test(syncs{moves{T: t, c: c}}) })
 	}
@@ -85,12 +90,12 @@ func (t syncs) eachChange() {
 		if removes {
 			t.refuses("--prune", from, to, Sync{})
 		}
-		t.follows(name, from, to, Sync{Prune: removes})
+		t.follows(name, from, to, Sync{Prune: removes || name == "trim"})
 		if name == "expire" || name == "delete" {
 			t.must(t.c.Undelete(t.Context(), from, nil))
 		}
 		t.must(nil, t.put(from, "later", nil))
-		t.follows(name+", then put", from, to, Sync{Verify: true})
+		t.follows(name+", then put", from, to, Sync{Verify: true, Prune: name == "trim"})
 	}
 }
 
@@ -180,7 +185,7 @@ func (t syncs) eachStep() {
 				t.Errorf("after %d steps, a read gives %v: a copy is live from the end of its first run on", done, err)
 			}
 			t.must(nil, t.put(from, "later", nil))
-			t.follows(done, from, to, Sync{})
+			t.follows(done, from, to, Sync{Prune: true})
 		}
 	}
 }
@@ -262,7 +267,7 @@ func (t syncs) settings() {
 		t.must(t.c.UpdateMount(ctx, from.NS, dsv.MountChange{Version: n}))
 		t.must(t.c.SetLimits(ctx, from.NS, dsv.LimitsChange{MaxVersions: &n}, nil))
 		t.must(nil, t.put(from, fmt.Sprint("round ", n), nil))
-		t.follows(n, from, to, Sync{})
+		t.follows(n, from, to, Sync{Prune: true})
 		mount, _ := t.c.Mount(ctx, to.NS)
 		limits, _ := t.c.Limits(ctx, to.NS, nil)
 		if mount.Version != n || limits.Limits.MaxVersions != n {

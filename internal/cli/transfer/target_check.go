@@ -14,6 +14,8 @@ import (
 type arrival struct {
 	from dsv.Namespace // It is zero unless the source is a cluster.
 	to   dsv.Path
+
+	vacated string // see migrate.Vacated
 }
 
 // targetCheck has the rules for the target that all imports, copies and moves share. Each of them calls admit for all
@@ -65,8 +67,13 @@ func (c targetCheck) warnings(all []arrival) []string {
 	return []string{output.Some(entering, "secret") + " will be protected, and out of reach of ordinary tokens and Vault's clients. " + advice}
 }
 
-// warn shows the warnings as notes.
+// warn shows the warnings as notes, and names each secret that comes back after a purge or a move.
 func (c targetCheck) warn(note output.NoteFunc, all []arrival) {
+	for _, a := range all {
+		if a.vacated != "" {
+			note("WARNING: %s %s, and this creates it again", a.to, a.vacated)
+		}
+	}
 	for _, warning := range c.warnings(all) {
 		note("WARNING: %s", warning)
 	}

@@ -24,6 +24,56 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// How far thefts had exposed a version where it was before its import.
+type Exposure int32
+
+const (
+	Exposure_EXPOSURE_UNSPECIFIED Exposure = 0
+	Exposure_NEAR                 Exposure = 1 // thieves had k-1 shards
+	Exposure_READ                 Exposure = 2 // they had k or more
+)
+
+// Enum value maps for Exposure.
+var (
+	Exposure_name = map[int32]string{
+		0: "EXPOSURE_UNSPECIFIED",
+		1: "NEAR",
+		2: "READ",
+	}
+	Exposure_value = map[string]int32{
+		"EXPOSURE_UNSPECIFIED": 0,
+		"NEAR":                 1,
+		"READ":                 2,
+	}
+)
+
+func (x Exposure) Enum() *Exposure {
+	p := new(Exposure)
+	*p = x
+	return p
+}
+
+func (x Exposure) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Exposure) Descriptor() protoreflect.EnumDescriptor {
+	return file_meta_proto_enumTypes[0].Descriptor()
+}
+
+func (Exposure) Type() protoreflect.EnumType {
+	return &file_meta_proto_enumTypes[0]
+}
+
+func (x Exposure) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Exposure.Descriptor instead.
+func (Exposure) EnumDescriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{0}
+}
+
 type OpKind int32
 
 const (
@@ -100,11 +150,11 @@ func (x OpKind) String() string {
 }
 
 func (OpKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_meta_proto_enumTypes[0].Descriptor()
+	return file_meta_proto_enumTypes[1].Descriptor()
 }
 
 func (OpKind) Type() protoreflect.EnumType {
-	return &file_meta_proto_enumTypes[0]
+	return &file_meta_proto_enumTypes[1]
 }
 
 func (x OpKind) Number() protoreflect.EnumNumber {
@@ -113,7 +163,7 @@ func (x OpKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OpKind.Descriptor instead.
 func (OpKind) EnumDescriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{0}
+	return file_meta_proto_rawDescGZIP(), []int{1}
 }
 
 type TxState int32
@@ -149,11 +199,11 @@ func (x TxState) String() string {
 }
 
 func (TxState) Descriptor() protoreflect.EnumDescriptor {
-	return file_meta_proto_enumTypes[1].Descriptor()
+	return file_meta_proto_enumTypes[2].Descriptor()
 }
 
 func (TxState) Type() protoreflect.EnumType {
-	return &file_meta_proto_enumTypes[1]
+	return &file_meta_proto_enumTypes[2]
 }
 
 func (x TxState) Number() protoreflect.EnumNumber {
@@ -162,7 +212,7 @@ func (x TxState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TxState.Descriptor instead.
 func (TxState) EnumDescriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{1}
+	return file_meta_proto_rawDescGZIP(), []int{2}
 }
 
 // A record of <cluster>.log, or (Setting only) of <cluster>.control. The
@@ -750,10 +800,13 @@ func (x *Prepare) GetCallerName() string {
 
 // What governs the writes to a secret or below a namespace. A zero is not set.
 type Limits struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	MaxVersions   uint32                 `protobuf:"varint,1,opt,name=max_versions,json=maxVersions,proto3" json:"max_versions,omitempty"`
-	TtlS          uint32                 `protobuf:"varint,2,opt,name=ttl_s,json=ttlS,proto3" json:"ttl_s,omitempty"`
-	CasRequired   bool                   `protobuf:"varint,3,opt,name=cas_required,json=casRequired,proto3" json:"cas_required,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	MaxVersions uint32                 `protobuf:"varint,1,opt,name=max_versions,json=maxVersions,proto3" json:"max_versions,omitempty"`
+	TtlS        uint32                 `protobuf:"varint,2,opt,name=ttl_s,json=ttlS,proto3" json:"ttl_s,omitempty"`
+	CasRequired bool                   `protobuf:"varint,3,opt,name=cas_required,json=casRequired,proto3" json:"cas_required,omitempty"`
+	// From level 7 on, and only in the row of a namespace. They are optional so that even a zero in a PREPARE is noticed.
+	NoDestroy     *bool   `protobuf:"varint,4,opt,name=no_destroy,json=noDestroy,proto3,oneof" json:"no_destroy,omitempty"` // a PREPARE has the largest max_versions in its place
+	SyncMark      *string `protobuf:"bytes,5,opt,name=sync_mark,json=syncMark,proto3,oneof" json:"sync_mark,omitempty"`     // of the SET_LIMITS that changed them last
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -807,6 +860,20 @@ func (x *Limits) GetCasRequired() bool {
 		return x.CasRequired
 	}
 	return false
+}
+
+func (x *Limits) GetNoDestroy() bool {
+	if x != nil && x.NoDestroy != nil {
+		return *x.NoDestroy
+	}
+	return false
+}
+
+func (x *Limits) GetSyncMark() string {
+	if x != nil && x.SyncMark != nil {
+		return *x.SyncMark
+	}
+	return ""
 }
 
 type Label struct {
@@ -867,11 +934,12 @@ type MetadataChange struct {
 	MaxVersions   *uint32                `protobuf:"varint,1,opt,name=max_versions,json=maxVersions,proto3,oneof" json:"max_versions,omitempty"`
 	TtlS          *uint32                `protobuf:"varint,2,opt,name=ttl_s,json=ttlS,proto3,oneof" json:"ttl_s,omitempty"`
 	CasRequired   *bool                  `protobuf:"varint,3,opt,name=cas_required,json=casRequired,proto3,oneof" json:"cas_required,omitempty"`
-	MayDestroy    bool                   `protobuf:"varint,4,opt,name=may_destroy,json=mayDestroy,proto3" json:"may_destroy,omitempty"` // max_versions may change; holders then ask for the verb destroy
+	MayDestroy    bool                   `protobuf:"varint,4,opt,name=may_destroy,json=mayDestroy,proto3" json:"may_destroy,omitempty"` // max_versions and no_destroy may change; holders then ask for the verb destroy
 	Labels        []*Label               `protobuf:"bytes,5,rep,name=labels,proto3" json:"labels,omitempty"`                            // ascending by name; an empty value removes
 	ReplaceLabels bool                   `protobuf:"varint,6,opt,name=replace_labels,json=replaceLabels,proto3" json:"replace_labels,omitempty"`
 	IfRevision    *uint64                `protobuf:"varint,7,opt,name=if_revision,json=ifRevision,proto3,oneof" json:"if_revision,omitempty"`
 	IfExists      bool                   `protobuf:"varint,8,opt,name=if_exists,json=ifExists,proto3" json:"if_exists,omitempty"`
+	NoDestroy     *bool                  `protobuf:"varint,9,opt,name=no_destroy,json=noDestroy,proto3,oneof" json:"no_destroy,omitempty"` // from level 7 on, of SET_LIMITS
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -962,6 +1030,13 @@ func (x *MetadataChange) GetIfExists() bool {
 	return false
 }
 
+func (x *MetadataChange) GetNoDestroy() bool {
+	if x != nil && x.NoDestroy != nil {
+		return *x.NoDestroy
+	}
+	return false
+}
+
 // Who did something to a version, and when.
 type Stamp struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1024,7 +1099,8 @@ type Imported struct {
 	Intervals     []*Interval            `protobuf:"bytes,4,rep,name=intervals,proto3" json:"intervals,omitempty"`
 	Written       *Stamp                 `protobuf:"bytes,5,opt,name=written,proto3" json:"written,omitempty"`
 	Deleted       *Stamp                 `protobuf:"bytes,6,opt,name=deleted,proto3" json:"deleted,omitempty"`
-	Destroyed     *Stamp                 `protobuf:"bytes,7,opt,name=destroyed,proto3" json:"destroyed,omitempty"` // only with IMPORT_DESTROYED
+	Destroyed     *Stamp                 `protobuf:"bytes,7,opt,name=destroyed,proto3" json:"destroyed,omitempty"`                                // only with IMPORT_DESTROYED
+	Exposure      *Exposure              `protobuf:"varint,8,opt,name=exposure,proto3,enum=dsv.meta.v1.Exposure,oneof" json:"exposure,omitempty"` // from level 7 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1106,6 +1182,13 @@ func (x *Imported) GetDestroyed() *Stamp {
 		return x.Destroyed
 	}
 	return nil
+}
+
+func (x *Imported) GetExposure() Exposure {
+	if x != nil && x.Exposure != nil {
+		return *x.Exposure
+	}
+	return Exposure_EXPOSURE_UNSPECIFIED
 }
 
 // A precondition on a secret that the transaction has read and does not change.
@@ -1297,7 +1380,7 @@ type OpOptions struct {
 	MovedTo          *Copy                  `protobuf:"bytes,14,opt,name=moved_to,json=movedTo,proto3" json:"moved_to,omitempty"`                                     // from level 6 on: of a PURGE that stands alone and has if_unchanged_since
 	DueUs            *int64                 `protobuf:"varint,8,opt,name=due_us,json=dueUs,proto3,oneof" json:"due_us,omitempty"`                                     // from level 6 on; with SET_METADATA, 0 removes the due date
 	IfPlain          *bool                  `protobuf:"varint,9,opt,name=if_plain,json=ifPlain,proto3,oneof" json:"if_plain,omitempty"`                               // from level 6 on: whether there must be a last version, live or not, that lacks the mark json
-	IfUnchangedSince *int64                 `protobuf:"varint,12,opt,name=if_unchanged_since,json=ifUnchangedSince,proto3,oneof" json:"if_unchanged_since,omitempty"` // from level 6 on, DELETE, PURGE and with sync_mark: a place in this log after which the secret has not changed
+	IfUnchangedSince *int64                 `protobuf:"varint,12,opt,name=if_unchanged_since,json=ifUnchangedSince,proto3,oneof" json:"if_unchanged_since,omitempty"` // a place in this log after which the secret has not changed. At level 6 only of DELETE, PURGE and with sync_mark
 	Mount            *Mount                 `protobuf:"bytes,10,opt,name=mount,proto3" json:"mount,omitempty"`                                                        // of SET_MOUNT
 	SyncMark         string                 `protobuf:"bytes,13,opt,name=sync_mark,json=syncMark,proto3" json:"sync_mark,omitempty"`                                  // from level 6 on: see dsv.Op
 	unknownFields    protoimpl.UnknownFields
@@ -2896,7 +2979,8 @@ type ConfigRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId     string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"` // SHA-256 of the first document, in hex
 	Document      []byte                 `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"`
-	Stolen        []int64                `protobuf:"varint,3,rep,packed,name=stolen,proto3" json:"stolen,omitempty"` // by rank: thieves have its shards of all versions from before this place; none before a theft
+	Stolen        []int64                `protobuf:"varint,3,rep,packed,name=stolen,proto3" json:"stolen,omitempty"`                             // by rank: thieves have its shards of all versions from before this place; none before a theft
+	ExposedImport int64                  `protobuf:"varint,4,opt,name=exposed_import,json=exposedImport,proto3" json:"exposed_import,omitempty"` // from level 7 on: place of the newest import with an exposure
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2950,6 +3034,13 @@ func (x *ConfigRow) GetStolen() []int64 {
 		return x.Stolen
 	}
 	return nil
+}
+
+func (x *ConfigRow) GetExposedImport() int64 {
+	if x != nil {
+		return x.ExposedImport
+	}
+	return 0
 }
 
 // The stores in force, ordered by node.
@@ -3558,6 +3649,7 @@ type Replaced struct {
 	Json          bool                   `protobuf:"varint,1,opt,name=json,proto3" json:"json,omitempty"`
 	ExpiresUs     int64                  `protobuf:"varint,2,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`
 	DueUs         int64                  `protobuf:"varint,3,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"`
+	Moved         bool                   `protobuf:"varint,4,opt,name=moved,proto3" json:"moved,omitempty"` // from level 7 on, without the others: the last change of the name was a move away from it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3611,6 +3703,13 @@ func (x *Replaced) GetDueUs() int64 {
 		return x.DueUs
 	}
 	return 0
+}
+
+func (x *Replaced) GetMoved() bool {
+	if x != nil {
+		return x.Moved
+	}
+	return false
 }
 
 type Interval struct {
@@ -4019,12 +4118,13 @@ type VersionRow struct {
 	Destruction      *Destruction           `protobuf:"bytes,13,opt,name=destruction,proto3" json:"destruction,omitempty"`                                     // by name
 	DestructionOfAll *Destruction           `protobuf:"bytes,14,opt,name=destruction_of_all,json=destructionOfAll,proto3" json:"destruction_of_all,omitempty"` // when this one was the last
 	// From level 4 on.
-	Json          bool   `protobuf:"varint,15,opt,name=json,proto3" json:"json,omitempty"`
-	ExpiresUs     int64  `protobuf:"varint,16,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`
-	Deleted       *Stamp `protobuf:"bytes,17,opt,name=deleted,proto3" json:"deleted,omitempty"`
-	Imported      *Stamp `protobuf:"bytes,18,opt,name=imported,proto3" json:"imported,omitempty"`
-	DueUs         int64  `protobuf:"varint,19,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"` // from level 6 on
-	Moved         *Moved `protobuf:"bytes,20,opt,name=moved,proto3" json:"moved,omitempty"`               // from level 6 on: when this one was the last
+	Json          bool     `protobuf:"varint,15,opt,name=json,proto3" json:"json,omitempty"`
+	ExpiresUs     int64    `protobuf:"varint,16,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`
+	Deleted       *Stamp   `protobuf:"bytes,17,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	Imported      *Stamp   `protobuf:"bytes,18,opt,name=imported,proto3" json:"imported,omitempty"`
+	DueUs         int64    `protobuf:"varint,19,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"`                    // from level 6 on
+	Moved         *Moved   `protobuf:"bytes,20,opt,name=moved,proto3" json:"moved,omitempty"`                                  // from level 6 on: when this one was the last
+	Exposure      Exposure `protobuf:"varint,21,opt,name=exposure,proto3,enum=dsv.meta.v1.Exposure" json:"exposure,omitempty"` // from level 7 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4192,6 +4292,13 @@ func (x *VersionRow) GetMoved() *Moved {
 	return nil
 }
 
+func (x *VersionRow) GetExposure() Exposure {
+	if x != nil {
+		return x.Exposure
+	}
+	return Exposure_EXPOSURE_UNSPECIFIED
+}
+
 var File_meta_proto protoreflect.FileDescriptor
 
 const file_meta_proto_rawDesc = "" +
@@ -4242,14 +4349,20 @@ const file_meta_proto_rawDesc = "" +
 	" \x03(\v2\x12.dsv.meta.v1.CheckR\x06checks\x121\n" +
 	"\tinherited\x18\v \x01(\v2\x13.dsv.meta.v1.LimitsR\tinherited\x12\x1f\n" +
 	"\vcaller_name\x18\f \x01(\tR\n" +
-	"callerName\"c\n" +
+	"callerName\"\xc6\x01\n" +
 	"\x06Limits\x12!\n" +
 	"\fmax_versions\x18\x01 \x01(\rR\vmaxVersions\x12\x13\n" +
 	"\x05ttl_s\x18\x02 \x01(\rR\x04ttlS\x12!\n" +
-	"\fcas_required\x18\x03 \x01(\bR\vcasRequired\"1\n" +
+	"\fcas_required\x18\x03 \x01(\bR\vcasRequired\x12\"\n" +
+	"\n" +
+	"no_destroy\x18\x04 \x01(\bH\x00R\tnoDestroy\x88\x01\x01\x12 \n" +
+	"\tsync_mark\x18\x05 \x01(\tH\x01R\bsyncMark\x88\x01\x01B\r\n" +
+	"\v_no_destroyB\f\n" +
+	"\n" +
+	"_sync_mark\"1\n" +
 	"\x05Label\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\xed\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xa0\x03\n" +
 	"\x0eMetadataChange\x12&\n" +
 	"\fmax_versions\x18\x01 \x01(\rH\x00R\vmaxVersions\x88\x01\x01\x12\x18\n" +
 	"\x05ttl_s\x18\x02 \x01(\rH\x01R\x04ttlS\x88\x01\x01\x12&\n" +
@@ -4260,14 +4373,17 @@ const file_meta_proto_rawDesc = "" +
 	"\x0ereplace_labels\x18\x06 \x01(\bR\rreplaceLabels\x12$\n" +
 	"\vif_revision\x18\a \x01(\x04H\x03R\n" +
 	"ifRevision\x88\x01\x01\x12\x1b\n" +
-	"\tif_exists\x18\b \x01(\bR\bifExistsB\x0f\n" +
+	"\tif_exists\x18\b \x01(\bR\bifExists\x12\"\n" +
+	"\n" +
+	"no_destroy\x18\t \x01(\bH\x04R\tnoDestroy\x88\x01\x01B\x0f\n" +
 	"\r_max_versionsB\b\n" +
 	"\x06_ttl_sB\x0f\n" +
 	"\r_cas_requiredB\x0e\n" +
-	"\f_if_revision\",\n" +
+	"\f_if_revisionB\r\n" +
+	"\v_no_destroy\",\n" +
 	"\x05Stamp\x12\x0e\n" +
 	"\x02by\x18\x01 \x01(\tR\x02by\x12\x13\n" +
-	"\x05at_us\x18\x02 \x01(\x03R\x04atUs\"\x95\x02\n" +
+	"\x05at_us\x18\x02 \x01(\x03R\x04atUs\"\xda\x02\n" +
 	"\bImported\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x18\n" +
 	"\askipped\x18\x02 \x01(\rR\askipped\x12\x12\n" +
@@ -4275,7 +4391,9 @@ const file_meta_proto_rawDesc = "" +
 	"\tintervals\x18\x04 \x03(\v2\x15.dsv.meta.v1.IntervalR\tintervals\x12,\n" +
 	"\awritten\x18\x05 \x01(\v2\x12.dsv.meta.v1.StampR\awritten\x12,\n" +
 	"\adeleted\x18\x06 \x01(\v2\x12.dsv.meta.v1.StampR\adeleted\x120\n" +
-	"\tdestroyed\x18\a \x01(\v2\x12.dsv.meta.v1.StampR\tdestroyed\"3\n" +
+	"\tdestroyed\x18\a \x01(\v2\x12.dsv.meta.v1.StampR\tdestroyed\x126\n" +
+	"\bexposure\x18\b \x01(\x0e2\x15.dsv.meta.v1.ExposureH\x00R\bexposure\x88\x01\x01B\v\n" +
+	"\t_exposure\"3\n" +
 	"\x05Check\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\"\x97\x03\n" +
@@ -4451,12 +4569,13 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"cleared_us\x18\t \x01(\x03R\tclearedUs\x12#\n" +
 	"\rowners_offset\x18\n" +
-	" \x01(\x03R\fownersOffset\"^\n" +
+	" \x01(\x03R\fownersOffset\"\x85\x01\n" +
 	"\tConfigRow\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1a\n" +
 	"\bdocument\x18\x02 \x01(\fR\bdocument\x12\x16\n" +
-	"\x06stolen\x18\x03 \x03(\x03R\x06stolen\"<\n" +
+	"\x06stolen\x18\x03 \x03(\x03R\x06stolen\x12%\n" +
+	"\x0eexposed_import\x18\x04 \x01(\x03R\rexposedImport\"<\n" +
 	"\tStoresRow\x12/\n" +
 	"\x06stores\x18\x01 \x03(\v2\x17.dsv.meta.v1.StoreEntryR\x06stores\"\xaf\x01\n" +
 	"\n" +
@@ -4512,12 +4631,13 @@ const file_meta_proto_rawDesc = "" +
 	"\alabeled\x18\t \x01(\bR\alabeled\x12\x15\n" +
 	"\x06due_us\x18\n" +
 	" \x01(\x03R\x05dueUs\x121\n" +
-	"\breplaced\x18\v \x01(\v2\x15.dsv.meta.v1.ReplacedR\breplaced\"T\n" +
+	"\breplaced\x18\v \x01(\v2\x15.dsv.meta.v1.ReplacedR\breplaced\"j\n" +
 	"\bReplaced\x12\x12\n" +
 	"\x04json\x18\x01 \x01(\bR\x04json\x12\x1d\n" +
 	"\n" +
 	"expires_us\x18\x02 \x01(\x03R\texpiresUs\x12\x15\n" +
-	"\x06due_us\x18\x03 \x01(\x03R\x05dueUs\"z\n" +
+	"\x06due_us\x18\x03 \x01(\x03R\x05dueUs\x12\x14\n" +
+	"\x05moved\x18\x04 \x01(\bR\x05moved\"z\n" +
 	"\bInterval\x12\x17\n" +
 	"\afrom_us\x18\x01 \x01(\x03R\x06fromUs\x12\x13\n" +
 	"\x05to_us\x18\x02 \x01(\x03R\x04toUs\x12!\n" +
@@ -4554,7 +4674,7 @@ const file_meta_proto_rawDesc = "" +
 	"\tMountsRow\x12%\n" +
 	"\x0echanged_offset\x18\x01 \x01(\x03R\rchangedOffset\"7\n" +
 	"\tLabelsRow\x12*\n" +
-	"\x06labels\x18\x01 \x03(\v2\x12.dsv.meta.v1.LabelR\x06labels\"\xcf\x05\n" +
+	"\x06labels\x18\x01 \x03(\v2\x12.dsv.meta.v1.LabelR\x06labels\"\x82\x06\n" +
 	"\n" +
 	"VersionRow\x12\x1b\n" +
 	"\tshare_set\x18\x01 \x01(\fR\bshareSet\x121\n" +
@@ -4578,7 +4698,12 @@ const file_meta_proto_rawDesc = "" +
 	"\adeleted\x18\x11 \x01(\v2\x12.dsv.meta.v1.StampR\adeleted\x12.\n" +
 	"\bimported\x18\x12 \x01(\v2\x12.dsv.meta.v1.StampR\bimported\x12\x15\n" +
 	"\x06due_us\x18\x13 \x01(\x03R\x05dueUs\x12(\n" +
-	"\x05moved\x18\x14 \x01(\v2\x12.dsv.meta.v1.MovedR\x05moved*\x8f\x02\n" +
+	"\x05moved\x18\x14 \x01(\v2\x12.dsv.meta.v1.MovedR\x05moved\x121\n" +
+	"\bexposure\x18\x15 \x01(\x0e2\x15.dsv.meta.v1.ExposureR\bexposure*8\n" +
+	"\bExposure\x12\x18\n" +
+	"\x14EXPOSURE_UNSPECIFIED\x10\x00\x12\b\n" +
+	"\x04NEAR\x10\x01\x12\b\n" +
+	"\x04READ\x10\x02*\x8f\x02\n" +
 	"\x06OpKind\x12\x17\n" +
 	"\x13OP_KIND_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
@@ -4620,111 +4745,114 @@ func file_meta_proto_rawDescGZIP() []byte {
 	return file_meta_proto_rawDescData
 }
 
-var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
 var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_meta_proto_goTypes = []any{
-	(OpKind)(0),            // 0: dsv.meta.v1.OpKind
-	(TxState)(0),           // 1: dsv.meta.v1.TxState
-	(*Record)(nil),         // 2: dsv.meta.v1.Record
-	(*State)(nil),          // 3: dsv.meta.v1.State
-	(*Mark)(nil),           // 4: dsv.meta.v1.Mark
-	(*Confirm)(nil),        // 5: dsv.meta.v1.Confirm
-	(*Row)(nil),            // 6: dsv.meta.v1.Row
-	(*Prepare)(nil),        // 7: dsv.meta.v1.Prepare
-	(*Limits)(nil),         // 8: dsv.meta.v1.Limits
-	(*Label)(nil),          // 9: dsv.meta.v1.Label
-	(*MetadataChange)(nil), // 10: dsv.meta.v1.MetadataChange
-	(*Stamp)(nil),          // 11: dsv.meta.v1.Stamp
-	(*Imported)(nil),       // 12: dsv.meta.v1.Imported
-	(*Check)(nil),          // 13: dsv.meta.v1.Check
-	(*Op)(nil),             // 14: dsv.meta.v1.Op
-	(*OpOptions)(nil),      // 15: dsv.meta.v1.OpOptions
-	(*Copy)(nil),           // 16: dsv.meta.v1.Copy
-	(*Moved)(nil),          // 17: dsv.meta.v1.Moved
-	(*Mount)(nil),          // 18: dsv.meta.v1.Mount
-	(*Ack)(nil),            // 19: dsv.meta.v1.Ack
-	(*Commit)(nil),         // 20: dsv.meta.v1.Commit
-	(*Group)(nil),          // 21: dsv.meta.v1.Group
-	(*GroupCommit)(nil),    // 22: dsv.meta.v1.GroupCommit
-	(*GroupAck)(nil),       // 23: dsv.meta.v1.GroupAck
-	(*Join)(nil),           // 24: dsv.meta.v1.Join
-	(*Tick)(nil),           // 25: dsv.meta.v1.Tick
-	(*Config)(nil),         // 26: dsv.meta.v1.Config
-	(*ConfigDocument)(nil), // 27: dsv.meta.v1.ConfigDocument
-	(*Address)(nil),        // 28: dsv.meta.v1.Address
-	(*Place)(nil),          // 29: dsv.meta.v1.Place
-	(*Setting)(nil),        // 30: dsv.meta.v1.Setting
-	(*Token)(nil),          // 31: dsv.meta.v1.Token
-	(*HeadRow)(nil),        // 32: dsv.meta.v1.HeadRow
-	(*ConfigRow)(nil),      // 33: dsv.meta.v1.ConfigRow
-	(*StoresRow)(nil),      // 34: dsv.meta.v1.StoresRow
-	(*StoreEntry)(nil),     // 35: dsv.meta.v1.StoreEntry
-	(*CheckpointRow)(nil),  // 36: dsv.meta.v1.CheckpointRow
-	(*Confirmation)(nil),   // 37: dsv.meta.v1.Confirmation
-	(*TxRow)(nil),          // 38: dsv.meta.v1.TxRow
-	(*OpShape)(nil),        // 39: dsv.meta.v1.OpShape
-	(*OpResult)(nil),       // 40: dsv.meta.v1.OpResult
-	(*Replaced)(nil),       // 41: dsv.meta.v1.Replaced
-	(*Interval)(nil),       // 42: dsv.meta.v1.Interval
-	(*Destruction)(nil),    // 43: dsv.meta.v1.Destruction
-	(*SecretRow)(nil),      // 44: dsv.meta.v1.SecretRow
-	(*MountsRow)(nil),      // 45: dsv.meta.v1.MountsRow
-	(*LabelsRow)(nil),      // 46: dsv.meta.v1.LabelsRow
-	(*VersionRow)(nil),     // 47: dsv.meta.v1.VersionRow
+	(Exposure)(0),          // 0: dsv.meta.v1.Exposure
+	(OpKind)(0),            // 1: dsv.meta.v1.OpKind
+	(TxState)(0),           // 2: dsv.meta.v1.TxState
+	(*Record)(nil),         // 3: dsv.meta.v1.Record
+	(*State)(nil),          // 4: dsv.meta.v1.State
+	(*Mark)(nil),           // 5: dsv.meta.v1.Mark
+	(*Confirm)(nil),        // 6: dsv.meta.v1.Confirm
+	(*Row)(nil),            // 7: dsv.meta.v1.Row
+	(*Prepare)(nil),        // 8: dsv.meta.v1.Prepare
+	(*Limits)(nil),         // 9: dsv.meta.v1.Limits
+	(*Label)(nil),          // 10: dsv.meta.v1.Label
+	(*MetadataChange)(nil), // 11: dsv.meta.v1.MetadataChange
+	(*Stamp)(nil),          // 12: dsv.meta.v1.Stamp
+	(*Imported)(nil),       // 13: dsv.meta.v1.Imported
+	(*Check)(nil),          // 14: dsv.meta.v1.Check
+	(*Op)(nil),             // 15: dsv.meta.v1.Op
+	(*OpOptions)(nil),      // 16: dsv.meta.v1.OpOptions
+	(*Copy)(nil),           // 17: dsv.meta.v1.Copy
+	(*Moved)(nil),          // 18: dsv.meta.v1.Moved
+	(*Mount)(nil),          // 19: dsv.meta.v1.Mount
+	(*Ack)(nil),            // 20: dsv.meta.v1.Ack
+	(*Commit)(nil),         // 21: dsv.meta.v1.Commit
+	(*Group)(nil),          // 22: dsv.meta.v1.Group
+	(*GroupCommit)(nil),    // 23: dsv.meta.v1.GroupCommit
+	(*GroupAck)(nil),       // 24: dsv.meta.v1.GroupAck
+	(*Join)(nil),           // 25: dsv.meta.v1.Join
+	(*Tick)(nil),           // 26: dsv.meta.v1.Tick
+	(*Config)(nil),         // 27: dsv.meta.v1.Config
+	(*ConfigDocument)(nil), // 28: dsv.meta.v1.ConfigDocument
+	(*Address)(nil),        // 29: dsv.meta.v1.Address
+	(*Place)(nil),          // 30: dsv.meta.v1.Place
+	(*Setting)(nil),        // 31: dsv.meta.v1.Setting
+	(*Token)(nil),          // 32: dsv.meta.v1.Token
+	(*HeadRow)(nil),        // 33: dsv.meta.v1.HeadRow
+	(*ConfigRow)(nil),      // 34: dsv.meta.v1.ConfigRow
+	(*StoresRow)(nil),      // 35: dsv.meta.v1.StoresRow
+	(*StoreEntry)(nil),     // 36: dsv.meta.v1.StoreEntry
+	(*CheckpointRow)(nil),  // 37: dsv.meta.v1.CheckpointRow
+	(*Confirmation)(nil),   // 38: dsv.meta.v1.Confirmation
+	(*TxRow)(nil),          // 39: dsv.meta.v1.TxRow
+	(*OpShape)(nil),        // 40: dsv.meta.v1.OpShape
+	(*OpResult)(nil),       // 41: dsv.meta.v1.OpResult
+	(*Replaced)(nil),       // 42: dsv.meta.v1.Replaced
+	(*Interval)(nil),       // 43: dsv.meta.v1.Interval
+	(*Destruction)(nil),    // 44: dsv.meta.v1.Destruction
+	(*SecretRow)(nil),      // 45: dsv.meta.v1.SecretRow
+	(*MountsRow)(nil),      // 46: dsv.meta.v1.MountsRow
+	(*LabelsRow)(nil),      // 47: dsv.meta.v1.LabelsRow
+	(*VersionRow)(nil),     // 48: dsv.meta.v1.VersionRow
 }
 var file_meta_proto_depIdxs = []int32{
-	20, // 0: dsv.meta.v1.Record.commit:type_name -> dsv.meta.v1.Commit
-	24, // 1: dsv.meta.v1.Record.join:type_name -> dsv.meta.v1.Join
-	25, // 2: dsv.meta.v1.Record.tick:type_name -> dsv.meta.v1.Tick
-	26, // 3: dsv.meta.v1.Record.config:type_name -> dsv.meta.v1.Config
-	30, // 4: dsv.meta.v1.Record.setting:type_name -> dsv.meta.v1.Setting
-	3,  // 5: dsv.meta.v1.Record.state:type_name -> dsv.meta.v1.State
-	4,  // 6: dsv.meta.v1.Record.mark:type_name -> dsv.meta.v1.Mark
-	5,  // 7: dsv.meta.v1.Record.confirm:type_name -> dsv.meta.v1.Confirm
-	21, // 8: dsv.meta.v1.Record.group:type_name -> dsv.meta.v1.Group
-	6,  // 9: dsv.meta.v1.State.rows:type_name -> dsv.meta.v1.Row
-	14, // 10: dsv.meta.v1.Prepare.ops:type_name -> dsv.meta.v1.Op
-	13, // 11: dsv.meta.v1.Prepare.checks:type_name -> dsv.meta.v1.Check
-	8,  // 12: dsv.meta.v1.Prepare.inherited:type_name -> dsv.meta.v1.Limits
-	9,  // 13: dsv.meta.v1.MetadataChange.labels:type_name -> dsv.meta.v1.Label
-	42, // 14: dsv.meta.v1.Imported.intervals:type_name -> dsv.meta.v1.Interval
-	11, // 15: dsv.meta.v1.Imported.written:type_name -> dsv.meta.v1.Stamp
-	11, // 16: dsv.meta.v1.Imported.deleted:type_name -> dsv.meta.v1.Stamp
-	11, // 17: dsv.meta.v1.Imported.destroyed:type_name -> dsv.meta.v1.Stamp
-	0,  // 18: dsv.meta.v1.Op.kind:type_name -> dsv.meta.v1.OpKind
-	0,  // 19: dsv.meta.v1.Op.asked:type_name -> dsv.meta.v1.OpKind
-	15, // 20: dsv.meta.v1.Op.options:type_name -> dsv.meta.v1.OpOptions
-	10, // 21: dsv.meta.v1.OpOptions.metadata:type_name -> dsv.meta.v1.MetadataChange
-	12, // 22: dsv.meta.v1.OpOptions.imported:type_name -> dsv.meta.v1.Imported
-	16, // 23: dsv.meta.v1.OpOptions.moved_to:type_name -> dsv.meta.v1.Copy
-	18, // 24: dsv.meta.v1.OpOptions.mount:type_name -> dsv.meta.v1.Mount
-	16, // 25: dsv.meta.v1.Moved.to:type_name -> dsv.meta.v1.Copy
-	19, // 26: dsv.meta.v1.Commit.acks:type_name -> dsv.meta.v1.Ack
-	22, // 27: dsv.meta.v1.Group.commits:type_name -> dsv.meta.v1.GroupCommit
-	23, // 28: dsv.meta.v1.Group.acks:type_name -> dsv.meta.v1.GroupAck
-	29, // 29: dsv.meta.v1.ConfigDocument.places:type_name -> dsv.meta.v1.Place
-	28, // 30: dsv.meta.v1.ConfigDocument.addresses:type_name -> dsv.meta.v1.Address
-	35, // 31: dsv.meta.v1.StoresRow.stores:type_name -> dsv.meta.v1.StoreEntry
-	37, // 32: dsv.meta.v1.CheckpointRow.confirmed:type_name -> dsv.meta.v1.Confirmation
-	1,  // 33: dsv.meta.v1.TxRow.state:type_name -> dsv.meta.v1.TxState
-	40, // 34: dsv.meta.v1.TxRow.results:type_name -> dsv.meta.v1.OpResult
-	39, // 35: dsv.meta.v1.TxRow.shapes:type_name -> dsv.meta.v1.OpShape
-	0,  // 36: dsv.meta.v1.OpShape.kind:type_name -> dsv.meta.v1.OpKind
-	0,  // 37: dsv.meta.v1.OpResult.kind:type_name -> dsv.meta.v1.OpKind
-	41, // 38: dsv.meta.v1.OpResult.replaced:type_name -> dsv.meta.v1.Replaced
-	8,  // 39: dsv.meta.v1.SecretRow.limits:type_name -> dsv.meta.v1.Limits
-	9,  // 40: dsv.meta.v1.LabelsRow.labels:type_name -> dsv.meta.v1.Label
-	42, // 41: dsv.meta.v1.VersionRow.interval:type_name -> dsv.meta.v1.Interval
-	43, // 42: dsv.meta.v1.VersionRow.destruction:type_name -> dsv.meta.v1.Destruction
-	43, // 43: dsv.meta.v1.VersionRow.destruction_of_all:type_name -> dsv.meta.v1.Destruction
-	11, // 44: dsv.meta.v1.VersionRow.deleted:type_name -> dsv.meta.v1.Stamp
-	11, // 45: dsv.meta.v1.VersionRow.imported:type_name -> dsv.meta.v1.Stamp
-	17, // 46: dsv.meta.v1.VersionRow.moved:type_name -> dsv.meta.v1.Moved
-	47, // [47:47] is the sub-list for method output_type
-	47, // [47:47] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	21, // 0: dsv.meta.v1.Record.commit:type_name -> dsv.meta.v1.Commit
+	25, // 1: dsv.meta.v1.Record.join:type_name -> dsv.meta.v1.Join
+	26, // 2: dsv.meta.v1.Record.tick:type_name -> dsv.meta.v1.Tick
+	27, // 3: dsv.meta.v1.Record.config:type_name -> dsv.meta.v1.Config
+	31, // 4: dsv.meta.v1.Record.setting:type_name -> dsv.meta.v1.Setting
+	4,  // 5: dsv.meta.v1.Record.state:type_name -> dsv.meta.v1.State
+	5,  // 6: dsv.meta.v1.Record.mark:type_name -> dsv.meta.v1.Mark
+	6,  // 7: dsv.meta.v1.Record.confirm:type_name -> dsv.meta.v1.Confirm
+	22, // 8: dsv.meta.v1.Record.group:type_name -> dsv.meta.v1.Group
+	7,  // 9: dsv.meta.v1.State.rows:type_name -> dsv.meta.v1.Row
+	15, // 10: dsv.meta.v1.Prepare.ops:type_name -> dsv.meta.v1.Op
+	14, // 11: dsv.meta.v1.Prepare.checks:type_name -> dsv.meta.v1.Check
+	9,  // 12: dsv.meta.v1.Prepare.inherited:type_name -> dsv.meta.v1.Limits
+	10, // 13: dsv.meta.v1.MetadataChange.labels:type_name -> dsv.meta.v1.Label
+	43, // 14: dsv.meta.v1.Imported.intervals:type_name -> dsv.meta.v1.Interval
+	12, // 15: dsv.meta.v1.Imported.written:type_name -> dsv.meta.v1.Stamp
+	12, // 16: dsv.meta.v1.Imported.deleted:type_name -> dsv.meta.v1.Stamp
+	12, // 17: dsv.meta.v1.Imported.destroyed:type_name -> dsv.meta.v1.Stamp
+	0,  // 18: dsv.meta.v1.Imported.exposure:type_name -> dsv.meta.v1.Exposure
+	1,  // 19: dsv.meta.v1.Op.kind:type_name -> dsv.meta.v1.OpKind
+	1,  // 20: dsv.meta.v1.Op.asked:type_name -> dsv.meta.v1.OpKind
+	16, // 21: dsv.meta.v1.Op.options:type_name -> dsv.meta.v1.OpOptions
+	11, // 22: dsv.meta.v1.OpOptions.metadata:type_name -> dsv.meta.v1.MetadataChange
+	13, // 23: dsv.meta.v1.OpOptions.imported:type_name -> dsv.meta.v1.Imported
+	17, // 24: dsv.meta.v1.OpOptions.moved_to:type_name -> dsv.meta.v1.Copy
+	19, // 25: dsv.meta.v1.OpOptions.mount:type_name -> dsv.meta.v1.Mount
+	17, // 26: dsv.meta.v1.Moved.to:type_name -> dsv.meta.v1.Copy
+	20, // 27: dsv.meta.v1.Commit.acks:type_name -> dsv.meta.v1.Ack
+	23, // 28: dsv.meta.v1.Group.commits:type_name -> dsv.meta.v1.GroupCommit
+	24, // 29: dsv.meta.v1.Group.acks:type_name -> dsv.meta.v1.GroupAck
+	30, // 30: dsv.meta.v1.ConfigDocument.places:type_name -> dsv.meta.v1.Place
+	29, // 31: dsv.meta.v1.ConfigDocument.addresses:type_name -> dsv.meta.v1.Address
+	36, // 32: dsv.meta.v1.StoresRow.stores:type_name -> dsv.meta.v1.StoreEntry
+	38, // 33: dsv.meta.v1.CheckpointRow.confirmed:type_name -> dsv.meta.v1.Confirmation
+	2,  // 34: dsv.meta.v1.TxRow.state:type_name -> dsv.meta.v1.TxState
+	41, // 35: dsv.meta.v1.TxRow.results:type_name -> dsv.meta.v1.OpResult
+	40, // 36: dsv.meta.v1.TxRow.shapes:type_name -> dsv.meta.v1.OpShape
+	1,  // 37: dsv.meta.v1.OpShape.kind:type_name -> dsv.meta.v1.OpKind
+	1,  // 38: dsv.meta.v1.OpResult.kind:type_name -> dsv.meta.v1.OpKind
+	42, // 39: dsv.meta.v1.OpResult.replaced:type_name -> dsv.meta.v1.Replaced
+	9,  // 40: dsv.meta.v1.SecretRow.limits:type_name -> dsv.meta.v1.Limits
+	10, // 41: dsv.meta.v1.LabelsRow.labels:type_name -> dsv.meta.v1.Label
+	43, // 42: dsv.meta.v1.VersionRow.interval:type_name -> dsv.meta.v1.Interval
+	44, // 43: dsv.meta.v1.VersionRow.destruction:type_name -> dsv.meta.v1.Destruction
+	44, // 44: dsv.meta.v1.VersionRow.destruction_of_all:type_name -> dsv.meta.v1.Destruction
+	12, // 45: dsv.meta.v1.VersionRow.deleted:type_name -> dsv.meta.v1.Stamp
+	12, // 46: dsv.meta.v1.VersionRow.imported:type_name -> dsv.meta.v1.Stamp
+	18, // 47: dsv.meta.v1.VersionRow.moved:type_name -> dsv.meta.v1.Moved
+	0,  // 48: dsv.meta.v1.VersionRow.exposure:type_name -> dsv.meta.v1.Exposure
+	49, // [49:49] is the sub-list for method output_type
+	49, // [49:49] is the sub-list for method input_type
+	49, // [49:49] is the sub-list for extension type_name
+	49, // [49:49] is the sub-list for extension extendee
+	0,  // [0:49] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -4743,7 +4871,9 @@ func file_meta_proto_init() {
 		(*Record_Confirm)(nil),
 		(*Record_Group)(nil),
 	}
+	file_meta_proto_msgTypes[6].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[8].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[10].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[12].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[13].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[37].OneofWrappers = []any{}
@@ -4752,7 +4882,7 @@ func file_meta_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      3,
 			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   0,

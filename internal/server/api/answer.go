@@ -81,6 +81,12 @@ func (c *Call) fail(err error) {
 func (c *Call) writeError(e *dsv.Error) {
 	h := c.W.Header()
 	h["Dsv-Code"] = []string{string(e.Code)} // An answer to HEAD has no body for the code.
+	if e.Gone != "" {
+		h["Dsv-Gone"] = []string{string(e.Gone)}
+	}
+	if e.MovedTo != "" {
+		h["Dsv-Moved-To"] = []string{e.MovedTo}
+	}
 	if e.RetryAfter > 0 {
 		h["Retry-After"] = []string{strconv.Itoa(int(math.Ceil(e.RetryAfter.Seconds())))}
 	}

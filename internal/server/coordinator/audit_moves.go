@@ -1,79 +1,108 @@
 package coordinator
 
 import (
-	"slices"
+	"cmp"
+	"time"
 
 	"github.com/dsvault/dsv"
+	auditquery "github.com/dsvault/dsv/internal/audit/query"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// maxMoves bounds the way of one version, since forged rows could lead in a circle.
-const maxMoves = 1000
-
-// moveFinder follows versions from name to name, for one query of the audit log.
+// moveFinder is the [auditquery.Moves] of one query of the audit log.
 type moveFinder struct {
-	rep   *replica.Replica
-	known map[dsv.Path]meta.Departures
+	rep     *replica.Replica
+	tracker meta.Tracker
 }
 
-// find is the Moved of a query's configuration. What it cannot read counts as moved to an unknown place, so that no
-// leaked value is called destroyed in error.
-func (f moveFinder) find(path dsv.Path, set dsv.ShareSet) (to dsv.Path, state string, moved bool) {
+// Follow takes what it cannot read as moved to an unknown place, so that no leaked value is called destroyed in error.
+func (f moveFinder) Follow(path dsv.Path, set dsv.ShareSet) (now auditquery.MovedVersion, moved bool) {
 	err := f.rep.View(func(tx store.Txn) error {
-		left, err := f.departures(tx, path)
+		left, err := f.tracker.Departures(tx, path)
 		n, found := left.Numbers[set]
 		if err != nil || !found {
 			return err
 		}
 		moved = true
-		to, state, err = f.follow(tx, path, n)
+		to, _, err := f.tracker.Follow(tx, meta.Location{Path: path, Number: n})
+		if err == nil {
+			now, err = f.describe(tx, to)
+		}
 		return err
 	})
 	if err != nil {
-		return dsv.Path{}, "", true
+		return auditquery.MovedVersion{}, true
 	}
-	return to, state, moved
+	return now, moved
 }
 
-func (f moveFinder) follow(tx store.Txn, path dsv.Path, n uint64) (_ dsv.Path, state string, _ error) {
-	for range maxMoves {
-		left, err := f.departures(tx, path)
-		if err != nil {
-			return path, "", err
-		}
-		i := slices.IndexFunc(left.Moves, func(m meta.Move) bool { return m.Took(n) })
-		if i < 0 {
-			state, err = f.stateAt(tx, path, n)
-			return path, state, err
-		}
-		path, n = left.Moves[i].To, left.Moves[i].InCopy(n)
-	}
-	return dsv.Path{}, "", nil
-}
-
-// departures reads the versions of a name again only if it has moved since.
-func (f moveFinder) departures(tx store.Txn, path dsv.Path) (_ meta.Departures, err error) {
-	p := f.rep.PartitionOf(path.NS)
-	secret, _, err := meta.LookupSecret(tx, p, path)
-	if err != nil || secret.GetMovedOffset() == f.known[path].LastOffset() {
-		return f.known[path], err
-	}
-	f.known[path], err = meta.ReadDepartures(tx, p, path)
-	return f.known[path], err
-}
-
-// stateAt returns no state while this node has not applied the whole copy.
-func (f moveFinder) stateAt(tx store.Txn, path dsv.Path, n uint64) (string, error) {
-	p := f.rep.PartitionOf(path.NS)
-	secret, _, err := meta.LookupSecret(tx, p, path)
+// describe returns only the name while this node has not applied the whole copy.
+func (f moveFinder) describe(tx store.Txn, at meta.Location) (auditquery.MovedVersion, error) {
+	p := f.rep.PartitionOf(at.Path.NS)
+	out := auditquery.MovedVersion{Path: at.Path}
+	secret, _, err := meta.LookupSecret(tx, p, at.Path)
 	if err != nil || secret.GetImporting() {
-		return "", err
+		return out, err
 	}
-	v, ok, err := meta.LookupVersion(tx, p, path, n)
-	if !ok {
-		return "", err
+	v, ok, err := meta.LookupVersion(tx, p, at.Path, at.Number)
+	if ok {
+		out.Version = v.Public()
+		out.State = auditState(v, secret.GetLastVersion())
 	}
-	return auditState(v, secret.GetLastVersion()), nil
+	return out, err
+}
+
+// Into reads the rows of all secrets, since only the old name notes a move. For one secret that no import has brought,
+// it reads nothing more.
+func (f moveFinder) Into(filter dsv.AuditFilter) ([]auditquery.Move, error) {
+	return replica.Read(f.rep, func(tx store.Txn) (found []auditquery.Move, _ error) {
+		if path, err := dsv.ParsePath(filter.Namespace, filter.Key); err == nil {
+			first, _, err := meta.LookupPublic(tx, f.rep.PartitionOf(path.NS), path, 1)
+			if err != nil || first.Imported == nil {
+				return nil, err
+			}
+		}
+		var all []meta.Move
+		for p := range dsv.Partition(f.rep.Partitions()) {
+			if err := meta.EachMove(tx, p, func(m meta.Move) { all = append(all, m) }); err != nil {
+				return nil, err
+			}
+		}
+		for _, m := range all {
+			now, purged, err := f.tracker.Follow(tx, m.Destination())
+			if err != nil {
+				return nil, err
+			}
+			if purged || !auditquery.Selects(filter, now.Path) {
+				continue
+			}
+			move, err := f.moveOf(tx, m, now.Path)
+			if err != nil {
+				return nil, err
+			}
+			found = append(found, move)
+		}
+		return found, nil
+	})
+}
+
+func (f moveFinder) moveOf(tx store.Txn, m meta.Move, now dsv.Path) (auditquery.Move, error) {
+	out := auditquery.Move{From: m.From, Now: now, Until: cmp.Or(m.At, time.Now().UnixMicro())}
+	for n := m.First(); n <= m.Last; n++ {
+		original, _, err := meta.LookupVersion(tx, f.rep.PartitionOf(m.From.NS), m.From, n)
+		if err != nil {
+			return out, err
+		}
+		copied, _, err := meta.LookupVersion(tx, f.rep.PartitionOf(m.To.NS), m.To, m.InCopy(n))
+		if err != nil {
+			return out, err
+		}
+		if n == m.First() && len(original.Intervals) > 0 {
+			out.Since = cmp.Or(original.Imported.GetAtUs(), original.Intervals[0].From)
+		}
+		out.Copies = append(out.Copies, auditquery.Copy{By: copied.Imported.GetBy(), From: original.ShareSet, To: copied.ShareSet})
+	}
+	return out, nil
 }

@@ -111,7 +111,7 @@ func queryAudit[T any](
 		K:           r.rep.Quorum().K,
 		Keep:        r.keep,
 		Version:     versions.find,
-		Moved:       moveFinder{rep: r.rep, known: map[dsv.Path]meta.Departures{}}.find,
+		Moves:       moveFinder{rep: r.rep, tracker: meta.NewTracker(r.rep.Partitions())},
 	}))
 }
 
@@ -127,7 +127,11 @@ func (r *AuditReader) auditSubjectsSince(f dsv.AuditFilter) (caller, secret int6
 			return nil
 		}
 		first, ok, err := meta.LookupVersion(tx, r.rep.PartitionOf(path.NS), path, 1)
-		if ok && err == nil && first.Imported == nil && len(first.Intervals) > 0 {
+		if !ok || err != nil || first.Imported != nil || len(first.Intervals) == 0 {
+			return nil
+		}
+		// An older secret may have moved to this name since.
+		if present, _, err := meta.LookupPublic(tx, r.rep.PartitionOf(path.NS), path, 1); err == nil && present.Imported == nil {
 			secret = first.Intervals[0].From
 		}
 		return nil

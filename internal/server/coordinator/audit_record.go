@@ -92,6 +92,7 @@ func (s *Session) recordWrites(req *txn.Request, written []dsv.Written, err erro
 			Outcome:   audit.OutcomeOf(err),
 			Path:      dsv.Path{NS: req.NS, Key: op.Key},
 		}
+		limits := op.Options.GetMetadata()
 		switch mount := op.Options.GetMount(); {
 		case mount.GetDisabled():
 			e.Path.NS = pathOfMount(mount)
@@ -99,6 +100,12 @@ func (s *Session) recordWrites(req *txn.Request, written []dsv.Written, err erro
 		case mount != nil:
 			e.Path.NS = pathOfMount(mount)
 			e.Detail = fmt.Sprint("mount of KV version ", mount.GetVersion())
+		case limits.GetNoDestroy():
+			e.Detail = "no-destroy set"
+		case limits != nil && limits.NoDestroy != nil:
+			e.Detail = "no-destroy lifted"
+		case op.Options.GetMovedTo() != nil: // Whoever audits this name may have no right to the new one.
+			e.Detail = "moved"
 		case op.All:
 			e.Detail = "all versions"
 		case len(op.Versions) > 0:

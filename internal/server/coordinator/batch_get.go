@@ -60,7 +60,7 @@ func (c *Coordinator) Read(
 		for i, q := range asked {
 			path := dsv.Path{NS: ns, Key: q.Key}
 			o := dsv.ReadOptions{Version: q.Version, At: q.At}
-			m, err := c.version(path, o)(tx)
+			m, err := c.version(s, path, o)(tx)
 			if err != nil {
 				return match{}, err
 			}

@@ -146,7 +146,7 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 	lookup := func(tx store.Txn) (_ match, err error) {
 		for i, key := range keys {
 			path := dsv.Path{NS: ns, Key: key}
-			find := c.version(path, options[i])
+			find := c.version(h.s, path, options[i])
 			if number := q.Questions[i].Number; number != 0 {
 				find = c.stored(path, number)
 			}

@@ -49,7 +49,11 @@ func (h Holder) Begin(ctx context.Context, q direct.Begin) (out direct.Begun, _ 
 			return err
 		}
 		live, _, err := meta.Newest(tx, p, w.Path(0))
+		if err != nil {
+			return err
+		}
 		out.PaddedSize = live.PaddedSize
+		out.Trims, err = meta.WritesTrim(tx, conf.Partitions, w.Path(0))
 		return err
 	})
 	return out, err

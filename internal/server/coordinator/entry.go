@@ -41,7 +41,7 @@ func (c *Coordinator) Entry(ctx context.Context, s *Session, path dsv.Path, vers
 	lookup := func(tx store.Txn) (match, error) {
 		v, ok, err := meta.LookupPublic(tx, c.rep.PartitionOf(path.NS), path, version)
 		if !ok || v.Trimmed {
-			return match{err: errNotFound}, err
+			return match{err: whereabouts{c.rep, s}.notFound(tx, path)}, err
 		}
 		out = entryOf(v, time.Now().UnixMicro())
 		if !out.Readable {

@@ -17,7 +17,7 @@ func (c *Coordinator) ReadWithLiar(s *Session, path dsv.Path, d int64) (dsv.Secr
 	if err != nil {
 		return dsv.Secret{}, err
 	}
-	r := c.newQuorumRead(&query{path: path, by: s, verb: auth.Read, value: true, lookup: c.version(path, dsv.ReadOptions{})}, holders)
+	r := c.newQuorumRead(&query{path: path, by: s, verb: auth.Read, value: true, lookup: c.version(s, path, dsv.ReadOptions{})}, holders)
 	r.decided = d
 	defer r.close()
 	if err := r.look(ctx); err != nil {

@@ -49,7 +49,7 @@ func (c *Coordinator) get(
 		c.moveClock(ctx, o, p)
 	}
 	mayChange := notFinal(o, c.rep.Head(p))
-	q := &query{path: path, by: s, verb: auth.Read, lookup: c.withLabels(c.version(path, o)), value: value, fresh: fresh, hold: s.Hold}
+	q := &query{path: path, by: s, verb: auth.Read, lookup: c.withLabels(c.version(s, path, o)), value: value, fresh: fresh, hold: s.Hold}
 	q.version = o.Version
 	r, err := c.read(ctx, q)
 	if err != nil {
@@ -85,7 +85,7 @@ func notFinal(o dsv.ReadOptions, head meta.Head) bool {
 }
 
 // version is the lookup of the version that o asks for.
-func (c *Coordinator) version(path dsv.Path, o dsv.ReadOptions) func(store.Txn) (match, error) {
+func (c *Coordinator) version(s *Session, path dsv.Path, o dsv.ReadOptions) func(store.Txn) (match, error) {
 	p := c.rep.PartitionOf(path.NS)
 	return func(tx store.Txn) (m match, err error) {
 		var ok bool
@@ -100,7 +100,7 @@ func (c *Coordinator) version(path dsv.Path, o dsv.ReadOptions) func(store.Txn) 
 		m.version = m.version.At(time.Now().UnixMicro())
 		switch {
 		case !ok:
-			m.err = errNotFound
+			m.err = whereabouts{c.rep, s}.explain(tx, errNotFound, path, o.At)
 		case m.version.Destroyed:
 			m.err = errDestroyed
 		case m.version.Deleted != nil:

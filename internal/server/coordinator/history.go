@@ -41,9 +41,21 @@ func (c *Coordinator) History(ctx context.Context, s *Session, path dsv.Path, o 
 	for i, v := range versions {
 		out.Versions[i] = describe(v.At(now))
 		out.Versions[i].Stolen = c.isExposed(v.Stolen)
+		out.Versions[i].Exposure = exposureOf(v, c.rep.ConfigOf(pos.Partition))
 		noteAuthors(out.Authors, out.Versions[i])
 	}
 	return out, c.nameAuthors(c.rep.PartitionOf(path.NS), out.Authors)
+}
+
+// exposureOf returns no exposure while an import could not take it.
+func exposureOf(v meta.Version, conf *meta.Config) dsv.Exposure {
+	switch {
+	case conf.Level < meta.ExposureLevel, v.Stolen < conf.Q.K-1:
+		return ""
+	case v.Stolen < conf.Q.K:
+		return dsv.ExposureNear
+	}
+	return dsv.ExposureRead
 }
 
 func describe(v meta.Version) dsv.Version {
@@ -141,7 +153,7 @@ func (c *Coordinator) versions(
 		list, err = meta.History(tx, c.rep.PartitionOf(path.NS), path, charge)
 		if err != nil || len(list) == 0 {
 			list = nil // A part of the list would lack the newest version.
-			m.err = errNotFound
+			m.err = whereabouts{c.rep, s}.notFound(tx, path)
 		}
 		return m, err
 	}

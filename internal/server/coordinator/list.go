@@ -48,7 +48,8 @@ func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o 
 				Hides: s.hides(auth.List, ns),
 			})
 			out.Names = append([]dsv.Name{}, lists.Map(names, c.name)...)
-			if o.SyncMarks {
+			if o.SyncMarks && err == nil {
+				out.Moves, err = whereabouts{c.rep, s}.movesFrom(tx, ns, names)
 				for i, n := range names {
 					out.Names[i].Changed = n.Changed
 					out.Names[i].SyncMark = n.SyncMark

@@ -39,7 +39,7 @@ func (c *Coordinator) readMetadata(
 	lookup := func(tx store.Txn) (match, error) {
 		row, _, err := meta.LookupSecret(tx, p, path)
 		if err != nil || !meta.Exists(row) {
-			return match{err: errNotFound}, err
+			return match{err: whereabouts{c.rep, s}.notFound(tx, path)}, err
 		}
 		out, err = c.metadataOf(tx, path, row)
 		if err == nil && also != nil {
@@ -58,7 +58,7 @@ func (c *Coordinator) readMetadata(
 
 func (c *Coordinator) metadataOf(tx store.Txn, path dsv.Path, row *metapb.SecretRow) (dsv.Metadata, error) {
 	p := c.rep.PartitionOf(path.NS)
-	inherited, err := meta.InheritedLimits(tx, c.rep.Partitions(), path.NS)
+	inherited, err := meta.EffectiveLimits(tx, c.rep.Partitions(), path.NS)
 	if err != nil {
 		return dsv.Metadata{}, err
 	}
@@ -94,7 +94,7 @@ func (c *Coordinator) metadataOf(tx store.Txn, path dsv.Path, row *metapb.Secret
 }
 
 func limitsOf(l *metapb.Limits) dsv.Limits {
-	return dsv.Limits{MaxVersions: int64(l.GetMaxVersions()), TTLSeconds: int64(l.GetTtlS()), CASRequired: l.GetCasRequired()}
+	return dsv.Limits{MaxVersions: int64(l.GetMaxVersions()), TTLSeconds: int64(l.GetTtlS()), CASRequired: l.GetCasRequired(), NoDestroy: l.GetNoDestroy()}
 }
 
 // limitTTL returns the time to live of the limit that has set a version's expiry, or 0 if no limit in force has.
@@ -166,8 +166,19 @@ func (c *Coordinator) appliedLimits(ns dsv.Namespace, pos dsv.Position) (dsv.Nam
 		if err != nil {
 			return dsv.NamespaceLimits{}, err
 		}
-		all, err := meta.InheritedLimits(tx, c.rep.Partitions(), ns)
-		return dsv.NamespaceLimits{Namespace: ns.String(), Limits: limitsOf(own), Effective: limitsOf(all), Position: pos}, err
+		all, err := meta.EffectiveLimits(tx, c.rep.Partitions(), ns)
+		if err != nil {
+			return dsv.NamespaceLimits{}, err
+		}
+		lock, err := meta.LockOver(tx, c.rep.Partitions(), ns)
+		return dsv.NamespaceLimits{
+			Namespace: ns.String(),
+			Limits:    limitsOf(own),
+			Effective: limitsOf(all),
+			LockedBy:  lock.String(),
+			SyncMark:  own.GetSyncMark(),
+			Position:  pos,
+		}, err
 	})
 }
 
@@ -176,7 +187,14 @@ func (c *Coordinator) SetLimits(
 	ctx context.Context, s *Session, ns dsv.Namespace, change dsv.LimitsChange, m Meta,
 ) (_ dsv.NamespaceLimits, err error) {
 	defer func() { err = request.WithOp(err, "set limits", ns.String()) }()
-	if err := s.Authorize(onMetadata(auth.VerbsOf(metapb.OpKind_SET_LIMITS), dsv.Path{NS: ns})); err != nil {
+	verbs := auth.VerbsOf(metapb.OpKind_SET_LIMITS)
+	if change.NoDestroy != nil {
+		verbs |= auth.Destroy
+	}
+	if change.SyncMark != "" {
+		verbs |= auth.Import
+	}
+	if err := s.Authorize(onMetadata(verbs, dsv.Path{NS: ns})); err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
 	if err := cmp.Or(m.Validate(), request.CheckLimits(change)); err != nil {

@@ -73,6 +73,11 @@ func (t *MountTable) emptyMount(ctx context.Context, s *Session, path dsv.Namesp
 				"Purge them first, or run: dsvctl mount delete %s --keep-secrets", path)
 		}
 
+		if o.After == "" {
+			if err := t.checkUnlocked(ctx, s, path); err != nil {
+				return err
+			}
+		}
 		var group errgroup.Group
 		group.SetLimit(purgeWorkers)
 		for _, name := range page.Namespaces {
@@ -85,6 +90,26 @@ func (t *MountTable) emptyMount(ctx context.Context, s *Session, path dsv.Namesp
 			return &e
 		}
 		o.After = page.Next // After the last page, one more pass finds what was written meanwhile.
+	}
+}
+
+// checkUnlocked refuses a mount in which any secret is locked, so that the others are not purged either.
+func (t *MountTable) checkUnlocked(ctx context.Context, s *Session, path dsv.Namespace) error {
+	for o := (dsv.ListOptions{Prefix: path.String(), Limit: dsv.MaxList, Deleted: true}); ; {
+		page, err := t.secrets.Namespaces(ctx, s, o)
+		if err != nil {
+			return err
+		}
+		for _, name := range page.Namespaces {
+			ns, _ := dsv.ParseNamespace(name) // It comes from the store.
+			if err := t.rep.Shards().CheckUnlocked(ns); err != nil {
+				return err
+			}
+		}
+		if page.Next == "" {
+			return nil
+		}
+		o.After = page.Next
 	}
 }
 

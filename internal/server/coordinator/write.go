@@ -9,8 +9,10 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/server/txn"
 	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // Write makes one change to one secret. An update or put of the value that is
@@ -71,7 +73,10 @@ func (c *Coordinator) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta
 func (c *Coordinator) run(
 	ctx context.Context, s *Session, req *txn.Request, compare request.Comparison,
 ) (written []dsv.Written, _ dsv.Position, err error) {
-	defer func() { s.recordWrites(req, written, err) }()
+	defer func() {
+		err = whereabouts{c.rep, s}.explainRejection(&req.Write, err)
+		s.recordWrites(req, written, err)
+	}()
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
 	first, known, err := c.cfg.Runner.Answered(&req.Write)
@@ -96,7 +101,7 @@ func (c *Coordinator) run(
 		case err != nil:
 			return nil, pos, err
 		case same.Number == 0:
-		case req.IdempotencyKey == "":
+		case !req.NeedsLog():
 			return req.LeftOut(same.Public(), pos), pos, nil
 		default:
 			keep := *req
@@ -148,6 +153,7 @@ func afterSending(sent *sync.WaitGroup, release func()) func() {
 // update that changes nothing. Only a caller who may read the value is told. A value that cannot
 // be read in time, or is not of the version that if_version names, counts as different: the log
 // then decides. So does one with another write pending, which may come much later (see replica.ErrOverdue).
+// request.ReadToCompare says what is in time.
 func (c *Coordinator) unchanged(
 	ctx context.Context, s *Session, req *txn.Request, compare request.Comparison,
 ) (meta.Version, dsv.Position, error) {
@@ -156,18 +162,29 @@ func (c *Coordinator) unchanged(
 	if !s.Can(OnSecret(auth.Read, path)) {
 		return meta.Version{}, dsv.Position{}, nil
 	}
-	short, cancel := context.WithTimeout(ctx, request.CompareTimeout)
-	defer cancel()
-	got, err := c.read(short, &query{
-		path:     path,
-		by:       s,
-		verb:     auth.Read,
-		lookup:   c.version(path, dsv.ReadOptions{}),
-		value:    true,
-		purpose:  dsv.AuditCompare,
-		onlySize: shard.PaddedSize(op.Value.Len()),
+	trims := func() bool {
+		trims, _ := replica.Read(c.rep, func(tx store.Txn) (bool, error) { return meta.WritesTrim(tx, c.rep.Partitions(), path) })
+		return trims // A store that cannot be read fails the write itself.
+	}
+	var got result
+	var err error
+	defer func() { got.value.Wipe() }()
+	late := request.ReadToCompare(ctx, trims, func(ctx context.Context) (bool, error) {
+		got.value.Wipe()
+		got, err = c.read(ctx, &query{
+			path:     path,
+			by:       s,
+			verb:     auth.Read,
+			lookup:   c.version(s, path, dsv.ReadOptions{}),
+			value:    true,
+			purpose:  dsv.AuditCompare,
+			onlySize: shard.PaddedSize(op.Value.Len()),
+		})
+		return err == nil && got.pending && got.value.Equal(op.Value), err
 	})
-	defer got.value.Wipe()
+	if late != nil {
+		return meta.Version{}, got.position, late
+	}
 	if isDenial(err) {
 		return meta.Version{}, got.position, err
 	}

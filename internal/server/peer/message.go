@@ -277,6 +277,9 @@ func decodeError(p []byte) *dsv.Error {
 	if kind.Status() == dsv.KindInternal.Status() {
 		kind = dsv.KindInternal
 	}
+	if dsv.Code(m.Code) == dsv.CodeLocked { // A gateway tells its caller only of a lock that it knows itself.
+		return dsv.E(dsv.KindUnavailable, dsv.CodeLocked, "the namespace is locked there")
+	}
 	if kind == ErrOtherStore.Kind && m.Detail == otherStoreDetail { // An older node has no code for this cause.
 		m.Code = string(ErrOtherStore.Code)
 	}

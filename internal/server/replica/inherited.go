@@ -45,7 +45,7 @@ func (s *Shards) checkLimits(ctx context.Context, q StageRequest, level uint32) 
 		same := proto.Equal(known, carried)
 		late := time.Now().After(deadline)
 		switch {
-		case same && !changing, same && late && carried.GetMaxVersions() == 0:
+		case same && !changing, same && late && !meta.Trims(carried):
 			return nil
 		case late, ctx.Err() != nil:
 			return ErrLimits

@@ -171,6 +171,9 @@ func (s *Shards) check(ctx context.Context, q StageRequest, passed []*stage) (*s
 	if err := s.checkProtection(q, conf); err != nil {
 		return nil, err
 	}
+	if err := s.checkLock(ctx, q, conf.Level); err != nil {
+		return nil, err
+	}
 	if s.lacksVersion(q) {
 		return nil, ErrUnknownVersion
 	}

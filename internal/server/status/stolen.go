@@ -36,8 +36,9 @@ type theftCounter struct {
 // theftCount is the result of one count.
 type theftCount struct {
 	began    time.Time
-	thefts   int // that all partitions knew of
-	config   int // the thefts in the newest CONFIG, which a stopped partition never learns
+	thefts   int   // that all partitions knew of
+	config   int   // the thefts in the newest CONFIG, which a stopped partition never learns
+	imports  int64 // see exposedImports
 	findings []*health.Finding
 }
 
@@ -45,7 +46,8 @@ type theftCount struct {
 func (c *theftCounter) findings() []*health.Finding {
 	asked := time.Now()
 	thefts := len(c.rep.Config().Stolen)
-	if thefts == 0 {
+	imports := c.exposedImports()
+	if thefts == 0 && imports == 0 {
 		return nil
 	}
 	counted := c.counting.DoChan("", func() (any, error) {
@@ -60,7 +62,7 @@ func (c *theftCounter) findings() []*health.Finding {
 	latest := cmp.Or(c.latest.Load(), &theftCount{})
 	var caveat *health.Finding
 	switch age := asked.Sub(latest.began); {
-	case latest.thefts < thefts:
+	case latest.thefts < thefts, latest.imports < imports:
 		caveat = health.TheftsUncounted.Newf("machines were stolen, " +
 			"and this node has not counted all secrets that need new values yet: ask again in a minute")
 	case age >= time.Second:
@@ -75,14 +77,29 @@ func (c *theftCounter) findings() []*health.Finding {
 // lastFindings returns the result of the latest count. It counts only if a theft has happened since.
 func (c *theftCounter) lastFindings() []*health.Finding {
 	latest := c.latest.Load()
-	if latest == nil || latest.config < len(c.rep.Config().Stolen) {
+	if latest == nil || latest.config < len(c.rep.Config().Stolen) || latest.imports < c.exposedImports() {
 		return c.findings()
 	}
 	return latest.findings
 }
 
+// exposedImports returns a number that rises with each import of an exposed version, and is 0 before the first.
+func (c *theftCounter) exposedImports() (sum int64) {
+	_ = c.rep.View(func(tx store.Txn) error { // Other findings tell of a store that cannot be read.
+		for p := range dsv.Partition(c.rep.Partitions()) {
+			place, err := meta.LastExposedImport(tx, p)
+			if err != nil {
+				return err
+			}
+			sum += place
+		}
+		return nil
+	})
+	return sum
+}
+
 func (c *theftCounter) count() *theftCount {
-	count := &theftCount{began: time.Now(), thefts: math.MaxInt, config: len(c.rep.Config().Stolen)}
+	count := &theftCount{began: time.Now(), thefts: math.MaxInt, config: len(c.rep.Config().Stolen), imports: c.exposedImports()}
 	var all []meta.Exposed
 	for p := range dsv.Partition(c.rep.Partitions()) {
 		// A partition learns of a theft after the control topic.

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -43,6 +44,7 @@ type attempt struct {
 	failed  error         // of a holder; one that the caller can use comes first
 	by      dsv.NodeID    // that holder
 	full    []string      // holders that have no room
+	locked  bool          // a holder has refused it for a lock
 	resent  []int         // ranks that did not take it in a group
 
 	released chan struct{} // is closed when its group gives it back
@@ -200,6 +202,7 @@ func (a *attempt) onAck(m ackMsg) {
 	}
 	if m.err != nil {
 		a.refused = append(a.refused, m.rank)
+		a.locked = a.locked || dsv.CodeOf(m.err) == dsv.CodeLocked
 		if dsv.KindOf(m.err) == dsv.KindDiskFull {
 			a.full = append(a.full, string(a.holders[m.rank]))
 		}
@@ -236,6 +239,9 @@ func (a *attempt) commitIfReady() error {
 	if !a.handed() && len(a.holders)-len(a.refused) < a.need {
 		if dsv.CodeOf(a.failed) == replica.ErrEpoch.Code {
 			return errAgain
+		}
+		if a.locked {
+			return cmp.Or(a.r.rep.Shards().CheckUnlocked(a.req.NS), errLimits)
 		}
 		if dsv.CodeOf(a.failed) == replica.ErrLimits.Code {
 			return errLimits

@@ -11,12 +11,18 @@ export const credentials = { token: "", onRefused: () => {} };
 
 /** An error of the API. Its status is 0 if nothing has answered. */
 export class Problem extends Error {
-  /** @param {number} status @param {{code?: string, detail?: string, index?: number}} problem */
-  constructor(status, { code = "", detail = `The server answered with status ${status}.`, index = 0 }) {
+  /**
+   * @param {number} status
+   * @param {{code?: string, detail?: string, index?: number, field?: string, gone?: string, moved_to?: string}} problem
+   */
+  constructor(status, { code = "", detail = `The server answered with status ${status}.`, index = 0, ...more }) {
     super(detail.charAt(0).toUpperCase() + detail.slice(1));
     this.status = status;
     this.code = code;
     this.index = index;
+    this.field = more.field;
+    this.gone = more.gone;
+    this.movedTo = more.moved_to;
   }
 }
 
@@ -29,7 +35,7 @@ export function queryString(query) {
   return pairs.length > 0 ? "?" + new URLSearchParams(pairs) : "";
 }
 
-/** Returns the JSON of the answer, or throws a Problem. @param {string} path @param {Options} options */
+/** Returns the JSON of the answer with its position in the log, or throws a Problem. @param {string} path @param {Options} options */
 export async function request(path, options = {}) {
   const { body, method = body ? "POST" : "GET", query = {}, token = credentials.token, signal } = options;
   const headers = new Headers({ Accept: "application/json" });
@@ -55,7 +61,8 @@ export async function request(path, options = {}) {
     signal?.throwIfAborted();
     throw new Problem(0, { detail: `No answer from DSV at ${location.host}.` });
   }
-  if (response.ok) return answer;
+  const position = response.headers.get("DSV-Position");
+  if (response.ok) return position ? { ...answer, position } : answer;
   if (response.status === 401 && token && token === credentials.token) credentials.onRefused();
   throw new Problem(response.status, answer);
 }

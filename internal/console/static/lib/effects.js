@@ -36,10 +36,11 @@ export function certificateNote(value) {
 }
 
 /** @param {Limits} limits */
-export function limitNotes({ ttl_seconds: ttl, max_versions: most }) {
+export function limitNotes({ ttl_seconds: ttl, max_versions: most, no_destroy: locked }) {
   const notes = [];
   if (ttl) notes.push(`In this namespace, a new value expires after ${duration(ttl)} at the latest.`);
-  if (most) notes.push(`This namespace keeps ${plural(most, "version")} of a secret, and a write destroys older ones.`);
+  if (most && !locked)
+    notes.push(`This namespace keeps ${plural(most, "version")} of a secret, and a write destroys older ones.`);
   return notes;
 }
 

@@ -2,7 +2,7 @@
 
 /** @import {Query} from "./api.js" */
 /** @import {Found, Limits, Name, Operation, Path, Written} from "./types.js" */
-import { hasStatus, pages, request } from "./api.js";
+import { Problem, hasStatus, pages, request } from "./api.js";
 import { isProtected } from "./session.js";
 import { showName } from "./text.js";
 
@@ -44,7 +44,7 @@ export async function listNamespaces(signal, deleted = true) {
  */
 export async function* listSecrets(namespace, signal, filter = { deleted: true }) {
   for await (const page of pages(namespaceURL(namespace) + "/secrets", { limit: MAX_PAGE, ...filter }, signal)) {
-    yield (page.names ?? []).map((/** @type {Name} */ name) => ({ ...name, namespace }));
+    yield (page.names ?? []).map((/** @type {Name} */ name) => ({ ...name, namespace, position: page.position }));
   }
 }
 
@@ -74,10 +74,10 @@ export async function limitsOf(namespace) {
 
 /** Returns the entry of one secret in its list. @param {Path} path @returns {Promise<Name | undefined>} */
 export async function findName({ namespace, key }) {
-  const { names } = await request(namespaceURL(namespace) + "/secrets", {
+  const { names, position } = await request(namespaceURL(namespace) + "/secrets", {
     query: { prefix: key, limit: 1, deleted: true },
   });
-  return names?.[0]?.key === key ? { ...names[0], namespace } : undefined;
+  return names?.[0]?.key === key ? { ...names[0], namespace, position } : undefined;
 }
 
 /** Reports from its history whether the last version of a secret is marked as a JSON object. @param {Path} path */
@@ -107,8 +107,8 @@ export async function readMany(namespace, keys, signal) {
   while (found.length < keys.length) {
     const operations = keys.slice(found.length, found.length + size).map((key) => ({ op: "get", key }));
     try {
-      const { results } = await request(namespaceURL(namespace) + "/batch", { body: { operations }, signal });
-      found.push(...results);
+      const { results, position } = await request(namespaceURL(namespace) + "/batch", { body: { operations }, signal });
+      found.push(...results.map((/** @type {Found} */ secret) => ({ ...secret, position })));
     } catch (error) {
       if (hasStatus(error, 404) && error.index > 0)
         throw new Error(`${showName(operations[error.index - 1].key)} was deleted or moved, or has expired.`);
@@ -121,7 +121,6 @@ export async function readMany(namespace, keys, signal) {
 
 /**
  * Reports whether another value has taken the number of a version that was read, as after a purge or a move.
- * The condition of a write compares only numbers.
  * @param {Path & Partial<Found>} seen
  */
 export async function isRecreated(seen) {
@@ -133,13 +132,6 @@ export async function isRecreated(seen) {
     if (hasStatus(error, 404, 410)) return false;
     throw error;
   }
-}
-
-/** Throws a Conflict if one of the secrets is recreated. @param {(Path & Partial<Found>)[]} seen */
-export async function refuseRecreated(seen) {
-  const recreated = seen[(await Promise.all(seen.map(isRecreated))).indexOf(true)];
-  if (recreated)
-    throw new Conflict(`${showName(recreated.key)} was changed by somebody else meanwhile. Nothing was stored.`);
 }
 
 /** Splits writes into batches that each fit one transaction. @param {Operation[]} operations */
@@ -167,7 +159,7 @@ export function splitBatches(operations) {
 }
 
 /**
- * Applies all operations or none.
+ * Applies all operations or none. One that has `seen` is refused if its secret has changed since that was read.
  * @param {string} namespace @param {Operation[]} operations
  * @returns {Promise<Written[]>}
  */
@@ -175,18 +167,14 @@ export async function write(namespace, operations) {
   if (isProtected(namespace))
     throw new Error(`${showName(namespace)} is protected: no node may see its values. Nothing was sent. Use dsvctl.`);
   try {
-    const answer = await request(namespaceURL(namespace) + "/batch", {
-      body: { operations },
-      idempotencyKey: crypto.randomUUID(),
-    });
-    return answer.results;
+    return await writeUnchanged(namespace, operations);
   } catch (error) {
     if (
       hasStatus(error, 404, 409, 412) &&
       ["exists", "not_found", "expired", "version_mismatch"].includes(error.code)
     ) {
       const { op, key } = operations[Math.max(0, error.index - 1)];
-      const what = op === "create" ? "exists already" : "was changed by somebody else meanwhile";
+      const what = op === "create" && error.code === "exists" ? "exists already" : "was changed by somebody else meanwhile";
       throw new Conflict(`${showName(key)} ${what}. Nothing was stored.`);
     }
     if (hasStatus(error, 0, 504)) {
@@ -194,4 +182,23 @@ export async function write(namespace, operations) {
     }
     throw error;
   }
+}
+
+/** @param {string} namespace @param {Operation[]} operations @returns {Promise<Written[]>} */
+async function writeUnchanged(namespace, operations) {
+  /** @param {object[]} operations */
+  async function send(operations) {
+    const options = { body: { operations }, idempotencyKey: crypto.randomUUID() };
+    return (await request(namespaceURL(namespace) + "/batch", options)).results;
+  }
+  try {
+    return await send(operations.map(({ seen, ...rest }) => ({ ...rest, if_unchanged_since: seen?.position })));
+  } catch (error) {
+    if (!hasStatus(error, 400) || error.field !== "if_unchanged_since") throw error;
+  }
+  // Below level 7, the log compares only the numbers of versions.
+  const recreated = await Promise.all(operations.map(({ seen }) => seen && isRecreated(seen)));
+  if (recreated.includes(true))
+    throw new Problem(412, { code: "version_mismatch", index: recreated.indexOf(true) + 1 });
+  return send(operations.map((operation) => ({ ...operation, seen: undefined })));
 }

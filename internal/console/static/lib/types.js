@@ -28,21 +28,21 @@
  *   backup?: {restorable: string | null}, domains?: Domain[]}} Status
  *
  * @typedef {Record<string, string>} Labels
- * @typedef {{ttl_seconds?: number, max_versions?: number}} Limits
+ * @typedef {{ttl_seconds?: number, max_versions?: number, no_destroy?: boolean}} Limits
  * @typedef {{namespace: string, key: string}} Path
  * @typedef {Path & {version: number, deleted?: boolean, stolen?: boolean, expires?: string, due?: string,
- *   labels?: Labels}} Name
+ *   labels?: Labels, position?: string}} Name
  * @typedef {Path & {version: number, value: string, json?: boolean, expires?: string, ttl_seconds?: number,
- *   due?: string, labels?: Labels, valid_from?: string}} Found
+ *   due?: string, labels?: Labels, valid_from?: string, position?: string}} Found
  * @typedef {{valid_from: string, valid_to: ?string}} Interval
  * @typedef {{version: number, state: string, intervals: Interval[], author: string, expires?: string,
  *   due?: string, deleted_at?: string}} Version
  * @typedef {{versions: Version[], authors?: Record<string, string>}} History
  * @typedef {{op: string, key: string, value?: string, json?: boolean, expires?: string, if_version?: number,
  *   if_last_version?: number, due?: string, versions?: number[], ignore_missing?: boolean,
- *   metadata?: {labels?: Labels, due?: ?string}}} Operation
+ *   metadata?: {labels?: Labels, due?: ?string}, seen?: Path & Partial<Found>}} Operation
  * @typedef {{version: number, unchanged?: boolean, expires?: string, due?: string,
- *   replaced?: {expires?: string, due?: string}}} Written
+ *   replaced?: {expires?: string, due?: string, moved?: boolean}}} Written
  *
  * @typedef {{last: string, count: number, caller?: string, caller_name?: string, version?: number, mark?: string,
  *   summed?: boolean}} AuditUse

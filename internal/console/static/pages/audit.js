@@ -131,6 +131,7 @@ const GAP_CAUSES = {
 /** @param {AuditGap} gap */
 function gapText({ node, kind, from, until }) {
   const period = `${from ? ` from ${dateTime(from)}` : ""}${until ? ` until ${dateTime(until)}` : ""}`;
+  if (kind === "moved") return `Records are missing${period}: a secret was moved from a name that you may not audit.`;
   return `Records of ${node} are missing${period}: ${GAP_CAUSES[kind] ?? kind}.`;
 }
 

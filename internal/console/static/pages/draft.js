@@ -81,7 +81,7 @@ export class Change {
     const { key, base, verb } = this;
     if (!key) throw new Error("The key is empty.");
     if (!may(verb, this.namespace, key)) throw new Error(`You may not ${verb} this key.`);
-    const operation = { op: verb, key, if_version: base?.version };
+    const operation = { op: verb, key, if_version: base?.version, seen: base };
     if (this.deletes) return operation;
     const { value, json } = await this.value.read();
     if (!value) throw new Error("The value is empty.");
@@ -95,8 +95,8 @@ export class Change {
     this.conflict = this.liveVersion !== (this.base?.version ?? 0);
     if (this.base) this.conflict ||= await isRecreated(this.base);
     if (this.conflict || !this.base || !this.latest) return;
-    const { expires, due, labels } = this.latest;
-    this.base = { ...this.base, expires, due, labels };
+    const { expires, due, labels, position } = this.latest;
+    this.base = { ...this.base, expires, due, labels, position };
   }
 
   /** It is 0 if no version was live at the last check. */

@@ -17,7 +17,7 @@ import {
 } from "../lib/forms.js";
 import { iconButton } from "../lib/icons.js";
 import { go, reload } from "../lib/routes.js";
-import { Conflict, hadFields, read, refuseRecreated, write } from "../lib/secrets.js";
+import { Conflict, hadFields, read, write } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { dateTime, daysUntil, showName, showPath, spellKey, spellNamespace } from "../lib/text.js";
 import { button, muted, notice, toast } from "../lib/widgets.js";
@@ -77,29 +77,31 @@ export async function openEditor(name, signal, done = reload) {
   const content = contentInputs(secret);
   const conflict = div("stack");
   const saver = submit("Save");
-  let expected = secret.version;
+  /** What a save replaces. It is missing once the secret is deleted. @type {Name | undefined} */
+  let seen = secret;
   let sawConflict = false;
 
   async function save() {
     try {
       const entered = await content.read();
-      if (!sawConflict) await refuseRecreated([secret]);
       if (!sawConflict && isSameVersion(secret, entered)) {
         const moved = entered.due !== secret.due;
-        await describe(name, expected, moved ? { ...entered.metadata, due: entered.due ?? null } : entered.metadata);
+        await describe(secret, moved ? { ...entered.metadata, due: entered.due ?? null } : entered.metadata);
         done();
         return;
       }
       await store(name.namespace, {
-        op: expected ? "update" : "create",
+        op: seen?.version ? "update" : "create",
         key: name.key,
-        if_version: expected,
+        if_version: seen?.version ?? 0,
+        seen,
         ...entered,
       });
       done();
     } catch (error) {
       if (!(error instanceof Conflict) || !readable) throw error;
-      expected = await liveVersion(name);
+      seen = await liveVersion(name);
+      const expected = seen?.version ?? 0;
       sawConflict = true;
       const now = expected ? ` It is now at version ${expected}:` : " It is now deleted.";
       fill(conflict, notice("warn", error.message, now), expected > 0 && valueViewer(name, expected, signal).element);
@@ -123,20 +125,21 @@ function isSameVersion(a, b) {
 
 /**
  * Changes only labels and the due date. A needless version would wake watchers, and under a limit destroy the oldest one.
- * @param {Path} path @param {number} version @param {Operation["metadata"]} metadata
+ * @param {Name} seen @param {Operation["metadata"]} metadata
  */
-async function describe({ namespace, key }, version, metadata) {
-  if (metadata) await write(namespace, [{ op: "set_metadata", key, if_version: version, metadata }]);
+async function describe(seen, metadata) {
+  const { namespace, key, version } = seen;
+  if (metadata) await write(namespace, [{ op: "set_metadata", key, if_version: version, metadata, seen }]);
   toast(metadata ? `Saved the ${metadata.labels ? "labels" : "due date"}.` : "Nothing was changed.");
   closeDialog();
 }
 
-/** Returns 0 if no version is live. @param {Path} path */
+/** Returns nothing if no version is live. @param {Path} path */
 async function liveVersion(path) {
   try {
-    return (await read(path)).version;
+    return await read(path);
   } catch (error) {
-    if (hasStatus(error, 404, 410)) return 0;
+    if (hasStatus(error, 404, 410)) return undefined;
     throw error;
   }
 }
@@ -155,6 +158,7 @@ function dates({ expires, due, replaced = {} }) {
   return [
     expires ? ` It${kept} expires on ${dateTime(expires)}.` : replaced.expires && " It no longer expires.",
     replaced.due && !due ? " It has no due date now." : "",
+    replaced.moved && " The secret that had this name was moved, and keeps its value.",
   ].join("");
 }
 

@@ -1,15 +1,15 @@
 // Stores a pasted .env file in one transaction, after a preview.
 
-/** @import {Name, Operation, Visit} from "../lib/types.js" */
+/** @import {Operation, Visit} from "../lib/types.js" */
 /** @import {Tone} from "../lib/widgets.js" */
-/** @typedef {{key: string, effect: string, tone: Tone, note?: string, operation?: Operation, replaces?: Name}} Step */
+/** @typedef {{key: string, effect: string, tone: Tone, note?: string, operation?: Operation}} Step */
 import { div, fill, h } from "../lib/dom.js";
 import { parseDotenv } from "../lib/dotenv.js";
 import { rotationNote } from "../lib/effects.js";
 import { splitFields } from "../lib/fields.js";
 import { field, form, namespaceChoices, namespaceInput, submit, textarea } from "../lib/forms.js";
 import { go } from "../lib/routes.js";
-import { Conflict, MAX_BATCH, liveSecrets, readMany, refuseRecreated, write } from "../lib/secrets.js";
+import { Conflict, MAX_BATCH, liveSecrets, readMany, write } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { encodeValue, plural, spellNamespace } from "../lib/text.js";
 import { badge, card, emptyState, heading, muted, table, toast } from "../lib/widgets.js";
@@ -82,8 +82,7 @@ async function plan(namespace, values, signal) {
       effect: found.has(key) ? "changed" : "overwritten",
       tone: "warn",
       note: `Replaces version ${current.version}${lost.length > 0 ? `, and drops ${lost.join(" and ")}` : ""}. ${rotationNote(live.get(key) ?? {})}`,
-      operation: { op: "update", key, value, json, if_version: current.version },
-      replaces: current,
+      operation: { op: "update", key, value, json, if_version: current.version, seen: current },
     };
   });
 }
@@ -94,7 +93,6 @@ function confirmation(namespace, steps) {
   const changes = plural(operations.length, "change");
   async function store() {
     try {
-      await refuseRecreated(steps.flatMap((step) => step.replaces ?? []));
       await write(namespace, operations);
     } catch (error) {
       throw error instanceof Conflict ? new Error(`${error.message} Preview again.`) : error;

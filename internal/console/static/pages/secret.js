@@ -1,5 +1,6 @@
 // One secret: its value, its versions, its holders and its readers.
 
+/** @import {Problem} from "../lib/api.js" */
 /** @import {AuditUse, History, Name, Path, Version, Visit} from "../lib/types.js" */
 /** @import {Tone} from "../lib/widgets.js" */
 import { hasStatus, request } from "../lib/api.js";
@@ -46,12 +47,12 @@ export function secretPage({ query: { namespace = "", key = "" }, signal }) {
   const parent = ["in ", link(showName(namespace), "secrets", { namespace })];
   if (isProtected(namespace)) return [heading(showName(key), parent), protectedNotice(namespace)];
   return deferred(async () => {
-    const { name, history } = await describe(path, signal);
+    const { name, history, absence } = await describe(path, signal);
     if (!name) {
       const create = may("create", namespace, key) && button("Create it", () => openCreator(namespace, key), "primary");
       return [
         heading(showName(key), parent),
-        div("card", emptyState("No such secret", "It was never stored, or was purged.", create)),
+        div("card", emptyState("No such secret", absenceText(absence), create)),
       ];
     }
     return [
@@ -71,21 +72,30 @@ export function secretPage({ query: { namespace = "", key = "" }, signal }) {
   });
 }
 
+/** @param {Problem} [absence] */
+function absenceText(absence) {
+  if (!absence?.gone) return "It was never stored, or was purged.";
+  return absence.movedTo ? `It was moved to ${showName(absence.movedTo)}.` : `It was ${absence.gone}.`;
+}
+
 /**
  * Finds out what the caller may know without reading the value. The version is 0 if that is nothing.
- * @param {Path} path @param {AbortSignal} signal @returns {Promise<{name?: Name, history?: History}>}
+ * @param {Path} path @param {AbortSignal} signal @returns {Promise<{name?: Name, history?: History, absence?: Problem}>}
  */
 async function describe(path, signal) {
   if (!may("history", path.namespace, path.key)) {
     return { name: may("list", path.namespace, path.key) ? await findName(path) : { ...path, version: 0 } };
   }
+  /** @type {Problem | undefined} */
+  let absence;
   const ask = (/** @type {string} */ part) =>
     request(secretURL(path) + part, { signal }).catch((error) => {
       if (!hasStatus(error, 404)) throw error;
+      absence = error;
     });
   const [history, metadata] = await Promise.all([ask("/versions"), ask("/metadata")]);
   const last = history?.versions?.at(-1);
-  if (!last) return {};
+  if (!last) return { absence };
   return {
     history,
     name: {
@@ -95,6 +105,7 @@ async function describe(path, signal) {
       due: metadata?.due,
       deleted: last.state !== "current",
       labels: metadata?.labels,
+      position: history.position,
     },
   };
 }
@@ -130,7 +141,7 @@ function details({ namespace, key, version, expires, due, labels }) {
 function actions(name, signal) {
   const { namespace, key, version } = name;
   async function undelete() {
-    await write(namespace, [{ op: "undelete", key }]);
+    await write(namespace, [{ op: "undelete", key, seen: name }]);
     toast("Undeleted.");
     reload();
   }
@@ -148,9 +159,10 @@ function actions(name, signal) {
 }
 
 /** @param {Name} name */
-function confirmDelete({ namespace, key, version }) {
+function confirmDelete(name) {
+  const { namespace, key, version } = name;
   async function remove() {
-    await write(namespace, [{ op: "delete", key, if_version: version || undefined }]);
+    await write(namespace, [{ op: "delete", key, if_version: version || undefined, seen: name }]);
     toast("Deleted.");
     reload();
   }
@@ -168,7 +180,7 @@ function confirmDelete({ namespace, key, version }) {
 /** @param {Name} name @param {Version} version @param {AbortSignal} signal */
 function versionActions(name, { version, state, expires, deleted_at: deleted }, signal) {
   async function undelete() {
-    await write(name.namespace, [{ op: "undelete_versions", key: name.key, versions: [version] }]);
+    await write(name.namespace, [{ op: "undelete_versions", key: name.key, versions: [version], seen: name }]);
     toast(`Undeleted version ${version}.`);
     reload();
   }
@@ -191,10 +203,10 @@ function versionActions(name, { version, state, expires, deleted_at: deleted }, 
   ];
 }
 
-/** @param {Path} path @param {number} version @param {boolean} current */
-function confirmDeleteVersion({ namespace, key }, version, current) {
+/** @param {Name} name @param {number} version @param {boolean} current */
+function confirmDeleteVersion(name, version, current) {
   async function remove() {
-    await write(namespace, [{ op: "delete_versions", key, versions: [version] }]);
+    await write(name.namespace, [{ op: "delete_versions", key: name.key, versions: [version], seen: name }]);
     toast(`Deleted version ${version}.`);
     reload();
   }
@@ -220,6 +232,7 @@ function confirmRollback(name, version, itsExpiry) {
     const condition = name.deleted ? { op: "create" } : { op: "update", if_version: name.version };
     await store(name.namespace, {
       ...condition,
+      seen: name,
       key: name.key,
       value,
       json,

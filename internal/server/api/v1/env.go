@@ -30,6 +30,9 @@ func (c call) env() error {
 	if err != nil {
 		return err
 	}
+	if e.Position != (dsv.Position{}) {
+		c.setPosition(e.Position, 0, false)
+	}
 	return c.sendEnv(e)
 }
 

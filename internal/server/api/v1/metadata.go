@@ -46,7 +46,9 @@ func (c call) setLimits() error {
 		return err
 	}
 	var change dsv.LimitsChange
-	if err := c.jsonBody(0, into(limitFields(&change))); err != nil {
+	fields := limitFields(&change)
+	fields["sync_mark"] = &change.SyncMark
+	if err := c.jsonBody(0, into(fields)); err != nil {
 		return err
 	}
 	l, err := c.Coord.SetLimits(c.Context(), c.Session, c.Path.NS, change, m)
@@ -106,8 +108,16 @@ func (r *opReader) option(d *decoder, name string) error {
 	})(d, name)
 }
 
+// metadataField reads a field of PATCH …/metadata, whose body is the change itself.
+func (r *opReader) metadataField(d *decoder, name string) error {
+	if name == "if_unchanged_since" {
+		return r.option(d, name)
+	}
+	return into(metadataFields(r.Metadata))(d, name)
+}
+
 func limitFields(c *dsv.LimitsChange) map[string]any {
-	return map[string]any{"max_versions": &c.MaxVersions, "ttl_seconds": &c.TTLSeconds, "cas_required": &c.CASRequired}
+	return map[string]any{"max_versions": &c.MaxVersions, "ttl_seconds": &c.TTLSeconds, "cas_required": &c.CASRequired, "no_destroy": &c.NoDestroy}
 }
 
 func metadataFields(c *dsv.MetadataChange) map[string]any {
@@ -136,6 +146,7 @@ func importFields(v *dsv.ImportedVersion) map[string]any {
 		"skipped":      (*count)(&v.Skipped),
 		"amend":        &v.Amend,
 		"last":         &v.Last,
+		"exposure":     (*string)(&v.Exposure),
 	}
 }
 

@@ -86,7 +86,7 @@ func (c call) opBody(r *opReader) (err error) {
 	switch {
 	case r.Kind == dsv.OpSetMetadata:
 		r.Metadata = new(dsv.MetadataChange)
-		err = c.jsonBody(metadataSize, into(metadataFields(r.Metadata)))
+		err = c.jsonBody(metadataSize, r.metadataField)
 	case r.Kind == dsv.OpImport:
 		err = c.jsonBody(r.maxValue+metadataSize, r.field)
 	case r.HasValue() && c.hasRawBody():

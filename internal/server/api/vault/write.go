@@ -3,6 +3,7 @@ package vault
 import (
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -113,6 +114,12 @@ func (c *call) store(op dsv.Op, entry node) error {
 		c.warn("The secret was a plain value. Programs that read it through DSV's own API now get a JSON object. " +
 			"To keep it plain, write only the field value.")
 	}
+	if written.Replaced.Moved {
+		c.warn("The secret of this path had been moved, so this is a new secret. The moved one keeps its value.")
+	}
+	if written.Version == 1 {
+		c.warnOfFallback()
+	}
 	c.warnOfDroppedDates(written)
 	if c.Route.Pattern == kv1 {
 		return c.done()
@@ -122,6 +129,20 @@ func (c *call) store(op dsv.Op, entry node) error {
 		Version:      written.Version,
 		Custom:       customMetadata(written.Labels),
 	})
+}
+
+// warnOfFallback says if a secret lies beside recorded mounts with a slash, and in none. That is where a mistyped mount
+// leads, and its client drops the mistyped part before it writes.
+func (c *call) warnOfFallback() {
+	if mount, err := c.Coord.AppliedMount(c.Path.NS); err != nil || mount.Path != "" {
+		return
+	}
+	first, _, _ := strings.Cut(c.Path.NS.String(), "/")
+	mounts, _ := c.Coord.Mounts(c.Context(), c.Session, first, dsv.Local) // The write has taken effect, and must not fail.
+	if i := slices.IndexFunc(mounts, func(m dsv.Mount) bool { return !m.Disabled }); i >= 0 {
+		c.warn("This has created " + c.Path.String() + ", which lies in no recorded mount. If you meant one like " + mounts[i].Path +
+			", check how it is written.")
+	}
 }
 
 // warnOfDroppedDates names the dates that the version before had, and that nothing has given the new one.

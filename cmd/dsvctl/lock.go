@@ -1,0 +1,42 @@
+package main
+
+import (
+	"context"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/transfer"
+)
+
+const lockHelp = `--no-destroy locks the namespace and all below it against accidents: nothing is
+destroyed, purged, moved away or trimmed there. Deletes and expiry go on. Setting
+and lifting the lock need the verb destroy on all of it.`
+
+// tellOfTrimming says what a new limit on versions lets every writer do.
+func tellOfTrimming(note output.NoteFunc, change dsv.LimitsChange, effective dsv.Limits) {
+	if change.MaxVersions != nil && effective.MaxVersions > 0 && !effective.NoDestroy {
+		note("note: writes now destroy old versions, also those of a token without the verb destroy. dsvctl ns limits --no-destroy suspends that")
+	}
+}
+
+// tellOfLifting says what is at stake now that a namespace has no lock of its own. That has taken effect, so it fails no command.
+func tellOfLifting(ctx context.Context, note output.NoteFunc, c *client.Client, ns dsv.Namespace, lockedBy string) {
+	if lockedBy != "" {
+		note("WARNING: %s stays locked, because %s is", ns, lockedBy)
+		return
+	}
+	versions := 0
+	me, err := rightsOf(ctx, c)
+	if err == nil {
+		versions, err = transfer.DueForTrimming(ctx, c, me, ns, note)
+	}
+	switch {
+	case err != nil:
+		note("WARNING: the lock is lifted, and later writes may trim versions: %v", err)
+	case versions > 0:
+		note("WARNING: the lock is lifted, and the next writes will trim %s. To keep those, raise --max-versions now", output.Some(versions, "version"))
+	default:
+		note("the lock is lifted, and the next writes will trim no version")
+	}
+}

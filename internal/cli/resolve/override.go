@@ -1,0 +1,41 @@
+package resolve
+
+import (
+	"fmt"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+// Override is a name in a later layer that has no value, so that an earlier layer would give one.
+type Override struct {
+	Path    dsv.Path
+	Gone    dsv.Gone
+	MovedTo string
+}
+
+// GiveWay decides whether the value of an earlier layer may count in the place of overrides. Only a delete says that
+// this is meant. So it tells of a move or a purge, and refuses after a destroy.
+func GiveWay(note output.NoteFunc, overrides []Override, to dsv.Namespace) error {
+	for _, o := range overrides {
+		switch o.Gone {
+		case dsv.GoneDestroyed:
+			return dsv.E(dsv.KindGone, dsv.CodeDestroyed, fmt.Sprintf(
+				"the value of %s was destroyed. Give it a new one, or purge it so that the value of %s counts", o.Path, to))
+		case dsv.GoneMoved:
+			note("WARNING: %s %s, so the value of %s counts", o.Path, o.Gone.Phrase(o.MovedTo), to)
+		case dsv.GonePurged:
+			note("note: %s was purged, so the value of %s counts", o.Path, to)
+		}
+	}
+	return nil
+}
+
+// TellLeftOut names the secrets that a read of whole namespaces lacks because they are gone.
+func TellLeftOut(note output.NoteFunc, missing ...Override) {
+	for _, o := range missing {
+		if o.Gone != "" {
+			note("WARNING: %s is left out: it %s", o.Path, o.Gone.Phrase(o.MovedTo))
+		}
+	}
+}

@@ -1,0 +1,151 @@
+package transfer
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+)
+
+// replacedSecrets makes each kind of write after another secret with the same versions has taken the name.
+func (t moves) replacedSecrets() {
+	ctx := t.Context()
+	name, away := t.secret()
+	other, _ := t.secret()
+	seen, err := t.c.Head(ctx, name, nil)
+	t.must(seen, err)
+	t.must(nil, t.move(ctx, name, away))
+	t.must(nil, t.move(ctx, other, name))
+	before := t.describe(name)
+	o := &client.WriteOptions{IfVersion: &seen.Version, IfUnchangedSince: &seen.Position}
+	for what, err := range map[string]error{
+		"put":                   t.put(name, "3", o),
+		"put of the same value": t.put(name, "2", o),
+		"delete":                errOf(t.c.Delete(ctx, name, o)),
+		"delete versions":       errOf(t.c.DeleteVersions(ctx, name, []uint64{1}, o)),
+		"undelete versions":     errOf(t.c.UndeleteVersions(ctx, name, []uint64{1}, o)),
+		"destroy":               errOf(t.c.DestroyAll(ctx, name, o)),
+		"set metadata":          errOf(t.c.SetMetadata(ctx, name, dsv.MetadataChange{}, o)),
+	} {
+		if dsv.CodeOf(err) != dsv.CodeVersionMismatch {
+			t.Errorf("%s: got %v, want a conflict", what, err)
+		}
+	}
+	if after := t.describe(name); after != before {
+		t.Errorf("the other secret is\n%swant\n%s", after, before)
+	}
+}
+
+// mover returns a test that can move secrets.
+func (t syncs) mover() moves {
+	me, err := t.c.WhoAmI(t.Context())
+	t.must(me, err)
+	return moves{t.T, t.c, auth.CallerWith(me.Rules)}
+}
+
+func (t syncs) trimmedSource() {
+	ctx := t.Context()
+	from, to := t.copied()
+	t.must(t.c.SetLimits(ctx, from.NS, dsv.LimitsChange{MaxVersions: new(int64(1))}, nil))
+	t.must(nil, t.put(from, "3", nil))
+	for _, changes := range []int{1, 0} {
+		s := t.between(from, to, Sync{})
+		if err := s.Run(ctx); err != nil || len(s.Changes) != changes {
+			t.Errorf("got %v and %v, want %d changes", s.Changes, err, changes)
+		}
+	}
+	for version := range uint64(3) {
+		t.must(t.c.Get(ctx, to, &dsv.ReadOptions{Version: version + 1}))
+	}
+	t.follows("pruned", from, to, Sync{Prune: true})
+
+	from, to = t.copied()
+	t.must(t.c.DeleteVersions(ctx, from, []uint64{1}, nil))
+	t.refuses("has version 1 deleted at the source", from, to, Sync{})
+}
+
+// renamedSource takes a secret to another key, by way of a namespace that the import does not see.
+func (t syncs) renamedSource() {
+	ctx := t.Context()
+	for text, change := range map[string]func(dsv.Path) error{
+		"had the name K, which was purged":  func(p dsv.Path) error { return errOf(t.c.Purge(ctx, p, nil)) },
+		"had the name K, which was written": t.changes()["destroy"],
+	} {
+		from, to := t.copied()
+		t.must(nil, change(to))
+		outside, _ := Under(from.NS.String()+"-outside", "K")
+		renamed, _ := Under(from.NS.String(), "K2")
+		itsCopy, _ := Under(to.NS.String(), "K2")
+		t.must(nil, t.mover().move(ctx, from, outside))
+		t.must(nil, t.mover().move(ctx, outside, renamed))
+		t.refuses(text, renamed, itsCopy, Sync{Prune: true})
+		t.follows(text, renamed, itsCopy, Sync{Revive: []string{"K2"}})
+	}
+}
+
+func (t syncs) ownLimits() {
+	ctx := t.Context()
+	from, to := t.copied()
+	own := dsv.LimitsChange{CASRequired: new(true), TTLSeconds: new(int64(86400))}
+	set, err := t.c.SetLimits(ctx, to.NS, own, nil)
+	t.must(set, err)
+	t.refuses("has other limits, which stay", from, to, Sync{Prune: true})
+	if _, err := t.c.SetLimits(ctx, to.NS, dsv.LimitsChange{CASRequired: new(false), SyncMark: "late"}, nil); dsv.CodeOf(err) != dsv.CodeExists {
+		t.Errorf("an importer that has not seen these limits gets %v", err)
+	}
+	if now, err := t.c.Limits(ctx, to.NS, nil); now.Limits != set.Limits {
+		t.Errorf("got %+v and %v, want %+v", now.Limits, err, set.Limits)
+	}
+	t.must(t.c.SetLimits(ctx, from.NS, own, nil))
+	t.follows("alike", from, to, Sync{})
+}
+
+func (t syncs) lockedCopies() {
+	ctx := t.Context()
+	from, to := t.copied()
+	t.must(t.c.SetLimits(ctx, to.NS, dsv.LimitsChange{NoDestroy: new(true)}, nil))
+	t.must(nil, t.put(from, "3", nil))
+	t.follows("nothing is destroyed", from, to, Sync{Prune: true})
+	t.must(nil, t.put(from, "4", nil))
+	t.must(nil, t.changes()["destroy"](from))
+	t.refuses("is locked", from, to, Sync{Prune: true})
+}
+
+// exposedVersions takes the marks of a theft through a move, and then through an import.
+func (t syncs) exposedVersions() {
+	ctx := t.Context()
+	_, first := t.secret()
+	moved, _ := Under(first.NS.String()+"-moved", "K")
+	copied, _ := Under(first.NS.String()+"-copied", "K")
+	want := []dsv.Exposure{"", dsv.ExposureRead, dsv.ExposureNear}
+	var ops []dsv.Op
+	for i, exposure := range want {
+		in := &dsv.ImportedVersion{Version: uint64(i + 1), Exposure: exposure, Intervals: []dsv.Interval{{From: dsv.TimeOf(int64(i + 1))}}}
+		ops = append(ops, dsv.Op{Import: in, Value: dsv.SecretOf([]byte("v"))})
+	}
+	t.must(t.c.ImportHistory(ctx, first, ops))
+	t.must(nil, t.mover().move(ctx, first, moved))
+	t.must(nil, t.between(moved, copied, Sync{}).Run(ctx))
+	history, err := t.c.History(ctx, copied, nil)
+	if got := lists.Map(history.Versions, func(v dsv.Version) dsv.Exposure { return v.Exposure }); !slices.Equal(got, want) {
+		t.Errorf("got %q and %v, want %q", got, err, want)
+	}
+	if page, err := t.c.List(ctx, copied.NS, nil); err != nil || !page.Names[0].Stolen {
+		t.Errorf("the list has %+v and %v", page.Names, err)
+	}
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
+		status, err := t.c.Status(ctx)
+		findings := fmt.Sprint(status.Findings)
+		if strings.Contains(findings, "1 secrets of "+copied.NS.String()) && strings.Contains(findings, "in "+copied.NS.String()+" as read") {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("status has %s and %v", findings, err)
+		}
+	}
+}

@@ -1,0 +1,64 @@
+// Package unchanged makes a write depend on what its command has read, or has shown before a question. The number of a
+// version cannot do that alone, because a purge or a move frees a name and its numbers for another secret.
+//
+// A cluster below level 7 refuses that condition for most writes. They are then sent again with their other conditions.
+package unchanged
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+)
+
+// Write calls write with o, and with the condition that the secret has not changed since a read. The zero position
+// stands for no read. A write under the user's own idempotency key gets no condition either, since a repetition of the
+// command must send the same request.
+func Write(since dsv.Position, o client.WriteOptions, write func(*client.WriteOptions) (dsv.Written, error)) (dsv.Written, error) {
+	if since == (dsv.Position{}) || o.IdempotencyKey != "" {
+		return write(&o)
+	}
+	conditional := o
+	conditional.IfUnchangedSince = &since
+	written, err := write(&conditional)
+	if mayBeTooOld(err) {
+		return write(&o)
+	}
+	return written, err
+}
+
+// Batch is Write for operations, each with the position that since has for its key.
+func Batch(since map[dsv.Key]dsv.Position, ops []dsv.Op, write func([]dsv.Op) error) error {
+	conditional := slices.Clone(ops)
+	for i, op := range ops {
+		if position := since[op.Key]; position != (dsv.Position{}) {
+			conditional[i].IfUnchangedSince = position.String()
+		}
+	}
+	err := write(conditional)
+	if mayBeTooOld(err) {
+		return write(ops)
+	}
+	return err
+}
+
+// mayBeTooOld takes any invalid request, since the releases word this refusal differently. Nothing was written, and a
+// request with another fault is refused again.
+func mayBeTooOld(err error) bool { return dsv.KindOf(err) == dsv.KindInvalid }
+
+// Now returns the present position for a secret, without reading its value. That is zero for a caller who may only
+// write, and from a node that is too old to tell.
+func Now(ctx context.Context, c *client.Client, p dsv.Path) (dsv.Position, error) {
+	limits, err := c.Limits(ctx, p.NS, nil)
+	position := limits.Position
+	if dsv.KindOf(err) == dsv.KindDenied {
+		var metadata dsv.Metadata
+		metadata, err = c.Metadata(ctx, p, nil)
+		position = metadata.Position
+	}
+	if kind := dsv.KindOf(err); kind == dsv.KindDenied || kind == dsv.KindNotFound {
+		return dsv.Position{}, nil
+	}
+	return position, err
+}

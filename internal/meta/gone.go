@@ -1,0 +1,70 @@
+package meta
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Absence says why a name has no value. The zero Absence says nothing.
+type Absence struct {
+	Gone dsv.Gone
+	To   dsv.Path // the name that a moved secret has now; zero if it was purged there
+}
+
+// Absence tells why a name has no live version.
+func (t Tracker) Absence(tx store.Txn, path dsv.Path) (Absence, error) {
+	s, found, err := LookupSecret(tx, t.partitionOf(path), path)
+	switch {
+	case err != nil, !found, s.GetLive(), s.GetImporting():
+		return Absence{}, err
+	case justMoved(s):
+		return t.absenceOf(tx, Location{path, s.GetLastVersion()})
+	case !Exists(s):
+		return Absence{Gone: dsv.GonePurged}, nil
+	case LastPublic(s) == 0:
+		return Absence{}, nil
+	}
+	last, _, err := versionOf(s, tx, t.partitionOf(path), path, s.GetLastVersion())
+	deletedBefore := last.Deleted != nil || cmp.Or(last.Destruction, last.ofAll).GetAtUs() > s.GetBoundaryUs()
+	if err != nil || !last.Destroyed || deletedBefore {
+		return Absence{}, err
+	}
+	return Absence{Gone: dsv.GoneDestroyed}, nil
+}
+
+// AbsenceAt tells what became of a secret that had a live version under a name at a time, and has left that name.
+func (t Tracker) AbsenceAt(tx store.Txn, path dsv.Path, at int64) (Absence, error) {
+	p := t.partitionOf(path)
+	s, _, err := LookupSecret(tx, p, path)
+	if err != nil || s.GetPurgedTo() == 0 {
+		return Absence{}, err
+	}
+	// An import after a purge may go back in time, so no binary search finds the version.
+	var live uint64
+	err = store.Walk(tx, versionPrefix(p, path), store.Page{Limit: store.PageRows}, func(it store.Row) (bool, error) {
+		v, err := versionOfRow(s, tx, p, it)
+		if slices.ContainsFunc(v.Intervals, func(iv Interval) bool { return iv.Covers(at) }) {
+			live = v.Number
+		}
+		return v.Number < s.GetPurgedTo(), err
+	})
+	if err != nil || live == 0 {
+		return Absence{}, err
+	}
+	return t.absenceOf(tx, Location{path, live})
+}
+
+// absenceOf tells what became of a version that a purge has taken from its name.
+func (t Tracker) absenceOf(tx store.Txn, was Location) (Absence, error) {
+	now, purged, err := t.Follow(tx, was)
+	switch {
+	case now == was:
+		return Absence{Gone: dsv.GonePurged}, err
+	case purged:
+		return Absence{Gone: dsv.GoneMoved}, err
+	}
+	return Absence{Gone: dsv.GoneMoved, To: now.Path}, err
+}

@@ -1,0 +1,61 @@
+package meta
+
+import (
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Location is a name and a Version.Number. Such numbers are never used again, so a Location stands for one version of one
+// secret, whichever secrets have had that name before or since.
+type Location struct {
+	Path   dsv.Path
+	Number uint64
+}
+
+// Destination returns where a move has put its last version.
+func (m Move) Destination() Location { return Location{m.To, m.InCopy(m.Last)} }
+
+// maxMoves bounds the way of one version, since forged rows could lead in a circle.
+const maxMoves = 1000
+
+// Tracker follows secrets from name to name, through all partitions. It remembers what it has read, and serves one
+// goroutine.
+type Tracker struct {
+	partitions int
+	known      map[dsv.Path]Departures
+}
+
+// NewTracker returns a Tracker for a cluster with so many partitions.
+func NewTracker(partitions int) Tracker { return Tracker{partitions, map[dsv.Path]Departures{}} }
+
+func (t Tracker) partitionOf(path dsv.Path) dsv.Partition { return PartitionOf(path.NS, t.partitions) }
+
+// Departures is ReadDepartures. It reads the versions of a name again only if a secret has left it since.
+func (t Tracker) Departures(tx store.Txn, path dsv.Path) (Departures, error) {
+	secret, _, err := LookupSecret(tx, t.partitionOf(path), path)
+	if err != nil || secret.GetMovedOffset() == t.known[path].LastOffset() {
+		return t.known[path], err
+	}
+	t.known[path], err = ReadDepartures(tx, t.partitionOf(path), path)
+	return t.known[path], err
+}
+
+// Follow returns where a version is after all its moves, and whether it was purged there. It returns the zero Location
+// if the way has no end.
+func (t Tracker) Follow(tx store.Txn, at Location) (_ Location, purged bool, _ error) {
+	for range maxMoves {
+		left, err := t.Departures(tx, at.Path)
+		if err != nil {
+			return Location{}, false, err
+		}
+		i := slices.IndexFunc(left.Moves, func(m Move) bool { return m.Took(at.Number) })
+		if i < 0 {
+			secret, _, err := LookupSecret(tx, t.partitionOf(at.Path), at.Path)
+			return at, at.Number <= secret.GetPurgedTo(), err
+		}
+		at = Location{left.Moves[i].To, left.Moves[i].InCopy(at.Number)}
+	}
+	return Location{}, false, nil
+}

@@ -1,0 +1,93 @@
+package coordinator
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// whereabouts tells one caller what became of the secrets that had a name. It tells nothing below meta.GoneLevel, because
+// an end-to-end client needs equal answers, also from nodes of an earlier release.
+type whereabouts struct {
+	rep *replica.Replica
+	to  *Session
+}
+
+func (w whereabouts) tells(ns dsv.Namespace) bool {
+	return w.rep.ConfigOf(w.rep.PartitionOf(ns)).Level >= meta.GoneLevel
+}
+
+// shown returns a name as text, or "" if the caller may not know of it.
+func (w whereabouts) shown(path dsv.Path) string {
+	allows := func(verb auth.Verb) bool { return w.to.Can(OnSecret(verb, path)) }
+	if path.NS.IsZero() || !slices.ContainsFunc([]auth.Verb{auth.Read, auth.List, auth.History}, allows) {
+		return ""
+	}
+	return path.String()
+}
+
+// explain adds to notFound why a name has no value now, or none at a time that is not zero. The reason is only an aid,
+// so notFound stays as it is if that cannot be read.
+func (w whereabouts) explain(tx store.Txn, notFound error, path dsv.Path, at time.Time) error {
+	if !w.tells(path.NS) {
+		return notFound
+	}
+	tracker := meta.NewTracker(w.rep.Partitions())
+	var absence meta.Absence
+	var err error
+	if at.IsZero() {
+		absence, err = tracker.Absence(tx, path)
+	} else {
+		absence, err = tracker.AbsenceAt(tx, path, at.UnixMicro())
+	}
+	if err != nil {
+		return notFound
+	}
+	return request.WithGone(notFound, absence.Gone, w.shown(absence.To))
+}
+
+// notFound returns the answer of a lookup that has found nothing under a name.
+func (w whereabouts) notFound(tx store.Txn, path dsv.Path) error {
+	return w.explain(tx, errNotFound, path, time.Time{})
+}
+
+// explainRejection is explain for any error of a write.
+func (w whereabouts) explainRejection(write *request.Write, err error) error {
+	if path, missing := write.Missing(err); missing {
+		_ = w.rep.View(func(tx store.Txn) error {
+			err = w.explain(tx, err, path, time.Time{})
+			return nil
+		})
+	}
+	return err
+}
+
+// movesFrom returns where the secrets are that have left the names of a list.
+func (w whereabouts) movesFrom(tx store.Txn, ns dsv.Namespace, names []meta.Listed) (moves []dsv.Move, _ error) {
+	for _, name := range names {
+		if !name.Moved || !w.tells(ns) {
+			continue
+		}
+		tracker := meta.NewTracker(w.rep.Partitions())
+		left, err := tracker.Departures(tx, dsv.Path{NS: ns, Key: name.Key})
+		if err != nil {
+			return nil, err
+		}
+		for _, move := range left.Moves {
+			now, purged, err := tracker.Follow(tx, move.Destination())
+			if err != nil {
+				return nil, err
+			}
+			if to := w.shown(now.Path); to != "" && !purged {
+				moves = append(moves, dsv.Move{Key: name.Key.String(), To: to})
+			}
+		}
+	}
+	return slices.Compact(moves), nil
+}
