@@ -353,7 +353,8 @@ func (m *machine) applyConfig(pb *metapb.Config) error {
 	if err != nil {
 		return err
 	}
-	row = &metapb.ConfigRow{ClusterId: c.ClusterID, Document: pb.GetDocument(), Stolen: m.stolenBy(row.GetStolen(), before, c)}
+	row = &metapb.ConfigRow{ClusterId: c.ClusterID, Document: pb.GetDocument(), Stolen: m.stolenBy(row.GetStolen(), before, c),
+		ExposedImport: row.GetExposedImport()}
 	if err := m.put(configKey(m.p), old, row); err != nil {
 		return err
 	}

@@ -25,6 +25,7 @@ func (m *Machine) configure(c *metapb.Config) bool {
 	if old != nil {
 		operators, before = old.Operators, sum(m.configRow.Document)
 		row.ClusterId, row.Stolen = m.configRow.ClusterId, m.configRow.Stolen
+		row.ExposedImport = m.configRow.ExposedImport
 	}
 	if old != nil && !follows(old, d) || !slices.ContainsFunc(operators, func(key []byte) bool {
 		return proof.Verify(key, c.Signature, proof.Config, row.ClusterId, before, c.Document)
