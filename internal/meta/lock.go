@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"math"
 	"slices"
 
 	"github.com/dsvault/dsv"
@@ -14,7 +13,7 @@ import (
 
 // keepAll is the max_versions of a write under a lock. The greatest limit counts, so that write trims nothing.
 // End-to-end clients of release 0.4 copy it into their PREPAREs, which they would not do with a field of its own.
-const keepAll = math.MaxUint32
+const keepAll = 1<<32 - 1
 
 // NeedsLockLevel reports whether the PREPARE is void below LockLevel.
 func (p *Prepare) NeedsLockLevel() bool { return slices.ContainsFunc(p.Msg.GetOps(), changesLock) }

@@ -120,6 +120,7 @@ func (l *lifecycle) step(m coordinator.Meta) {
 	switch choice := l.rnd.IntN(12); {
 	case len(l.versions) == 0:
 		past := &dsv.ImportedVersion{Version: 2, Skipped: 1, Last: true, Intervals: []dsv.Interval{{From: dsv.TimeOf(1)}}}
+		past.Exposure = dsv.ExposureNear
 		l.write(dsv.Op{Kind: dsv.OpImport, Value: value, Import: past}, m)
 		l.versions = []lifecycleVersion{{}, {value: text}}
 	case choice == 0 && l.locked:

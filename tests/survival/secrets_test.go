@@ -238,6 +238,16 @@ var secretLines = []line{
 		shows: []string{value("two"), "ada", `"sync_mark":"third"`},
 	},
 	{
+		name:  "imported marks of a theft",
+		level: meta.ExposureLevel,
+		write: func(c *cell) {
+			v := dsv.ImportedVersion{Version: 1, Last: true, Exposure: dsv.ExposureNear, Intervals: []dsv.Interval{{From: dsv.TimeOf(1)}}}
+			c.ok(c.api().Import(c.ctx, c.path("K"), dsv.Op{Value: secret("one"), Import: &v}, nil))
+		},
+		read:  func(r *reader) { r.get("secrets", "secrets/K/versions") },
+		shows: []string{`"stolen":true`, `"exposure":"near"`},
+	},
+	{
 		name:  "outcomes and idempotency keys",
 		kinds: []string{"row mt", "row mi"},
 		write: func(c *cell) {

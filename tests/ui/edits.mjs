@@ -144,6 +144,18 @@ test("a time is typed as for a flag, and the filter takes a selector", async (t)
   assert.equal(Date.parse((await get("typed", "WEB")).expires), Date.parse("2040-01-02T03:04:05Z"));
 });
 
+test("a delete does not hit a secret that was moved to the name", async (t) => {
+  await put("swapped", { KEY: "first", OTHER: "theirs" });
+  const page = await signedIn(t, "secret?namespace=swapped&key=KEY");
+  await click(page, "Delete");
+  ctl("secret purge swapped:KEY --yes");
+  ctl("secret move swapped:OTHER KEY --yes");
+  await page.getByRole("dialog").getByRole("button", { name: "Delete", exact: true }).click();
+  await see(page, "changed by somebody else");
+  assert.equal((await get("swapped", "KEY")).text, "theirs");
+  await see(await signedIn(t, "secret?namespace=swapped&key=OTHER"), "It was moved to swapped:KEY");
+});
+
 test("an edit does not replace a secret that was purged and created again", async (t) => {
   await put("reborn", { KEY: "first" });
   const list = await signedIn(t, "secrets?namespace=reborn");

@@ -29,6 +29,7 @@ func TestMounts(t *testing.T) {
 		"bad input":  testBadMounts,
 		"namespaces": testNamespacesInPaths,
 		"refusals":   testRefusals,
+		"mistyped":   testMistypedMount,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, u) })
 	}
@@ -51,6 +52,14 @@ func (u user) wantListed(t *testing.T, mount string, want bool) {
 	if got := strings.Contains(u.want(t, "GET sys/mounts", 200, ""), `"`+mount+`/"`); got != want {
 		t.Errorf("%s is listed: %v", mount, got)
 	}
+}
+
+// For the mount slip/prud, a client writes to the mount slip.
+func testMistypedMount(t *testing.T, u user) {
+	u.want(t, "PUT unrecorded/data/before"+anyData, 200, `"warnings":null`)
+	u.want(t, "POST sys/mounts/slip/prod"+version2, 204, "")
+	u.want(t, "PUT slip/prod/data/db"+anyData, 200, `"warnings":null`)
+	u.want(t, "PUT slip/data/db"+anyData, 200, "slip:db, which lies in no recorded mount")
 }
 
 func testMountsStayApart(t *testing.T, u user) {

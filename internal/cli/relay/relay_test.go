@@ -36,6 +36,7 @@ func TestTicketWorksOnceAndBriefly(t *testing.T) {
 func TestRelayForwardsOnlyForASession(t *testing.T) {
 	node := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("DSV-Code", "ok")
+		w.Header().Set("DSV-Position", "1:7")
 		w.Header().Set("Content-Type", "text/html")
 		_, _ = io.WriteString(w, r.Header.Get("Authorization")+" "+r.RequestURI)
 	}))
@@ -72,6 +73,9 @@ func TestRelayForwardsOnlyForASession(t *testing.T) {
 		rl.ServeHTTP(w, r)
 		if w.Code != step.status || !strings.Contains(w.Body.String(), step.body) {
 			t.Errorf("%s %s = %d %q, want %d %q", step.method, step.url, w.Code, w.Body, step.status, step.body)
+		}
+		if strings.HasPrefix(step.body, "Bearer") && w.Header().Get("DSV-Position") != "1:7" {
+			t.Errorf("%s lacks its position", step.url)
 		}
 		if strings.Contains(w.Header().Get("Content-Type"), "html") {
 			t.Errorf("%s %s passes the node's media type on", step.method, step.url)

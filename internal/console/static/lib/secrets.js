@@ -174,7 +174,8 @@ export async function write(namespace, operations) {
       ["exists", "not_found", "expired", "version_mismatch"].includes(error.code)
     ) {
       const { op, key } = operations[Math.max(0, error.index - 1)];
-      const what = op === "create" && error.code === "exists" ? "exists already" : "was changed by somebody else meanwhile";
+      const what =
+        op === "create" && error.code === "exists" ? "exists already" : "was changed by somebody else meanwhile";
       throw new Conflict(`${showName(key)} ${what}. Nothing was stored.`);
     }
     if (hasStatus(error, 0, 504)) {

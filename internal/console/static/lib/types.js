@@ -48,7 +48,7 @@
  *   summed?: boolean}} AuditUse
  * @typedef {AuditUse & Partial<Path> & {time: string, operation: string, outcome: string, gateway: string,
  *   address?: string, detail?: string, holders?: string[]}} AuditEvent
- * @typedef {{node: string, kind: "ended" | "lost" | "expired" | "changed" | "silent" | "unrecorded",
+ * @typedef {{node: string, kind: "ended" | "lost" | "expired" | "changed" | "silent" | "unrecorded" | "moved",
  *   from: ?string, until: ?string}} AuditGap
  * @typedef {{gaps?: AuditGap[], reads_complete?: boolean, silent: ?string[], damaged: ?string[],
  *   reads_complete_since: ?string}} Coverage

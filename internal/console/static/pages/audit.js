@@ -125,14 +125,14 @@ const GAP_CAUSES = {
   expired: "they have expired",
   changed: "some are damaged",
   silent: "it does not answer",
+  moved: "a secret was moved from a name that you may not audit",
   unrecorded: "it could not write its audit log",
 };
 
 /** @param {AuditGap} gap */
 function gapText({ node, kind, from, until }) {
   const period = `${from ? ` from ${dateTime(from)}` : ""}${until ? ` until ${dateTime(until)}` : ""}`;
-  if (kind === "moved") return `Records are missing${period}: a secret was moved from a name that you may not audit.`;
-  return `Records of ${node} are missing${period}: ${GAP_CAUSES[kind] ?? kind}.`;
+  return `Records${node && ` of ${node}`} are missing${period}: ${GAP_CAUSES[kind] ?? kind}.`;
 }
 
 /** Says which records an answer lacks, if any. Earlier releases list no gaps. @param {Coverage} coverage */

@@ -50,10 +50,7 @@ export function secretPage({ query: { namespace = "", key = "" }, signal }) {
     const { name, history, absence } = await describe(path, signal);
     if (!name) {
       const create = may("create", namespace, key) && button("Create it", () => openCreator(namespace, key), "primary");
-      return [
-        heading(showName(key), parent),
-        div("card", emptyState("No such secret", absenceText(absence), create)),
-      ];
+      return [heading(showName(key), parent), div("card", emptyState("No such secret", absenceText(absence), create))];
     }
     return [
       heading(showName(key), parent, actions(name, signal)),
