@@ -76,28 +76,6 @@ func (o *envOptions) namespaceFileAfter(
 	return e, nil
 }
 
-// tellGoneSince names those of a list's purged names that had a value at the time of --at.
-func (o *envOptions) tellGoneSince(ctx context.Context, a *app, c *client.Client, ns dsv.Namespace, names []dsv.Name) error {
-	for _, n := range names {
-		if !n.Purged {
-			continue
-		}
-		p, err := dsv.ParsePath(ns.String(), n.Key)
-		if err != nil {
-			return err
-		}
-		_, err = c.Head(ctx, p, &dsv.ReadOptions{At: o.at.Time, Consistency: o.how})
-		switch e := dsv.AsError(err); {
-		case e == nil, e.Kind == dsv.KindDenied:
-		case e.Kind == dsv.KindNotFound:
-			resolve.TellLeftOut(a.note, resolve.Override{Path: p, Gone: e.Gone, MovedTo: e.MovedTo})
-		default:
-			return err
-		}
-	}
-	return nil
-}
-
 func noVariable(key string) string {
 	return fmt.Sprintf("no variable can be named %s; in a .env file, write NAME=secret(%[1]s)", key)
 }
@@ -108,14 +86,11 @@ func (o *envOptions) variableNames(
 ) ([]string, error) {
 	var names []string
 	for _, ns := range spaces {
-		all, err := a.names(ctx, c, ns.String(), false, dsv.ListOptions{Deleted: true, SyncMarks: !o.at.IsZero(), Consistency: o.how})
+		all, err := a.names(ctx, c, ns.String(), false, dsv.ListOptions{Deleted: true, Consistency: o.how})
 		if dsv.CodeOf(err) == dsv.CodeDenied {
 			a.note("a whole namespace takes the verb list; with --only or --env-file, read is enough")
 		}
 		if err != nil {
-			return nil, err
-		}
-		if err := o.tellGoneSince(ctx, a, c, ns, all); err != nil {
 			return nil, err
 		}
 		for i, n := range all {

@@ -47,11 +47,16 @@ func Batch(since map[dsv.Key]dsv.Position, ops []dsv.Op, write func([]dsv.Op) er
 // request with another fault is refused again.
 func mayBeTooOld(err error) bool { return dsv.KindOf(err) == dsv.KindInvalid }
 
-// Now returns the present position for a secret, without reading its value. That is zero for a caller who may only
-// write, and from a node that is too old to tell.
+// Now returns the present position for a secret, without reading its value. It tries a request for each of the verbs list,
+// read and history, and returns zero for a caller who has none of them.
 func Now(ctx context.Context, c *client.Client, p dsv.Path) (dsv.Position, error) {
-	limits, err := c.Limits(ctx, p.NS, nil)
-	position := limits.Position
+	names, err := c.List(ctx, p.NS, &dsv.ListOptions{Prefix: p.Key.String(), Limit: 1})
+	position := names.Position
+	if dsv.KindOf(err) == dsv.KindDenied {
+		var limits dsv.NamespaceLimits
+		limits, err = c.Limits(ctx, p.NS, nil)
+		position = limits.Position
+	}
 	if dsv.KindOf(err) == dsv.KindDenied {
 		var metadata dsv.Metadata
 		metadata, err = c.Metadata(ctx, p, nil)
