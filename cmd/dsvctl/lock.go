@@ -16,7 +16,7 @@ and lifting the lock need the verb destroy on all of it.`
 // tellOfTrimming says what a new limit on versions lets every writer do.
 func tellOfTrimming(note output.NoteFunc, change dsv.LimitsChange, effective dsv.Limits) {
 	if change.MaxVersions != nil && effective.MaxVersions > 0 && !effective.NoDestroy {
-		note("note: writes now destroy old versions, also those of a token without the verb destroy. dsvctl ns limits --no-destroy suspends that")
+		note("note: writes now destroy old versions, even if their token lacks the verb destroy. dsvctl ns limits --no-destroy suspends that")
 	}
 }
 

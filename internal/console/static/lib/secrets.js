@@ -75,10 +75,13 @@ export async function limitsOf(namespace) {
 /** Returns the entry of one secret in its list. @param {Path} path @returns {Promise<Name | undefined>} */
 export async function findName({ namespace, key }) {
   const { names, position } = await request(namespaceURL(namespace) + "/secrets", {
-    query: { prefix: key, limit: 1, deleted: true },
+    query: { prefix: key, limit: 1, deleted: true, sync_marks: true },
   });
-  return names?.[0]?.key === key ? { ...names[0], namespace, position } : undefined;
+  return names?.[0]?.key === key && !names[0].purged ? { ...names[0], namespace, position } : undefined;
 }
+
+/** Reports whether a secret has changed in any way since it was seen. @param {Name} seen @param {Name} [latest] is from findName */
+export const hasChanged = (seen, latest) => Number(latest?.changed) > Number(seen.position?.split(":")[1]);
 
 /** Reports from its history whether the last version of a secret is marked as a JSON object. @param {Path} path */
 export async function hadFields(path) {

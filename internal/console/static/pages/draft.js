@@ -4,7 +4,7 @@
 import { ownExpiry } from "../lib/effects.js";
 import { mergeFields } from "../lib/fields.js";
 import { input } from "../lib/forms.js";
-import { findName, isRecreated, read } from "../lib/secrets.js";
+import { findName, hasChanged, isRecreated, read } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { decodeValue, encodeValue, showName, spellKey } from "../lib/text.js";
 import { valueInput } from "./value-input.js";
@@ -93,7 +93,9 @@ export class Change {
     if (!this.key || !may("list", this.namespace, this.key)) return;
     this.latest = await findName(this);
     this.conflict = this.liveVersion !== (this.base?.version ?? 0);
-    if (this.base) this.conflict ||= await isRecreated(this.base);
+    // Only for a value that was read can new labels or dates be told from another secret.
+    if (this.base && hasChanged(this.base, this.latest))
+      this.conflict ||= !this.base.valid_from || (await isRecreated(this.base));
     if (this.conflict || !this.base || !this.latest) return;
     const { expires, due, labels, position } = this.latest;
     this.base = { ...this.base, expires, due, labels, position };
