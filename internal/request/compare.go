@@ -20,11 +20,19 @@ const (
 	recomparePause = 250 * time.Millisecond
 )
 
+var errInDoubt = &dsv.Error{
+	Kind:       dsv.KindUnavailable,
+	Code:       dsv.CodeNotReady,
+	Detail:     "the secret has this value, but another write to it is undecided. Nothing took effect: try again",
+	RetryAfter: time.Second,
+}
+
 // ReadToCompare calls read, which fetches the current value of an update's secret, and gives it CompareTimeout.
 // read reports whether that is the same value, while an undecided write may replace it.
 //
 // An update that stays in doubt is written. Where writes trim, a needless version destroys an older one, so read is
-// called again, with all the time that ctx has. If that runs out too, the update must fail with the error.
+// called again, with all the time that ctx has. If the doubt remains, the update must fail with the error, which
+// asks for a retry.
 func ReadToCompare(ctx context.Context, trims func() bool, read func(context.Context) (inDoubt bool, _ error)) error {
 	short, cancel := context.WithTimeout(ctx, CompareTimeout)
 	defer cancel()
@@ -41,6 +49,9 @@ func ReadToCompare(ctx context.Context, trims func() bool, read func(context.Con
 	}
 	if ctx.Err() != nil {
 		return ErrLate
+	}
+	if inDoubt {
+		return errInDoubt
 	}
 	return nil
 }

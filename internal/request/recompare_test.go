@@ -27,7 +27,7 @@ func TestReadToCompare(t *testing.T) {
 		"a lost value":             {trims: true, failure: lost, reads: 1},
 		"in doubt without a limit": {doubts: 2, reads: 1},
 		"in doubt for a moment":    {trims: true, doubts: 2, reads: 3},
-		"in doubt for good":        {trims: true, doubts: 100, reads: 1 + maxRecompares},
+		"in doubt for good":        {trims: true, doubts: 100, reads: 1 + maxRecompares, want: errInDoubt},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)

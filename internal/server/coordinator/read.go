@@ -67,12 +67,13 @@ func (m match) shareSet() dsv.ShareSet {
 
 // result is the outcome of a read.
 type result struct {
-	version  meta.Version
-	labels   dsv.Labels
-	value    dsv.Secret
-	states   map[int]state.ShardState // what the holders reported of their shards, by rank
-	position dsv.Position
-	pending  bool // see confirmation.pending
+	version   meta.Version
+	labels    dsv.Labels
+	value     dsv.Secret
+	states    map[int]state.ShardState // what the holders reported of their shards, by rank
+	position  dsv.Position
+	pending   bool // see confirmation.pending
+	undecided bool // pending has no other cause than a write, which will be decided or expire
 }
 
 // quorumRead is one read in progress. It asks the holders for two things at once: shards, which go to its
@@ -263,12 +264,13 @@ func (r *quorumRead) resultWithValue() (result, error) {
 
 func (r *quorumRead) result(value dsv.Secret) (result, error) {
 	return result{
-		version:  r.match.version,
-		labels:   r.match.labels,
-		value:    value,
-		states:   r.shards.states,
-		pending:  r.pending,
-		position: dsv.Position{Partition: r.partition, Offset: r.offset},
+		version:   r.match.version,
+		labels:    r.match.labels,
+		value:     value,
+		states:    r.shards.states,
+		pending:   r.pending,
+		undecided: r.pending && r.toleratesLiar(),
+		position:  dsv.Position{Partition: r.partition, Offset: r.offset},
 	}, r.match.err
 }
 

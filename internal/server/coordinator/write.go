@@ -180,7 +180,7 @@ func (c *Coordinator) unchanged(
 			purpose:  dsv.AuditCompare,
 			onlySize: shard.PaddedSize(op.Value.Len()),
 		})
-		return err == nil && got.pending && got.value.Equal(op.Value), err
+		return err == nil && got.undecided && got.value.Equal(op.Value), err
 	})
 	if late != nil {
 		return meta.Version{}, got.position, late
