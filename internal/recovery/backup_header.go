@@ -15,11 +15,17 @@ import (
 type storedHeader struct {
 	Header
 	Upgrades [][]byte `json:"upgrades,omitempty"` // the CONFIGs that follow Configs
+	// LaterUpgrades follow Upgrades, and have levels above lastLevelInUpgrades.
+	LaterUpgrades [][]byte `json:"later_upgrades,omitempty"`
 }
+
+// lastLevelInUpgrades is the level of release 0.4, whose dsvctl reads Upgrades and refuses a higher level there.
+const lastLevelInUpgrades = 6
 
 // stored returns h as it is written.
 func (h Header) stored() storedHeader {
 	all := h.Configs
+	firstLater := len(all)
 	newest, _ := h.Config() // No reader accepts a faulty chain, wherever it is split.
 	for len(h.Configs) > 1 {
 		earlier := h.Configs[:len(h.Configs)-1]
@@ -27,15 +33,18 @@ func (h Header) stored() storedHeader {
 		if err != nil || !onlyRaisesLevel(before, newest) {
 			break
 		}
+		if newest.Level > lastLevelInUpgrades {
+			firstLater = len(earlier)
+		}
 		h.Configs = earlier
 		newest = before
 	}
-	return storedHeader{Header: h, Upgrades: all[len(h.Configs):]}
+	return storedHeader{Header: h, Upgrades: all[len(h.Configs):firstLater], LaterUpgrades: all[firstLater:]}
 }
 
 // whole returns the Header with all its CONFIGs, which are not verified yet.
 func (s storedHeader) whole() Header {
-	s.Configs = slices.Concat(s.Configs, s.Upgrades)
+	s.Configs = slices.Concat(s.Configs, s.Upgrades, s.LaterUpgrades)
 	return s.Header
 }
 
