@@ -51,10 +51,6 @@ const (
 	// ProtectedLevel is the level from which a CONFIG may have protected prefixes.
 	ProtectedLevel = 6
 
-	// ZonesLevel is the level from which a CONFIG may name the zones of its members.
-	ZonesLevel = 7
-	// PracticeLevel is the level from which a CONFIG may mark its cluster as a practice restore.
-	PracticeLevel = 7
 	// IfUnchangedAnyLevel is the level from which every operation on a secret may require that it has not changed.
 	IfUnchangedAnyLevel = 7
 	// LockLevel is the level from which a namespace may have no_destroy.

@@ -2304,8 +2304,6 @@ type ConfigDocument struct {
 	Level         uint32                 `protobuf:"varint,20,opt,name=level,proto3" json:"level,omitempty"`           // of records that may stand behind it; who does not understand these stops in front of it
 	Software      string                 `protobuf:"bytes,21,opt,name=software,proto3" json:"software,omitempty"`      // the version of DSV that raised the level, for people
 	Protected     []string               `protobuf:"bytes,22,rep,name=protected,proto3" json:"protected,omitempty"`    // from level 6 on: see dsv.Protected; sorted, and none under another
-	Zones         []string               `protobuf:"bytes,23,rep,name=zones,proto3" json:"zones,omitempty"`            // from level 7 on: the zone of each member, or none
-	Practice      bool                   `protobuf:"varint,24,opt,name=practice,proto3" json:"practice,omitempty"`     // from level 7 on: the cluster was restored for practice
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2485,20 +2483,6 @@ func (x *ConfigDocument) GetProtected() []string {
 		return x.Protected
 	}
 	return nil
-}
-
-func (x *ConfigDocument) GetZones() []string {
-	if x != nil {
-		return x.Zones
-	}
-	return nil
-}
-
-func (x *ConfigDocument) GetPractice() bool {
-	if x != nil {
-		return x.Practice
-	}
-	return false
 }
 
 // Where a member is reached, as host:port.
@@ -4490,7 +4474,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x05nonce\x18\x01 \x01(\x04R\x05nonce\"B\n" +
 	"\x06Config\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\fR\bdocument\x12\x1c\n" +
-	"\tsignature\x18\x02 \x01(\fR\tsignature\"\xef\x04\n" +
+	"\tsignature\x18\x02 \x01(\fR\tsignature\"\xbd\x04\n" +
 	"\x0eConfigDocument\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
@@ -4518,9 +4502,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x04salt\x18\x12 \x01(\fR\x04salt\x12\x14\n" +
 	"\x05level\x18\x14 \x01(\rR\x05level\x12\x1a\n" +
 	"\bsoftware\x18\x15 \x01(\tR\bsoftware\x12\x1c\n" +
-	"\tprotected\x18\x16 \x03(\tR\tprotected\x12\x14\n" +
-	"\x05zones\x18\x17 \x03(\tR\x05zones\x12\x1a\n" +
-	"\bpractice\x18\x18 \x01(\bR\bpractice\"_\n" +
+	"\tprotected\x18\x16 \x03(\tR\tprotected\"_\n" +
 	"\aAddress\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x12\x12\n" +
 	"\x04peer\x18\x02 \x01(\tR\x04peer\x12\x16\n" +
