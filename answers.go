@@ -272,6 +272,9 @@ type Token struct {
 	Expires   Time     `json:"expires"`
 	EndToEnd  bool     `json:"end_to_end,omitempty"`
 
+	// DeletedRoles are those of Roles that give the token no rights any more, even if a new role has their name.
+	DeletedRoles []string `json:"deleted_roles,omitempty"`
+
 	// Text is always empty.
 	//
 	// Deprecated: Nodes never see the text of a new token. Get it from dsvctl token create.

@@ -183,6 +183,9 @@ type Setting struct {
 type SettingScope struct {
 	Cluster string `json:"cluster"` // its id, for a revocation
 	Config  string `json:"config"`  // the id of its CONFIG in force, for a new token
+
+	// Practice means that the cluster was restored for practice. Sign nothing for it: the live cluster could accept that.
+	Practice bool `json:"practice,omitempty"`
 }
 
 // CommandExporter names what the signature of a command takes from its TLS connection (RFC 8446,
