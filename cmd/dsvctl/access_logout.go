@@ -28,6 +28,7 @@ If --addr names several nodes, two must confirm it, as for token revoke.`,
 		Example: "  dsvctl access logout --issuer sso --name bea@example.com",
 		Args:    args(0, 0),
 	}, func(cmd *cobra.Command, _ *client.Client, _ []string) error {
+		checked := false
 		switch {
 		case target.Accessor == "" && (target.Issuer == "" || target.Name == ""):
 			return usage("give --issuer and --name, or --accessor")
@@ -36,6 +37,9 @@ If --addr names several nodes, two must confirm it, as for token revoke.`,
 		case target.Accessor != "":
 			short, _, err := auth.ParseAccessor(target.Accessor)
 			if err != nil {
+				return err
+			}
+			if checked, err = auth.CheckAccessor(short); err != nil {
 				return err
 			}
 			target.Accessor = short
@@ -50,8 +54,9 @@ If --addr names several nodes, two must confirm it, as for token revoke.`,
 		if target.Accessor == "" {
 			a.checkLoginName(cmd.Context(), target.Name)
 			a.note("a new JWT from the issuer logs in again: to stop that, remove the caller there")
-		} else {
-			a.note("the accessor was not checked, since no node stores logins or children: a mistyped one ends nothing")
+		} else if !checked {
+			a.note("warning: this accessor has no check digits, like those from before level 7 and of end-to-end tokens. " +
+				"Compare it again: a mistyped one ends nothing")
 		}
 		return a.print(map[string]any{"logged_out": target}, func(w io.Writer) { output.Row(w, "logged out "+target.String()) })
 	})

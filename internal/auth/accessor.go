@@ -18,18 +18,72 @@ type Accessor [sha256.Size]byte
 // String returns enough of the accessor to tell tokens apart.
 func (a Accessor) String() string { return hex.EncodeToString(a[:accessorSize/2]) }
 
-// AccessorText returns what users know as the token's accessor: its [Accessor.String], and for a child a dot and its
-// link in base64url. No node stores children, so the link is what lets a parent find one.
-func (c *Chain) AccessorText() string {
+// CheckedAccessorLevel is the level from which all nodes know an accessor by its checked form too.
+const CheckedAccessorLevel = 7
+
+// The checked form has the length and the alphabet of [Accessor.String], so that the programs of release 0.4 pass it on.
+// It has check digits in the place of the last third.
+const (
+	checkDigits = accessorSize / 3
+	// maxTypos is how many check digits may be wrong in a text that counts as mistyped. With more, it counts as an
+	// [Accessor.String]. One of those in about 670,000 comes so close by chance.
+	maxTypos = 2
+)
+
+func (a Accessor) checked() string { return withCheckDigits(a.String()) }
+
+// withCheckDigits takes a text for which IsAccessor holds. Each digit before the check digits counts in one of them.
+func withCheckDigits(short string) string {
+	const digits = "0123456789abcdef"
+	text := []byte(short)
+	for i := range checkDigits {
+		sum := i + strings.IndexByte(digits, short[i]) + strings.IndexByte(digits, short[checkDigits+i])
+		text[2*checkDigits+i] = digits[sum%len(digits)]
+	}
+	return string(text)
+}
+
+// isNamed reports whether short is one of the accessor's two forms.
+func (a Accessor) isNamed(short string) bool { return short == a.String() || short == a.checked() }
+
+// CheckAccessor takes the short form from [ParseAccessor], and reports whether it has check digits. The error is
+// KindInvalid if these show that it is mistyped.
+func CheckAccessor(short string) (checked bool, _ error) {
+	wrong := 0
+	for i, digit := range []byte(withCheckDigits(short)) {
+		if digit != short[i] {
+			wrong++
+		}
+	}
+	if wrong > 0 && wrong <= maxTypos {
+		return false, dsv.Invalid("accessor", "is mistyped, as its check digits show: copy it again")
+	}
+	return wrong == 0, nil
+}
+
+// AccessorText returns the token's [Accessor.String], and for a child a dot and its link in base64url. No node stores
+// children, so the link is what lets a parent find one. This is the accessor of an end-to-end token at any level, since
+// the clients of release 0.4 work it out themselves.
+func (c *Chain) AccessorText() string { return c.withLink(c.Accessor().String()) }
+
+// AccessorTextAt returns what users know as the accessor of any other token, in a cluster of some level.
+func (c *Chain) AccessorTextAt(level uint32) string {
+	if level < CheckedAccessorLevel {
+		return c.AccessorText()
+	}
+	return c.withLink(c.Accessor().checked())
+}
+
+func (c *Chain) withLink(short string) string {
 	if len(c.Links) == 0 {
-		return c.Accessor().String()
+		return short
 	}
 	var b cryptobyte.Builder
 	c.last().write(&b)
-	return c.Accessor().String() + "." + base64.RawURLEncoding.EncodeToString(b.BytesOrPanic())
+	return short + "." + base64.RawURLEncoding.EncodeToString(b.BytesOrPanic())
 }
 
-// ParseAccessor reads a [Chain.AccessorText]. It returns the [Accessor.String], and the link if there is one.
+// ParseAccessor reads a [Chain.AccessorTextAt]. It returns the digits before the dot, and the link if there is one.
 // The error is KindInvalid.
 func ParseAccessor(text string) (short string, link *Link, _ error) {
 	malformed := dsv.Invalid("accessor", "is not the accessor of a login or a child token: give all of it, as it was shown")
@@ -64,11 +118,11 @@ func (s *Signer) ChainOf(accessor string) (*Chain, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.Chain != nil && s.Chain.Accessor().String() == short {
+	if s.Chain != nil && s.Chain.Accessor().isNamed(short) {
 		return s.Chain, nil
 	}
 	own := s.ownChain()
-	if link == nil || len(own.Links) == MaxLinks || link.accessor(own.Accessor()).String() != short {
+	if link == nil || len(own.Links) == MaxLinks || !link.accessor(own.Accessor()).isNamed(short) {
 		return nil, ErrNotParent
 	}
 	return own.with(*link), nil

@@ -50,7 +50,7 @@ func nameLogoutID(issuer, name string) string {
 
 // LogoutTarget says whom a logout ends: an accessor, or else a name at an issuer.
 type LogoutTarget struct {
-	Accessor string `json:"accessor,omitempty"` // an Accessor.String
+	Accessor string `json:"accessor,omitempty"` // an Accessor.String, or its checked form
 	Issuer   string `json:"issuer,omitempty"`
 	Name     string `json:"name,omitempty"`
 }
@@ -116,7 +116,10 @@ func (p *Policy) HasLoggedOut(c *Chain) bool {
 	if len(p.others[LogoutType]) == 0 {
 		return false
 	}
-	if slices.ContainsFunc(c.lineage, func(a Accessor) bool { return byID[Logout](p, LogoutType, a.String()) != nil }) {
+	ended := func(a Accessor) bool {
+		return byID[Logout](p, LogoutType, a.String()) != nil || byID[Logout](p, LogoutType, a.checked()) != nil
+	}
+	if slices.ContainsFunc(c.lineage, ended) {
 		return true
 	}
 	binding := p.Binding(c.RootID())

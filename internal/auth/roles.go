@@ -86,6 +86,11 @@ func (p *Policy) HasAnyRole(refs []RoleRef) bool {
 	return slices.ContainsFunc(refs, func(r RoleRef) bool { return p.Role(r.ID) != nil })
 }
 
+// DeletedRoles returns the names of those roles that no longer exist.
+func (p *Policy) DeletedRoles(refs []RoleRef) []string {
+	return lists.Pick(refs, func(r RoleRef) (string, bool) { return r.Name, p.Role(r.ID) == nil })
+}
+
 // addRoles gives the caller the rights of roles, with values for their variables.
 func (c *Caller) addRoles(policy *Policy, refs []RoleRef, values map[string]string) {
 	earlier := c.Rights // Another binding may have given the same.
