@@ -62,7 +62,7 @@ func (c *Coordinator) CreateChildFor(_ context.Context, s *Session, q ChildSpec)
 	if err != nil {
 		return dsv.Login{}, err
 	}
-	child := bearerOf(s.Caller.Narrowed(keeps), s.Signer, chain)
+	child := s.bearerOf(s.Caller.Narrowed(keeps), s.Signer, chain)
 	child.Caller.ExpiresMicros = link.EndMicros
 	l := child.Describe()
 	l.Token = token
@@ -101,7 +101,7 @@ func (c *Coordinator) LookupToken(ctx context.Context, s *Session, ref dsv.Token
 	if dsv.KindOf(err) == dsv.KindUnauthenticated {
 		return Bearer{}, request.ErrNoToken
 	}
-	return bearerOf(caller, signer, chain), err
+	return s.bearerOf(caller, signer, chain), err
 }
 
 // RevokeToken ends a pass or a child that LookupToken finds, and all its children. It also succeeds for one that has

@@ -43,7 +43,9 @@ func (a *AccessAdmin) ListTokens(ctx context.Context, s *Session, q dsv.TokenQue
 		if err := s.Reserve(4 * proto.Size(t)); err != nil {
 			return dsv.TokenPage{}, err
 		}
-		page.Tokens = append(page.Tokens, auth.Describe(t))
+		token := auth.Describe(t)
+		token.DeletedRoles = a.rep.Tokens().Policy().DeletedRoles(auth.TokenRoles(t))
+		page.Tokens = append(page.Tokens, token)
 	}
 	if found.More {
 		page.Next = page.Tokens[len(page.Tokens)-1].ID

@@ -17,7 +17,7 @@ func (h Holder) Child(_ context.Context, q direct.Child) (terms direct.ChildTerm
 	if terms.Keeps, err = h.s.Caller.Narrowing(q.Roles, q.Verbs); err != nil {
 		return terms, err
 	}
-	terms.Login = bearerOf(h.s.Caller.Narrowed(terms.Keeps), h.s.Signer, h.s.Signer.Chain).Describe()
+	terms.Login = h.s.bearerOf(h.s.Caller.Narrowed(terms.Keeps), h.s.Signer, h.s.Signer.Chain).Describe()
 	terms.Login.TTL = 0 // It depends on this node's clock.
 	terms.Restore, err = replica.Read(h.c.rep, control.LastRestore)
 	return terms, err

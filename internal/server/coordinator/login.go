@@ -84,7 +84,7 @@ func (s *Session) Identity() dsv.Identity {
 }
 
 // Bearer returns the bearer of the session's token.
-func (s *Session) Bearer() Bearer { return bearerOf(s.Caller, s.Signer, s.Signer.Chain) }
+func (s *Session) Bearer() Bearer { return s.bearerOf(s.Caller, s.Signer, s.Signer.Chain) }
 
 // Bearer is the caller of one token. Unlike a [Session], it cannot act for that caller.
 type Bearer struct {
@@ -94,11 +94,14 @@ type Bearer struct {
 }
 
 // bearerOf returns the bearer of a chain, or without one that of the signer's static token.
-func bearerOf(caller *auth.Caller, signer *auth.Signer, chain *auth.Chain) Bearer {
+func (s *Session) bearerOf(caller *auth.Caller, signer *auth.Signer, chain *auth.Chain) Bearer {
 	if chain == nil {
 		return Bearer{caller, signer.ID, nil}
 	}
-	return Bearer{caller, chain.AccessorText(), chain}
+	if caller.EndToEnd {
+		return Bearer{caller, chain.AccessorText(), chain}
+	}
+	return Bearer{caller, chain.AccessorTextAt(s.level), chain}
 }
 
 // Identity returns the caller with its rights and the token's accessor.

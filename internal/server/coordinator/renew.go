@@ -28,7 +28,7 @@ func (c *Coordinator) RenewToken(ctx context.Context, s *Session, text dsv.Secre
 	s.Trail.Describe(audit.Entry{Operation: dsv.AuditLogin, Detail: "renew " + chain.Accessor().String() + " of " + chain.CallerID()})
 	renewed := *own.Caller
 	renewed.ExpiresMicros, err = c.cfg.Logins.Renew(ctx, own.Signer, increment)
-	return bearerOf(&renewed, own.Signer, chain), err
+	return s.bearerOf(&renewed, own.Signer, chain), err
 }
 
 // sessionOf returns the session of the token with a text, or s if the text is empty.

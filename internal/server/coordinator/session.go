@@ -29,6 +29,8 @@ type Session struct {
 	// Hold charges bytes of memory to the caller before a large answer takes them, and may refuse.
 	// It may be nil.
 	Hold func(bytes int) error
+
+	level uint32 // of the cluster, which decides the form of accessors
 }
 
 // Reserve announces that an answer is about to take so many bytes of memory. It fails if the caller's quota
@@ -77,7 +79,7 @@ func (c *Coordinator) Authenticate(ctx context.Context, token dsv.Secret) (*Sess
 	if !cached {
 		c.cacheSigner(sum, signer)
 	}
-	return &Session{Caller: caller, Signer: signer, Protected: c.rep.Protected()}, nil
+	return &Session{Caller: caller, Signer: signer, Protected: c.rep.Protected(), level: c.rep.Config().Level}, nil
 }
 
 // callerOf returns the caller of a chain, or without one that of the signer's static token.

@@ -63,7 +63,7 @@ func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, err
 	l.Roles = bindings.terms().Caller(settings, chain).RoleNames()
 	l.Role = auth.Only(l.Roles)
 	l.Token = chain.Text(fresh.Secret, s.rep.Quorum().K)
-	l.Accessor = chain.AccessorText()
+	l.Accessor = chain.AccessorTextAt(s.rep.Config().Level)
 	l.Caller = chain.CallerID()
 	l.Metadata = metadataOf(first.issuer, t)
 	l.Expires, l.TTL = Lifetime(pass.EndMicros)
