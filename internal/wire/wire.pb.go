@@ -1137,50 +1137,51 @@ func (x *Part) GetPart() []byte {
 
 // Info is what a member tells of its copy. The request is empty.
 type Info struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	Shards          int64                  `protobuf:"varint,1,opt,name=shards,proto3" json:"shards,omitempty"`
-	Holes           int64                  `protobuf:"varint,2,opt,name=holes,proto3" json:"holes,omitempty"`
-	Staged          int64                  `protobuf:"varint,3,opt,name=staged,proto3" json:"staged,omitempty"`
-	Position        int64                  `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`                                       // records applied, over all partitions
-	Settings        uint64                 `protobuf:"varint,5,opt,name=settings,proto3" json:"settings,omitempty"`                                       // revision of the settings that the node knows
-	KeyAtRisk       bool                   `protobuf:"varint,6,opt,name=key_at_risk,json=keyAtRisk,proto3" json:"key_at_risk,omitempty"`                  // see dsv.KeyAtRisk
-	DiskFree        int64                  `protobuf:"varint,7,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`                       // bytes
-	DiskFloor       int64                  `protobuf:"varint,8,opt,name=disk_floor,json=diskFloor,proto3" json:"disk_floor,omitempty"`                    // with less free the node takes no new shards
-	StaleKeepers    bool                   `protobuf:"varint,9,opt,name=stale_keepers,json=staleKeepers,proto3" json:"stale_keepers,omitempty"`           // see dsv.MemberStatus
-	Whole           bool                   `protobuf:"varint,10,opt,name=whole,proto3" json:"whole,omitempty"`                                            // see dsv.MemberStatus
-	Owners          []*Owners              `protobuf:"bytes,11,rep,name=owners,proto3" json:"owners,omitempty"`                                           // of each partition
-	Positions       []*Position            `protobuf:"bytes,12,rep,name=positions,proto3" json:"positions,omitempty"`                                     // of each partition, then of the control topic
-	Changes         [][]byte               `protobuf:"bytes,13,rep,name=changes,proto3" json:"changes,omitempty"`                                         // ignored; it stays, since 0.4 sends more of them than Unmarshal allows of unknown fields
-	Level           uint32                 `protobuf:"varint,14,opt,name=level,proto3" json:"level,omitempty"`                                            // of records that the node understands, see package meta
-	SettingsStopped bool                   `protobuf:"varint,15,opt,name=settings_stopped,json=settingsStopped,proto3" json:"settings_stopped,omitempty"` // the node reads no more of them: that part of the log is damaged
-	Stalled         bool                   `protobuf:"varint,16,opt,name=stalled,proto3" json:"stalled,omitempty"`                                        // see dsv.MemberStatus
-	Warning         string                 `protobuf:"bytes,17,opt,name=warning,proto3" json:"warning,omitempty"`                                         // about the node's own files; status shows it after the node's name
-	People          string                 `protobuf:"bytes,18,opt,name=people,proto3" json:"people,omitempty"`                                           // see dsv.MemberStatus
-	Keepers         string                 `protobuf:"bytes,19,opt,name=keepers,proto3" json:"keepers,omitempty"`                                         // see dsv.MemberStatus
-	Trusts          string                 `protobuf:"bytes,20,opt,name=trusts,proto3" json:"trusts,omitempty"`                                           // see dsv.MemberStatus
-	Stopping        bool                   `protobuf:"varint,21,opt,name=stopping,proto3" json:"stopping,omitempty"`                                      // it was told to stop, and serves a moment longer
-	Diskless        bool                   `protobuf:"varint,22,opt,name=diskless,proto3" json:"diskless,omitempty"`                                      // its store was deleted or moved while it runs
-	KeeperAlarm     bool                   `protobuf:"varint,23,opt,name=keeper_alarm,json=keeperAlarm,proto3" json:"keeper_alarm,omitempty"`             // its own status says more
-	Displaced       string                 `protobuf:"bytes,24,opt,name=displaced,proto3" json:"displaced,omitempty"`                                     // status shows it after the node's name
-	Unreadable      int64                  `protobuf:"varint,25,opt,name=unreadable,proto3" json:"unreadable,omitempty"`                                  // see dsv.MemberStatus
-	Refusing        bool                   `protobuf:"varint,26,opt,name=refusing,proto3" json:"refusing,omitempty"`                                      // it judges no caller, and so gives no shards
-	Epoch           uint64                 `protobuf:"varint,27,opt,name=epoch,proto3" json:"epoch,omitempty"`                                            // of the newest CONFIG that it had read when it set whole; earlier versions do not tell
-	Clock           int64                  `protobuf:"varint,28,opt,name=clock,proto3" json:"clock,omitempty"`                                            // its time, in seconds since 1970; earlier versions do not tell
-	Store           string                 `protobuf:"bytes,29,opt,name=store,proto3" json:"store,omitempty"`                                             // its store.driver; empty for badger
-	StoreServer     string                 `protobuf:"bytes,30,opt,name=store_server,json=storeServer,proto3" json:"store_server,omitempty"`              // see dsv.MemberStatus
-	StoreAway       bool                   `protobuf:"varint,31,opt,name=store_away,json=storeAway,proto3" json:"store_away,omitempty"`                   // see dsv.MemberStatus
-	Zone            string                 `protobuf:"bytes,32,opt,name=zone,proto3" json:"zone,omitempty"`                                               // by its own configuration; earlier versions do not tell
-	TooFewKeepers   bool                   `protobuf:"varint,70,opt,name=too_few_keepers,json=tooFewKeepers,proto3" json:"too_few_keepers,omitempty"`     // it would need the key custodians after a restart
-	AuditFailing    bool                   `protobuf:"varint,50,opt,name=audit_failing,json=auditFailing,proto3" json:"audit_failing,omitempty"`          // see dsv.MemberStatus
-	BackupUs        int64                  `protobuf:"varint,60,opt,name=backup_us,json=backupUs,proto3" json:"backup_us,omitempty"`                      // when its newest complete backup began, in microseconds since 1970; 0 if it knows of none
-	BackupEra       uint64                 `protobuf:"fixed64,61,opt,name=backup_era,json=backupEra,proto3" json:"backup_era,omitempty"`                  // of that backup, see recovery.Era
-	BackupCoverage  []byte                 `protobuf:"bytes,62,opt,name=backup_coverage,json=backupCoverage,proto3" json:"backup_coverage,omitempty"`     // of that backup, see recovery.Header
-	Notes           *NoteCursor            `protobuf:"bytes,40,opt,name=notes,proto3" json:"notes,omitempty"`                                             // its newest note, if it has one
-	Repairing       bool                   `protobuf:"varint,80,opt,name=repairing,proto3" json:"repairing,omitempty"`                                    // it has shards that are due for repair, or has yet to check its shards
-	ThroughPeers    bool                   `protobuf:"varint,81,opt,name=through_peers,json=throughPeers,proto3" json:"through_peers,omitempty"`          // it does not read Kafka, and keeps up by pulling
-	Outage          uint32                 `protobuf:"varint,82,opt,name=outage,proto3" json:"outage,omitempty"`                                          // the commitlog.Cause of that
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Shards           int64                  `protobuf:"varint,1,opt,name=shards,proto3" json:"shards,omitempty"`
+	Holes            int64                  `protobuf:"varint,2,opt,name=holes,proto3" json:"holes,omitempty"`
+	Staged           int64                  `protobuf:"varint,3,opt,name=staged,proto3" json:"staged,omitempty"`
+	Position         int64                  `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`                                           // records applied, over all partitions
+	Settings         uint64                 `protobuf:"varint,5,opt,name=settings,proto3" json:"settings,omitempty"`                                           // revision of the settings that the node knows
+	KeyAtRisk        bool                   `protobuf:"varint,6,opt,name=key_at_risk,json=keyAtRisk,proto3" json:"key_at_risk,omitempty"`                      // see dsv.KeyAtRisk
+	DiskFree         int64                  `protobuf:"varint,7,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`                           // bytes
+	DiskFloor        int64                  `protobuf:"varint,8,opt,name=disk_floor,json=diskFloor,proto3" json:"disk_floor,omitempty"`                        // with less free the node takes no new shards
+	StaleKeepers     bool                   `protobuf:"varint,9,opt,name=stale_keepers,json=staleKeepers,proto3" json:"stale_keepers,omitempty"`               // see dsv.MemberStatus
+	Whole            bool                   `protobuf:"varint,10,opt,name=whole,proto3" json:"whole,omitempty"`                                                // see dsv.MemberStatus
+	Owners           []*Owners              `protobuf:"bytes,11,rep,name=owners,proto3" json:"owners,omitempty"`                                               // of each partition
+	Positions        []*Position            `protobuf:"bytes,12,rep,name=positions,proto3" json:"positions,omitempty"`                                         // of each partition, then of the control topic
+	Changes          [][]byte               `protobuf:"bytes,13,rep,name=changes,proto3" json:"changes,omitempty"`                                             // ignored; it stays, since 0.4 sends more of them than Unmarshal allows of unknown fields
+	Level            uint32                 `protobuf:"varint,14,opt,name=level,proto3" json:"level,omitempty"`                                                // of records that the node understands, see package meta
+	SettingsStopped  bool                   `protobuf:"varint,15,opt,name=settings_stopped,json=settingsStopped,proto3" json:"settings_stopped,omitempty"`     // the node reads no more of them: that part of the log is damaged
+	Stalled          bool                   `protobuf:"varint,16,opt,name=stalled,proto3" json:"stalled,omitempty"`                                            // see dsv.MemberStatus
+	Warning          string                 `protobuf:"bytes,17,opt,name=warning,proto3" json:"warning,omitempty"`                                             // about the node's own files; status shows it after the node's name
+	People           string                 `protobuf:"bytes,18,opt,name=people,proto3" json:"people,omitempty"`                                               // see dsv.MemberStatus
+	Keepers          string                 `protobuf:"bytes,19,opt,name=keepers,proto3" json:"keepers,omitempty"`                                             // see dsv.MemberStatus
+	Trusts           string                 `protobuf:"bytes,20,opt,name=trusts,proto3" json:"trusts,omitempty"`                                               // see dsv.MemberStatus
+	Stopping         bool                   `protobuf:"varint,21,opt,name=stopping,proto3" json:"stopping,omitempty"`                                          // it was told to stop, and serves a moment longer
+	Diskless         bool                   `protobuf:"varint,22,opt,name=diskless,proto3" json:"diskless,omitempty"`                                          // its store was deleted or moved while it runs
+	KeeperAlarm      bool                   `protobuf:"varint,23,opt,name=keeper_alarm,json=keeperAlarm,proto3" json:"keeper_alarm,omitempty"`                 // its own status says more
+	Displaced        string                 `protobuf:"bytes,24,opt,name=displaced,proto3" json:"displaced,omitempty"`                                         // status shows it after the node's name
+	Unreadable       int64                  `protobuf:"varint,25,opt,name=unreadable,proto3" json:"unreadable,omitempty"`                                      // see dsv.MemberStatus
+	Refusing         bool                   `protobuf:"varint,26,opt,name=refusing,proto3" json:"refusing,omitempty"`                                          // it judges no caller, and so gives no shards
+	Epoch            uint64                 `protobuf:"varint,27,opt,name=epoch,proto3" json:"epoch,omitempty"`                                                // of the newest CONFIG that it had read when it set whole; earlier versions do not tell
+	Clock            int64                  `protobuf:"varint,28,opt,name=clock,proto3" json:"clock,omitempty"`                                                // its time, in seconds since 1970; earlier versions do not tell
+	Store            string                 `protobuf:"bytes,29,opt,name=store,proto3" json:"store,omitempty"`                                                 // its store.driver; empty for badger
+	StoreServer      string                 `protobuf:"bytes,30,opt,name=store_server,json=storeServer,proto3" json:"store_server,omitempty"`                  // see dsv.MemberStatus
+	StoreAway        bool                   `protobuf:"varint,31,opt,name=store_away,json=storeAway,proto3" json:"store_away,omitempty"`                       // see dsv.MemberStatus
+	Zone             string                 `protobuf:"bytes,32,opt,name=zone,proto3" json:"zone,omitempty"`                                                   // by its own configuration; earlier versions do not tell
+	TooFewKeepers    bool                   `protobuf:"varint,70,opt,name=too_few_keepers,json=tooFewKeepers,proto3" json:"too_few_keepers,omitempty"`         // it would need the key custodians after a restart
+	AuditFailing     bool                   `protobuf:"varint,50,opt,name=audit_failing,json=auditFailing,proto3" json:"audit_failing,omitempty"`              // see dsv.MemberStatus
+	BackupUs         int64                  `protobuf:"varint,60,opt,name=backup_us,json=backupUs,proto3" json:"backup_us,omitempty"`                          // when its newest complete backup began, in microseconds since 1970; 0 if it knows of none
+	BackupEra        uint64                 `protobuf:"fixed64,61,opt,name=backup_era,json=backupEra,proto3" json:"backup_era,omitempty"`                      // of that backup, see recovery.Era
+	BackupCoverage   []byte                 `protobuf:"bytes,62,opt,name=backup_coverage,json=backupCoverage,proto3" json:"backup_coverage,omitempty"`         // of that backup, see recovery.Header
+	BackupProtection uint64                 `protobuf:"fixed64,63,opt,name=backup_protection,json=backupProtection,proto3" json:"backup_protection,omitempty"` // of that backup, see recovery.Protection; 0 from release 0.4
+	Notes            *NoteCursor            `protobuf:"bytes,40,opt,name=notes,proto3" json:"notes,omitempty"`                                                 // its newest note, if it has one
+	Repairing        bool                   `protobuf:"varint,80,opt,name=repairing,proto3" json:"repairing,omitempty"`                                        // it has shards that are due for repair, or has yet to check its shards
+	ThroughPeers     bool                   `protobuf:"varint,81,opt,name=through_peers,json=throughPeers,proto3" json:"through_peers,omitempty"`              // it does not read Kafka, and keeps up by pulling
+	Outage           uint32                 `protobuf:"varint,82,opt,name=outage,proto3" json:"outage,omitempty"`                                              // the commitlog.Cause of that
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Info) Reset() {
@@ -1470,6 +1471,13 @@ func (x *Info) GetBackupCoverage() []byte {
 		return x.BackupCoverage
 	}
 	return nil
+}
+
+func (x *Info) GetBackupProtection() uint64 {
+	if x != nil {
+		return x.BackupProtection
+	}
+	return 0
 }
 
 func (x *Info) GetNotes() *NoteCursor {
@@ -3093,7 +3101,8 @@ const file_wire_proto_rawDesc = "" +
 	"\x05parts\x18\x01 \x03(\v2\x11.dsv.wire.v1.PartR\x05parts\"0\n" +
 	"\x04Part\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\fR\x04part\"\xdf\t\n" +
+	"\x04part\x18\x02 \x01(\fR\x04part\"\x8c\n" +
+	"\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\x03R\x06shards\x12\x14\n" +
 	"\x05holes\x18\x02 \x01(\x03R\x05holes\x12\x16\n" +
@@ -3137,7 +3146,8 @@ const file_wire_proto_rawDesc = "" +
 	"\tbackup_us\x18< \x01(\x03R\bbackupUs\x12\x1d\n" +
 	"\n" +
 	"backup_era\x18= \x01(\x06R\tbackupEra\x12'\n" +
-	"\x0fbackup_coverage\x18> \x01(\fR\x0ebackupCoverage\x12-\n" +
+	"\x0fbackup_coverage\x18> \x01(\fR\x0ebackupCoverage\x12+\n" +
+	"\x11backup_protection\x18? \x01(\x06R\x10backupProtection\x12-\n" +
 	"\x05notes\x18( \x01(\v2\x17.dsv.wire.v1.NoteCursorR\x05notes\x12\x1c\n" +
 	"\trepairing\x18P \x01(\bR\trepairing\x12#\n" +
 	"\rthrough_peers\x18Q \x01(\bR\fthroughPeers\x12\x16\n" +

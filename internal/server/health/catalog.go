@@ -238,6 +238,8 @@ var (
 	LevelBehind = define("level-behind", Notice, "operate/upgrade", noEffect)
 	// BackupOld means that no recent set of backups can be restored.
 	BackupOld = define("backup-old", Warning, "runbooks/backup-old", noEffect)
+	// Practice means that the cluster was restored for practice.
+	Practice = define("practice", Notice, "operate/restore", noEffect)
 	// SecretsExposed means that thieves have k or k-1 shards of some secrets.
 	SecretsExposed = define("secrets-exposed", Warning, "runbooks/machine-stolen", noEffect)
 	// TheftsUncounted means that the count of such secrets is incomplete or old.

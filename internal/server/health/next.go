@@ -84,6 +84,7 @@ func init() {
 	advise("Give new values to what dsvctl secret list --stolen names.", SecretsExposed)
 	advise("Ask again in a minute.", TheftsUncounted)
 	advise("Run the backup job, and read why it failed. Set one up if there is none.", BackupOld)
+	advise("Wipe its disks and its Kafka when the practice is over.", Practice)
 }
 
 func advise(step string, kinds ...*Kind) {

@@ -27,6 +27,7 @@ func (n *Node) describe(info *wire.Info) {
 	backup := n.backups.of(n.cfg.Node.ID)
 	info.BackupUs, info.BackupEra = backup.Micros, backup.Era
 	info.BackupCoverage = backup.Coverage
+	info.BackupProtection = backup.Protection
 	n.describeStore(info)
 	info.Zone = n.files.zones().Of(n.cfg.Node.ID)
 	if n.creds.id != nil {
