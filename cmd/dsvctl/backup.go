@@ -131,9 +131,15 @@ These steps need the old keys of enough key custodians, and an old operator key.
 --fingerprint proves that the backups are yours. Use the fingerprint that dsvctl
 operator replace printed last. If you never ran that, use the field fingerprint
 of people/cluster.yaml or of a custodian's key file, or the field id if there is
-none.`,
+none.
+
+A topology without zones, a quorum or partitions gets those of the backups. The
+command prints where the two differ.
+
+If the cluster still runs, give --practice. See docs/operate/restore.md.`,
 		Example: "  dsvctl restore --fingerprint 5e1f… --dir new --file topology.yaml /mnt/a/A.dsvbackup /mnt/b/B.dsvbackup s3://site-c/C.dsvbackup",
 	})
 	c.Flags().StringVar(&f.fingerprint, "fingerprint", "", "fingerprint of the cluster, which tells your backups from forged ones")
+	c.Flags().BoolVar(&f.Practice, "practice", false, "mark the new cluster for good: dsvctl signs no change for it, and it gives no backups")
 	return c
 }

@@ -2,6 +2,7 @@ package control
 
 import (
 	"bytes"
+	"encoding/hex"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -15,7 +16,8 @@ import (
 const restorePrefix = "restore "
 
 // RestoreSalt returns the salt of the first CONFIG after a restore. No other restore may have the same id.
-func RestoreSalt(id []byte) []byte { return append([]byte(restorePrefix), id...) }
+// The salt is text, because end-to-end clients get it in a JSON string.
+func RestoreSalt(id []byte) []byte { return hex.AppendEncode([]byte(restorePrefix), id) }
 
 // restore is a restore from backups, as the CONFIGs show it.
 type restore struct {

@@ -113,8 +113,15 @@ func (c Config) ID() string { return fmt.Sprintf("%x", c.Sum) }
 
 // Scope is what settings are signed for while c is in force.
 func (c Config) Scope() dsv.SettingScope {
-	return dsv.SettingScope{Cluster: c.ClusterID, Config: c.ID()}
+	return dsv.SettingScope{Cluster: c.ClusterID, Config: c.ID(), Practice: c.IsPractice()}
 }
+
+// PracticeMark ends the salt of the CONFIG with which a practice restore begins. It is in the salt, because a restore
+// keeps the level of its backups, and every level accepts any salt.
+const PracticeMark = " for practice"
+
+// IsPractice reports whether the cluster was restored for practice. No command signs a CONFIG after such a one.
+func (c Config) IsPractice() bool { return bytes.HasSuffix(c.Salt, []byte(PracticeMark)) }
 
 // sum is what a CONFIG signs of the one before it.
 func (c Config) sum() []byte {

@@ -25,6 +25,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/placement"
 )
 
 const (
@@ -61,6 +62,8 @@ type Header struct {
 	Shares  []byte   `json:"shares"`           // of the node's root key, encrypted to the key custodians
 	// Coverage has a state.Coverage for each partition. Backups of earlier releases have none.
 	Coverage []byte `json:"coverage,omitempty"`
+	// Zones are those of the node's configuration. They are nil in backups up to release 0.4, and else empty at least.
+	Zones placement.Zones `json:"zones,omitzero"`
 }
 
 // Gap tells what the backup may lack, in words that follow the node's name. It is empty for a complete backup.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/placement"
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
@@ -27,6 +29,7 @@ type Backup struct {
 	Shares  func() ([]byte, error) // see Header.Shares
 	Key     dsv.Secret             // 32 bytes, derived from the node's root key
 	Member  dsv.Secret             // the seed of the node's member key
+	Zones   func() placement.Zones // see Header.Zones; may be nil
 }
 
 // completePatience is how long a backup waits for a moment in which the node misses no shard. The shard of a recent
@@ -35,6 +38,9 @@ const completePatience = 10 * time.Second
 
 var errNotCurrent = errors.New("this node cannot show that it has the present state, " +
 	"so its backup might lack the newest secrets. Back up another node, and see docs/operate/backups.md")
+
+var errPractice = errors.New("this cluster was restored for practice, and its backups would pass for those of the live one. " +
+	"Give the job the people/cluster.yaml of the live cluster")
 
 // errMidMove says that a node has applied the purge of a moved secret before its copy, which is in another partition.
 var errMidMove = errors.New("the copy of a moved secret is not applied yet")
@@ -90,13 +96,20 @@ func (s *Source) writeBackup(w io.Writer, tx store.Txn, h *Header, mayWait bool)
 	}
 	h.Generation = r.Generation
 	h.Configs = r.Configs
+	conf, _ := h.Config() // Without a CONFIG, no reader accepts the backup.
+	if conf.IsPractice() {
+		return writeReport(w, Report{}, errPractice)
+	}
+	if s.Backup.Zones != nil {
+		h.Zones = placement.Zones{}
+		maps.Copy(h.Zones, s.Backup.Zones())
+	}
 	h.Shares, err = s.Backup.Shares()
 	if err != nil {
 		err = fmt.Errorf("without the people's shares of the root key nobody could open a backup: %w", err)
 		return writeReport(w, Report{}, err)
 	}
 
-	conf, _ := h.Config() // Without a CONFIG, no reader accepts the backup.
 	coverage, err := state.CoverageOfAll(tx, conf.Partitions)
 	if err != nil {
 		return err

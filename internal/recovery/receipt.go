@@ -39,6 +39,13 @@ func Era(conf meta.Config) uint64 {
 	return h.Sum64()
 }
 
+// Protection is the same for CONFIGs that protect the same prefixes.
+func Protection(conf meta.Config) uint64 {
+	h := fnv.New64a()
+	fmt.Fprintf(h, "%q", []string(conf.Protected))
+	return h.Sum64()
+}
+
 // Complete is what a set needs to know of one complete backup.
 type Complete struct {
 	Time     time.Time

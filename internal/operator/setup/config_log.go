@@ -83,6 +83,9 @@ func (r *Runner) openLog(ctx context.Context, command string, key ed25519.Privat
 }
 
 func (r *Runner) maySign(ctx context.Context, now meta.Config, key ed25519.PrivateKey) error {
+	if now.IsPractice() {
+		return RefusePractice()
+	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // a stolen node must not delay its own removal
 	defer cancel()
 	nodes, err := r.nodes(key)

@@ -194,6 +194,10 @@ func (r *Runner) checkRestoredProtection() error {
 	if err != nil || len(all) == 0 {
 		return err
 	}
+	listed, _ := ParseProtected(r.Topology.Protected) // protectedAfterRestore has read them.
+	if unlisted := slices.DeleteFunc(slices.Clone(all), listed.Covers); len(unlisted) > 0 {
+		r.say("The backups protect %v, which the topology does not list. That protection is kept.", unlisted)
+	}
 	r.Topology.Protected = spellProtected(all) // They stay even if the node with the newest backup never starts.
 	if later := slices.DeleteFunc(all, conf.Protected.Covers); len(later) > 0 {
 		r.say("WARNING: the backups are older than the protection of %v. "+

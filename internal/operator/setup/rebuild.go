@@ -133,6 +133,12 @@ func (b *rebuild) run(ctx context.Context, key ed25519.PrivateKey, how Rebuildin
 			"each node in this directory. Copy them back or leave it out: see docs/runbooks/restore-refused.md")
 	}
 
+	if b.restoring {
+		if err := checkOwnKafka(ctx, cfg); err != nil {
+			return err
+		}
+	}
+
 	// An earlier run may have completed the new log.
 	made, err := recovery.Newer(ctx, cfg, l.now)
 	if err != nil {
@@ -150,6 +156,9 @@ func (b *rebuild) run(ctx context.Context, key ed25519.PrivateKey, how Rebuildin
 			return err
 		}
 		cfg.Generation = made
+	}
+	if l.now.IsPractice() {
+		return RefusePractice()
 	}
 	if err := b.checkSameLog(b.answered(nodes)); err != nil {
 		return err
@@ -230,6 +239,10 @@ func (b *rebuild) run(ctx context.Context, key ed25519.PrivateKey, how Rebuildin
 		b.dir.tellRestoredProtection(next.Protected)
 		// The salt makes sure that no earlier run has signed this CONFIG. Ahead of the revocations it would void them.
 		next.Salt = b.endChildren(cfg.Incarnation[:], b.answered(nodes), how.Keep)
+		if b.dir.restoreNoted(practiceNote) {
+			next.Salt = append(next.Salt, meta.PracticeMark...)
+		}
+		b.say("What was deleted, destroyed or purged after the backups is back: do that again. An export of the audit log names it")
 		b.say("The operator's keys, and which nodes were stolen, are as in the backups. " +
 			"If a key was replaced since, run dsvctl operator replace again before others can reach the nodes.")
 		b.say("The numbers of lost versions are given again: look at dsvctl secret history before you name a version")

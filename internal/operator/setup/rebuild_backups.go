@@ -22,10 +22,10 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// restoreNoted reports whether dsvctl restore has noted a word in the directory: the id of a node that has a backup, or
-// a member key that it has made, in hex.
-func (b *rebuild) restoreNoted(word string) bool {
-	notes, _ := textfile.ReadBytes(b.dir.lay.restored(), textfile.MaxSize) // Without the file, the directory is not from a restore.
+// restoreNoted reports whether dsvctl restore has noted a word in the directory: the id of a node that has a backup,
+// a member key that it has made, in hex, or practiceNote.
+func (r *Runner) restoreNoted(word string) bool {
+	notes, _ := textfile.ReadBytes(r.lay.restored(), textfile.MaxSize) // Without the file, the directory is not from a restore.
 	return slices.Contains(strings.Fields(string(notes)), word)
 }
 
@@ -48,7 +48,7 @@ func (b *rebuild) midRestore(configs []*metapb.Config) bool {
 func (b *rebuild) restoredKeys(configs []*metapb.Config) (keys [][]byte) {
 	for _, id := range b.dir.t.members() {
 		key := b.dir.memberKey(id)
-		if key == nil || named(configs, key) || !b.restoreNoted(hex.EncodeToString(key)) {
+		if key == nil || named(configs, key) || !b.dir.restoreNoted(hex.EncodeToString(key)) {
 			return nil
 		}
 		keys = append(keys, key)
@@ -66,7 +66,7 @@ func (b *rebuild) errNoRestore() error {
 func (b *rebuild) checkAllBackups(answered []*reported) error {
 	for _, id := range b.dir.t.members() {
 		hasReported := slices.ContainsFunc(answered, func(n *reported) bool { return n.ID == id && n.Restored })
-		if b.restoreNoted(string(id)) && !hasReported {
+		if b.dir.restoreNoted(string(id)) && !hasReported {
 			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, string(id)+" has not told of its backup, so nothing was "+
 				"done. Give it the backup, unseal it and run this again; before you use --newest, "+
 				"see docs/runbooks/restore-refused.md")

@@ -115,13 +115,16 @@ func (b *rebuild) policyDeletions(ctx context.Context, nodes []*reported, taken 
 	return deletions, nil
 }
 
+// endsChildrenLevel is the level of the first release whose nodes know that a restore ends all children.
+const endsChildrenLevel = 6
+
 // endChildren returns the salt of the first CONFIG after a restore, which ends all earlier children of the tokens to
 // keep. No backup knows which of them were revoked.
 func (b *rebuild) endChildren(restoreID []byte, nodes []*reported, keep []string) []byte {
 	if len(keep) > 0 {
 		b.say("All child tokens and AppRole logins have ended, also those of kept tokens. Their programs must log in again")
 	}
-	older := filter(nodes, func(n *reported) bool { return n.Level < meta.Level })
+	older := filter(nodes, func(n *reported) bool { return n.Level < endsChildrenLevel })
 	if len(keep) > 0 && len(older) > 0 {
 		b.say("WARNING: %s runs an older version, which may still accept them, even revoked ones. Upgrade it now", ids(older))
 	}

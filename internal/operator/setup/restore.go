@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +22,9 @@ import (
 // checkBackups verifies that Options.Restore is enough to restore one cluster with the requested topology. It takes that
 // cluster's id, first CONFIG and fingerprint into the topology, and sets r.backups and r.asOf.
 func (r *Runner) checkBackups() error {
+	if err := r.checkStillPractice(); err != nil {
+		return err
+	}
 	r.backups = map[dsv.NodeID]Backup{}
 	first := r.Restore[0]
 	for _, b := range r.Restore {
@@ -71,13 +75,21 @@ func (r *Runner) checkBackupTopology(b Backup) error {
 	}
 	t := &r.Topology
 	t.keepPartitions(was.Partitions)
-	sameNodes := was.Cluster == t.Cluster.Name && slices.Equal(was.Members, t.members())
-	sameLayout := was.Q == t.Quorum && was.Partitions == t.Log.Partitions
-	if !sameNodes || !sameLayout {
-		return dsv.Invalid("BACKUP", fmt.Sprintf("%s is of cluster %s with the nodes %v, n %d, k %d, w %d and %d "+
-			"partitions: the topology must name the same, and so must the other backups. "+
-			"See docs/runbooks/restore-refused.md",
-			b.File, was.Cluster, was.Members, was.Q.N, was.Q.K, was.Q.W, was.Partitions))
+	var differences string
+	compare := func(what string, asked, had any) {
+		if !reflect.DeepEqual(asked, had) {
+			differences += fmt.Sprintf("\n  %s: %v in the topology, %v in the backup", what, asked, had)
+		}
+	}
+	compare("cluster", t.Cluster.Name, was.Cluster)
+	compare("nodes", t.members(), was.Members)
+	compare("n", t.Quorum.N, was.Q.N)
+	compare("k", t.Quorum.K, was.Q.K)
+	compare("w", t.Quorum.W, was.Q.W)
+	compare("partitions", t.Log.Partitions, was.Partitions)
+	if differences != "" {
+		return dsv.Invalid("BACKUP", b.File+" differs in what a restore cannot change: the topology must name the same, "+
+			"and so must the other backups. See docs/runbooks/restore-refused.md"+differences)
 	}
 	return nil
 }
@@ -103,7 +115,7 @@ func (r *Runner) tellRestore() error {
 	r.say("1. Bring each folder to its machine, by hand or with dsvctl install --dir %s, which starts no node yet. "+
 		"There, as the user of the node, and before the node starts, fetch its backup:", ShellWord(r.Dir))
 	var restored []string
-	var notes []byte // see rebuild.restoreNoted
+	var notes []byte // see restoreNoted
 	for _, n := range r.t.Nodes {
 		notes = fmt.Appendf(notes, "%x\n", r.memberKey(n.ID))
 		if b, ok := r.backups[n.ID]; ok {
@@ -121,9 +133,13 @@ func (r *Runner) tellRestore() error {
 	r.say("   --trust is your word that nobody has forged these backups. If in doubt, read docs/operate/restore.md first.")
 	r.say("   ALL OLD TOKENS ARE REVOKED for good, and programs get 401, unless you add --keep-token ID,ID. " +
 		"The command makes two new tokens.")
+	r.say("   The backups are of log %d. If the log was moved or rebuilt since, first write the number at the end of its "+
+		"last topics into %s, so that no number is used twice.", r.Restore[0].Generation, ShellWord(r.lay.used()))
 	r.say("4. Give the people the NEW keys below. From step 2 on, their old keys open only the old backups.")
-	r.say("IF THIS IS A PRACTICE, end after log rebuild, and only read. " +
-		"Change no token and no key in it: the living cluster would accept such a change too.")
+	r.tellPractice()
+	if r.Practice {
+		notes = fmt.Appendln(notes, practiceNote)
+	}
 
 	peopleErr := r.tellPeople()
 	notesErr := identity.WriteWhole(r.lay.restored(), notes, 0o600)

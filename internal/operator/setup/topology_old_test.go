@@ -63,7 +63,7 @@ func TestOldTopologyEqualsCurrent(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(Topology{}, "Warnings", "PartitionsProposed")); diff != "" {
+			if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(Topology{}, "Warnings", "Proposed", "PartitionsProposed")); diff != "" {
 				t.Error(diff)
 			}
 			if !strings.Contains(strings.Join(got.Warnings, "\n"), c.warning) {

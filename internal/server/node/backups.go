@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -41,12 +42,16 @@ type ledgerContent struct {
 	Restorable time.Time `json:"restorable"`
 	// Seen is the time of the newest backup that was known when Restorable was found.
 	Seen time.Time `json:"seen,omitzero"`
+	// Protected has the prefixes that a whole set is known to have.
+	Protected dsv.Protected `json:"protected,omitempty"`
 }
 
 type storedBackup struct {
 	Micros   int64  `json:"time_us"`
 	Era      uint64 `json:"era"`                // see recovery.Era
 	Coverage []byte `json:"coverage,omitempty"` // see recovery.Header
+	// Protection is that of recovery.Protection, or 0 if a node of release 0.4 has noted the backup.
+	Protection uint64 `json:"protection,omitempty"`
 }
 
 func inFuture(t time.Time) bool { return time.Until(t) > maxBackupLead }
@@ -136,7 +141,31 @@ func (l *backupLedger) summary(conf meta.Config) status.Backups {
 		}
 	}
 	noSet := len(since) > 0 && conf.Fewest(since) >= conf.Q.K
-	return status.Backups{Newest: newest, Restorable: l.content.Restorable, NoSet: noSet}
+	return status.Backups{Newest: newest, Restorable: l.content.Restorable, NoSet: noSet, Unprotected: l.unprotected(conf, ofEra)}
+}
+
+// unprotected returns the protected prefixes that no set is known to have. The caller holds l.mu.
+func (l *backupLedger) unprotected(conf meta.Config, ofEra map[dsv.NodeID]recovery.Complete) dsv.Protected {
+	now := recovery.Protection(conf)
+	current := map[dsv.NodeID]recovery.Complete{}
+	for node, complete := range ofEra {
+		b := l.content.Nodes[node]
+		if b.Protection == 0 { // It may have the present prefixes, and cannot have later ones.
+			b.Protection = now
+			l.content.Nodes[node] = b
+			l.markChanged()
+		}
+		if b.Protection == now {
+			current[node] = complete
+		}
+	}
+	lacking := slices.DeleteFunc(slices.Clone(conf.Protected), l.content.Protected.Covers)
+	if len(lacking) == 0 || recovery.RestorableUntil(current, conf, l.lastTrim).IsZero() {
+		return lacking
+	}
+	l.content.Protected = conf.Protected
+	l.markChanged()
+	return nil
 }
 
 // openBackupLedger reads the ledger, and saves its changes until ctx ends.
@@ -175,17 +204,22 @@ func (n *Node) saveBackupLedger(ctx context.Context, file string) {
 // noteBackup implements recovery.Source.Stored.
 func (n *Node) noteBackup(h recovery.Header) {
 	if conf, err := h.Config(); err == nil && h.Gap() == "" {
-		n.backups.note(h.Node, storedBackup{Micros: h.Time.UnixMicro(), Era: recovery.Era(conf), Coverage: h.Coverage})
+		n.backups.note(h.Node, storedBackup{
+			Micros: h.Time.UnixMicro(), Era: recovery.Era(conf), Coverage: h.Coverage, Protection: recovery.Protection(conf),
+		})
 	}
 }
 
 func (p probe) Backups(answers map[dsv.NodeID]*wire.Info) status.Backups {
 	for node, info := range answers {
 		told := storedBackup{Micros: info.GetBackupUs(), Era: info.GetBackupEra(), Coverage: info.GetBackupCoverage()}
+		told.Protection = info.GetBackupProtection()
 		p.n.backups.note(node, told)
 	}
 	p.n.backups.noteTrim(p.n.Replica().Shards().LastTrim())
-	b := p.n.backups.summary(p.n.Replica().Config())
+	conf := p.n.Replica().Config()
+	b := p.n.backups.summary(conf)
+	b.Practice = conf.IsPractice()
 	if !p.n.dir.memory {
 		b.MaxAge = p.n.cfg.Backup.Limit()
 	}

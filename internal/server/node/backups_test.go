@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -41,4 +42,30 @@ func TestLedgerFindsTheNewestSetThatCanBeRestored(t *testing.T) {
 	conf.Generation++
 	backUp("two logs do not mix", "n1", 40, 20)
 	backUp("the new log has a set", "n2", 50, 40)
+}
+
+func TestLedgerKnowsWhichPrefixesNoSetHas(t *testing.T) {
+	conf := meta.Config{Q: dsv.Quorum{N: 3, K: 2, W: 3}, Members: []dsv.NodeID{"n1", "n2", "n3"}, Protected: dsv.Protected{"bank"}}
+	conf.Owners = append(conf.Owners, conf.Members)
+	var text []byte
+	backUp := func(why string, node dsv.NodeID, at int64, protection uint64, want ...string) {
+		t.Helper()
+		l := new(backupLedger) // The node has restarted.
+		if err := l.init(text); err != nil {
+			t.Fatal(err)
+		}
+		l.note(node, storedBackup{Micros: at, Era: recovery.Era(conf), Protection: protection})
+		if got := l.summary(conf).Unprotected; !slices.Equal(got, want) {
+			t.Errorf("%s: the set lacks %v, want %v", why, got, want)
+		}
+		text, _ = l.text()
+	}
+	backUp("one is no set", "n1", 10, 0, "bank")
+	backUp("those of release 0.4 raise no false alarm", "n2", 20, 0)
+	before := recovery.Protection(conf)
+	conf.Protected = conf.Protected.With("pay")
+	backUp("but they lack a later prefix", "n2", 20, 0, "pay")
+	backUp("one new backup is not enough", "n1", 30, recovery.Protection(conf), "pay")
+	backUp("nor is that of a node that lags", "n3", 40, before, "pay")
+	backUp("a new set has it", "n2", 50, recovery.Protection(conf))
 }

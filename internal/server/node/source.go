@@ -27,6 +27,7 @@ func (n *Node) storeSource(o *opened) recovery.Source {
 			Key:     o.backupKey,
 			Member:  n.creds.memberKey,
 			Shares:  n.custodians.exportShares,
+			Zones:   n.files.zones,
 		},
 	}
 }

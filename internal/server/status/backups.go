@@ -14,6 +14,9 @@ type Backups struct {
 	Restorable time.Time                // see dsv.BackupStatus
 	NoSet      bool                     // enough nodes have made backups since, but these cannot be restored together
 	MaxAge     time.Duration            // 0 if the node expects no backups
+
+	Unprotected dsv.Protected // the protected prefixes that no set is known to have
+	Practice    bool          // the cluster was restored for practice, and gives no backups
 }
 
 // addBackups adds the ages of the backups. A node that knows of no set waits MaxAge from its start before it warns,
@@ -27,7 +30,13 @@ func (r *report) addBackups(answers map[dsv.NodeID]*wire.Info) {
 	}
 	known := !b.Restorable.IsZero()
 	switch {
+	case b.Practice:
+		r.add(health.Practice.Newf("this cluster was restored for practice: dsvctl signs no change for it, and it gives no backups"))
 	case b.MaxAge == 0:
+	case known && len(b.Unprotected) > 0:
+		lacks := health.BackupOld.Newf("the newest set of backups, from %s, lacks a protected prefix: a restore may bring %v back unprotected",
+			b.Restorable.UTC().Format(time.RFC3339), b.Unprotected)
+		r.add(lacks.WithNext("Run all backup jobs now."))
 	case known && time.Since(b.Restorable) > b.MaxAge:
 		r.add(health.BackupOld.Newf("the newest set of backups that can be restored is from %s, and backup.max_age is %v",
 			b.Restorable.UTC().Format(time.RFC3339), b.MaxAge))
