@@ -39,6 +39,8 @@ type Options struct {
 	CertificateLife time.Duration
 	// Restore lists backups of nodes, which all fit one fingerprint. Their cluster is made again, with new keys.
 	Restore []Backup
+	// Practice marks the restored cluster as one that runs beside its original.
+	Practice bool
 	// Offline only writes files: no topics, no records, no token.
 	Offline bool
 	// Bundles also writes a bundle for each machine.
@@ -72,6 +74,7 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 		if err := r.checkBackups(); err != nil {
 			return err
 		}
+		r.restoreZones()
 	}
 	if err := r.begin(); err != nil {
 		return err

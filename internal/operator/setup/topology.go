@@ -51,7 +51,7 @@ type Topology struct {
 	// Warnings has the messages about deprecated keys that LoadTopology accepted. Run prints them.
 	Warnings []string `yaml:"-"`
 
-	// Proposed says that Check took the quorum from the zones, since the operator named none.
+	// Proposed says that Check chose the quorum, since the operator named none.
 	Proposed bool `yaml:"-"`
 	// PartitionsProposed says that Check chose the number of partitions, since the operator named none.
 	PartitionsProposed bool `yaml:"-"`
@@ -180,7 +180,7 @@ func (t *Topology) fill() {
 	t.Keepers.Threshold = cmp.Or(t.Keepers.Threshold, d.Keepers.Threshold)
 	if t.Quorum == (dsv.Quorum{}) {
 		t.Quorum = t.proposedQuorum()
-		t.Proposed = len(t.Zones) > 0
+		t.Proposed = true
 	}
 	if t.Log.Partitions == 0 {
 		t.Log.Partitions = t.proposedPartitions()

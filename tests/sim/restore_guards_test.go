@@ -1,0 +1,86 @@
+package sim
+
+import (
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/operator/backup"
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+func (w *world) hasFinding(i int, id string) bool {
+	return slices.ContainsFunc(w.status(i).Findings, func(f dsv.Finding) bool { return f.ID == id })
+}
+
+func TestStatusWarnsUntilTheBackupsHaveAProtectedPrefix(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		wantWarning := func(when string, want bool) {
+			time.Sleep(time.Second)
+			for i, s := range w.nodes {
+				if w.hasFinding(i, "backup-old") != want {
+					w.t.Errorf("%s, %s finds %+v", when, s.id, w.status(i).Findings)
+				}
+			}
+		}
+		w.backUpAll()
+		w.protect("pay")
+		wantWarning("after the protection", true)
+		w.backUpAll()
+		wantWarning("after new backups", false)
+	})
+}
+
+func TestAPracticeKeepsAwayFromTheLiveCluster(t *testing.T) {
+	withTrimStory(t, func(s *trimStory) {
+		ctx := s.t.Context()
+		refused := func(what, words string, err error) {
+			if err == nil || !strings.Contains(err.Error(), words) {
+				s.t.Errorf("%s: %v", what, err)
+			}
+		}
+		s.puts("K1", "v")
+		s.files = s.backUpAll()
+		s.restore(s.files, func(*slot) {})
+		top, err := setup.LoadTopology(s.lay.Topology())
+		s.must(err)
+		again := setup.Options{Dir: s.lay.Dir, Topology: top, Practice: true}
+		for _, file := range s.files {
+			b, err := backup.Verify(ctx, file, top.Cluster.ID)
+			s.must(err)
+			if b.Zones == nil {
+				s.t.Errorf("%s does not tell that there are no zones", file)
+			}
+			again.Restore = append(again.Restore, b)
+		}
+		s.must(setup.Run(ctx, again, io.Discard))
+
+		namesake := setup.Options{Dir: filepath.Join(s.dir, "namesake"), Topology: s.topo, Dial: s.net.DialFrom("init")}
+		namesake.Topology.Log.Brokers = s.broker.Addrs()
+		s.must(setup.Run(ctx, namesake, io.Discard))
+		refused("a rebuild beside other topics", "sim.log, sim.control of a cluster that may be live", s.rebuildLog(io.Discard, s.trustingAll()))
+		if s.broker.Fake().PartitionInfo("sim.control.1", 0) != nil {
+			s.t.Error("the refused rebuild has made topics")
+		}
+		s.must(s.broker.Fake().DeleteTopic("sim.log"))
+		s.must(s.broker.Fake().DeleteTopic("sim.control"))
+		s.must(s.rebuildLog(io.Discard, s.trustingAll()))
+		s.restartFor(10 * time.Second)
+
+		s.wantValues("K1", "v")
+		if scope, err := s.nodes[0].replica().SettingScope(); err != nil || !scope.Practice || !s.hasFinding(0, "practice") {
+			s.t.Errorf("the cluster is not marked: %+v, %v", scope, err)
+		}
+		const practice = "restored for practice"
+		_, err = s.backup(0)
+		refused("a backup", practice, err)
+		refused("another log", practice, s.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
+		tool, key := s.openTool(io.Discard)
+		defer tool.Close()
+		refused("a new operator key", practice, tool.ReplaceKey(ctx, key, ""))
+	})
+}
