@@ -15,7 +15,7 @@ import (
 )
 
 func accessCommand(a *app) *cobra.Command {
-	var dryRun bool
+	var dryRun, yes bool
 	var prefix string
 	apply := a.signed(&cobra.Command{
 		Use: "apply FILE", Short: "Make roles, issuers and bindings match a file", Args: args(1, 1),
@@ -40,10 +40,11 @@ shop:NAME. The cluster's file leaves those alone, unless it has one of them.
 It needs a token with the verb observe and, without --dry-run, an administrator's.`,
 		Example: "  dsvctl access apply access.yaml --dry-run",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		return a.applyFile(cmd, c, list[0], prefix, dryRun)
+		return a.applyFile(cmd, c, list[0], prefix, dryRun, yes)
 	})
 	apply.Flags().StringVar(&prefix, "prefix", "", "keep to the roles and bindings that are named PREFIX:NAME")
 	apply.Flags().BoolVar(&dryRun, "dry-run", false, "show the difference, and change nothing")
+	apply.Flags().BoolVar(&yes, "yes", false, deleteRoleYesHelp)
 	return group("access", "Ask who may use a secret, keep access in a file, and end logins",
 		accessWho(a), accessExplain(a), apply, accessExport(a), accessLogout(a))
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // applyFile is dsvctl access apply.
-func (a *app) applyFile(cmd *cobra.Command, c *client.Client, name, prefixFlag string, dryRun bool) error {
+func (a *app) applyFile(cmd *cobra.Command, c *client.Client, name, prefixFlag string, dryRun, yes bool) error {
 	ctx := cmd.Context()
 	prefix, err := auth.ParsePrefix(prefixFlag)
 	if err != nil || prefix == auth.Everything && cmd.Flags().Changed("prefix") {
@@ -40,6 +40,9 @@ func (a *app) applyFile(cmd *cobra.Command, c *client.Client, name, prefixFlag s
 	}
 	if others := file.LeavesAlone(current); len(others) > 0 {
 		a.note("left alone: the roles and bindings of %.500s. Their own files change them, with --prefix", strings.Join(others, ", "))
+	}
+	if err := confirmRoleLoss(ctx, a, observer, yes || dryRun, changes...); err != nil {
+		return err
 	}
 	if dryRun || len(changes) == 0 {
 		return a.printChanges(changes, dryRun)

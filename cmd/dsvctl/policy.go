@@ -80,14 +80,26 @@ func (n policyNoun) put(a *app, cmd *cobra.Command) *cobra.Command {
 }
 
 func (n policyNoun) delete(a *app) *cobra.Command {
-	return a.signed(&cobra.Command{
+	var yes bool
+	cmd := a.signed(&cobra.Command{
 		Use: "delete " + n.arg, Short: "Delete " + n.one, Long: "Delete " + n.one + ".\n" + n.onDelete, Args: args(1, 1),
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		if err := a.keepOrdinaryToken(); err != nil {
+			return err
+		}
 		item, all, err := n.find(cmd.Context(), a, list[0])
 		if err != nil {
 			return err
 		}
-		if err := a.applyChanges(cmd.Context(), c, policyfile.Remove(item)); err != nil {
+		observer, err := a.observer().client()
+		if err != nil {
+			return err
+		}
+		change := policyfile.Remove(item)
+		if err := confirmRoleLoss(cmd.Context(), a, observer, yes, change); err != nil {
+			return err
+		}
+		if err := a.applyChanges(cmd.Context(), c, change); err != nil {
 			return err
 		}
 		for _, other := range all {
@@ -101,6 +113,10 @@ func (n policyNoun) delete(a *app) *cobra.Command {
 		}
 		return nil
 	})
+	if n.name == auth.RoleType {
+		cmd.Flags().BoolVar(&yes, "yes", false, deleteRoleYesHelp)
+	}
+	return cmd
 }
 
 func (n policyNoun) list(a *app) *cobra.Command {

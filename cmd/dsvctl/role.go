@@ -27,7 +27,7 @@ dsvctl binding create.`,
 	example: `  dsvctl role create shop-dev --rule shop/dev=create,update,read,list --rule shop/prod:CA=read
   dsvctl role create shop-read --rule 'shop except shop/prod=read,list'`,
 	onUpdate: "Its tokens and logins have the new rights at once.",
-	onDelete: "Its logins end, and its tokens lose all rights. A new role of that name does\nnot bring them back.",
+	onDelete: "Its logins end, and its tokens lose all rights. A new role of that name does\nnot bring them back. So the command names these tokens, and asks at a terminal.",
 	columns:  []string{"rule"},
 	extra:    roleImportCommand,
 	flags: func(f *pflag.FlagSet) policyfile.Spec {

@@ -156,6 +156,20 @@ func (a *app) observer() *app {
 	return &observer
 }
 
+// keepOrdinaryToken reads the ordinary token of a signed command for several clients, since its file may be a pipe.
+func (a *app) keepOrdinaryToken() error {
+	if a.ordinary == nil || a.ordinary.TokenFile == "" {
+		return nil
+	}
+	token, err := a.readToken(a.ordinary.TokenFile)
+	if err != nil {
+		return err
+	}
+	a.ordinary.TokenFile = ""
+	a.ordinary.token = token
+	return nil
+}
+
 // adminFlag adds the flag of commands that an administrator signs.
 func (a *app) adminFlag(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&a.adminFile, "admin-token-file", "", "file with an administrator's token, which signs the change and is never sent (DSV_ADMIN_TOKEN_FILE)")
@@ -215,6 +229,9 @@ func (a *app) administer(ctx context.Context, c *client.Client, s *auth.Setting,
 		return err
 	}
 	for again := true; ; again = false {
+		if scope.Practice {
+			return setup.RefusePractice()
+		}
 		sign(auth.Scope(s, scope), s)
 		done, err := c.PutSetting(ctx, auth.ToSend(s))
 		if len(done.Missing) > 0 {
@@ -267,6 +284,7 @@ so that one compromised node cannot drop it. Name each node once, and no load
 balancer. The exit code is 6 if only one node confirms.
 
 A name must be unique. To look it up takes a token with the verb observe.
+With that verb, the command also names what a revoked admin has granted.
 
 A write that began with the token can still take effect for 20 seconds of log
 time. If a node is compromised, remove that node first: that stops such writes
@@ -290,6 +308,7 @@ anybody by its text in --file.`,
 			if s.GetAuthor() == id {
 				a.note("that was the administrator's token that signed this. If there is no other, see dsvctl token create --help")
 			}
+			noteGrantsOf(cmd.Context(), a, id)
 			return a.printRevoked(id)
 		})
 	cmd.Flags().StringVar(&file, "file", "", "file with the text of a child token or a login")

@@ -72,6 +72,9 @@ func (a *app) tokenTable(w io.Writer, list []dsv.Token) {
 		if len(t.Verbs) == 0 {
 			prefixes, verbs = "-", "role:"+strings.Join(listOr(t.Roles, t.Role), ",")
 		}
+		if len(t.DeletedRoles) > 0 {
+			verbs += " (deleted: " + strings.Join(t.DeletedRoles, ",") + ")"
+		}
 		if t.EndToEnd {
 			verbs += " (end-to-end)"
 		}

@@ -22,15 +22,10 @@ func (a *app) tokenID(ctx context.Context, name string) (string, error) {
 	if output.HasToken(name) {
 		return "", usage("revoke takes a token's id or name, not its text. The id is the 16 characters after dsv.")
 	}
-	observer := a.observer()
-	if observer.set.TokenFile != "" { // It may be a pipe, and each node gets a client of its own.
-		token, err := a.readToken(observer.set.TokenFile)
-		if err != nil {
-			return "", err
-		}
-		observer.set.TokenFile = ""
-		observer.set.token = token
+	if err := a.keepOrdinaryToken(); err != nil {
+		return "", err
 	}
+	observer := a.observer()
 	nodes := slices.Compact(slices.Sorted(slices.Values(a.set.Addr)))
 	observer.set.once = len(nodes) > 1
 	var failed error
@@ -66,7 +61,7 @@ func tokensNamed(ctx context.Context, c *client.Client, name string) ([]string, 
 	for _, t := range tokens {
 		switch {
 		case t.Name != name:
-		case t.Expires.IsZero() || t.Expires.After(time.Now()):
+		case !hasExpired(t):
 			active = append(active, t.ID)
 		default:
 			expired = append(expired, t.ID)
@@ -77,6 +72,8 @@ func tokensNamed(ctx context.Context, c *client.Client, name string) ([]string, 
 	}
 	return active, err
 }
+
+func hasExpired(t dsv.Token) bool { return !t.Expires.IsZero() && !t.Expires.After(time.Now()) }
 
 func onlyToken(name string, ids []string) (string, error) {
 	switch len(ids) {

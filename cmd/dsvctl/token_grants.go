@@ -1,0 +1,65 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+// noteGrantsOf names what a revoked token has signed, since all of that stays in force.
+func noteGrantsOf(ctx context.Context, a *app, id string) {
+	grants, err := grantsOf(ctx, a, id)
+	switch {
+	case err != nil:
+		a.note("if this was an admin's token, the tokens that it has made still work. "+
+			"List them with the verb observe: dsvctl token list --where created_by=token:%s", id)
+	case len(grants) > 0:
+		a.note("warning: what this token has granted stays in force. Revoke or delete what should end too:\n  %s",
+			strings.Join(grants, "\n  "))
+	}
+}
+
+// grantsOf describes the valid tokens that a token has made, and the roles, issuers and bindings that it has written last.
+func grantsOf(ctx context.Context, a *app, id string) ([]string, error) {
+	if err := a.keepOrdinaryToken(); err != nil {
+		return nil, err
+	}
+	observer := a.observer()
+	observer.set.once = true
+	isRevoked := bytes.Contains(observer.set.token.Reveal(), []byte(id)) // The audit log would report its use.
+	if isRevoked || a.adoptedAdmin.Len() > 0 {
+		return nil, errors.New("there is no token that may be sent")
+	}
+	c, err := observer.client()
+	if err != nil {
+		return nil, err
+	}
+	author := "token:" + id
+	tokens, err := c.FindTokens(ctx, "created_by="+author)
+	if err != nil {
+		return nil, err
+	}
+	grants := lists.Map(slices.DeleteFunc(tokens, hasExpired), tokenLine)
+	items, err := listItems(ctx, c)
+	for _, item := range items {
+		if item.UpdatedBy == author {
+			grants = append(grants, item.Ref.String())
+		}
+	}
+	return grants, err
+}
+
+// tokenLine describes a token in a warning.
+func tokenLine(t dsv.Token) string {
+	if t.Expires.IsZero() {
+		return fmt.Sprintf("token %s (%s), which never expires", t.Name, t.ID)
+	}
+	return fmt.Sprintf("token %s (%s), until %s", t.Name, t.ID, output.When(t.Expires))
+}
