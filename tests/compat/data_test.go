@@ -55,7 +55,7 @@ func TestData(t *testing.T) {
 				})
 				t.Run("restore backups", func(t *testing.T) {
 					t.Parallel()
-					old.restore(t)
+					old.restore(t, "--practice").checkPractice(t, old.Layout().OperatorKey(1))
 				})
 			})
 		}
@@ -348,7 +348,7 @@ func TestOutputComparisonCanFail(t *testing.T) {
 }
 
 // restore makes a new cluster with the tree's programs, from the old backups, custodians' keys and operator key.
-func (old *oldCluster) restore(t *testing.T) {
+func (old *oldCluster) restore(t *testing.T, flags ...string) site {
 	bin := release.Tree.Bin(t)
 	lay := old.Layout()
 	for i, file := range old.backups {
@@ -367,7 +367,7 @@ func (old *oldCluster) restore(t *testing.T) {
 	c, s := startCluster(t, cluster.Options{
 		Bin:       bin,
 		Restore:   old.backups,
-		Init:      []string{"--fingerprint", key.Cluster.ID},
+		Init:      append(flags, "--fingerprint", key.Cluster.ID),
 		Configure: old.newStores(t),
 	})
 	s.limitTo(old.release)
@@ -412,5 +412,28 @@ func (old *oldCluster) restore(t *testing.T) {
 	expectContent(t, s, want, old.samples...)
 	if s.level6 {
 		old.samples[0].finishRotations(t, s, old.bin)
+		s.useEndToEndChild(t, old.bin)
+	}
+	return s
+}
+
+// checkPractice checks that a practice restore is marked, although it has the level of its old backups.
+func (s site) checkPractice(t *testing.T, operatorKey string) {
+	for _, args := range [][]string{
+		{"token", "create", "--name", "new", "--prefix", "first", "--verb", "read"},
+		{"token", "revoke", "0123456789abcdef"},
+		{"log", "upgrade", "--dir", s.lay.Dir, "--with", operatorKey},
+		{"backup", "n1", "--out", t.TempDir(), "--cluster", s.lay.PeopleCluster()},
+	} {
+		eventually(t, func() error { // A node that is not current yet refuses a backup for that reason.
+			_, err := s.ctl(t, release.Tree.Bin(t), "", args...)
+			if err == nil {
+				t.Fatalf("dsvctl %v works in a practice", args)
+			}
+			if strings.Contains(err.Error(), "restored for practice") {
+				return nil
+			}
+			return err
+		})
 	}
 }

@@ -1,12 +1,14 @@
 package compat
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
@@ -39,6 +41,8 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 		t.Run("an unfinished rotation goes on", func(t *testing.T) {
 			old.samples[0].finishRotations(t, s, old.bin)
 		})
+		t.Run("the old dsvctl ends children by their accessors", old.endChildren)
+		t.Run("the old dsvctl extracts nothing from a backup of a later level", across.refuseOldExtract)
 	}
 	t.Run("the old dsvctl works as a client", func(t *testing.T) {
 		written := writeSample(t, s, old.bin, "fourth")
@@ -69,10 +73,13 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 		}
 	})
 	t.Run("extract from backups across the upgrade", across.extract)
-	t.Run("restore backups across the upgrade", across.restore)
+	t.Run("restore backups across the upgrade", func(t *testing.T) { across.restore(t) })
 	t.Run("the old dsvctl backs up after a change only if it can verify that", func(t *testing.T) {
 		s.mustCtl(t, bin, "protect", "payments", "--yes", "--dir", s.lay.Dir, "--with", s.lay.OperatorKey(1))
 		old.settle(t)
+		if s.level6 {
+			s.endToEndCtl(t, old.bin, "", "secret", "get", protectedPrefix+":first") // A client reads CONFIGs of any level.
+		}
 		folder := t.TempDir()
 		if old.release.Level == meta.Level {
 			s.mustCtl(t, bin, "backup", "verify", old.backUp(t, 0, folder), "--cluster", s.lay.PeopleCluster())
@@ -86,6 +93,38 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 			t.Errorf("it leaves %v: %v", left, err)
 		}
 	})
+}
+
+// endChildren gives the old dsvctl accessors as the tree's nodes spell them.
+func (old *oldCluster) endChildren(t *testing.T) {
+	s := old.site
+	parent := s.client(t, s.lay.Token(), s.endpoints...)
+	for _, command := range []string{"token revoke", "access logout --accessor"} {
+		child, err := parent.CreateChildToken(t.Context(), time.Hour)
+		must(t, err)
+		s.mustCtl(t, old.bin, append(strings.Fields(command), child.Accessor)...)
+		eventually(t, func() error {
+			if _, err := parent.LookupChild(t.Context(), dsv.TokenRef{Accessor: child.Accessor}); dsv.KindOf(err) != dsv.KindNotFound {
+				return errors.Join(errors.New("the child outlasts "+command), err)
+			}
+			return nil
+		})
+	}
+	s.useEndToEndChild(t, old.bin)
+}
+
+// refuseOldExtract checks that the old dsvctl notices the level in the rows, since the header keeps it from that program.
+func (old *oldCluster) refuseOldExtract(t *testing.T) {
+	if old.release.Level == meta.Level {
+		t.Skip("the release has the tree's level")
+	}
+	args := slices.Concat([]string{"backup", "extract", "first:PLAIN", "--cluster", old.Layout().PeopleCluster()}, old.backups)
+	for _, name := range custodians {
+		args = append(args, "--key", old.Layout().PersonKey(name))
+	}
+	if out, err := old.site.ctl(t, old.bin, "", args...); out != "" || err == nil || !strings.Contains(err.Error(), "too old") {
+		t.Errorf("it gives %q: %v", out, err)
+	}
 }
 
 // continueBackups has the tree's dsvctl add a backup of node i to a copy of its old ones, and returns the new file.

@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"encoding/json"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -35,23 +36,35 @@ func (s *site) pin(t *testing.T, tokenFile string) {
 	s.endToEndToken = tokenFile
 }
 
+// endToEndCtl runs the dsvctl in bin with the end-to-end token, and fails the test on an error.
+func (s site) endToEndCtl(t *testing.T, bin, stdin string, args ...string) string {
+	t.Helper()
+	cmd := s.command(t, bin, args...)
+	cmd.Env = append(cmd.Env, "DSV_TOKEN_FILE="+s.endToEndToken, "DSV_FINGERPRINT="+s.fingerprint)
+	out, err := run(cmd, stdin)
+	must(t, err)
+	return out
+}
+
+// useEndToEndChild has the dsvctl in bin make a child, and revoke it by the accessor that the members tell the child.
+func (s site) useEndToEndChild(t *testing.T, bin string) {
+	t.Helper()
+	child := filepath.Join(t.TempDir(), "child")
+	s.endToEndCtl(t, bin, "", "token", "child", "--out", child)
+	var who dsv.Identity
+	must(t, json.Unmarshal([]byte(s.endToEndCtl(t, bin, "", "whoami", "--token-file", child, "-o", "json")), &who))
+	s.endToEndCtl(t, bin, "", "token", "revoke", who.Accessor)
+}
+
 // writeProtected has the dsvctl in bin split two versions of a secret itself, and combine one again.
 func (written *sample) writeProtected(t *testing.T, s site, bin string) {
 	t.Helper()
-	ctl := func(stdin string, args ...string) string {
-		t.Helper()
-		cmd := s.command(t, bin, args...)
-		cmd.Env = append(cmd.Env, "DSV_TOKEN_FILE="+s.endToEndToken, "DSV_FINGERPRINT="+s.fingerprint)
-		out, err := run(cmd, stdin)
-		must(t, err)
-		return out
-	}
 	path := protectedPrefix + ":" + written.namespace
 	written.values[path] = []string{"small", strings.Repeat("large", 20<<10)}
 	for _, value := range written.values[path] {
-		ctl(value, "secret", "put", path, "-")
+		s.endToEndCtl(t, bin, value, "secret", "put", path, "-")
 	}
-	if got := ctl("", "secret", "get", path, "--version", "1"); got != "small" {
+	if got := s.endToEndCtl(t, bin, "", "secret", "get", path, "--version", "1"); got != "small" {
 		t.Errorf("%s reads as %q end to end", path, got)
 	}
 }
