@@ -11,8 +11,9 @@ import (
 )
 
 // extract gets values out of the old backups with the tree's dsvctl, and proves that they have all versions.
-func (old *oldCluster) extract(t *testing.T) {
-	bin := release.Tree.Bin(t)
+func (old *oldCluster) extract(t *testing.T) { old.extractBy(t, release.Tree.Bin(t)) }
+
+func (old *oldCluster) extractBy(t *testing.T, bin string) {
 	open := slices.Concat(old.backups, []string{"--cluster", old.Layout().PeopleCluster()})
 	for _, name := range custodians {
 		open = append(open, "--key", old.Layout().PersonKey(name))

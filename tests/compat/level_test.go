@@ -42,7 +42,7 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 			old.samples[0].finishRotations(t, s, old.bin)
 		})
 		t.Run("the old dsvctl ends children by their accessors", old.endChildren)
-		t.Run("the old dsvctl extracts nothing from a backup of a later level", across.refuseOldExtract)
+		t.Run("the old dsvctl extracts from backups of the new level", old.extractAtNewLevel)
 	}
 	t.Run("the old dsvctl works as a client", func(t *testing.T) {
 		written := writeSample(t, s, old.bin, "fourth")
@@ -113,18 +113,18 @@ func (old *oldCluster) endChildren(t *testing.T) {
 	s.useEndToEndChild(t, old.bin)
 }
 
-// refuseOldExtract checks that the old dsvctl notices the level in the rows, since the header keeps it from that program.
-func (old *oldCluster) refuseOldExtract(t *testing.T) {
-	if old.release.Level == meta.Level {
-		t.Skip("the release has the tree's level")
+// extractAtNewLevel checks that the old dsvctl reads the rows of the new level rightly. It cannot refuse them, since
+// the header of a backup keeps that level from it.
+func (old *oldCluster) extractAtNewLevel(t *testing.T) {
+	now := *old
+	now.samples = []sample{writeSample(t, old.site, release.Tree.Bin(t), "newest")}
+	now.content = old.site.content(t)
+	old.settle(t)
+	now.backups = nil
+	for i := range old.backups {
+		now.backups = append(now.backups, old.backUp(t, i, t.TempDir()))
 	}
-	args := slices.Concat([]string{"backup", "extract", "first:PLAIN", "--cluster", old.Layout().PeopleCluster()}, old.backups)
-	for _, name := range custodians {
-		args = append(args, "--key", old.Layout().PersonKey(name))
-	}
-	if out, err := old.site.ctl(t, old.bin, "", args...); out != "" || err == nil || !strings.Contains(err.Error(), "too old") {
-		t.Errorf("it gives %q: %v", out, err)
-	}
+	now.extractBy(t, old.bin)
 }
 
 // continueBackups has the tree's dsvctl add a backup of node i to a copy of its old ones, and returns the new file.
