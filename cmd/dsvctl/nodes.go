@@ -26,8 +26,11 @@ func nodesMayStop(a *app) *cobra.Command {
 		Use: "may-stop ID", Short: "Tell whether a node can be stopped or replaced now", Args: args(1, 1),
 		Long: `Tell whether a node can be stopped, or its machine or disk replaced. Yes means
 that every secret can be read and written without it: enough other nodes answer
-and have all their shards. After a yes, standard error says what the loss of a
-zone or a shared database would cost meanwhile. That never changes the answer.
+and have all their shards. The answer is also no while writes need a Kafka
+broker on its machine because another broker is out of sync.
+
+After a yes, standard error says what the loss of a zone or a shared database
+would cost meanwhile. That never changes the answer.
 
 Exit codes: 0 yes; 6 no, and the output says why.`,
 		Example: "  dsvctl nodes may-stop n2 --wait 10m && ssh n2 systemctl restart dsvnode",

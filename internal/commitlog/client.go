@@ -102,7 +102,7 @@ func (l clientLog) Log(level kgo.LogLevel, msg string, keyvals ...any) {
 }
 
 // dialer dials in bounded time, and speaks TLS if cfg says so.
-func dialer(cfg Config) func(context.Context, string, string) (net.Conn, error) {
+func dialer(cfg Config) dialFunc {
 	return func(ctx context.Context, _, addr string) (net.Conn, error) {
 		tcp, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()

@@ -187,10 +187,21 @@ func (l *Log) learnLeaders() {
 func (l *Log) ask(id int32) {
 	ctx, cancel := context.WithTimeout(l.life, silentAfter/2)
 	defer cancel()
+	if addr, silent := l.health.silentAt(id); silent {
+		l.breaker.check(addr)
+	}
 	_, err := l.cl.Broker(int(id)).Request(ctx, kmsg.NewPtrApiVersionsRequest())
 	if err != nil {
 		l.cl.ForceMetadataRefresh() // the leader may be another by now
 	}
+}
+
+// silentAt returns the address of a broker that has not answered for silentAfter.
+func (h *health) silentAt(id int32) (addr string, silent bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	heard, known := h.heard[id]
+	return h.addrs[id], known && time.Since(heard) >= silentAfter
 }
 
 // doubt has guard look at the topics: Kafka does not take or give records as it should.

@@ -35,9 +35,10 @@ type Log struct {
 	work sync.WaitGroup // goroutines of this Log
 
 	wrong     atomic.Value // see Wrong
-	behind    atomic.Value // see OutOfSync
+	replicas  atomic.Value // see Replicas
 	reliances atomic.Value // see Reliances
 	unpacker  unpacker
+	breaker   *breaker
 	health    health
 	producer  producer
 	consumer  consumer
@@ -65,8 +66,12 @@ func New(cfg Config) (*Log, error) {
 	cfg.Key = dsv.SecretOf(bytes.Clone(cfg.Key.Reveal()))
 	l := &Log{Scope: fmt.Sprintf("%x", sha256.Sum256(cfg.Key.Reveal())), cfg: cfg, seal: newSealer(cfg)}
 	l.health.init()
+	l.life, l.end = context.WithCancel(context.Background())
+	l.breaker = newBreaker(l.life, dialer(cfg))
 	var err error
-	if l.cl, err = newClient(cfg, kgo.WithHooks(&l.health), kgo.WithDecompressor(&l.unpacker)); err != nil {
+	l.cl, err = newClient(cfg, kgo.Dialer(l.breaker.connect), kgo.WithHooks(&l.health), kgo.WithDecompressor(&l.unpacker))
+	if err != nil {
+		l.end()
 		return nil, err
 	}
 	l.adm = kadm.NewClient(l.cl)
@@ -78,7 +83,6 @@ func New(cfg Config) (*Log, error) {
 		skippedOnce: map[dsv.Partition]bool{},
 		parts:       map[dsv.Partition]*reading{},
 	}
-	l.life, l.end = context.WithCancel(context.Background())
 	return l, nil
 }
 
@@ -108,6 +112,9 @@ func (l *Log) Connect(ctx context.Context, from map[dsv.Partition]Cursor) error 
 	l.health.start(st)
 	l.work.Go(l.probe)
 	l.work.Go(l.guard)
+	if slices.ContainsFunc(st.replicas, func(set ReplicaSet) bool { return set.Size() > 1 }) {
+		l.work.Go(l.watchReplicas)
+	}
 	return nil
 }
 
@@ -146,6 +153,7 @@ func (l *Log) Close() error {
 	}
 	l.work.Wait()
 	l.producer.close()
+	l.breaker.wait()
 	l.cfg.Key.Wipe()
 	return nil
 }

@@ -31,8 +31,8 @@ type topicState struct {
 	unmet   map[string][]unmet // those of wrong that are settings in Kafka's sense, by topic
 	missing []string
 	leaders map[dsv.Partition]int32 // as metadata tells
-	behind  []int32                 // brokers with a replica that is not in sync
 
+	replicas  []ReplicaSet
 	reliances []Reliance
 	embedded  bool // the broker is a Broker
 }
@@ -42,7 +42,7 @@ type topicState struct {
 func inspect(ctx context.Context, adm *kadm.Client, cfg Config) (*topicState, error) {
 	st := &topicState{ids: map[string][16]byte{}, unmet: map[string][]unmet{}, leaders: map[dsv.Partition]int32{}}
 	var found, denied []string
-	replicated := map[string]bool{}
+	details := kadm.TopicDetails{}
 	for _, name := range cfg.Topics() {
 		md, err := adm.Metadata(kadm.WithAuthorizedOps(ctx), name)
 		if errors.Is(err, kerr.TopicAuthorizationFailed) { // neither, since each of them allows to ask
@@ -67,7 +67,7 @@ func inspect(ctx context.Context, adm *kadm.Client, cfg Config) (*topicState, er
 			denied = append(denied, rights+" on topic "+name)
 		}
 		found = append(found, name)
-		replicated[name] = len(st.brokers) > 1 || replication(t) > 1
+		details[name] = t
 		st.judgeShape(cfg, t)
 	}
 	if len(denied) > 0 {
@@ -85,7 +85,8 @@ func inspect(ctx context.Context, adm *kadm.Client, cfg Config) (*topicState, er
 		if err != nil {
 			return nil, fmt.Errorf("settings of topic %s: %w", name, err)
 		}
-		st.judgeSettings(cfg, name, rc.Configs, replicated[name])
+		st.judgeSettings(cfg, name, rc.Configs, len(st.brokers) > 1 || replication(details[name]) > 1)
+		st.addReplicas(cfg, details[name], rc.Configs)
 	}
 	return st, nil
 }
@@ -124,7 +125,6 @@ func (st *topicState) judgeShape(cfg Config, t kadm.TopicDetail) {
 	for _, part := range t.Partitions {
 		if p, ok := cfg.partition(t.Topic, part.Partition); ok {
 			st.leaders[p] = part.Leader
-			st.behind = append(st.behind, slices.DeleteFunc(slices.Clone(part.Replicas), func(b int32) bool { return slices.Contains(part.ISR, b) })...)
 		}
 	}
 	if n, want := len(t.Partitions), cfg.partitionsOf(t.Topic); n < want { // those that somebody has added stay empty
@@ -151,7 +151,7 @@ func (l *Log) Inspect(ctx context.Context) error {
 	_, _ = l.listOffsets(ctx, earliest, l.cfg.all())
 	st, err := inspect(ctx, l.adm, l.cfg)
 	if err == nil {
-		l.behind.Store(slices.Compact(slices.Sorted(slices.Values(st.behind))))
+		l.replicas.Store(st.replicas)
 		l.reliances.Store(st.reliances)
 		err = st.err()
 	}
@@ -169,12 +169,6 @@ func (l *Log) Inspect(ctx context.Context) error {
 func (l *Log) Wrong() string {
 	why, _ := l.wrong.Load().(string)
 	return why
-}
-
-// OutOfSync returns the ids of the brokers whose copy of some partition is not in sync, as of the last answer to Inspect.
-func (l *Log) OutOfSync() []int32 {
-	ids, _ := l.behind.Load().([]int32)
-	return ids
 }
 
 // inspectUntil repeats inspect until the brokers answer and done is true of the

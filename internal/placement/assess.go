@@ -22,6 +22,7 @@ type Layout struct {
 	Keepers   dsv.KeeperSet
 	Zones     Zones                   // IDs that the cluster lacks are ignored.
 	Databases map[string][]dsv.NodeID // the nodes on each server
+	LogNeeds  map[string]bool         // the zones without whose brokers the log takes no writes
 }
 
 // Faults is what has failed already. The zero value is a healthy cluster.
@@ -65,8 +66,9 @@ func (l Layout) assess(d *dsv.Domain, faults Faults) {
 	d.Shards = l.mostHeldBy(d.Nodes, nil)
 	shardsLost := l.mostHeldBy(d.Nodes, faults.NoShards)
 	sharesLost := len(among(l.keepers(), slices.Concat(d.Keepers, faults.NoShare)))
+	stopsLog := d.Kind == dsv.DomainZone && l.LogNeeds[d.Name]
 	d.Costs = those(Costs, map[string]bool{
-		dsv.CostWrites:     q.N-l.mostHeldBy(d.Nodes, faults.NoWrites) < q.W,
+		dsv.CostWrites:     q.N-l.mostHeldBy(d.Nodes, faults.NoWrites) < q.W || stopsLog,
 		dsv.CostReads:      q.N-l.mostHeldBy(d.Nodes, faults.NoReads) < q.K,
 		dsv.CostUnsealing:  len(l.Keepers.Keepers)-sharesLost < l.Keepers.Threshold,
 		dsv.CostRecentData: q.W-shardsLost < q.K, // An acknowledged write may have only w shards.

@@ -80,7 +80,8 @@ func sharedDatabase(d dsv.Domain) *health.Finding {
 }
 
 // setDomains says what the loss of each domain would cost now, and what while each member is stopped.
-func (r *report) setDomains() {
+func (r *report) setDomains(brokers brokerMap) {
+	r.layout.LogNeeds = brokers.neededZones()
 	faults := r.faults()
 	r.st.Domains = r.layout.Assess(faults)
 	for i, m := range r.st.Members {

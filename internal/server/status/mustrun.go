@@ -9,8 +9,8 @@ import (
 )
 
 // setMustRun says for each member why it must keep running: without it, some secret would have fewer than w holders
-// that have their shard and take writes; or the member might not start again.
-func (r *report) setMustRun() {
+// that have their shard and take writes; the log needs a broker on its machine; or the member might not start again.
+func (r *report) setMustRun(brokers brokerMap) {
 	unfit := map[dsv.NodeID]*health.Finding{}
 	for _, m := range r.st.Members {
 		unfit[m.Node] = r.unfitForWrites(m)
@@ -21,6 +21,9 @@ func (r *report) setMustRun() {
 		reasons := r.neededForQuorum(m.Node, unfit)
 		if r.neededForReads(*m) {
 			needed := health.AuditFailing.Newf("reads need it while other nodes cannot write their audit logs")
+			reasons = append(reasons, needed.Cause.Error())
+		}
+		if needed := brokers.neededAt(m.Addr); needed != nil {
 			reasons = append(reasons, needed.Cause.Error())
 		}
 		reasons = append(reasons, m.MustRun...) // These are what the member says of itself.

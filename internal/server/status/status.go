@@ -69,8 +69,9 @@ func (rp *Reporter) Report(ctx context.Context) (dsv.Status, error) {
 func (rp *Reporter) report(ctx context.Context, e effort) (dsv.Status, error) {
 	began := time.Now()
 	r := rp.survey(ctx, e)
-	r.setMustRun()
-	r.setDomains()
+	brokers := newBrokerMap(r.Replica.Log().Replicas(), &r.st)
+	r.setMustRun(brokers)
+	r.setDomains(brokers)
 	r.st.Alarms = health.Messages(r.alarms)
 	r.st.Warnings = health.Messages(r.warnings)
 	r.st.Certificates = rp.cfg.Probe.Certificates()
