@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"net/http/httptrace"
@@ -19,6 +20,7 @@ type tried struct {
 	answer *answer
 	err    *dsv.Error
 	resent bool // another copy of the request may have taken effect
+	took   time.Duration
 }
 
 // tries sends q to each endpoint, beginning at first, for as long as the caller asks for results.
@@ -42,8 +44,9 @@ func (c *Client) tries(ctx context.Context, q *call, first uint32) iter.Seq[trie
 }
 
 func (c *Client) tryAt(ctx context.Context, q call, at uint32) tried {
+	began := time.Now()
 	a, err := c.try(ctx, c.endpoints[at], &q)
-	return tried{at, a, err, q.resent}
+	return tried{at, a, err, q.resent, time.Since(began)}
 }
 
 // hedges reports whether q may go to another node before its try has timed out.
@@ -62,6 +65,10 @@ type hedge struct {
 	open    int // tries whose results were not taken yet
 	results chan tried
 	tasks   sync.WaitGroup
+
+	logBack chan uint32 // gets the endpoint of awaitLog; nil while that does not run
+	awaited *uint32     // Only one endpoint is asked again, so the round ends when the others have answered.
+	settled bool        // No further try may start.
 }
 
 // flight is a try that has started.
@@ -97,8 +104,12 @@ func (h *hedge) run(ctx context.Context, yield func(tried) bool) {
 			return
 		}
 		held = append(held, result)
-		if !harmless(h.q, result.err) || ctx.Err() != nil {
+		if !h.c.harmless(h.q, result.err) || ctx.Err() != nil {
 			h.untried = nil
+			h.logBack = nil
+			h.settled = true
+		} else if result.err.Code == dsv.CodeLogUnavailable {
+			h.awaitLog(ctx, result.at)
 		}
 		if !h.q.read && h.open > 0 {
 			continue
@@ -111,6 +122,28 @@ func (h *hedge) run(ctx context.Context, yield func(tried) bool) {
 		}
 		held = nil
 	}
+}
+
+// awaitLog has the call go again to a node that lacked the log, as soon as that node is ready. Otherwise a
+// try at a node that has failed together with Kafka's leader would hold the round beyond the failover.
+func (h *hedge) awaitLog(ctx context.Context, at uint32) {
+	if h.logBack != nil || h.settled || h.c.detector == nil || !h.q.overlaps {
+		return
+	}
+	h.awaited = cmp.Or(h.awaited, &at)
+	if *h.awaited != at {
+		return
+	}
+	back := make(chan uint32, 1)
+	h.logBack = back
+	h.tasks.Go(func() {
+		for sleep.For(ctx, failoverRest) {
+			if h.c.detector.probe(ctx, at, "/readyz?for=write") == nil {
+				back <- at
+				return
+			}
+		}
+	})
 }
 
 // inDoubt reports whether a write that has failed may have taken effect.
@@ -132,7 +165,7 @@ func (h *hedge) start(ctx context.Context) *flight {
 	own.header = own.header.Clone()
 	h.tasks.Go(func() {
 		result := h.c.tryAt(ctx, own, f.at)
-		settled := result.err == nil || !harmless(&own, result.err)
+		settled := result.err == nil || !h.c.harmless(&own, result.err)
 		if detector != nil && settled && own.overlaps {
 			detector.answered(time.Since(f.began))
 		}
@@ -143,7 +176,7 @@ func (h *hedge) start(ctx context.Context) *flight {
 
 // next returns the next result, or false if another try is due before that.
 func (h *hedge) next(ctx context.Context, newest *flight) (tried, bool) {
-	if len(h.untried) == 0 {
+	if len(h.untried) == 0 && h.logBack == nil {
 		return <-h.results, true
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -158,6 +191,10 @@ func (h *hedge) next(ctx context.Context, newest *flight) (tried, bool) {
 	select {
 	case result := <-h.results:
 		return result, true
+	case at := <-h.logBack:
+		h.logBack = nil
+		h.untried = slices.Concat([]uint32{at}, others)
+		return tried{}, false
 	case at := <-due:
 		i := slices.Index(others, at)
 		h.untried = slices.Concat(others[i:], others[:i])
@@ -175,6 +212,9 @@ func (h *hedge) next(ctx context.Context, newest *flight) (tried, bool) {
 
 // overdue waits until one of the others should be asked, and returns it.
 func (h *hedge) overdue(ctx context.Context, f *flight, others []uint32) (uint32, bool) {
+	if len(others) == 0 {
+		return 0, false
+	}
 	if after := h.c.cfg.HedgeAfter; after > 0 {
 		return others[0], sleep.For(ctx, after)
 	}

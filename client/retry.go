@@ -21,6 +21,9 @@ import (
 const (
 	firstRest = 100 * time.Millisecond
 	longRest  = 2 * time.Second
+
+	// failoverRest replaces these while the log is unavailable. That is no sign of overload, and mostly ends in seconds.
+	failoverRest = 500 * time.Millisecond
 )
 
 // do sends q with the current token. If a node refuses that token and the token file or a new login has
@@ -85,10 +88,17 @@ func (c *Client) doAs(ctx context.Context, q *call, token string) (*answer, erro
 			c.cfg.Waiting(failed.err())
 		}
 		need := time.Since(begin)
-		if q.read {
+		switch {
+		case q.read:
 			need = 0
+		case failed.unknown != nil:
+			need = failed.slowest
 		}
-		if !pause(ctx, max(rest, failed.last.RetryAfter), need) {
+		wait := max(rest, failed.last.RetryAfter)
+		if failed.answered != nil && failed.answered.Code == dsv.CodeLogUnavailable {
+			wait = failoverRest
+		}
+		if !pause(ctx, wait, need) {
 			return nil, failed.err()
 		}
 	}
@@ -100,6 +110,8 @@ func (c *Client) userAgent() string { return cmp.Or(c.cfg.UserAgent, "dsv-client
 // another round is harmless and may help.
 func (c *Client) round(ctx context.Context, q *call, failed *failures) (_ *answer, more bool) {
 	first := c.current.Load()
+	end, _ := ctx.Deadline()
+	failed.slowest = 0
 	for result := range c.tries(ctx, q, first) {
 		at, err := result.at, result.err
 		if err == nil {
@@ -108,15 +120,21 @@ func (c *Client) round(ctx context.Context, q *call, failed *failures) (_ *answe
 			}
 			return result.answer, false
 		}
-		if result.resent && !q.read && failed.unknown == nil {
+		if result.resent && !q.read && (failed.unknown == nil || failed.hasOperation()) {
 			failed.add(unreachable(q, c.endpoints[at], true, io.ErrUnexpectedEOF), true)
 		}
-		again := harmless(q, err)
+		again := c.harmless(q, err)
 		failed.add(err, again)
 		if err.Code == CodeUnreachable && !slices.Contains(failed.silent, c.endpoints[at]) {
 			failed.silent = append(failed.silent, c.endpoints[at])
 		}
 		if ctx.Err() != nil || !again {
+			return nil, false
+		}
+		if err.Code != CodeUnreachable {
+			failed.slowest = max(failed.slowest, result.took)
+		}
+		if failed.hasOperation() && time.Until(end) < failed.slowest { // A try that is cut off would cost the id.
 			return nil, false
 		}
 		more = more || !permanent(err)
@@ -141,11 +159,25 @@ type failures struct {
 	certificate *dsv.Error // the last try that failed on a certificate: that says more than a node that is off
 	unknown     *dsv.Error // the last try of a write that may have had its effect
 	silent      []string   // the endpoints that gave no answer
+
+	slowest time.Duration // the longest wait for an answer in the newest round
+}
+
+// hasOperation reports whether only one try may have taken effect, and its id is known.
+func (f *failures) hasOperation() bool { return f.unknown != nil && f.unknown.Operation != "" }
+
+// dropOperation removes an id that tells of only one of several tries.
+func dropOperation(err *dsv.Error) {
+	err.Operation = ""
+	err.Detail = "it is not known whether the write took effect, in this try or another one"
 }
 
 func (f *failures) add(err *dsv.Error, again bool) {
-	if f.unknown != nil && err.Operation != "" && err.Kind == dsv.KindUnknownOutcome { // the id would speak of this try alone
-		err.Operation, err.Detail = "", "it is not known whether the write took effect, in this try or an earlier one"
+	if f.unknown != nil && err.Operation != "" && err.Kind == dsv.KindUnknownOutcome {
+		dropOperation(err)
+	}
+	if f.hasOperation() && err.Kind == dsv.KindInternal {
+		dropOperation(f.unknown)
 	}
 	// These refusals speak of this try alone.
 	passing := f.unknown != nil && (f.forgetsRefusals || slices.Contains([]dsv.Kind{dsv.KindDiskFull, dsv.KindUnauthenticated, dsv.KindDenied, dsv.KindInvalid, dsv.KindTooLarge}, err.Kind))
@@ -185,7 +217,7 @@ func (f *failures) err() error {
 }
 
 // harmless reports whether q may be sent again after err.
-func harmless(q *call, err *dsv.Error) bool {
+func (c *Client) harmless(q *call, err *dsv.Error) bool {
 	if err.Code == CodeUnreachable {
 		return q.again() || err.Kind == dsv.KindUnavailable
 	}
@@ -195,6 +227,9 @@ func harmless(q *call, err *dsv.Error) bool {
 	}
 	if !a.problem { // a proxy's, which promises nothing
 		return q.again() && slices.Contains([]int{429, 500, 502, 503, 504}, a.Status)
+	}
+	if err.Kind == dsv.KindUnknownOutcome {
+		return !q.read && q.again() && !c.cfg.Once
 	}
 	return err.Kind == dsv.KindUnavailable || err.Kind == dsv.KindTooMany
 }
