@@ -158,7 +158,7 @@ func TestFailover(t *testing.T) {
 		{"503 of a proxy, write", proxy(503), "write", autoKeys, true, 0, ""},
 		{"503 of a proxy, write without a key", proxy(503), "write", noKeys, false, dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown},
 		{"504, read", problem(504, dsv.CodeOutcomeUnknown), "read", autoKeys, false, dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown},
-		{"504, write", problem(504, dsv.CodeOutcomeUnknown), "write", autoKeys, false, dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown},
+		{"504, write", problem(504, dsv.CodeOutcomeUnknown), "write", autoKeys, true, 0, ""},
 		{"broken, read", broken, "read", autoKeys, true, 0, ""},
 		{"broken, write", broken, "write", autoKeys, true, 0, ""},
 		{"broken, write without a key", broken, "write", noKeys, false, dsv.KindUnknownOutcome, client.CodeUnreachable},

@@ -11,8 +11,10 @@
 //   - a connection that broke after the request was sent, and 429 and 500 to 504 of
 //     a proxy in front: for reads, and for writes that carry an idempotency key.
 //     Every write on secrets gets one by itself unless [Config.Once] is set;
-//   - 504 of a node (the outcome is not known) and everything else: never. The error
-//     then holds the operation's id, which [Client.Operation] settles on any node.
+//   - 504 of a node (the outcome is not known): for writes that carry an idempotency key, unless
+//     [Config.Once] is set. If time runs out and only one try may have taken effect, the error
+//     holds its operation's id, which [Client.Operation] settles on any node;
+//   - everything else: never.
 //
 // If a node is silent for unusually long, the client probes it and another node. If only the other
 // one answers, reads and writes of secrets with an idempotency key go there as well, and later calls begin there.

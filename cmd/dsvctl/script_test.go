@@ -10,8 +10,10 @@ import (
 	"math/big"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -122,20 +124,26 @@ func mode(ts *testscript.TestScript, _ bool, args []string) {
 
 // fail makes calls of a name fail from now on: fail get 503 not_enough_shards;
 // fail without arguments ends it.
+// Several pairs of status and code are given in turn, and "200 ok" lets a call through.
 func fail(ts *testscript.TestScript, _ bool, args []string) {
 	v := ts.Value(nodeKey{}).(served).Coordinator
 	if len(args) == 0 {
 		v.FailWith(nil)
 		return
 	}
-	status, err := strconv.Atoi(args[1])
-	ts.Check(err)
+	var calls atomic.Int32
+	answers := slices.Collect(slices.Chunk(args[1:], 2))
 	v.FailWith(func(op string) error {
 		if op != args[0] {
 			return nil
 		}
+		answer := answers[int(calls.Add(1)-1)%len(answers)]
+		status, err := strconv.Atoi(answer[0])
+		if err != nil || status == 200 {
+			return err
+		}
 		return &dsv.Error{
-			Kind: dsv.KindOfStatus(status), Code: dsv.Code(args[2]), Detail: "as the test wants",
+			Kind: dsv.KindOfStatus(status), Code: dsv.Code(answer[1]), Detail: "as the test wants",
 			Have: 2, Need: 3, Silent: []string{"n2", "n4"}, Operation: dsv.TxID{Partition: 1}.String(),
 		}
 	})
