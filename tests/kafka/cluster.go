@@ -38,6 +38,8 @@ type Options struct {
 
 	// Machine, where set, gives the brokers "b1", "b2" … machines of their own. Load does not know of them.
 	Machine Machine `json:"-"`
+	// Settings, where set, returns the whole server.properties of a broker. They must open its first two ports.
+	Settings func(broker int, dataDir string) ([]byte, error) `json:"-"`
 }
 
 // Machine tells the address of a machine, and how to start a process there.

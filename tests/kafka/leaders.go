@@ -19,13 +19,18 @@ func (c *Cluster) MoveLeaders(ctx context.Context) (moved int, err error) {
 		return 0, err
 	}
 	defer adm.Close()
+	return elect(ctx, adm, func(p kadm.PartitionDetail) int { return slices.Index(p.Replicas, p.Leader) + 1 })
+}
+
+// elect rotates the replicas of each partition so that the one at a chosen index is first, and has Kafka elect it.
+func elect(ctx context.Context, adm *kadm.Client, choose func(kadm.PartitionDetail) int) (moved int, err error) {
 	topics, err := adm.ListTopics(ctx)
 	if err != nil {
 		return 0, err
 	}
 	var order kadm.AlterPartitionAssignmentsReq
 	topics.EachPartition(func(p kadm.PartitionDetail) {
-		next := slices.Index(p.Replicas, p.Leader) + 1
+		next := choose(p)
 		order.Assign(p.Topic, p.Partition, slices.Concat(p.Replicas[next:], p.Replicas[:next]))
 	})
 	if _, err := adm.AlterPartitionAssignments(ctx, order); err != nil {

@@ -77,6 +77,19 @@ func (c *Cluster) await(ctx context.Context, i int) error {
 	}
 }
 
+// Removals counts how often the brokers have logged, each since its last start, that one was taken out of the in-sync
+// replicas: by a leader because it lagged, or by the controller because its session ended.
+func (c *Cluster) Removals() (count int, _ error) {
+	for i := range c.state.Options.Brokers {
+		text, err := os.ReadFile(c.path(i+1, "out.log"))
+		if err != nil {
+			return 0, err
+		}
+		count += bytes.Count(text, []byte("Shrinking ISR")) + bytes.Count(text, []byte("Fencing broker"))
+	}
+	return count, nil
+}
+
 func takes(ctx context.Context, addr string) bool {
 	d := net.Dialer{Timeout: time.Second}
 	conn, err := d.DialContext(ctx, "tcp", addr)

@@ -88,6 +88,9 @@ func (c *Cluster) format(ctx context.Context, i int) error {
 
 // properties are the settings of broker i.
 func (c *Cluster) properties(i int) ([]byte, error) {
+	if settings := c.state.Options.Settings; settings != nil {
+		return settings(i, c.path(i, "data"))
+	}
 	me, n := c.state.Brokers[i-1], len(c.state.Brokers)
 	var voters []string
 	for k, b := range c.state.Brokers {
