@@ -78,6 +78,7 @@ var drills = []struct {
 	{"failing", "a disk hangs, and later turns read-only", (*drill).failing},
 	{"grow", "under load a cluster of four nodes moves to one of five", (*drill).grow},
 	{"zone", "under load a zone is killed, cut off and wiped, in layouts of three to five zones", (*drill).zone},
+	{"failover", "under load Kafka's leader is killed, frozen and cut off, and no call fails", (*drill).failover},
 }
 
 func main() {
@@ -124,9 +125,9 @@ func run(ctx context.Context, names []string) error {
 		if len(names) > 0 && !slices.Contains(names, this.name) {
 			continue
 		}
-		if this.name == "zone" && !isolated {
-			if err := playIsolated(ctx, bin); err != nil {
-				failed = append(failed, fmt.Errorf("drill zone FAILED: %w", err))
+		if slices.Contains(withNamespaces, this.name) && !isolated {
+			if err := playIsolated(ctx, bin, this.name); err != nil {
+				failed = append(failed, fmt.Errorf("drill %s FAILED: %w", this.name, err))
 			}
 			continue
 		}

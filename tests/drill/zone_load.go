@@ -46,8 +46,8 @@ func (d *drill) startSteadyLoad(ctx context.Context) *steadyLoad {
 		write := func(ctx context.Context, turn int) error {
 			return d.createIn(ctx, cl, paths[turn%len(paths)].NS.String())
 		}
-		l.workers.Go(func() { l.reads.work(ctx, worker, read) })
-		l.workers.Go(func() { l.writes.work(ctx, worker, write) })
+		l.workers.Go(func() { l.reads.work(ctx, worker, loadRest, read) })
+		l.workers.Go(func() { l.writes.work(ctx, worker, loadRest, write) })
 	}
 	return l
 }
@@ -58,10 +58,10 @@ func (l *steadyLoad) stop() {
 }
 
 // work repeats a turn until it succeeds, so that namespaces which work do not hide one which does not.
-func (p *pauses) work(ctx context.Context, worker int, request func(ctx context.Context, turn int) error) {
+func (p *pauses) work(ctx context.Context, worker int, rest time.Duration, request func(ctx context.Context, turn int) error) {
 	turn := worker
 	var began time.Time
-	for sleep.For(ctx, loadRest) {
+	for sleep.For(ctx, rest) {
 		if began.IsZero() {
 			began = time.Now()
 		}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"net"
 	"net/netip"
@@ -15,19 +16,29 @@ import (
 // isolatedVar is set for a drill that has a network namespace of its own. Its value is the folder of the programs.
 const isolatedVar = "DSV_DRILL_ISOLATED"
 
-// playIsolated plays the drill zone in a process that cannot reach the network of this machine.
-func playIsolated(ctx context.Context, bin string) error {
+// withNamespaces are the drills that use a zoneNetwork.
+var withNamespaces = []string{"zone", "failover"}
+
+// playIsolated plays a drill in a process that cannot reach the network of this machine.
+func playIsolated(ctx context.Context, bin, name string) error {
 	if err := kafka.Fetch(ctx); err != nil {
 		return err
 	}
-	return netns.RunSelf(ctx, isolatedVar+"="+bin, "-layouts", *layoutNames, "-faults", *faultNames, "zone")
+	return netns.RunSelf(ctx, isolatedVar+"="+bin, "-layouts", *layoutNames, "-faults", *faultNames, "-soak", soak.String(), name)
 }
 
 // zoneNetwork routes packets between the clients, who are in the namespace of this process, and a machine per zone.
 type zoneNetwork struct {
 	machines []*netns.Machine // the clients first
 	cutOff   atomic.Pointer[netns.Machine]
+	cutLink  atomic.Pointer[link]
 	routers  sync.WaitGroup
+}
+
+// link is the way from a machine to one port of another.
+type link struct {
+	from *netns.Machine
+	to   netip.AddrPort
 }
 
 // hostAddress returns the address of machine i.
@@ -67,10 +78,14 @@ func (n *zoneNetwork) route(from *netns.Machine) {
 		if err != nil {
 			return
 		}
-		if size < headerSize || packet[0]>>4 != 4 {
+		if size < headerSize+4 || packet[0]>>4 != 4 {
 			continue
 		}
 		destination := netip.AddrFrom4([4]byte(packet[headerSize-4:]))
+		port := binary.BigEndian.Uint16(packet[headerSize+2:]) // TCP and UDP begin with the two ports.
+		if cut := n.cutLink.Load(); cut != nil && *cut == (link{from, netip.AddrPortFrom(destination, port)}) {
+			continue
+		}
 		cutOff := n.cutOff.Load()
 		for i, to := range n.machines {
 			if hostAddress(i) == destination && from != cutOff && to != cutOff {

@@ -64,6 +64,8 @@ type Options struct {
 	CuttableLog bool
 	// Machine, where set, gives "n1", "k1", "b1" and so on machines of their own.
 	Machine kafka.Machine
+	// Bundled runs real brokers with the settings that dsvctl init has put into their bundles. It needs Machine.
+	Bundled bool
 	// Run, where set, runs each dsvctl of Start, and returns what it has printed. Start then waits for no node.
 	Run func(*exec.Cmd) ([]byte, error)
 }

@@ -158,6 +158,12 @@ func (c *Cluster) startLog(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.kafka, err = kafka.Start(ctx, kafka.Options{Brokers: c.opt.Kafka, Dir: filepath.Join(c.opt.Dir, "kafka"), TLSDir: c.lay.Broker(), BasePort: base - 11, Behind: c.frontOf("broker") != nil, Heap: c.opt.Heap, Java: c.opt.Java, Machine: c.opt.Machine})
-	return err
+	o := kafka.Options{Brokers: c.opt.Kafka, Dir: filepath.Join(c.opt.Dir, "kafka"), TLSDir: c.lay.Broker(), BasePort: base - 11, Behind: c.frontOf("broker") != nil, Heap: c.opt.Heap, Java: c.opt.Java, Machine: c.opt.Machine}
+	if c.opt.Bundled {
+		o.Settings = c.bundledSettings
+	}
+	if c.kafka, err = kafka.Start(ctx, o); err != nil || !c.opt.Bundled {
+		return err
+	}
+	return c.allowNodes(ctx)
 }
