@@ -4,7 +4,7 @@
 # Builds a release: for each platform an archive with both commands, the manual and the licence texts, for each Linux
 # a Debian package with the same, and SHA256SUMS. They go into FOLDER, or replace dist/ once all are built.
 # Windows gets dsvctl alone. PLATFORMS="linux/amd64" builds fewer. The script needs dpkg-deb, GNU tar and zip.
-# It builds with the Go that tools/toolchain.sh chooses.
+# It builds with the Go that tools/toolchain.sh chooses. KAFKA=1 adds the package dsv-kafka, which needs Maven and unzip.
 set -eu
 umask 022
 out=
@@ -42,6 +42,10 @@ package() {
 	tools/dist/deb.sh "$root" "$2" "$1" "$work/dist/dsv_${version}_$1.deb"
 }
 
+if [ "${KAFKA:-0}" != 0 ]; then
+	tools/dist/kafka/jars.sh "$work/jars"
+	tools/dist/kafka/deb.sh "$work/jars" "$work/dist"
+fi
 tools/dist/manual.sh "$work/manual"
 go test -vet=off -count=1 -run TestManPages ./cmd/dsvctl -man "$work/man"
 gzip -9n "$work"/man/*
