@@ -1,19 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv/internal/cli/waiting"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/machine"
-	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 func installCommand(a *app) *cobra.Command {
@@ -24,20 +23,28 @@ func installCommand(a *app) *cobra.Command {
 standard input. With --dir, do that through SSH on each HOST, or else on all
 machines that run a node or a keeper.
 
-It is safe to repeat, and restarts nothing. If an installed file differs from
-the bundle's, it changes nothing until --replace says which files to take.
-See docs/install/bundles.md.
+If the brokers of a new cluster have the package dsv-kafka, --dir without a HOST
+also formats and starts them, creates the log and the first tokens, and waits
+until the cluster is healthy. Each wait lasts up to --timeout, here 5m. Later it
+formats or restarts a broker only if asked: see docs/operate/brokers.md.
 
-Exit codes with --dir: 0 success; 6 some machines have failed; 7 all have.`,
+It is safe to repeat. If an installed file differs from the bundle's, it changes
+nothing until --replace says which files to take. See docs/install/bundles.md.
+
+Exit codes with --dir: 0 success; 5 a step is unsafe, and was refused; 6 some
+machines have failed; 7 all have, or the brokers are not ready.`,
 		Example: `  dsvctl install --dir prod
   dsvctl install --dir prod --replace people.pub
+  dsvctl install --dir prod --format-broker vault2
   dsvctl install vault1.example.com.tar`,
 	}
-	var o machine.Options
-	dir := c.Flags().String("dir", "", "directory of the cluster, made by dsvctl init")
+	o := remoteInstall{app: a}
+	c.Flags().StringVar(&o.dir, "dir", "", "directory of the cluster, made by dsvctl init")
 	root := c.Flags().String("root", "/", "install below this directory, as for an image, and start nothing")
 	c.Flags().BoolVar(&o.NoStart, "no-start", false, "do not enable or start the services")
 	c.Flags().StringSliceVar(&o.Replace, "replace", nil, "installed files to replace, keeping the others: names like dsv.yaml, or certificates, all or none")
+	c.Flags().BoolVar(&o.formatBroker, "format-broker", false, "format the empty disk of each HOST's broker, if Kafka can lose no record by that")
+	c.Flags().BoolVar(&o.restartBrokers, "restart-brokers", false, "install the brokers' machines, and restart each broker in turn while all are in sync")
 	ssh := a.sshFlag(c)
 	c.RunE = func(cmd *cobra.Command, list []string) error {
 		for _, name := range o.Replace {
@@ -45,15 +52,20 @@ Exit codes with --dir: 0 success; 6 some machines have failed; 7 all have.`,
 				return usage(fmt.Sprintf("--replace cannot take %q: write a name like dsv.yaml, or certificates, all or none", name))
 			}
 		}
+		if err := o.checkBrokerFlags(list); err != nil {
+			return err
+		}
 		switch {
-		case *dir != "" && cmd.Flags().Changed("root"):
+		case o.dir != "" && cmd.Flags().Changed("root"):
 			return usage("--root is for a BUNDLE on this machine, and --dir for other machines: use one of them")
-		case *dir != "":
-			return a.installRemotely(cmd.Context(), *dir, list, ssh(), o)
+		case o.dir != "":
+			o.ssh = ssh()
+			err := o.run(cmd.Context(), list)
+			return cmp.Or(cmd.Context().Err(), err)
 		case len(list) != 1 || cmd.Flags().Changed("ssh"):
 			return usage("name one bundle for this machine, or give --dir to reach the machines through SSH")
 		}
-		return a.installHere(cmd.Context(), list[0], *root, o)
+		return a.installHere(cmd.Context(), list[0], *root, o.Options)
 	}
 	return c
 }
@@ -94,23 +106,4 @@ func (a *app) readBundle(file string) (*bundle.Bundle, error) {
 		return nil, usage(fmt.Sprintf("%s: %v", from.Name(), err))
 	}
 	return b, nil
-}
-
-func (a *app) installRemotely(ctx context.Context, dir string, hosts []string, ssh machine.SSH, o machine.Options) error {
-	r, err := setup.View(dir) // `dsvctl member` has the lock while it waits for the node that this installs.
-	if err != nil {
-		return err
-	}
-	machines, err := a.chooseMachines(r, hosts)
-	if err != nil {
-		return err
-	}
-	d := delivery{ssh: ssh, archive: r.Bundle, retry: "dsvctl install --dir " + setup.ShellWord(dir)}
-	if o.NoStart {
-		d.flags = append(d.flags, "--no-start")
-	}
-	if len(o.Replace) > 0 {
-		d.flags = append(d.flags, "--replace", strings.Join(o.Replace, ","))
-	}
-	return a.deliver(ctx, d, machines)
 }

@@ -67,7 +67,21 @@ type delivery struct {
 	ssh     machine.SSH
 	archive func(setup.Machine) ([]byte, error)
 	flags   []string // of `dsvctl install`
-	retry   string   // the command that repeats the delivery, without hosts
+	retry   string   // the command that repeats the delivery, without hosts; empty for one step of a longer command
+	quiet   bool     // hides what the machines print, but not their errors
+}
+
+// advice says how to go on after some hosts have failed.
+func (d delivery) advice(failed []string) string {
+	if d.retry == "" {
+		return "run this again"
+	}
+	slices.Sort(failed)
+	retry := append([]string{d.retry}, d.flags...)
+	if d.ssh != machine.DefaultSSH {
+		retry = append(retry, "--ssh", setup.ShellWord(string(d.ssh)))
+	}
+	return "run: " + strings.Join(append(retry, failed...), " ")
 }
 
 // deliver serves all machines at once, and goes on if some fail. It sends nothing unless each has an archive.
@@ -89,6 +103,9 @@ func (a *app) deliver(ctx context.Context, d delivery, machines []setup.Machine)
 		out, err := d.ssh.Dsvctl(ctx, m.Host, archives[i], slices.Concat([]string{"install", "-"}, d.flags)...)
 		mu.Lock()
 		defer mu.Unlock()
+		if d.quiet {
+			out = nil
+		}
 		for line := range strings.Lines(string(out)) {
 			fmt.Fprintf(a.stdout, "%s: %s\n", m.Host, output.Shown(strings.TrimSpace(line)))
 		}
@@ -101,12 +118,7 @@ func (a *app) deliver(ctx context.Context, d delivery, machines []setup.Machine)
 		return ctx.Err()
 	}
 
-	slices.Sort(failed)
-	retry := append([]string{d.retry}, d.flags...)
-	if d.ssh != machine.DefaultSSH {
-		retry = append(retry, "--ssh", setup.ShellWord(string(d.ssh)))
-	}
-	a.note("%d of %s failed. Mend that, and run: %s", len(failed), output.Some(len(machines), "machine"), strings.Join(append(retry, failed...), " "))
+	a.note("%d of %s failed. Mend that, and %s", len(failed), output.Some(len(machines), "machine"), d.advice(failed))
 	if len(failed) == len(machines) {
 		return exitError(exitUnavailable)
 	}

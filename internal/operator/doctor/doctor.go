@@ -110,6 +110,9 @@ func Machine(ctx context.Context, m *machine.Machine) (Report, error) {
 	}
 	if m.Folder(bundle.Broker) != "" {
 		probes = append(probes, known(checkExpiry(m.Path(bundle.BrokerFolder, bundle.KeystoreFile))))
+		if m.HasBrokerPackage() {
+			probes = append(probes, serviceProbe(m, bundle.Broker, m.Path(bundle.BrokerDataDir)))
+		}
 	}
 	if len(probes) == 0 {
 		return Report{}, errors.New("no node and no keeper is installed here, or only root can see them. " +

@@ -46,7 +46,7 @@ type change struct {
 	kept      []string
 }
 
-// Install gives the machine the users, folders and units of a bundle, and starts its keeper and node. It checks all
+// Install gives the machine the users, folders and units of a bundle, and starts its processes. It checks all
 // that it can before it changes anything. It can be repeated, and never restarts a process.
 func (m *Machine) Install(ctx context.Context, b *bundle.Bundle, o Options) error {
 	if b.Renewal {
@@ -72,13 +72,16 @@ func (m *Machine) Install(ctx context.Context, b *bundle.Bundle, o Options) erro
 			return err
 		}
 	}
+	var brokerErr error // A broker without its disk does not hold up the keeper and the node.
 	for _, c := range changes {
 		unit := Services[c.role].Unit
 		switch {
-		case c.role == bundle.Broker:
+		case c.role == bundle.Broker && !m.HasBrokerPackage():
 			m.tellOfBroker(b.KafkaID)
 		case o.NoStart:
 			m.Say("%s is not started, as asked", unit)
+		case c.role == bundle.Broker:
+			brokerErr = m.startBroker(ctx, b.Manifest)
 		case c.role == bundle.Node && b.Hold != "":
 			m.Say("%s is not started: %s", unit, b.Hold)
 		default:
@@ -87,15 +90,7 @@ func (m *Machine) Install(ctx context.Context, b *bundle.Bundle, o Options) erro
 			}
 		}
 	}
-	return nil
-}
-
-func (m *Machine) tellOfBroker(kafkaID string) {
-	if exists(m.Path(bundle.BrokerDataDir, "meta.properties")) {
-		return
-	}
-	m.Say("before the first start of a new broker, run as the user %s: kafka-storage.sh format -t %s -c %s",
-		Services[bundle.Broker].User, kafkaID, filepath.Join(bundle.BrokerFolder, bundle.PropertiesFile))
+	return brokerErr
 }
 
 // plan returns the changes, or the reason to make none.

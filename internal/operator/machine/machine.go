@@ -19,14 +19,14 @@ import (
 type Service struct {
 	Folder string
 	User   string
-	Unit   string // empty for a broker, which the operator runs
+	Unit   string
 }
 
 // Services has the place of each role.
 var Services = map[bundle.Role]Service{
 	bundle.Node:   {Folder: "/etc/dsv", User: "dsv", Unit: "dsvnode.service"},
 	bundle.Keeper: {Folder: "/etc/dsv-keeper", User: "dsv-keeper", Unit: "dsvkeeper.service"},
-	bundle.Broker: {Folder: bundle.BrokerFolder, User: "kafka"},
+	bundle.Broker: {Folder: bundle.BrokerFolder, User: "kafka", Unit: "dsv-kafka.service"},
 }
 
 // Machine is the machine that this process runs on, or an image of one.
@@ -35,7 +35,7 @@ type Machine struct {
 	Root string
 	// Live says that systemd manages Root, so that services can be started.
 	Live bool
-	// Run runs one of systemd's tools, and returns its output.
+	// Run runs dsv-kafka or one of systemd's tools, and returns its output.
 	Run func(ctx context.Context, tool string, args ...string) (string, error)
 	// Say reports a step.
 	Say func(format string, a ...any)

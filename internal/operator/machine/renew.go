@@ -101,7 +101,7 @@ func (m *Machine) renewalOwner(c *change) (Owner, error) {
 func (m *Machine) awaitReload(ctx context.Context, c *change, manifest bundle.Manifest) error {
 	until := c.leaf().NotAfter.UTC().Format(time.DateOnly)
 	if c.role == bundle.Broker {
-		m.Say("the broker has a certificate until %s. Kafka reads it at its start: restart one broker at a time", until)
+		m.Say("the broker has a certificate until %s. Kafka reads it at its start: restart one broker at a time, as docs/operate/brokers.md shows", until)
 		return nil
 	}
 	listen, err := m.listenerOf(c.role, manifest)

@@ -34,6 +34,11 @@ var plainWord = regexp.MustCompile(`^[\w.,@+-]+$`).MatchString
 // Dsvctl runs dsvctl as root on a host, and returns its standard output. After a failure, the error has its
 // standard error.
 func (s SSH) Dsvctl(ctx context.Context, host string, input []byte, args ...string) ([]byte, error) {
+	return s.run(ctx, host, input, asRoot+" dsvctl", args...)
+}
+
+// run appends args to a command line, and runs that on a host.
+func (s SSH) run(ctx context.Context, host string, input []byte, command string, args ...string) ([]byte, error) {
 	for _, arg := range args {
 		if !plainWord(arg) {
 			return nil, fmt.Errorf("%q cannot be passed to another machine", arg)
@@ -42,7 +47,7 @@ func (s SSH) Dsvctl(ctx context.Context, host string, input []byte, args ...stri
 	ctx, cancel := context.WithTimeout(ctx, remoteTime)
 	defer cancel()
 	var stdout, stderr boundedOutput
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", "exec "+string(s)+` "$@"`, "sh", host, asRoot+" dsvctl "+strings.Join(args, " "))
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", "exec "+string(s)+` "$@"`, "sh", host, command+" "+strings.Join(args, " "))
 	cmd.Stdin = bytes.NewReader(input)
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr

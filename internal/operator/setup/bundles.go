@@ -42,6 +42,16 @@ func (m Machine) RunsDSV() bool {
 	return slices.ContainsFunc(m.processes, func(p process) bool { return p.role != bundle.Broker })
 }
 
+// BrokerID returns Kafka's id of the machine's broker, or 0 if it has none.
+func (m Machine) BrokerID() int32 {
+	for _, p := range m.processes {
+		if p.role == bundle.Broker {
+			return int32(p.broker + 1)
+		}
+	}
+	return 0
+}
+
 // Machines returns the hosts of nodes and keepers, and those of brokers that use the cluster's certificates.
 func (r *Runner) Machines() []Machine {
 	var all []Machine
@@ -60,7 +70,7 @@ func (r *Runner) Machines() []Machine {
 	for _, k := range r.t.Keepers.Keepers {
 		add(hostOf(k.Addr), process{role: bundle.Keeper, name: string(k.Keeper), folder: r.lay.Keeper(k.Keeper), port: portOf(k.Addr)})
 	}
-	if r.t.Log.TLS && r.t.Log.Kafka.CA == "" {
+	if r.t.bundlesBrokers() {
 		for i, address := range r.t.Log.Brokers {
 			add(hostOf(address), process{role: bundle.Broker, name: strconv.Itoa(i + 1), folder: r.lay.Broker(), broker: i})
 		}

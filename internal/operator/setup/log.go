@@ -129,6 +129,9 @@ func (w *logWork) do(ctx context.Context) error {
 		return logError("topics", err)
 	}
 	w.say("log   topics %s (%d partitions) and %s have the right settings", cfg.Topics()[0], t.Log.Partitions, cfg.Topics()[1])
+	if err := t.allowNodes(ctx, cfg, w.say); err != nil {
+		return err
+	}
 	if cfg.Generation > 0 {
 		l, found, err := w.open(ctx, commitlog.Control)
 		if err != nil {

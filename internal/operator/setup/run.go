@@ -93,6 +93,9 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 		ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 		defer cancel()
 		r.say("log   asking %s, for up to %s", strings.Join(r.t.Log.Brokers, ", "), o.Timeout)
+		if r.Bundles && r.t.bundlesBrokers() && !exists(r.lay.Bundles()) {
+			r.say("log   if dsvctl install is to start these brokers, press Ctrl-C and add --offline")
+		}
 		if err := r.log(ctx); err != nil {
 			return err
 		}
@@ -107,6 +110,9 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 	err := r.tellPeople()
 	if err == nil && o.Offline && !exists(r.lay.Token()) { // with a token, the log was made before
 		r.say("offline: nothing was written to the log; run init again without --offline when the brokers are up, before any node starts")
+		if r.Bundles && r.t.bundlesBrokers() {
+			r.say("With the package dsv-kafka on the brokers' machines, dsvctl install --dir %s does all that.", ShellWord(r.Dir))
+		}
 	}
 	return err
 }

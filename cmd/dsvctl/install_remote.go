@@ -1,0 +1,114 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/operator/rollout"
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+// remoteInstall is `dsvctl install --dir`.
+type remoteInstall struct {
+	machine.Options
+	app            *app
+	dir            string
+	ssh            machine.SSH
+	formatBroker   bool
+	restartBrokers bool
+}
+
+// checkBrokerFlags refuses the flags for brokers where they have no meaning.
+func (in *remoteInstall) checkBrokerFlags(hosts []string) error {
+	switch {
+	case !in.formatBroker && !in.restartBrokers:
+	case in.dir == "":
+		return usage("--dir is missing: all brokers are asked before one is formatted or restarted")
+	case in.NoStart, in.formatBroker && in.restartBrokers:
+		return usage("give only one of --format-broker, --restart-brokers and --no-start")
+	case in.formatBroker && len(hosts) == 0:
+		return usage("--format-broker needs the HOST whose broker has lost its disk")
+	}
+	return nil
+}
+
+func (in *remoteInstall) run(ctx context.Context, named []string) error {
+	r, err := setup.View(in.dir) // `dsvctl member` has the lock while it waits for the node that this installs.
+	if err != nil {
+		return err
+	}
+	machines, err := in.app.chooseMachines(r, named)
+	if err != nil {
+		return err
+	}
+	steps, err := in.rollout(r)
+	if err != nil {
+		return err
+	}
+	in.app.waiting.End()
+	hosts := hostsOf(machines)
+	switch {
+	case (in.formatBroker || in.restartBrokers) && len(steps.Brokers) == 0:
+		return usage("this cluster's brokers do not use its certificates, so dsvctl does not manage them")
+	case in.formatBroker:
+		return steps.Format(ctx, hosts)
+	case in.restartBrokers && len(named) > 0:
+		return steps.Restart(ctx, hosts)
+	case in.restartBrokers:
+		return steps.Restart(ctx, lists.Map(steps.Brokers, func(b rollout.Broker) string { return b.Host }))
+	case len(named) == 0 && !in.NoStart:
+		if handled, err := steps.Create(ctx, hosts); handled {
+			return err
+		}
+	}
+	d := in.delivery(r, !in.NoStart)
+	d.retry = "dsvctl install --dir " + setup.ShellWord(in.dir)
+	return in.app.deliver(ctx, d, machines)
+}
+
+func (in *remoteInstall) delivery(r *setup.Runner, start bool) delivery {
+	d := delivery{ssh: in.ssh, archive: r.Bundle}
+	if !start {
+		d.flags = append(d.flags, "--no-start")
+	}
+	if len(in.Replace) > 0 {
+		d.flags = append(d.flags, "--replace", strings.Join(in.Replace, ","))
+	}
+	return d
+}
+
+func (in *remoteInstall) rollout(r *setup.Runner) (*rollout.Rollout, error) {
+	kafka := r.OwnKafka(in.app.stdout)
+	stage, err := kafka.Stage()
+	if err != nil {
+		return nil, err
+	}
+	say := func(format string, list ...any) { fmt.Fprintf(in.app.stdout, format+"\n", list...) }
+	return &rollout.Rollout{
+		Brokers: lists.Pick(r.Machines(), func(m setup.Machine) (rollout.Broker, bool) {
+			return rollout.Broker{ID: m.BrokerID(), Host: m.Host, Stolen: r.TheftMark(m) != ""}, m.BrokerID() != 0
+		}),
+		Stage:    stage,
+		Machines: in.ssh,
+		Kafka:    kafka,
+		Deliver: func(ctx context.Context, hosts []string, start bool) error {
+			d := in.delivery(r, start)
+			// Until the log exists, the machines would advise the very steps that follow.
+			now, _ := kafka.Stage()
+			d.quiet = !start || now == setup.NoLog
+			return in.app.deliver(ctx, d, machinesAt(r, hosts))
+		},
+		AwaitHealthy: func(ctx context.Context) error { return rollout.AwaitHealthy(ctx, r, say) },
+		Timeout:      cmp.Or(in.app.flags.Timeout, rollout.DefaultTimeout),
+		Say:          say,
+	}, nil
+}
+
+func machinesAt(r *setup.Runner, hosts []string) []setup.Machine {
+	return slices.DeleteFunc(r.Machines(), func(m setup.Machine) bool { return !slices.Contains(hosts, m.Host) })
+}
