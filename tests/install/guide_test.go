@@ -22,7 +22,7 @@ var apacheKafka = flag.Bool("apache-kafka", false, "follow the guide with Apache
 
 // guideCommands returns the commands of the guide. A here-document belongs to its command.
 func guideCommands(t *testing.T) []string {
-	page := read(t, filepath.Join(checkout(t), "docs/install/five-machines.md"))
+	page := read(t, filepath.Join(checkout(t), "docs/install/existing-kafka.md"))
 	var commands []string
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(page, -1) {
 		commands = append(commands, regexp.MustCompile(`.*<<EOF\n(?s:.*?)\nEOF|.+`).FindAllString(block[1], -1)...)
