@@ -237,7 +237,7 @@ kafka-down: ## stop what kafka-up started
 ##@ Packages and deployments
 
 .PHONY: dist
-dist: ## archives for Linux, macOS and Windows, Debian packages and checksums into dist/ (Debian)
+dist: ## archives for Linux, macOS and Windows, Debian packages and checksums into dist/ (Debian); KAFKA=1 adds dsv-kafka (Maven)
 	tools/dist/dist.sh
 
 .PHONY: image
@@ -272,6 +272,10 @@ test-keycloak: ## single sign-on with a real Keycloak, for dsvctl and the consol
 .PHONY: test-systemd
 test-systemd: build ## the package's units and timers under a real systemd, in a container (root on Debian)
 	tests/systemd/run.sh
+
+.PHONY: test-brokers
+test-brokers: build ## five containers get both packages, and their brokers are upgraded and replaced under load (root on Debian, Maven)
+	tests/systemd/brokers.sh
 
 .PHONY: test-kubernetes
 test-kubernetes: build ## the Kubernetes pages of docs/ on a real Kubernetes of one machine (root on Debian, micromamba)

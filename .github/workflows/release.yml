@@ -36,7 +36,7 @@ jobs:
           go-version: "1.26"
           check-latest: true
           cache: false # A release takes nothing that another run has compiled.
-      - run: make dist
+      - run: make dist KAFKA=1
       - name: Publish the archives, the packages and their checksums
         env:
           GH_TOKEN: ${{ github.token }}
