@@ -104,8 +104,8 @@ func (o *moveOptions) move(ctx context.Context, a *app, m *transfer.Move) error 
 		a.note("would move %s", count)
 		return nil
 	}
-	// Without a terminal, unknown readers stop no move: a script whose token lacks the verb observe must keep working.
-	if whole || len(m.Warnings) > 0 || m.ReadersUnknown && terminal.Is(a.stdin) {
+	// Unknown readers stop only a typed command: a script whose token lacks the verb observe must keep working.
+	if whole || len(m.Warnings) > 0 || m.ReadersUnknown && terminal.Interactive(a.stdin, a.stdout) {
 		if err := a.confirmName(ctx, fmt.Sprintf("this moves %s in %s", count, a.clusterName()), source, o.yes); err != nil {
 			return err
 		}

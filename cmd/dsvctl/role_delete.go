@@ -15,8 +15,8 @@ import (
 
 const deleteRoleYesHelp = "at a terminal, do not ask before deleting a role that tokens have"
 
-// confirmRoleLoss names the tokens that lose a role by some changes, and then asks unless yes is set. It asks only at
-// a terminal, because the scripts of earlier releases give no --yes.
+// confirmRoleLoss names the tokens that lose a role by some changes, and then asks unless yes is set. It asks no
+// script, because those of earlier releases give no --yes.
 func confirmRoleLoss(ctx context.Context, a *app, observer *client.Client, yes bool, changes ...policyfile.Change) error {
 	deleted := lists.Pick(changes, func(c policyfile.Change) (string, bool) {
 		return c.Path, c.Action == policyfile.Delete && c.Type == auth.RoleType
@@ -36,7 +36,7 @@ func confirmRoleLoss(ctx context.Context, a *app, observer *client.Client, yes b
 			a.note("warning: these tokens lose the role %s for good, even if you create it again:\n  %s", role, strings.Join(losers, "\n  "))
 		}
 	}
-	if len(inUse) == 0 || !terminal.Is(a.stdin) {
+	if len(inUse) == 0 || !terminal.Interactive(a.stdin, a.stdout) {
 		return nil
 	}
 	a.waiting.End()

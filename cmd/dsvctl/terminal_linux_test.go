@@ -217,7 +217,7 @@ func onTerminal(t *testing.T, env []string, command string) (control, tty *os.Fi
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	stuck := time.AfterFunc(20*time.Second, func() { _ = cmd.Process.Kill() })
+	stuck := time.AfterFunc(long.Patience, func() { _ = cmd.Process.Kill() })
 	t.Cleanup(func() { stuck.Stop() })
 	return control, tty, cmd
 }

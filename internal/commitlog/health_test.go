@@ -278,3 +278,20 @@ func testNoRoom(t *testing.T) {
 	}
 	eventually(t, "up again", time.Second, func() bool { return !a.Down() })
 }
+
+func TestAwaitSpansOutlastsSilence(t *testing.T) {
+	bubble(t, func(t *testing.T, _ *world, a *node, network *memnet.Net) {
+		a.append(0, "0")
+		network.CutBoth("n", brokers)
+		eventually(t, "silent", 2*time.Second, func() bool { return a.Silent(0) })
+		short, cancel := contextFor(t, time.Second)
+		defer cancel()
+		if _, err := a.AwaitSpans(short, 0); !errors.Is(err, commitlog.ErrSilent) {
+			t.Errorf("without time to wait: %v", err)
+		}
+		time.AfterFunc(5*time.Second, func() { network.HealBoth("n", brokers) })
+		if spans, err := a.AwaitSpans(ctx(t), 0); err != nil || spans[0].End != 1 {
+			t.Errorf("spans %v, error %v", spans, err)
+		}
+	})
+}

@@ -169,6 +169,18 @@ func (l *Log) Spans(ctx context.Context, ps ...dsv.Partition) ([]Span, error) {
 	return lists.Map(ps, func(p dsv.Partition) Span { return Span{begins[p], ends[p]} }), err
 }
 
+// AwaitSpans is Spans for a caller that would rather wait than fail: it outlasts a silent leader until ctx ends.
+// It still fails at once if Kafka refuses this process, or if the log is Gone.
+func (l *Log) AwaitSpans(ctx context.Context, ps ...dsv.Partition) ([]Span, error) {
+	for {
+		spans, err := l.Spans(ctx, ps...)
+		temporary := errors.Is(err, ErrSilent) && !l.health.refused.Load() && l.Gone() == ""
+		if !temporary || !sleep.For(ctx, retryPause/5) {
+			return spans, err
+		}
+	}
+}
+
 // Ends is EndOffset for all partitions, in one try. It skips those that are silent, or whose leaders do not answer before ctx ends.
 func (l *Log) Ends(ctx context.Context) map[dsv.Partition]int64 {
 	ends, _ := l.listOffsets(ctx, latest, slices.DeleteFunc(l.cfg.all(), l.Silent)) // the client would wait for a silent broker past any deadline

@@ -109,7 +109,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, known meta.Config) (
 		return controlTopic{}, err
 	}
 	defer func() { _ = l.Close() }()
-	spans, err := l.Spans(asking, commitlog.Control)
+	spans, err := l.AwaitSpans(asking, commitlog.Control)
 	if err != nil || spans[0].End == spans[0].Begin {
 		return controlTopic{}, err
 	}

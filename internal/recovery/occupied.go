@@ -39,7 +39,7 @@ func hasOtherKey(ctx context.Context, cfg commitlog.Config) (other bool, _ error
 		return false, err
 	}
 	defer func() { _ = l.Close() }()
-	spans, err := l.Spans(ctx, commitlog.Control)
+	spans, err := l.AwaitSpans(ctx, commitlog.Control)
 	if err != nil || spans[0].End == spans[0].Begin {
 		return false, err
 	}

@@ -13,6 +13,9 @@ import (
 // EndOfInput is what a person types to end standard input.
 const EndOfInput = "Ctrl-D"
 
+// leadsProcessGroup holds for a command of an interactive shell. The commands of a script stay in the script's group.
+func leadsProcessGroup() bool { return unix.Getpgrp() == unix.Getpid() }
+
 // makeRaw turns echo and line editing off. restore drops unread input, so the shell gets nothing that was meant for us.
 func makeRaw(fd int) (restore func(), err error) {
 	before, err := unix.IoctlGetTermios(fd, ttyGet)

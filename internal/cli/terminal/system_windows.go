@@ -12,6 +12,9 @@ import (
 // EndOfInput is what a person types to end standard input.
 const EndOfInput = "Ctrl-Z and Enter"
 
+// leadsProcessGroup is false, because nothing on Windows tells a typed command from a line of a script.
+func leadsProcessGroup() bool { return false }
+
 // makeRaw turns echo and line editing off. restore drops unread input, so the shell gets nothing that was meant for us.
 func makeRaw(fd int) (restore func(), err error) {
 	before, err := term.MakeRaw(fd)

@@ -17,6 +17,10 @@ func Is(f any) bool {
 	return ok && term.IsTerminal(int(t.Fd()))
 }
 
+// Interactive reports whether a person has typed this very command. A script that was started by hand has the same
+// terminal, so a question that an earlier release did not ask must depend on this, and not on [Is].
+func Interactive(stdin, stdout any) bool { return Is(stdin) && Is(stdout) && leadsProcessGroup() }
+
 // Width returns the columns of the terminal, or of COLUMNS. It is 0 for a pipe or a file, in which a row
 // stays one line for grep and awk.
 func Width(out io.Writer, getenv func(string) string) int {

@@ -255,7 +255,9 @@ func survey(ctx context.Context, l *commitlog.Log, want *metapb.Config, ps []dsv
 // scan calls take with the records of some partitions, up to the end that each has now, or until take has seen
 // enough of it.
 func scan(ctx context.Context, l *commitlog.Log, ps []dsv.Partition, take func(commitlog.Record, *metapb.Record) (enough bool, err error)) error {
-	spans, err := l.Spans(ctx, ps...)
+	asking, cancel := context.WithTimeout(ctx, DefaultTimeout)
+	defer cancel()
+	spans, err := l.AwaitSpans(asking, ps...)
 	if err != nil {
 		return logError("read", err)
 	}

@@ -2,12 +2,17 @@ package main
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+
+	"github.com/dsvault/dsv/tests/kit/pty"
 )
 
-func TestDeletingARoleInUseAsks(t *testing.T) {
+// TestTypedCommandsAsk covers the questions that a script does not get.
+func TestTypedCommandsAsk(t *testing.T) {
 	c, _ := scriptCluster(t)
 	dir := t.TempDir()
 	cluster := c.Context()
@@ -19,6 +24,7 @@ func TestDeletingARoleInUseAsks(t *testing.T) {
 	if err := os.WriteFile(stale, []byte("roles: {}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	mover := filepath.Join(dir, "mover.token")
 	for _, step := range []struct{ command, answer, says string }{
 		{"role create a --rule a=read", "", "created role a"},
 		{"role create b --rule b=read", "", "created role b"},
@@ -27,6 +33,9 @@ func TestDeletingARoleInUseAsks(t *testing.T) {
 		{"role delete a", "no\n", "not confirmed"},
 		{"role delete a", "a\n", "deleted role a"},
 		{"access apply --yes " + stale, "", "deleted role b"},
+		{"secret generate a:OLD", "", "version 1"},
+		{"token create --name mover --prefix a --verb read,history,destroy,import --out " + mover, "", "mover"},
+		{"secret move a:OLD a:NEW --token-file " + mover, "no\n", "not confirmed"},
 	} {
 		control, _, cmd := onTerminal(t, env, step.command)
 		if step.answer != "" {
@@ -39,5 +48,19 @@ func TestDeletingARoleInUseAsks(t *testing.T) {
 		if err := cmd.Wait(); (err != nil) != (step.answer == "no\n") {
 			t.Fatalf("%s: %v", step.command, err)
 		}
+	}
+
+	control, tty := pty.Open(t)
+	script := exec.CommandContext(t.Context(), "sh", "-c", `dsvctl secret move a:OLD a:NEW --token-file "$0"; echo "exit $?"`, mover)
+	script.Env = append(env, "PATH="+os.Getenv("PATH"))
+	script.Stdin = tty
+	script.Stdout = tty
+	script.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	if err := script.Start(); err != nil {
+		t.Fatal(err)
+	}
+	readUntil(t, control, "exit 0")
+	if err := script.Wait(); err != nil {
+		t.Error(err)
 	}
 }
