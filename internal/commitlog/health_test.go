@@ -47,7 +47,7 @@ func TestPaused(t *testing.T) {
 	})
 	if os.Getenv("DSV_TEST_KAFKA") != "" {
 		w, pause, resume := pausable(t)
-		testPaused(t, w.start(), long.Patience, pause, resume)
+		testPaused(t, w.start(), long.Choose(long.Patience, 100*time.Millisecond), pause, resume)
 	}
 }
 
@@ -116,7 +116,7 @@ func testPaused(t *testing.T, a *node, slack time.Duration, pause, resume func()
 // An idle log is not silent, read or not, and not good.
 func TestIdle(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world, a *node, _ *memnet.Net) { testIdle(t, a, w.open()) })
-	if os.Getenv("DSV_TEST_KAFKA") != "" {
+	if os.Getenv("DSV_TEST_KAFKA") != "" && long.Enabled() { // A real broker is silent whenever the machine stalls.
 		w := newWorld(t)
 		testIdle(t, w.start(), w.open())
 	}

@@ -140,7 +140,7 @@ func (d *drill) backup() {
 	})
 	d.Step("the secrets are back", func(ctx context.Context) error {
 		left := enough
-		for p := range d.ledger.Values() { // in no order, so of all partitions
+		for p := range d.ledger.Values() { // in no order
 			if err := cluster.Within(ctx, time.Minute, func() error { _, err := d.clients[0].Get(ctx, p, nil); return err }); err != nil {
 				return err
 			}

@@ -37,7 +37,6 @@ func (w *world) load(ctx context.Context, t *testing.T, l *ledger.Ledger, n int,
 				if err == nil {
 					continue
 				}
-				expectKnownAnswer(t, err)
 				select {
 				case <-ctx.Done():
 				case <-time.After(40 * time.Millisecond):
@@ -54,8 +53,13 @@ func (w *world) check(t *testing.T, l *ledger.Ledger) {
 	if _, err := ledger.Check(t.Context(), l, w.at, ledger.Options{Patience: limit}); err != nil {
 		t.Error(err)
 	}
-	for p := range l.Values() {
-		w.sameHistory(t, p)
+	compared := map[dsv.Path]bool{}
+	for _, write := range l.Writes() {
+		expectKnownAnswer(t, write.Err)
+		if !compared[write.Path] {
+			compared[write.Path] = true
+			w.sameHistory(t, write.Path)
+		}
 	}
 }
 

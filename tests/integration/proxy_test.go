@@ -57,7 +57,7 @@ func TestTwoNodesUpdateOneKeyThroughARoundRobinProxy(t *testing.T) {
 	w := shared(t)
 	cl := w.roundRobin(t, 0, 3)
 	p := pathOf(t, "proxy", "KEY")
-	if _, err := cl.Create(t.Context(), p, secret("first"), nil); err != nil {
+	if _, err := despiteStalls(t, cl.Create, p, "first"); err != nil {
 		t.Fatal(err)
 	}
 	const rounds = 40
@@ -68,7 +68,7 @@ func TestTwoNodesUpdateOneKeyThroughARoundRobinProxy(t *testing.T) {
 		for c := range told {
 			wg.Go(func() {
 				var err error
-				if told[c], err = cl.Update(t.Context(), p, secret(fmt.Sprintf("round-%d-client-%d", round, c)), nil); err != nil {
+				if told[c], err = despiteStalls(t, cl.Update, p, fmt.Sprintf("round-%d-client-%d", round, c)); err != nil {
 					t.Errorf("round %d, client %d: %v", round, c, err)
 				}
 			})

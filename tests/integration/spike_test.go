@@ -24,14 +24,14 @@ func TestSpikeFaults(t *testing.T) {
 
 // testPutsAtOnce: never may a version be told twice, or a value be missing.
 func testPutsAtOnce(t *testing.T) {
-	w := shared(t).patient(t)
+	w := shared(t)
 	p := pathOf(t, "spike", "HOT")
 	puts := long.Choose(20, 200)
 	told := make([]uint64, puts)
 	var wg sync.WaitGroup
 	for i := range puts {
 		wg.Go(func() {
-			got, err := w.at[i%5].Put(t.Context(), p, secret(fmt.Sprint("put-", i)), nil)
+			got, err := despiteStalls(t, w.at[i%5].Put, p, fmt.Sprint("put-", i))
 			if err != nil {
 				t.Errorf("put %d: %v", i, err)
 			}

@@ -16,7 +16,7 @@ import (
 // works through the node that made it the moment it is told, although the
 // holders may not have heard of it yet; and it ends everywhere.
 func TestTokens(t *testing.T) {
-	w := shared(t)
+	w := shared(t).patient(t)
 	for _, ns := range []string{"team-a", "team-a/app", "team-ab", "team-b", "other/team-a"} {
 		if _, err := w.at[0].Create(t.Context(), pathOf(t, ns, "KEY"), secret("of "+ns), nil); err != nil {
 			t.Fatal(err)

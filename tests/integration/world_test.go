@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/ledger"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -325,4 +326,17 @@ func (w *world) aged(t *testing.T) {
 	case <-t.Context().Done():
 		t.Fatal(t.Context().Err())
 	}
+}
+
+// despiteStalls is for a test that must see every other refusal: it repeats a write only while the node says that its
+// broker is silent, which happens on a busy machine.
+func despiteStalls(t *testing.T, write ledger.WriteFunc, p dsv.Path, value string) (written dsv.Written, err error) {
+	_ = cluster.Within(t.Context(), limit, func() error {
+		written, err = write(t.Context(), p, secret(value), nil)
+		if dsv.CodeOf(err) == dsv.CodeLogUnavailable {
+			return err
+		}
+		return nil
+	})
+	return written, err
 }

@@ -206,6 +206,7 @@ func TestLostRecordsWereReplaced(t *testing.T) {
 				n.Stop()
 			}
 		})
+		time.Sleep(time.Second) // A node recognizes its last record by its time, which a bubble need not advance.
 		for range 30 {
 			c.Tick(0)
 		}

@@ -100,7 +100,7 @@ func (c checker) checkSecret(ctx context.Context, firstNode int, writes []Write)
 			}
 		}
 	}
-	mayBeDeleted := slices.ContainsFunc(writes, func(w Write) bool { return w.Delete })
+	mayBeDeleted := slices.ContainsFunc(writes, func(w Write) bool { return w.Delete && w.Fate != Refused && w.Fate != Rejected })
 	var first []string
 	for turn := range c.nodes {
 		i := (firstNode + turn) % len(c.nodes)

@@ -94,7 +94,7 @@ func (l *Ledger) add(w Write) {
 	i, known := l.newest[w.Path]
 	switch {
 	case w.Delete:
-		l.deleted[w.Path] = true
+		l.deleted[w.Path] = l.deleted[w.Path] || w.Fate != Refused && w.Fate != Rejected
 	case w.Fate == Acknowledged && (!known || w.Version > l.writes[i].Version):
 		l.newest[w.Path] = len(l.writes)
 	}
