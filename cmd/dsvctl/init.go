@@ -28,7 +28,8 @@ func initCommand(a *app) *cobra.Command {
 		Long: `Create all files of a new cluster in one directory, and write its first records
 to Kafka. An interrupted run can be repeated with --dir alone: it continues
 where it stopped and changes nothing that exists. Each machine gets a bundle for
-dsvctl install. If that is to start the brokers too, give --offline.
+dsvctl install.
+If that command is to start the brokers too, give --offline here.
 
 With zones, it spreads the shards over them, proposes a quorum, and says what
 the loss of each zone costs: try --dry-run, and see docs/install/zones.md.

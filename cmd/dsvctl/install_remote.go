@@ -67,7 +67,9 @@ func (in *remoteInstall) run(ctx context.Context, named []string) error {
 		}
 	}
 	d := in.delivery(r, !in.NoStart)
-	d.retry = "dsvctl install --dir " + setup.ShellWord(in.dir)
+	if !steps.Unasked { // A retry that names hosts would not set up the brokers.
+		d.retry = "dsvctl install --dir " + setup.ShellWord(in.dir)
+	}
 	return in.app.deliver(ctx, d, machines)
 }
 

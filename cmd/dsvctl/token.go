@@ -233,7 +233,7 @@ func (a *app) administer(ctx context.Context, c *client.Client, s *auth.Setting,
 			return setup.RefusePractice()
 		}
 		sign(auth.Scope(s, scope), s)
-		done, err := c.PutSetting(ctx, auth.ToSend(s))
+		done, err := putSetting(ctx, c.PutSetting, auth.ToSend(s), a.set.Timeout)
 		if len(done.Missing) > 0 {
 			a.note("these nodes have not applied it, and go by the old tokens until they do, also by one that is revoked; dsvctl status says why: %v", done.Missing)
 		}

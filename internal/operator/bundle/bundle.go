@@ -127,3 +127,11 @@ func (b *Bundle) Wipe() {
 		}
 	}
 }
+
+// FailoverSettings are the lines of a PropertiesFile that those of release 0.4 lack.
+const FailoverSettings = `# Writes wait until Kafka gives up on a broker that has failed. With its defaults, that takes up to 45 seconds.
+controller.quorum.election.timeout.ms=500
+broker.heartbeat.interval.ms=500
+broker.session.timeout.ms=3000
+replica.lag.time.max.ms=3000
+`

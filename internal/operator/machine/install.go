@@ -37,13 +37,14 @@ type Options struct {
 
 // change is what an installation does to the folder of one process.
 type change struct {
-	role      bundle.Role
-	who       string // like "node n1"
-	dir       string
-	installed bundle.Folder // the files before
-	files     bundle.Folder // the files after
-	replaced  []string
-	kept      []string
+	role         bundle.Role
+	who          string // like "node n1"
+	dir          string
+	installed    bundle.Folder // the files before
+	files        bundle.Folder // the files after
+	replaced     []string
+	kept         []string
+	slowFailover bool // the broker keeps the unchanged settings of an earlier release
 }
 
 // Install gives the machine the users, folders and units of a bundle, and starts its processes. It checks all
@@ -170,6 +171,9 @@ func compare(role bundle.Role, dir string, offered bundle.Folder, replace []stri
 		case bytes.Equal(installed[name], offered[name]):
 		case slices.Contains(replace, ReplaceAll), slices.Contains(replace, replaceWord(name)):
 			c.replaced = append(c.replaced, name)
+		case name == bundle.PropertiesFile && bytes.Equal(installed[name], bytes.Replace(offered[name], []byte(bundle.FailoverSettings), nil, 1)):
+			c.slowFailover = true
+			c.files[name] = installed[name]
 		default:
 			c.kept = append(c.kept, name)
 			c.files[name] = installed[name]
@@ -238,6 +242,9 @@ func (m *Machine) apply(ctx context.Context, c *change, manifest bundle.Manifest
 	m.Say("%s has its files in %s", c.who, c.dir)
 	if len(c.replaced) > 0 {
 		m.Say("replaced %s; no process is restarted", strings.Join(c.replaced, ", "))
+	}
+	if c.slowFailover {
+		m.Say("the broker has Kafka's slow timeouts: add --replace %s, and restart one broker at a time", bundle.PropertiesFile)
 	}
 	if len(c.kept) > 0 {
 		m.Say("kept the machine's own %s", strings.Join(c.kept, ", "))

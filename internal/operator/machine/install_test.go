@@ -177,3 +177,16 @@ func TestSSHUsesSudoUnlessItIsRoot(t *testing.T) {
 		t.Error("shell syntax was passed on")
 	}
 }
+
+func TestInstallKeepsTheBrokerSettingsOfAnEarlierRelease(t *testing.T) {
+	r, f := newCluster(t), newFixture(t)
+	b := decoded(r.Bundle(r.Machines()[0]))
+	file := filepath.Join(bundle.BrokerFolder, bundle.PropertiesFile)
+	must(t, f.Install(t.Context(), b, Options{}))
+	earlier := strings.Replace(f.files()[file], bundle.FailoverSettings, "", 1)
+	f.write(file, earlier)
+	must(t, f.Install(t.Context(), b, Options{}))
+	f.has(file, earlier)
+	must(t, f.Install(t.Context(), b, Options{Replace: []string{bundle.PropertiesFile}}))
+	f.has(file, bundle.FailoverSettings)
+}

@@ -56,6 +56,9 @@ type Rollout struct {
 	AwaitHealthy func(ctx context.Context) error
 	Timeout      time.Duration
 	Say          func(format string, a ...any)
+
+	// Unasked says that Create has left the brokers alone because none of their machines answered.
+	Unasked bool
 }
 
 // Create brings up a cluster that has no log yet, on hosts and on the machines of its brokers. It does nothing and
@@ -66,6 +69,7 @@ func (r *Rollout) Create(ctx context.Context, hosts []string) (bool, error) {
 	}
 	disks := r.survey(ctx)
 	if !disks.packaged() {
+		r.Unasked = len(disks) > 0 && len(disks.in(unknown)) == len(disks)
 		for _, d := range disks.in(unknown) {
 			r.Say("%s: the broker is left to you: %q", d.Host, d.err)
 		}
@@ -76,6 +80,10 @@ func (r *Rollout) Create(ctx context.Context, hosts []string) (bool, error) {
 	}
 	empty := disks.in(machine.DiskNew, machine.DiskLost)
 	hasRun := r.Stage == setup.PartialLog || len(disks.in(machine.DiskUsed, machine.DiskLost)) > 0
+	if hasRun && len(empty) < len(disks) && 2*len(empty) > len(disks) {
+		return true, refusal("these brokers have run before, and the disk is empty on %s. Mount these; if they are lost, "+
+			"empty the others too, and add \"--format-broker %s\"", empty, disks)
+	}
 	if len(empty) > 0 && hasRun {
 		return true, refusal("these brokers have run before, and the disk is empty on %[1]s. Mount it; if it is lost, add \"--format-broker %[1]s\"", empty)
 	}

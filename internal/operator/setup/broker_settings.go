@@ -25,12 +25,7 @@ ssl.truststore.location=%[7]s/ca.crt
 ssl.client.auth=required
 auto.create.topics.enable=false
 log.dirs=%[8]s
-# Writes wait until Kafka gives up on a broker that has failed. With its defaults, that takes up to 45 seconds.
-controller.quorum.election.timeout.ms=500
-broker.heartbeat.interval.ms=500
-broker.session.timeout.ms=3000
-replica.lag.time.max.ms=3000
-# Without ACLs, any certificate of the cluster could delete the log, even that of a keeper.
+` + bundle.FailoverSettings + `# Without ACLs, any certificate of the cluster could delete the log, even that of a keeper.
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 ssl.principal.mapping.rules=RULE:^CN=[^,]+,OU=([a-z]+),O=DSV$/$1/
 super.users=User:broker;User:operator
