@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"time"
@@ -18,9 +19,10 @@ import (
 type fieldWrite struct {
 	name      string
 	text      dsv.Secret
-	mayCreate bool // the secret need not exist
-	mayUpdate bool // the secret may exist
-	keepsOld  bool // a field that exists is not replaced
+	asked     dsv.Position // from before the prompt for text, if there was one
+	mayCreate bool         // the secret need not exist
+	mayUpdate bool         // the secret may exist
+	keepsOld  bool         // a field that exists is not replaced
 	store     func(ctx context.Context, write writeFunc, object dsv.Secret, o client.WriteOptions) (dsv.Written, error)
 }
 
@@ -28,7 +30,8 @@ func fieldFlag(cmd *cobra.Command, name *string) {
 	cmd.Flags().StringVar(name, "field", "", "set only this field of a JSON object, and keep the others; needs the verb read too")
 }
 
-// run begins again if another write comes between its read and its write, unless the caller has named the version.
+// run begins again if another write comes between its read and its write, unless the caller has named the version,
+// or was prompted.
 func (f fieldWrite) run(ctx context.Context, c *client.Client, p dsv.Path, o client.WriteOptions) (dsv.Written, error) {
 	const patience, longestPause = time.Minute, 500 * time.Millisecond
 	if o.IdempotencyKey != "" && o.IfVersion == nil {
@@ -37,7 +40,7 @@ func (f fieldWrite) run(ctx context.Context, c *client.Client, p dsv.Path, o cli
 	end := time.Now().Add(patience)
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, longestPause) {
 		w, overtaken, err := f.try(ctx, c, p, o)
-		if !overtaken || o.IfVersion != nil {
+		if !overtaken || o.IfVersion != nil || f.asked != (dsv.Position{}) {
 			return w, err
 		}
 		if time.Now().After(end) || !sleep.For(ctx, rand.N(pause)) {
@@ -78,7 +81,7 @@ func (f fieldWrite) try(ctx context.Context, c *client.Client, p dsv.Path, o cli
 		return dsv.Written{}, false, dsv.E(dsv.KindConflict, dsv.CodeExists, p.String()+" has the field "+f.name+": --update gives it a new value")
 	}
 	o.IfVersion, o.JSON = &old.Version, old.JSON
-	w, err := f.store(ctx, unchangedSince(old.Position, (*client.Client).Update), object, o)
+	w, err := f.store(ctx, unchangedSince(cmp.Or(f.asked, old.Position), (*client.Client).Update), object, o)
 	return w, dsv.CodeOf(err) == dsv.CodeVersionMismatch || dsv.KindOf(err) == dsv.KindNotFound, err
 }
 
@@ -112,6 +115,22 @@ func withAdvice(err error, advice string) error {
 	e := *dsv.AsError(err)
 	e.Detail += "; " + advice
 	return &e
+}
+
+// updateUnlessFields is an update after refuseFields. The new value does not depend on the old one, so it checks again
+// if another write comes between the two.
+func updateUnlessFields(c *client.Client, ctx context.Context, p dsv.Path, value dsv.Secret, o *client.WriteOptions) (dsv.Written, error) {
+	const maxTries = 100
+	for try := 1; ; try++ {
+		read, err := refuseFields(ctx, c, p)
+		if err != nil {
+			return dsv.Written{}, err
+		}
+		w, err := unchangedSince(read, (*client.Client).Update)(c, ctx, p, value, o)
+		if dsv.CodeOf(err) != dsv.CodeVersionMismatch || o.IfVersion != nil || try == maxTries {
+			return w, err
+		}
+	}
 }
 
 // refuseFields refuses to replace a JSON object by a value without fields. What cannot be read passes.

@@ -20,6 +20,14 @@ func tellOfTrimming(note output.NoteFunc, change dsv.LimitsChange, effective dsv
 	}
 }
 
+// tellOfLocking warns of a lock over no secret, since a mistyped name would leave the real namespace unlocked.
+func tellOfLocking(ctx context.Context, note output.NoteFunc, c *client.Client, ns dsv.Namespace) {
+	page, err := c.Namespaces(ctx, &dsv.ListOptions{Prefix: ns.String(), Limit: 1, Deleted: true})
+	if err == nil && len(page.Namespaces) == 0 && page.Next == "" {
+		note("WARNING: %s is locked, but no secret was found in or below it: check the name", ns)
+	}
+}
+
 // tellOfLifting says what is at stake now that a namespace has no lock of its own. That has taken effect, so it fails no command.
 func tellOfLifting(ctx context.Context, note output.NoteFunc, c *client.Client, ns dsv.Namespace, lockedBy string) {
 	if lockedBy != "" {

@@ -161,7 +161,9 @@ func nsLimits(a *app) *cobra.Command {
 			return err
 		}
 		tellOfTrimming(a.note, change, l.Effective)
-		if change.NoDestroy != nil && !*change.NoDestroy {
+		if *noDestroy {
+			tellOfLocking(cmd.Context(), a.note, c, ns)
+		} else if change.NoDestroy != nil {
 			tellOfLifting(cmd.Context(), a.note, c, ns, l.LockedBy)
 		}
 		return a.print(l, func(w io.Writer) { limitRows(w, l.Limits, l.Effective) })

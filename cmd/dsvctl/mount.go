@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -146,14 +147,12 @@ its secrets is locked, nothing is purged.
 		if mount.Path != path.String() {
 			return usage(path.String() + " is no mount: it lies in the mount " + mount.Path)
 		}
-		if !keep && !mount.Adopted {
-			names, err := a.names(ctx, c, mount.Path, true, dsv.ListOptions{Deleted: true})
-			if err != nil {
-				return err
-			}
-			a.note("this purges %s in and below %s, whichever API wrote them; --keep-secrets purges none", output.Some(len(names), "secret"), path)
+		if keep || mount.Adopted {
+			err = a.confirmLoss(ctx, "purging the secrets of a mount", path, yes || keep)
+		} else {
+			err = confirmMountPurge(ctx, a, c, path, yes)
 		}
-		if err := a.confirmLoss(ctx, "purging the secrets of a mount", path, yes || keep); err != nil {
+		if err != nil {
 			return err
 		}
 		disable := c.DeleteMount
@@ -166,6 +165,27 @@ its secrets is locked, nothing is purged.
 		mount.Disabled = true
 		return a.print(mount, func(w io.Writer) { output.Row(w, "the mount "+mount.Path+" is disabled") })
 	})
+}
+
+// confirmMountPurge says how many secrets a mount has, and asks. It fails if they have changed during the question.
+func confirmMountPurge(ctx context.Context, a *app, c *client.Client, path dsv.Namespace, yes bool) error {
+	list := func() ([]dsv.Name, error) {
+		names, err := a.names(ctx, c, path.String(), true, dsv.ListOptions{Deleted: true, SyncMarks: true})
+		return slices.DeleteFunc(names, func(n dsv.Name) bool { return n.Purged }), err
+	}
+	shown, err := list()
+	if err != nil {
+		return err
+	}
+	a.note("this purges %s in and below %s, whichever API wrote them; --keep-secrets purges none", output.Some(len(shown), "secret"), path)
+	if err := a.confirmLoss(ctx, "purging the secrets of a mount", path, yes); err != nil || yes {
+		return err
+	}
+	now, err := list()
+	if err == nil && !slices.Equal(shown, now) {
+		return dsv.E(dsv.KindPrecondition, dsv.CodeVersionMismatch, "the secrets of "+path.String()+" have changed meanwhile, so nothing was purged")
+	}
+	return err
 }
 
 func (a *app) printMount(mount dsv.Mount, err error) error {

@@ -33,6 +33,8 @@ func TestTypedCommandsAsk(t *testing.T) {
 		{"role delete a", "no\n", "not confirmed"},
 		{"role delete a", "a\n", "deleted role a"},
 		{"access apply --yes " + stale, "", "deleted role b"},
+		{"mount create m", "", "m"},
+		{"secret generate m:K --field f", "", "version 1"},
 		{"secret generate a:OLD", "", "version 1"},
 		{"token create --name mover --prefix a --verb read,history,destroy,import --out " + mover, "", "mover"},
 		{"secret move a:OLD a:NEW --token-file " + mover, "no\n", "not confirmed"},
@@ -47,6 +49,24 @@ func TestTypedCommandsAsk(t *testing.T) {
 		readUntil(t, control, step.says)
 		if err := cmd.Wait(); (err != nil) != (step.answer == "no\n") {
 			t.Fatalf("%s: %v", step.command, err)
+		}
+	}
+
+	for _, step := range []struct{ command, question, answer string }{
+		{"mount delete m", "to go on: ", "m\n"},
+		{"secret put m:K --field f", "m:K", "value\n"},
+	} {
+		control, _, cmd := onTerminal(t, env, step.command)
+		readUntil(t, control, step.question)
+		_, _, meanwhile := onTerminal(t, env, "secret generate m:K --field f --update")
+		if err := meanwhile.Wait(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := control.WriteString(step.answer); err != nil {
+			t.Fatal(err)
+		}
+		if err := cmd.Wait(); cmd.ProcessState.ExitCode() != exitConflict {
+			t.Errorf("%s, with a write during its question: %v", step.command, err)
 		}
 	}
 

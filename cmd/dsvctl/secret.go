@@ -102,7 +102,7 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 			return dsv.Written{}, err
 		}
 		prompts := cmd.Flags().Arg(1) == "" && terminal.Is(a.stdin)
-		asked, err := positionIf(cmd.Context(), prompts && verb != "create" && flags.field == "", c, p)
+		asked, err := positionIf(cmd.Context(), prompts && verb != "create", c, p)
 		if err != nil {
 			return dsv.Written{}, err
 		}
@@ -112,7 +112,7 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 		}
 		defer value.Wipe()
 		if flags.field != "" {
-			f := fieldWrite{name: flags.field, text: value, mayCreate: verb != "update", mayUpdate: verb != "create"}
+			f := fieldWrite{name: flags.field, text: value, asked: asked, mayCreate: verb != "update", mayUpdate: verb != "create"}
 			f.store = func(ctx context.Context, write writeFunc, object dsv.Secret, o client.WriteOptions) (dsv.Written, error) {
 				if cmd.Flags().Changed("json") {
 					o.JSON = flags.isJSON
@@ -286,17 +286,13 @@ func secretGenerate(a *app) *cobra.Command {
 			write = (*client.Client).Update
 		}
 		if flags.update && !flags.replaceFields {
-			read, err := refuseFields(cmd.Context(), c, p)
-			if err != nil {
-				return err
-			}
-			write = unchangedSince(read, write)
+			write = updateUnlessFields
 		}
 		w, err := store(cmd.Context(), write, dsv.SecretOf(value), *o)
 		if !flags.replaceFields {
 			a.tellFieldsReplaced(p, w)
 		}
-		if dsv.CodeOf(err) == dsv.CodeExists {
+		if dsv.CodeOf(err) == dsv.CodeExists && !flags.update {
 			return dsv.E(dsv.KindConflict, dsv.CodeExists, p.String()+" exists: --update gives it a new value")
 		}
 		return a.printWritten(p, w, err)

@@ -63,6 +63,11 @@ func (m *machine) changeVersions(t *transaction, s *opState, i int, res *metapb.
 	case metapb.OpKind_UNDELETE_VERSIONS:
 		return m.undeleteVersions(s, res)
 	case metapb.OpKind_PURGE:
+		if t.config.Level >= GoneLevel {
+			if err := m.noteMoveOfDestroyed(s); err != nil {
+				return err
+			}
+		}
 		return m.purge(s, res)
 	case metapb.OpKind_IMPORT, metapb.OpKind_IMPORT_DESTROYED:
 		return m.importVersion(t, s, i, res)

@@ -28,7 +28,10 @@ func (t Tracker) Absence(tx store.Txn, path dsv.Path) (Absence, error) {
 		return Absence{}, nil
 	}
 	last, _, err := versionOf(s, tx, t.partitionOf(path), path, s.GetLastVersion())
-	deletedBefore := last.Deleted != nil || cmp.Or(last.Destruction, last.ofAll).GetAtUs() > s.GetBoundaryUs()
+	destroyedAt := cmp.Or(last.Destruction, last.ofAll).GetAtUs()
+	// An import repeats a destroy at its own time, which does not tell whether a delete came first at the source.
+	byLaterImport := s.GetSyncMark() != "" && destroyedAt > last.Imported.GetAtUs()
+	deletedBefore := last.Deleted != nil || destroyedAt > s.GetBoundaryUs() && !byLaterImport
 	if err != nil || !last.Destroyed || deletedBefore {
 		return Absence{}, err
 	}

@@ -98,14 +98,20 @@ func (m *machine) setLimits(t *transaction, out *metapb.TxRow) ([]*opState, erro
 		reject(out, dsv.CodeDenied, 1)
 		return nil, nil
 	}
-	setByOthers := CombineLimits(old, nil) != nil && old.GetSyncMark() == ""
+	// The sync mark does not cover the lock, so that a copy can be locked and still follow its source.
+	setByOthers := newLimits(old.GetMaxVersions(), old.GetTtlS(), old.GetCasRequired(), false) != nil && old.GetSyncMark() == ""
 	if hasSyncMark(op) && setByOthers {
 		reject(out, dsv.CodeExists, 1)
 		return nil, nil
 	}
 	after := limitsAfter(old, c)
-	if hasSyncMark(op) && after != nil {
+	onlyLock := c.MaxVersions == nil && c.TtlS == nil && c.CasRequired == nil
+	switch {
+	case after == nil:
+	case hasSyncMark(op):
 		after.SyncMark = new(op.GetOptions().GetSyncMark())
+	case onlyLock && old != nil:
+		after.SyncMark = old.SyncMark
 	}
 	out.State = metapb.TxState_COMMITTED
 	out.Results = []*metapb.OpResult{{Kind: op.GetKind()}}

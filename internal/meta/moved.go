@@ -37,7 +37,7 @@ func moveIn(path dsv.Path, n uint64, v *metapb.VersionRow) (Move, bool) {
 		return Move{}, false
 	}
 	to, err := dsv.ParsePath(row.GetTo().GetNamespace(), row.GetTo().GetKey())
-	return Move{From: path, To: to, Last: n, At: v.GetDestructionOfAll().GetAtUs(), row: row}, err == nil
+	return Move{From: path, To: to, Last: n, At: max(row.GetAtUs(), v.GetDestructionOfAll().GetAtUs()), row: row}, err == nil
 }
 
 // validMove reports whether an operation may have the moved_to that it has. It must stand alone, because a full batch
@@ -59,6 +59,23 @@ func (m *machine) noteMove(s *opState, last *metapb.VersionRow) {
 	}
 	s.secret.row.MovedOffset = m.in.Offset
 	last.Moved = &metapb.Moved{To: to, Offset: m.in.Offset, PurgedTo: s.secret.row.GetPurgedTo(), DestroyedTo: s.goneAfter}
+}
+
+// noteMoveOfDestroyed is noteMove for a secret whose versions were all destroyed at once, so that its purge writes none
+// of their rows.
+func (m *machine) noteMoveOfDestroyed(s *opState) error {
+	row := s.secret.row
+	if s.op.GetOptions().GetMovedTo() == nil || LastPublic(row) == 0 || row.GetDestroyedTo() < row.GetLastVersion() {
+		return nil
+	}
+	last, err := m.version(s.path, row.GetLastVersion())
+	if err != nil {
+		return err
+	}
+	m.noteMove(s, last.row)
+	last.row.Moved.DestroyedTo = row.GetDestroyedTo()
+	last.row.Moved.AtUs = m.head.GetTUs()
+	return m.put(last.key, last.old, last.row)
 }
 
 // justMoved reports whether the last change of a name was a move away from it.

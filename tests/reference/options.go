@@ -122,13 +122,16 @@ func (m *Machine) setLimits(p *metapb.Prepare, o *metapb.TxRow) *metapb.TxRow {
 		o.Code, o.FailedOp = string(dsv.CodeDenied), 1
 		return o
 	}
-	if old := m.limits[p.Namespace]; syncs(p.Ops[0]) && old != nil && old.SyncMark == nil {
+	old := m.limits[p.Namespace]
+	if syncs(p.Ops[0]) && old != nil && old.SyncMark == nil && (old.MaxVersions > 0 || old.TtlS > 0 || old.CasRequired) {
 		o.Code, o.FailedOp = string(dsv.CodeExists), 1
 		return o
 	}
 	m.limits[p.Namespace] = changed(m.limits[p.Namespace], c)
 	if now := m.limits[p.Namespace]; syncs(p.Ops[0]) && now != nil {
 		now.SyncMark = &p.Ops[0].Options.SyncMark
+	} else if now != nil && old != nil && c.MaxVersions == nil && c.TtlS == nil && c.CasRequired == nil {
+		now.SyncMark = old.SyncMark
 	}
 	o.State, o.Results = metapb.TxState_COMMITTED, []*metapb.OpResult{{Kind: setLimits}}
 	return o

@@ -220,6 +220,9 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 		if s.destroyedTo < s.last() {
 			s.newest().DestructionOfAll = destruction
 			s.noteMove(options(op).MovedTo, m.head.Offset)
+		} else if to := options(op).MovedTo; to != nil && m.config.Level >= 7 {
+			s.noteMove(to, m.head.Offset)
+			s.newest().Moved.AtUs = m.head.TUs
 		}
 		s.destroyedTo = s.last()
 	case is(op, destroy, hide):

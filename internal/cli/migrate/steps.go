@@ -59,6 +59,7 @@ func (h History) hasExpired() bool {
 // Loss is what Steps would take from a copy.
 type Loss struct {
 	Deleted, Expired bool     // it is left without a current value in that way
+	Shortened        bool     // its current value gets an earlier expiry
 	Hidden           []uint64 // versions that get deleted
 	Destroyed        []uint64 // versions that are destroyed although the source's max_versions would keep them
 	Trimmed          []uint64 // the other versions that are destroyed
@@ -68,6 +69,10 @@ type Loss struct {
 func LossOf(source, copied History) (loss Loss) {
 	loss.Deleted = copied.hasValue() && !source.hasValue()
 	loss.Expired = copied.hasValue() && !copied.hasExpired() && source.hasExpired()
+	if last := len(copied.Versions) - 1; copied.hasValue() && last == len(source.Versions)-1 {
+		want, got := source.Versions[last].Expires, copied.Versions[last].Expires
+		loss.Shortened = !want.IsZero() && !copied.hasExpired() && (got.IsZero() || want.Before(got.Time))
+	}
 	for i, got := range copied.Versions {
 		beyondLimit := source.Keeps > 0 && int64(got.Version) <= int64(len(source.Versions))-source.Keeps
 		want := source.Versions[i]

@@ -21,7 +21,8 @@ func GiveWay(note output.NoteFunc, overrides []Override, to dsv.Namespace) error
 		switch o.Gone {
 		case dsv.GoneDestroyed:
 			return dsv.E(dsv.KindGone, dsv.CodeDestroyed, fmt.Sprintf(
-				"the value of %s was destroyed. Give it a new one, or purge it so that the value of %s counts", o.Path, to))
+				"the value of %s was destroyed. Give it a new one, or purge it so that the value of %s counts. "+
+					"Under a lock, give it any value and delete it", o.Path, to))
 		case dsv.GoneMoved:
 			note("WARNING: %s %s, so the value of %s counts", o.Path, o.Gone.Phrase(o.MovedTo), to)
 		case dsv.GonePurged:

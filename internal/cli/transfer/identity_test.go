@@ -67,6 +67,17 @@ func (t syncs) trimmedSource() {
 	from, to = t.copied()
 	t.must(t.c.DeleteVersions(ctx, from, []uint64{1}, nil))
 	t.refuses("has version 1 deleted at the source", from, to, Sync{})
+
+	from, to = t.copied()
+	t.must(t.c.DestroyAll(ctx, from, nil))
+	t.must(nil, t.between(from, to, Sync{Prune: true}).Run(ctx))
+	if _, err := t.c.Get(ctx, to, nil); err == nil || dsv.AsError(err).Gone != dsv.GoneDestroyed {
+		t.Errorf("the copy of a destroyed value passes for a deleted one: %v", err)
+	}
+
+	from, to = t.copied()
+	t.must(t.c.UndeleteVersions(ctx, from, []uint64{2}, &client.WriteOptions{Expires: time.Now().Add(time.Hour)}))
+	t.refuses("expires earlier at the source", from, to, Sync{})
 }
 
 // renamedSource takes a secret to another key, by way of a namespace that the import does not see.
@@ -111,6 +122,14 @@ func (t syncs) lockedCopies() {
 	t.must(t.c.SetLimits(ctx, to.NS, dsv.LimitsChange{NoDestroy: new(true)}, nil))
 	t.must(nil, t.put(from, "3", nil))
 	t.follows("nothing is destroyed", from, to, Sync{Prune: true})
+	for _, keeps := range []int64{8, 9} { // Neither a lock nor its repetition keeps the limits from following.
+		t.must(t.c.SetLimits(ctx, from.NS, dsv.LimitsChange{MaxVersions: &keeps}, nil))
+		t.must(nil, t.between(from, to, Sync{}).Run(ctx))
+		now, err := t.c.SetLimits(ctx, to.NS, dsv.LimitsChange{NoDestroy: new(true)}, nil)
+		if now.Limits.MaxVersions != keeps {
+			t.Errorf("got %+v and %v, want %d versions", now.Limits, err, keeps)
+		}
+	}
 	t.must(nil, t.put(from, "4", nil))
 	t.must(nil, t.changes()["destroy"](from))
 	t.refuses("is locked", from, to, Sync{Prune: true})

@@ -115,6 +115,8 @@ func removal(source, copied migrate.History) string {
 		return "is deleted at the source"
 	case loss.Expired:
 		return "has expired at the source"
+	case loss.Shortened:
+		return "expires earlier at the source"
 	case len(loss.Hidden) > 0:
 		return "has " + versionList(loss.Hidden) + " deleted at the source"
 	}

@@ -93,7 +93,7 @@ func (s *Sync) syncLimits(ctx context.Context, name string) error {
 	}
 	got, err := s.Target.Limits(ctx, to, nil)
 	mark := migrate.MarkOf(s.source.id, migrate.Listed{Path: dsv.Path{NS: from}}).String()
-	setHere := got.Limits != dsv.Limits{} && got.SyncMark != mark
+	setHere := got.Limits != dsv.Limits{NoDestroy: got.Limits.NoDestroy} && got.SyncMark != mark
 	if setHere || got.Limits.NoDestroy { // Whether the copies are locked is then the target's choice.
 		want.Limits.NoDestroy = got.Limits.NoDestroy
 	}
@@ -102,7 +102,8 @@ func (s *Sync) syncLimits(ctx context.Context, name string) error {
 		return err
 	case got.Limits == want.Limits:
 	case setHere:
-		return dsv.E(dsv.KindConflict, dsv.CodeExists, to.String()+" has other limits, which stay. Make both sides alike with dsvctl ns limits")
+		return dsv.E(dsv.KindConflict, dsv.CodeExists, to.String()+" has other limits, which stay. With dsvctl ns limits, make both sides alike, "+
+			"or remove these so that imports set them from now on")
 	case s.hasOwnSecrets(to):
 		return dsv.E(dsv.KindConflict, dsv.CodeExists, "they would also govern secrets that were written here. Set them with dsvctl ns limits")
 	case s.DryRun:
@@ -112,6 +113,9 @@ func (s *Sync) syncLimits(ctx context.Context, name string) error {
 			return err
 		}
 		s.Note("set the limits of %s", to)
+		if got.Limits.NoDestroy {
+			s.Note("note: %s is locked against destroys", to)
+		}
 	}
 	want.Effective.NoDestroy = want.Effective.NoDestroy || got.Effective.NoDestroy
 	if !s.DryRun && got.Effective != want.Effective {

@@ -1584,6 +1584,7 @@ type Moved struct {
 	Offset        int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`                     // of the PURGE
 	PurgedTo      uint64                 `protobuf:"varint,3,opt,name=purged_to,json=purgedTo,proto3" json:"purged_to,omitempty"` // this and the next: as in the SecretRow before it
 	DestroyedTo   uint64                 `protobuf:"varint,4,opt,name=destroyed_to,json=destroyedTo,proto3" json:"destroyed_to,omitempty"`
+	AtUs          int64                  `protobuf:"varint,5,opt,name=at_us,json=atUs,proto3" json:"at_us,omitempty"` // from level 7 on, if all versions were destroyed before: the time of the PURGE
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1642,6 +1643,13 @@ func (x *Moved) GetPurgedTo() uint64 {
 func (x *Moved) GetDestroyedTo() uint64 {
 	if x != nil {
 		return x.DestroyedTo
+	}
+	return 0
+}
+
+func (x *Moved) GetAtUs() int64 {
+	if x != nil {
+		return x.AtUs
 	}
 	return 0
 }
@@ -4422,12 +4430,13 @@ const file_meta_proto_rawDesc = "" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1b\n" +
 	"\tpurged_to\x18\x03 \x01(\x04R\bpurgedTo\x12\x16\n" +
-	"\x06offset\x18\x04 \x01(\x03R\x06offset\"\x82\x01\n" +
+	"\x06offset\x18\x04 \x01(\x03R\x06offset\"\x97\x01\n" +
 	"\x05Moved\x12!\n" +
 	"\x02to\x18\x01 \x01(\v2\x11.dsv.meta.v1.CopyR\x02to\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1b\n" +
 	"\tpurged_to\x18\x03 \x01(\x04R\bpurgedTo\x12!\n" +
-	"\fdestroyed_to\x18\x04 \x01(\x04R\vdestroyedTo\"\x9c\x02\n" +
+	"\fdestroyed_to\x18\x04 \x01(\x04R\vdestroyedTo\x12\x13\n" +
+	"\x05at_us\x18\x05 \x01(\x03R\x04atUs\"\x9c\x02\n" +
 	"\x05Mount\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x18\n" +

@@ -102,6 +102,9 @@ func (f moveFinder) moveOf(tx store.Txn, m meta.Move, now dsv.Path) (auditquery.
 		if n == m.First() && len(original.Intervals) > 0 {
 			out.Since = cmp.Or(original.Imported.GetAtUs(), original.Intervals[0].From)
 		}
+		if copied.PaddedSize == 0 { // It came without a value, so the move has not read it.
+			continue
+		}
 		out.Copies = append(out.Copies, auditquery.Copy{By: copied.Imported.GetBy(), From: original.ShareSet, To: copied.ShareSet})
 	}
 	return out, nil
