@@ -86,7 +86,7 @@ func (t syncs) eachChange() {
 	for name, change := range t.changes() {
 		from, to := t.copied()
 		t.must(nil, change(from))
-		removes := slices.Contains([]string{"delete", "destroy", "destroy all", "recreate", "only labels", "expire", "expire and delete"}, name)
+		removes := slices.Contains([]string{"delete", "destroy", "destroy all", "recreate", "only labels", "expire", "extend", "expire and delete"}, name)
 		if removes {
 			t.refuses("--prune", from, to, Sync{})
 		}
