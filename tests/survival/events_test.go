@@ -98,7 +98,7 @@ var restore = &event{
 
 var upgrade = &event{
 	name: "upgrade", page: "operate/upgrade.md", fromRelease: true,
-	what: "A cluster of release " + release.Latest().Name + " gets this version, and its level is raised.",
+	what: "A cluster of release " + release.Latest().Name + " gets this version, and its level is raised. Accessors then show check digits, and the old ones keep working.",
 	run: func(s *site) {
 		bin := release.Tree.Bin(s.t)
 		s.restartEach(func(i int) { s.Node(i).Use(bin) })
