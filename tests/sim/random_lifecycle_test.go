@@ -11,7 +11,7 @@ import (
 )
 
 // lifecyclePath is the one secret of a lifecycle. No other client uses it, so it is not in the history.
-var lifecyclePath = pathOf("life/cycle", "K")
+var lifecyclePath = pathOf("life/limited/cycle", "K")
 
 // lifecycle is a client that uses labels, limits, locks, expiry, due dates, flags, purges and imports, one request after the other.
 // It knows what its secret must be, and reads it at a random node after each write.
@@ -135,7 +135,7 @@ func (l *lifecycle) step(m coordinator.Meta) {
 		l.keep = 1 + l.rnd.IntN(4)
 		l.locked = l.rnd.IntN(3) == 0
 		l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
-			_, err := c.SetLimits(l.ctx, s, pathOf("life", "K").NS, dsv.LimitsChange{MaxVersions: new(int64(l.keep)), NoDestroy: &l.locked}, m)
+			_, err := c.SetLimits(l.ctx, s, pathOf("life/limited", "K").NS, dsv.LimitsChange{MaxVersions: new(int64(l.keep)), NoDestroy: &l.locked}, m)
 			return err
 		})
 		l.done.add("(lifecycle: limits)")
