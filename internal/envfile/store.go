@@ -66,7 +66,8 @@ func (a *attempt) confirmUnchanged(ctx context.Context, m request.Meta) error {
 		return err
 	}
 	same := func(answer request.Answer, st dotenv.Store) bool {
-		return answer.Err == nil && answer.Version == a.found[a.id(st.Key)].Version
+		compared := a.found[a.id(st.Key)] // After a purge or a move, another secret can have its number.
+		return answer.Err == nil && answer.Version == compared.Version && answer.ValidFrom.Equal(compared.ValidFrom.Time)
 	}
 	if !slices.EqualFunc(now, a.plan.Stores, same) {
 		return errChanged
@@ -79,7 +80,11 @@ func (a *attempt) confirmUnchanged(ctx context.Context, m request.Meta) error {
 	update := dsv.Op{Kind: dsv.OpUpdate, Key: first.Key, Value: first.Value, IfVersion: &now[n].Version}
 	update = carried.OfFound(now[n].Found).Apply(update)
 	m.KeepSame = true
-	written, err := a.secrets.Write(ctx, a.Namespace, update, m)
+	var written dsv.Written
+	err = request.IfUnchanged(update, now[n].Position, func(op dsv.Op) (err error) {
+		written, err = a.secrets.Write(ctx, a.Namespace, op, m)
+		return err
+	})
 	if err != nil {
 		return a.writeError(err)
 	}

@@ -165,6 +165,18 @@ func CheckPositions(p dsv.Partition, ops ...dsv.Op) error {
 	return nil
 }
 
+// IfUnchanged calls write with op, and with the condition that its secret has not changed since a read. Below the level
+// of that condition, op has only its own.
+func IfUnchanged(op dsv.Op, since dsv.Position, write func(dsv.Op) error) error {
+	conditional := op
+	conditional.IfUnchangedSince = since.String()
+	err := write(conditional)
+	if e := dsv.AsError(err); e != nil && e.Field == errIfUnchangedAnyLevel.Field && e.Detail == errIfUnchangedAnyLevel.Detail {
+		return write(op)
+	}
+	return err
+}
+
 // CheckExpiries refuses to replace a version by one that has expired already.
 func (w *Write) CheckExpiries() error {
 	for _, op := range w.Ops {

@@ -23,6 +23,8 @@ var errSyncLevel = dsv.Invalid("sync_mark", errDueLevel.Detail)
 
 var errIfUnchangedLevel = dsv.Invalid("if_unchanged_since", errDueLevel.Detail)
 
+var errIfUnchangedAnyLevel = dsv.Invalid("if_unchanged_since", needsLevel7)
+
 const needsLevel7 = "needs records of level 7: upgrade all nodes, then run dsvctl log upgrade"
 
 // Basis is what PREPARE takes from the state of a node. Each holder checks it against its own.
@@ -116,7 +118,7 @@ func hashFor(conf *meta.Config, value dsv.Secret) shard.Hash {
 func CheckLevel(p *meta.Prepare, level uint32) error {
 	switch {
 	case level < meta.IfUnchangedAnyLevel && p.NeedsIfUnchangedAnyLevel():
-		return dsv.Invalid("if_unchanged_since", needsLevel7)
+		return errIfUnchangedAnyLevel
 	case level < meta.LockLevel && p.NeedsLockLevel():
 		return dsv.Invalid("no_destroy", needsLevel7)
 	case level < meta.LimitsSyncLevel && p.NeedsLimitsSyncLevel():

@@ -21,10 +21,11 @@ import (
 type Entry struct {
 	dsv.Version
 	Value        dsv.Secret
-	Labels       dsv.Labels // of the secret
-	DeletionTime dsv.Time   // when it was deleted, or else its expiry, which may lie ahead
-	Readable     bool       // it is not deleted, expired or destroyed
-	Limits       dsv.Limits // the secret's own; Coordinator.Limits has those of its namespace
+	Labels       dsv.Labels   // of the secret
+	DeletionTime dsv.Time     // when it was deleted, or else its expiry, which may lie ahead
+	Readable     bool         // it is not deleted, expired or destroyed
+	Limits       dsv.Limits   // the secret's own; Coordinator.Limits has those of its namespace
+	Position     dsv.Position // of the read; Entries leaves it zero
 }
 
 // errUnreadable ends the read of an entry without its value.
@@ -58,6 +59,7 @@ func (c *Coordinator) Entry(ctx context.Context, s *Session, path dsv.Path, vers
 	}
 	out.Value = r.value
 	out.Labels = r.labels
+	out.Position = r.position
 	return out, nil
 }
 
@@ -107,7 +109,7 @@ func (c *Coordinator) WriteEntry(
 			return dsv.Written{}, false, refusal
 		}
 		nowPlain, err := isPlain()
-		conditional := op.IfVersion != nil || op.IfLastVersion != nil
+		conditional := op.IfVersion != nil || op.IfLastVersion != nil || op.IfUnchangedSince != ""
 		if err != nil || nowPlain == wasPlain && conditional {
 			return dsv.Written{}, false, cmp.Or(err, refusal)
 		}

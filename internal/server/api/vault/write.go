@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/api"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
@@ -205,7 +206,9 @@ func (c *call) tryPatch(changes node, cas *uint64) (overtaken bool, err error) {
 		clear(replacement)
 		old = emptyObject // value and value_base64 are one field, so each replaces the other.
 	}
-	err = c.store(dsv.Op{Kind: dsv.OpUpdate, IfVersion: &version}, mergePatch(old, changes))
+	patched := mergePatch(old, changes)
+	update := dsv.Op{Kind: dsv.OpUpdate, IfVersion: &version}
+	err = request.IfUnchanged(update, e.Position, func(op dsv.Op) error { return c.store(op, patched) })
 	return err == errCASMismatch || isAbsent(err), err
 }
 

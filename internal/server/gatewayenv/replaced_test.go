@@ -1,0 +1,46 @@
+package gatewayenv_test
+
+import (
+	"context"
+	"sync"
+	"testing"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gatewayenv"
+	"github.com/dsvault/dsv/tests/kit/core"
+)
+
+// beforeWrite lets something happen just before a file uses up its idempotency key.
+type beforeWrite struct {
+	*coordinator.Gateway
+	do func()
+}
+
+func (b beforeWrite) Write(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m coordinator.Meta) (dsv.Written, error) {
+	b.do()
+	return b.Gateway.Write(ctx, s, ns, op, m)
+}
+
+func TestAnUnchangedFileSparesASecretThatHasTakenTheName(t *testing.T) {
+	for _, when := range []string{"before the confirmation", "before the write"} {
+		bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+			n, p := c.Nodes[0], path("K")
+			put(t, n, "K", "mine")
+			replace := sync.OnceFunc(func() {
+				_, err := n.Coord.Write(ctx, n.Session(), p.NS, dsv.Op{Kind: dsv.OpPurge, Key: p.Key}, coordinator.Meta{})
+				c.Must(err)
+				put(t, n, "K", "theirs")
+			})
+			var secrets gatewayenv.Secrets = overtaken{n.Coord, replace}
+			if when == "before the write" {
+				secrets = beforeWrite{n.Coord, replace}
+			}
+			_, err := gatewayenv.Process(ctx, secrets, n.Session(), request(dsv.EnvRequest{Text: []byte(`K=enc("mine")`)}, "k"))
+			kind(t, when, err, dsv.KindConflict)
+			if found, err := get(n, "K"); err != nil || string(found.Value.Reveal()) != "theirs" {
+				t.Errorf("%s: the other secret is %q (%v)", when, found.Value.Reveal(), err)
+			}
+		})
+	}
+}
