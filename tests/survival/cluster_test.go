@@ -3,6 +3,7 @@ package survival
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/dsvault/dsv"
 )
@@ -51,6 +52,38 @@ var clusterLines = []line{
 		shows: []string{"with 5 members and k = 3"},
 	},
 	{
+		name:  "zones",
+		write: nameZones,
+		read: func(r *reader) {
+			status, err := r.api().Status(r.ctx)
+			zones := map[string]string{}
+			for _, m := range status.Members {
+				first, _, _ := strings.Cut(string(m.Node), "-") // A replacement has a suffix.
+				zones[first] = m.Zone
+			}
+			r.note("zones", fmt.Sprint(zones), err)
+		},
+		shows: []string{"[n1:a n2:b n3:c n4:d n5:e]"},
+		lost: map[*event]loss{releaseRestore: {
+			page: "install/zones.md", admits: "Backups of release 0.4 have none", told: "If the cluster had zones, name them again",
+			ask: func(c *cell) string { return c.InitOutput() },
+		}},
+	},
+	{
+		name:  "the mark of a practice restore",
+		level: 7,
+		only:  []*event{crash, newDisks, storeMove},
+		write: func(c *cell) {
+			c.restoreFrom(c.backUp(), "--practice")
+			c.awaitStatus(healthy)
+		},
+		read: func(r *reader) {
+			scope, err := r.api().SettingScope(r.ctx)
+			r.note("practice", scope.Practice, err)
+		},
+		shows: []string{"practice: true"},
+	},
+	{
 		// No client sees these. They are right if each node is whole, follows the log and has the state of the others.
 		name: "a whole copy on each node",
 		kinds: []string{
@@ -67,4 +100,18 @@ var clusterLines = []line{
 		},
 		shows: []string{dsv.Healthy},
 	},
+}
+
+// nameZones gives each node of a running cluster a zone of its own, unless it has one.
+func nameZones(c *cell) {
+	if len(c.topology().Zones) > 0 {
+		return
+	}
+	files := []string{c.Layout().Topology()}
+	for i := range c.Nodes() {
+		files = append(files, c.Layout().NodeConfig(c.NodeID(i)))
+	}
+	for _, file := range files {
+		c.appendTo(file, "zones: {a: [n1, k1], b: [n2, k2], c: [n3, k3], d: [n4], e: [n5]}\n")
+	}
 }

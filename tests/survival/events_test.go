@@ -27,7 +27,9 @@ var crash = &event{
 	run: func(s *site) {
 		s.must(s.Off())
 		s.must(s.On(s.ctx))
-		s.unseal(func(person string) []string { return []string{"unseal", s.Layout().PersonKey(person)} })
+		s.unseal(func(person string) []string {
+			return []string{"unseal", s.Layout().PersonKey(person)}
+		})
 	},
 }
 
@@ -48,7 +50,7 @@ var newMembers = &event{
 			s.must(err)
 			started := make(chan error, 1)
 			go func() { started <- start(s.ctx) }()
-			s.operate("member", "replace", string(old), address)
+			s.operate("member", "replace", string(old), address, "--zone", s.topology().Zones.Of(old))
 			s.must(errors.Join(<-started, s.Leave(old)))
 			s.connect()
 			s.awaitStatus(healthy)
@@ -60,12 +62,7 @@ var newMembers = &event{
 var storeMove = &event{
 	name: "store move", page: "operate/replace-disk.md#move-to-another-store", what: "Each node in turn moves from Badger to SQLite.",
 	run: func(s *site) {
-		s.restartEach(func(i int) {
-			path := s.Layout().NodeConfig(s.NodeID(i))
-			text, err := os.ReadFile(path)
-			s.must(err)
-			s.must(os.WriteFile(path, append(text, "store: {driver: sqlite}\n"...), 0o600))
-		})
+		s.restartEach(func(i int) { s.appendTo(s.Layout().NodeConfig(s.NodeID(i)), "store: {driver: sqlite}\n") })
 		s.awaitMembers("on SQLite", func(m dsv.MemberStatus) bool { return m.Store == "sqlite" })
 	},
 }
@@ -125,6 +122,12 @@ var releaseRestore = &event{
 	},
 }
 
+func (s *site) appendTo(file, line string) {
+	text, err := os.ReadFile(file)
+	s.must(err)
+	s.must(os.WriteFile(file, append(text, line...), 0o600))
+}
+
 // restartEach stops one node after the other as soon as it may stop, changes it, and starts it again.
 func (s *site) restartEach(change func(node int)) {
 	for i := range s.Nodes() {
@@ -166,13 +169,13 @@ func (s *site) backUp() (files []string) {
 }
 
 // restoreFrom ends the cluster, and puts a new one of the working tree in its place.
-func (s *site) restoreFrom(backups []string) {
+func (s *site) restoreFrom(backups []string, flags ...string) {
 	s.stopLoad()
 	s.backingUp.Store(false)
 	old := s.Layout()
 	id := s.topology().Cluster.ID
 	s.must(s.Close())
-	s.start(cluster.Options{Restore: backups, Init: []string{"--fingerprint", id}})
+	s.start(cluster.Options{Restore: backups, Init: append(flags, "--fingerprint", id)})
 	s.unseal(func(person string) []string { return s.Printed("unseal", "KEY_FILE", old.PersonKey(person)) })
 	rebuild := s.Printed("log rebuild", "OPERATOR_KEY", s.operatorKey)
 	s.retry(append(rebuild, "--keep-token", strings.Join(s.kept, ","))...) // It refuses while a node reads its backup.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -64,6 +65,8 @@ func tables() string {
 				verdict = link("**lost**", lost.page)
 			} else if !l.appliesTo(e) {
 				verdict = "not in that release"
+			} else if l.only != nil && !slices.Contains(l.only, e) {
+				verdict = "refused"
 			}
 			fmt.Fprintf(&b, " %s |", verdict)
 		}

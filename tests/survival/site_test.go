@@ -43,7 +43,7 @@ type site struct {
 }
 
 func newSite(t *testing.T, ofRelease bool) *site {
-	s := &site{t: t, ctx: t.Context(), jwts: issuer.Start(t)}
+	s := &site{t: t, ctx: t.Context(), jwts: issuer.Start(t), stopLoad: func() {}}
 	s.jwts.SetKeys(issuer.NewKey("ES256"))
 	var options cluster.Options
 	if ofRelease {

@@ -22,6 +22,8 @@ type line struct {
 	kinds []string // the records, operations, settings and rows that it stands for: see kinds_test.go
 	level int      // that it needs, if the last release has a lower one
 
+	only []*event // if set, the state rules out all other events, and gets a cluster of its own
+
 	write  func(*cell)   // makes the state, in the cell's own namespace
 	during func(*cell)   // if set, it is called again and again while the event happens
 	read   func(*reader) // asks one node about the state
@@ -60,6 +62,11 @@ func TestEveryStateSurvivesEveryEvent(t *testing.T) {
 	for name, chain := range chains() { // They mostly wait, so all run at once, whatever the number of processors.
 		running.Go(func() { t.Run(name, func(t *testing.T) { play(t, chain) }) })
 	}
+	for i, l := range lines {
+		if l.only != nil {
+			running.Go(func() { t.Run(l.name, func(t *testing.T) { playAlone(t, &lines[i]) }) })
+		}
+	}
 	running.Wait()
 }
 
@@ -86,7 +93,7 @@ func play(t *testing.T, chain []*event) {
 	for round, e := range chain {
 		var fresh []*cell
 		for i := range lines {
-			if lines[i].appliesTo(e) {
+			if lines[i].only == nil && lines[i].appliesTo(e) {
 				fresh = append(fresh, s.write(&lines[i], fmt.Sprintf("r%d-l%d", round, i), e))
 			}
 		}
@@ -99,6 +106,16 @@ func play(t *testing.T, chain []*event) {
 		t.Logf("%s: %d states are compared", e.name, len(cells))
 	}
 	s.checkRows()
+}
+
+// playAlone takes a cluster with only one state through the events that this state allows.
+func playAlone(t *testing.T, l *line) {
+	s := newSite(t, false)
+	c := s.write(l, "alone", l.only[0])
+	for _, e := range l.only {
+		s.happen(e, nil)
+		c.judge(e, new(patience))
+	}
 }
 
 // write makes the state of a line, and keeps what all nodes answer about it.

@@ -196,6 +196,9 @@ func (c *Cluster) carryBackups(ctx context.Context) error {
 	return nil
 }
 
+// InitOutput returns what dsvctl init or dsvctl restore has printed.
+func (c *Cluster) InitOutput() string { return c.told }
+
 // Printed returns the arguments of the line "dsvctl COMMAND …" that dsvctl restore has printed, with value in the place
 // of placeholder.
 func (c *Cluster) Printed(command, placeholder, value string) []string {
