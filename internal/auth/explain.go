@@ -13,6 +13,11 @@ import (
 // maxElsewhere is how many rules about other secrets an explanation shows. They help to find a misspelt name.
 const maxElsewhere = 8
 
+const (
+	onlySignsNote   = "the token only signs: it reads nothing, and can make tokens that do"
+	mustBeNamedNote = "only for a login that names the binding"
+)
+
 // Explain says what a caller may do with a secret, and why.
 func Explain(c *Caller, path dsv.Path) dsv.Rights {
 	kind, id, _ := strings.Cut(c.ID, ":")
@@ -96,7 +101,7 @@ func (s *TokenSet) explainToken(g *entry, path dsv.Path, nowMicros int64) dsv.Ri
 		return withNote(Explain(caller, path), "the token only makes backups")
 	}
 	caller.Rights[0].verbs = g.Verbs // They count for no request, but they let the bearer make a token that does.
-	return withNote(Explain(caller, path), "the token only signs: it reads nothing, and can make tokens that do")
+	return withNote(Explain(caller, path), onlySignsNote)
 }
 
 func (s *TokenSet) explainBinding(b *Binding, path dsv.Path) dsv.Rights {
@@ -107,7 +112,7 @@ func (s *TokenSet) explainBinding(b *Binding, path dsv.Path) dsv.Rights {
 	}
 	caller.addRoles(s.Policy(), b.Roles, nil)
 	if b.MustBeNamed() {
-		about = withNote(about, "only for a login that names the binding")
+		about = withNote(about, mustBeNamedNote)
 	}
 	return explain(about, caller, b, path)
 }

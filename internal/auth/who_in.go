@@ -1,0 +1,155 @@
+package auth
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+)
+
+// Listing is what a client with the verb observe can list of a cluster's access.
+type Listing struct {
+	Policy    dsv.Policy
+	Tokens    []dsv.Token
+	Protected dsv.Protected
+}
+
+// WhoIn is [TokenSet.Who] for all secrets under a prefix, whether they exist or not. The detail of a rule says if it
+// reaches only some of them.
+func (l Listing) WhoIn(tree Prefix, now time.Time) []dsv.Rights {
+	all := []dsv.Rights{}
+	for _, b := range l.Policy.Bindings {
+		if slices.ContainsFunc(l.Policy.Issuers, func(i dsv.Issuer) bool { return i.ID == b.IssuerID }) {
+			all = append(all, l.rightsIn(tree, l.ofBinding(b)))
+		}
+	}
+	for _, t := range l.Tokens {
+		if t.Expires.IsZero() || t.Expires.After(now) {
+			all = append(all, l.rightsIn(tree, l.ofToken(t)))
+		}
+	}
+	return slices.DeleteFunc(all, func(r dsv.Rights) bool { return len(r.Rules) == 0 })
+}
+
+// grantee is a listed token or binding.
+type grantee struct {
+	about    dsv.Rights
+	roles    []dsv.Role // A token's own prefixes are a role without a name.
+	binding  *Binding   // nil for a token
+	endToEnd bool
+}
+
+func (l Listing) ofToken(t dsv.Token) grantee {
+	g := grantee{about: dsv.Rights{Kind: dsv.RightsOfToken, ID: t.ID, Name: t.Name, Expires: t.Expires}, endToEnd: t.EndToEnd}
+	var own dsv.Role
+	for _, prefix := range t.Prefixes {
+		own.Rules = append(own.Rules, dsv.Rule{Prefix: prefix, Verbs: t.Verbs})
+	}
+	g.roles = append(g.roles, own)
+	for _, role := range l.Policy.Roles {
+		named := role.Name == t.Role || slices.Contains(t.Roles, role.Name)
+		if named && !slices.Contains(t.DeletedRoles, role.Name) {
+			g.roles = append(g.roles, role)
+		}
+	}
+	if knownVerbs(t.Verbs).SignsOnly() {
+		g.about = withNote(g.about, onlySignsNote)
+	}
+	return g
+}
+
+func (l Listing) ofBinding(listed dsv.Binding) grantee {
+	b := &Binding{Item: listed.PolicyItem, Issuer: listed.Issuer}
+	for name, claim := range listed.Variables {
+		b.Variables = append(b.Variables, Variable{Name: name, Claim: claim})
+	}
+	for claim, values := range listed.Claims {
+		b.Conditions = append(b.Conditions, Condition{Claim: claim, Values: values})
+	}
+	g := grantee{about: dsv.Rights{Kind: dsv.RightsOfBinding, ID: b.ID, Name: b.Path(), Claims: listed.Claims}, binding: b}
+	for _, role := range l.Policy.Roles {
+		if role.ID == listed.RoleID || slices.Contains(listed.RoleIDs, role.ID) {
+			g.roles = append(g.roles, role)
+		}
+	}
+	if b.MustBeNamed() {
+		g.about = withNote(g.about, mustBeNamedNote)
+	}
+	return g
+}
+
+// knownVerbs skips the verbs of later releases, so that one of them does not hide a whole rule.
+func knownVerbs(names []string) (verbs Verb) {
+	for _, name := range names {
+		verb, _ := ParseVerbs([]string{name})
+		verbs |= verb
+	}
+	return verbs
+}
+
+func (l Listing) rightsIn(tree Prefix, g grantee) dsv.Rights {
+	rights := g.about
+	var all Verb
+	for _, role := range g.roles {
+		for i, rule := range role.Rules {
+			pattern, _ := ParsePattern(rule.Prefix) // As in RoleOf, a rule that cannot be read allows nothing.
+			part, detail, reaches := reachOf(pattern, g.binding, tree.glob())
+			verbs := knownVerbs(rule.Verbs) &^ (Observe | Backup)
+			if !g.endToEnd && l.Protected.Covers(part.root()) {
+				verbs &^= SecretVerbs
+			}
+			if !reaches || verbs == 0 {
+				rights.Omitted++
+				continue
+			}
+			all |= verbs
+			rule.Verbs = verbs.Names()
+			rights.Rules = append(rights.Rules, dsv.RuleEffect{Rule: rule, Role: role.Name, Number: i + 1, Effect: dsv.RuleAllows, Detail: detail})
+		}
+	}
+	rights.Verbs = all.Names()
+	return rights
+}
+
+// reachOf returns the part of a tree that a pattern covers, with a detail for people. b is nil, or may fill its variables.
+func reachOf(p Pattern, b *Binding, tree glob) (part glob, detail string, reaches bool) {
+	isUnfilled := func(variable string) bool { return b.claimOf(variable) == "" }
+	if !p.parsed || slices.ContainsFunc(p.variables, isUnfilled) {
+		return glob{}, "", false
+	}
+	needed, possible := b.claimsToMatch(p.base.downTo(tree), tree)
+	fill := func(variable string) string { return cmp.Or(needed[b.claimOf(variable)], "{"+variable+"}") }
+	part, meets := p.base.replace(fill).intersect(tree)
+	if !possible || !meets {
+		return glob{}, "", false
+	}
+	var details []string
+	if len(needed) > 0 {
+		details = append(details, "if "+describeClaims(needed))
+	}
+	if part != tree {
+		details = append(details, "only "+part.String())
+	}
+	for _, e := range p.except {
+		e = e.replace(fill)
+		if e.contains(part) {
+			return glob{}, "", false
+		}
+		if _, some := e.widest().intersect(part.widest()); some {
+			details = append(details, "except "+e.String())
+		}
+	}
+	return part, strings.Join(details, ", "), true
+}
+
+// downTo returns g without its key, and without the segments that lie deeper than the top of a tree.
+func (g glob) downTo(tree glob) glob {
+	if tree.ns == "" {
+		return glob{}
+	}
+	segments := strings.Split(g.ns, "/")
+	depth := min(len(segments), strings.Count(tree.ns, "/")+1)
+	return glob{ns: strings.Join(segments[:depth], "/")}
+}
