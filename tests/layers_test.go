@@ -103,7 +103,7 @@ var house = []row{
 	{pkg: "internal/cli/secretfile", floor: backends, users: []string{"cmd/dsvctl", "internal/operator/backup/extract", "internal/cli/envplan", "internal/cli/transfer"}, why: "the files of other tools, as names and values; no node links their parsers"},
 	{pkg: "internal/cli/render", floor: backends, users: []string{"cmd/dsvctl"}, why: "fills secrets into any text; no node sees such a template"},
 	{pkg: "internal/cli/waiting", floor: ground, why: "the note that a command takes long, and Ctrl-C during a wait for input"},
-	{pkg: "internal/cli/output", floor: leaf, outside: []string{"go.yaml.in/yaml/v3"}, why: "tables, JSON, YAML and notes; knows no command"},
+	{pkg: "internal/cli/output", floor: leaf, outside: []string{"go.yaml.in/yaml/v3", "github.com/schollz/progressbar/v3"}, why: "tables, JSON, YAML, notes and progress; knows no command"},
 	{pkg: "internal/cli/terminal", floor: leaf, outside: []string{"golang.org/x/term", "golang.org/x/sys"}, why: "prompts that show nothing; differs by operating system"},
 	{pkg: "internal/cli/outfile", floor: leaf, outside: []string{"golang.org/x/sys"}, why: "files with secrets, whole or not at all; differs by operating system"},
 	{pkg: "internal/cli/lifetime", floor: backends, why: "expiries and due dates; every command that writes a value treats them alike"},

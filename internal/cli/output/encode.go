@@ -28,6 +28,15 @@ func YAML(v any) ([]byte, error) {
 	return yamlOf(b)
 }
 
+// JSONOfYAML returns a YAML document as [JSON] does. Its keys must be texts.
+func JSONOfYAML(text []byte) ([]byte, error) {
+	var v any
+	if err := yaml.Unmarshal(text, &v); err != nil {
+		return nil, err
+	}
+	return JSON(v)
+}
+
 // controls are the control characters that package json lets through. The last byte of each is its number.
 var controls = regexp.MustCompile(`[\x{7f}-\x{9f}]`)
 
