@@ -15,7 +15,8 @@ import (
 )
 
 func accessCommand(a *app) *cobra.Command {
-	var dryRun, yes bool
+	var dryRun bool
+	var q question
 	var prefix string
 	apply := a.signed(&cobra.Command{
 		Use: "apply FILE", Short: "Make roles, issuers and bindings match a file", Args: args(1, 1),
@@ -28,7 +29,8 @@ The keys of issuers and bindings are the flags of create, with _ for -:
   roles:
     shop:
       rules:
-        - {prefix: shop/prod, verbs: [read, list]}
+        - {prefix: shop/prod, verbs: reader}
+        - {prefix: shop/uploads, verbs: [create, list]}
   issuers:
     github: {}
   bindings:
@@ -40,11 +42,11 @@ shop:NAME. The cluster's file leaves those alone, unless it has one of them.
 It needs a token with the verb observe and, without --dry-run, an administrator's.`,
 		Example: "  dsvctl access apply access.yaml --dry-run",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		return a.applyFile(cmd, c, list[0], prefix, dryRun, yes)
+		return a.applyFile(cmd, c, list[0], prefix, dryRun, q)
 	})
 	apply.Flags().StringVar(&prefix, "prefix", "", "keep to the roles and bindings that are named PREFIX:NAME")
 	apply.Flags().BoolVar(&dryRun, "dry-run", false, "show the difference, and change nothing")
-	apply.Flags().BoolVar(&yes, "yes", false, deleteRoleYesHelp)
+	q.register(a, apply)
 	return group("access", "Ask who may use a secret, keep access in a file, and end logins",
 		accessWho(a), accessExplain(a), apply, accessExport(a), accessLogout(a))
 }
@@ -56,11 +58,13 @@ func (a *app) applyChanges(ctx context.Context, c *client.Client, changes ...pol
 
 func (a *app) applySigned(ctx context.Context, c *client.Client, sign signer, changes []policyfile.Change) (err error) {
 	done := 0
+	count := output.NoteFunc(a.note).Counter("applied", len(changes))
 	for _, change := range changes {
 		if err = a.applyChange(ctx, c, change, sign); err != nil {
 			break
 		}
 		done++
+		count(1)
 	}
 	if done == 0 {
 		return err

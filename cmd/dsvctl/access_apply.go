@@ -15,7 +15,7 @@ import (
 )
 
 // applyFile is dsvctl access apply.
-func (a *app) applyFile(cmd *cobra.Command, c *client.Client, name, prefixFlag string, dryRun, yes bool) error {
+func (a *app) applyFile(cmd *cobra.Command, c *client.Client, name, prefixFlag string, dryRun bool, q question) error {
 	ctx := cmd.Context()
 	prefix, err := auth.ParsePrefix(prefixFlag)
 	if err != nil || prefix == auth.Everything && cmd.Flags().Changed("prefix") {
@@ -41,7 +41,7 @@ func (a *app) applyFile(cmd *cobra.Command, c *client.Client, name, prefixFlag s
 	if others := file.LeavesAlone(current); len(others) > 0 {
 		a.note("left alone: the roles and bindings of %.500s. Their own files change them, with --prefix", strings.Join(others, ", "))
 	}
-	if err := confirmRoleLoss(ctx, a, observer, yes || dryRun, changes...); err != nil {
+	if err := confirmDeletions(ctx, q, observer, current, changes...); err != nil {
 		return err
 	}
 	if dryRun || len(changes) == 0 {

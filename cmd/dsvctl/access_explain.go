@@ -57,7 +57,7 @@ With --verb, the exit code is 4 unless all of these verbs are allowed.`,
 	f.StringVar(&who.Role, "role", "", "ask about this role")
 	f.StringSliceVar(&verbNames, "verb", nil, "fail unless these verbs are allowed")
 	cmd.MarkFlagsMutuallyExclusive("caller", "binding", "role")
-	completes(cmd, "verb", onSecrets.Names()...)
+	completesVerbs(cmd, onSecrets)
 	return cmd
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/policyfile"
 )
 
@@ -21,9 +22,6 @@ before you apply it. It needs a token with the verb observe.`,
 		if err != nil {
 			return usage("--prefix is no namespace: name a team's, or leave the flag out for all")
 		}
-		if a.flags.Output == "json" {
-			return usage("access export prints YAML: leave out -o json")
-		}
 		current, err := listItems(cmd.Context(), c)
 		if err != nil {
 			return err
@@ -35,8 +33,12 @@ before you apply it. It needs a token with the verb observe.`,
 		for _, what := range leftOut {
 			a.note("left out: %s", what)
 		}
-		_, err = a.stdout.Write(text)
-		return err
+		if a.flags.Output == "json" {
+			if text, err = output.JSONOfYAML(text); err != nil {
+				return err
+			}
+		}
+		return a.data(text)
 	})
 	cmd.Flags().StringVar(&prefixFlag, "prefix", "", "keep to the roles and bindings that are named PREFIX:NAME")
 	return cmd

@@ -2,11 +2,13 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/policyfile"
 )
 
 // onSecrets are the verbs that are about a secret.
@@ -21,28 +24,33 @@ const onSecrets = auth.AllVerbs &^ auth.Observe
 
 func accessWho(a *app) *cobra.Command {
 	var verbNames []string
-	cmd := a.onSecret(&cobra.Command{
-		Use: "who [NS:]KEY", Short: "List who can read or change a secret, and by which rule", Args: args(1, 1),
+	cmd := a.remote(&cobra.Command{
+		Use: "who ([NS:]KEY | NS:)", Short: "List who can read or change a secret or a namespace", Args: args(0, 1),
 		Long: `List the tokens and bindings that have a right to a secret, and the rules that
 give it. A token also stands for its children, and a binding for its logins.
 Admin tokens are listed too: they read nothing, and can make tokens that do.
 
-The secret need not exist. It needs a token with the verb observe.`,
-		Example: "  dsvctl access who shop/prod:DB_PASSWORD --verb read",
-	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
+NS: asks about all secrets in and below a namespace. The note says if a rule
+reaches only a part of them.
+
+The secrets need not exist. It needs a token with the verb observe.`,
+		Example:           "  dsvctl access who shop/prod:DB_PASSWORD --verb read\n  dsvctl access who shop/prod:",
+		ValidArgsFunction: a.completeKeys,
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		wanted, err := secretVerbs(verbNames)
 		if err != nil {
 			return err
 		}
-		all, err := c.Who(cmd.Context(), p)
+		all, answer, err := whoReaches(cmd.Context(), a, c, append(list, a.flags.Namespace+":")[0])
 		if err != nil {
 			return err
 		}
 		if wanted != 0 {
-			all = withVerbs(all, wanted)
+			all = slices.DeleteFunc(withVerbs(all, wanted), func(r dsv.Rights) bool { return !hasOneOf(r, verbNames) })
 		}
 		slices.SortStableFunc(all, func(x, y dsv.Rights) int { return cmp.Or(cmp.Compare(x.Kind, y.Kind), cmp.Compare(x.Name, y.Name)) })
-		return a.print(map[string]any{"secret": p, "rights": all}, func(w io.Writer) {
+		answer["rights"] = all
+		return a.print(answer, func(w io.Writer) {
 			output.Row(w, "WHO", "VERBS", "BY RULE", "NOTE")
 			for _, r := range all {
 				for _, e := range r.Rules {
@@ -51,14 +59,65 @@ The secret need not exist. It needs a token with the verb observe.`,
 			}
 		})
 	})
-	cmd.Flags().StringSliceVar(&verbNames, "verb", nil, "only those with one of these verbs, and admins")
-	completes(cmd, "verb", onSecrets.Names()...)
+	cmd.Flags().StringSliceVar(&verbNames, "verb", nil, "only those with one of these verbs or presets, and admins")
+	completesVerbs(cmd, onSecrets)
 	return cmd
+}
+
+// whoReaches returns the rights to a secret or to NS:, and the field that names it in the result.
+func whoReaches(ctx context.Context, a *app, c *client.Client, name string) ([]dsv.Rights, map[string]any, error) {
+	ns := bareNamespace(name)
+	switch {
+	case name == ":", strings.Contains(name, "/") && !strings.Contains(name, ":"):
+		return nil, nil, usage("name a secret like shop/prod:KEY, or a namespace with its colon, like shop/prod:")
+	case ns != name:
+		all, err := whoReachesTree(ctx, c, ns)
+		return all, map[string]any{"namespace": ns}, err
+	}
+	p, err := a.path(name)
+	if err != nil {
+		return nil, nil, err
+	}
+	all, err := c.Who(ctx, p)
+	return all, map[string]any{"secret": p}, err
+}
+
+// whoReachesTree works the answer out from the cluster's lists, since nodes answer only for one secret.
+func whoReachesTree(ctx context.Context, c *client.Client, name string) ([]dsv.Rights, error) {
+	tree := auth.Everything
+	if name != "/" {
+		ns, err := dsv.ParseNamespace(name)
+		if err != nil {
+			return nil, err
+		}
+		tree = auth.PrefixOf(ns)
+	}
+	policy, err := c.Policy(ctx)
+	if err != nil {
+		return nil, err
+	}
+	tokens, err := c.FindTokens(ctx)
+	if err != nil {
+		return nil, err
+	}
+	me, err := c.WhoAmI(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return auth.Listing{Policy: policy, Tokens: tokens, Protected: me.Protected}.WhoIn(tree, time.Now()), nil
+}
+
+// hasOneOf reports whether somebody has or can give one of the named verbs, or all verbs of a named preset.
+func hasOneOf(r dsv.Rights, names []string) bool {
+	has, err := auth.ParseVerbs(r.Verbs)
+	return err != nil || has.SignsOnly() || slices.ContainsFunc(names, func(name string) bool {
+		return slices.Contains(r.Verbs, name) || has.Has(policyfile.VerbPresets[name])
+	})
 }
 
 // secretVerbs reads the flag --verb of a question about a secret.
 func secretVerbs(names []string) (auth.Verb, error) {
-	verbs, err := auth.ParseVerbs(names)
+	verbs, err := auth.ParseVerbs(policyfile.ExpandVerbs(names))
 	if other := verbs &^ onSecrets; other != 0 {
 		return 0, usage(fmt.Sprintf("--verb %v is not about a secret: see dsvctl token list", other))
 	}

@@ -51,7 +51,7 @@ Exit code 6: the file is written, but may be incomplete.`,
 				defer clear(key)
 				path, err := backup.Make(cmd.Context(), info, dsv.NodeID(list[0]), admin.ID, key, o)
 				if err == nil {
-					err = a.data([]byte(path + "\n"))
+					err = a.printOr(map[string]any{"file": path, "node": list[0], "complete": warned == nil}, path+"\n")
 				}
 				return cmp.Or(err, warned)
 			})
@@ -63,17 +63,22 @@ Exit code 6: the file is written, but may be incomplete.`,
 	c.Flags().BoolVar(&o.Incremental, "incremental", false, "store only the changes since the newest full backup there, which must be kept; make a full one if that is over a week old")
 	get := &cobra.Command{
 		Use: "get BACKUP --sha256 HEX --out DATA_DIR", Short: "Put a backup into the data directory of a new node, after dsvctl restore", Args: args(1, 1),
+		Example: "  dsvctl backup get /mnt/a/A.dsvbackup --sha256 9c2e… --out /var/lib/dsv",
 		RunE: func(cmd *cobra.Command, list []string) error {
 			if o.Out == "" || sum == "" {
 				return usage("--out and --sha256 are needed: the data directory of the node, and the sum that dsvctl restore has printed for this backup")
 			}
-			return backup.Get(cmd.Context(), list[0], sum, o.Out)
+			if err := backup.Get(cmd.Context(), list[0], sum, o.Out); err != nil {
+				return err
+			}
+			return a.printOr(map[string]string{"file": list[0], "dir": o.Out}, "")
 		},
 	}
 	get.Flags().StringVar(&o.Out, "out", "", "data directory of the node")
 	get.Flags().StringVar(&sum, "sha256", "", "checksum that dsvctl restore printed for this backup")
 	verify := &cobra.Command{
 		Use: "verify BACKUP --cluster cluster.yaml", Short: "Check a backup and its base for damage or forgery; exit code 6 if incomplete", Args: args(1, 1),
+		Example: "  dsvctl backup verify /mnt/a/A.dsvbackup --cluster cluster.yaml",
 		RunE: func(cmd *cobra.Command, list []string) error {
 			if cluster == "" {
 				return usage("--cluster is missing: without the file people/cluster.yaml of dsvctl init, nobody can tell whose backup this is")
@@ -87,8 +92,13 @@ Exit code 6: the file is written, but may be incomplete.`,
 				return err
 			}
 			owned, _, text := b.Owned()
-			fmt.Fprintf(a.stdout, "%s has no damage: node %s of cluster %s, as of %s, when it %s\n%s\n", b.File, b.Node, info.Name, b.Time.Format("2006-01-02 15:04:05 MST"), cmp.Or(b.Gap(), "had all its shards"), text)
-			if owned == 0 || b.Gap() != "" {
+			plain := fmt.Sprintf("%s has no damage: node %s of cluster %s, as of %s, when it %s\n%s\n", b.File, b.Node, info.Name, b.Time.Format("2006-01-02 15:04:05 MST"), cmp.Or(b.Gap(), "had all its shards"), text)
+			complete := owned > 0 && b.Gap() == ""
+			result := map[string]any{"file": b.File, "node": b.Node, "cluster": info.Name, "time": b.Time, "sha256": b.SHA256, "complete": complete}
+			if err := a.printOr(result, plain); err != nil {
+				return err
+			}
+			if !complete {
 				return exitError(exitDegraded)
 			}
 			return nil
@@ -137,7 +147,7 @@ A topology without zones, a quorum or partitions gets those of the backups. The
 command prints where the two differ.
 
 If the cluster still runs, give --practice. See docs/operate/restore.md.`,
-		Example: "  dsvctl restore --fingerprint 5e1f… --dir new --file topology.yaml /mnt/a/A.dsvbackup /mnt/b/B.dsvbackup s3://site-c/C.dsvbackup",
+		Example: "  dsvctl restore --fingerprint 5e1f… --dir new --file topology.yaml \\\n      /mnt/a/A.dsvbackup /mnt/b/B.dsvbackup s3://site-c/C.dsvbackup",
 	})
 	c.Flags().StringVar(&f.fingerprint, "fingerprint", "", "fingerprint of the cluster, which tells your backups from forged ones")
 	c.Flags().BoolVar(&f.Practice, "practice", false, "mark the new cluster for good: dsvctl signs no change for it, and it gives no backups")

@@ -177,19 +177,25 @@ func (o *extractOptions) backupSet(ctx context.Context, backups []string) (extra
 	return set, nil
 }
 
-// showProgress returns a function that tells every two seconds how far the work is.
+// showProgress returns a function that tells how far the work is. It counts bytes until the number of versions is known.
 func (o *extractOptions) showProgress() func(extract.Progress) {
 	told := time.Now()
+	var count func(int)
+	var last extract.Progress
 	return func(p extract.Progress) {
-		if time.Since(told) < 2*time.Second {
-			return
+		if p.Versions != last.Versions {
+			count = output.NoteFunc(o.note).Counter("rebuilt", p.Versions)
+			last.Rebuilt = 0
 		}
-		told = time.Now()
-		if p.Versions == 0 {
+		switch {
+		case p.Versions > 0 && p.Rebuilt > last.Rebuilt:
+			count(p.Rebuilt - last.Rebuilt)
+			told = time.Now()
+		case time.Since(told) >= 2*time.Second:
 			o.note("read %d MB", p.Bytes/1e6)
-		} else {
-			o.note("read %d MB, rebuilt %d of %d versions", p.Bytes/1e6, p.Rebuilt, p.Versions)
+			told = time.Now()
 		}
+		last = p
 	}
 }
 

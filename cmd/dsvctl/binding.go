@@ -35,6 +35,7 @@ and keep the same token. A renewal does not ask the issuer.`,
   dsvctl binding create spiffe/web --role shop --subject spiffe://example.org/shop/web
   dsvctl binding create nomad/web --role shop --claim nomad_namespace=shop --period 30m
   dsvctl binding create sso/developers --role shop-dev --group developers --ttl 8h`,
+	sample: "github/deploy", sampleFlags: "--role shop --repository acme/shop --branch main",
 	onUpdate: `From level 6 on, its logins go on if the update only admits more, adds roles or
 raises lifetimes. Any other update ends them, also one that changes nothing.`,
 	onDelete: "Its logins end at once.",

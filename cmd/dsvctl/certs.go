@@ -34,14 +34,25 @@ func certsCommand(a *app) *cobra.Command {
 				}
 			})
 		})
-	certs.AddCommand(certsRenew(a), certsPush(a), group("authority", "Change the certificate authority (CA)",
-		local("add", "Add a second CA: both are trusted, and renew signs with the new one", "", func(r *setup.Runner) error {
-			if err := r.AddAuthority(); err != nil {
-				return err
-			}
-			a.note("Carry ca.crt to every machine (dsvctl certs push) and client, and people/cluster.yaml to the people who can unseal. 20 seconds later run dsvctl certs renew.")
-			return nil
-		}),
-		local("drop", "Remove the older CA, once no certificate needs it", "", (*setup.Runner).DropAuthority)))
+	certs.Example = "  dsvctl certs --dir prod"
+	add := local("add", "Add a second CA: both are trusted, and renew signs with the new one", "", func(r *setup.Runner) error {
+		if err := r.AddAuthority(); err != nil {
+			return err
+		}
+		a.note("Carry ca.crt to every machine (dsvctl certs push) and client, and people/cluster.yaml to the people who can unseal. 20 seconds later run dsvctl certs renew.")
+		return nil
+	})
+	add.Example = "  dsvctl certs authority add --dir prod"
+	var q question
+	remove := local("remove", "Remove the older CA, once no certificate needs it", "", func(r *setup.Runner) error {
+		if err := q.ask(r.Dir, "removing the older CA from %s cannot be undone", r.Dir); err != nil {
+			return err
+		}
+		return r.DropAuthority()
+	})
+	remove.Example = "  dsvctl certs authority remove --dir prod"
+	q.register(a, remove)
+	certs.AddCommand(reportsSteps(a, certsRenew(a)), reportsSteps(a, certsPush(a)),
+		group("authority", "Change the certificate authority (CA)", reportsSteps(a, add), reportsSteps(a, remove)))
 	return certs
 }

@@ -38,8 +38,9 @@ push does. Running processes load the new files without a restart.`,
 
 func certsPush(a *app) *cobra.Command {
 	c := &cobra.Command{
-		Use:   "push --dir DIR [HOST…]",
-		Short: "Send the certificates to the machines, and wait until they are in use",
+		Use:     "push --dir DIR [HOST…]",
+		Short:   "Send the certificates to the machines, and wait until they are in use",
+		Example: "  dsvctl certs push --dir prod",
 		Long: `Send the certificates, their keys and ca.crt through SSH to each HOST, or else to
 all machines that run a node or a keeper. No other file changes, and no process
 restarts. It also works after the old certificates have expired.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"flag"
 	"os"
 	"path/filepath"
@@ -54,7 +55,19 @@ func scriptCluster(t *testing.T, protected ...string) (*dev.Cluster, testscript.
 			env.Setenv("OPERATOR_KEY", filepath.Join(dir, "operator-1.key"))
 			return nil
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"code": code, "mode": mode, "await": awaitText, "cable": cable},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"code": code, "mode": mode, "await": awaitText, "cable": cable, "json": printsJSON},
+	}
+}
+
+// printsJSON runs a command with -o json, and asks for one JSON value: json dsvctl role list
+// It accepts a partial answer, as audit queries give one when a node is slow.
+func printsJSON(ts *testscript.TestScript, _ bool, args []string) {
+	err := ts.Exec(args[0], append(args[1:], "-o", "json")...)
+	if exit, ok := err.(interface{ ExitCode() int }); !ok || exit.ExitCode() != exitDegraded {
+		ts.Check(err)
+	}
+	if !json.Valid([]byte(ts.ReadFile("stdout"))) {
+		ts.Fatalf("the output is not one JSON value")
 	}
 }
 

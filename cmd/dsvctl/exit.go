@@ -46,6 +46,7 @@ var exitOfKind = map[dsv.Kind]int{
 // report prints err on standard error and returns its exit code. After Ctrl-C it prints the error only
 // if a write may have taken effect.
 func (a *app) report(ctx context.Context, err error) int {
+	a.meter.Clear()
 	if err == nil {
 		return exitOK
 	}
@@ -75,7 +76,7 @@ func (a *app) report(ctx context.Context, err error) int {
 	case e.Code == client.CodeUnreachable:
 		code = exitServer
 	}
-	if a.set.Output == "json" {
+	if cmp.Or(a.set.Output, a.flags.Output) == "json" {
 		a.reportJSON(e, code)
 		return code
 	}
@@ -98,7 +99,12 @@ func (a *app) report(ctx context.Context, err error) int {
 // show is report for an error that does not end the command.
 func (a *app) show(ctx context.Context, err error) { a.report(ctx, err) }
 
+// hint returns what to do about an error. Capitals in a command stand for what only the user knows.
 func hint(e *dsv.Error) string {
+	secret := "NS:KEY"
+	if strings.Contains(e.Path, ":") {
+		secret = e.Path
+	}
 	switch {
 	case e.Operation != "" && e.Kind == dsv.KindUnknownOutcome:
 		return "what became of it: dsvctl operation " + e.Operation
@@ -109,25 +115,25 @@ func hint(e *dsv.Error) string {
 	case e.Code == dsv.CodeProtected && slices.Contains([]string{"create", "update", "put", "batch", "env"}, e.Op):
 		return "if this command had a value to store, a gateway has seen it: choose another one"
 	case e.Code == dsv.CodeExpired:
-		return "to give it a new value: dsvctl secret put; to use the old one longer: dsvctl secret undelete --expires"
+		return "to give it a new value: dsvctl secret put " + secret + "\nto use the old one longer: dsvctl secret undelete " + secret + " --expires 30d"
 	case e.Code == dsv.CodeDeleted:
-		return "to read it again: dsvctl secret undelete --versions"
+		return "to read it again: dsvctl secret undelete " + secret + " --versions N"
 	case e.Code == dsv.CodeCASRequired:
 		return "give --if-version to dsvctl secret put, with the version that dsvctl secret list shows"
 	case e.Code == dsv.CodeTooManyUndeletes:
-		return "its values can still be read: dsvctl secret get KEY --version N, then dsvctl secret create KEY --exact with what that gave"
+		return "its values can still be read: dsvctl secret get " + secret + " --version N, then dsvctl secret create " + secret + " --exact with what that gave"
 	case e.Code == dsv.CodeExists && e.Op == "undelete":
 		return "it is neither deleted nor expired; to move its expiry, give --expires and name its live version with --versions"
 	case e.Code == dsv.CodeExists && len(e.Faults) == 0 && strings.Contains(e.Path, ":"):
-		return "to change it: dsvctl secret update"
+		return "to change it: dsvctl secret update " + secret
 	case e.Gone == dsv.GoneMoved: // The usual hints would lead to a second secret under the old name.
 		return ""
 	case e.Code == dsv.CodeNotFound && strings.Contains(e.Path, ":"):
-		ns, key, _ := strings.Cut(e.Path, ":")
-		if e.Op == "update" {
-			return "to make it: dsvctl secret create -n " + ns + " " + key
-		}
-		return "what is there: dsvctl secret list -n " + ns + " --deleted; versions of a secret: dsvctl secret history"
+		return hintOfMissing(e)
+	case slices.ContainsFunc(e.Faults, func(f dsv.Fault) bool { return f.Code == dsv.CodeNotFound }):
+		return "if a secret was only deleted: dsvctl secret undelete NS:KEY"
+	case e.Field == "verbs" && len(e.Faults) > 0:
+		return "--verb and rules also take the presets reader, writer and owner"
 	case len(e.Silent) > 0 && e.Kind == dsv.KindUnavailable: // a full disk answers
 		return fmt.Sprintf("%d of %d answered; silent: %s", e.Have, e.Need, strings.Join(e.Silent, ", "))
 	case e.Code == dsv.CodeDenied && strings.HasPrefix(e.Op, "token "):
@@ -152,6 +158,20 @@ func hint(e *dsv.Error) string {
 		return "set DSV_CA to the ca.crt of this cluster, or give --ca"
 	}
 	return ""
+}
+
+// hintOfMissing is the hint for a secret that is not found. A node does not tell a deleted one from one that never existed.
+func hintOfMissing(e *dsv.Error) string {
+	ns, key, _ := strings.Cut(e.Path, ":")
+	next := "what is there: dsvctl secret list -n " + ns + " --deleted"
+	if e.Op == "update" {
+		next = "to make it: dsvctl secret create -n " + ns + " " + key
+	}
+	findsDeleted := slices.Contains([]string{"undelete", "history", "destroy", "purge"}, e.Op)
+	if findsDeleted || e.Gone != "" {
+		return next
+	}
+	return "if it was deleted: dsvctl secret undelete " + e.Path + "\n" + next
 }
 
 func (a *app) reportJSON(e *dsv.Error, code int) {

@@ -2,11 +2,15 @@ package main
 
 import (
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/parse"
+	"github.com/dsvault/dsv/internal/cli/policyfile"
 )
 
 // updateFlag adds --update to a command that makes secrets.
@@ -39,4 +43,9 @@ func (t *instant) Set(s string) (err error) {
 	}
 	t.Time = t.Truncate(time.Microsecond).UTC()
 	return err
+}
+
+// completesVerbs offers the presets and some verbs for --verb.
+func completesVerbs(cmd *cobra.Command, verbs auth.Verb) {
+	completes(cmd, "verb", append(slices.Sorted(maps.Keys(policyfile.VerbPresets)), verbs.Names()...)...)
 }

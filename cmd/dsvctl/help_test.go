@@ -2,6 +2,7 @@ package main
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -16,10 +17,35 @@ func TestEveryCommandHasASectionInTheHelp(t *testing.T) {
 	}
 }
 
-func TestTheHelpBeginsWithEverydayCommands(t *testing.T) {
-	help, code := command(t, func(string) string { return "" }, "--help")
-	inOrder := regexp.MustCompile(`(?s)\nSecrets:\n.*\n  secret .*\n  login .*\n  token .*\n  init .*\n  restore .*\n  help `)
-	if code != exitOK || !inOrder.MatchString(help) {
-		t.Errorf("exit code %d:\n%s", code, help)
+func helpText(t *testing.T, line string) string {
+	t.Helper()
+	help, code := command(t, func(string) string { return "" }, line)
+	if code != exitOK {
+		t.Fatalf("%s has the exit code %d:\n%s", line, code, help)
+	}
+	return help
+}
+
+func TestTheHelpFitsOneScreen(t *testing.T) {
+	help := helpText(t, "--help")
+	inOrder := regexp.MustCompile(`(?s)\n  run .*\n  secret .*\n  login .*\n  status .*help access .*help operations .*help --all `)
+	if strings.Count(help, "\n") > 40 || !inOrder.MatchString(help) {
+		t.Error(help)
+	}
+	checkWidth(t, help, 80)
+}
+
+func TestTheHelpLeadsToEveryCommand(t *testing.T) {
+	all := helpText(t, "help --all")
+	checkWidth(t, all, helpWidth)
+	for _, cmd := range below(newRoot(&app{})) {
+		if !strings.Contains(all, "\n "+strings.TrimPrefix(cmd.CommandPath(), "dsvctl")+" ") {
+			t.Errorf("help --all lacks %s", cmd.CommandPath())
+		}
+	}
+	for topic, want := range map[string]string{"access": "role create", "operations": "backup verify", "secret put": "--if-version"} {
+		if help := helpText(t, "help "+topic); !strings.Contains(help, want) || strings.Contains(help, "whoami") {
+			t.Errorf("help %s:\n%s", topic, help)
+		}
 	}
 }

@@ -8,7 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/transfer"
 	"github.com/dsvault/dsv/internal/contexts"
@@ -18,6 +20,7 @@ import (
 type syncOptions struct {
 	prune, verify, dropDeleted bool
 	revive                     []string
+	question                   question
 }
 
 func (o *syncOptions) given() bool { return o.prune || o.verify || o.dropDeleted || len(o.revive) > 0 }
@@ -31,7 +34,7 @@ func (o *syncOptions) register(cmd *cobra.Command) {
 
 // importCluster imports from CONTEXT[/NAMESPACE].
 func (o *importOptions) importCluster(ctx context.Context, a *app, c *client.Client, from string) error {
-	name, tree, _ := strings.Cut(strings.TrimSuffix(from, "/"), "/")
+	name, tree, _ := strings.Cut(strings.TrimSuffix(bareNamespace(from), "/"), "/")
 	switch {
 	case name == "":
 		return usage("name the source like dsv:CONTEXT or dsv:CONTEXT/NAMESPACE: see dsvctl context list")
@@ -56,8 +59,12 @@ func (o *importOptions) importCluster(ctx context.Context, a *app, c *client.Cli
 		DryRun:      o.dry,
 		Note:        a.note,
 	}
+	if err := confirmPruning(ctx, o.sync.question, s, name); err != nil {
+		return err
+	}
 	err = s.Run(ctx)
-	if !o.dry || err != nil && len(s.Changes) == 0 {
+	printsChanges := o.dry || a.flags.asksForData()
+	if !printsChanges || err != nil && len(s.Changes) == 0 {
 		return err
 	}
 	plan := map[string]any{"secrets": append([]transfer.SyncChange{}, s.Changes...)}
@@ -67,6 +74,30 @@ func (o *importOptions) importCluster(ctx context.Context, a *app, c *client.Cli
 		}
 	})
 	return cmp.Or(err, printErr)
+}
+
+// confirmPruning makes a dry run, and asks if the real one would destroy something. source is the name to type.
+func confirmPruning(ctx context.Context, q question, trial transfer.Sync, source string) error {
+	if !trial.Prune || !q.isDue() {
+		return nil
+	}
+	trial.DryRun = true
+	trial.Verify = false
+	trial.Note = func(format string, list ...any) {
+		if _, isProgress := output.ProgressOf(list); isProgress { // The real run gives the other notes.
+			q.app.note(format, list...)
+		}
+	}
+	// Faults of single secrets do not keep the others from coming, and the real run reports them.
+	if err := trial.Run(ctx); err != nil && len(dsv.AsError(err).Faults) == 0 {
+		return err
+	}
+	hit := lists.Pick(trial.Changes, func(c transfer.SyncChange) (string, bool) { return c.Secret, c.Destroys() })
+	if len(hit) == 0 {
+		return nil
+	}
+	q.app.note("--prune destroys versions of:\n  %s", strings.Join(hit, "\n  "))
+	return q.ask(source, "pruning %s in %s cannot be undone", output.Some(len(hit), "secret"), q.app.clusterName())
 }
 
 // contextClient returns a client of a second cluster. The credentials in flags and variables are the first one's, so it

@@ -42,6 +42,9 @@ func (o *importOptions) importHistory(ctx context.Context, a *app, c *client.Cli
 		err = a.printHistoryPlan(h)
 	default:
 		err = h.Copy(ctx)
+		if err == nil && a.flags.asksForData() {
+			err = a.printHistoryPlan(h)
+		}
 	}
 	if dsv.CodeOf(err) == dsv.CodeDenied {
 		a.note("--history takes the verbs import, history and read, and destroy for an entry with max_versions")

@@ -36,7 +36,8 @@ the loss of each zone costs: try --dry-run, and see docs/install/zones.md.
 
 For the topology file, see docs/reference/topology.md.`,
 		Example: `  dsvctl init --dir prod --file topology.yaml
-  dsvctl init --dir prod --cluster prod --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3,n4=10.0.0.4,n5=10.0.0.5 \
+  dsvctl init --dir prod --cluster prod \
+      --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3,n4=10.0.0.4,n5=10.0.0.5 \
       --keepers k1=10.0.1.1,k2=10.0.1.2,k3=10.0.1.3 --brokers kafka1.example.com:9094`,
 		Args: args(0, 0),
 	})
@@ -50,14 +51,14 @@ func (f *initFlags) command(a *app, c *cobra.Command) *cobra.Command {
 	c.RunE = func(cmd *cobra.Command, backups []string) error {
 		err := f.topology(len(backups) > 0, slices.ContainsFunc([]string{"cluster", "nodes", "keepers", "zone", "quorum", "brokers", "partitions", "broker-plaintext"}, cmd.Flags().Changed))
 		if err == nil && f.dryRun {
-			return faultsOnce(setup.Preview(f.Topology, a.stdout))
+			return faultsOnce(setup.Preview(f.Topology, a.steps()))
 		}
 		f.Restore = make([]setup.Backup, len(backups))
 		for i := 0; i < len(backups) && err == nil; i++ {
 			f.Restore[i], err = backup.Verify(cmd.Context(), backups[i], f.fingerprint)
 		}
 		if f.Timeout = a.set.Timeout; err == nil {
-			err = setup.Run(cmd.Context(), f.Options, a.stdout)
+			err = setup.Run(cmd.Context(), f.Options, a.steps())
 		}
 		return faultsOnce(err)
 	}
@@ -74,7 +75,7 @@ func (f *initFlags) command(a *app, c *cobra.Command) *cobra.Command {
 	fs.StringVar(&f.People, "people", "", "key custodians, who unseal the nodes after a total outage: N/M for any N of M, or N/NAME,FILE.pub,… ("+setup.DefaultPeople+")")
 	lifeFlag(fs, &f.CertificateLife)
 	fs.BoolVar(&f.plaintext, "broker-plaintext", false, "speak plain TCP to the brokers")
-	return c
+	return reportsSteps(a, c)
 }
 
 // topology completes the one asked for, from the file or from flags. It stays the zero one where

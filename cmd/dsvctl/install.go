@@ -67,7 +67,7 @@ machines have failed; 7 all have, or the brokers are not ready.`,
 		}
 		return a.installHere(cmd.Context(), list[0], *root, o.Options)
 	}
-	return c
+	return reportsSteps(a, c)
 }
 
 func (a *app) installHere(ctx context.Context, file, root string, o machine.Options) error {

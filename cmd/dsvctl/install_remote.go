@@ -85,12 +85,12 @@ func (in *remoteInstall) delivery(r *setup.Runner, start bool) delivery {
 }
 
 func (in *remoteInstall) rollout(r *setup.Runner) (*rollout.Rollout, error) {
-	kafka := r.OwnKafka(in.app.stdout)
+	kafka := r.OwnKafka(in.app.steps())
 	stage, err := kafka.Stage()
 	if err != nil {
 		return nil, err
 	}
-	say := func(format string, list ...any) { fmt.Fprintf(in.app.stdout, format+"\n", list...) }
+	say := func(format string, list ...any) { fmt.Fprintf(in.app.steps(), format+"\n", list...) }
 	return &rollout.Rollout{
 		Brokers: lists.Pick(r.Machines(), func(m setup.Machine) (rollout.Broker, bool) {
 			return rollout.Broker{ID: m.BrokerID(), Host: m.Host, Stolen: r.TheftMark(m) != ""}, m.BrokerID() != 0

@@ -23,6 +23,7 @@ from --jwks-url. If the nodes cannot reach the issuer, give --keys-file.`,
   dsvctl issuer create kubernetes --keys-file keys.json
   dsvctl issuer create spiffe --trust-domain example.org --jwks-url https://spire.example.org:8443
   dsvctl issuer create sso --url https://login.example.com`,
+	sample: "sso", sampleFlags: "--url https://login.example.com",
 	onUpdate: "All its logins end, and clients log in again.",
 	onDelete: "All its logins end, and its bindings admit nobody.",
 	columns:  []string{"kind", "issuer", "keys"},

@@ -33,7 +33,7 @@ nodes/*/dsv.yaml in the directory of dsvctl init. Stop the old keepers when
 dsvctl status on another node lists only the new ones.
 
 ` + twoTokens,
-		Example: "  dsvctl keepers reshare --threshold 2 --keepers k1=keeper1.example.com,k2=keeper2.example.com,k3=new3.example.com",
+		Example: "  dsvctl keepers reshare --threshold 2 \\\n      --keepers k1=keeper1.example.com,k2=keeper2.example.com,k3=new3.example.com",
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		var err error
 		if k.Keepers, err = setup.ParseKeepers(list); err != nil {

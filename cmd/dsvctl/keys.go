@@ -26,7 +26,7 @@ The node refuses unless dsvctl nodes may-stop allows it, all keepers answer, and
 its disk has room for both stores.
 
 ` + twoTokens,
-		Example: "  for n in n1 n2 n3 n4 n5; do dsvctl nodes may-stop $n --wait 10m && dsvctl keys rotate $n || break; done",
+		Example: "  for n in n1 n2 n3 n4 n5; do\n    dsvctl nodes may-stop $n --wait 10m && dsvctl keys rotate $n || break\n  done",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		m, err := memberStatus(cmd.Context(), c, list[0])
 		if err != nil {

@@ -27,8 +27,9 @@ func nsCommand(a *app) *cobra.Command {
 	var read readOptions
 	cmd := a.remote(&cobra.Command{
 		Use: "list [NS]", Short: "List the namespaces that have secrets: all, or NS and those below it", Args: args(0, 1), ValidArgsFunction: a.completeNamespaces,
+		Example: "  dsvctl ns list\n  dsvctl ns list team-a:",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		o.Prefix, o.Consistency = strings.Trim(cmp.Or(append(list, a.flags.Namespace)...), "/"), read.how
+		o.Prefix, o.Consistency = strings.Trim(bareNamespace(cmp.Or(append(list, a.flags.Namespace)...)), "/"), read.how
 		all, err := migrate.Namespaces(cmd.Context(), c, o)
 		if err != nil {
 			return err
@@ -121,7 +122,8 @@ func secretList(a *app) *cobra.Command {
 	var o dsv.ListOptions
 	var flags listOptions
 	cmd := a.remote(&cobra.Command{
-		Use: "list [TEXT]", Short: "List or search the names in a namespace", Args: args(0, 1),
+		Use: "list [NS:] [TEXT]", Short: "List or search the names in a namespace", Args: args(0, 2),
+		ValidArgsFunction: a.completeKeys,
 		Long: `List the keys in a namespace. With TEXT, list only keys that contain it,
 ignoring case; * matches any text. With --recursive and -n / or no namespace,
 search all namespaces that the token may list.
@@ -129,13 +131,14 @@ search all namespaces that the token may list.
 --stolen looks at the last version of each secret, also of deleted ones. Change
 the value itself: if you store the same value again, the secret may leave the
 list although it is still exposed.`,
-		Example: "  dsvctl secret list -n team-a/app\n  dsvctl secret list -r -n / stripe\n" +
+		Example: "  dsvctl secret list team-a/app:\n  dsvctl secret list -r -n / stripe\n" +
 			"  dsvctl secret list -r -n / --expiring 30d --label owner=billing",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		text := cmp.Or(list...)
-		if strings.ContainsAny(text, `/:[\`) {
-			return usage("the argument is text to find in keys, which have no / or colon: name a namespace with -n")
+		ns, text, err := searchOf(list)
+		if err != nil {
+			return err
 		}
+		a.set.Namespace = cmp.Or(ns, a.set.Namespace)
 		plain, selectors, err := parse.ParseSelectors(flags.labels)
 		if err != nil {
 			return dsv.Invalid("--label", err.Error())
@@ -161,7 +164,7 @@ list although it is still exposed.`,
 				a.note("note: --label was taken for the text of one label. Otherwise it %v", doubt)
 			}
 		} else if len(names) == 0 && text != "" && !flags.stolen {
-			a.note("no key has %q in it; --recursive also looks below the namespace, --deleted among deleted secrets", text)
+			a.note("no key has %q in it%s", text, widerSearch(flags.below, o.Deleted))
 		} else if len(names) == 0 && !flags.stolen {
 			a.tellEmpty(cmd.Context(), c, flags.below)
 		}
@@ -169,7 +172,7 @@ list although it is still exposed.`,
 			nameRows(w, names, flags.below, flags.showLabels)
 		})
 	})
-	cmd.Flags().StringVar(&o.Prefix, "prefix", "", "only keys that begin with this text")
+	cmd.Flags().StringVar(&o.Prefix, "key-prefix", "", "only keys that begin with this text")
 	cmd.Flags().BoolVarP(&flags.below, "recursive", "r", false, "also in the namespaces below")
 	cmd.Flags().BoolVar(&o.Deleted, "deleted", false, "also deleted and expired secrets")
 	cmd.Flags().StringArrayVarP(&flags.labels, "label", "l", nil, "only secrets that match this selector, as in kubectl: a=b, a!=b, a, !a, 'a in (b,c)'; repeat or separate with commas")
@@ -178,6 +181,36 @@ list although it is still exposed.`,
 	cmd.Flags().BoolVar(&flags.stolen, "stolen", false, "only secrets that need a new value, because stolen nodes held k-1 or more of their shards")
 	flags.consistencyFlag(cmd)
 	return cmd
+}
+
+// searchOf reads the arguments of secret list. The text may also follow the colon without a blank.
+func searchOf(list []string) (ns, text string, _ error) {
+	text = strings.Join(list, "")
+	if len(list) == 2 && !strings.HasSuffix(list[0], ":") {
+		return "", "", usage("too many arguments: dsvctl secret list [NS:] [TEXT]")
+	}
+	if before, after, found := strings.Cut(text, ":"); found && before != "" {
+		ns = before
+		text = after
+	}
+	if _, err := dsv.ParseNamespace(text); err == nil && ns == "" && strings.Contains(text, "/") {
+		return "", "", usage("a key has no /: name a namespace with -n, or with a colon: dsvctl secret list " + text + ":")
+	}
+	if strings.ContainsAny(text, `/:[\`) {
+		return "", "", usage("the argument is text to find in keys, which have no / or colon: name a namespace with -n, or as NS:")
+	}
+	return ns, text, nil
+}
+
+// widerSearch names the flags that a search has not used yet.
+func widerSearch(below, deleted bool) (advice string) {
+	if !below {
+		advice += "; --recursive also looks below the namespace"
+	}
+	if !deleted {
+		advice += "; --deleted also looks among deleted secrets"
+	}
+	return advice
 }
 
 // nameRows writes the table of secret list. It has columns for expiries and due dates only if there are any.
@@ -229,7 +262,7 @@ func (a *app) tellEmpty(ctx context.Context, c *client.Client, looked bool) {
 	case next != "":
 		a.note("nothing is found in %s itself, but there are secrets below it, as in %s: give --recursive", ns, next)
 	default:
-		a.note("nothing is found in %s or below it: check how it is written. dsvctl ns list shows what there is, and --deleted what there was", ns)
+		a.note("nothing is found in %s or below it: check how it is written. dsvctl ns list --deleted shows the namespaces, also those with only deleted secrets", ns)
 	}
 }
 
@@ -247,41 +280,4 @@ func (a *app) noteLeftOut(ctx context.Context, c *client.Client, ns string, recu
 	if next, _ := firstBelow(ctx, c, ns, recursive); next != "" {
 		a.note("note: the namespaces below %s, like %s, are left out without --recursive", ns, next)
 	}
-}
-
-// complete asks the cluster for words to complete, within a second and silently.
-func (a *app) complete(cmd *cobra.Command, ask func(context.Context, *client.Client) []string) ([]string, cobra.ShellCompDirective) {
-	ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)
-	defer cancel()
-	a.stderr = io.Discard
-	if a.load(cmd) == nil {
-		if c, err := a.client(); err == nil {
-			return ask(ctx, c), cobra.ShellCompDirectiveNoFileComp
-		}
-	}
-	return nil, cobra.ShellCompDirectiveNoFileComp
-}
-
-func (a *app) completeNamespaces(cmd *cobra.Command, _ []string, start string) ([]string, cobra.ShellCompDirective) {
-	return a.complete(cmd, func(ctx context.Context, c *client.Client) []string {
-		all, _ := migrate.Namespaces(ctx, c, dsv.ListOptions{Prefix: start[:max(strings.LastIndexByte(start, '/'), 0)], Consistency: dsv.Local})
-		return slices.DeleteFunc(all, func(ns string) bool { return !strings.HasPrefix(ns, start) })
-	})
-}
-
-// completeKeys completes [NS:]KEY.
-func (a *app) completeKeys(cmd *cobra.Command, list []string, start string) ([]string, cobra.ShellCompDirective) {
-	if len(list) > 0 && cmd.Name() != "copy" && cmd.Name() != "move" {
-		return nil, cobra.ShellCompDirectiveDefault
-	}
-	if strings.Contains(start, "/") && !strings.Contains(start, ":") {
-		spaces, how := a.completeNamespaces(cmd, list, start)
-		return spaces, how | cobra.ShellCompDirectiveNoSpace
-	}
-	return a.complete(cmd, func(ctx context.Context, c *client.Client) []string {
-		colon := strings.IndexByte(start, ':') + 1
-		o := dsv.ListOptions{Prefix: start[colon:], Deleted: cmd.Name() == "undelete", Consistency: dsv.Local}
-		names, _ := a.names(ctx, c, cmp.Or(strings.TrimSuffix(start[:colon], ":"), a.set.Namespace), false, o)
-		return lists.Map(names, func(n dsv.Name) string { return start[:colon] + n.Key })
-	})
 }

@@ -13,6 +13,15 @@ const lockHelp = `--no-destroy locks the namespace and all below it against acci
 destroyed, purged, moved away or trimmed there. Deletes and expiry go on. Setting
 and lifting the lock need the verb destroy on all of it.`
 
+// confirmTrimming asks before a limit on versions is set on a name. hit says which secrets get it.
+func confirmTrimming(q question, change dsv.LimitsChange, name, hit string) error {
+	if change.MaxVersions == nil || *change.MaxVersions == 0 {
+		return nil
+	}
+	kept := output.Some(int(*change.MaxVersions), "version")
+	return q.ask(name, "in %s, later writes may keep only %s of %s, and destroy the older ones", q.app.clusterName(), kept, hit)
+}
+
 // tellOfTrimming says what a new limit on versions lets every writer do.
 func tellOfTrimming(note output.NoteFunc, change dsv.LimitsChange, effective dsv.Limits) {
 	if change.MaxVersions != nil && effective.MaxVersions > 0 && !effective.NoDestroy {

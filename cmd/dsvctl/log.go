@@ -11,6 +11,7 @@ import (
 
 func logCommand(a *app) *cobra.Command {
 	how, brokers := setup.Rebuilding{}, []string{}
+	var rebuilding, upgrading, moving question
 	c := a.asOperator(&cobra.Command{
 		Use:   "rebuild --dir DIR --with FILE",
 		Short: "Rebuild the log from the nodes' state, after its topics were lost",
@@ -24,6 +25,9 @@ docs/runbooks/log-lost.md.`,
 		Example: "  dsvctl log rebuild --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
 	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
+		if err := rebuilding.ask(r.Dir, "replacing the log of the cluster of %s cannot be undone", r.Dir); err != nil {
+			return err
+		}
 		return r.RebuildLog(ctx, key, how)
 	})
 	c.Flags().BoolVar(&how.Newest, "newest", false, "continue although some nodes do not answer or have unverifiable changes; what only they have is lost")
@@ -42,6 +46,9 @@ node.`,
 		Example: "  dsvctl log upgrade --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
 	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
+		if err := upgrading.ask(r.Dir, "after this, the cluster of %s cannot go back to an older release", r.Dir); err != nil {
+			return err
+		}
 		return r.UpgradeLog(ctx, key)
 	})
 	move := a.asOperator(&cobra.Command{
@@ -55,14 +62,18 @@ First write the new brokers into log.brokers of each node's dsv.yaml, and
 restart nothing. The command closes the log only when every node that answers
 has the new brokers in its file and can use them. It names the nodes that it
 could not check.`,
-		Example: "  dsvctl log move --brokers new1:9094,new2:9094,new3:9094 --dir prod --with /media/safe/operator-1.key",
+		Example: "  dsvctl log move --brokers new1:9094,new2:9094,new3:9094 \\\n      --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
 	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
+		if err := moving.ask(r.Dir, "this closes the present log of the cluster of %s for good", r.Dir); err != nil {
+			return err
+		}
 		return r.MoveLog(ctx, key, brokers, how)
 	})
 	move.Flags().StringSliceVar(&brokers, "brokers", nil, "the new brokers: HOST:PORT, separated by commas")
 	move.Flags().AddFlag(c.Flags().Lookup("newest")) // it may ask for these two, once the old log is closed
 	move.Flags().AddFlag(c.Flags().Lookup("trust"))
 	_ = move.MarkFlagRequired("brokers")
-	return group("log", "Rebuild, move or upgrade the log in Kafka", c, move, upgrade)
+	return group("log", "Rebuild, move or upgrade the log in Kafka",
+		rebuilding.register(a, c), moving.register(a, move), upgrading.register(a, upgrade))
 }

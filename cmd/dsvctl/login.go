@@ -52,6 +52,7 @@ DSV_BINDING names the binding, and DSV_AUDIENCE the audience (default dsv).`,
 		Example: `  dsvctl login --provider https://login.example.com --client-id dsv
   dsvctl login --device
   dsvctl login github/deploy --explain`,
+		ValidArgsFunction: completeArgument(a, itemNames(auth.BindingType)),
 		RunE: func(cmd *cobra.Command, list []string) error {
 			if len(list) > 0 {
 				l.way.Binding = list[0]
@@ -204,6 +205,7 @@ func (a *app) openBrowser(url string) {
 func logoutCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "logout", Short: "Forget the saved login, and revoke its token", Args: args(0, 0),
+		Example: "  dsvctl logout",
 		Long: `Forget the saved login, and revoke its token and the provider's refresh token.
 An administrator ends the logins of somebody else with dsvctl access logout.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.logout(cmd.Context()) },
@@ -220,7 +222,7 @@ func (a *app) logout(ctx context.Context) error {
 	}
 	if !found {
 		a.note("no login is saved for %s", strings.Join(a.set.Addr, ","))
-		return nil
+		return a.printOr(map[string]string{"logged_out": ""}, "")
 	}
 	forgotten, err := a.savedLogins().Forget(ctx)
 	if err != nil {

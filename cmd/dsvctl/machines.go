@@ -27,7 +27,7 @@ func (a *app) sshFlag(c *cobra.Command) func() machine.SSH {
 // thisMachine returns the machine below root, which reports its steps on standard output.
 func (a *app) thisMachine(root string) (*machine.Machine, error) {
 	return machine.At(root, func(format string, list ...any) {
-		fmt.Fprintln(a.stdout, output.Shown(fmt.Sprintf(format, list...)))
+		fmt.Fprintln(a.steps(), output.Shown(fmt.Sprintf(format, list...)))
 	})
 }
 
@@ -107,7 +107,7 @@ func (a *app) deliver(ctx context.Context, d delivery, machines []setup.Machine)
 			out = nil
 		}
 		for line := range strings.Lines(string(out)) {
-			fmt.Fprintf(a.stdout, "%s: %s\n", m.Host, output.Shown(strings.TrimSpace(line)))
+			fmt.Fprintf(a.steps(), "%s: %s\n", m.Host, output.Shown(strings.TrimSpace(line)))
 		}
 		if err != nil {
 			a.note("%s: FAILED: %v", m.Host, err)

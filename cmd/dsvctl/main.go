@@ -47,6 +47,7 @@ func execute() int {
 	context.AfterFunc(ctx, textfile.Interrupt)
 	a := &app{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, getenv: os.Getenv}
 	root := newRoot(a)
+	acceptVersionFlag(a, root, os.Args[1:])
 	adaptToSystem(a, root)
 	return a.report(ctx, root.ExecuteContext(ctx))
 }
@@ -54,12 +55,15 @@ func execute() int {
 func versionCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "version", Short: "Print the version", Args: args(0, 0),
-		RunE: func(*cobra.Command, []string) error {
-			v := struct {
-				Version string `json:"version"`
-				Go      string `json:"go"`
-			}{version.Build(), runtime.Version()}
-			return a.print(v, func(w io.Writer) { output.Row(w, "dsvctl "+v.Version+" "+v.Go) })
-		},
+		Example: "  dsvctl version",
+		RunE:    func(*cobra.Command, []string) error { return printVersion(a) },
 	}
+}
+
+func printVersion(a *app) error {
+	v := struct {
+		Version string `json:"version"`
+		Go      string `json:"go"`
+	}{version.Build(), runtime.Version()}
+	return a.print(v, func(w io.Writer) { output.Row(w, "dsvctl "+v.Version+" "+v.Go) })
 }

@@ -51,6 +51,7 @@ add one first, or use dsvctl member replace.`,
 // memberChange is a command that changes the members. Its arguments are who leaves, if one does, and who comes, if one does.
 func memberChange(a *app, c *cobra.Command, leaves, comes bool) *cobra.Command {
 	var ch setup.MemberChange
+	var q question
 	a.asOperator(c, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, list []string) error {
 		if leaves {
 			ch.Old, list = dsv.NodeID(list[0]), list[1:]
@@ -62,6 +63,11 @@ func memberChange(a *app, c *cobra.Command, leaves, comes bool) *cobra.Command {
 			}
 			ch.New = nodes[0]
 		}
+		if leaves {
+			if err := q.ask(string(ch.Old), "%s will leave the cluster of %s for good", ch.Old, r.Dir); err != nil {
+				return err
+			}
+		}
 		return r.ChangeMembers(ctx, key, ch)
 	})
 	c.Flags().BoolVar(&ch.Dry, "dry-run", false, "only show what would move, and how many nodes may fail meanwhile")
@@ -69,6 +75,7 @@ func memberChange(a *app, c *cobra.Command, leaves, comes bool) *cobra.Command {
 		c.Flags().StringVar(&ch.Zone, "zone", "", "zone of NEW, if the cluster names zones")
 	}
 	if leaves {
+		q.register(a, c)
 		c.Flags().BoolVar(&ch.Gone, "gone", false, "OLD is off and never comes back: do not wait for its shards")
 		c.Flags().BoolVar(&ch.Stolen, "stolen", false, "OLD is compromised: as --gone, and dsvctl status then reports the secrets at risk")
 	}
@@ -78,6 +85,7 @@ func memberChange(a *app, c *cobra.Command, leaves, comes bool) *cobra.Command {
 func memberList(a *app) *cobra.Command {
 	return a.remote(&cobra.Command{
 		Use: "list", Short: "List the nodes and their shards", Args: args(0, 0),
+		Example: "  dsvctl member list",
 		Long: `List the nodes with their addresses, partitions and shards. HOLES counts the
 shards that a node is missing.`,
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {

@@ -20,6 +20,7 @@ func secretMetadata(a *app) *cobra.Command {
 	var o readOptions
 	cmd := a.onSecret(&cobra.Command{
 		Use: "metadata [NS:]KEY", Short: "Show the labels, limits and due date of a secret", Args: args(1, 1),
+		Example: "  dsvctl secret metadata team-a/app:DB_PASSWORD",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		m, err := c.Metadata(cmd.Context(), p, &dsv.ReadOptions{Consistency: o.how})
 		if err != nil {
@@ -106,9 +107,14 @@ func secretLimits(a *app) *cobra.Command {
 		Example: "  dsvctl secret limits team-a/app:DB_PASSWORD --max-versions 10 --ttl 90d",
 	}
 	given := limitFlags(cmd)
+	var q question
+	q.register(a, cmd)
 	return a.onSecret(cmd, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		change, err := given()
 		if err != nil {
+			return err
+		}
+		if err := confirmTrimming(q, change, p.String(), p.String()); err != nil {
 			return err
 		}
 		changes := change != dsv.LimitsChange{}
@@ -120,7 +126,7 @@ func secretLimits(a *app) *cobra.Command {
 		m, err := c.Metadata(cmd.Context(), p, nil)
 		if err != nil && changes { // The token may lack the verb history.
 			a.note("the limits of %s are set", p)
-			return nil
+			return a.printOr(map[string]any{"namespace": p.NS, "key": p.Key}, "")
 		}
 		if err != nil {
 			return err
@@ -138,9 +144,11 @@ func nsLimits(a *app) *cobra.Command {
 		ValidArgsFunction: a.completeNamespaces,
 	}
 	given := limitFlags(cmd)
+	var q question
+	q.register(a, cmd)
 	noDestroy := cmd.Flags().Bool("no-destroy", false, "lock it against destroys, purges and trimming; --no-destroy=false lifts the lock")
 	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		ns, err := dsv.ParseNamespace(strings.Trim(list[0], "/"))
+		ns, err := dsv.ParseNamespace(strings.Trim(bareNamespace(list[0]), "/"))
 		if err != nil {
 			return err
 		}
@@ -150,6 +158,9 @@ func nsLimits(a *app) *cobra.Command {
 		}
 		if cmd.Flags().Changed("no-destroy") {
 			change.NoDestroy = noDestroy
+		}
+		if err := confirmTrimming(q, change, ns.String(), "each secret in and below "+ns.String()); err != nil {
+			return err
 		}
 		var l dsv.NamespaceLimits
 		if change == (dsv.LimitsChange{}) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -20,7 +21,7 @@ in and below PATH.`
 
 func mountCommand(a *app) *cobra.Command {
 	return group("mount", "Record the KV mounts that Vault's clients see",
-		mountCreate(a), mountList(a), mountGet(a), mountUpdate(a), mountDelete(a))
+		mountCreate(a), mountList(a), mountShow(a), mountUpdate(a), mountDelete(a))
 }
 
 // onMount makes a command whose one argument is the path of a mount.
@@ -28,7 +29,7 @@ func (a *app) onMount(cmd *cobra.Command, run func(context.Context, *client.Clie
 	cmd.Args = args(1, 1)
 	cmd.ValidArgsFunction = a.completeNamespaces
 	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		path, err := dsv.ParseNamespace(strings.Trim(list[0], "/"))
+		path, err := dsv.ParseNamespace(strings.Trim(bareNamespace(list[0]), "/"))
 		if err != nil {
 			return err
 		}
@@ -106,8 +107,11 @@ func mountFlags(cmd *cobra.Command) func() (dsv.MountChange, error) {
 	}
 }
 
-func mountGet(a *app) *cobra.Command {
-	cmd := &cobra.Command{Use: "get NS", Short: "Show the mount in which a namespace lies"}
+func mountShow(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "show NS", Short: "Show the mount in which a namespace lies",
+		Example: "  dsvctl mount show kv/prod",
+	}
 	return a.onMount(cmd, func(ctx context.Context, c *client.Client, ns dsv.Namespace) error {
 		return a.printMount(c.Mount(ctx, ns))
 	})
@@ -116,10 +120,11 @@ func mountGet(a *app) *cobra.Command {
 func mountList(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list [NS]", Short: "List the recorded mounts in which the token has a right", Args: args(0, 1),
+		Example:           "  dsvctl mount list",
 		ValidArgsFunction: a.completeNamespaces,
 	}
 	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		mounts, err := c.Mounts(cmd.Context(), strings.Trim(strings.Join(list, ""), "/"))
+		mounts, err := c.Mounts(cmd.Context(), strings.Trim(bareNamespace(cmp.Or(list...)), "/"))
 		if err != nil {
 			return err
 		}
@@ -131,6 +136,7 @@ func mountDelete(a *app) *cobra.Command {
 	var yes, keep bool
 	cmd := &cobra.Command{
 		Use: "delete PATH", Short: "Purge the secrets of a mount, and disable it",
+		Example: "  dsvctl mount delete legacy --keep-secrets",
 		Long: `Purge all secrets in and below a mount, and disable it. After a failure, run it
 again. An adopted mount must be empty, unless --keep-secrets is given. If one of
 its secrets is locked, nothing is purged.

@@ -103,7 +103,8 @@ func (a *app) tell(m dsv.MemberStatus, err error) error {
 }
 
 func nodesNewKey(a *app) *cobra.Command {
-	return a.asOperator(&cobra.Command{
+	var q question
+	cmd := a.asOperator(&cobra.Command{
 		Use:   "new-key ID --dir DIR --with FILE",
 		Short: "Replace the member key of a compromised node",
 		Long: `Create a new member key for a node, and sign it with the operator key that
@@ -115,6 +116,10 @@ node stops until you copy the new key to it, so do this for one node at a time.`
 		if list[0] == "" { // that would replace a key of the operator
 			return dsv.Invalid("ID", "is empty")
 		}
+		if err := q.ask(list[0], "the cluster of %s will refuse the present key and store of %s for good", r.Dir, list[0]); err != nil {
+			return err
+		}
 		return r.ReplaceKey(ctx, key, dsv.NodeID(list[0]))
 	})
+	return q.register(a, cmd)
 }

@@ -13,6 +13,7 @@ import (
 
 // operatorCommand is about the two keys that sign which keys count in the cluster.
 func operatorCommand(a *app) *cobra.Command {
+	var q question
 	c := a.asOperator(&cobra.Command{
 		Use:   "replace --dir DIR --with FILE",
 		Short: "Replace a lost or stolen operator key, using the other one",
@@ -25,9 +26,12 @@ dsvctl token list and revoke the tokens that you do not know.`,
 		Example: "  dsvctl operator replace --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
 	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
+		if err := q.ask(r.Dir, "the cluster of %s will refuse the operator key that --with does not name, for good", r.Dir); err != nil {
+			return err
+		}
 		return r.ReplaceKey(ctx, key, "")
 	})
-	return group("operator", "Replace an operator key", c)
+	return group("operator", "Replace an operator key", q.register(a, c))
 }
 
 // local makes run the body of a command that works in the directory of the cluster.
@@ -37,7 +41,7 @@ func (a *app) local(c *cobra.Command, run func(r *setup.Runner, list []string) e
 		if *dir == "" {
 			return usage("--dir is missing: it names the directory that dsvctl init made")
 		}
-		r, err := setup.Open(*dir, a.stdout)
+		r, err := setup.Open(*dir, a.steps())
 		if err != nil {
 			return err
 		}
@@ -52,7 +56,7 @@ func (a *app) local(c *cobra.Command, run func(r *setup.Runner, list []string) e
 // asOperator is local for a command that a key of the operator signs.
 func (a *app) asOperator(c *cobra.Command, run func(context.Context, *setup.Runner, ed25519.PrivateKey, []string) error) *cobra.Command {
 	with := c.Flags().String("with", "", "file with the operator key that signs the change")
-	return a.local(c, func(r *setup.Runner, list []string) error {
+	a.local(c, func(r *setup.Runner, list []string) error {
 		key, err := operatorKey(*with)
 		if err != nil {
 			return err
@@ -60,6 +64,7 @@ func (a *app) asOperator(c *cobra.Command, run func(context.Context, *setup.Runn
 		defer clear(key)
 		return run(c.Context(), r, key, list)
 	})
+	return reportsSteps(a, c)
 }
 
 // operatorKey reads the file of --with. The caller clears the key.

@@ -11,14 +11,40 @@ import (
 // data writes to standard output and reports what it cannot write.
 func (a *app) data(b []byte) error {
 	a.waiting.End()
+	a.meter.Clear()
 	if _, err := a.stdout.Write(b); err != nil {
 		return usage("standard output: " + err.Error())
 	}
 	return nil
 }
 
-// note says something on standard error.
-func (a *app) note(format string, list ...any) { output.Note(a.stderr, format, list...) }
+// note says something on standard error, or shows there how far some work is.
+func (a *app) note(format string, list ...any) {
+	switch p, isProgress := output.ProgressOf(list); {
+	case !isProgress:
+		a.meter.Aside(func() { output.Note(a.stderr, format, list...) })
+	case terminal.Is(a.stderr) && a.getenv("TERM") != "dumb":
+		a.waiting.End()
+		a.meter.Bar(a.stderr, p)
+	default:
+		a.meter.Line(a.stderr, p)
+	}
+}
+
+// asksForData reports whether the output is to be JSON or YAML.
+func (f *options) asksForData() bool { return f.Output == "json" || f.Output == "yaml" }
+
+// printOr is print for a result that scripts read as plain text. Only the flag -o changes that, and no default of the
+// configuration file.
+func (a *app) printOr(v any, plain string) error {
+	if a.flags.asksForData() {
+		return a.print(v, nil)
+	}
+	if plain == "" {
+		return nil
+	}
+	return a.data([]byte(plain))
+}
 
 // print shows v as JSON or YAML, or what table writes.
 func (a *app) print(v any, table func(w io.Writer)) (err error) {

@@ -20,12 +20,13 @@ import (
 
 // policyNoun is what differs between the commands role, issuer and binding.
 type policyNoun struct {
-	name               string // also the type of its settings
-	one                string // "a role"
-	arg                string // how one is named on the command line
-	short              string
-	long, example      string // of create
-	onUpdate, onDelete string // what these mean for callers
+	name                string // also the type of its settings
+	one                 string // "a role"
+	arg                 string // how one is named on the command line
+	short               string
+	long, example       string // of create
+	onUpdate, onDelete  string // what these mean for callers
+	sample, sampleFlags string // a name and the flags of update, for examples
 
 	// flags registers the flags of create and update, which fill the returned spec.
 	flags func(*pflag.FlagSet) policyfile.Spec
@@ -41,7 +42,13 @@ func (n policyNoun) command(a *app) *cobra.Command {
 		Use: "update " + n.arg, Short: "Replace " + n.one,
 		Long: "Replace " + n.one + ". Give all flags, as for create: nothing is kept.\n" + n.onUpdate,
 	}
-	commands := []*cobra.Command{n.put(a, create), n.put(a, update), n.delete(a), n.list(a), n.show(a)}
+	commands := []*cobra.Command{n.put(a, update), n.delete(a), n.show(a)}
+	for _, cmd := range commands {
+		cmd.Example = "  dsvctl " + n.name + " " + cmd.Name() + " " + n.sample
+		cmd.ValidArgsFunction = completeArgument(a, itemNames(n.name))
+	}
+	update.Example += " " + n.sampleFlags
+	commands = append(commands, n.put(a, create), n.list(a))
 	if n.extra != nil {
 		commands = append(commands, n.extra(a))
 	}
@@ -80,7 +87,7 @@ func (n policyNoun) put(a *app, cmd *cobra.Command) *cobra.Command {
 }
 
 func (n policyNoun) delete(a *app) *cobra.Command {
-	var yes bool
+	var q question
 	cmd := a.signed(&cobra.Command{
 		Use: "delete " + n.arg, Short: "Delete " + n.one, Long: "Delete " + n.one + ".\n" + n.onDelete, Args: args(1, 1),
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -96,7 +103,7 @@ func (n policyNoun) delete(a *app) *cobra.Command {
 			return err
 		}
 		change := policyfile.Remove(item)
-		if err := confirmRoleLoss(cmd.Context(), a, observer, yes, change); err != nil {
+		if err := confirmDeletions(cmd.Context(), q, observer, all, change); err != nil {
 			return err
 		}
 		if err := a.applyChanges(cmd.Context(), c, change); err != nil {
@@ -113,10 +120,7 @@ func (n policyNoun) delete(a *app) *cobra.Command {
 		}
 		return nil
 	})
-	if n.name == auth.RoleType {
-		cmd.Flags().BoolVar(&yes, "yes", false, deleteRoleYesHelp)
-	}
-	return cmd
+	return q.register(a, cmd)
 }
 
 func (n policyNoun) list(a *app) *cobra.Command {
@@ -139,7 +143,7 @@ func (n policyNoun) list(a *app) *cobra.Command {
 			}
 		})
 	}
-	return &cobra.Command{Use: "list", Short: "List " + n.name + "s", Args: args(0, 0), RunE: run}
+	return &cobra.Command{Use: "list", Short: "List " + n.name + "s", Example: "  dsvctl " + n.name + " list", Args: args(0, 0), RunE: run}
 }
 
 func (n policyNoun) show(a *app) *cobra.Command {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
@@ -68,7 +69,7 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string
 	if len(list) == 0 {
 		return r.Protection(ctx)
 	}
-	prefixes, err := setup.ParseProtected(list)
+	prefixes, err := setup.ParseProtected(lists.Map(list, bareNamespace))
 	if err != nil {
 		return none, err
 	}

@@ -33,6 +33,25 @@ func TestTypedCommandsAsk(t *testing.T) {
 		{"role delete a", "no\n", "not confirmed"},
 		{"role delete a", "a\n", "deleted role a"},
 		{"access apply --yes " + stale, "", "deleted role b"},
+		{"token revoke app", "no\n", "not confirmed"},
+		{"token revoke app", "app\n", "revoked"},
+		{"ns limits a: --max-versions 1", "no\n", "not confirmed"},
+		{"ns limits b: --max-versions 1 -y", "", "max-versions"},
+		{"ns limits b: --max-versions 0", "", "max-versions"},
+		{"role create c --rule c=reader", "", "created role c"},
+		{"issuer create ci --url ci --keys-file " + cluster.CA, "", "created issuer ci"},
+		{"binding create ci/job --role c --subject job", "", "created binding"},
+		{"role delete c", "no\n", "not confirmed"},
+		{"issuer delete ci", "no\n", "not confirmed"},
+		{"binding delete ci/job", "ci/job\n", "deleted binding"},
+		{"role delete c", "", "deleted role c"},
+		{"context add self --addr " + strings.Join(cluster.Addr, ",") + " --ca " + cluster.CA + " --token-file " + cluster.TokenFile, "", "self"},
+		{"secret generate from:STAYS", "", "version 1"},
+		{"secret generate from:GOES", "", "version 1"},
+		{"secret import dsv:self/from: -n to --history --prune -o json", "", `"state": "new"`},
+		{"secret purge from:GOES -y", "", "is purged"},
+		{"secret import dsv:self/from -n to --history --prune", "no\n", "not confirmed"},
+		{"secret import dsv:self/from -n to --history --prune -o json", "self\n", `"state": "purged"`},
 		{"mount create m", "", "m"},
 		{"secret generate m:K --field f", "", "version 1"},
 		{"secret generate a:OLD", "", "version 1"},
@@ -71,7 +90,7 @@ func TestTypedCommandsAsk(t *testing.T) {
 	}
 
 	control, tty := pty.Open(t)
-	script := exec.CommandContext(t.Context(), "sh", "-c", `dsvctl secret move a:OLD a:NEW --token-file "$0"; echo "exit $?"`, mover)
+	script := exec.CommandContext(t.Context(), "sh", "-c", `dsvctl secret move a:OLD a:NEW --token-file "$0" && dsvctl token revoke mover; echo "exit $?"`, mover)
 	script.Env = append(env, "PATH="+os.Getenv("PATH"))
 	script.Stdin = tty
 	script.Stdout = tty

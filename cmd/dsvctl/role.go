@@ -22,18 +22,25 @@ var roleNoun = policyNoun{
   shop except shop/prod    with an exception, for this rule alone
   apps/{namespace}         with a segment that a binding fills
 
+A preset stands for several verbs:
+
+  reader   read, list, history and watch: enough for run and --watch
+  writer   also create, update, delete and undelete: to change, and to undo
+  owner    also destroy, import and audit
+
 Give the role to a token with dsvctl token create, and to logins with
 dsvctl binding create.`,
-	example: `  dsvctl role create shop-dev --rule shop/dev=create,update,read,list --rule shop/prod:CA=read
-  dsvctl role create shop-read --rule 'shop except shop/prod=read,list'`,
+	example: `  dsvctl role create shop-dev --rule shop/dev=writer --rule shop/prod:CA=read
+  dsvctl role create shop-read --rule 'shop except shop/prod=reader'`,
+	sample: "shop-dev", sampleFlags: "--rule shop/dev=writer --rule shop/staging=reader",
 	onUpdate: "Its tokens and logins have the new rights at once.",
-	onDelete: "Its logins end, and its tokens lose all rights. A new role of that name does\nnot bring them back. So the command names these tokens, and asks at a terminal.",
+	onDelete: "Its logins end, and its tokens lose all rights. A new role of that name does\nnot bring them back. So it names its tokens and bindings, and asks at a terminal.",
 	columns:  []string{"rule"},
 	extra:    roleImportCommand,
 	flags: func(f *pflag.FlagSet) policyfile.Spec {
 		flags := new(roleFlags)
 		f.StringArrayVar(&flags.rules, "rule", nil,
-			"SECRETS=VERB,…; repeat for more. Verbs: "+auth.AllVerbs.String())
+			"SECRETS=VERB,…; repeat for more. Verbs: reader, writer, owner, or "+auth.AllVerbs.String())
 		return flags
 	},
 }

@@ -2,45 +2,58 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/policyfile"
-	"github.com/dsvault/dsv/internal/cli/terminal"
 )
 
-const deleteRoleYesHelp = "at a terminal, do not ask before deleting a role that tokens have"
-
-// confirmRoleLoss names the tokens that lose a role by some changes, and then asks unless yes is set. It asks no
-// script, because those of earlier releases give no --yes.
-func confirmRoleLoss(ctx context.Context, a *app, observer *client.Client, yes bool, changes ...policyfile.Change) error {
-	deleted := lists.Pick(changes, func(c policyfile.Change) (string, bool) {
-		return c.Path, c.Action == policyfile.Delete && c.Type == auth.RoleType
-	})
-	if len(deleted) == 0 {
-		return nil
-	}
-	tokens, err := observer.FindTokens(ctx)
-	if err != nil {
-		return err
-	}
-	var inUse []string
-	for _, role := range deleted {
-		losers := lists.Pick(tokens, func(t dsv.Token) (string, bool) { return tokenLine(t), usesRole(t, role) })
-		if len(losers) > 0 {
-			inUse = append(inUse, role)
-			a.note("warning: these tokens lose the role %s for good, even if you create it again:\n  %s", role, strings.Join(losers, "\n  "))
+// confirmDeletions asks before changes delete a role or an issuer that is in use, or a binding, whose logins end. It
+// names the tokens that lose a role even if it does not ask. current has the cluster's items.
+func confirmDeletions(ctx context.Context, q question, observer *client.Client, current []policyfile.Item, changes ...policyfile.Change) error {
+	listTokens := sync.OnceValues(func() ([]dsv.Token, error) { return observer.FindTokens(ctx) })
+	var names, effects []string
+	for _, c := range changes {
+		if c.Action != policyfile.Delete {
+			continue
+		}
+		users := lists.Pick(current, func(i policyfile.Item) (string, bool) {
+			return "the " + i.Ref.String(), slices.Contains(i.Needs, c.Ref)
+		})
+		switch c.Type {
+		case auth.BindingType:
+			users = append(users, "its logins")
+		case auth.RoleType:
+			tokens, err := listTokens()
+			if err != nil {
+				return err
+			}
+			losers := lists.Pick(tokens, func(t dsv.Token) (string, bool) { return tokenLine(t), usesRole(t, c.Path) })
+			if len(losers) > 0 {
+				q.app.note("warning: these tokens lose the role %s for good, even if you create it again:\n  %s", c.Path, strings.Join(losers, "\n  "))
+				users = append(users, output.Some(len(losers), "token"))
+			}
+		}
+		if len(users) > 0 {
+			names = append(names, c.Path)
+			effects = append(effects, fmt.Sprintf("the %v is taken from %s\n", c.Ref, strings.Join(users, ", ")))
 		}
 	}
-	if len(inUse) == 0 || !terminal.Interactive(a.stdin, a.stdout) {
+	if len(names) == 0 {
 		return nil
 	}
-	a.waiting.End()
-	return a.confirmName(ctx, "deleting a role in "+a.clusterName()+" cannot be undone", strings.Join(inUse, ","), yes)
+	answer := names[0]
+	if len(names) > 1 {
+		answer = "delete"
+	}
+	return q.ask(answer, "%sdeleting in %s cannot be undone", strings.Join(effects, ""), q.app.clusterName())
 }
 
 func usesRole(t dsv.Token, role string) bool {

@@ -3,14 +3,13 @@ package main
 import (
 	"io"
 	"os"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/flags"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/waiting"
 )
 
@@ -22,6 +21,8 @@ type app struct {
 	getenv         func(string) string
 	stdinRead      bool // by a "-" of the command line
 	waiting        *waiting.Notice
+	meter          *output.Meter
+	account        *stepAccount // see reportsSteps
 
 	flags options // the global flags as they were given
 	set   settings
@@ -33,18 +34,17 @@ type app struct {
 
 func newRoot(a *app) *cobra.Command {
 	root := &cobra.Command{
-		Use:   "dsvctl",
-		Short: "Keep, version and serve secrets with a DSV cluster",
-		Example: `  dsvctl secret create -n team-a/app DB_PASSWORD @password.txt
-  dsvctl secret get -n team-a/app DB_PASSWORD
-  dsvctl run -n team-a/app --env-file .env.dsv -- npm start
-  dsvctl status`,
-		Args: onlyVerbs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+		Use:     "dsvctl",
+		Short:   "Keep, version and serve secrets with a DSV cluster",
+		Example: "  dsvctl secret put team-a/app:DB_PASSWORD\n  dsvctl run -n team-a/app -- npm start",
+		Args:    onlyVerbs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		SilenceUsage: true, SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			if err := a.load(cmd); err != nil {
 				return err
 			}
+			a.set.Namespace = bareNamespace(a.set.Namespace) // It may come from a variable or a file.
+			a.meter = new(output.Meter)
 			for _, note := range flags.Notes(cmd) {
 				a.note("note: %s", note)
 			}
@@ -58,25 +58,27 @@ func newRoot(a *app) *cobra.Command {
 	completes(root, "output", "table", "json", "yaml")
 	_ = root.RegisterFlagCompletionFunc("namespace", a.completeNamespaces) // the flag exists
 	_ = root.RegisterFlagCompletionFunc("context", a.completeContexts)
-	addSection(root, "Secrets:",
-		secretCommand(a), runCommand(a), renderCommand(a), watchCommand(a), rotateCommand(a), nsCommand(a), mountCommand(a), operationCommand(a),
+	addSection(root, sectionSecrets,
+		secretCommand(a), runCommand(a), renderCommand(a), watchCommand(a), rotateCommand(a), nsCommand(a),
 		group("env", "Store what a .env file holds, and render it back", envRender(a), envEncrypt(a), envCheck(a), envDiff(a), envEdit(a)))
-	addSection(root, "Your login:", contextCommand(a), setupCommand(a), loginCommand(a), logoutCommand(a), whoamiCommand(a), uiCommand(a))
-	addSection(root, "Access and audit:",
-		group("token", "Create, list and revoke tokens", tokenCreate(a), tokenChild(a), tokenList(a), tokenLookup(a), tokenRevoke(a)),
+	addSection(root, sectionLogin,
+		contextCommand(a), setupCommand(a), loginCommand(a), logoutCommand(a), whoamiCommand(a), uiCommand(a), statusCommand(a))
+	addSection(root, sectionAccess,
+		group("token", "Create, list and revoke tokens", tokenCreate(a), tokenChild(a), tokenList(a), tokenShow(a), tokenRevoke(a)),
 		roleNoun.command(a), issuerNoun.command(a), bindingNoun.command(a), accessCommand(a), protectCommand(a), auditCommand(a))
-	addSection(root, "Setting up and running a cluster:",
-		initCommand(a), installCommand(a), statusCommand(a), doctorCommand(a), memberCommand(a), storeCommand(a), shardsCommand(a),
+	addSection(root, sectionCluster,
+		initCommand(a), installCommand(a), doctorCommand(a), memberCommand(a), storeCommand(a), shardsCommand(a),
 		group("nodes", "Check or re-key a single node", nodesMayStop(a), nodesNewKey(a)))
-	addSection(root, "Keys and certificates:",
+	addSection(root, sectionKeys,
 		certsCommand(a), keysCommand(a), keepersCommand(a), operatorCommand(a),
 		group("people", "Manage the key custodians, who unseal the nodes after a total outage", peopleSet(a), peopleKey(a)))
-	addSection(root, "Backup and recovery:", backupCommand(a), restoreCommand(a), unsealCommand(a), logCommand(a))
-	const other = "Other:"
-	addSection(root, other, versionCommand(a), cleanupCommand(a))
-	root.SetHelpCommandGroupID(other)
-	root.SetCompletionCommandGroupID(other)
-	a.wrapHelp(root)
+	addSection(root, sectionRecovery, backupCommand(a), restoreCommand(a), unsealCommand(a), logCommand(a))
+	addSection(root, sectionOther, mountCommand(a), operationCommand(a), versionCommand(a), cleanupCommand(a))
+	setHelp(a, root)
+	eachCommand(root, func(cmd *cobra.Command) {
+		acceptSpellings(cmd)
+		addCompletions(a, cmd)
+	})
 	flags.Adopt(root)
 	return root
 }
@@ -112,37 +114,23 @@ func args(low, high int) cobra.PositionalArgs {
 // group is a command that only holds others.
 func group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	g := &cobra.Command{Use: use, Short: short, Args: onlyVerbs, RunE: func(cmd *cobra.Command, _ []string) error {
-		_ = cmd.Usage()
+		_ = cmd.Help()
 		return usage("a verb is missing")
 	}}
+	g.Annotations = map[string]string{groupMark: "yes"}
 	g.AddCommand(commands...)
 	return g
 }
 
-// otherWords are what other tools call our verbs.
-var otherWords = map[string]string{"set": "put", "write": "put", "add": "create", "new": "create", "read": "get", "show": "get", "cat": "get",
-	"ls": "list", "find": "list", "search": "list", "rm": "delete", "remove": "delete", "del": "delete", "cp": "copy", "mv": "move", "rename": "move", "log": "history",
-	"versions": "history", "revert": "rollback", "exec": "run", "decrypt": "render", "kv": "secret", "namespace": "ns", "namespaces": "ns"}
+// groupMark annotates the commands of group.
+const groupMark = "group"
 
-// onlyVerbs refuses a word that is none of the commands below cmd, and names those that may be meant.
-func onlyVerbs(cmd *cobra.Command, list []string) error {
-	if len(list) == 0 {
-		return nil
+func isGroup(cmd *cobra.Command) bool { return !cmd.HasParent() || cmd.Annotations[groupMark] != "" }
+
+// eachCommand calls do for a command and for all below it.
+func eachCommand(cmd *cobra.Command, do func(*cobra.Command)) {
+	do(cmd)
+	for _, c := range cmd.Commands() {
+		eachCommand(c, do)
 	}
-	var meant []string
-	for _, g := range append([]*cobra.Command{cmd}, cmd.Commands()...) {
-		g.SuggestionsMinimumDistance = 2
-		for _, c := range g.Commands() {
-			if c.Hidden {
-				continue
-			}
-			if c.Name() == list[0] || c.Name() == otherWords[list[0]] || g == cmd && slices.Contains(g.SuggestionsFor(list[0]), c.Name()) && otherWords[list[0]] == "" {
-				meant = append(meant, c.CommandPath())
-			}
-		}
-	}
-	if meant == nil {
-		return usage("there is no " + cmd.CommandPath() + " " + list[0] + ": see " + cmd.CommandPath() + " --help")
-	}
-	return usage("there is no " + cmd.CommandPath() + " " + list[0] + ": did you mean " + strings.Join(meant, ", or ") + "?")
 }

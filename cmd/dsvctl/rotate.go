@@ -2,7 +2,9 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"io"
+	"io/fs"
 	"slices"
 	"strings"
 
@@ -10,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/rotate"
 	"github.com/dsvault/dsv/internal/cli/terminal"
@@ -55,6 +58,7 @@ and docs/reference/rotation.md the keys of the file.`,
 
 func rotateInit(a *app) *cobra.Command {
 	var o rotate.InitOptions
+	var q question
 	cmd := a.onRotationFile(&cobra.Command{
 		Use: "init FILE [NS:KEY...]", Short: "Check the targets, and print the statements that set them up",
 		Long: `Store the first passwords of each secret, and test them at its target. If a
@@ -70,6 +74,12 @@ after a restore, or after somebody has changed a password by hand.`,
 			return usage("the statements for " + strings.Join(servers, " and ") + " would go into one pipe or file: " +
 				"name the secrets of one server after FILE, or use -o json")
 		}
+		if o.Reset {
+			names := lists.Map(entries, func(e rotate.Entry) string { return e.Secret.String() })
+			if err := q.ask("reset", "this replaces all passwords of %s in %s", strings.Join(names, ", "), a.clusterName()); err != nil {
+				return err
+			}
+		}
 		report, err := rotate.Init(cmd.Context(), c, entries, o)
 		switch {
 		case err != nil:
@@ -84,7 +94,7 @@ after a restore, or after somebody has changed a password by hand.`,
 	})
 	cmd.Flags().BoolVar(&o.Reset, "reset", false, "replace all passwords; programs fail from the statements until the next pass")
 	cmd.Flags().BoolVar(&o.Abandon, "abandon", false, "give up an unfinished rotation; stop all workers first")
-	return cmd
+	return q.register(a, cmd)
 }
 
 // onRotationFile makes run the body of a command whose arguments are a file and some of its secrets.
@@ -92,6 +102,10 @@ func (a *app) onRotationFile(cmd *cobra.Command, run func(*cobra.Command, *clien
 	cmd.Args = args(1, 1<<16)
 	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		entries, err := rotate.ReadFile(list[0])
+		if errors.Is(err, fs.ErrNotExist) && !strings.Contains(list[0], ".") {
+			return usage("there is no file " + list[0] + ", and rotate takes one that describes rotations. " +
+				"To give a secret a new random value: dsvctl secret generate NS:KEY --update")
+		}
 		if err != nil {
 			return err
 		}

@@ -53,7 +53,7 @@ Exit codes:
 	return cmd
 }
 
-func (a *app) printsTables() bool { return a.set.Output != "json" && a.set.Output != "yaml" }
+func (a *app) printsTables() bool { return !a.set.asksForData() }
 
 // showStatus prints the status once, and returns its exit code.
 func (a *app) showStatus(ctx context.Context, c *client.Client, margin int) error {
@@ -177,7 +177,7 @@ func logLine(w io.Writer, s dsv.Status) {
 			behind += max(0, p.End-1-p.Applied)
 		}
 	}
-	output.Row(w, fmt.Sprintf("log %s  brokers %s  partitions %d  records %s  behind %s  oldest wait %s  void %d  level %d",
+	output.Row(w, fmt.Sprintf("log %s  brokers %s  partitions %d  records %s  behind %s  oldest wait %s  skipped %d  level %d",
 		state, strings.Join(s.Log.Brokers, ","), len(s.Partitions), output.Count(s.Log.Records), output.Count(behind), rtt(s.Log.OldestWait), s.Log.Void, s.Level))
 	for _, promise := range s.Log.RestsOnService {
 		output.Row(w, "  "+promise)
@@ -206,8 +206,13 @@ func rtt(ms dsv.Millis) string {
 func shardsCommand(a *app) *cobra.Command {
 	return a.remote(&cobra.Command{
 		Use: "shards ([NS:]KEY | NS KEY)", Short: "Show who holds a shard of each version of a secret", Args: args(1, 2),
+		Example: "  dsvctl shards team-a/app:DB_PASSWORD",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		p, err := a.path(strings.Join(list, ":"))
+		name := list[0]
+		if len(list) > 1 {
+			name = bareNamespace(name) + ":" + list[1]
+		}
+		p, err := a.path(name)
 		if err != nil {
 			return err
 		}
@@ -227,7 +232,10 @@ func shardsCommand(a *app) *cobra.Command {
 }
 
 func operationCommand(a *app) *cobra.Command {
-	return a.remote(&cobra.Command{Use: "operation ID", Short: "Tell what became of an operation", Args: args(1, 1)},
+	return a.remote(&cobra.Command{
+		Use: "operation ID", Short: "Tell what became of an operation", Args: args(1, 1),
+		Example: "  dsvctl operation AAEAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA",
+	},
 		func(cmd *cobra.Command, c *client.Client, list []string) error {
 			id, err := dsv.ParseTxID(list[0])
 			if err != nil {

@@ -79,7 +79,7 @@ func ageOf(t dsv.Time) string {
 
 // backupLine prints the age of the newest set that can be restored, and that of each node's backup.
 func backupLine(w io.Writer, s dsv.Status) {
-	line := "backups: no set that can be restored is known"
+	line := "backups: too few are known to restore the cluster"
 	if !s.Backup.Restorable.IsZero() {
 		line = "backups: the newest set that can be restored is " + ageOf(s.Backup.Restorable) + " old"
 	}

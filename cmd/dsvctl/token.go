@@ -28,16 +28,20 @@ func tokenCreate(a *app) *cobra.Command {
 	var r auth.Request
 	var out string
 	cmd := a.signed(&cobra.Command{
-		Use: "create --name NAME {--role ROLE | --prefix NS --verb VERB,…}", Short: "Create a token, and show its text once", Args: args(0, 0),
+		Use: "create NAME {--role ROLE | --prefix NS --verb VERB,…}", Short: "Create a token, and show its text once", Args: args(0, 1),
 		Long: `Create a token. An administrator's token signs the change on this machine, and
 is never sent. Name it with --admin-token-file or DSV_ADMIN_TOKEN_FILE.
 
 Only an operator key can create an administrator's token, or with --verb manage
 that of an admin for one prefix:
-  dsvctl token create --name NAME --verb admin --prefix / \
-      --admin-token-file operator-1.key`,
-		Example: "  dsvctl token create --name ci --prefix team-a --verb read,list --ttl 30d --out ci.token",
-	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
+  dsvctl token create NAME --verb admin --prefix / --with operator-1.key`,
+		Example: "  dsvctl token create ci --prefix team-a --verb reader --ttl 30d --out ci.token",
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		if len(list) > 0 && r.Name != "" {
+			return usage("too many arguments: the token has its name from --name. Put no blank into a list, as in --verb read,list")
+		}
+		r.Name = cmp.Or(append(list, r.Name)...)
+		r.Verbs = policyfile.ExpandVerbs(r.Verbs)
 		forBackups := slices.Contains(r.Verbs, auth.Backup.String())
 		if forBackups && len(r.Prefixes) == 0 {
 			r.Prefixes = []string{"/"}
@@ -100,12 +104,11 @@ that of an admin for one prefix:
 		return err
 	})
 	f := cmd.Flags()
-	f.StringVar(&r.Name, "name", "", "name of the token, shown in lists and histories")
+	f.StringVar(&r.Name, "name", "", "the same as NAME, which lists and histories show")
 	f.StringSliceVar(&r.Roles, "role", nil, "role whose rights the token follows, in place of --prefix and --verb; repeat for more")
 	f.StringArrayVar(&r.Prefixes, "prefix", nil, `namespace, with all below it; repeat for more; / for all`)
-	f.StringSliceVar(&r.Verbs, "verb", nil, auth.AllVerbs.String()+"; or admin, manage or backup alone")
-	completes(cmd, "verb", (auth.AllVerbs | auth.SigningVerbs).Names()...)
-	_ = cmd.RegisterFlagCompletionFunc("prefix", a.completeNamespaces) // the flag exists
+	f.StringSliceVar(&r.Verbs, "verb", nil, "reader, writer, owner, or "+auth.AllVerbs.String()+"; or admin, manage or backup alone")
+	completesVerbs(cmd, auth.AllVerbs|auth.SigningVerbs)
 	f.DurationVar(&r.Life, "ttl", r.Life, "lifetime, like 30d or 12h; 0d never expires")
 	f.BoolVar(&r.EndToEnd, "end-to-end", false, "make a token for protected prefixes, which no node ever sees: see dsvctl protect --help")
 	f.StringVar(&out, "out", "", "write the text to this file and not to standard output")
@@ -278,6 +281,7 @@ func (a *app) printNewToken(id string, r auth.Request, text dsv.Secret, file str
 
 func tokenRevoke(a *app) *cobra.Command {
 	var file string
+	var q question
 	cmd := a.signed(&cobra.Command{Use: "revoke {ID | NAME | ACCESSOR | --file FILE}", Short: "Revoke a token",
 		Long: `Revoke a token. If --addr names several nodes, two must confirm the revocation,
 so that one compromised node cannot drop it. Name each node once, and no load
@@ -292,13 +296,17 @@ at once.
 
 A child token needs no administrator. Its parent revokes it by its accessor, and
 anybody by its text in --file.`,
-		Args: args(0, 1)},
+		Example: "  dsvctl token revoke ci\n  dsvctl token revoke --file job.token",
+		Args:    args(0, 1), ValidArgsFunction: completeArgument(a, tokenNames)},
 		func(cmd *cobra.Command, _ *client.Client, list []string) error {
 			if len(list) == 0 || file != "" || isChildAccessor(list[0]) {
 				return a.revokeChild(cmd.Context(), list, file)
 			}
 			id, err := a.tokenID(cmd.Context(), list[0])
 			if err != nil {
+				return err
+			}
+			if err := q.ask(list[0], "revoking the token %s and its children in %s cannot be undone", id, a.clusterName()); err != nil {
 				return err
 			}
 			s := auth.Revocation(id)
@@ -312,7 +320,7 @@ anybody by its text in --file.`,
 			return a.printRevoked(id)
 		})
 	cmd.Flags().StringVar(&file, "file", "", "file with the text of a child token or a login")
-	return cmd
+	return q.register(a, cmd)
 }
 
 func (a *app) printRevoked(what string) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/policyfile"
 )
 
 func tokenChild(a *app) *cobra.Command {
@@ -38,6 +39,7 @@ revoke it. No node can list children.`,
 		if file != nil {
 			defer file.Drop()
 		}
+		r.Verbs = policyfile.ExpandVerbs(r.Verbs)
 		child, err := c.CreateChild(cmd.Context(), r)
 		if err != nil {
 			return err
@@ -65,17 +67,19 @@ revoke it. No node can list children.`,
 	})
 	f := cmd.Flags()
 	f.StringSliceVar(&r.Roles, "role", nil, "role of yours that the child keeps; repeat for more (default all)")
-	f.StringSliceVar(&r.Verbs, "verb", nil, "the only verbs that the child's rules allow (default all of yours)")
-	completes(cmd, "verb", auth.AllVerbs.Names()...)
+	f.StringSliceVar(&r.Verbs, "verb", nil, "the only verbs or presets that the child's rules allow (default all of yours)")
+	completesVerbs(cmd, auth.AllVerbs)
+	_ = cmd.RegisterFlagCompletionFunc("role", completeNames(a, ownRoles)) // the flag exists
 	f.DurationVar(&r.Life, "ttl", 0, "lifetime, of at most 24h (default 1h)")
 	f.StringVar(&out, "out", "", "write the text to this file and not to standard output")
 	return cmd
 }
 
-func tokenLookup(a *app) *cobra.Command {
+func tokenShow(a *app) *cobra.Command {
 	var file string
 	cmd := a.remote(&cobra.Command{
-		Use: "lookup {ACCESSOR | --file FILE}", Short: "Show a child token's rights and expiry", Args: args(0, 1),
+		Use: "show {ACCESSOR | --file FILE}", Short: "Show a child token's rights and expiry", Args: args(0, 1),
+		Example: "  dsvctl token show --file job.token",
 		Long: `Show a child of your token by its accessor, or any token by its text. The exit
 code is 3 if it has ended.`,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {

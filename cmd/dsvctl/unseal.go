@@ -130,7 +130,7 @@ func shareState(l people.Look) string {
 }
 
 func peopleSet(a *app) *cobra.Command {
-	return a.local(&cobra.Command{
+	cmd := a.local(&cobra.Command{
 		Use: "set --dir DIR N/NAME,…", Short: "Change the key custodians", Args: args(1, 1),
 		Long: `Change who can unseal the nodes after a total outage, in the directory of dsvctl
 init. Any N of the custodians are needed. An existing NAME keeps its key, and a
@@ -138,17 +138,19 @@ new one gets a key. FILE.pub in place of a name is a public key from dsvctl
 people key. N/M means M custodians named person-1, person-2 and so on.`,
 		Example: "  dsvctl people set --dir prod 2/alice,bob,carol.pub",
 	}, func(r *setup.Runner, list []string) error { return r.SetPeople(list[0]) })
+	return reportsSteps(a, cmd)
 }
 
 func peopleKey(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "key NAME", Short: "Create your custodian key: NAME.key, and NAME.pub for init or people set", Args: args(1, 1),
+		Example: "  dsvctl people key alice",
 		RunE: func(_ *cobra.Command, list []string) error {
 			if err := people.MakeFiles(list[0]); err != nil {
 				return usage(err.Error())
 			}
 			a.note("made %s.key, which is yours alone, and %s.pub for whoever runs dsvctl init or dsvctl people set", list[0], list[0])
-			return nil
+			return a.printOr(map[string]string{"key_file": list[0] + ".key", "public_file": list[0] + ".pub"}, "")
 		},
 	}
 }

@@ -36,7 +36,7 @@ does not get dsvctl's token. If it fails, dsvctl warns and goes on.`,
 		Example: "  dsvctl watch -r team-a\n  dsvctl watch -r team-a --exec 'logger \"$DSV_WATCH_KEY $DSV_WATCH_EVENT\"'",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) (err error) {
 		if len(list) > 0 {
-			a.set.Namespace = strings.TrimSuffix(list[0], ":")
+			a.set.Namespace = bareNamespace(list[0])
 		}
 		w := run.Watcher{Client: c, Below: o.below, Note: a.note, OnHidden: a.tellHidden}
 		everything := o.below && (a.set.Namespace == "/" || a.set.Namespace == "" && len(list) == 0)

@@ -15,7 +15,10 @@ import (
 )
 
 func whoamiCommand(a *app) *cobra.Command {
-	cmd := &cobra.Command{Use: "whoami", Short: "Show the caller, its rights, its expiry and the cluster", Args: args(0, 0)}
+	cmd := &cobra.Command{
+		Use: "whoami", Short: "Show the caller, its rights, its expiry and the cluster", Args: args(0, 0),
+		Example: "  dsvctl whoami",
+	}
 	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		id, err := c.WhoAmI(cmd.Context())
 		if err != nil {

@@ -80,6 +80,15 @@ func (s commandSet) walk(t *testing.T, bin, command string) {
 	if !ok {
 		t.Fatalf("%s --help:\n%s", command, text)
 	}
+	if command == "dsvctl" && strings.Contains(text, "dsvctl help --all") {
+		all := exec.Command(filepath.Join(bin, command), "help", "--all")
+		all.Env = helpEnv
+		out, err := all.Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = string(out)
+	}
 	s[command] = parseFlags(text)
 	for _, name := range parseSubcommands(text) {
 		s.walk(t, bin, command+" "+name)
@@ -98,7 +107,7 @@ func parseSubcommands(helpText string) (names []string) {
 			names = append(names, match[1])
 		}
 	}
-	return names
+	return slices.Compact(names)
 }
 
 // otherSections are the titles in a help under which no commands are listed.
@@ -112,15 +121,18 @@ func (s commandSet) forgetDefaults() {
 	}
 }
 
+// helpEnv fixes the defaults that come from the environment, and keeps each flag on one line.
+var helpEnv = []string{"HOME=/home/user", "COLUMNS=1000"}
+
 // help returns the help of a command, and whether the command exists and accepts the arguments. The command itself
 // does not run.
 func help(bin, command string, args ...string) (string, bool) {
 	words := strings.Fields(command)
 	cmd := exec.Command(filepath.Join(bin, words[0]), slices.Concat(words[1:], args, []string{"--help"})...)
-	cmd.Env = []string{"HOME=/home/user"} // Some defaults come from the environment.
+	cmd.Env = helpEnv
 	out, err := cmd.CombinedOutput()
-	// For an unknown subcommand, the programs show the help of its parent.
-	usage := regexp.MustCompile(`\nUsage:\n  ` + regexp.QuoteMeta(command) + `[ \n]`)
+	// For an unknown subcommand, the programs show the help of its parent. An alias shows another name, of as many words.
+	usage := regexp.MustCompile(fmt.Sprintf(`\nUsage:\n  %s( [a-z][a-z0-9-]*){%d}[ \n]`, words[0], len(words)-1))
 	return string(out), err == nil && usage.Match(out)
 }
 

@@ -60,7 +60,7 @@ func TestBackupsAndUnaskedFindings(t *testing.T) {
 	notStored := filepath.Join(t.TempDir(), "dangling")
 	must(t, os.Symlink("missing/directory", notStored))
 	w.refuses(w.backupJob("n4", notStored), "no backup of n4 was made")
-	w.says(`no set that can be restored is known \(n1 \w+, n2 \w+\)`, "status")
+	w.says(`too few are known to restore the cluster \(n1 \w+, n2 \w+\)`, "status")
 	w.backUp("n3")
 	w.says(`can be restored is \w+ old \(n1 \w+, n2 \w+, n3 \w+\)`, "status", "--addr", w.Endpoint(4))
 

@@ -39,10 +39,14 @@ func (s RoleSpec) Item(name string) (Item, error) {
 		if rule.Prefix == "" {
 			return Item{}, fmt.Errorf("rule %d has no prefix: name a namespace, or / for all of them", i+1)
 		}
+		// A variable that is not set, as in shop:$KEY, must not grant the whole namespace.
+		if ns, key, found := strings.Cut(rule.Prefix, ":"); found && ns != "" && key == "" {
+			return Item{}, fmt.Errorf("in rule %d (%.80q), the key is empty: for the whole namespace, leave out the colon", i+1, rule.Prefix)
+		}
 		if pattern, err := auth.ParsePattern(rule.Prefix); err == nil { // The cluster has this spelling. checked tells of a fault.
 			rule.Prefix = pattern.String()
 		}
-		role.Rules = append(role.Rules, dsv.Rule{Prefix: rule.Prefix, Verbs: rule.Verbs})
+		role.Rules = append(role.Rules, dsv.Rule{Prefix: rule.Prefix, Verbs: ExpandVerbs(rule.Verbs)})
 	}
 	return roleItem(role).checked()
 }

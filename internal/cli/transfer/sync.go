@@ -46,7 +46,8 @@ type SyncChange struct {
 	Destroyed int    `json:"destroyed"` // versions that the copy had
 }
 
-func (c SyncChange) destroys() bool {
+// Destroys reports whether the change takes values away for good.
+func (c SyncChange) Destroys() bool {
 	return c.Destroyed > 0 || c.State == syncPurged || c.State == syncReplaced
 }
 
@@ -315,7 +316,7 @@ func (s *Sync) checkLocks(ctx context.Context, work []*pair) error {
 	if _, err := collectFaults(ctx, s.Note, "checked", locked, trial.syncSecret); err != nil {
 		return err
 	}
-	return locks.refuse(ctx, lists.Pick(locked, func(p *pair) (dsv.Path, bool) { return p.path, p.change.destroys() }), "nothing was imported")
+	return locks.refuse(ctx, lists.Pick(locked, func(p *pair) (dsv.Path, bool) { return p.path, p.change.Destroys() }), "nothing was imported")
 }
 
 // tellDifferences names the copies that a successful run leaves unlike their originals.

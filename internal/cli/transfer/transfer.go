@@ -8,7 +8,6 @@ import (
 	"path"
 	"strings"
 	"sync"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -41,15 +40,9 @@ func namespaceOf(name string) dsv.Namespace {
 	return ns
 }
 
-// progress returns a function that counts work, and tells every two seconds how far it is.
+// progress returns a function that counts work, and tells how far it is.
 func progress(note output.NoteFunc, verb string, total int) func(n int) {
-	done, told := 0, time.Now()
-	return func(n int) {
-		if done += n; time.Since(told) > 2*time.Second {
-			note("%s %d of %d", verb, done, total)
-			told = time.Now()
-		}
-	}
+	return note.Counter(verb, total)
 }
 
 // forEach calls do for 0 to n-1, a few at a time, and shows the progress. It stops at the first error.

@@ -75,7 +75,7 @@ func (r *Runner) Renew(life time.Duration) error {
 // AddAuthority makes a second authority. Everybody trusts both from then on, and the next
 // Renew signs with the new one.
 func (r *Runner) AddAuthority() error {
-	const done = "has two authorities already: end that change with dsvctl certs renew and certs authority drop. " +
+	const done = "has two authorities already: end that change with dsvctl certs renew and certs authority remove. " +
 		"If a key was seen since it began, change the authority again: see docs/operate/certificates.md"
 	return r.changeAuthority(done, func(ca *identity.CA) (*identity.CA, error) {
 		if !ca.Alone() {

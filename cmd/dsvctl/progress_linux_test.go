@@ -1,0 +1,50 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/tests/kit/pty"
+)
+
+// storeSlowly counts four pieces of work of a duration each, with a warning after the second.
+func storeSlowly(t *testing.T, stderr io.Writer, each time.Duration) {
+	synctest.Test(t, func(*testing.T) {
+		a := &app{stderr: stderr, meter: new(output.Meter), getenv: func(string) string { return "" }}
+		count := output.NoteFunc(a.note).Counter("stored", 400)
+		for i := range 4 {
+			time.Sleep(each)
+			count(100)
+			if i == 1 {
+				a.note("warning")
+			}
+		}
+	})
+}
+
+func TestProgressIsABarAtATerminal(t *testing.T) {
+	control, tty := pty.Open(t)
+	storeSlowly(t, tty, time.Second)
+	fmt.Fprint(tty, "$")
+	for _, text := range []string{"25% |█", "stored 100 of 400, 3s left", "  \rwarning\r\n", "75% |█", "1s left", "  \r$"} {
+		readUntil(t, control, text)
+	}
+}
+
+func TestProgressIsPlainLinesElsewhere(t *testing.T) {
+	for each, want := range map[time.Duration]string{
+		time.Second:            "stored 200 of 400\nwarning\nstored 400 of 400\n",
+		400 * time.Millisecond: "warning\n",
+	} {
+		var said strings.Builder
+		storeSlowly(t, &said, each)
+		if said.String() != want {
+			t.Errorf("with %v for each piece, it says %q", each, &said)
+		}
+	}
+}

@@ -1,0 +1,41 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/terminal"
+)
+
+// question asks a person before a command does what cannot be undone. It asks no script, because those of earlier
+// releases give no --yes.
+type question struct {
+	app *app
+	cmd *cobra.Command
+}
+
+// register gives the question to a command, with the flag --yes if it lacks that.
+func (q *question) register(a *app, cmd *cobra.Command) *cobra.Command {
+	*q = question{a, cmd}
+	if cmd.Flags().Lookup("yes") == nil {
+		cmd.Flags().Bool("yes", false, "at a terminal, do not ask")
+	}
+	return cmd
+}
+
+// isDue reports whether ask would ask.
+func (q *question) isDue() bool {
+	yes, _ := q.cmd.Flags().GetBool("yes")
+	dryRun, _ := q.cmd.Flags().GetBool("dry-run") // It is false for a command without that flag.
+	return !yes && !dryRun && terminal.Interactive(q.app.stdin, q.app.stdout)
+}
+
+// ask tells the effect of the command, and returns an error unless the person types the name of what is hit.
+func (q *question) ask(name, effect string, list ...any) error {
+	if !q.isDue() {
+		return nil
+	}
+	return q.app.confirmName(q.cmd.Context(), output.Shown(fmt.Sprintf(effect, list...)), output.Shown(name), false)
+}
