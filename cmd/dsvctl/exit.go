@@ -131,7 +131,7 @@ func hint(e *dsv.Error) string {
 	case e.Code == dsv.CodeNotFound && strings.Contains(e.Path, ":"):
 		return hintOfMissing(e)
 	case slices.ContainsFunc(e.Faults, func(f dsv.Fault) bool { return f.Code == dsv.CodeNotFound }):
-		return "if a secret was only deleted: dsvctl secret undelete NS:KEY"
+		return "to undo a deletion: dsvctl secret undelete NS:KEY"
 	case e.Field == "verbs" && len(e.Faults) > 0:
 		return "--verb and rules also take the presets reader, writer and owner"
 	case len(e.Silent) > 0 && e.Kind == dsv.KindUnavailable: // a full disk answers
@@ -171,7 +171,7 @@ func hintOfMissing(e *dsv.Error) string {
 	if findsDeleted || e.Gone != "" {
 		return next
 	}
-	return "if it was deleted: dsvctl secret undelete " + e.Path + "\n" + next
+	return "to undo a deletion: dsvctl secret undelete " + e.Path + "\n" + next
 }
 
 func (a *app) reportJSON(e *dsv.Error, code int) {

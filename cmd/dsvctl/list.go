@@ -194,7 +194,7 @@ func searchOf(list []string) (ns, text string, _ error) {
 		text = after
 	}
 	if _, err := dsv.ParseNamespace(text); err == nil && ns == "" && strings.Contains(text, "/") {
-		return "", "", usage("a key has no /: name a namespace with -n, or with a colon: dsvctl secret list " + text + ":")
+		return "", "", usage("the argument is text to find in keys: name a namespace with -n, or with a colon: dsvctl secret list " + text + ":")
 	}
 	if strings.ContainsAny(text, `/:[\`) {
 		return "", "", usage("the argument is text to find in keys, which have no / or colon: name a namespace with -n, or as NS:")
