@@ -167,6 +167,9 @@ func hintOfMissing(e *dsv.Error) string {
 	if e.Op == "update" {
 		next = "to make it: dsvctl secret create -n " + ns + " " + key
 	}
+	if e.Op == "get" && e.Gone == "" {
+		next += "; its versions: dsvctl secret history " + e.Path
+	}
 	findsDeleted := slices.Contains([]string{"undelete", "history", "destroy", "purge"}, e.Op)
 	if findsDeleted || e.Gone != "" {
 		return next

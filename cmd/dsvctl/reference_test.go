@@ -49,10 +49,16 @@ var exitCodeMeanings = []struct {
 	{exitInterrupted, "Interrupted."},
 }
 
+const commonHabits = "`NS:KEY` names a secret, and `NS:` a namespace. Common spellings such as `secrets`, `set`, `ls` and `rm` work too.\n" +
+	"A command that you type asks before it does what cannot be undone, unless you give `--yes` or `-y`.\n\n" +
+	"`-o json` prints a result as JSON. Commands that report their steps, such as `init`, then write them to standard error as they go,\n" +
+	"and end with an object that has `done` and the lines in `steps`.\n\n"
+
 func reference(root *cobra.Command) string {
 	var page strings.Builder
 	page.WriteString("# dsvctl\n\nThis page is generated from the help texts in `cmd/dsvctl`. " +
 		"`dsvctl COMMAND --help` prints the same, and `dsvctl completion --help` explains shell completion.\n\n")
+	page.WriteString(commonHabits)
 	commands := below(root)
 	page.WriteString("| Command | Purpose |\n|---|---|\n")
 	for _, c := range commands {
