@@ -18,7 +18,7 @@ import (
 )
 
 func contextCommand(a *app) *cobra.Command {
-	cmd := group("context", "Name your clusters, and switch between them", contextAdd(a), contextUse(a), contextList(a), contextDelete(a))
+	cmd := group("context", "Name your clusters, and switch between them", contextAdd(a), contextUse(a), contextList(a), contextExport(a), contextDelete(a))
 	cmd.Long = `A context has a cluster's addresses, its CA, your token file and a namespace. A
 command takes the context of --context, of DSV_CONTEXT, of the project file (see
 dsvctl setup), or else the current one.
@@ -29,30 +29,36 @@ with an address that it does not have, so its token goes to no other cluster.`
 }
 
 func contextAdd(a *app) *cobra.Command {
-	var update bool
-	var mode endToEndOptions
+	d := &contextAdder{app: a}
 	cmd := &cobra.Command{
-		Use: "add NAME --addr URL,…", Short: "Save a cluster under a name", Args: args(1, 1),
+		Use: "add NAME --addr URL,… | [NAME] FILE", Short: "Save a cluster under a name", Args: args(1, 2),
 		Long: `Save --addr, --ca, --token-file, --admin-token-file and --namespace under a name.
 Variables are not saved, and files are not copied. Without a token file, use
 dsvctl login. The context becomes current if no other cluster is configured.
 
+With a FILE of dsvctl context export, show what that trusts, and save it as a new
+context. A file never changes a context that exists.
+
 With --fingerprint the context is end-to-end: no node sees its token or a value.
 That takes a token of dsvctl token create --end-to-end. Audit queries, status
 and administration need a gateway, and use --gateway-token-file.`,
-		Example: `  dsvctl context add prod --addr https://n1:8400,https://n2:8400 --ca ca.crt
+		Example: `  dsvctl context add prod.yaml
+  dsvctl context add prod --addr https://n1:8400,https://n2:8400 --ca ca.crt
   dsvctl context add prod --update -n shop/prod`,
 		RunE: func(cmd *cobra.Command, list []string) error {
+			if d.namesFile(list) {
+				return d.join(cmd.Context(), list)
+			}
 			name := list[0]
 			if err := contexts.CheckName(name); err != nil {
 				return err
 			}
 			return a.changeContexts(cmd, func(s *contexts.Set) error {
 				old, exists := s.Contexts[name]
-				if exists && !update {
+				if exists && !d.update {
 					return dsv.E(dsv.KindConflict, dsv.CodeExists, "the context "+name+" exists already: to change it, give --update")
 				}
-				c, err := a.contextOfFlags(old, mode)
+				c, err := a.contextOfFlags(old, d.mode)
 				if err == nil {
 					contexts.For(a.getenv).Put(s, name, c)
 				}
@@ -60,9 +66,10 @@ and administration need a gateway, and use --gateway-token-file.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&update, "update", false, "change the given settings of a context that exists")
-	cmd.Flags().StringVar(&mode.fingerprint, "fingerprint", "", "the cluster's fingerprint, which turns end-to-end mode on (DSV_FINGERPRINT)")
-	cmd.Flags().StringVar(&mode.gatewayTokenFile, "gateway-token-file", "", "in end-to-end mode, file with a second, ordinary token (DSV_GATEWAY_TOKEN_FILE)")
+	d.question.register(a, cmd)
+	cmd.Flags().BoolVar(&d.update, "update", false, "change the given settings of a context that exists")
+	cmd.Flags().StringVar(&d.mode.fingerprint, "fingerprint", "", "the cluster's fingerprint, which turns end-to-end mode on (DSV_FINGERPRINT)")
+	cmd.Flags().StringVar(&d.mode.gatewayTokenFile, "gateway-token-file", "", "in end-to-end mode, file with a second, ordinary token (DSV_GATEWAY_TOKEN_FILE)")
 	a.adminFlag(cmd)
 	return cmd
 }
@@ -123,6 +130,7 @@ func contextUse(a *app) *cobra.Command {
 	var none bool
 	cmd := &cobra.Command{
 		Use: "use NAME", Short: "Make a context the current one", Args: args(0, 1), ValidArgsFunction: a.completeContexts,
+		Example: "  dsvctl context use prod",
 		RunE: func(cmd *cobra.Command, list []string) error {
 			if none == (len(list) > 0) {
 				return usage("give either the name of a context or --none")
@@ -143,7 +151,8 @@ func contextUse(a *app) *cobra.Command {
 func contextDelete(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "delete NAME", Short: "Forget a context", Args: args(1, 1), ValidArgsFunction: a.completeContexts,
-		Long: "Forget a context. Its files stay, and so does a saved login: dsvctl logout ends that.",
+		Long:    "Forget a context. Its files stay, and so does a saved login: dsvctl logout ends that.",
+		Example: "  dsvctl context delete staging",
 		RunE: func(cmd *cobra.Command, list []string) error {
 			return a.changeContexts(cmd, func(s *contexts.Set) error {
 				if _, found := s.Contexts[list[0]]; !found {
@@ -162,7 +171,8 @@ func contextDelete(a *app) *cobra.Command {
 func contextList(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the contexts", Args: args(0, 0),
-		RunE: func(*cobra.Command, []string) error { return a.printContexts() },
+		Example: "  dsvctl context list",
+		RunE:    func(*cobra.Command, []string) error { return a.printContexts() },
 	}
 }
 

@@ -70,8 +70,8 @@ func TestAllScriptsEndToEnd(t *testing.T) {
 	long.Only(t)
 	t.Run("cluster", func(t *testing.T) {
 		c, params := scriptCluster(t, "/")
-		names := "dates encrypted examples fallback fields files find formats keeprunning layers manners metadata move project " +
-			"rename render rotate runfiles setfield slips spellings vault vaulthistory watch"
+		names := "dates encrypted examples fallback fields files find formats keepoverrides keeprunning layered layers manners " +
+			"metadata move project rename render rotate runfiles setfield slips spellings vault vaulthistory watch"
 		testscript.Run(t, endToEnd(c, params, scriptsIn("testdata/cluster/", names)))
 	})
 	// These share their namespaces, so each gets a cluster.

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/cli/envplan"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/output"
@@ -24,13 +25,36 @@ type envOptions struct {
 	readOptions
 }
 
+const projectHelp = `
+
+Without FILE, the command takes the project's template: see dsvctl setup.`
+
+const layersHelp = `
+
+With -n A,B, or with a project's layers, each secret comes from the last
+namespace that has it.`
+
+const storingLayersHelp = layersHelp + " Values are stored in the last of all."
+
+// lookupFor is lookup for the template in a file, which gets no namespace from another project than its own.
+func (o *readOptions) lookupFor(a *app, template string) resolve.Options {
+	options := o.lookup(a)
+	options.Namespace = func() (dsv.Namespace, error) {
+		if err := a.set.checkTemplate(template); err != nil {
+			return dsv.Namespace{}, err
+		}
+		return a.namespace()
+	}
+	return options
+}
+
 // readEnv reads FILE or - and refuses it with all its faults.
 func (o *envOptions) readEnv(ctx context.Context, a *app, name string) (*resolve.File, error) {
 	text, err := o.inputText(ctx, a, name, "a .env file", resolve.MaxFile)
 	if err != nil {
 		return nil, err
 	}
-	return waiting.Await(ctx, func() (*resolve.File, error) { return resolve.Parse(name, text.Reveal(), o.lookup(a)) })
+	return waiting.Await(ctx, func() (*resolve.File, error) { return resolve.Parse(name, text.Reveal(), o.lookupFor(a, name)) })
 }
 
 // readEnvToStore is readEnv for a command that stores the file's plain values.
@@ -46,7 +70,7 @@ func (o *envOptions) readEnvToStore(ctx context.Context, a *app, name string) (*
 		if _, faults := dotenv.Parse(text.Reveal()); len(faults) > 0 {
 			return nil, secretfile.ExplainUnreadable(output.InputName(name), text.Reveal(), dotenv.Refusal(name, faults))
 		}
-		return resolve.Parse(name, text.Reveal(), o.lookup(a))
+		return resolve.Parse(name, text.Reveal(), o.lookupFor(a, name))
 	})
 }
 
@@ -57,14 +81,16 @@ type storing struct {
 	fromEnv  bool
 	literal  bool // a value is meant as it is written
 	update   bool
+	question question
 	template envplan.Destination
 }
 
-func (s *storing) register(cmd *cobra.Command) {
+func (s *storing) register(a *app, cmd *cobra.Command) {
 	s.allowEmptyFlag(cmd)
 	s.allowEncryptedFlag(cmd)
 	s.exactFlag(cmd)
 	updateFlag(cmd, &s.update)
+	s.question.register(a, cmd)
 	cmd.Flags().StringArrayVar(&s.values, "value", nil, "plaintext of enc(NAME): NAME=@FILE, or NAME=- for standard input; repeat for more")
 	cmd.Flags().BoolVar(&s.literal, "literal", false, "store ambiguous values as they are written, without expanding $VARIABLES or cutting at #, and name each")
 	cmd.Flags().BoolVar(&s.fromEnv, "values-from-env", false, "take missing values of enc() from the environment")
@@ -94,6 +120,33 @@ func (s *storing) planner(a *app) *envplan.Planner {
 // deliberate reports whether the user has handed in the value of name by itself.
 func (s *storing) deliberate(name string) bool {
 	return slices.ContainsFunc(s.values, func(v string) bool { return strings.HasPrefix(v, name+"=") })
+}
+
+// approve makes the last checks before a plan is stored, and asks a person before it replaces several values.
+func (s *storing) approve(ctx context.Context, a *app, c *client.Client, e *resolve.File, plan dotenv.Plan) error {
+	if len(plan.Stores) == 0 {
+		return nil
+	}
+	if err := a.set.checkTemplate(s.template.Out); err != nil {
+		return err
+	}
+	if !s.update || !s.question.isDue() {
+		return nil
+	}
+	replaced, err := e.Preview(ctx, c, plan)
+	if err != nil || len(replaced) < 2 {
+		return err
+	}
+	a.waiting.End()
+	return s.question.ask(e.NS.String(), "this replaces %d values in %s of %s: %s", len(replaced), e.NS, a.clusterName(), strings.Join(replaced, ", "))
+}
+
+// printWrites prints the result for -o json and yaml. Otherwise the notes have told it.
+func (s *storing) printWrites(a *app, writes []resolve.Write) error {
+	if a.set.Output == "table" {
+		return nil
+	}
+	return a.print(map[string]any{"secrets": append([]resolve.Write{}, writes...)}, nil)
 }
 
 // commitTemplate writes the template of what was stored. Where that fails it goes to standard

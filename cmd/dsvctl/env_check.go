@@ -25,18 +25,23 @@ type checkOptions struct {
 func envCheck(a *app) *cobra.Command {
 	var o checkOptions
 	cmd := a.remote(&cobra.Command{
-		Use: "check FILE|-", Short: "Tell whether every reference of a .env file would resolve", Args: args(1, 1),
+		Use: "check [FILE|-]", Short: "Tell whether every reference of a .env file would resolve", Args: args(0, 1),
 		Long: `Look up every reference without reading a value: each secret() must exist, and
 each enc() must be new. Warn of what dsvctl run would refuse: NODE_OPTIONS and
 the like without --allow, an unset ${VARIABLE}, or an enc().
 
 --strict fails for these. It also reads the values, to check their fields, their
-sizes, and whether they fit beside the text around them.
+sizes, and whether they fit beside the text around them.` + projectHelp + layersHelp + `
 
 Exit codes: 0 all resolve; 1 the file has an error; 3 a secret is missing; 4
 access is denied; 5 a secret exists already.`,
+		Example: "  dsvctl env check\n  dsvctl env check -n team-a/app .env.dsv --strict",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		e, err := o.readEnv(cmd.Context(), a, list[0])
+		name, err := a.set.templateOf(list)
+		if err != nil {
+			return err
+		}
+		e, err := o.readEnv(cmd.Context(), a, name)
 		if err != nil {
 			return err
 		}

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -27,17 +26,24 @@ type diffOptions struct {
 func envDiff(a *app) *cobra.Command {
 	var o diffOptions
 	cmd := a.remote(&cobra.Command{
-		Use: "diff [OLD] FILE|NS:", Short: "Name the variables that differ; no value is shown", Args: args(1, 2),
+		Use: "diff [[OLD] FILE|NS:]", Short: "Name the variables that differ; no value is shown", Args: args(0, 2),
 		Long: `List the variables that FILE adds, changes or lacks, compared with OLD. Each
 secret() is resolved first. Without OLD, FILE is compared with the secrets of
 the namespace, or with itself at the time of --at. "removed" only means that
 FILE lacks the variable: env encrypt deletes no secret.
 
-In the place of either file, NS: with a colon stands for a whole namespace.
+In the place of either file, NS: with a colon stands for a whole namespace.` + projectHelp + layersHelp + `
 
 Exit codes: 0 no difference; 5 some difference.`,
 		Example: "  dsvctl env diff team-a/staging: team-a/prod:\n  dsvctl env diff -n team-a/app .env.dsv .env\n  dsvctl env diff -n team-a/app .env.dsv --at yesterday",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		if len(list) == 0 {
+			name, err := a.set.templateOf(list)
+			if err != nil {
+				return err
+			}
+			list = []string{name}
+		}
 		was, now, err := o.sides(cmd.Context(), a, c, list)
 		if err != nil {
 			return err
@@ -55,24 +61,24 @@ Exit codes: 0 no difference; 5 some difference.`,
 	})
 	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also compare the namespaces below an NS:")
 	o.atFlag(cmd, "read OLD for that time")
+	o.takesLayers(a, cmd)
 	return cmd
 }
 
 // diffSide is a file or a namespace to compare.
 type diffSide struct {
-	file  *resolve.File // nil for a namespace
-	ns    string
-	below bool // with the namespaces below ns
+	file      *resolve.File // nil for a namespace
+	ns        string
+	fallbacks []dsv.Namespace // the earlier layers, if no argument has named ns
+	below     bool            // with the namespaces below ns
 }
 
 func (o *diffOptions) side(ctx context.Context, a *app, arg string) (diffSide, error) {
-	_, err := os.Stat(arg)
-	missing := arg != "-" && errors.Is(err, fs.ErrNotExist)
-	if ns, ok := strings.CutSuffix(arg, ":"); ok && missing {
+	if ns, ok := namespaceForFile(arg); ok {
 		_, err := dsv.ParseNamespace(ns)
 		return diffSide{ns: ns}, err
 	}
-	if missing {
+	if _, err := os.Stat(arg); arg != "-" && errors.Is(err, fs.ErrNotExist) {
 		return diffSide{}, usage(arg + ": no such file. For a namespace, write " + arg + ": with the colon")
 	}
 	file, err := o.readEnv(ctx, a, arg)
@@ -90,8 +96,11 @@ func (o *diffOptions) sides(ctx context.Context, a *app, c *client.Client, list 
 		old, err = o.side(ctx, a, list[0])
 	case !earlier && next.file == nil:
 		old.ns = a.set.Namespace
+		old.fallbacks = o.fallbacks
 	case !earlier:
-		old.file, err = o.namespaceFile(ctx, a, c, nil)
+		if err = a.set.checkTemplate(next.file.Name); err == nil {
+			old.file, err = o.namespaceFile(ctx, a, c, nil)
+		}
 	case next.file == nil:
 	case len(next.file.Parsed.References()) == 0:
 		err = usage(next.file.Name + " has no secret(), so it was the same at any time: name a template before it")
@@ -102,24 +111,25 @@ func (o *diffOptions) sides(ctx context.Context, a *app, c *client.Client, list 
 		return nil, nil, err
 	}
 	old.below, next.below = o.below, o.below
-	was, missed, err := old.values(ctx, a, c, &o.readOptions, func(dsv.Fault) bool { return earlier })
+	was, missed, err := old.values(ctx, a, c, o.at, func(dsv.Fault) bool { return earlier })
 	if err != nil {
 		return nil, nil, err
 	}
-	now, _, err = next.values(ctx, a, c, &readOptions{}, func(f dsv.Fault) bool { // It was deleted since; if it never existed, it is misspelt.
+	now, _, err = next.values(ctx, a, c, instant{}, func(f dsv.Fault) bool { // It was deleted since; if it never existed, it is misspelt.
 		return earlier && len(list) == 1 && !slices.ContainsFunc(missed, func(m dsv.Fault) bool { return m.Name == f.Name })
 	})
 	return was, now, err
 }
 
-// values returns the variables of a side, as of read.at. The rest is as for [envplan.Values].
+// values returns the variables of a side, as of at. The rest is as for [envplan.Values].
 func (side diffSide) values(
-	ctx context.Context, a *app, c *client.Client, read *readOptions, mayMiss func(dsv.Fault) bool,
+	ctx context.Context, a *app, c *client.Client, at instant, mayMiss func(dsv.Fault) bool,
 ) (map[string]dsv.Secret, []dsv.Fault, error) {
 	if side.file == nil {
+		read := readOptions{at: at, fallbacks: side.fallbacks}
 		all, _, err := read.readAll(ctx, a, c, side.ns, side.below)
 		return all, nil, err
 	}
-	side.file.At = read.at.Time
+	side.file.At = at.Time
 	return envplan.Values(ctx, c, a.note, side.file, mayMiss)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/cli/run"
 	"github.com/dsvault/dsv/internal/cli/terminal"
 )
@@ -26,9 +27,9 @@ type editOptions struct {
 func envEdit(a *app) *cobra.Command {
 	var o editOptions
 	cmd := a.remote(&cobra.Command{
-		Use: "edit [FILE]", Short: "Change the secrets of a template, or of the namespace, in $EDITOR", Args: args(0, 1),
+		Use: "edit [FILE|NS:]", Short: "Change the secrets of a template, or of the namespace, in $EDITOR", Args: args(0, 1),
 		Long: `Open a template in $VISUAL or $EDITOR, with each NAME=secret(NAME) showing its
-value. Without FILE, open all secrets of the namespace.
+value. Without FILE, open all secrets of the namespace, or those of NS.
 
 When the editor exits, changed values get new versions and new lines become
 secrets, all or none. FILE is then a template again. Comments and plain values
@@ -36,10 +37,11 @@ stay readable. Removing a line does not delete its secret. If someone else has
 changed one of the same secrets meanwhile, nothing is stored.
 
 The values are kept in a folder in memory, which is removed at the end. An
-editor may keep copies elsewhere: for vim, set EDITOR='vim -i NONE'.`,
+editor may keep copies elsewhere: for vim, set EDITOR='vim -i NONE'.` + storingLayersHelp,
+		Example: "  dsvctl env edit .env.dsv\n  dsvctl env edit team-a/app:",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		ctx := cmd.Context()
-		e, err := o.runFile(ctx, a, c, cmp.Or(list...), nil)
+		e, err := o.open(ctx, a, c, cmp.Or(list...))
 		if err != nil {
 			return err
 		}
@@ -68,10 +70,13 @@ editor may keep copies elsewhere: for vim, set EDITOR='vim -i NONE'.`,
 				return exitError(a.report(ctx, usage("the editor has failed ("+err.Error()+"); nothing was stored")))
 			case bytes.Equal(text, textfile.Decode(ed.Text)) || len(bytes.TrimSpace(text)) == 0:
 				a.note("nothing was changed. An editor with a window must wait: set EDITOR='code --wait'")
-				return nil
+				return o.printWrites(a, nil)
 			}
 			code := a.report(ctx, ed.Save(ctx, text, a.commitTemplate))
-			if code == exitOK || !terminal.Is(a.stdin) || ctx.Err() != nil {
+			if code == exitOK {
+				return o.printWrites(a, ed.Written)
+			}
+			if !terminal.Is(a.stdin) || ctx.Err() != nil {
 				return exitError(code)
 			}
 			if answer, err := a.line(ctx, "Edit again? If not, the changes that are not stored are gone. [Y/n] "); err != nil || answer != "" && answer[0]|' ' != 'y' {
@@ -81,5 +86,20 @@ editor may keep copies elsewhere: for vim, set EDITOR='vim -i NONE'.`,
 	})
 	cmd.Flags().StringVar(&o.tempDir, "temp-dir", "", "folder for the values, which should be in memory (default $XDG_RUNTIME_DIR or /dev/shm)")
 	cmd.Flags().BoolVar(&o.literal, "literal", false, "store ambiguous values as they are written; single quotes do that too")
+	o.takesLayers(a, cmd)
 	return cmd
+}
+
+// open returns the file that an argument stands for. Any line that is added to it becomes a secret.
+func (o *editOptions) open(ctx context.Context, a *app, c *client.Client, arg string) (*resolve.File, error) {
+	if ns, ok := namespaceForFile(arg); ok {
+		a.set.Namespace = ns
+		o.fallbacks = nil
+		arg = ""
+	}
+	e, err := o.runFile(ctx, a, c, arg, nil)
+	if err == nil && len(e.Parsed.References()) == 0 { // Nobody should type values in vain.
+		err = cmp.Or(a.set.checkTemplate(arg), a.set.checkNamespace(a.set.Namespace))
+	}
+	return e, err
 }

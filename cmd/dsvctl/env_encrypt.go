@@ -28,7 +28,7 @@ type encryptOptions struct {
 func envEncrypt(a *app) *cobra.Command {
 	var o encryptOptions
 	cmd := a.remote(&cobra.Command{
-		Use: "encrypt FILE|-", Short: "Store the secrets of a .env file, and leave their names in it", Args: args(1, 1),
+		Use: "encrypt [FILE|-]", Short: "Store the secrets of a .env file, and leave their names in it", Args: args(0, 1),
 		Long: `Store the value of every enc(NAME) as a secret, all or none, and turn the file
 into a template: enc(NAME) becomes secret(NAME). With --all or --names, plain
 lines NAME=value are stored too. The template goes where --in-place or
@@ -45,10 +45,14 @@ Nothing is stored or changed if:
   - sops or a similar tool has encrypted the file or a value.
 
 A warning lists the comments and values that stay readable. Check that none of
-them is secret. To store only a part of a value, write enc(NAME) in its place.`,
+them is secret. To store only a part of a value, write enc(NAME) in its place.` + projectHelp + storingLayersHelp,
 		Example: "  dsvctl env encrypt -n team-a/app .env.dsv --all --in-place",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		e, values, err := o.marked(cmd.Context(), a, list[0])
+		name, err := a.set.templateOf(list)
+		if err != nil {
+			return err
+		}
+		e, values, err := o.marked(cmd.Context(), a, name)
 		if err != nil {
 			return err
 		}
@@ -57,7 +61,8 @@ them is secret. To store only a part of a value, write enc(NAME) in its place.`,
 		}
 		return o.encrypt(cmd, a, c, e, values)
 	})
-	o.register(cmd)
+	o.register(a, cmd)
+	o.takesLayers(a, cmd)
 	cmd.Flags().BoolVar(&o.chosen.All, "all", false, "store all plain values")
 	cmd.Flags().StringSliceVar(&o.chosen.Names, "names", nil, "store the plain values of these names; a pattern like 'DB_*' stands for all that match")
 	cmd.Flags().StringSliceVar(&o.chosen.Except, "except", nil, "with --all or --names: the values of these names or patterns are no secrets, and stay readable")
@@ -116,12 +121,16 @@ func (o *encryptOptions) encrypt(cmd *cobra.Command, a *app, c *client.Client, e
 	if faults := envplan.Unfit(e, plan.Template, cmd.Flags().Changed("all")); len(faults) > 0 {
 		return dotenv.Refusal(e.Name, faults)
 	}
+	if err := o.approve(cmd.Context(), a, c, e, plan); err != nil {
+		return err
+	}
 	file, err := o.template.Prepare(cmd.Context(), e, plan.Template)
 	if err != nil {
 		return err
 	}
 	defer file.Drop()
-	if err := e.Store(cmd.Context(), c, a.note, plan); err != nil {
+	writes, err := e.Store(cmd.Context(), c, a.note, plan)
+	if err != nil {
 		return err
 	}
 	name := "the template"
@@ -135,5 +144,9 @@ func (o *encryptOptions) encrypt(cmd *cobra.Command, a *app, c *client.Client, e
 	if file == nil {
 		return a.data(plan.Template)
 	}
-	return a.commitTemplate(file, plan.Template)
+	isStream := file.Stream() != nil // It may be standard output.
+	if err := a.commitTemplate(file, plan.Template); err != nil || isStream {
+		return err
+	}
+	return o.printWrites(a, writes)
 }

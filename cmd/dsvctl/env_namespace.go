@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -11,6 +12,13 @@ import (
 	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
+
+// namespaceForFile reads NS: in the place of a file. A file of that name goes first.
+func namespaceForFile(arg string) (ns string, ok bool) {
+	ns, ok = strings.CutSuffix(arg, ":")
+	_, err := os.Stat(arg)
+	return ns, ok && err != nil
+}
 
 // runFile reads the .env file, or makes one that names all secrets of the
 // namespace, and keeps the names of only, if there are any.

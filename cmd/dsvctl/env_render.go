@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/envplan"
+	"github.com/dsvault/dsv/internal/cli/fallback"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/dotenv"
@@ -26,18 +27,17 @@ type envRenderOptions struct {
 	storing
 	out     outFlags
 	dialect string
+	offline fallbackFlags
 }
 
 func envRender(a *app) *cobra.Command {
 	var o envRenderOptions
 	cmd := a.remote(&cobra.Command{
-		Use: "render FILE|-", Short: "Fill the values of secret()s into a .env file", Args: args(1, 1),
+		Use: "render [FILE|-]", Short: "Fill the values of secret()s into a .env file", Args: args(0, 1),
 		Long: `Replace each secret() of a .env file by its value, and write the result to
 standard output or to --out FILE. Nothing is written if the file has an error,
 or if the dialect cannot represent a value. A file that still has enc() needs
---in-place or --template-out.
-
-With -n A,B, each secret comes from the last namespace that has it.
+--in-place or --template-out.` + projectHelp + storingLayersHelp + `
 
 Dialects:
   smart                  most programs (the default)
@@ -66,45 +66,68 @@ output is parsed again by the program's rules and compared. For PowerShell and
 GitHub, those rules come from their documentation only.`,
 		Example: "  dsvctl env render -n team-a/app .env.dsv --out .env",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		to, err := dotenv.ParseDialect(o.dialect)
+		name, err := a.set.templateOf(list)
 		if err != nil {
 			return err
 		}
-		if a.flags.Output != "" {
-			return usage("-o has no meaning here: --dialect json writes JSON, --out FILE writes a file")
-		}
-		if err := o.out.check(list[0], o.template.Out); err != nil {
-			return err
-		}
-		var e *resolve.File
-		values, err := o.read(cmd.Context(), a)
-		if err == nil {
-			e, err = o.readEnv(cmd.Context(), a, list[0])
-		}
-		if err != nil && isOtherText(list[0]) {
-			a.note("note: env render reads .env files only. dsvctl render fills secret() into any other text")
-		}
-		if err != nil {
-			return err
-		}
-		if e.Stores() && len(o.fallbacks) > 0 {
-			return usage(e.Name + " has enc() left, and there are several namespaces: first store it in one, with dsvctl env encrypt -n NS")
-		}
-		if e.Stores() && !o.template.KeepsTemplate() {
-			return usage(e.Name + " has enc() left, which a second run would refuse: give --in-place or --template-out FILE")
-		}
-		e.Update = o.update
-		return o.render(cmd, a, c, e, values, to)
+		return o.run(cmd, a, c, name)
 	})
-	o.register(cmd)
+	o.register(a, cmd)
 	cmd.Flags().StringVar(&o.out.name, "out", "", "write to this file and not to standard output")
 	cmd.Flags().StringVar(&o.out.mode, "mode", "", "mode of that file, like 640 (0600 for a new one)")
 	o.consistencyFlag(cmd)
 	o.takesLayers(a, cmd)
+	o.offline.register(a, cmd)
 	o.atFlag(cmd, "fill in the values of that time")
 	cmd.Flags().StringVar(&o.dialect, "dialect", "smart", strings.Join(dotenv.Dialects(), ", "))
 	completes(cmd, "dialect", dotenv.Dialects()...)
 	return cmd
+}
+
+func (o *envRenderOptions) run(cmd *cobra.Command, a *app, c *client.Client, name string) error {
+	to, err := dotenv.ParseDialect(o.dialect)
+	if err != nil {
+		return err
+	}
+	if a.flags.Output != "" {
+		return usage("-o has no meaning here: --dialect json writes JSON, --out FILE writes a file")
+	}
+	if err := o.out.check(name, o.template.Out); err != nil {
+		return err
+	}
+	var e *resolve.File
+	values, err := o.read(cmd.Context(), a)
+	if err == nil {
+		e, err = o.readEnv(cmd.Context(), a, name)
+	}
+	if err != nil && isOtherText(name) {
+		a.note("note: env render reads .env files only. dsvctl render fills secret() into any other text")
+	}
+	if err != nil {
+		return err
+	}
+	if err := e.CheckStored(); err != nil && o.offline.path != "" { // Nothing can be stored during an outage.
+		return err
+	}
+	if e.Stores() && !o.template.KeepsTemplate() {
+		return usage(e.Name + " has enc() left, which a second run would refuse: give --in-place or --template-out FILE")
+	}
+	e.Update = o.update
+	return o.render(cmd, a, c, e, values, to)
+}
+
+// fetch has e.Lookup find all values, and stores none.
+func (o *envRenderOptions) fetch(ctx context.Context, a *app, c *client.Client, e *resolve.File, plan dotenv.Plan) error {
+	if e.Stores() {
+		_, err := e.Resolve(ctx, c, a.note, plan, dsv.EnvRequest{Answer: dsv.AnswerValues, DryRun: true})
+		return err
+	}
+	file, err := o.offline.open(a, &o.readOptions, fallback.Subject{Template: e.Was}, e.Name, o.out.name, o.template.Out)
+	if err != nil {
+		return err
+	}
+	ask := func(ctx context.Context) (resolve.Answer, error) { return e.Ask(ctx, c, a.note, e.Parsed.References()) }
+	return file.Read(ctx, ask, e.Restore)
 }
 
 // isOtherText reports a file in which most lines are no assignments.
@@ -120,7 +143,7 @@ func (o *envRenderOptions) render(cmd *cobra.Command, a *app, c *client.Client, 
 		return err
 	}
 	defer plan.Wipe()
-	if _, err := e.Resolve(cmd.Context(), c, a.note, plan, dsv.EnvRequest{Answer: dsv.AnswerValues, DryRun: e.Stores()}); err != nil {
+	if err := o.fetch(cmd.Context(), a, c, e, plan); err != nil {
 		return err
 	}
 	rendered, faults := dotenv.RenderTemplate(plan.Template, e.Lookup, to, nil)
@@ -129,6 +152,9 @@ func (o *envRenderOptions) render(cmd *cobra.Command, a *app, c *client.Client, 
 	}
 	defer clear(rendered)
 	if err := o.template.LosesNothing(o.out.name, rendered, plan.Template); err != nil {
+		return err
+	}
+	if err := o.approve(cmd.Context(), a, c, e, plan); err != nil {
 		return err
 	}
 	template, err := o.template.Prepare(cmd.Context(), e, plan.Template)
@@ -142,7 +168,7 @@ func (o *envRenderOptions) render(cmd *cobra.Command, a *app, c *client.Client, 
 	}
 	defer file.Drop()
 	if e.Stores() { // only now that all else is known to work
-		if err := e.Store(cmd.Context(), c, a.note, plan); err != nil {
+		if _, err := e.Store(cmd.Context(), c, a.note, plan); err != nil {
 			return err
 		}
 	}
@@ -152,6 +178,19 @@ func (o *envRenderOptions) render(cmd *cobra.Command, a *app, c *client.Client, 
 			return err
 		}
 	}
+	tellRendered(a, e, rendered, to)
+	if dialect, _ := dotenv.ParseDialect("github"); to == dialect && a.getenv("GITHUB_ACTIONS") == "true" {
+		a.mask(e)
+	}
+	a.warnOfOutput(file)
+	if file != nil {
+		return file.Commit(rendered)
+	}
+	return a.data(rendered)
+}
+
+// tellRendered names the lines of a rendered file that may not do what was meant.
+func tellRendered(a *app, e *resolve.File, rendered []byte, to dotenv.Dialect) {
 	full := e.Parsed.WithVariables(e.Lookup, func(name string) (string, bool) {
 		if a.getenv(name) != "" && !bytes.Contains(rendered, []byte("${"+name)) && !bytes.Contains(rendered, []byte("$"+name)) {
 			a.note("WARNING: %s is set in the environment, which render does not read: its default was written. Set it in a line of %s, or use dsvctl run", name, e.Name)
@@ -167,14 +206,6 @@ func (o *envRenderOptions) render(cmd *cobra.Command, a *app, c *client.Client, 
 		a.tellLines("note", full.TwoWays(to))
 	}
 	a.tellLines("WARNING", append(full.Glued(), e.Parsed.TooEarly()...))
-	if dialect, _ := dotenv.ParseDialect("github"); to == dialect && a.getenv("GITHUB_ACTIONS") == "true" {
-		a.mask(e)
-	}
-	a.warnOfOutput(file)
-	if file != nil {
-		return file.Commit(rendered)
-	}
-	return a.data(rendered)
 }
 
 // warnOfOutput warns if a shell has sent secrets to a file that others can read. file is nil for standard output.

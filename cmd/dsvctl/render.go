@@ -49,8 +49,10 @@ A filter names the language or the program, or encodes the value:
 Write secret\( for the text "secret(" itself.
 
 With --watch, dsvctl keeps the file current until it is stopped, and the token
-needs the verb watch. While secrets cannot be read, the file stays as it is. A
-command of --exec that fails is repeated every 5 seconds. One that runs for 10
+needs the verb watch. While secrets cannot be read, or after one of them was
+moved, purged or destroyed, the file stays as it is.
+
+A command of --exec that fails is repeated every 5 seconds. One that runs for 10
 seconds is reported. The file stays current meanwhile, and the command is run
 again when it has ended.`,
 		Example: `  dsvctl render -n team-a/app config.yaml.dsv --out config.yaml
@@ -131,7 +133,7 @@ func (r *renderer) load(ctx context.Context, a *app, name string) error {
 	}
 	a.tellLines("WARNING", template.Warnings())
 	r.template = template
-	if r.scope, err = resolve.NewScope(name, template.References(), r.lookup(a)); err != nil {
+	if r.scope, err = resolve.NewScope(name, template.References(), r.lookupFor(a, name)); err != nil {
 		return err
 	}
 	r.fallback, err = r.offline.open(a, &r.readOptions, fallback.Subject{Template: saved.Reveal()}, name, r.out.name)
@@ -159,6 +161,7 @@ func (r *renderer) fill(ctx context.Context) ([]byte, error) {
 	if err == nil && len(faults) > 0 {
 		return nil, r.scope.Refuse(faults)
 	}
+	r.scope.InUse = r.scope.Sources(r.template.References())
 	return text, err
 }
 

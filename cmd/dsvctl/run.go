@@ -52,6 +52,8 @@ With --watch, dsvctl stays as the parent, and the token needs the verb watch:
     A restart also stops the program's children, except daemons.
   - While secrets cannot be read, the program keeps running with its values.
     So it does once one of them has expired, until that is replaced or deleted.
+  - It also keeps its values if an override is moved, purged or destroyed. Only
+    a delete gives it the value of an earlier namespace.
   - The token file is read again when it changes, so the token can be rotated.
   - dsvctl forwards signals, and exits with the program's exit code. On a
     terminal, SIGINT and SIGQUIT reach both processes directly.
@@ -103,8 +105,9 @@ type runner struct {
 	grace, splay       time.Duration
 	offline            fallbackFlags
 
-	template *resolve.File  // nil if the program gets the secrets of its namespaces
-	fallback *fallback.File // nil without --fallback
+	template *resolve.File   // nil if the program gets the secrets of its namespaces
+	fallback *fallback.File  // nil without --fallback
+	inUse    resolve.Sources // of the values that the program has
 }
 
 func (r *runner) checkFlags(cmd *cobra.Command) (err error) {
@@ -130,7 +133,7 @@ func (r *runner) envFile(a *app) (string, error) {
 	if len(r.files) > 0 || r.noEnvFile {
 		return cmp.Or(r.files...), nil
 	}
-	return a.set.project.EnvPath()
+	return a.set.projectTemplate()
 }
 
 // load reads the template and the key of the fallback. It asks no node.
@@ -160,6 +163,7 @@ func (r *runner) read(ctx context.Context, a *app, c *client.Client, passed *res
 				return resolve.Answer{}, err
 			}
 		}
+		e.InUse = r.inUse
 		return run.Ask(ctx, c, a.note, e, r.allow)
 	}
 	restore := func(earlier resolve.Answer) (err error) {
@@ -189,6 +193,7 @@ func (r *runner) run(ctx context.Context, a *app, c *client.Client, argv []strin
 	if err != nil {
 		return err
 	}
+	r.inUse = e.Sources(e.Parsed.References())
 	var dir string
 	if slices.ContainsFunc(e.Parsed.References(), func(ref dotenv.Ref) bool { return ref.AsFile }) {
 		var remove func()
@@ -237,9 +242,11 @@ func (r *runner) follower(a *app, c *client.Client, e *resolve.File, first run.S
 		if err != nil {
 			return run.Supply{}, withOutcome(err, notRestarted)
 		}
+		sources := now.Sources(now.Parsed.References())
 		next, err := run.Fill(a.note, now, dir)
 		if err = cmp.Or(next.CheckAfter(first), err); err == nil {
 			passed = now
+			r.inUse = sources
 		}
 		return next, withOutcome(err, notRestarted)
 	}

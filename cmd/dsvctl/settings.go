@@ -18,7 +18,6 @@ import (
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/base/yamlfile"
-	"github.com/dsvault/dsv/internal/cli/project"
 	"github.com/dsvault/dsv/internal/cli/terminal"
 	"github.com/dsvault/dsv/internal/contexts"
 )
@@ -64,9 +63,8 @@ type settings struct {
 	direct            *settings // as they were before turnToGateway, or nil
 	lacksGatewayToken bool
 
+	projectSettings
 	context  contexts.Choice
-	project  project.File
-	layers   []string     // the project's namespaces, if Namespace is the last of them
 	announce func() error // see loadContext; nil before it
 }
 
@@ -102,7 +100,7 @@ func (a *app) load(cmd *cobra.Command) error {
 	if s.CA == "" && s.caPEM == "" {
 		s.CA = cmp.Or(a.getenv("DSV_CA"), file.CA)
 	}
-	s.Namespace = cmp.Or(a.flags.Namespace, a.getenv("DSV_NAMESPACE"), file.Namespace)
+	s.Namespace = s.chooseNamespace(cmp.Or(a.flags.Namespace, a.getenv("DSV_NAMESPACE")), file.Namespace)
 	s.Output = cmp.Or(a.flags.Output, file.Output, "table")
 	if a.namesJWT() { // The environment goes before the file.
 		file.TokenFile = ""
@@ -206,6 +204,9 @@ func (a *app) warnIfReadable(path string) {
 func (a *app) namespace() (dsv.Namespace, error) {
 	if a.set.Namespace == "" {
 		return dsv.Namespace{}, usage("no namespace: give -n, or set DSV_NAMESPACE")
+	}
+	if err := a.set.checkNamespace(a.set.Namespace); err != nil {
+		return dsv.Namespace{}, err
 	}
 	return dsv.ParseNamespace(a.set.Namespace)
 }

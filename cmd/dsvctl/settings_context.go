@@ -13,20 +13,17 @@ import (
 	"github.com/dsvault/dsv/internal/contexts"
 )
 
-// loadContext finds the project file and the context, and returns the options of config.yaml as these change them.
+// loadContext finds the project file and the context, and returns the options of config.yaml as the context changes them.
 // Faults and notes wait for the first client, so that commands without one work, and can mend them.
 func (a *app) loadContext(file options) options {
 	s := &a.set
-	var ignored []string
-	var projectErr, contextErr error
-	if dir, err := project.Here(); err == nil {
-		s.project, ignored, projectErr = project.TrustOf(a.getenv).Find(dir)
-	}
+	projectErr := s.findProject(a.getenv)
+	var contextErr error
 	request := contexts.Request{Addr: a.flags.Addr, Flag: a.flags.context, Project: s.project.Context}
 	s.context, contextErr = contexts.For(a.getenv).Choose(request)
 	a.getenv = s.context.Env(a.getenv)
 	s.announce = sync.OnceValue(func() error {
-		a.tellUnused(ignored)
+		a.tellUnused()
 		run.PassContext(contexts.For(a.getenv).ForChildren(s.context, s.project.Context), a.getenv("DSV_FINGERPRINT"))
 		return cmp.Or(projectErr, contextErr)
 	})
@@ -36,10 +33,6 @@ func (a *app) loadContext(file options) options {
 			Addr: c.Addr, CA: c.CA, TokenFile: c.TokenFile, Namespace: c.Namespace,
 			Output: file.Output, Timeout: file.Timeout, Login: loginOptions{Provider: file.Login.Provider},
 		}
-	}
-	if names := s.project.Namespaces; len(names) > 0 && a.flags.Namespace == "" && a.getenv("DSV_NAMESPACE") == "" {
-		file.Namespace = names[len(names)-1]
-		s.layers = names
 	}
 	return file
 }
@@ -53,9 +46,9 @@ func (s *settings) namespaces() []string {
 }
 
 // tellUnused names the settings that look as if they counted, and do not.
-func (a *app) tellUnused(ignoredProjects []string) {
-	for _, path := range ignoredProjects {
-		a.note("note: %s has no effect until you accept it: run dsvctl setup", path)
+func (a *app) tellUnused() {
+	for _, path := range a.set.ignored {
+		a.note("note: %s has no effect until you accept it: %s", path, project.HowToAccept(path))
 	}
 	if a.set.context.Note != "" {
 		a.note("note: %s", a.set.context.Note)

@@ -38,15 +38,15 @@ flags. A new file takes the context and namespace in use, and .env.dsv if that
 exists.
 
 Without these flags, show the nearest project file and ask whether you accept it.
-A file from somebody else has no effect before that. After a change of its
-settings, you must accept it again.`,
+Before that, a file from somebody else has no effect, and commands below it need
+-n or NS:KEY. After a change of its settings, you must accept it again.`,
 		Example: `  dsvctl setup --context dev -n shop/base,shop/dev --env-file .env.dsv
   dsvctl run -- npm start`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return s.run(cmd.Context()) },
 	}
-	cmd.Flags().StringVar(&s.envFile, "env-file", "", "the template that dsvctl run takes")
+	cmd.Flags().StringVar(&s.envFile, "env-file", "", "the template that dsvctl run and dsvctl env take")
 	cmd.Flags().BoolVar(&s.yes, "yes", false, "accept the project file without a question")
-	cmd.Flags().BoolVar(&s.forget, "forget", false, "take your acceptance back, so that the file has no effect")
+	cmd.Flags().BoolVar(&s.forget, "forget", false, "have commands pass over the file, as if it were not there")
 	return cmd
 }
 
@@ -68,7 +68,7 @@ func (s *setupRun) run(ctx context.Context) error {
 	case nearest == "" && !hasSettings && (s.forget || s.yes):
 		return usage("there is no " + project.FileName + " in this directory or above it")
 	case s.forget:
-		if err = trust.Forget(nearest); err == nil {
+		if err = trust.Forget(ctx, nearest); err == nil {
 			s.note("%s has no effect now", nearest)
 		}
 		return err
@@ -109,8 +109,12 @@ func (s *setupRun) write(ctx context.Context, trust project.Trust, dir string) (
 	if err := f.Check(); err != nil {
 		return f, err
 	}
-	if _, err := f.EnvPath(); err != nil {
+	template, err := f.EnvPath()
+	if err != nil {
 		return f, err
+	}
+	if other := trust.OtherOwner(dir, template); other != "" {
+		return f, usage(f.EnvFile + " belongs to the project " + other + ", so it cannot be the template of " + f.Path)
 	}
 	if s.flags.context != "" {
 		if _, err := contexts.For(s.getenv).Choose(contexts.Request{Flag: f.Context}); err != nil {
@@ -137,7 +141,7 @@ func (s *setupRun) inUse() (project.Settings, error) {
 	if _, err := os.Stat(usualEnvFile); err == nil {
 		settings.EnvFile = usualEnvFile
 	}
-	return settings, nil
+	return settings, s.set.checkNamespace(s.set.Namespace)
 }
 
 // confirm shows the settings of a file that somebody else may have written, and asks for them.
@@ -150,7 +154,12 @@ func (s *setupRun) confirm(ctx context.Context, f project.File) error {
 	if !terminal.Is(s.stdin) {
 		return usage("to accept these settings, give --yes")
 	}
-	answer, err := s.line(ctx, "Programs that you start here with dsvctl run will get secrets of this cluster. Accept? [y/N] ")
+	return s.accept(ctx, "Programs that you start here with dsvctl run will get secrets of this cluster.")
+}
+
+// accept asks whether the user trusts settings that somebody else has written.
+func (a *app) accept(ctx context.Context, effect string) error {
+	answer, err := a.line(ctx, effect+" Accept? [y/N] ")
 	if !strings.EqualFold(answer, "y") && !strings.EqualFold(answer, "yes") {
 		return cmp.Or(err, usage("not accepted"))
 	}

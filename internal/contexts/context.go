@@ -74,3 +74,8 @@ func (a Addrs) Covers(others Addrs) bool {
 	own := a.Canonical()
 	return !slices.ContainsFunc(others.Canonical(), func(addr string) bool { return !slices.Contains(own, addr) })
 }
+
+// Overlaps reports whether any of others is one of a.
+func (a Addrs) Overlaps(others Addrs) bool {
+	return slices.ContainsFunc(others, func(addr string) bool { return a.Covers(Addrs{addr}) })
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/lifetime"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/resolve"
@@ -19,12 +20,13 @@ import (
 
 // Edit is a file in the editor.
 type Edit struct {
-	Text []byte // what the editor opens: the file, with the value of each NAME=secret(NAME)
+	Text    []byte          // what the editor opens: the file, with the value of each NAME=secret(NAME)
+	Written []resolve.Write // what Save has stored
 
 	planner Planner
 	c       *client.Client
 	old     *resolve.File
-	read    []dsv.Reference // of old
+	read    []dsv.Reference // of old, with the versions of the last layer
 	opened  []string        // names whose values were shown
 
 	position dsv.Position             // of read
@@ -36,6 +38,12 @@ func (p *Planner) Edit(ctx context.Context, c *client.Client, e *resolve.File) (
 	got, err := e.Resolve(ctx, c, p.Note, dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerValues})
 	if err != nil {
 		return nil, err
+	}
+	for i, r := range e.Parsed.References() {
+		got.References[i].Reference = r.String() // as it is written, whichever layer has it
+		if e.Home(r.Key) != e.NS {
+			got.References[i].Version = 0
+		}
 	}
 	ed := &Edit{planner: *p, c: c, old: e, read: got.References, position: got.Position, since: map[dsv.Key]dsv.Position{}}
 	ed.planner.Deliberate = func(string) bool { return true } // The values come from the user's editor.
@@ -113,12 +121,12 @@ func (ed *Edit) leaks(template []byte, secrets ...iter.Seq2[string, dsv.Secret])
 	return faults
 }
 
-// keepsMark reports whether an update puts a JSON object in the place of one that is marked as such.
+// keepsMark reports whether a write puts a JSON object in the place of one that is marked as such.
 func (ed *Edit) keepsMark(ctx context.Context, update dsv.Op) (bool, error) {
 	if !dotenv.IsObject(update.Value) {
 		return false, nil
 	}
-	old, err := ed.c.Get(ctx, dsv.Path{NS: ed.old.NS, Key: update.Key}, nil)
+	old, err := ed.c.Get(ctx, dsv.Path{NS: ed.old.Home(update.Key), Key: update.Key}, nil)
 	old.Value.Wipe()
 	return old.JSON, err
 }
@@ -136,6 +144,34 @@ func (ed *Edit) store(ctx context.Context, e *resolve.File, ops []dsv.Op, now ds
 	return dotenv.Refusal(e.Name, []dsv.Fault{{Name: key.String(), Code: dsv.CodeVersionMismatch, Detail: changedMeanwhile}})
 }
 
+// unchanged returns the keys that have the value with which the editor has opened them.
+func (ed *Edit) unchanged(plan dotenv.Plan) map[dsv.Key]bool {
+	same := map[dsv.Key]bool{}
+	for _, st := range plan.Stores {
+		was, _ := ed.old.Lookup(dotenv.Ref{Kind: dotenv.Secret, Key: st.Key})
+		same[st.Key] = ed.own(st.Key.String()) != nil && was.Equal(st.Value)
+	}
+	return same
+}
+
+// tellStored says what became of each secret. before is the answer for e before ops were written.
+func (ed *Edit) tellStored(ctx context.Context, e *resolve.File, ops []dsv.Op, before dsv.Env) {
+	for _, op := range ops {
+		ed.planner.Note("%sd %s:%s", op.Kind, e.NS, op.Key)
+	}
+	ed.Written = lists.Pick(e.Writes(before), func(w resolve.Write) (resolve.Write, bool) {
+		w.Version = 0 // It is the one that was replaced.
+		return w, !e.Unchanged[w.Key]
+	})
+	e.TellEffects(ctx, ed.c, ed.planner.Note, ed.Written)
+	for _, name := range ed.opened {
+		if _, kept := e.Parsed.PlainValues()[name]; !kept {
+			key, _ := dsv.ParseKey(name) // It stood in a secret().
+			ed.planner.Note("%s stays in %s: dsvctl secret delete %[2]s:%[1]s removes it", name, ed.old.Home(key))
+		}
+	}
+}
+
 // Save stores what the editor's text has changed, all or none. If there is a file, commit then writes the template to it.
 // After an error Save may be called again.
 func (ed *Edit) Save(ctx context.Context, text []byte, commit func(*outfile.File, []byte) error) error {
@@ -144,6 +180,7 @@ func (ed *Edit) Save(ctx context.Context, text []byte, commit func(*outfile.File
 		return err
 	}
 	e.Update = true
+	e.Unchanged = ed.unchanged(plan)
 	now, err := e.Resolve(ctx, ed.c, ed.planner.Note, plan, dsv.EnvRequest{Answer: dsv.AnswerNothing, DryRun: true})
 	if err != nil && (now.References == nil || slices.ContainsFunc(now.Faults, func(f dsv.Fault) bool { return f.Code != dsv.CodeDenied })) { // rights count for what has changed
 		return err
@@ -152,7 +189,7 @@ func (ed *Edit) Save(ctx context.Context, text []byte, commit func(*outfile.File
 	var faults []dsv.Fault
 	for _, st := range plan.Stores {
 		op, own := dsv.Op{Kind: dsv.OpCreate, Key: st.Key, Value: st.Value, IfVersion: new(uint64)}, ed.own(st.Key.String())
-		if was, _ := ed.old.Lookup(dotenv.Ref{Key: st.Key}); own != nil && was.Equal(st.Value) {
+		if e.Unchanged[st.Key] {
 			continue
 		}
 		i := slices.IndexFunc(e.Parsed.References(), func(r dotenv.Ref) bool { return r.Kind != dotenv.Secret && r.Key == st.Key })
@@ -168,6 +205,8 @@ func (ed *Edit) Save(ctx context.Context, text []byte, commit func(*outfile.File
 		case own != nil && own.Version > 0:
 			op.Kind, op.IfVersion = dsv.OpUpdate, &own.Version
 			ed.since[st.Key] = cmp.Or(ed.since[st.Key], ed.position)
+			fallthrough
+		case own != nil && ed.old.Home(st.Key) != ed.old.NS:
 			if op.JSON, err = ed.keepsMark(ctx, op); err != nil {
 				return err
 			}
@@ -188,14 +227,7 @@ func (ed *Edit) Save(ctx context.Context, text []byte, commit func(*outfile.File
 			return err
 		}
 	}
-	for _, op := range ops {
-		ed.planner.Note("%sd %s:%s", op.Kind, e.NS, op.Key)
-	}
-	for _, name := range ed.opened {
-		if _, kept := e.Parsed.PlainValues()[name]; !kept {
-			ed.planner.Note("%s stays in %s: dsvctl secret delete removes it", name, ed.old.NS)
-		}
-	}
+	ed.tellStored(ctx, e, ops, now)
 	if file == nil {
 		TellCutOff(ed.planner.Note, plan.Template)
 		return nil

@@ -25,6 +25,17 @@ import (
 // FileName is the name of a project file.
 const FileName = ".dsv.yaml"
 
+// misspeltName marks a project too, but cannot be accepted: earlier releases would pass over that file.
+const misspeltName = ".dsv.yml"
+
+// HowToAccept says what to type so that a project file takes effect.
+func HowToAccept(path string) string {
+	if filepath.Base(path) == misspeltName {
+		return "rename it to " + FileName + " and run dsvctl setup"
+	}
+	return "run dsvctl setup"
+}
+
 // The limits keep a file small enough for a person to see all that they accept.
 const (
 	maxSize       = 16 << 10
@@ -83,9 +94,12 @@ func Here() (string, error) {
 // Above lists the project files in dir and its parents, the nearest first. It reads none.
 func Above(dir string) (paths []string) {
 	for {
-		path := filepath.Join(dir, FileName)
-		if _, err := os.Lstat(path); err == nil {
-			paths = append(paths, path)
+		for _, name := range []string{FileName, misspeltName} {
+			path := filepath.Join(dir, name)
+			if _, err := os.Lstat(path); err == nil {
+				paths = append(paths, path)
+				break
+			}
 		}
 		if filepath.Dir(dir) == dir {
 			return paths
@@ -97,6 +111,9 @@ func Above(dir string) (paths []string) {
 // Read reads a project file, whether it is accepted or not. It refuses a link, which could lead to any file of the user.
 func Read(path string) (File, error) {
 	f := File{Path: path}
+	if filepath.Base(path) == misspeltName {
+		return f, fmt.Errorf("%s is not read under that name: %s", path, HowToAccept(path))
+	}
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
 		return f, fmt.Errorf("%s is a link or the like: a project file must be a regular file", path)
 	}

@@ -44,29 +44,48 @@ func (t Trust) Accepts(f File) bool {
 
 // Accept lets a file take effect for as long as it has the settings of f.
 func (t Trust) Accept(ctx context.Context, f File) error {
+	return t.decide(ctx, f, "", forgottenSuffix)
+}
+
+// forgottenSuffix names the record of Forget. Earlier releases would take other content under the usual name for a change.
+const forgottenSuffix = ".forgotten"
+
+// Forget undoes Accept, and records that the user wants commands to pass over the file.
+func (t Trust) Forget(ctx context.Context, path string) error {
+	return t.decide(ctx, File{Path: path}, forgottenSuffix, "")
+}
+
+// decide writes the record with one suffix, and removes that of the opposite decision.
+func (t Trust) decide(ctx context.Context, f File, suffix, opposite string) error {
 	path := t.recordPath(f.Path)
 	if path == "" {
-		return errors.New("there is no place to record that " + f.Path + " is accepted: set HOME or XDG_STATE_HOME")
+		return errors.New("there is no place to record whether " + f.Path + " is accepted: set HOME or XDG_STATE_HOME")
 	}
 	if err := os.MkdirAll(t.dir, 0o700); err != nil {
 		return err
 	}
-	return write(ctx, path, record(f), 0o600)
-}
-
-// Forget undoes Accept.
-func (t Trust) Forget(path string) error {
-	if err := os.Remove(t.recordPath(path)); !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(path + opposite); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return nil
+	return write(ctx, path+suffix, record(f), 0o600)
 }
 
-// Find returns the nearest accepted file in dir or above it, and the paths of nearer ones that never were accepted.
+// IsForgotten reports whether Forget is the user's last word on a project file.
+func (t Trust) IsForgotten(project string) bool {
+	path := t.recordPath(project)
+	return path != "" && exists(path+forgottenSuffix) && !exists(path)
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// Find returns the nearest accepted file in dir or above it, and the paths of nearer ones that are not accepted.
 // A file that has changed since is an error: without it, the user's commands would go to another cluster.
 func (t Trust) Find(dir string) (_ File, ignored []string, _ error) {
 	for _, path := range Above(dir) {
-		if _, err := os.Stat(t.recordPath(path)); err != nil {
+		if !exists(t.recordPath(path)) {
 			ignored = append(ignored, path)
 			continue
 		}

@@ -27,6 +27,14 @@ type Answer struct {
 func (s *Scope) Ask(ctx context.Context, c *client.Client, note output.NoteFunc, refs []dotenv.Ref) (Answer, error) {
 	s.absent = nil
 	got, err := s.Fetch(ctx, c, note, refs, dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerValues})
+	for i, answer := range got.References {
+		if answer.State == dsv.RefDefault {
+			s.absent = append(s.absent, s.placed(refs[i]).In(s.NS, s.At).ID())
+		}
+	}
+	if err == nil && len(s.InUse) > 0 {
+		err = s.checkInUse(ctx, c, refs)
+	}
 	a := Answer{Homes: map[string]string{}, Values: map[string][]byte{}, absent: s.absent}
 	if s.Made {
 		for _, r := range refs {
@@ -45,9 +53,6 @@ func (s *Scope) Ask(ctx context.Context, c *client.Client, note output.NoteFunc,
 	}
 	for i, answer := range got.References {
 		r := s.placed(refs[i]).In(s.NS, s.At)
-		if answer.State == dsv.RefDefault {
-			a.absent = append(a.absent, r.ID())
-		}
 		outlivesExpiry := r.Version != 0 || !r.At.IsZero() // So it does in the cluster.
 		if answer.Expires.IsZero() || outlivesExpiry {
 			continue

@@ -31,7 +31,7 @@ func (s *Scope) Fetch(
 	refs = lists.Map(refs, s.placed)
 	q.Text, q.At, q.Consistency, q.Update = dotenv.Names(refs), s.At, s.Consistency, s.Update
 	q.Values = lists.Map(plan.Stores, func(st dotenv.Store) dsv.Op {
-		return dsv.Op{Key: st.Key, Value: st.Value, Due: lifetime.CertificateEnd(st.Value)}
+		return dsv.Op{Key: st.Key, Value: st.Value, IfVersion: s.previewed[st.Key], Due: lifetime.CertificateEnd(st.Value)}
 	})
 	got, err := lifetime.Env(ctx, c, note, cmp.Or(s.NS, refs[0].NS), q)
 	switch failed := dsv.AsError(err); {

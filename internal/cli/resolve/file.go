@@ -68,15 +68,6 @@ func (e *File) Resolve(ctx context.Context, c *client.Client, note output.NoteFu
 	return e.Fetch(ctx, c, note, e.Parsed.References(), plan, q)
 }
 
-// Store makes all secrets of the plan, or none, at one point in the order.
-func (e *File) Store(ctx context.Context, c *client.Client, note output.NoteFunc, plan dotenv.Plan) error {
-	got, err := e.Resolve(ctx, c, note, plan, dsv.EnvRequest{Answer: dsv.AnswerNothing})
-	if err == nil {
-		TellStored(note, got.References, e.NS.String())
-	}
-	return err
-}
-
 // PeekText reads a .env file beside the one at work. It returns nil for a pipe, or if it cannot.
 func PeekText(name string) (text []byte) {
 	if st, err := os.Stat(name); err == nil && st.Mode().IsRegular() && st.Size() <= MaxFile {

@@ -33,10 +33,14 @@ type Scope struct {
 	Made bool          // dsvctl generated the template from the names in its namespaces
 	NS   dsv.Namespace // for references that name no namespace; zero if all name one
 
+	InUse     Sources          // of the values that a watcher has passed on; see checkInUse
+	Unchanged map[dsv.Key]bool // the keys whose enc() will not be written, and so overrides no layer
+
 	homes map[dsv.Key]dsv.Namespace // of the keys that come from a fallback
 	known map[string]dsv.Secret     // values that were read or are to be stored; see dotenv.Lookup
 
-	absent []string // as in Answer
+	absent    []string            // as in Answer
+	previewed map[dsv.Key]*uint64 // the versions that [File.Preview] has seen
 }
 
 // NewScope returns the scope of a template with these references.
@@ -58,8 +62,10 @@ func (s *Scope) findHomes(ctx context.Context, c *client.Client, note output.Not
 		return nil
 	}
 	s.homes = map[dsv.Key]dsv.Namespace{}
-	sought := lists.Pick(refs, func(r dotenv.Ref) (dotenv.Ref, bool) {
-		return dotenv.Ref{Kind: dotenv.Secret, Line: r.Line, Key: r.Key}, r.NS.IsZero() && r.Kind == dotenv.Secret
+	stored := lists.Set(lists.Pick(refs, func(r dotenv.Ref) (dsv.Key, bool) { return r.Key, r.Kind != dotenv.Secret }))
+	sought := lists.Pick(refs, func(r dotenv.Ref) (dsv.Key, bool) {
+		getsValue := stored[r.Key] && !s.Unchanged[r.Key] // The last layer is about to have it.
+		return r.Key, r.NS.IsZero() && r.Kind == dotenv.Secret && !getsValue
 	})
 	overrides := map[dsv.Key][]Override{}
 	var refusal error // It waits for the end, so that absent is complete.
@@ -67,35 +73,51 @@ func (s *Scope) findHomes(ctx context.Context, c *client.Client, note output.Not
 		if len(sought) == 0 {
 			break
 		}
-		q := dsv.EnvRequest{Text: dotenv.Names(sought), Answer: dsv.AnswerNothing, DryRun: true, At: s.At, Consistency: s.Consistency}
-		got, err := c.Env(ctx, ns, q, nil)
-		if err != nil || len(got.References) != len(sought) {
-			return cmp.Or(err, error(ErrOtherFile))
+		states, err := s.statesIn(ctx, c, ns, sought)
+		if err != nil {
+			return err
 		}
-		var missing []dotenv.Ref
-		for i, r := range sought {
-			if got.References[i].State != dsv.RefFound {
-				s.absent = append(s.absent, r.In(ns, s.At).ID())
+		var missing []dsv.Key
+		for i, key := range sought {
+			if states[i].State != dsv.RefFound {
+				s.absent = append(s.absent, dotenv.Ref{Kind: dotenv.Secret, Key: key}.In(ns, s.At).ID())
 			}
-			if dsv.Code(got.References[i].State) == dsv.CodeNotFound {
-				missing = append(missing, r)
-				o := Override{dsv.Path{NS: ns, Key: r.Key}, got.References[i].Gone, got.References[i].MovedTo}
-				overrides[r.Key] = slices.Compact(append(overrides[r.Key], o))
+			if dsv.Code(states[i].State) == dsv.CodeNotFound {
+				missing = append(missing, key)
+				o := Override{dsv.Path{NS: ns, Key: key}, states[i].Gone, states[i].MovedTo}
+				overrides[key] = slices.Compact(append(overrides[key], o))
 			} else if ns != s.NS {
-				if err := GiveWay(note, overrides[r.Key], ns); err != nil {
+				if err := GiveWay(note, overrides[key], ns); err != nil {
 					refusal = err
 				}
-				delete(overrides, r.Key)
-				s.homes[r.Key] = ns
+				delete(overrides, key)
+				s.homes[key] = ns
 			}
 		}
-		if len(missing) == len(sought) && !s.Made { // It may be misspelt.
+		if len(missing) == len(sought) && !s.Made && len(stored) == 0 { // It may be misspelt.
 			note("note: no secret of %s comes from %s", s.Name, ns)
 		}
 		sought = missing
 	}
 	return refusal
 }
+
+// statesIn returns the state of each key in a namespace. It reads no value.
+func (s *Scope) statesIn(ctx context.Context, c *client.Client, ns dsv.Namespace, keys []dsv.Key) ([]dsv.Reference, error) {
+	refs := make([]dotenv.Ref, len(keys))
+	for i, key := range keys {
+		refs[i] = dotenv.Ref{Kind: dotenv.Secret, Line: i + 1, Key: key}
+	}
+	q := dsv.EnvRequest{Text: dotenv.Names(refs), Answer: dsv.AnswerNothing, DryRun: true, At: s.At, Consistency: s.Consistency}
+	got, err := c.Env(ctx, ns, q, nil)
+	if err == nil && len(got.References) != len(keys) {
+		return nil, ErrOtherFile
+	}
+	return got.References, err
+}
+
+// Home returns the layer from which the last read has taken a key.
+func (s *Scope) Home(key dsv.Key) dsv.Namespace { return cmp.Or(s.homes[key], s.NS) }
 
 // placed returns r with the fallback that its secret comes from, if it comes from one.
 func (s *Scope) placed(r dotenv.Ref) dotenv.Ref {

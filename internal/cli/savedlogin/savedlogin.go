@@ -97,6 +97,21 @@ func (f File) Save(ctx context.Context, way Entry, login dsv.Login) error {
 	})
 }
 
+// SetFirstProvider saves the provider for the first login at a cluster, and reports whether it has. It changes no entry
+// that has a login or a provider.
+func (f File) SetFirstProvider(ctx context.Context, provider oidc.Config) (isSet bool) {
+	err := f.update(ctx, func(saved *Entry) error {
+		if isSet = saved.Token == "" && saved.Provider.URL == ""; isSet {
+			saved.Provider = provider
+		}
+		return nil
+	})
+	if err != nil {
+		f.note("warning: the provider was not saved: %v", err)
+	}
+	return isSet && err == nil
+}
+
 // lastingPath returns the name by which a later command finds a file, or "" for a pipe, standard input and the like.
 func lastingPath(name string) string {
 	info, err := os.Stat(name)

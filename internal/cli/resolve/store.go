@@ -1,0 +1,96 @@
+package resolve
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+// Write is what becomes of one enc().
+type Write struct {
+	Key dsv.Key `json:"-"`
+	dsv.Reference
+}
+
+// Writes returns each enc() of the file once, with its state in an answer. Its reference is NAMESPACE:KEY.
+func (e *File) Writes(got dsv.Env) []Write {
+	refs := e.Parsed.References()
+	var writes []Write
+	for i, answer := range got.References {
+		key := refs[i].Key
+		if refs[i].Kind == dotenv.Secret || slices.ContainsFunc(writes, func(w Write) bool { return w.Key == key }) {
+			continue
+		}
+		answer.Reference = dsv.Path{NS: e.NS, Key: key}.String()
+		writes = append(writes, Write{Key: key, Reference: answer})
+	}
+	return writes
+}
+
+// Preview returns the keys whose values the plan would replace. A later Store fails if it finds other versions.
+func (e *File) Preview(ctx context.Context, c *client.Client, plan dotenv.Plan) (replaced []string, _ error) {
+	silent := func(string, ...any) {} // Store gives the same notes.
+	got, err := e.Resolve(ctx, c, silent, plan, dsv.EnvRequest{Answer: dsv.AnswerNothing, DryRun: true})
+	if err != nil {
+		return nil, err
+	}
+	e.previewed = map[dsv.Key]*uint64{}
+	for _, w := range e.Writes(got) {
+		if w.Version > 0 || w.State == dsv.RefNew { // A caller who may not read learns no version.
+			e.previewed[w.Key] = &w.Version
+		}
+		if w.State == dsv.RefChanged {
+			replaced = append(replaced, w.Key.String())
+		}
+	}
+	return replaced, nil
+}
+
+// Store makes all secrets of the plan, or none, at one point in the order.
+func (e *File) Store(ctx context.Context, c *client.Client, note output.NoteFunc, plan dotenv.Plan) ([]Write, error) {
+	got, err := e.Resolve(ctx, c, note, plan, dsv.EnvRequest{Answer: dsv.AnswerNothing})
+	if err != nil {
+		return nil, err
+	}
+	TellStored(note, got.References, e.NS.String())
+	writes := e.Writes(got)
+	e.TellEffects(ctx, c, note, writes)
+	return writes, nil
+}
+
+// TellEffects names the writes that bring back a purged or moved name, and those that override an earlier layer.
+func (s *Scope) TellEffects(ctx context.Context, c *client.Client, note output.NoteFunc, writes []Write) {
+	for _, w := range writes {
+		if w.Gone == dsv.GonePurged || w.Gone == dsv.GoneMoved {
+			note("WARNING: %s:%s %s, and this creates it again", s.NS, w.Key, w.Gone.Phrase(w.MovedTo))
+		}
+	}
+	keys := lists.Pick(writes, func(w Write) (dsv.Key, bool) { return w.Key, w.State != dsv.RefSame })
+	for _, ns := range slices.Backward(s.Fallbacks) {
+		if len(keys) == 0 || ns == s.NS {
+			continue
+		}
+		states, err := s.statesIn(ctx, c, ns, keys)
+		if err != nil {
+			note("note: the new values may override some of %s, which could not be read: %v", ns, err)
+			return
+		}
+		var rest []dsv.Key
+		for i, key := range keys {
+			switch dsv.Code(states[i].State) {
+			case dsv.CodeNotFound:
+				rest = append(rest, key)
+			case dsv.CodeDenied:
+				note("note: %s:%s may override a value of %s, which you may not read", s.NS, key, ns)
+			default:
+				note("note: %s:%s overrides the value of %s, which stays as it is", s.NS, key, ns)
+			}
+		}
+		keys = rest
+	}
+}

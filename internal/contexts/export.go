@@ -1,0 +1,100 @@
+package contexts
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/dsvault/dsv/internal/base/lazy"
+	"github.com/dsvault/dsv/internal/base/yamlfile"
+)
+
+// MaxExport is the size in bytes that the file of an [Export] may have.
+const MaxExport = 1 << 20
+
+// The limits keep an export small enough for a person to see all that they trust.
+const (
+	maxAddrs  = 64
+	maxScopes = 16
+)
+
+// Export is the part of a context that can go to a colleague. It has no place for a credential, a path or a command.
+type Export struct {
+	Name string `yaml:"name" json:"name"`
+	// Fingerprint stands before Addr, so that a file which is cut off cannot turn end-to-end mode off.
+	Fingerprint string       `yaml:"fingerprint,omitempty" json:"fingerprint,omitempty"`
+	Addr        Addrs        `yaml:"addr" json:"addr"`
+	Login       *Login       `yaml:"login,omitempty" json:"login,omitempty"` // nil for a cluster that takes tokens
+	CA          Certificates `yaml:"ca_pem,omitempty" json:"ca_pem,omitempty"`
+}
+
+// Login names the OpenID provider at which people log in.
+type Login struct {
+	Provider string       `yaml:"provider" json:"provider"`
+	ClientID string       `yaml:"client_id" json:"client_id"`
+	Scopes   []string     `yaml:"scopes,omitempty,flow" json:"scopes,omitempty"`
+	CA       Certificates `yaml:"ca_pem,omitempty" json:"ca_pem,omitempty"`
+}
+
+// ParseExport reads a file that a stranger may have written. It refuses unknown keys, which may ask for a protection.
+func ParseExport(text []byte) (Export, error) {
+	var e Export
+	var d yamlfile.Decoder
+	if err := d.Unmarshal(text, &e); err != nil {
+		return Export{}, err
+	}
+	return e, e.Check()
+}
+
+// Text returns the content of the file.
+func (e Export) Text() ([]byte, error) {
+	text, err := yaml.Marshal(e)
+	return append([]byte("# This file names a DSV cluster, and holds no secret. Use it with: dsvctl context add FILE\n"), text...), err
+}
+
+// These admit only visible ASCII, so that a terminal shows a text as what it is. A word is also safe in single quotes.
+var (
+	validAddr        = lazy.Regexp(`^(?i:https://)?[\w.:%\[\]-]{1,260}/?$`)
+	validWord        = lazy.Regexp(`^[!#-&(-\[\]-~]{1,255}$`)
+	validFingerprint = lazy.Regexp(`^([0-9a-f]{64})?$`)
+)
+
+// Check refuses what an export may not have. No error repeats an address, which may have a password in it.
+func (e Export) Check() error {
+	badAddr := slices.IndexFunc(e.Addr, func(addr string) bool { return !validAddr().MatchString(addr) })
+	switch {
+	case e.Name == "" || len(e.Addr) == 0:
+		return errors.New("name or addr is missing, so this is no whole file of dsvctl context export")
+	case len(e.Addr) > maxAddrs:
+		return fmt.Errorf("addr has more than %d addresses", maxAddrs)
+	case badAddr >= 0:
+		return fmt.Errorf("address %d of addr is not https://host:port", badAddr+1)
+	case !validFingerprint().MatchString(e.Fingerprint):
+		return errors.New("fingerprint must be 64 characters of [0-9a-f]")
+	case e.Fingerprint != "" && e.Login != nil:
+		return errors.New("a context with a fingerprint takes a token, and no login")
+	}
+	return cmp.Or(CheckName(e.Name), e.Login.check())
+}
+
+func (l *Login) check() error {
+	if l == nil {
+		return nil
+	}
+	isOdd := func(word string) bool { return !validWord().MatchString(word) }
+	u, err := url.Parse(l.Provider)
+	isPlainURL := err == nil && u.Scheme == "https" && u.Host != "" && u.User == nil && u.RawQuery == "" && u.Fragment == ""
+	switch {
+	case !isPlainURL || isOdd(l.Provider):
+		return errors.New("login.provider must be a URL like https://login.example.com, without a user or a query")
+	case isOdd(l.ClientID):
+		return errors.New("login.client_id must be one word of ASCII, without quotes")
+	case len(l.Scopes) > maxScopes || slices.ContainsFunc(l.Scopes, isOdd):
+		return fmt.Errorf("login.scopes must be up to %d words of ASCII, without quotes", maxScopes)
+	}
+	return nil
+}
