@@ -53,6 +53,9 @@ func nsCommand(a *app) *cobra.Command {
 
 // names lists the secrets of a namespace and, with below, of those below it. Then "" and "/" stand for all.
 func (a *app) names(ctx context.Context, c *client.Client, ns string, below bool, o dsv.ListOptions) ([]dsv.Name, error) {
+	if err := a.set.checkNamespace(ns); err != nil {
+		return nil, err
+	}
 	if below {
 		ns = strings.Trim(ns, "/")
 	} else if ns == "" {
