@@ -30,7 +30,7 @@ func envEncrypt(a *app) *cobra.Command {
 	cmd := a.remote(&cobra.Command{
 		Use: "encrypt [FILE|-]", Short: "Store the secrets of a .env file, and leave their names in it", Args: args(0, 1),
 		Long: `Store the value of every enc(NAME) as a secret, all or none, and turn the file
-into a template: enc(NAME) becomes secret(NAME). With --all or --names, plain
+into a template: enc(NAME) becomes secret(NAME). With --all or --only, plain
 lines NAME=value are stored too. The template goes where --in-place or
 --template-out say, or else to standard output if that is no terminal.
 
@@ -39,7 +39,7 @@ be repeated. A secret that exists with another value is an error, unless
 --update is given. dsvctl env diff shows the differences first.
 
 Nothing is stored or changed if:
-  - a name or pattern of --names matches no value;
+  - a name or pattern of --only matches no value;
   - .env parsers disagree about a value, as for p@ss$word#1 (see --literal);
   - a secret's value is not safe beside the text around it;
   - sops or a similar tool has encrypted the file or a value.
@@ -64,22 +64,22 @@ them is secret. To store only a part of a value, write enc(NAME) in its place.` 
 	o.register(a, cmd)
 	o.takesLayers(a, cmd)
 	cmd.Flags().BoolVar(&o.chosen.All, "all", false, "store all plain values")
-	cmd.Flags().StringSliceVar(&o.chosen.Names, "names", nil, "store the plain values of these names; a pattern like 'DB_*' stands for all that match")
-	cmd.Flags().StringSliceVar(&o.chosen.Except, "except", nil, "with --all or --names: the values of these names or patterns are no secrets, and stay readable")
-	cmd.MarkFlagsMutuallyExclusive("all", "names")
+	cmd.Flags().StringSliceVar(&o.chosen.Names, "only", nil, "store the plain values of these names; a pattern like 'DB_*' stands for all that match")
+	cmd.Flags().StringSliceVar(&o.chosen.Except, "except", nil, "with --all or --only: the values of these names or patterns are no secrets, and stay readable")
+	cmd.MarkFlagsMutuallyExclusive("all", "only")
 	return cmd
 }
 
 // marked reads the file and, where asked, takes its plain values as enc().
 func (o *encryptOptions) marked(ctx context.Context, a *app, name string) (*resolve.File, map[string]dsv.Secret, error) {
-	names, err1 := trimNames("--names", o.chosen.Names)
+	names, err1 := trimNames("--only", o.chosen.Names)
 	except, err2 := trimNames("--except", o.chosen.Except)
 	if err := cmp.Or(err1, err2); err != nil {
 		return nil, nil, err
 	}
 	chosen := envplan.Selection{All: o.chosen.All, Names: names, Except: except}
 	if chosen.IsEmpty() && len(except) > 0 {
-		return nil, nil, usage("--except needs --all or --names, so nothing was stored or written")
+		return nil, nil, usage("--except needs --all or --only, so nothing was stored or written")
 	}
 	values, err := o.read(ctx, a)
 	if err != nil {
@@ -113,10 +113,10 @@ func (o *encryptOptions) encrypt(cmd *cobra.Command, a *app, c *client.Client, e
 	case len(plan.Stores) > 0:
 	case len(e.Parsed.References()) == 0 && cmd.Flags().Changed("all"):
 		a.note("nothing is stored: %s has no value to store", e.Name)
-	case cmd.Flags().Changed("all") || cmd.Flags().Changed("names"):
+	case cmd.Flags().Changed("all") || cmd.Flags().Changed("only"):
 		a.note("nothing is left to store: what was asked for is secret() already")
 	default:
-		a.note("nothing is stored: %s has no enc(), and plain values are stored only with --all or --names", e.Name)
+		a.note("nothing is stored: %s has no enc(), and plain values are stored only with --all or --only", e.Name)
 	}
 	if faults := envplan.Unfit(e, plan.Template, cmd.Flags().Changed("all")); len(faults) > 0 {
 		return dotenv.Refusal(e.Name, faults)

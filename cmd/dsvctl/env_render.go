@@ -36,10 +36,10 @@ func envRender(a *app) *cobra.Command {
 		Use: "render [FILE|-]", Short: "Fill the values of secret()s into a .env file", Args: args(0, 1),
 		Long: `Replace each secret() of a .env file by its value, and write the result to
 standard output or to --out FILE. Nothing is written if the file has an error,
-or if the dialect cannot represent a value. A file that still has enc() needs
+or if the format cannot represent a value. A file that still has enc() needs
 --in-place or --template-out.` + projectHelp + storingLayersHelp + `
 
-Dialects:
+Formats:
   smart                  most programs (the default)
   node, dotenv, dotenvx  node --env-file, and the npm packages
   next, python           Next.js, python-dotenv
@@ -79,18 +79,18 @@ GitHub, those rules come from their documentation only.`,
 	o.takesLayers(a, cmd)
 	o.offline.register(a, cmd)
 	o.atFlag(cmd, "fill in the values of that time")
-	cmd.Flags().StringVar(&o.dialect, "dialect", "smart", strings.Join(dotenv.Dialects(), ", "))
-	completes(cmd, "dialect", dotenv.Dialects()...)
+	cmd.Flags().StringVar(&o.dialect, "format", "smart", strings.Join(dotenv.Dialects(), ", "))
+	completes(cmd, "format", dotenv.Dialects()...)
 	return cmd
 }
 
 func (o *envRenderOptions) run(cmd *cobra.Command, a *app, c *client.Client, name string) error {
 	to, err := dotenv.ParseDialect(o.dialect)
 	if err != nil {
-		return err
+		return dsv.Invalid("--format", dsv.AsError(err).Detail)
 	}
 	if a.flags.Output != "" {
-		return usage("-o has no meaning here: --dialect json writes JSON, --out FILE writes a file")
+		return usage("-o has no meaning here: --format json writes JSON, --out FILE writes a file")
 	}
 	if err := o.out.check(name, o.template.Out); err != nil {
 		return err
@@ -226,7 +226,7 @@ func (a *app) tellUnlike(rendered []byte) {
 	tell := func(who string, lines []dsv.Fault) {
 		list := lists.Map(lines, func(u dsv.Fault) string { return u.Name + " (" + u.Detail + ")" })
 		if len(list) > 0 {
-			a.note("note: %s read these lines in another way: %s. --dialect writes for one program", who, strings.Join(list, ", "))
+			a.note("note: %s read these lines in another way: %s. --format writes for one program", who, strings.Join(list, ", "))
 		}
 	}
 	tell("some programs", dotenv.Unlike(rendered))

@@ -264,7 +264,7 @@ func CheckLimits(refs []Ref) error {
 	switch {
 	case count[Enc]+count[Literal] > MaxEnc:
 		return dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, fmt.Sprintf("the file would store %d secrets, and one file stores %d at most; nothing was stored: "+
-			"name those that are secret, with enc() or with --names, or store them all with dsvctl secret import", count[Enc]+count[Literal], MaxEnc))
+			"name those that are secret, with enc() or with --only, or store them all with dsvctl secret import", count[Enc]+count[Literal], MaxEnc))
 	case count[Secret] > MaxSecret:
 		return dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, fmt.Sprintf("the file has %d secret(), and one file reads %d at most: "+
 			"split it, or get a whole namespace with dsvctl secret export", count[Secret], MaxSecret))

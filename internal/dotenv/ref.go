@@ -167,7 +167,7 @@ func (s refSyntax) refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault
 			r.setFilters(m)
 			pos = end + len(m[0])
 			if !slices.Contains(s.filters, r.Filter) {
-				err = errors.New("the filter " + string(r.Filter) + " is for dsvctl render: in a .env file, --dialect does the quoting")
+				err = errors.New("the filter " + string(r.Filter) + " is for dsvctl render: in a .env file, --format does the quoting")
 			}
 		case kind == Secret && bytes.HasPrefix(bytes.TrimLeft(raw[end:], " "), []byte("|")):
 			err = errors.New(`filters stand in secret(), each once and in this order: | default "text", ` + s.order +

@@ -105,7 +105,7 @@ func (d *dialect) renderItem(f *File, it *item, values [][]byte) (edit, *dsv.Fau
 	} else if d == dotenvx && len(it.refs) > 0 && lookedUp.Match(want.value) {
 		return edit{}, new(cannotWrite(it.line, it.name, d, "it would decrypt this value, or look it up elsewhere"))
 	} else if d == smart && refStart.Match(want.value) { // else whoever writes one secret could name others
-		return edit{}, new(cannotWrite(it.line, it.name, d, "DSV would take this value for a reference, like secret(), on reading. If it is right, choose a --dialect and keep that file from DSV"))
+		return edit{}, new(cannotWrite(it.line, it.name, d, "DSV would take this value for a reference, like secret(), on reading. If it is right, choose a --format and keep that file from DSV"))
 	}
 	for _, whole := range []bool{false, true} {
 		for _, write := range d.ways(f, it, values, want) {

@@ -26,7 +26,7 @@ func (p *Planner) Mark(e *resolve.File, s Selection, values map[string]dsv.Secre
 	if s.IsEmpty() {
 		return e, nil
 	}
-	found, faults := named(e, "--names", s.Names)
+	found, faults := named(e, "--only", s.Names)
 	except, more := named(e, "--except", s.Except)
 	if faults = append(faults, more...); len(faults) > 0 {
 		return nil, dotenv.Refusal(e.Name, faults)
@@ -36,7 +36,7 @@ func (p *Planner) Mark(e *resolve.File, s Selection, values map[string]dsv.Secre
 	chosen := lists.Set(found)
 	var pick func(string) bool
 	if !s.All && len(found) == 0 {
-		return nil, dsv.Invalid("", "--except leaves nothing of --names, so nothing was stored or written")
+		return nil, dsv.Invalid("", "--except leaves nothing of --only, so nothing was stored or written")
 	} else if !s.All {
 		pick = func(n string) bool { return chosen[n] }
 	}
@@ -96,13 +96,13 @@ func notStored(e *resolve.File, names, found []string, left []dsv.Fault) []dsv.F
 	storable := slices.ContainsFunc(found, func(n string) bool { return !isLeft[n] })
 	for _, f := range left {
 		if slices.Contains(names, f.Name) || len(names) > 0 && !storable {
-			f.Detail += withoutIt + "--names"
+			f.Detail += withoutIt + "--only"
 			faults = append(faults, f)
 		}
 	}
 	for _, x := range e.Parsed.Assignments() {
 		if isFound[x.Name] && !x.Alone && !x.Plain && !x.Own {
-			faults = append(faults, dsv.Fault{Line: x.Line, Name: x.Name, Code: dsv.CodeInvalid, Detail: "has a reference in its value: only a plain value can be stored" + withoutIt + "--names"})
+			faults = append(faults, dsv.Fault{Line: x.Line, Name: x.Name, Code: dsv.CodeInvalid, Detail: "has a reference in its value: only a plain value can be stored" + withoutIt + "--only"})
 		}
 	}
 	return faults

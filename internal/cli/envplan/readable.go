@@ -31,7 +31,7 @@ func TellRest(note output.NoteFunc, name string, template []byte, stored []doten
 		note("WARNING: a program that reads %s by itself takes the text secret(NAME) for the value. Give the file a name that no program reads: mv %[1]s %[1]s.dsv", name)
 	}
 	if plain := file.Plain(); len(plain) > 0 {
-		note("WARNING: check that none of this is secret, which stays readable in %s: %s. Store values with --names NAME, and remove secrets from comments", name, strings.Join(plain, ", "))
+		note("WARNING: check that none of this is secret, which stays readable in %s: %s. Store values with --only NAME, and remove secrets from comments", name, strings.Join(plain, ", "))
 	}
 }
 

@@ -19,7 +19,7 @@ var (
 
 const (
 	misreadInEnv = "has a value with $, `, & or the like, which readers of .env files misread in the double quotes of its filter: "
-	useEnvRender = "remove the filter, and use dsvctl env render --dialect NAME, which quotes for the program that reads the file"
+	useEnvRender = "remove the filter, and use dsvctl env render --format NAME, which quotes for the program that reads the file"
 )
 
 // isEnvFile reports whether a text is named like a .env file, and nothing tells another language.
