@@ -3,6 +3,7 @@ package resolve
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
@@ -26,7 +27,8 @@ func (s *Scope) Sources(refs []dotenv.Ref) Sources {
 }
 
 // checkInUse refuses a read that lacks a secret of InUse because that was moved, purged or destroyed. Nobody sees a
-// watcher turn to an earlier layer or a default, so only a delete may make it do that.
+// watcher turn to an earlier layer or a default, so only a delete may make it do that. Without a template, a secret
+// of the first layer has nothing below it, and a purge or destroy withdraws it as a delete does.
 func (s *Scope) checkInUse(ctx context.Context, c *client.Client, refs []dotenv.Ref) error {
 	var faults []dsv.Fault
 	for ns, keys := range s.lost(refs) {
@@ -42,6 +44,7 @@ func (s *Scope) checkInUse(ctx context.Context, c *client.Client, refs []dotenv.
 		}
 	}
 	if len(faults) > 0 {
+		slices.SortFunc(faults, func(a, b dsv.Fault) int { return strings.Compare(a.Name, b.Name) })
 		return s.Refuse(faults)
 	}
 	return nil
@@ -70,5 +73,5 @@ func (s *Scope) faultOfLost(path dsv.Path, state dsv.Reference) (dsv.Fault, bool
 		return dsv.Fault{}, false
 	}
 	detail := state.Gone.Phrase(state.MovedTo) + ". All changes wait until it has a value again, or until you restart dsvctl"
-	return dsv.Fault{Name: path.String(), Code: dsv.CodeNotFound, Detail: detail}, true
+	return dsv.Fault{Name: path.String(), Code: dsv.CodeDestroyed, Detail: detail}, true
 }

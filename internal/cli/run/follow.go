@@ -164,7 +164,8 @@ func (f *Follower[T]) reread(ctx context.Context) (_ T, changed bool) {
 
 // setFailed reports a failure, unless the one before was of the same kind.
 func (f *Follower[T]) setFailed(ctx context.Context, err error) {
-	if err != nil && ctx.Err() == nil && dsv.CodeOf(err) != dsv.CodeOf(f.failed) {
+	isNew := dsv.CodeOf(err) != dsv.CodeOf(f.failed) || dsv.KindOf(err) != dsv.KindOf(f.failed)
+	if err != nil && ctx.Err() == nil && isNew {
 		f.Note("dsvctl: %s:", f.Stale)
 		f.Report(ctx, err)
 	}
