@@ -58,6 +58,11 @@ func (e *File) Store(ctx context.Context, c *client.Client, note output.NoteFunc
 		return nil, err
 	}
 	TellStored(note, got.References, e.NS.String())
+	if got.References == nil { // The answer was lost, and only the outcome of the whole write is known.
+		got.References = lists.Map(e.Parsed.References(), func(r dotenv.Ref) dsv.Reference {
+			return dsv.Reference{Line: r.Line, State: dsv.RefFound}
+		})
+	}
 	writes := e.Writes(got)
 	e.TellEffects(ctx, c, note, writes)
 	return writes, nil
