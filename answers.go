@@ -168,6 +168,8 @@ type Name struct {
 	Changed  int64  `json:"changed,omitempty"`   // the offset in the log of its newest change of any kind
 	SyncMark string `json:"sync_mark,omitempty"` // as in Op
 	Purged   bool   `json:"purged,omitempty"`    // it was purged or moved away, and only its name is left
+
+	LastChange LastChange `json:"last_change,omitzero"` // with ListOptions.LastChange
 }
 
 // Names is one page of a list, in byte order.

@@ -107,6 +107,12 @@ func (k Key) String() string { return k.s }
 // MarshalText is String.
 func (k Key) MarshalText() ([]byte, error) { return []byte(k.s), nil }
 
+// UnmarshalText is ParseKey.
+func (k *Key) UnmarshalText(text []byte) (err error) {
+	*k, err = ParseKey(string(text))
+	return err
+}
+
 // IsZero reports whether k is the zero value.
 func (k Key) IsZero() bool { return k.s == "" }
 

@@ -141,6 +141,8 @@ type ListOptions struct {
 	Labels    Labels    // only secrets that match these
 	ExpiresBy time.Time // only secrets that expire or are due by then, also expired ones that are not deleted; zero = all
 	SyncMarks bool      // secrets come with Changed and SyncMark; with Deleted, purged ones count too
+
+	LastChange bool // secrets on which the caller has the verb history come with it; it needs nodes of release 0.5
 }
 
 // Page sizes of a list.

@@ -37,6 +37,7 @@ func listing(name, url, prefix string, o *dsv.ListOptions) *call {
 	}
 	q.flag("deleted", o.Deleted)
 	q.flag("sync_marks", o.SyncMarks)
+	q.flag("last_change", o.LastChange)
 	q.param("expires_by", dsv.Time{Time: o.ExpiresBy}.String())
 	for name, value := range o.Labels.All() {
 		q.param("label", name+"="+value)

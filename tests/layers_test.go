@@ -160,6 +160,7 @@ var house = []row{
 	{pkg: "internal/control", floor: controlFloor, only: []string{"", "internal/auth", "internal/commitlog", "internal/control/datastore", "internal/meta", "internal/meta/metapb", "internal/store"},
 		why: "the state machine of the control topic: deterministic, like meta"},
 	{pkg: "internal/request", floor: controlFloor, why: "what a gateway and an end-to-end client both do with a request; no I/O"},
+	{pkg: "internal/history", floor: snapshots, why: "the changes of a namespace and what undoes them, for nodes and commands alike; no I/O"},
 	{pkg: "internal/direct", floor: snapshots, why: "the protocol between an end-to-end client and a member; both sides link it"},
 	{pkg: "client/e2e", floor: doors, never: []string{"internal/server/coordinator", "internal/server/replica", "internal/server/peer", "internal/server/txn"},
 		why: "splits and combines in the caller's process; apart, so that package client needs no other module"},

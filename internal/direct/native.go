@@ -13,6 +13,8 @@ func NativeRoutes() []string {
 		"/v1/ns/{ns}/watch",
 		"/v1/ns/{ns}/mount",
 		"/v1/ns/{ns}/limits",
+		"/v1/ns/{ns}/history",
+		"/v1/ns/{ns}/rollback",
 		"/v1/ns/{ns}/secrets",
 		"/v1/ns/{ns}/secrets/{key}/versions",
 		"/v1/ns/{ns}/secrets/{key}/metadata",

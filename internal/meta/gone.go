@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -70,4 +71,29 @@ func (t Tracker) absenceOf(tx store.Txn, was Location) (Absence, error) {
 		return Absence{Gone: dsv.GoneMoved}, err
 	}
 	return Absence{Gone: dsv.GoneMoved, To: now.Path}, err
+}
+
+// Purge says when a secret has left its name, and by whom.
+type Purge struct {
+	At    int64 // µs
+	By    string
+	Moved bool
+}
+
+// LastPurge returns the last purge that has taken versions from a name, or the zero one. If all of those were destroyed
+// before, the rows lack its author. They also lack its time once the name is used again, and the destroy stands for it then.
+func LastPurge(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.SecretRow) (Purge, error) {
+	if s.GetPurgedTo() == 0 {
+		return Purge{}, nil
+	}
+	v, _, err := get[metapb.VersionRow](tx, versionKey(p, path, s.GetPurgedTo()))
+	destroy := v.GetDestructionOfAll()
+	purge := Purge{At: max(destroy.GetAtUs(), v.GetMoved().GetAtUs()), Moved: v.GetMoved() != nil}
+	if !Exists(s) {
+		purge.At = max(purge.At, s.GetLastSetUs())
+	}
+	if purge.At == destroy.GetAtUs() {
+		purge.By = destroy.GetBy()
+	}
+	return purge, err
 }

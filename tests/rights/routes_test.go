@@ -79,6 +79,7 @@ func TestRandomRulesOnEveryRoute(t *testing.T) {
 			token, _ := c.TokenWith(fmt.Sprint("r", round), rules)
 			honest, lax := newClient(t, c.gateway.Coord, token), newClient(t, unchecked{c.gateway.Coord}, token)
 			checkLists(honest, rules, all, began)
+			checkHistories(honest, rules)
 			checkTreeWatch(honest, rules, all, tree.Cursor)
 			for _, route := range secretRoutes {
 				for i, via := range []client{lax, honest, honest} {
@@ -120,6 +121,33 @@ func checkTreeWatch(c client, rules naive, all []dsv.Path, cursor string) {
 	slices.Sort(want)
 	if !slices.Equal(got, want) {
 		c.t.Errorf("the watch of all namespaces: %v, want %v", got, want)
+	}
+}
+
+// checkHistories compares the keys whose past a caller learns, in each answer about a whole namespace.
+func checkHistories(c client, rules naive) {
+	for _, ns := range namespaces {
+		in := secretsOf(ns)[0]
+		entries := read[dsv.NamespaceHistory](c, "GET /v1/ns/NS/history?limit=1000", in).Entries
+		steps := read[dsv.RollbackPlan](c, "GET /v1/ns/NS/rollback?at=1999-01-01T00:00:00Z", in).Steps
+		names := read[dsv.Names](c, "GET /v1/ns/NS/secrets?last_change=true", in).Names
+		for _, p := range secretsOf(ns) {
+			key := p.Key.String()
+			var step dsv.RollbackStep
+			if i := slices.IndexFunc(steps, func(s dsv.RollbackStep) bool { return s.Key == key }); i >= 0 {
+				step = steps[i]
+			}
+			inHistory := slices.ContainsFunc(entries, func(e dsv.HistoryEntry) bool {
+				return slices.ContainsFunc(e.Changes, func(c dsv.KeyChange) bool { return c.Key == key })
+			})
+			inList := slices.ContainsFunc(names, func(n dsv.Name) bool { return n.Key == key && n.LastChange.Author != "" })
+			if want := rules.allows(p, "list", "history"); inHistory != want || inList != want || (step.Current != 0) != want {
+				c.t.Errorf("the past of %v: in the history %v, in the list %v, step %+v, want %v", p, inHistory, inList, step, want)
+			}
+			if step.Key != "" && !rules.allows(p, "list") || (step.Op != nil) != rules.allows(p, "list", "history", "delete") {
+				c.t.Errorf("the rollback of %v: %+v", p, step)
+			}
+		}
 	}
 }
 

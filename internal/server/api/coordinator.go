@@ -37,6 +37,9 @@ type Coordinator interface {
 	Operation(ctx context.Context, s *coordinator.Session, id dsv.TxID) (dsv.Outcome, error)
 	Status(ctx context.Context, s *coordinator.Session) (dsv.Status, error)
 
+	NamespaceHistory(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, o dsv.HistoryOptions) (dsv.NamespaceHistory, error)
+	PlanRollback(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, o dsv.RollbackOptions) (dsv.RollbackPlan, error)
+
 	Entry(ctx context.Context, s *coordinator.Session, p dsv.Path, version uint64) (coordinator.Entry, error)
 	WriteEntry(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, plain dsv.Secret,
 		m coordinator.Meta) (_ dsv.Written, wasPlain bool, _ error)

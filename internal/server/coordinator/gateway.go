@@ -6,12 +6,15 @@ type Gateway struct {
 	*MountTable
 	*AccessAdmin
 	*AuditReader
+	HistoryReader
 }
 
 // New assembles a gateway.
 func New(cfg Config) *Gateway {
 	c := newCoordinator(cfg)
 	return &Gateway{
+		HistoryReader: HistoryReader{c},
+
 		Coordinator: c,
 		MountTable:  newMountTable(cfg.Replica, cfg.Peers, c),
 		AccessAdmin: &AccessAdmin{rep: cfg.Replica, peers: cfg.Peers, timeout: c.cfg.Timeout},

@@ -56,6 +56,9 @@ func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o 
 					out.Names[i].Purged = n.Purged
 				}
 			}
+			if o.LastChange && err == nil {
+				err = newHistoryScan(c, s, tx, ns).addLastChanges(out.Names, names)
+			}
 			out.Next = ""
 			if more {
 				out.Next = names[len(names)-1].Key.String()

@@ -97,7 +97,15 @@ func (Protocol) Routes() []api.Route {
 		},
 		{
 			Method: get, Pattern: space + "/secrets", Guard: api.Namespace, Verbs: auth.List,
-			Handle: handler(call.list, "prefix", "after", "limit", "deleted", "consistency", "label", "expires_by", "sync_marks"),
+			Handle: handler(call.list, "prefix", "after", "limit", "deleted", "consistency", "label", "expires_by", "sync_marks", "last_change"),
+		},
+		{
+			Method: get, Pattern: space + "/history", Guard: api.Namespace, Verbs: auth.History,
+			Handle: handler(call.namespaceHistory, "before", "since", "limit", "consistency"),
+		},
+		{
+			Method: get, Pattern: space + "/rollback", Guard: api.Namespace, Verbs: auth.History,
+			Handle: handler(call.planRollback, "at", "after", "consistency"),
 		},
 		{
 			Method: post, Pattern: space + "/batch", Guard: api.Namespace, Verbs: batchVerbs, Write: true,

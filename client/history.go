@@ -1,0 +1,49 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"strconv"
+
+	"github.com/dsvault/dsv"
+)
+
+// NamespaceHistory is one page of the changes of a namespace, newest first and without values. It has the keys on
+// which the token has the verbs list and history.
+func (c *Client) NamespaceHistory(ctx context.Context, ns dsv.Namespace, o *dsv.HistoryOptions) (h dsv.NamespaceHistory, err error) {
+	o = cmp.Or(o, &dsv.HistoryOptions{})
+	q := reading("history", http.MethodGet, ns.String(), nsURL(ns)+"/history")
+	q.param("before", dsv.Time{Time: o.Before}.String())
+	q.param("since", dsv.Time{Time: o.Since}.String())
+	if o.Limit != 0 {
+		q.param("limit", strconv.Itoa(o.Limit))
+	}
+	q.freshness(o.Consistency, o.MinPosition)
+	h.Position, err = c.fetchPast(ctx, q, &h)
+	return h, err
+}
+
+// PlanRollback is one page of the steps that would make a namespace as it was at a time. It changes nothing:
+// pass their operations to [Client.Batch]. The token needs the verbs list and history.
+func (c *Client) PlanRollback(ctx context.Context, ns dsv.Namespace, o dsv.RollbackOptions) (p dsv.RollbackPlan, err error) {
+	q := reading("rollback", http.MethodGet, ns.String(), nsURL(ns)+"/rollback")
+	q.param("at", dsv.Time{Time: o.At}.String())
+	q.param("after", o.After)
+	q.freshness(o.Consistency, o.MinPosition)
+	p.Position, err = c.fetchPast(ctx, q, &p)
+	return p, err
+}
+
+// fetchPast is fetch for these routes. Even an empty namespace has an answer, so "not found" means that the route is missing.
+func (c *Client) fetchPast(ctx context.Context, q *call, into any) (dsv.Position, error) {
+	q.overlaps = false // A second node would take as long to read all versions.
+	a, err := c.fetch(ctx, q, into)
+	if dsv.CodeOf(err) == dsv.CodeNotFound {
+		old := dsv.Invalid("", "for a whole namespace, this needs nodes of release 0.5 or later: upgrade them, or name a single secret")
+		old.Op = q.op
+		old.Path = q.name
+		return dsv.Position{}, old
+	}
+	return a.position, err
+}

@@ -1,0 +1,107 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+)
+
+// MaxChanges is how many changes end a page early. An entry with more goes on as the first of the next page.
+const MaxChanges = 5000
+
+// Page collects the newest changes of a namespace, in memory that does not grow with its history.
+// It never ends within an instant, since the next page begins before one.
+type Page struct {
+	Options dsv.HistoryOptions
+
+	changes []Change
+	added   int       // since the last trim
+	dropped time.Time // the newest instant for which the page has no room
+}
+
+// Add takes changes in any order.
+func (p *Page) Add(changes ...Change) {
+	for _, c := range changes {
+		isTooNew := !p.Options.Before.IsZero() && !c.At.Before(p.Options.Before)
+		if isTooNew || c.At.Before(p.Options.Since) || !c.At.After(p.dropped) {
+			continue
+		}
+		p.changes = append(p.changes, c)
+		p.added++
+		if p.added == MaxChanges {
+			p.trim()
+		}
+	}
+}
+
+// trim sorts the changes, and drops the oldest beyond MaxChanges.
+func (p *Page) trim() {
+	p.added = 0
+	slices.SortFunc(p.changes, newestFirst)
+	for i := MaxChanges; i < len(p.changes); i++ {
+		if at := p.changes[i].At.Time; !at.Equal(p.changes[i-1].At.Time) {
+			p.dropped = at
+			p.changes = p.changes[:i]
+		}
+	}
+}
+
+func newestFirst(a, b Change) int {
+	if order := b.At.Compare(a.At.Time); order != 0 {
+		return order
+	}
+	return cmp.Or(cmp.Compare(a.Author, b.Author), cmp.Compare(a.Key, b.Key), cmp.Compare(a.Action, b.Action))
+}
+
+// Entries returns the entries, newest first, and the time before which more follow. That is zero on the last page.
+func (p *Page) Entries() (entries []dsv.HistoryEntry, next dsv.Time) {
+	p.trim()
+	entries = []dsv.HistoryEntry{}
+	limit := cmp.Or(p.Options.Limit, dsv.DefaultHistory)
+	for rest := p.changes; len(rest) > 0; {
+		n := entryLength(rest)
+		mayBeCut := n == len(rest) && !p.dropped.IsZero()
+		if (len(entries) >= limit || mayBeCut) && rest[0].At.Before(next.Time) {
+			return entries, next
+		}
+		entries = append(entries, entryOf(rest[:n]))
+		next = rest[n-1].At
+		rest = rest[n:]
+	}
+	if p.dropped.IsZero() {
+		return entries, dsv.Time{}
+	}
+	return entries, next
+}
+
+// entryLength returns how many of the sorted changes make the first entry. Another change of one of its keys ends it,
+// so that each value which a secret has had lies between two entries. The changes of a transaction stay together.
+func entryLength(changes []Change) int {
+	seenAt := map[string]int{}
+	instant := 0 // the index at which the present one began
+	for i, c := range changes {
+		if i > 0 && !changes[i-1].continues(c) {
+			return i
+		}
+		if !c.At.Equal(changes[instant].At.Time) {
+			instant = i
+		}
+		if at, seen := seenAt[c.Key]; seen && at < instant {
+			return instant
+		}
+		seenAt[c.Key] = i
+	}
+	return len(changes)
+}
+
+func entryOf(changes []Change) dsv.HistoryEntry {
+	from := changes[len(changes)-1].At
+	e := dsv.HistoryEntry{From: from, To: changes[0].At, Before: dsv.Time{Time: from.Add(-time.Microsecond)}, Author: changes[0].Author}
+	for _, c := range changes {
+		e.Changes = append(e.Changes, c.KeyChange)
+	}
+	slices.SortStableFunc(e.Changes, func(a, b dsv.KeyChange) int { return cmp.Compare(a.Key, b.Key) })
+	return e
+}

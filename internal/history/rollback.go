@@ -1,0 +1,201 @@
+package history
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/carried"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
+)
+
+// Secret is what a rollback must know of one name.
+type Secret struct {
+	Path     dsv.Path
+	Versions []dsv.Version // ascending, as they appear now
+	Labels   dsv.Labels
+	Limits   dsv.Limits // the effective ones
+	Allows   func(auth.Verb) bool
+
+	Importing bool // an import has begun, and its last version is not in
+	Synced    bool // its newest change has a sync mark
+
+	// These tell what became of a secret that was live under this name at the rollback's time, and has left it.
+	Gone    dsv.Gone
+	MovedTo string
+}
+
+// Rollback has the rules that make a namespace as it was At.
+type Rollback struct{ At, Now time.Time }
+
+// Step returns what is to be done with a secret, and false if it is as it was.
+func (r Rollback) Step(s Secret) (dsv.RollbackStep, bool) {
+	step := dsv.RollbackStep{Key: s.Path.Key.String()}
+	if !s.Allows(auth.History) { // Even the lack of a step would tell when it has changed.
+		return blocked(step, denial(auth.History)), true
+	}
+	var old, last dsv.Version
+	for _, last = range s.Versions {
+		if slices.ContainsFunc(last.Intervals, r.covers) && !last.ImportedAt.After(r.At) {
+			old = last
+		}
+	}
+	step.Version = old.Version
+	if last.State == dsv.VersionCurrent {
+		step.Current = last.Version
+	}
+	if step.Version == step.Current && s.Gone == "" && !s.Importing && !r.importEnded(s) {
+		return step, false
+	}
+	if detail := s.rotation(); detail != "" {
+		step.Action = dsv.StepSkip
+		step.Reason = dsv.ObstacleRotated
+		step.Detail = detail
+		return step, true
+	}
+	planned := s.plan(step, old, last)
+	for _, o := range []obstacle{r.otherIdentity(s), unusable(old, last, r.Now), s.refusal(*planned.Op, last)} {
+		if o.reason != "" {
+			return blocked(step, o), true
+		}
+	}
+	return planned, true
+}
+
+func (r Rollback) covers(iv dsv.Interval) bool {
+	return !iv.From.After(r.At) && (iv.To.IsZero() || iv.To.After(r.At))
+}
+
+func (r Rollback) importedSince(v dsv.Version) bool { return v.ImportedAt.After(r.At) }
+
+// importEnded reports whether a later import may have ended the version of that time, and dated that end back.
+func (r Rollback) importEnded(s Secret) bool {
+	return slices.IndexFunc(s.Versions, r.importedSince) > 0
+}
+
+// rotation says why an old value of the secret would no longer match a system outside, or returns "".
+func (s Secret) rotation() string {
+	if renewer := s.Labels.Get(dsv.RenewedByLabel); renewer != "" {
+		return "it is renewed by " + renewer
+	}
+	if ns := s.Path.NS.String(); ns != auth.RotationRecords && dsv.LiesUnder(ns, auth.RotationRecords) {
+		return "it lies among the records of dsvctl rotate"
+	}
+	return ""
+}
+
+// plan gives a step its action and operation. old is zero if no version was live.
+func (s Secret) plan(step dsv.RollbackStep, old, last dsv.Version) dsv.RollbackStep {
+	op := dsv.Op{Kind: dsv.OpCreate, Key: s.Path.Key, IfLastVersion: &last.Version}
+	if step.Current != 0 {
+		op = dsv.Op{Kind: dsv.OpUpdate, Key: s.Path.Key, IfVersion: &last.Version}
+	}
+	switch {
+	case old.Version == 0:
+		step.Action = dsv.StepDelete
+		op.Kind = dsv.OpDelete
+	case old.Version == last.Version && len(old.Intervals) < meta.MaxIntervals:
+		step.Action = dsv.StepUndelete
+		op = undeleteOp(s.Path.Key, old)
+	default:
+		step.Action = dsv.StepRestore
+		step.PaddedSize = old.PaddedSize
+		op = s.properties(old).Apply(op)
+		step.Compare = step.Current != 0 && !last.Stolen && s.mayBeRestored(old, last)
+	}
+	step.Op = &op
+	return step
+}
+
+// properties returns what a new version takes over from v. An expiry that the limit has set begins anew.
+func (s Secret) properties(v dsv.Version) carried.Properties {
+	p := carried.OfVersion(v)
+	if p.Expires.Equal(s.endByLimit(v)) {
+		p.Expires = dsv.Time{}
+	}
+	return p
+}
+
+// endByLimit returns the latest expiry that the present limit allows a version, or zero without a limit.
+func (s Secret) endByLimit(v dsv.Version) time.Time {
+	if s.Limits.TTLSeconds == 0 {
+		return time.Time{}
+	}
+	return lastInterval(v).From.Add(time.Duration(s.Limits.TTLSeconds) * time.Second)
+}
+
+// mayBeRestored reports whether current is what a restore of old makes, as far as that shows without their values.
+func (s Secret) mayBeRestored(old, current dsv.Version) bool {
+	want := s.properties(old)
+	if end := s.endByLimit(current); !end.IsZero() && !want.Expires.Before(end) {
+		want.Expires = dsv.Time{}
+	}
+	return old.PaddedSize == current.PaddedSize && want.Difference(s.properties(current)) == ""
+}
+
+// obstacle is why a key cannot be restored safely. The zero value is none.
+type obstacle struct {
+	reason dsv.Obstacle
+	detail string
+}
+
+func blocked(step dsv.RollbackStep, o obstacle) dsv.RollbackStep {
+	step.Action = dsv.StepBlocked
+	step.Reason = o.reason
+	step.Detail = o.detail
+	return step
+}
+
+func denial(verbs auth.Verb) obstacle {
+	return obstacle{dsv.ObstacleDenied, "it takes a token with " + verbs.String()}
+}
+
+// otherIdentity objects if the versions that the name has now do not tell what it had at that time.
+func (r Rollback) otherIdentity(s Secret) obstacle {
+	switch {
+	case s.Gone == dsv.GoneMoved:
+		return obstacle{dsv.ObstacleMoved, "it " + s.Gone.Phrase(s.MovedTo) + " since"}
+	case s.Gone != "":
+		return obstacle{dsv.ObstaclePurged, "it was purged since"}
+	case s.Importing:
+		return obstacle{dsv.ObstacleImported, "its import or move is not finished"}
+	case s.Synced, slices.ContainsFunc(s.Versions, r.importedSince):
+		return obstacle{dsv.ObstacleImported, "it was imported or moved here since"}
+	}
+	return obstacle{}
+}
+
+// unusable objects if the value of old must not become live again.
+func unusable(old, last dsv.Version, now time.Time) obstacle {
+	version := fmt.Sprint("version ", old.Version)
+	switch {
+	case old.State == dsv.VersionDestroyed:
+		return obstacle{dsv.ObstacleDestroyed, version + " was destroyed"}
+	case !old.Expires.IsZero() && !old.Expires.After(now):
+		return obstacle{dsv.ObstacleExpired, version + " has expired"}
+	case old.Stolen:
+		return obstacle{dsv.ObstacleStolen, version + " had shards on stolen machines"}
+	case !old.DeletedAt.IsZero() && old.Version != last.Version:
+		return obstacle{dsv.ObstacleHidden, version + " cannot be read until that version is undeleted"}
+	}
+	return obstacle{}
+}
+
+// refusal objects if the caller may not make an operation, or if that could not be rolled back in turn.
+func (s Secret) refusal(op dsv.Op, last dsv.Version) obstacle {
+	verbs := request.VerbsOf(op.Kind)
+	if op.HasValue() {
+		verbs |= auth.Read
+	}
+	keepsOneVersion := s.Limits.MaxVersions == 1 && !s.Limits.NoDestroy
+	switch {
+	case !s.Allows(verbs):
+		return denial(verbs)
+	case op.HasValue() && keepsOneVersion && last.State != dsv.VersionDestroyed:
+		return obstacle{dsv.ObstacleMaxVersions, "max_versions is 1, so a write would destroy its present value"}
+	}
+	return obstacle{}
+}

@@ -1,0 +1,234 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/history"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// HistoryReader answers questions about the past of a whole namespace, by the rules of package history. It reads no value.
+type HistoryReader struct{ c *Coordinator }
+
+// NamespaceHistory returns one page of the changes to the keys on which the caller has the verbs list and history.
+func (h HistoryReader) NamespaceHistory(ctx context.Context, s *Session, ns dsv.Namespace, o dsv.HistoryOptions) (out dsv.NamespaceHistory, err error) {
+	out.Namespace = ns.String()
+	out.Position, err = h.scan(ctx, s, ns, o.Consistency, o.MinPosition, func(scan *historyScan) error {
+		page := history.Page{Options: o}
+		err := scan.each(auth.List|auth.History, "", func(path dsv.Path, row *metapb.SecretRow) (bool, error) {
+			changes, err := scan.changes(path, row)
+			page.Add(changes...)
+			return true, err
+		})
+		if err != nil {
+			return err
+		}
+		out.Entries, out.Next = page.Entries()
+		for i, e := range out.Entries {
+			if out.Entries[i].AuthorName, err = scan.nameOf(e.Author); err != nil {
+				return err
+			}
+			if err := s.Reserve(intervalBytes * len(e.Changes)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return out, request.WithOp(err, "history", ns.String())
+}
+
+// PlanRollback returns one page of the steps for the keys that the caller may list. It changes nothing.
+func (h HistoryReader) PlanRollback(ctx context.Context, s *Session, ns dsv.Namespace, o dsv.RollbackOptions) (dsv.RollbackPlan, error) {
+	var out dsv.RollbackPlan
+	position, err := h.scan(ctx, s, ns, o.Consistency, o.MinPosition, func(scan *historyScan) error {
+		out = dsv.RollbackPlan{Namespace: ns.String(), At: dsv.Time{Time: o.At}, Steps: []dsv.RollbackStep{}}
+		out.Partial = !scan.by.Can(OnNamespace(auth.List, ns))
+		inherited, err := meta.EffectiveLimits(scan.tx, h.c.rep.Partitions(), ns)
+		if err != nil {
+			return err
+		}
+		rollback := history.Rollback{At: o.At, Now: scan.now}
+		return scan.each(auth.List, o.After, func(path dsv.Path, row *metapb.SecretRow) (bool, error) {
+			secret, err := scan.secret(path, row, inherited, o.At)
+			if err != nil {
+				return false, err
+			}
+			step, differs := rollback.Step(secret)
+			if !differs {
+				return true, nil
+			}
+			if len(out.Steps) == dsv.MaxList {
+				out.Next = out.Steps[dsv.MaxList-1].Key
+				return false, nil
+			}
+			out.Steps = append(out.Steps, step)
+			return true, s.Reserve(versionBytes)
+		})
+	})
+	out.Position = position
+	return out, request.WithOp(err, "rollback", ns.String())
+}
+
+// scan calls look with a snapshot of a namespace, maybe more than once. The verb history alone reveals no names, so
+// the caller needs list too.
+func (h HistoryReader) scan(
+	ctx context.Context, s *Session, ns dsv.Namespace, how dsv.Consistency, from *dsv.Position, look func(*historyScan) error,
+) (dsv.Position, error) {
+	for _, verb := range []auth.Verb{auth.List, auth.History} {
+		if err := s.Authorize(AnyOnNamespace(verb, ns)); err != nil {
+			return dsv.Position{}, err
+		}
+	}
+	ctx, cancel := h.c.deadline(ctx)
+	defer cancel()
+	fresh, err := h.c.waitFresh(ctx, h.c.rep.PartitionOf(ns), how, from)
+	if err != nil {
+		return dsv.Position{}, err
+	}
+	if s, err = h.c.reauthorize(ctx, s, AnyOnNamespace(auth.List, ns)); err != nil {
+		return dsv.Position{}, err
+	}
+	return h.c.snapshot(ctx, s, auth.History, ns, fresh, func(tx store.Txn) (match, error) {
+		return match{}, look(newHistoryScan(h.c, s, tx, ns))
+	})
+}
+
+// historyScan reads the secrets of a namespace from one snapshot, in the forms that package history takes.
+type historyScan struct {
+	c         *Coordinator
+	by        *Session
+	tx        store.Txn
+	ns        dsv.Namespace
+	partition dsv.Partition
+	now       time.Time
+
+	names   map[string]string // of authors
+	charged int               // bytes of the longest history so far, since only one is held at a time
+}
+
+func newHistoryScan(c *Coordinator, s *Session, tx store.Txn, ns dsv.Namespace) *historyScan {
+	return &historyScan{c: c, by: s, tx: meta.InOrder(tx), ns: ns, partition: c.rep.PartitionOf(ns), now: time.Now(), names: map[string]string{}}
+}
+
+// each visits the names after a key on which the caller has the verbs, also purged ones, until visit returns false.
+func (h *historyScan) each(verbs auth.Verb, after string, visit func(dsv.Path, *metapb.SecretRow) (bool, error)) error {
+	q := meta.ListQuery{NS: h.ns, After: after, Limit: dsv.MaxList, Deleted: true, Purged: true, Hides: h.by.hides(verbs, h.ns)}
+	for {
+		names, more, err := meta.List(h.tx, h.partition, q)
+		if err != nil {
+			return err
+		}
+		for _, name := range names {
+			path := dsv.Path{NS: h.ns, Key: name.Key}
+			row, _, err := meta.LookupSecret(h.tx, h.partition, path)
+			if err != nil {
+				return err
+			}
+			if goOn, err := visit(path, row); err != nil || !goOn {
+				return err
+			}
+			q.After = name.Key.String()
+		}
+		if !more {
+			return nil
+		}
+	}
+}
+
+// versions returns those of a secret whose meta.Version.Number exceeds after.
+func (h *historyScan) versions(path dsv.Path, after uint64) ([]dsv.Version, error) {
+	size := 0
+	versions, err := meta.HistoryAfter(h.tx, h.partition, path, after, func(v meta.Version) error {
+		size += versionBytes + intervalBytes*len(v.Intervals)
+		more := size - h.charged
+		if more <= 0 {
+			return nil
+		}
+		h.charged = size
+		return h.by.Reserve(more)
+	})
+	return lists.Map(versions, func(v meta.Version) dsv.Version {
+		out := describe(v.At(h.now.UnixMicro()))
+		out.Stolen = h.c.isExposed(v.Stolen)
+		return out
+	}), err
+}
+
+// changes returns what was done under a name. A purge has removed all before it.
+func (h *historyScan) changes(path dsv.Path, row *metapb.SecretRow) ([]history.Change, error) {
+	versions, err := h.versions(path, 0)
+	if err != nil {
+		return nil, err
+	}
+	changes := history.Changes(path.Key.String(), versions)
+	purge, err := meta.LastPurge(h.tx, h.partition, path, row)
+	if err != nil || purge.At == 0 {
+		return changes, err
+	}
+	left := dsv.KeyChange{Key: path.Key.String(), Action: dsv.ActionPurged}
+	if purge.Moved {
+		left.Action = dsv.ActionMoved
+	}
+	return append(changes, history.Change{KeyChange: left, At: dsv.TimeOf(purge.At), Author: purge.By}), nil
+}
+
+// secret returns what a rollback to a time must know of a name.
+func (h *historyScan) secret(path dsv.Path, row *metapb.SecretRow, inherited *metapb.Limits, at time.Time) (s history.Secret, err error) {
+	s = history.Secret{
+		Path:      path,
+		Limits:    limitsOf(meta.CombineLimits(row.GetLimits(), inherited)),
+		Allows:    func(verbs auth.Verb) bool { return h.by.Can(OnSecret(verbs, path)) },
+		Importing: row.GetImporting(),
+		Synced:    row.GetSyncMark() != "",
+	}
+	if s.Versions, err = h.versions(path, 0); err != nil {
+		return s, err
+	}
+	if row.GetLabeled() {
+		if s.Labels, err = meta.LookupLabels(h.tx, h.partition, path); err != nil {
+			return s, err
+		}
+	}
+	absence, err := meta.NewTracker(h.c.rep.Partitions()).AbsenceAt(h.tx, path, at.UnixMicro())
+	s.Gone = absence.Gone
+	s.MovedTo = whereabouts{h.c.rep, h.by}.shown(absence.To)
+	return s, err
+}
+
+// addLastChanges gives the names of a list their last changes, where the caller has the verb history.
+func (h *historyScan) addLastChanges(out []dsv.Name, listed []meta.Listed) error {
+	for i, name := range listed {
+		path := dsv.Path{NS: h.ns, Key: name.Key}
+		if !h.by.Can(OnSecret(auth.History, path)) {
+			continue
+		}
+		row, _, err := meta.LookupSecret(h.tx, h.partition, path)
+		if err != nil {
+			return err
+		}
+		lastTwo, err := h.versions(path, max(row.GetLastVersion(), 2)-2)
+		if err != nil {
+			return err
+		}
+		change := history.Last(lastTwo)
+		if change.AuthorName, err = h.nameOf(change.Author); err != nil {
+			return err
+		}
+		out[i].LastChange = change
+	}
+	return nil
+}
+
+func (h *historyScan) nameOf(author string) (_ string, err error) {
+	if _, known := h.names[author]; !known && author != "" {
+		h.names[author], err = authorName(h.tx, h.partition, author)
+	}
+	return h.names[author], err
+}
