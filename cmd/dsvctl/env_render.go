@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"slices"
@@ -214,11 +215,15 @@ func (a *app) mask(e *resolve.File) {
 			values = append(values, v)
 		}
 	}
+	maskInGitHub(a.stderr, values)
+}
+
+func maskInGitHub(runner io.Writer, values []dsv.Secret) {
 	for _, v := range values {
 		lines := strings.FieldsFunc(string(v.Reveal()), func(r rune) bool { return r == '\n' || r == '\r' })
 		for _, l := range lines {
 			if len(lines) == 1 || len(l) > 3 { // a bracket on a line of its own is no secret
-				fmt.Fprintf(a.stderr, "::add-mask::%s\n", strings.ReplaceAll(l, "%", "%25"))
+				fmt.Fprintf(runner, "::add-mask::%s\n", strings.ReplaceAll(l, "%", "%25"))
 			}
 		}
 	}
