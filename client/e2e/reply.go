@@ -26,6 +26,7 @@ type message struct {
 	floor  int64       // see direct.HeaderFloor
 
 	sameOffset bool // answers are equal only if their snapshots have one offset
+	newRoute   bool // members of an earlier release lack its route, and say so without naming their CONFIG
 }
 
 func post(path string, request any, parts ...[]byte) message {
@@ -42,7 +43,7 @@ type reply struct {
 	parts   [][]byte // at least one in an answer
 	applied int64    // the offset of its snapshot, or -1
 
-	sameOffset bool // as in its message
+	sameOffset, newRoute bool // as in its message
 }
 
 var (
@@ -82,7 +83,7 @@ func (s *session) askThrough(ctx context.Context, way http.RoundTripper, to memb
 	if err != nil {
 		return &reply{from: to, failure: err}
 	}
-	r := &reply{from: to, status: resp.StatusCode, header: resp.Header, sameOffset: m.sameOffset}
+	r := &reply{from: to, status: resp.StatusCode, header: resp.Header, sameOffset: m.sameOffset, newRoute: m.newRoute}
 	r.failure = r.read(resp, strings.HasPrefix(m.target, "/e2e/"))
 	return r
 }
@@ -125,7 +126,8 @@ func (r *reply) refusal() error {
 
 // under makes an answer a failure unless it was given under the client's CONFIG.
 func (r *reply) under(c *cluster) *reply {
-	if r.answered() && r.header.Get(direct.HeaderConfig) != c.id {
+	lacksRoute := r.newRoute && r.status == http.StatusNotFound
+	if r.answered() && !lacksRoute && r.header.Get(direct.HeaderConfig) != c.id {
 		r.failure = errOtherConfig
 	}
 	return r

@@ -21,7 +21,7 @@ type Change struct {
 
 // continues reports whether c belongs together with the change just before it.
 func (c Change) continues(earlier Change) bool {
-	return c.Author == earlier.Author && c.At.Sub(earlier.At.Time) <= maxPause
+	return c.Author == earlier.Author && c.At.Sub(earlier.At.Time).Abs() <= maxPause
 }
 
 // Changes returns what was done in this cluster to successive versions of a secret, newest first.

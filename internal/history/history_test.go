@@ -135,7 +135,7 @@ func by(author, key string, second int64) Change {
 }
 
 func TestWhatBelongsTogether(t *testing.T) {
-	changes := []Change{by("ann", "A", 1), by("ann", "B", 10), by("ann", "C", 10), by("ann", "C", 11), by("ann", "D", 13), by("bob", "E", 14), by("ann", "F", 15)}
+	changes := []Change{by("ann", "A", 1), by("ann", "C", 9), by("ann", "B", 10), by("ann", "C", 11), by("ann", "D", 13), by("bob", "E", 14), by("ann", "F", 15)}
 	var page Page
 	page.Add(changes...)
 	entries, next := page.Entries()

@@ -60,15 +60,22 @@ func (p *Page) Entries() (entries []dsv.HistoryEntry, next dsv.Time) {
 	p.trim()
 	entries = []dsv.HistoryEntry{}
 	limit := cmp.Or(p.Options.Limit, dsv.DefaultHistory)
+	// Entries grow from their oldest change, so that a new change does not regroup the earlier ones.
+	slices.Reverse(p.changes)
+	var groups [][]Change
 	for rest := p.changes; len(rest) > 0; {
 		n := entryLength(rest)
-		mayBeCut := n == len(rest) && !p.dropped.IsZero()
-		if (len(entries) >= limit || mayBeCut) && rest[0].At.Before(next.Time) {
+		groups = append(groups, rest[:n])
+		rest = rest[n:]
+	}
+	for i, group := range slices.Backward(groups) {
+		e := entryOf(group)
+		mayBeCut := i == 0 && !p.dropped.IsZero()
+		if (len(entries) >= limit || mayBeCut) && e.To.Before(next.Time) {
 			return entries, next
 		}
-		entries = append(entries, entryOf(rest[:n]))
-		next = rest[n-1].At
-		rest = rest[n:]
+		entries = append(entries, e)
+		next = e.From
 	}
 	if p.dropped.IsZero() {
 		return entries, dsv.Time{}
@@ -76,13 +83,13 @@ func (p *Page) Entries() (entries []dsv.HistoryEntry, next dsv.Time) {
 	return entries, next
 }
 
-// entryLength returns how many of the sorted changes make the first entry. Another change of one of its keys ends it,
+// entryLength returns how many of the ascending changes make the first entry. Another change of one of its keys ends it,
 // so that each value which a secret has had lies between two entries. The changes of a transaction stay together.
 func entryLength(changes []Change) int {
 	seenAt := map[string]int{}
 	instant := 0 // the index at which the present one began
 	for i, c := range changes {
-		if i > 0 && !changes[i-1].continues(c) {
+		if i > 0 && !c.continues(changes[i-1]) {
 			return i
 		}
 		if !c.At.Equal(changes[instant].At.Time) {
@@ -97,8 +104,8 @@ func entryLength(changes []Change) int {
 }
 
 func entryOf(changes []Change) dsv.HistoryEntry {
-	from := changes[len(changes)-1].At
-	e := dsv.HistoryEntry{From: from, To: changes[0].At, Before: dsv.Time{Time: from.Add(-time.Microsecond)}, Author: changes[0].Author}
+	from := changes[0].At
+	e := dsv.HistoryEntry{From: from, To: changes[len(changes)-1].At, Before: dsv.Time{Time: from.Add(-time.Microsecond)}, Author: changes[0].Author}
 	for _, c := range changes {
 		e.Changes = append(e.Changes, c.KeyChange)
 	}

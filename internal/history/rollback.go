@@ -57,7 +57,7 @@ func (r Rollback) Step(s Secret) (dsv.RollbackStep, bool) {
 		return step, true
 	}
 	planned := s.plan(step, old, last)
-	for _, o := range []obstacle{r.otherIdentity(s), unusable(old, last, r.Now), s.refusal(*planned.Op, last)} {
+	for _, o := range []obstacle{r.otherIdentity(s), s.trimmed(old), unusable(old, last, r.Now), s.refusal(*planned.Op, last)} {
 		if o.reason != "" {
 			return blocked(step, o), true
 		}
@@ -166,6 +166,15 @@ func (r Rollback) otherIdentity(s Secret) obstacle {
 		return obstacle{dsv.ObstacleImported, "it was imported or moved here since"}
 	}
 	return obstacle{}
+}
+
+// trimmed objects to a version that nobody has destroyed by name. Its value is gone, so it cannot be told whether the
+// write that has displaced it was its own restore.
+func (s Secret) trimmed(old dsv.Version) obstacle {
+	if old.State != dsv.VersionDestroyed || !old.DestroyedAt.IsZero() || s.Limits.MaxVersions == 0 {
+		return obstacle{}
+	}
+	return obstacle{dsv.ObstacleDestroyed, fmt.Sprintf("max_versions has destroyed version %d, maybe when an earlier rollback restored it", old.Version)}
 }
 
 // unusable objects if the value of old must not become live again.
