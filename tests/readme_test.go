@@ -201,6 +201,9 @@ func TestGuide(t *testing.T) {
 	t.Run("rotation", func(t *testing.T) {
 		typePage(t, "", guide+"rotation.md#Rotate by hand", "accepts [first] []", "accepts [second] [first]", "accepts [second] []")
 	})
+	t.Run("environments", func(t *testing.T) {
+		typePage(t, exports, guide+"environments.md", "stored 1 secret in cafe/prod", "updated DB_PASSWORD", "undeleted 2 secrets")
+	})
 	t.Run("import-export", func(t *testing.T) {
 		typePage(t, exports, guide+"import-export.md", "store/staging:STRIPE_KEY", "exporting 5 secrets")
 	})

@@ -39,7 +39,7 @@ func scriptsIn(dir, names string) []string {
 
 // TestEndToEnd runs testdata/end-to-end/*.txtar, which use both modes through the contexts plain and pinned.
 func TestEndToEnd(t *testing.T) {
-	c, params := scriptCluster(t, "pay", "rotation/pay/db", "mixed/inner", "vaulted", "render", "setfield")
+	c, params := scriptCluster(t, "pay", "rotation/pay/db", "mixed/inner", "vaulted", "render", "setfield", "undo")
 	t.Run("contexts", func(t *testing.T) {
 		both := params
 		both.Dir = "testdata/end-to-end"
@@ -59,7 +59,7 @@ func TestEndToEnd(t *testing.T) {
 	})
 	if !long.Enabled() {
 		t.Run("some", func(t *testing.T) {
-			testscript.Run(t, endToEnd(c, params, scriptsIn("testdata/cluster/", "render setfield")))
+			testscript.Run(t, endToEnd(c, params, scriptsIn("testdata/cluster/", "render setfield undo")))
 		})
 	}
 }
@@ -71,7 +71,7 @@ func TestAllScriptsEndToEnd(t *testing.T) {
 	t.Run("cluster", func(t *testing.T) {
 		c, params := scriptCluster(t, "/")
 		names := "dates encrypted examples fallback fields files find formats keeprunning layers manners metadata move project " +
-			"rename render rotate runfiles setfield slips spellings vault vaulthistory watch"
+			"promote rename render rotate runfiles setfield slips spellings undo vault vaulthistory watch"
 		testscript.Run(t, endToEnd(c, params, scriptsIn("testdata/cluster/", names)))
 	})
 	// These share their namespaces, so each gets a cluster.

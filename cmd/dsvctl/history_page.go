@@ -2,6 +2,7 @@ package main
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -13,30 +14,34 @@ import (
 // historyPage says which versions of a history are shown.
 type historyPage struct {
 	limit  uint
-	before uint64
+	before string // a version, or a time for a namespace
 }
 
 // screenOfVersions is the default limit on a terminal.
 const screenOfVersions = 20
 
 func (p *historyPage) register(cmd *cobra.Command) {
-	cmd.Flags().UintVar(&p.limit, "limit", 0, "only the newest so many versions; 0 is all (default: 20 in a table on a terminal, else all)")
-	cmd.Flags().Uint64Var(&p.before, "before", 0, "only versions below this number, for the next page")
+	cmd.Flags().UintVar(&p.limit, "limit", 0, "only the newest so many; 0 is all (default: 20, but all versions for a script)")
+	cmd.Flags().StringVar(&p.before, "before", "", "for the next page: only versions below this number, or changes before this time")
 }
 
 // cut returns the versions of the page, and says how to get the older ones.
-func (p *historyPage) cut(a *app, cmd *cobra.Command, versions []dsv.Version) []dsv.Version {
+func (p *historyPage) cut(a *app, cmd *cobra.Command, versions []dsv.Version) ([]dsv.Version, error) {
 	if cmd.Flags().Changed("before") {
-		versions = slices.DeleteFunc(versions, func(v dsv.Version) bool { return v.Version >= p.before })
+		before, err := strconv.ParseUint(p.before, 0, 64)
+		if err != nil {
+			return nil, usage("--before takes the number of a version for one secret")
+		}
+		versions = slices.DeleteFunc(versions, func(v dsv.Version) bool { return v.Version >= before })
 	}
 	limit := p.limit
 	if !cmd.Flags().Changed("limit") && terminal.Is(a.stdout) && a.set.Output == "table" {
 		limit = screenOfVersions
 	}
 	if limit == 0 || uint(len(versions)) <= limit {
-		return versions
+		return versions, nil
 	}
 	older := len(versions) - int(limit)
 	a.note("not shown: %s. Give --before %d for more, or --limit 0 for all", output.Some(older, "older version"), versions[older].Version)
-	return versions[older:]
+	return versions[older:], nil
 }

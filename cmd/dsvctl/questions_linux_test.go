@@ -35,6 +35,10 @@ func TestTypedCommandsAsk(t *testing.T) {
 		{"access apply --yes " + stale, "", "deleted role b"},
 		{"mount create m", "", "m"},
 		{"secret generate m:K --field f", "", "version 1"},
+		{"secret generate staging:K", "", "version 1"},
+		{"secret generate prod:K", "", "version 1"},
+		{"secret copy staging: prod: --update", "no\n", "not confirmed"},
+		{"secret copy staging: prod: --update", "prod\n", "updated 1 secret"},
 		{"secret generate a:OLD", "", "version 1"},
 		{"token create --name mover --prefix a --verb read,history,destroy,import --out " + mover, "", "mover"},
 		{"secret move a:OLD a:NEW --token-file " + mover, "no\n", "not confirmed"},
@@ -54,6 +58,8 @@ func TestTypedCommandsAsk(t *testing.T) {
 
 	for _, step := range []struct{ command, question, answer string }{
 		{"mount delete m", "to go on: ", "m\n"},
+		{"secret copy staging: m: --update", "to go on: ", "m\n"},
+		{"secret rollback m: --at 1d", "to go on: ", "m\n"},
 		{"secret put m:K --field f", "m:K", "value\n"},
 	} {
 		control, _, cmd := onTerminal(t, env, step.command)

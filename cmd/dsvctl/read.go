@@ -18,21 +18,29 @@ import (
 
 type historyOptions struct {
 	readOptions
-	page historyPage
+	page  historyPage
+	since instant
 }
 
 func secretHistory(a *app) *cobra.Command {
 	var o historyOptions
 	cmd := a.onSecret(&cobra.Command{
-		Use: "history [NS:]KEY", Short: "List the versions of a secret, with their times and authors", Args: args(1, 1),
+		Use: "history ([NS:]KEY | NS:)", Short: "List the versions of a secret, or the changes of a namespace", Args: args(1, 1),
 		Long: `List the versions of a secret. If the token has the verb audit, also show who has
-read them: on standard error, or as "reads" with -o json or yaml.`,
+read them: on standard error, or as "reads" with -o json or yaml.
+
+For NS:, list who has changed which keys, newest first. What one author has
+changed at nearly the same time is one entry, and -o json has all its keys.
+That takes the verbs list and history, and reads no value.`,
+		Example: "  dsvctl secret history shop/prod:STRIPE_KEY\n  dsvctl secret history shop/prod: --since 7d",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		h, err := c.History(cmd.Context(), p, &dsv.ReadOptions{Consistency: o.how})
 		if err != nil {
 			return err
 		}
-		h.Versions = o.page.cut(a, cmd, h.Versions)
+		if h.Versions, err = o.page.cut(a, cmd, h.Versions); err != nil {
+			return err
+		}
 		answer := struct {
 			dsv.History
 			Reads []dsv.AuditUse `json:"reads,omitempty"`
@@ -80,6 +88,8 @@ read them: on standard error, or as "reads" with -o json or yaml.`,
 		})
 	})
 	o.page.register(cmd)
+	cmd.Flags().Var(&o.since, "since", "for NS:, only changes from this time on")
+	orNamespace(a, cmd, nil, []string{"since"}, o.ofNamespace)
 	o.consistencyFlag(cmd)
 	return cmd
 }

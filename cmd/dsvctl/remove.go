@@ -21,6 +21,7 @@ func secretDelete(a *app) *cobra.Command {
 	var versions []uint
 	cmd := a.writingWith(&cobra.Command{
 		Use: "delete ([NS:]KEY | -r NS:)", Short: "Delete a secret; its history stays and undelete brings it back", Args: args(1, 1),
+		Example: "  dsvctl secret delete shop/dev:OLD_KEY\n  dsvctl secret delete -r shop/dev: --dry-run",
 	}, a.printChanged("deleted", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		if len(versions) > 0 {
 			return c.DeleteVersions(cmd.Context(), p, versionNumbers(versions), o)
@@ -35,8 +36,16 @@ func secretDelete(a *app) *cobra.Command {
 func secretUndelete(a *app) *cobra.Command {
 	var versions []uint
 	var expires expiry
+	var tree undeleteOptions
 	cmd := a.writingWith(&cobra.Command{
-		Use: "undelete [NS:]KEY", Short: "Bring the last version of a deleted or expired secret back", Args: args(1, 1),
+		Use: "undelete ([NS:]KEY | -r NS:)", Short: "Bring the last version of a deleted or expired secret back", Args: args(1, 1),
+		Long: `Bring the last version of a deleted or expired secret back.
+
+With -r, bring back what was deleted in and below a namespace --since a time.
+Without --since, list the newest run of deletes by one caller, and ask. Expired,
+destroyed and stolen values stay as they are. That takes the verbs list, history
+and undelete.`,
+		Example: "  dsvctl secret undelete shop/prod:STRIPE_KEY\n  dsvctl secret undelete -r shop/prod: --since 1h",
 	}, a.printChanged("undeleted", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		o.TTL = expires.after
 		o.Expires = expires.at
@@ -47,6 +56,8 @@ func secretUndelete(a *app) *cobra.Command {
 	})
 	cmd.Flags().UintSliceVar(&versions, "versions", nil, "these versions instead; name the live one to move its expiry")
 	cmd.Flags().Var(&expires, "expires", "when it expires afterwards: "+expiryForms)
+	cmd.Flags().Var(&tree.since, "since", "with -r, all that was deleted from this time on")
+	tree.takesTrees(a, cmd, "deleted secrets in and below the namespace NS", func(name string) error { return tree.undeleteTree(a, cmd, name) })
 	return cmd
 }
 
@@ -55,6 +66,7 @@ func secretDestroy(a *app) *cobra.Command {
 	var all, yes bool
 	cmd := a.writingWith(&cobra.Command{
 		Use: "destroy [NS:]KEY (--versions N,… | --all)", Short: "Destroy versions of a secret permanently", Args: args(1, 1),
+		Example: "  dsvctl secret destroy shop/prod:STRIPE_KEY --versions 1,2",
 	}, a.printChanged("destroyed", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		if all == (len(versions) > 0) {
 			return dsv.Written{}, usage("name the versions with --versions, or give --all")
@@ -80,6 +92,7 @@ func secretPurge(a *app) *cobra.Command {
 	var o treeOptions
 	cmd := a.onSecret(&cobra.Command{
 		Use: "purge ([NS:]KEY | -r NS:)", Short: "Destroy all versions, and remove the history, labels and limits", Args: args(1, 1),
+		Example: "  dsvctl secret purge shop/dev:OLD_KEY\n  dsvctl secret purge -r shop/dev: --dry-run",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		asked, err := confirmLossOf(cmd, a, c, p, o.yes)
 		if err != nil {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -15,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/transfer"
 )
 
-// treeOptions are the flags of the commands that take many secrets away from their names.
+// treeOptions are the flags of the commands that take many secrets away from their names, or bring them back.
 type treeOptions struct{ below, dry, yes bool }
 
 func (o *treeOptions) register(cmd *cobra.Command, belowUsage string) {
@@ -26,32 +25,39 @@ func (o *treeOptions) register(cmd *cobra.Command, belowUsage string) {
 
 // removesTrees gives --recursive to a command that deletes or purges one secret.
 func (o *treeOptions) removesTrees(a *app, cmd *cobra.Command, kind dsv.OpKind) {
-	o.register(cmd, "all secrets in and below the namespace NS; it lists them, and asks")
-	removeOne := cmd.RunE
+	const belowUsage = "all secrets in and below the namespace NS; it lists them, and asks"
+	o.takesTrees(a, cmd, belowUsage, func(name string) error { return o.removeTree(a, cmd, name, kind) })
+}
+
+// takesTrees gives --recursive to a command for one secret. With that flag, it calls onTree with the namespace.
+func (o *treeOptions) takesTrees(a *app, cmd *cobra.Command, belowUsage string, onTree func(name string) error) {
+	o.register(cmd, belowUsage)
+	onSecret := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, list []string) error {
 		name, hasColon := strings.CutSuffix(list[0], ":")
 		switch {
 		case !o.below && o.dry:
 			return usage("--dry-run needs --recursive")
+		case !o.below && cmd.Flags().Changed("since"):
+			return usage("--since needs --recursive")
 		case !o.below && hasColon:
 			return usage("the key is missing after " + list[0] + " For a whole namespace, give --recursive")
 		case !o.below:
-			return removeOne(cmd, list)
+			return onSecret(cmd, list)
 		case strings.Contains(name, ":"):
 			return usage("--recursive takes a namespace, and " + name + " is one secret")
 		case !hasColon && !strings.Contains(name, "/") && a.set.Namespace != "":
 			return usage(name + " could be meant as a part of " + a.set.Namespace + ": write the whole namespace, with a colon at its end")
 		}
-		for _, flag := range []string{"versions", "if-version", "idempotency-key"} {
-			if cmd.Flags().Changed(flag) {
-				return usage("--" + flag + " is for one secret, and does not go with --recursive")
-			}
+		if err := refuseFlags(cmd, "is for one secret, and does not go with --recursive", "versions", "expires", "if-version", "idempotency-key"); err != nil {
+			return err
 		}
-		return o.removeTree(cmd.Context(), a, name, kind)
+		return onTree(name)
 	}
 }
 
-func (o *treeOptions) removeTree(ctx context.Context, a *app, name string, kind dsv.OpKind) (err error) {
+func (o *treeOptions) removeTree(a *app, cmd *cobra.Command, name string, kind dsv.OpKind) (err error) {
+	ctx := cmd.Context()
 	r := transfer.Removal{Purge: kind == dsv.OpPurge, Note: a.note}
 	if r.Namespace, err = dsv.ParseNamespace(name); err != nil {
 		return err
@@ -82,9 +88,12 @@ func (o *treeOptions) removeTree(ctx context.Context, a *app, name string, kind 
 	if err := a.confirmName(ctx, effect, name, o.yes); err != nil {
 		return err
 	}
-	if err := r.Run(ctx); err != nil {
-		return err
+	err = r.Run(ctx)
+	if err == nil {
+		a.note("%s %s", r.Outcome(), count)
 	}
-	a.note("%s %s", r.Outcome(), count)
-	return nil
+	if !r.Since.IsZero() {
+		a.note("to undo that: %s", followUp(cmd, "undelete -r %s: --since %s", name, r.Since))
+	}
+	return err
 }

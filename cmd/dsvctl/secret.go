@@ -192,14 +192,25 @@ func (a *app) printWritten(p dsv.Path, w dsv.Written, err error) error {
 
 type rollbackOptions struct {
 	readOptions
-	version uint64
+	version  uint64
+	except   []string
+	dry, yes bool
 }
 
 func secretRollback(a *app) *cobra.Command {
 	var flags rollbackOptions
 	var ifVersion func() *uint64
 	cmd := a.onSecret(&cobra.Command{
-		Use: "rollback [NS:]KEY (--version N | --at TIME)", Short: "Make an earlier value the newest version", Args: args(1, 1),
+		Use: "rollback ([NS:]KEY | NS:) (--version N | --at TIME)", Short: "Put a secret or a namespace back to how it was", Args: args(1, 1),
+		Long: `Make an earlier value of a secret its newest version.
+
+For NS:, make that one namespace as it was --at a time. Changed values get new
+versions, deleted secrets return, and newer ones are deleted. Labels, limits and
+rotated passwords stay as they are. The command shows its plan and asks.
+
+If a key cannot be restored safely, nothing changes until --except leaves it
+out. Up to 256 keys and 4 MiB are one transaction.`,
+		Example: "  dsvctl secret rollback shop/prod:STRIPE_KEY --version 2\n  dsvctl secret rollback shop/prod: --at 2h --dry-run",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		if (flags.version == 0) == flags.at.IsZero() { // "the one before" would go back and forth when it is repeated
 			return usage("say which value, with one of --version and --at: dsvctl secret history " + p.String() + " lists them")
@@ -230,6 +241,10 @@ func secretRollback(a *app) *cobra.Command {
 	})
 	cmd.Flags().Uint64Var(&flags.version, "version", 0, "the value of this version")
 	flags.atFlag(cmd, "the value of that time")
+	cmd.Flags().StringSliceVar(&flags.except, "except", nil, "for NS:, leave these keys or patterns as they are")
+	cmd.Flags().BoolVar(&flags.dry, "dry-run", false, "for NS:, only show the plan")
+	cmd.Flags().BoolVar(&flags.yes, "yes", false, "do not ask")
+	orNamespace(a, cmd, []string{"version", "if-version"}, []string{"except", "dry-run"}, flags.ofNamespace)
 	ifVersion = ifVersionFlag(cmd)
 	return cmd
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/secretfile"
+	"github.com/dsvault/dsv/internal/dotenv"
 )
 
 // Encode returns the secrets as one object of JSON or YAML, which [Importer.ReadFile] reads back.
@@ -42,6 +43,38 @@ func (all Secrets) EncodeWith(attrs map[string]Attributes) (text []byte) {
 		text = secretfile.AppendYAML(text, name, all[name].Reveal(), attrs[name])
 	}
 	return text
+}
+
+// EncodeEnv returns the secrets as variables in a dialect. It refuses names and values that the dialect cannot hold.
+func (all Secrets) EncodeEnv(to dotenv.Dialect) ([]byte, error) {
+	names := slices.Sorted(maps.Keys(all))
+	var template []byte
+	for _, name := range names {
+		template = append(template, name+"=secret("+name+")\n"...)
+	}
+	lookup := func(r dotenv.Ref) (dsv.Secret, bool) {
+		value, found := all[r.Key.String()]
+		return value, found
+	}
+	var text []byte
+	file, faults := dotenv.Parse(template)
+	for i := range faults {
+		faults[i].Detail = "cannot be the name of a variable"
+	}
+	if len(faults) == 0 {
+		text, faults = dotenv.Render(file, lookup, to)
+	}
+	if len(faults) == 0 {
+		return text, nil
+	}
+	for i, f := range faults { // The user has never seen these lines.
+		if 0 < f.Line && f.Line <= len(names) {
+			faults[i].Name = names[f.Line-1]
+		}
+		faults[i].Line = 0
+	}
+	const detail = "nothing was exported: leave these out with --except, or choose another --format"
+	return nil, &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Faults: faults, Detail: detail}
 }
 
 // Dated counts the secrets with a date that their values alone do not bring back.

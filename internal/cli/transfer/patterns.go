@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -8,13 +9,14 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// patterns matches names against the values of --except or --revive, and remembers which of those have matched.
+// patterns matches names against the values of --only, --except or --revive, and remembers which of those have matched.
 // A pattern is KEY or NAMESPACE:KEY with the wildcards of [path.Match], or NAMESPACE/ for all in and below a namespace.
 // The zero value matches nothing. It is not safe for concurrent use.
 type patterns struct {
 	list        []string
 	target      string // Names are relative to this namespace. A pattern may spell it out, or leave it out.
 	fromCluster bool   // The source is a cluster, for which wildcards are stricter.
+	flag        string // Faults name it; "" stands for --except.
 
 	matched map[string]bool
 }
@@ -32,9 +34,9 @@ func (p *patterns) matchTree(sub string) bool {
 	return p.record(func(pattern string) bool { return p.coversTree(pattern, sub) })
 }
 
-// unmatched returns a fault for each pattern of --except that has matched nothing so far.
+// unmatched returns a fault for each pattern that has matched nothing so far.
 func (p *patterns) unmatched() (faults []dsv.Fault) {
-	const detail = "of --except matches nothing: write KEY, NAMESPACE:KEY, or NAMESPACE/ for all in and below it"
+	detail := "of " + cmp.Or(p.flag, "--except") + " matches nothing: write KEY, NAMESPACE:KEY, or NAMESPACE/ for all in and below it"
 	for _, pattern := range slices.Compact(slices.Sorted(slices.Values(p.list))) {
 		if !p.matched[pattern] {
 			faults = append(faults, dsv.Fault{Name: pattern, Code: dsv.CodeInvalid, Detail: detail})

@@ -3,6 +3,7 @@ package transfer
 import (
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 
 	"github.com/dsvault/dsv"
@@ -23,6 +24,9 @@ type Removal struct {
 	Note      output.NoteFunc
 
 	Secrets []migrate.Listed // Plan sets it
+	Since   dsv.Time         // Run sets it to the time of its first delete of a live secret
+
+	mu sync.Mutex // guards Since
 }
 
 func (r *Removal) tree() migrate.Cluster {
@@ -80,11 +84,13 @@ func (r *Removal) Plan(ctx context.Context) error {
 func (r *Removal) Run(ctx context.Context) error {
 	var done atomic.Int64
 	faults, err := collectFaults(ctx, r.Note, r.Outcome(), r.Secrets, func(ctx context.Context, l migrate.Listed) (*dsv.Fault, error) {
-		switch err := r.remove(ctx, l); {
+		switch written, err := r.remove(ctx, l); {
 		case dsv.CodeOf(err) == dsv.CodeVersionMismatch:
 			return faultOf(l.Path, dsv.CodeVersionMismatch, "has changed since it was listed, so it stays"), nil
 		case err != nil && dsv.CodeOf(err) != dsv.CodeNotFound:
 			return nil, err
+		case err == nil && !r.Purge && !l.Deleted: // The interval of an expired secret has ended earlier.
+			r.noteDelete(written.PreviousValidTo)
 		}
 		done.Add(1)
 		return nil, nil
@@ -102,20 +108,27 @@ func (r *Removal) Run(ctx context.Context) error {
 	return nil
 }
 
-func (r *Removal) remove(ctx context.Context, l migrate.Listed) error {
+func (r *Removal) remove(ctx context.Context, l migrate.Listed) (dsv.Written, error) {
 	remove := r.Client.Delete
 	if r.Purge {
 		remove = r.Client.Purge
 	}
-	_, err := remove(ctx, l.Path, &client.WriteOptions{IfUnchangedSince: &l.Position})
+	written, err := remove(ctx, l.Path, &client.WriteOptions{IfUnchangedSince: &l.Position})
 	if dsv.KindOf(err) != dsv.KindInvalid {
-		return err
+		return written, err
 	}
 	// Below level 6, the log can compare only the version.
 	byVersion := &client.WriteOptions{IfVersion: &l.Version}
 	if l.Deleted {
 		byVersion = &client.WriteOptions{IfVersion: new(uint64), IfLastVersion: &l.Version}
 	}
-	_, err = remove(ctx, l.Path, byVersion)
-	return err
+	return remove(ctx, l.Path, byVersion)
+}
+
+func (r *Removal) noteDelete(at dsv.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.Since.IsZero() || at.Before(r.Since.Time) {
+		r.Since = at
+	}
 }

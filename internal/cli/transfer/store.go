@@ -23,6 +23,7 @@ type Target struct {
 	Namespace  string // the names of Secrets are relative to it
 	CopiedFrom string // the namespace of this cluster below which they had these names; "" if they come from outside
 	Update     bool   // a secret that exists with another value gets a new version
+	Selects    bool   // the command can leave secrets out, which a refusal advises first
 	Note       output.NoteFunc
 }
 
@@ -106,9 +107,9 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 			case first == dsv.CodeDenied || dsv.Code(r.State) == dsv.CodeDenied:
 				f.Code, f.Detail = dsv.CodeDenied, "takes the verbs read and create, or update if it exists"
 			case dsv.Code(r.State) == dsv.CodeExists:
-				f.Detail = "exists already, with another value: --update gives it a new version"
+				f.Detail = "exists already, with another value: " + t.advice("gives it a new version")
 			case r.State == dsv.RefNew && first != dsv.CodeNotFound && !t.Update:
-				f.Detail = "was deleted: --update makes it again"
+				f.Detail = "was deleted: " + t.advice("makes it again")
 			}
 			if rows = append(rows, r); f.Detail != "" {
 				faults = append(faults, f)
@@ -124,6 +125,14 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 	}
 	check.warn(t.Note, arrivals)
 	return &Plan{Rows: rows, target: t, parts: parts}, nil
+}
+
+// advice returns the ways past a secret that is in the way, given what --update does with it.
+func (t Target) advice(update string) string {
+	if t.Selects {
+		return "--missing, --only or --except leaves it alone; --update " + update
+	}
+	return "--update " + update
 }
 
 func (t Target) arrivalOf(name string) (arrival, error) {
@@ -149,9 +158,13 @@ func (p *Plan) Store(ctx context.Context) error {
 	t := p.target
 	count, done := progress(t.Note, "stored", len(p.Rows)), 0
 	for _, q := range p.parts {
-		if _, err := lifetime.Env(ctx, t.Client, t.Note, q.ns, q.EnvRequest); err != nil {
+		stored, err := lifetime.Env(ctx, t.Client, t.Note, q.ns, q.EnvRequest)
+		if err != nil {
 			t.Note("%d of %d are done before this. Run the same command again: it goes on from here", done, len(p.Rows))
 			return err
+		}
+		for i := range min(len(q.Values), len(stored.References)) {
+			p.Rows[done+i].Version = stored.References[i].Version
 		}
 		done += len(q.Values)
 		count(len(q.Values))

@@ -1,0 +1,154 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/outfile"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/transfer"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+type exportOptions struct {
+	readOptions
+	below        bool
+	withMetadata bool
+	format       string
+	chosen       transfer.Selection
+}
+
+func secretExport(a *app) *cobra.Command {
+	var o exportOptions
+	cmd := a.remote(&cobra.Command{
+		Use: "export FILE.env|FILE.json|FILE.yaml|FOLDER/|-", Short: "Write the values of a namespace in plaintext to a new file or folder", Args: args(1, 1),
+		Long: `Write the values of a namespace in a form that dsvctl secret import reads: a
+JSON or YAML object, or a folder with a file for each secret. In an object, a
+secret of a sub-namespace is named sub/namespace:KEY. - writes JSON to standard
+output, or YAML with -o yaml. JSON can hold only text.
+
+A file named like .env, prod.env or .env.local gets a variable for each secret.
+--format writes any dialect of dsvctl env render, whatever the name.
+
+With -n A,B, each secret comes from the last namespace that has it.
+
+An export is no backup: it has no history and is not encrypted.`,
+		Example: "  dsvctl secret export -n shop/dev .env\n  dsvctl secret export -n shop/prod --format k8s:shop - | kubectl apply -f -",
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		to := list[0]
+		isFolder := strings.HasSuffix(filepath.ToSlash(to), "/")
+		format := cmp.Or(o.format, exportFormatOf(to, a.set.Output))
+		asYAML := format == "yaml"
+		if _, err := os.Lstat(filepath.Clean(to)); to != "-" && (err == nil || format == "" && !isFolder) {
+			return usage("name a file or folder that is not there yet, and ends with .env, .json, .yaml or /")
+		}
+		if err := refuseEmptyLists(cmd); err != nil {
+			return err
+		}
+		switch {
+		case o.withMetadata && !asYAML:
+			return usage("--with-metadata needs YAML: name a file that ends with .yaml, or give -o yaml with -")
+		case isFolder && o.format != "":
+			return usage("--format is for a file, and " + to + " is a folder")
+		case !isFolder && !asYAML && format != "json":
+			return o.exportVariables(cmd.Context(), a, c, to, format)
+		}
+		all, attrs, err := o.readChosen(cmd.Context(), a, c, a.set.Namespace, o.below, o.chosen)
+		if err != nil {
+			return err
+		}
+		if dated := all.Dated(attrs); dated > 0 && !o.withMetadata {
+			a.note("note: the expiry or due date of %s is left out; --with-metadata keeps it in a YAML file", output.Some(dated, "secret"))
+		}
+		if objects := all.Objects(attrs); objects > 0 && !o.withMetadata {
+			a.note("note: after an import, Vault's clients would not see the fields of %s; --with-metadata keeps them in a YAML file",
+				output.Some(objects, "secret"))
+		}
+		if isFolder {
+			return all.WriteFolder(filepath.Clean(to), a.note)
+		}
+		var text []byte
+		if o.withMetadata {
+			text = all.EncodeWith(attrs)
+		} else if text, err = all.Encode(asYAML); err != nil {
+			return err
+		}
+		return writeExport(cmd.Context(), a, to, text, len(all))
+	})
+	cmd.Flags().BoolVar(&o.withMetadata, "with-metadata", false, "also write expiries, due dates, labels and JSON marks, as YAML that only dsvctl reads")
+	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also the namespaces below")
+	cmd.Flags().StringVar(&o.format, "format", "", "env, or a dialect such as docker, sh or json (default: by the file's name)")
+	completes(cmd, "format", append(dotenv.Dialects(), "env")...)
+	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		if name == "dialect" { // Users of env render know the flag by this name.
+			return "format"
+		}
+		return pflag.NormalizedName(name)
+	})
+	selectionFlags(cmd, &o.chosen)
+	o.atFlag(cmd, "the values of that time")
+	o.consistencyFlag(cmd)
+	o.takesLayers(a, cmd)
+	return cmd
+}
+
+// exportFormatOf returns the format that the name of a file stands for, or "". printed is the value of -o.
+func exportFormatOf(file, printed string) string {
+	switch ext := strings.ToLower(filepath.Ext(file)); {
+	case ext == ".yaml", ext == ".yml", file == "-" && printed == "yaml":
+		return "yaml"
+	case ext == ".json", file == "-":
+		return "json"
+	case ext == ".env", strings.HasPrefix(filepath.Base(file), ".env.") && ext != ".dsv": // A template gets committed.
+		return "env"
+	}
+	return ""
+}
+
+func (o *exportOptions) exportVariables(ctx context.Context, a *app, c *client.Client, to, format string) error {
+	if format == "env" {
+		format = "smart"
+	}
+	dialect, err := dotenv.ParseDialect(format)
+	if err != nil {
+		return usage("--format takes env or a dialect: " + err.Error())
+	}
+	if o.below {
+		return usage("variables have no namespaces: leave out --recursive, or join namespaces with -n A,B")
+	}
+	all, _, err := o.readChosen(ctx, a, c, a.set.Namespace, false, o.chosen)
+	if err != nil {
+		return err
+	}
+	text, err := all.EncodeEnv(dialect)
+	if err != nil {
+		return err
+	}
+	defer clear(text)
+	if format == "smart" {
+		a.tellUnlike(text)
+	}
+	if format == "github" && a.getenv("GITHUB_ACTIONS") == "true" {
+		maskInGitHub(a.stderr, slices.Collect(maps.Values(all)))
+	}
+	return writeExport(ctx, a, to, text, len(all))
+}
+
+func writeExport(ctx context.Context, a *app, to string, text []byte, secrets int) error {
+	file, err := outfile.Prepare(ctx, to, len(text), 0)
+	if err != nil {
+		return err
+	}
+	a.warnOfOutput(file)
+	a.note("exporting %s", output.Some(secrets, "secret"))
+	return file.Commit(text)
+}
