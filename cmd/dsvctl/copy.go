@@ -14,12 +14,14 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
-	"github.com/dsvault/dsv/internal/cli/terminal"
 	"github.com/dsvault/dsv/internal/cli/transfer"
 )
 
 // storeOptions are the flags of the commands that store many secrets.
-type storeOptions struct{ update, dry bool }
+type storeOptions struct {
+	update, dry bool
+	question    question
+}
 
 func (o *storeOptions) register(cmd *cobra.Command) {
 	updateFlag(cmd, &o.update)
@@ -30,11 +32,8 @@ func (o *storeOptions) register(cmd *cobra.Command) {
 func (o *storeOptions) storeAll(
 	ctx context.Context, a *app, c *client.Client, from, ns string, all transfer.Secrets, attrs map[string]transfer.Attributes,
 ) error {
-	plan, err := transfer.Target{Client: c, Namespace: ns, Update: o.update, Note: a.note}.Check(ctx, from, all, attrs)
-	if err != nil {
-		return err
-	}
-	return o.carryOut(ctx, a, plan, nil)
+	target := transfer.Target{Client: c, Namespace: ns, Update: o.update, Note: a.note}
+	return o.storeAsking(ctx, a, target, from, all, attrs, nil)
 }
 
 // carryOut stores a plan unless this is a dry run, and prints its rows and those of the secrets that were left alone.
@@ -58,8 +57,8 @@ func (o *storeOptions) carryOut(ctx context.Context, a *app, plan *transfer.Plan
 type copyOptions struct {
 	readOptions
 	storeOptions
-	chosen              transfer.Selection
-	below, missing, yes bool
+	chosen         transfer.Selection
+	below, missing bool
 }
 
 func secretCopy(a *app) *cobra.Command {
@@ -107,7 +106,7 @@ values, and asks first if you type it for a namespace.`,
 	})
 	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also the namespaces below")
 	cmd.Flags().BoolVar(&o.missing, "missing", false, "only keys that the target lacks; those that were deleted there stay so")
-	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask")
+	o.question.register(a, cmd)
 	selectionFlags(cmd, &o.chosen)
 	o.atFlag(cmd, "the values of that time")
 	o.storeOptions.register(cmd)
@@ -154,16 +153,24 @@ func (o *copyOptions) copyNamespace(ctx context.Context, a *app, c *client.Clien
 	if len(all)+len(kept) == 0 {
 		return o.nothingIn(from)
 	}
+	return o.storeAsking(ctx, a, target, from, all, attrs, kept)
+}
+
+// storeAsking checks and stores many secrets. A typed command asks before it replaces values.
+func (o *storeOptions) storeAsking(
+	ctx context.Context, a *app, target transfer.Target, from string, all transfer.Secrets, attrs map[string]transfer.Attributes, kept []dsv.Reference,
+) error {
+	to := cmp.Or(target.Namespace, "/")
 	plan, err := target.Check(ctx, from, all, attrs)
 	if err != nil {
 		return err
 	}
 	replaced := replacedBy(plan)
-	if len(replaced) == 0 || o.dry || o.yes || !terminal.Interactive(a.stdin, a.stdout) {
+	if len(replaced) == 0 || !o.question.isDue() {
 		return o.carryOut(ctx, a, plan, kept)
 	}
 	a.note("%s", strings.Join(replaced, "\n"))
-	if err := a.confirmName(ctx, "this replaces "+output.Some(len(replaced), "value")+" in "+a.clusterName(), to, false); err != nil {
+	if err := o.question.ask(to, "this replaces %s in %s", output.Some(len(replaced), "value"), a.clusterName()); err != nil {
 		return err
 	}
 	target.Note = func(string, ...any) {} // The first check has given the warnings.

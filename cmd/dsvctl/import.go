@@ -114,7 +114,7 @@ refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
 	for _, other := range []string{"update", "format", "literal"} {
 		cmd.MarkFlagsMutuallyExclusive("history", other)
 	}
-	return o.sync.question.register(a, cmd)
+	return o.question.register(a, cmd)
 }
 
 // importOne imports one source into a namespace.

@@ -20,7 +20,6 @@ import (
 type syncOptions struct {
 	prune, verify, dropDeleted bool
 	revive                     []string
-	question                   question
 }
 
 func (o *syncOptions) given() bool { return o.prune || o.verify || o.dropDeleted || len(o.revive) > 0 }
@@ -59,7 +58,7 @@ func (o *importOptions) importCluster(ctx context.Context, a *app, c *client.Cli
 		DryRun:      o.dry,
 		Note:        a.note,
 	}
-	if err := confirmPruning(ctx, o.sync.question, s, name); err != nil {
+	if err := confirmPruning(ctx, o.question, s, name); err != nil {
 		return err
 	}
 	err = s.Run(ctx)

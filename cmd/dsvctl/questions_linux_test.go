@@ -24,6 +24,10 @@ func TestTypedCommandsAsk(t *testing.T) {
 	if err := os.WriteFile(stale, []byte("roles: {}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	values := filepath.Join(dir, "values.env")
+	if err := os.WriteFile(values, []byte("STAYS=other\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	mover := filepath.Join(dir, "mover.token")
 	for _, step := range []struct{ command, answer, says string }{
 		{"role create a --rule a=read", "", "created role a"},
@@ -52,6 +56,8 @@ func TestTypedCommandsAsk(t *testing.T) {
 		{"secret purge from:GOES -y", "", "is purged"},
 		{"secret import dsv:self/from -n to --history --prune", "no\n", "not confirmed"},
 		{"secret import dsv:self/from -n to --history --prune -o json", "self\n", `"state": "purged"`},
+		{"secret import -n from --update " + values, "no\n", "not confirmed"},
+		{"secret import -n from --update -o json " + values, "from\n", `"state": "changed"`},
 		{"mount create m", "", "m"},
 		{"secret generate m:K --field f", "", "version 1"},
 		{"secret generate staging:K", "", "version 1"},

@@ -95,7 +95,8 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 	var version versionOptions
 	cmd := a.writing(&cobra.Command{
 		Use: verb + " [NS:]KEY [-|@FILE]", Short: short, Args: args(1, 2),
-		Long: short + ".\n\nThe value comes from standard input (-), from a file (@FILE), or from a prompt on\na terminal. A single line loses its line end, as in $(…); a value of several lines\nkeeps every byte, and so does any value with --exact. An empty input is an\nerror without --allow-empty.\n\n" + versionHelp,
+		Example: "  dsvctl secret " + verb + " team-a/app:DB_PASSWORD\n  dsvctl secret " + verb + " team-a/app:TLS_KEY @tls.key",
+		Long:    short + ".\n\nThe value comes from standard input (-), from a file (@FILE), or from a prompt on\na terminal. A single line loses its line end, as in $(…); a value of several lines\nkeeps every byte, and so does any value with --exact. An empty input is an\nerror without --allow-empty.\n\n" + versionHelp,
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		o.JSON = flags.isJSON
 		if err := version.addTo(o); err != nil {
