@@ -77,7 +77,9 @@ func (a *app) auditFilter(flags auditFlags, secret string) (dsv.AuditFilter, err
 		Since:     flags.since.Time,
 		Until:     flags.until.Time,
 	}
-	if secret != "" {
+	if ns := bareNamespace(secret); ns != secret {
+		f.Namespace = strings.Trim(ns, "/")
+	} else if secret != "" {
 		p, err := a.path(secret)
 		if err != nil {
 			return f, err
@@ -110,7 +112,7 @@ func auditList(a *app) *cobra.Command {
 	var after string
 	var limit int
 	cmd := a.remote(&cobra.Command{
-		Use: "list [[NS:]KEY]", Short: "List events, the newest first", Args: args(0, 1),
+		Use: "list [[NS:]KEY | NS:]", Short: "List events, the newest first", Args: args(0, 1),
 		Long: `List the events of one secret, of the namespace -n and those below it, or all
 that the token may see. Repetitions within a minute are one event with a count.
 The token needs the verb audit.

@@ -17,6 +17,7 @@ func auditVerify(a *app) *cobra.Command {
 	var since bound
 	cmd := a.remote(&cobra.Command{
 		Use: "verify", Short: "Check that no node's records were changed or dropped", Args: args(0, 0),
+		Example: "  dsvctl audit verify",
 		Long: `Have each node read all its records and copies, and compare their hash chains with
 the signed heads that the other nodes keep. The exit code is 6 if a chain was
 changed, has lost records before their time, or could not be checked.
