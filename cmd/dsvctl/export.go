@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/cli/outfile"
@@ -74,7 +73,10 @@ An export is no backup: it has no history and is not encrypted.`,
 				output.Some(objects, "secret"))
 		}
 		if isFolder {
-			return all.WriteFolder(filepath.Clean(to), a.note)
+			if err := all.WriteFolder(filepath.Clean(to), a.note); err != nil {
+				return err
+			}
+			return printExported(a, to, len(all))
 		}
 		var text []byte
 		if o.withMetadata {
@@ -88,12 +90,6 @@ An export is no backup: it has no history and is not encrypted.`,
 	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also the namespaces below")
 	cmd.Flags().StringVar(&o.format, "format", "", "env, or a dialect such as docker, sh or json (default: by the file's name)")
 	completes(cmd, "format", append(dotenv.Dialects(), "env")...)
-	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		if name == "dialect" { // Users of env render know the flag by this name.
-			return "format"
-		}
-		return pflag.NormalizedName(name)
-	})
 	selectionFlags(cmd, &o.chosen)
 	o.atFlag(cmd, "the values of that time")
 	o.consistencyFlag(cmd)
@@ -150,5 +146,12 @@ func writeExport(ctx context.Context, a *app, to string, text []byte, secrets in
 	}
 	a.warnOfOutput(file)
 	a.note("exporting %s", output.Some(secrets, "secret"))
-	return file.Commit(text)
+	if err := file.Commit(text); err != nil || to == "-" {
+		return err
+	}
+	return printExported(a, to, secrets)
+}
+
+func printExported(a *app, file string, secrets int) error {
+	return a.printOr(map[string]any{"file": file, "exported": secrets}, "")
 }
