@@ -34,7 +34,7 @@ is never sent. Name it with --admin-token-file or DSV_ADMIN_TOKEN_FILE.
 
 Only an operator key can create an administrator's token, or with --verb manage
 that of an admin for one prefix:
-  dsvctl token create NAME --verb admin --prefix / --with operator-1.key`,
+  dsvctl token create NAME --verb admin --prefix / --admin-token-file operator-1.key`,
 		Example: "  dsvctl token create ci --prefix team-a --verb reader --ttl 30d --out ci.token",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		if len(list) > 0 && r.Name != "" {
