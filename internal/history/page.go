@@ -9,7 +9,7 @@ import (
 )
 
 // MaxChanges is how many changes end a page early. An entry with more goes on as the first of the next page.
-const MaxChanges = 5000
+const MaxChanges = 2000
 
 // Page collects the newest changes of a namespace, in memory that does not grow with its history.
 // It never ends within an instant, since the next page begins before one.
@@ -21,11 +21,19 @@ type Page struct {
 	dropped time.Time // the newest instant for which the page has no room
 }
 
+// Horizon returns the time before which the page takes no more changes.
+func (p *Page) Horizon() time.Time {
+	if p.dropped.IsZero() {
+		return p.Options.Since
+	}
+	return p.dropped.Add(time.Microsecond)
+}
+
 // Add takes changes in any order.
 func (p *Page) Add(changes ...Change) {
 	for _, c := range changes {
 		isTooNew := !p.Options.Before.IsZero() && !c.At.Before(p.Options.Before)
-		if isTooNew || c.At.Before(p.Options.Since) || !c.At.After(p.dropped) {
+		if isTooNew || c.At.Before(p.Horizon()) {
 			continue
 		}
 		p.changes = append(p.changes, c)

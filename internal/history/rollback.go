@@ -15,7 +15,7 @@ import (
 // Secret is what a rollback must know of one name.
 type Secret struct {
 	Path     dsv.Path
-	Versions []dsv.Version // ascending, as they appear now
+	Versions []dsv.Version // ascending, as they appear now; at least those of meta.HistorySince
 	Labels   dsv.Labels
 	Limits   dsv.Limits // the effective ones
 	Allows   func(auth.Verb) bool

@@ -232,6 +232,13 @@ func History(tx store.Txn, p dsv.Partition, path dsv.Path, count func(Version) e
 // HistoryAfter is History for the versions whose Number exceeds after.
 func HistoryAfter(
 	tx store.Txn, p dsv.Partition, path dsv.Path, after uint64, count func(Version) error,
+) ([]Version, error) {
+	return readHistory(tx, p, path, after, count, func([]byte) bool { return false })
+}
+
+// readHistory is HistoryAfter. Of the leading rows for which isOld reports true, it decodes only the last.
+func readHistory(
+	tx store.Txn, p dsv.Partition, path dsv.Path, after uint64, count func(Version) error, isOld func(row []byte) bool,
 ) (versions []Version, err error) {
 	s, ok, err := LookupSecret(tx, p, path)
 	if err != nil || !ok {
@@ -241,8 +248,7 @@ func HistoryAfter(
 	if err != nil {
 		return nil, err
 	}
-	page := store.Page{After: versionKey(p, path, max(after, s.GetPurgedTo())), Limit: store.PageRows}
-	err = store.Walk(tx, versionPrefix(p, path), page, func(it store.Row) (bool, error) {
+	add := func(it store.Row) error {
 		v, err := versionOfRow(s, tx, p, it)
 		if !v.Destroyed {
 			v.Stolen = thefts.shardsAt(v.CommittedOffset, v.exposure)
@@ -250,8 +256,26 @@ func HistoryAfter(
 		if versions = append(versions, v); err == nil && count != nil {
 			err = count(v)
 		}
-		return true, err
+		return err
+	}
+	var lastOld store.Row
+	page := store.Page{After: versionKey(p, path, max(after, s.GetPurgedTo())), Limit: store.PageRows}
+	err = store.Walk(tx, versionPrefix(p, path), page, func(it store.Row) (bool, error) {
+		switch {
+		case len(versions) > 0:
+		case isOld(it.Value):
+			lastOld = it
+			return true, nil
+		case lastOld.Key != nil:
+			if err := add(lastOld); err != nil {
+				return false, err
+			}
+		}
+		return true, add(it)
 	})
+	if err == nil && len(versions) == 0 && lastOld.Key != nil {
+		err = add(lastOld)
+	}
 	var all *metapb.Destruction
 	for i, v := range slices.Backward(versions) {
 		if all = cmp.Or(v.ofAll, all); v.Destruction == nil && v.Number > all.GetAfter() {

@@ -271,5 +271,26 @@ func (e environment) againstModel(r *rand.Rand) {
 		if again := e.plan(times[i], lost...); len(again.Steps) > 0 {
 			e.Fatalf("round %d to %d: a repetition has the steps %+v", round, i, again.Steps)
 		}
+		e.checkHistorySince(times[i])
+	}
+}
+
+// checkHistorySince compares the whole history with a part, for which the nodes pass over old versions.
+func (e environment) checkHistorySince(since time.Time) {
+	changes := func(o dsv.HistoryOptions) (all []string) {
+		o.Limit = dsv.MaxList
+		h, err := e.c.NamespaceHistory(e.Context(), e.ns, &o)
+		e.must(err)
+		for _, entry := range h.Entries {
+			all = append(all, lists.Map(entry.Changes, func(c dsv.KeyChange) string { return fmt.Sprint(c) })...)
+		}
+		return all
+	}
+	whole := changes(dsv.HistoryOptions{})
+	parts := append(changes(dsv.HistoryOptions{Before: since}), changes(dsv.HistoryOptions{Since: since})...)
+	slices.Sort(whole)
+	slices.Sort(parts)
+	if len(whole) == 0 || !slices.Equal(whole, parts) {
+		e.Fatalf("the history has %v, and its parts have %v", whole, parts)
 	}
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/history"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -23,7 +22,7 @@ func (h HistoryReader) NamespaceHistory(ctx context.Context, s *Session, ns dsv.
 	out.Position, err = h.scan(ctx, s, ns, o.Consistency, o.MinPosition, func(scan *historyScan) error {
 		page := history.Page{Options: o}
 		err := scan.each(auth.List|auth.History, "", func(path dsv.Path, row *metapb.SecretRow) (bool, error) {
-			changes, err := scan.changes(path, row)
+			changes, err := scan.changes(path, row, page.Horizon())
 			page.Add(changes...)
 			return true, err
 		})
@@ -142,10 +141,10 @@ func (h *historyScan) each(verbs auth.Verb, after string, visit func(dsv.Path, *
 	}
 }
 
-// versions returns those of a secret whose meta.Version.Number exceeds after.
-func (h *historyScan) versions(path dsv.Path, after uint64) ([]dsv.Version, error) {
+// charge returns a function that charges the caller for the versions of one history.
+func (h *historyScan) charge() func(meta.Version) error {
 	size := 0
-	versions, err := meta.HistoryAfter(h.tx, h.partition, path, after, func(v meta.Version) error {
+	return func(v meta.Version) error {
 		size += versionBytes + intervalBytes*len(v.Intervals)
 		more := size - h.charged
 		if more <= 0 {
@@ -153,17 +152,27 @@ func (h *historyScan) versions(path dsv.Path, after uint64) ([]dsv.Version, erro
 		}
 		h.charged = size
 		return h.by.Reserve(more)
-	})
-	return lists.Map(versions, func(v meta.Version) dsv.Version {
-		out := describe(v.At(h.now.UnixMicro()))
-		out.Stolen = h.c.isExposed(v.Stolen)
-		return out
-	}), err
+	}
 }
 
-// changes returns what was done under a name. A purge has removed all before it.
-func (h *historyScan) changes(path dsv.Path, row *metapb.SecretRow) ([]history.Change, error) {
-	versions, err := h.versions(path, 0)
+// versionsSince returns the versions of a secret that matter from a time on.
+func (h *historyScan) versionsSince(path dsv.Path, since time.Time) ([]dsv.Version, error) {
+	versions, err := meta.HistorySince(h.tx, h.partition, path, since.UnixMicro(), h.charge())
+	return h.describe(versions), err
+}
+
+func (h *historyScan) describe(versions []meta.Version) []dsv.Version {
+	out := make([]dsv.Version, len(versions))
+	for i, v := range versions {
+		out[i] = describe(v.At(h.now.UnixMicro()))
+		out[i].Stolen = h.c.isExposed(v.Stolen)
+	}
+	return out
+}
+
+// changes returns what was done under a name, and is exact from a time on. A purge has removed all before it.
+func (h *historyScan) changes(path dsv.Path, row *metapb.SecretRow, since time.Time) ([]history.Change, error) {
+	versions, err := h.versionsSince(path, since)
 	if err != nil {
 		return nil, err
 	}
@@ -188,7 +197,7 @@ func (h *historyScan) secret(path dsv.Path, row *metapb.SecretRow, inherited *me
 		Importing: row.GetImporting(),
 		Synced:    row.GetSyncMark() != "",
 	}
-	if s.Versions, err = h.versions(path, 0); err != nil {
+	if s.Versions, err = h.versionsSince(path, at); err != nil {
 		return s, err
 	}
 	if row.GetLabeled() {
@@ -213,11 +222,11 @@ func (h *historyScan) addLastChanges(out []dsv.Name, listed []meta.Listed) error
 		if err != nil {
 			return err
 		}
-		lastTwo, err := h.versions(path, max(row.GetLastVersion(), 2)-2)
+		lastTwo, err := meta.HistoryAfter(h.tx, h.partition, path, max(row.GetLastVersion(), 2)-2, h.charge())
 		if err != nil {
 			return err
 		}
-		change := history.Last(lastTwo)
+		change := history.Last(h.describe(lastTwo))
 		if change.AuthorName, err = h.nameOf(change.Author); err != nil {
 			return err
 		}
