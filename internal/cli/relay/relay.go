@@ -19,7 +19,7 @@ import (
 const maxBody = 2 * dsv.MaxBatchBytes
 
 // forwarded are the routes that the pages use. None of them makes a token, which would outlive the relay.
-var forwarded = []string{"GET /v1/", "POST /v1/ns/{ns}/batch"}
+var forwarded = []string{"GET /v1/", "POST /v1/ns/{ns}/batch", "POST /v1/ns/{ns}/env"}
 
 var (
 	errNoSession = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "this tab is not signed in")

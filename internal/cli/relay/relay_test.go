@@ -61,6 +61,7 @@ func TestRelayForwardsOnlyForASession(t *testing.T) {
 		{"GET", "relay.test/v1/whoami", "", 401, "not signed in"},
 		{"GET", "relay.test/v1/whoami", rl.sessions.newTicket(), 401, "not signed in"},
 		{"GET", "other.test/v1/whoami", key, 421, ""},
+		{"POST", "relay.test/v1/ns/a/env", key, 200, "Bearer dsv.a.b /v1/ns/a/env"},
 		{"POST", "relay.test/v1/token/children", key, 405, ""},
 		{"GET", "relay.test/ui/missing.js", "", 404, ""},
 		{"GET", "relay.test/ui/settings.json", "", 200, `"cluster":"staging"`},
