@@ -4,6 +4,8 @@ import "./sign-in.mjs";
 import "./secrets.mjs";
 import "./edits.mjs";
 import "./list.mjs";
+import "./selection.mjs";
+import "./history.mjs";
 import "./grid.mjs";
 import "./renewals.mjs";
 import "./parsers.mjs";

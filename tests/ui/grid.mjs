@@ -43,7 +43,11 @@ test("the grid shows what is missing, and copies it with its form, dates and lab
   assert.deepEqual(await page.locator("th a").allTextContents(), ["store/dev", "store/staging", "store/prod"]);
   assert.deepEqual(reads, []);
   await click(page, "Read and compare values");
-  await see(row(page, "STRIPE_KEY"), "different");
+  await see(row(page, "STRIPE_KEY"), "shared");
+  assert.deepEqual(await row(page, "STRIPE_KEY").locator(".cell .warn").allTextContents(), ["A", "A"]);
+  await page.getByLabel("Only shared").check();
+  assert.deepEqual(await page.locator("td > code").allTextContents(), ["OLD_FLAG", "SMTP_HOST", "STRIPE_KEY"]);
+  await page.getByLabel("Only shared").uncheck();
   assert.deepEqual(await row(page, "STRIPE_KEY").locator(".cell .badge").allTextContents(), ["A", "A", "B"]);
   assert.doesNotMatch(await page.content(), /sk_live/);
   await click(page, "Reveal store/prod:STRIPE_KEY");

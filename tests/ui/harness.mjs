@@ -36,14 +36,15 @@ export const ctl = (line, ...more) =>
 
 const namespaceURL = (namespace) => `${nodes[1]}/v1/ns/${encodeURIComponent(namespace)}`;
 
-export async function put(namespace, values, options = {}) {
-  const operations = Object.entries(values).map(([key, value]) => ({
-    op: "put",
-    key,
-    value: Buffer.from(value).toString("base64"),
-    ...options,
-  }));
-  const response = await api.post(`${namespaceURL(namespace)}/batch`, { data: { operations } });
+/** Writes in one transaction. The value null deletes. */
+export async function put(namespace, values, options = {}, as = token) {
+  const operations = Object.entries(values).map(([key, value]) =>
+    value === null
+      ? { op: "delete", key }
+      : { op: "put", key, value: Buffer.from(value).toString("base64"), ...options },
+  );
+  const headers = { Authorization: `Bearer ${as}` };
+  const response = await api.post(`${namespaceURL(namespace)}/batch`, { headers, data: { operations } });
   assert.ok(response.ok(), await response.text());
 }
 
@@ -115,6 +116,8 @@ export async function see(scope, text) {
   }
 }
 
+export const onPhone = (page) => page.setViewportSize({ width: 375, height: 800 });
+
 export const inDays = (days) => new Date(Date.now() + days * 86_400_000).toISOString();
 
 /** Returns a list that collects the requests with which the page may read values. */
@@ -134,11 +137,27 @@ export async function answer(page, reply, action) {
   return answered;
 }
 
-/** Saves a screenshot. It fails if the page is wider than the window, or breaks any default rule of axe-core. */
+/** Runs in the page, and returns the words of short names in its tables that are spread over two lines. */
+function brokenWords() {
+  const texts = [...document.querySelectorAll(":is(th, td) :is(code, .name, .badge)")]
+    .flatMap((element) => [...element.childNodes])
+    .filter((node) => node instanceof Text && node.length <= 24);
+  return texts.flatMap((node) =>
+    [...node.data.matchAll(/\w+/g)].flatMap(({ 0: word, index }) => {
+      const range = new Range();
+      range.setStart(node, index);
+      range.setEnd(node, index + word.length);
+      return range.getClientRects().length > 1 ? [word] : [];
+    }),
+  );
+}
+
+/** Saves a screenshot. It fails if the page is too wide, splits a short name, or breaks any default rule of axe-core. */
 export async function inspect(page, name, fullPage = true) {
   await settled(page);
   await page.screenshot({ path: `${tools}screenshots/${name}.png`, fullPage, caret: "initial" });
   assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} is too wide`);
+  assert.deepEqual(await page.evaluate(brokenWords), [], `${name} splits names`);
   if (await page.evaluate(() => !window.axe)) await page.evaluate(axeSource);
   const findings = await page.evaluate(async () => {
     const { violations } = await axe.run({ preload: false, resultTypes: ["violations"] });

@@ -11,6 +11,7 @@ test("a node is killed meanwhile, and comes back", async (t) => {
   await put("billing", { OUTAGE: "before" });
   const direct = await signedIn(t, "cluster");
   const relayed = await open(t, await startRelay(t).nextLink());
+  await relayed.getByRole("link", { name: "Cluster" }).click();
   await see(direct, "Healthy");
   await relayed.getByLabel("2 nodes can fail").waitFor();
   await visit(relayed, "secret?namespace=billing&key=OUTAGE");

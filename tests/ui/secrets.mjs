@@ -100,7 +100,7 @@ test("a .env file is stored whole or not at all, and namespaces are compared", a
 
   await page.locator("main").getByRole("link", { name: "Compare" }).click();
   await click(page, "Read and compare values");
-  for (const [key, result] of Object.entries({ SMTP: "same", SESSION: "missing", API: "different" }))
+  for (const [key, result] of Object.entries({ SMTP: "shared", SESSION: "missing", API: "different" }))
     await see(row(page, key), result);
   assert.doesNotMatch(await page.content(), /live-key/);
 });

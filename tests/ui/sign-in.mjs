@@ -25,7 +25,7 @@ import {
 
 const stored = (page) => page.evaluate(() => Object.values(sessionStorage).join());
 
-test("a pasted token is not stored, and signing out revokes its child", async (t) => {
+test("a pasted token is not stored, a second tab shares its child, and signing out ends both", async (t) => {
   const page = await open(t, `${nodes[0]}/ui`);
   await see(page, "Sign in to DSV");
   await inspect(page, "sign-in");
@@ -49,10 +49,15 @@ test("a pasted token is not stored, and signing out revokes its child", async (t
   await see(page, "Sign out");
   const child = await stored(page);
   assert.ok(!child.includes(token.split(".").at(-1)));
+  const second = await page.context().newPage();
+  await second.goto(`${nodes[0]}/ui/`);
+  await see(second, "New secret");
+  assert.equal(await stored(second), child);
   assert.deepEqual(await page.context().storageState(), { cookies: [], origins: [] });
   await click(page, "Sign out");
   await see(page, "Signed out.");
-  assert.equal(await stored(page), "");
+  await see(second, "Your session has ended");
+  assert.deepEqual([await stored(page), await stored(second)], ["", ""]);
   const answer = await api.get(`${nodes[0]}/v1/whoami`, { headers: { Authorization: `Bearer ${child}` } });
   assert.equal(answer.status(), 401);
 });
@@ -75,7 +80,7 @@ test("dsvctl ui signs one tab in for each link", async (t) => {
   const file = `${dir}/${readdirSync(dir)[0]}/console.html`;
   assert.equal(statSync(file).mode & 0o077, 0);
   const page = await open(t, `file://${file}`);
-  await see(page, "nodes answer");
+  await see(page, "New secret");
   await see(page.locator(".brand"), new URL(nodes[0]).host);
   assert.doesNotMatch(page.url(), /ticket/);
   assert.doesNotMatch(await stored(page), /dsv\./);
@@ -84,7 +89,7 @@ test("dsvctl ui signs one tab in for each link", async (t) => {
   await see(page, "This link was used already");
   relay.child.stdin.write("\n");
   await page.goto(await relay.nextLink());
-  await see(page, "nodes answer");
+  await see(page, "New secret");
   relay.child.kill("SIGINT");
   await once(relay.child, "exit");
   assert.deepEqual(readdirSync(dir), []);
@@ -113,7 +118,7 @@ test("a read-only token is offered no change, and its revocation ends the sessio
   await click(page, "Reveal");
   await see(page, "readable");
   assert.equal(await changes.count(), 0);
-  for (const route of ["cluster", "audit", "access"]) {
+  for (const route of ["cluster", "audit", "access", "history?namespace=docs/site"]) {
     await visit(page, route);
     await see(page, "This needs the verb");
   }

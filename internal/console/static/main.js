@@ -7,7 +7,7 @@ import { div, fill, h } from "./lib/dom.js";
 import { hasEditedDialog, mayLeaveDialog } from "./lib/forms.js";
 import { returnFromProvider } from "./lib/oidc.js";
 import { address, currentRoute } from "./lib/routes.js";
-import { forget, may, redeem, resume, session, signOut } from "./lib/session.js";
+import { forget, joinSession, may, redeem, resume, session, shareSession, signOut } from "./lib/session.js";
 import { showName } from "./lib/text.js";
 import { button, failure, link, notice, toast } from "./lib/widgets.js";
 import { accessPage } from "./pages/access.js";
@@ -17,6 +17,7 @@ import { comparePage } from "./pages/compare.js";
 import { drafts, dropUntouched, unsavedNamespaces } from "./pages/draft.js";
 import { expiringPage } from "./pages/expiring.js";
 import { exposedPage } from "./pages/exposed.js";
+import { historyPage } from "./pages/history.js";
 import { importPage } from "./pages/import.js";
 import { secretPage } from "./pages/secret.js";
 import { secretsPage } from "./pages/secrets.js";
@@ -24,15 +25,16 @@ import { signInPage } from "./pages/sign-in.js";
 
 /** @type {Record<string, {title: string, render: (visit: Visit) => Content, parent?: string}>} */
 const PAGES = {
-  cluster: { title: "Cluster", render: clusterPage },
   secrets: { title: "Secrets", render: secretsPage },
   secret: { title: "Secret", render: secretPage, parent: "secrets" },
+  history: { title: "History", render: historyPage, parent: "secrets" },
   import: { title: "Import", render: importPage, parent: "secrets" },
   compare: { title: "Compare", render: comparePage },
   expiring: { title: "Expiring", render: expiringPage },
   audit: { title: "Audit", render: auditPage },
   exposed: { title: "After a leak", render: exposedPage, parent: "audit" },
   access: { title: "Access", render: accessPage },
+  cluster: { title: "Cluster", render: clusterPage },
 };
 
 const app = /** @type {HTMLElement} */ (document.getElementById("app"));
@@ -54,7 +56,7 @@ function show(reason) {
   if (session.me.caller !== author) drafts.clear();
   author = session.me.caller;
   const route = currentRoute();
-  const home = may("observe") ? "cluster" : "secrets";
+  const home = may("observe") && !may("list") && !may("read") ? "cluster" : "secrets";
   const name = Object.hasOwn(PAGES, route.page) ? route.page : home;
   const page = PAGES[name];
   const main = h("main", { class: "stack", tabindex: -1 }, page.render({ query: route.query, signal: visit.signal }));
@@ -117,6 +119,7 @@ async function start() {
     else if (provider && new URLSearchParams(location.search).has("state")) await returnFromProvider(provider);
     else await resume();
     show();
+    if (!session.me) joinSession(show, visit.signal);
   } catch (error) {
     show(failure(error));
   }
@@ -151,4 +154,5 @@ credentials.onRefused = () => {
 addEventListener("hashchange", navigate);
 addEventListener("beforeunload", guardUnsaved);
 addEventListener("keydown", focusSearch);
+shareSession();
 start();

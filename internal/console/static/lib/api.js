@@ -13,7 +13,8 @@ export const credentials = { token: "", onRefused: () => {} };
 export class Problem extends Error {
   /**
    * @param {number} status
-   * @param {{code?: string, detail?: string, index?: number, field?: string, gone?: string, moved_to?: string}} problem
+   * @param {{code?: string, detail?: string, index?: number, field?: string, gone?: string, moved_to?: string,
+   *   faults?: {name?: string, detail: string}[]}} problem
    */
   constructor(status, { code = "", detail = `The server answered with status ${status}.`, index = 0, ...more }) {
     super(detail.charAt(0).toUpperCase() + detail.slice(1));
@@ -23,6 +24,7 @@ export class Problem extends Error {
     this.field = more.field;
     this.gone = more.gone;
     this.movedTo = more.moved_to;
+    this.faults = more.faults ?? [];
   }
 }
 

@@ -24,7 +24,7 @@ function pathElement(name) {
 }
 
 /** @param {string} namespace */
-const namespaceURL = (namespace) => "/v1/ns/" + pathElement(namespace);
+export const namespaceURL = (namespace) => "/v1/ns/" + pathElement(namespace);
 
 /** @param {Path} path */
 export const secretURL = ({ namespace, key }) => `${namespaceURL(namespace)}/secrets/${pathElement(key)}`;
@@ -45,6 +45,20 @@ export async function listNamespaces(signal, deleted = true) {
 export async function* listSecrets(namespace, signal, filter = { deleted: true }) {
   for await (const page of pages(namespaceURL(namespace) + "/secrets", { limit: MAX_PAGE, ...filter }, signal)) {
     yield (page.names ?? []).map((/** @type {Name} */ name) => ({ ...name, namespace, position: page.position }));
+  }
+}
+
+/** Is like listSecrets, and adds the last changes unless the node is too old for that. @param {string} namespace @param {AbortSignal} signal */
+export async function* listWithChanges(namespace, signal) {
+  let after = "";
+  try {
+    for await (const names of listSecrets(namespace, signal, { deleted: true, last_change: true })) {
+      after = names.at(-1)?.key ?? after;
+      yield names;
+    }
+  } catch (error) {
+    if (!hasStatus(error, 400)) throw error;
+    yield* listSecrets(namespace, signal, { deleted: true, after });
   }
 }
 
@@ -100,15 +114,22 @@ export async function read(path, version = 0) {
   return { value: "", ...found };
 }
 
+/** Is readVersions for live secrets. @param {string} namespace @param {string[]} keys @param {AbortSignal} signal */
+export function readMany(namespace, keys, signal) {
+  const live = keys.map((key) => ({ key }));
+  return readVersions(namespace, live, signal);
+}
+
 /**
- * Reads live secrets in the order of keys, in as many batches as their number and size demand. They have no labels.
- * @param {string} namespace @param {string[]} keys @param {AbortSignal} signal @returns {Promise<Found[]>}
+ * Reads secrets in the given order, in as many batches as their number and size demand. They have no labels.
+ * @param {string} namespace @param {{key: string, version?: number}[]} wanted @param {AbortSignal} signal
+ * @returns {Promise<Found[]>}
  */
-export async function readMany(namespace, keys, signal) {
+export async function readVersions(namespace, wanted, signal) {
   const found = [];
   let size = MAX_BATCH;
-  while (found.length < keys.length) {
-    const operations = keys.slice(found.length, found.length + size).map((key) => ({ op: "get", key }));
+  while (found.length < wanted.length) {
+    const operations = wanted.slice(found.length, found.length + size).map((one) => ({ op: "get", ...one }));
     try {
       const { results, position } = await request(namespaceURL(namespace) + "/batch", { body: { operations }, signal });
       found.push(...results.map((/** @type {Found} */ secret) => ({ ...secret, position })));
@@ -181,10 +202,33 @@ export async function write(namespace, operations) {
         op === "create" && error.code === "exists" ? "exists already" : "was changed by somebody else meanwhile";
       throw new Conflict(`${showName(key)} ${what}. Nothing was stored.`);
     }
+    if (hasStatus(error, 410) && error.code === "destroyed") {
+      const { key } = operations[Math.max(0, error.index - 1)];
+      throw new Error(`The value of ${showName(key)} was destroyed, and cannot come back. Nothing was stored.`);
+    }
     if (hasStatus(error, 0, 504)) {
       throw new Error("It is not known whether the change was stored. Look at the secret before you try again.");
     }
     throw error;
+  }
+}
+
+/**
+ * Applies operations in as few transactions as they fit. If a later one fails, the error says how many were applied.
+ * @param {string} namespace @param {Operation[]} operations @param {string} done begins that error, like "Copied"
+ * @param {(batch: Operation[]) => void} [onStored]
+ */
+export async function writeInBatches(namespace, operations, done, onStored) {
+  let count = 0;
+  for (const batch of splitBatches(operations)) {
+    try {
+      await write(namespace, batch);
+    } catch (error) {
+      if (count === 0 || !(error instanceof Error)) throw error;
+      throw new Error(`${done} ${count} of ${operations.length}. For the rest: ${error.message}`);
+    }
+    count += batch.length;
+    onStored?.(batch);
   }
 }
 

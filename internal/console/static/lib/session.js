@@ -1,10 +1,14 @@
 // Knows who is signed in. Only a short-lived token is kept across a reload, in the storage of this tab.
+// A new tab gets that token from the open ones, so nothing has to outlast them.
 
 /** @import {Identity, Settings} from "./types.js" */
 import { credentials, hasStatus, request } from "./api.js";
 import { covers } from "./rules.js";
 
 const STORED = "dsv.session";
+
+/** It reaches the tabs of the same origin in the same profile of the browser. */
+const otherTabs = new BroadcastChannel(STORED);
 
 /** @type {{settings: Settings, me: ?Identity}} */
 export const session = { settings: {}, me: null };
@@ -52,6 +56,34 @@ export async function resume() {
   }
 }
 
+/** Hands the stored token to each tab that asks, and ends the session when a tab that has it signs out. */
+export function shareSession() {
+  otherTabs.addEventListener("message", ({ data }) => {
+    const token = sessionStorage.getItem(STORED);
+    if (!token || !session.me) return;
+    if (data.wanted) otherTabs.postMessage({ offered: token });
+    if (data.ended === token) credentials.onRefused();
+  });
+}
+
+/**
+ * Asks the open tabs for their session, and takes the first that works, unless the signal has ended by then.
+ * @param {() => void} joined @param {AbortSignal} signal
+ */
+export function joinSession(joined, signal) {
+  /** @param {MessageEvent} event */
+  async function consider({ data: { offered: token } }) {
+    const me = token && (await request("/v1/whoami", { token, signal }).catch(() => null));
+    if (!me || session.me) return;
+    sessionStorage.setItem(STORED, token);
+    credentials.token = token;
+    session.me = me;
+    joined();
+  }
+  otherTabs.addEventListener("message", consider, { signal });
+  otherTabs.postMessage({ wanted: true });
+}
+
 /** Signs in with the ticket of a link from dsvctl ui. @param {string} ticket */
 export async function redeem(ticket) {
   const { token } = await request("/session", { method: "POST", token: ticket });
@@ -83,11 +115,12 @@ export function forget() {
   session.me = null;
 }
 
-/** Forgets the token at once, and then revokes it if it was made for this tab. */
+/** Forgets the token at once in all tabs, and then revokes it if it was made for the console. */
 export async function signOut() {
   const token = sessionStorage.getItem(STORED);
   forget();
   if (!token) return;
+  otherTabs.postMessage({ ended: token });
   if (session.settings.relay) await request("/session", { method: "DELETE", token });
   else await request("/v1/token/revoke", { method: "POST", token });
 }

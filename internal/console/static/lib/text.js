@@ -41,6 +41,12 @@ export const number = (count) => (count < 0 ? "–" : count.toLocaleString("en")
 /** @param {number} count @param {string} noun */
 export const plural = (count, noun) => `${number(count)} ${noun}${count === 1 ? "" : "s"}`;
 
+/** Names the first few of a list, and counts the rest. @param {string[]} texts */
+export function someOf(texts, most = 5) {
+  const first = texts.slice(0, most).join(", ");
+  return texts.length > most ? `${first} and ${number(texts.length - most)} more` : first;
+}
+
 /** Returns a stored name for people. Invisible characters and % itself stay escaped. @param {string} name */
 export function showName(name) {
   try {

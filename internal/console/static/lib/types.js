@@ -30,8 +30,9 @@
  * @typedef {Record<string, string>} Labels
  * @typedef {{ttl_seconds?: number, max_versions?: number, no_destroy?: boolean}} Limits
  * @typedef {{namespace: string, key: string}} Path
+ * @typedef {{author?: string, author_name?: string}} Authored
  * @typedef {Path & {version: number, deleted?: boolean, stolen?: boolean, expires?: string, due?: string,
- *   labels?: Labels, position?: string, changed?: number}} Name
+ *   labels?: Labels, position?: string, changed?: number, last_change?: Authored & {at: string, action: string}}} Name
  * @typedef {Path & {version: number, value: string, json?: boolean, expires?: string, ttl_seconds?: number,
  *   due?: string, labels?: Labels, valid_from?: string, position?: string}} Found
  * @typedef {{valid_from: string, valid_to: ?string}} Interval

@@ -2,7 +2,7 @@
 
 /** @import {Content} from "./dom.js" */
 /** @import {Query} from "./api.js" */
-/** @import {Labels, Path} from "./types.js" */
+/** @import {Authored, Labels, Path} from "./types.js" */
 /** @typedef {"good" | "warn" | "bad" | "accent" | "plain"} Tone */
 import { div, fill, h } from "./dom.js";
 import { address } from "./routes.js";
@@ -38,6 +38,10 @@ export const secretLink = ({ namespace, key }, text = showName(key)) =>
 
 /** @param {string} time */
 export const when = (time) => h("time", { datetime: time, title: dateTime(time) }, fromNow(time));
+
+/** @param {Authored} change */
+export const authorOf = ({ author, author_name: name }) =>
+  h("bdi", { title: [name, author].filter(Boolean).join(", ") }, name || author || "unknown");
 
 /** @param {string} time @returns {Tone} */
 function urgency(time) {

@@ -73,6 +73,9 @@ function change(text, ...commands) {
   const show = () =>
     openDialog(
       "Run this as an administrator",
+      muted(
+        "A change of access is signed with an admin token. That never enters a browser, where a node could take it.",
+      ),
       commands.map((words) => command(["dsvctl", ...words].map(shellWord).join(" "))),
       dialogActions("Close"),
     );

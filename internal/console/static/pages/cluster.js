@@ -86,7 +86,7 @@ function lostContact(error, last) {
       div(
         "actions",
         "Other nodes:",
-        others.map((m) => h("a", { href: `https://${m.addr}/ui/` }, m.node)),
+        others.map((m) => h("a", { href: `https://${m.addr}/ui/#/cluster` }, m.node)),
       ),
   );
 }

@@ -16,7 +16,7 @@ const MAX_COLUMNS = 8;
 
 /** The address names the namespaces as a list, as left and right, or as those around one. @param {Visit} visit */
 export function comparePage({ query: { namespaces = "", left, right, around }, signal }) {
-  const top = heading("Compare", "Keys by environments: see what is missing or differs, and copy it.");
+  const top = heading("Compare", "Keys by environments: see what is missing, and which values they share.");
   if (!may("list")) return [top, div("card", needs("list"))];
   const named = [...new Set([left, right, ...namespaces.split(",")].filter(Boolean))];
   async function load() {

@@ -5,16 +5,47 @@
 import { div, fill, h } from "../lib/dom.js";
 import { RENEWED_BY, limitNotes } from "../lib/effects.js";
 import { isProduction } from "../lib/environments.js";
-import { closeDialog, dialogActions, field, form, input, openDialog, select, submit } from "../lib/forms.js";
-import { isLive, limitsOf, readMany, secretsByKey, splitBatches, write } from "../lib/secrets.js";
+import {
+  closeDialog,
+  dialogActions,
+  field,
+  form,
+  input,
+  namespaceChoices,
+  namespaceInput,
+  openDialog,
+  select,
+  submit,
+} from "../lib/forms.js";
+import { isLive, limitsOf, readMany, secretsByKey, writeInBatches } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
-import { plural, showName } from "../lib/text.js";
-import { button, deadlines, labelBadges, messageOf, muted, notice, table, toast } from "../lib/widgets.js";
+import { plural, showName, someOf, spellNamespace } from "../lib/text.js";
+import { button, deadlines, labelBadges, muted, notice, table, toast } from "../lib/widgets.js";
 import { openCreator } from "./editor.js";
 
 /** @param {Column} source @param {Column} target @param {string} key */
 export function copyable(source, target, key) {
   return isLive(source.names.get(key)) && may("read", source.namespace, key) && may("create", target.namespace, key);
+}
+
+/** Asks where to copy secrets to. @param {string} namespace @param {Name[]} names @param {() => unknown} done @param {AbortSignal} signal */
+export function chooseTarget(namespace, names, done, signal) {
+  const source = { namespace, names: new Map(names.map((name) => [name.key, name])) };
+  const keys = [...source.names.keys()];
+  const box = namespaceInput();
+  async function next() {
+    const to = spellNamespace(box.value);
+    const target = { namespace: to, names: may("list", to) ? await secretsByKey(to, signal) : new Map() };
+    const missing = keys.filter((key) => !isLive(target.names.get(key)));
+    if (missing.length === 0) throw new Error(`${showName(to)} has all of these keys, and a copy replaces no value.`);
+    const denied = missing.filter((key) => !copyable(source, target, key));
+    if (denied.length > 0) throw new Error(`You may not create ${someOf(denied.map(showName))} in ${showName(to)}.`);
+    await openCopier([source, target], target, keys, done, signal);
+  }
+  openDialog(
+    `Copy ${plural(keys.length, "secret")}`,
+    form(next, field("To namespace", box), namespaceChoices(signal), dialogActions("Cancel", submit("Continue"))),
+  );
 }
 
 /** @param {Column[]} columns @param {Column} target @param {string[]} keys @param {() => unknown} done @param {AbortSignal} signal */
@@ -30,7 +61,8 @@ export async function openCopier(columns, target, keys, done, signal) {
   );
   const list = div("stack choices");
   const copier = submit("");
-  const remaining = new Set(keys);
+  const present = keys.filter((key) => isLive(target.names.get(key)));
+  const remaining = new Set(keys.filter((key) => !present.includes(key)));
   /** @type {Set<string>} */
   let chosen = new Set();
 
@@ -82,23 +114,20 @@ export async function openCopier(columns, target, keys, done, signal) {
       secretsByKey(source.namespace, signal),
     ]);
     const operations = found.map((secret) => creation({ ...secret, labels: names.get(secret.key)?.labels }, limits));
-    let copied = 0;
     try {
-      for (const batch of splitBatches(operations)) {
-        await write(target.namespace, batch);
-        copied += batch.length;
+      await writeInBatches(target.namespace, operations, "Copied", (batch) => {
         for (const { key } of batch) {
           chosen.delete(key);
           remaining.delete(key);
         }
-      }
+      });
     } catch (error) {
       show();
       done();
-      throw copied > 0 ? new Error(`Copied ${copied} of ${found.length}. For the rest: ${messageOf(error)}`) : error;
+      throw error;
     }
     closeDialog();
-    toast(`Copied ${plural(copied, "secret")} to ${showName(target.namespace)}.`);
+    toast(`Copied ${plural(found.length, "secret")} to ${showName(target.namespace)}.`);
     done();
   }
 
@@ -108,12 +137,14 @@ export async function openCopier(columns, target, keys, done, signal) {
   }
 
   offer();
+  closeDialog();
   openDialog(
     `Copy to ${showName(target.namespace)}`,
     form(
       copy,
       field("From", from),
       list,
+      present.length > 0 && muted(`Keys that it has already keep their values: ${someOf(present.map(showName))}.`),
       limitNotes(limits).map((text) => notice("warn", text)),
       muted("A copy has the value, labels, expiry and due date of its source, and does not follow later changes."),
       dialogActions("Cancel", keys.length === 1 && button("Enter another value", enterInstead), copier),

@@ -4,7 +4,7 @@
 import { ownExpiry } from "../lib/effects.js";
 import { mergeFields } from "../lib/fields.js";
 import { input } from "../lib/forms.js";
-import { findName, hasChanged, isRecreated, read } from "../lib/secrets.js";
+import { MAX_BATCH, findName, hasChanged, isRecreated, read } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { decodeValue, encodeValue, showName, spellKey } from "../lib/text.js";
 import { valueInput } from "./value-input.js";
@@ -29,6 +29,20 @@ export const unsavedNamespaces = () => [...drafts.keys()].filter((namespace) => 
 /** Takes the values that were read and not changed out of memory. */
 export function dropUntouched() {
   for (const namespace of drafts.keys()) drafts.set(namespace, new Set(unsaved(namespace)));
+}
+
+/** Adds the deletion of all these secrets, or throws. It discards nothing that was typed. @param {string} namespace @param {Name[]} names */
+export function draftDeletions(namespace, names) {
+  const draft = draftOf(namespace);
+  const keys = new Set(names.map((name) => name.key));
+  const replaced = [...draft].filter((change) => keys.has(change.fixedKey));
+  const edited = replaced.find((change) => change.touched && !change.deletes);
+  if (edited) throw new Error(`${showName(edited.key)} has an unsaved value. Undo that first, or leave it out.`);
+  const others = unsaved(namespace).filter((change) => !keys.has(change.fixedKey));
+  if (others.length + names.length > MAX_BATCH)
+    throw new Error(`One save takes up to ${MAX_BATCH} changes. Select fewer, or use dsvctl secret delete -r.`);
+  for (const change of replaced) draft.delete(change);
+  for (const name of names) draft.add(new Change(namespace, name, true));
 }
 
 /** A new secret, a new value or a deletion. It owns its inputs, so they keep their text while no page shows them. */

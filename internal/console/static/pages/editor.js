@@ -165,9 +165,11 @@ function dates({ expires, due, replaced = {} }) {
 /** @param {Partial<Found>} secret */
 function contentInputs(secret) {
   const value = valueInput(secret);
+  const { note = "", ...others } = secret.labels ?? {};
+  const noteBox = input({ value: note, placeholder: "What it is for, or where to get a new one" });
   const labels = pairsInput(
     "Label",
-    Object.entries(secret.labels ?? {}).map(([name, text]) => ({ name, text })),
+    Object.entries(others).map(([name, text]) => ({ name, text })),
   );
   const expires = timeField("Expires (optional)", "future", ownExpiry(secret));
   const due = timeField("Due (optional)", "future", secret.due);
@@ -189,6 +191,11 @@ function contentInputs(secret) {
     if (!entered.value && secret.value !== "") throw new Error("The value is empty.");
     const pairs = labels.read();
     if (pairs.some((pair) => !pair.text)) throw new Error("Each label needs a value.");
+    if (noteBox.value) {
+      if (pairs.some((pair) => pair.name === "note"))
+        throw new Error('The note is stored as the label "note". Give the other label another name.');
+      pairs.push({ name: "note", text: noteBox.value });
+    }
     const metadata = labelChange(secret.labels ?? {}, Object.fromEntries(pairs.map((pair) => [pair.name, pair.text])));
     const dated = { expires: readExpiry(), due: readDue(entered.value === secret.value) };
     return { value: entered.value, json: entered.json || undefined, ...dated, metadata };
@@ -196,6 +203,7 @@ function contentInputs(secret) {
   return {
     element: [
       div("pairs", div("heading", h("h3", {}, "Value"), value.tabs), value.element),
+      field("Note (not secret)", noteBox),
       div("pairs", h("h3", {}, "Labels (not secret)"), labels.element),
       div("fields", expires.element, due.element),
       muted(

@@ -16,7 +16,7 @@ import { inlineViewer } from "./value.js";
 /** Equal values have the same letter, by namespace. @typedef {{key: string, letters: Map<string, string>}} Row */
 
 /** @type {Record<string, Tone>} */
-const TONES = { missing: "bad", different: "warn", present: "plain", same: "good" };
+const TONES = { missing: "bad", shared: "warn", different: "plain", present: "plain" };
 
 /** @param {string[]} namespaces @param {AbortSignal} signal */
 export async function grid(namespaces, signal) {
@@ -24,6 +24,8 @@ export async function grid(namespaces, signal) {
   if (rows.length === 0) return emptyState("No secrets that you may list", "Check the names of the namespaces.");
   const filter = input({ type: "search", placeholder: "Filter by key", "aria-label": "Filter", oninput: show });
   const onlyDifferences = input({ type: "checkbox", onchange: show });
+  const onlyShared = input({ type: "checkbox", onchange: show });
+  const sharedFilter = h("label", { hidden: true }, onlyShared, "Only shared");
   const totals = h("div", { class: "chips", role: "status" });
   const fillers = div("actions");
   const body = h("div", { class: "stack grid", tabindex: -1 });
@@ -31,7 +33,10 @@ export async function grid(namespaces, signal) {
 
   function show() {
     const found = filtered();
-    const results = Map.groupBy(found, (row) => resultOf(row, columns));
+    const results = Map.groupBy(
+      found.flatMap((row) => resultsOf(row, columns)),
+      (result) => result,
+    );
     fill(
       totals,
       [...results].map(([result, group]) => badge(`${number(group.length)} ${result}`, TONES[result])),
@@ -45,15 +50,10 @@ export async function grid(namespaces, signal) {
         ),
       ),
     );
-    const differs = (/** @type {Row} */ row) => ["missing", "different"].includes(resultOf(row, columns));
-    fill(
-      body,
-      table(
-        ["Key", ...namespaces.map(showName), "Result"],
-        onlyDifferences.checked ? found.filter(differs) : found,
-        cells,
-      ),
-    );
+    const shown = found
+      .filter((row) => !onlyDifferences.checked || differs(row, columns))
+      .filter((row) => !onlyShared.checked || isShared(row));
+    fill(body, table(["Key", ...namespaces.map(showName), "Result"], shown, cells));
     const heads = body.querySelectorAll("th");
     for (const [i, namespace] of namespaces.entries())
       fill(heads[i + 1], link(showName(namespace), "secrets", { namespace }, "name"));
@@ -77,11 +77,13 @@ export async function grid(namespaces, signal) {
 
   /** @param {Row} row */
   function cells(row) {
-    const result = resultOf(row, columns);
     return [
       h("code", {}, showName(row.key)),
       ...columns.map((column) => cell(row, column)),
-      badge(result, TONES[result]),
+      div(
+        "chips",
+        resultsOf(row, columns).map((result) => badge(result, TONES[result])),
+      ),
     ];
   }
 
@@ -92,15 +94,9 @@ export async function grid(namespaces, signal) {
     if (!name) return muted("no access");
     const title = showPath(name);
     const viewer = may("read", name.namespace, key) ? inlineViewer(name, title, signal) : undefined;
-    const letter = letters.get(name.namespace);
     const tools = div("tools", viewer?.buttons, editButton(name, title, signal, refresh));
     return [
-      div(
-        "cell",
-        secretLink(name, `v${name.version}`),
-        letter && badge(letter, letter === "A" ? "plain" : "warn"),
-        tools,
-      ),
+      div("cell", secretLink(name, `v${name.version}`), letterBadge(letters, name.namespace), tools),
       viewer?.display,
     ];
   }
@@ -125,9 +121,14 @@ export async function grid(namespaces, signal) {
       show();
     }
     legend.hidden = false;
+    sharedFilter.hidden = false;
   }
 
-  const legend = h("p", { class: "muted", hidden: true }, "In each row, equal values have the same letter.");
+  const legend = h(
+    "p",
+    { class: "muted", hidden: true },
+    "In each row, equal values have the same letter. A shared value that leaks from one environment works in the other too.",
+  );
   const comparable = namespaces.filter((namespace) => may("read", namespace)).length > 1;
   show();
   return [
@@ -135,6 +136,7 @@ export async function grid(namespaces, signal) {
       "toolbar",
       filter,
       h("label", {}, onlyDifferences, "Only differences"),
+      sharedFilter,
       comparable && button("Read and compare values", compare),
     ),
     div("heading", totals, fillers),
@@ -159,10 +161,28 @@ async function loadGrid(namespaces, signal) {
 const lacks = ({ namespace, names }, key) => !isLive(names.get(key)) && may("list", namespace, key);
 
 /** @param {Row} row @param {Column[]} columns */
-function resultOf({ key, letters }, columns) {
-  if (columns.some((column) => lacks(column, key))) return "missing";
-  if (new Set(letters.values()).size > 1) return "different";
-  return letters.size === columns.length ? "same" : "present";
+const isMissing = ({ key }, columns) => columns.some((column) => lacks(column, key));
+
+/** @param {Row} row @param {Column[]} columns */
+const differs = (row, columns) => isMissing(row, columns) || new Set(row.letters.values()).size > 1;
+
+/** @param {Row} row */
+const isShared = ({ letters }) => new Set(letters.values()).size < letters.size;
+
+/** A key can be missing in one namespace, and shared by two others. @param {Row} row @param {Column[]} columns */
+function resultsOf(row, columns) {
+  const results = [];
+  if (isMissing(row, columns)) results.push("missing");
+  if (isShared(row)) results.push("shared");
+  return results.length > 0 ? results : [differs(row, columns) ? "different" : "present"];
+}
+
+/** @param {Row["letters"]} letters @param {string} namespace */
+function letterBadge(letters, namespace) {
+  const letter = letters.get(namespace);
+  const others = [...letters.keys()].filter((other) => other !== namespace && letters.get(other) === letter);
+  if (others.length === 0) return letter && badge(letter);
+  return h("span", { class: "badge warn", title: `Same value as in ${others.map(showName).join(", ")}` }, letter);
 }
 
 /** Gives the rows their letters. It reads no value that has no other to compare with. @param {Row[]} rows @param {Column[]} columns @param {AbortSignal} signal */

@@ -1,4 +1,4 @@
-// The list of secrets, with its filter and the bar that saves its changes.
+// The list of secrets, with its filter, its selection and the bar that saves its changes.
 
 /** @import {Content} from "../lib/dom.js" */
 /** @import {Name} from "../lib/types.js" */
@@ -10,9 +10,13 @@ import { selects } from "../lib/selector.js";
 import { may } from "../lib/session.js";
 import { contains, plural, showName } from "../lib/text.js";
 import { ROWS_AT_ONCE, button, failure, messageOf, table, toast, whileBusy } from "../lib/widgets.js";
-import { Change, draftOf, unsaved } from "./draft.js";
+import { chooseTarget } from "./copy.js";
+import { openDownload } from "./download.js";
+import { Change, draftDeletions, draftOf, unsaved } from "./draft.js";
 import { review } from "./review.js";
 import { COLUMNS, newRowCells, secretRow } from "./secret-row.js";
+import { rowSelection } from "./selection.js";
+import { undeletable, undelete } from "./undelete.js";
 
 /** @param {Name} name @param {string} wanted */
 export function matches({ key, labels = {} }, wanted) {
@@ -23,6 +27,12 @@ export function matches({ key, labels = {} }, wanted) {
     selects(wanted.trim(), labels)
   );
 }
+
+/** @param {Name} name */
+const readable = ({ namespace, key, deleted }) => !deleted && may("read", namespace, key);
+
+/** @param {Name} name */
+const deletable = ({ namespace, key, deleted }) => !deleted && may("delete", namespace, key);
 
 /**
  * Shows the first page at once, and takes in the others as they arrive. The namespace is empty for a search.
@@ -47,23 +57,31 @@ export function secretList(namespace, source, ifEmpty, signal) {
   const body = h("div", { class: "stack secrets", tabindex: -1, oninput: bar.update });
   body.onkeydown = bar.onKey;
   body.onpaste = paste;
+  const selection = rowSelection([
+    { text: "Reveal", applies: readable, run: reveal },
+    { text: "Copy to…", applies: (name) => readable(name) && may("create"), run: copy },
+    { text: "Download", applies: readable, run: (chosen) => openDownload(namespace, chosen, signal) },
+    { text: "Undelete", applies: undeletable, run: (chosen) => undelete(chosen, refresh).then(selection.clear) },
+    { text: "Delete", applies: deletable, run: remove, classes: "danger" },
+  ]);
   const actions =
     namespace &&
     div(
       "actions",
-      may("read", namespace) && [button("Reveal all", revealAll), button("Hide all", hideAll, "hide-all")],
+      may("read", namespace) && [button("Reveal all", () => reveal(names)), button("Hide all", hideAll, "hide-all")],
       may("create", namespace) && button("Add row", add),
     );
   const problem = div("stack");
   const toolbar = div("toolbar", filter, h("label", {}, deleted, "Show deleted"), total, actions);
-  const element = div("card list", problem, toolbar, body, bar.element);
+  const element = div("card list", problem, toolbar, body, div("bars", selection.bar, bar.element));
 
   /** @param {Name | Change} item */
   function cells(item) {
     if (item instanceof Change) return newRowCells(item, show, signal);
     const row = rows.get(item) ?? secretRow(item, { namespace, signal, onChange: bar.update, refresh });
     rows.set(item, row);
-    return row.cells();
+    const [about, ...others] = row.cells();
+    return [div("keyed", namespace && selection.checkbox(item), about), ...others];
   }
 
   function show() {
@@ -74,6 +92,8 @@ export function secretList(namespace, source, ifEmpty, signal) {
     const { items, pinned } = withChanges(shown, names, draftOf(namespace));
     const focused = body.querySelector(":focus");
     fill(body, items.length > 0 && table(COLUMNS, items, cells, ROWS_AT_ONCE + pinned));
+    if (namespace) body.querySelector("th")?.replaceChildren(div("keyed", selection.all, COLUMNS[0]));
+    selection.offer(items.flatMap((item) => (item instanceof Change ? [] : [item])));
     if (focused instanceof HTMLElement) (focused.isConnected ? focused : body).focus({ preventScroll: true });
     bar.update();
   }
@@ -104,8 +124,22 @@ export function secretList(namespace, source, ifEmpty, signal) {
     }
   }
 
-  async function revealAll() {
-    const visible = [...rows.values()].filter((row) => row.viewer?.display.isConnected);
+  /** @param {Name[]} chosen */
+  function copy(chosen) {
+    chooseTarget(namespace, chosen, selection.clear, signal);
+  }
+
+  /** Marks secrets for deletion, which the review then confirms. @param {Name[]} chosen */
+  function remove(chosen) {
+    draftDeletions(namespace, chosen);
+    hideAll();
+    selection.clear();
+    show();
+  }
+
+  /** It reads only the values of rows that are on the page. @param {Name[]} chosen */
+  async function reveal(chosen) {
+    const visible = chosen.flatMap((name) => rows.get(name) ?? []).filter((row) => row.viewer?.display.isConnected);
     const found = await readMany(
       namespace,
       visible.map((row) => row.name.key),
@@ -168,7 +202,7 @@ function withChanges(shown, all, draft) {
 function saveBar(namespace, on, signal) {
   const count = h("strong", { role: "status" });
   const reviewer = button("Review and save", () => review(namespace, on, signal), "primary");
-  const element = div("save-bar heading", count, div("actions", button("Discard", discard), reviewer));
+  const element = div("bar heading", count, div("actions", button("Discard", discard), reviewer));
 
   function discard() {
     if (!confirm(`Discard ${count.textContent}?`)) return;

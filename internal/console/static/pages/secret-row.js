@@ -7,9 +7,21 @@ import { iconButton } from "../lib/icons.js";
 import { read } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { showName, showPath } from "../lib/text.js";
-import { badge, button, deadlines, failure, labelBadges, muted, notice, secretLink } from "../lib/widgets.js";
+import {
+  authorOf,
+  badge,
+  button,
+  deadlines,
+  failure,
+  labelBadges,
+  muted,
+  notice,
+  secretLink,
+  when,
+} from "../lib/widgets.js";
 import { Change, draftOf } from "./draft.js";
 import { editButton } from "./editor.js";
+import { undeletable, undelete } from "./undelete.js";
 import { inlineViewer } from "./value.js";
 
 /**
@@ -17,7 +29,7 @@ import { inlineViewer } from "./value.js";
  * @typedef {{namespace: string, signal: AbortSignal, onChange: () => void, refresh: () => void}} List
  */
 
-export const COLUMNS = ["Key", "Value", "Version", ""];
+export const COLUMNS = ["Key", "Value", "Last change", ""];
 
 /** @param {Name} name @param {List} list */
 export function secretRow(name, list) {
@@ -35,6 +47,8 @@ export function secretRow(name, list) {
     editsInPlace &&
     may("delete", namespace, key) &&
     iconButton("Delete", title, () => begin(new Change(namespace, name, true)));
+  const restorer = undeletable(name) && button("Undelete", () => undelete([name], list.refresh), "small");
+  if (restorer) restorer.ariaLabel = `Undelete ${title}`;
 
   async function edit() {
     begin(new Change(namespace, viewer ? await read(name) : name));
@@ -64,28 +78,31 @@ export function secretRow(name, list) {
       fill(value, changeView(change, update, list.signal));
       fill(tools, undoButton(change, title, update));
     } else {
-      fill(value, viewer?.display ?? div("chips", absence(name)));
+      fill(value, viewer?.display ?? div("chips", absence(name), restorer));
       fill(tools, viewer?.buttons, editor, remover);
     }
   }
 
-  const marks = div(
-    "chips",
-    name.stolen && badge("needs a new value", "bad"),
-    deadlines(name),
-    labelBadges(name.labels),
-  );
-  const about = div("about", secretLink(name, title), marks);
+  const { note, ...labels } = name.labels ?? {};
+  const marks = div("chips", name.stolen && badge("needs a new value", "bad"), deadlines(name), labelBadges(labels));
+  const about = div("about", secretLink(name, title), note && div("note muted", note), marks);
   function cells() {
     render();
-    return [about, value, muted(`v${name.version}`), tools];
+    return [about, value, lastChange(name), tools];
   }
   return { cells, name, viewer };
 }
 
 /** @param {Name} name */
-function absence({ deleted, expires }) {
-  return deleted ? badge(expires ? "reads fail" : "deleted", "bad") : muted("You may not read it.");
+function lastChange({ version, last_change: last }) {
+  return div("last-change muted", div("", `v${version}`, last && [" · ", when(last.at)]), last && authorOf(last));
+}
+
+/** @param {Name} name */
+function absence({ deleted, expires, last_change: last }) {
+  if (!deleted) return muted("You may not read it.");
+  if (last?.action === "destroyed") return badge("destroyed", "bad");
+  return badge(expires ? "reads fail" : "deleted", "bad");
 }
 
 /** Returns the cells of a change whose key is not in the list. @param {Change} change @param {() => void} update @param {AbortSignal} signal */

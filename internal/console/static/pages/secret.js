@@ -5,11 +5,11 @@
 /** @import {Tone} from "../lib/widgets.js" */
 import { hasStatus, request } from "../lib/api.js";
 import { div, fill, h } from "../lib/dom.js";
-import { dialogActions, form, openDialog, submit } from "../lib/forms.js";
+import { dialogActions, field, form, input, openDialog, submit } from "../lib/forms.js";
 import { reload } from "../lib/routes.js";
 import { activity, findName, read, secretURL, write } from "../lib/secrets.js";
 import { isProtected, may } from "../lib/session.js";
-import { dateTime, daysUntil, number, shellWord, showName } from "../lib/text.js";
+import { dateTime, daysUntil, number, shellWord, showName, spellKey } from "../lib/text.js";
 import {
   button,
   card,
@@ -34,6 +34,7 @@ import { protectedNotice } from "./protected.js";
 import { machine } from "./quorum.js";
 import { rightsCards } from "./rights.js";
 import { timeline } from "./timeline.js";
+import { undelete } from "./undelete.js";
 import { valueViewer } from "./value.js";
 
 const READER_DAYS = 30;
@@ -120,9 +121,10 @@ function currentValue(name, signal) {
 }
 
 /** @param {Name} name */
-function details({ namespace, key, version, expires, due, labels }) {
-  const labeled = Object.keys(labels ?? {}).length > 0;
+function details({ namespace, key, version, expires, due, labels: { note, ...labels } = {} }) {
+  const labeled = Object.keys(labels).length > 0;
   return [
+    note && h("p", {}, note),
     version > 0 &&
       facts([
         ["Version", version],
@@ -137,22 +139,36 @@ function details({ namespace, key, version, expires, due, labels }) {
 /** @param {Name} name @param {AbortSignal} signal */
 function actions(name, signal) {
   const { namespace, key, version } = name;
-  async function undelete() {
-    await write(namespace, [{ op: "undelete", key, seen: name }]);
-    toast("Undeleted.");
-    reload();
-  }
   if (name.deleted) {
     return [
       may("create", namespace, key) && button("New value", () => openCreator(namespace, key)),
-      may("undelete", namespace, key) && button("Undelete", undelete, "primary"),
+      may("undelete", namespace, key) && button("Undelete", () => undelete([name], reload), "primary"),
     ];
   }
   const versionKnown = version > 0 || may("read", namespace, key);
   return [
+    may("destroy", namespace, key) && button("Rename…", () => showRename(name)),
     may("delete", namespace, key) && button("Delete", () => confirmDelete(name), "danger"),
     may("update", namespace, key) && versionKnown && button("Edit", () => openEditor(name, signal), "primary"),
   ];
+}
+
+/** @param {Path} path */
+function showRename({ namespace, key }) {
+  const box = input({ placeholder: "NEW_KEY", oninput: show });
+  const line = div("stack");
+  function show() {
+    const paths = [key, spellKey(box.value) || box.placeholder].map((name) => shellWord(`${namespace}:${name}`));
+    fill(line, command(`dsvctl secret move ${namespace.startsWith("-") ? "-- " : ""}${paths.join(" ")}`));
+  }
+  show();
+  openDialog(
+    `Rename ${showName(key)}`,
+    field("New key", box),
+    muted("Run this in a terminal. It checks who would gain access, and takes every version along."),
+    line,
+    dialogActions("Close"),
+  );
 }
 
 /** @param {Name} name */
@@ -176,12 +192,12 @@ function confirmDelete(name) {
 
 /** @param {Name} name @param {Version} version @param {AbortSignal} signal */
 function versionActions(name, { version, state, expires, deleted_at: deleted }, signal) {
-  async function undelete() {
+  async function undeleteVersion() {
     await write(name.namespace, [{ op: "undelete_versions", key: name.key, versions: [version], seen: name }]);
     toast(`Undeleted version ${version}.`);
     reload();
   }
-  if (deleted) return may("undelete", name.namespace, name.key) && button("Undelete version", undelete, "small");
+  if (deleted) return may("undelete", name.namespace, name.key) && button("Undelete version", undeleteVersion, "small");
   const remover =
     may("delete", name.namespace, name.key) &&
     button("Delete version", () => confirmDeleteVersion(name, version, state === "current"), "small");

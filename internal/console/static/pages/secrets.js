@@ -4,7 +4,7 @@
 import { div, fill, h } from "../lib/dom.js";
 import { field, form, input, namespaceInput, submit } from "../lib/forms.js";
 import { go } from "../lib/routes.js";
-import { listNamespaces, listSecrets } from "../lib/secrets.js";
+import { listNamespaces, listWithChanges } from "../lib/secrets.js";
 import { isProtected, may, session } from "../lib/session.js";
 import { contains, shellWord, showName, spellKey, spellNamespace } from "../lib/text.js";
 import { button, card, command, deferred, emptyState, failure, heading, link, muted, table } from "../lib/widgets.js";
@@ -18,7 +18,10 @@ export function secretsPage({ query: { namespace = "", search = "" }, signal }) 
   const here = namespace || undefined;
   const top = heading(
     showName(namespace) || "Secrets",
-    search ? `Names and labels with “${search}”` : "Values are fetched only when you ask for them.",
+    search
+      ? `Names and labels with “${search}”`
+      : h("span", { class: "desk-only" }, "Values are fetched only when you ask for them."),
+    here && may("list", here) && may("history", here) && link("History", "history", { namespace }, "button"),
     here && may("list") && link("Compare", "compare", { around: namespace }, "button"),
     may("create", here) && [
       link("Import .env", "import", { namespace }, "button"),
@@ -37,17 +40,30 @@ export function secretsPage({ query: { namespace = "", search = "" }, signal }) 
   } else if (isProtected(namespace)) {
     content = protectedNotice(namespace);
   } else if (namespace && may("list", namespace)) {
-    content = secretList(namespace, () => listSecrets(namespace, signal), overview, signal);
+    content = secretList(namespace, () => listWithChanges(namespace, signal), overview, signal);
   } else {
     content = div("card", overview());
   }
-  return [top, div("browser", sidebar(namespaces, namespace), content)];
+  const side = sidebar(namespaces, namespace);
+  if (namespace) top.firstElementChild?.after(foldOnPhone(side));
+  top.classList.add("namespace");
+  return [top, div("browser", side, content)];
+}
+
+/** Hides the sidebar where it would push the secrets down, and returns the button that shows it. @param {HTMLElement} side */
+function foldOnPhone(side) {
+  const toggle = button("Namespaces", flip, "small phone-only fold");
+  function flip() {
+    toggle.ariaExpanded = String(!side.classList.toggle("desk-only"));
+  }
+  flip();
+  return toggle;
 }
 
 /** @param {Promise<string[]>} namespaces @param {string} wanted @param {AbortSignal} signal */
 async function* searchAll(namespaces, wanted, signal) {
   for (const namespace of await namespaces) {
-    for await (const names of listSecrets(namespace, signal)) {
+    for await (const names of listWithChanges(namespace, signal)) {
       yield contains(showName(namespace), wanted) ? names : names.filter((name) => matches(name, wanted));
     }
   }

@@ -1,0 +1,51 @@
+// Fetches the plan of a rollback, and carries it out. The nodes decide what can be restored, and how.
+
+/** @import {Operation} from "./types.js" */
+import { pages } from "./api.js";
+import { Conflict, namespaceURL, readVersions, writeInBatches } from "./secrets.js";
+
+/**
+ * @typedef {{key: string, action: string, version?: number, current?: number, compare?: boolean, detail?: string,
+ *   op?: Operation}} Step
+ * @typedef {Awaited<ReturnType<typeof planRollback>>} Plan
+ */
+
+/** @param {string} namespace @param {string} at @param {AbortSignal} signal */
+async function fetchSteps(namespace, at, signal) {
+  /** @type {{steps: Step[], position: string, partial?: boolean}[]} */
+  const all = await Array.fromAsync(pages(namespaceURL(namespace) + "/rollback", { at }, signal));
+  const steps = all.flatMap((page) => page.steps);
+  return { ...all[0], steps, asPlanned: JSON.stringify(steps.filter((step) => step.action !== "skip")) };
+}
+
+/**
+ * Returns the steps with their operations ready to send. A secret that has its old value already gets no step.
+ * @param {string} namespace @param {string} at @param {AbortSignal} signal
+ */
+export async function planRollback(namespace, at, signal) {
+  const { steps, position, partial, asPlanned } = await fetchSteps(namespace, at, signal);
+  /** @param {Step[]} some @param {"version" | "current"} which */
+  async function values(some, which) {
+    const wanted = some.map((step) => ({ key: step.key, version: step[which] }));
+    return new Map((await readVersions(namespace, wanted, signal)).map(({ key, value }) => [key, value]));
+  }
+  const restored = steps.filter((step) => step.action === "restore");
+  const compared = restored.filter((step) => step.compare);
+  const [then, now] = await Promise.all([values(restored, "version"), values(compared, "current")]);
+  const needed = steps.filter(({ key }) => !now.has(key) || now.get(key) !== then.get(key));
+  for (const step of needed) {
+    const { key } = step;
+    step.op &&= { ...step.op, value: then.get(key), seen: { namespace, key, position } };
+  }
+  return { namespace, at, partial, asPlanned, steps: needed };
+}
+
+/**
+ * Throws a Conflict, and writes nothing, if the namespace has changed since the plan was made.
+ * @param {Plan} plan @param {Operation[]} operations are those of the chosen steps @param {AbortSignal} signal
+ */
+export async function rollBack({ namespace, at, asPlanned }, operations, signal) {
+  const latest = await fetchSteps(namespace, at, signal);
+  if (latest.asPlanned !== asPlanned) throw new Conflict("The namespace has changed meanwhile. Nothing was stored.");
+  await writeInBatches(namespace, operations, "Rolled back");
+}
