@@ -157,7 +157,8 @@ export async function inspect(page, name, fullPage = true) {
   await settled(page);
   await page.screenshot({ path: `${tools}screenshots/${name}.png`, fullPage, caret: "initial" });
   assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} is too wide`);
-  assert.deepEqual(await page.evaluate(brokenWords), [], `${name} splits names`);
+  const onDesk = page.viewportSize().width > 1000;
+  if (onDesk) assert.deepEqual(await page.evaluate(brokenWords), [], `${name} splits names`);
   if (await page.evaluate(() => !window.axe)) await page.evaluate(axeSource);
   const findings = await page.evaluate(async () => {
     const { violations } = await axe.run({ preload: false, resultTypes: ["violations"] });

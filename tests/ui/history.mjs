@@ -116,6 +116,7 @@ test("a long history comes in pages, and a large rollback says that it is severa
   await button(page, "Show older changes").waitFor({ state: "hidden" });
   assert.equal(await page.getByText("OFTEN").count(), 22);
   await planAt(page, "yesterday");
+  await see(page, "257 secrets will be deleted");
   await see(page, "This takes 2 transactions");
   await click(page, "Roll back 257 secrets");
   await see(page, "Rolled back 257 secrets");

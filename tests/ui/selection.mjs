@@ -74,17 +74,22 @@ test("selected rows are revealed, copied and deleted, and a row undeletes what i
 });
 
 test("a download has the exact values, and names what it cannot hold", async (t) => {
-  const values = { PLAIN: "secret(OTHER)", TRICKY: 'a $b #c\n"d"' };
-  await put("select/file", { ...values, "tls.key": "k" });
+  const values = { "app.plain-text": "plain", TRICKY: 'a $b #c\n"d"' };
+  await put("select/file", { ...values, "tls%20key": "k", BINARY: Buffer.from([255, 254]) });
   const page = await open(t, await startRelay(t).nextLink());
   await page.getByRole("link", { name: "select/file" }).click();
-  await see(page, /^3 secrets$/);
+  await see(page, /^4 secrets$/);
   await tick(page, "all");
   await click(page, "Download");
-  await see(page, "left out: tls.key");
+  await click(page, "Download 3 secrets");
+  await see(page, /Nothing was downloaded.*binary/i);
+  await click(page, "Cancel");
+  await tick(page, "BINARY");
+  await click(page, "Download");
+  await see(page, "left out: tls key");
   await page.getByLabel("Format").selectOption(".env for docker run");
   await click(page, "Download 2 secrets");
-  await see(page, "Nothing was downloaded: TRICKY");
+  await see(page, "Nothing was downloaded. TRICKY:");
   await inspect(page, "download", false);
   await page.getByLabel("Format").selectOption(".env for node --env-file");
   const [file] = await Promise.all([page.waitForEvent("download"), click(page, "Download 2 secrets")]);

@@ -14,7 +14,7 @@ export class Problem extends Error {
   /**
    * @param {number} status
    * @param {{code?: string, detail?: string, index?: number, field?: string, gone?: string, moved_to?: string,
-   *   faults?: {name?: string, detail: string}[]}} problem
+   *   faults?: {name?: string, code: string, detail: string}[]}} problem
    */
   constructor(status, { code = "", detail = `The server answered with status ${status}.`, index = 0, ...more }) {
     super(detail.charAt(0).toUpperCase() + detail.slice(1));

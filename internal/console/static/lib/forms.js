@@ -122,7 +122,10 @@ export function openDialog(title, ...content) {
 }
 
 export function closeDialog() {
-  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
+  for (const dialog of document.querySelectorAll("dialog")) {
+    dialog.close();
+    dialog.remove(); // The next dialog may open before the event of this one arrives.
+  }
 }
 
 const isSending = () => document.querySelector("dialog form[aria-busy]") !== null;

@@ -32,9 +32,13 @@ export const needs = (verb) =>
 /** @param {Content} text @param {string} page @param {Query} query @param {string} [classes] */
 export const link = (text, page, query = {}, classes) => h("a", { href: address(page, query), class: classes }, text);
 
+/** Lets a long name wrap between its words. @param {string} name */
+export const wrappable = (name) =>
+  name.length > 20 ? name.split(/(?<=[_/:.])/).flatMap((word) => [word, h("wbr")]) : name;
+
 /** @param {Path} path @param {string} text */
 export const secretLink = ({ namespace, key }, text = showName(key)) =>
-  link(text, "secret", { namespace, key }, "name");
+  link(wrappable(text), "secret", { namespace, key }, "name");
 
 /** @param {string} time */
 export const when = (time) => h("time", { datetime: time, title: dateTime(time) }, fromNow(time));

@@ -20,7 +20,7 @@ const FORMATS = [
   { dialect: "yaml", extension: "yaml", title: "YAML" },
 ];
 
-const VARIABLE = /^[A-Za-z_]\w*$/;
+const VARIABLE = /^[A-Za-z_][\w.-]*$/;
 
 /** @param {string} namespace @param {Name[]} names @param {AbortSignal} signal */
 export function openDownload(namespace, names, signal) {
@@ -58,8 +58,12 @@ async function render(namespace, keys, dialect, signal) {
     return (await request(namespaceURL(namespace) + "/env", { query: { dialect }, body: { text }, signal })).rendered;
   } catch (error) {
     if (!(error instanceof Problem) || error.faults.length === 0) throw error;
-    const faults = error.faults.map(({ name, detail }) => (name ? `${name} ${detail}` : detail));
-    throw new Error(`Nothing was downloaded: ${someOf(faults)}.`);
+    const faults = error.faults.map(({ name, code, detail }) => {
+      if (name) return `${name}: ${detail}`;
+      // The node's own advice for a binary value fits only a template.
+      return code === "unprocessable" ? "A value is binary. Leave it out, or use dsvctl secret export" : detail;
+    });
+    throw new Error(`Nothing was downloaded. ${someOf(faults, 1)}.`);
   }
 }
 

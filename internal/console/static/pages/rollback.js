@@ -8,7 +8,7 @@ import { planRollback, rollBack } from "../lib/rollback.js";
 import { reload } from "../lib/routes.js";
 import { Conflict, limitsOf, splitBatches } from "../lib/secrets.js";
 import { plural, showName } from "../lib/text.js";
-import { badge, muted, notice, table, toast } from "../lib/widgets.js";
+import { badge, muted, notice, table, toast, wrappable } from "../lib/widgets.js";
 
 /** @param {string} namespace @param {string} at @param {string} moment says at in words @param {AbortSignal} signal */
 export async function openRollback(namespace, at, moment, signal) {
@@ -37,7 +37,7 @@ export async function openRollback(namespace, at, moment, signal) {
     const restores = plan.steps.some((step) => step.action === "restore");
     const summary = writes
       ? `This undoes the changes since ${moment}.`
-      : `${plan.steps.length > 0 ? "Nothing can be rolled back to" : "The values are the same as at"} ${moment}.`;
+      : `${plan.steps.length > 0 ? "Nothing can be rolled back to" : "The values are the same as those of"} ${moment}.`;
     closeDialog();
     openDialog(
       `Roll back ${showName(namespace)}`,
@@ -64,15 +64,17 @@ function stepChooser({ steps }, leftOut) {
   const operations = () => steps.flatMap(({ key, op }) => (op && !leftOut.has(key) ? [op] : []));
   const consent = input({ type: "checkbox", onchange: update });
   const confirmer = submit("");
-  const transactions = div("stack");
+  const outcome = div("pairs");
 
   function update() {
     const chosen = operations();
     const { length } = splitBatches(chosen);
+    const deleted = chosen.filter(({ op }) => op === "delete").length;
     fill(confirmer, `Roll back ${plural(chosen.length, "secret")}`);
     confirmer.disabled = chosen.length === 0 || (blocked.length > 0 && !consent.checked);
     fill(
-      transactions,
+      outcome,
+      deleted > 0 && h("strong", {}, `${plural(deleted, "secret")} will be deleted.`),
       length > 1
         ? notice("warn", `This takes ${length} transactions. If one fails, roll back to the same moment again.`)
         : muted("All changes are stored together, or none. You can roll them back too."),
@@ -88,17 +90,17 @@ function stepChooser({ steps }, leftOut) {
       else leftOut.add(key);
       update();
     };
-    return [h("label", { class: "cell name" }, box, showName(key)), div("effect", effect(step))];
+    return [
+      h("label", { class: "cell name" }, box, h("span", {}, wrappable(showName(key)))),
+      div("effect", effect(step)),
+    ];
   }
 
   update();
   const rest = `Go on without the ${plural(blocked.length, "blocked secret")}`;
   const content = [
     steps.length > 0 && div("choices plan", table(["Key", "Effect"], [...blocked, ...skipped, ...possible], cells)),
-    possible.length > 0 && [
-      blocked.length > 0 && h("label", { class: "cell notice warn" }, consent, rest),
-      transactions,
-    ],
+    possible.length > 0 && [blocked.length > 0 && h("label", { class: "cell notice warn" }, consent, rest), outcome],
   ];
   return { content, confirmer, operations };
 }

@@ -43,6 +43,7 @@ export function secretList(namespace, source, ifEmpty, signal) {
   /** @type {Name[]} */
   let names = [];
   let complete = false;
+  let outdated = false;
   /** @type {Map<Name, ReturnType<typeof secretRow>>} */
   const rows = new Map();
   const filter = input({
@@ -160,12 +161,16 @@ export function secretList(namespace, source, ifEmpty, signal) {
 
   /** Keeps the old rows until all new ones are there, so the page does not jump. */
   async function reloadNames() {
-    names = (await Array.fromAsync(source())).flat();
+    while (outdated) {
+      outdated = false;
+      names = (await Array.fromAsync(source())).flat();
+    }
     hideAll();
     rows.clear();
   }
 
   async function refresh() {
+    outdated = true; // A reload that is under way may have missed this write, and starts again.
     fill(problem);
     await whileBusy(body, reloadNames, (error) => fill(problem, failure(error)));
     show();

@@ -95,7 +95,11 @@ export function secretRow(name, list) {
 
 /** @param {Name} name */
 function lastChange({ version, last_change: last }) {
-  return div("last-change muted", div("", `v${version}`, last && [" · ", when(last.at)]), last && authorOf(last));
+  return div(
+    "last-change muted",
+    div("", `v${version}`, last && [" · ", when(last.at)]),
+    last && div("", "by ", authorOf(last)),
+  );
 }
 
 /** @param {Name} name */

@@ -45,16 +45,16 @@ export function secretsPage({ query: { namespace = "", search = "" }, signal }) 
     content = div("card", overview());
   }
   const side = sidebar(namespaces, namespace);
-  if (namespace) top.firstElementChild?.after(foldOnPhone(side));
+  if (namespace) top.firstElementChild?.after(foldWhenNarrow(side));
   top.classList.add("namespace");
   return [top, div("browser", side, content)];
 }
 
 /** Hides the sidebar where it would push the secrets down, and returns the button that shows it. @param {HTMLElement} side */
-function foldOnPhone(side) {
-  const toggle = button("Namespaces", flip, "small phone-only fold");
+function foldWhenNarrow(side) {
+  const toggle = button("Namespaces", flip, "small fold");
   function flip() {
-    toggle.ariaExpanded = String(!side.classList.toggle("desk-only"));
+    toggle.ariaExpanded = String(!side.classList.toggle("folded"));
   }
   flip();
   return toggle;
