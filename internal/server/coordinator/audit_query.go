@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -90,7 +89,7 @@ func queryAudit[T any](
 	if err := s.CheckAudit(f); err != nil {
 		return none, err
 	}
-	s.Trail.Describe(audit.Entry{Detail: strings.TrimSpace(name + " " + f.Caller)})
+	s.Trail.Describe(audit.Entry{Detail: name})
 	if err := r.rep.CheckIsolation(); err != nil {
 		return none, err
 	}
@@ -102,7 +101,7 @@ func queryAudit[T any](
 	versions := versionFinder{rep: r.rep, known: map[dsv.ShareSet]foundVersion{}, scanned: map[dsv.Path]uint64{}}
 	scope := audit.ScopeOf(s.Caller)
 	callerSince, secretSince := r.auditSubjectsSince(f)
-	return run(auditquery.New(auditquery.Config{
+	answer, err := run(auditquery.New(auditquery.Config{
 		CallerSince: callerSince,
 		SecretSince: secretSince,
 		Cluster:     r.peers.AuditCluster(s.proof(auth.Audit), scope),
@@ -113,6 +112,8 @@ func queryAudit[T any](
 		Version:     versions.find,
 		Moves:       moveFinder{rep: r.rep, tracker: meta.NewTracker(r.rep.Partitions())},
 	}))
+	s.Trail.Describe(audit.Entry{Detail: queryDetail(r.rep, name, f.Caller, answer)})
+	return answer, err
 }
 
 // auditSubjectsSince returns when the caller and the secret of a filter came to be. A time is 0 where that is not

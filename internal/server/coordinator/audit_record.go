@@ -38,6 +38,9 @@ var verbOperations = map[auth.Verb]dsv.AuditOp{
 // recordAccess records a denial. Of an access that is allowed it only takes note, since its outcome is still open.
 func (s *Session) recordAccess(a Access, denial error) {
 	e := audit.Entry{Operation: verbOperations[a.Verbs], Path: a.place()}
+	if a.isSearch() && s.Trail != nil {
+		e.Path = knownPart(s.rep, e.Path)
+	}
 	if denial == nil {
 		s.Trail.Describe(e)
 		return

@@ -1,0 +1,108 @@
+package coordinator
+
+// This file decides what the audit log keeps of a search. People search for values that have leaked, so a text is
+// kept only if it is the name of something.
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/control"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// isSearch reports whether the place of an access only narrows an answer.
+func (a Access) isSearch() bool {
+	return a.Verbs == auth.Audit || a.Verbs == auth.List || a.Verbs == auth.Watch
+}
+
+// knownPart returns a path if a secret has or had it, and otherwise the nearest namespace with a secret in or below
+// it. What cannot be looked up counts as unknown.
+func knownPart(rep *replica.Replica, path dsv.Path) (known dsv.Path) {
+	if rep == nil || path.NS.IsZero() {
+		return known
+	}
+	_ = rep.View(func(tx store.Txn) error {
+		if !path.Key.IsZero() {
+			if _, exists, _ := meta.LookupSecret(tx, rep.PartitionOf(path.NS), path); exists {
+				known = path
+				return nil
+			}
+		}
+		if hasSecrets(rep, tx, path.NS) {
+			known.NS = path.NS
+			return nil
+		}
+		segments := strings.Split(path.NS.String(), "/")
+		for i := range segments {
+			ns, err := dsv.ParseNamespace(strings.Join(segments[:i+1], "/"))
+			if err != nil || !hasSecrets(rep, tx, ns) && !hasSecretsBelow(rep, tx, ns) {
+				break
+			}
+			known.NS = ns
+		}
+		return nil
+	})
+	return known
+}
+
+func hasSecrets(rep *replica.Replica, tx store.Txn, ns dsv.Namespace) bool {
+	first, _ := meta.NextNamespace(tx, rep.PartitionOf(ns), ns.String(), "")
+	return first == ns
+}
+
+func hasSecretsBelow(rep *replica.Replica, tx store.Txn, ns dsv.Namespace) bool {
+	for p := range dsv.Partition(rep.Partitions()) {
+		if first, _ := meta.NextNamespace(tx, p, ns.String()+"/", ""); !first.IsZero() {
+			return true
+		}
+	}
+	return false
+}
+
+// namesToken reports whether a caller is the id of a token, or the name of one that is not revoked.
+func namesToken(rep *replica.Replica, caller string) (found bool) {
+	_ = rep.View(func(tx store.Txn) error {
+		if id, isID := strings.CutPrefix(caller, "token:"); isID && auth.IsID(id) {
+			token, err := control.Token(tx, id)
+			found = token.GetCreatedUs() != 0 // Any id can be revoked, and then has a tombstone without a time.
+			return err
+		}
+		return control.Tokens().Each(tx, func(token *metapb.Token) error {
+			found = found || token.GetName() == caller
+			return nil
+		})
+	})
+	return found
+}
+
+// showsCaller reports whether the answer to a query has a caller's id or name. That it has rows is not enough, since
+// the sum for an account matches any name.
+func showsCaller(answer any, caller string) bool {
+	is := func(id, name string) bool { return id == caller || name == caller }
+	switch a := answer.(type) {
+	case dsv.AuditEvents:
+		return slices.ContainsFunc(a.Events, func(e dsv.AuditEvent) bool { return is(e.Caller, e.CallerName) })
+	case dsv.AuditRecords:
+		return slices.ContainsFunc(a.Records, func(r dsv.AuditRecord) bool { return is(r.Caller, r.CallerName) })
+	case dsv.AuditReads:
+		return slices.ContainsFunc(a.Reads, func(r dsv.AuditUse) bool { return is(r.Caller, r.CallerName) })
+	}
+	return false
+}
+
+// queryDetail returns the detail of the record of a query.
+func queryDetail(rep *replica.Replica, name, caller string, answer any) string {
+	switch {
+	case caller == "":
+		return name
+	case showsCaller(answer, caller) || namesToken(rep, caller):
+		return name + " " + caller
+	}
+	return name + " (unknown caller)"
+}
