@@ -47,7 +47,7 @@ func (c *Coordinator) AuthenticateDirect(ctx context.Context, d *Direct, trail *
 	}
 	caller, err := c.callerOf(ctx, signer, signer.Chain)
 	if err == nil && caller.EndToEnd {
-		return &Session{Caller: caller, Signer: signer, Protected: c.rep.Protected(), Direct: d}, nil
+		return &Session{Caller: caller, Signer: signer, Protected: c.rep.Protected(), Direct: d, rep: c.rep}, nil
 	}
 	trail.Describe(audit.Entry{Caller: c.refusedSigner(signer)})
 	if dsv.KindOf(err) == dsv.KindUnauthenticated {

@@ -13,7 +13,7 @@ import (
 // Who returns one page of the bindings and tokens that have a right to a secret, whether it exists or not. next is the
 // after of the next page, "" on the last.
 func (a *AccessAdmin) Who(_ context.Context, s *Session, path dsv.Path, after string) (_ []dsv.Rights, next string, _ error) {
-	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Path: path, Detail: "who has access"})
+	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Path: knownPart(a.rep, path), Detail: "who has access"})
 	if err := a.admit(s, 4*policyPageSize); err != nil {
 		return nil, "", err
 	}
@@ -33,7 +33,7 @@ func (a *AccessAdmin) Who(_ context.Context, s *Session, path dsv.Path, after st
 
 // Explain says what a subject may do with a secret, whether it exists or not. Any caller may ask about itself.
 func (a *AccessAdmin) Explain(_ context.Context, s *Session, path dsv.Path, who dsv.Subject) (dsv.Rights, error) {
-	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Path: path, Detail: "rights"})
+	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Path: knownPart(a.rep, path), Detail: "rights"})
 	if err := a.rep.CheckIsolation(); err != nil {
 		return dsv.Rights{}, err
 	}

@@ -64,7 +64,7 @@ func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o 
 		})
 	}
 	out.Lag = c.rep.Lag(p)
-	return out, request.WithOp(err, "list", ns.String())
+	return out, request.WithOp(err, "list", "") // An error may be logged, and the text of a search must not be.
 }
 
 func (c *Coordinator) name(n meta.Listed) dsv.Name {

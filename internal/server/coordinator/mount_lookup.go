@@ -145,7 +145,7 @@ func (t *MountTable) Mounts(ctx context.Context, s *Session, below string, how d
 			err = t.rows.view(ctx, s.Caller.Account, freeScans, func(tx store.Txn) error { return meta.EachMount(tx, p, tree.String(), add) })
 		}
 		if err != nil {
-			return nil, request.WithOp(err, "mounts", below)
+			return nil, request.WithOp(err, "mounts", "")
 		}
 	}
 	slices.SortFunc(mounts, func(a, b dsv.Mount) int { return cmp.Compare(a.Path, b.Path) })

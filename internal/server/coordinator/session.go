@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/server/tracing"
 )
 
@@ -31,6 +32,8 @@ type Session struct {
 	Hold func(bytes int) error
 
 	level uint32 // of the cluster, which decides the form of accessors
+
+	rep *replica.Replica // tells which names of a search the trail may keep
 }
 
 // Reserve announces that an answer is about to take so many bytes of memory. It fails if the caller's quota
@@ -79,7 +82,7 @@ func (c *Coordinator) Authenticate(ctx context.Context, token dsv.Secret) (*Sess
 	if !cached {
 		c.cacheSigner(sum, signer)
 	}
-	return &Session{Caller: caller, Signer: signer, Protected: c.rep.Protected(), level: c.rep.Config().Level}, nil
+	return &Session{Caller: caller, Signer: signer, Protected: c.rep.Protected(), level: c.rep.Config().Level, rep: c.rep}, nil
 }
 
 // callerOf returns the caller of a chain, or without one that of the signer's static token.
