@@ -64,7 +64,7 @@ func newRoot(a *app) *cobra.Command {
 	addSection(root, "Your login:", contextCommand(a), setupCommand(a), loginCommand(a), logoutCommand(a), whoamiCommand(a), uiCommand(a))
 	addSection(root, "Access and audit:",
 		group("token", "Create, list and revoke tokens", tokenCreate(a), tokenChild(a), tokenList(a), tokenLookup(a), tokenRevoke(a)),
-		roleNoun.command(a), issuerNoun.command(a), bindingNoun.command(a), accessCommand(a), protectCommand(a), auditCommand(a))
+		roleNoun.command(a), issuerNoun.command(a), bindingNoun.command(a), accessCommand(a), protectCommand(a), auditCommand(a), scanCommand(a))
 	addSection(root, "Setting up and running a cluster:",
 		initCommand(a), installCommand(a), statusCommand(a), doctorCommand(a), memberCommand(a), storeCommand(a), shardsCommand(a),
 		group("nodes", "Check or re-key a single node", nodesMayStop(a), nodesNewKey(a)))

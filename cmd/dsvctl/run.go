@@ -58,6 +58,8 @@ With --watch, dsvctl stays as the parent, and the token needs the verb watch:
   - The program can read a token file of its user. As root or on macOS, it
     can also read DSV_TOKEN from dsvctl.
 
+` + maskHelp + `
+
 Variables that can make a program run other code, like LD_PRELOAD, are refused
 unless --allow names them. No such list is complete. If others may write to the
 namespace, name the secrets with --env-file or --only.
@@ -82,6 +84,7 @@ it does not exist.`,
 	f.StringSliceVar(&r.only, "only", nil, "pass the variables of these names alone")
 	f.StringSliceVar(&r.allow, "allow", nil, "also pass these names, which can make programs run other code, like PATH or NODE_OPTIONS, or have dsvctl's token")
 	f.BoolVar(&r.watch, "watch", false, "stay as the parent, and restart the program when a secret changes")
+	f.BoolVar(&r.mask, "mask", false, maskUsage)
 	f.StringVar(&r.signal, "signal", "", "send this signal, like HUP, instead of restarting; secret files are renewed first, but variables stay")
 	f.DurationVar(&r.grace, "grace", 10*time.Second, "time between SIGTERM and SIGKILL in a restart")
 	f.DurationVar(&r.splay, "splay", 0, splayUsage)
@@ -99,6 +102,7 @@ type runner struct {
 	files, only, allow []string
 	tempDir            string
 	watch, noEnvFile   bool
+	mask               bool
 	signal             string
 	grace, splay       time.Duration
 	offline            fallbackFlags
@@ -210,11 +214,12 @@ func (r *runner) run(ctx context.Context, a *app, c *client.Client, argv []strin
 	if err != nil {
 		return err
 	}
-	if run.CanReplace && !r.watch && dir == "" {
+	if run.CanReplace && !r.watch && !r.mask && dir == "" {
 		return program.Replace(first)
 	}
 	s := run.Supervisor{
 		Program: program, Streams: a.streams(), Supply: first, Reload: run.SignalNamed(r.signal), Grace: r.grace, Note: a.note,
+		Mask: r.mask,
 	}
 	if r.watch {
 		var stop func()

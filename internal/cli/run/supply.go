@@ -22,6 +22,8 @@ import (
 type Supply struct {
 	env   []string
 	files map[string]string // the value for each path
+
+	secrets map[string]dsv.Secret // by name, for masking
 }
 
 // Equal reports whether a program would get the same from both.
@@ -173,7 +175,7 @@ func Fill(note output.NoteFunc, e *resolve.File, dir string) (Supply, error) {
 		return slices.ContainsFunc(variables, func(v dotenv.Variable) bool { return foldName(v.Name) == foldName(name) })
 	})
 	env = append(env, lists.Map(variables, func(v dotenv.Variable) string { return v.Name + "=" + string(v.Value.Reveal()) })...)
-	return Supply{env, files}, nil
+	return Supply{env, files, secretsOf(e)}, nil
 }
 
 // tellReplaced names the variables that the program would else get from elsewhere, with another value: from
