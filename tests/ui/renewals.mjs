@@ -61,9 +61,13 @@ test("a leaked token's reads are listed until they are replaced, and the token i
   await type(page, "Caller", await narrow.evaluate(() => sessionStorage["dsv.session"]));
   await click(page, "Show reads");
   await see(page, "was not sent");
+  await type(page, "Caller", "sk_live_pasted");
+  await click(page, "Show reads");
+  await see(page, "dsvctl scan");
+  assert.doesNotMatch(page.url(), /sk_live/);
   await type(page, "Caller", leaked);
   await click(page, "Show reads");
-  await see(card(page, "Replaced or destroyed"), "leak:REPLACED");
+  await see(card(page, "May still be live"), "leak:REPLACED");
   assert.doesNotMatch(page.url(), /dsv\./);
   assert.equal(await page.getByText("only some secrets").count(), 0);
   assert.deepEqual(await card(page, "Needs a new value").getByRole("link").allTextContents(), [
@@ -75,10 +79,13 @@ test("a leaked token's reads are listed until they are replaced, and the token i
   await click(page, "Edit leak:LIVE");
   await click(page, "Generate");
   await click(page, "Save");
-  await see(card(page, "Replaced or destroyed"), "leak:LIVE");
+  await see(card(page, "May still be live"), "leak:LIVE");
 
   ctl("secret undelete leak:DELETED");
   ctl("secret move leak:DELETED RENAMED");
   await page.reload();
   await see(row(card(page, "Needs a new value"), "leak:RENAMED"), "read as leak:DELETED");
+  await see(card(page, "Find every copy"), "--compare");
+  await see(page, "revoked already");
+  assert.equal(await page.getByText("token revoke").count(), 0);
 });

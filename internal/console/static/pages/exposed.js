@@ -3,7 +3,7 @@
 /** @import {AuditUse, Path, Visit} from "../lib/types.js" */
 import { request } from "../lib/api.js";
 import { readCaller } from "../lib/callers.js";
-import { div, h } from "../lib/dom.js";
+import { div, fill, h } from "../lib/dom.js";
 import { field, form, input, submit, timeField } from "../lib/forms.js";
 import { go } from "../lib/routes.js";
 import { may, mayEverywhere } from "../lib/session.js";
@@ -35,23 +35,38 @@ const PATIENCE_MS = 310_000;
 export function exposedPage({ query, signal }) {
   const top = heading("After a leak", "What a token or login has read, and what needs a new value.");
   if (!may("audit")) return [top, div("card", needs("audit"))];
-  const caller = input({ value: query.caller, required: true, placeholder: "name, id, or the leaked token" });
+  const caller = input({ value: query.caller, required: true, placeholder: "name, id, or a leaked DSV token" });
   const since = timeField("Since (optional)", "past", query.since);
-  const ask = () => go("exposed", { caller: readCaller(caller.value), since: since.read() });
+  const result = div("stack", query.caller && deferred(() => exposure(readCaller(query.caller), query.since, signal)));
+  const ask = async () => {
+    const asked = { caller: readCaller(caller.value), since: since.read() };
+    const answer = await readsOf(asked.caller, asked.since, signal);
+    // Text that names no caller may be a leaked value, which must stay out of the browser's history.
+    if (showsCaller(answer.reads ?? [], asked.caller)) go("exposed", asked);
+    else fill(result, await exposure(asked.caller, asked.since, signal, answer));
+  };
   return [
     top,
     div(
       "card",
       form(ask, div("fields", field("Caller", caller), since.element, submit("Show reads"))),
-      muted("Of a pasted token, only the id is sent. Child tokens count as their parent."),
+      muted("Of a pasted DSV token, only the id is sent. Child tokens count as their parent."),
     ),
-    query.caller && deferred(() => exposure(readCaller(query.caller), query.since, signal)),
+    result,
   ];
 }
 
 /** @param {string} caller @param {string | undefined} since @param {AbortSignal} signal */
-async function exposure(caller, since, signal) {
-  const answer = await request("/v1/audit/reads", { query: { caller, since }, signal, timeoutMs: PATIENCE_MS });
+function readsOf(caller, since, signal) {
+  return request("/v1/audit/reads", { query: { caller, since }, signal, timeoutMs: PATIENCE_MS });
+}
+
+/** @param {Read[]} reads @param {string} caller */
+const showsCaller = (reads, caller) => reads.some((read) => read.caller === caller || read.caller_name === caller);
+
+/** @param {string} caller @param {string | undefined} since @param {AbortSignal} signal @param {any} [answer] */
+async function exposure(caller, since, signal, answer) {
+  answer ??= await readsOf(caller, since, signal);
   /** @type {Read[]} */
   const reads = answer.reads ?? [];
   const current = reads.filter(mayBeCurrent);
@@ -72,30 +87,54 @@ async function exposure(caller, since, signal) {
     return [
       caveats,
       div("card", emptyState("No read is on record", "Check the name: a caller who does not exist has none either.")),
+      card(
+        "Has a value leaked?",
+        muted("To learn which secrets have it, run this and paste it there:"),
+        command("dsvctl scan -r /: -"),
+      ),
       footer,
     ];
+  const commands = revocations(await withoutRevoked(reads, signal));
   return [
     caveats,
-    card(
-      "End its access first",
-      muted("Otherwise it reads the new values too. An administrator runs:"),
-      revocations(reads).map(command),
-    ),
-    card("Needs a new value", current.length > 0 ? readTable(current, signal) : muted("No version is still current.")),
+    commands.length === 0
+      ? muted("This token is revoked already.")
+      : card(
+          "End its access first",
+          muted("Otherwise it reads the new values too. Unless that is done, an administrator runs:"),
+          commands.map(command),
+        ),
+    current.length > 0 && card("Needs a new value", readTable(current, signal)),
     past.length > 0 &&
       card(
-        "Replaced or destroyed",
-        muted(
-          "These are harmless only if their values no longer work. A rollback or a copy stores the same value again.",
-        ),
+        "May still be live",
+        muted("These versions are past or destroyed, but a rollback or a copy stores the same value again."),
         readTable(past, signal),
       ),
+    card(
+      "Find every copy",
+      muted("This page does not compare values. To list each secret and field that still has one of them, run:"),
+      command(`dsvctl audit exposed ${shellWord(caller)} --compare${since ? ` --since ${shellWord(since)}` : ""}`),
+    ),
     footer,
   ];
 }
 
 /** Is also true for a version that an undelete would bring back, and for one of unknown state. @param {Read} read */
 const mayBeCurrent = ({ state }) => state !== "past" && state !== "destroyed";
+
+/** Leaves out the reads of tokens that are known to be revoked. @param {Read[]} reads @param {AbortSignal} signal */
+async function withoutRevoked(reads, signal) {
+  if (!may("observe")) return reads;
+  const revoked = new Set();
+  for (const [caller, name] of new Map(reads.map((read) => [read.caller, read.caller_name]))) {
+    if (!caller?.startsWith("token:") || !name) continue;
+    /** @type {?{tokens: ?{id: string}[], next?: string}} */
+    const page = await request("/v1/tokens", { query: { where: `name=${name}` }, signal }).catch(() => null);
+    if (page && !page.next && !page.tokens?.some(({ id }) => caller === `token:${id}`)) revoked.add(caller);
+  }
+  return reads.filter((read) => !revoked.has(read.caller));
+}
 
 /** @param {Read[]} reads */
 function revocations(reads) {
@@ -122,7 +161,7 @@ function readTable(reads, signal) {
       div(
         "chips",
         version > 0 && `v${version}`,
-        badge(state, mayBeCurrent(read) ? "bad" : "plain"),
+        badge(state, mayBeCurrent(read) ? "bad" : "warn"),
         read.moved_to && muted(`read as ${showPath(asRead)}`),
       ),
       read.count > 0 ? number(read.count) : muted("only compared, or failed"),
