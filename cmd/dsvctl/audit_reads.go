@@ -13,7 +13,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
@@ -119,77 +118,17 @@ func rightsOf(ctx context.Context, c *client.Client) (*auth.Caller, error) {
 // warnOfPart is rightsOf for a question whose answer misleads if it covers only a part of a namespace.
 func (a *app) warnOfPart(ctx context.Context, c *client.Client, f dsv.AuditFilter) (*auth.Caller, error) {
 	me, err := rightsOf(ctx, c)
-	tree, _ := auth.ParsePrefix(f.Namespace)
-	isOneSecret := f.Key != ""
-	if err == nil && !isOneSecret && me.AllowTree(auth.Audit, tree) != nil {
+	if err == nil && auditsPart(me, f) {
 		a.note("WARNING: this token may audit only a part of %s, and the rest is left out", cmp.Or(f.Namespace, "/"))
 	}
 	return me, err
 }
 
-func auditExposed(a *app) *cobra.Command {
-	var flags auditFlags
-	var current bool
-	cmd := a.remote(&cobra.Command{
-		Use: "exposed CALLER", Short: "Show what a token or login has read, and what needs a new value", Args: args(1, 1),
-		Long: `Show each version that a token or login has read, and whether it is still
-current. After a leak, those need new values. CALLER is an id or a name.
-
-A past version is harmless only if its value no longer works: a rollback or a
-copy stores the same value again.
-
-` + auditExitCodes,
-		Example: "  dsvctl audit exposed ci --current\n  dsvctl audit exposed token:3f9c1a7be02d4c55 --since 2026-12-01",
-	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		flags.caller = list[0]
-		if flags.caller == "" {
-			return usage("CALLER is empty: give the id or the name of a token or login")
-		}
-		f, err := a.auditFilter(flags, "")
-		if err != nil {
-			return err
-		}
-		found, err := c.AuditReads(cmd.Context(), f, dsv.AuditByCaller)
-		if err != nil {
-			return err
-		}
-		if _, err := a.warnOfPart(cmd.Context(), c, f); err != nil {
-			return err
-		}
-		if len(found.Reads) == 0 && readsAreComplete(found.AuditCoverage) {
-			a.note("no read by %s is recorded: check how it is written, as dsvctl audit list shows it", f.Caller)
-		}
-		unmarked := len(found.Reads) - lists.Count(found.Reads, mayBeCurrent)
-		if current {
-			found.Reads = slices.DeleteFunc(found.Reads, func(r dsv.AuditUse) bool { return !mayBeCurrent(r) })
-		}
-		err = a.print(found, func(w io.Writer) { exposedTable(w, found.Reads) })
-		if lists.Count(found.Reads, mayBeCurrent) > 0 {
-			a.note("if this caller has leaked, revoke it first, and then replace the values that are marked")
-		}
-		if unmarked > 0 {
-			a.note("past or destroyed versions were read too (%d): they are harmless only if their values no longer work, "+
-				"and a rollback, copy or import stores the same value again", unmarked)
-		}
-		incomplete := a.tellCoverage(found.AuditCoverage, f.Since)
-		return cmp.Or(err, incomplete)
-	})
-	flags.registerTimes(cmd)
-	cmd.Flags().BoolVar(&current, "current", false, "only versions that are still current, or may be")
-	return cmd
-}
-
-// mayBeCurrent is also true for a version that an undelete would make current, and for one of unknown state.
-func mayBeCurrent(r dsv.AuditUse) bool {
-	return r.State != dsv.VersionPast && r.State != dsv.VersionDestroyed
-}
-
-func exposedTable(w io.Writer, reads []dsv.AuditUse) {
-	output.Row(w, "SECRET", "VERSION", "STATE", "REPLACE", "READS", "LAST", "CALLER", "NOTE")
-	for _, r := range reads {
-		output.Row(w, secretText(r.Namespace, r.Key, r.Summed), versionText(r.Version), cmp.Or(r.State, "unknown"),
-			output.YesNo(mayBeCurrent(r)), strconv.FormatUint(r.Count, 10), output.When(r.Last), cmp.Or(r.Caller, "-"), useNote(r))
-	}
+// auditsPart reports whether a caller's rights may hide records that a filter selects.
+func auditsPart(me *auth.Caller, f dsv.AuditFilter) bool {
+	tree, _ := auth.ParsePrefix(f.Namespace)
+	isOneSecret := f.Key != ""
+	return !isOneSecret && me.AllowTree(auth.Audit, tree) != nil
 }
 
 // unusedSecret is a row of dsvctl audit unused.

@@ -49,7 +49,7 @@ func (w *world) questions(t *testing.T) {
 
 	has(t, w.ctl(t, 0, "audit", "readers", "shop:K0"), `^token:\w+ \(ci\) 1 2 20`, "!everyday", "complete since")
 	has(t, w.ctl(t, 0, "secret", "history", "shop:K0"), "READ BY", `\(ci\) 1 2 20`)
-	has(t, w.ctl(t, 0, "audit", "exposed", "ci"), "shop:K0 1 current yes 2", "shop:K1 1 past no 1", "shop:K2 1 current yes", "!K3")
+	has(t, w.ctl(t, 0, "audit", "exposed", "ci"), "shop:K0 1 current yes 2", "shop:K1 1 past maybe 1", "shop:K2 1 current yes", "!K3")
 	has(t, w.ctl(t, 0, "audit", "exposed", ci, "--current"), "shop:K0", "!shop:K1")
 	has(t, w.ctl(t, 0, "audit", "unused", "-n", "shop"), "!K[012]", "shop:K3 1 -", "shop:K4 2 -", "the records begin at", "!WARNING")
 	has(t, w.ctl(t, 0, "audit", "list", "--limit", "200"), "!UNREPORTED", "!GET /v1/cluster",
@@ -68,7 +68,7 @@ func (w *world) questions(t *testing.T) {
 	w.expect(t, 204, 0, w.token, `POST /v1/ns/shop/secrets/K0/destroy {"all":true}`)
 	w.expect(t, 204, 0, w.token, "DELETE /v1/shop/metadata/K2")
 	w.expect(t, 201, 0, w.token, `POST /v1/ns/shop/secrets/K2 {"text":"another"}`)
-	has(t, w.ctl(t, 0, "audit", "exposed", "ci"), "shop:K0 1 destroyed no", "shop:K2 - destroyed no")
+	has(t, w.ctl(t, 0, "audit", "exposed", "ci"), "shop:K0 1 destroyed maybe", "shop:K2 - destroyed maybe")
 }
 
 func (w *world) rights(t *testing.T) {

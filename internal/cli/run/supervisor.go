@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
-// Supervisor is dsvctl as the parent of a program: under --watch, while the program has secret files, and on Windows.
+// Supervisor is dsvctl as the parent of a program: under --watch or --mask, while the program has secret files, and on Windows.
 type Supervisor struct {
 	Program Program
 	Streams Streams
@@ -19,10 +19,12 @@ type Supervisor struct {
 	Changes <-chan Supply  // nil without --watch
 	Reload  syscall.Signal // that the program gets after a change; 0 restarts it
 	Grace   time.Duration  // between SIGTERM and SIGKILL in a restart
+	Mask    bool           // replace the secrets in the output
 	Note    output.NoteFunc
 
 	signals chan os.Signal
 	tty     sharedTerminal
+	masked  maskedValues
 }
 
 const restartNote = "dsvctl: a secret has changed; the program is restarted"
@@ -39,12 +41,28 @@ func (s *Supervisor) Run(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	s.tty = openSharedTerminal()
+	if s.Mask {
+		return s.runMasked(ctx)
+	}
+	return s.supervise(s.Streams)
+}
+
+// provide prepares for the program to get the current supply.
+func (s *Supervisor) provide() error {
+	if s.Mask {
+		s.masked.add(s.Supply.secrets, s.Note)
+	}
+	return writeFiles(s.Supply.files)
+}
+
+// supervise starts the program, and again for each restart.
+func (s *Supervisor) supervise(streams Streams) (int, error) {
 	for {
-		if err := writeFiles(s.Supply.files); err != nil {
+		if err := s.provide(); err != nil {
 			return 0, err
 		}
 		child := &exec.Cmd{Path: s.Program.path, Args: s.Program.argv, Env: s.Supply.env}
-		s.Streams.connect(child)
+		streams.connect(child)
 		code, restart, err := s.runOnce(child)
 		if err != nil {
 			return 0, notRun(s.Program.argv[0], err)

@@ -79,7 +79,7 @@ func (s *Supervisor) attend(child *exec.Cmd) (ending []int, restart bool) {
 
 // tell renews the program's files, and sends it the signal of --signal.
 func (s *Supervisor) tell(program *os.Process) {
-	if err := writeFiles(s.Supply.files); err != nil {
+	if err := s.provide(); err != nil {
 		s.Note("dsvctl: %s: %v", KeepsValues, err)
 		return
 	}

@@ -1,0 +1,167 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/leaks"
+	"github.com/dsvault/dsv/internal/cli/match"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/terminal"
+	"github.com/dsvault/dsv/internal/cli/waiting"
+)
+
+const auditedReadsHelp = `These reads are audited like any other. So audit unused no longer lists those
+secrets, and a rotation that waits for readers also waits for this token.`
+
+const exceptValuesUsage = "leave out these secrets or fields, like LOG_* or DB#host"
+
+type scanOptions struct {
+	below, old bool
+	except     []string
+}
+
+func scanCommand(a *app) *cobra.Command {
+	var o scanOptions
+	cmd := a.remote(&cobra.Command{
+		Use: "scan [NS:]… [FILE|FOLDER|-]…", Short: "Search files or standard input for the values of secrets",
+		Long: `Search files, folders or standard input for the values of the namespaces NS:, or
+else those of -n or the project. Show each place, the secret, and whether that
+version is live. No value is shown, and the input stays on this machine.
+
+It finds exact copies of whole values, JSON fields and the passwords of URLs,
+also in base64, URL and JSON encoding. It skips and counts those under 8 bytes.
+It unpacks gzip but no other format. Within a folder, it skips links to folders
+and .git/objects: to search a repository's past, pipe git log -p into it.
+
+It reads all values, and needs the verbs list and read; --all-versions also history.
+` + auditedReadsHelp + `
+
+Exit codes: 0 clean; 5 found; 6 nothing found, but a secret or file was not read.`,
+		Example: `  dsvctl scan shop/prod: build.log deploy/
+  git log -p --all | dsvctl scan -r shop: --all-versions
+  dsvctl scan -r /: -      # paste a key, to learn which secrets have it`,
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		namespaces, inputs, err := o.parse(a, list)
+		if err != nil {
+			return err
+		}
+		scan, err := o.prepare(cmd.Context(), c, namespaces)
+		if err != nil {
+			return err
+		}
+		a.waiting.End()
+		if err := scanInputs(cmd.Context(), a, scan, inputs); err != nil {
+			return err
+		}
+		return printScan(a, scan.Report)
+	})
+	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also take the namespaces below; /: stands for all")
+	cmd.Flags().BoolVar(&o.old, "all-versions", false, "also search for old versions and deleted secrets")
+	cmd.Flags().StringSliceVar(&o.except, "except", nil, exceptValuesUsage)
+	return cmd
+}
+
+func (o scanOptions) parse(a *app, list []string) (namespaces, inputs []string, _ error) {
+	for _, arg := range list {
+		if ns, ok := strings.CutSuffix(arg, ":"); ok {
+			namespaces = append(namespaces, ns)
+		} else {
+			inputs = append(inputs, arg)
+		}
+	}
+	if namespaces == nil {
+		namespaces = a.set.namespaces()
+	}
+	if len(namespaces) == 0 || slices.Contains(namespaces, "") {
+		return nil, nil, usage("no namespace: name one like shop/prod:, or all with -r /:")
+	}
+	if slices.Contains(namespaces, "/") && !o.below {
+		return nil, nil, usage("/ has no secrets of its own: add -r for all namespaces")
+	}
+	if inputs == nil {
+		// A hook has /dev/null as its input, which would always be clean.
+		if info, err := a.stdin.Stat(); err != nil || info.Mode()&os.ModeCharDevice != 0 {
+			return nil, nil, usage("nothing to search: name files or folders, or - for standard input")
+		}
+		inputs = []string{"-"}
+	}
+	return namespaces, inputs, leaks.Except(o.except).Check()
+}
+
+// prepare reads the values.
+func (o scanOptions) prepare(ctx context.Context, c *client.Client, namespaces []string) (*leaks.Scan, error) {
+	reader := leaks.Reader{Client: c, Except: o.except}
+	var all []leaks.Version
+	for _, ns := range namespaces {
+		versions, err := reader.Namespace(ctx, strings.Trim(ns, "/"), o.below, o.old)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, versions...)
+	}
+	scan := leaks.NewScan(all, o.except)
+	scan.Unread = append(scan.Unread, reader.Unread...)
+	return scan, nil
+}
+
+// scanInputs returns at once after Ctrl-C, which does not end a read of standard input.
+func scanInputs(ctx context.Context, a *app, scan *leaks.Scan, inputs []string) error {
+	if slices.Contains(inputs, "-") && terminal.Is(a.stdin) {
+		a.note("paste the text, then press Enter and Ctrl-D (on Windows, Ctrl-Z and Enter)")
+	}
+	return waiting.Run(ctx, func() error {
+		for _, name := range inputs {
+			if name == "-" {
+				scan.Stream(ctx, name, a.stdin)
+			} else {
+				scan.Path(ctx, name)
+			}
+		}
+		return ctx.Err()
+	})
+}
+
+func printScan(a *app, r leaks.Report) error {
+	err := a.print(r, func(w io.Writer) {
+		if len(r.Findings) > 0 {
+			output.Row(w, "PLACE", "SECRET", "VERSION", "LIVE", "FORM")
+		}
+		for _, f := range r.Findings {
+			output.Row(w, fmt.Sprintf("%s:%d:%d", f.File, f.Line, f.Column), f.Name(), versionText(f.Version), output.YesNo(f.Live), f.Form)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	a.note("searched %s for %s: %d found", output.Some(r.Files, "file"), output.Some(r.Values, "value"), len(r.Findings)+r.Unlisted)
+	if r.Unlisted > 0 {
+		a.note("the list leaves out %s of the same values", output.Some(r.Unlisted, "further place"))
+	}
+	if r.Short > 0 {
+		a.note("skipped %s under %d bytes", output.Some(r.Short, "value"), match.MinLength)
+	}
+	incomplete := tellUnread(a.note, r.Unread)
+	if len(r.Findings) > 0 {
+		return exitError(exitConflict)
+	}
+	return incomplete
+}
+
+// tellUnread names what an answer leaves out. If that is anything, it returns the exit code.
+func tellUnread(note output.NoteFunc, unread []leaks.Unread) error {
+	for _, u := range unread {
+		note("WARNING: could not read %s: %s", strings.TrimSuffix(u.Name, ":"), u.Reason)
+	}
+	if len(unread) > 0 {
+		return exitError(exitDegraded)
+	}
+	return nil
+}

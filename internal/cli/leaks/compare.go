@@ -1,0 +1,83 @@
+package leaks
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/match"
+)
+
+// Remaining is a secret or a field that still has an exposed value. If it is not live, an undelete would make it so.
+type Remaining struct {
+	Source
+	Exposed Source `json:"exposed"` // the first version that was read with this value
+}
+
+// Compare returns what still has a value that one of the reads has exposed, in any namespace.
+func (r *Reader) Compare(ctx context.Context, reads []dsv.AuditUse) ([]Remaining, error) {
+	wanted, dormant := r.exposedVersions(reads)
+	exposed, err := r.each(ctx, wanted, r.get)
+	if err != nil || len(exposed) == 0 {
+		return dormant, err
+	}
+	live, err := r.Namespace(ctx, "", true, false)
+	if err != nil {
+		return nil, err
+	}
+	origins := map[string]Source{}
+	for _, v := range slices.Backward(exposed) {
+		for _, part := range r.Except.parts(v) {
+			origins[string(part.Text.Reveal())] = v.source(part)
+		}
+	}
+	remaining := []Remaining{}
+	listed := map[Source]bool{}
+	for _, v := range slices.Concat(live, exposed) { // The token may read a secret that it may not list.
+		for _, part := range r.Except.parts(v) {
+			origin, isExposed := origins[string(part.Text.Reveal())]
+			source := v.source(part)
+			isListed := listed[source] || listed[v.source(match.Part{Field: part.Field})]
+			if v.Live && isExposed && !isListed {
+				listed[source] = true
+				remaining = append(remaining, Remaining{source, origin})
+			}
+		}
+	}
+	return append(remaining, dormant...), nil
+}
+
+// exposedVersions returns each version that was read, under its name of today. dormant are those that an undelete
+// would bring back.
+func (r *Reader) exposedVersions(reads []dsv.AuditUse) (versions []Version, dormant []Remaining) {
+	dormant = []Remaining{}
+	seen := map[string]bool{}
+	for _, read := range reads {
+		secret := cmp.Or(read.MovedTo, cmp.Or(read.Namespace, "*")+":"+cmp.Or(read.Key, "*"))
+		name := versionName(secret, read.Version)
+		ns, key, _ := strings.Cut(secret, ":")
+		path, err := dsv.ParsePath(ns, key)
+		if seen[name+read.State] || r.Except.has(path, "") {
+			continue
+		}
+		seen[name+read.State] = true
+		v := Version{Path: path, Number: read.Version}
+		if read.State == string(dsv.CodeDeleted) || read.State == string(dsv.CodeExpired) {
+			source := v.source(match.Part{})
+			dormant = append(dormant, Remaining{source, source})
+		}
+		switch {
+		case read.Summed:
+			r.Unread = append(r.Unread, Unread{name, "the caller was over its budget, so its reads were only counted"})
+		case read.State == dsv.VersionDestroyed:
+			r.Unread = append(r.Unread, Unread{name, "it was destroyed or purged, so a copy of it cannot be recognized"})
+		case err != nil || read.State == "" || read.Version == 0:
+			r.Unread = append(r.Unread, Unread{name, "the audit log does not tell this token where that version is now"})
+		default:
+			versions = append(versions, v)
+		}
+	}
+	return versions, dormant
+}

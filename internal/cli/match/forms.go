@@ -1,0 +1,145 @@
+package match
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// form is one way to write a value. encode returns nil for a value that cannot be written so.
+type form struct {
+	name   string
+	encode func(value []byte) []byte
+}
+
+// forms has several rows of one name where common encoders differ. Of rows with the same result, the first counts.
+var forms = []form{
+	{"plain", func(value []byte) []byte { return value }},
+	{"plain", withLineEnds("\n")},
+	{"plain", withLineEnds("\r\n")},
+	{"UTF-16", inUTF16},
+
+	{"base64", func(value []byte) []byte { return base64.StdEncoding.AppendEncode(nil, value) }},
+	{"base64", inBase64(base64.RawStdEncoding, 0)},
+	{"base64", inBase64(base64.RawStdEncoding, 1)},
+	{"base64", inBase64(base64.RawStdEncoding, 2)},
+	{"base64", inBase64(base64.RawURLEncoding, 0)},
+	{"base64", inBase64(base64.RawURLEncoding, 1)},
+	{"base64", inBase64(base64.RawURLEncoding, 2)},
+	{"base64", inBase64Lines(76)}, // base64(1)
+	{"base64", inBase64Lines(64)}, // OpenSSL
+
+	{"URL", inURL("~", "%20", upperHex)},       // RFC 3986
+	{"URL", inURL("~", "+", upperHex)},         // a query
+	{"URL", inURL("~", "+", lowerHex)},         // curl
+	{"URL", inURL("*", "+", upperHex)},         // browsers' forms, and Java
+	{"URL", inURL("~!'()*", "%20", upperHex)},  // JavaScript
+	{"URL", inURL("~/", "%20", upperHex)},      // Python
+	{"URL", inURL("~$&+=:@", "%20", upperHex)}, // a path in Go
+	{"URL", inURL("~$&+,;=", "%20", upperHex)}, // a password in Go
+
+	{"JSON", inJSON(func(rune) bool { return false })},
+	{"JSON", inJSON(func(r rune) bool { return strings.ContainsRune("<>&\u2028\u2029", r) })}, // Go
+	{"JSON", inJSON(func(r rune) bool { return r > '~' })},                                    // Python
+	{"JSON", inJSON(func(r rune) bool { return r > '~' || r == '/' })},                        // PHP
+}
+
+// formsOf returns the first rows of forms that apply to a part. An encoded key is found as a whole, not by its line.
+func formsOf(p Part) []form {
+	if p.Piece == KeyLine {
+		return forms[:1]
+	}
+	return forms
+}
+
+func withLineEnds(end string) func([]byte) []byte {
+	return func(value []byte) []byte {
+		unix := bytes.ReplaceAll(value, []byte("\r\n"), []byte("\n"))
+		return bytes.ReplaceAll(unix, []byte("\n"), []byte(end))
+	}
+}
+
+// inUTF16 is little-endian. It leaves out a last zero, so that Latin text matches in both byte orders.
+func inUTF16(value []byte) []byte {
+	if !utf8.Valid(value) {
+		return nil
+	}
+	text := make([]byte, 0, 2*len(value))
+	for _, unit := range utf16.Encode(bytes.Runes(value)) {
+		text = binary.LittleEndian.AppendUint16(text, unit)
+	}
+	return bytes.TrimSuffix(text, []byte{0})
+}
+
+// inBase64 gives the characters that depend only on the value, if it begins at an offset in a group of three bytes.
+func inBase64(encoding *base64.Encoding, offset int) func([]byte) []byte {
+	return func(value []byte) []byte {
+		shifted := append(make([]byte, offset), value...)
+		return encoding.AppendEncode(nil, shifted)[encoding.EncodedLen(offset) : len(shifted)*8/6]
+	}
+}
+
+// inBase64Lines wraps a value that was encoded by itself.
+func inBase64Lines(width int) func([]byte) []byte {
+	encode := inBase64(base64.RawStdEncoding, 0)
+	return func(value []byte) []byte {
+		return bytes.Join(slices.Collect(slices.Chunk(encode(value), width)), []byte("\n"))
+	}
+}
+
+const (
+	upperHex = "0123456789ABCDEF"
+	lowerHex = "0123456789abcdef"
+)
+
+// inURL escapes all but letters, digits, "-._" and the characters of keep.
+func inURL(keep, space, hex string) func([]byte) []byte {
+	var kept [256]bool
+	for _, b := range []byte("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._" + keep) {
+		kept[b] = true
+	}
+	return func(value []byte) []byte {
+		text := make([]byte, 0, len(value)*5/4)
+		for _, b := range value {
+			switch {
+			case kept[b]:
+				text = append(text, b)
+			case b == ' ':
+				text = append(text, space...)
+			default:
+				text = append(text, '%', hex[b>>4], hex[b&15])
+			}
+		}
+		return text
+	}
+}
+
+var shortEscapes = map[rune]byte{'"': '"', '\\': '\\', '/': '/', '\b': 'b', '\f': 'f', '\n': 'n', '\r': 'r', '\t': 't'}
+
+// inJSON gives a string without its quotes. It escapes what JSON requires, and what also selects.
+func inJSON(also func(rune) bool) func([]byte) []byte {
+	return func(value []byte) []byte {
+		if !utf8.Valid(value) {
+			return nil
+		}
+		text := make([]byte, 0, len(value)*5/4)
+		for _, r := range string(value) {
+			switch {
+			case r >= ' ' && r != '"' && r != '\\' && !also(r):
+				text = utf8.AppendRune(text, r)
+			case shortEscapes[r] != 0:
+				text = append(text, '\\', shortEscapes[r])
+			default:
+				for _, unit := range utf16.AppendRune(nil, r) {
+					text = fmt.Appendf(text, `\u%04x`, unit)
+				}
+			}
+		}
+		return text
+	}
+}

@@ -1,0 +1,57 @@
+package run
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/match"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/resolve"
+)
+
+// secretsOf returns copies of the values that were read for e, by name. They have passed no filter, since the matcher
+// knows the encoded forms, and a default is no secret.
+func secretsOf(e *resolve.File) map[string]dsv.Secret {
+	secrets := map[string]dsv.Secret{}
+	for _, r := range e.Parsed.References() {
+		r.Filter = ""
+		r.Encoded = false
+		r.HasDefault = false
+		if value, ok := e.Lookup(r); ok {
+			secrets[r.ValueID()] = dsv.SecretOf(bytes.Clone(value.Reveal()))
+		}
+	}
+	return secrets
+}
+
+// maskedValues are all values that a program has got so far. Earlier ones stay, since they may still work.
+type maskedValues struct {
+	matcher atomic.Pointer[match.Matcher]
+	values  []match.Part
+	short   []string // the names that were reported
+}
+
+// add must be called before the program gets the secrets.
+func (m *maskedValues) add(secrets map[string]dsv.Secret, note output.NoteFunc) {
+	reported := len(m.short)
+	for _, name := range slices.Sorted(maps.Keys(secrets)) {
+		for _, part := range match.Parts(secrets[name]) {
+			isShort := part.Text.Len() < match.MinLength
+			isSame := func(p match.Part) bool { return p.Piece == part.Piece && p.Text.Equal(part.Text) }
+			switch {
+			case isShort && !slices.Contains(m.short, part.Name(name)):
+				m.short = append(m.short, part.Name(name))
+			case !isShort && !slices.ContainsFunc(m.values, isSame):
+				m.values = append(m.values, part)
+			}
+		}
+	}
+	if names := m.short[reported:]; len(names) > 0 {
+		note("WARNING: too short to mask, with fewer than %d bytes: %s", match.MinLength, strings.Join(names, ", "))
+	}
+	m.matcher.Store(match.New(m.values))
+}
