@@ -37,11 +37,12 @@ func (o *storeOptions) storeAll(
 }
 
 // carryOut stores a plan unless this is a dry run, and prints its rows and those of the secrets that were left alone.
-func (o *storeOptions) carryOut(ctx context.Context, a *app, plan *transfer.Plan, kept []dsv.Reference) error {
+func (o *storeOptions) carryOut(ctx context.Context, a *app, c *client.Client, plan *transfer.Plan, kept []dsv.Reference) error {
 	if !o.dry {
 		if err := plan.Store(ctx); err != nil {
 			return err
 		}
+		tellOverrides(ctx, a, c, plan.Rows...)
 	}
 	rows := slices.Concat(plan.Rows, kept)
 	return a.print(map[string]any{"secrets": rows}, func(w io.Writer) {
@@ -133,7 +134,7 @@ func (o *copyOptions) copySecret(ctx context.Context, a *app, c *client.Client, 
 	if err != nil {
 		return err
 	}
-	return o.carryOut(ctx, a, plan, kept)
+	return o.carryOut(ctx, a, target.Client, plan, kept)
 }
 
 func (o *copyOptions) copyNamespace(ctx context.Context, a *app, c *client.Client, from, to string) error {
@@ -167,7 +168,7 @@ func (o *storeOptions) storeAsking(
 	}
 	replaced := replacedBy(plan)
 	if len(replaced) == 0 || !o.question.isDue() {
-		return o.carryOut(ctx, a, plan, kept)
+		return o.carryOut(ctx, a, target.Client, plan, kept)
 	}
 	a.note("%s", strings.Join(replaced, "\n"))
 	if err := o.question.ask(to, "this replaces %s in %s", output.Some(len(replaced), "value"), a.clusterName()); err != nil {
@@ -181,7 +182,7 @@ func (o *storeOptions) storeAsking(
 	if !slices.Equal(replacedBy(now), replaced) {
 		return dsv.E(dsv.KindPrecondition, dsv.CodeVersionMismatch, to+" has changed during the question, so nothing was stored: run the command again")
 	}
-	return o.carryOut(ctx, a, plan, kept)
+	return o.carryOut(ctx, a, target.Client, plan, kept)
 }
 
 // replacedBy names the live versions that a plan replaces.

@@ -90,6 +90,9 @@ func (a *app) report(ctx context.Context, err error) int {
 		a.note("%s", strings.TrimSpace(f.Name+" "+f.Detail))
 	}
 	a.note("dsvctl: %v", e)
+	if h := a.set.hintOfLayers(e); h != "" {
+		a.note("%s", h)
+	}
 	if h := hint(e); h != "" {
 		a.note("%s", h)
 	}
@@ -131,7 +134,7 @@ func hint(e *dsv.Error) string {
 	case e.Code == dsv.CodeNotFound && strings.Contains(e.Path, ":"):
 		return hintOfMissing(e)
 	case slices.ContainsFunc(e.Faults, func(f dsv.Fault) bool { return f.Code == dsv.CodeNotFound }):
-		return "to undo a deletion: dsvctl secret undelete NS:KEY"
+		return "check the names; if a secret was deleted: dsvctl secret undelete NS:KEY"
 	case e.Field == "verbs" && len(e.Faults) > 0:
 		return "--verb and rules also take the presets reader, writer and owner"
 	case len(e.Silent) > 0 && e.Kind == dsv.KindUnavailable: // a full disk answers
@@ -171,10 +174,10 @@ func hintOfMissing(e *dsv.Error) string {
 		next += "; its versions: dsvctl secret history " + e.Path
 	}
 	findsDeleted := slices.Contains([]string{"undelete", "history", "destroy", "purge"}, e.Op)
-	if findsDeleted || e.Gone != "" {
+	if findsDeleted || e.Op == "delete" || e.Gone != "" {
 		return next
 	}
-	return "to undo a deletion: dsvctl secret undelete " + e.Path + "\n" + next
+	return next + "\nif the secret was deleted: dsvctl secret undelete " + e.Path
 }
 
 func (a *app) reportJSON(e *dsv.Error, code int) {

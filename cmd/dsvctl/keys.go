@@ -49,6 +49,7 @@ func (a *app) rotate(ctx context.Context, c *client.Client, before dsv.Status) e
 	if err != nil {
 		return err
 	}
+	lacking := output.NoteFunc(a.note).Countdown("repaired")
 	for said, began := "", time.Now(); ; {
 		now := node + " starts again"
 		switch s, err := c.Status(ctx); {
@@ -61,6 +62,9 @@ func (a *app) rotate(ctx context.Context, c *client.Client, before dsv.Status) e
 			return a.print(map[string]any{"node": node, "shards": s.Members[0].Shards}, func(w io.Writer) {
 				output.Row(w, fmt.Sprintf("%s has a new root key, and all its %d shards", node, s.Members[0].Shards))
 			})
+		case a.drawsBars():
+			now = node + " repairs its shards (dsvctl status says more)"
+			lacking(int(s.Members[0].Holes))
 		default:
 			now = fmt.Sprintf("%s lacks %d shards", node, s.Members[0].Holes)
 		}

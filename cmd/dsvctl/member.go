@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/terminal"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -67,6 +68,9 @@ func memberChange(a *app, c *cobra.Command, leaves, comes bool) *cobra.Command {
 			if err := q.ask(string(ch.Old), "%s will leave the cluster of %s for good", ch.Old, r.Dir); err != nil {
 				return err
 			}
+		}
+		if a.drawsBars() && terminal.Is(a.steps()) { // A script gets the counts among the steps.
+			ch.Progress = output.NoteFunc(a.note).Countdown("handed over")
 		}
 		return r.ChangeMembers(ctx, key, ch)
 	})

@@ -23,13 +23,15 @@ func (a *app) note(format string, list ...any) {
 	switch p, isProgress := output.ProgressOf(list); {
 	case !isProgress:
 		a.meter.Aside(func() { output.Note(a.stderr, format, list...) })
-	case terminal.Is(a.stderr) && a.getenv("TERM") != "dumb":
+	case a.drawsBars():
 		a.waiting.End()
 		a.meter.Bar(a.stderr, p)
 	default:
 		a.meter.Line(a.stderr, p)
 	}
 }
+
+func (a *app) drawsBars() bool { return terminal.Is(a.stderr) && a.getenv("TERM") != "dumb" }
 
 // asksForData reports whether the output is to be JSON or YAML.
 func (f *options) asksForData() bool { return f.Output == "json" || f.Output == "yaml" }

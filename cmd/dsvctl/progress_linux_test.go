@@ -36,6 +36,22 @@ func TestProgressIsABarAtATerminal(t *testing.T) {
 	}
 }
 
+func TestProgressOfPolledWorkFollowsAGrowingTotal(t *testing.T) {
+	control, tty := pty.Open(t)
+	synctest.Test(t, func(*testing.T) {
+		a := &app{stderr: tty, meter: new(output.Meter), getenv: func(string) string { return "" }}
+		lacking := output.NoteFunc(a.note).Countdown("repaired")
+		for _, left := range []int{0, 0, 400, 300, 400, 0, 10, 5, 0} {
+			lacking(left)
+			time.Sleep(time.Second)
+		}
+	})
+	fmt.Fprint(tty, "$")
+	for _, text := range []string{"repaired 100 of 400, 3s left", "100 of 500, 8s left", "5 of 10, 1s left", "  \r$"} {
+		readUntil(t, control, text)
+	}
+}
+
 func TestProgressIsPlainLinesElsewhere(t *testing.T) {
 	for each, want := range map[time.Duration]string{
 		time.Second:            "stored 200 of 400\nwarning\nstored 400 of 400\n",

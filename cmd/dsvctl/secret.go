@@ -118,7 +118,7 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 				if cmd.Flags().Changed("json") {
 					o.JSON = flags.isJSON
 				}
-				return version.due.write(ctx, a, c, write, p, object, o)
+				return version.write(ctx, a, c, write, p, object, o)
 			}
 			return f.run(cmd.Context(), c, p, *o)
 		}
@@ -126,7 +126,7 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 		if mayKeepMark {
 			o.JSON = a.markedJSON(cmd.Context(), c, p)
 		}
-		w, err := version.due.write(cmd.Context(), a, c, unchangedSince(asked, write), p, value, *o)
+		w, err := version.write(cmd.Context(), a, c, unchangedSince(asked, write), p, value, *o)
 		a.tellFieldsReplaced(p, w)
 		return w, err
 	})
@@ -137,6 +137,17 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 	flags.exactFlag(cmd)
 	flags.trimFlag(cmd)
 	return cmd
+}
+
+// write stores a value with its due date, and says if it overrides a lower layer.
+func (v *versionOptions) write(
+	ctx context.Context, a *app, c *client.Client, write writeFunc, p dsv.Path, value dsv.Secret, o client.WriteOptions,
+) (dsv.Written, error) {
+	w, err := v.due.write(ctx, a, c, write, p, value, o)
+	if err == nil && !w.Unchanged {
+		tellOverrides(ctx, a, c, dsv.Reference{Reference: p.String()})
+	}
+	return w, err
 }
 
 // positionIf returns the position for a write that follows a question, or the zero one if none is asked.
@@ -289,7 +300,7 @@ func secretGenerate(a *app) *cobra.Command {
 			value[i] = letters[n.Int64()]
 		}
 		store := func(ctx context.Context, write writeFunc, value dsv.Secret, o client.WriteOptions) (dsv.Written, error) {
-			return version.due.write(ctx, a, c, write, p, value, o)
+			return version.write(ctx, a, c, write, p, value, o)
 		}
 		if flags.field != "" {
 			f := fieldWrite{name: flags.field, text: dsv.SecretOf(value), store: store}

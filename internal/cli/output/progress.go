@@ -57,6 +57,26 @@ func (note NoteFunc) Counter(verb string, total int) func(n int) {
 	}
 }
 
+// Countdown is Counter for work that is polled. Its function takes the number of pieces that are left, which may also
+// grow. Zero ends the bar, and a later call begins a new one.
+func (note NoteFunc) Countdown(verb string) func(left int) {
+	var p Progress
+	var began time.Time
+	return func(left int) {
+		before := p.Total - p.Done
+		if before == 0 {
+			p = Progress{Verb: verb}
+			began = time.Now()
+		}
+		p.Done += max(before-left, 0)
+		p.Total = p.Done + left
+		p.Elapsed = time.Since(began)
+		if p.Done > 0 {
+			note("%v", p)
+		}
+	}
+}
+
 // Meter shows progress as a bar or as plain lines. It is safe for concurrent use. The nil Meter shows nothing.
 type Meter struct {
 	mu   sync.Mutex

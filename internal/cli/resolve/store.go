@@ -76,6 +76,11 @@ func (s *Scope) TellEffects(ctx context.Context, c *client.Client, note output.N
 		}
 	}
 	keys := lists.Pick(writes, func(w Write) (dsv.Key, bool) { return w.Key, w.State != dsv.RefSame })
+	s.TellOverrides(ctx, c, note, keys)
+}
+
+// TellOverrides names those of the written keys that an earlier layer has too. It reads no value.
+func (s *Scope) TellOverrides(ctx context.Context, c *client.Client, note output.NoteFunc, keys []dsv.Key) {
 	for _, ns := range slices.Backward(s.Fallbacks) {
 		if len(keys) == 0 || ns == s.NS {
 			continue

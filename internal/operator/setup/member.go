@@ -28,6 +28,16 @@ type MemberChange struct {
 	Dry  bool       // only say what would move
 
 	Stolen bool // Old was stolen, so it is Gone, and CONFIG says that thieves have its shards
+
+	// Progress, unless it is nil, gets the number of shards that are still awaited, which the account then leaves out.
+	// It gets 0 before the account goes on.
+	Progress func(lacking int)
+}
+
+func (ch MemberChange) progress(lacking int) {
+	if ch.Progress != nil {
+		ch.Progress(lacking)
+	}
 }
 
 // command is what an operator types for this change.
@@ -140,7 +150,7 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	if nodes, err = r.announce(key, ch); err != nil {
 		return err
 	}
-	if err := r.awaitHeirs(ctx, nodes, l.found.config, heirs, ch.Old); err != nil {
+	if err := r.awaitHeirs(ctx, nodes, l.found.config, heirs, ch); err != nil {
 		return err
 	}
 	if ch.Old == "" {
@@ -222,7 +232,7 @@ func (r *Runner) finishRemoval(ctx context.Context, l *configLog, ch MemberChang
 	}
 	nodes, err := r.announce(key, ch)
 	if err == nil && ch.New.ID != "" {
-		err = r.awaitHeirs(ctx, nodes, l.found.config, map[dsv.NodeID]int{ch.New.ID: 1}, ch.Old)
+		err = r.awaitHeirs(ctx, nodes, l.found.config, map[dsv.NodeID]int{ch.New.ID: 1}, ch)
 	}
 	if err != nil {
 		return err
@@ -343,13 +353,16 @@ func (r *Runner) dropMember(old dsv.NodeID) (err error) {
 }
 
 // awaitHeirs returns when all heirs have their shards, and writes go on without the leaving node.
-func (r *Runner) awaitHeirs(ctx context.Context, nodes []*reported, c meta.Config, heirs map[dsv.NodeID]int, old dsv.NodeID) error {
+func (r *Runner) awaitHeirs(ctx context.Context, nodes []*reported, c meta.Config, heirs map[dsv.NodeID]int, ch MemberChange) error {
+	defer ch.progress(0)
+	old := ch.Old
 	ready := func(ask func(*recovery.Node, context.Context) (recovery.Report, error)) bool {
 		whole := wholeOf(askOnce(ctx, nodes, c.Epoch, ask))
 		return writesGoOn(c, old, whole) && !slices.ContainsFunc(slices.Collect(maps.Keys(heirs)), func(h dsv.NodeID) bool { return !slices.Contains(whole, h) })
 	}
 	for said := ""; len(heirs) > 0 && !(ready((*recovery.Node).Report) && ready((*recovery.Node).FreshReport)); { // only the second writes to the log
 		var wait []string
+		lacking := 0
 		for _, n := range nodes {
 			switch {
 			case n.ID == old, n.err == nil && n.Whole:
@@ -357,14 +370,19 @@ func (r *Runner) awaitHeirs(ctx context.Context, nodes []*reported, c meta.Confi
 				wait = append(wait, fmt.Sprintf("%s: %v", n.ID, n.err))
 			case n.Lacks == 0:
 				wait = append(wait, fmt.Sprintf("%s still reads the log or checks its state", n.ID))
+			case ch.Progress != nil:
+				lacking += n.Lacks
+				wait = append(wait, fmt.Sprintf("%s lacks shards", n.ID))
 			default:
 				wait = append(wait, fmt.Sprintf("%s lacks %d shards", n.ID, n.Lacks))
 			}
 		}
 		if now := strings.Join(wait, "; "); now != said && ctx.Err() == nil {
 			said = now
+			ch.progress(0)
 			r.say("waiting: %s (dsvctl status says more)", now)
 		}
+		ch.progress(lacking)
 		if !sleep.For(ctx, time.Second) {
 			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "too few nodes have all their shards yet. Run this again: it goes on. If more machines are lost for good, replace these next. If a new node runs and stays sealed, its log says what it needs")
 		}
