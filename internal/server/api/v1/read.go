@@ -3,7 +3,6 @@ package v1
 import (
 	"net/http"
 	"strconv"
-	"strings"
 
 	"github.com/dsvault/dsv"
 )
@@ -90,19 +89,6 @@ func (c call) list() error {
 
 // isLocal reports whether a read is answered from this node's own state.
 func isLocal(o dsv.ReadOptions) bool { return o.Consistency == dsv.Local || o.MinPosition != nil }
-
-// wantsBytes reports whether Accept names application/octet-stream, and not
-// application/json before it.
-func wantsBytes(accept string) bool {
-	for part := range strings.SplitSeq(accept, ",") {
-		t, _, _ := strings.Cut(part, ";")
-		t = strings.TrimSpace(t)
-		if t == mediaBytes || t == mediaJSON {
-			return t == mediaBytes
-		}
-	}
-	return false
-}
 
 // setFound puts into headers what a JSON body says of a version.
 func setFound(h http.Header, f dsv.Found) {

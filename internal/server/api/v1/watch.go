@@ -11,7 +11,7 @@ import (
 )
 
 // watch is GET …/watch. It streams server-sent events, or sends only the next changes to a caller who
-// accepts JSON.
+// prefers JSON.
 func (c call) watch() error {
 	o, err := listOptions(c, "prefix", dsv.ParseKey)
 	if err != nil {
@@ -21,7 +21,8 @@ func (c call) watch() error {
 	if err != nil {
 		return err
 	}
-	asOf, err := c.watchAsOf(from)
+	longPoll := wantsLongPoll(c.Header("Accept"))
+	asOf, err := c.watchAsOf(from != nil && !longPoll)
 	if err != nil {
 		return err
 	}
@@ -33,7 +34,7 @@ func (c call) watch() error {
 		if err := c.checkAfterWait(); err != nil {
 			return err
 		}
-		if c.R.Header.Get("Accept") == mediaJSON {
+		if longPoll {
 			c.setPosition(got.Position, 0, false)
 			return c.json(http.StatusOK, got)
 		}
@@ -90,11 +91,11 @@ func (c call) watchFrom() (*dsv.Position, error) {
 
 // watchAsOf returns the instant after which expiries are wanted, or zero for "from now on". It is a header because
 // older nodes refuse unknown parameters. A stream that resumes cannot tell it, and gets all expired secrets once more.
-func (c call) watchAsOf(from *dsv.Position) (time.Time, error) {
+func (c call) watchAsOf(resumesStream bool) (time.Time, error) {
 	if text := c.Header("Dsv-As-Of"); text != "" {
 		return parseTime("DSV-As-Of", text)
 	}
-	if from != nil && c.R.Header.Get("Accept") != mediaJSON {
+	if resumesStream {
 		return time.Unix(0, 0), nil
 	}
 	return time.Time{}, nil

@@ -58,3 +58,41 @@ func TestEvents(t *testing.T) {
 		t.Errorf("after the revocation: %s, %v", got, ctx.Err())
 	}
 }
+
+func TestAcceptChoosesTheFormOfAWatch(t *testing.T) {
+	const poll, stream = "application/json", "text/event-stream"
+	v := apitest.New()
+	n := apitest.Serve(t, v, nil)
+	token := v.Token(auth.Watch, "a")
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: n.Roots}, DisableKeepAlives: true}
+	for accept, want := range map[string]string{
+		"application/json":                          poll,
+		"application/json, text/plain, */*":         poll,
+		"Application/JSON; charset=utf-8, */*":      poll,
+		"application/json,text/event-stream":        poll,
+		"text/plain\napplication/json":              poll, // These are two headers.
+		"text/event-stream;q=0.5, application/json": poll,
+		"":                                    stream,
+		"*/*":                                 stream,
+		"text/event-stream":                   stream,
+		"text/event-stream, application/json": stream,
+		"application/json;q=0.5, text/event-stream": stream,
+		"application/json;q=0.5, */*":               stream,
+		"application/json;q=0":                      stream,
+		"application/json-seq":                      stream,
+	} {
+		r, _ := http.NewRequestWithContext(t.Context(), "GET", n.URL+"/v1/ns/a/watch", nil)
+		r.Header.Set("Authorization", "Bearer "+token)
+		for line := range strings.Lines(accept) {
+			r.Header.Add("Accept", strings.TrimSpace(line))
+		}
+		resp, err := transport.RoundTrip(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = resp.Body.Close()
+		if got := resp.Header.Get("Content-Type"); got != want {
+			t.Errorf("Accept %q gets %s, want %s", accept, got, want)
+		}
+	}
+}
