@@ -195,7 +195,9 @@ func (a *httpAPI) addRoute(route string, operation object, sharedParameters []an
 		place := route + " " + status
 		response := a.resolve(v)
 		a.places[place] = true
-		a.addContent(place, response, false)
+		if !strings.HasPrefix(route, "HEAD ") { // No answer to HEAD had a body, whatever its document said.
+			a.addContent(place, response, false)
+		}
 		for name, header := range response.at("headers") {
 			a.addSchema(place+" header "+name, a.resolve(header)["schema"], false)
 		}

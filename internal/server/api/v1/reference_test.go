@@ -60,6 +60,8 @@ func typeOf(v any) string {
 		for _, one := range append(list(s["oneOf"]), list(s["anyOf"])...) {
 			words = append(words, typeOf(one))
 		}
+	case s["format"] == "binary":
+		return cell(s["description"])
 	case s["pattern"] != nil:
 		return "`" + cell(s["pattern"]) + "`"
 	default:
@@ -112,9 +114,11 @@ func (d doc) markdown() string {
 			}
 		}
 	}
-	say("\n## Errors\n\nEach is a [Problem](#problem).\n\n| status | |\n|---|---|")
+	say("\n## Errors\n\nEach is a [Problem](#problem). %s\n\n| status | |\n|---|---|", d.at("components", "responses", "HeadError", "description"))
 	for _, name := range sorted(d.at("components", "responses")) {
-		say("| %s | %s |", name[1:], cell(object(d.at("components", "responses", name))["description"]))
+		if status, ok := strings.CutPrefix(name, "E"); ok {
+			say("| %s | %s |", status, cell(object(d.at("components", "responses", name))["description"]))
+		}
 	}
 	say("\n## Headers of answers\n\n| header | |\n|---|---|")
 	for _, name := range sorted(d.at("components", "headers")) {
@@ -127,10 +131,59 @@ func (d doc) markdown() string {
 		if s["properties"] != nil {
 			say("\n| field | always | is | |\n|---|---|---|---|")
 		}
-		for _, field := range sorted(s["properties"]) {
-			f := object(object(s["properties"])[field])
-			say("| `%s` | %s | %s | %s |", field, map[bool]string{true: "yes"}[slices.Contains(list(s["required"]), any(field))], typeOf(f), cell(f["description"]))
+		for _, f := range fieldsOf(s, "") {
+			say("| `%s` | %s | %s | %s |", f.name, map[bool]string{true: "yes"}[f.required], typeOf(f.schema), cell(f.schema["description"]))
 		}
 	}
 	return b.String()
+}
+
+// field is a row in the table of a type.
+type field struct {
+	name     string
+	required bool
+	schema   map[string]any
+}
+
+// fieldsOf lists the fields of a schema, and those of the objects in it that have no name of their own.
+func fieldsOf(schema map[string]any, prefix string) (fields []field) {
+	for _, name := range sorted(schema["properties"]) {
+		inner := object(object(schema["properties"])[name])
+		fields = append(fields, field{prefix + name, slices.Contains(list(schema["required"]), any(name)), inner})
+		fields = append(fields, fieldsOf(inner, prefix+name+".")...)
+		fields = append(fields, fieldsOf(object(inner["items"]), prefix+name+"[].")...)
+	}
+	return fields
+}
+
+func TestEveryBodyIsDescribed(t *testing.T) {
+	d := fetchDoc(t, apitest.Serve(t, apitest.New(), nil))
+	d.operations(func(method, route string, op map[string]any) {
+		d.contents(object(op["requestBody"]), func(_ string, schema any, _ []any) {
+			if d.deref(schema)["description"] == nil {
+				t.Errorf("%s %s: the body has no description", method, route)
+			}
+			d.checkDescribed(t, method+" "+route, schema)
+		})
+	})
+}
+
+// checkDescribed fails for each field in a schema that the reference would not show or not explain.
+func (d doc) checkDescribed(t *testing.T, at string, schema any) {
+	s := d.deref(schema)
+	for _, alternative := range list(s["oneOf"]) {
+		if object(alternative)["properties"] != nil {
+			t.Errorf("%s: an alternative needs a name in components/schemas", at)
+		}
+		d.checkDescribed(t, at, alternative)
+	}
+	if s["items"] != nil {
+		d.checkDescribed(t, at, s["items"])
+	}
+	for name, inner := range object(s["properties"]) {
+		if object(inner)["description"] == nil {
+			t.Errorf("%s: %s has no description", at, name)
+		}
+		d.checkDescribed(t, at+" "+name, inner)
+	}
 }
