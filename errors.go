@@ -105,6 +105,10 @@ const (
 	CodeUnprotected Code = "unprotected" // 403: end-to-end callers write values only under a protected prefix
 
 	CodeLocked Code = "locked" // 403: the namespace has Limits.NoDestroy
+
+	// CodePathDecoded is a 404 for a path whose namespace has a plain "/", as a proxy leaves it that decodes %2F.
+	// It tells nothing about a secret, so package client reports it with KindInternal.
+	CodePathDecoded Code = "path_decoded"
 )
 
 // Codes returns the codes above. A later release may answer with others.
@@ -115,7 +119,7 @@ func Codes() []Code {
 		CodeTooLarge, CodeUnsupportedMedia, CodeIdempotencyReuse, CodeUnprocessable, CodeTooMany,
 		CodeNotEnoughShards, CodeLogUnavailable, CodeLogDiverged, CodeWriteQuorum, CodeSealed, CodeNotReady,
 		CodeOutcomeUnknown, CodeDiskFull, CodeExpired, CodeDeleted, CodeCASRequired, CodeRevisionMismatch,
-		CodeTooManyLabels, CodeImporting, CodeProtected, CodeUnprotected, CodeLocked,
+		CodeTooManyLabels, CodeImporting, CodeProtected, CodeUnprotected, CodeLocked, CodePathDecoded,
 	}
 }
 

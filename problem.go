@@ -56,6 +56,7 @@ var titles = map[Code]string{
 	CodeProtected:        "Only for end-to-end clients",
 	CodeUnprotected:      "Not under a protected prefix",
 	CodeLocked:           "The namespace is locked",
+	CodePathDecoded:      "The namespace in the path is not encoded",
 }
 
 // Problem is e as a caller gets it: without operation, path and cause.

@@ -174,6 +174,10 @@ func refused(q *call, endpoint string, resp *http.Response, body []byte) *dsv.Er
 		}
 		e.Code = code
 	}
+	if code == dsv.CodePathDecoded { // Callers take KindNotFound for an absent secret, or for a node that lacks a route.
+		e = dsv.E(dsv.KindInternal, code, "the node got the namespace with / in place of %2F. "+
+			"Have the proxy at "+endpoint+" pass paths unchanged: in nginx, remove the / at the end of proxy_pass")
+	}
 	e.Op, e.Path = q.op, q.name
 	e.Err = &Answered{Endpoint: endpoint, Status: resp.StatusCode, RequestID: h.Get("X-Request-Id"), problem: code != ""}
 	return e

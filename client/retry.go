@@ -71,8 +71,8 @@ func (c *Client) doAs(ctx context.Context, q *call, token string) (*answer, erro
 		q.header.Set("Authorization", "Bearer "+token)
 	}
 	q.header.Set("User-Agent", c.userAgent())
-	if strings.HasPrefix(q.url, "/v1/ns/-/") { // in a path this name stands for the header
-		q.header.Set("X-DSV-Namespace", "-")
+	if ns, ok := ambiguousNamespace(q.url); ok {
+		q.header.Set("X-DSV-Namespace", ns.String())
 	}
 	failed := failures{forgetsRefusals: q.forgetsRefusals}
 	for rest := firstRest; ; rest = min(2*rest, longRest) {

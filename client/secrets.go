@@ -344,6 +344,17 @@ func nsURL(ns dsv.Namespace) string {
 	return "/v1/ns/" + url.PathEscape(ns.String())
 }
 
+// ambiguousNamespace returns the namespace of a URL if a node could take it for another, so that a header must repeat it.
+// In a path, "-" stands for that header. And a/secrets leads to the secrets of a if a proxy decodes the slash.
+func ambiguousNamespace(target string) (dsv.Namespace, bool) {
+	element, _, _ := strings.Cut(strings.TrimPrefix(target, "/v1/ns/"), "/")
+	if element != "-" && !strings.Contains(element, "%2Fsecrets") {
+		return dsv.Namespace{}, false
+	}
+	ns, err := dsv.ParseNamespace(dsv.Unescape(element))
+	return ns, err == nil
+}
+
 func secretURL(p dsv.Path) string { return nsURL(p.NS) + "/secrets/" + url.PathEscape(p.Key.String()) }
 
 func headerTime(h http.Header, name string) dsv.Time {

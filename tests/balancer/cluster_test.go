@@ -1,5 +1,5 @@
 // Package balancer runs the files of deploy/haproxy and deploy/nginx with the real programs, in front of real nodes.
-// run.sh provides the programs.
+// It also tries the setups of those programs' own manuals. run.sh provides the programs.
 package balancer
 
 import (

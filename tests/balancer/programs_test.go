@@ -36,19 +36,25 @@ func forBoth(t *testing.T, c *cluster.Cluster, nodes []string, test func(*testin
 	}
 }
 
+// setup writes the files of a balancer, and returns the arguments of its program.
+type setup func(*balancer, *testing.T) []string
+
+// startBalancer runs a program with its file in deploy/.
 func startBalancer(t *testing.T, c *cluster.Cluster, program string, nodes []string) *balancer {
+	t.Helper()
+	shipped := map[string]setup{"haproxy": (*balancer).configureHAProxy, "nginx": (*balancer).configureNginx}
+	return startWithSetup(t, c, program, nodes, shipped[program])
+}
+
+func startWithSetup(t *testing.T, c *cluster.Cluster, program string, nodes []string, configure setup) *balancer {
 	t.Helper()
 	ports, err := dev.FreePorts(1)
 	must(t, err)
 	b := &balancer{cluster: c, program: program, nodes: nodes, dir: t.TempDir(), port: ports[0]}
-	configure := b.configureHAProxy
-	if program == "nginx" {
-		configure = b.configureNginx
-	}
 	log, err := os.Create(b.file("output"))
 	must(t, err)
 	defer log.Close()
-	cmd := exec.CommandContext(t.Context(), need.Program(t, program), configure(t)...)
+	cmd := exec.CommandContext(t.Context(), need.Program(t, program), configure(b, t)...)
 	cmd.Stdout = log
 	cmd.Stderr = log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -117,17 +123,19 @@ http {
 }
 `
 
-// configureNginx gives nginx a certificate of another authority than the cluster's.
-func (b *balancer) configureNginx(t *testing.T) (args []string) {
+// issueCertificate gives the balancer a certificate of another authority than the cluster's.
+func (b *balancer) issueCertificate(t *testing.T) {
 	ca, err := identity.NewCA("company", 24*time.Hour)
 	must(t, err)
-	cert, key, err := ca.Issue(identity.RoleNode, "nginx", []string{sharedName}, 24*time.Hour)
+	cert, key, err := ca.Issue(identity.RoleNode, b.program, []string{sharedName}, 24*time.Hour)
 	must(t, err)
 	b.ca = b.file("company.crt")
 	writeFile(t, b.ca, string(ca.PEM()))
 	writeFile(t, b.file("dsv.crt"), string(cert))
 	writeFile(t, b.file("dsv.key"), string(key))
-	writeFile(t, b.file("nginx.conf"), nginxMain)
+}
+
+func (b *balancer) configureNginx(t *testing.T) (args []string) {
 	b.install(t, "dsv.conf", map[string]string{
 		"listen 8400":            fmt.Sprint("listen 127.0.0.1:", b.port),
 		"/etc/nginx/dsv-ca.crt":  b.cluster.Layout().CACert(),
@@ -135,5 +143,12 @@ func (b *balancer) configureNginx(t *testing.T) (args []string) {
 		"/etc/nginx/dsv.key":     b.file("dsv.key"),
 		"/var/log/nginx/dsv.log": b.file("dsv.log"),
 	})
+	return b.prepareNginx(t)
+}
+
+// prepareNginx writes all files but dsv.conf.
+func (b *balancer) prepareNginx(t *testing.T) (args []string) {
+	b.issueCertificate(t)
+	writeFile(t, b.file("nginx.conf"), nginxMain)
 	return []string{"-p", b.dir, "-c", b.file("nginx.conf")}
 }

@@ -109,7 +109,7 @@ func badBodies() (out []bad) {
 	other(413, dsv.CodeTooLarge, "value", "PUT", badKey, `{"value":"`+base64.StdEncoding.EncodeToString(make([]byte, dsv.MaxValue+1))+`"}`)
 	other(405, dsv.CodeMethodNotAllowed, "", "PATCH", badKey, "")
 	other(405, dsv.CodeMethodNotAllowed, "", "PUT", "/v1/cluster", "")
-	other(404, dsv.CodeNotFound, "", "GET", "/v1/ns/a/b/secrets/KEY", "")
+	other(404, dsv.CodePathDecoded, "", "GET", "/v1/ns/a/b/secrets/KEY", "")
 	other(404, dsv.CodeNotFound, "", "GET", "/v2/ns/bad/secrets/KEY", "")
 	other(403, dsv.CodeAdministration, "", "POST", "/v1/settings", `{"type":"token","id":"0123456789abcdef","revision":2,"author":"0123456789abcdef","signature":""}`)
 	return out

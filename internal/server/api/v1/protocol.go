@@ -41,22 +41,22 @@ func namespace(c *api.Call) (dsv.Namespace, error) {
 		return dsv.Namespace{}, dsv.Invalid("namespace", `"-" stands for the header X-DSV-Namespace, which is missing`)
 	case inHeader == "":
 		return dsv.ParseNamespace(inPath)
+	case len(inHeader) > len(inPath) && strings.HasPrefix(c.R.URL.Path, "/v1/ns/"+inHeader+"/"):
+		// A decoded namespace such as a/secrets has led to a route of the namespace a.
+		return dsv.Namespace{}, errPathDecoded
 	case inPath != "-" && inPath != inHeader:
 		return dsv.Namespace{}, dsv.Invalid("namespace", "differs between the path and X-DSV-Namespace")
 	}
 	return dsv.ParseNamespace(inHeader)
 }
 
-// errNoRoute replaces the pipeline's error with advice that is specific to this protocol.
-var errNoRoute = dsv.E(dsv.KindNotFound, dsv.CodeNotFound,
-	"no such route: a namespace is one element of the path, with / written %2F")
-
 // WriteError answers with a problem document (RFC 9457).
 func (Protocol) WriteError(c *api.Call, e *dsv.Error) {
 	h := c.W.Header()
 	switch {
 	case e == api.ErrNoRoute:
-		e = errNoRoute
+		e = whyUnrouted(c.R.URL)
+		c.SetCode(e.Code)
 	case e.Kind == dsv.KindUnauthenticated:
 		h.Set("Www-Authenticate", `Bearer realm="dsv"`)
 	}
