@@ -15,7 +15,6 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/tests/kit/long"
-	"github.com/dsvault/dsv/tests/kit/need"
 	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
@@ -223,24 +222,7 @@ func TestGuide(t *testing.T) {
 	t.Run("team-admins", func(t *testing.T) {
 		typePage(t, exports, guide+"team-admins.md", "created binding github/shop:test", "deleted role shop:dev", "created role shop:deploy")
 	})
-	t.Run("http", func(t *testing.T) {
-		const page = guide + "http.md"
-		need.Program(t, "curl")
-		output := typePage(t, exports, page, `"value":"aHVudGVyMg=="`)
-		if !strings.HasSuffix(output, "hunter2") {
-			t.Errorf("curl did not print the value:\n%s", output)
-		}
-		firstNodeDown := exports + "\nDSV_ADDR=" + brokenNode(t) + ",$DSV_ADDR"
-		t.Run("python", func(t *testing.T) {
-			need.Program(t, "python3")
-			runProgram(t, firstNodeDown, page, "python", "get.py", `python3 "$1"`, "hunter2\n")
-		})
-		t.Run("node", func(t *testing.T) {
-			need.Program(t, "node")
-			command := `NODE_EXTRA_CA_CERTS="$DSV_CA" node --no-warnings "$1"`
-			runProgram(t, firstNodeDown, page, "js", "get.mjs", command, "hunter2\n")
-		})
-	})
+	t.Run("http", func(t *testing.T) { typeHTTPGuide(t, exports) })
 	t.Run("go-client", func(t *testing.T) {
 		root, err := filepath.Abs("..")
 		if err != nil {
