@@ -66,6 +66,7 @@ export async function request(path, options = {}) {
   const position = response.headers.get("DSV-Position");
   if (response.ok) return position ? { ...answer, position } : answer;
   if (response.status === 401 && token && token === credentials.token) credentials.onRefused();
+  if (answer?.code === "path_decoded") throw new Problem(500, answer); // Pages take a 404 for an absent secret.
   throw new Problem(response.status, answer);
 }
 
