@@ -60,6 +60,8 @@ func typeOf(v any) string {
 		for _, one := range append(list(s["oneOf"]), list(s["anyOf"])...) {
 			words = append(words, typeOf(one))
 		}
+	case s["format"] == "date-time":
+		return "a time in RFC 3339"
 	case s["format"] == "binary":
 		return cell(s["description"])
 	case s["pattern"] != nil:
