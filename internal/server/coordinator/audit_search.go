@@ -18,7 +18,8 @@ import (
 
 // isSearch reports whether the place of an access only narrows an answer.
 func (a Access) isSearch() bool {
-	return a.Verbs == auth.Audit || a.Verbs == auth.List || a.Verbs == auth.Watch
+	listsHistory := a.Verbs == auth.History && a.Scope != ScopeSecret
+	return listsHistory || a.Verbs == auth.Audit || a.Verbs == auth.List || a.Verbs == auth.Watch
 }
 
 // knownPart returns a path if a secret has or had it, and otherwise the nearest namespace with a secret in or below

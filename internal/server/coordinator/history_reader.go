@@ -40,7 +40,7 @@ func (h HistoryReader) NamespaceHistory(ctx context.Context, s *Session, ns dsv.
 		}
 		return nil
 	})
-	return out, request.WithOp(err, "history", ns.String())
+	return out, request.WithOp(err, "history", "")
 }
 
 // PlanRollback returns one page of the steps for the keys that the caller may list. It changes nothing.
@@ -72,7 +72,7 @@ func (h HistoryReader) PlanRollback(ctx context.Context, s *Session, ns dsv.Name
 		})
 	})
 	out.Position = position
-	return out, request.WithOp(err, "rollback", ns.String())
+	return out, request.WithOp(err, "rollback", "")
 }
 
 // scan calls look with a snapshot of a namespace, maybe more than once. The verb history alone reveals no names, so
