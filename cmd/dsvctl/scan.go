@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -38,8 +39,9 @@ version is live. No value is shown, and the input stays on this machine.
 
 It finds exact copies of whole values, JSON fields and the passwords of URLs,
 also in base64, URL and JSON encoding. It skips and counts those under 8 bytes.
-It unpacks gzip but no other format. Within a folder, it skips links to folders
-and .git/objects: to search a repository's past, pipe git log -p into it.
+It searches the names of files too, and unpacks gzip. Archives like zip, links to
+folders elsewhere and an empty standard input count as not read. It skips
+.git/objects: to search a repository's past, pipe git log -p into it.
 
 It reads all values, and needs the verbs list and read; --all-versions also history.
 ` + auditedReadsHelp + `
@@ -53,7 +55,7 @@ Exit codes: 0 clean; 5 found; 6 nothing found, but a secret or file was not read
 		if err != nil {
 			return err
 		}
-		scan, err := o.prepare(cmd.Context(), c, namespaces)
+		scan, err := o.prepare(cmd.Context(), c, namespaces, slices.Equal(namespaces, a.set.layers))
 		if err != nil {
 			return err
 		}
@@ -61,7 +63,7 @@ Exit codes: 0 clean; 5 found; 6 nothing found, but a secret or file was not read
 		if err := scanInputs(cmd.Context(), a, scan, inputs); err != nil {
 			return err
 		}
-		return printScan(a, scan.Report)
+		return printScan(a, namespaces, scan.Report)
 	})
 	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also take the namespaces below; /: stands for all")
 	cmd.Flags().BoolVar(&o.old, "all-versions", false, "also search for old versions and deleted secrets")
@@ -78,6 +80,9 @@ func (o scanOptions) parse(a *app, list []string) (namespaces, inputs []string, 
 		}
 	}
 	if namespaces == nil {
+		if err := a.set.checkNamespace(a.set.Namespace); err != nil {
+			return nil, nil, err
+		}
 		namespaces = a.set.namespaces()
 	}
 	if len(namespaces) == 0 || slices.Contains(namespaces, "") {
@@ -96,16 +101,20 @@ func (o scanOptions) parse(a *app, list []string) (namespaces, inputs []string, 
 	return namespaces, inputs, leaks.Except(o.except).Check()
 }
 
-// prepare reads the values.
-func (o scanOptions) prepare(ctx context.Context, c *client.Client, namespaces []string) (*leaks.Scan, error) {
+// prepare reads the values. The later layers of a project may be empty, since they only override.
+func (o scanOptions) prepare(ctx context.Context, c *client.Client, namespaces []string, areLayers bool) (*leaks.Scan, error) {
 	reader := leaks.Reader{Client: c, Except: o.except}
 	var all []leaks.Version
 	for _, ns := range namespaces {
+		reader.AllowEmpty = areLayers && len(all) > 0
 		versions, err := reader.Namespace(ctx, strings.Trim(ns, "/"), o.below, o.old)
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, versions...)
+	}
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(leaks.GCPercent)
 	}
 	scan := leaks.NewScan(all, o.except)
 	scan.Unread = append(scan.Unread, reader.Unread...)
@@ -129,19 +138,24 @@ func scanInputs(ctx context.Context, a *app, scan *leaks.Scan, inputs []string) 
 	})
 }
 
-func printScan(a *app, r leaks.Report) error {
+func printScan(a *app, namespaces []string, r leaks.Report) error {
 	err := a.print(r, func(w io.Writer) {
 		if len(r.Findings) > 0 {
 			output.Row(w, "PLACE", "SECRET", "VERSION", "LIVE", "FORM")
 		}
 		for _, f := range r.Findings {
-			output.Row(w, fmt.Sprintf("%s:%d:%d", f.File, f.Line, f.Column), f.Name(), versionText(f.Version), output.YesNo(f.Live), f.Form)
+			place := fmt.Sprintf("%s:%d:%d", f.File, f.Line, f.Column)
+			if f.Line == 0 {
+				place = f.File + " (its name)"
+			}
+			output.Row(w, place, f.Name(), versionText(f.Version), output.YesNo(f.Live), f.Form)
 		}
 	})
 	if err != nil {
 		return err
 	}
-	a.note("searched %s for %s: %d found", output.Some(r.Files, "file"), output.Some(r.Values, "value"), len(r.Findings)+r.Unlisted)
+	a.note("searched %s for %s of %s: %d found",
+		output.Some(r.Files, "file"), output.Some(r.Values, "value"), strings.Join(namespaces, ", "), len(r.Findings)+r.Unlisted)
 	if r.Unlisted > 0 {
 		a.note("the list leaves out %s of the same values", output.Some(r.Unlisted, "further place"))
 	}

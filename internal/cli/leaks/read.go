@@ -36,6 +36,8 @@ type Reader struct {
 	Client *client.Client
 	Except Except
 	Unread []Unread
+
+	AllowEmpty bool // a namespace without secrets is no mistake
 }
 
 // Namespace reads the live versions in a namespace, and with old all others that still have a value. With below it
@@ -52,7 +54,7 @@ func (r *Reader) Namespace(ctx context.Context, ns string, below, old bool) ([]V
 	if err := r.noteHidden(ctx, ns, below); err != nil {
 		return nil, err
 	}
-	if len(listed) == 0 && ns != "" {
+	if len(listed) == 0 && ns != "" && !r.AllowEmpty {
 		r.Unread = append(r.Unread, Unread{namespaceName(ns), "it has no secret: check the name, or add -r for the namespaces below it"})
 	}
 	listed = slices.DeleteFunc(listed, func(l migrate.Listed) bool { return r.Except.has(l.Path, "") })

@@ -9,7 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime/debug"
+	"strings"
 
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/cli/match"
@@ -18,7 +18,7 @@ import (
 // Finding is a place that has a value.
 type Finding struct {
 	File   string `json:"file"` // "-" for standard input
-	Line   int64  `json:"line"`
+	Line   int64  `json:"line"` // 0 if the value is in the name of the file or folder
 	Column int64  `json:"column"`
 	Form   string `json:"form"`
 	Source
@@ -46,10 +46,11 @@ type Scan struct {
 	buffer  []byte
 }
 
-// NewScan returns a scan for the values of versions. It has the process collect garbage earlier from then on, since
-// the encoding of many long values would otherwise double its memory.
+// GCPercent suits a process that scans. With the usual one, the encoding of many long values doubles its memory.
+const GCPercent = 50
+
+// NewScan returns a scan for the values of versions.
 func NewScan(versions []Version, except Except) *Scan {
-	debug.SetGCPercent(50)
 	s := &Scan{
 		Report: Report{Findings: []Finding{}, Unread: []Unread{}},
 		listed: map[int]bool{},
@@ -77,12 +78,27 @@ func NewScan(versions []Version, except Except) *Scan {
 	return s
 }
 
-// Path searches a file, or all files below a folder.
+// Path searches a file, or all files below a folder, and their names.
 func (s *Scan) Path(ctx context.Context, name string) {
+	s.searchName(name)
 	if info, err := os.Stat(name); err == nil && info.IsDir() {
-		s.folder(ctx, name)
+		s.folder(ctx, realPath(name), name)
 		return
 	}
+	s.file(ctx, name)
+}
+
+func (s *Scan) searchName(name string) {
+	add := s.collector(name)
+	scanner := s.matcher.Scanner(func(m match.Match) {
+		m.Line = 0
+		add(m)
+	})
+	_, _ = scanner.Write([]byte(filepath.Base(name)))
+	scanner.End()
+}
+
+func (s *Scan) file(ctx context.Context, name string) {
 	file, err := textfile.Open(name)
 	if err != nil {
 		s.noteFailure(name, err)
@@ -93,11 +109,12 @@ func (s *Scan) Path(ctx context.Context, name string) {
 }
 
 // folder leaves out devices, pipes and links to folders, which may have no end, and git's compressed objects.
-func (s *Scan) folder(ctx context.Context, dir string) {
+func (s *Scan) folder(ctx context.Context, root, dir string) {
 	entries, err := os.ReadDir(dir)
 	s.noteFailure(dir, err)
 	for _, entry := range entries {
 		name := filepath.Join(dir, entry.Name())
+		s.searchName(name)
 		info, err := os.Stat(name)
 		switch {
 		case ctx.Err() != nil:
@@ -105,18 +122,33 @@ func (s *Scan) folder(ctx context.Context, dir string) {
 		case errors.Is(err, fs.ErrNotExist), filepath.Base(dir) == ".git" && entry.Name() == "objects":
 		case err != nil:
 			s.noteFailure(name, err)
-		case entry.IsDir() || info.Mode().IsRegular():
-			s.Path(ctx, name)
+		case entry.IsDir():
+			s.folder(ctx, root, name)
+		case info.Mode().IsRegular():
+			s.file(ctx, name)
+		case info.IsDir() && !isWithin(root, realPath(name)):
+			s.noteFailure(name, errors.New("it is a link to a folder elsewhere: scan it by itself"))
 		}
 	}
 }
 
-// Stream searches one input, which may be compressed with gzip.
-func (s *Scan) Stream(ctx context.Context, name string, input io.Reader) {
-	s.Files++
+// realPath returns an absolute path without links, or "" if there is none.
+func realPath(name string) string {
+	absolute, _ := filepath.Abs(name)
+	resolved, _ := filepath.EvalSymlinks(absolute)
+	return resolved
+}
+
+func isWithin(root, name string) bool {
+	relative, err := filepath.Rel(root, name)
+	return err == nil && filepath.IsLocal(relative)
+}
+
+// collector returns a function that adds the matches of one text to the report.
+func (s *Scan) collector(name string) func(match.Match) {
 	file := s.matcher.Masked(name)
 	covered := map[Source]int64{} // A match within another of the same version adds nothing.
-	scanner := s.matcher.Scanner(func(m match.Match) {
+	return func(m match.Match) {
 		source := s.sources[m.Value]
 		if m.End <= covered[source.whole()] {
 			return
@@ -128,8 +160,22 @@ func (s *Scan) Stream(ctx context.Context, name string, input io.Reader) {
 		}
 		s.listed[m.Value] = true
 		s.Findings = append(s.Findings, Finding{file, m.Line, m.Column, m.Form, source})
-	})
-	input, err := uncompressed(input)
+	}
+}
+
+// Stream searches one input, which may be compressed with gzip. The name of standard input is "-".
+func (s *Scan) Stream(ctx context.Context, name string, input io.Reader) {
+	s.Files++
+	scanner := s.matcher.Scanner(s.collector(name))
+	input, head, err := uncompressed(input)
+	if name == "-" && head == "" && err == io.EOF {
+		err = errors.New("standard input is empty: check the command that should write to it")
+	}
+	for magic, format := range packedFormats {
+		if strings.HasPrefix(head, magic) {
+			s.noteFailure(name, errors.New("it is packed with "+format+": unpack it, and scan its contents"))
+		}
+	}
 	for err == nil && ctx.Err() == nil {
 		var n int
 		n, err = input.Read(s.buffer)
@@ -141,14 +187,22 @@ func (s *Scan) Stream(ctx context.Context, name string, input io.Reader) {
 	}
 }
 
-func uncompressed(input io.Reader) (io.Reader, error) {
+// packedFormats has the first bytes of the common formats that hide a value from a scan.
+var packedFormats = map[string]string{
+	"PK\x03\x04": "zip", "\xfd7zXZ\x00": "xz", "\x28\xb5\x2f\xfd": "zstd", "BZh91AY&": "bzip2", "7z\xbc\xaf\x27\x1c": "7z",
+}
+
+// uncompressed also returns the first bytes of the input as it was.
+func uncompressed(input io.Reader) (_ io.Reader, head string, _ error) {
 	const gzipMagic = "\x1f\x8b\x08"
 	buffered := bufio.NewReader(input)
-	magic, err := buffered.Peek(len(gzipMagic))
-	if string(magic) == gzipMagic {
-		return gzip.NewReader(buffered)
+	first, err := buffered.Peek(match.MinLength)
+	head = string(first)
+	if strings.HasPrefix(head, gzipMagic) {
+		unpacked, err := gzip.NewReader(buffered)
+		return unpacked, head, err
 	}
-	return buffered, err // An input that ends here is too short for a value.
+	return buffered, head, err // An input that ends here is too short for a value.
 }
 
 func (s *Scan) noteFailure(name string, err error) {

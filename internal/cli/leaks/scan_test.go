@@ -9,6 +9,14 @@ import (
 	"github.com/dsvault/dsv"
 )
 
+func TestAPackedFileIsUnread(t *testing.T) {
+	scan := NewScan(nil, nil)
+	scan.Stream(t.Context(), "logs.zip", strings.NewReader("PK\x03\x04 and the rest"))
+	if len(scan.Unread) != 1 {
+		t.Errorf("unread: %v", scan.Unread)
+	}
+}
+
 func TestALongReportNamesEveryValueAndAFailedRead(t *testing.T) {
 	scan := NewScan([]Version{
 		{Number: 1, Value: dsv.SecretOf([]byte("frequent"))},

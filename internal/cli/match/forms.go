@@ -24,6 +24,11 @@ var forms = []form{
 	{"plain", withLineEnds("\r\n")},
 	{"UTF-16", inUTF16},
 
+	{"diff", withLineEnds("\n+")},
+	{"diff", withLineEnds("\n-")},
+	{"diff", withLineEnds("\r\n+")},
+	{"diff", withLineEnds("\r\n-")},
+
 	{"base64", func(value []byte) []byte { return base64.StdEncoding.AppendEncode(nil, value) }},
 	{"base64", inBase64(base64.RawStdEncoding, 0)},
 	{"base64", inBase64(base64.RawStdEncoding, 1)},
@@ -49,9 +54,9 @@ var forms = []form{
 	{"JSON", inJSON(func(r rune) bool { return r > '~' || r == '/' })},                        // PHP
 }
 
-// formsOf returns the first rows of forms that apply to a part. An encoded key is found as a whole, not by its line.
+// formsOf returns the first rows of forms that apply to a part. An encoded value is found as a whole, not by a line.
 func formsOf(p Part) []form {
-	if p.Piece == KeyLine {
+	if p.Piece == KeyLine || p.Piece == anyLine {
 		return forms[:1]
 	}
 	return forms

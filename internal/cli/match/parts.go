@@ -16,7 +16,7 @@ import (
 // Part is a value, or a piece of it that is a secret by itself.
 type Part struct {
 	Field string     // in a JSON value, with dots between the levels; "" outside of one
-	Piece string     // URLPassword or KeyLine; "" for all of the value or field
+	Piece string     // one of the constants below; "" for all of the value or field
 	Text  dsv.Secret // never empty
 }
 
@@ -26,6 +26,7 @@ const (
 	// KeyLine is the middle line of a private key in PEM. It finds the key where each line has a prefix, as in a diff
 	// or in YAML. The first and the last line can be the same in different keys.
 	KeyLine = "line of the key"
+	anyLine = "line"
 )
 
 // Name returns how a message names this part of a secret.
@@ -37,6 +38,20 @@ func (p Part) Name(secret string) string {
 		secret += " (" + p.Piece + ")"
 	}
 	return secret
+}
+
+// Lines returns the lines of a part that has several, without those that are too short. JSON has its fields instead.
+func (p Part) Lines() (lines []Part) {
+	text := p.Text.Reveal()
+	if !bytes.Contains(text, []byte("\n")) || json.Valid(text) {
+		return nil
+	}
+	for line := range bytes.Lines(text) {
+		if line = bytes.TrimSpace(line); len(line) >= MinLength {
+			lines = append(lines, Part{Field: p.Field, Piece: anyLine, Text: dsv.SecretOf(line)})
+		}
+	}
+	return lines
 }
 
 // Parts returns a value, the strings and numbers in it if it is JSON, and the pieces of these. White space around

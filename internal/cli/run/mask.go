@@ -53,5 +53,10 @@ func (m *maskedValues) add(secrets map[string]dsv.Secret, note output.NoteFunc) 
 	if names := m.short[reported:]; len(names) > 0 {
 		note("WARNING: too short to mask, with fewer than %d bytes: %s", match.MinLength, strings.Join(names, ", "))
 	}
-	m.matcher.Store(match.New(m.values))
+	// A logger puts a prefix before each line of a value, so the lines are masked by themselves too.
+	all := slices.Clone(m.values)
+	for _, part := range m.values {
+		all = append(all, part.Lines()...)
+	}
+	m.matcher.Store(match.New(all))
 }
