@@ -82,7 +82,7 @@ func (j *job) refuseTTL(ctx context.Context) error {
 	return nil
 }
 
-// renewedBy is the label that keeps the alert quiet until the due date has passed.
+// renewedBy is the label that keeps the alert quiet until the due date has passed. The rollback of a namespace skips what has it.
 func renewedBy() dsv.Labels {
 	labels, _ := dsv.LabelsOf(map[string]string{dsv.RenewedByLabel: "dsvctl-rotate"}) // The label is well-formed.
 	return labels

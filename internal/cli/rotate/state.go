@@ -124,15 +124,36 @@ func (j *job) store(ctx context.Context, s *state, r record) error {
 	r.Format = recordFormat
 	value := dsv.SecretOf(encode(r))
 	defer value.Wipe()
-	written, err := unchanged.Write(s.stored.Position, *ifVersion(s.stored.Version), func(o *client.WriteOptions) (dsv.Written, error) {
-		return j.client.Put(ctx, j.Record, value, o)
-	})
+	bare := *ifVersion(s.stored.Version)
+	labeled := bare
+	labeled.Metadata = &dsv.MetadataChange{Labels: renewedBy()}
+	put := func(o *client.WriteOptions) (dsv.Written, error) { return j.client.Put(ctx, j.Record, value, o) }
+	written, err := unchanged.Write(s.stored.Position, labeled, put)
+	if dsv.KindOf(err) == dsv.KindInvalid { // The cluster's level has no labels, and nothing was written.
+		written, err = unchanged.Write(s.stored.Position, bare, put)
+	}
 	if err != nil {
 		return err
 	}
 	s.record = r
 	s.stored = dsv.Found{Version: written.Version, ValidFrom: written.ValidFrom, Position: written.Position}
 	return nil
+}
+
+// keepRecordLabeled labels a record that an earlier release has written. A rollback knows those in the default
+// namespace by their names.
+func (j *job) keepRecordLabeled(ctx context.Context) {
+	if j.changesNothing() || dsv.LiesUnder(j.Record.NS.String(), defaultRecords) {
+		return
+	}
+	own, err := j.client.Metadata(ctx, j.Record, nil)
+	if err == nil && own.Labels.Get(dsv.RenewedByLabel) == "" {
+		_, err = j.client.SetMetadata(ctx, j.Record, dsv.MetadataChange{Labels: renewedBy(), IfExists: true}, nil)
+	}
+	hasNoLabels := dsv.KindOf(err) == dsv.KindInvalid || isAbsent(err) // Below level 4, a node may lack the route.
+	if err != nil && !hasNoLabels {
+		j.warn("its record may lack the label %s, which keeps a rollback from it: %v", dsv.RenewedByLabel, err)
+	}
 }
 
 // followEdits moves the base of an unfinished rotation past versions that have changed only other fields.

@@ -92,6 +92,7 @@ func (j *job) beginIfDue(ctx context.Context, s *state) error {
 		return err
 	}
 	if begin, err := j.mayBegin(ctx, s.secret, published, s.record.ending()); !begin {
+		j.keepRecordLabeled(ctx)
 		return err
 	}
 	next := record{
