@@ -93,7 +93,7 @@ type RollbackStep struct {
 	PaddedSize int  `json:"padded_size,omitempty"` // of that value
 	Compare    bool `json:"compare,omitempty"`     // the step is needless if Current has the same value
 
-	// A step without an Op has these.
+	// A step without an Op has these. One with an Op may have a warning as its Detail.
 	Reason Obstacle `json:"reason,omitempty"`
 	Detail string   `json:"detail,omitempty"` // for people
 }

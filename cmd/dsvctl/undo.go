@@ -134,7 +134,10 @@ func printSteps(a *app, steps []transfer.Step, describe func(transfer.Step) stri
 		shown := dsv.RollbackStep{Key: s.Key, Action: s.Action, Version: s.Version, Current: s.Current, Reason: s.Reason, Detail: s.Detail}
 		if s.Op != nil {
 			shown.Detail = describe(s)
-			if !s.Op.Expires.IsZero() {
+			switch {
+			case s.Detail != "":
+				shown.Detail += "; " + s.Detail
+			case !s.Op.Expires.IsZero():
 				shown.Detail += "; expires " + output.When(s.Op.Expires)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/carried"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/request"
@@ -54,9 +55,13 @@ func (r Rollback) Step(s Secret) (dsv.RollbackStep, bool) {
 		step.Action = dsv.StepSkip
 		step.Reason = dsv.ObstacleRotated
 		step.Detail = detail
+		if _, isDeleted := DeletionOf(s.Path, s.Versions); isDeleted {
+			step.Detail += ", and stays deleted until you undelete it"
+		}
 		return step, true
 	}
 	planned := s.plan(step, old, last)
+	planned.Detail = s.expiryByLimit(*planned.Op, r.Now)
 	for _, o := range []obstacle{r.otherIdentity(s), s.trimmed(old), unusable(old, last, r.Now), s.refusal(*planned.Op, last)} {
 		if o.reason != "" {
 			return blocked(step, o), true
@@ -125,6 +130,16 @@ func (s Secret) endByLimit(v dsv.Version) time.Time {
 		return time.Time{}
 	}
 	return lastInterval(v).From.Add(time.Duration(s.Limits.TTLSeconds) * time.Second)
+}
+
+// expiryByLimit warns if a value would end earlier than its operation says, or returns "".
+func (s Secret) expiryByLimit(op dsv.Op, now time.Time) string {
+	end := now.Add(time.Duration(s.Limits.TTLSeconds) * time.Second)
+	endsByItself := !op.Expires.IsZero() && !op.Expires.After(end)
+	if s.Limits.TTLSeconds == 0 || op.Kind == dsv.OpDelete || endsByItself {
+		return ""
+	}
+	return "a TTL limit lets it expire after " + parse.FormatDuration(end.Sub(now))
 }
 
 // mayBeRestored reports whether current is what a restore of old makes, as far as that shows without their values.

@@ -105,6 +105,22 @@ test("a rollback names what it cannot restore, and a concurrent change stops all
   assert.deepEqual(await texts(ns, "API_KEY", "LOST_KEY", "DB_PASSWORD", "LATE"), ["old", "new", "new", undefined]);
 });
 
+test("an old value that cannot be read blocks only its own key in a rollback", async (t) => {
+  const ns = "undo/lost";
+  await put(ns, { KEPT: "old", LOST: "old" });
+  await put(ns, { KEPT: "new", LOST: "new" });
+  const page = await signedIn(t, `history?namespace=${ns}`);
+  let isDestroyed = false;
+  await page.route("**/batch", (route) => {
+    if (!isDestroyed) ctl(`secret destroy ${ns}:LOST --versions 1 --yes`);
+    isDestroyed = true;
+    return route.continue();
+  });
+  await click(entries(page).first(), "Roll back to before");
+  await see(row(page, "LOST"), "version 1 cannot be read");
+  await see(row(page, "KEPT"), "the value of v1 replaces v2");
+});
+
 test("a long history comes in pages, and a large rollback says that it is several transactions", async (t) => {
   const ns = "undo/large";
   for (let i = 0; i < 22; i++) await put(ns, { OFTEN: `v${i}` });

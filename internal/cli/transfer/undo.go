@@ -33,6 +33,8 @@ type Undo struct {
 
 	Steps  []Step   // The plan sets them, sorted by namespace.
 	Before dsv.Time // Run sets it to the last instant before its first write.
+
+	shortened int // values to which a limit has given an earlier expiry than their steps name
 }
 
 // Writes returns the steps that change something.
@@ -94,6 +96,9 @@ func (u *Undo) Run(ctx context.Context) error {
 		done += len(steps)
 		count(len(steps))
 	}
+	if u.shortened > 0 {
+		u.Note("WARNING: a TTL limit has set a new expiry on %s: dsvctl secret list shows when", output.Some(u.shortened, "secret"))
+	}
 	return nil
 }
 
@@ -119,7 +124,10 @@ func (u *Undo) commit(ctx context.Context, steps []Step) error {
 		}
 		return changedMeanwhile(changed, "this transaction changed nothing")
 	}
-	for _, w := range result.Written {
+	for i, w := range result.Written {
+		if ops[i].Kind != dsv.OpDelete && !w.Expires.IsZero() && !w.Expires.Equal(ops[i].Expires.Time) {
+			u.shortened++
+		}
 		before := cmp.Or(w.ValidFrom, w.PreviousValidTo).Add(-time.Microsecond)
 		if u.Before.IsZero() || before.Before(u.Before.Time) {
 			u.Before.Time = before

@@ -27,7 +27,14 @@ export async function planRollback(namespace, at, signal) {
   /** @param {Step[]} some @param {"version" | "current"} which */
   async function values(some, which) {
     const wanted = some.map((step) => ({ key: step.key, version: step[which] }));
-    return new Map((await readVersions(namespace, wanted, signal)).map(({ key, value }) => [key, value]));
+    const found = await readVersions(namespace, wanted, signal, (key, { message }) => {
+      const step = some.find((step) => step.key === key);
+      if (!step || which === "current") return; // A present value that is lost gets replaced.
+      step.action = "blocked";
+      step.detail = `version ${step.version} cannot be read: ${message}`;
+      delete step.op;
+    });
+    return new Map(found.map(({ key, value }) => [key, value]));
   }
   const restored = steps.filter((step) => step.action === "restore");
   const compared = restored.filter((step) => step.compare);

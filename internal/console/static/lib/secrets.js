@@ -124,8 +124,9 @@ export function readMany(namespace, keys, signal) {
  * Reads secrets in the given order, in as many batches as their number and size demand. They have no labels.
  * @param {string} namespace @param {{key: string, version?: number}[]} wanted @param {AbortSignal} signal
  * @returns {Promise<Found[]>}
+ * @param {(key: string, problem: Problem) => void} [onLost] gets each value that cannot be read, and the rest goes on
  */
-export async function readVersions(namespace, wanted, signal) {
+export async function readVersions(namespace, wanted, signal, onLost) {
   const found = [];
   let size = MAX_BATCH;
   while (found.length < wanted.length) {
@@ -134,6 +135,11 @@ export async function readVersions(namespace, wanted, signal) {
       const { results, position } = await request(namespaceURL(namespace) + "/batch", { body: { operations }, signal });
       found.push(...results.map((/** @type {Found} */ secret) => ({ ...secret, position })));
     } catch (error) {
+      if (onLost && error instanceof Problem && error.index > 0 && error.status !== 413) {
+        onLost(operations[error.index - 1].key, error);
+        wanted = wanted.toSpliced(found.length + error.index - 1, 1);
+        continue;
+      }
       if (hasStatus(error, 404) && error.index > 0)
         throw new Error(`${showName(operations[error.index - 1].key)} was deleted or moved, or has expired.`);
       if (!hasStatus(error, 413) || operations.length === 1) throw error;

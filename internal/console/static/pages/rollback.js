@@ -107,11 +107,12 @@ function stepChooser({ steps }, leftOut) {
 
 /** @param {Step} step */
 function effect({ action, version, current, detail }) {
+  const warning = detail && `; ${detail}`;
   switch (action) {
     case "restore":
-      return [badge("restore", "warn"), muted(`the value of v${version}`, current && ` replaces v${current}`)];
+      return [badge("restore", "warn"), muted(`the value of v${version}`, current && ` replaces v${current}`, warning)];
     case "undelete":
-      return [badge("undelete", "good"), muted(`v${version} comes back`)];
+      return [badge("undelete", "good"), muted(`v${version} comes back`, warning)];
     case "delete":
       return [badge("delete", "bad"), muted("it had no value then")];
     case "skip":
