@@ -80,7 +80,9 @@ async function exposure(caller, since, signal, answer) {
     { class: "muted" },
     answer.reads_complete_since && `Every read since ${dateTime(answer.reads_complete_since)} is on record. `,
     "Look for writes and unknown addresses in ",
-    link("all events of this caller", "audit", { caller, since }),
+    showsCaller(reads, caller)
+      ? link("all events of this caller", "audit", { caller, since })
+      : link("the audit log", "audit", { since }),
     ".",
   );
   if (reads.length === 0)
