@@ -35,7 +35,7 @@ listen dsv
 `
 
 // nginxWithPath sets up plainNginx with a path at the end of proxy_pass, which may be empty.
-func nginxWithPath(path string) setup {
+func nginxWithPath(path string) configuration {
 	return func(b *balancer, t *testing.T) []string {
 		writeFile(t, b.file("dsv.conf"), fmt.Sprintf(plainNginx, b.port, b.nodes[0]+path))
 		return b.prepareNginx(t)
@@ -53,9 +53,9 @@ func (b *balancer) configurePlainHAProxy(t *testing.T) []string {
 // TestDefaultSetups uses proxies whose owners have not read DSV's manual.
 func TestDefaultSetups(t *testing.T) {
 	c := startWithoutName(t, cluster.Options{})
-	for program, configure := range map[string]setup{"haproxy": (*balancer).configurePlainHAProxy, "nginx": nginxWithPath("")} {
+	for program, configure := range map[string]configuration{"haproxy": (*balancer).configurePlainHAProxy, "nginx": nginxWithPath("")} {
 		t.Run(program, func(t *testing.T) {
-			b := startWithSetup(t, c, program, c.Endpoints(), configure)
+			b := startConfigured(t, c, program, c.Endpoints(), configure)
 			t.Run("watch", b.passesWatch)
 			t.Run("long poll", b.passesLongPoll)
 			eventually(t, func() error {
@@ -65,7 +65,7 @@ func TestDefaultSetups(t *testing.T) {
 		})
 	}
 	t.Run("nginx that decodes paths", func(t *testing.T) {
-		startWithSetup(t, c, "nginx", c.Endpoints(), nginxWithPath("/")).explainsDecodedPaths(t)
+		startConfigured(t, c, "nginx", c.Endpoints(), nginxWithPath("/")).explainsDecodedPaths(t)
 	})
 }
 

@@ -36,17 +36,17 @@ func forBoth(t *testing.T, c *cluster.Cluster, nodes []string, test func(*testin
 	}
 }
 
-// setup writes the files of a balancer, and returns the arguments of its program.
-type setup func(*balancer, *testing.T) []string
+// configuration writes the files of a balancer, and returns the arguments of its program.
+type configuration func(*balancer, *testing.T) []string
 
 // startBalancer runs a program with its file in deploy/.
 func startBalancer(t *testing.T, c *cluster.Cluster, program string, nodes []string) *balancer {
 	t.Helper()
-	shipped := map[string]setup{"haproxy": (*balancer).configureHAProxy, "nginx": (*balancer).configureNginx}
-	return startWithSetup(t, c, program, nodes, shipped[program])
+	shipped := map[string]configuration{"haproxy": (*balancer).configureHAProxy, "nginx": (*balancer).configureNginx}
+	return startConfigured(t, c, program, nodes, shipped[program])
 }
 
-func startWithSetup(t *testing.T, c *cluster.Cluster, program string, nodes []string, configure setup) *balancer {
+func startConfigured(t *testing.T, c *cluster.Cluster, program string, nodes []string, configure configuration) *balancer {
 	t.Helper()
 	ports, err := dev.FreePorts(1)
 	must(t, err)
