@@ -25,7 +25,8 @@ its roles for JWT and Kubernetes logins. Otherwise it reads files or folders of
 HCL or JSON, and --mount names their KV mounts.
 
 The report lists what was left out, and each excess: where DSV allows more than
-Vault did. The file is written only if --accept names each kind that occurs.`
+Vault did. The file is written only if --accept names each kind that occurs.
+For each AppRole, the report has the dsvctl token create that replaces it.`
 
 type roleImport struct {
 	vaultpolicy.Options

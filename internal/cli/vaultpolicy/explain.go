@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // freePaths need no right in DSV.
@@ -30,6 +32,11 @@ func (t *translation) explain(policy string, patterns []*pattern) {
 		if why := p.whyOmitted(mounts); why != "" {
 			t.omit(about, "path %.200q %s", p.path, why)
 		}
+		if p.allows != 0 && slices.ContainsFunc(mounts, p.hasWildcardIn) {
+			names := lists.Map(mounts, func(m Mount) string { return m.Path })
+			t.omit(about, "path %.200q is narrowed to today's KV mounts (%s). It grants nothing elsewhere, so add a rule before you enable a new mount",
+				p.path, strings.Join(names, ", "))
+		}
 		if strings.Contains(strings.TrimSuffix(p.path, "*"), "*") {
 			t.note(about, "path %.200q has a * before its end, which matches only itself, as in Vault", p.path)
 		}
@@ -41,6 +48,9 @@ func (t *translation) explain(policy string, patterns []*pattern) {
 		t.omit(about, "in no KV mount: %s", strings.Join(foreign, ", "))
 	}
 }
+
+// hasWildcardIn reports whether a wildcard stands for a part of the mount's name, so that it may match other mounts too.
+func (p *pattern) hasWildcardIn(mount Mount) bool { return p.wildcardAt[0] < len(mount.segments()) }
 
 // isStock reports whether a path is of the kind that Vault itself puts into the default policy.
 func isStock(policy string, p *pattern) bool {

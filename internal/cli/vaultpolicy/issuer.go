@@ -21,6 +21,9 @@ type method struct {
 	config methodConfig
 	tuning tuning
 	roles  map[string]loginRole
+
+	appRoles map[string]appRole
+	refusal  error // why the AppRoles could not be read
 }
 
 type methodConfig struct {
@@ -38,6 +41,8 @@ type methodConfig struct {
 }
 
 func (m *method) isKubernetes() bool { return m.Type == "kubernetes" }
+
+func (m *method) isAppRole() bool { return m.Type == "approle" }
 
 func (m *method) takesJWTs() bool { return m.Type == "jwt" || m.Type == "oidc" || m.isKubernetes() }
 
@@ -57,7 +62,7 @@ func (t *translation) checkLoginOptions() error {
 func (t *translation) addMethod(m method) error {
 	about := "auth/" + m.path
 	switch {
-	case m.path == "token":
+	case m.path == "token", m.isAppRole():
 		return nil
 	case !m.takesJWTs():
 		t.omit(about, "logins by %s do not come: use dsvctl token create for programs, and single sign-on for people", m.Type)

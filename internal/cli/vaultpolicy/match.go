@@ -13,6 +13,7 @@ import (
 const (
 	wildcardWithoutSlash = iota
 	wildcardWithSlash
+	wildcardWithoutSlashInVault // Roles follow OpenBao, so this serves only to report where Vault differs.
 	exactWithoutSlash
 	exactWithSlash
 )
@@ -72,6 +73,21 @@ func (p *pattern) folders(mount Mount, rest []part) []match {
 		return slices.Concat(p.at(mount, rest[:last], "*", withSlash), p.at(mount, rest, "*", withoutSlash))
 	}
 	return p.at(mount, rest, "*", withoutSlash)
+}
+
+// foldersWithoutSlash returns the folders that a pattern with a wildcard matches in Vault's first attempt at a list.
+func (p *pattern) foldersWithoutSlash(mount Mount, op operation) []match {
+	route := mount.route(op)
+	switch rest, ok := p.below(route); {
+	case !ok || p.wildcardAt == nowhere:
+		return nil
+	case !p.glob:
+		return p.at(mount, rest, "*", wildcardWithoutSlashInVault)
+	case len(p.parts) <= len(route):
+		return p.at(mount, nil, "", wildcardWithoutSlashInVault)
+	default:
+		return p.at(mount, rest, "", wildcardWithoutSlashInVault)
+	}
 }
 
 // at returns the match for a key in a folder, or with an empty key for all below. It returns none for a folder that

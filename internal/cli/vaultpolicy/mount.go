@@ -25,6 +25,8 @@ type operation struct {
 	minor string
 }
 
+var patchData = operation{endpoint: "data", capability: canPatch, verbs: auth.Read | auth.Update, minor: "patching"}
+
 // operations has those of each version. It follows the routes in server/api/vault.
 var operations = map[int][]operation{
 	1: {
@@ -47,7 +49,7 @@ var operations = map[int][]operation{
 		{endpoint: "metadata", capability: canRead, verbs: auth.History},
 		{endpoint: "metadata", capability: canList, verbs: auth.List},
 
-		{endpoint: "data", capability: canPatch, verbs: auth.Read | auth.Update, minor: "patching"},
+		patchData,
 		{endpoint: "subkeys", capability: canRead, verbs: auth.Read, minor: "reading subkeys"},
 		{endpoint: "metadata", capability: canCreate, verbs: auth.Update, minor: "writing metadata"},
 		{endpoint: "metadata", capability: canUpdate, verbs: auth.Update, minor: "writing metadata"},

@@ -1,7 +1,6 @@
 package vaultpolicy
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -111,7 +110,7 @@ func Parse(text []byte) (policy Policy, err error) {
 var loneReturn = regexp.MustCompile(`\r[^\r\n]`)
 
 // checkText refuses the texts of which HCL's parser would return only a part: malformed JSON, and comments that run on
-// past a carriage return.
+// past a carriage return. It also refuses those that are too large or too deep for it.
 func checkText(text []byte) error {
 	if len(text) > maxPolicy {
 		return fmt.Errorf("it is larger than %d MiB", maxPolicy>>20)
@@ -119,7 +118,10 @@ func checkText(text []byte) error {
 	if at := loneReturn.FindIndex(text); at != nil {
 		return fmt.Errorf("line %d ends in a carriage return alone: save it with LF or CRLF", textfile.Line(text, at[0]))
 	}
-	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
+	if err := checkDepth(text); err != nil {
+		return err
+	}
+	if !isJSON(text) {
 		return nil
 	}
 	if fault, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage))); ok {

@@ -70,6 +70,14 @@ func (rs regions) coversPart(r region, part auth.Glob, patches int) bool {
 	return fewest != nil && patches > 0 && !slices.ContainsFunc(fewest, isOpen)
 }
 
+// touches reports whether rs has a secret of g. In doubt it says yes.
+func (rs regions) touches(g auth.Glob) bool {
+	return slices.ContainsFunc(rs, func(r region) bool {
+		both, some := r.base.Overlap(g)
+		return some && !r.excludes(both)
+	})
+}
+
 // beyond returns those of rs that others do not cover.
 func (rs regions) beyond(others regions) regions {
 	return slices.DeleteFunc(slices.Clone(rs), others.covers)

@@ -19,8 +19,8 @@ const (
 
 // Excesses says for each kind of excess what DSV allows beyond Vault.
 var Excesses = map[string]string{
-	"read":            "also reaches expired versions, and the earlier values of KV version 1",
-	"list":            "also shows labels, versions, limits and the folders on the way",
+	"read":            "also reaches subkeys, expired versions, and the earlier values of KV version 1",
+	"list":            "also scans, and shows labels, versions, limits and the folders on the way",
 	"create":          "also writes to a secret whose last version is deleted",
 	"update":          "also sets labels and limits, and with all other verbs manages mounts",
 	"delete":          "deletes both the last version and earlier ones",
@@ -42,6 +42,7 @@ type Report struct {
 	Omitted  []Finding `json:"omitted"`  // Vault has it, and the file does not.
 	Notes    []Finding `json:"notes"`    // The file has it in another way.
 	Excesses []Finding `json:"excesses"` // The file allows it, and Vault does not.
+	Tokens   []Finding `json:"tokens"`   // The detail is the command that replaces an AppRole.
 }
 
 func (r *Report) omit(about, format string, args ...any) {
@@ -65,7 +66,7 @@ func (r *Report) sorted() Report {
 		})
 		return slices.Compact(findings)
 	}
-	return Report{tidy(r.Omitted), tidy(r.Notes), tidy(r.Excesses)}
+	return Report{tidy(r.Omitted), tidy(r.Notes), tidy(r.Excesses), tidy(r.Tokens)}
 }
 
 // Kinds returns the kinds of the excesses, sorted.
@@ -81,6 +82,7 @@ func (r *Report) Print(w io.Writer) {
 		ofKind := lists.Pick(r.Excesses, func(f Finding) (Finding, bool) { return f, f.Kind == kind })
 		printSection(w, fmt.Sprintf("Excess %q: %s", kind, Excesses[kind]), ofKind)
 	}
+	printSection(w, "Tokens to create after access apply. In dsv.ID.SECRET, ID is the role_id and SECRET the secret_id", r.Tokens)
 }
 
 func printSection(w io.Writer, title string, findings []Finding) {

@@ -16,6 +16,8 @@ type rights struct {
 	granted map[auth.Verb]regions
 	excess  map[auth.Verb]regions // where a verb does more than the policies allow
 	lost    []string              // what the policies allow, and no verb does
+
+	extras []Finding // single requests that a verb allows beyond the policies; About is not set
 }
 
 func rightsOf(patterns []*pattern, mounts []Mount) *rights {
@@ -45,6 +47,9 @@ func (r *rights) add(patterns []*pattern, mount Mount) {
 	granted := map[auth.Verb]regions{}
 	for _, op := range ops {
 		allowed[op] = r.allowed(patterns, mount, op)
+		if op.minor == "" && op.capability == canList {
+			r.compareLists(patterns, mount, op, allowed[op])
+		}
 		if op.minor == "" {
 			r.earning[op] = append(r.earning[op], allowed[op]...)
 			granted[op.verbs] = append(granted[op.verbs], allowed[op]...).compact()
@@ -62,17 +67,29 @@ func (r *rights) add(patterns []*pattern, mount Mount) {
 			r.excess[verb] = append(r.excess[verb], granted[verb].beyond(allowed[op])...)
 		}
 	}
+	if mount.Version == 2 {
+		r.comparePatch(allowed[patchData], granted)
+		r.compareConfig(patterns, mount, granted)
+	}
 	for verb, where := range granted {
 		r.granted[verb] = append(r.granted[verb], where...)
 	}
 }
 
 // allowed returns where Vault allows an operation, as far as rules can say it.
-func (r *rights) allowed(patterns []*pattern, mount Mount, op operation) (where regions) {
-	var matches []match
+func (r *rights) allowed(patterns []*pattern, mount Mount, op operation) regions {
+	return r.allowedBy(matchesOf(patterns, mount, op), mount, op)
+}
+
+func matchesOf(patterns []*pattern, mount Mount, op operation) (matches []match) {
 	for _, p := range patterns {
 		matches = append(matches, p.matches(mount, op)...)
 	}
+	return matches
+}
+
+// allowedBy is allowed for the matches of the patterns.
+func (r *rights) allowedBy(matches []match, mount Mount, op operation) (where regions) {
 	for _, m := range matches {
 		if m.allows&op.capability == 0 || !m.isCertain(mount.route(op)) {
 			continue

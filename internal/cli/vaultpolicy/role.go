@@ -93,6 +93,9 @@ func (t *translation) reportRole(policies, names []string, r *rights) {
 	for _, lost := range r.lost {
 		t.omit(origin, "%s", lost)
 	}
+	for _, extra := range r.extras {
+		t.exceed(extra.Kind, role, extra.Detail)
+	}
 	for verb, where := range r.excess {
 		if len(where) > 0 {
 			bases := sortedSet(lists.Map(where, func(r region) string { return r.base.String() }))
@@ -118,12 +121,19 @@ func divide(rules []policyfile.RuleSpec) (roles []policyfile.RoleSpec) {
 
 var notInName = regexp.MustCompile(`[^a-z0-9._-]+`)
 
+// longestStem leaves room for a number in a name.
+const longestStem = 58
+
+// asName returns a text without the characters that no name may have.
+func asName(text string) string {
+	return strings.TrimLeft(notInName.ReplaceAllString(text, "-"), "._-")
+}
+
 // freeName returns a name for a role of some policies that no role has, and no other policy.
 func (t *translation) freeName(policies []string) string {
-	const longest = 58 // It leaves room for a number.
 	named := slices.DeleteFunc(slices.Clone(policies), func(p string) bool { return p == defaultPolicy })
 	stem := cmp.Or(strings.Join(named, "."), defaultPolicy)
-	stem = cmp.Or(strings.TrimLeft(notInName.ReplaceAllString(stem, "-"), "._-"), "policy")
+	stem = cmp.Or(asName(stem), "policy")
 	name := stem
 	for n := 2; ; n++ {
 		_, isRole := t.File.Roles[name]
@@ -132,7 +142,7 @@ func (t *translation) freeName(policies []string) string {
 		if !isRole && !isOthers && auth.CheckName("name", name) == nil {
 			return name
 		}
-		name = fmt.Sprintf("%.*s-%d", longest, stem, n)
+		name = fmt.Sprintf("%.*s-%d", longestStem, stem, n)
 	}
 }
 

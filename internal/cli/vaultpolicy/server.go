@@ -80,6 +80,11 @@ func (s *Source) readMethods(ctx context.Context, server *vault.Client) error {
 				return err
 			}
 		}
+		if m.isAppRole() {
+			if err := m.readAppRoles(ctx, server); err != nil {
+				return err
+			}
+		}
 		s.methods = append(s.methods, m)
 	}
 	return nil
@@ -94,6 +99,17 @@ func (m *method) read(ctx context.Context, server *vault.Client) (err error) {
 		return err
 	}
 	m.roles, err = readAll[loginRole](ctx, server, route+"/role")
+	return err
+}
+
+// readAppRoles only notes a refusal, since an AppRole restricts nothing in the access file.
+func (m *method) readAppRoles(ctx context.Context, server *vault.Client) error {
+	roles, err := readAll[appRole](ctx, server, "auth/"+m.path+"/role")
+	if dsv.KindOf(err) == dsv.KindDenied {
+		m.refusal = err
+		return nil
+	}
+	m.appRoles = roles
 	return err
 }
 

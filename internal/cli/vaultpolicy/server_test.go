@@ -99,3 +99,36 @@ func TestLoginsOnOpenBao(t *testing.T) {
 		t.Errorf("with a policy that the token may not read: %v", err)
 	}
 }
+
+func TestAppRolesOnOpenBao(t *testing.T) {
+	bao := startOpenBao(t)
+	bao.policy("all", allow("secret/data/*", "read"))
+	bao.policy("no-prod", allow("secret/data/prod/*", "deny"))
+	bao.post("sys/auth/approle", object{"type": "approle"})
+	bao.post("sys/auth/eu", object{"type": "approle"})
+	bao.post("auth/approle/role/build", object{"token_policies": "all,no-prod", "secret_id_ttl": "48h", "secret_id_num_uses": 1})
+	bao.post("auth/approle/role/eu-web", object{"policies": "all", "token_ttl": "5m"})
+	bao.post("auth/approle/role/idle", object{"token_policies": "no-prod"})
+	bao.post("auth/eu/role/web", object{
+		"token_policies": "all", "secret_id_ttl": "90m", "bind_secret_id": false, "secret_id_bound_cidrs": "192.0.2.0/24",
+	})
+	imported := func() *Result {
+		source, err := bao.read()
+		check(t, err)
+		result, err := Translate(source, Options{})
+		check(t, err)
+		return result
+	}
+
+	result := imported()
+	wantRules(t, result, "all.no-prod", "secret except secret/prod=read")
+	wantReport(t, result,
+		"role/build: dsvctl token create build --role all.no-prod --ttl 2d --out build.token\n",
+		"role/eu-web: dsvctl token create eu-web --role all --ttl 0d ",
+		"role/web: dsvctl token create eu-web-2 --role all --ttl 1h30m0s ",
+		"role/idle: no token", "role/build: Vault limits", "role/eu-web: its lifetimes", "role/web: Vault binds", "role/web: its clients")
+
+	bao.policy("partial", allow("*", "read list")+allow("auth/eu/*", "deny"))
+	bao.token = bao.post("auth/token/create", object{"policies": []string{"partial"}}).Auth["client_token"].(string)
+	wantReport(t, imported(), "auth/eu: its AppRoles each need a token, but cannot be read", "token create build")
+}

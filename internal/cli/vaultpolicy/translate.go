@@ -86,6 +86,7 @@ func Translate(source *Source, options Options) (*Result, error) {
 	for _, name := range slices.Sorted(maps.Keys(source.Policies)) {
 		t.addPolicy(name, vars)
 	}
+	t.addAppRoles()
 	for name, err := range source.unreadable {
 		t.omit("policy "+name, "%v", err)
 	}

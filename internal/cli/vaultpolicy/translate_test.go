@@ -107,6 +107,40 @@ func TestRulesOfAPolicy(t *testing.T) {
 	}
 }
 
+func TestTheReportNamesADifferenceOnlyWhereItIs(t *testing.T) {
+	lists := allow("s/metadata/*", "list")
+	for _, c := range []struct{ finding, with, without string }{
+		{"is narrowed to today's KV mounts (s, old/kv)", allow("*", "read"), allow("*", "deny")},
+		{"is narrowed", allow("s*", "read"), allow("s/*", "read")},
+		{"is narrowed", allow("old/+/a", "read"), allow("old/kv/+", "read")},
+		{"s/a also takes PATCH", allow("s/data/a/*", "read update"), allow("s/data/a/*", "read update patch")},
+		{"PATCH", allow("s/*", "read update"), allow("old/kv/*", "read update") + allow("s/*", "update")},
+		{"s/config may also be read", allow("s/data/a", "read"), allow("s/data/a/*", "read")},
+		{"s/config may also be read", lists, lists + allow("s/config", "read")},
+		{"s/config may also be written", allow("s/data/*", "update"), allow("s/*", "update")},
+		{`private" forbids a list in Vault`, lists + allow("s/metadata/+/private", "deny"), lists + allow("s/metadata/a/private", "deny")},
+		{"forbids a list", allow("s/*", "read") + lists, allow("s/*", "list") + allow("s/metadata/a*", "deny")},
+		{"may list a folder in Vault", lists + allow("s/metadata/a/*", "deny"), lists + allow("s/metadata/a*", "deny")},
+	} {
+		wantReport(t, translate(t, Options{}, map[string]string{"p": c.with}), c.finding)
+		if report := translate(t, Options{}, map[string]string{"p": c.without}).Report; strings.Contains(fmt.Sprint(report), c.finding) {
+			t.Errorf("%s has the finding %q: %v", c.without, c.finding, report)
+		}
+	}
+}
+
+func TestDeepPoliciesAreRefused(t *testing.T) {
+	deep := strings.Repeat("[", 900_000)
+	for _, text := range []string{"a = " + deep, strings.Repeat("a {", 300_000), `{"a": ` + deep, "a = <<E\r\n\"\r\nE\r\nb = " + deep} {
+		if _, err := Parse([]byte(text)); err == nil || !strings.Contains(err.Error(), "nested more than") {
+			t.Errorf("%.30q: %v", text, err)
+		}
+	}
+	brackets := deep[:2*maxDepth]
+	_, err := Parse([]byte("# " + brackets + "\n" + allow(brackets, "read")))
+	check(t, err)
+}
+
 func TestPoliciesThatRestrictEachOtherBecomeOneRole(t *testing.T) {
 	result := translate(t, Options{Sets: [][]string{{"ALL", "no prod"}, {"all", "old"}}}, map[string]string{
 		"all":         allow("s/data/*", "read"),
