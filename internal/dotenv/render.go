@@ -37,6 +37,11 @@ func Render(f *File, lookup func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, [
 	if faults := full.Unfilled(); to.of().fills == "" && len(faults) > 0 {
 		return nil, faults
 	}
+	if to.of() == python { // It fills in variables, but ends each at its first brace.
+		if faults := full.defaultFaults(nested); len(faults) > 0 {
+			return nil, faults
+		}
+	}
 	if len(full.faults) > 0 {
 		return nil, full.faults
 	}

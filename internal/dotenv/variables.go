@@ -183,8 +183,47 @@ func (f *File) Unfilled() (faults []dsv.Fault) {
 		names := lists.Pick(f.variables(it), func(m [][]byte) (string, bool) { return string(m[1]), len(m[1]) > 0 })
 		if len(names) > 0 {
 			faults = append(faults, invalid(it.line, it.name, "has variables that cannot all be filled in: "+strings.Join(names, ", ")+
-				". Set each once in a line above and write ${NAME}, or write ${NAME:-default}; single quotes keep the text"))
+				". "+f.fillAdvice(it)+"; single quotes keep the text"))
 		}
+	}
+	return byLine(append(faults, f.defaultFaults(nestedOrDefault)...))
+}
+
+const plainDefaults = "DSV fills in only ${NAME}, and ${NAME:-default} with plain text as the default"
+
+// fillAdvice says what to do about an item whose variables are not filled in.
+func (f *File) fillAdvice(it *item) string {
+	for _, m := range f.variables(it) {
+		switch operator := string(m[2]); {
+		case operator != "" && operator != ":-":
+			return "Programs differ about ${NAME" + operator + "text}, so write ${NAME} or ${NAME:-default}"
+		case bytes.ContainsAny(m[3], "$`"):
+			return plainDefaults
+		}
+	}
+	return "Set each once in a line above and write ${NAME}, or write ${NAME:-default}"
+}
+
+// These match an active part with one variable inside another, and also one that begins with a variable and its default.
+var (
+	nested          = regexp.MustCompile(`\$\{[A-Za-z_][^}]*\$[{\w][^}]*\}`)
+	nestedOrDefault = regexp.MustCompile(nested.String() + `|^\$\{[A-Za-z_]\w*:?[-=?+][^}]*\}`)
+)
+
+// defaultFaults has a fault for each value of that form, which is plainly meant to be expanded, but which
+// [File.variables] cannot take apart.
+func (f *File) defaultFaults(form *regexp.Regexp) (faults []dsv.Fault) {
+	for _, it := range f.items {
+		if !bytes.Contains(it.value.of(f.text), []byte("${")) {
+			continue
+		}
+		own := it.own(f)
+		hasDefault := slices.ContainsFunc(own.active, func(a span) bool { return form.Match(a.of(own.value)) })
+		if hasDefault && own.expands() && len(f.variables(it)) == 0 {
+			faults = append(faults, invalid(it.line, it.name, "has a nested variable, or a default among other special characters. "+
+				plainDefaults+"; single quotes keep the text"))
+		}
+		clear(own.value)
 	}
 	return faults
 }

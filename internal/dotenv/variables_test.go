@@ -152,3 +152,24 @@ func TestNextKeepsSecrets(t *testing.T) {
 		t.Errorf("%s %v", text, faults)
 	}
 }
+
+// No program gets a default as text: its reader expands it, or the file is refused.
+func TestDefaultsThatAreNotFilledIn(t *testing.T) {
+	for value, want := range map[string]string{
+		`${A:-${B}}`: "nested", `"x${A-${C:-${B}}}y"`: "nested", `${A:-$B}/x`: "nested", `${A_${B}}`: "nested", `${A:-{"a":1}}`: "nested",
+		`${A:-$B}`: "plain text as the default", `${B:?x}`: "differ about ${NAME:?text}",
+		`'${A:-${B}}'`: "", `"\${A:-\${B}}"`: "", `${A:-a}${B}`: "", `pa${s$w0rd`: "",
+	} {
+		f := parse(t, []byte("B=1\nV="+value+"\n"))
+		_, faults := Render(f, lookup(nil), Dialect{d: docker})
+		if (want == "") != (len(faults) == 0) || want != "" && !strings.Contains(faults[0].Detail, want) {
+			t.Errorf("%s has the faults %v, want %q", value, faults, want)
+		}
+	}
+	const text = "B=1\nV=\"${A:-${B}}\"\n"
+	for d, want := range map[*dialect]string{compose: text, sh: text, python: "", node: ""} {
+		if got, faults := Render(parse(t, []byte(text)), lookup(nil), Dialect{d: d}); string(got) != want {
+			t.Errorf("%s gets %q, %v", d.name, got, faults)
+		}
+	}
+}
