@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,7 +33,9 @@ dsvctl env render.
 
 In YAML, JSON, XML, TOML, INI, Java properties and shell scripts, a value is
 escaped for its place. The file's name or beginning tells the language. A value
-that the reading program could take for another is refused, with advice.
+that the reading program could take for another is refused, with advice. There is
+a warning for a value that Kubernetes would decode, and for special characters
+in any other language.
 
 A filter names the language or the program, or encodes the value:
   secret(NAME | json)       a string of JSON; also yaml, toml
@@ -91,6 +94,7 @@ type renderer struct {
 	template *render.Template
 	scope    resolve.Scope
 	fallback *fallback.File // nil without --fallback
+	doubts   []dsv.Fault    // about the last text, which --watch does not repeat
 }
 
 func (r *renderer) checkFlags(a *app, template string) error {
@@ -148,7 +152,7 @@ func (r *renderer) ask(a *app, c *client.Client) fallback.Ask {
 }
 
 // fill returns the text with the values that were read, and wipes these.
-func (r *renderer) fill(ctx context.Context) ([]byte, error) {
+func (r *renderer) fill(ctx context.Context, a *app) ([]byte, error) {
 	defer r.scope.Forget()
 	values, faults := r.template.Values(r.scope.Lookup)
 	if len(faults) > 0 {
@@ -161,6 +165,10 @@ func (r *renderer) fill(ctx context.Context) ([]byte, error) {
 	if err == nil && len(faults) > 0 {
 		return nil, r.scope.Refuse(faults)
 	}
+	if doubts := r.template.Doubts(values); err == nil && !slices.Equal(doubts, r.doubts) {
+		a.tellLines("WARNING", doubts)
+		r.doubts = doubts
+	}
 	r.scope.InUse = r.scope.Sources(r.template.References())
 	return text, err
 }
@@ -169,7 +177,7 @@ func (r *renderer) run(ctx context.Context, a *app, c *client.Client) error {
 	if err := r.fallback.Read(ctx, r.ask(a, c), r.scope.Restore); err != nil {
 		return err
 	}
-	text, err := r.fill(ctx)
+	text, err := r.fill(ctx, a)
 	if err != nil {
 		return err
 	}
@@ -184,7 +192,7 @@ func (r *renderer) run(ctx context.Context, a *app, c *client.Client) error {
 				if err := r.fallback.Renew(ctx, r.ask(a.withStderr(notes), c)); err != nil {
 					return nil, err
 				}
-				return r.fill(ctx)
+				return r.fill(ctx, a)
 			},
 			Note: a.note, Report: a.show, Fallback: r.fallback, Secrets: r.scope.Secrets(r.template.References()),
 		}

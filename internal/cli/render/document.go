@@ -20,6 +20,7 @@ type document struct {
 	isEnv  bool // it is a .env file
 
 	language *language // nil if no parser reads the text
+	told     bool      // a name or the text tells that language, and not only a filter
 	outline  string
 	fields   []*field
 }
@@ -40,19 +41,20 @@ func (d *document) parse(h hints, refs []dotenv.Ref, depth int) error {
 		}
 		if err == nil {
 			d.language, d.outline = l, s.outline.String()
-			return d.adopt(s.fields, slices.Contains(told, l), refs, depth)
+			d.told = slices.Contains(told, l)
+			return d.adopt(s.fields, refs, depth)
 		}
 	}
 	return nil
 }
 
 // adopt gives the fields their references, and parses what they hold.
-func (d *document) adopt(fields []*field, told bool, refs []dotenv.Ref, depth int) error {
+func (d *document) adopt(fields []*field, refs []dotenv.Ref, depth int) error {
 	hasFilter := func(p place) bool { return slices.Contains(d.language.filters, p.Filter) }
 	for _, f := range fields {
 		f.places = placesOf(f.text, refs)
 		// Nearly any text parses as a script, so | sh vouches for its own word only.
-		unproven := d.language == &shellLanguage && !told && !slices.ContainsFunc(f.places, hasFilter)
+		unproven := d.language == &shellLanguage && !d.told && !slices.ContainsFunc(f.places, hasFilter)
 		if unproven || len(f.places) == 0 {
 			continue
 		}

@@ -24,6 +24,8 @@ type field struct {
 	expands         *regexp.Regexp
 	spring, compose bool // The reader is known to expand ${NAME}.
 	kubernetes      bool // It is known to expand $(NAME).
+	base64          bool // It is known to decode the string from base64.
+	anyINI          bool // It is an unknown reader of INI.
 
 	// write sets written or rewrite for what is meant. It returns why it cannot, or "".
 	write func(fillings) string

@@ -10,7 +10,7 @@ import (
 )
 
 var iniLanguage = language{
-	name: "INI", files: regexp.MustCompile(`\.(ini|cnf)([.-]|$)|^\.?gitconfig(\.|$)`), scan: scanINI,
+	name: "INI", files: regexp.MustCompile(`\.(ini|cnf)([.-]|$)|^(\.?gitconfig|airflow\.cfg)(\.|$)`), scan: scanINI,
 	filters: []dotenv.Filter{dotenv.MySQL, dotenv.PHP, dotenv.Git, dotenv.ConfigParser, dotenv.GoINI},
 }
 
@@ -49,7 +49,7 @@ var iniReaders = []iniReader{
 		escape: strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\t", `\t`).Replace,
 	},
 	{
-		filter: dotenv.ConfigParser, name: "configparser", files: regexp.MustCompile(`^alembic\.ini`),
+		filter: dotenv.ConfigParser, name: "configparser", files: regexp.MustCompile(`^(alembic\.ini|airflow\.cfg)`),
 		special: regexp.MustCompile(`%`), refuses: regexp.MustCompile(`[\x00\r\n]|^[\s\pZ\x0b\x1c-\x1f\x85]|[\s\pZ\x0b\x1c-\x1f\x85]$`),
 		escape: strings.NewReplacer("%", "%%").Replace,
 	},
@@ -133,6 +133,7 @@ func (s *scan) addINI(from int, rest string, reader *iniReader) {
 		f.write = func(all fillings) string { return reader.write(v, all) }
 	} else {
 		f.write = writeAnyINI
+		f.anyINI = true
 		f.quotesWarning = "gets quotes, which some readers of INI take as part of the value: name yours with " + iniFilters
 	}
 	s.fields = append(s.fields, f)

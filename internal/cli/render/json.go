@@ -48,18 +48,21 @@ func scanJSON(s *scan, h hints) error {
 	return nil
 }
 
-// escapeForKubernetes doubles the dollar signs in those strings of JSON in which Kubernetes expands them. JSON is
-// YAML too, whose scan knows those places.
+// escapeForKubernetes doubles the dollar signs in those strings of JSON in which Kubernetes expands them, and marks
+// those that it decodes. JSON is YAML too, whose scan knows those places.
 func (s *scan) escapeForKubernetes() {
 	asYAML := scan{text: s.text}
 	if scanYAML(&asYAML, hints{}) != nil {
 		return
 	}
 	expanded := map[string]bool{}
+	decoded := map[string]bool{}
 	for _, f := range asYAML.fields {
 		expanded[f.text] = f.kubernetes
+		decoded[f.text] = f.base64
 	}
 	for _, f := range s.fields {
+		f.base64 = decoded[f.text]
 		if expanded[f.text] {
 			f.expands, f.write = nil, doublingDollars(f, kubernetesVariable)
 		}

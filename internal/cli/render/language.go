@@ -70,7 +70,8 @@ func hintsOf(places []place, paths ...string) (h hints) {
 		h.names = append(h.names, strings.ToLower(filepath.Base(path)))
 	}
 	for _, p := range places {
-		if !p.Encoded && !h.uses(p.Filter) {
+		namesReader := !p.Encoded || p.Filter == dotenv.ConfigParser // That reader needs the % of a URL doubled.
+		if namesReader && !h.uses(p.Filter) {
 			h.filters = append(h.filters, p.Filter)
 		}
 	}

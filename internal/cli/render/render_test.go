@@ -44,6 +44,8 @@ func TestFilled(t *testing.T) {
 		{"a.conf", "Basic secret(A | b64)", "??>", "Basic Pz8+"},
 		{"a.conf", "pg://u:secret(A | urlencode)@h", "p@ s", "pg://u:p%40%20s@h"},
 		{"a.conf", `get_secret(A) enc(A) secret\(s) secret\\( secret(A) \nsecret(A) \nsecret\(`, "x", `get_secret(A) enc(A) secret(s) secret\( x \nx \nsecret(`},
+		{"airflow.cfg.dsv", "c = pg://u:secret(A | urlencode)@h", "p@", "c = pg://u:p%%40@h"},
+		{"a.cfg", "c = pg://u:secret(A | configparser | urlencode)@h", "p@", "c = pg://u:p%%40@h"},
 		{"a.pem", "secret(A | raw)", "secret(B)\n", "secret(B)\n"},
 		{"Dockerfile", "ENV A=secret(A)\nRUN a secret(A | sh)", ordinary, "ENV A=p@ss!w0rd\nRUN a 'p@ss!w0rd'"},
 		{".env", "A=secret(A | json)", "5$ or 6$", `A="5$ or 6$"`},
@@ -233,6 +235,52 @@ func TestWarnings(t *testing.T) {
 	got := template.Warnings()
 	if len(got) != 2 || got[0].Line != 2 || got[1].Line != 1 || !strings.Contains(got[1].Detail, "| configparser") {
 		t.Errorf("the warnings are %+v", got)
+	}
+}
+
+func TestDoubts(t *testing.T) {
+	const secret = "apiVersion: v1\nkind: Secret\n"
+	const configMap = "apiVersion: v1\nkind: ConfigMap\n"
+	for _, c := range []struct{ name, text, value, want string }{
+		{"s.yaml", secret + "data:\n  a: secret(A)", "QUJD", decodedAsBase64},
+		{"s.yaml", secret + "data:\n  a: |\n    {\"p\": secret(A | json)}", "x", decodedAsBase64},
+		{"s.json", `{"apiVersion": "v1", "kind": "List", "items": [{"data": {"a": "secret(A)"}, "kind": "Secret"}]}`, "x", decodedAsBase64},
+		{"s.sh", "kubectl apply -f - <<E\n" + secret + "data:\n  a: secret(A)\nE\n", "x", decodedAsBase64},
+		{"s.yaml", configMap + "binaryData: {a: secret(A)}", "x", decodedAsBase64},
+		{"config", kubeconfig + "users: [{user: {client-key-data: secret(A)}}]", "x", decodedAsBase64},
+		{"a.yaml", "a: !!binary secret(A)", "QUJD", decodedAsBase64},
+		{"s.yaml", secret + "data:\n  a: secret(A | b64)\n  b: secret(A | text)\nstringData:\n  c: secret(A)", "x", ""},
+		{"s.yaml", configMap + "data:\n  a: secret(A)", "a$b", ""},
+
+		{"a.php", "$a = secret(A | json);", "a$b", unknownLanguage},
+		{"a.rb", "a = secret(A | json)", "#{b}", unknownLanguage},
+		{"a.tfvars", "a = secret(A | toml)", "${b}", unknownLanguage},
+		{"a.pl", `$a = "secret(A)";`, "p@ss", unknownLanguage},
+		{"Makefile", "A=secret(A | sh)", "a$b", unknownLanguage},
+		{"s.yaml", configMap + "data:\n  a.rb: |\n    a = secret(A | json)", "#{b}", unknownLanguage},
+		{"a.cfg", "a = pg://u:secret(A | urlencode)@h", "p@", unknownPercent},
+		{"a.ini", "a = pg://u:secret(A | urlencode)@h", "p@", unknownPercent},
+		{"a.ini", "a = pg://u:secret(A | text | urlencode)@h", "p@", ""},
+		{"airflow.cfg", "a = pg://u:secret(A | urlencode)@h", "p@", ""},
+		{"a.php", "$a = secret(A | json);", "a+b/c==", ""},
+		{"a.php", "$a = 'secret(A | text)';", "a$b", ""},
+		{"a.json", `{"a": secret(A)}`, `a"$b`, ""},
+		{"-", "a: secret(A | yaml)", "a$b", ""},
+		{"Dockerfile", "RUN a secret(A | sh)", "a$b", ""},
+	} {
+		if _, fault := rendered(c.name, c.text, c.value); fault != "" {
+			t.Errorf("%q is refused: %s", c.text, fault)
+			continue
+		}
+		template, _ := Parse([]byte(c.text), c.name)
+		values, _ := template.Values(func(dotenv.Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte(c.value)), true })
+		got := ""
+		for _, doubt := range template.Doubts(values) {
+			got += doubt.Detail
+		}
+		if got != c.want {
+			t.Errorf("%s with %q and %q has the doubts %q, want %q", c.name, c.text, c.value, got, c.want)
+		}
 	}
 }
 

@@ -61,6 +61,7 @@ type yamlScan struct {
 	inList   bool
 	inFlow   bool
 	isKey    bool
+	inBase64 bool
 }
 
 func scanYAML(s *scan, h hints) error {
@@ -100,6 +101,7 @@ func (y yamlScan) walk(n *yaml.Node) {
 		below.isKey = !y.inList && i%2 == 0
 		if !y.inList && !below.isKey {
 			below.keys = append(y.keys[:len(y.keys):len(y.keys)], n.Content[i-1].Value)
+			below.inBase64 = y.inBase64 || y.holdsBase64(n, n.Content[i-1].Value)
 		}
 		below.walk(child)
 	}
@@ -147,6 +149,7 @@ func (y yamlScan) addScalar(n *yaml.Node) {
 		return readYAML(filled, y.inFlow, n.Style&yaml.TaggedStyle != 0)
 	}
 	f.write = l.write
+	f.base64 = y.inBase64 && !y.isKey || n.Tag == "!!binary"
 	y.setReader(f)
 	y.fields = append(y.fields, f)
 }

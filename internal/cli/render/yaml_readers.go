@@ -92,6 +92,18 @@ func (y yamlScan) isArgument() bool {
 	return y.key(0) == "value" && y.key(1) == "env" || y.inList && slices.Contains([]string{"command", "args", "entrypoint", "test"}, y.key(0))
 }
 
+// holdsBase64 reports whether Kubernetes decodes what an object has under a key.
+func (y yamlScan) holdsBase64(object *yaml.Node, key string) bool {
+	switch key {
+	case "data":
+		kind := valueOf(object, "kind")
+		return kind != nil && kind.Value == "Secret"
+	case "binaryData", "caBundle":
+		return y.reader == kubernetesReader || y.reader == settingsReader
+	}
+	return y.reader == settingsReader && strings.HasSuffix(key, "-data")
+}
+
 // inHook reports whether the node is in the command of a container's lifecycle hook, where Kubernetes expands nothing.
 func (y yamlScan) inHook() bool {
 	return y.key(1) == "exec" && (y.key(2) == "postStart" || y.key(2) == "preStop")

@@ -1,0 +1,90 @@
+package render
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+var (
+	// ordinaryValue matches words, paths, addresses and base64, in which no common language expands anything.
+	ordinaryValue = regexp.MustCompile(`^[\w ./+=:-]*$`)
+
+	// otherLanguages matches the names of files that may parse as a filter's language, and yet are in another.
+	otherLanguages = regexp.MustCompile(`\.(rb|php|p[lm]|py|[cm]?[jt]s|tf|tfvars|hcl|nomad|groovy|gradle|kts?|exs?|nix|ps1|dart|lua|mk|service)(\.|$)|^(make|jenkins|vagrant)file`)
+)
+
+const (
+	decodedAsBase64 = "stands where the reader decodes base64, so the program gets other bytes: " +
+		"use | b64, or | text if the secret is stored in base64"
+	unknownLanguage = "has a value with special characters in a language that render does not know: " +
+		"check that the program does not expand or unescape them. With | text, inside any quotes that it needs, there is no warning"
+	unknownPercent = "is written with %, which Python's configparser, systemd and cron take for something else: " +
+		"put | configparser before | urlencode for the first, or | text if your program keeps a %"
+)
+
+// Doubts lists the references whose values [Template.Render] writes, but which the reading program may change.
+// None has a part of a value.
+func (t *Template) Doubts(values []string) []dsv.Fault { return t.root.doubts(values) }
+
+func (d *document) doubts(values []string) (all []dsv.Fault) {
+	add := func(p place, detail string) {
+		isVouchedFor := p.Filter == dotenv.Raw || p.Filter == dotenv.Text
+		if detail != "" && !isVouchedFor {
+			all = append(all, p.fault(detail))
+		}
+	}
+	isMistaken := !d.told && d.hints.isNamed(otherLanguages)
+	parsed := map[int]bool{}
+	for _, f := range d.fields {
+		if f.inner != nil && !f.base64 && !isMistaken {
+			all = append(all, f.inner.doubts(values)...)
+		}
+		for _, p := range f.places {
+			parsed[p.index] = !isMistaken
+			if !isMistaken {
+				add(p, f.doubt(p, values[p.index]))
+			}
+		}
+	}
+	for _, p := range d.places {
+		if !parsed[p.index] && !d.told && !d.knowsReader(p) {
+			add(p, p.doubtInUnknown(values[p.index]))
+		}
+	}
+	return all
+}
+
+// knowsReader reports whether a file that no parser has read has a name that tells what becomes of this reference.
+func (d *document) knowsReader(p place) bool {
+	if d.isEnv || d.hints.isNamed(ownEscapes) {
+		return p.addsQuotes() || p.Encoded
+	}
+	return d.hints.isNamed(yamlLanguage.files) || d.hints.isNamed(tomlLanguage.files) || d.hints.isNamed(jsonFiles)
+}
+
+// doubt says how the reader of the field may change the value at p, or returns "".
+func (f *field) doubt(p place, value string) string {
+	isUnknownFile := f.block && f.inner == nil && !f.isWhole() && (p.addsQuotes() || strings.Contains(f.name, "."))
+	switch {
+	case f.base64 && p.Filter != dotenv.Base64:
+		return decodedAsBase64
+	case isUnknownFile, f.anyINI && p.Encoded:
+		return p.doubtInUnknown(value)
+	}
+	return ""
+}
+
+// doubtInUnknown says what an unknown reader may change in the value, or returns "".
+func (p place) doubtInUnknown(value string) string {
+	isComment := strings.HasPrefix(strings.TrimSpace(p.before), "# ")
+	switch {
+	case isComment, p.Encoded && !strings.Contains(value, "%"), ordinaryValue.MatchString(value):
+		return ""
+	case p.Encoded:
+		return unknownPercent
+	}
+	return unknownLanguage
+}
