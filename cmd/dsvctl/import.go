@@ -51,6 +51,7 @@ Sources:
                   Of the JSON or YAML that Kubernetes, AWS, Google Cloud, Azure,
                   Doppler, Infisical or bao kv get prints, only the secrets are
                   taken; --format json:plain or yaml:plain takes each value.
+                  An answer with unknown members needs json:loose or yaml:loose.
   a folder        Each file is a secret, byte for byte. Folders are
                   sub-namespaces. Hidden files are left out.
   vault:          The newest version of each entry of a KV engine (version 1

@@ -32,6 +32,14 @@ test("what another tool has encrypted is refused, as a value and as a file", asy
   }
 });
 
+test("a reference into another vault is named", async () => {
+  const { pointerWarning } = await load("pointers");
+  const { pointers, values } = JSON.parse(readFileSync(new URL("pointers.json", DOTENV_CASES), "utf8"));
+  assert.ok(pointers.length > 0);
+  for (const value of pointers) assert.match(pointerWarning(new Map([["PW", value]])), /^PW is only a ref/, value);
+  for (const value of values) assert.equal(pointerWarning(new Map([["PW", value]])), "", value);
+});
+
 const PARSE_CASES = JSON.parse(
   readFileSync(new URL("../../internal/base/parse/testdata/cases.json", import.meta.url), "utf8"),
 );

@@ -83,6 +83,9 @@ test("a .env file is stored whole or not at all, and namespaces are compared", a
   await put("shop/staging", { SMTP_HOST: "mail", API_KEY: "old" });
   await put("shop/prod", { SMTP_HOST: "mail", API_KEY: "live-key" });
   const page = await signedIn(t, "import?namespace=shop/staging");
+  await type(page, "Content", "DB=op://shop/db/password");
+  await click(page, "Preview");
+  await see(page, "DB is only a reference into another vault");
   await type(page, "Content", "SMTP_HOST=mail\nSESSION_KEY='a$b#c'\nAPI_KEY=newer\nUNUSED=\n");
   await click(page, "Preview");
   for (const [key, effect] of Object.entries({ SMTP: "same", SESSION: "new", API: "changed", UNUSED: "left out" }))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 )
@@ -42,6 +43,28 @@ func explain(err error) string {
 		}
 	}
 	return "the indentation is wrong, or a value that begins with a sign lacks quotes"
+}
+
+// NoBreakSpace ends the cause of an error for which such a character is to blame.
+const NoBreakSpace = "has a no-break space, which only looks like a blank"
+
+// falseBlank matches a line with a no-break space in its indentation, or behind its dash or its name.
+var falseBlank = regexp.MustCompile(`^[ -]*(?:[^\s:#]+:)?[\x{a0}\x{2007}\x{202f}]`)
+
+// syntaxError locates and explains the error of a parser that had read so many bytes. A false blank often shows only
+// in the next line.
+func syntaxError(text []byte, read int, err error) *Error {
+	fault := &Error{Line: faultLine(text, read, err), Cause: explain(err)}
+	number := 0
+	for line := range bytes.Lines(text) {
+		number++
+		isNear := number == fault.Line || number == fault.Line-1
+		if isNear && falseBlank.Match(line) {
+			fault.Cause = fmt.Sprintf("YAML needs ordinary blanks. Line %d %s", number, NoBreakSpace)
+			break
+		}
+	}
+	return fault
 }
 
 // lineReader gives out at most one line at a time, so that its offset tells how far the parser has come.

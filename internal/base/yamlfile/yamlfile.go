@@ -80,7 +80,7 @@ func Documents(text []byte) ([]*yaml.Node, error) {
 	source := &lineReader{text: text}
 	roots, err := parseAll(source)
 	if err != nil {
-		return nil, &Error{Line: faultLine(text, source.offset, err), Cause: explain(err)}
+		return nil, syntaxError(text, source.offset, err)
 	}
 	m := measurer{anchored: map[*yaml.Node]*extent{}, budget: maxAliased + len(text)}
 	for _, root := range roots {

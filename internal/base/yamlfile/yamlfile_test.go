@@ -90,6 +90,7 @@ var faults = map[string]string{
 	"name: a\nlist:\n\t- b\n":                       "line 3: a tab is used",
 	"count: 1\nname: \"hunter2\non: true\n\n\n":     "line 2: a quote is never closed",
 	"name: 'hunter2\non: true\n":                    "line 1: a quote is never closed",
+	"name:\u00a0hunter2\non: true\n":                "line 2: YAML needs ordinary blanks. Line 1 has a no-break space",
 	"count: 1\nname: a: hunter2\non: true\n":        "line 2: the indentation is wrong, or a value with a colon",
 	"list:\n  - a\n  - b\n c: d\n\n# e\non: true\n": "line 4: the indentation is wrong",
 	"count: 1\nname:a\n\n# b\n\non: true\n":         "line 2: a name lacks its colon",

@@ -94,6 +94,9 @@ func (ed *Edit) plan(ctx context.Context, text []byte) (e *resolve.File, plan do
 	if err != nil {
 		return nil, plan, err
 	}
+	for _, st := range plan.Stores {
+		ed.planner.Guard.WarnOfPointer(st.Key.String(), st.Value.Reveal())
+	}
 	e.Was = text
 	if faults = append(Unfit(e, plan.Template, false), ed.leaks(plan.Template, ed.old.Known(), e.Known())...); len(faults) > 0 {
 		err = dotenv.Refusal(e.Name, faults)

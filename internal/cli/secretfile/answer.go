@@ -16,6 +16,7 @@ type answer struct {
 	*shape
 	items    []member // only those of a keyed shape have names
 	envelope *yaml.Node
+	holder   string // the member of the envelope that has the items
 }
 
 // at returns the value at a path in an object, or nil. Tools print no merge keys, so it follows none.
@@ -48,16 +49,23 @@ func answerOf(root *yaml.Node) *answer {
 			return &answer{shape: s, items: items}
 		}
 		for _, name := range s.envelopes {
-			inner := at(root, name)
-			if inner == nil || !hasOnly(root, append(slices.Clip(s.beside), name)) {
-				continue
-			}
-			if items := s.itemsOf(inner); items != nil {
-				return &answer{shape: s, items: items, envelope: root}
+			if items := s.itemsOf(at(root, name)); items != nil || s.isEmptyEnvelope(root, name) {
+				return &answer{shape: s, items: items, envelope: root, holder: name}
 			}
 		}
 	}
 	return nil
+}
+
+// isEmptyEnvelope reports whether a document is an envelope whose list of that name is empty, or has given way to a
+// list of errors.
+func (s *shape) isEmptyEnvelope(root *yaml.Node, name string) bool {
+	items := at(root, name)
+	list := cmp.Or(items, at(root, "Errors"), at(root, "InvalidParameters"))
+	if isGiven(items) || list == nil || list.Kind != yaml.SequenceNode {
+		return false
+	}
+	return hasOnly(root, append(slices.Clip(s.beside), name))
 }
 
 func hasOnly(object *yaml.Node, names []string) bool {
@@ -72,6 +80,7 @@ func hasOnly(object *yaml.Node, names []string) bool {
 // itemsOf returns the items of a value, or nil unless all of it consists of items.
 func (s *shape) itemsOf(n *yaml.Node) (items []member) {
 	switch {
+	case n == nil:
 	case s.keyed && n.Kind == yaml.MappingNode:
 		for pair := range slices.Chunk(n.Content, 2) {
 			if !s.fits(pair[1]) {
@@ -119,9 +128,21 @@ func answersOf(roots []*yaml.Node) (all []*answer) {
 func (w *walker) answers(all []*answer, advice string) {
 	told := map[string]bool{}
 	for _, a := range all {
-		if !told[a.tool] {
-			told[a.tool] = true
-			w.Notes = append(w.Notes, "this is what "+a.tool+" prints, so only its secrets are taken"+advice)
+		note := "this is what " + a.tool + " prints, so only its secrets are taken" + advice
+		loose := w.format.Syntax() + looseSuffix
+		switch unknown, what := w.firstUnknown(a); {
+		case len(a.items) == 0:
+			note = "an answer has no secrets"
+		case unknown != nil && w.format == loose:
+			note = what + " is unknown, and is ignored: check that the values are neither encoded nor encrypted"
+		case unknown != nil:
+			w.fail(unknown, what+" is unknown, so the values may be encoded, encrypted or meant for different environments. "+
+				"If they are the secrets themselves, --format "+string(loose)+" takes them anyway"+advice)
+			return
+		}
+		if !told[note] {
+			told[note] = true
+			w.Notes = append(w.Notes, note)
 		}
 		for _, name := range incomplete {
 			if n := at(a.envelope, name); isGiven(n) {
@@ -164,6 +185,9 @@ func (w *walker) item(s *shape, item member, advice string) {
 		f.Attributes.JSON = s.objects && isJSONObject(f.Value)
 	case isGiven(encoded):
 		f = decoded(member{line: item.line, value: encoded}.field(nil), at(item.value, s.checksum))
+	}
+	if s.refine != nil && f.Fault == "" {
+		s.refine(&f, item.value)
 	}
 	w.budget -= len(item.name) + len(f.Value)
 	if w.budget < 0 {

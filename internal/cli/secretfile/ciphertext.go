@@ -89,11 +89,12 @@ func (e *encryption) refusal(name string) error {
 	return dsv.Invalid("", name+" is encrypted by "+e.tool+", so nothing was stored. Decrypt it first: "+e.decrypt)
 }
 
-// Fault returns why a value of a file must not be stored, or "" if it may be.
+// Fault returns why a value of a file must not be stored, or "" if it may be. It warns of a doubtful one.
 func (g Guard) Fault(name string, value []byte) string {
 	e := encryptionOf(name, value)
 	switch {
 	case e == nil || g.Allow:
+		g.WarnOfPointer(name, value)
 		return ""
 	case e.generalPurpose:
 		g.Warn(name, value)
@@ -111,8 +112,9 @@ func (g Guard) Blame(file *dotenv.File, faults []dsv.Fault) []dsv.Fault {
 	return faults
 }
 
-// Warn warns if a value that is to be stored is encrypted.
+// Warn warns if a value that is to be stored is encrypted, or only a reference into another vault.
 func (g Guard) Warn(name string, value []byte) {
+	g.WarnOfPointer(name, value)
 	if e := encryptionOf(name, value); e != nil && !g.Allow {
 		g.Note("warning: the value of %s is encrypted by %s, and is taken as it is. For the plaintext, run %s first",
 			name, e.tool, e.decrypt)

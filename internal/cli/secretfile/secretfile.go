@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/base/yamlfile"
 )
 
 // Format is the syntax of a file.
@@ -36,12 +37,21 @@ const (
 	// In these each value is a secret, even if the file looks like what a tool prints.
 	PlainJSON = JSON + plainSuffix
 	PlainYAML = YAML + plainSuffix
+
+	// These take the secrets of a tool's answer even if it has members that are not known.
+	LooseJSON = JSON + looseSuffix
+	LooseYAML = YAML + looseSuffix
 )
 
-const plainSuffix = ":plain"
+const (
+	plainSuffix = ":plain"
+	looseSuffix = ":loose"
+)
 
-// Syntax returns JSON for PlainJSON, YAML for PlainYAML, and any other format as it is.
-func (f Format) Syntax() Format { return Format(strings.TrimSuffix(string(f), plainSuffix)) }
+// Syntax returns the format without the suffix :plain or :loose.
+func (f Format) Syntax() Format {
+	return Format(strings.TrimSuffix(strings.TrimSuffix(string(f), plainSuffix), looseSuffix))
+}
 
 // String returns the name that a message uses.
 func (f Format) String() string {
@@ -152,8 +162,8 @@ func Read(text []byte, format Format) (Content, error) {
 	}
 	content, err := parse(text, format)
 	if e, ok := errors.AsType[*Error](err); ok {
-		if i := bytes.IndexRune(text, '\u00a0'); i >= 0 {
-			e.Cause += fmt.Sprintf(". Line %d has a no-break space, which only looks like a blank", textfile.Line(text, i))
+		if i := bytes.IndexRune(text, '\u00a0'); i >= 0 && !strings.HasSuffix(e.Cause, yamlfile.NoBreakSpace) {
+			e.Cause += fmt.Sprintf(". Line %d %s", textfile.Line(text, i), yamlfile.NoBreakSpace)
 		}
 	}
 	content.Notes = append(notes, content.Notes...)

@@ -56,7 +56,6 @@ var samples = []struct {
 	{YAML, "data:\n  a: x\nlease_duration: 2764800\nlease_id: \"\"\nrenewable: false\n", "a=x"},
 	// These only resemble that.
 	{JSON, `{"Name": "a", "Value": "x", "Type": "t"}`, "Name=a Value=x Type=t"},
-	{JSON, `{"Parameters": [{"Name": "a", "Value": "x"}], "b": "y"}`, "Parameters! b=y"},
 	{JSON, `{"a": {"computed": "x", "b": "y"}}`, "a/computed=x a/b=y"},
 
 	{INI, "[db]\npassword:abc=def\n", "db/password:abc?"},
@@ -126,6 +125,8 @@ func TestErrorsHaveLineAndCauseButNoValue(t *testing.T) {
 		{JSON, "{\n\"a\": \"hush\"\n", "line 2: the file ends"},
 		{JSON, "{}\n{}", "line 2: text follows"},
 		{JSON, "{\n\"a\": \"hush\xe9\"}", "line 2: this is not text in UTF-8"},
+		{JSON, `{"Parameters": [{"Name": "a", "Value": "hush"}], "b": "y"}`, "--format json:plain"},
+		{YAML, "- {key: a, value: x,hush}", "line 1: a member is unknown"},
 		{JSON, `["hush"]`, "line 1: an object"},
 		{JSON, `[{"user": "a", "password": "hush"}]`, "make an object of it"},
 		{JSON, "\n" + strings.Repeat("[", 5000), "line 2: objects are nested"},

@@ -3,6 +3,8 @@ package secretfile
 import (
 	"regexp"
 
+	"go.yaml.in/yaml/v3"
+
 	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
@@ -21,16 +23,24 @@ type shape struct {
 	envelopes []string // members of a document that hold the items
 	beside    []string // what else an envelope may have
 
+	members []string // the paths of all that the tool prints in an item with a value
+	kind    string   // the path of an item's type, whose text must match kinds if it is there
+	kinds   func() *regexp.Regexp
+
 	name     string // the path of the name; without it, the name is the group of pattern
 	value    string // the path of the value
 	base64   string // the path of the value if it is in base64
 	checksum string // the path of its CRC-32C
 	fields   string // the path of an object of which each member is a secret, in the place of name and value
 	objects  bool   // a value that is a JSON object has fields
+
+	// refine applies what the other members of an item say about its value.
+	refine func(f *Field, item *yaml.Node)
 }
 
 var (
 	parameterType = lazy.Regexp(`^(?:String|SecureString|StringList)$`)
+	infisicalType = lazy.Regexp(`^(?:shared|personal|)$`)
 	besideAWS     = []string{"NextToken", "Errors", "InvalidParameters", "ResponseMetadata"}
 
 	// incomplete are the members of an envelope that say that secrets are missing from it.
@@ -43,74 +53,78 @@ var shapes = []*shape{
 		tool: "AWS Secrets Manager", get: "aws secretsmanager get-secret-value or batch-get-secret-value",
 		has: []string{"Name"}, sign: "ARN", pattern: lazy.Regexp(`^arn:aws[\w-]*:secretsmanager:`),
 		envelopes: []string{"SecretValues", "SecretList"}, beside: besideAWS,
-		name: "Name", value: "SecretString", base64: "SecretBinary", objects: true,
+		name: "Name", value: "SecretString", base64: "SecretBinary", objects: true, members: awsSecretMembers,
 	},
 	{
 		tool: "AWS Secrets Manager", has: []string{"Name", "SecretString"}, // as --query leaves it
 		envelopes: []string{"SecretValues"}, beside: besideAWS,
-		name: "Name", value: "SecretString", objects: true,
+		name: "Name", value: "SecretString", objects: true, members: awsSecretMembers,
 	},
 	{
 		tool: "AWS Parameter Store", get: "aws ssm get-parameters-by-path --with-decryption",
 		has: []string{"Name"}, sign: "Type", pattern: parameterType, inList: true,
 		envelopes: []string{"Parameter", "Parameters"}, beside: besideAWS,
-		name: "Name", value: "Value",
+		name: "Name", value: "Value", members: awsParameterMembers,
 	},
 	{
 		tool: "AWS Parameter Store", has: []string{"Name", "Value"}, sign: "Type", pattern: parameterType, // as --query leaves it
-		name: "Name", value: "Value",
+		name: "Name", value: "Value", members: awsParameterMembers,
 	},
 	{
 		tool: "AWS Parameter Store", has: []string{"Name", "Value"}, inList: true, // as --query leaves it
 		envelopes: []string{"Parameter", "Parameters"}, beside: besideAWS,
-		name: "Name", value: "Value",
+		name: "Name", value: "Value", members: awsParameterMembers, kind: "Type", kinds: parameterType,
 	},
 	{
 		tool: "Google Secret Manager", get: "gcloud secrets versions access latest --secret NAME --format json",
 		sign: "name", pattern: lazy.Regexp(`^projects/[^/]+/(?:locations/[^/]+/)?secrets/([^/]+)(?:/versions/[^/]+)?$`),
 		envelopes: []string{"secrets", "versions"}, beside: []string{"nextPageToken", "totalSize"},
-		base64: "payload/data", checksum: "payload/dataCrc32c",
+		base64: "payload/data", checksum: "payload/dataCrc32c", members: googleMembers,
 	},
 	{
 		tool: "Azure Key Vault", get: "az keyvault secret show --vault-name VAULT --name NAME",
 		sign: "id", pattern: lazy.Regexp(`^https://[^/]+\.vault\.[^/]+/secrets/([^/]+)(?:/[^/]*)?$`),
 		envelopes: []string{"value"}, beside: []string{"nextLink"},
-		value: "value",
+		value: "value", members: keyVaultMembers, refine: refineKeyVault,
 	},
 	{
 		tool: "Azure App Service", get: "az webapp config appsettings list",
 		has: []string{"name", "value", "slotSetting"}, inList: true,
-		name: "name", value: "value",
+		name: "name", value: "value", members: appServiceMembers,
 	},
 	{
 		tool: "Doppler", get: "doppler secrets download --no-file --format json",
 		has: []string{"computed", "computedVisibility"}, keyed: true,
 		envelopes: []string{"secrets"}, beside: []string{"success"},
-		value: "computed",
+		value: "computed", members: dopplerMembers,
 	},
 	{
 		tool: "Doppler", has: []string{"computed"}, only: []string{"computed", "raw", "note"}, keyed: true, // older releases
 		envelopes: []string{"secrets"}, beside: []string{"success"},
-		value: "computed",
+		value: "computed", members: dopplerMembers,
 	},
 	{
 		tool: "Infisical", get: "infisical export --format json",
 		has: []string{"key", "value"}, inList: true,
-		name: "key", value: "value",
+		name: "key", value: "value", members: infisicalExportMembers,
+		kind: "type", kinds: infisicalType, refine: refineInfisical,
 	},
 	{
 		tool: "Infisical", get: "infisical export --format json",
 		has: []string{"secretKey", "secretValue"}, inList: true,
 		envelopes: []string{"secrets"}, beside: []string{"imports"},
-		name: "secretKey", value: "secretValue",
+		name: "secretKey", value: "secretValue", members: infisicalAPIMembers,
+		kind: "type", kinds: infisicalType, refine: refineInfisical,
 	},
 	{
 		tool: "Vault or OpenBao", get: "bao kv get -format=json of a live version",
 		has: []string{"data/data", "data/metadata/version", "data/metadata/destroyed"}, fields: "data/data",
+		members: vaultMembers("data/data", "data/metadata"),
 	},
 	{
 		tool: "Vault or OpenBao", get: "bao kv get -format=json of a live version", // as jq .data leaves it
 		has: []string{"data", "metadata/version", "metadata/destroyed"}, fields: "data",
+		members: []string{"data", "metadata"},
 	},
 	{
 		tool: "Vault or OpenBao", get: "bao kv get -format=json", // for the metadata of an entry
@@ -119,5 +133,6 @@ var shapes = []*shape{
 	{
 		tool: "Vault or OpenBao", get: "bao kv get -format=json", // for version 1 of KV
 		has: []string{"lease_duration", "renewable", "data"}, fields: "data",
+		members: vaultMembers("data"),
 	},
 }

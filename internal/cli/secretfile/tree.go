@@ -19,17 +19,18 @@ const (
 // walker collects the fields of JSON and YAML documents.
 type walker struct {
 	Content
+	format Format
 	budget int
 	err    error // the first; it ends the walk
 }
 
 // readDocuments reads the documents of a file of size bytes.
 func readDocuments(roots []*yaml.Node, size int, format Format) (Content, error) {
-	w := &walker{budget: aliasBudget + size*fieldCost/2}
-	isPlain := format != format.Syntax()
+	w := &walker{format: format, budget: aliasBudget + size*fieldCost/2}
+	isPlain := format == format.Syntax()+plainSuffix
 	switch answers := answersOf(roots); {
 	case !isPlain && answers != nil:
-		w.answers(answers, plainAdvice(roots, format))
+		w.answers(answers, plainAdvice(roots, format.Syntax()))
 	case !isPlain && slices.ContainsFunc(roots, w.isManifest):
 		w.manifests(roots)
 	default:

@@ -19,7 +19,9 @@ import (
 
 // Formats are the values of --format. Those that begin with env: name the program that reads a .env file.
 var Formats = []string{
-	"json", string(secretfile.PlainJSON), "yaml", string(secretfile.PlainYAML), "toml", "ini", "csv", "properties", "mysql",
+	"json", string(secretfile.PlainJSON), string(secretfile.LooseJSON),
+	"yaml", string(secretfile.PlainYAML), string(secretfile.LooseYAML),
+	"toml", "ini", "csv", "properties", "mysql",
 	"env", "env:python", "env:dotenv", "env:docker", "env:compose",
 }
 

@@ -8,6 +8,7 @@ import { parseDotenv } from "../lib/dotenv.js";
 import { rotationNote } from "../lib/effects.js";
 import { splitFields } from "../lib/fields.js";
 import { field, form, namespaceChoices, namespaceInput, submit, textarea } from "../lib/forms.js";
+import { pointerWarning } from "../lib/pointers.js";
 import { go } from "../lib/routes.js";
 import { Conflict, MAX_BATCH, liveSecrets, readMany, write } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
@@ -34,8 +35,10 @@ export function importPage({ query, signal }) {
   async function preview() {
     const editsBefore = edits;
     const namespace = spellNamespace(target.value);
-    const steps = await plan(namespace, parseDotenv(file.value), signal);
-    if (edits === editsBefore) fill(result, confirmation(namespace, steps));
+    const values = parseDotenv(file.value);
+    const steps = await plan(namespace, values, signal);
+    const warning = pointerWarning(values);
+    if (edits === editsBefore) fill(result, warning && div("notice warn", warning), confirmation(namespace, steps));
   }
 
   const source = form(

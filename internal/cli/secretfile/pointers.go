@@ -1,0 +1,67 @@
+package secretfile
+
+import (
+	"bytes"
+	"regexp"
+	"strings"
+
+	"github.com/dsvault/dsv/internal/base/lazy"
+	"github.com/dsvault/dsv/internal/base/textfile"
+)
+
+// pointers are the references that a platform replaces by a secret of another vault before a program sees them. The
+// console has the same list in lib/pointers.js, and both are tested with transfer/testdata/pointers.json.
+var pointers = []struct {
+	vault string
+	value func() *regexp.Regexp
+}{
+	{"Azure Key Vault or App Configuration", anyOf(
+		`@Microsoft\.(?:KeyVault|AppConfiguration)\(.*\)`,
+		`(?:keyvaultref:)?https://[\w-]+\.vault\.[\w.:]+/secrets/\S+`,
+	)},
+	{"AWS", anyOf(
+		`\{\{resolve:(?:secretsmanager|ssm|ssm-secure):.+\}\}`,
+		`arn:aws[\w-]*:(?:secretsmanager|ssm):[\w-]*:\d*:(?:secret:|parameter/)\S+`,
+		`\$\{ssm:\S+\}`,
+	)},
+	{"Google Cloud", anyOf(
+		`projects/[^/\s]+/(?:locations/[^/\s]+/)?secrets/\S+`,
+		`(?:sm|berglas)://\S+`,
+		`\$\{sm(?:://|@)\S+\}`,
+	)},
+	{"Vault or OpenBao", anyOf(
+		`(?:vault|bao):\S+/\S+#\S+`,
+		`\{?vault://\S+`,
+		`<path:\S+#.+>`,
+	)},
+	{"1Password", anyOf(
+		`(?:\{\{ *)?op://[^/\n]+/.+`,
+	)},
+	{"another vault", anyOf(
+		`(?:secret)?ref\+\w+://\S+`,
+		`keeper://\S+`,
+	)},
+}
+
+// maxPointer spares long values the patterns.
+const maxPointer = 4096
+
+// anyOf returns the pattern for a value that is nothing but one of these forms.
+func anyOf(forms ...string) func() *regexp.Regexp {
+	return lazy.Regexp(`^(?i:` + strings.Join(forms, "|") + `)$`)
+}
+
+// WarnOfPointer warns if a value that is to be stored only says where another vault keeps the secret.
+func (g Guard) WarnOfPointer(name string, value []byte) {
+	if len(value) > maxPointer {
+		return
+	}
+	value = bytes.TrimSpace(textfile.Decode(value))
+	for _, p := range pointers {
+		if p.value().Match(value) {
+			g.Note("warning: the value of %s is only a reference into %s, which DSV does not follow. "+
+				"If programs need the secret itself, get it from there and store that", name, p.vault)
+			return
+		}
+	}
+}
