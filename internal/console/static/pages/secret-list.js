@@ -4,6 +4,7 @@
 /** @import {Name} from "../lib/types.js" */
 import { div, fill, h, refill } from "../lib/dom.js";
 import { parseDotenv } from "../lib/dotenv.js";
+import { pointerWarning } from "../lib/pointers.js";
 import { input } from "../lib/forms.js";
 import { MAX_BATCH, readMany } from "../lib/secrets.js";
 import { selects } from "../lib/selector.js";
@@ -120,6 +121,8 @@ export function secretList(namespace, source, ifEmpty, signal) {
       for (const [key, value] of values) draft.add(Change.filled(namespace, key, value));
       if (!target.touched) draft.delete(target);
       show();
+      const warning = pointerWarning(values);
+      if (warning) toast(warning, "bad");
     } catch (error) {
       toast(messageOf(error), "bad");
     }
