@@ -55,7 +55,7 @@ var operations = map[int][]operation{
 		{endpoint: "metadata", capability: canUpdate, verbs: auth.Update, minor: "writing metadata"},
 		{endpoint: "metadata", capability: canPatch, verbs: auth.Update, minor: "writing metadata"},
 		{endpoint: "metadata", capability: canScan, verbs: auth.List, minor: "scanning"},
-		{endpoint: "detailed-metadata", capability: canList, verbs: auth.List, minor: "listing details"},
+		{endpoint: "detailed-metadata", capability: canList, verbs: auth.List | auth.History, minor: "listing details"},
 	},
 }
 

@@ -119,6 +119,7 @@ func TestTheReportNamesADifferenceOnlyWhereItIs(t *testing.T) {
 		{"s/config may also be read", lists, lists + allow("s/config", "read")},
 		{"s/config may also be written", allow("s/data/*", "update"), allow("s/*", "update")},
 		{`private" forbids a list in Vault`, lists + allow("s/metadata/+/private", "deny"), lists + allow("s/metadata/a/private", "deny")},
+		{"listing details in s works only", allow("s/*", "list"), allow("s/*", "list read")},
 		{"forbids a list", allow("s/*", "read") + lists, allow("s/*", "list") + allow("s/metadata/a*", "deny")},
 		{"may list a folder in Vault", lists + allow("s/metadata/a/*", "deny"), lists + allow("s/metadata/a*", "deny")},
 	} {
