@@ -67,6 +67,7 @@ var house = []row{
 	{pkg: "internal/wire", floor: ground, users: []string{"internal/audit", "internal/audit/query", "internal/server/gossip", "internal/state", "internal/server/replica", "internal/server/peer", "internal/server/login", "internal/server/status", "internal/server/node"},
 		why: "generated messages between nodes: data, so leaves may use it too"},
 
+	{pkg: "internal/attachment", floor: helpers, only: []string{""}, why: "the labels that tie a rotation record to its secret; nodes and commands read them alike"},
 	{pkg: "internal/carried", floor: helpers, only: []string{""}, why: "what a version carries beside its value; the client and every transfer pass it on alike"},
 	{pkg: "client", floor: leaf, why: "Go client of the HTTP API: what an outside program may import, so words only"},
 	{pkg: "client/spiffe", floor: backends, only: []string{"", "client"}, why: "JWT-SVIDs for the client; apart, so that only its users link gRPC"},

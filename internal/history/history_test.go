@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/attachment"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 )
@@ -21,6 +22,11 @@ func twoVersions() Secret {
 		{Version: 1, State: dsv.VersionPast, Intervals: []dsv.Interval{{From: at(10), To: at(20)}}},
 		{Version: 2, State: dsv.VersionCurrent, Intervals: []dsv.Interval{{From: at(20)}}},
 	}}
+}
+
+func attach(s *Secret) {
+	s.Path, _ = dsv.ParsePath("records/app", "K")
+	s.Labels = attachment.Under("records").Labels
 }
 
 func deleteAt30(s *Secret) {
@@ -73,7 +79,7 @@ func TestSteps(t *testing.T) {
 		"synced":               {15, func(s *Secret) { s.Synced = true }, "blocked imported"},
 		"one version":          {15, func(s *Secret) { s.Limits.MaxVersions = 1 }, "blocked max_versions"},
 		"one version, locked":  {15, func(s *Secret) { s.Limits = dsv.Limits{MaxVersions: 1, NoDestroy: true} }, "restore update compare"},
-		"a rotation's record":  {15, func(s *Secret) { s.Path, _ = dsv.ParsePath("rotation/app", "K") }, "skip rotated"},
+		"a rotation's record":  {15, attach, "skip rotated"},
 	} {
 		s := twoVersions()
 		tt.change(&s)

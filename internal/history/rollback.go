@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/attachment"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/carried"
@@ -86,8 +87,8 @@ func (s Secret) rotation() string {
 	if renewer := s.Labels.Get(dsv.RenewedByLabel); renewer != "" {
 		return "it is renewed by " + renewer
 	}
-	if ns := s.Path.NS.String(); ns != auth.RotationRecords && dsv.LiesUnder(ns, auth.RotationRecords) {
-		return "it lies among the records of dsvctl rotate"
+	if secret, isRecord := attachment.SecretOf(s.Path, s.Labels); isRecord {
+		return "it is the rotation record of " + secret.String()
 	}
 	return ""
 }

@@ -47,7 +47,7 @@
 // In this package it brought mounts, due dates, OpOptions.if_plain, OpOptions.if_unchanged_since, OpOptions.moved_to and OpResult.replaced too.
 // Likewise OpOptions.sync_mark and IMPORT_AMEND.
 // It also brought the protected prefixes of a CONFIG, and end-to-end tokens.
-// Level 7 brought if_unchanged_since on every operation, no_destroy, the exposure of an imported version and Replaced.moved.
+// Level 7 brought lasting attachments, if_unchanged_since on every operation, no_destroy, the exposure of an imported version and Replaced.moved.
 // It also brought the sync mark of a SET_LIMITS, and the check digits of accessors.
 //
 // A node stops in front of a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and

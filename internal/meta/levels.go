@@ -61,4 +61,6 @@ const (
 	ExposureLevel = 7
 	// GoneLevel is the level from which results and answers tell what became of the secret that had a name.
 	GoneLevel = 7
+	// AttachedLevel is the level from which only a purge ends the attachment of a record to its secret.
+	AttachedLevel = 7
 )

@@ -134,8 +134,15 @@ func (m *machine) maySetMetadata(s *opState) (_ dsv.Code, err error) {
 		return "", nil
 	}
 	s.labels, err = m.labelsAfter(s.path, c)
+	if err != nil {
+		return "", err
+	}
 	if len(s.labels) > dsv.MaxLabels {
 		return dsv.CodeTooManyLabels, nil
+	}
+	detaches, err := m.detaches(s)
+	if detaches {
+		return dsv.CodeLocked, nil
 	}
 	return "", err
 }

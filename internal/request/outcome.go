@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/attachment"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
@@ -77,6 +79,9 @@ func (w *Write) Rejection(s meta.TxStatus) error {
 		e.Kind, e.Detail = dsv.KindConflict, "the secret would have more than 64 labels: remove some"
 	case dsv.CodeImporting:
 		e.Kind, e.Detail = dsv.KindConflict, "the import of this secret is not complete: run it again, or purge the secret"
+	case dsv.CodeLocked:
+		e.Kind, e.Detail = dsv.KindDenied, "the label "+attachment.Label+" attaches this record to its secret, and only a purge removes it"
+		e.Err = auth.ErrExplained
 	case dsv.CodeDenied:
 		e.Kind, e.Detail = dsv.KindDenied, "changing a limit on versions or a lock needs the right destroy"
 	}

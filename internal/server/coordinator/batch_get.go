@@ -61,6 +61,9 @@ func (c *Coordinator) Read(
 			path := dsv.Path{NS: ns, Key: q.Key}
 			o := dsv.ReadOptions{Version: q.Version, At: q.At}
 			m, err := c.version(s, path, o)(tx)
+			if err == nil && q.Value {
+				err = attachmentGuard{c.rep, s}.authorize(tx, m)
+			}
 			if err != nil {
 				return match{}, err
 			}

@@ -143,6 +143,8 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 		c.moveClock(ctx, slices.MaxFunc(options, func(a, b dsv.ReadOptions) int { return a.At.Compare(b.At) }), p)
 	}
 	matches := make([]match, len(keys))
+	type pair struct{ record, secret dsv.Path }
+	var attached []pair
 	lookup := func(tx store.Txn) (_ match, err error) {
 		for i, key := range keys {
 			path := dsv.Path{NS: ns, Key: key}
@@ -155,6 +157,13 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 			}
 			if matches[i], err = find(tx); err != nil {
 				break
+			}
+			secret, isAttached, err := attachmentGuard{c.rep, h.s}.secretOf(tx, matches[i])
+			if err != nil {
+				return match{}, err
+			}
+			if isAttached && q.Questions[i].Shard {
+				attached = append(attached, pair{path, secret})
 			}
 		}
 		return match{}, err
@@ -177,6 +186,11 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 	now, err := c.reauthorize(ctx, h.s, AnyOnNamespace(auth.Read, ns)) // Nobody else checks the caller after the waits.
 	if err == nil && now != h.s {
 		err = now.authorizeKeys(auth.Read, ns, keys)
+	}
+	for _, p := range attached {
+		if err == nil {
+			err = attachmentGuard{c.rep, now}.authorizePair(p.record, p.secret)
+		}
 	}
 	return matches, err
 }

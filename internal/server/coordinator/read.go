@@ -197,6 +197,9 @@ func (r *quorumRead) look(ctx context.Context) error {
 			return err
 		}
 		r.match, err = r.q.lookup(tx)
+		if err == nil && r.q.value {
+			err = attachmentGuard{r.c.rep, r.q.by}.authorize(tx, r.match)
+		}
 		if err != nil {
 			return err
 		}

@@ -40,6 +40,7 @@ func (p *Peers) serveFetchBatch(ctx context.Context, rep *replica.Replica, from 
 		return nil, err
 	}
 	defer release()
+	q.Caller = caller
 	a, err := p.fetch(ctx, rep, q, audit.CallerOf(caller), from)
 	defer a.Wipe()
 	if err != nil {

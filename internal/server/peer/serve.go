@@ -173,6 +173,7 @@ func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, from dsv.N
 	if err != nil {
 		return nil, err
 	}
+	q.Caller = caller
 	a, err := p.fetch(ctx, rep, q, audit.CallerOf(caller), from)
 	defer clear(a.Shard)
 	if err != nil {

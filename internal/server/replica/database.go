@@ -12,6 +12,13 @@ import (
 type database struct {
 	store     store.Store
 	onFailure func(error) // is called when the disk has failed
+	attached  attachedIndex
+}
+
+func newDatabase(st store.Store, onFailure func(error)) *database {
+	db := &database{onFailure: onFailure}
+	db.store = indexingStore{st, &db.attached}
+	return db
 }
 
 // commitFunc is a way to commit a transaction.

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/shard"
@@ -34,6 +35,9 @@ type FetchRequest struct {
 	EndToEnd bool
 	// Batch, in a local request about a namespace, asks for several shards of that namespace.
 	Batch []state.ShardRef
+	// Caller is whom another node asks for, as this holder has judged the proof. It is nil in this node's own requests,
+	// whose coordinator has decided about attached records.
+	Caller *auth.Caller
 }
 
 // MaxBatchShard is the size of the largest shard that a batch may ask for, in bytes.
@@ -91,6 +95,9 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 	a.Decided = -1
 	mayHaveDestroyed := s.mayHaveDestroyed()
 	err = s.db.View(func(tx store.Txn) (err error) {
+		if err := s.checkAttached(tx, q); err != nil {
+			return err
+		}
 		if len(q.Batch) > 0 {
 			a.Staged = nil
 			a.Batch, err = s.giveBatch(tx, p, q.Batch, rank, mayHaveDestroyed)

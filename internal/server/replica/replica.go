@@ -107,7 +107,7 @@ func New(cfg Config) (*Replica, error) {
 		logger:    cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 	}
 	r := &Replica{env: e, health: new(health.Monitor), lifecycle: newLifecycle(e.logger)}
-	r.database = &database{store: cfg.Store, onFailure: r.fail}
+	r.database = newDatabase(cfg.Store, r.fail)
 	r.partitions = newPartitions(e, cfg.Partitions, r.lifecycle, r.health)
 	identity, err := openIdentity(e, cfg, r.database, r.partitions)
 	if err != nil {
@@ -196,6 +196,9 @@ func (r *Replica) load(tx store.Txn) error {
 		p.conf.Store(&conf)
 	}
 	for _, p := range r.data {
+		if err := r.attached.load(tx, p.id); err != nil {
+			return err
+		}
 		if err := r.loadPart(tx, p); err != nil {
 			return err
 		}

@@ -1,0 +1,123 @@
+package coordinator_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/attachment"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/tests/kit/core"
+)
+
+var attachedRecord = core.Path("rotation/app/pay", "K")
+
+func changeRecord(n *core.Node, s *coordinator.Session, op dsv.Op) error {
+	op.Key = attachedRecord.Key
+	return errOf(n.Coord.Write(ctx, s, attachedRecord.NS, op, coordinator.Meta{}))
+}
+
+// attachRecord writes two versions and attaches them. It returns a token with all verbs on the record alone.
+func attachRecord(c *core.Cluster) dsv.Secret {
+	n := c.Nodes[0]
+	c.Must(errOf(n.Put(attachedRecord, "old")))
+	c.Must(errOf(n.Put(attachedRecord, "new")))
+	c.Must(changeRecord(n, n.Session(), dsv.Op{Kind: dsv.OpSetMetadata, Metadata: attachment.Under("rotation")}))
+	token, _ := c.Grant("outsider", auth.SecretVerbs, "rotation")
+	time.Sleep(time.Second)
+	return token
+}
+
+func TestAnAttachedRecordTakesTheRightToItsSecret(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		outsider := n.As(attachRecord(c))
+		wantReads := func(s *coordinator.Session, want dsv.Code) {
+			t.Helper()
+			both := []coordinator.Question{{Key: attachedRecord.Key, Value: true}, {Key: attachedRecord.Key, Version: 1, Value: true}}
+			for what, err := range map[string]error{
+				"get":     errOf(n.Coord.Get(ctx, s, attachedRecord, dsv.ReadOptions{})),
+				"version": errOf(n.Coord.Get(ctx, s, attachedRecord, dsv.ReadOptions{Version: 1, Consistency: dsv.Local})),
+				"time":    errOf(n.Coord.Get(ctx, s, attachedRecord, dsv.ReadOptions{At: time.Now().Add(-time.Millisecond)})),
+				"batch":   errOf(n.Coord.Read(ctx, s, attachedRecord.NS, both, dsv.Strict)),
+				"entry":   errOf(n.Coord.Entry(ctx, s, attachedRecord, 1)),
+			} {
+				if dsv.CodeOf(err) != want || err != nil && !strings.Contains(err.Error(), "passwords of app/pay:K") {
+					t.Errorf("%s: %v, want %q", what, err, want)
+				}
+			}
+		}
+		wantReads(n.Session(), "")
+		wantReads(outsider, dsv.CodeDenied)
+
+		removal, _ := dsv.LabelsOf(map[string]string{attachment.Label: ""})
+		guess := dsv.SecretOf([]byte("new"))
+		for _, op := range []dsv.Op{
+			{Kind: dsv.OpSetMetadata, Metadata: &dsv.MetadataChange{Labels: removal}},
+			{Kind: dsv.OpSetMetadata, Metadata: attachment.Under("rotation/app")},
+			{Kind: dsv.OpPut, Value: guess, Metadata: &dsv.MetadataChange{ReplaceLabels: true}},
+		} {
+			if err := changeRecord(n, outsider, op); dsv.CodeOf(err) != dsv.CodeLocked {
+				t.Errorf("%+v: %v", op.Metadata, err)
+			}
+		}
+		c.Must(changeRecord(n, outsider, dsv.Op{Kind: dsv.OpPut, Value: guess}))
+		if v, _ := c.Newest(0, attachedRecord); v.Number != 3 {
+			t.Error("a put has told that its value is the present one")
+		}
+		c.Must(changeRecord(n, outsider, dsv.Op{Kind: dsv.OpDelete}))
+		c.Must(changeRecord(n, outsider, dsv.Op{Kind: dsv.OpUndelete}))
+		time.Sleep(time.Second)
+		wantReads(outsider, dsv.CodeDenied)
+
+		c.Protect("app/pay")
+		time.Sleep(time.Second)
+		wantReads(n.Session(), dsv.CodeProtected)
+
+		c.Must(changeRecord(n, n.Session(), dsv.Op{Kind: dsv.OpPurge}))
+		c.Must(errOf(n.Put(attachedRecord, "another secret")))
+		time.Sleep(time.Second)
+		wantReads(n.Session(), "")
+	})
+}
+
+// The node that asks checks nothing here, and one holder knows the attachment only from its disk.
+func TestHoldersCheckAnAttachmentThemselves(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		outsider := attachRecord(c)
+		c.Nodes[1].Stop()
+		c.Nodes[1].Start()
+		c.Nodes[1].Ready()
+		time.Sleep(5 * time.Second)
+		v, _ := c.Newest(0, attachedRecord)
+		wantShards := func(token dsv.Secret, want int) {
+			t.Helper()
+			for _, q := range []replica.FetchRequest{
+				{Path: attachedRecord, Set: v.ShareSet, Version: v.Number},
+				{Path: attachedRecord, Set: v.ShareSet, Version: 99, Local: true},
+				{Path: dsv.Path{NS: attachedRecord.NS}, Local: true, Batch: []state.ShardRef{{Path: attachedRecord, Set: v.ShareSet, Version: v.Number}}},
+			} {
+				g := c.Nodes[0].Peers.Gather(ctx, c.Members()[1:], q, peer.Proof{Caller: c.Signer(token), Verbs: auth.Read})
+				g.More(4)
+				got := 0
+				for r, ok := g.Next(ctx, time.Second); ok; r, ok = g.Next(ctx, time.Second) {
+					got += min(len(r.Answer.Shard)+len(r.Answer.Batch), 1)
+				}
+				g.Close()
+				if got != want {
+					t.Errorf("%d holders give their shard for %+v, want %d", got, q, want)
+				}
+			}
+		}
+		wantShards(c.Token, 4)
+		wantShards(outsider, 0)
+		c.Protect("app/pay")
+		time.Sleep(time.Second)
+		wantShards(c.Token, 0)
+	})
+}

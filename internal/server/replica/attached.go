@@ -1,0 +1,87 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"sync"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/attachment"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// AttachedTo returns the secret that a record is attached to in a snapshot, and false for any other path.
+func (s *Shards) AttachedTo(tx store.Txn, path dsv.Path) (dsv.Path, bool, error) {
+	if _, may := s.db.attached.namespaces.Load(path.NS); !may {
+		return dsv.Path{}, false, nil
+	}
+	labels, err := meta.LookupLabels(tx, s.parts.PartitionOf(path.NS), path)
+	secret, isAttached := attachment.SecretOf(path, labels)
+	return secret, isAttached, err
+}
+
+// checkAttached refuses the shards of attached records to a caller who may not read their secrets through a gateway.
+func (s *Shards) checkAttached(tx store.Txn, q FetchRequest) error {
+	if q.Caller == nil || q.Probe {
+		return nil
+	}
+	check := func(path dsv.Path) error {
+		secret, isAttached, err := s.AttachedTo(tx, path)
+		if !isAttached {
+			return err
+		}
+		return cmp.Or(q.Caller.AllowFetch(auth.Read, secret), auth.CheckOrdinary(s.parts.Protected(), secret.NS))
+	}
+	for _, ref := range q.Batch {
+		if err := check(ref.Path); err != nil {
+			return err
+		}
+	}
+	if q.Set.IsZero() {
+		return nil
+	}
+	return check(q.Path)
+}
+
+// attachedIndex has the namespaces that may have an attached record, so that reads elsewhere need no row of labels.
+// A namespace enters before its row is committed, and stays until the node restarts. So no snapshot has more.
+type attachedIndex struct{ namespaces sync.Map }
+
+func (x *attachedIndex) note(row store.Row) {
+	if path, may := meta.MayAttach(row); may {
+		x.namespaces.Store(path.NS, true)
+	}
+}
+
+func (x *attachedIndex) load(tx store.Txn, p dsv.Partition) error {
+	return store.Scan(tx, meta.LabelsPrefix(p), func(row store.Row) error {
+		x.note(row)
+		return nil
+	})
+}
+
+// indexingStore shows an attachedIndex every row that is written, whether it comes from a record or from a checkpoint.
+type indexingStore struct {
+	store.Store
+	index *attachedIndex
+}
+
+func (s indexingStore) Begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
+	tx, err := s.Store.Begin(ctx, mode)
+	if err != nil || mode == store.ReadOnly {
+		return tx, err
+	}
+	return indexingTxn{tx, s.index}, nil
+}
+
+type indexingTxn struct {
+	store.Txn
+	index *attachedIndex
+}
+
+func (t indexingTxn) Put(key, value []byte) error {
+	t.index.note(store.Row{Key: key, Value: value})
+	return t.Txn.Put(key, value)
+}
