@@ -61,7 +61,7 @@ func (m *Machine) commit(c *metapb.Commit) *metapb.TxRow {
 		return m.setLimits(p, o)
 	}
 	for i, op := range p.Ops {
-		if code := m.secret(p.Namespace, op.Key).refuses(p, op, m.head.TUs, m.head.Offset); code != "" {
+		if code := m.secret(p.Namespace, op.Key).refuses(p, op, m.head.TUs, m.head.Offset, m.config.Level); code != "" {
 			o.Code, o.FailedOp = string(code), uint32(i+1)
 			if code == "overtaken" { // it is no answer
 				o.IdempotencyKey, o.Shapes = "", nil

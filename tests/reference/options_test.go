@@ -33,6 +33,9 @@ func testRandomOptions(t *testing.T, level uint32) {
 		hide, show, setMetadata, setLimits, purge, bring, bringDestroyed, meta.CodeOvertaken,
 		dsv.CodeExpired, dsv.CodeCASRequired, dsv.CodeRevisionMismatch, dsv.CodeTooManyLabels, dsv.CodeImporting, dsv.CodeDenied,
 	})...)
+	if level >= meta.AttachedLevel {
+		mustHaveSeen(t, seen, long.Choose(nil, []any{dsv.CodeLocked})...)
+	}
 }
 
 // Older nodes cannot read these records, so they must do nothing.
@@ -185,8 +188,9 @@ func (a *author) metadataChange() *metapb.MetadataChange {
 			c.Labels = append(c.Labels, &metapb.Label{Name: fmt.Sprint(100 + first + i), Value: pick(a, "x", "y", "x", "y", "")})
 		}
 	}
+	attach := func() { c.Labels = []*metapb.Label{{Name: attachedUnder, Value: pick(a, "a", "a", "a/b", "")}} }
 	for range 2 {
-		pick(a, labels, labels,
+		pick(a, labels, labels, attach,
 			func() { c.MaxVersions = new(a.Uint32N(4)) },
 			func() { c.MaxVersions = new(a.Uint32N(4)) },
 			func() { c.TtlS = new(pick[uint32](a, 0, 1, 1000)) },

@@ -3,6 +3,7 @@ package reference
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -90,8 +91,11 @@ func (s *secret) named(op *metapb.Op) (numbers []uint64, highest uint64) {
 	return numbers, highest
 }
 
+// attachedUnder is the label that only a purge removes, if it names a namespace above its secret.
+const attachedUnder = "dsv.attached-under"
+
 // refuses returns why an operation cannot be done at a time and a place, "" if it can.
-func (s *secret) refuses(p *metapb.Prepare, op *metapb.Op, t, place int64) dsv.Code {
+func (s *secret) refuses(p *metapb.Prepare, op *metapb.Op, t, place int64, level uint32) dsv.Code {
 	o, live, exists := options(op), s.current(t) != 0, s.count() > 0 || s.revision > 0
 	named, highest := s.named(op)
 	switch c := o.Metadata; {
@@ -132,6 +136,8 @@ func (s *secret) refuses(p *metapb.Prepare, op *metapb.Op, t, place int64) dsv.C
 		return dsv.CodeDenied
 	case len(s.labelsAfter(c)) > 64:
 		return dsv.CodeTooManyLabels
+	case level >= 7 && strings.HasPrefix(p.Namespace, s.labels[attachedUnder]+"/") && s.labelsAfter(c)[attachedUnder] != s.labels[attachedUnder]:
+		return dsv.CodeLocked
 	}
 	return ""
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/attachment"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
@@ -129,7 +130,7 @@ func (l *lifecycle) step(m coordinator.Meta) {
 		l.purge(m)
 		l.versions, l.labels, l.trimmed = nil, dsv.Labels{}, 0
 	case choice == 1:
-		l.labels, _ = dsv.LabelsOf(map[string]string{"step": m.IdempotencyKey})
+		l.labels, _ = dsv.LabelsOf(map[string]string{"step": m.IdempotencyKey, attachment.Label: "life"})
 		l.write(dsv.Op{Kind: dsv.OpSetMetadata, Metadata: &dsv.MetadataChange{Labels: l.labels}}, m)
 	case choice < 4:
 		l.keep = 1 + l.rnd.IntN(4)
