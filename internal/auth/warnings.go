@@ -22,26 +22,7 @@ func (r *Role) Warnings() []string {
 		}
 	}
 	slices.Reverse(warnings)
-	return slices.Concat(warnings, undone(r, r), r.shallowExceptions(), r.exposedRecords())
-}
-
-// RotationRecords is the namespace below which dsvctl rotate keeps its records, unless its file names another.
-const RotationRecords = "rotation"
-
-// exposedRecords tells of rules that except a secret, and allow to read the record of its rotation.
-func (r *Role) exposedRecords() (warnings []string) {
-	for i, rule := range r.Rules {
-		isExposed := func(e glob) bool {
-			record := glob{RotationRecords + "/" + e.ns, e.key}
-			isRecord := glob{ns: RotationRecords}.contains(e)
-			return !isRecord && rule.Pattern.base.contains(record) && !rule.Pattern.excepts(record)
-		}
-		if j := slices.IndexFunc(rule.Pattern.except, isExposed); j >= 0 && rule.Verbs.Has(Read) {
-			warnings = append(warnings, fmt.Sprintf("rule %d excepts %v, but allows read in %s, where dsvctl rotate keeps "+
-				"the same passwords. To take that away too, add 'except %[3]s'", i+1, rule.Pattern.except[j], RotationRecords))
-		}
-	}
-	return warnings
+	return slices.Concat(warnings, undone(r, r), r.shallowExceptions())
 }
 
 // shallowExceptions tells of exceptions like shop/prod/*. In a shell and in Vault's policies, that would be the keys of

@@ -35,11 +35,7 @@ func TestWarnings(t *testing.T) {
 		"shop except shop/*=read":                         "",
 		"shop/*/dev except shop/prod/*=read":              "",
 
-		"/ except shop/prod=read": "rule 1 excepts shop/prod, but allows read in rotation, where dsvctl rotate keeps " +
-			"the same passwords. To take that away too, add 'except rotation'",
-		"/ except shop/prod except rotation=read":    "",
-		"/ except shop:DB except rotation/shop=read": "",
-		"/ except shop/prod=list":                    "",
+		"/ except shop/prod=read": "",
 
 		"a except a/p=read,list; a except a/p=read,update": "",
 	} {

@@ -165,27 +165,6 @@ func TestRacingWorkersRotateOnce(t *testing.T) {
 	w.wantVersion(2)
 }
 
-func TestARollbackSkipsRecordsInAnyNamespace(t *testing.T) {
-	s := newSite(t)
-	s.record = s.path(s.secret.NS.String()+"/records", "DB")
-	w := newWorker(s)
-	wantStep := func(want dsv.StepAction) {
-		t.Helper()
-		plan, err := w.owner.PlanRollback(w.ctx, w.record.NS, dsv.RollbackOptions{At: time.Unix(1, 0)})
-		if err != nil || len(plan.Steps) != 1 || plan.Steps[0].Action != want {
-			t.Fatalf("the plan is %+v, %v; want one step to %s", plan, err, want)
-		}
-	}
-	wantStep(dsv.StepSkip)
-
-	// Earlier releases have written records without labels.
-	w.ok(w.owner.SetMetadata(w.ctx, w.record, dsv.MetadataChange{ReplaceLabels: true}, nil))
-	w.pass(dryRun, rotate.Current, "")
-	wantStep(dsv.StepDelete)
-	w.pass(scheduled, rotate.Current, "")
-	wantStep(dsv.StepSkip)
-}
-
 func TestTheScheduleAndTheDueDate(t *testing.T) {
 	w := newWorker(newSite(t))
 	published := w.head().ValidFrom.Time

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/attachment"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/yamlfile"
 	"github.com/dsvault/dsv/internal/cli/rotate/command"
@@ -22,7 +23,7 @@ import (
 
 // Defaults and limits of a file.
 const (
-	defaultRecords = auth.RotationRecords
+	defaultRecords = attachment.DefaultRoot
 	defaultWait    = 24 * time.Hour
 	defaultGrace   = time.Hour
 	defaultTimeout = 30 * time.Second
@@ -119,6 +120,9 @@ func ReadFile(name string) ([]Entry, error) {
 		faults = append(faults, &yamlfile.Error{Line: lineOf(decoder.Lines, path), Path: path, Cause: e.Detail})
 	}
 	records, err := dsv.ParseNamespace(doc.Records)
+	if len(doc.Records) > dsv.MaxLabelValue {
+		err = dsv.Invalid("", fmt.Sprintf("must have at most %d bytes", dsv.MaxLabelValue))
+	}
 	if err != nil {
 		fail("", dsv.Invalid("records", dsv.AsError(err).Detail))
 		clear(doc.Secrets)
@@ -193,7 +197,7 @@ func (s *spec) entry(secret dsv.Path, records dsv.Namespace, dir string) (Entry,
 	if auth.PrefixOf(secret.NS).Covers(records) {
 		return e, dsv.Invalid("", "would have its record in "+records.String()+", which its readers may read: choose another namespace with the key records")
 	}
-	if e.Record, err = dsv.ParsePath(records.String()+"/"+secret.NS.String(), secret.Key.String()); err != nil {
+	if e.Record, err = attachment.RecordUnder(records.String(), secret); err != nil {
 		return e, dsv.Invalid("", "cannot have a record in "+records.String()+": its "+err.Error())
 	}
 	return e, nil

@@ -22,7 +22,6 @@ const (
 var (
 	errNoRecord  = failAs(NeedsSetup, "it has no record for these users: run dsvctl rotate init")
 	errDeleted   = failAs(Stuck, "it is deleted or has expired: undelete it, or take it out of the file")
-	errChanged   = failAs(Stuck, "somebody else has changed its password, or it was restored: run dsvctl rotate init")
 	errOvertaken = errors.New("another worker has begun a later rotation")
 )
 
@@ -54,7 +53,7 @@ func (j *job) rotate(ctx context.Context) error {
 		case !s.secret.isLive:
 			return errDeleted
 		}
-		return errChanged
+		return j.explainChange(ctx, s)
 	})
 	if err == nil && j.Now {
 		j.mayBreakReaders(ctx, ending, forcedPatience)
@@ -92,7 +91,6 @@ func (j *job) beginIfDue(ctx context.Context, s *state) error {
 		return err
 	}
 	if begin, err := j.mayBegin(ctx, s.secret, published, s.record.ending()); !begin {
-		j.keepRecordLabeled(ctx)
 		return err
 	}
 	next := record{
@@ -108,9 +106,10 @@ func (j *job) beginIfDue(ctx context.Context, s *state) error {
 	return j.finish(ctx, s)
 }
 
-// publishedAt returns since when the secret has its password. An edit of its other fields does not restart the period.
+// publishedAt returns since when the secret has its password. Neither an edit of its other fields nor an undelete
+// restarts the period.
 func (j *job) publishedAt(ctx context.Context, s *state) (time.Time, error) {
-	if s.secret.Version <= s.record.Base+1 {
+	if s.secret.Version <= s.record.Base {
 		return s.secret.ValidFrom.Time, nil
 	}
 	return j.writtenAt(ctx, s.record.Base+1)
