@@ -80,6 +80,9 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string
 	defer clear(key)
 	p, err := r.Protect(ctx, key, prefixes, func(added dsv.Protected) error {
 		o.waiting.End()
+		if err := o.checkRecords(ctx, added); err != nil {
+			return err
+		}
 		fmt.Fprintf(o.stderr, "In and below %v, these stop working for good:\n%s\n", added, whatProtectionStops)
 		o.noteNamesakes(added)
 		return o.confirmName(ctx, "protecting a prefix in the cluster of "+r.Dir+" cannot be undone", added.String(), o.yes)
@@ -89,13 +92,6 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string
 	}
 	o.note("Give each client the fingerprint, and a token from dsvctl token create --end-to-end.")
 	o.note("Replace the values that are there already: gateways have seen them.")
-	for _, prefix := range prefixes {
-		records := "rotation/" + prefix
-		isRecords := strings.HasPrefix(prefix+"/", "rotation/")
-		if !isRecords && !p.Prefixes.Covers(records) {
-			o.note("To use dsvctl rotate in %s, protect its records too: %s.", prefix, records)
-		}
-	}
 	o.note("Then make new backups, and renew all copies of %s.", r.Dir)
 	return p, nil
 }
