@@ -34,7 +34,7 @@ only if nobody has changed it meanwhile. An interrupted run can be repeated.
 It asks first for a namespace, and after a warning: of callers who would gain
 access, of limits or mounts that would change, or of a rotation. Rights, mounts
 and the limits of a namespace stay with the old name. Audit queries follow the
-secret. A locked namespace lets no secret move away.
+secret, and so does its rotation record. A locked namespace lets no secret move away.
 
 It takes the verbs read and history on both names, destroy on the old one and
 import on the new one, and list for a namespace. Only with observe can it tell

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/terminal"
+	"github.com/dsvault/dsv/internal/cli/transfer"
 	"github.com/dsvault/dsv/internal/cli/unchanged"
 )
 
@@ -71,6 +72,10 @@ func secretDestroy(a *app) *cobra.Command {
 		if all == (len(versions) > 0) {
 			return dsv.Written{}, usage("name the versions with --versions, or give --all")
 		}
+		records := transfer.Records{Client: c, Note: a.note}
+		if err := records.Tell(cmd.Context(), p); err != nil {
+			return dsv.Written{}, err
+		}
 		asked, err := confirmLossOf(cmd, a, c, p, yes)
 		if err != nil {
 			return dsv.Written{}, err
@@ -94,6 +99,14 @@ func secretPurge(a *app) *cobra.Command {
 		Use: "purge ([NS:]KEY | -r NS:)", Short: "Destroy all versions, and remove the history, labels and limits", Args: args(1, 1),
 		Example: "  dsvctl secret purge shop/dev:OLD_KEY\n  dsvctl secret purge -r shop/dev: --dry-run",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
+		record, err := transfer.Records{Client: c, Note: a.note}.ToPurge(cmd.Context(), p)
+		if err != nil {
+			return err
+		}
+		hasRecord := !record.NS.IsZero()
+		if hasRecord {
+			a.note("this also purges its rotation record %s", record)
+		}
 		asked, err := confirmLossOf(cmd, a, c, p, o.yes)
 		if err != nil {
 			return err
@@ -103,6 +116,12 @@ func secretPurge(a *app) *cobra.Command {
 		})
 		if err != nil {
 			return err
+		}
+		if hasRecord { // It comes second, because the secret may have changed during the question.
+			if _, err := c.Purge(cmd.Context(), record, nil); err != nil && dsv.KindOf(err) != dsv.KindNotFound {
+				a.note("%s is purged, but its passwords are left: run %s", p, followUp(cmd, "purge %s", record))
+				return err
+			}
 		}
 		return a.print(w, func(out io.Writer) { output.Row(out, p.String()+" is purged") })
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/carried"
 	"github.com/dsvault/dsv/internal/cli/lifetime"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/rotate"
 	"github.com/dsvault/dsv/internal/cli/terminal"
 	"github.com/dsvault/dsv/internal/cli/unchanged"
 	"github.com/dsvault/dsv/internal/dotenv"
@@ -207,6 +208,7 @@ type rollbackOptions struct {
 	version  uint64
 	except   []string
 	dry, yes bool
+	force    bool
 }
 
 func secretRollback(a *app) *cobra.Command {
@@ -214,7 +216,8 @@ func secretRollback(a *app) *cobra.Command {
 	var ifVersion func() *uint64
 	cmd := a.onSecret(&cobra.Command{
 		Use: "rollback ([NS:]KEY | NS:) (--version N | --at TIME)", Short: "Put a secret or a namespace back to how it was", Args: args(1, 1),
-		Long: `Make an earlier value of a secret its newest version.
+		Long: `Make an earlier value of a secret its newest version. A password that
+dsvctl rotate has ended takes --force.
 
 For NS:, make that one namespace as it was --at a time. Changed values get new
 versions, deleted secrets return, and newer ones are deleted. Labels, limits and
@@ -232,6 +235,12 @@ out. Up to 256 keys and 4 MiB are one transaction.`,
 			return err
 		}
 		defer old.Value.Wipe()
+		if !flags.force {
+			rollback := rotate.Rollback{Client: c, Secret: p, Old: old, Note: a.note}
+			if err := rollback.Check(cmd.Context()); err != nil {
+				return err
+			}
+		}
 		a.note("taking the value of version %d, of %s", old.Version, output.When(old.ValidFrom))
 		o := writeOptionsOf(carried.OfFound(old))
 		o.IfVersion = ifVersion()
@@ -256,7 +265,8 @@ out. Up to 256 keys and 4 MiB are one transaction.`,
 	cmd.Flags().StringSliceVar(&flags.except, "except", nil, "for NS:, leave these keys or patterns as they are")
 	cmd.Flags().BoolVar(&flags.dry, "dry-run", false, "for NS:, only show the plan")
 	cmd.Flags().BoolVar(&flags.yes, "yes", false, "do not ask")
-	orNamespace(a, cmd, []string{"version", "if-version"}, []string{"except", "dry-run"}, flags.ofNamespace)
+	cmd.Flags().BoolVar(&flags.force, "force", false, "publish even a password that rotation has ended")
+	orNamespace(a, cmd, []string{"version", "if-version", "force"}, []string{"except", "dry-run"}, flags.ofNamespace)
 	ifVersion = ifVersionFlag(cmd)
 	return cmd
 }

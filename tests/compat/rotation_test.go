@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dsvault/dsv/internal/attachment"
 	"github.com/dsvault/dsv/internal/cli/rotate"
 	"github.com/dsvault/dsv/tests/compat/release"
 )
@@ -67,6 +68,9 @@ func (written sample) finishRotations(t *testing.T, s site, oldBin string) {
 		t.Errorf("%q is published, and the old dsvctl had offered %s", got, text)
 	}
 	s.expectPass(t, oldBin, []string{file, "--now"}, rotate.Rotated, rotate.Rotated)
+	if got := s.mustCtl(t, bin, "secret", "list", "-n", "rotation/"+written.namespace, "--show-labels"); !strings.Contains(got, attachment.Label) {
+		t.Errorf("the record of the old dsvctl is not attached:\n%s", got)
+	}
 }
 
 // expectPass runs dsvctl rotate, which must report the given states, in the order of the file.

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/attachment"
 	"github.com/dsvault/dsv/internal/cli/rotate"
 	"github.com/dsvault/dsv/internal/cli/rotate/target"
 )
@@ -18,7 +20,13 @@ var rotationLines = []line{{
 		c.ok(rotate.Run(c.ctx, c.api(), entries, rotate.Options{Now: true}))
 	},
 	read: func(r *reader) {
-		r.secrets(2, "DONE", "DONE.record", "HALF", "HALF.record")
+		r.secrets(2, "DONE", "HALF")
+		for _, e := range r.rotations() {
+			for version := range uint64(2) {
+				found, err := r.api().Get(r.ctx, e.Record, &dsv.ReadOptions{Version: version + 1})
+				r.note("a record", string(found.Value.Reveal()), err)
+			}
+		}
 		report, err := rotate.Run(r.ctx, r.api(), r.rotations(), rotate.Options{DryRun: true})
 		for _, result := range report.Secrets {
 			if result.State == rotate.Failed { // That is no verdict about the record.
@@ -28,12 +36,36 @@ var rotationLines = []line{{
 		r.note("a pass", report, err)
 	},
 	shows: []string{`:DONE","state":"current","version":2`, `:HALF","state":"unfinished","version":1`},
+}, {
+	name:  "the attachment of a rotation record to its secret",
+	level: 7,
+	write: func(c *cell) {
+		c.ok(rotate.Init(c.ctx, c.api(), c.rotations()[:1], rotate.InitOptions{}))
+		outsider := c.reads()
+		outsider.Prefixes = []string{c.recordOf("DONE").NS.String()}
+		c.tokens["outsider"] = c.issue(outsider).Text()
+	},
+	read: func(r *reader) {
+		outsider := r.clientOf(r.tokens["outsider"], r.Endpoint(r.node))
+		defer outsider.Close()
+		_, err := outsider.Head(r.ctx, r.recordOf("DONE"), nil)
+		r.note("the record", "exists", err)
+		_, err = outsider.Get(r.ctx, r.recordOf("DONE"), nil)
+		r.note("its value", "is given", err)
+	},
+	shows: []string{"the record: exists", "its value: 403 denied"},
 }}
+
+func (c *cell) recordOf(key string) dsv.Path {
+	record, err := attachment.RecordUnder(c.name+"/records", c.path(key))
+	c.must(err)
+	return record
+}
 
 func (c *cell) rotations() (entries []rotate.Entry) {
 	for _, key := range []string{"DONE", "HALF"} {
 		entries = append(entries, rotate.Entry{
-			Secret: c.path(key), Record: c.path(key + ".record"), Target: passwords{cell: c, key: key},
+			Secret: c.path(key), Record: c.recordOf(key), Target: passwords{cell: c, key: key},
 			Every: 24 * time.Hour, Timeout: patience, Shape: rotate.Shape{Length: 32},
 		})
 	}

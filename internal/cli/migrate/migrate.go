@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/attachment"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/carried"
 )
@@ -132,6 +133,7 @@ func (s *Secret) Copy(ctx context.Context) (int, error) {
 		}
 		ops = append(ops, op)
 	}
+	ops[0].Metadata = s.History.attaching()
 	last := &ops[len(ops)-1]
 	last.Metadata = s.History.metadata()
 	imported, err := s.Target.ImportHistory(ctx, s.Path, ops)
@@ -172,6 +174,12 @@ func (h History) metadata() *dsv.MetadataChange {
 		change.MaxVersions = &h.Limits.MaxVersions
 	}
 	return change
+}
+
+// attaching returns the change that goes with the first version of a rotation record, or nil for another secret.
+// Versions can be read before an import is complete, so that label cannot wait for the others.
+func (h History) attaching() *dsv.MetadataChange {
+	return attachment.Under(h.Labels.Get(attachment.Label))
 }
 
 // Recoverable lists the versions whose values the import leaves behind, although the source still has them.

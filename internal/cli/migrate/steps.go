@@ -129,6 +129,7 @@ func Steps(source, copied History, mark Mark) []dsv.Op {
 		add(source.restatement(), all)
 	}
 	if change != nil {
+		ops[0].Metadata = source.attaching()
 		ops[len(ops)-1].Metadata = change
 	}
 	for numbers := range slices.Chunk(destroyedSince(source, copied), destroyedAtOnce) {

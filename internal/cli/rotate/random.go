@@ -3,12 +3,13 @@ package rotate
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/dsvault/dsv"
 )
 
 // rotateRandom rotates a value that no target checks. One conditional write is the whole rotation. Servers accept the
-// version before too, so that write ends the one before that. No value is read.
+// version before too, so that write ends the one before that.
 func (j *job) rotateRandom(ctx context.Context) error {
 	found, err := j.client.Head(ctx, j.Secret, nil)
 	secret, err := j.currentOf(ctx, found, err)
@@ -20,7 +21,10 @@ func (j *job) rotateRandom(ctx context.Context) error {
 		err = errors.New("it has fields, which a random value would replace: rotate another secret")
 	case secret.isLive:
 		ending = versions{secret.Version - 1, secret.Version - 1}
-		begin, err = j.mayBegin(ctx, secret, secret.ValidFrom.Time, ending)
+		var published time.Time
+		if published, err = j.inspectRandom(ctx, secret); err == nil {
+			begin, err = j.mayBegin(ctx, secret, published, ending)
+		}
 	case secret.Version > 0:
 		err = j.findSuccessor(ctx, secret)
 	case j.Check:

@@ -64,6 +64,9 @@ func (j *job) findReaders(ctx context.Context, ending versions) error {
 		}
 	}
 	maps.DeleteFunc(newest, func(_ string, use dsv.AuditUse) bool { return use.Version < ending.first || use.Version > ending.last })
+	if len(newest) > 0 && j.Target == nil {
+		delete(newest, j.inspectorOf(ctx, ending.last))
+	}
 	if len(newest) > 0 && j.Target != nil {
 		// Whoever reads the record is a worker, and keeps no password. Without this answer, workers are named too.
 		workers, _ := j.readsOf(ctx, j.Record, since)

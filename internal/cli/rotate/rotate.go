@@ -78,6 +78,7 @@ type pass struct {
 	client     *client.Client
 	view       protection.View
 	noDueDates atomic.Bool // The cluster has refused one.
+	mayDetach  atomic.Bool // The cluster is below attachedLevel.
 }
 
 func (p *pass) changesNothing() bool { return p.DryRun || p.Check }
@@ -99,6 +100,7 @@ func (p *pass) each(ctx context.Context, entries []Entry, do func(*job, context.
 			if err == nil {
 				err = do(j, ctx)
 			}
+			j.keepAttached(ctx)
 			j.conclude(err)
 			return nil
 		})
@@ -107,6 +109,10 @@ func (p *pass) each(ctx context.Context, entries []Entry, do func(*job, context.
 	if p.noDueDates.Load() {
 		report.Warnings = append(report.Warnings, "the cluster stores no due dates below level 6, so no list or alert shows "+
 			"a worker that has stopped. Monitor dsvctl rotate --check, or upgrade all nodes and run dsvctl log upgrade")
+	}
+	if p.mayDetach.Load() {
+		report.Warnings = append(report.Warnings, "below level 7, tokens with rights on the records may get passwords that they "+
+			"may not read. Keep the records to the workers, or upgrade all nodes and run dsvctl log upgrade")
 	}
 	return report, nil
 }

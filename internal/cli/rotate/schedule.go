@@ -41,5 +41,8 @@ func (j *job) mayBegin(ctx context.Context, secret current, published time.Time,
 func (j *job) mayWrite(ctx context.Context) (bool, error) {
 	j.result.State = Due
 	err := j.refuseTTL(ctx)
+	if err == nil && j.Target == nil {
+		err = j.refuseOneVersion(ctx)
+	}
 	return err == nil && !j.changesNothing(), err
 }

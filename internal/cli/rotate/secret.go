@@ -65,14 +65,8 @@ func (j *job) refuseTTL(ctx context.Context) error {
 		if p.NS.IsZero() {
 			continue
 		}
-		own, err := j.client.Metadata(ctx, p, nil)
-		limits := own.Effective
-		if isAbsent(err) {
-			var inherited dsv.NamespaceLimits
-			inherited, err = j.client.Limits(ctx, p.NS, nil)
-			limits = inherited.Effective
-		}
-		if err != nil && !isAbsent(err) {
+		limits, err := j.limitsOf(ctx, p)
+		if err != nil {
 			return err
 		}
 		if limits.TTLSeconds > 0 {
@@ -82,10 +76,26 @@ func (j *job) refuseTTL(ctx context.Context) error {
 	return nil
 }
 
-// renewedBy is the label that keeps the alert quiet until the due date has passed. The rollback of a namespace skips what has it.
-func renewedBy() dsv.Labels {
-	labels, _ := dsv.LabelsOf(map[string]string{dsv.RenewedByLabel: "dsvctl-rotate"}) // The label is well-formed.
-	return labels
+// refuseOneVersion fails if a new random value would destroy the one before, which servers must still accept.
+func (j *job) refuseOneVersion(ctx context.Context) error {
+	limits, err := j.limitsOf(ctx, j.Secret)
+	if limits.MaxVersions == 1 && !limits.NoDestroy {
+		return fmt.Errorf("a limit of one version would destroy the value before at once: run dsvctl secret limits %s --max-versions 2", j.Secret)
+	}
+	return err
+}
+
+// limitsOf returns the effective limits of a secret, which need not exist.
+func (j *job) limitsOf(ctx context.Context, p dsv.Path) (dsv.Limits, error) {
+	own, err := j.client.Metadata(ctx, p, nil)
+	if !isAbsent(err) {
+		return own.Effective, err
+	}
+	inherited, err := j.client.Limits(ctx, p.NS, nil)
+	if isAbsent(err) { // A node without that route has no limits.
+		return dsv.Limits{}, nil
+	}
+	return inherited.Effective, err
 }
 
 // publish writes the version after last, unless another worker has. It leaves out what the cluster's level lacks.
@@ -100,7 +110,7 @@ func (j *job) publish(ctx context.Context, last current, value dsv.Secret, isJSO
 	marked.IfLastVersion = &last.Version
 	dated := marked
 	dated.Due = j.dueDate(time.Now())
-	dated.Metadata = &dsv.MetadataChange{Labels: renewedBy()}
+	dated.Metadata = &dsv.MetadataChange{Labels: j.labels()}
 
 	put := func(o *client.WriteOptions) (dsv.Written, error) { return j.client.Put(ctx, j.Secret, value, o) }
 	written, err := unchanged.Write(last.Position, dated, put)
@@ -128,7 +138,7 @@ func (j *job) keepDueDate(ctx context.Context, secret current, published time.Ti
 	if isRight || j.changesNothing() || j.noDueDates.Load() {
 		return
 	}
-	change := dsv.MetadataChange{Due: &dsv.Time{Time: due}, Labels: renewedBy()}
+	change := dsv.MetadataChange{Due: &dsv.Time{Time: due}, Labels: j.labels()}
 	set := func(o *client.WriteOptions) (dsv.Written, error) {
 		return j.client.SetMetadata(ctx, j.Secret, change, o)
 	}

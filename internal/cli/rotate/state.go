@@ -14,8 +14,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/attachment"
 	"github.com/dsvault/dsv/internal/cli/rotate/target"
 	"github.com/dsvault/dsv/internal/cli/unchanged"
+	"github.com/dsvault/dsv/internal/dotenv"
 )
 
 // recordFormat changes if a worker of an earlier release would misread a record.
@@ -126,7 +128,7 @@ func (j *job) store(ctx context.Context, s *state, r record) error {
 	defer value.Wipe()
 	bare := *ifVersion(s.stored.Version)
 	labeled := bare
-	labeled.Metadata = &dsv.MetadataChange{Labels: renewedBy()}
+	labeled.Metadata = attachment.Under(j.root())
 	put := func(o *client.WriteOptions) (dsv.Written, error) { return j.client.Put(ctx, j.Record, value, o) }
 	written, err := unchanged.Write(s.stored.Position, labeled, put)
 	if dsv.KindOf(err) == dsv.KindInvalid { // The cluster's level has no labels, and nothing was written.
@@ -138,22 +140,6 @@ func (j *job) store(ctx context.Context, s *state, r record) error {
 	s.record = r
 	s.stored = dsv.Found{Version: written.Version, ValidFrom: written.ValidFrom, Position: written.Position}
 	return nil
-}
-
-// keepRecordLabeled labels a record that an earlier release has written. A rollback knows those in the default
-// namespace by their names.
-func (j *job) keepRecordLabeled(ctx context.Context) {
-	if j.changesNothing() || dsv.LiesUnder(j.Record.NS.String(), defaultRecords) {
-		return
-	}
-	own, err := j.client.Metadata(ctx, j.Record, nil)
-	if err == nil && own.Labels.Get(dsv.RenewedByLabel) == "" {
-		_, err = j.client.SetMetadata(ctx, j.Record, dsv.MetadataChange{Labels: renewedBy(), IfExists: true}, nil)
-	}
-	hasNoLabels := dsv.KindOf(err) == dsv.KindInvalid || isAbsent(err) // Below level 4, a node may lack the route.
-	if err != nil && !hasNoLabels {
-		j.warn("its record may lack the label %s, which keeps a rollback from it: %v", dsv.RenewedByLabel, err)
-	}
 }
 
 // followEdits moves the base of an unfinished rotation past versions that have changed only other fields.
@@ -224,7 +210,7 @@ func hasCopy(text, password string) bool {
 func (s *state) parse(found dsv.Found, hasUsers bool) error {
 	value := found.Value.Reveal()
 	if !hasUsers {
-		if found.JSON || !utf8.Valid(value) {
+		if found.JSON || dotenv.IsObject(found.Value) || !utf8.Valid(value) {
 			return errors.New("it has fields or is not text, and a target without users would replace it with a bare password")
 		}
 		s.published.Password = string(value)

@@ -13,20 +13,16 @@ import (
 // moveStep does something for one secret. A fault concerns that secret alone, and an error stops all.
 type moveStep func(context.Context, *Moved) (*dsv.Fault, error)
 
-func (m *Move) each(ctx context.Context, verb string, step moveStep) ([]dsv.Fault, error) {
-	return collectFaults(ctx, m.Note, verb, m.Secrets, step)
-}
-
 // Run moves what Plan has found. It purges no secret before all are copied and compared.
 func (m *Move) Run(ctx context.Context) error {
-	faults, err := m.each(ctx, "copied", copyAndCompare)
+	faults, err := collectFaults(ctx, m.Note, "copied", m.Secrets, copyAndCompare)
 	if err != nil {
 		return m.interrupted(err)
 	}
 	if len(faults) > 0 {
 		return refusal(faults, "the move is not complete, and this run has purged nothing")
 	}
-	if faults, err = m.each(ctx, "moved", purgeSource); err != nil {
+	if faults, err = recordsFirst(ctx, m.Note, "moved", m.Secrets, m.records, purgeSource); err != nil {
 		return m.interrupted(err)
 	}
 	if len(faults) == 0 && m.isWhole() {

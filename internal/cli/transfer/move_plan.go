@@ -31,6 +31,8 @@ type Move struct {
 	Secrets        []*Moved
 	Warnings       []string // what will be different under the new names
 	ReadersUnknown bool     // nobody could be asked who gains access
+
+	records int // so many of the first Secrets are rotation records that follow their secrets
 }
 
 // Moved is one secret of a Move.
@@ -50,11 +52,32 @@ func (m *Move) Plan(ctx context.Context) error {
 	if err := m.findSecrets(ctx); err != nil {
 		return err
 	}
-	if err := m.checkTarget(ctx); err != nil {
+	if err := m.check(ctx, m.Secrets); err != nil {
+		return err
+	}
+	records, err := m.findRecords(ctx)
+	if err == nil && len(records) > 0 {
+		err = m.check(ctx, records)
+	}
+	if err != nil {
+		return err
+	}
+	m.records = len(records)
+	m.Secrets = append(records, m.Secrets...)
+	sources := lists.Map(m.Secrets, func(s *Moved) dsv.Path { return s.From })
+	if err := locksOf(m.Client).refuse(ctx, sources, "nothing was moved"); err != nil {
+		return err
+	}
+	return m.findWarnings(ctx)
+}
+
+// check refuses unless all of some secrets can move.
+func (m *Move) check(ctx context.Context, secrets []*Moved) error {
+	if err := m.checkTarget(ctx, secrets); err != nil {
 		return err
 	}
 	for _, check := range []moveStep{m.checkRights, m.inspect} {
-		faults, err := m.each(ctx, "checked", check)
+		faults, err := collectFaults(ctx, m.Note, "checked", secrets, check)
 		if err != nil {
 			return err
 		}
@@ -62,11 +85,7 @@ func (m *Move) Plan(ctx context.Context) error {
 			return refusal(faults, "nothing was moved")
 		}
 	}
-	sources := lists.Map(m.Secrets, func(s *Moved) dsv.Path { return s.From })
-	if err := locksOf(m.Client).refuse(ctx, sources, "nothing was moved"); err != nil {
-		return err
-	}
-	return m.findWarnings(ctx)
+	return nil
 }
 
 func (m *Move) findSecrets(ctx context.Context) error {
@@ -113,12 +132,12 @@ func (m *Move) findSecrets(ctx context.Context) error {
 	return nil
 }
 
-func (m *Move) checkTarget(ctx context.Context) error {
+func (m *Move) checkTarget(ctx context.Context, secrets []*Moved) error {
 	check, err := newTargetCheck(ctx, m.Client)
 	if err != nil {
 		return err
 	}
-	arrivals := lists.Map(m.Secrets, func(s *Moved) arrival { return arrival{from: s.From.NS, to: s.Path} })
+	arrivals := lists.Map(secrets, func(s *Moved) arrival { return arrival{from: s.From.NS, to: s.Path} })
 	if err := check.admit(arrivals...); err != nil {
 		return err
 	}

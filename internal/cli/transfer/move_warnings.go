@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/attachment"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/migrate"
@@ -21,7 +22,7 @@ func (m *Move) warn(format string, list ...any) {
 }
 
 func (m *Move) findWarnings(ctx context.Context) error {
-	for _, s := range m.Secrets {
+	for i, s := range m.Secrets {
 		if stolen := s.History.Origin.Stolen; len(stolen) > 0 {
 			m.warn("a theft has exposed %s of %s. Below level 7, status and --stolen will not tell under the new name: "+
 				"first give it a new value, and destroy what is exposed", versionList(stolen), s.From)
@@ -30,8 +31,11 @@ func (m *Move) findWarnings(ctx context.Context) error {
 			m.warn("the deleted %s of %s will be destroyed", versionList(hidden), s.From)
 		}
 		if renewer := s.History.Labels.Map()[dsv.RenewedByLabel]; renewer != "" {
-			m.warn("%s is renewed by %s, which knows only the old name. Stop that first, and move the record of a rotation too: "+
+			m.warn("%s is renewed by %s, which knows only the old name. Stop that first, and give it the new name: "+
 				"see docs/guide/move.md", s.From, renewer)
+		}
+		if secret, isRecord := attachment.SecretOf(s.From, s.History.Labels); isRecord && i >= m.records {
+			m.warn("%s is the rotation record of %s, whose rights will no longer guard its passwords", s.From, secret)
 		}
 	}
 	if err := m.warnOfReaders(ctx); err != nil {

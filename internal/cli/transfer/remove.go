@@ -15,7 +15,8 @@ import (
 	"github.com/dsvault/dsv/internal/cli/protection"
 )
 
-// Removal deletes or purges all secrets in and below a namespace. Call Plan, and then Run.
+// Removal deletes or purges all secrets in and below a namespace. A purge takes their rotation records along.
+// Call Plan, and then Run.
 type Removal struct {
 	Client    *client.Client
 	Rights    *auth.Caller // of the client
@@ -26,7 +27,8 @@ type Removal struct {
 	Secrets []migrate.Listed // Plan sets it
 	Since   dsv.Time         // Run sets it to the time of its first delete of a live secret
 
-	mu sync.Mutex // guards Since
+	records int        // so many of the first Secrets are rotation records outside the namespace
+	mu      sync.Mutex // guards Since
 }
 
 func (r *Removal) tree() migrate.Cluster {
@@ -54,10 +56,17 @@ func (r *Removal) Plan(ctx context.Context) error {
 		return err
 	}
 	verb := auth.Delete
+	var faults []dsv.Fault
 	if r.Purge {
 		verb = auth.Destroy
+		var records []migrate.Listed
+		records, faults, err = Records{r.Client, r.Note}.outside(ctx, r.tree(), listed)
+		if err != nil {
+			return err
+		}
+		r.records = len(records)
+		listed = append(records, listed...)
 	}
-	var faults []dsv.Fault
 	for _, l := range listed {
 		deletedAlready := l.Deleted && l.Expires.IsZero()
 		if deletedAlready && !r.Purge {
@@ -83,7 +92,7 @@ func (r *Removal) Plan(ctx context.Context) error {
 // Run removes what Plan has found. A secret that was written since then stays, and makes it fail.
 func (r *Removal) Run(ctx context.Context) error {
 	var done atomic.Int64
-	faults, err := collectFaults(ctx, r.Note, r.Outcome(), r.Secrets, func(ctx context.Context, l migrate.Listed) (*dsv.Fault, error) {
+	faults, err := recordsFirst(ctx, r.Note, r.Outcome(), r.Secrets, r.records, func(ctx context.Context, l migrate.Listed) (*dsv.Fault, error) {
 		switch written, err := r.remove(ctx, l); {
 		case dsv.CodeOf(err) == dsv.CodeVersionMismatch:
 			return faultOf(l.Path, dsv.CodeVersionMismatch, "has changed since it was listed, so it stays"), nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/attachment"
 	"github.com/dsvault/dsv/internal/cli/lifetime"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/output"
@@ -149,6 +150,7 @@ func (t Target) arrivalOf(name string) (arrival, error) {
 func withoutRenewer(labels dsv.Labels) dsv.Labels {
 	rest := labels.Map()
 	delete(rest, dsv.RenewedByLabel)
+	delete(rest, attachment.RecordLabel)
 	labels, _ = dsv.LabelsOf(rest) // A part of valid labels is valid.
 	return labels
 }

@@ -1,0 +1,60 @@
+package rotate
+
+import (
+	"context"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/attachment"
+)
+
+// attachedLevel is the level of records from which only a purge ends an attachment.
+const attachedLevel = 7
+
+func (e *Entry) root() string { return attachment.RootOf(e.Record, e.Secret) }
+
+// labels returns those of a rotated secret. The renewer keeps the alert quiet until the due date has passed.
+func (e *Entry) labels() dsv.Labels {
+	all := map[string]string{dsv.RenewedByLabel: attachment.Renewer}
+	if e.Target != nil {
+		all[attachment.RecordLabel] = e.root()
+	}
+	labels, _ := dsv.LabelsOf(all) // ReadFile has checked the root.
+	return labels
+}
+
+// keepAttached attaches a record that an earlier release has written, whatever became of the job. That makes no
+// version, so it disturbs no rotation that is under way.
+func (j *job) keepAttached(ctx context.Context) {
+	if j.Target == nil || j.changesNothing() {
+		return
+	}
+	err := j.attach(ctx)
+	hasNoLabels := dsv.KindOf(err) == dsv.KindInvalid || isAbsent(err) // Below level 4, a node may lack the route.
+	if err != nil && !hasNoLabels {
+		j.warn("its record %s may not be attached to it: %v", j.Record, err)
+	}
+}
+
+func (j *job) attach(ctx context.Context) error {
+	record, err := j.client.Metadata(ctx, j.Record, nil)
+	if err != nil {
+		return err
+	}
+	if record.Level < attachedLevel {
+		j.mayDetach.Store(true)
+	}
+	if change := attachment.Under(j.root()); !record.Labels.Match(change.Labels) {
+		if _, _, err := j.readRecord(ctx); err != nil { // Another secret of that name must not be attached for good.
+			return err
+		}
+		change.IfExists = true
+		if _, err := j.client.SetMetadata(ctx, j.Record, *change, nil); err != nil {
+			return err
+		}
+	}
+	secret, err := j.client.Metadata(ctx, j.Secret, nil)
+	if err == nil && !secret.Labels.Match(j.labels()) {
+		_, err = j.client.SetMetadata(ctx, j.Secret, dsv.MetadataChange{Labels: j.labels(), IfExists: true}, nil)
+	}
+	return err
+}

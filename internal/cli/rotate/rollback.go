@@ -1,0 +1,107 @@
+package rotate
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/attachment"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/rotate/target"
+)
+
+// Rollback is the wish to publish an old version of a secret again.
+type Rollback struct {
+	Client *client.Client
+	Secret dsv.Path
+	Old    dsv.Found // with its value and labels
+	Note   output.NoteFunc
+}
+
+// Check returns a KindConflict error if rotation has ended the old password, or if the caller cannot tell.
+// The record knows which passwords work. Without one, those of the last two versions do.
+func (b Rollback) Check(ctx context.Context) error {
+	if secret, isRecord := attachment.SecretOf(b.Secret, b.Old.Labels); isRecord {
+		return b.refusal("is an outdated record of the rotation of %s", secret)
+	}
+	path, isRotated := attachment.RecordOf(b.Secret, b.Old.Labels)
+	if !isRotated {
+		return nil
+	}
+	found, err := b.Client.Get(ctx, path, nil)
+	defer found.Value.Wipe()
+	isDenied := dsv.KindOf(err) == dsv.KindDenied
+	if err != nil && !isDenied && !isAbsent(err) {
+		return err
+	}
+	var r record
+	switch hasRecord := json.Unmarshal(found.Value.Reveal(), &r) == nil && !r.To.IsZero(); {
+	case hasRecord && r.To == credentialIn(b.Old):
+		return nil
+	case hasRecord && !r.From.IsZero() && r.From == credentialIn(b.Old):
+		b.Note("WARNING: that password still works, but rotation may stop at it: see what dsvctl rotate --check says")
+		return nil
+	case hasRecord:
+		return b.requireRecent(ctx, 1, "has a password that rotation has ended, so logins with it would fail")
+	case isDenied && b.Old.Labels.Get(attachment.RecordLabel) != "":
+		return b.requireRecent(ctx, 1, "has a password that rotation may have ended, and this token may not read the record "+path.String())
+	}
+	return b.requireRecent(ctx, 2, "has a value that rotation has ended")
+}
+
+// requireRecent refuses with a reason, unless one of the last count versions has the old password.
+func (b Rollback) requireRecent(ctx context.Context, count uint64, reason string) error {
+	live, err := b.Client.Head(ctx, b.Secret, nil)
+	last := live.Version
+	if isAbsent(err) {
+		var deleted dsv.Metadata
+		deleted, err = b.Client.Metadata(ctx, b.Secret, nil)
+		last = deleted.LastVersion
+	}
+	if err != nil {
+		return err
+	}
+	var recent []target.Credential
+	for back := range min(count, last) {
+		found, err := b.Client.Get(ctx, b.Secret, &dsv.ReadOptions{Version: last - back})
+		if err != nil && !isAbsent(err) {
+			return err
+		}
+		recent = append(recent, credentialIn(found))
+		found.Value.Wipe()
+	}
+	if slices.Contains(recent, credentialIn(b.Old)) {
+		return nil
+	}
+	return b.refusal("%s", reason)
+}
+
+func (b Rollback) refusal(format string, list ...any) error {
+	return dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf(
+		"version %d of %s %s. To publish it anyway, give --force", b.Old.Version, b.Secret, fmt.Sprintf(format, list...)))
+}
+
+// credentialIn reads a value for a caller who has no file that tells whether the target has users.
+func credentialIn(found dsv.Found) target.Credential {
+	var s state
+	if s.parse(found, true) != nil || s.published.IsZero() {
+		return target.Credential{Password: string(found.Value.Reveal())}
+	}
+	return s.published
+}
+
+// explainChange returns the failure for a secret whose password is not that of its record. It names the last version
+// that has the right one, since a rollback to that needs no administrator.
+func (j *job) explainChange(ctx context.Context, s *state) error {
+	const changed = "somebody else has changed its password, or it was restored"
+	for version := min(s.secret.Version, s.record.Base+maxCompared); version > s.record.Base; version-- {
+		if c, err := j.credentialOf(ctx, version); err == nil && c == s.record.To {
+			return failAs(Stuck, "%s: run dsvctl secret rollback %s --version %d, or take the new password over with dsvctl rotate init",
+				changed, j.Secret, version)
+		}
+	}
+	return failAs(Stuck, "%s: run dsvctl rotate init", changed)
+}

@@ -1,0 +1,200 @@
+package transfer
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/attachment"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/migrate"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+// Records finds the records of rotations, which have the passwords of their secrets too.
+type Records struct {
+	Client *client.Client
+	Note   output.NoteFunc
+}
+
+// describe returns a secret as a list would, or nil if it does not exist. One of the verbs list and history is enough.
+func (r Records) describe(ctx context.Context, p dsv.Path) (*migrate.Listed, error) {
+	names, err := r.Client.List(ctx, p.NS, &dsv.ListOptions{Prefix: p.Key.String(), Limit: 1, Deleted: true})
+	if err == nil && len(names.Names) > 0 && names.Names[0].Key == p.Key.String() {
+		name := names.Names[0]
+		name.Namespace = p.NS.String()
+		return &migrate.Listed{Name: name, Path: p, Position: names.Position}, nil
+	}
+	mayList := err == nil
+	m, err := r.Client.Metadata(ctx, p, nil)
+	switch kind := dsv.KindOf(err); {
+	case err == nil:
+		name := dsv.Name{Namespace: m.Namespace, Key: m.Key, Version: m.LastVersion, Labels: m.Labels}
+		return &migrate.Listed{Name: name, Path: p, Position: m.Position}, nil
+	case kind == dsv.KindNotFound, kind == dsv.KindDenied && mayList:
+		return nil, nil
+	}
+	return nil, err
+}
+
+// find returns the record of a secret with some labels, or nil. The fault names one that the token cannot reach.
+func (r Records) find(ctx context.Context, secret dsv.Path, labels dsv.Labels) (*migrate.Listed, *dsv.Fault, error) {
+	path, isRotated := attachment.RecordOf(secret, labels)
+	if !isRotated {
+		return nil, nil, nil
+	}
+	record, err := r.describe(ctx, path)
+	switch isDenied := dsv.KindOf(err) == dsv.KindDenied; {
+	case isDenied && labels.Get(attachment.RecordLabel) != "":
+		return nil, faultOf(path, dsv.CodeDenied, "has the passwords of %s too, and takes a token with the same verbs", secret), nil
+	case isDenied:
+		r.noteUnseen(secret, path)
+		return nil, nil, nil
+	case record == nil:
+		return nil, nil, err
+	}
+	// Whoever labels a secret must not make a command take any other secret along.
+	if owner, _ := attachment.SecretOf(path, record.Labels); owner != secret && attachment.RootOf(path, secret) != attachment.DefaultRoot {
+		return nil, nil, nil
+	}
+	return record, nil, nil
+}
+
+func (r Records) noteUnseen(secret, record dsv.Path) {
+	r.Note("note: if %s has a rotation record, such as %s, that keeps its passwords. This token cannot tell", secret, record)
+}
+
+// of is find for a secret whose labels are not known yet.
+func (r Records) of(ctx context.Context, secret dsv.Path) (*migrate.Listed, *dsv.Fault, error) {
+	own, err := r.describe(ctx, secret)
+	if dsv.KindOf(err) == dsv.KindDenied {
+		if usual, err := attachment.RecordUnder(attachment.DefaultRoot, secret); err == nil {
+			r.noteUnseen(secret, usual)
+		}
+		return nil, nil, nil
+	}
+	if own == nil {
+		return nil, nil, err
+	}
+	return r.find(ctx, secret, own.Labels)
+}
+
+// Tell names the record of a secret whose versions are to be destroyed.
+func (r Records) Tell(ctx context.Context, secret dsv.Path) error {
+	const warning = "WARNING: the rotation record %s has these passwords too, and keeps them: see dsvctl secret history %[1]s"
+	record, fault, err := r.of(ctx, secret)
+	switch {
+	case record != nil:
+		r.Note(warning, record.Path)
+	case fault != nil:
+		r.Note(warning, fault.Name)
+	}
+	return err
+}
+
+// ToPurge returns the record that must be purged with a secret, or the zero Path. It refuses one that would stay.
+func (r Records) ToPurge(ctx context.Context, secret dsv.Path) (dsv.Path, error) {
+	const outcome = "nothing was purged"
+	record, fault, err := r.of(ctx, secret)
+	if fault != nil {
+		return dsv.Path{}, refusal([]dsv.Fault{*fault}, outcome)
+	}
+	if record == nil {
+		return dsv.Path{}, err
+	}
+	me, err := r.Client.WhoAmI(ctx)
+	if err != nil {
+		return dsv.Path{}, err
+	}
+	if fault := lacks(auth.CallerWith(me.Rules), auth.Destroy, record.Path); fault != nil {
+		return dsv.Path{}, refusal([]dsv.Fault{*fault}, outcome+", since its rotation record would stay")
+	}
+	if err := locksOf(r.Client).refuse(ctx, []dsv.Path{record.Path}, outcome); dsv.CodeOf(err) != dsv.CodeDenied {
+		return record.Path, err
+	}
+	return record.Path, nil // This token may not ask for locks, which the holders enforce anyway.
+}
+
+// outside returns the records of some secrets that lie outside a tree.
+func (r Records) outside(ctx context.Context, tree migrate.Cluster, secrets []migrate.Listed) (records []migrate.Listed, faults []dsv.Fault, _ error) {
+	for _, s := range secrets {
+		switch record, fault, err := r.find(ctx, s.Path, s.Labels); {
+		case err != nil:
+			return nil, nil, err
+		case fault != nil:
+			faults = append(faults, *fault)
+		case record != nil && !tree.Covers(record.Path.NS):
+			records = append(records, *record)
+		}
+	}
+	return records, faults, nil
+}
+
+// Unprotected returns the records of the secrets under a prefix that protected does not cover, and the prefixes that would.
+func (r Records) Unprotected(ctx context.Context, prefix string, protected dsv.Protected) (records []dsv.Path, missing dsv.Protected, _ error) {
+	secrets, err := migrate.Cluster{Client: r.Client, Namespace: prefix, Below: true}.List(ctx, dsv.ListOptions{Deleted: true})
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, s := range secrets {
+		path, isRotated := attachment.RecordOf(s.Path, s.Labels)
+		if !isRotated || protected.Covers(path.NS.String()) {
+			continue
+		}
+		record, fault, err := r.find(ctx, s.Path, s.Labels)
+		if err != nil {
+			return nil, nil, err
+		}
+		if record != nil || fault != nil {
+			records = append(records, path)
+			missing = missing.With(attachment.RootOf(path, s.Path) + "/" + prefix)
+		}
+	}
+	return records, missing, nil
+}
+
+// recordsFirst is collectFaults for items of which the first ones are records. Only its secret leads to a record, so the
+// secrets stay until all records are done, and an interrupted command can be repeated.
+func recordsFirst[T any](
+	ctx context.Context, note output.NoteFunc, verb string, items []T, records int, do func(context.Context, T) (*dsv.Fault, error),
+) ([]dsv.Fault, error) {
+	if records > 0 {
+		if faults, err := collectFaults(ctx, note, verb, items[:records], do); err != nil || len(faults) > 0 {
+			return faults, err
+		}
+	}
+	return collectFaults(ctx, note, verb, items[records:], do)
+}
+
+// findRecords returns the moves that take the records of the inspected secrets along.
+func (m *Move) findRecords(ctx context.Context) (records []*Moved, _ error) {
+	var faults []dsv.Fault
+	for _, s := range m.Secrets {
+		record, fault, err := Records{m.Client, m.Note}.find(ctx, s.From, s.History.Labels)
+		if err != nil {
+			return nil, err
+		}
+		if fault != nil {
+			faults = append(faults, *fault)
+		}
+		if record == nil {
+			continue
+		}
+		from := record.Path
+		to, err := attachment.RecordUnder(attachment.RootOf(from, s.From), s.Path)
+		switch {
+		case err != nil:
+			faults = append(faults, *faultOf(from, dsv.CodeInvalid, "is the rotation record of %s, and cannot follow it: its new %v", s.From, err))
+		case slices.ContainsFunc(m.Secrets, func(other *Moved) bool { return other.From == from }):
+			faults = append(faults, *faultOf(from, dsv.CodeInvalid, "is the rotation record of %s, and lies in the source too: first move that secret alone", s.From))
+		default:
+			source := migrate.Cluster{Client: m.Client, Namespace: from.NS.String()}
+			records = append(records, &Moved{From: from, Secret: migrate.Secret{Source: source, Name: from.Key.String(), Target: m.Client, Path: to}})
+		}
+	}
+	if len(faults) > 0 {
+		return nil, refusal(faults, "nothing was moved")
+	}
+	return records, nil
+}
