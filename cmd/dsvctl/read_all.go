@@ -79,8 +79,13 @@ func (o *readOptions) readNames(
 	attrs = map[string]transfer.Attributes{}
 	all, err := transfer.Gather(ctx, a.note, names, func(ctx context.Context, name string) (dsv.Secret, error) {
 		p, found, err := o.getFrom(ctx, a, c, layers, name)
+		withheld := dsv.KindOf(err) == dsv.KindDenied && transfer.Records{Client: c}.IsWithheld(ctx, p)
 		mu.Lock()
 		defer mu.Unlock()
+		if withheld {
+			a.note("WARNING: %s is left out: it is the rotation record of a secret that this token may not read", p)
+			return dsv.Secret{}, nil
+		}
 		if dsv.CodeOf(err) == dsv.CodeDeleted {
 			a.note("WARNING: %s is left out: its version of that time was deleted", p)
 		}

@@ -80,6 +80,13 @@ func (r Records) of(ctx context.Context, secret dsv.Path) (*migrate.Listed, *dsv
 	return r.find(ctx, secret, own.Labels)
 }
 
+// IsWithheld reports whether a secret whose value was denied is an attached record. Nothing else denies a value to a
+// caller who may ask for its head.
+func (r Records) IsWithheld(ctx context.Context, p dsv.Path) bool {
+	_, err := r.Client.Head(ctx, p, nil)
+	return err == nil || dsv.KindOf(err) == dsv.KindNotFound
+}
+
 // Tell names the record of a secret whose versions are to be destroyed.
 func (r Records) Tell(ctx context.Context, secret dsv.Path) error {
 	const warning = "WARNING: the rotation record %s has these passwords too, and keeps them: see dsvctl secret history %[1]s"
