@@ -63,7 +63,8 @@ func rotateInit(a *app) *cobra.Command {
 		Use: "init FILE [NS:KEY...]", Short: "Check the targets, and print the statements that set them up",
 		Long: `Store the first passwords of each secret, and test them at its target. If a
 database refuses them, print the statements that an administrator runs there.
-They have hashes, and no password. The next pass publishes the secret.
+They have hashes, unless the file says send_password. The next pass publishes
+the secret.
 
 A secret that has the password of one of the users keeps it. Run this again
 after a restore, or after somebody has changed a password by hand.`,

@@ -7,6 +7,7 @@ import (
 	"database/sql"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net"
 	"testing"
 
@@ -22,12 +23,13 @@ import (
 // database is a site with a real server.
 type database struct {
 	*site
-	server *servers.Server
-	kind   string
-	users  []string
-	role   string
-	ca     string // if set, the file trusts it in the place of the server's
-	keys   string // further lines of the secret's entry
+	server  *servers.Server
+	kind    string
+	users   []string
+	role    string
+	ca      string         // if set, the file trusts it in the place of the server's
+	keys    string         // further lines of the secret's entry
+	options map[string]any // further keys of the target; nil removes one
 }
 
 // eachServer runs a test on each server that DSV_TEST_ROTATION lists.
@@ -54,10 +56,13 @@ func (d *database) file(name string, addresses ...string) string {
 	} else {
 		keys["user"] = d.users[0]
 		keys["admin_password_file"] = d.server.Config.PasswordFile
+		keys["config_rewrite"] = true
 	}
 	if d.kind == "postgres" {
 		keys["database"] = "dsv"
 	}
+	maps.Copy(keys, d.options)
+	maps.DeleteFunc(keys, func(_ string, value any) bool { return value == nil })
 	block, err := json.Marshal(keys)
 	d.must(err)
 	return d.write(name, fmt.Sprintf("secrets:\n  %s:\n    every: 30d\n    %s: %s\n    %s\n", d.secret, d.kind, block, d.keys))

@@ -68,16 +68,21 @@ func lifeOfPasswords(t *testing.T, d *database) {
 	d.rotate(0, "rotated", file, "--now")
 	d.rotate(0, "rotated", file, "--now")
 	d.must(d.server.Restore(d.ctx))
-	d.rotate(6, "Run dsvctl rotate init", file)
-	d.setUp(file)
+	d.repair(file)
 	if version := d.head().Version; version != 6 {
 		t.Errorf("the repair has published version %d, so programs had to restart", version)
 	}
-	d.checkOverlap("after a restore of the server")
+	d.must(d.login(d.credential(5)))
+	d.must(d.login(d.credential(6)))
+	if d.isSQL() {
+		d.checkOverlap("after a restore of the server")
+	} else {
+		d.rotate(0, "rotated", file, "--now")
+		d.checkOverlap("a rotation after a restore of the server")
+	}
 
 	d.restoreSecrets(4)
-	d.rotate(6, "Run dsvctl rotate init", file)
-	d.setUp(file)
+	d.repair(file)
 	d.checkOverlap("after a restore of the cluster")
 	d.rotate(0, "rotated", file, "--now")
 	d.rotate(0, "rotated", file, "--now")
@@ -92,6 +97,17 @@ func lifeOfPasswords(t *testing.T, d *database) {
 	}
 	d.rotate(0, "rotated", file, "--now")
 	d.checkOverlap("after a reset")
+}
+
+// repair gives a server the passwords of the cluster. On Redis, its others stay until a rotation.
+func (d *database) repair(file string) {
+	d.t.Helper()
+	if !d.isSQL() {
+		d.rotate(0, "which is restored", file)
+		return
+	}
+	d.rotate(6, "Run dsvctl rotate init", file)
+	d.setUp(file)
 }
 
 // restoreSecrets leaves the secret and its record as a backup would that has their first versions.

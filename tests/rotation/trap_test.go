@@ -93,15 +93,21 @@ func (p *trap) worker(d *database, node int) (_ *command, stop func()) {
 	}
 }
 
-// accept relays the connections to one address. The first tests the published password, the second makes the change,
-// and the others test the new password. A test changes nothing, so only its first write is a step.
+// accept relays the connections to one address. The first after the record is stored makes the change.
+// The others test and inspect, which changes no password, so only their first write is a step.
 func (p *trap) accept(listener net.Listener, address string) {
-	for n := 1; ; n++ {
+	for n := 0; ; {
 		worker, err := listener.Accept()
 		if err != nil {
 			return
 		}
-		p.relays.Go(func() { p.relay(worker, address, n == 2) })
+		p.mu.Lock()
+		if p.writes > 0 {
+			n++
+		}
+		p.mu.Unlock()
+		isChange := n == 1
+		p.relays.Go(func() { p.relay(worker, address, isChange) })
 	}
 }
 

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Installs those of the named servers that are missing: etcd, postgres and mariadb from Debian, which are the default,
+# Installs those of the named servers that are missing: etcd, postgres (with PgBouncer) and mariadb from Debian, which are the default,
 # and mysql, mysql8, redis and valkey from conda-forge, with micromamba. It needs root for that, and starts nothing.
 set -euo pipefail
 unpacked=/opt/dsv-test-servers # package servers looks here too
-PATH=$PATH:/usr/sbin:$unpacked/usr/bin
+PATH=$PATH:/usr/sbin:$unpacked/usr/bin:$unpacked/usr/sbin
 
 has() { type "$@" >/dev/null 2>&1; }
 has_postgres() {
@@ -21,7 +21,7 @@ unpack() {
 is_installed() {
 	case $1 in
 	etcd) has etcd ;;
-	postgres) has_postgres initdb && has_postgres psql ;;
+	postgres) has_postgres initdb && has_postgres psql && has pgbouncer ;;
 	mariadb) has mariadbd mariadb-install-db && test -d "$unpacked/usr/lib/mysql/plugin" ;;
 	mysql | mysql8 | redis | valkey) test -d "$unpacked/$1-server/bin" ;;
 	*)
@@ -40,7 +40,7 @@ update() {
 install_postgres() {
 	local server package libraries
 	server=$(dependencies postgresql '^postgresql-[0-9]')
-	for package in "$server" "${server/-/-client-}"; do
+	for package in "$server" "${server/-/-client-}" pgbouncer; do
 		mapfile -t libraries < <(dependencies "$package" '^lib')
 		apt_install tzdata "${libraries[@]}"
 		unpack "$package"

@@ -86,6 +86,7 @@ func TestAFaultHasItsLine(t *testing.T) {
 		{"role: shop", "role: shop\n      tls: false\n      ca: c", "line 9: .* no effect"},
 		{"role: shop", "role: shop\n      verify: ca", "line 9: .* any public certificate"},
 		{"role: shop", "role: shop\n      verify: none", "line 9: .* full or ca"},
+		{"role: shop", "role: shop\n      send_password: true\n      tls: false", "line 9: .* needs verified TLS"},
 		{"user: shop", "user: o'neil", "line 13: .* a blank or a quote"},
 		{"user: shop", "user: default", "line 13: .* is the admin too"},
 		{"  a:CACHE:", "  b:DB: {every: 1d, postgres: {addresses: ['DB:5432'], database: d, users: [y, z], role: r}}\n  a:CACHE:", "line 9: .* as a:DB does"},

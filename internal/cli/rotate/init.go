@@ -119,6 +119,9 @@ func (j *job) setUp(ctx context.Context, s *state, o InitOptions) error {
 			return err
 		}
 	}
+	if err := j.checkSaving(ctx, s); err != nil {
+		return err
+	}
 	if keepsRecord := !o.Reset && (s.isFinished() || s.isPending() && !o.Abandon); !keepsRecord {
 		r, err := j.firstRecord(ctx, s, o.Reset)
 		if err == nil {
@@ -148,13 +151,18 @@ func (j *job) setUp(ctx context.Context, s *state, o InitOptions) error {
 		return failAs(NeedsSetup, "the command test refuses the published password: replace it with dsvctl rotate init --reset")
 	case isDatabase && len(refused) > 0:
 		j.result.State = NeedsSetup
-		j.result.Statements = db.Statements(target.Setup{Valid: valid, Refused: refused, KeepOthers: s.record.Setup && !s.record.Reset})
+		j.result.Statements = db.Statements(target.Setup{
+			Valid: valid, Refused: refused, KeepOthers: s.record.Setup && !s.record.Reset, First: !j.isOurs(s.published),
+		})
+		if db, ok := db.(target.Hashing); ok && db.SendsPassword() {
+			j.warn("the statements have passwords: send them over TLS, and keep no copy")
+		}
 		j.result.Servers = db.Endpoints()
 		return nil
 	case s.isPending():
 		return j.finish(ctx, s)
 	case isDatabase:
-		if err := j.inspect(ctx, db, valid); err != nil {
+		if err := j.inspect(ctx, s, true); err != nil {
 			return err
 		}
 	}
@@ -182,7 +190,7 @@ func (j *job) refusedOf(ctx context.Context, all []target.Credential) (refused [
 // firstRecord returns a record that keeps the published password, if it is of one of the users, and the one before,
 // if that works. It draws the others.
 func (j *job) firstRecord(ctx context.Context, s *state, reset bool) (record, error) {
-	r := record{Setup: true, Reset: reset, Base: s.secret.Version}
+	r := record{Setup: true, Reset: reset, Base: s.secret.Version, Strict: !s.record.isLegacy()}
 	r.To = target.Credential{Username: j.userAfter(s.published.Username), Password: j.newPassword()}
 	switch err := j.test(ctx, r.To); {
 	case err == nil:

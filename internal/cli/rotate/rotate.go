@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -36,7 +37,7 @@ const (
 	Failed     = "failed"
 )
 
-// Result says what became of one secret. It has no password.
+// Result says what became of one secret. It has no password, except in Statements under send_password.
 type Result struct {
 	Secret  string   `json:"secret"`
 	State   string   `json:"state"`
@@ -150,7 +151,9 @@ func (j *job) conclude(err error) {
 }
 
 func (j *job) warn(format string, list ...any) {
-	j.result.Warnings = append(j.result.Warnings, fmt.Sprintf(format, list...))
+	if warning := fmt.Sprintf(format, list...); !slices.Contains(j.result.Warnings, warning) {
+		j.result.Warnings = append(j.result.Warnings, warning)
+	}
 }
 
 // newPassword draws one.

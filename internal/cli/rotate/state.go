@@ -31,6 +31,9 @@ type record struct {
 	Since  uint64            `json:"since,omitempty"` // the first version with From; 0 if none has it
 	Setup  bool              `json:"setup,omitempty"` // Init wrote it, so version Base may have any value.
 	Reset  bool              `json:"reset,omitempty"` // That setup must end all earlier passwords.
+
+	// Strict is missing if release 0.4 has made the setup, which keeps what that release allowed.
+	Strict bool `json:"strict,omitempty"`
 }
 
 // valid returns the credentials that work once the rotation is finished.

@@ -77,6 +77,8 @@ func (j *job) untilSettled(ctx context.Context, step func(*state) error) error {
 		s = again
 		err = nil
 		j.result.Warnings = nil
+		j.result.Statements = ""
+		j.result.Servers = nil
 	}
 	return err
 }
@@ -91,7 +93,16 @@ func (j *job) beginIfDue(ctx context.Context, s *state) error {
 		j.keepDueDate(ctx, s.secret, published) // The alert must fire if this lasts.
 		return err
 	}
-	if begin, err := j.mayBegin(ctx, s.secret, published, s.record.ending()); !begin {
+	begin, err := j.mayBegin(ctx, s.secret, published, s.record.ending())
+	if err != nil || j.Check || !begin && !j.DryRun {
+		return err
+	}
+	// A finding at this point leaves both passwords working. If the idle user is refused, the change will say so.
+	switch err := j.inspect(ctx, s, false); {
+	case !begin:
+		return explainRefusal(err)
+	case err != nil && !errors.Is(err, target.ErrRefused):
+		j.keepDueDate(ctx, s.secret, published)
 		return err
 	}
 	next := record{
@@ -100,6 +111,8 @@ func (j *job) beginIfDue(ctx context.Context, s *state) error {
 		To:    target.Credential{Username: j.userAfter(s.published.Username), Password: j.newPassword()},
 		Old:   s.record.From.Password,
 		Since: s.record.Base + 1,
+
+		Strict: s.record.Strict,
 	}
 	if err := j.store(ctx, s, next); err != nil {
 		return err
@@ -123,6 +136,7 @@ func (j *job) checkFinished(ctx context.Context, s *state) error {
 	case err != nil, j.Check:
 		return err
 	}
+	j.restore(ctx, s)
 	if s.record.Setup { // The administrator may not have created the idle user yet.
 		return j.testAll(ctx, s.record.valid()...)
 	}
@@ -132,15 +146,23 @@ func (j *job) checkFinished(ctx context.Context, s *state) error {
 // testAll tests credentials that ought to work.
 func (j *job) testAll(ctx context.Context, all ...target.Credential) error {
 	for _, c := range all {
-		err := j.test(ctx, c)
-		if errors.Is(err, target.ErrRefused) {
-			return failAs(NeedsSetup, "%w. Run dsvctl rotate init, and the statements that it prints", err)
-		}
-		if err != nil {
-			return err
+		if err := j.test(ctx, c); err != nil {
+			return explainRefusal(err)
 		}
 	}
 	return nil
+}
+
+// needsAdministrator reports whether an error is a refusal that will not pass by itself.
+func needsAdministrator(err error) bool {
+	return errors.Is(err, target.ErrRefused) && !errors.Is(err, target.ErrLagging)
+}
+
+func explainRefusal(err error) error {
+	if needsAdministrator(err) {
+		return failAs(NeedsSetup, "%w. Run dsvctl rotate init, and the statements that it prints", err)
+	}
+	return err
 }
 
 func (j *job) test(ctx context.Context, c target.Credential) error {
@@ -170,38 +192,45 @@ func (j *job) resume(ctx context.Context, s *state) error {
 	if err := j.refuseTTL(ctx); err != nil {
 		return err
 	}
+	if !s.record.Setup {
+		j.restore(ctx, s)
+		if err := j.checkSaving(ctx, s); err != nil {
+			return err
+		}
+	}
 	return j.finish(ctx, s)
 }
 
 // finish makes the stored password work at every address, and then publishes it.
 func (j *job) finish(ctx context.Context, s *state) error {
 	var err error
-	if db, ok := j.Target.(target.Database); ok && s.record.Setup {
-		err = j.verifySetup(ctx, db, s.record.valid())
+	if _, ok := j.Target.(target.Database); ok && s.record.Setup {
+		err = j.verifySetup(ctx, s.record.valid())
 	} else {
 		err = j.apply(ctx, s.record)
 	}
 	if err != nil {
 		return err
 	}
+	if err := j.inspect(ctx, s, s.record.Setup); err != nil {
+		return err
+	}
 	value, isJSON := s.next()
 	return j.publish(ctx, s.secret, value, isJSON)
 }
 
-func (j *job) verifySetup(ctx context.Context, db target.Database, valid []target.Credential) error {
-	if err := j.testAll(ctx, valid...); err != nil {
-		return err
+// verifySetup tests the passwords that an administrator was to set.
+func (j *job) verifySetup(ctx context.Context, valid []target.Credential) error {
+	err := j.testAll(ctx, valid...)
+	if db, ok := j.Target.(target.Hashing); ok && !db.SendsPassword() && needsAdministrator(err) {
+		return fmt.Errorf("%w. If the server refuses their hashes, set send_password: true first", err)
 	}
-	return j.inspect(ctx, db, valid)
-}
-
-func (j *job) inspect(ctx context.Context, db target.Database, valid []target.Credential) error {
-	return j.atTarget(ctx, func(ctx context.Context) error { return db.Inspect(ctx, valid) })
+	return err
 }
 
 // apply sets the password of a record, and waits until it works.
 func (j *job) apply(ctx context.Context, r record) error {
-	change := target.Change{Secret: j.Secret.String(), Base: r.Base, From: r.From, To: r.To, Old: r.Old}
+	change := target.Change{Secret: j.Secret.String(), Base: r.Base, From: r.From, To: r.To, Old: r.Old, Legacy: r.isLegacy()}
 	change.Wanted = func(ctx context.Context) error {
 		// Values are compared, since a restore uses the numbers of versions again.
 		stored, _, err := j.readRecord(ctx)
@@ -211,8 +240,17 @@ func (j *job) apply(ctx context.Context, r record) error {
 		return err
 	}
 	err := j.atTarget(ctx, func(ctx context.Context) error { return j.Target.Set(ctx, change) })
-	if errors.Is(err, target.ErrRefused) { // Another worker has set it, or the target has lost both passwords.
-		return j.testAll(ctx, r.To)
+	_, isSQL := j.Target.(target.Hashing)
+	switch {
+	case errors.Is(err, target.ErrRefused): // Another worker has set it, or the target has lost both passwords.
+		if err = j.testAll(ctx, r.To); !errors.Is(err, target.ErrLagging) {
+			return err
+		}
+		err = nil
+	case err != nil && isSQL && !errors.Is(err, errOvertaken): // A proxy may have its own words for a refusal.
+		if j.test(ctx, r.To) == nil {
+			return nil
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("the new password is not set: %w", err)

@@ -65,7 +65,7 @@ func (s *Server) setUpPostgresTarget() error {
 	}
 	return errors.Join(
 		s.run("CREATE USER postgres SUPERUSER\n", "postgres", "--single", "-F", "-D", "data", "postgres"),
-		s.write("data/pg_hba.conf", []byte("local all postgres trust\nhostssl all all 127.0.0.1/32 scram-sha-256\n")),
+		s.write("data/pg_hba.conf", []byte("local all postgres trust\nlocal replication postgres trust\nhostssl all all 127.0.0.1/32 scram-sha-256\n")),
 	)
 }
 

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	client "github.com/go-sql-driver/mysql"
 
@@ -23,15 +22,21 @@ const (
 	codeHostDenied       = 1130 // No user at all may connect from here.
 	codeNoPasswordLogin  = 1698
 	codeWrongOldPassword = 3891
+	codeNoDatabaseAccess = 1044
+	codeMustChange       = 1820
+	codeExpired          = 1862
 )
 
 // accounts is what both servers have in common.
 type accounts struct {
 	target.SQL `yaml:",inline"`
 	Host       string `yaml:"user_host"` // the part of an account's name after the @
+
+	dialect dialect
 }
 
-func (a *accounts) complete(dir string, longestName int) error {
+func (a *accounts) complete(dir string, d dialect, longestName int) error {
+	a.dialect = d
 	a.Host = cmp.Or(a.Host, "%")
 	return cmp.Or(a.SQL.Complete(dir, defaultPort, longestName), target.CheckName("user_host", a.Host, 255))
 }
@@ -41,11 +46,13 @@ func hasCode(err error, codes ...uint16) bool {
 	return ok && slices.Contains(codes, e.Number)
 }
 
-// session logs in and calls use. The driver does not replace a sql.Conn that is lost, which would lose a lock unnoticed.
+// session logs in, and calls use unless the server is a replica.
+// The driver does not replace a sql.Conn that is lost, which would lose a lock unnoticed.
 func (a *accounts) session(ctx context.Context, address string, c target.Credential, use func(*sql.Conn) error) (err error) {
 	config := client.NewConfig()
 	config.Net = "tcp"
 	config.Addr = address
+	config.DialFunc = a.Dial
 	config.DBName = a.Database
 	config.User = c.Username
 	config.Passwd = c.Password
@@ -63,26 +70,51 @@ func (a *accounts) session(ctx context.Context, address string, c target.Credent
 	conn, err := db.Conn(ctx)
 	if err == nil {
 		defer conn.Close()
-		err = use(conn)
+		err = a.refuseReplica(ctx, conn) // A proxy may reach the server only now.
 	}
-	if hasCode(err, codeAccessDenied, codeHostDenied, codeNoPasswordLogin, codeWrongOldPassword) {
+	switch {
+	case hasCode(err, codeMustChange, codeExpired):
+		return target.Refused(fmt.Errorf("%s: %w (the server must let a password last more than twice the key every)", c.Username, err))
+	case hasCode(err, codeAccessDenied, codeHostDenied, codeNoPasswordLogin), hasCode(err, a.dialect.lockedCodes...):
+		return target.Refused(err)
+	case hasCode(err, codeNoDatabaseAccess):
+		return fmt.Errorf("%w. The role must have rights there, and %s the role. Have an administrator run: %s", err, c.Username, a.joinRole(c.Username))
+	case err != nil:
+		return err
+	}
+	return use(conn)
+}
+
+// refuseReplica lets an only address pass, since a proxy may send this query to another server than a change.
+func (a *accounts) refuseReplica(ctx context.Context, conn *sql.Conn) error {
+	var isWritable bool
+	err := conn.QueryRowContext(ctx, "SELECT CONCAT(@@read_only) IN ('0', 'OFF') AND NOT @@innodb_read_only").Scan(&isWritable)
+	if err == nil && !isWritable && len(a.Addresses) > 1 {
+		return target.ErrReplica
+	}
+	return err
+}
+
+// asIdleUser is session at the primary, with the password that a change ends.
+func (a *accounts) asIdleUser(ctx context.Context, c target.Change, use func(*sql.Conn) error) error {
+	_, err := a.AtPrimary(func(address string) error {
+		return a.session(ctx, address, target.Credential{Username: c.To.Username, Password: c.Old}, func(conn *sql.Conn) error {
+			if _, err := conn.ExecContext(ctx, "SET SESSION TRANSACTION READ WRITE"); err != nil {
+				return err
+			}
+			return use(conn)
+		})
+	})
+	if hasCode(err, codeWrongOldPassword) {
 		return target.Refused(err)
 	}
 	return err
 }
 
-// asIdleUser is session at the first address, with the password that a change ends.
-func (a *accounts) asIdleUser(ctx context.Context, c target.Change, use func(*sql.Conn) error) error {
-	return a.session(ctx, a.Addresses[0], target.Credential{Username: c.To.Username, Password: c.Old}, use)
-}
-
 // Test implements target.Target.
 func (a *accounts) Test(ctx context.Context, c target.Credential) error {
-	return a.Each(func(address string) error {
-		return a.session(ctx, address, c, func(conn *sql.Conn) error {
-			_, err := conn.ExecContext(ctx, "DO 1") // A proxy may reach the server only now.
-			return err
-		})
+	return a.TestEach(func(address string) error {
+		return a.session(ctx, address, c, func(*sql.Conn) error { return nil })
 	})
 }
 
@@ -92,44 +124,7 @@ type dialect struct {
 	identified  func(password string) string // the clause that gives an account a hash
 	defaultRole string                       // a format for the role and the account
 	isActive    func(role, currentRole string) bool
+	lockedCodes []uint16 // for a lock by an administrator, and for one after failed logins
 }
 
-func (a *accounts) inspect(ctx context.Context, d dialect, valid []target.Credential) error {
-	for _, c := range valid {
-		var version string
-		var roles sql.NullString
-		err := a.session(ctx, a.Addresses[0], c, func(conn *sql.Conn) error {
-			return conn.QueryRowContext(ctx, "SELECT VERSION(), CURRENT_ROLE()").Scan(&version, &roles)
-		})
-		switch {
-		case err != nil:
-			return err
-		case strings.Contains(version, mariaDB.name) != (d.name == mariaDB.name):
-			return fmt.Errorf("the server has the version %s, which is not %s: use the other of the keys mysql and mariadb", version, d.name)
-		case !d.isActive(a.Role, roles.String):
-			return fmt.Errorf("%s does not act with the role %s. Have an administrator run: %s", c.Username, a.Role, a.joinRole(d, c.Username))
-		}
-	}
-	return nil
-}
-
-func (a *accounts) statements(d dialect, refused []target.Credential) string {
-	lines := []string{"CREATE ROLE IF NOT EXISTS " + identifier(a.Role) + ";"}
-	for _, c := range refused {
-		definition := a.account(c.Username) + " " + d.identified(c.Password)
-		lines = append(lines,
-			"CREATE USER IF NOT EXISTS "+definition+";",
-			"ALTER USER "+definition+" ACCOUNT UNLOCK;",
-			a.joinRole(d, c.Username))
-	}
-	return strings.Join(lines, "\n") + "\n"
-}
-
-func (a *accounts) joinRole(d dialect, user string) string {
-	return fmt.Sprintf("GRANT %[1]s TO %[2]s; "+d.defaultRole+";", identifier(a.Role), a.account(user))
-}
-
-func (a *accounts) account(user string) string { return identifier(user) + "@" + identifier(a.Host) }
-
-// identifier uses backticks, which mean the same in every sql_mode.
-func identifier(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
+func (a *accounts) isMariaDB() bool { return a.dialect.name == mariaDB.name }

@@ -20,6 +20,7 @@ var mariaDB = dialect{
 	name:        "MariaDB",
 	identified:  func(password string) string { return "IDENTIFIED BY PASSWORD '" + nativeHash(password) + "'" },
 	defaultRole: "SET DEFAULT ROLE %[1]s FOR %[2]s",
+	lockedCodes: []uint16{4151, 4150},
 	isActive:    func(role, currentRole string) bool { return role == currentRole },
 }
 
@@ -36,7 +37,7 @@ func nativeHash(password string) string {
 }
 
 // Complete checks the keys and fills in their defaults.
-func (t *MariaDB) Complete(dir string) error { return t.complete(dir, 80) }
+func (t *MariaDB) Complete(dir string) error { return t.complete(dir, mariaDB, 80) }
 
 // Set implements target.Target. A connection outlives its password, so only the lock keeps a late worker out.
 // The lock ends with the connection.
@@ -48,10 +49,13 @@ func (t *MariaDB) Set(ctx context.Context, c target.Change) error {
 		if err := c.Wanted(ctx); err != nil {
 			return err
 		}
-		_, err := conn.ExecContext(ctx, "SET PASSWORD = ?", nativeHash(c.To.Password))
-		if hasCode(err, codeMustValidate, codeOtherHash) {
-			_, err = conn.ExecContext(ctx, "SET PASSWORD = PASSWORD(?)", c.To.Password)
+		if !t.SendPassword {
+			_, err := conn.ExecContext(ctx, "SET PASSWORD = ?", nativeHash(c.To.Password))
+			if !hasCode(err, codeMustValidate, codeOtherHash) {
+				return err
+			}
 		}
+		_, err := conn.ExecContext(ctx, "SET PASSWORD = PASSWORD(?)", c.To.Password)
 		return err
 	})
 }
@@ -70,14 +74,4 @@ func lock(ctx context.Context, conn *sql.Conn, user string) error {
 		return errors.New("another connection keeps the lock " + name)
 	}
 	return nil
-}
-
-// Statements implements target.Database.
-func (t *MariaDB) Statements(s target.Setup) string {
-	return t.statements(mariaDB, s.Refused)
-}
-
-// Inspect implements target.Database.
-func (t *MariaDB) Inspect(ctx context.Context, valid []target.Credential) error {
-	return t.inspect(ctx, mariaDB, valid)
 }

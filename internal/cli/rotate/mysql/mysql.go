@@ -22,13 +22,14 @@ var mySQL = dialect{
 		return fmt.Sprintf("IDENTIFIED WITH caching_sha2_password AS '$A$005$%s%s'", salt, sha256Crypt(password, salt))
 	},
 	defaultRole: "SET DEFAULT ROLE %[1]s TO %[2]s",
+	lockedCodes: []uint16{3118, 3955},
 	isActive: func(role, currentRole string) bool {
 		return strings.Contains(","+currentRole, ","+identifier(role)+"@")
 	},
 }
 
 // Complete checks the keys and fills in their defaults.
-func (t *MySQL) Complete(dir string) error { return t.complete(dir, 32) }
+func (t *MySQL) Complete(dir string) error { return t.complete(dir, mySQL, 32) }
 
 // Set implements target.Target. REPLACE makes the change conditional, which keeps a late worker out. The server takes
 // a hash from administrators only, and leaves both passwords out of its logs.
@@ -37,14 +38,4 @@ func (t *MySQL) Set(ctx context.Context, c target.Change) error {
 		_, err := conn.ExecContext(ctx, "ALTER USER USER() IDENTIFIED BY ? REPLACE ?", c.To.Password, c.Old)
 		return err
 	})
-}
-
-// Statements implements target.Database.
-func (t *MySQL) Statements(s target.Setup) string {
-	return t.statements(mySQL, s.Refused)
-}
-
-// Inspect implements target.Database.
-func (t *MySQL) Inspect(ctx context.Context, valid []target.Credential) error {
-	return t.inspect(ctx, mySQL, valid)
 }

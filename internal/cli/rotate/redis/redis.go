@@ -20,6 +20,8 @@ import (
 const (
 	defaultPort = 6379
 	longestName = 256
+
+	noSuchPassword = "does not exist" // in the answer to a rule that removes one
 )
 
 // Target is the key redis or valkey of a rotation file.
@@ -29,6 +31,8 @@ type Target struct {
 	Admin         string `yaml:"admin"`
 	// AdminPasswordFile is local, since the node that serves a read sees the value.
 	AdminPasswordFile string `yaml:"admin_password_file"`
+	// ConfigRewrite lets a server without an aclfile rewrite its configuration. If nil, only a legacy setup does.
+	ConfigRewrite *bool `yaml:"config_rewrite"`
 }
 
 // Complete checks the keys and fills in their defaults.
@@ -61,26 +65,27 @@ func (t *Target) connect(ctx context.Context, address string, c target.Credentia
 		return nil, err
 	}
 	return client.DialContext(ctx, "tcp", address, client.DialUseTLS(config != nil), client.DialTLSConfig(config),
-		client.DialUsername(c.Username), client.DialPassword(c.Password))
+		client.DialContextFunc(t.Dial), client.DialUsername(c.Username), client.DialPassword(c.Password))
 }
 
 // Test implements target.Target.
 func (t *Target) Test(ctx context.Context, c target.Credential) error {
-	return t.Each(func(address string) error {
-		conn, err := t.connect(ctx, address, c)
-		if says(err, "WRONGPASS") {
-			return target.Refused(err)
-		}
-		if err != nil {
-			return err
-		}
-		_ = conn.Close() // The login has worked.
-		return nil
-	})
+	return t.Each(func(address string) error { return t.login(ctx, address, c) })
 }
 
-// administer gives the user some rules on each server, if there are any, and has the server save its users.
-func (t *Target) administer(ctx context.Context, rules ...any) error {
+func (t *Target) login(ctx context.Context, address string, c target.Credential) error {
+	conn, err := t.connect(ctx, address, c)
+	if says(err, "WRONGPASS") {
+		return target.Refused(err)
+	}
+	if err != nil {
+		return err
+	}
+	_ = conn.Close() // The login has worked.
+	return nil
+}
+
+func (t *Target) asAdmin(ctx context.Context, address string, use func(client.Conn) error) error {
 	text, err := textfile.Read(t.AdminPasswordFile)
 	if err != nil {
 		return err
@@ -89,30 +94,17 @@ func (t *Target) administer(ctx context.Context, rules ...any) error {
 	if admin.IsZero() {
 		return errors.New(t.AdminPasswordFile + " is empty")
 	}
-	return t.Each(func(address string) error {
-		conn, err := t.connect(ctx, address, admin)
-		if err != nil {
-			return fmt.Errorf("the login of the admin %s: %w", t.Admin, err)
-		}
-		defer conn.Close()
-		if len(rules) > 0 {
-			if _, err := client.DoContext(conn, ctx, "ACL", append([]any{"SETUSER", t.User}, rules...)...); err != nil {
-				return err
-			}
-		}
-		return save(ctx, conn)
-	})
+	conn, err := t.connect(ctx, address, admin)
+	if err != nil {
+		return fmt.Errorf("the login of the admin %s: %w", t.Admin, err)
+	}
+	defer conn.Close()
+	return use(conn)
 }
 
-func save(ctx context.Context, conn client.Conn) error {
-	_, err := client.DoContext(conn, ctx, "ACL", "SAVE")
-	if says(err, "not configured to use an ACL file") {
-		_, err = client.DoContext(conn, ctx, "CONFIG", "REWRITE")
-	}
-	if err != nil {
-		return fmt.Errorf("the server cannot save its users, so a restart would lose the password. Give it an aclfile: %w", err)
-	}
-	return nil
+func (t *Target) setUser(ctx context.Context, conn client.Conn, rules ...any) error {
+	_, err := client.DoContext(conn, ctx, "ACL", append([]any{"SETUSER", t.User}, rules...)...)
+	return err
 }
 
 func hash(c target.Credential) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(c.Password))) }
@@ -120,8 +112,16 @@ func hash(c target.Credential) string { return fmt.Sprintf("%x", sha256.Sum256([
 // Set implements target.Target. The first rule fails once the user has lost c.From, and the server then applies none.
 // That keeps a late worker out.
 func (t *Target) Set(ctx context.Context, c target.Change) error {
-	err := t.administer(ctx, "!"+hash(c.From), "resetpass", "#"+hash(c.From), "#"+hash(c.To))
-	if says(err, "does not exist") {
+	err := t.Each(func(address string) error {
+		return t.asAdmin(ctx, address, func(conn client.Conn) error {
+			if err := t.setUser(ctx, conn, "!"+hash(c.From), "resetpass", "#"+hash(c.From), "#"+hash(c.To)); err != nil {
+				return err
+			}
+			_, err := t.save(ctx, conn, c.Legacy)
+			return err
+		})
+	})
+	if says(err, noSuchPassword) {
 		return target.Refused(errors.New("a server lacks the published password")) // The answer has the hash.
 	}
 	return err
@@ -138,6 +138,3 @@ func (t *Target) Statements(s target.Setup) string {
 	}
 	return text + "\n"
 }
-
-// Inspect implements target.Database. It also saves what the statements have set.
-func (t *Target) Inspect(ctx context.Context, _ []target.Credential) error { return t.administer(ctx) }

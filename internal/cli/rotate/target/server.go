@@ -45,11 +45,11 @@ func (s *Server) Complete(dir string, defaultPort int) error {
 		return dsv.Invalid("addresses", "is missing: give a list like [db.example.com]")
 	case (s.Cert == "") != (s.Key == ""):
 		return dsv.Invalid("cert", "and key go together: give both or neither")
-	case s.isPlain() && s.CA+s.Cert+s.ServerName != "":
+	case s.IsPlain() && s.CA+s.Cert+s.ServerName != "":
 		return dsv.Invalid("tls", "is false, so ca, cert, key and server_name have no effect: remove them")
 	case !slices.Contains([]string{"", verifyFull, verifyCA}, s.Verify):
 		return dsv.Invalid("verify", "must be full or ca")
-	case s.isPlain() && s.Verify != "":
+	case s.IsPlain() && s.Verify != "":
 		return dsv.Invalid("verify", "has no effect while tls is false: remove one of them")
 	case s.Verify == verifyCA && s.CA == "":
 		return dsv.Invalid("verify", "is ca, so any public certificate would pass: name the server's own CA in the key ca")
@@ -81,7 +81,8 @@ func InDir(dir, name string) string {
 	return filepath.Join(dir, name)
 }
 
-func (s *Server) isPlain() bool { return s.TLS != nil && !*s.TLS }
+// IsPlain reports whether connections go without TLS.
+func (s *Server) IsPlain() bool { return s.TLS != nil && !*s.TLS }
 
 // Endpoints implements a part of Database.
 func (s *Server) Endpoints() []string { return s.Addresses }
@@ -89,20 +90,27 @@ func (s *Server) Endpoints() []string { return s.Addresses }
 // Each calls do for one address after the other, and names the address in the first error.
 func (s *Server) Each(do func(address string) error) error {
 	for _, address := range s.Addresses {
-		err := do(address)
-		if _, wrongName := errors.AsType[x509.HostnameError](err); wrongName {
-			return fmt.Errorf("%s: %w. Set server_name, or verify: ca if the CA signs for this server alone", address, err)
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", address, err)
+		if err := do(address); err != nil {
+			return At(address, err)
 		}
 	}
 	return nil
 }
 
+// At names an address in an error, which may be nil.
+func At(address string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if _, wrongName := errors.AsType[x509.HostnameError](err); wrongName {
+		return fmt.Errorf("%s: %w. Set server_name, or verify: ca if the CA signs for this server alone", address, err)
+	}
+	return fmt.Errorf("%s: %w", address, err)
+}
+
 // TLSFor returns the settings of a connection to an address, or nil for one without TLS.
 func (s *Server) TLSFor(address string) (*tls.Config, error) {
-	if s.isPlain() {
+	if s.IsPlain() {
 		return nil, nil
 	}
 	config := &tls.Config{ServerName: s.ServerName, MinVersion: tls.VersionTLS12}
@@ -145,12 +153,14 @@ func signedBy(roots *x509.CertPool) func(tls.ConnectionState) error {
 	}
 }
 
-// SQL has the keys that all SQL databases share. Changes go to the first address. The others are replicas and proxies.
+// SQL has the keys that all SQL databases share. Changes go to the first address that leads to the primary.
 type SQL struct {
 	Server   `yaml:",inline"`
 	Database string   `yaml:"database"`
 	Pair     []string `yaml:"users"`
 	Role     string   `yaml:"role"` // has the rights of both users
+	// SendPassword is for servers that refuse a hash.
+	SendPassword bool `yaml:"send_password"`
 }
 
 // Complete is Server.Complete for all keys. The database takes names of up to longest bytes.
@@ -158,6 +168,8 @@ func (s *SQL) Complete(dir string, defaultPort, longest int) error {
 	switch {
 	case len(s.Pair) != 2 || s.Pair[0] == s.Pair[1]:
 		return dsv.Invalid("users", "must name two users who take turns, like [app_a, app_b]")
+	case s.SendPassword && s.IsPlain():
+		return dsv.Invalid("send_password", "needs verified TLS, and tls is false: remove one of them")
 	case slices.Contains(s.Pair, s.Role):
 		return dsv.Invalid("role", "is one of the users: name a third role, which has the rights of both")
 	}
@@ -171,6 +183,12 @@ func (s *SQL) Complete(dir string, defaultPort, longest int) error {
 
 // Users implements a part of Target.
 func (s *SQL) Users() []string { return s.Pair }
+
+// Other returns the user that takes turns with one.
+func (s *SQL) Other(user string) string { return s.Pair[(slices.Index(s.Pair, user)+1)%2] }
+
+// SendsPassword reports whether statements have passwords in the place of hashes.
+func (s *SQL) SendsPassword() bool { return s.SendPassword }
 
 // CheckName refuses a name that a server would cut short, or that a printed statement could not show.
 func CheckName(key, name string, longest int) error {

@@ -29,6 +29,8 @@ type Change struct {
 
 	// Wanted fails once a later change has begun. A target that has no conditional change calls it under a lock.
 	Wanted func(context.Context) error `json:"-"`
+	// Legacy says that release 0.4 has made the setup.
+	Legacy bool `json:"-"`
 }
 
 // ErrRefused is in the error of a server that has answered, and does not accept a password.
@@ -54,6 +56,8 @@ type Setup struct {
 	Refused []Credential // those of Valid that do not work yet
 	// KeepOthers leaves a user its other passwords, if it can have several. Programs may still log in with them.
 	KeepOthers bool
+	// First says that programs have neither user yet, so the users take after the role.
+	First bool
 }
 
 // Database is a target whose users an administrator creates. Rotation itself cannot give them their first passwords.
@@ -61,8 +65,29 @@ type Database interface {
 	Target
 	// Endpoints returns the addresses of its servers, each as host:port.
 	Endpoints() []string
-	// Statements returns what an administrator runs. The text has hashes, and no password.
+	// Statements returns what an administrator runs. The text has hashes, unless the file says send_password.
 	Statements(s Setup) string
-	// Inspect checks what else rotation relies on, once all of valid work.
-	Inspect(ctx context.Context, valid []Credential) error
+	// Inspect checks what programs and rotation rely on, beside the passwords.
+	Inspect(ctx context.Context, in Inspection) (Findings, error)
+}
+
+// Hashing is a database that gets hashes, unless its file says otherwise.
+type Hashing interface {
+	SendsPassword() bool
+}
+
+// Volatile is a database whose servers each keep their users in memory, and may lose them at a restart.
+type Volatile interface {
+	Database
+	// Restore adds the passwords at each server that refuses the published one, and has the servers save their users.
+	Restore(ctx context.Context, r Restoration) (warnings []string)
+}
+
+// Restoration has the passwords that programs may use.
+type Restoration struct {
+	Published Credential
+	Previous  Credential // may be zero
+	Legacy    bool       // Release 0.4 has made the setup.
+	// Valid reads the record again, and returns the credentials that have not ended.
+	Valid func(context.Context) ([]Credential, error)
 }

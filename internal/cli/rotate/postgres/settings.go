@@ -1,0 +1,142 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv/internal/base/lazy"
+	"github.com/dsvault/dsv/internal/cli/rotate/target"
+)
+
+var (
+	// listSettings take each element as a literal of its own. One literal with commas would be one element.
+	listSettings = []string{"search_path", "temp_tablespaces", "local_preload_libraries", "session_preload_libraries"}
+	// listElement matches one of them in a stored value. The server reads this pattern too.
+	listElement = lazy.Regexp(`"((?:[^"]|"")*)"|([^", ]+)`)
+	// reporting matches the settings that change only what the server logs.
+	reporting = lazy.Regexp(`^(application_name$|log_|debug_|track_|auto_explain\.|pgaudit\.)`)
+)
+
+// setting is the effect of an ALTER ROLE … SET. An empty role or database stands for all.
+type setting struct{ role, database, name, value string }
+
+type settings []setting
+
+const listAllSettings = `SELECT r.rolname, d.datname, pg_catalog.unnest(s.setconfig) FROM pg_catalog.pg_db_role_setting s
+LEFT JOIN pg_catalog.pg_roles r ON r.oid = s.setrole LEFT JOIN pg_catalog.pg_database d ON d.oid = s.setdatabase ORDER BY 1, 2, 3`
+
+// inForce returns the setting that a login gets, or nil for the server's default.
+func (all settings) inForce(role, database, name string) *setting {
+	for _, scope := range [][2]string{{role, database}, {role, ""}, {"", database}, {"", ""}} {
+		for i, s := range all {
+			if s.role == scope[0] && s.database == scope[1] && strings.EqualFold(s.name, name) {
+				return &all[i]
+			}
+		}
+	}
+	return nil
+}
+
+// checkSettings compares the next user with the one that programs have. It reads the catalog, since a pooled
+// connection has the settings of the time when it was opened.
+func (t *Target) checkSettings(ctx context.Context, found *target.Findings, in target.Inspection, next, current *user) error {
+	rows, err := query(ctx, next.conn, 3, listAllSettings)
+	if hasCode(err, codeNoPrivilege) {
+		found.Warn("the settings of the users are not compared: " + err.Error())
+		return nil
+	}
+	var all settings
+	for _, row := range rows {
+		name, value, _ := strings.Cut(row[2], "=")
+		all = append(all, setting{role: row[0], database: row[1], name: name, value: value})
+	}
+	other := t.Other(next.name)
+	for i, s := range all {
+		database := s.database
+		if database == "" {
+			database = next.database
+		}
+		if s.role == "" || all.inForce(s.role, database, s.name) != &all[i] {
+			continue
+		}
+		matters := database == next.database && !reporting().MatchString(s.name)
+		has := all.inForce(next.name, database, s.name)
+		want := all.inForce(other, database, s.name)
+		switch {
+		case s.role == t.Role, s.role == in.Stranger && !slices.Contains(t.Pair, s.role):
+			if s.name != "role" && !has.isOwn() && (in.First || !want.isOwn()) && !isSame(ctx, next, has, &s) {
+				found.Add(matters && in.First, []string{s.setFor(next.name), s.setFor(other)}, "%s lacks the setting %q of %q", next.name, s.name, s.role)
+			}
+		case in.First, reporting().MatchString(s.name):
+		case s.role == other && !isSame(ctx, next, has, want):
+			if has.isOwn() && has.database != "" {
+				s.database = has.database // That one would override a setting for all databases.
+			}
+			found.Add(matters, []string{s.setFor(next.name)}, "%s lacks the setting %q of %s", next.name, s.name, other)
+		case s.role == next.name && s.name != "role" && !want.isOwn() && !isSame(ctx, current, want, has):
+			found.Add(matters, all.reset(s), "%s has the setting %q, which %s has not", next.name, s.name, other)
+		}
+	}
+	return err
+}
+
+func (s *setting) isOwn() bool { return s != nil && s.role != "" }
+
+// isSame reports whether what a user has means the same as another setting, as 5s and 5000 do. If the server cannot
+// tell, they differ.
+func isSame(ctx context.Context, u *user, has, want *setting) bool {
+	if has != nil && has.literals() == want.literals() {
+		return true
+	}
+	if u == nil {
+		return false
+	}
+	shown := func(s *setting) string {
+		return fmt.Sprintf("pg_catalog.set_config(%s, %s, true)", literal(s.name), literal(s.value))
+	}
+	own := fmt.Sprintf("(SELECT pg_catalog.current_setting(name) FROM pg_catalog.pg_settings WHERE name = %s "+
+		"AND source NOT IN ('user', 'database user', 'client', 'session'))", literal(want.name))
+	if has != nil {
+		own = shown(has)
+	}
+	row, err := queryRow(ctx, u.conn, 1, "SELECT "+own+" = "+shown(want))
+	return err == nil && row[0] == "t"
+}
+
+func (s setting) alter(role string) string {
+	if s.database == "" {
+		return "ALTER ROLE " + identifier(role)
+	}
+	return "ALTER ROLE " + identifier(role) + " IN DATABASE " + identifier(s.database)
+}
+
+// reset returns the statements that remove a setting, and the one for all databases that it overrides.
+func (all settings) reset(of setting) (statements []string) {
+	for _, s := range all {
+		if s.role == of.role && s.name == of.name && (s.database == "" || s.database == of.database) {
+			statements = append(statements, s.alter(s.role)+" RESET "+identifier(s.name)+";")
+		}
+	}
+	return statements
+}
+
+// setFor returns the statement that gives a role this setting.
+func (s setting) setFor(role string) string {
+	return fmt.Sprintf("%s SET %s = %s;", s.alter(role), identifier(s.name), s.literals())
+}
+
+// literals returns the value as SET takes it.
+func (s setting) literals() string {
+	var values []string
+	if slices.Contains(listSettings, s.name) {
+		for _, element := range listElement().FindAllStringSubmatch(s.value, -1) {
+			values = append(values, literal(strings.ReplaceAll(element[1], `""`, `"`)+strings.ToLower(element[2])))
+		}
+	}
+	if values == nil {
+		return literal(s.value)
+	}
+	return strings.Join(values, ", ")
+}

@@ -1,0 +1,114 @@
+package redis
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	client "github.com/gomodule/redigo/redis"
+
+	"github.com/dsvault/dsv/internal/cli/rotate/target"
+)
+
+// settleTimeout is for the steps after an addition, which a worker takes even if its time is up.
+const settleTimeout = 30 * time.Second
+
+// Restore implements target.Volatile. A server that fails stops no other.
+func (t *Target) Restore(ctx context.Context, r target.Restoration) (warnings []string) {
+	for _, address := range t.Addresses {
+		server := restorer{target: t, Restoration: r, address: address}
+		err := t.asAdmin(ctx, address, func(conn client.Conn) error { return server.run(ctx, conn) })
+		warnings = append(warnings, server.warnings...)
+		if err != nil {
+			warnings = append(warnings, target.At(address, err).Error())
+		}
+	}
+	return warnings
+}
+
+// restorer is the work of Restore on one server.
+type restorer struct {
+	target.Restoration
+	target   *Target
+	address  string
+	warnings []string
+}
+
+func (r *restorer) run(ctx context.Context, conn client.Conn) error {
+	// Nothing tells whether passwords that work are saved. A rewrite that nobody has asked for waits for a change.
+	_, unsaved := r.target.save(ctx, conn, false)
+	if errors.Is(unsaved, errNoACLFile) {
+		if !r.Legacy || r.target.ConfigRewrite != nil {
+			return unsaved
+		}
+		r.warnings = append(r.warnings, legacyWarning(r.address))
+		unsaved = nil
+	}
+	user, err := client.Values(client.DoContext(conn, ctx, "ACL", "GETUSER", r.target.User))
+	isMissing := errors.Is(err, client.ErrNil) // If the admin may not ask, the user counts as existing.
+	if isMissing || hasNoCommands(user) {
+		r.warnings = append(r.warnings, fmt.Sprintf("%s: the user %q may run no command: give it rights with ACL SETUSER", r.address, r.target.User))
+	}
+	if err := r.target.login(ctx, r.address, r.Published); !errors.Is(err, target.ErrRefused) {
+		return errors.Join(unsaved, err)
+	}
+	return r.add(ctx, conn, isMissing)
+}
+
+// hasNoCommands reads an answer of ACL GETUSER.
+func hasNoCommands(user []any) bool {
+	fields := map[string]any{}
+	for i := 1; i < len(user); i += 2 {
+		name, _ := client.String(user[i-1], nil)
+		fields[name] = user[i]
+	}
+	commands, _ := client.String(fields["commands"], nil)
+	selectors, _ := fields["selectors"].([]any)
+	return commands == "-@all" && len(selectors) == 0
+}
+
+// add gives the user hashes, and leaves all else as it is. Only a user that it creates is enabled.
+func (r *restorer) add(ctx context.Context, conn client.Conn, isMissing bool) error {
+	valid, err := r.Valid(ctx)
+	if err != nil || !slices.Contains(valid, r.Published) {
+		return err
+	}
+	added := slices.DeleteFunc(valid, func(c target.Credential) bool { return c != r.Published && c != r.Previous })
+	var rules []any
+	for _, c := range added {
+		rules = append(rules, "#"+hash(c))
+	}
+	if isMissing {
+		rules = append(rules, "on")
+	}
+	err = r.target.setUser(ctx, conn, rules...)
+	// The rules may have taken effect though the answer is lost, so the rest has a connection and a deadline of its own.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), settleTimeout)
+	defer cancel()
+	unsettled := r.target.asAdmin(ctx, r.address, func(conn client.Conn) error { return r.settle(ctx, conn, added) })
+	if r.target.login(ctx, r.address, r.Published) == nil {
+		r.warnings = append(r.warnings, r.address+" lacked the published password, which is restored. "+
+			"If each start replaces its users, logins fail there until the next pass")
+	}
+	return errors.Join(err, unsettled)
+}
+
+// settle removes the added passwords that other workers have ended meanwhile, and saves the rest.
+func (r *restorer) settle(ctx context.Context, conn client.Conn, added []target.Credential) error {
+	valid, err := r.Valid(ctx)
+	if err != nil {
+		return fmt.Errorf("a restored password may have ended meanwhile, and then works until the next rotation: %w", err)
+	}
+	for _, c := range added {
+		if slices.Contains(valid, c) {
+			continue
+		}
+		if err := r.target.setUser(ctx, conn, "!"+hash(c)); err != nil && !says(err, noSuchPassword) {
+			return err
+		}
+	}
+	_, err = r.target.save(ctx, conn, r.Legacy)
+	return err
+}

@@ -1,0 +1,56 @@
+package redis
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	client "github.com/gomodule/redigo/redis"
+
+	"github.com/dsvault/dsv/internal/cli/rotate/target"
+)
+
+const rewriteDanger = "CONFIG REWRITE keeps a server from starting if an include or --user declares a user, and overrides " +
+	"later edits of requirepass. Give the server an aclfile, or accept that with config_rewrite: true"
+
+var errNoACLFile = errors.New("the server has no aclfile to save its users in, and " + rewriteDanger)
+
+func legacyWarning(address string) string {
+	return address + " has no aclfile, so each change rewrites its configuration. " + rewriteDanger
+}
+
+// save has a server store its users. It reports whether that took a rewrite which only a legacy setup allows.
+func (t *Target) save(ctx context.Context, conn client.Conn, isLegacy bool) (unasked bool, _ error) {
+	_, err := client.DoContext(conn, ctx, "ACL", "SAVE")
+	if says(err, "not configured to use an ACL file") {
+		_, err = client.DoContext(conn, ctx, "SENTINEL", "FLUSHCONFIG") // A Sentinel rewrites its file by itself anyway.
+	}
+	if says(err, "unknown command") {
+		unasked = isLegacy && t.ConfigRewrite == nil
+		if isAllowed := t.ConfigRewrite != nil && *t.ConfigRewrite; !isAllowed && !unasked {
+			return false, errNoACLFile
+		}
+		_, err = client.DoContext(conn, ctx, "CONFIG", "REWRITE")
+	}
+	if err != nil {
+		return false, fmt.Errorf("the server cannot save its users, so a restart would lose the password. Give it an aclfile that it may write: %w", err)
+	}
+	return unasked, nil
+}
+
+// Inspect implements target.Database. Only a save shows that a server can save, and it needs no further right.
+func (t *Target) Inspect(ctx context.Context, in target.Inspection) (found target.Findings, err error) {
+	if in.DryRun {
+		return nil, nil
+	}
+	err = t.Each(func(address string) error {
+		return t.asAdmin(ctx, address, func(conn client.Conn) error {
+			unasked, err := t.save(ctx, conn, in.Legacy)
+			if unasked {
+				found.Warn(legacyWarning(address))
+			}
+			return err
+		})
+	})
+	return found, err
+}
