@@ -54,7 +54,9 @@ func harmlessSettings(d *database) {
 		ALTER ROLE {a} IN DATABASE postgres SET work_mem = '9MB'; ALTER ROLE {a} RESET role; ALTER ROLE {b} RESET role;
 		ALTER ROLE {a} SET default_transaction_read_only = on; ALTER ROLE {b} SET default_transaction_read_only = on;`)
 	d.rotate(0, `lacks the setting "search_path"`, file, "--now")
-	d.rotate(0, "rotated", file, "--now")
+	d.makeLegacy()
+	d.admin("ALTER ROLE {b} SET random_page_cost = 2;")
+	d.rotate(0, "random_page_cost", file, "--now")
 	d.checkOverlap("with read-only users")
 }
 

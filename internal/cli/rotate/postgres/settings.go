@@ -17,6 +17,8 @@ var (
 	listElement = lazy.Regexp(`"((?:[^"]|"")*)"|([^", ]+)`)
 	// reporting matches the settings that change only what the server logs.
 	reporting = lazy.Regexp(`^(application_name$|log_|debug_|track_|auto_explain\.|pgaudit\.)`)
+	// tuning matches the settings that change only how fast a query is.
+	tuning = lazy.Regexp(`^(enable_|jit|effective_|plan_)|parallel|_(mem|cost|buffers|collapse_limit)$`)
 )
 
 // setting is the effect of an ALTER ROLE … SET. An empty role or database stands for all.
@@ -61,7 +63,8 @@ func (t *Target) checkSettings(ctx context.Context, found *target.Findings, in t
 		if s.role == "" || all.inForce(s.role, database, s.name) != &all[i] {
 			continue
 		}
-		matters := database == next.database && !reporting().MatchString(s.name)
+		isHarmless := reporting().MatchString(s.name) || in.Proven && tuning().MatchString(s.name)
+		matters := database == next.database && !isHarmless
 		has := all.inForce(next.name, database, s.name)
 		want := all.inForce(other, database, s.name)
 		switch {

@@ -2,7 +2,6 @@ package target
 
 import (
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -32,7 +31,7 @@ type Findings []Finding
 
 // Add notes a finding.
 func (f *Findings) Add(blocks bool, cure []string, format string, list ...any) {
-	*f = append(*f, Finding{Cause: fmt.Sprintf(format, list...), Cure: slices.Clone(cure), Blocks: blocks})
+	*f = append(*f, Finding{Cause: fmt.Sprintf(format, list...), Cure: cure, Blocks: blocks})
 }
 
 // Warn notes findings that neither block nor have statements.

@@ -42,6 +42,7 @@ func isDown(err error) bool {
 }
 
 // AtPrimary calls do for one address after the other, until one is the primary. At a replica, do returns ErrReplica.
+// A refusal ends the search, or a replica that lags and is writable would get the change.
 // The result has a warning for each address that was down.
 func (s *SQL) AtPrimary(do func(address string) error) (warnings []string, _ error) {
 	var passed []error
@@ -50,12 +51,12 @@ func (s *SQL) AtPrimary(do func(address string) error) (warnings []string, _ err
 		switch {
 		case isDown(err):
 			warnings = append(warnings, fmt.Sprintf("%v. It is taken for a former primary, and no password is tested there", err))
-		case !errors.Is(err, ErrReplica) && !errors.Is(err, ErrRefused):
+		case !errors.Is(err, ErrReplica):
 			return warnings, err
 		}
 		passed = append(passed, err)
 	}
-	return nil, fmt.Errorf("no address leads to a primary that takes the login: %w", errors.Join(passed...))
+	return nil, fmt.Errorf("no address leads to a primary: %w", errors.Join(passed...))
 }
 
 // TestEach calls login for each address. It returns nil at the primary, and ErrReplica at a replica that accepts it.
