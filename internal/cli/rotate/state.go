@@ -14,8 +14,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/attachment"
 	"github.com/dsvault/dsv/internal/cli/rotate/target"
 	"github.com/dsvault/dsv/internal/cli/unchanged"
+	"github.com/dsvault/dsv/internal/dotenv"
 )
 
 // recordFormat changes if a worker of an earlier release would misread a record.
@@ -127,9 +129,14 @@ func (j *job) store(ctx context.Context, s *state, r record) error {
 	r.Format = recordFormat
 	value := dsv.SecretOf(encode(r))
 	defer value.Wipe()
-	written, err := unchanged.Write(s.stored.Position, *ifVersion(s.stored.Version), func(o *client.WriteOptions) (dsv.Written, error) {
-		return j.client.Put(ctx, j.Record, value, o)
-	})
+	bare := *ifVersion(s.stored.Version)
+	labeled := bare
+	labeled.Metadata = attachment.Under(j.root())
+	put := func(o *client.WriteOptions) (dsv.Written, error) { return j.client.Put(ctx, j.Record, value, o) }
+	written, err := unchanged.Write(s.stored.Position, labeled, put)
+	if dsv.KindOf(err) == dsv.KindInvalid { // The cluster's level has no labels, and nothing was written.
+		written, err = unchanged.Write(s.stored.Position, bare, put)
+	}
 	if err != nil {
 		return err
 	}
@@ -206,7 +213,7 @@ func hasCopy(text, password string) bool {
 func (s *state) parse(found dsv.Found, hasUsers bool) error {
 	value := found.Value.Reveal()
 	if !hasUsers {
-		if found.JSON || !utf8.Valid(value) {
+		if found.JSON || dotenv.IsObject(found.Value) || !utf8.Valid(value) {
 			return errors.New("it has fields or is not text, and a target without users would replace it with a bare password")
 		}
 		s.published.Password = string(value)
