@@ -205,10 +205,10 @@ func (a *app) printWritten(p dsv.Path, w dsv.Written, err error) error {
 
 type rollbackOptions struct {
 	readOptions
-	version  uint64
-	except   []string
-	dry, yes bool
-	force    bool
+	version    uint64
+	except     []string
+	dry, yes   bool
+	allowEnded bool
 }
 
 func secretRollback(a *app) *cobra.Command {
@@ -217,7 +217,7 @@ func secretRollback(a *app) *cobra.Command {
 	cmd := a.onSecret(&cobra.Command{
 		Use: "rollback ([NS:]KEY | NS:) (--version N | --at TIME)", Short: "Put a secret or a namespace back to how it was", Args: args(1, 1),
 		Long: `Make an earlier value of a secret its newest version. A password that
-dsvctl rotate has ended takes --force.
+dsvctl rotate has ended takes --allow-ended.
 
 For NS:, make that one namespace as it was --at a time. Changed values get new
 versions, deleted secrets return, and newer ones are deleted. Labels, limits and
@@ -235,7 +235,7 @@ out. Up to 256 keys and 4 MiB are one transaction.`,
 			return err
 		}
 		defer old.Value.Wipe()
-		if !flags.force {
+		if !flags.allowEnded {
 			rollback := rotate.Rollback{Client: c, Secret: p, Old: old, Note: a.note}
 			if err := rollback.Check(cmd.Context()); err != nil {
 				return err
@@ -265,8 +265,8 @@ out. Up to 256 keys and 4 MiB are one transaction.`,
 	cmd.Flags().StringSliceVar(&flags.except, "except", nil, "for NS:, leave these keys or patterns as they are")
 	cmd.Flags().BoolVar(&flags.dry, "dry-run", false, "for NS:, only show the plan")
 	cmd.Flags().BoolVar(&flags.yes, "yes", false, "do not ask")
-	cmd.Flags().BoolVar(&flags.force, "force", false, "publish even a password that rotation has ended")
-	orNamespace(a, cmd, []string{"version", "if-version", "force"}, []string{"except", "dry-run"}, flags.ofNamespace)
+	cmd.Flags().BoolVar(&flags.allowEnded, "allow-ended", false, "publish even a password that rotation has ended")
+	orNamespace(a, cmd, []string{"version", "if-version", "allow-ended"}, []string{"except", "dry-run"}, flags.ofNamespace)
 	ifVersion = ifVersionFlag(cmd)
 	return cmd
 }

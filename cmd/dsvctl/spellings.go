@@ -24,7 +24,7 @@ var commandAliases = map[string][]string{
 // flagAliases gives the flag that another spelling stands for, in a command that has no flag of that spelling.
 var flagAliases = map[string]string{
 	"names": "only", "dialect": "format", "prefix": "key-prefix", "with": "admin-token-file",
-	"version": "versions", "versions": "version",
+	"version": "versions", "versions": "version", "force": "allow-ended",
 }
 
 // namespaceFlags take namespaces in every command that has them.

@@ -30,7 +30,7 @@ func TestARollbackPublishesNoEndedPassword(t *testing.T) {
 		d.must(rollback("2"))
 		d.must(d.login(d.credential(0)))
 
-		d.must(rollback("1", "--force"))
+		d.must(rollback("1", "--allow-ended"))
 		if d.login(d.credential(0)) == nil {
 			t.Fatal("the password that was refused still works")
 		}

@@ -81,7 +81,7 @@ func (b Rollback) requireRecent(ctx context.Context, count uint64, reason string
 
 func (b Rollback) refusal(format string, list ...any) error {
 	return dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf(
-		"version %d of %s %s. To publish it anyway, give --force", b.Old.Version, b.Secret, fmt.Sprintf(format, list...)))
+		"version %d of %s %s. To publish it anyway, give --allow-ended", b.Old.Version, b.Secret, fmt.Sprintf(format, list...)))
 }
 
 // credentialIn reads a value for a caller who has no file that tells whether the target has users.

@@ -56,19 +56,19 @@ func TestAnAttachedRecordTakesTheRightToItsSecret(t *testing.T) {
 		wantReads(outsider, dsv.CodeDenied)
 
 		removal, _ := dsv.LabelsOf(map[string]string{attachment.Label: ""})
-		guess := dsv.SecretOf([]byte("new"))
 		for _, op := range []dsv.Op{
 			{Kind: dsv.OpSetMetadata, Metadata: &dsv.MetadataChange{Labels: removal}},
 			{Kind: dsv.OpSetMetadata, Metadata: attachment.Under("rotation/app")},
-			{Kind: dsv.OpPut, Value: guess, Metadata: &dsv.MetadataChange{ReplaceLabels: true}},
+			{Kind: dsv.OpPut, Value: dsv.SecretOf([]byte("v")), Metadata: &dsv.MetadataChange{ReplaceLabels: true}},
 		} {
 			if err := changeRecord(n, outsider, op); dsv.CodeOf(err) != dsv.CodeLocked {
 				t.Errorf("%+v: %v", op.Metadata, err)
 			}
 		}
-		c.Must(changeRecord(n, outsider, dsv.Op{Kind: dsv.OpPut, Value: guess}))
-		if v, _ := c.Newest(0, attachedRecord); v.Number != 3 {
-			t.Error("a put has told that its value is the present one")
+		for _, value := range []string{"new", "bad"} { // The answer "unchanged" would confirm a guess.
+			if err := changeRecord(n, outsider, dsv.Op{Kind: dsv.OpPut, Value: dsv.SecretOf([]byte(value))}); dsv.CodeOf(err) != dsv.CodeDenied {
+				t.Errorf("a put of %q: %v", value, err)
+			}
 		}
 		c.Must(changeRecord(n, outsider, dsv.Op{Kind: dsv.OpDelete}))
 		c.Must(changeRecord(n, outsider, dsv.Op{Kind: dsv.OpUndelete}))
@@ -113,6 +113,9 @@ func TestHoldersCheckAnAttachmentThemselves(t *testing.T) {
 					t.Errorf("%d holders give their shard for %+v, want %d", got, q, want)
 				}
 			}
+		}
+		if _, isAttached, err := c.Nodes[1].Rep.Shards().AttachedTo(nil, guarded); isAttached || err != nil {
+			t.Errorf("an ordinary secret, which must need no store: %t, %v", isAttached, err)
 		}
 		wantShards(c.Token, 4)
 		wantShards(outsider, 0)
