@@ -156,7 +156,7 @@ var house = []row{
 		why: "people who open nodes that no keeper can: both sides of that conversation; above keeper, as it takes the root key's shares"},
 	{pkg: "internal/control/datastore", floor: items, only: []string{"", "internal/base/parse", "internal/store"},
 		why: "typed items, their indexes and queries, over any store; knows no type of ours"},
-	{pkg: "internal/meta", floor: machine, only: []string{"", "internal/base/lists", "internal/store", "internal/proof", "internal/meta/metapb"},
+	{pkg: "internal/meta", floor: machine, only: []string{"", "internal/attachment", "internal/base/lists", "internal/store", "internal/proof", "internal/meta/metapb"},
 		why: "the deterministic machine: no clock, no randomness, no log, no network"},
 	{pkg: "internal/control", floor: controlFloor, only: []string{"", "internal/auth", "internal/commitlog", "internal/control/datastore", "internal/meta", "internal/meta/metapb", "internal/store"},
 		why: "the state machine of the control topic: deterministic, like meta"},
