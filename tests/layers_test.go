@@ -67,6 +67,7 @@ var house = []row{
 	{pkg: "internal/wire", floor: ground, users: []string{"internal/audit", "internal/audit/query", "internal/server/gossip", "internal/state", "internal/server/replica", "internal/server/peer", "internal/server/login", "internal/server/status", "internal/server/node"},
 		why: "generated messages between nodes: data, so leaves may use it too"},
 
+	{pkg: "internal/attachment", floor: helpers, only: []string{""}, why: "the labels that tie a rotation record to its secret; nodes and commands read them alike"},
 	{pkg: "internal/carried", floor: helpers, only: []string{""}, why: "what a version carries beside its value; the client and every transfer pass it on alike"},
 	{pkg: "client", floor: leaf, why: "Go client of the HTTP API: what an outside program may import, so words only"},
 	{pkg: "client/spiffe", floor: backends, only: []string{"", "client"}, why: "JWT-SVIDs for the client; apart, so that only its users link gRPC"},
@@ -155,7 +156,7 @@ var house = []row{
 		why: "people who open nodes that no keeper can: both sides of that conversation; above keeper, as it takes the root key's shares"},
 	{pkg: "internal/control/datastore", floor: items, only: []string{"", "internal/base/parse", "internal/store"},
 		why: "typed items, their indexes and queries, over any store; knows no type of ours"},
-	{pkg: "internal/meta", floor: machine, only: []string{"", "internal/base/lists", "internal/store", "internal/proof", "internal/meta/metapb"},
+	{pkg: "internal/meta", floor: machine, only: []string{"", "internal/attachment", "internal/base/lists", "internal/store", "internal/proof", "internal/meta/metapb"},
 		why: "the deterministic machine: no clock, no randomness, no log, no network"},
 	{pkg: "internal/control", floor: controlFloor, only: []string{"", "internal/auth", "internal/commitlog", "internal/control/datastore", "internal/meta", "internal/meta/metapb", "internal/store"},
 		why: "the state machine of the control topic: deterministic, like meta"},

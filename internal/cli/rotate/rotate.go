@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -36,7 +37,7 @@ const (
 	Failed     = "failed"
 )
 
-// Result says what became of one secret. It has no password.
+// Result says what became of one secret. It has no password, except in Statements under send_password.
 type Result struct {
 	Secret  string   `json:"secret"`
 	State   string   `json:"state"`
@@ -78,6 +79,7 @@ type pass struct {
 	client     *client.Client
 	view       protection.View
 	noDueDates atomic.Bool // The cluster has refused one.
+	mayDetach  atomic.Bool // The cluster is below attachedLevel.
 }
 
 func (p *pass) changesNothing() bool { return p.DryRun || p.Check }
@@ -99,6 +101,7 @@ func (p *pass) each(ctx context.Context, entries []Entry, do func(*job, context.
 			if err == nil {
 				err = do(j, ctx)
 			}
+			j.keepAttached(ctx)
 			j.conclude(err)
 			return nil
 		})
@@ -107,6 +110,10 @@ func (p *pass) each(ctx context.Context, entries []Entry, do func(*job, context.
 	if p.noDueDates.Load() {
 		report.Warnings = append(report.Warnings, "the cluster stores no due dates below level 6, so no list or alert shows "+
 			"a worker that has stopped. Monitor dsvctl rotate --check, or upgrade all nodes and run dsvctl log upgrade")
+	}
+	if p.mayDetach.Load() {
+		report.Warnings = append(report.Warnings, "below level 7, tokens with rights on the records may get passwords that they "+
+			"may not read. Keep the records to the workers, or upgrade all nodes and run dsvctl log upgrade")
 	}
 	return report, nil
 }
@@ -150,7 +157,9 @@ func (j *job) conclude(err error) {
 }
 
 func (j *job) warn(format string, list ...any) {
-	j.result.Warnings = append(j.result.Warnings, fmt.Sprintf(format, list...))
+	if warning := fmt.Sprintf(format, list...); !slices.Contains(j.result.Warnings, warning) {
+		j.result.Warnings = append(j.result.Warnings, warning)
+	}
 }
 
 // newPassword draws one.
