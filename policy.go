@@ -45,7 +45,19 @@ type Issuer struct {
 	JWKSURL      string `json:"jwks_url,omitempty"`      // of a JSON Web Key Set or a SPIFFE bundle
 	Keys         string `json:"keys,omitempty"`          // a JSON Web Key Set, a SPIFFE bundle, or public keys in PEM
 	CA           string `json:"ca,omitempty"`            // PEM, trusted for the URLs in place of the system's roots
+
+	// EndToEnd says that its logins are for end-to-end mode alone. It is fixed when the issuer is created, as is Audience.
+	EndToEnd bool `json:"end_to_end,omitempty"`
+	// Audience is the sole claim aud of an end-to-end issuer's JWTs. No gateway may see a JWT that has it.
+	Audience string `json:"audience,omitempty"`
 }
+
+// EndToEndAudience is the audience of an end-to-end issuer, and the one that its clients ask for, unless another is named.
+const EndToEndAudience = "dsv-e2e"
+
+// EndToEndKindSuffix follows the kind of an end-to-end issuer in the HTTP API, so that clients of earlier releases cannot
+// take it for an ordinary one, and export it as such. Package client removes it.
+const EndToEndKindSuffix = "-e2e"
 
 // Binding gives roles to certain JWTs of an issuer. Its name is unique among the bindings of that issuer.
 type Binding struct {

@@ -56,9 +56,9 @@ type Config struct {
 	Login *AutoLogin
 
 	// Fingerprint pins the cluster's members, and selects the end-to-end mode: no node gets the token or a value.
-	// It needs an end-to-end token and package e2e. No authority counts then, and HedgeAfter has no effect.
+	// It needs package e2e, and an end-to-end token or login. No authority counts then, and HedgeAfter has no effect.
 	Fingerprint string
-	// Connect is set by package e2e. It is called for each token, which is in Token then.
+	// Connect is set by package e2e. It is called once, with the first token in Token, or with none before a login.
 	Connect func(Config) (Holders, error)
 
 	// HTTPClient replaces the built-in transport, and with it RootCAs, CAFile and CAPEM. Redirects are
@@ -118,6 +118,8 @@ func newClient(cfg Config, token *tokenSource, tokenErr *dsv.Error) (*Client, er
 		bad("login", "is given with a token: use one of Token, TokenFile and Login")
 	case cfg.Login.JWT == nil:
 		bad("login", "has no source of JWTs")
+	case cfg.Fingerprint == "" && bytes.HasPrefix(cfg.Login.Resume.Token.Reveal(), []byte(dsv.EndToEndPrefix)):
+		bad("login", "resumes an end-to-end login, whose token is never sent: it needs the cluster's fingerprint")
 	default:
 		c.token = newLoginSource(*cfg.Login, c.Login)
 	}

@@ -37,7 +37,11 @@ func FromEnvWith(connect func(Config) (Holders, error)) (*Client, error) {
 		return nil, dsv.Invalid("DSV_ADDR", "is not set: name the nodes, like https://n1:8400,https://n2:8400")
 	}
 	hasToken := cfg.Token.Len() > 0 || cfg.TokenFile != ""
-	if jwt := JWTFromEnv(os.Getenv, os.Getenv("DSV_AUDIENCE")); jwt != nil && !hasToken {
+	findJWT := JWTFromEnv
+	if cfg.Fingerprint != "" {
+		findJWT = EndToEndJWTFromEnv
+	}
+	if jwt := findJWT(os.Getenv, os.Getenv("DSV_AUDIENCE")); jwt != nil && !hasToken {
 		cfg.Login = &AutoLogin{JWT: jwt, Binding: os.Getenv("DSV_BINDING")}
 		return New(cfg)
 	}

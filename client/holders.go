@@ -33,6 +33,11 @@ type Holders interface {
 	RevokeChild(ctx context.Context, ref dsv.TokenRef) error
 	RevokeSelf(ctx context.Context) error
 
+	// Login gets an end-to-end pass, and returns it with its Holders. It needs no token.
+	Login(ctx context.Context, r dsv.LoginRequest) (dsv.Login, Holders, error)
+	// As returns the Holders of another token. Like those of Login, they keep what is known of the cluster.
+	As(token dsv.Secret) (Holders, error)
+
 	// Close lets the connections go. Calls that are under way go on.
 	Close()
 }
@@ -54,8 +59,6 @@ func fingerprintFault(cfg Config) string {
 		return "must be 64 characters of [0-9a-f], as dsvctl protect prints it"
 	case cfg.Connect == nil:
 		return "needs package client/e2e: use its New or FromEnv"
-	case cfg.Login != nil:
-		return "excludes a login: use an end-to-end token"
 	case cfg.HTTPClient != nil || cfg.Node != "":
 		return "excludes HTTPClient and Node, since the client connects to each member"
 	}
@@ -75,17 +78,19 @@ func tokenFaultIn(endToEnd bool, token string) string {
 	return tokenFault(rest)
 }
 
-// connected has the Holders of the token that was used last.
+// connected has the Holders of the token that was used last. Each comes from the one before, so the client never
+// accepts an older CONFIG because its token has changed.
 type connected struct {
 	mu      sync.Mutex
-	token   string
+	token   string // "" if holders have none, or are closed
 	holders Holders
 }
 
-func (c *connected) as(cfg *Config, endpoints []string, token string) (Holders, error) {
+// last returns the Holders that were used last. The first are made for a token, which may be "".
+func (c *connected) last(cfg *Config, endpoints []string, token string) (Holders, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.holders != nil && c.token == token {
+	if c.holders != nil {
 		return c.holders, nil
 	}
 	own := *cfg
@@ -95,20 +100,60 @@ func (c *connected) as(cfg *Config, endpoints []string, token string) (Holders, 
 	if err != nil {
 		return nil, err
 	}
+	c.replace(token, holders)
+	return holders, nil
+}
+
+func (c *connected) as(cfg *Config, endpoints []string, token string) (Holders, error) {
+	if _, err := c.last(cfg, endpoints, token); err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if token != "" && c.token == token {
+		return c.holders, nil
+	}
+	holders, err := c.holders.As(dsv.SecretOf([]byte(token)))
+	if err != nil {
+		return nil, err
+	}
+	c.replace(token, holders)
+	return holders, nil
+}
+
+// login keeps the Holders of the new pass, so that its first call finds their connections open.
+func (c *connected) login(ctx context.Context, cfg *Config, endpoints []string, r dsv.LoginRequest) (dsv.Login, error) {
+	ctx, cancel := context.WithTimeout(ctx, cfg.Timeout)
+	defer cancel()
+	last, err := c.last(cfg, endpoints, "")
+	if err != nil {
+		return dsv.Login{}, err
+	}
+	login, holders, err := last.Login(ctx, r)
+	if err != nil {
+		named := *dsv.AsError(err)
+		named.Op = "login"
+		return dsv.Login{}, &named
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.replace(string(login.Token.Reveal()), holders)
+	return login, nil
+}
+
+// replace closes the last Holders. The caller holds c.mu.
+func (c *connected) replace(token string, holders Holders) {
 	if c.holders != nil {
 		c.holders.Close()
 	}
-	c.token, c.holders = token, holders
-	return holders, nil
+	c.token = token
+	c.holders = holders
 }
 
 func (c *connected) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.holders != nil {
-		c.holders.Close()
-		c.holders = nil
-	}
+	c.replace("", c.holders)
 }
 
 // doAtHolders is doAs for an end-to-end client. No call of such a client gets past it to a gateway.

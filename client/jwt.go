@@ -26,6 +26,8 @@ const (
 	// PodTokenFile is where clients look for a projected service account token. They do not send a pod's default
 	// token unasked, since it also opens the Kubernetes API.
 	PodTokenFile = "/var/run/secrets/dsv/token"
+	// EndToEndPodTokenFile is PodTokenFile for a client with a fingerprint.
+	EndToEndPodTokenFile = "/var/run/secrets/dsv-e2e/token"
 )
 
 // JWTSource returns a JWT that is valid now. The client calls it for each login, and wipes the result.
@@ -129,6 +131,16 @@ func askGitHub(req *http.Request) (jwt dsv.Secret, transient bool, err error) {
 //
 // Package client/spiffe has the source for the SPIFFE Workload API.
 func JWTFromEnv(getenv func(string) string, audience string) JWTSource {
+	return jwtFromEnv(getenv, audience, PodTokenFile)
+}
+
+// EndToEndJWTFromEnv is JWTFromEnv for a client with a fingerprint. The empty audience is [dsv.EndToEndAudience], and
+// a pod's token is in [EndToEndPodTokenFile].
+func EndToEndJWTFromEnv(getenv func(string) string, audience string) JWTSource {
+	return jwtFromEnv(getenv, cmp.Or(audience, dsv.EndToEndAudience), EndToEndPodTokenFile)
+}
+
+func jwtFromEnv(getenv func(string) string, audience, podFile string) JWTSource {
 	switch {
 	case getenv("DSV_JWT") != "":
 		return JWTText(getenv("DSV_JWT"))
@@ -137,8 +149,8 @@ func JWTFromEnv(getenv func(string) string, audience string) JWTSource {
 	case getenv(gitHubURLVariable) != "":
 		return gitHubActions(getenv, audience)
 	case getenv("KUBERNETES_SERVICE_HOST") != "":
-		if _, err := os.Stat(PodTokenFile); err == nil {
-			return JWTFile(PodTokenFile)
+		if _, err := os.Stat(podFile); err == nil {
+			return JWTFile(podFile)
 		}
 	}
 	return nil
@@ -168,4 +180,18 @@ func isJWT(text []byte) bool {
 	encoded, _, _ := bytes.Cut(text, []byte("."))
 	header, err := base64.RawURLEncoding.AppendDecode(nil, encoded)
 	return err == nil && json.Valid(header)
+}
+
+// isForEndToEnd reports whether [dsv.EndToEndAudience] is the only audience of a JWT.
+func isForEndToEnd(text []byte) bool {
+	_, rest, _ := bytes.Cut(text, []byte("."))
+	encoded, _, _ := bytes.Cut(rest, []byte("."))
+	payload, _ := base64.RawURLEncoding.AppendDecode(nil, encoded)
+	var claims map[string]any
+	_ = json.Unmarshal(payload, &claims) // The node says what is wrong with a malformed one.
+	audience := claims["aud"]
+	if list, ok := audience.([]any); ok && len(list) == 1 {
+		audience = list[0]
+	}
+	return audience == dsv.EndToEndAudience
 }

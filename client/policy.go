@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"net/http"
+	"strings"
 
 	"github.com/dsvault/dsv"
 )
@@ -25,7 +26,10 @@ func (c *Client) Policy(ctx context.Context) (dsv.Policy, error) {
 			return dsv.Policy{}, err
 		}
 		all.Roles = append(all.Roles, page.Roles...)
-		all.Issuers = append(all.Issuers, page.Issuers...)
+		for _, issuer := range page.Issuers {
+			issuer.Kind = strings.TrimSuffix(issuer.Kind, dsv.EndToEndKindSuffix)
+			all.Issuers = append(all.Issuers, issuer)
+		}
 		all.Bindings = append(all.Bindings, page.Bindings...)
 		if page.Next <= after {
 			return all, nil

@@ -1,7 +1,7 @@
 // Package e2e gives a [client.Client] the end-to-end mode, in which no node sees a value or a token. The client splits
 // and combines values itself, speaks to each holder, and believes only what k of them say alike.
 //
-// Use [New] or [FromEnv] in place of those of package client, with an end-to-end token and the cluster's fingerprint.
+// Use [New] or [FromEnv] in place of those of package client, with an end-to-end token or login and the cluster's fingerprint.
 // Calls for status, audit and administration need a gateway, and fail with [client.CodeNeedsGateway].
 //
 // docs/design/end-to-end.md has the protocol. In this package, link.go reaches one member, gather.go asks several,
@@ -18,8 +18,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/request"
 )
 
@@ -43,22 +41,24 @@ type Transport struct {
 
 // Connect is the function for [client.Config.Connect]. It opens no connection yet.
 func (t Transport) Connect(cfg client.Config) (client.Holders, error) {
-	signer, err := auth.ParseSigner("", cfg.Token.Reveal()) // Its key and its name are the same in every cluster.
-	if err != nil {
-		return nil, dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "no usable identity: the token is missing, cut off or mistyped")
-	}
 	if t.Dial == nil {
 		t.Dial = dialWithProxy
 	}
+	s := t.newSession(cfg)
+	if cfg.Token.Len() == 0 { // Such a session only logs in.
+		return s, nil
+	}
+	return s.As(cfg.Token)
+}
+
+// newSession returns a session that has no key and no token yet.
+func (t Transport) newSession(cfg client.Config) *session {
 	return &session{
 		cfg:        cfg,
 		transport:  t,
-		tls:        direct.ClientTLS(signer.Key()),
-		name:       signer.Name(),
-		author:     request.Author{ID: "token:" + signer.ID, Chain: signer.Chain},
 		links:      map[string]*link{},
 		refreshing: make(chan struct{}, 1),
-	}, nil
+	}
 }
 
 // session implements [client.Holders]. It is safe for concurrent use.

@@ -71,6 +71,8 @@ func (s *session) askThrough(ctx context.Context, way http.RoundTripper, to memb
 	req.Header["User-Agent"] = []string{cmp.Or(s.cfg.UserAgent, "dsv-client")}
 	if m.target != direct.PathConfig {
 		req.Header["X-Request-Id"] = []string{m.id}
+	}
+	if m.target != direct.PathConfig && !strings.HasPrefix(m.target, direct.PathLogin) {
 		req.Header[direct.HeaderCaller] = []string{s.name}
 	}
 	if m.floor > 0 {

@@ -156,6 +156,7 @@ func (t Terms) Caller(settings *TokenSet, chain *Chain) *Caller {
 		Issuer:        t.Issuer.Name,
 		Bindings:      t.BindingNames(),
 		ExpiresMicros: chain.EndMicros(),
+		EndToEnd:      t.Issuer.EndToEnd,
 	}
 	for i, a := range chain.Pass.Admissions() {
 		c.addRoles(settings.Policy(), t.Bindings[i].Roles, t.Bindings[i].valuesByName(a.Values))

@@ -13,7 +13,7 @@ const EndToEndLevel = 6
 // EndToEndText is Text for an end-to-end token. Clients refuse to send it.
 func (t Token) EndToEndText() dsv.Secret { return t.text(dsv.EndToEndPrefix + scheme) }
 
-// EndToEndText is Text for a child of an end-to-end token.
+// EndToEndText is Text for an end-to-end pass, or a child of an end-to-end token.
 func (c *Chain) EndToEndText(secret dsv.Secret) dsv.Secret {
 	text := c.Text(secret, len(c.Endorsements))
 	defer text.Wipe()

@@ -25,6 +25,14 @@ func IssuerSetting(i dsv.Issuer) (*Setting, error) {
 		Keys:         i.Keys,
 		Ca:           i.CA,
 	}
+	switch {
+	case i.EndToEnd:
+		body.Issuer = ""
+		body.EndToEndIssuer = i.Issuer
+		body.Audience = cmp.Or(i.Audience, dsv.EndToEndAudience)
+	case i.Audience != "":
+		return nil, dsv.Invalid("audience", "is only for an end-to-end issuer: an ordinary one has its audiences in its bindings")
+	}
 	return itemSetting(i.PolicyItem, &metapb.PolicyItem{Name: i.Name, Body: &metapb.PolicyItem_Issuer{Issuer: body}})
 }
 
@@ -38,6 +46,14 @@ func parseIssuer(m *metapb.PolicyItem) (*Issuer, error) {
 		JWKSURL:      body.GetJwksUrl(),
 		Keys:         body.GetKeys(),
 		CA:           body.GetCa(),
+	}
+	if i.Issuer == "" && body.GetEndToEndIssuer() != "" {
+		i.EndToEnd = true
+		i.Issuer = body.GetEndToEndIssuer()
+		i.Audience = body.GetAudience()
+		if err := checkEndToEndAudience(i.Audience); err != nil {
+			return nil, err
+		}
 	}
 	if i.Name == "token" {
 		return nil, dsv.Invalid("name", "is reserved: Vault's clients expect their own routes under auth/token")

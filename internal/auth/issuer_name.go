@@ -50,3 +50,17 @@ func CutBindingPath(path string) (issuer, name string, ok bool) {
 	}
 	return path[:last], path[last+1:], true
 }
+
+// LoginNames finds where the issuer ends in ISSUER/NAME. Clients cut that at some slash, but an issuer's name can
+// have slashes too. Where both readings name an issuer, the one with a binding counts, as it gives fewer rights.
+func LoginNames(issuer, binding string, isIssuer func(name string) bool) (string, string) {
+	if issuer == "" || binding == "" {
+		return issuer, binding
+	}
+	path := BindingPath(issuer, binding)
+	issuer, binding, _ = CutBindingPath(path)
+	if !isIssuer(issuer) && isIssuer(path) {
+		return path, ""
+	}
+	return issuer, binding
+}

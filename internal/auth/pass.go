@@ -79,6 +79,9 @@ func (p *Pass) CallerID() string {
 	return LoginPrefix + strings.ToLower(base32.StdEncoding.EncodeToString(sum)[:characters])
 }
 
+// SpareEndorsements is how many signers of a pass may crash, which gives them new stores, without ending it.
+const SpareEndorsements = 2
+
 // Endorsement is the signature of a member's store on a pass or a renewal.
 type Endorsement struct {
 	Hint      [2]byte // the beginning of the store's id, which spares a verifier the other stores

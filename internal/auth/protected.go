@@ -45,6 +45,11 @@ func (s *TokenSet) UnderProtection(rights dsv.Rights) dsv.Rights {
 	if isToken && (g.EndToEnd || g.Verbs.SignsOnly()) {
 		return rights
 	}
+	if b := s.Policy().Binding(rights.ID); rights.Kind == dsv.RightsOfBinding && b != nil {
+		if issuer := s.Policy().Issuer(b.IssuerID); issuer != nil && issuer.EndToEnd {
+			return rights
+		}
+	}
 	if rights.Kind != dsv.RightsOfRole {
 		rights.Verbs = withoutSecretVerbs(rights.Verbs)
 		left := lists.Pick(rights.Rules, func(r dsv.RuleEffect) (dsv.RuleEffect, bool) {

@@ -21,8 +21,10 @@ type Listing struct {
 func (l Listing) WhoIn(tree Prefix, now time.Time) []dsv.Rights {
 	all := []dsv.Rights{}
 	for _, b := range l.Policy.Bindings {
-		if slices.ContainsFunc(l.Policy.Issuers, func(i dsv.Issuer) bool { return i.ID == b.IssuerID }) {
-			all = append(all, l.rightsIn(tree, l.ofBinding(b)))
+		if at := slices.IndexFunc(l.Policy.Issuers, func(i dsv.Issuer) bool { return i.ID == b.IssuerID }); at >= 0 {
+			g := l.ofBinding(b)
+			g.endToEnd = l.Policy.Issuers[at].EndToEnd
+			all = append(all, l.rightsIn(tree, g))
 		}
 	}
 	for _, t := range l.Tokens {

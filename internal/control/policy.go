@@ -102,8 +102,14 @@ func validateItem(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (
 	if err := checkPath(tx, k, item, last); err != nil {
 		return nil, err
 	}
+	if item.GetIssuer() != nil {
+		return item, checkIssuerMode(tx, conf.Level, item)
+	}
 	if b := item.GetBinding(); b != nil {
 		if err := completeBinding(tx, conf.Level, b); err != nil {
+			return nil, err
+		}
+		if err := checkBindingMode(tx, conf.Level, item); err != nil {
 			return nil, err
 		}
 		if conf.Level >= auth.RenewalLevel {

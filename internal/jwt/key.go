@@ -17,7 +17,8 @@ import (
 // Key is a public key of an issuer. It is safe for concurrent use.
 type Key struct {
 	ID          string            // kid; may be empty
-	Fingerprint [sha256.Size]byte // SHA-256 of the key in the DER form of X.509
+	DER         []byte            // the key in the form of X.509
+	Fingerprint [sha256.Size]byte // SHA-256 of DER
 
 	algorithms []string
 	scheme     scheme
@@ -43,7 +44,7 @@ type challenger func(commitments ...[]byte) [sha256.Size]byte
 // Context is what a proof is good for.
 type Context struct {
 	Cluster string
-	Pass    []byte // the public part of the pass that is asked for
+	Pass    []byte // the public part of the pass that is asked for, or only its key, which is shorter than any pass
 }
 
 // Fits reports whether the JWT's header allows that this key has signed it.

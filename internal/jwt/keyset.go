@@ -111,6 +111,15 @@ func publicKeyOf(block *pem.Block) (any, error) {
 	return nil, fmt.Errorf("its type is %.32q, and only public keys and certificates belong here", block.Type)
 }
 
+// ParseKey reads what [Key.DER] has. The key has no id, and so fits every JWT of its algorithms.
+func ParseKey(der []byte) (*Key, error) {
+	public, err := x509.ParsePKIXPublicKey(der)
+	if err != nil {
+		return nil, err
+	}
+	return newKey(jose.JSONWebKey{Key: public}, UseSignature)
+}
+
 func newKey(jwk jose.JSONWebKey, use string) (_ *Key, err error) {
 	implied := jwk.Use == "" && use == UseSignature
 	if jwk.Use != use && !implied {
@@ -140,6 +149,7 @@ func newKey(jwk jose.JSONWebKey, use string) (_ *Key, err error) {
 	if err != nil {
 		return nil, err
 	}
+	k.DER = der
 	k.Fingerprint = sha256.Sum256(der)
 	return k, nil
 }

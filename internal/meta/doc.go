@@ -48,7 +48,7 @@
 // Likewise OpOptions.sync_mark and IMPORT_AMEND.
 // It also brought the protected prefixes of a CONFIG, and end-to-end tokens.
 // Level 7 brought if_unchanged_since on every operation, no_destroy, the exposure of an imported version and Replaced.moved.
-// It also brought the sync mark of a SET_LIMITS, and the check digits of accessors.
+// It also brought the sync mark of a SET_LIMITS, the check digits of accessors, and end-to-end issuers.
 //
 // A node stops in front of a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and
 // goes on from there once a later version runs. Only the operator can stop a node in this way.

@@ -208,15 +208,18 @@ func (x *Role) GetRules() []*Role_Rule {
 }
 
 type Issuer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
-	Issuer        string                 `protobuf:"bytes,2,opt,name=issuer,proto3" json:"issuer,omitempty"`                                 // the claim iss, or a SPIFFE trust domain
-	DiscoveryUrl  string                 `protobuf:"bytes,3,opt,name=discovery_url,json=discoveryUrl,proto3" json:"discovery_url,omitempty"` // Exactly one of this and the next two is set
-	JwksUrl       string                 `protobuf:"bytes,4,opt,name=jwks_url,json=jwksUrl,proto3" json:"jwks_url,omitempty"`
-	Keys          string                 `protobuf:"bytes,5,opt,name=keys,proto3" json:"keys,omitempty"`
-	Ca            string                 `protobuf:"bytes,6,opt,name=ca,proto3" json:"ca,omitempty"` // PEM
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Kind         string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Issuer       string                 `protobuf:"bytes,2,opt,name=issuer,proto3" json:"issuer,omitempty"`                                 // the claim iss, or a SPIFFE trust domain
+	DiscoveryUrl string                 `protobuf:"bytes,3,opt,name=discovery_url,json=discoveryUrl,proto3" json:"discovery_url,omitempty"` // Exactly one of this and the next two is set
+	JwksUrl      string                 `protobuf:"bytes,4,opt,name=jwks_url,json=jwksUrl,proto3" json:"jwks_url,omitempty"`
+	Keys         string                 `protobuf:"bytes,5,opt,name=keys,proto3" json:"keys,omitempty"`
+	Ca           string                 `protobuf:"bytes,6,opt,name=ca,proto3" json:"ca,omitempty"` // PEM
+	// Level 7. These count only in a record without issuer, which older nodes refuse.
+	EndToEndIssuer string `protobuf:"bytes,7,opt,name=end_to_end_issuer,json=endToEndIssuer,proto3" json:"end_to_end_issuer,omitempty"` // in place of issuer
+	Audience       string `protobuf:"bytes,8,opt,name=audience,proto3" json:"audience,omitempty"`                                       // the sole claim aud of its JWTs
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Issuer) Reset() {
@@ -287,6 +290,20 @@ func (x *Issuer) GetKeys() string {
 func (x *Issuer) GetCa() string {
 	if x != nil {
 		return x.Ca
+	}
+	return ""
+}
+
+func (x *Issuer) GetEndToEndIssuer() string {
+	if x != nil {
+		return x.EndToEndIssuer
+	}
+	return ""
+}
+
+func (x *Issuer) GetAudience() string {
+	if x != nil {
+		return x.Audience
 	}
 	return ""
 }
@@ -744,14 +761,16 @@ const file_policy_proto_rawDesc = "" +
 	"\x05rules\x18\x01 \x03(\v2\x16.dsv.meta.v1.Role.RuleR\x05rules\x1a4\n" +
 	"\x04Rule\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
-	"\x05verbs\x18\x02 \x03(\tR\x05verbs\"\x98\x01\n" +
+	"\x05verbs\x18\x02 \x03(\tR\x05verbs\"\xdf\x01\n" +
 	"\x06Issuer\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12#\n" +
 	"\rdiscovery_url\x18\x03 \x01(\tR\fdiscoveryUrl\x12\x19\n" +
 	"\bjwks_url\x18\x04 \x01(\tR\ajwksUrl\x12\x12\n" +
 	"\x04keys\x18\x05 \x01(\tR\x04keys\x12\x0e\n" +
-	"\x02ca\x18\x06 \x01(\tR\x02ca\"\x89\x05\n" +
+	"\x02ca\x18\x06 \x01(\tR\x02ca\x12)\n" +
+	"\x11end_to_end_issuer\x18\a \x01(\tR\x0eendToEndIssuer\x12\x1a\n" +
+	"\baudience\x18\b \x01(\tR\baudience\"\x89\x05\n" +
 	"\aBinding\x12\x16\n" +
 	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x1c\n" +

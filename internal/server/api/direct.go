@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"net"
 	"net/http"
 	"strconv"
 
@@ -17,6 +18,7 @@ import (
 // Coordinator of Config.State must have it.
 type Member interface {
 	AuthenticateDirect(ctx context.Context, d *coordinator.Direct, trail *audit.Trail) (*coordinator.Session, error)
+	DirectLogin(d *coordinator.Direct, address string) (coordinator.DirectLogin, error)
 	Configs() ([][]byte, error)
 	Holder(s *coordinator.Session) coordinator.Holder
 }
@@ -53,6 +55,13 @@ func (c *Call) sessionOf(credential string) (*coordinator.Session, error) {
 		c.direct = &coordinator.Direct{Caller: credential, Key: key, Floor: floor}
 	}
 	return c.Member().AuthenticateDirect(c.ctx, c.direct, c.trail)
+}
+
+// DirectLogin returns what serves a step of a login on a direct connection.
+func (c *Call) DirectLogin() (coordinator.DirectLogin, error) {
+	c.direct = &coordinator.Direct{Key: direct.PeerKey(c.R.TLS)}
+	address, _, _ := net.SplitHostPort(c.R.RemoteAddr)
+	return c.Member().DirectLogin(c.direct, address)
 }
 
 // stamp tells an end-to-end client what state the answer comes from.

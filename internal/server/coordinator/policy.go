@@ -26,12 +26,19 @@ func (a *AccessAdmin) ListPolicy(_ context.Context, s *Session, after string) (_
 		addToPage(page, &list.Bindings, auth.BindingType+" "+b.Issuer+" "+b.Name, func() dsv.Binding { return b.Describe(policy) })
 	}
 	for _, i := range policy.Issuers() {
-		addToPage(page, &list.Issuers, auth.IssuerType+" "+i.Name, func() dsv.Issuer { return *i })
+		addToPage(page, &list.Issuers, auth.IssuerType+" "+i.Name, func() dsv.Issuer { return describeIssuer(*i) })
 	}
 	for _, r := range policy.Roles() {
 		addToPage(page, &list.Roles, auth.RoleType+" "+r.Name, r.Describe)
 	}
 	return list, page.next, nil
+}
+
+func describeIssuer(i dsv.Issuer) dsv.Issuer {
+	if i.EndToEnd {
+		i.Kind += dsv.EndToEndKindSuffix
+	}
+	return i
 }
 
 // policyPage selects the items of one page.

@@ -2,7 +2,6 @@ package login
 
 import (
 	"cmp"
-	"context"
 	"crypto/ed25519"
 	"fmt"
 	"slices"
@@ -29,24 +28,33 @@ type candidate struct {
 // admitted is the bindings that admit a JWT, in the order of their ids.
 type admitted []candidate
 
+// applicant is who asks for a pass.
+type applicant struct {
+	jwt      *jwt.Token
+	issuer   *auth.Issuer // nil unless the login names one
+	binding  string       // "" unless the login names one
+	endToEnd bool
+	// signedBy returns the key of an issuer under which the applicant has the JWT's signature.
+	signedBy func(*auth.Issuer) (*jwt.Key, error)
+}
+
 // admit returns the bindings that admit a JWT. Bindings are looked at only once the signature is verified, so a
 // stranger to the issuer learns nothing of them. With an error, it returns one candidate, filled as far as it is known.
-func (s *Service) admit(
-	ctx context.Context, policy *auth.Policy, named *auth.Issuer, bindingName string, t *jwt.Token, signature dsv.Secret,
-) (admitted, error) {
-	issuers, err := issuersFor(named, policy, t)
+func (s *Service) admit(policy *auth.Policy, a applicant) (admitted, error) {
+	t := a.jwt
+	bindingName := a.binding
+	issuers, err := a.issuers(policy)
 	if err != nil {
-		return admitted{{issuer: named}}, err
+		return admitted{{issuer: a.issuer}}, err
 	}
 	keys := make([]*jwt.Key, len(issuers))
 	errs := make([]error, len(issuers))
 	lists.AtOnce(issuers, func(i int, issuer *auth.Issuer) {
-		keys[i], errs[i] = s.keys.find(ctx, issuer, t, func(k *jwt.Key) bool { return k.Verify(t, signature) })
+		keys[i], errs[i] = a.signedBy(issuer)
 	})
 	signer := slices.Index(errs, nil)
 	if signer < 0 {
-		// An issuer that cannot be asked may be the right one, so its error comes first.
-		i := max(0, slices.IndexFunc(errs, func(err error) bool { return dsv.KindOf(err) == dsv.KindUnavailable }))
+		i := mainFailure(errs)
 		return admitted{{issuer: issuers[i]}}, errs[i]
 	}
 
@@ -73,6 +81,35 @@ func (s *Service) admit(
 		return chosen, err
 	}
 	return chosen, checkLogout(policy, chosen[0].issuer, chosen[0].name, t, time.Now())
+}
+
+// mainFailure returns the index of the error to report if all issuers have failed. One that could not be checked may be
+// the right one, so it comes first.
+func mainFailure(errs []error) int {
+	return max(0, slices.IndexFunc(errs, func(err error) bool { return dsv.CodeOf(err) != dsv.CodeLoginRefused }))
+}
+
+// issuerNamed returns nil for the empty name.
+func issuerNamed(policy *auth.Policy, name string) (*auth.Issuer, error) {
+	named := policy.IssuerNamed(name)
+	if named == nil && name != "" {
+		return nil, refusal(dsv.ReasonUnknownIssuer, "the cluster has no issuer %.64q: see dsvctl issuer list", name)
+	}
+	return named, nil
+}
+
+// issuers returns those of issuersFor that serve the applicant's mode.
+func (a applicant) issuers(policy *auth.Policy) ([]*auth.Issuer, error) {
+	all, err := issuersFor(a.issuer, policy, a.jwt)
+	if err != nil {
+		return nil, err
+	}
+	fitting := lists.Pick(all, func(i *auth.Issuer) (*auth.Issuer, bool) { return i, checkMode(i, a.jwt, a.endToEnd) == nil })
+	if len(fitting) == 0 {
+		nearest := max(0, slices.IndexFunc(all, func(i *auth.Issuer) bool { return i.EndToEnd == a.endToEnd }))
+		return nil, checkMode(all[nearest], a.jwt, a.endToEnd)
+	}
+	return fitting, nil
 }
 
 // issuersFor returns the named issuer, or if that is nil all that the JWT claims to come from. Kubernetes clusters
@@ -189,4 +226,20 @@ func (a admitted) describe() dsv.Login {
 		l.Bindings = a.terms().BindingNames()
 	}
 	return l
+}
+
+// describePass returns what does not depend on the key and the end of a pass.
+func describePass(settings *auth.TokenSet, terms auth.Terms, pass *auth.Pass, t *jwt.Token) dsv.Login {
+	caller := terms.Caller(settings, auth.NewChain(auth.Chain{Pass: pass}))
+	return dsv.Login{
+		Caller:     caller.ID,
+		Name:       caller.Name,
+		Role:       auth.Only(caller.RoleNames()),
+		Roles:      caller.RoleNames(),
+		Issuer:     terms.Issuer.Name,
+		IssuerKind: terms.Issuer.Kind,
+		Binding:    caller.Bindings[0],
+		Bindings:   caller.Bindings,
+		Metadata:   metadataOf(terms.Issuer, t),
+	}
 }

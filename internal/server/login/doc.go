@@ -5,6 +5,7 @@
 //
 //	gateway of a login     Login          admit.go picks the bindings; issue.go collects k endorsements
 //	member in a login      Endorse        endorse.go
+//	end-to-end login       Direct         direct.go; mode.go keeps the two modes apart
 //	gateway of a request   Authenticate   verify.go
 //	holder                 Judge          verify.go
 //	revocation             Revoke         revoke.go

@@ -1,7 +1,6 @@
 package login
 
 import (
-	"bytes"
 	"context"
 	"slices"
 	"time"
@@ -27,23 +26,21 @@ func (s *Service) Endorse(ctx context.Context, gateway dsv.NodeID, q *wire.Endor
 		return nil, err
 	}
 	settings := s.rep.Tokens()
-	terms, ok := settings.TermsOf(pass)
-	if !ok {
-		return nil, refusal(dsv.ReasonUnknownBinding, "the binding, its issuer or its role has changed")
-	}
-	if err := terms.CheckTogether(s.rep.Config().Level); err != nil {
-		return nil, refusal(dsv.ReasonAmbiguous, "the bindings of the pass cannot add up: %v", err)
+	terms, err := s.termsOf(settings, pass)
+	if err != nil {
+		return nil, err
 	}
 	t, err := jwt.ParseUnsigned(q.GetUnsignedJwt())
 	if err != nil {
 		return nil, err
 	}
+	if err := checkMode(terms.Issuer, t, false); err != nil {
+		return nil, err
+	}
 	if err := checkPass(settings.Policy(), pass, terms, t, time.Now()); err != nil {
 		return nil, err
 	}
-	key, err := s.keys.find(ctx, terms.Issuer, t, func(k *jwt.Key) bool {
-		return k.Fits(t) && bytes.Equal(k.Fingerprint[:], q.GetKey())
-	})
+	key, err := s.keys.byFingerprint(ctx, terms.Issuer, t, q.GetKey())
 	if err != nil {
 		return nil, err
 	}
@@ -57,6 +54,20 @@ func (s *Service) Endorse(ctx context.Context, gateway dsv.NodeID, q *wire.Endor
 		return nil, refusal(dsv.ReasonSignature, "%s does not prove to have the JWT's signature", gateway)
 	}
 	return &wire.Endorsement{Signature: s.rep.Identity().Endorse(q.GetPass())}, nil
+}
+
+var errTermsChanged = refusal(dsv.ReasonUnknownBinding, "the binding, its issuer or its role has changed")
+
+// termsOf returns the settings of a pass that is to be endorsed.
+func (s *Service) termsOf(settings *auth.TokenSet, pass *auth.Pass) (auth.Terms, error) {
+	terms, ok := settings.TermsOf(pass)
+	if !ok {
+		return terms, errTermsChanged
+	}
+	if err := terms.CheckTogether(s.rep.Config().Level); err != nil {
+		return terms, refusal(dsv.ReasonAmbiguous, "the bindings of the pass cannot add up: %v", err)
+	}
+	return terms, nil
 }
 
 // checkPass returns nil if a JWT entitles to a pass, provided that its issuer has signed it.
@@ -76,11 +87,15 @@ func checkPass(policy *auth.Policy, pass *auth.Pass, terms auth.Terms, t *jwt.To
 	}
 	life := terms.Lifetime()
 	latest := now.Add(jwt.Leeway)
+	clocks := "the nodes"
+	if terms.Issuer.EndToEnd {
+		clocks = "this machine and the nodes"
+	}
 	switch {
 	case pass.EndMicros > latest.Add(life.TTL).UnixMicro(), !life.Admits(pass.Lease, latest):
-		return refusal(dsv.ReasonNotYetValid, "the pass lasts longer than its binding allows: compare the clocks of the nodes")
+		return refusal(dsv.ReasonNotYetValid, "the pass lasts longer than its binding allows: compare the clocks of %s", clocks)
 	case pass.EndMicros <= now.UnixMicro():
-		return refusal(dsv.ReasonExpired, "the pass has ended already: compare the clocks of the nodes")
+		return refusal(dsv.ReasonExpired, "the pass has ended already: compare the clocks of %s", clocks)
 	}
 	return checkLogout(policy, terms.Issuer, pass.Name, t, now)
 }

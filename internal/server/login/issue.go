@@ -12,8 +12,7 @@ import (
 )
 
 const (
-	// spareEndorsements is how many signers of a pass may crash, which gives them new stores, without ending it.
-	spareEndorsements = 2
+	spareEndorsements = auth.SpareEndorsements
 	// maxIssuing is how many logins of one binding a gateway works on at a time, and how many renewals.
 	maxIssuing = 16
 )
@@ -22,16 +21,19 @@ const (
 // node. With an error, the result still names issuer, binding and caller, as far as they are known.
 func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, error) {
 	settings := s.rep.Tokens()
-	named := settings.Policy().IssuerNamed(q.Issuer)
-	if named == nil && q.Issuer != "" {
-		return dsv.Login{}, refusal(dsv.ReasonUnknownIssuer, "the cluster has no issuer %.64q: see dsvctl issuer list", q.Issuer)
+	if err := s.refuseEndToEndJWT(ctx, q.JWT); err != nil {
+		return dsv.Login{}, err
+	}
+	named, err := issuerNamed(settings.Policy(), q.Issuer)
+	if err != nil {
+		return dsv.Login{}, err
 	}
 	t, signature, err := jwt.Parse(q.JWT.Reveal())
 	if err != nil {
 		return admitted{{issuer: named}}.describe(), err
 	}
 	defer signature.Wipe()
-	bindings, err := s.admit(ctx, settings.Policy(), named, q.Binding, t, signature)
+	bindings, err := s.admit(settings.Policy(), applicant{jwt: t, issuer: named, binding: q.Binding, signedBy: s.verifier(ctx, t, signature)})
 	if err != nil {
 		return bindings.describe(), err
 	}
@@ -59,15 +61,18 @@ func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, err
 	}
 
 	chain := auth.NewChain(auth.Chain{Pass: pass, Endorsements: endorsements})
-	l := bindings.describe()
-	l.Roles = bindings.terms().Caller(settings, chain).RoleNames()
-	l.Role = auth.Only(l.Roles)
+	l := describePass(settings, bindings.terms(), pass, t)
 	l.Token = chain.Text(fresh.Secret, s.rep.Quorum().K)
 	l.Accessor = chain.AccessorTextAt(s.rep.Config().Level)
-	l.Caller = chain.CallerID()
-	l.Metadata = metadataOf(first.issuer, t)
 	l.Expires, l.TTL = Lifetime(pass.EndMicros)
 	return l, nil
+}
+
+// verifier returns applicant.signedBy for a JWT that this node has whole.
+func (s *Service) verifier(ctx context.Context, t *jwt.Token, signature dsv.Secret) func(*auth.Issuer) (*jwt.Key, error) {
+	return func(issuer *auth.Issuer) (*jwt.Key, error) {
+		return s.keys.find(ctx, issuer, t, func(k *jwt.Key) bool { return k.Verify(t, signature) })
+	}
 }
 
 // collectEndorsements returns k to k+2 verified signatures of distinct members on a pass or a renewal.

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/dial"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/jwt"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/state"
@@ -106,6 +107,21 @@ func (r *keyring) find(ctx context.Context, issuer *auth.Issuer, t *jwt.Token, s
 		return nil, refusal(dsv.ReasonKey, "the key %.64q of the issuer %s cannot be used: %v", t.KeyID, issuer.Name, set.Unusable[t.KeyID])
 	}
 	return nil, refusal(dsv.ReasonKey, "the issuer %s has no key %.64q for %s", issuer.Name, t.KeyID, t.Algorithm)
+}
+
+// byFingerprint is find for the key under which somebody has made a proof.
+func (r *keyring) byFingerprint(ctx context.Context, issuer *auth.Issuer, t *jwt.Token, fingerprint []byte) (*jwt.Key, error) {
+	return r.find(ctx, issuer, t, func(k *jwt.Key) bool { return k.Fits(t) && bytes.Equal(k.Fingerprint[:], fingerprint) })
+}
+
+// fitting is find for all keys that fit a JWT. With refetch it asks for newer keys even if some fit.
+func (r *keyring) fitting(ctx context.Context, issuer *auth.Issuer, t *jwt.Token, refetch bool) ([]*jwt.Key, error) {
+	_, err := r.find(ctx, issuer, t, func(k *jwt.Key) bool { return !refetch && k.Fits(t) })
+	set, _ := r.current(r.source(issuer))
+	if keyIn(set, func(k *jwt.Key) bool { return k.Fits(t) }) == nil {
+		return nil, err
+	}
+	return lists.Pick(set.Keys, func(k *jwt.Key) (*jwt.Key, bool) { return k, k.Fits(t) }), nil
 }
 
 func keyIn(set *jwt.KeySet, wanted func(*jwt.Key) bool) *jwt.Key {

@@ -45,6 +45,7 @@ type Service struct {
 
 	issuing   limit.Queue // by binding
 	endorsing limit.Queue // by the member that asks
+	proving   limit.Queue // by the address of an end-to-end client
 	renewing  limit.Queue // by rootOf
 	lookingUp limit.Queue // by rootOf
 }

@@ -38,6 +38,9 @@ func (p Protocol) Routes() []api.Route {
 	})
 	return append(native,
 		api.Route{Method: http.MethodGet, Pattern: direct.PathConfig, Guard: api.Signed, Handle: p.config},
+		loginStep(direct.PathLoginKeys, coordinator.DirectLogin.Keys),
+		loginStep(direct.PathLoginTerms, coordinator.DirectLogin.Terms),
+		loginStep(direct.PathLoginEndorse, coordinator.DirectLogin.Endorse),
 		withParts(direct.PathRead, read),
 		withParts(direct.PathStage, stage),
 		withParts(direct.PathCommit, commit),
@@ -60,21 +63,45 @@ func (p Protocol) config(c *api.Call) error {
 // withParts returns a route whose handler gets the message and the parts after it. They are wiped when it returns.
 func withParts[Q any](path string, handle func(*api.Call, coordinator.Holder, Q, [][]byte) error) api.Route {
 	return api.Route{Method: http.MethodPost, Pattern: path, Guard: api.Authenticated, Handle: func(c *api.Call) error {
-		body, err := c.ReadBody(direct.MaxBody, "body")
-		if err != nil {
-			return err
-		}
-		defer body.Wipe()
-		parts, err := direct.Split(body.Reveal())
-		if err != nil {
-			return err
-		}
-		var q Q
-		if err := direct.Decode(parts[0], &q); err != nil {
-			return err
-		}
-		return handle(c, c.Member().Holder(c.Session), q, parts[1:])
+		return receive(c, direct.MaxBody, func(q Q, parts [][]byte) error {
+			return handle(c, c.Member().Holder(c.Session), q, parts)
+		})
 	}}
+}
+
+// loginStep returns a route that needs no caller.
+func loginStep[A any](path string, serve func(coordinator.DirectLogin, context.Context, direct.Login) (A, error)) api.Route {
+	return api.Route{Method: http.MethodPost, Pattern: path, Guard: api.Signed, Handle: func(c *api.Call) error {
+		member, err := c.DirectLogin()
+		if err != nil {
+			return err
+		}
+		return receive(c, direct.MaxLoginBody, func(q direct.Login, _ [][]byte) error {
+			answer, err := serve(member, c.Context(), q)
+			if err == nil && path != direct.PathLoginKeys { // Anybody gets the keys.
+				c.LoggedIn()
+			}
+			return send(c, answer, err)
+		})
+	}}
+}
+
+// receive reads a body of at most limit bytes, calls handle with its message and its other parts, and wipes it.
+func receive[Q any](c *api.Call, limit int, handle func(Q, [][]byte) error) error {
+	body, err := c.ReadBody(limit, "body")
+	if err != nil {
+		return err
+	}
+	defer body.Wipe()
+	parts, err := direct.Split(body.Reveal())
+	if err != nil {
+		return err
+	}
+	var q Q
+	if err := direct.Decode(parts[0], &q); err != nil {
+		return err
+	}
+	return handle(q, parts[1:])
 }
 
 // plain returns a route that takes one message and answers with one.

@@ -16,22 +16,8 @@ func (c call) login() error {
 	if err := c.credentialBody("jwt", &q.JWT, map[string]any{"issuer": &q.Issuer, "binding": &q.Binding}); err != nil {
 		return err
 	}
-	q.Issuer, q.Binding = c.loginNames(q.Issuer, q.Binding)
+	q.Issuer, q.Binding = auth.LoginNames(q.Issuer, q.Binding, c.Coord.HasIssuer)
 	return c.replyToken(c.Coord.Login(c.Context(), q))
-}
-
-// loginNames finds where the issuer ends in ISSUER/NAME. Clients cut that at some slash, but an issuer's name can
-// have slashes too. Where both readings name an issuer, the one with a binding counts, as it gives fewer rights.
-func (c call) loginNames(issuer, binding string) (string, string) {
-	if issuer == "" || binding == "" {
-		return issuer, binding
-	}
-	path := auth.BindingPath(issuer, binding)
-	issuer, binding, _ = auth.CutBindingPath(path)
-	if !c.Coord.HasIssuer(issuer) && c.Coord.HasIssuer(path) {
-		return path, ""
-	}
-	return issuer, binding
 }
 
 // loginAppRole is POST /v1/login/approle.

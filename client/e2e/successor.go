@@ -1,0 +1,56 @@
+package e2e
+
+import (
+	"crypto/ed25519"
+	"maps"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/request"
+)
+
+func (s *session) As(token dsv.Secret) (client.Holders, error) {
+	signer, err := auth.ParseSigner("", token.Reveal()) // Its key and its name are the same in every cluster.
+	if err != nil {
+		return nil, dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "no usable identity: the token is missing, cut off or mistyped")
+	}
+	next := s.successor(signer.Key())
+	next.setToken(token, signer)
+	return next, nil
+}
+
+// successor returns a session that connects with another key. It keeps the confirmed CONFIG, and with it the lowest
+// epoch that the client accepts, and the addresses of the members.
+func (s *session) successor(key ed25519.PrivateKey) *session {
+	next := s.transport.newSession(s.cfg)
+	next.tls = direct.ClientTLS(key)
+	next.usual.Store(s.usual.Load())
+	if active := s.active.Load(); active != nil { // From then on, pinned no longer changes.
+		next.pinned = next.clusterOf(s.pinned.Config)
+		next.active.Store(next.clusterOf(active.Config))
+	}
+	s.mu.Lock()
+	links := maps.Clone(s.links)
+	s.mu.Unlock()
+	for memberKey, old := range links {
+		l := next.linkTo(memberKey)
+		l.troubled.Store(old.troubled.Load())
+		old.mu.Lock()
+		l.addresses = slices.Clone(old.addresses)
+		old.mu.Unlock()
+	}
+	return next
+}
+
+// setToken gives a successor the token of its key. Requests of a login may still run, since they name no token.
+func (s *session) setToken(token dsv.Secret, signer *auth.Signer) {
+	s.cfg.Token = token
+	s.name = signer.Name()
+	s.author = request.Author{ID: "token:" + signer.ID, Chain: signer.Chain}
+	if signer.Chain != nil {
+		s.author.ID = signer.Chain.CallerID()
+	}
+}

@@ -1,0 +1,65 @@
+package auth
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dsvault/dsv"
+)
+
+// A gateway that has seen a JWT can log in with it. These rules keep the JWTs of end-to-end issuers apart from all that
+// gateways see. The log applies them, so a change needs a level.
+
+// EndToEndLoginLevel is the level of records from which an issuer can be end-to-end.
+const EndToEndLoginLevel = 7
+
+// ErrEndToEndLoginLevel refuses an end-to-end issuer or login below EndToEndLoginLevel.
+var ErrEndToEndLoginLevel = dsv.Invalid("", "end-to-end logins need level 7: upgrade all nodes, then run dsvctl log upgrade")
+
+func checkEndToEndAudience(audience string) error {
+	if audience == "dsv" {
+		return dsv.Invalid("audience", "is that of ordinary logins, whose JWTs gateways see: use another, such as "+dsv.EndToEndAudience)
+	}
+	return checkText("audience", audience)
+}
+
+// CheckSameMode refuses an update that changes the mode or the audience of an issuer.
+func CheckSameMode(next, last *Issuer) error {
+	switch {
+	case next.EndToEnd && !last.EndToEnd:
+		return dsv.Invalid("", fmt.Sprintf("the issuer %s is an ordinary one, and stays so: create an end-to-end issuer beside it", last.Name))
+	case next.EndToEnd != last.EndToEnd, next.Audience != last.Audience:
+		return dsv.Invalid("", fmt.Sprintf("the issuer %s is end-to-end with the audience %q, and stays so: give that audience and "+
+			"--end-to-end, or end_to_end: true in a file, with dsvctl 0.5 or later", last.Name, last.Audience))
+	}
+	return nil
+}
+
+// CheckBindingMode refuses a binding that does not fit the mode of its own issuer, or that would have gateways see the
+// JWTs of another.
+func CheckBindingMode(b dsv.Binding, own *Issuer, all []*Issuer) error {
+	path := BindingPath(b.Issuer, b.Name)
+	switch {
+	case !own.EndToEnd:
+	case !slices.Equal(b.Audiences, []string{own.Audience}):
+		return dsv.Invalid("", fmt.Sprintf("the binding %s needs the audience of its end-to-end issuer, and no other: give --audience %q",
+			path, own.Audience))
+	case b.MaxTTLSeconds != 0 || b.PeriodSeconds != 0:
+		return dsv.Invalid("", fmt.Sprintf("the binding %s can have no max ttl and no period: "+
+			"an end-to-end login is never renewed, since its client logs in again", path))
+	default:
+		return nil
+	}
+	for _, other := range all {
+		if other.EndToEnd && other.Issuer == own.Issuer && slices.Contains(b.Audiences, other.Audience) {
+			return dsv.Invalid("", fmt.Sprintf("the ordinary binding %s and the end-to-end issuer %s cannot share the audience %q, "+
+				"since gateways would see its JWTs: give the end-to-end issuer one that nothing else has used", path, other.Name, other.Audience))
+		}
+	}
+	return nil
+}
+
+// HasEndToEndAudience reports whether an issuer is end-to-end, and its audience is the only one in the claims of a JWT.
+func HasEndToEndAudience(i *Issuer, claims map[string]any) bool {
+	return i.EndToEnd && slices.Equal(ClaimValues(claims, "aud"), []string{i.Audience})
+}

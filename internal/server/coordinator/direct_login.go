@@ -1,0 +1,54 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/login"
+)
+
+// DirectLogin serves the steps of an end-to-end login, and tells the request's trail of each that ends it.
+type DirectLogin struct {
+	c     *Coordinator
+	steps login.Direct
+}
+
+// DirectLogin returns this node as it serves an end-to-end client that has no token yet.
+func (c *Coordinator) DirectLogin(d *Direct, address string) (DirectLogin, error) {
+	d.Config = c.rep.Config().Sum
+	return DirectLogin{c, c.cfg.Logins.Direct(d.Key, address)}, c.rep.Health().CanAuthenticate()
+}
+
+// Keys is [login.Direct.Keys].
+func (l DirectLogin) Keys(ctx context.Context, q direct.Login) ([][]byte, error) {
+	keys, err := l.steps.Keys(ctx, q)
+	return keys, l.failure(ctx, dsv.Login{}, err)
+}
+
+// Terms is [login.Direct.Terms].
+func (l DirectLogin) Terms(ctx context.Context, q direct.Login) (direct.LoginTerms, error) {
+	terms, err := l.steps.Terms(ctx, q)
+	return terms, l.failure(ctx, terms.Login, err)
+}
+
+// Endorse is [login.Direct.Endorse].
+func (l DirectLogin) Endorse(ctx context.Context, q direct.Login) ([]byte, error) {
+	signature, described, err := l.steps.Endorse(ctx, q)
+	if err != nil {
+		return nil, l.failure(ctx, described, err)
+	}
+	describeLogin(ctx, "jwt", described, nil)
+	return signature, nil
+}
+
+// failure records the error of a step, and returns it as the client gets it. It returns nil for nil.
+func (l DirectLogin) failure(ctx context.Context, known dsv.Login, err error) error {
+	if err == nil {
+		return nil
+	}
+	describeLogin(ctx, "jwt", known, err)
+	return cmp.Or(l.c.rep.Health().Refusal(health.TokensUnread), err)
+}

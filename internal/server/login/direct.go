@@ -1,0 +1,170 @@
+package login
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/jwt"
+	"github.com/dsvault/dsv/internal/server/peer"
+)
+
+// maxProving is how many proofs from one address a member verifies at a time.
+const maxProving = 2
+
+// Direct is a member's part in the login of an end-to-end client, which does the work of the gateway itself. Anybody
+// can be that client, so no step looks at a binding before it has verified a proof.
+type Direct struct {
+	s       *Service
+	key     ed25519.PublicKey
+	address string
+}
+
+// Direct returns this node as it serves a connection from an address, on which the client has proved to have a key.
+func (s *Service) Direct(key ed25519.PublicKey, address string) Direct {
+	return Direct{s, key, address}
+}
+
+// Keys returns the sorted public keys of end-to-end issuers that may have signed a JWT.
+func (d Direct) Keys(ctx context.Context, q direct.Login) ([][]byte, error) {
+	policy := d.s.rep.Tokens().Policy()
+	a, err := d.applicant(ctx, policy, q, nil)
+	if err != nil {
+		return nil, err
+	}
+	issuers, err := a.issuers(policy)
+	if err != nil {
+		return nil, err
+	}
+	keys := make([][]*jwt.Key, len(issuers))
+	errs := make([]error, len(issuers))
+	lists.AtOnce(issuers, func(i int, issuer *auth.Issuer) {
+		keys[i], errs[i] = d.s.keys.fitting(ctx, issuer, a.jwt, q.Refetch)
+	})
+	if !slices.Contains(errs, nil) {
+		return nil, errs[mainFailure(errs)]
+	}
+	encoded := lists.Map(slices.Concat(keys...), func(k *jwt.Key) []byte { return k.DER })
+	slices.SortFunc(encoded, bytes.Compare)
+	return encoded, nil
+}
+
+// Terms returns the pass that a JWT is good for. With an error, the result still names issuer, binding and caller, as
+// far as they are known.
+func (d Direct) Terms(ctx context.Context, q direct.Login) (direct.LoginTerms, error) {
+	settings := d.s.rep.Tokens()
+	a, err := d.applicant(ctx, settings.Policy(), q, d.key)
+	if err != nil {
+		return direct.LoginTerms{}, err
+	}
+	bindings, err := d.s.admit(settings.Policy(), a)
+	if err != nil {
+		return direct.LoginTerms{Login: bindings.describe()}, withoutClock(err)
+	}
+	pass := bindings.pass(settings.Revision(), [ed25519.PublicKeySize]byte{})
+	pass.EndMicros = 1 // A pass without any end is malformed.
+	stores := map[dsv.NodeID][]byte{}
+	for member, store := range d.s.rep.SettledStores() {
+		stores[member] = store[:]
+	}
+	terms := bindings.terms()
+	return direct.LoginTerms{
+		Pass:   pass.Bytes(),
+		TTL:    terms.Lifetime().TTL,
+		Stores: stores,
+		Login:  describePass(settings, terms, pass, a.jwt),
+	}, nil
+}
+
+// Endorse is [Service.Endorse] for a pass that has the connection's key. The request must name its issuer.
+func (d Direct) Endorse(ctx context.Context, q direct.Login) (signature []byte, l dsv.Login, _ error) {
+	pass, err := auth.ParsePass(q.Pass)
+	if err != nil || q.Issuer == "" {
+		return nil, l, direct.ErrMalformed
+	}
+	if !bytes.Equal(pass.Key[:], d.key) {
+		return nil, l, refusal(dsv.ReasonSignature, "the pass has another key than this connection")
+	}
+	if err := peer.AwaitSettings(ctx, d.s.rep, pass.Settings); err != nil {
+		return nil, l, err
+	}
+	settings := d.s.rep.Tokens()
+	q.Binding = "" // The pass names the bindings.
+	a, err := d.applicant(ctx, settings.Policy(), q, q.Pass)
+	if err != nil {
+		return nil, l, err
+	}
+	if _, err := a.issuers(settings.Policy()); err != nil {
+		return nil, l, err
+	}
+	if _, err := a.signedBy(a.issuer); err != nil {
+		return nil, l, err
+	}
+	terms, err := d.s.termsOf(settings, pass)
+	if err != nil || terms.Issuer.ID != a.issuer.ID {
+		return nil, l, errTermsChanged
+	}
+	if err := checkPass(settings.Policy(), pass, terms, a.jwt, time.Now()); err != nil {
+		return nil, l, withoutClock(err)
+	}
+	return d.s.rep.Identity().Endorse(q.Pass), describePass(settings, terms, pass, a.jwt), nil
+}
+
+// applicant reads a request whose proof counts only if it was made for boundTo.
+func (d Direct) applicant(ctx context.Context, policy *auth.Policy, q direct.Login, boundTo []byte) (applicant, error) {
+	name, binding := auth.LoginNames(q.Issuer, q.Binding, func(name string) bool { return policy.IssuerNamed(name) != nil })
+	named, err := issuerNamed(policy, name)
+	if err != nil {
+		return applicant{}, err
+	}
+	t, err := jwt.ParseUnsigned([]byte(q.UnsignedJWT))
+	if err != nil {
+		return applicant{}, err
+	}
+	signedBy := func(issuer *auth.Issuer) (*jwt.Key, error) {
+		key, err := d.s.keys.byFingerprint(ctx, issuer, t, q.Key)
+		if err != nil {
+			return nil, err
+		}
+		release, err := d.s.proving.Acquire(ctx, d.address, 1, maxProving)
+		if err != nil {
+			return nil, errBusy
+		}
+		defer release()
+		if !key.VerifyProof(t, q.Proof, jwt.Context{Cluster: d.s.rep.ClusterID(), Pass: boundTo}) {
+			return nil, refusal(dsv.ReasonSignature, "the client does not prove to have the JWT's signature")
+		}
+		return key, nil
+	}
+	return applicant{jwt: t, issuer: named, binding: binding, endToEnd: true, signedBy: signedBy}, nil
+}
+
+// clockless has texts for the reasons of [jwt.Token.CheckTimes], whose own say how far a time lies from now.
+var clockless = map[dsv.Code]string{
+	dsv.ReasonExpired:     "the JWT has expired: get a new one",
+	dsv.ReasonNotYetValid: "the JWT is not valid yet: compare the clocks of issuer and nodes",
+	dsv.ReasonTooOld:      "the JWT was issued longer ago than the binding allows: get a new one",
+}
+
+// withoutClock words a refusal alike at members whose clocks differ, since the client believes only k equal ones.
+func withoutClock(err error) error {
+	if dsv.CodeOf(err) != dsv.CodeLoginRefused {
+		return err
+	}
+	var faults []dsv.Fault
+	for _, fault := range dsv.AsError(err).Faults {
+		if text, found := clockless[fault.Code]; found && fault.Name != "" {
+			fault.Detail = text
+		}
+		if !slices.Contains(faults, fault) {
+			faults = append(faults, fault)
+		}
+	}
+	return dsv.LoginRefused(faults[0], faults[1:]...)
+}
