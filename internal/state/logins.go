@@ -4,10 +4,14 @@ import "encoding/binary"
 
 // The prefixes of the rows that a node keeps for logins. The package comment describes them.
 const (
+	ExposureRows   = "rje"
 	IssuerKeyRows  = "rjk"
 	RenewalRows    = "rjn"
 	RevocationRows = "rjr"
 )
+
+// ExposureKey holds that this node has seen an end-to-end credential, which a hash identifies.
+func ExposureKey(id [32]byte) []byte { return append([]byte(ExposureRows), id[:]...) }
 
 // IssuerKeysKey holds the key set that this node last fetched from a source, which a hash identifies.
 func IssuerKeysKey(source [32]byte) []byte { return append([]byte(IssuerKeyRows), source[:]...) }

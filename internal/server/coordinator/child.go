@@ -97,7 +97,7 @@ func (c *Coordinator) LookupToken(ctx context.Context, s *Session, ref dsv.Token
 	if err != nil {
 		return Bearer{}, err
 	}
-	caller, err := c.callerOf(ctx, signer, chain)
+	caller, err := c.callerOfRef(ctx, ref, signer, chain)
 	if dsv.KindOf(err) == dsv.KindUnauthenticated {
 		return Bearer{}, request.ErrNoToken
 	}
@@ -116,7 +116,7 @@ func (c *Coordinator) RevokeToken(ctx context.Context, s *Session, ref dsv.Token
 	if chain != signer.Chain && c.rep.Config().Level < auth.ChildrenLevel {
 		return errChildrenLevel
 	}
-	_, err = c.callerOf(ctx, signer, chain)
+	_, err = c.callerOfRef(ctx, ref, signer, chain)
 	switch {
 	case err == nil && chain == nil:
 		return errStaticToken
@@ -131,6 +131,15 @@ func (c *Coordinator) RevokeToken(ctx context.Context, s *Session, ref dsv.Token
 	// A note that this node has is sent again, since an earlier try may have reached too few members.
 	s.describeRevocation(chain)
 	return c.cfg.Logins.Revoke(ctx, signer, chain)
+}
+
+// callerOfRef is callerOf for what resolve has returned. The text of an end-to-end token is exposed in a body too.
+func (c *Coordinator) callerOfRef(ctx context.Context, ref dsv.TokenRef, signer *auth.Signer, chain *auth.Chain) (*auth.Caller, error) {
+	caller, err := c.callerOf(ctx, signer, chain)
+	if err == nil && caller.EndToEnd && ref.Token.Len() > 0 {
+		c.cfg.Logins.NoteExposedToken(ctx, caller, signer)
+	}
+	return caller, err
 }
 
 // resolve returns the chain of the token that ref names, which is nil for a static one, and the signer that may act

@@ -77,6 +77,7 @@ func (c *Coordinator) Authenticate(ctx context.Context, token dsv.Secret) (*Sess
 		return nil, cmp.Or(c.rep.Health().Refusal(health.TokensUnread), err)
 	}
 	if err := authorizeBearer(caller); err != nil {
+		c.cfg.Logins.NoteExposedToken(ctx, caller, signer)
 		return nil, err
 	}
 	if !cached {

@@ -64,6 +64,7 @@ func init() {
 	advise("Keep that node's disk until its audit records are copied.", AuditUncopied)
 	advise("Check the disk and the permissions of that node's audit directory.", AuditFailing)
 	advise("Check that the node reaches the issuer, and trusts its certificate.", IssuerKeys)
+	advise("Give its client a new credential, and end this one with the command that dsvctl status names.", CredentialExposed)
 	advise("Install a released dsvnode, or one from make build.", BadgerUnpatched)
 	advise("Wait, if it has just started: dsvctl status --addr with its address shows the progress.", MemberSealed)
 	advise("Start what is down, or check its network. Stop no other node meanwhile.", MemberDown)

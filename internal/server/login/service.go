@@ -38,6 +38,7 @@ type Service struct {
 
 	keys     *keyring
 	notes    *notes
+	exposed  exposures
 	sources  noteSources
 	verified *lru.Cache[string, *verifiedChain] // by the encoded chain
 	settled  atomic.Pointer[settledStores]
@@ -61,7 +62,7 @@ func New(cfg Config) (*Service, error) {
 		verified: crypt.Must(lru.New[string, *verifiedChain](maxVerified)),
 	}
 	s.keys = newKeyring(s.rep, s.tasks, cfg.Dial, s.logger)
-	if err := errors.Join(s.rep.View(s.keys.load), s.rep.View(s.notes.load)); err != nil {
+	if err := errors.Join(s.rep.View(s.keys.load), s.rep.View(s.notes.load), s.rep.View(s.exposed.load)); err != nil {
 		return nil, err
 	}
 	cfg.Peers.Logins = s
@@ -75,7 +76,7 @@ func (s *Service) Close() { s.tasks.Close() }
 func (s *Service) upkeep(ctx context.Context) {
 	for sleep.For(ctx, upkeepEvery) {
 		s.forgetExpired()
-		err := errors.Join(s.notes.sweep(ctx), s.keys.upkeep(ctx))
+		err := errors.Join(s.notes.sweep(ctx), s.keys.upkeep(ctx), s.sweepExposures(ctx))
 		if err != nil && ctx.Err() == nil {
 			s.logger.Warn("cannot delete what expired logins have left in the store", "err", err)
 		}

@@ -161,7 +161,7 @@ func (n *Node) findings() []*health.Finding {
 	if f := n.failingIssuers(); f != nil {
 		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
 	}
-	for _, f := range n.auditFindings() {
+	for _, f := range slices.Concat(n.exposedCredentials(), n.auditFindings()) {
 		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
 	}
 	if n.hasUnpatchedStore() {
@@ -186,6 +186,15 @@ func (n *Node) failingIssuers() *health.Finding {
 		return nil
 	}
 	return o.logins.Finding()
+}
+
+// exposedCredentials returns the findings about the end-to-end credentials that this node has seen.
+func (n *Node) exposedCredentials() []*health.Finding {
+	o := n.opened.Load()
+	if o == nil {
+		return nil
+	}
+	return o.logins.Exposed()
 }
 
 // settled reports whether this node may call itself whole: it has compared its state with the others, and is not
