@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/policyfile"
 )
 
 func accessLogout(a *app) *cobra.Command {
@@ -20,6 +21,7 @@ func accessLogout(a *app) *cobra.Command {
 		Long: `End all logins of one caller with their child tokens, or one login or child by its
 accessor. Nobody else's end. NAME is the name that whoami, histories and the audit
 log show. If bindings name the caller by different claims, log out each name.
+If the provider has an ordinary and an end-to-end issuer, this acts on both.
 
 JWTs that the issuer gave that caller before are refused from now on. Only the
 issuer can stop new ones: remove the person there first.
@@ -48,7 +50,13 @@ If --addr names several nodes, two must confirm it, as for token revoke.`,
 		if err != nil {
 			return err
 		}
-		if err := a.withSigner(func(sign signer) error { return a.putLogout(cmd.Context(), s, sign) }); err != nil {
+		err = a.withSigner(func(sign signer) error {
+			if err := a.putLogout(cmd.Context(), s, sign); err != nil || target.Accessor != "" {
+				return err
+			}
+			return logOutAtTwins(cmd.Context(), a, target, sign)
+		})
+		if err != nil {
 			return err
 		}
 		if target.Accessor == "" {
@@ -67,6 +75,32 @@ If --addr names several nodes, two must confirm it, as for token revoke.`,
 	cmd.MarkFlagsMutuallyExclusive("accessor", "issuer")
 	cmd.MarkFlagsMutuallyExclusive("accessor", "name")
 	return cmd
+}
+
+// logOutAtTwins repeats the logout of a name at the same provider's issuers of the other mode.
+func logOutAtTwins(ctx context.Context, a *app, done auth.LogoutTarget, sign signer) error {
+	var items []policyfile.Item
+	err := a.keepOrdinaryToken()
+	if err == nil {
+		items, err = a.policyItems(ctx)
+	}
+	if err != nil {
+		a.note("the issuers could not be listed: if this provider has an ordinary and an end-to-end one, repeat this for the other")
+		return nil
+	}
+	for _, twin := range policyfile.IssuersIn(items).Twins(done.Issuer) {
+		target := auth.LogoutTarget{Issuer: twin, Name: done.Name}
+		s, err := auth.LogoutSetting(target, 0)
+		if err == nil {
+			err = a.putLogout(ctx, s, sign)
+		}
+		if err != nil {
+			a.note("logged out %v, but not yet %v: run this again", done, target)
+			return err
+		}
+		a.note("also logged out %v", target)
+	}
+	return nil
 }
 
 // putLogout sends a first logout, and sends it again with the right revision if the cluster has earlier ones.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/policyfile"
@@ -66,7 +67,7 @@ func newBindingFlags(f *pflag.FlagSet) policyfile.Spec {
 	values(&s.Email, "email", "a person's verified address, or *@DOMAIN")
 	values(&s.Group, "group", "an entry of the claim groups")
 	f.StringArrayVar(&flags.claims, "claim", nil, "any other claim, as NAME=VALUE or /JSON/POINTER=VALUE")
-	values(&s.Audience, "audience", "the claim aud; for people, the client ID (default "+client.DefaultAudience+")")
+	values(&s.Audience, "audience", "the claim aud; for people, the client ID (default "+client.DefaultAudience+", end to end "+dsv.EndToEndAudience+")")
 	f.StringVar(&s.NameClaim, "name-claim", "", "claim that names the caller (default sub, or email with --email)")
 	f.DurationVar(&s.TTL, "ttl", auth.DefaultTTL, "how long a login lasts; 24h at most")
 	f.DurationVar(&s.MaxTTL, "max-ttl", 0, "let renewals extend a login, up to this long after it began")

@@ -40,7 +40,7 @@ With a FILE of dsvctl context export, show what that trusts, and save it as a ne
 context. A file never changes a context that exists.
 
 With --fingerprint the context is end-to-end: no node sees its token or a value.
-That takes a token of dsvctl token create --end-to-end. Audit queries, status
+That takes an end-to-end token, or a login at an end-to-end issuer. Audit queries, status
 and administration need a gateway, and use --gateway-token-file.`,
 		Example: `  dsvctl context add prod.yaml
   dsvctl context add prod --addr https://n1:8400,https://n2:8400 --ca ca.crt

@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/oidc"
 	"github.com/dsvault/dsv/internal/cli/output"
@@ -88,10 +87,9 @@ func (x *contextExporter) choose(list []string) (err error) {
 
 // login returns the provider that dsvctl login would ask, or nil. The binding stays out, since it picks one person's roles.
 func (x *contextExporter) login() (*contexts.Login, error) {
+	x.set.fingerprint = x.set.context.Fingerprint // The context may be another than the one in use.
 	l := loginRun{app: x.app, way: savedlogin.Entry{Provider: x.provider}, device: true}
-	if x.set.context.Fingerprint == "" {
-		l.chooseWay()
-	}
+	l.chooseWay()
 	p := l.way.Provider
 	switch {
 	case p.URL == "" && (x.provider.ClientID != "" || x.provider.CAFile != ""):
@@ -102,7 +100,7 @@ func (x *contextExporter) login() (*contexts.Login, error) {
 		x.note("note: the client secret is left out. Colleagues need url and client_secret under login.provider of their config.yaml")
 	}
 	ca, err := contexts.ReadCertificates(p.CAFile)
-	return &contexts.Login{Provider: p.URL, ClientID: cmp.Or(p.ClientID, client.DefaultAudience), Scopes: p.Scopes, CA: ca}, err
+	return &contexts.Login{Provider: p.URL, ClientID: cmp.Or(p.ClientID, x.set.defaultClientID()), Scopes: p.Scopes, CA: ca}, err
 }
 
 // describeExport returns all that a context of this file trusts. Sender and receiver see the same text, and can compare it.

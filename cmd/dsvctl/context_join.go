@@ -80,7 +80,7 @@ func (d *contextAdder) join(ctx context.Context, list []string) error {
 	}
 	switch {
 	case e.Login != nil:
-		d.note("To log in, run: dsvctl login --context %s%s", e.Name, d.rememberProvider(ctx, &before, e.Addr, provider))
+		d.note("To log in, run: dsvctl login --context %s%s", e.Name, d.rememberProvider(ctx, &before, e, provider))
 	case c.TokenFile == "":
 		d.note("Once you have a token, run: dsvctl context add %s --update --token-file FILE", e.Name)
 	}
@@ -112,9 +112,13 @@ func (d *contextAdder) checkSeparate(s *contexts.Set, e contexts.Export) error {
 		return dsv.E(dsv.KindConflict, dsv.CodeExists, "the context "+e.Name+" exists already, and a file never changes one. "+
 			"Choose another name with dsvctl context add NAME FILE, or first run dsvctl context delete "+e.Name)
 	}
-	saved, loggedIn := savedlogin.For(e.Addr, d.getenv, func(string, ...any) {}).Load()
+	saved, loggedIn := savedlogin.For(e.Addr, d.getenv, func(string, ...any) {}).InMode(e.Fingerprint).Load()
 	if loggedIn && !addrs(saved.Addr).Covers(e.Addr) {
-		return usage("your saved login would go to addresses that only this file names: first run dsvctl logout --addr " + saved.Addr[0])
+		logout := "dsvctl logout --addr " + saved.Addr[0]
+		if e.Fingerprint != "" {
+			logout = "dsvctl logout in your end-to-end context of " + saved.Addr[0]
+		}
+		return usage("your saved login would go to addresses that only this file names: first run " + logout)
 	}
 	return nil
 }
@@ -130,10 +134,11 @@ func (d *contextAdder) confirmTrust(ctx context.Context, e contexts.Export) erro
 
 // rememberProvider saves the provider for dsvctl login. Logins belong to addresses, so it saves none for a cluster that
 // the user knows already. It returns the flags that dsvctl login then needs.
-func (d *contextAdder) rememberProvider(ctx context.Context, before *contexts.Set, addr addrs, p oidc.Config) string {
+func (d *contextAdder) rememberProvider(ctx context.Context, before *contexts.Set, e contexts.Export, p oidc.Config) string {
+	addr := e.Addr
 	sharesAddress := func(name string) bool { return before.Contexts[name].Addr.Overlaps(addr) }
 	isKnown := d.set.Addr.Overlaps(addr) || slices.ContainsFunc(before.Names(), sharesAddress)
-	if !isKnown && savedlogin.For(addr, d.getenv, d.note).SetFirstProvider(ctx, p) {
+	if !isKnown && savedlogin.For(addr, d.getenv, d.note).InMode(e.Fingerprint).SetFirstProvider(ctx, p) {
 		return ""
 	}
 	flags := fmt.Sprintf(" --provider '%s' --client-id '%s'", p.URL, p.ClientID)

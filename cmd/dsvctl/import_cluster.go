@@ -113,9 +113,6 @@ func (a *app) contextClient(name, tokenFile string) (*client.Client, error) {
 	other := *a
 	other.set = settings{options: options{Addr: named.Addr, CA: named.CA, TokenFile: cmp.Or(tokenFile, named.TokenFile), Timeout: a.set.Timeout}}
 	other.set.fingerprint = named.Fingerprint
-	if !other.set.hasToken() && named.Fingerprint != "" {
-		return nil, usage("the end-to-end context " + name + " has no token: give --source-token-file")
-	}
 	if !other.set.hasToken() {
 		saved := other.savedLogins()
 		login, found := saved.Load()

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/policyfile"
 )
@@ -16,8 +17,12 @@ var issuerNoun = policyNoun{
 its name is the mount: auth/NAME/login.
 
 Each node fetches the issuer's public keys by itself, through OpenID discovery or
-from --jwks-url. If the nodes cannot reach the issuer, give --keys-file.`,
+from --jwks-url. If the nodes cannot reach the issuer, give --keys-file.
+
+Logins under a protected prefix need a second issuer, with --end-to-end. Its JWTs
+have an audience of their own, which no gateway may see. Neither can be changed later.`,
 	example: `  dsvctl issuer create github
+  dsvctl issuer create github-e2e --end-to-end
   dsvctl issuer create gitlab --url https://gitlab.example.com
   kubectl get --raw /openid/v1/jwks >keys.json
   dsvctl issuer create kubernetes --keys-file keys.json
@@ -35,6 +40,8 @@ from --jwks-url. If the nodes cannot reach the issuer, give --keys-file.`,
 		f.StringVar(&s.JWKSURL, "jwks-url", "", "address of its JSON Web Key Set or SPIFFE bundle")
 		f.StringVar(&s.KeysFile, "keys-file", "", "file with its JSON Web Key Set, SPIFFE bundle or PEM public keys")
 		f.StringVar(&s.CAFile, "ca-file", "", "file with the CA of the issuer's web server, PEM")
+		f.BoolVar(&s.EndToEnd, "end-to-end", false, "serve only clients with a fingerprint, whose JWTs and tokens no node sees")
+		f.StringVar(&s.Audience, "audience", "", "with --end-to-end, the sole claim aud of its JWTs (default "+dsv.EndToEndAudience+")")
 		return s
 	},
 }

@@ -48,7 +48,11 @@ with the first of these:
   /var/run/secrets/dsv/token   a pod's projected service account token
   SPIFFE_ENDPOINT_SOCKET       a JWT-SVID from the Workload API
 
-DSV_BINDING names the binding, and DSV_AUDIENCE the audience (default dsv).`,
+DSV_BINDING names the binding, and DSV_AUDIENCE the audience (default dsv).
+
+With a fingerprint, the login goes through an end-to-end issuer, and no node sees
+the JWT's signature or the token. Audience and client ID are then dsv-e2e by default,
+and a pod's token is /var/run/secrets/dsv-e2e/token.`,
 		Example: `  dsvctl login --provider https://login.example.com --client-id dsv
   dsvctl login --device
   dsvctl login github/deploy --explain`,
@@ -80,6 +84,7 @@ DSV_BINDING names the binding, and DSV_AUDIENCE the audience (default dsv).`,
 func (l *loginRun) run(ctx context.Context) error {
 	overruled := l.set.hasToken() || l.namesJWT()
 	l.set.dropCredentials()
+	l.set.logsIn = true
 	c, err := l.client()
 	if err != nil {
 		return err
@@ -141,12 +146,20 @@ func (l *loginRun) chooseWay() {
 		p.URL = cmp.Or(p.URL, l.set.Login.Provider.URL)
 	}
 	p.URL = cmp.Or(p.URL, last.Provider.URL)
+	if l.set.fingerprint != "" && p.URL != "" { // The client ID of config.yaml is that of the ordinary mode.
+		if p.URL == last.Provider.URL {
+			p.ClientID = cmp.Or(p.ClientID, last.Provider.ClientID)
+		}
+		p.ClientID = cmp.Or(p.ClientID, l.set.defaultClientID())
+	}
 	for _, known := range []oidc.Config{l.set.Login.Provider, last.Provider} {
 		if known.URL != p.URL {
 			continue
 		}
 		p.ClientID = cmp.Or(p.ClientID, known.ClientID)
-		p.ClientSecret = cmp.Or(p.ClientSecret, known.ClientSecret)
+		if l.set.fingerprint == "" || known.ClientID == p.ClientID {
+			p.ClientSecret = cmp.Or(p.ClientSecret, known.ClientSecret)
+		}
 		p.CAFile = cmp.Or(p.CAFile, known.CAFile)
 		if p.Scopes == nil {
 			p.Scopes = known.Scopes
@@ -178,7 +191,7 @@ func (l *loginRun) jwt(ctx context.Context) (dsv.Secret, error) {
 
 // askProvider takes the person through the browser flow or the device flow.
 func (l *loginRun) askProvider(ctx context.Context) (dsv.Secret, error) {
-	l.way.Provider.ClientID = cmp.Or(l.way.Provider.ClientID, client.DefaultAudience)
+	l.way.Provider.ClientID = cmp.Or(l.way.Provider.ClientID, l.set.defaultClientID())
 	provider, err := oidc.Discover(ctx, l.way.Provider)
 	if err != nil {
 		return dsv.Secret{}, err
@@ -215,6 +228,7 @@ An administrator ends the logins of somebody else with dsvctl access logout.`,
 func (a *app) logout(ctx context.Context) error {
 	last, found := a.savedLogins().Load()
 	a.set.dropCredentials()
+	a.set.logsIn = true
 	a.set.token = dsv.SecretOf([]byte(last.Token))
 	c, err := a.client()
 	if err != nil {

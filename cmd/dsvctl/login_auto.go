@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/client/spiffe"
 	"github.com/dsvault/dsv/internal/cli/oidc"
@@ -20,6 +21,10 @@ type loginOptions struct {
 // saved it, or with the JWT of the job, pod or SPIFFE workload that it runs in.
 func (a *app) loadLogin(file loginOptions) {
 	s := &a.set
+	s.fingerprint = cmp.Or(a.getenv("DSV_FINGERPRINT"), s.context.Fingerprint)
+	if s.fingerprint != "" { // The binding and the audience of config.yaml are those of the ordinary mode.
+		file = loginOptions{Audience: dsv.EndToEndAudience, Provider: file.Provider}
+	}
 	s.Login = loginOptions{
 		Binding:  cmp.Or(a.getenv("DSV_BINDING"), file.Binding),
 		Audience: cmp.Or(a.getenv("DSV_AUDIENCE"), file.Audience),
@@ -41,18 +46,30 @@ func (a *app) loadLogin(file loginOptions) {
 
 func (a *app) savedLogins() savedlogin.File {
 	if a.set.context.Name != "" { // Its login also counts if --addr picks one of its nodes.
-		return savedlogin.For(a.set.context.Addr, a.getenv, a.note)
+		return savedlogin.For(a.set.context.Addr, a.getenv, a.note).InMode(a.set.fingerprint)
 	}
-	return savedlogin.For(a.set.Addr, a.getenv, a.note)
+	return savedlogin.For(a.set.Addr, a.getenv, a.note).InMode(a.set.fingerprint)
 }
 
 func (s *settings) hasToken() bool { return s.token.Len() > 0 || s.TokenFile != "" }
+
+// defaultClientID returns the ID that the mode's application has at a provider, unless another is named.
+func (s *settings) defaultClientID() string {
+	if s.fingerprint != "" {
+		return dsv.EndToEndAudience
+	}
+	return client.DefaultAudience
+}
 
 func (a *app) namesJWT() bool { return a.getenv("DSV_JWT") != "" || a.getenv("DSV_JWT_FILE") != "" }
 
 // workloadJWT returns the source of JWTs that the environment offers, or nil.
 func (a *app) workloadJWT() client.JWTSource {
-	source := client.JWTFromEnv(a.getenv, a.set.Login.Audience)
+	find := client.JWTFromEnv
+	if a.set.fingerprint != "" {
+		find = client.EndToEndJWTFromEnv
+	}
+	source := find(a.getenv, a.set.Login.Audience)
 	if agent := a.getenv("SPIFFE_ENDPOINT_SOCKET"); source == nil && agent != "" {
 		return spiffe.JWT(agent, a.set.Login.Audience)
 	}

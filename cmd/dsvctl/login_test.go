@@ -110,3 +110,23 @@ func visit(ts *testscript.TestScript, _ bool, args []string) {
 		ts.Fatalf("the browser gets %s", resp.Status)
 	}
 }
+
+// TestEndToEndLoginScript has a cluster of its own, because it applies access files.
+func TestEndToEndLoginScript(t *testing.T) {
+	c, params := scriptCluster(t, "pay")
+	ordinary := params.Setup
+	params.Files = []string{"testdata/end-to-end-login/logins.txtar"}
+	params.Cmds = map[string]func(*testscript.TestScript, bool, []string){
+		"code": code, "mode": mode, "await": awaitText, "jwt": writeJWT, "visit": visit,
+	}
+	params.Setup = func(env *testscript.Env) error {
+		if err := ordinary(env); err != nil {
+			return err
+		}
+		env.Setenv("HOME", env.WorkDir)
+		env.Setenv("FINGERPRINT", c.Fingerprint())
+		env.Setenv("EVERYDAY", "--token-file="+env.Getenv("DSV_TOKEN_FILE"))
+		return startIssuers(t, env)
+	}
+	testscript.Run(t, params)
+}

@@ -74,12 +74,13 @@ func (n policyNoun) put(a *app, cmd *cobra.Command) *cobra.Command {
 				return err
 			}
 		}
+		if n.name == auth.BindingType && others == nil {
+			others, _ = a.policyItems(cmd.Context()) // To create a binding takes no token that may list its roles.
+		}
+		item = policyfile.IssuersIn(others).Complete(item)
 		change, err := policyfile.Put(item, last)
 		if err != nil {
 			return err
-		}
-		if n.name == auth.BindingType && others == nil {
-			others, _ = a.policyItems(cmd.Context()) // To create a binding takes no token that may list its roles.
 		}
 		a.warnOfChange(others, item)
 		return a.applyChanges(cmd.Context(), c, change)

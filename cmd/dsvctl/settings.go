@@ -57,6 +57,7 @@ type settings struct {
 	caPEM string // one of CA and caPEM at most
 
 	autoLogin  *client.AutoLogin // nil if there is a token, or no way to log in
+	logsIn     bool              // the command makes or ends a login, so it needs no credential
 	hedgeAfter time.Duration     // as in client.Config
 
 	endToEndOptions

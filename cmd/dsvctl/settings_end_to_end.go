@@ -13,12 +13,12 @@ import (
 
 // In end-to-end mode, these commands and those below them go to a gateway, with the second token. None carries a value.
 var gatewayCommands = []string{
-	"audit", "status", "store", "member", "nodes", "keys", "keepers", "backup", "mount", "logout",
+	"audit", "status", "store", "member", "nodes", "keys", "keepers", "backup", "mount",
 	"access", "role", "issuer", "binding", "token create", "token list", "token revoke",
 }
 
 // ordinaryCommands would show a gateway values or a JWT, so end-to-end mode refuses them.
-var ordinaryCommands = []string{"login", "ui"}
+var ordinaryCommands = []string{"ui"}
 
 // endToEndOptions are the settings of end-to-end mode.
 type endToEndOptions struct {
@@ -26,8 +26,8 @@ type endToEndOptions struct {
 	gatewayTokenFile string
 }
 
-var errNoEndToEndToken = usage("end-to-end mode takes a token of dsvctl token create --end-to-end, and no login: " +
-	"give --token-file, or set DSV_TOKEN_FILE")
+var errNoEndToEndToken = usage("end-to-end mode takes a login or a token of its own: run dsvctl login, " +
+	"or name a token of dsvctl token create --end-to-end with --token-file or DSV_TOKEN_FILE. For jobs and pods, see dsvctl login --help")
 
 func needsGateway(detail string) error {
 	return dsv.E(dsv.KindInvalid, client.CodeNeedsGateway, detail)
@@ -36,7 +36,6 @@ func needsGateway(detail string) error {
 // loadEndToEnd works the mode out, once the credentials are known.
 func (a *app) loadEndToEnd(cmd *cobra.Command) error {
 	s := &a.set
-	s.fingerprint = cmp.Or(a.getenv("DSV_FINGERPRINT"), s.context.Fingerprint)
 	s.gatewayTokenFile = cmp.Or(a.getenv("DSV_GATEWAY_TOKEN_FILE"), s.context.GatewayTokenFile)
 	isCommand := func(name string) bool { return strings.HasPrefix(cmd.CommandPath()+" ", "dsvctl "+name+" ") }
 	switch {
@@ -64,7 +63,7 @@ func (s *settings) checkMode() error {
 	case s.lacksGatewayToken:
 		return needsGateway("this needs a gateway, which must not see an end-to-end token. " +
 			"Name a second, ordinary token with DSV_GATEWAY_TOKEN_FILE, or with dsvctl context add --gateway-token-file")
-	case s.fingerprint != "" && !s.hasToken():
+	case s.fingerprint != "" && !s.hasToken() && s.autoLogin == nil && !s.logsIn:
 		return errNoEndToEndToken
 	}
 	return nil

@@ -65,7 +65,7 @@ func TestParseExportRefuses(t *testing.T) {
 		{login + "dsv\n  scopes: [a b]", "login.scopes"},
 		{login + "dsv\n  jwt_file: token", "is no key here"},
 		{login + "dsv\n  client_secret: s", "is no key here"},
-		{login + "dsv\nfingerprint: " + strings.Repeat("ab", 32), "no login"},
+		{login + "dsv-e2e", "with a fingerprint"},
 	} {
 		if _, err := ParseExport([]byte(c.text)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%.100q: %v, want %q", c.text, err, c.want)

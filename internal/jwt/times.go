@@ -47,6 +47,9 @@ func (t *Token) CheckTimes(now time.Time, maxAge time.Duration) (faults []dsv.Fa
 // IssuedAt returns the time of the claim iat, and false if the JWT has none.
 func (t *Token) IssuedAt() (time.Time, bool) { return numericDate(t.Claims["iat"]) }
 
+// Expires returns the time of the claim exp, and false if the JWT has none.
+func (t *Token) Expires() (time.Time, bool) { return numericDate(t.Claims["exp"]) }
+
 // numericDate reads seconds since 1970, which may have a fraction.
 func numericDate(value any) (time.Time, bool) {
 	number, _ := value.(json.Number)

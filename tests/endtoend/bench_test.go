@@ -21,6 +21,7 @@ const manyCallers = 32
 type mode struct {
 	clients []*client.Client
 	env     []string // of dsvctl
+	login   []string // the same, with a JWT in place of the token
 	ns      string
 	paths   []dsv.Path
 }
@@ -44,6 +45,9 @@ func BenchmarkModes(b *testing.B) {
 	ordinary := newMode(b, s.ordinary, "ordinary")
 	endToEnd := newMode(b, s.honest, prefix,
 		"DSV_TOKEN_FILE=", "DSV_TOKEN="+string(s.pinned.Token.Reveal()), "DSV_FINGERPRINT="+s.pinned.Fingerprint)
+	p := s.newProvider(b, time.Hour)
+	ordinary.login = []string{"DSV_TOKEN_FILE=", "DSV_JWT=" + p.jwtFor("dsv")}
+	endToEnd.login = []string{"DSV_TOKEN_FILE=", "DSV_JWT=" + p.jwtFor(audience), "DSV_FINGERPRINT=" + s.pinned.Fingerprint}
 
 	read := func(m mode, caller, i int) error {
 		_, err := m.clients[caller].Get(b.Context(), m.paths[i%len(m.paths)], nil)
@@ -67,6 +71,10 @@ func BenchmarkModes(b *testing.B) {
 		}
 		return nil
 	}
+	logInAndRun := func(m mode, caller, i int) error {
+		m.env = m.login
+		return run(m, caller, i)
+	}
 	for _, w := range []workload{
 		{"read-32-clients", manyCallers, 1500, read},
 		{"read-32-callers-of-one-client", manyCallers, 1500, readShared},
@@ -74,6 +82,7 @@ func BenchmarkModes(b *testing.B) {
 		{"create", 1, 30, create},
 		{"update", 1, 30, update},
 		{"run-50-secrets", 1, 4, run},
+		{"login-and-run-50-secrets", 1, 4, logInAndRun},
 	} {
 		b.Run(w.name, func(b *testing.B) { w.compare(b, ordinary, endToEnd) })
 	}

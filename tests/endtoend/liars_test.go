@@ -60,6 +60,11 @@ func (b behavior) transport() e2e.Transport {
 // deceived returns a client to which some members lie, on the paths that begin with one of paths. The liars are
 // the first members that it asks there, so it cannot miss them by chance.
 func (s *site) deceived(t *testing.T, count int, lie behavior, paths ...string) *client.Client {
+	return connect(t, s.pinned, withLiars(t, count, lie, paths...))
+}
+
+// withLiars returns the transport of such a client.
+func withLiars(t *testing.T, count int, lie behavior, paths ...string) e2e.Transport {
 	var mu sync.Mutex
 	var liars []dsv.NodeID
 	lies := func(member dsv.NodeID) bool {
@@ -77,13 +82,13 @@ func (s *site) deceived(t *testing.T, count int, lie behavior, paths ...string) 
 			t.Errorf("nobody was asked for %v, so nobody has lied", paths)
 		}
 	})
-	return connect(t, s.pinned, behavior(func(x exchange) directtest.Answer {
+	return behavior(func(x exchange) directtest.Answer {
 		matches := func(path string) bool { return strings.HasPrefix(x.URL.Path, path) }
 		if slices.ContainsFunc(paths, matches) && lies(x.member) {
 			return lie(x)
 		}
 		return x.truth()
-	}).transport())
+	}).transport()
 }
 
 func unavailable(exchange) directtest.Answer {

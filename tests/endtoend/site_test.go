@@ -35,6 +35,7 @@ type site struct {
 	*cluster.Cluster
 	directtest.View
 	pinned client.Config
+	extra  int // members beyond n
 }
 
 // atExit has what TestMain runs after the tests.
@@ -65,10 +66,13 @@ func shared(t testing.TB) *site {
 	return s
 }
 
-func newSite(t testing.TB, q dsv.Quorum) *site {
+func newSite(t testing.TB, q dsv.Quorum) *site { return newLargerSite(t, q, 0) }
+
+// newLargerSite has so many more members than a secret has holders.
+func newLargerSite(t testing.TB, q dsv.Quorum, extra int) *site {
 	t.Helper()
 	dir := t.TempDir()
-	s := new(site)
+	s := &site{extra: extra}
 	t.Cleanup(s.stop)
 	must(t, s.start(dir, q))
 	return s
@@ -81,7 +85,7 @@ func (s *site) start(dir string, q dsv.Quorum) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
 	defer cancel()
-	if s.Cluster, err = cluster.Start(ctx, cluster.Options{Dir: dir, Bin: bin, Nodes: q.N, Quorum: q, Partitions: 2}); err != nil {
+	if s.Cluster, err = cluster.Start(ctx, cluster.Options{Dir: dir, Bin: bin, Nodes: q.N + s.extra, Quorum: q, Partitions: 2}); err != nil {
 		return err
 	}
 	if _, err := s.Protect(ctx, prefix); err != nil {

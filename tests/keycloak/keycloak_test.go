@@ -33,6 +33,8 @@ func TestLogins(t *testing.T) {
 	c, err := cluster.Start(t.Context(), cluster.Options{Dir: t.TempDir(), Bin: os.Getenv("DSV_TEST_BIN"), Configure: signInAt(issuer)})
 	must(t, err)
 	defer c.Close()
+	fingerprint, err := c.Protect(t.Context(), "pay")
+	must(t, err)
 
 	t.Setenv("DSV_TEST_CONSOLE", c.Endpoint(0))
 	t.Setenv("DSV_TEST_CALLBACK_PORT", fmt.Sprint(ports[1]))
@@ -46,6 +48,7 @@ func TestLogins(t *testing.T) {
 	cases.Env = append(c.Ctl(t.Context()).Env,
 		"DSV_TEST_BIN="+filepath.Dir(c.Program("dsvctl")),
 		"DSV_TEST_CALLBACK_PORT="+fmt.Sprint(ports[1]),
+		"DSV_TEST_FINGERPRINT="+fingerprint,
 		"DSV_TEST_PROVIDER="+issuer,
 		"DSV_TEST_PROVIDER_CA="+ca)
 	cases.Stdout = os.Stdout

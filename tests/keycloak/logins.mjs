@@ -12,6 +12,9 @@ ctl("role create shop-dev --rule shop/dev=read,list");
 ctl("issuer create sso --url", env.DSV_TEST_PROVIDER, "--ca-file", env.DSV_TEST_PROVIDER_CA);
 ctl(`binding create sso/developers ${common} --group developers`);
 ctl(`binding create sso/guests ${common} --email verified@example.com --email unverified@example.com`);
+ctl("role create pay --rule pay=read,create");
+ctl("issuer create sso-e2e --end-to-end --url", env.DSV_TEST_PROVIDER, "--ca-file", env.DSV_TEST_PROVIDER_CA);
+ctl("binding create sso-e2e/developers --role pay --group developers --name-claim email");
 await put("shop/dev", { KEY: "s3cret" });
 
 async function enterPassword(page, user) {
@@ -29,8 +32,8 @@ function laptop(t, client = {}) {
   writeFileSync(`${home}/.config/dsv/config.yaml`, JSON.stringify({ login: { provider } }), { mode: 0o600 });
   const own = { PATH: env.PATH, HOME: home, BROWSER: "true", DSV_ADDR: env.DSV_ADDR, DSV_CA: env.DSV_CA };
 
-  function run(line) {
-    const { status, stdout, stderr } = spawnSync(dsvctl, line.split(" "), { env: own, encoding: "utf8" });
+  function run(line, input) {
+    const { status, stdout, stderr } = spawnSync(dsvctl, line.split(" "), { env: own, input, encoding: "utf8" });
     return `${status}: ${stdout}${stderr}`;
   }
 
@@ -53,7 +56,7 @@ function laptop(t, client = {}) {
     const [status] = await closed;
     return `${status}: ${said}`;
   }
-  return { run, login, file: `${home}/.local/state/dsv/logins.json` };
+  return { run, login, own, file: `${home}/.local/state/dsv/logins.json` };
 }
 
 const withSecret = { client_id: "with-secret", client_secret: "a+b/c" };
@@ -87,6 +90,36 @@ for (const [name, client, flags] of [
     assert.match(run("logout"), /^0: logged out/);
   });
 }
+
+test("a person logs in end to end with a second application, beside the ordinary login", async (t) => {
+  const { run, login, own, file } = laptop(t, withSecret);
+  assert.match(await login("bea"), /^0: /);
+  own.DSV_FINGERPRINT = env.DSV_TEST_FINGERPRINT;
+  assert.match(await login("bea", "--client-id", "dsv"), /^4: .*takes only its own audience/s);
+  assert.match(await login("bea"), /^0: /);
+  assert.match(run("secret create pay:KEY", "sealed"), /^0: /);
+
+  const saved = file.replace("logins.json", "logins-end-to-end.json");
+  const [first] = JSON.parse(readFileSync(saved));
+  first.login.expires = "2020-01-01T00:00:00Z";
+  writeFileSync(saved, JSON.stringify([first]));
+  assert.match(run("secret get pay:KEY"), /^0: sealed/);
+  const [renewed] = JSON.parse(readFileSync(saved));
+  assert.notEqual(renewed.token, first.token);
+
+  assert.match(run("logout"), /^0: logged out/);
+  writeFileSync(saved, JSON.stringify([renewed]));
+  assert.match(run("secret get pay:KEY"), /^4: /);
+  delete own.DSV_FINGERPRINT;
+  assert.match(run("secret get shop/dev:KEY"), /^0: s3cret/);
+  assert.match(run("secret get pay:KEY"), /^4: /);
+});
+
+test("the second application signs nobody in for a node's page", async (t) => {
+  const query = new URLSearchParams({ client_id: "dsv-e2e", response_type: "code", redirect_uri: `${nodes[0]}/ui/` });
+  const page = await open(t, `${env.DSV_TEST_PROVIDER}/protocol/openid-connect/auth?${query}`);
+  await see(page, "Invalid parameter: redirect_uri");
+});
 
 test("--email admits only a verified address", async (t) => {
   assert.match(await laptop(t).login("verified", "sso/guests"), /^0: /);

@@ -62,6 +62,9 @@ func (m *Machine) setItem(s *metapb.Setting) bool {
 		}
 	}
 	item.Id = s.Id
+	if !m.keepsModesApart(key, item) {
+		return false
+	}
 	item.Revision = s.Revision
 	item.UpdatedUs = m.head.LastAppendUs
 	item.UpdatedBy = s.Author

@@ -45,10 +45,14 @@ func (a *author) policySetting(now *auth.Policy) (*auth.Setting, error) {
 		prefix := name() + pick(a, "", "", "", "", "", ":K", "/*", "/{team}", " except */prod")
 		return auth.RoleSetting(dsv.Role{PolicyItem: item, Rules: []dsv.Rule{{Prefix: prefix, Verbs: []string{"read"}}}})
 	case settingType == auth.IssuerType:
-		return auth.IssuerSetting(dsv.Issuer{PolicyItem: item, Kind: dsv.IssuerJWT, Issuer: name(), Keys: "{}"})
+		i := dsv.Issuer{PolicyItem: item, Kind: dsv.IssuerJWT, Issuer: name(), Keys: "{}", Audience: pick(a, "", "", "", "x", "y")}
+		i.EndToEnd = i.Audience != ""
+		return auth.IssuerSetting(i)
 	case settingType == auth.BindingType:
 		b := dsv.Binding{PolicyItem: item, Issuer: name(), Roles: roles, Audiences: []string{"dsv"}, Claims: map[string][]string{"sub": {name()}}}
 		a.sometimes(2, func() { b.Claims["email"] = []string{"*@example.com"} }, func() { b.Variables = map[string]string{"team": "team"} })
+		b.Audiences = pick(a, b.Audiences, []string{"x"}, []string{"x"}, []string{"y"}, []string{"dsv", "x"})
+		a.sometimes(6, func() { b.MaxTTLSeconds = 7200 }, func() { b.PeriodSeconds = 60 })
 		return auth.BindingSetting(b)
 	case settingType == auth.LogoutType:
 		target := pick(a, auth.LogoutTarget{Issuer: name(), Name: name()}, auth.LogoutTarget{Accessor: strings.Repeat(name(), 24)})

@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
 func TestARestoreDeletesBindingsAndKeepsRoles(t *testing.T) {
@@ -47,6 +48,30 @@ func TestARestoreDeletesBindingsAndKeepsRoles(t *testing.T) {
 			policy := s.replica().Tokens().Policy()
 			if len(policy.Bindings()) != 0 || len(policy.Issuers()) != 1 || len(session.Caller.Rules()) != 1 {
 				w.t.Errorf("%s has the bindings %v and issuers %v, and the kept token may %v", s.id, policy.Bindings(), policy.Issuers(), session.Caller.Rules())
+			}
+		}
+	})
+}
+
+func TestARestoreKeepsTheModeOfAnIssuer(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		key := issuer.NewKey("ES256")
+		w.administer(crypt.Must(auth.IssuerSetting(dsv.Issuer{
+			PolicyItem: auth.Item{Name: "sealed"}, Kind: dsv.IssuerJWT, Issuer: "a", Keys: issuer.JWKS(key), EndToEnd: true, Audience: "x",
+		})))
+		time.Sleep(15 * time.Second)
+		w.restore(w.backUpAll(), func(*slot) {})
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
+		w.restartFor(30 * time.Second)
+
+		jwt := dsv.SecretOf([]byte(key.Sign(issuer.Claims{"iss": "a", "aud": "x", "sub": "a"})))
+		for _, s := range w.nodes {
+			if i := s.replica().Tokens().Policy().IssuerNamed("sealed"); i == nil || !i.EndToEnd || i.Issuer != "a" || i.Audience != "x" {
+				w.t.Errorf("%s has the issuer as %+v", s.id, i)
+			}
+			_, err := s.get().Coordinator().Login(context.Background(), dsv.LoginRequest{JWT: jwt})
+			if !strings.Contains(fmt.Sprint(err), "must never be sent") {
+				w.t.Errorf("as a gateway, %s answers its JWT with %v", s.id, err)
 			}
 		}
 	})

@@ -62,7 +62,8 @@ func (s BindingSpec) Item(path string) (Item, error) {
 	if err != nil {
 		return Item{}, err
 	}
-	if len(s.Audience) == 0 {
+	defaultAudience := len(s.Audience) == 0
+	if defaultAudience {
 		s.Audience = Values{client.DefaultAudience}
 	}
 	if len(s.Email) > 0 {
@@ -82,6 +83,7 @@ func (s BindingSpec) Item(path string) (Item, error) {
 		MaxAgeSeconds: int64(s.MaxAge / time.Second),
 	})
 	item.Warnings = warnings
+	item.defaultAudience = defaultAudience
 	return item.checked()
 }
 

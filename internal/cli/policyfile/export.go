@@ -54,7 +54,7 @@ func roleSpecOf(r dsv.Role) RoleSpec {
 }
 
 func issuerSpecOf(i dsv.Issuer) IssuerSpec {
-	spec := IssuerSpec{Type: i.Kind, URL: i.Issuer, JWKSURL: i.JWKSURL, Keys: i.Keys, CA: i.CA}
+	spec := IssuerSpec{Type: i.Kind, URL: i.Issuer, JWKSURL: i.JWKSURL, Keys: i.Keys, CA: i.CA, EndToEnd: i.EndToEnd, Audience: i.Audience}
 	switch i.Kind {
 	case dsv.IssuerJWT:
 		spec.Type = "oidc"

@@ -32,6 +32,8 @@ type Item struct {
 	setting func(dsv.PolicyItem) (*auth.Setting, error)
 	// mayReplace, if set, refuses to take the place of an item by mistake.
 	mayReplace func(last Item) error
+	// defaultAudience marks a wanted binding that names no audience.
+	defaultAudience bool
 }
 
 // Ref names an item.
@@ -122,13 +124,18 @@ func FormatRule(rule dsv.Rule) string {
 }
 
 func issuerItem(i dsv.Issuer) Item {
+	kind := i.Kind
+	if i.EndToEnd {
+		kind += " (end-to-end)"
+	}
 	return Item{
 		PolicyItem: i.PolicyItem,
 		Ref:        Ref{auth.IssuerType, i.Name},
 		Value:      i,
 		Fields: withValues([]Field{
-			{"kind", i.Kind},
+			{"kind", kind},
 			{"issuer", i.Issuer},
+			{"audience", i.Audience},
 			{"keys", cmp.Or(i.DiscoveryURL, i.JWKSURL, fingerprint(i.Keys))},
 			{"ca", fingerprint(i.CA)},
 		}),

@@ -73,8 +73,14 @@ func Plan(f *File, current []Item) ([]Change, error) {
 	if err := f.checkBorrowed(existing); err != nil {
 		return nil, err
 	}
+	after := With(f.Spares(current), f.Items)
+	if err := checkModes(after); err != nil {
+		return nil, err
+	}
+	issuers := IssuersIn(after)
 	risky := map[Ref]bool{} // the items whose update may let a login do more
 	for _, item := range f.Items {
+		item = issuers.Complete(item)
 		old, exists := existing[item.Ref]
 		change, err := Put(item, old)
 		if err != nil {

@@ -73,13 +73,20 @@ type IssuerSpec struct {
 	CAFile      string `yaml:"ca_file"`
 	Keys        string `yaml:"keys"` // the text, in place of KeysFile
 	CA          string `yaml:"ca"`   // the text, in place of CAFile
+	EndToEnd    bool   `yaml:"end_to_end,omitempty"`
+	Audience    string `yaml:"audience"` // of an end-to-end issuer
 
 	dir string // where relative file names begin
 }
 
 // Item returns the issuer with a name. It reads the spec's files, and asks no server.
 func (s IssuerSpec) Item(name string) (Item, error) {
-	preset, known := presets[cmp.Or(s.Type, name)]
+	usualType := name
+	if s.EndToEnd {
+		usualType = strings.TrimSuffix(name, "-e2e")
+		s.Audience = cmp.Or(s.Audience, dsv.EndToEndAudience)
+	}
+	preset, known := presets[cmp.Or(s.Type, usualType)]
 	if !known && s.Type != "" {
 		return Item{}, errors.New("the type must be one of " + strings.Join(IssuerTypes, ", "))
 	}
@@ -88,6 +95,8 @@ func (s IssuerSpec) Item(name string) (Item, error) {
 		Kind:       cmp.Or(preset.kind, dsv.IssuerJWT),
 		Issuer:     cmp.Or(strings.TrimPrefix(s.TrustDomain, "spiffe://"), s.URL, preset.url),
 		JWKSURL:    s.JWKSURL,
+		EndToEnd:   s.EndToEnd,
+		Audience:   s.Audience,
 	}
 	discovers := s.JWKSURL == "" && s.KeysFile == "" && s.Keys == ""
 	switch spiffe := issuer.Kind == dsv.IssuerSPIFFE; {
@@ -124,6 +133,7 @@ func (s IssuerSpec) checkDefaults(next dsv.Issuer, last Item) error {
 	old, exists := last.Value.(dsv.Issuer)
 	switch {
 	case !exists:
+		return nil
 	case s.URL == "" && s.TrustDomain == "" && next.Issuer != old.Issuer:
 		return fmt.Errorf("the %v has the URL %.200q, and would get the default %s: give the URL that it is to have",
 			last.Ref, old.Issuer, next.Issuer)
@@ -131,7 +141,7 @@ func (s IssuerSpec) checkDefaults(next dsv.Issuer, last Item) error {
 		return fmt.Errorf("the %v is of the kind %.20q, and would get the default %s: give the type that it is to have",
 			last.Ref, old.Kind, next.Kind)
 	}
-	return nil
+	return auth.CheckSameMode(&next, &old)
 }
 
 // maxPublicFile leaves room for the rest of a setting.

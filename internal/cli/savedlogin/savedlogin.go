@@ -55,6 +55,15 @@ func For(addr []string, getenv func(string) string, note func(format string, lis
 	return File{path: userdir.State(getenv, "logins.json"), addr: addr, note: note}
 }
 
+// InMode returns the file for a client with a fingerprint, or with "" for none. End-to-end logins have a file of their
+// own, from which no command of the ordinary mode and no earlier release could send a JWT to a gateway.
+func (f File) InMode(fingerprint string) File {
+	if fingerprint != "" && f.path != "" {
+		f.path = filepath.Join(filepath.Dir(f.path), "logins-end-to-end.json")
+	}
+	return f
+}
+
 // read returns the logins of all clusters, and the index of this one's, which is new if there was none. A login
 // belongs to this cluster if they have an address in common.
 func (f File) read() (all []Entry, own int) {

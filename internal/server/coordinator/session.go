@@ -69,7 +69,7 @@ func (c *Coordinator) Authenticate(ctx context.Context, token dsv.Secret) (*Sess
 		var err error
 		signer, err = auth.ParseSigner(c.rep.ClusterID(), token.Reveal())
 		if err != nil {
-			return nil, err
+			return nil, cmp.Or(c.cfg.Logins.RefuseEndToEndJWT(ctx, token), err)
 		}
 	}
 	caller, err := c.callerOf(ctx, signer, signer.Chain)

@@ -11,7 +11,7 @@ func (s *Service) IsGenuine(signer *auth.Signer, staticKey []byte) bool {
 	rootKey := staticKey
 	if chain := signer.Chain; chain != nil && chain.Pass != nil {
 		k := s.rep.Quorum().K
-		if len(chain.Endorsements) > k+spareEndorsements {
+		if len(chain.Endorsements) > k+auth.SpareEndorsements {
 			return false
 		}
 		if signers, err := s.knownSigners(chain, s.settledNow(), nil); err != nil || len(signers) < k {

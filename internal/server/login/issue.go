@@ -12,7 +12,6 @@ import (
 )
 
 const (
-	spareEndorsements = auth.SpareEndorsements
 	// maxIssuing is how many logins of one binding a gateway works on at a time, and how many renewals.
 	maxIssuing = 16
 )
@@ -21,7 +20,7 @@ const (
 // node. With an error, the result still names issuer, binding and caller, as far as they are known.
 func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, error) {
 	settings := s.rep.Tokens()
-	if err := s.refuseEndToEndJWT(ctx, q.JWT); err != nil {
+	if err := s.RefuseEndToEndJWT(ctx, q.JWT); err != nil {
 		return dsv.Login{}, err
 	}
 	named, err := issuerNamed(settings.Policy(), q.Issuer)
@@ -82,7 +81,7 @@ func (s *Service) collectEndorsements(
 ) ([]auth.Endorsement, error) {
 	stores := s.rep.SettledStores()
 	k := s.rep.Quorum().K
-	q := quorum{need: k, want: k + spareEndorsements, verb: verb}
+	q := quorum{need: k, want: k + auth.SpareEndorsements, verb: verb}
 	return askAll(ctx, s.rep.Config().Members, q, func(ctx context.Context, member dsv.NodeID) (auth.Endorsement, error) {
 		answer, err := ask(ctx, member)
 		if err != nil {

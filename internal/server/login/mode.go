@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -31,9 +32,9 @@ func checkMode(issuer *auth.Issuer, t *jwt.Token, endToEnd bool) error {
 	return nil
 }
 
-// refuseEndToEndJWT returns an error if a text that was sent to this gateway is a JWT for an end-to-end issuer,
-// whichever issuer its login names.
-func (s *Service) refuseEndToEndJWT(ctx context.Context, text dsv.Secret) (refused error) {
+// RefuseEndToEndJWT returns an error if a text that was sent to this gateway is a JWT for an end-to-end issuer,
+// whichever issuer its login names. A genuine one becomes a finding.
+func (s *Service) RefuseEndToEndJWT(ctx context.Context, text dsv.Secret) (refused error) {
 	t, signature, malformed := jwt.Parse(text.Reveal())
 	if malformed != nil {
 		return nil
@@ -46,8 +47,29 @@ func (s *Service) refuseEndToEndJWT(ctx context.Context, text dsv.Secret) (refus
 		refused = refusal(dsv.ReasonAudience, "this JWT is for an end-to-end issuer, and must never be sent. A node has seen it now: "+
 			"have an administrator look at dsvctl status, and log in with dsvctl or the Go client and the cluster's fingerprint")
 		if _, err := s.verifier(ctx, t, signature)(issuer); err == nil {
-			_ = issuer // SEEN
+			s.noteExposedCallers(ctx, issuer, t)
 		}
 	}
 	return refused
+}
+
+// noteExposedCallers notes each name under which a genuine JWT could log in, for as long as such a login could last.
+// One that no binding admits is left out, since any stranger can get such a JWT from a public issuer.
+func (s *Service) noteExposedCallers(ctx context.Context, issuer *auth.Issuer, t *jwt.Token) {
+	expires, limited := t.Expires()
+	if !limited || time.Since(expires) >= jwt.Leeway {
+		return
+	}
+	policy := s.rep.Tokens().Policy()
+	longest := map[string]time.Duration{}
+	for _, binding := range bindingsOf(policy, issuer, "") {
+		if name, err := binding.Match(t.Claims); err == nil {
+			longest[name] = max(longest[name], binding.TTL)
+		}
+	}
+	for name, ttl := range longest {
+		if checkLogout(policy, issuer, name, t, time.Now()) == nil {
+			s.NoteExposedJWT(ctx, issuer.Name, name, expires.Add(ttl+2*jwt.Leeway)) // JWT and pass each have the leeway.
+		}
+	}
 }

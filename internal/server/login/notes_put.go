@@ -62,7 +62,7 @@ func (s *Service) takeNotes(ctx context.Context, q *wire.Notes) (refused []error
 // member can revoke or renew a token that it was not shown, or fill the stores of the others.
 func (s *Service) checkNote(ctx context.Context, n note) (note, error) {
 	carried := n.renewals
-	if slices.ContainsFunc(carried, func(r auth.Renewal) bool { return len(r.Endorsements) > s.rep.Quorum().K+spareEndorsements }) {
+	if slices.ContainsFunc(carried, func(r auth.Renewal) bool { return len(r.Endorsements) > s.rep.Quorum().K+auth.SpareEndorsements }) {
 		return note{}, errEnded
 	}
 	n.renewals = slices.DeleteFunc(slices.Clone(carried), func(r auth.Renewal) bool {

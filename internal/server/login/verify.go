@@ -148,7 +148,7 @@ func (s *Service) verify(encoded string, active activeStore, carried ...auth.Ren
 		return nil, err
 	}
 	now := time.Now().UnixMicro()
-	if now >= chain.HardEndMicros() || len(chain.Endorsements) > s.rep.Quorum().K+spareEndorsements {
+	if now >= chain.HardEndMicros() || len(chain.Endorsements) > s.rep.Quorum().K+auth.SpareEndorsements {
 		return nil, errEnded
 	}
 	if chain.Level() > max(s.rep.Config().Level, auth.PolicyLevel) {

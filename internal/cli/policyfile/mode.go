@@ -1,0 +1,66 @@
+package policyfile
+
+import (
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+)
+
+// Issuers are those of a cluster or a file.
+type Issuers []*dsv.Issuer
+
+// IssuersIn returns the issuers among some items.
+func IssuersIn(items []Item) Issuers {
+	return lists.Pick(items, func(item Item) (*dsv.Issuer, bool) {
+		issuer, ok := item.Value.(dsv.Issuer)
+		return &issuer, ok
+	})
+}
+
+func (all Issuers) named(name string) *dsv.Issuer {
+	if at := slices.IndexFunc(all, func(i *dsv.Issuer) bool { return i.Name == name }); at >= 0 {
+		return all[at]
+	}
+	return nil
+}
+
+// Complete gives a binding that names no audience the default of its issuer's mode. It does not take the issuer's own
+// audience, since an administrator must not sign a text that a node has supplied.
+func (all Issuers) Complete(item Item) Item {
+	b, _ := item.Value.(dsv.Binding)
+	if issuer := all.named(b.Issuer); !item.defaultAudience || issuer == nil || !issuer.EndToEnd {
+		return item
+	}
+	b.Audiences = []string{dsv.EndToEndAudience}
+	completed := bindingItem(b)
+	completed.Warnings = item.Warnings
+	return completed
+}
+
+// Twins returns the names of the issuers through which the callers of one issuer log in in the other mode.
+func (all Issuers) Twins(name string) []string {
+	own := all.named(name)
+	if own == nil {
+		return nil
+	}
+	return lists.Pick(all, func(i *dsv.Issuer) (string, bool) {
+		sameKeys := i.DiscoveryURL == own.DiscoveryURL && i.JWKSURL == own.JWKSURL && i.Keys == own.Keys
+		return i.Name, i.EndToEnd != own.EndToEnd && i.Issuer == own.Issuer && sameKeys
+	})
+}
+
+// checkModes refuses beforehand the bindings that the log would refuse halfway through a plan.
+func checkModes(items []Item) error {
+	all := IssuersIn(items)
+	for _, item := range items {
+		b, _ := all.Complete(item).Value.(dsv.Binding)
+		if own := all.named(b.Issuer); own != nil && !item.Orphan {
+			if err := auth.CheckBindingMode(b, own, all); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
