@@ -97,7 +97,7 @@ test("a person logs in end to end with a second application, beside the ordinary
   own.DSV_FINGERPRINT = env.DSV_TEST_FINGERPRINT;
   assert.match(await login("bea", "--client-id", "dsv"), /^4: .*takes only its own audience/s);
   assert.match(await login("bea"), /^0: /);
-  assert.match(run("secret create pay:KEY", "sealed"), /^0: /);
+  assert.match(run("secret create pay:KEY -", "sealed"), /^0: /);
 
   const saved = file.replace("logins.json", "logins-end-to-end.json");
   const [first] = JSON.parse(readFileSync(saved));

@@ -70,7 +70,7 @@ func (h *house) logInAndWrite(t *testing.T, key *issuer.Key, audience, ns string
 	}
 	jwt := key.Sign(issuer.Claims{"iss": "ci", "sub": h.name.text, "aud": audience})
 	pass := ctl("DSV_JWT="+jwt, "login", "--print-token")
-	ctl("DSV_TOKEN="+string(pass), "secret", "create", ns+":"+key.Algorithm)
+	ctl("DSV_TOKEN="+string(pass), "secret", "create", ns+":"+key.Algorithm, "-")
 	ctl("DSV_JWT="+jwt, "secret", "get", ns+":"+key.Algorithm)
 
 	dot := strings.LastIndexByte(jwt, '.')
