@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -60,6 +61,12 @@ type Config struct {
 	Fingerprint string
 	// Connect is set by package e2e. It is called for each token, which is in Token then.
 	Connect func(Config) (Holders, error)
+
+	// Confirmed is told whenever an end-to-end client learns the cluster's configuration, and must not use the client.
+	// If it is nil, [Confirmation.Warning] goes to the default logger of package slog.
+	Confirmed func(Confirmation)
+	// BeforeValue, if set, is called before a value for a namespace goes to a gateway. After an error nothing is sent.
+	BeforeValue func(context.Context, *Client, dsv.Namespace) error
 
 	// HTTPClient replaces the built-in transport, and with it RootCAs, CAFile and CAPEM. Redirects are
 	// never followed. ReshareKeepers and RotateRootKey sign a connection of their own, which uses those fields.

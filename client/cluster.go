@@ -38,7 +38,14 @@ func (c *Client) SettingScope(ctx context.Context) (scope dsv.SettingScope, err 
 
 // PutSetting sends a change that an administrator has signed, as dsvctl token does. It can be
 // repeated: what took effect once is KindConflict or KindNotFound then.
+//
+// An end-to-end client has the members confirm it by their keys. A new token cannot be sent twice, so it needs a gateway.
 func (c *Client) PutSetting(ctx context.Context, s dsv.Setting) (done dsv.SettingApplied, err error) {
+	if c.EndToEnd() {
+		return atHolders(ctx, c, s.Type, s.ID, func(ctx context.Context, h Holders) (dsv.SettingApplied, error) {
+			return h.PutSetting(ctx, s)
+		})
+	}
 	q := &call{op: s.Type, name: s.ID, method: http.MethodPost, url: "/v1/settings", header: make(http.Header, 4)}
 	q.json(s)
 	_, err = c.fetch(ctx, q, &done)

@@ -48,6 +48,7 @@ type call struct {
 	forgetsRefusals bool
 
 	extraTime time.Duration // is added to both timeouts
+	valuesFor dsv.Namespace // is zero unless the body may have a value
 
 	atHolders func(context.Context, Holders) error // replaces the request for an end-to-end client
 }

@@ -69,6 +69,9 @@ func (c *Client) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o 
 	if q.read = !mayStore(r); !q.read {
 		c.meta(q, o)
 	}
+	if len(r.Values) > 0 || bytes.Contains(r.Text, []byte("enc(")) { // A dry run sends them too.
+		q.valuesFor = ns
+	}
 	q.overlaps = q.read
 	q.forgetsRefusals = true
 	q.flag("update", r.Update)

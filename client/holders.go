@@ -24,6 +24,7 @@ type Holders interface {
 	Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o WriteOptions) (dsv.BatchResult, error)
 	Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o WriteOptions) (dsv.Env, error)
 	SetLimits(ctx context.Context, ns dsv.Namespace, change dsv.LimitsChange, o WriteOptions) (dsv.NamespaceLimits, error)
+	PutSetting(ctx context.Context, s dsv.Setting) (dsv.SettingApplied, error)
 
 	// Query answers a GET of the native API that reads no value. target is its path and query.
 	Query(ctx context.Context, target string, header http.Header) (http.Header, []byte, error)

@@ -24,7 +24,9 @@ func (c *Client) Import(ctx context.Context, p dsv.Path, op dsv.Op, o *WriteOpti
 		body.Kind, body.Value = op.Kind, op.Value
 		return c.writeAtHolders(ctx, "import", p, body, o)
 	}
-	return c.writeJSON(ctx, c.change("import", http.MethodPost, p, "/import", o), body, valueOf(op))
+	q := c.change("import", http.MethodPost, p, "/import", o)
+	q.valuesFor = p.NS
+	return c.writeJSON(ctx, q, body, valueOf(op))
 }
 
 // ImportHistory brings the versions of a secret from elsewhere into a name that has none, and returns how many of

@@ -31,6 +31,9 @@ const (
 func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout+q.extraTime)
 	defer cancel()
+	if err := c.maySend(ctx, q); err != nil {
+		return nil, err
+	}
 	token, err := c.token.get(ctx)
 	if err != nil {
 		return nil, err

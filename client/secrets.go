@@ -89,6 +89,7 @@ func (c *Client) write(ctx context.Context, op, method string, p dsv.Path, query
 		return c.writeAtHolders(ctx, op, p, o.addTo(dsv.Op{Kind: dsv.OpKind(op), Value: value}), o)
 	}
 	q := c.change(op, method, p, query, o)
+	q.valuesFor = p.NS
 	if o.givesOptions() {
 		return c.writeJSON(ctx, q, o.addTo(dsv.Op{}), valueOf(dsv.Op{Kind: dsv.OpPut, Value: value}))
 	}
@@ -212,6 +213,9 @@ func (c *Client) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o *W
 	for i := range ops {
 		ops[i].Versions = ascending(ops[i].Versions)
 		ops[i].Value = valueOf(ops[i])
+		if ops[i].HasValue() {
+			q.valuesFor = ns
+		}
 	}
 	if c.EndToEnd() {
 		return atHolders(ctx, c, "batch", ns.String(), func(ctx context.Context, h Holders) (dsv.BatchResult, error) {

@@ -86,6 +86,9 @@ func (s *session) refresh(ctx context.Context, stale *cluster) (*cluster, error)
 	if stale != nil && conf.Epoch < stale.Epoch {
 		conf = stale.Config
 	}
+	if stale == nil || conf.Sum != stale.Sum {
+		v.report(conf)
+	}
 	c := s.clusterOf(conf)
 	s.active.Store(c)
 	return c, nil

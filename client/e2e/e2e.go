@@ -75,6 +75,7 @@ type session struct {
 	usual      atomic.Int64            // a moving average of the time that a round takes
 	closed     atomic.Bool
 	groups     groups
+	fronts     fronts
 
 	mu    sync.Mutex
 	links map[string]*link // by member key

@@ -42,7 +42,7 @@ func tooFew(members []member, got replies, need int) *dsv.Error {
 	advice := "Try again, or ask dsvctl status"
 	if len(members)-unreachable < need {
 		e.Code = client.CodeUnreachable
-		advice = "An end-to-end client must reach each member's API port: check the network, and dsvctl status"
+		advice = "An end-to-end client must reach each member's API port, directly or through a TCP load balancer: check the network, and dsvctl status"
 	}
 	if common := commonFailure(got, len(members)-need+1); common != nil {
 		e.Kind, e.Code, e.Phase = common.Kind, common.Code, common.Phase

@@ -1,10 +1,7 @@
 package e2e
 
 import (
-	"cmp"
-	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -32,6 +29,7 @@ type link struct {
 	// troubled is when the member was last slow, wrong or unreachable. The lowest are asked first. It begins at random,
 	// which spreads clients over the members.
 	troubled atomic.Int64
+	missed   atomic.Pointer[time.Time] // when a search through the balancers last failed
 
 	mu        sync.Mutex
 	addresses []string // the one that has worked last comes first
@@ -109,26 +107,6 @@ func (l *link) send(req *http.Request) (*http.Response, error) {
 	return l.use(fresh, req)
 }
 
-// connect tries each address, and returns the error of the first if none has the member.
-func (l *link) connect(ctx context.Context) (_ *conn, first error) {
-	l.mu.Lock()
-	addresses := slices.Clone(l.addresses)
-	l.mu.Unlock()
-	for _, address := range addresses {
-		c, err := l.s.dial(ctx, address)
-		if err == nil && c.key == l.key {
-			l.reached(address)
-			return c, nil
-		}
-		if err == nil {
-			c.close()
-			err = fmt.Errorf("%s %w", address, errOtherKey)
-		}
-		first = cmp.Or(first, err)
-	}
-	return nil, cmp.Or(first, errNoAddress)
-}
-
 // reached notes that the member has just proved its key at an address.
 func (l *link) reached(address string) {
 	l.mu.Lock()
@@ -147,13 +125,22 @@ func (l *link) use(c *conn, req *http.Request) (*http.Response, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.failure, l.probing = nil, false
-	if resp.Close || len(l.idle) == maxIdle || l.s.closed.Load() {
+	if resp.Close {
 		c.close()
 		return resp, nil
 	}
+	l.keep(c, maxIdle)
+	return resp, nil
+}
+
+// keep adds an idle connection, or closes it if there are enough. The caller holds l.mu.
+func (l *link) keep(c *conn, most int) {
+	if len(l.idle) >= most || l.s.closed.Load() {
+		c.close()
+		return
+	}
 	c.used = time.Now()
 	l.idle = append(l.idle, c)
-	return resp, nil
 }
 
 // take returns the idle connection that was used last, or nil.
@@ -193,6 +180,7 @@ func (e *endpoint) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	e.s.fronts.saw(e.address, c.key)
 	e.link = e.s.linkTo(c.key)
 	e.link.reached(e.address)
 	return e.link.use(c, req)

@@ -34,7 +34,7 @@ func (s *session) Query(ctx context.Context, target string, header http.Header) 
 		m.header.Set("X-DSV-Namespace", "-")
 	}
 	switch route {
-	case routeSettings:
+	case direct.PathSettings:
 		return s.settingScope(ctx)
 	case "/v1/ns/watch":
 		return s.watchTree(ctx, m, u.Query().Get("below"))
@@ -55,14 +55,11 @@ func (s *session) Query(ctx context.Context, target string, header http.Header) 
 	return a.header(ns), a.equal[0].parts[0], nil
 }
 
-// routeSettings is answered from the CONFIG.
-const routeSettings = "/v1/settings"
-
 // routeOf returns the pattern that a URL matches, and its namespace if it has one.
 func routeOf(u *url.URL) (route string, ns dsv.Namespace, err error) {
 	segments := strings.Split(u.EscapedPath(), "/")
 	matches := func(want, have string) bool { return want == have || strings.HasPrefix(want, "{") }
-	for _, route := range append(direct.NativeRoutes(), routeSettings) {
+	for _, route := range append(direct.NativeRoutes(), direct.PathSettings) {
 		pattern := strings.Split(route, "/")
 		if !slices.EqualFunc(pattern, segments, matches) {
 			continue

@@ -88,6 +88,7 @@ func (v *survey) take(got replies) bool {
 			address := told.Addresses[name]
 			if u, err := url.Parse("//" + address); err == nil && u.Host == address && u.Port() != "" {
 				l.suggest(address)
+				v.s.fronts.claim(address, l.key)
 			}
 		}
 	}

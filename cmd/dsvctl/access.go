@@ -72,6 +72,7 @@ func (a *app) applySigned(ctx context.Context, c *client.Client, sign signer, ch
 	if err != nil {
 		a.note("%d of %d changes were made: run this again for the rest", done, len(changes))
 	}
+	warnOfOrdinaryBindings(ctx, a, changes[:done])
 	printErr := a.printChanges(changes[:done], false)
 	return cmp.Or(err, printErr)
 }

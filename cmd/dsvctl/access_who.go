@@ -92,19 +92,24 @@ func whoReachesTree(ctx context.Context, c *client.Client, name string) ([]dsv.R
 		}
 		tree = auth.PrefixOf(ns)
 	}
-	policy, err := c.Policy(ctx)
+	listing, err := listAccess(ctx, c)
 	if err != nil {
 		return nil, err
+	}
+	return listing.WhoIn(tree, time.Now()), nil
+}
+
+func listAccess(ctx context.Context, c *client.Client) (auth.Listing, error) {
+	policy, err := c.Policy(ctx)
+	if err != nil {
+		return auth.Listing{}, err
 	}
 	tokens, err := c.FindTokens(ctx)
 	if err != nil {
-		return nil, err
+		return auth.Listing{}, err
 	}
 	me, err := c.WhoAmI(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return auth.Listing{Policy: policy, Tokens: tokens, Protected: me.Protected}.WhoIn(tree, time.Now()), nil
+	return auth.Listing{Policy: policy, Tokens: tokens, Protected: me.Protected}, err
 }
 
 // hasOneOf reports whether somebody has or can give one of the named verbs, or all verbs of a named preset.

@@ -106,6 +106,7 @@ func (a *app) complete(cmd *cobra.Command, ask func(context.Context, *client.Cli
 	defer cancel()
 	a.stderr = io.Discard
 	if a.load(cmd) == nil {
+		a.set.pinnedBy = "" // Nobody would see the note about a new fingerprint.
 		if c, err := a.client(); err == nil {
 			return ask(ctx, c), cobra.ShellCompDirectiveNoFileComp
 		}

@@ -12,8 +12,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/protection"
 	"github.com/dsvault/dsv/internal/cli/run"
 	"github.com/dsvault/dsv/internal/cli/waiting"
+	"github.com/dsvault/dsv/internal/contexts"
 )
 
 // Exit codes.
@@ -93,7 +95,7 @@ func (a *app) report(ctx context.Context, err error) int {
 	if h := a.set.hintOfLayers(e); h != "" {
 		a.note("%s", h)
 	}
-	if h := hint(e); h != "" {
+	if h := cmp.Or(hintOfMode(a, e), hint(e)); h != "" {
 		a.note("%s", h)
 	}
 	return code
@@ -101,6 +103,22 @@ func (a *app) report(ctx context.Context, err error) int {
 
 // show is report for an error that does not end the command.
 func (a *app) show(ctx context.Context, err error) { a.report(ctx, err) }
+
+// hintOfMode returns the hint for an error whose usual one would mislead under a protected prefix, or "".
+func hintOfMode(a *app, e *dsv.Error) string {
+	switch {
+	case errors.Is(e, protection.ErrNotSent):
+		return "dsvctl context list shows the end-to-end contexts. If another cluster has this address now, delete " +
+			contexts.For(a.getenv).LearnedPath()
+	case e.Code != dsv.CodeUnauthenticated || !a.set.hasToken():
+		return ""
+	case a.set.fingerprint != "":
+		return "an administrator makes a new one with dsvctl token create --end-to-end: name it with --token-file or DSV_TOKEN_FILE"
+	case a.set.direct != nil:
+		return "this command uses the second token: name a valid one with DSV_GATEWAY_TOKEN_FILE, or dsvctl context add NAME --update --gateway-token-file"
+	}
+	return ""
+}
 
 // hint returns what to do about an error. Capitals in a command stand for what only the user knows.
 func hint(e *dsv.Error) string {

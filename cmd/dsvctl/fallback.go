@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/fallback"
 	"github.com/dsvault/dsv/internal/cli/outfile"
+	"github.com/dsvault/dsv/internal/contexts"
 )
 
 const fallbackHelp = `
@@ -67,7 +68,7 @@ func (o *fallbackFlags) open(a *app, read *readOptions, subject fallback.Subject
 	subject.Addr = a.set.Addr
 	subject.CAFile = a.set.CA
 	subject.CAPEM = a.set.caPEM
-	subject.Fingerprint = a.set.fingerprint
+	subject.Fingerprint = contexts.For(a.getenv).GivenFingerprint(a.set.pinnedBy, a.set.fingerprint)
 	subject.Namespaces = append(lists.Map(read.fallbacks, dsv.Namespace.String), a.set.Namespace)
 	return fallback.Open(fallback.Options{
 		Path: o.path, KeyPath: o.keyPath, MaxStale: o.maxStale, Patience: a.flags.Timeout, Subject: subject, Note: a.note, Probe: a.probe,

@@ -39,7 +39,7 @@ func (t *instant) String() string {
 
 func (t *instant) Set(s string) (err error) {
 	if t.Time, err = parse.Time(s, time.Now(), parse.Past); time.Until(t.Time) > time.Minute {
-		return errors.New("that time has not come yet. Leave out --at for the current value")
+		return errors.New("that time has not come yet. Leave the flag out for the current value")
 	}
 	t.Time = t.Truncate(time.Microsecond).UTC()
 	return err

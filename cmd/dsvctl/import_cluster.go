@@ -113,6 +113,7 @@ func (a *app) contextClient(name, tokenFile string) (*client.Client, error) {
 	other := *a
 	other.set = settings{options: options{Addr: named.Addr, CA: named.CA, TokenFile: cmp.Or(tokenFile, named.TokenFile), Timeout: a.set.Timeout}}
 	other.set.fingerprint = named.Fingerprint
+	other.set.pinnedBy = name
 	if !other.set.hasToken() && named.Fingerprint != "" {
 		return nil, usage("the end-to-end context " + name + " has no token: give --source-token-file")
 	}

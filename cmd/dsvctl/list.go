@@ -119,6 +119,7 @@ type listOptions struct {
 	stolen, below, showLabels bool
 	labels                    []string
 	expiring                  expiry
+	writtenBefore             instant
 }
 
 func secretList(a *app) *cobra.Command {
@@ -133,7 +134,11 @@ search all namespaces that the token may list.
 
 --stolen looks at the last version of each secret, also of deleted ones. Change
 the value itself: if you store the same value again, the secret may leave the
-list although it is still exposed.`,
+list although it is still exposed.
+
+--written-before finds the values that gateways have seen before dsvctl protect.
+It also lists each value that was moved or imported with its history, whatever
+its age. It needs the verb history.`,
 		Example: "  dsvctl secret list team-a/app:\n  dsvctl secret list -r -n / stripe\n" +
 			"  dsvctl secret list -r -n / --expiring 30d --label owner=billing",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -160,7 +165,12 @@ list although it is still exposed.`,
 			match, _ := path.Match("*"+strings.ToUpper(text)+"*", strings.ToUpper(n.Key)) // it has no [
 			return !match || flags.stolen && !n.Stolen || !selectors.Matches(n.Labels.Map())
 		})
-		filtered := len(flags.labels) > 0 || !o.ExpiresBy.IsZero()
+		if at := flags.writtenBefore.Time; !at.IsZero() {
+			if names, err = protection.WrittenBefore(cmd.Context(), c, a.set.Namespace, names, at); err != nil {
+				return err
+			}
+		}
+		filtered := len(flags.labels) > 0 || !o.ExpiresBy.IsZero() || !flags.writtenBefore.IsZero()
 		if len(names) == 0 && filtered {
 			a.note("no secret matches")
 			if doubt := cmp.Or(lists.Map(selectors, parse.Selector.Doubt)...); doubt != nil {
@@ -182,6 +192,7 @@ list although it is still exposed.`,
 	cmd.Flags().BoolVar(&flags.showLabels, "show-labels", false, "add a column with the labels")
 	cmd.Flags().Var(&flags.expiring, "expiring", "only secrets that expire or are due by then, or have been: "+expiryForms)
 	cmd.Flags().BoolVar(&flags.stolen, "stolen", false, "only secrets that need a new value, because stolen nodes held k-1 or more of their shards")
+	cmd.Flags().Var(&flags.writtenBefore, "written-before", "only secrets that have got no new value here since then: "+instants)
 	flags.consistencyFlag(cmd)
 	return cmd
 }

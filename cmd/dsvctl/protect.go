@@ -8,25 +8,29 @@ import (
 	"math"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/protection"
+	"github.com/dsvault/dsv/internal/contexts"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-const whatProtectionStops = `  - all ordinary tokens and all logins, except for audit queries
-  - Vault's clients, curl and the console
-  - clients that cannot reach each node's API port
+const whatProtectionStops = `  - all ordinary tokens and ordinary logins, except for audit queries
+  - Vault's clients, curl and the console that nodes serve
+  - clients that cannot reach each node, directly or by a TCP load balancer
 Above it, ordinary tokens no longer list or watch what it holds, change limits,
 or purge a mount.`
 
 type protectOptions struct {
 	*app
-	with string
-	yes  bool
+	with   string
+	yes    bool
+	dryRun bool
 }
 
 func protectCommand(a *app) *cobra.Command {
@@ -41,16 +45,24 @@ prints, and a token from dsvctl token create --end-to-end.
 THIS CANNOT BE UNDONE. In and below the prefix, these stop working:
 ` + whatProtectionStops + `
 
+The command first lists the tokens and bindings that lose access. For that it uses
+the directory's first token, or else yours, which needs the verb observe.
+
 A prefix is a namespace, or / for all. Without one, the command only shows the
 protected prefixes and the current fingerprint. See docs/operate/protect.md.`,
-		Example: `  dsvctl protect payments --dir prod --with /media/safe/operator-1.key
+		Example: `  dsvctl protect payments --dir prod --dry-run
+  dsvctl protect payments --dir prod --with /media/safe/operator-1.key
   dsvctl protect --dir prod`,
 		Args: args(0, math.MaxInt),
 	}
 	cmd.Flags().StringVar(&o.with, "with", "", "file with the operator key that signs the change")
 	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask")
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "list who would lose access, and change nothing; it needs no key")
 	return a.local(cmd, func(r *setup.Runner, list []string) error {
 		r.SayTo(a.stderr)
+		if o.dryRun {
+			return o.plan(cmd.Context(), r, list)
+		}
 		p, err := o.run(cmd.Context(), r, list)
 		if err != nil {
 			return err
@@ -79,16 +91,24 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string
 	}
 	defer clear(key)
 	p, err := r.Protect(ctx, key, prefixes, func(added dsv.Protected) error {
+		losses, err := o.losses(ctx, r, added)
 		o.waiting.End()
 		fmt.Fprintf(o.stderr, "In and below %v, these stop working for good:\n%s\n", added, whatProtectionStops)
 		o.noteNamesakes(added)
+		if err != nil {
+			o.note("WARNING: %v", err)
+		} else {
+			o.note("%s", lossesText(losses))
+		}
 		return o.confirmName(ctx, "protecting a prefix in the cluster of "+r.Dir+" cannot be undone", added.String(), o.yes)
 	})
 	if err != nil {
 		return none, err
 	}
+	memory := protection.Memory{File: contexts.For(o.getenv), Addr: r.Endpoints()}
+	memory.Learn(p.Prefixes)
 	o.note("Give each client the fingerprint, and a token from dsvctl token create --end-to-end.")
-	o.note("Replace the values that are there already: gateways have seen them.")
+	o.noteSeenValues(prefixes)
 	for _, prefix := range prefixes {
 		records := "rotation/" + prefix
 		isRecords := strings.HasPrefix(prefix+"/", "rotation/")
@@ -98,6 +118,48 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string
 	}
 	o.note("Then make new backups, and renew all copies of %s.", r.Dir)
 	return p, nil
+}
+
+// plan prints what run would do.
+func (o *protectOptions) plan(ctx context.Context, r *setup.Runner, list []string) error {
+	if len(list) == 0 {
+		return usage("PREFIX is missing. To only show what is protected, leave out --dry-run")
+	}
+	prefixes, err := setup.ParseProtected(lists.Map(list, bareNamespace))
+	if err != nil {
+		return err
+	}
+	added, err := r.PlanProtection(ctx, prefixes)
+	if err != nil {
+		return err
+	}
+	losses, err := o.losses(ctx, r, added)
+	if err != nil {
+		return err
+	}
+	o.noteNamesakes(added)
+	return o.print(map[string]any{"dry_run": true, "would_protect": added, "losses": losses}, func(w io.Writer) {
+		output.Row(w, "would protect "+cmp.Or(added.String(), "nothing new"))
+		for line := range strings.SplitSeq(lossesText(losses), "\n") {
+			output.Row(w, line)
+		}
+	})
+}
+
+func (o *protectOptions) losses(ctx context.Context, r *setup.Runner, added dsv.Protected) ([]protection.Loss, error) {
+	listing, err := listAccessOf(ctx, o.app, r)
+	if err != nil {
+		return nil, fmt.Errorf("it is not known who loses access, which takes a token of this cluster with the verb observe: %v", err)
+	}
+	return protection.Losses(listing, added), nil
+}
+
+func (o *protectOptions) noteSeenValues(prefixes dsv.Protected) {
+	o.note("Replace the values that are there already: gateways have seen them. An end-to-end context lists those that are left:")
+	now := dsv.Time{Time: time.Now()}
+	for _, prefix := range prefixes {
+		o.note("  dsvctl secret list -r -n %s --deleted --written-before %v", setup.ShellWord(cmp.Or(prefix, "/")), now)
+	}
 }
 
 // noteNamesakes names the secrets that are spelled like a prefix in Vault's paths, and lie outside it.

@@ -169,6 +169,9 @@ func (a *app) client() (*client.Client, error) {
 		Timeout: s.Timeout, HedgeAfter: s.hedgeAfter, Once: s.once, Login: s.autoLogin, UserAgent: "dsvctl/" + version.Build(),
 		Fingerprint: s.fingerprint,
 	}
+	memory := newMemory(a)
+	cfg.Confirmed = memory.Confirmed
+	cfg.BeforeValue = memory.BeforeValue
 	a.warnIfReadable(s.TokenFile)
 	if a.tellsOfWaiting() {
 		var told sync.Once

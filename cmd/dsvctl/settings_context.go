@@ -3,12 +3,14 @@ package main
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/project"
+	"github.com/dsvault/dsv/internal/cli/protection"
 	"github.com/dsvault/dsv/internal/cli/run"
 	"github.com/dsvault/dsv/internal/contexts"
 )
@@ -35,6 +37,15 @@ func (a *app) loadContext(file options) options {
 		}
 	}
 	return file
+}
+
+// newMemory returns what the contexts know and learn of the cluster that the settings name.
+func newMemory(a *app) *protection.Memory {
+	s := &a.set
+	return &protection.Memory{
+		File: contexts.For(a.getenv), Addr: slices.Concat(s.Addr, s.context.Addr), Note: a.note,
+		Asks: s.context.Name != "", Fingerprint: s.fingerprint, PinnedBy: s.pinnedBy,
+	}
 }
 
 // namespaces returns the layers of the project file, or of a list with commas.

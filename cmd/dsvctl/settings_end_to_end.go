@@ -14,15 +14,16 @@ import (
 // In end-to-end mode, these commands and those below them go to a gateway, with the second token. None carries a value.
 var gatewayCommands = []string{
 	"audit", "status", "store", "member", "nodes", "keys", "keepers", "backup", "mount", "logout",
-	"access", "role", "issuer", "binding", "token create", "token list", "token revoke",
+	"access", "role", "issuer", "binding", "token create", "token list", "token revoke", "protect",
 }
 
-// ordinaryCommands would show a gateway values or a JWT, so end-to-end mode refuses them.
-var ordinaryCommands = []string{"login", "ui"}
+// ordinaryCommands would show a gateway a JWT, so end-to-end mode refuses them.
+var ordinaryCommands = []string{"login"}
 
 // endToEndOptions are the settings of end-to-end mode.
 type endToEndOptions struct {
 	fingerprint      string // "" in the ordinary mode
+	pinnedBy         string // the context that has the fingerprint and may save a newer one, or ""
 	gatewayTokenFile string
 }
 
@@ -37,6 +38,9 @@ func needsGateway(detail string) error {
 func (a *app) loadEndToEnd(cmd *cobra.Command) error {
 	s := &a.set
 	s.fingerprint = cmp.Or(a.getenv("DSV_FINGERPRINT"), s.context.Fingerprint)
+	if a.getenv("DSV_FINGERPRINT") == "" {
+		s.pinnedBy = s.context.Name
+	}
 	s.gatewayTokenFile = cmp.Or(a.getenv("DSV_GATEWAY_TOKEN_FILE"), s.context.GatewayTokenFile)
 	isCommand := func(name string) bool { return strings.HasPrefix(cmd.CommandPath()+" ", "dsvctl "+name+" ") }
 	switch {

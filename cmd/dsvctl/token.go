@@ -9,14 +9,12 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/output"
@@ -83,6 +81,7 @@ that of an admin for one prefix:
 		if err != nil {
 			return err
 		}
+		defer warnOfOrdinaryToken(cmd.Context(), a, r) // The token's text must not wait for it.
 		textOf := t.Text
 		if verbs, _ := auth.ParseVerbs(r.Verbs); verbs.SignsOnly() { // Issue has checked them.
 			textOf = t.AdminText
@@ -287,6 +286,9 @@ func tokenRevoke(a *app) *cobra.Command {
 so that one compromised node cannot drop it. Name each node once, and no load
 balancer. The exit code is 6 if only one node confirms.
 
+With a fingerprint, all but k-1 members must confirm it by their keys, or the exit
+code is 6. Revoke an end-to-end token that way.
+
 A name must be unique. To look it up takes a token with the verb observe.
 With that verb, the command also names what a revoked admin has granted.
 
@@ -316,6 +318,9 @@ anybody by its text in --file.`,
 			if s.GetAuthor() == id {
 				a.note("that was the administrator's token that signed this. If there is no other, see dsvctl token create --help")
 			}
+			if id != list[0] && a.set.direct != nil {
+				a.note("note: only gateways vouch that %s is the id of %s: compare it with the one that token create has shown", id, list[0])
+			}
 			noteGrantsOf(cmd.Context(), a, id)
 			return a.printRevoked(id)
 		})
@@ -325,37 +330,4 @@ anybody by its text in --file.`,
 
 func (a *app) printRevoked(what string) error {
 	return a.print(map[string]string{"revoked": what}, func(w io.Writer) { output.Row(w, "revoked "+what) })
-}
-
-// administerConfirmed sends a setting to one address after the other, until two say that it holds, or two that its
-// item does not exist: a node in foreign hands can say either, and drop it. A single address is believed.
-func (a *app) administerConfirmed(ctx context.Context, s *auth.Setting, sign signer) (failed error) {
-	defer func(before settings) { a.set = before }(a.set)
-	todo, holds, unknown := slices.Compact(slices.Sorted(slices.Values(a.set.Addr))), 0, 0
-	need, end := min(2, len(todo)), time.Now().Add(cmp.Or(a.set.Timeout, client.DefaultTimeout))
-	for ; len(todo) > 0; todo = todo[1:] {
-		a.set.Addr, a.set.once = todo[:1], need > 1
-		c, err := a.client()
-		if err == nil {
-			err = a.administer(ctx, c, s, sign)
-		}
-		switch kind := dsv.KindOf(err); {
-		case err == nil:
-			holds++
-		case kind == dsv.KindNotFound:
-			unknown++
-		case need > 1 && kind == dsv.KindUnavailable && dsv.CodeOf(err) != client.CodeUnreachable && time.Now().Before(end) && sleep.For(ctx, 200*time.Millisecond):
-			todo = append(todo, todo[0]) // it is asked again after the others
-		case failed == nil || dsv.CodeOf(err) != client.CodeUnreachable: // an answer says more
-			failed = err
-		}
-		if max(holds, unknown) == need {
-			return err
-		}
-	}
-	if holds+unknown == 0 {
-		return failed
-	}
-	a.note("one node says that the change is made, but no second node confirms that: %v\nRun this again, or with the --addr of one node that you trust.", cmp.Or(failed, errors.New("their answers differ")))
-	return exitError(exitDegraded)
 }

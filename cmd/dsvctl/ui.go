@@ -38,6 +38,9 @@ in the program that BROWSER names. dsvctl passes the console's requests on to
 any node that answers. So the browser needs neither your token nor the
 cluster's CA.
 
+With an end-to-end context it shows and edits protected secrets, and no node sees
+a value. The audit log, tokens and the cluster's state need an ordinary context.
+
 The printed link signs one tab in, within two minutes. Enter prints another.`,
 		Example: `  dsvctl ui
   dsvctl ui --no-browser --port 8480   # behind ssh -L 8480:127.0.0.1:8480`,

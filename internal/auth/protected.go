@@ -28,6 +28,16 @@ func CheckOrdinaryTree(protected dsv.Protected, tree Prefix) error {
 		"this would also act on the protected prefix %s, which only end-to-end tokens may change", below[0]))
 }
 
+// CheckMount refuses a change of a mount in a protected namespace.
+func CheckMount(protected dsv.Protected, ns dsv.Namespace) error {
+	if !protected.Covers(ns.String()) {
+		return nil
+	}
+	return explained(dsv.CodeProtected, fmt.Sprintf(
+		"the prefix %v is protected, so no mount there can be made or changed, in either mode. "+
+			"Mounts are for Vault's clients, which reach no protected secret", protected.Touching(ns.String())))
+}
+
 // CheckEndToEndValue refuses a value that an end-to-end caller would write where a gateway could read it.
 func CheckEndToEndValue(protected dsv.Protected, ns dsv.Namespace) error {
 	if protected.Covers(ns.String()) {

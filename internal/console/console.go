@@ -34,8 +34,9 @@ var mediaTypes = map[string]string{
 
 // Settings tell the pages how people sign in. Anybody can read them.
 type Settings struct {
-	Cluster  string   `json:"cluster,omitempty"` // its name
-	Relay    bool     `json:"relay,omitempty"`   // dsvctl serves the pages, and keeps the token
+	Cluster  string   `json:"cluster,omitempty"`    // its name
+	Relay    bool     `json:"relay,omitempty"`      // dsvctl serves the pages, and keeps the token
+	EndToEnd bool     `json:"end_to_end,omitempty"` // the relay speaks to the holders, and to no gateway
 	Provider Provider `json:"provider,omitzero"`
 }
 

@@ -19,6 +19,11 @@ func (f File) AddDev(ctx context.Context, c Context) (name string, isCurrent boo
 		}
 		f.Put(s, name, c)
 		isCurrent = s.Current == name
+		_ = f.changeLearned(func(l learned) { // Another cluster may have had these ports. A faulty file has nothing to forget.
+			for _, addr := range c.Addr.Canonical() {
+				delete(l.Protected, addr)
+			}
+		})
 		return nil
 	})
 	return name, isCurrent, err

@@ -91,6 +91,10 @@ const heading = "# dsvctl context and dsvnode dev rewrite this file, and keep no
 
 // Update changes the file, while other processes wait. After an error the file is as before.
 func (f File) Update(ctx context.Context, change func(*Set) error) error {
+	return f.locked(ctx, func() error { return f.update(change) })
+}
+
+func (f File) locked(ctx context.Context, do func() error) error {
 	if f.path == "" {
 		return errors.New("there is no place for contexts: set HOME or XDG_CONFIG_HOME")
 	}
@@ -102,7 +106,10 @@ func (f File) Update(ctx context.Context, change func(*Set) error) error {
 		return fmt.Errorf("%s: %w", f.path, err)
 	}
 	defer func() { _ = unlock() }()
+	return do()
+}
 
+func (f File) update(change func(*Set) error) error {
 	s, err := f.Load()
 	if err != nil {
 		return err
@@ -118,7 +125,11 @@ func (f File) Update(ctx context.Context, change func(*Set) error) error {
 	if target, err := filepath.EvalSymlinks(path); err == nil { // People link their settings into a repository.
 		path = target
 	}
-	return disk.WritePrivate(path, append([]byte(heading), text...))
+	if err := disk.WritePrivate(path, append([]byte(heading), text...)); err != nil {
+		return err
+	}
+	_ = f.changeLearned(func(l learned) { l.keepOnly(s) }) // The command that needs a faulty file names it.
+	return nil
 }
 
 // Put adds a context to s, or replaces it. A new one becomes current if no other cluster is configured.

@@ -31,6 +31,7 @@
 //	'r' 'w' partition(2)                   this node got a rank there, and has not looked yet which shards it lacks
 //	'r' 't' partition(2)                   the offset of the newest complete checkpoint(8), and when it was first seen(8)
 //	'r' 'y' partition(2) ring(1) slot(2)   one of the newest records: offset(8), append time(8), body
+//	'r' 'j' 'e' hash(32)                   an end-to-end credential that this node has seen, until it ends
 //	'r' 'j' 'k' hash(32)                   the key set that was last fetched for one revision of an issuer
 //	'r' 'j' 'n' accessor(32) end(8)        the note that renews a pass or a child, until one step after that end
 //	'r' 'j' 'r' accessor(32)               the note that revokes a pass or a child, until no renewal can count

@@ -14,7 +14,7 @@ import (
 )
 
 // lines are the rows of the table.
-var lines = slices.Concat(secretLines, moveLines, rotationLines, accessLines, delegationLines, renewalLines, protectedLines, clusterLines)
+var lines = slices.Concat(secretLines, moveLines, rotationLines, accessLines, delegationLines, renewalLines, protectedLines, exposedLines, clusterLines)
 
 // line is one kind of state.
 type line struct {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { button, ctl, env, inspect, put, see, signedIn, visit } from "./harness.mjs";
+import { button, click, ctl, env, inspect, open, put, see, signedIn, startRelay, type, visit } from "./harness.mjs";
 
 test("a protected prefix says why it shows nothing, and takes no value", async (t) => {
   await put("treasury/keys", { SIGNING: "old" });
@@ -20,4 +20,28 @@ test("a protected prefix says why it shows nothing, and takes no value", async (
     return write("treasury/keys", [{ op: "put", key: "K", value: "v" }]).catch((error) => error.message);
   });
   assert.match(refusal, /Nothing was sent/);
+});
+
+test("dsvctl ui edits a protected secret end to end, and says what needs a gateway", async (t) => {
+  await put("mint", { SIGNING: "old" });
+  const dir = join(env.DSV_TEST_CLUSTER_FILE, "../..");
+  const { fingerprint } = JSON.parse(ctl("protect mint --yes -o json --dir", dir, "--with", join(dir, "operator-1.key")));
+  const token = ctl("token create minter --end-to-end --prefix mint --verb owner,audit");
+  const relay = startRelay(t, { DSV_FINGERPRINT: fingerprint, DSV_TOKEN: token });
+  const page = await open(t, await relay.nextLink());
+  await page.getByRole("link", { name: "mint", exact: true }).first().click();
+  await page.getByRole("link", { name: "SIGNING" }).click();
+  await see(page, "This needs a gateway");
+  await click(page, "Edit");
+  await type(page.getByRole("dialog"), "Value", "unseen by nodes");
+  await click(page, "Save");
+  await see(page, "Stored version 2");
+  await page.reload();
+  await button(page, /Reveal/).first().click();
+  await see(page, "unseen by nodes");
+  await inspect(page, "end-to-end");
+  for (const route of ["audit", "access", "cluster"]) {
+    await visit(page, route);
+    await see(page, "This needs a gateway");
+  }
 });

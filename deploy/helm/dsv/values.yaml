@@ -57,6 +57,10 @@ backup:
 rotation:
   # The name of a Secret with the files rotate.yaml, token and ca.crt, and those that rotate.yaml names. Empty is off.
   secret: ""
+  # For protected secrets: the fingerprint that dsvctl protect prints. The token must then be end-to-end.
+  fingerprint: ""
+  # With a fingerprint: the file of that Secret with a second, ordinary token, with which a pass waits for readers.
+  gatewayTokenFile: ""
   schedule: "*/5 * * * *"
   image: "" # with dsvctl and a shell, for the target command; "" is the image above
   resources:

@@ -7,6 +7,7 @@ package relay
 import (
 	"encoding/json"
 	"io"
+	"maps"
 	"net/http"
 	"strings"
 
@@ -19,7 +20,16 @@ import (
 const maxBody = 2 * dsv.MaxBatchBytes
 
 // forwarded are the routes that the pages use. None of them makes a token, which would outlive the relay.
-var forwarded = []string{"GET /v1/", "POST /v1/ns/{ns}/batch", "POST /v1/ns/{ns}/env"}
+var forwarded = map[string]route{"GET /v1/": passOn, "POST /v1/ns/{ns}/batch": passOn, "POST /v1/ns/{ns}/env": passOn}
+
+// route gets the cluster's answer to a request of a tab that is signed in.
+type route func(c *client.Client, r *http.Request, body []byte) (answer, error)
+
+type answer struct {
+	status   int
+	body     []byte
+	position dsv.Position
+}
 
 var (
 	errNoSession = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "this tab is not signed in")
@@ -41,7 +51,7 @@ func New(host, name string, cluster *client.Client) *Relay {
 	rl := &Relay{
 		host:     host,
 		cluster:  cluster,
-		site:     console.New(console.Settings{Cluster: name, Relay: true}),
+		site:     console.New(console.Settings{Cluster: name, Relay: true, EndToEnd: cluster.EndToEnd()}),
 		mux:      http.NewServeMux(),
 		sessions: newSessions(),
 	}
@@ -49,8 +59,12 @@ func New(host, name string, cluster *client.Client) *Relay {
 	rl.mux.HandleFunc("GET "+console.Path, rl.sendFile)
 	rl.mux.HandleFunc("POST /session", rl.signIn)
 	rl.mux.HandleFunc("DELETE /session", rl.signOut)
-	for _, pattern := range forwarded {
-		rl.mux.HandleFunc(pattern, rl.forward)
+	routes := maps.Clone(forwarded)
+	if cluster.EndToEnd() {
+		maps.Copy(routes, endToEndRoutes)
+	}
+	for pattern, ask := range routes {
+		rl.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { rl.forward(w, r, ask) })
 	}
 	return rl
 }
@@ -94,7 +108,7 @@ func (rl *Relay) signOut(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-func (rl *Relay) forward(w http.ResponseWriter, r *http.Request) {
+func (rl *Relay) forward(w http.ResponseWriter, r *http.Request, ask route) {
 	if !rl.sessions.has(bearer(r)) {
 		sendError(w, errNoSession)
 		return
@@ -105,23 +119,28 @@ func (rl *Relay) forward(w http.ResponseWriter, r *http.Request) {
 		sendError(w, errTooLarge)
 		return
 	}
-	var position dsv.Position
-	status, answer, err := rl.cluster.Raw(r.Context(), client.RawRequest{
-		Method:         r.Method,
-		Path:           r.URL.RequestURI(),
-		Body:           body,
-		IdempotencyKey: r.Header.Get("Idempotency-Key"),
-		Position:       &position,
-	})
+	got, err := ask(rl.cluster, r, body)
 	if err != nil {
 		sendError(w, dsv.AsError(err))
 		return
 	}
-	defer clear(answer)
-	if position != (dsv.Position{}) { // The console's writes depend on it.
-		w.Header().Set("DSV-Position", position.String())
+	defer clear(got.body)
+	if got.position != (dsv.Position{}) { // The console's writes depend on it.
+		w.Header().Set("DSV-Position", got.position.String())
 	}
-	send(w, status, answer)
+	send(w, got.status, got.body)
+}
+
+// passOn sends a request as it is. An end-to-end client takes only those that read no value and need no gateway.
+func passOn(c *client.Client, r *http.Request, body []byte) (got answer, err error) {
+	got.status, got.body, err = c.Raw(r.Context(), client.RawRequest{
+		Method:         r.Method,
+		Path:           r.URL.RequestURI(),
+		Body:           body,
+		IdempotencyKey: r.Header.Get("Idempotency-Key"),
+		Position:       &got.position,
+	})
+	return got, err
 }
 
 func bearer(r *http.Request) string {

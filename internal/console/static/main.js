@@ -91,6 +91,7 @@ function topBar(current) {
       h("img", { src: "logo.svg", alt: "" }),
       "DSV",
       cluster && h("span", { class: "badge plain", title: cluster }, cluster),
+      session.settings.end_to_end && h("span", { class: "badge plain" }, "end-to-end"),
     ),
     h("nav", { "aria-label": "Pages" }, tabs),
     div("account", link(session.me?.name, "access"), button("Sign out", leave, "small")),

@@ -8,16 +8,14 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 // AwaitHealthy asks the nodes with the directory's first token until the cluster is healthy, and says how to reach it.
 func AwaitHealthy(ctx context.Context, r *setup.Runner, say func(format string, a ...any)) error {
 	files := setup.Layout{Dir: r.Dir}
-	addresses := lists.Map(r.OperatorConfig().Members, func(m config.Member) string { return "https://" + m.API })
+	addresses := r.Endpoints()
 	c, err := client.New(client.Config{Endpoints: addresses, CAFile: files.CACert(), TokenFile: files.Token()})
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
@@ -82,21 +83,37 @@ func (l *configLog) protect(
 	ctx context.Context, key ed25519.PrivateKey, prefixes dsv.Protected, confirm func(dsv.Protected) error,
 ) error {
 	next := l.found.config
-	added := slices.DeleteFunc(slices.Clone(prefixes), next.Protected.Covers)
+	added, err := newlyProtected(next, prefixes)
+	if err != nil {
+		return err
+	}
 	if len(added) == 0 { // An earlier run may have reached only the control topic.
 		return l.spread(ctx)
-	}
-	if next.Level < meta.ProtectedLevel {
-		return dsv.Invalid("", "a protected prefix needs level 6: upgrade all nodes, then run dsvctl log upgrade")
-	}
-	next.Protected = next.Protected.With(added...)
-	if err := meta.CheckProtected(next.Protected); err != nil {
-		return err
 	}
 	if err := confirm(added); err != nil {
 		return err
 	}
+	next.Protected = next.Protected.With(added...)
 	return l.enforce(ctx, next, key)
+}
+
+// newlyProtected returns those of the prefixes that a CONFIG does not cover, or why its successor cannot.
+func newlyProtected(conf meta.Config, prefixes dsv.Protected) (dsv.Protected, error) {
+	added := slices.DeleteFunc(slices.Clone(prefixes), conf.Protected.Covers)
+	if len(added) > 0 && conf.Level < meta.ProtectedLevel {
+		return nil, dsv.Invalid("", "a protected prefix needs level 6: upgrade all nodes, then run dsvctl log upgrade")
+	}
+	return added, meta.CheckProtected(conf.Protected.With(added...))
+}
+
+// PlanProtection returns the prefixes that Protect would add, and changes nothing in the cluster.
+func (r *Runner) PlanProtection(ctx context.Context, prefixes dsv.Protected) (dsv.Protected, error) {
+	l, err := r.openLog(ctx, "dsvctl protect", nil)
+	if err != nil {
+		return nil, err
+	}
+	defer l.close()
+	return newlyProtected(l.found.config, prefixes)
 }
 
 // awaitProtection waits until the nodes that answer have read a CONFIG, and warns of the members that have not.
@@ -215,4 +232,9 @@ func (r *Runner) tellRestoredProtection(all dsv.Protected) {
 	}
 	r.say("Protected prefixes, by the backups and the topology: %s. ANY OTHER PREFIX COMES BACK UNPROTECTED. "+
 		"If dsvctl protect has named one since, protect it again: see docs/operate/protect.md#backups-and-recovery", known)
+}
+
+// Endpoints returns the address of each member's API.
+func (r *Runner) Endpoints() []string {
+	return lists.Map(r.OperatorConfig().Members, func(m config.Member) string { return "https://" + m.API })
 }

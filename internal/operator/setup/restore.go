@@ -133,6 +133,9 @@ func (r *Runner) tellRestore() error {
 	r.say("   --trust is your word that nobody has forged these backups. If in doubt, read docs/operate/restore.md first.")
 	r.say("   ALL OLD TOKENS ARE REVOKED for good, and programs get 401, unless you add --keep-token ID,ID. " +
 		"The command makes two new tokens.")
+	if len(r.Topology.Protected) > 0 {
+		r.say("   Keep no end-to-end token that a gateway has seen: status will not warn of it any more.")
+	}
 	r.say("   The backups are of log %d. If the log was moved or rebuilt since, first write the number at the end of its "+
 		"last topics into %s, so that no number is used twice.", r.Restore[0].Generation, ShellWord(r.lay.used()))
 	r.say("4. Give the people the NEW keys below. From step 2 on, their old keys open only the old backups.")

@@ -123,6 +123,8 @@ func (s *Session) decideByProtection(a Access) error {
 		return nil
 	case a.Scope == ScopeWholeTree && a != OnMount(a.Tree.Namespace()):
 		return auth.CheckOrdinaryTree(s.Protected, a.Tree)
+	case a.Scope == ScopeWholeTree:
+		return auth.CheckMount(s.Protected, a.Tree.Namespace())
 	}
 	return auth.CheckOrdinary(s.Protected, a.place().NS)
 }

@@ -45,6 +45,12 @@ spec:
                 - {name: DSV_ADDR, value: {{ include "dsv.addresses" . | toJson }}}
                 - {name: DSV_CA, value: /etc/dsv-rotate/ca.crt}
                 - {name: DSV_TOKEN, valueFrom: {secretKeyRef: {name: {{ toJson $v.rotation.secret }}, key: token}}}
+                {{- with $v.rotation.fingerprint }}
+                - {name: DSV_FINGERPRINT, value: {{ toJson . }}}
+                {{- end }}
+                {{- with $v.rotation.gatewayTokenFile }}
+                - {name: DSV_GATEWAY_TOKEN_FILE, value: {{ printf "/etc/dsv-rotate/%s" . | toJson }}}
+                {{- end }}
               volumeMounts:
                 - {name: files, mountPath: /etc/dsv-rotate, readOnly: true}
           volumes:

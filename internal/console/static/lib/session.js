@@ -19,12 +19,17 @@ export const session = { settings: {}, me: null };
  * @param {string} verb @param {string} [namespace] @param {string} [key]
  */
 export function may(verb, namespace, key) {
+  if (lacksGateway(verb)) return false;
   if (verb !== "audit" && namespace && isProtected(namespace)) return false;
   return session.me?.rules?.some((rule) => rule.verbs.includes(verb) && covers(rule.prefix, namespace, key)) ?? false;
 }
 
-/** Reports whether only end-to-end clients reach a namespace, or with "" all of them. @param {string} namespace */
+/** Reports whether only a gateway serves a verb, while this console uses none. @param {string} verb */
+export const lacksGateway = (verb) => Boolean(session.settings.end_to_end) && ["audit", "observe"].includes(verb);
+
+/** Reports whether protection keeps this console from a namespace, or with "" from all. @param {string} namespace */
 export function isProtected(namespace) {
+  if (session.settings.end_to_end) return false;
   return session.me?.protected?.some((prefix) => !prefix || `${namespace}/`.startsWith(`${prefix}/`)) ?? false;
 }
 

@@ -6,6 +6,7 @@
 /** @typedef {"good" | "warn" | "bad" | "accent" | "plain"} Tone */
 import { div, fill, h } from "./dom.js";
 import { address } from "./routes.js";
+import { lacksGateway } from "./session.js";
 import { dateTime, daysUntil, fromNow, number, showName } from "./text.js";
 
 export const ROWS_AT_ONCE = 100;
@@ -27,7 +28,7 @@ export const failure = (error) => notice("bad", messageOf(error));
 
 /** @param {string} verb */
 export const needs = (verb) =>
-  h("p", { class: "muted" }, "This needs the verb ", h("code", {}, verb), ", which you do not have here.");
+  lacksGateway(verb) ? h("p", { class: "muted" }, "This needs a gateway, and this console is end-to-end. Run dsvctl ui with an ordinary context.") : h("p", { class: "muted" }, "This needs the verb ", h("code", {}, verb), ", which you do not have here.");
 
 /** @param {Content} text @param {string} page @param {Query} query @param {string} [classes] */
 export const link = (text, page, query = {}, classes) => h("a", { href: address(page, query), class: classes }, text);

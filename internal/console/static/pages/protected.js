@@ -10,8 +10,8 @@ export function protectedNotice(namespace) {
     "card",
     emptyState(
       "These secrets are protected",
-      "No node may see their values, and the console works through a node. " +
-        "Use dsvctl with an end-to-end token and the cluster's fingerprint.",
+      "No node may see their values, and this console works through a node. " +
+        "With an end-to-end context, dsvctl ui shows them, and so does this command.",
       command(`dsvctl secret list -n ${shellWord(namespace || "NAMESPACE")}`),
     ),
   );

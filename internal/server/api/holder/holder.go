@@ -34,6 +34,9 @@ func (Protocol) Token(h http.Header) (name string, sent bool) {
 // Routes returns those of package direct.
 func (p Protocol) Routes() []api.Route {
 	native := slices.DeleteFunc(p.Protocol.Routes(), func(r api.Route) bool {
+		if r.Method == http.MethodPost {
+			return r.Pattern != direct.PathSettings
+		}
 		return r.Method != http.MethodGet || !slices.Contains(direct.NativeRoutes(), r.Pattern)
 	})
 	return append(native,

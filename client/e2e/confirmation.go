@@ -1,0 +1,33 @@
+package e2e
+
+import (
+	"bytes"
+	"log/slog"
+	"slices"
+
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/meta"
+)
+
+// report tells the program of a CONFIG that the survey has confirmed.
+func (v *survey) report(active meta.Config) {
+	pinned := v.s.pinned
+	c := client.Confirmation{Protected: slices.Clone(active.Protected)}
+	for fingerprint, conf := range v.reported {
+		if conf.Sum == active.Sum {
+			c.Fingerprint = fingerprint
+		}
+	}
+	for _, name := range pinned.Members {
+		if !bytes.Equal(pinned.KeyOf(name), active.KeyOf(name)) {
+			c.Gone = append(c.Gone, name)
+		}
+	}
+	c.MembersChanged = len(c.Gone) > 0 || len(active.Members) != len(pinned.Members)
+	c.Spare = max(0, len(pinned.Members)-len(c.Gone)-pinned.Q.K)
+	if v.s.cfg.Confirmed != nil {
+		v.s.cfg.Confirmed(c)
+	} else if warning := c.Warning(); warning != "" {
+		slog.Warn("dsv: " + warning)
+	}
+}

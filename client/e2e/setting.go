@@ -1,0 +1,57 @@
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"net/http"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/direct"
+)
+
+// PutSetting succeeds once all but k-1 members, and at least k, have applied a setting. One of them is honest, so the
+// log has it. And every k members include one of them.
+func (s *session) PutSetting(ctx context.Context, setting dsv.Setting) (done dsv.SettingApplied, _ error) {
+	if setting.Type == auth.TokenType && len(setting.Value) > 0 {
+		return done, client.ErrNeedsGateway
+	}
+	body, _ := json.Marshal(setting) // Plain fields always encode.
+	m := message{target: direct.PathSettings, header: http.Header{"Content-Type": {"application/json"}}, body: body, id: rand.Text()}
+	sent := false
+	err := s.retry(ctx, func(c *cluster) error {
+		if c.Level < direct.SettingsLevel {
+			return client.ErrNeedsGateway
+		}
+		sent = true
+		members := c.ranked(c.Members)
+		need := max(c.Q.K, len(members)-(c.Q.K-1))
+		holds := func(got replies) bool { return lists.Count(got, (*reply).succeeded) >= need }
+		got := s.gather(ctx, round{
+			members: members,
+			first:   1, // It appends the setting, so that the others need not.
+			hedge:   maxHedge,
+			ask:     func(_ int, to member) *reply { return s.ask(ctx, to, m) },
+			done:    func(got replies) bool { return got.refusal(c.Q.K) != nil },
+			lingers: holds,
+			linger:  dialTimeout,
+		})
+		if !holds(got) {
+			return cmp.Or(got.refusal(c.Q.K), error(tooFew(members, got, need)))
+		}
+		done.Missing = lists.Map(got.where((*reply).succeeded).missing(members), func(m member) dsv.NodeID { return m.name })
+		slices.Sort(done.Missing)
+		return nil
+	})
+	if sent && passing(err) {
+		unknown := *dsv.AsError(err)
+		unknown.Kind = dsv.KindUnknownOutcome
+		return done, &unknown
+	}
+	return done, err
+}

@@ -1,0 +1,95 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/sleep"
+)
+
+const notYetConfirmed = "this is not yet confirmed by enough members to hold against k-1 that lie"
+
+// administerConfirmed sends a setting that may take rights away, so that compromised nodes cannot drop it unnoticed.
+func (a *app) administerConfirmed(ctx context.Context, s *auth.Setting, sign signer) error {
+	if a.set.direct == nil {
+		err := confirmAtGateways(ctx, a, s, sign)
+		if endsCaller := s.GetType() == auth.TokenType || s.GetType() == auth.LogoutType; err != nil || !endsCaller {
+			return err
+		}
+		if protected, _ := knownProtected(ctx, a); len(protected) > 0 {
+			a.note("note: %s. For an end-to-end caller, run it again with an end-to-end context, and name a token by its id", notYetConfirmed)
+		}
+		return nil
+	}
+	unconfirmed := confirmAtMembers(ctx, a, s, sign)
+	levelTooLow := errors.Is(unconfirmed, client.ErrNeedsGateway)
+	tooFew := slices.Contains([]dsv.Kind{dsv.KindUnavailable, dsv.KindUnknownOutcome, dsv.KindTooMany}, dsv.KindOf(unconfirmed))
+	switch {
+	case levelTooLow:
+		a.note("note: %s. That needs level 7: upgrade all nodes, then run dsvctl log upgrade", notYetConfirmed)
+	case tooFew:
+		a.note("%s: %v", notYetConfirmed, unconfirmed)
+	default:
+		return unconfirmed
+	}
+	// A revocation is urgent, so it goes out wherever it can.
+	if err := confirmAtGateways(ctx, a, s, sign); err != nil || levelTooLow {
+		return err
+	}
+	a.note("gateways say that the change is made. Run this again until the members confirm it")
+	return exitError(exitDegraded)
+}
+
+// confirmAtMembers sends a setting to the members that the fingerprint names. Its signature is all that they check, so
+// the connections use a new key: the context's own token may be missing, or be the one that is revoked.
+func confirmAtMembers(ctx context.Context, a *app, s *auth.Setting, sign signer) error {
+	direct := a.withOwnToken()
+	direct.set.dropCredentials()
+	direct.set.token = auth.NewToken().EndToEndText()
+	direct.set.CA = "" // No authority counts, and its file may be a pipe that was read.
+	c, err := direct.client()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return a.administer(ctx, c, s, sign)
+}
+
+// confirmAtGateways sends a setting to one address after the other, until two say that it holds, or two that its
+// item does not exist: a node in foreign hands can say either, and drop it. A single address is believed.
+func confirmAtGateways(ctx context.Context, a *app, s *auth.Setting, sign signer) (failed error) {
+	defer func(before settings) { a.set = before }(a.set)
+	todo, holds, unknown := slices.Compact(slices.Sorted(slices.Values(a.set.Addr))), 0, 0
+	need, end := min(2, len(todo)), time.Now().Add(cmp.Or(a.set.Timeout, client.DefaultTimeout))
+	for ; len(todo) > 0; todo = todo[1:] {
+		a.set.Addr, a.set.once = todo[:1], need > 1
+		c, err := a.client()
+		if err == nil {
+			err = a.administer(ctx, c, s, sign)
+		}
+		switch kind := dsv.KindOf(err); {
+		case err == nil:
+			holds++
+		case kind == dsv.KindNotFound:
+			unknown++
+		case need > 1 && kind == dsv.KindUnavailable && dsv.CodeOf(err) != client.CodeUnreachable && time.Now().Before(end) && sleep.For(ctx, 200*time.Millisecond):
+			todo = append(todo, todo[0]) // it is asked again after the others
+		case failed == nil || dsv.CodeOf(err) != client.CodeUnreachable: // an answer says more
+			failed = err
+		}
+		if max(holds, unknown) == need {
+			return err
+		}
+	}
+	if holds+unknown == 0 {
+		return failed
+	}
+	a.note("one node says that the change is made, but no second node confirms that: %v\nRun this again, or with the --addr of one node that you trust.", cmp.Or(failed, errors.New("their answers differ")))
+	return exitError(exitDegraded)
+}

@@ -1,0 +1,110 @@
+package protection
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/contexts"
+)
+
+const (
+	// askEvery is how long a command goes by a gateway's list of the protected prefixes.
+	askEvery = 10 * time.Second
+	// lockWait bounds the wait for another command that changes the contexts.
+	lockWait = 5 * time.Second
+)
+
+// ErrNotSent is the cause in a refusal of [Memory.BeforeValue].
+var ErrNotSent = errors.New("the value was not sent")
+
+// Memory connects one client with what the user's contexts know of its cluster. Its methods are for [client.Config].
+type Memory struct {
+	File contexts.File
+	Addr contexts.Addrs
+	Note func(format string, list ...any)
+
+	Asks        bool   // it asks a gateway for the prefixes before the first value, at the cost of one request
+	Fingerprint string // of the client
+	PinnedBy    string // the context that has this fingerprint, or ""
+
+	mu       sync.Mutex
+	asked    time.Time
+	prefixes dsv.Protected
+	told     string // the fingerprint of which the user has heard
+}
+
+// BeforeValue refuses a namespace that is known to be protected.
+func (m *Memory) BeforeValue(ctx context.Context, c *client.Client, ns dsv.Namespace) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if time.Since(m.asked) >= askEvery {
+		if err := m.refresh(ctx, c, ns); err != nil {
+			return err
+		}
+	}
+	if !m.prefixes.Covers(ns.String()) {
+		return nil
+	}
+	detail := fmt.Sprintf("the prefix %v is protected, and needs an end-to-end context", m.prefixes.Touching(ns.String()))
+	return &dsv.Error{Kind: dsv.KindDenied, Code: dsv.CodeProtected, Detail: detail, Err: ErrNotSent}
+}
+
+// refresh reads what is known, and asks a gateway unless that settles the namespace.
+func (m *Memory) refresh(ctx context.Context, c *client.Client, ns dsv.Namespace) error {
+	known, err := m.File.Protected(m.Addr)
+	if err != nil && m.Asks { // A faulty file does not stop a command that uses no context.
+		return err
+	}
+	m.prefixes = m.prefixes.With(known...)
+	if m.prefixes.Covers(ns.String()) {
+		return nil
+	}
+	if m.Asks {
+		view, err := Ask(ctx, c)
+		if err != nil {
+			return err
+		}
+		m.prefixes = m.prefixes.With(view.prefixes...)
+		m.Learn(view.prefixes)
+	}
+	m.asked = time.Now()
+	return nil
+}
+
+// Learn has the contexts of the cluster remember prefixes.
+func (m *Memory) Learn(prefixes dsv.Protected) {
+	ctx, cancel := context.WithTimeout(context.Background(), lockWait)
+	defer cancel()
+	_ = m.File.LearnProtected(ctx, m.Addr, prefixes) // A context in a read-only directory still asks each time.
+}
+
+// Confirmed saves a newer fingerprint in its context if the members or their keys have changed. Where it cannot, it
+// warns of the old one.
+func (m *Memory) Confirmed(c client.Confirmation) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.Learn(c.Protected)
+	if !c.MembersChanged || c.Fingerprint == m.told {
+		return
+	}
+	m.told = c.Fingerprint
+	if m.PinnedBy != "" {
+		ctx, cancel := context.WithTimeout(context.Background(), lockWait)
+		defer cancel()
+		err := m.File.AdvanceFingerprint(ctx, m.PinnedBy, m.Fingerprint, c.Fingerprint)
+		if err == nil {
+			m.Fingerprint = c.Fingerprint
+			m.Note("note: the members or their keys have changed, so the context %s has saved the fingerprint %s", m.PinnedBy, c.Fingerprint)
+			return
+		}
+		m.Note("warning: the context %s cannot save the cluster's new fingerprint: %v", m.PinnedBy, err)
+	}
+	if warning := c.Warning(); warning != "" {
+		m.Note("warning: %s", warning)
+	}
+}

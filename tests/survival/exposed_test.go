@@ -1,0 +1,60 @@
+package survival
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+)
+
+const (
+	exposureRunbook   = "runbooks/credential-exposed.md"
+	exposureForgotten = "A new store or a restore forgets the warning"
+)
+
+// The audit log keeps the request that the gateway has refused.
+var exposureGoesWithTheStore = loss{
+	page: exposureRunbook, admits: exposureForgotten, told: string(dsv.CodeAdministration),
+	ask: func(c *cell) string {
+		out, _ := c.Ctl(c.ctx, "audit", "list", "--caller", "token:"+c.memo).CombinedOutput()
+		return string(out)
+	},
+}
+
+var exposureIsInNoBackup = loss{
+	page: exposureRunbook, admits: exposureForgotten, told: "Keep no end-to-end token that a gateway has seen",
+	ask: func(c *cell) string { return c.InitOutput() },
+}
+
+var exposedLines = []line{{
+	name:  "warnings of end-to-end tokens that a gateway has seen",
+	level: 7,
+	kinds: []string{"row rje"},
+	write: func(c *cell) {
+		c.protect()
+		request := c.reads()
+		request.EndToEnd = true
+		token := c.issue(request)
+		c.memo = token.ID
+		for _, endpoint := range c.Endpoints() {
+			careless := c.clientOf(token.Text(), endpoint)
+			c.must(c.within(patience, func() error {
+				if _, err := careless.Get(c.ctx, c.path("K"), nil); dsv.CodeOf(err) != dsv.CodeAdministration {
+					return err
+				}
+				return nil
+			}))
+			careless.Close()
+		}
+	},
+	read: func(r *reader) {
+		status, err := r.api().Status(r.ctx)
+		warns := func(f dsv.Finding) bool { return f.ID == "credential-exposed" && strings.Contains(f.Text, r.memo) }
+		r.note("status warns", slices.ContainsFunc(status.Findings, warns), err)
+	},
+	shows: []string{"status warns: true"},
+	lost: map[*event]loss{
+		newDisks: exposureGoesWithTheStore, newMembers: exposureGoesWithTheStore, storeMove: exposureGoesWithTheStore,
+		restore: exposureIsInNoBackup,
+	},
+}}
