@@ -13,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
@@ -33,7 +34,13 @@ func (a *app) onMount(cmd *cobra.Command, run func(context.Context, *client.Clie
 		if err != nil {
 			return err
 		}
-		return run(cmd.Context(), c, path)
+		err = run(cmd.Context(), c, path)
+		if dsv.CodeOf(err) != dsv.CodeProtected {
+			return err
+		}
+		// The route's refusal advises end-to-end mode, which has no mounts either. It stands if the prefixes are unknown.
+		me, _ := c.WhoAmI(cmd.Context())
+		return cmp.Or(auth.Unmarked(auth.CheckMount(me.Protected, path)), err)
 	})
 }
 

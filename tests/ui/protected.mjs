@@ -25,7 +25,9 @@ test("a protected prefix says why it shows nothing, and takes no value", async (
 test("dsvctl ui edits a protected secret end to end, and says what needs a gateway", async (t) => {
   await put("mint", { SIGNING: "old" });
   const dir = join(env.DSV_TEST_CLUSTER_FILE, "../..");
-  const { fingerprint } = JSON.parse(ctl("protect mint --yes -o json --dir", dir, "--with", join(dir, "operator-1.key")));
+  const { fingerprint } = JSON.parse(
+    ctl("protect mint --yes -o json --dir", dir, "--with", join(dir, "operator-1.key")),
+  );
   const token = ctl("token create minter --end-to-end --prefix mint --verb owner,audit");
   const relay = startRelay(t, { DSV_FINGERPRINT: fingerprint, DSV_TOKEN: token });
   const page = await open(t, await relay.nextLink());
@@ -37,7 +39,9 @@ test("dsvctl ui edits a protected secret end to end, and says what needs a gatew
   await click(page, "Save");
   await see(page, "Stored version 2");
   await page.reload();
-  await button(page, /Reveal/).first().click();
+  await button(page, /Reveal/)
+    .first()
+    .click();
   await see(page, "unseen by nodes");
   await inspect(page, "end-to-end");
   for (const route of ["audit", "access", "cluster"]) {

@@ -28,7 +28,13 @@ export const failure = (error) => notice("bad", messageOf(error));
 
 /** @param {string} verb */
 export const needs = (verb) =>
-  lacksGateway(verb) ? h("p", { class: "muted" }, "This needs a gateway, and this console is end-to-end. Run dsvctl ui with an ordinary context.") : h("p", { class: "muted" }, "This needs the verb ", h("code", {}, verb), ", which you do not have here.");
+  lacksGateway(verb)
+    ? h(
+        "p",
+        { class: "muted" },
+        "This needs a gateway, and this console is end-to-end. Run dsvctl ui with an ordinary context.",
+      )
+    : h("p", { class: "muted" }, "This needs the verb ", h("code", {}, verb), ", which you do not have here.");
 
 /** @param {Content} text @param {string} page @param {Query} query @param {string} [classes] */
 export const link = (text, page, query = {}, classes) => h("a", { href: address(page, query), class: classes }, text);
