@@ -57,6 +57,7 @@ func (t Transport) newSession(cfg client.Config) *session {
 		cfg:        cfg,
 		transport:  t,
 		links:      map[string]*link{},
+		fronts:     new(fronts),
 		refreshing: make(chan struct{}, 1),
 	}
 }
@@ -75,6 +76,7 @@ type session struct {
 	usual      atomic.Int64            // a moving average of the time that a round takes
 	closed     atomic.Bool
 	groups     groups
+	fronts     *fronts // shared with its successors
 
 	mu    sync.Mutex
 	links map[string]*link // by member key

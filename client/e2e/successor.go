@@ -27,6 +27,7 @@ func (s *session) As(token dsv.Secret) (client.Holders, error) {
 func (s *session) successor(key ed25519.PrivateKey) *session {
 	next := s.transport.newSession(s.cfg)
 	next.tls = direct.ClientTLS(key)
+	next.fronts = s.fronts
 	next.usual.Store(s.usual.Load())
 	if active := s.active.Load(); active != nil { // From then on, pinned no longer changes.
 		next.pinned = next.clusterOf(s.pinned.Config)

@@ -126,7 +126,8 @@ func (a *app) load(cmd *cobra.Command) error {
 	if s.Output != "table" && s.Output != "json" && s.Output != "yaml" {
 		return usage("output must be table, json or yaml")
 	}
-	return a.loadEndToEnd(cmd)
+	a.loadEndToEnd(cmd)
+	return nil
 }
 
 // notBlank refuses a flag that is given with an empty value, as by --out "$FILE" where FILE
@@ -170,6 +171,9 @@ func (a *app) client() (*client.Client, error) {
 		Timeout: s.Timeout, HedgeAfter: s.hedgeAfter, Once: s.once, Login: s.autoLogin, UserAgent: "dsvctl/" + version.Build(),
 		Fingerprint: s.fingerprint,
 	}
+	memory := newMemory(a)
+	cfg.Confirmed = memory.Confirmed
+	cfg.BeforeValue = memory.BeforeValue
 	a.warnIfReadable(s.TokenFile)
 	if a.tellsOfWaiting() {
 		var told sync.Once

@@ -14,15 +14,13 @@ import (
 // In end-to-end mode, these commands and those below them go to a gateway, with the second token. None carries a value.
 var gatewayCommands = []string{
 	"audit", "status", "store", "member", "nodes", "keys", "keepers", "backup", "mount",
-	"access", "role", "issuer", "binding", "token create", "token list", "token revoke",
+	"access", "role", "issuer", "binding", "token create", "token list", "token revoke", "protect",
 }
-
-// ordinaryCommands would show a gateway values or a JWT, so end-to-end mode refuses them.
-var ordinaryCommands = []string{"ui"}
 
 // endToEndOptions are the settings of end-to-end mode.
 type endToEndOptions struct {
 	fingerprint      string // "" in the ordinary mode
+	pinnedBy         string // the context that has the fingerprint and may save a newer one, or ""
 	gatewayTokenFile string
 }
 
@@ -34,18 +32,16 @@ func needsGateway(detail string) error {
 }
 
 // loadEndToEnd works the mode out, once the credentials are known.
-func (a *app) loadEndToEnd(cmd *cobra.Command) error {
+func (a *app) loadEndToEnd(cmd *cobra.Command) {
 	s := &a.set
+	if a.getenv("DSV_FINGERPRINT") == "" {
+		s.pinnedBy = s.context.Name
+	}
 	s.gatewayTokenFile = cmp.Or(a.getenv("DSV_GATEWAY_TOKEN_FILE"), s.context.GatewayTokenFile)
 	isCommand := func(name string) bool { return strings.HasPrefix(cmd.CommandPath()+" ", "dsvctl "+name+" ") }
-	switch {
-	case s.fingerprint == "":
-	case slices.ContainsFunc(ordinaryCommands, isCommand):
-		return needsGateway(cmd.CommandPath() + " does not work in end-to-end mode: use a context without a fingerprint, and no DSV_FINGERPRINT")
-	case slices.ContainsFunc(gatewayCommands, isCommand):
+	if s.fingerprint != "" && slices.ContainsFunc(gatewayCommands, isCommand) {
 		s.turnToGateway()
 	}
-	return nil
 }
 
 // turnToGateway replaces the end-to-end token by the second one.
