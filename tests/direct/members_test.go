@@ -106,7 +106,7 @@ func TestNothingFallsBackToAGateway(t *testing.T) {
 	}))
 	_, err := c.Status(t.Context())
 	wantError(t, err, client.CodeNeedsGateway)
-	_, err = c.Login(t.Context(), dsv.LoginRequest{JWT: text("a.b.c")})
+	_, err = c.LoginAppRole(t.Context(), "role", text("secret"))
 	wantError(t, err, client.CodeNeedsGateway)
 	for _, method := range []string{http.MethodGet, http.MethodPut} {
 		_, _, err = c.Raw(t.Context(), client.RawRequest{Method: method, Path: "/v1/ns/safe/secrets/K"})
