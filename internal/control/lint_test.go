@@ -35,6 +35,7 @@ var pureNames = map[string][]string{
 		"IsLogoutID", "LogoutLevel", "LogoutType", "ParseLogout", "TargetOf",
 		"Everything", "Manage", "ManageLevel", "OwnerOf", "Prefix",
 		"RenewalLevel", "Widens",
+		"Binding", "CheckBindingMode", "CheckSameMode", "EndToEndLoginLevel", "ErrEndToEndLoginLevel", "Issuer", "Policy",
 	},
 	module + "/internal/control/datastore": {"Codec", "Field", "Index", "ItemRows", "NewType", "Set", "Text", "Time", "Type"},
 	module + "/internal/commitlog":         {"Control", "Record"},
