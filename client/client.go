@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -56,10 +57,16 @@ type Config struct {
 	Login *AutoLogin
 
 	// Fingerprint pins the cluster's members, and selects the end-to-end mode: no node gets the token or a value.
-	// It needs an end-to-end token and package e2e. No authority counts then, and HedgeAfter has no effect.
+	// It needs package e2e, and an end-to-end token or login. No authority counts then, and HedgeAfter has no effect.
 	Fingerprint string
-	// Connect is set by package e2e. It is called for each token, which is in Token then.
+	// Connect is set by package e2e. It is called once, with the first token in Token, or with none before a login.
 	Connect func(Config) (Holders, error)
+
+	// Confirmed is told whenever an end-to-end client learns the cluster's configuration, and must not use the client.
+	// If it is nil, [Confirmation.Warning] goes to the default logger of package slog.
+	Confirmed func(Confirmation)
+	// BeforeValue, if set, is called before a value for a namespace goes to a gateway. After an error nothing is sent.
+	BeforeValue func(context.Context, *Client, dsv.Namespace) error
 
 	// HTTPClient replaces the built-in transport, and with it RootCAs, CAFile and CAPEM. Redirects are
 	// never followed. ReshareKeepers and RotateRootKey sign a connection of their own, which uses those fields.
@@ -118,6 +125,8 @@ func newClient(cfg Config, token *tokenSource, tokenErr *dsv.Error) (*Client, er
 		bad("login", "is given with a token: use one of Token, TokenFile and Login")
 	case cfg.Login.JWT == nil:
 		bad("login", "has no source of JWTs")
+	case cfg.Fingerprint == "" && bytes.HasPrefix(cfg.Login.Resume.Token.Reveal(), []byte(dsv.EndToEndPrefix)):
+		bad("login", "resumes an end-to-end login, whose token is never sent: it needs the cluster's fingerprint")
 	default:
 		c.token = newLoginSource(*cfg.Login, c.Login)
 	}

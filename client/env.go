@@ -37,7 +37,11 @@ func FromEnvWith(connect func(Config) (Holders, error)) (*Client, error) {
 		return nil, dsv.Invalid("DSV_ADDR", "is not set: name the nodes, like https://n1:8400,https://n2:8400")
 	}
 	hasToken := cfg.Token.Len() > 0 || cfg.TokenFile != ""
-	if jwt := JWTFromEnv(os.Getenv, os.Getenv("DSV_AUDIENCE")); jwt != nil && !hasToken {
+	findJWT := JWTFromEnv
+	if cfg.Fingerprint != "" {
+		findJWT = EndToEndJWTFromEnv
+	}
+	if jwt := findJWT(os.Getenv, os.Getenv("DSV_AUDIENCE")); jwt != nil && !hasToken {
 		cfg.Login = &AutoLogin{JWT: jwt, Binding: os.Getenv("DSV_BINDING")}
 		return New(cfg)
 	}
@@ -68,6 +72,9 @@ func (c *Client) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o 
 	q := &call{op: "env", name: ns.String(), method: http.MethodPost, url: nsURL(ns) + "/env", header: http.Header{"Content-Type": {"application/json"}}}
 	if q.read = !mayStore(r); !q.read {
 		c.meta(q, o)
+	}
+	if len(r.Values) > 0 || bytes.Contains(r.Text, []byte("enc(")) { // A dry run sends them too.
+		q.valuesFor = ns
 	}
 	q.overlaps = q.read
 	q.forgetsRefusals = true

@@ -134,7 +134,7 @@ func createScriptTokens(env *testscript.Env) error {
 
 func TestCommandsOfEachModeExist(t *testing.T) {
 	root := newRoot(&app{stdout: io.Discard, stderr: io.Discard})
-	for _, name := range slices.Concat(gatewayCommands, ordinaryCommands) {
+	for _, name := range gatewayCommands {
 		if cmd, _, err := root.Find(strings.Fields(name)); err != nil || cmd.CommandPath() != "dsvctl "+name {
 			t.Errorf("there is no dsvctl %s: %v", name, err)
 		}

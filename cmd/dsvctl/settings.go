@@ -57,6 +57,7 @@ type settings struct {
 	caPEM string // one of CA and caPEM at most
 
 	autoLogin  *client.AutoLogin // nil if there is a token, or no way to log in
+	logsIn     bool              // the command makes or ends a login, so it needs no credential
 	hedgeAfter time.Duration     // as in client.Config
 
 	endToEndOptions
@@ -125,7 +126,8 @@ func (a *app) load(cmd *cobra.Command) error {
 	if s.Output != "table" && s.Output != "json" && s.Output != "yaml" {
 		return usage("output must be table, json or yaml")
 	}
-	return a.loadEndToEnd(cmd)
+	a.loadEndToEnd(cmd)
+	return nil
 }
 
 // notBlank refuses a flag that is given with an empty value, as by --out "$FILE" where FILE
@@ -169,6 +171,9 @@ func (a *app) client() (*client.Client, error) {
 		Timeout: s.Timeout, HedgeAfter: s.hedgeAfter, Once: s.once, Login: s.autoLogin, UserAgent: "dsvctl/" + version.Build(),
 		Fingerprint: s.fingerprint,
 	}
+	memory := newMemory(a)
+	cfg.Confirmed = memory.Confirmed
+	cfg.BeforeValue = memory.BeforeValue
 	a.warnIfReadable(s.TokenFile)
 	if a.tellsOfWaiting() {
 		var told sync.Once

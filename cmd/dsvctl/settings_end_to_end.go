@@ -13,40 +13,35 @@ import (
 
 // In end-to-end mode, these commands and those below them go to a gateway, with the second token. None carries a value.
 var gatewayCommands = []string{
-	"audit", "status", "store", "member", "nodes", "keys", "keepers", "backup", "mount", "logout",
-	"access", "role", "issuer", "binding", "token create", "token list", "token revoke",
+	"audit", "status", "store", "member", "nodes", "keys", "keepers", "backup", "mount",
+	"access", "role", "issuer", "binding", "token create", "token list", "token revoke", "protect",
 }
-
-// ordinaryCommands would show a gateway values or a JWT, so end-to-end mode refuses them.
-var ordinaryCommands = []string{"login", "ui"}
 
 // endToEndOptions are the settings of end-to-end mode.
 type endToEndOptions struct {
 	fingerprint      string // "" in the ordinary mode
+	pinnedBy         string // the context that has the fingerprint and may save a newer one, or ""
 	gatewayTokenFile string
 }
 
-var errNoEndToEndToken = usage("end-to-end mode takes a token of dsvctl token create --end-to-end, and no login: " +
-	"give --token-file, or set DSV_TOKEN_FILE")
+var errNoEndToEndToken = usage("end-to-end mode takes a login or a token of its own: run dsvctl login, " +
+	"or name a token of dsvctl token create --end-to-end with --token-file or DSV_TOKEN_FILE. For jobs and pods, see dsvctl login --help")
 
 func needsGateway(detail string) error {
 	return dsv.E(dsv.KindInvalid, client.CodeNeedsGateway, detail)
 }
 
 // loadEndToEnd works the mode out, once the credentials are known.
-func (a *app) loadEndToEnd(cmd *cobra.Command) error {
+func (a *app) loadEndToEnd(cmd *cobra.Command) {
 	s := &a.set
-	s.fingerprint = cmp.Or(a.getenv("DSV_FINGERPRINT"), s.context.Fingerprint)
+	if a.getenv("DSV_FINGERPRINT") == "" {
+		s.pinnedBy = s.context.Name
+	}
 	s.gatewayTokenFile = cmp.Or(a.getenv("DSV_GATEWAY_TOKEN_FILE"), s.context.GatewayTokenFile)
 	isCommand := func(name string) bool { return strings.HasPrefix(cmd.CommandPath()+" ", "dsvctl "+name+" ") }
-	switch {
-	case s.fingerprint == "":
-	case slices.ContainsFunc(ordinaryCommands, isCommand):
-		return needsGateway(cmd.CommandPath() + " does not work in end-to-end mode: use a context without a fingerprint, and no DSV_FINGERPRINT")
-	case slices.ContainsFunc(gatewayCommands, isCommand):
+	if s.fingerprint != "" && slices.ContainsFunc(gatewayCommands, isCommand) {
 		s.turnToGateway()
 	}
-	return nil
 }
 
 // turnToGateway replaces the end-to-end token by the second one.
@@ -64,7 +59,7 @@ func (s *settings) checkMode() error {
 	case s.lacksGatewayToken:
 		return needsGateway("this needs a gateway, which must not see an end-to-end token. " +
 			"Name a second, ordinary token with DSV_GATEWAY_TOKEN_FILE, or with dsvctl context add --gateway-token-file")
-	case s.fingerprint != "" && !s.hasToken():
+	case s.fingerprint != "" && !s.hasToken() && s.autoLogin == nil && !s.logsIn:
 		return errNoEndToEndToken
 	}
 	return nil

@@ -28,6 +28,16 @@ func CheckOrdinaryTree(protected dsv.Protected, tree Prefix) error {
 		"this would also act on the protected prefix %s, which only end-to-end tokens may change", below[0]))
 }
 
+// CheckMount refuses a change of a mount in a protected namespace.
+func CheckMount(protected dsv.Protected, ns dsv.Namespace) error {
+	if !protected.Covers(ns.String()) {
+		return nil
+	}
+	return explained(dsv.CodeProtected, fmt.Sprintf(
+		"the prefix %v is protected, so no mount there can be made or changed, in either mode. "+
+			"Mounts are for Vault's clients, which reach no protected secret", protected.Touching(ns.String())))
+}
+
 // CheckEndToEndValue refuses a value that an end-to-end caller would write where a gateway could read it.
 func CheckEndToEndValue(protected dsv.Protected, ns dsv.Namespace) error {
 	if protected.Covers(ns.String()) {
@@ -44,6 +54,11 @@ func (s *TokenSet) UnderProtection(rights dsv.Rights) dsv.Rights {
 	isToken := rights.Kind == dsv.RightsOfToken && g != nil
 	if isToken && (g.EndToEnd || g.Verbs.SignsOnly()) {
 		return rights
+	}
+	if b := s.Policy().Binding(rights.ID); rights.Kind == dsv.RightsOfBinding && b != nil {
+		if issuer := s.Policy().Issuer(b.IssuerID); issuer != nil && issuer.EndToEnd {
+			return rights
+		}
 	}
 	if rights.Kind != dsv.RightsOfRole {
 		rights.Verbs = withoutSecretVerbs(rights.Verbs)

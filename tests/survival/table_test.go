@@ -14,7 +14,10 @@ import (
 )
 
 // lines are the rows of the table.
-var lines = slices.Concat(secretLines, moveLines, rotationLines, accessLines, delegationLines, renewalLines, protectedLines, clusterLines)
+var lines = slices.Concat(
+	secretLines, moveLines, rotationLines, accessLines, delegationLines, renewalLines,
+	protectedLines, endToEndLoginLines, exposedLines, clusterLines,
+)
 
 // line is one kind of state.
 type line struct {
