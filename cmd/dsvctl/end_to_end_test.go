@@ -39,7 +39,7 @@ func scriptsIn(dir, names string) []string {
 
 // TestEndToEnd runs testdata/end-to-end/*.txtar, which use both modes through the contexts plain and pinned.
 func TestEndToEnd(t *testing.T) {
-	c, params := scriptCluster(t, "pay", "rotation/pay/db", "mixed/inner", "vaulted", "render", "setfield", "undo")
+	c, params := scriptCluster(t, "pay", "rotation/pay/db", "mixed/inner", "vaulted", "render", "setfield", "undo", "undo-ttl")
 	t.Run("contexts", func(t *testing.T) {
 		both := params
 		both.Dir = "testdata/end-to-end"

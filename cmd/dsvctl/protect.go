@@ -133,6 +133,9 @@ func (o *protectOptions) plan(ctx context.Context, r *setup.Runner, list []strin
 	if err != nil {
 		return err
 	}
+	if err := o.checkRecords(ctx, added); err != nil {
+		return err
+	}
 	o.noteNamesakes(added)
 	return o.print(map[string]any{"dry_run": true, "would_protect": added, "losses": losses}, func(w io.Writer) {
 		output.Row(w, "would protect "+cmp.Or(added.String(), "nothing new"))
