@@ -201,7 +201,7 @@ test-s3: ## backups on a real S3 service; builds versitygw, unless VERSITYGW nam
 	tests/s3.sh
 
 .PHONY: test-clients
-test-clients: ## real clients of Vault against five nodes, and a comparison with OpenBao (pip, npm, micromamba, JDK 17, Maven); LONG=1 for the long form
+test-clients: ## real clients of Vault and generated clients against five nodes, and a comparison with OpenBao (pip, npm, micromamba, JDK 17, Maven); LONG=1 for the long form
 	$(if $(LONG),DSV_TEST_LONG=1) tests/clients/run.sh
 
 .PHONY: test-import
