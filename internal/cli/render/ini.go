@@ -10,7 +10,7 @@ import (
 )
 
 var iniLanguage = language{
-	name: "INI", files: regexp.MustCompile(`\.(ini|cnf)([.-]|$)|^(\.?gitconfig|airflow\.cfg)(\.|$)`), scan: scanINI,
+	name: "INI", files: regexp.MustCompile(`\.(ini|cnf)([.-]|$)|^\.?gitconfig(\.|$)`), scan: scanINI,
 	filters: []dotenv.Filter{dotenv.MySQL, dotenv.PHP, dotenv.Git, dotenv.ConfigParser, dotenv.GoINI},
 }
 
@@ -49,7 +49,7 @@ var iniReaders = []iniReader{
 		escape: strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\t", `\t`).Replace,
 	},
 	{
-		filter: dotenv.ConfigParser, name: "configparser", files: regexp.MustCompile(`^(alembic\.ini|airflow\.cfg)`),
+		filter: dotenv.ConfigParser, name: "configparser", files: regexp.MustCompile(`^alembic\.ini`),
 		special: regexp.MustCompile(`%`), refuses: regexp.MustCompile(`[\x00\r\n]|^[\s\pZ\x0b\x1c-\x1f\x85]|[\s\pZ\x0b\x1c-\x1f\x85]$`),
 		escape: strings.NewReplacer("%", "%%").Replace,
 	},
@@ -91,6 +91,9 @@ func (v iniValue) inside() string { return v.raw[len(v.quote) : len(v.raw)-len(v
 // iniValueAt matches what follows a key's = or :.
 var iniValueAt = regexp.MustCompile(`^[ \t]*((""").*"""|(")(?:\\.|[^"\\])*"|(')[^']*'|.*?)(?:\s+[#;].*|\s*)$`)
 
+// continuedJSON matches a further line of a value that is a JSON object. Its colon does not end a key of INI.
+var continuedJSON = regexp.MustCompile(`^[ \t]+[{ ]*"[^"]*" *:`)
+
 const iniFilters = "| mysql, | php, | git, | configparser or | goini, or | text if it takes the rest of the line as it is"
 
 func scanINI(s *scan, h hints) error {
@@ -109,6 +112,8 @@ func scanINI(s *scan, h hints) error {
 		first := strings.TrimLeft(line, blanks)[0]
 		if first == '#' || first == ';' {
 			s.addComment(line, "")
+		} else if reader != nil && reader.filter == dotenv.ConfigParser && continuedJSON.MatchString(line) {
+			s.addINI(from, strings.TrimRight(line, "\r\n"), reader)
 		} else if first != '[' && separator >= 0 {
 			s.addINI(from+separator+1, strings.TrimRight(line[separator+1:], "\r\n"), reader)
 		}

@@ -49,7 +49,10 @@ func answerOf(root *yaml.Node) *answer {
 			return &answer{shape: s, items: items}
 		}
 		for _, name := range s.envelopes {
-			if items := s.itemsOf(at(root, name)); items != nil || s.isEmptyEnvelope(root, name) {
+			items := s.itemsOf(at(root, name))
+			// A file that only names secrets of the tool, beside members of its own, is no answer.
+			isListing := items != nil && hasOnly(root, append(slices.Clip(s.beside), name))
+			if isListing || slices.ContainsFunc(items, s.hasValue) || s.isEmptyEnvelope(root, name) {
 				return &answer{shape: s, items: items, envelope: root, holder: name}
 			}
 		}
@@ -101,6 +104,10 @@ func (s *shape) itemsOf(n *yaml.Node) (items []member) {
 	return items
 }
 
+func (s *shape) hasValue(item member) bool {
+	return isGiven(at(item.value, s.value)) || isGiven(at(item.value, s.base64)) || isGiven(at(item.value, s.fields))
+}
+
 func (s *shape) fits(item *yaml.Node) bool {
 	if slices.ContainsFunc(s.has, func(path string) bool { return at(item, path) == nil }) {
 		return false
@@ -134,7 +141,7 @@ func (w *walker) answers(all []*answer, advice string) {
 		case len(a.items) == 0:
 			note = "an answer has no secrets"
 		case unknown != nil && w.format == loose:
-			note = what + " is unknown, and is ignored: check that the values are neither encoded nor encrypted"
+			note = what + " is unknown, and is ignored like any other such member: check that the values are neither encoded nor encrypted"
 		case unknown != nil:
 			w.fail(unknown, what+" is unknown, so the values may be encoded, encrypted or meant for different environments. "+
 				"If they are the secrets themselves, --format "+string(loose)+" takes them anyway"+advice)

@@ -63,8 +63,7 @@ func (w *walker) firstUnknown(a *answer) (_ *yaml.Node, what string) {
 		}
 	}
 	for _, item := range a.items {
-		has := func(path string) bool { return isGiven(at(item.value, path)) }
-		if !has(a.value) && !has(a.base64) && !has(a.fields) {
+		if !a.hasValue(item) {
 			continue
 		}
 		if name := unknownMember(item.value, "", a.members); name != nil {

@@ -55,6 +55,7 @@ var samples = []struct {
 	{JSON, `{"lease_duration": 0, "renewable": false, "data": {"db password": "x"}}`, "db%20password=x"},
 	{YAML, "data:\n  a: x\nlease_duration: 2764800\nlease_id: \"\"\nrenewable: false\n", "a=x"},
 	// These only resemble that.
+	{JSON, `{"a": "x", "secrets": {"name": "projects/p/secrets/s"}}`, "a=x secrets/name=projects/p/secrets/s"},
 	{JSON, `{"Name": "a", "Value": "x", "Type": "t"}`, "Name=a Value=x Type=t"},
 	{JSON, `{"a": {"computed": "x", "b": "y"}}`, "a/computed=x a/b=y"},
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
@@ -90,7 +91,8 @@ func printSection(w io.Writer, title string, findings []Finding) {
 		fmt.Fprintln(w, title)
 	}
 	for _, f := range findings {
-		output.Note(w, "  %s: %s", f.About, f.Detail)
+		// A line end in a name could pass its rest off as a command to copy.
+		output.Note(w, "  %s", strings.ReplaceAll(f.About+": "+f.Detail, "\n", `\n`))
 	}
 }
 

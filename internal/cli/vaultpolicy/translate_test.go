@@ -130,6 +130,15 @@ func TestTheReportNamesADifferenceOnlyWhereItIs(t *testing.T) {
 	}
 }
 
+func TestANameAddsNoLineToTheReport(t *testing.T) {
+	report := Report{Tokens: []Finding{{About: "a\n  dsvctl b", Detail: "c\nd"}}}
+	var out strings.Builder
+	report.Print(&out)
+	if strings.Count(out.String(), "\n") != 2 {
+		t.Errorf("one finding is printed as %q", out.String())
+	}
+}
+
 func TestDeepPoliciesAreRefused(t *testing.T) {
 	deep := strings.Repeat("[", 900_000)
 	for _, text := range []string{"a = " + deep, strings.Repeat("a {", 300_000), `{"a": ` + deep, "a = <<E\r\n\"\r\nE\r\nb = " + deep} {
