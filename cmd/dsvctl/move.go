@@ -93,7 +93,7 @@ func (o *moveOptions) move(ctx context.Context, a *app, m *transfer.Move) error 
 	if err := m.Plan(ctx); err != nil {
 		return err
 	}
-	if err := a.printMove(m); err != nil {
+	if err := a.printMove(m); err != nil || len(m.Secrets) == 0 {
 		return err
 	}
 	for _, warning := range m.Warnings {
@@ -126,7 +126,7 @@ func (a *app) printMove(m *transfer.Move) error {
 	plan := lists.Map(m.Secrets, func(s *transfer.Moved) planned {
 		return planned{s.From.String(), s.Path.String(), len(s.History.Versions)}
 	})
-	return a.print(map[string]any{"secrets": plan, "warnings": append([]string{}, m.Warnings...)}, func(w io.Writer) {
+	return a.print(map[string]any{"secrets": append([]planned{}, plan...), "warnings": append([]string{}, m.Warnings...)}, func(w io.Writer) {
 		output.Row(w, "FROM", "TO", "VERSIONS")
 		for _, p := range plan {
 			output.Row(w, p.From, p.To, strconv.Itoa(p.Versions))

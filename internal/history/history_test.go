@@ -80,6 +80,7 @@ func TestSteps(t *testing.T) {
 		"one version":          {15, func(s *Secret) { s.Limits.MaxVersions = 1 }, "blocked max_versions"},
 		"one version, locked":  {15, func(s *Secret) { s.Limits = dsv.Limits{MaxVersions: 1, NoDestroy: true} }, "restore update compare"},
 		"a rotation's record":  {15, attach, "skip rotated"},
+		"an unattached record": {15, func(s *Secret) { s.Path, _ = dsv.ParsePath("rotation/app", "K") }, "skip rotated"},
 	} {
 		s := twoVersions()
 		tt.change(&s)

@@ -3,6 +3,7 @@ package history
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -89,6 +90,9 @@ func (s Secret) rotation() string {
 	}
 	if secret, isRecord := attachment.SecretOf(s.Path, s.Labels); isRecord {
 		return "it is the rotation record of " + secret.String()
+	}
+	if strings.HasPrefix(s.Path.NS.String(), attachment.DefaultRoot+"/") { // Release 0.4 has attached no record.
+		return "it lies among the records of dsvctl rotate"
 	}
 	return ""
 }

@@ -49,6 +49,15 @@ test("a new value and a rollback restart the time of a limit", async (t) => {
   assert.equal(await lasts(), 3_600_000);
 });
 
+test("the rollback of a rotated secret is left to dsvctl", async (t) => {
+  await put("edits", { rotated: "ended" }, { metadata: { labels: { "renewed-by": "dsvctl-rotate" } } });
+  await put("edits", { rotated: "live" });
+  const page = await signedIn(t, "secret?namespace=edits&key=rotated");
+  await click(row(page, "v1"), "Roll back");
+  await see(page.getByRole("dialog"), "dsvctl secret rollback --version 1 edits:rotated");
+  assert.equal((await get("edits", "rotated")).text, "live");
+});
+
 test("a due date moves without a version, and goes with its value", async (t) => {
   await put("edits", { reminded: "one" }, { due: expires });
   const page = await signedIn(t, "secret?namespace=edits&key=reminded");

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/attachment"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/migrate"
@@ -48,7 +49,19 @@ func (m *Move) source() migrate.Cluster {
 func (m *Move) isWhole() bool { return m.From.Key.IsZero() }
 
 // Plan finds the secrets, and refuses all if one of them cannot move. It reads no value, and writes nothing.
+// It finds none if the source names rotation records that have followed their secrets to the target already.
 func (m *Move) Plan(ctx context.Context) error {
+	err := m.plan(ctx)
+	isMissing := dsv.KindOf(err) == dsv.KindNotFound && (!m.isWhole() || len(m.Secrets) == 0)
+	if isMissing && m.noteFollowed(ctx) {
+		m.Secrets = nil
+		m.Warnings = nil
+		return nil
+	}
+	return err
+}
+
+func (m *Move) plan(ctx context.Context) error {
 	if err := m.findSecrets(ctx); err != nil {
 		return err
 	}
@@ -171,6 +184,9 @@ func (m *Move) inspect(ctx context.Context, s *Moved) (_ *dsv.Fault, err error) 
 	case len(hidden) > 0 && !m.DropDeleted:
 		return faultOf(s.From, dsv.CodeDeleted, "has the deleted %s, which nobody can read: run dsvctl secret undelete --versions, "+
 			"or accept the loss with --drop-deleted-versions", versionList(hidden)), nil
+	}
+	if secret, isRecord := attachment.SecretOf(s.From, s.History.Labels); isRecord && lacks(m.Rights, auth.Read, secret) != nil {
+		return faultOf(s.From, dsv.CodeDenied, "has the passwords of %s, which this token may not read", secret), nil
 	}
 	verbs := auth.Import
 	if s.History.Limits.MaxVersions != 0 {

@@ -3,6 +3,7 @@ package transfer
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
@@ -11,6 +12,9 @@ import (
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/output"
 )
+
+// goneLevel is the level of records from which the nodes tell where a secret has moved.
+const goneLevel = 7
 
 // Records finds the records of rotations, which have the passwords of their secrets too.
 type Records struct {
@@ -204,4 +208,45 @@ func (m *Move) findRecords(ctx context.Context) (records []*Moved, _ error) {
 		return nil, refusal(faults, "nothing was moved")
 	}
 	return records, nil
+}
+
+// noteFollowed names the records that an earlier move has taken from the source to the target, and reports whether it
+// has found any. Scripts for release 0.4 move a record in a step of its own, after its secret.
+func (m *Move) noteFollowed(ctx context.Context) (found bool) {
+	if !m.isWhole() {
+		return m.noteIfFollowed(ctx, m.From, m.To)
+	}
+	target := migrate.Cluster{Client: m.Client, Namespace: m.To.NS.String(), Below: m.Below}
+	listed, _ := target.List(ctx, dsv.ListOptions{Deleted: true}) // Without an answer, the source counts as missing.
+	for _, l := range listed {
+		below := strings.TrimPrefix(l.Path.NS.String(), target.Namespace)
+		from, err := dsv.ParsePath(m.From.NS.String()+below, l.Path.Key.String())
+		if err == nil && mayBeRecord(l.Path, l.Labels) && m.noteIfFollowed(ctx, from, l.Path) {
+			found = true
+		}
+	}
+	return found
+}
+
+func (m *Move) noteIfFollowed(ctx context.Context, from, to dsv.Path) bool {
+	_, err := m.Client.Metadata(ctx, from, nil)
+	if dsv.CodeOf(err) != dsv.CodeNotFound {
+		return false
+	}
+	movedTo := dsv.AsError(err).MovedTo
+	there, err := migrate.Cluster{Client: m.Client, Namespace: to.NS.String()}.History(ctx, to.Key.String())
+	if err != nil || there.Origin == nil || !there.Origin.Imported || !mayBeRecord(to, there.Labels) {
+		return false
+	}
+	if movedTo != to.String() && (movedTo != "" || there.Origin.Metadata.Level >= goneLevel) {
+		return false
+	}
+	m.Note("note: the rotation record %s is at %s already, since a record moves with its secret", from, to)
+	return true
+}
+
+// mayBeRecord also holds for the records of release 0.4 in their default place, which have no label yet.
+func mayBeRecord(p dsv.Path, labels dsv.Labels) bool {
+	_, isAttached := attachment.SecretOf(p, labels)
+	return isAttached || strings.HasPrefix(p.NS.String(), attachment.DefaultRoot+"/")
 }

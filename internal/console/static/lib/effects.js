@@ -29,6 +29,10 @@ export function rotationNote({ labels = {} }) {
   return program ? `${program} renews this secret. A change by hand can stop that, or be overwritten.` : "";
 }
 
+/** Reports whether dsvctl rotate writes a secret, which may be its record. @param {{labels?: Labels}} secret */
+export const isRotated = ({ labels = {} }) =>
+  labels[RENEWED_BY] === "dsvctl-rotate" || "dsv.record-under" in labels || "dsv.attached-under" in labels;
+
 /** @param {string} value */
 export function certificateNote(value) {
   const hasCertificate = decodeValue(value)?.includes("-----BEGIN CERTIFICATE-----");

@@ -5,6 +5,7 @@
 /** @import {Tone} from "../lib/widgets.js" */
 import { hasStatus, request } from "../lib/api.js";
 import { div, fill, h } from "../lib/dom.js";
+import { isRotated } from "../lib/effects.js";
 import { dialogActions, field, form, input, openDialog, submit } from "../lib/forms.js";
 import { reload } from "../lib/routes.js";
 import { activity, findName, read, secretURL, write } from "../lib/secrets.js";
@@ -234,8 +235,20 @@ function confirmDeleteVersion(name, version, current) {
   );
 }
 
+/** @param {Path} path @param {number} version */
+function refuseRollback({ namespace, key }, version) {
+  const name = (namespace.startsWith("-") ? "-- " : "") + shellWord(`${namespace}:${key}`);
+  openDialog(
+    "Roll back with dsvctl",
+    h("p", {}, `Rotation may have ended the password of version ${version}. This command checks that first:`),
+    command(`dsvctl secret rollback --version ${version} ${name}`),
+    dialogActions("Close"),
+  );
+}
+
 /** @param {Name} name @param {number} version @param {string} [itsExpiry] */
 function confirmRollback(name, version, itsExpiry) {
+  if (isRotated(name)) return refuseRollback(name, version);
   const expires = itsExpiry && daysUntil(itsExpiry) > 0 ? itsExpiry : undefined;
   const outcome = expires
     ? `expires on ${dateTime(expires)} too. If a limit has set that date, its time starts again`
