@@ -93,7 +93,7 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string
 	p, err := r.Protect(ctx, key, prefixes, func(added dsv.Protected) error {
 		losses, err := o.losses(ctx, r, added)
 		o.waiting.End()
-		if err := o.checkRecords(ctx, added); err != nil {
+		if err := o.checkRecords(ctx, r, added); err != nil {
 			return err
 		}
 		fmt.Fprintf(o.stderr, "In and below %v, these stop working for good:\n%s\n", added, whatProtectionStops)
@@ -133,7 +133,7 @@ func (o *protectOptions) plan(ctx context.Context, r *setup.Runner, list []strin
 	if err != nil {
 		return err
 	}
-	if err := o.checkRecords(ctx, added); err != nil {
+	if err := o.checkRecords(ctx, r, added); err != nil {
 		return err
 	}
 	o.noteNamesakes(added)

@@ -20,28 +20,37 @@ import (
 // adviceWait bounds a request whose answer can only add a warning to a change that is made already.
 const adviceWait = 5 * time.Second
 
-// listAccessOf lists the access to the cluster of a directory, with its first token or else with the user's own.
-func listAccessOf(ctx context.Context, a *app, r *setup.Runner) (auth.Listing, error) {
+// listAccessOf lists the access to the cluster of a directory.
+func listAccessOf(ctx context.Context, a *app, r *setup.Runner) (listing auth.Listing, err error) {
+	err = askClusterOf(ctx, a, r, func(c *client.Client) (err error) {
+		listing, err = listAccess(ctx, c)
+		return err
+	})
+	return listing, err
+}
+
+// askClusterOf asks the cluster of a directory with its first token, and if that fails with the user's own.
+func askClusterOf(ctx context.Context, a *app, r *setup.Runner, ask func(*client.Client) error) error {
 	files := setup.Layout{Dir: r.Dir}
 	first, err := client.New(client.Config{Endpoints: r.Endpoints(), CAFile: files.CACert(), TokenFile: files.Token(), Once: true})
 	if err == nil {
 		defer first.Close()
-		if listing, err := listAccess(ctx, first); err == nil {
-			return listing, nil
+		if ask(first) == nil {
+			return nil
 		}
 	}
 	own, err := a.client()
 	if err != nil {
-		return auth.Listing{}, err
+		return err
 	}
 	scope, err := own.SettingScope(ctx)
 	if err != nil {
-		return auth.Listing{}, err
+		return err
 	}
 	if scope.Cluster != r.OperatorConfig().Cluster.ID {
-		return auth.Listing{}, errors.New(a.clusterName() + " is not that of " + r.Dir)
+		return errors.New(a.clusterName() + " is not that of " + r.Dir)
 	}
-	return listAccess(ctx, own)
+	return ask(own)
 }
 
 func loserText(l protection.Loss) string {
