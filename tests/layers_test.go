@@ -212,7 +212,7 @@ var house = []row{
 	{pkg: "internal/server/api/vault", floor: protocols, never: []string{"internal/store", "internal/shard", "internal/keeper", "internal/commitlog", "internal/server/replica", "internal/server/peer", "internal/server/txn", "internal/meta", "internal/server/gossip"},
 		why: "Vault's wire format, over the same secrets and on the same pipeline"},
 	{pkg: "internal/console", floor: leaf, why: "the pages of the web console; nodes and dsvctl serve the same"},
-	{pkg: "internal/cli/relay", floor: backends, only: []string{"", "client", "internal/console"}, why: "the console on loopback, as a client of the cluster"},
+	{pkg: "internal/cli/relay", floor: machine, only: []string{"", "client", "internal/cli/protection", "internal/console"}, why: "the console on loopback, as a client of the cluster"},
 	{pkg: "internal/server/api/ui", floor: protocols, only: []string{"", "internal/server/api", "internal/console"}, why: "the console on the API port: files, and no data"},
 	{pkg: "internal/server/node", floor: assembly, why: "builds the one node that main and the tests run; the only place that knows all parts"},
 	{pkg: "internal/operator/setup", floor: installation, never: []string{"internal/server/node", "internal/server/api", "internal/server/coordinator", "internal/server/replica", "internal/server/peer", "internal/server/gossip"},

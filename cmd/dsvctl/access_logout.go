@@ -88,7 +88,11 @@ func logOutAtTwins(ctx context.Context, a *app, done auth.LogoutTarget, sign sig
 		a.note("the issuers could not be listed: if this provider has an ordinary and an end-to-end one, repeat this for the other")
 		return nil
 	}
-	for _, twin := range policyfile.IssuersIn(items).Twins(done.Issuer) {
+	issuers := policyfile.IssuersIn(items)
+	for _, other := range issuers.PossibleTwins(done.Issuer) {
+		a.note("warning: logins through %s go on, since its keys are set differently. If it is the same provider, repeat this with --issuer %[1]s", other)
+	}
+	for _, twin := range issuers.Twins(done.Issuer) {
 		target := auth.LogoutTarget{Issuer: twin, Name: done.Name}
 		s, err := auth.LogoutSetting(target, 0)
 		if err == nil {

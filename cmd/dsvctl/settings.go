@@ -168,10 +168,11 @@ func (a *app) client() (*client.Client, error) {
 	}
 	cfg := client.Config{
 		Endpoints: s.Addr, Node: s.node, Token: s.token, TokenFile: s.TokenFile, CAFile: s.CA, CAPEM: []byte(s.caPEM),
-		Timeout: s.Timeout, HedgeAfter: s.hedgeAfter, Once: s.once, Login: s.autoLogin, UserAgent: "dsvctl/" + version.Build(),
+		Timeout: s.Timeout, HedgeAfter: s.hedgeAfter, Once: s.once, UserAgent: "dsvctl/" + version.Build(),
 		Fingerprint: s.fingerprint,
 	}
 	memory := newMemory(a)
+	cfg.Login = memory.Guard(s.autoLogin)
 	cfg.Confirmed = memory.Confirmed
 	cfg.BeforeValue = memory.BeforeValue
 	a.warnIfReadable(s.TokenFile)

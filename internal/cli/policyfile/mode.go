@@ -51,6 +51,19 @@ func (all Issuers) Twins(name string) []string {
 	})
 }
 
+// PossibleTwins returns the issuers that would be twins if they had the same source of keys. They may belong to another
+// provider, since Kubernetes clusters often share their claim iss.
+func (all Issuers) PossibleTwins(name string) []string {
+	own := all.named(name)
+	if own == nil {
+		return nil
+	}
+	twins := all.Twins(name)
+	return lists.Pick(all, func(i *dsv.Issuer) (string, bool) {
+		return i.Name, i.EndToEnd != own.EndToEnd && i.Issuer == own.Issuer && !slices.Contains(twins, i.Name)
+	})
+}
+
 // checkModes refuses beforehand the bindings that the log would refuse halfway through a plan.
 func checkModes(items []Item) error {
 	all := IssuersIn(items)

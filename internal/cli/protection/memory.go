@@ -1,6 +1,7 @@
 package protection
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,6 +37,7 @@ type Memory struct {
 	asked    time.Time
 	prefixes dsv.Protected
 	told     string // the fingerprint of which the user has heard
+	saved    string // the one that the context has saved in place of Fingerprint
 }
 
 // BeforeValue refuses a namespace that is known to be protected.
@@ -96,9 +98,9 @@ func (m *Memory) Confirmed(c client.Confirmation) {
 	if m.PinnedBy != "" {
 		ctx, cancel := context.WithTimeout(context.Background(), lockWait)
 		defer cancel()
-		err := m.File.AdvanceFingerprint(ctx, m.PinnedBy, m.Fingerprint, c.Fingerprint)
+		err := m.File.AdvanceFingerprint(ctx, m.PinnedBy, cmp.Or(m.saved, m.Fingerprint), c.Fingerprint)
 		if err == nil {
-			m.Fingerprint = c.Fingerprint
+			m.saved = c.Fingerprint
 			m.Note("note: the members or their keys have changed, so the context %s has saved the fingerprint %s", m.PinnedBy, c.Fingerprint)
 			return
 		}

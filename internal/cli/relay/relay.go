@@ -6,6 +6,7 @@ package relay
 
 import (
 	"encoding/json"
+	"errors"
 	"io"
 	"maps"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/protection"
 	"github.com/dsvault/dsv/internal/console"
 )
 
@@ -155,6 +157,10 @@ func send(w http.ResponseWriter, status int, body []byte) {
 }
 
 func sendError(w http.ResponseWriter, e *dsv.Error) {
-	body, _ := json.Marshal(e.Problem("")) // Plain fields always encode.
+	problem := e.Problem("")
+	if errors.Is(e, protection.ErrNotSent) { // Otherwise the user must take the value for exposed.
+		problem.Detail += ": " + protection.ErrNotSent.Error()
+	}
+	body, _ := json.Marshal(problem) // Plain fields always encode.
 	send(w, e.Kind.Status(), body)
 }
