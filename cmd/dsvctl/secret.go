@@ -217,7 +217,7 @@ func secretRollback(a *app) *cobra.Command {
 	cmd := a.onSecret(&cobra.Command{
 		Use: "rollback ([NS:]KEY | NS:) (--version N | --at TIME)", Short: "Put a secret or a namespace back to how it was", Args: args(1, 1),
 		Long: `Make an earlier value of a secret its newest version. A password that
-dsvctl rotate has ended takes --allow-ended.
+a rotation has ended takes --allow-ended.
 
 For NS:, make that one namespace as it was --at a time. Changed values get new
 versions, deleted secrets return, and newer ones are deleted. Labels, limits and
