@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -241,7 +240,7 @@ func (a *attempt) commitIfReady() error {
 			return errAgain
 		}
 		if a.locked {
-			return cmp.Or(a.r.rep.Shards().CheckUnlocked(a.req.NS), errLimits)
+			return errLocked
 		}
 		if dsv.CodeOf(a.failed) == replica.ErrLimits.Code {
 			return errLimits

@@ -42,6 +42,9 @@ var errAgain = errors.New("txn: the txid was refused")
 // errLimits is errAgain because the holders know other limits of the namespace.
 var errLimits = fmt.Errorf("%w for its limits", errAgain)
 
+// errLocked is errLimits because a holder knows a lock. It may have been lifted, so this node catches up before it agrees.
+var errLocked = fmt.Errorf("%w, which lock it", errLimits)
+
 // Run runs one transaction until it is decided or ctx ends. Errors are *dsv.Error. After
 // KindUnavailable nothing took effect. After KindUnknownOutcome the transaction may still
 // take effect; the error has its id in Operation.
@@ -53,6 +56,11 @@ func (r *Runner) Run(ctx context.Context, req *Request) (Result, error) {
 		}
 		if !errors.Is(err, errAgain) {
 			return res, err
+		}
+		if try > 0 && errors.Is(err, errLocked) {
+			if err := r.rep.Shards().CheckUnlocked(req.NS); err != nil {
+				return res, err
+			}
 		}
 		if try > 0 {
 			return res, &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, Phase: dsv.PhaseOrdering,
