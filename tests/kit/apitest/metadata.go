@@ -25,7 +25,12 @@ func (c *Coordinator) Entries(context.Context, *coordinator.Session, dsv.Path) (
 	return dsv.Metadata{}, nil, errNeedsLog
 }
 
-func (c *Coordinator) Metadata(context.Context, *coordinator.Session, dsv.Path, dsv.ReadOptions) (dsv.Metadata, error) {
+func (c *Coordinator) Metadata(_ context.Context, _ *coordinator.Session, p dsv.Path, _ dsv.ReadOptions) (dsv.Metadata, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.secrets[p]) == 0 {
+		return dsv.Metadata{}, errNotFound
+	}
 	return dsv.Metadata{}, errNeedsLog
 }
 
