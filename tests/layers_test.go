@@ -174,7 +174,7 @@ var house = []row{
 	{pkg: "internal/config", floor: controlFloor, never: []string{"internal/store", "internal/meta", "internal/server/gossip"},
 		why: "reads and checks configuration files; dsvctl init writes them without linking a node"},
 	{pkg: "internal/audit/auditpb", floor: leaf, outside: []string{"google.golang.org/protobuf"}, why: "generated data: audit records, and the questions about them"},
-	{pkg: "internal/cli/match", floor: backends, users: []string{"cmd/dsvctl", "internal/cli/leaks", "internal/cli/run"}, why: "known values in a stream, for scan and run --mask; knows no cluster"},
+	{pkg: "internal/cli/match", floor: helpers, users: []string{"cmd/dsvctl", "internal/cli/leaks", "internal/cli/run", "internal/cli/secretfile"}, why: "known values in a stream, for scan and run --mask; knows no cluster"},
 	{pkg: "internal/cli/leaks", floor: transfers, users: []string{"cmd/dsvctl"}, why: "where values are, in files or other secrets; no node compares them"},
 	{pkg: "internal/cli/auditexport", floor: backends, users: []string{"cmd/dsvctl"}, why: "audit records as lines in a file, with a cursor"},
 	{pkg: "internal/audit/chain", floor: backends, why: "sealed bytes in a hash chain, in a ring of files: knows nothing of what they say"},

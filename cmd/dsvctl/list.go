@@ -169,6 +169,7 @@ its age. It needs the verb history.`,
 			if names, err = protection.WrittenBefore(cmd.Context(), c, a.set.Namespace, names, at); err != nil {
 				return err
 			}
+			a.note("note: this goes by dates, so it leaves out an old value that was stored again, rolled back to or copied here")
 		}
 		filtered := len(flags.labels) > 0 || !o.ExpiresBy.IsZero() || !flags.writtenBefore.IsZero()
 		if len(names) == 0 && filtered {

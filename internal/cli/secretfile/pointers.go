@@ -1,12 +1,13 @@
 package secretfile
 
 import (
-	"bytes"
 	"regexp"
 	"strings"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lazy"
 	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/cli/match"
 )
 
 // pointers are the references that a platform replaces by a secret of another vault before a program sees them. The
@@ -51,17 +52,22 @@ func anyOf(forms ...string) func() *regexp.Regexp {
 	return lazy.Regexp(`^(?i:` + strings.Join(forms, "|") + `)$`)
 }
 
-// WarnOfPointer warns if a value that is to be stored only says where another vault keeps the secret.
+// WarnOfPointer warns if a value that is to be stored, or a field of it, only says where another vault keeps the secret.
 func (g Guard) WarnOfPointer(name string, value []byte) {
-	if len(value) > maxPointer {
-		return
-	}
-	value = bytes.TrimSpace(textfile.Decode(value))
-	for _, p := range pointers {
-		if p.value().Match(value) {
+	for _, part := range match.Parts(dsv.SecretOf(textfile.Decode(value))) {
+		if vault := vaultOf(part.Text.Reveal()); vault != "" {
 			g.Note("warning: the value of %s is only a reference into %s, which DSV does not follow. "+
-				"If programs need the secret itself, get it from there and store that", name, p.vault)
-			return
+				"If programs need the secret itself, get it from there and store that", part.Name(name), vault)
 		}
 	}
+}
+
+// vaultOf returns the vault that a text refers to, or "".
+func vaultOf(text []byte) string {
+	for _, p := range pointers {
+		if len(text) <= maxPointer && p.value().Match(text) {
+			return p.vault
+		}
+	}
+	return ""
 }

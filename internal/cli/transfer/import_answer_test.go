@@ -96,3 +96,10 @@ func TestAReferenceIntoAnotherVaultIsNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestAReferenceInAFieldIsNamed(t *testing.T) {
+	_, said := importAs("env", "-", `DB='{"user":"shop","password":"op://prod/db/password"}'`)
+	if !strings.Contains(said, "DB#password is only a reference") || strings.Contains(said, "DB#user") {
+		t.Error(said)
+	}
+}
