@@ -43,7 +43,11 @@ func (c *Client) SettingScope(ctx context.Context) (scope dsv.SettingScope, err 
 func (c *Client) PutSetting(ctx context.Context, s dsv.Setting) (done dsv.SettingApplied, err error) {
 	if c.EndToEnd() {
 		return atHolders(ctx, c, s.Type, s.ID, func(ctx context.Context, h Holders) (dsv.SettingApplied, error) {
-			return h.PutSetting(ctx, s)
+			extended, ok := h.(extendedHolders)
+			if !ok {
+				return dsv.SettingApplied{}, ErrNeedsGateway
+			}
+			return extended.PutSetting(ctx, s)
 		})
 	}
 	q := &call{op: s.Type, name: s.ID, method: http.MethodPost, url: "/v1/settings", header: make(http.Header, 4)}

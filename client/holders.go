@@ -24,7 +24,6 @@ type Holders interface {
 	Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o WriteOptions) (dsv.BatchResult, error)
 	Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o WriteOptions) (dsv.Env, error)
 	SetLimits(ctx context.Context, ns dsv.Namespace, change dsv.LimitsChange, o WriteOptions) (dsv.NamespaceLimits, error)
-	PutSetting(ctx context.Context, s dsv.Setting) (dsv.SettingApplied, error)
 
 	// Query answers a GET of the native API that reads no value. target is its path and query.
 	Query(ctx context.Context, target string, header http.Header) (http.Header, []byte, error)
@@ -34,13 +33,18 @@ type Holders interface {
 	RevokeChild(ctx context.Context, ref dsv.TokenRef) error
 	RevokeSelf(ctx context.Context) error
 
+	// Close lets the connections go. Calls that are under way go on.
+	Close()
+}
+
+// extendedHolders has the further methods of package e2e. In Holders, they would break a program that implements it.
+type extendedHolders interface {
+	PutSetting(ctx context.Context, s dsv.Setting) (dsv.SettingApplied, error)
+
 	// Login gets an end-to-end pass, and returns it with its Holders. It needs no token.
 	Login(ctx context.Context, r dsv.LoginRequest) (dsv.Login, Holders, error)
 	// As returns the Holders of another token. Like those of Login, they keep what is known of the cluster.
 	As(token dsv.Secret) (Holders, error)
-
-	// Close lets the connections go. Calls that are under way go on.
-	Close()
 }
 
 // ErrNeedsGateway refuses a call that an end-to-end client cannot make. Compare with [errors.Is].
@@ -94,6 +98,11 @@ func (c *connected) last(cfg *Config, endpoints []string, token string) (Holders
 	if c.holders != nil {
 		return c.holders, nil
 	}
+	return c.connect(cfg, endpoints, token)
+}
+
+// connect replaces the last Holders by ones that know nothing of the cluster yet. The caller holds c.mu.
+func (c *connected) connect(cfg *Config, endpoints []string, token string) (Holders, error) {
 	own := *cfg
 	own.Endpoints = endpoints
 	own.Token = dsv.SecretOf([]byte(token))
@@ -114,7 +123,11 @@ func (c *connected) as(cfg *Config, endpoints []string, token string) (Holders, 
 	if token != "" && c.token == token {
 		return c.holders, nil
 	}
-	holders, err := c.holders.As(dsv.SecretOf([]byte(token)))
+	extended, ok := c.holders.(extendedHolders)
+	if !ok {
+		return c.connect(cfg, endpoints, token)
+	}
+	holders, err := extended.As(dsv.SecretOf([]byte(token)))
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +143,11 @@ func (c *connected) login(ctx context.Context, cfg *Config, endpoints []string, 
 	if err != nil {
 		return dsv.Login{}, err
 	}
-	login, holders, err := last.Login(ctx, r)
+	extended, ok := last.(extendedHolders)
+	if !ok {
+		return dsv.Login{}, ErrNeedsGateway
+	}
+	login, holders, err := extended.Login(ctx, r)
 	if err != nil {
 		named := *dsv.AsError(err)
 		named.Op = "login"

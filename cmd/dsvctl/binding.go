@@ -67,7 +67,7 @@ func newBindingFlags(f *pflag.FlagSet) policyfile.Spec {
 	values(&s.Email, "email", "a person's verified address, or *@DOMAIN")
 	values(&s.Group, "group", "an entry of the claim groups")
 	f.StringArrayVar(&flags.claims, "claim", nil, "any other claim, as NAME=VALUE or /JSON/POINTER=VALUE")
-	values(&s.Audience, "audience", "the claim aud; for people, the client ID (default "+client.DefaultAudience+", end to end "+dsv.EndToEndAudience+")")
+	values(&s.Audience, "audience", "the claim aud; for people, the client ID; "+dsv.EndToEndAudience+" for an end-to-end issuer (default "+client.DefaultAudience+")")
 	f.StringVar(&s.NameClaim, "name-claim", "", "claim that names the caller (default sub, or email with --email)")
 	f.DurationVar(&s.TTL, "ttl", auth.DefaultTTL, "how long a login lasts; 24h at most")
 	f.DurationVar(&s.MaxTTL, "max-ttl", 0, "let renewals extend a login, up to this long after it began")
