@@ -49,7 +49,7 @@ type extendedHolders interface {
 
 // ErrNeedsGateway refuses a call that an end-to-end client cannot make. Compare with [errors.Is].
 var ErrNeedsGateway = dsv.E(dsv.KindInvalid, CodeNeedsGateway,
-	"needs a gateway, which a client with a fingerprint never uses: make this call with an ordinary token, and without the fingerprint")
+	"is not available in end-to-end mode: make this call with an ordinary token, and without the fingerprint")
 
 // EndToEnd reports whether the client has a fingerprint, and so sends no token and no value to any node.
 func (c *Client) EndToEnd() bool { return c.cfg.Fingerprint != "" }
@@ -65,7 +65,7 @@ func fingerprintFault(cfg Config) string {
 	case cfg.Connect == nil:
 		return "needs package client/e2e: use its New or FromEnv"
 	case cfg.HTTPClient != nil || cfg.Node != "":
-		return "excludes HTTPClient and Node, since the client connects to each member"
+		return "excludes HTTPClient and Node, since the client connects to each node"
 	}
 	return ""
 }

@@ -26,8 +26,8 @@ func (c Confirmation) Warning() string {
 		return ""
 	}
 	gone := strings.Join(lists.Map(c.Gone, func(id dsv.NodeID) string { return string(id) }), ", ")
-	return fmt.Sprintf("the fingerprint is old: it still trusts the former keys of %s, so this client can lose only %d more of its members. "+
-		"The members confirm the new fingerprint %s", gone, c.Spare, c.Fingerprint)
+	return fmt.Sprintf("the fingerprint is old: it still trusts the former keys of %s, so this client can lose only %d more of its nodes. "+
+		"The nodes confirm the new fingerprint %s", gone, c.Spare, c.Fingerprint)
 }
 
 // maySend asks Config.BeforeValue whether a gateway may get a call with a value for a namespace.

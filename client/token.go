@@ -198,7 +198,7 @@ func tokenFault(token string) string {
 	case strings.ContainsFunc(token, func(r rune) bool { return r < ' ' || r > '~' }):
 		return "has a character that no token has"
 	case strings.HasPrefix(token, dsv.AdminPrefix):
-		return "is an administrator's, which signs changes and is never sent, or one for backups: " +
+		return "is an admin token, which signs changes and is never sent, or one for backups: " +
 			"use another one here, like the file named token that dsvctl init made"
 	case strings.HasPrefix(token, dsv.EndToEndPrefix):
 		return "is an end-to-end token, which is never sent: it needs the cluster's fingerprint, in DSV_FINGERPRINT or the context"

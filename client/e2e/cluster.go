@@ -73,7 +73,7 @@ func (s *session) refresh(ctx context.Context, stale *cluster) (*cluster, error)
 	case s.refreshing <- struct{}{}:
 		defer func() { <-s.refreshing }()
 	case <-ctx.Done():
-		return nil, dsv.E(dsv.KindUnavailable, client.CodeUnreachable, "too few members have answered in time")
+		return nil, dsv.E(dsv.KindUnavailable, client.CodeUnreachable, "too few nodes have answered in time")
 	}
 	if c := s.active.Load(); c != stale {
 		return c, nil

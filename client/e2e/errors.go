@@ -42,15 +42,15 @@ func tooFew(members []member, got replies, need int) *dsv.Error {
 	advice := "Try again, or ask dsvctl status"
 	if len(members)-unreachable < need {
 		e.Code = client.CodeUnreachable
-		advice = "An end-to-end client must reach each member's API port, directly or through a TCP load balancer: check the network, and dsvctl status"
+		advice = "An end-to-end client must reach each node's API port, directly or through a TCP load balancer: check the network, and dsvctl status"
 	}
 	if common := commonFailure(got, len(members)-need+1); common != nil {
 		e.Kind, e.Code, e.Phase = common.Kind, common.Code, common.Phase
 	}
 	named := lists.Map(e.Silent, func(name string) string { return name + ": " + printable(causes[name]) })
-	count := "no member serves it"
+	count := "no node serves it"
 	if e.Have > 0 {
-		count = fmt.Sprintf("it needs %d members, and has only %d", need, e.Have)
+		count = fmt.Sprintf("it needs %d nodes, and has only %d", need, e.Have)
 	}
 	e.Detail = fmt.Sprintf("%s (%s). %s", count, strings.Join(named, "; "), advice)
 	return e
@@ -102,4 +102,4 @@ func wrongFingerprint(cause string) error {
 }
 
 // errAgreedMalformed is for an answer that k members have given alike.
-var errAgreedMalformed = dsv.E(dsv.KindInternal, dsv.CodeInternal, "the members' answer is not what the protocol says")
+var errAgreedMalformed = dsv.E(dsv.KindInternal, dsv.CodeInternal, "the nodes' answer does not follow the protocol")

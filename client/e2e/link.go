@@ -19,7 +19,7 @@ const (
 
 var (
 	errNoAddress = errors.New("no node knows its address")
-	errOtherKey  = errors.New("answers with another key than the member's")
+	errOtherKey  = errors.New("answers with another key than the node's")
 )
 
 // link is the way to whoever has one member key. Addresses are only hints: no request goes to another key.

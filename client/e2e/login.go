@@ -130,7 +130,7 @@ func (l *login) findKey(ctx context.Context, c *cluster) error {
 	case len(answers.mostEqual()) >= c.Q.K:
 		return errSignature
 	}
-	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "the members know different keys of the issuer: try again, or ask dsvctl status")
+	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "the nodes know different keys of the issuer: try again, or ask dsvctl status")
 }
 
 // countKeys gives each key in a reply one vote, and tries those that reach k.

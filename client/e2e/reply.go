@@ -48,7 +48,7 @@ type reply struct {
 
 var (
 	errMalformed   = errors.New("its answer is malformed")
-	errOtherConfig = errors.New("it has another CONFIG in force")
+	errOtherConfig = errors.New("it uses another cluster configuration")
 )
 
 // ask sends a message to a member. It does not end with ctx, since that would cost the connection.

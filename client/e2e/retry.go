@@ -18,7 +18,7 @@ const (
 
 // errAgain asks for another try at once, since the last one has made progress.
 var errAgain = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
-	"the holders do not agree in time: the secrets change all the time, or some holders lag. Try again, or ask dsvctl status")
+	"the nodes do not agree in time: the secrets change all the time, or some nodes lag. Try again, or ask dsvctl status")
 
 // quickTries is how often errAgain gets its way in one call.
 const quickTries = 8

@@ -154,10 +154,10 @@ func (v *survey) unconfirmed(members []member, got replies) error {
 	gone := lists.Pick(members, func(m member) (string, bool) { return m.String(), v.seemsGone(m, got) })
 	slices.Sort(gone)
 	if len(members)-len(gone) < k {
-		return wrongFingerprint("the fingerprint is too old: of its members, " + strings.Join(gone, ", ") + " have left or have other keys")
+		return wrongFingerprint("the fingerprint is too old: of its nodes, " + strings.Join(gone, ", ") + " have left or have other keys")
 	}
 	if lists.Count(got, (*reply).succeeded) >= k {
-		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "the members report different CONFIGs: try again, or ask dsvctl status")
+		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "the nodes report different cluster configurations: try again, or ask dsvctl status")
 	}
 	e := tooFew(members, got, k)
 	if len(gone) > 0 {

@@ -20,11 +20,14 @@ func accessCommand(a *app) *cobra.Command {
 	var prefix string
 	apply := a.signed(&cobra.Command{
 		Use: "apply FILE", Short: "Make roles, issuers and bindings match a file", Args: args(1, 1),
-		Long: `Make roles, issuers and bindings match a file. What the file does not have is
-deleted. What is unchanged stays, with its logins. The whole file is checked
-before the first change. If a run is interrupted, run it again.
+		Long: `Make roles, issuers and bindings match a file.
 
-The keys of issuers and bindings are the flags of create, with _ for -:
+Roles, issuers and bindings that are not in the file are deleted. Unchanged ones
+keep their logins. The whole file is checked before the first change. If a run
+is interrupted, run it again.
+
+Issuers and bindings take the flags of their create commands as keys, with _ in
+place of -:
 
   roles:
     shop:
@@ -39,12 +42,12 @@ The keys of issuers and bindings are the flags of create, with _ for -:
 A team's file, applied with --prefix shop, has only the roles and bindings named
 shop:NAME. The cluster's file leaves those alone, unless it has one of them.
 
-It needs a token with the verb observe and, without --dry-run, an administrator's.`,
+It needs a token with the observe right and, without --dry-run, an admin token.`,
 		Example: "  dsvctl access apply access.yaml --dry-run",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		return a.applyFile(cmd, c, list[0], prefix, dryRun, q)
 	})
-	apply.Flags().StringVar(&prefix, "prefix", "", "keep to the roles and bindings that are named PREFIX:NAME")
+	apply.Flags().StringVar(&prefix, "prefix", "", "only the roles and bindings that are named PREFIX:NAME")
 	apply.Flags().BoolVar(&dryRun, "dry-run", false, "show the difference, and change nothing")
 	q.register(a, apply)
 	return group("access", "Ask who may use a secret, keep access in a file, and end logins",

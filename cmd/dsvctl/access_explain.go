@@ -20,11 +20,11 @@ func accessExplain(a *app) *cobra.Command {
 	var verbNames []string
 	cmd := a.onSecret(&cobra.Command{
 		Use: "explain [NS:]KEY", Short: "Say why a caller may or may not use a secret", Args: args(1, 1),
-		Long: `Say what a caller may do with a secret, and what each rule does for it. The
+		Long: `Say what a caller may do with a secret, and how each rule affects that. The
 secret need not exist. Any token can ask about itself. To ask about another
-token, a binding or a role, it needs the verb observe.
+token, a binding or a role, it needs the observe right.
 
-With --verb, the exit code is 4 unless all of these verbs are allowed.`,
+With --verb, the exit code is 4 unless the caller has all of those rights.`,
 		Example: `  dsvctl access explain shop/prod:DB_PASSWORD
   dsvctl access explain shop/prod:DB_PASSWORD --caller carl --verb read`,
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
@@ -55,7 +55,7 @@ With --verb, the exit code is 4 unless all of these verbs are allowed.`,
 	f.StringVar(&who.Token, "caller", "", "ask about the token with this name or id")
 	f.StringVar(&who.Binding, "binding", "", "ask about the logins of ISSUER/NAME")
 	f.StringVar(&who.Role, "role", "", "ask about this role")
-	f.StringSliceVar(&verbNames, "verb", nil, "fail unless these verbs are allowed")
+	f.StringSliceVar(&verbNames, "verb", nil, "fail unless the caller has these rights")
 	cmd.MarkFlagsMutuallyExclusive("caller", "binding", "role")
 	completesVerbs(cmd, onSecrets)
 	return cmd
@@ -100,7 +100,7 @@ func explanation(w io.Writer, p dsv.Path, r dsv.Rights, lacking []string) {
 		return
 	}
 	output.Row(w)
-	output.Row(w, "RULE", "VERBS", "EFFECT")
+	output.Row(w, "RULE", "RIGHTS", "EFFECT")
 	for _, e := range r.Rules {
 		output.Row(w, ruleText(e), verbsText(e), effectText(e))
 	}

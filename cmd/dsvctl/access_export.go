@@ -14,8 +14,8 @@ func accessExport(a *app) *cobra.Command {
 	cmd := a.remote(&cobra.Command{
 		Use: "export", Short: "Print roles, issuers and bindings as a file for access apply", Args: args(0, 0),
 		Long: `Print the roles, issuers and bindings in YAML, as access apply reads them. The
-file has no tokens and nothing secret. It is what one node says, so read it
-before you apply it. It needs a token with the verb observe.`,
+file has no tokens and nothing secret. It comes from a single node, so review it
+before you apply it. It needs a token with the observe right.`,
 		Example: "  dsvctl access export > access.yaml",
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		prefix, err := auth.ParsePrefix(prefixFlag)
@@ -40,6 +40,6 @@ before you apply it. It needs a token with the verb observe.`,
 		}
 		return a.data(text)
 	})
-	cmd.Flags().StringVar(&prefixFlag, "prefix", "", "keep to the roles and bindings that are named PREFIX:NAME")
+	cmd.Flags().StringVar(&prefixFlag, "prefix", "", "only the roles and bindings that are named PREFIX:NAME")
 	return cmd
 }

@@ -18,10 +18,13 @@ func accessLogout(a *app) *cobra.Command {
 	var target auth.LogoutTarget
 	cmd := a.signed(&cobra.Command{
 		Use: "logout {--issuer ISSUER --name NAME | --accessor ACCESSOR}", Short: "End the logins of one caller, or one token",
-		Long: `End all logins of one caller with their child tokens, or one login or child by its
-accessor. Nobody else's end. NAME is the name that whoami, histories and the audit
-log show. If bindings name the caller by different claims, log out each name.
-If the provider has an ordinary and an end-to-end issuer, this acts on both.
+		Long: `End all logins of one caller, with their child tokens. Or end a single login or
+child token by its accessor, the public id that whoami shows. Other callers stay
+logged in.
+
+NAME is the name that whoami, histories and the audit log show. If bindings name
+the caller by different claims, log out each name. If the provider has an
+ordinary and an end-to-end issuer, this acts on both.
 
 JWTs that the issuer gave that caller before are refused from now on. Only the
 issuer can stop new ones: remove the person there first.

@@ -27,13 +27,14 @@ func accessWho(a *app) *cobra.Command {
 	cmd := a.remote(&cobra.Command{
 		Use: "who ([NS:]KEY | NS:)", Short: "List who can read or change a secret or a namespace", Args: args(0, 1),
 		Long: `List the tokens and bindings that have a right to a secret, and the rules that
-give it. A token also stands for its children, and a binding for its logins.
-Admin tokens are listed too: they read nothing, and can make tokens that do.
+give it. A token's row also covers its child tokens, and a binding's row covers
+its logins. Admin tokens are listed too: they cannot read secrets, but can
+create tokens that do.
 
 NS: asks about all secrets in and below a namespace. The note says if a rule
 reaches only a part of them.
 
-The secrets need not exist. It needs a token with the verb observe.`,
+The secrets need not exist. It needs a token with the observe right.`,
 		Example:           "  dsvctl access who shop/prod:DB_PASSWORD --verb read\n  dsvctl access who shop/prod:",
 		ValidArgsFunction: a.completeKeys,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -51,7 +52,7 @@ The secrets need not exist. It needs a token with the verb observe.`,
 		slices.SortStableFunc(all, func(x, y dsv.Rights) int { return cmp.Or(cmp.Compare(x.Kind, y.Kind), cmp.Compare(x.Name, y.Name)) })
 		answer["rights"] = all
 		return a.print(answer, func(w io.Writer) {
-			output.Row(w, "WHO", "VERBS", "BY RULE", "NOTE")
+			output.Row(w, "WHO", "RIGHTS", "BY RULE", "NOTE")
 			for _, r := range all {
 				for _, e := range r.Rules {
 					output.Row(w, subjectText(r), verbsText(e), ruleText(e), whoNote(r, e))
@@ -59,7 +60,7 @@ The secrets need not exist. It needs a token with the verb observe.`,
 			}
 		})
 	})
-	cmd.Flags().StringSliceVar(&verbNames, "verb", nil, "only those with one of these verbs or presets, and admins")
+	cmd.Flags().StringSliceVar(&verbNames, "verb", nil, "only those with one of these rights or presets, and admins")
 	completesVerbs(cmd, onSecrets)
 	return cmd
 }

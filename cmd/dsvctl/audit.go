@@ -115,7 +115,7 @@ func auditList(a *app) *cobra.Command {
 		Use: "list [[NS:]KEY | NS:]", Short: "List events, the newest first", Args: args(0, 1),
 		Long: `List the events of one secret, of the namespace -n and those below it, or all
 that the token may see. Repetitions within a minute are one event with a count.
-The token needs the verb audit.
+The token needs the audit right.
 
 ` + auditExitCodes,
 		Example: `  dsvctl audit list team-a/app:DB_PASSWORD
@@ -155,13 +155,13 @@ The token needs the verb audit.
 		return cmp.Or(err, incomplete)
 	})
 	flags.register(cmd)
-	cmd.Flags().IntVar(&limit, "limit", 50, "at most so many events")
-	cmd.Flags().StringVar(&after, "after", "", "go on where an earlier list has ended")
+	cmd.Flags().IntVar(&limit, "limit", 50, "show at most this many events")
+	cmd.Flags().StringVar(&after, "after", "", "continue where an earlier list ended")
 	return cmd
 }
 
 func eventTable(w io.Writer, events []dsv.AuditEvent) {
-	output.Row(w, "TIME", "CALLER", "OPERATION", "SECRET", "VERSION", "OUTCOME", "COUNT", "FROM", "GATEWAY", "NOTE")
+	output.Row(w, "TIME", "CALLER", "OPERATION", "SECRET", "VERSION", "OUTCOME", "COUNT", "FROM", "NODE", "NOTE")
 	for _, e := range events {
 		output.Row(w, output.When(e.Time), callerText(e.Caller, e.CallerName), string(e.Operation),
 			secretText(e.Namespace, e.Key, e.Summed), versionText(e.Version), e.Outcome, strconv.FormatUint(e.Count, 10),
@@ -198,11 +198,11 @@ func markText(mark string, summed bool) string {
 	case summed:
 		return "over its budget, so only counted"
 	case mark == dsv.AuditUnreported:
-		return "UNREPORTED: holders gave shards, and the gateway has no record"
+		return "UNREPORTED: other nodes gave shards, and this node has no record"
 	case mark == dsv.AuditGatewaySilent:
-		return "known from the holders; the gateway did not answer"
+		return "known from other nodes; this one did not answer"
 	case mark == dsv.AuditGatewayGap:
-		return "known from the holders; the gateway's records are gone"
+		return "known from other nodes; this one's records are gone"
 	}
 	return mark
 }

@@ -22,12 +22,13 @@ func auditExport(a *app) *cobra.Command {
 	var cfg auditexport.Config
 	cmd := a.remote(&cobra.Command{
 		Use: "export", Short: "Write the records of all nodes as JSON lines or OCSF", Args: args(0, 0),
-		Long: `Write one line for each record of each node. A read has a record of its gateway,
-and one of each holder that gave a shard.
+		Long: `Write one line for each record of each node. A read is recorded by the node that
+took the request, and by each node that supplied a shard.
 
-With --cursor, the next run goes on where this one has ended. A file given with
---out then has no gap and no duplicate, even after a crash, and may be rotated by
-renaming it. On standard output a crash can repeat lines, which have the same id.
+With --cursor, the next run continues where this one ended. A file given with
+--out then has no gap and no duplicate, even after a crash, and may be rotated
+by renaming it. On standard output a crash can repeat lines, which have the same
+id.
 
 Without --follow, the exit code is 6 if a node did not answer or has lost records.`,
 		Example: `  dsvctl audit export --since 7d > week.jsonl

@@ -31,7 +31,7 @@ current. CALLER is an id or a name. To look for a leaked value, use dsvctl scan.
 
 A newer version or another secret may have the same value. --compare lists every
 secret and field that still has one, in any namespace. It reads the exposed
-values and all live ones, with the verbs list, read and history.
+values and all current ones, which needs the list, read and history rights.
 ` + auditedReadsHelp + "\n\n" + auditExitCodes + "\nIt is also 6 if --compare could not read something.",
 		Example: "  dsvctl audit exposed ci --compare\n  dsvctl audit exposed token:3f9c1a7be02d4c55 --since 2026-12-01",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {

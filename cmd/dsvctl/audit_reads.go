@@ -60,7 +60,7 @@ func onlyFetched(r dsv.AuditUse) bool { return r.Count == 0 }
 func useNote(r dsv.AuditUse) string {
 	note := markText(r.Mark, r.Summed)
 	if onlyFetched(r) {
-		note = "fetched for a comparison or a read that failed, says the gateway"
+		note = "fetched for a comparison or a read that failed, says the node that was asked"
 	}
 	switch {
 	case r.MovedTo == "":
@@ -143,8 +143,8 @@ func auditUnused(a *app) *cobra.Command {
 	var span time.Duration
 	cmd := a.remote(&cobra.Command{
 		Use: "unused", Short: "List the secrets that nobody has read for 90 days", Args: args(0, 0),
-		Long: `List the live secrets of which nobody has read any version, in the namespace -n
-and below it, or everywhere. The token needs the verbs audit and list.
+		Long: `List the existing secrets that nobody has read in any version, in the namespace
+-n and below it, or everywhere. The token needs the audit and list rights.
 
 A program that has run for longer may still use a value that it read at its
 start, and a new secret is listed until its first read.

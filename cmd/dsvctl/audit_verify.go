@@ -18,10 +18,10 @@ func auditVerify(a *app) *cobra.Command {
 	cmd := a.remote(&cobra.Command{
 		Use: "verify", Short: "Check that no node's records were changed or dropped", Args: args(0, 0),
 		Example: "  dsvctl audit verify",
-		Long: `Have each node read all its records and copies, and compare their hash chains with
-the signed heads that the other nodes keep. The exit code is 6 if a chain was
-changed, has lost records before their time, or could not be checked.
-The token needs the verb audit for all namespaces.`,
+		Long: `Have each node read all its records and copies, and compare their hash chains
+with the signed hashes that the other nodes keep. The exit code is 6 if a chain
+was changed, has lost records that it should still keep, or could not be
+checked. The token needs the audit right for all namespaces.`,
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		result, err := c.AuditVerify(cmd.Context())
 		if err != nil {

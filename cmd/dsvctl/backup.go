@@ -24,9 +24,9 @@ key custodians can open that key. Backups of k nodes and enough custodian keys
 together reveal every secret, so keep the backups in different places. dsvctl
 restore rebuilds the cluster from them.
 
-The command needs a token with the verb backup, or an administrator's, and the
-file people/cluster.yaml from dsvctl init, which is not secret. The token only
-signs, and is never sent. dsvctl status shows the age of the backups.
+The command needs a token with the backup right, or an admin token, and the file
+people/cluster.yaml from dsvctl init, which is not secret. The token only signs,
+and is never sent. dsvctl status shows the age of the backups.
 
 S3 is Amazon's, unless AWS_ENDPOINT_URL_S3 names another. Credentials come from
 AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a profile, or the role of the pod
@@ -117,14 +117,14 @@ func (a *app) chooseBackupToken() error {
 	hasAdmin := a.adminPath() != "" || a.getenv("DSV_ADMIN_TOKEN") != ""
 	switch {
 	case hasAdmin && a.flags.TokenFile != "":
-		a.note("note: --token-file is not used, because an administrator's token is given too, by a flag or a variable")
+		a.note("note: --token-file is not used, because an admin token is given too, by a flag or a variable")
 	case hasAdmin:
 	case a.set.TokenFile != "":
 		a.adminFile = a.set.TokenFile
 	case a.set.token.Len() > 0:
 		a.adoptedAdmin = a.set.token
 	default:
-		return usage("this needs a token with the verb backup: give --token-file, or set DSV_TOKEN_FILE")
+		return usage("this needs a token with the backup right: give --token-file, or set DSV_TOKEN_FILE")
 	}
 	return nil
 }
@@ -133,7 +133,7 @@ func restoreCommand(a *app) *cobra.Command {
 	var f initFlags
 	c := f.command(a, &cobra.Command{
 		Use: "restore BACKUP… --fingerprint HEX --dir DIR --file TOPOLOGY.yaml", Short: "Rebuild a cluster from backups, on new machines", Args: args(1, math.MaxInt),
-		Long: `Verify the backups of at least k nodes, and create the cluster's directory again
+		Long: `Verify the backups of at least k nodes, and create the cluster directory again
 as dsvctl init would: with new certificates and keys, for new machines and
 another Kafka. The command then prints the steps that bring the secrets back.
 These steps need the old keys of enough key custodians, and an old operator key.

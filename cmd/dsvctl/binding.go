@@ -37,8 +37,9 @@ and keep the same token. A renewal does not ask the issuer.`,
   dsvctl binding create nomad/web --role shop --claim nomad_namespace=shop --period 30m
   dsvctl binding create sso/developers --role shop-dev --group developers --ttl 8h`,
 	sample: "github/deploy", sampleFlags: "--role shop --repository acme/shop --branch main",
-	onUpdate: `From level 6 on, its logins go on if the update only admits more, adds roles or
-raises lifetimes. Any other update ends them, also one that changes nothing.`,
+	onUpdate: `From format level 6 on, existing logins stay valid if the update only admits
+more callers, adds roles or raises lifetimes. Any other update ends them, even
+one that changes nothing.`,
 	onDelete: "Its logins end at once.",
 	columns:  []string{"role", "ttl", "audience", "claim", "var"},
 	flags:    newBindingFlags,
@@ -67,7 +68,7 @@ func newBindingFlags(f *pflag.FlagSet) policyfile.Spec {
 	values(&s.Email, "email", "a person's verified address, or *@DOMAIN")
 	values(&s.Group, "group", "an entry of the claim groups")
 	f.StringArrayVar(&flags.claims, "claim", nil, "any other claim, as NAME=VALUE or /JSON/POINTER=VALUE")
-	values(&s.Audience, "audience", "the claim aud; for people, the client ID; "+dsv.EndToEndAudience+" for an end-to-end issuer (default "+client.DefaultAudience+")")
+	values(&s.Audience, "audience", "the claim aud; for single sign-on, the client ID; "+dsv.EndToEndAudience+" for an end-to-end issuer (default "+client.DefaultAudience+")")
 	f.StringVar(&s.NameClaim, "name-claim", "", "claim that names the caller (default sub, or email with --email)")
 	f.DurationVar(&s.TTL, "ttl", auth.DefaultTTL, "how long a login lasts; 24h at most")
 	f.DurationVar(&s.MaxTTL, "max-ttl", 0, "let renewals extend a login, up to this long after it began")

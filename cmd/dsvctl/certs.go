@@ -39,7 +39,7 @@ func certsCommand(a *app) *cobra.Command {
 		if err := r.AddAuthority(); err != nil {
 			return err
 		}
-		a.note("Carry ca.crt to every machine (dsvctl certs push) and client, and people/cluster.yaml to the people who can unseal. 20 seconds later run dsvctl certs renew.")
+		a.note("Carry ca.crt to every machine (dsvctl certs push) and client, and people/cluster.yaml to the key custodians. 20 seconds later run dsvctl certs renew.")
 		return nil
 	})
 	add.Example = "  dsvctl certs authority add --dir prod"

@@ -14,9 +14,9 @@ func certsRenew(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "renew",
 		Short: "Give every process a new key and certificate",
-		Long: `Give every process and the operator a new key and certificate, in the directory
-of the cluster. With --push, also send them to the machines, as dsvctl certs
-push does. Running processes load the new files without a restart.`,
+		Long: `Give every process and the operator a new key and certificate, in the cluster
+directory. With --push, also send them to the machines, as dsvctl certs push
+does. Running processes load the new files without a restart.`,
 		Example: "  dsvctl certs renew --dir prod --push",
 		Args:    args(0, 0),
 	}

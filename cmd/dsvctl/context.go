@@ -23,8 +23,9 @@ func contextCommand(a *app) *cobra.Command {
 command takes the context of --context, of DSV_CONTEXT, of the project file (see
 dsvctl setup), or else the current one.
 
-Flags and variables go before a context's settings. A context is not used at all
-with an address that it does not have, so its token goes to no other cluster.`
+Flags and environment variables override a context's settings. If you give an
+address that is not in the context, the whole context is ignored, so that its
+token is never sent to another cluster.`
 	return cmd
 }
 
@@ -36,12 +37,13 @@ func contextAdd(a *app) *cobra.Command {
 Variables are not saved, and files are not copied. Without a token file, use
 dsvctl login. The context becomes current if no other cluster is configured.
 
-With a FILE of dsvctl context export, show what that trusts, and save it as a new
-context. A file never changes a context that exists.
+With a FILE from dsvctl context export, show what the file asks you to trust,
+and save it as a new context. A file never changes a context that exists.
 
 With --fingerprint the context is end-to-end: no node sees its token or a value.
-That takes an end-to-end token, or a login at an end-to-end issuer. Audit queries, status
-and administration need a gateway, and use --gateway-token-file.`,
+That needs an end-to-end token, or a login at an end-to-end issuer. Audit
+queries, status and administration send their token to a node, so they use a
+second, ordinary one from --gateway-token-file.`,
 		Example: `  dsvctl context add prod.yaml
   dsvctl context add prod --addr https://n1:8400,https://n2:8400 --ca ca.crt
   dsvctl context add prod --update -n shop/prod`,
@@ -144,7 +146,7 @@ func contextUse(a *app) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&none, "none", false, "have no current context, so that the cluster of config.yaml counts again")
+	cmd.Flags().BoolVar(&none, "none", false, "have no current context, so that the cluster of config.yaml is used again")
 	return cmd
 }
 
@@ -190,7 +192,7 @@ func (a *app) printContexts() error {
 		return err
 	}
 	if source := a.overrulerOf(s.Current); source != "" && s.Current != "" {
-		a.note("note: here, %s goes before the current context", source)
+		a.note("note: here, %s overrides the current context", source)
 	}
 	return a.print(s, func(w io.Writer) {
 		output.Row(w, "NAME", "CURRENT", "NAMESPACE", "ADDRESS")

@@ -72,7 +72,7 @@ along. An interrupted run can be repeated.
 
 Nothing is stored if the target has another value for a key. --missing adds only
 the keys that it lacks, and --only and --except choose keys. --update replaces
-values, and asks first if you type it for a namespace.`,
+values, and asks first when you copy a whole namespace at a terminal.`,
 		Example: "  dsvctl secret copy team-a/app:DB_PASSWORD team-a/jobs:\n  dsvctl secret copy shop/staging: shop/prod: --missing\n" +
 			"  dsvctl secret copy shop/staging: shop/prod: --only 'MAIL_*' --update",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -106,7 +106,7 @@ values, and asks first if you type it for a namespace.`,
 		return o.copySecret(cmd.Context(), a, c, source, target)
 	})
 	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also the namespaces below")
-	cmd.Flags().BoolVar(&o.missing, "missing", false, "only keys that the target lacks; those that were deleted there stay so")
+	cmd.Flags().BoolVar(&o.missing, "missing", false, "only keys that the target lacks; those that were deleted there stay deleted")
 	o.question.register(a, cmd)
 	selectionFlags(cmd, &o.chosen)
 	o.atFlag(cmd, "the values of that time")

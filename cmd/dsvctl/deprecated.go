@@ -32,7 +32,7 @@ func (a *app) adoptAdminToken() {
 	}
 	if bytes.HasPrefix(token.Reveal(), []byte(dsv.AdminPrefix)) {
 		a.warnIfReadable(a.set.TokenFile)
-		a.note("note: giving an administrator's token as the ordinary token is deprecated. Use --admin-token-file")
+		a.note("note: giving an admin token as the ordinary token is deprecated. Use --admin-token-file")
 		a.adoptedAdmin = token
 	}
 }

@@ -29,7 +29,7 @@ See docs/operate/doctor.md.
 Exit codes: 0 no check has failed, though some may warn; 6 one has failed.`,
 		Example: "  dsvctl doctor --dir prod\n  dsvctl doctor --verbose",
 	}
-	dir := c.Flags().String("dir", "", "directory of the cluster, made by dsvctl init")
+	dir := c.Flags().String("dir", "", "cluster directory, made by dsvctl init")
 	file := c.Flags().String("config", "", "dsv.yaml of a node that systemd does not run, as in a pod")
 	root := c.Flags().String("root", "/", "check what dsvctl install --root has put below this directory")
 	verbose := c.Flags().BoolP("verbose", "v", false, "also show the checks that pass")

@@ -96,11 +96,12 @@ func secretDue(a *app) *cobra.Command {
 	cmd := a.onSecret(&cobra.Command{
 		Use: "due [NS:]KEY WHEN|none|certificate", Short: "Set or remove the date by which a secret needs a new value", Args: args(2, 2),
 		Long: `Set the due date of a secret's value, as a date or a time from now. none removes
-it. certificate reads the value, and takes the end of its first certificate to
-expire. This makes no version, and a new value does not keep the date.
+it. certificate reads the value, and uses the earliest expiry of the
+certificates in it. This creates no version, and a new value does not inherit
+the date.
 
-Reads go on after that date. dsvctl secret list --expiring and the alert remind
-you of it.`,
+The secret stays readable after that date. dsvctl secret list --expiring and the
+alert remind you of it.`,
 		Example: "  dsvctl secret due team-a/app:API_KEY 90d\n  dsvctl secret due team-a/app:TLS_CERT certificate",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		var due dueDate

@@ -31,10 +31,10 @@ Without FILE, the command takes the project's template: see dsvctl setup.`
 
 const layersHelp = `
 
-With -n A,B, or with a project's layers, each secret comes from the last
-namespace that has it.`
+With several namespaces, from -n A,B or the project file, each secret comes from
+the last namespace that has it.`
 
-const storingLayersHelp = layersHelp + " Values are stored in the last of all."
+const storingLayersHelp = layersHelp + " Writes always go to the last namespace."
 
 // lookupFor is lookup for the template in a file, which gets no namespace from another project than its own.
 func (o *readOptions) lookupFor(a *app, template string) resolve.Options {

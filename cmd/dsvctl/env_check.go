@@ -30,8 +30,8 @@ func envCheck(a *app) *cobra.Command {
 each enc() must be new. Warn of what dsvctl run would refuse: NODE_OPTIONS and
 the like without --allow, an unset ${VARIABLE}, or an enc().
 
---strict fails for these. It also reads the values, to check their fields, their
-sizes, and whether they fit beside the text around them.` + projectHelp + layersHelp + `
+--strict turns these warnings into errors. It also reads the values, to check
+their fields, their sizes, and whether they fit beside the text around them.` + projectHelp + layersHelp + `
 
 Exit codes: 0 all resolve; 1 the file has an error; 3 a secret is missing; 4
 access is denied; 5 a secret exists already.`,

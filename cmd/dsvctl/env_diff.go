@@ -60,7 +60,7 @@ Exit codes: 0 no difference; 5 some difference.`,
 		return err
 	})
 	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also compare the namespaces below an NS:")
-	o.atFlag(cmd, "read OLD for that time")
+	o.atFlag(cmd, "read OLD as it was at this time")
 	o.takesLayers(a, cmd)
 	return cmd
 }

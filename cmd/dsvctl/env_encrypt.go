@@ -32,7 +32,7 @@ func envEncrypt(a *app) *cobra.Command {
 		Long: `Store the value of every enc(NAME) as a secret, all or none, and turn the file
 into a template: enc(NAME) becomes secret(NAME). With --all or --only, plain
 lines NAME=value are stored too. The template goes where --in-place or
---template-out say, or else to standard output if that is no terminal.
+--template-out say, or else to standard output if that is not a terminal.
 
 A secret that exists with the same value is skipped, so an interrupted run can
 be repeated. A secret that exists with another value is an error, unless
@@ -65,7 +65,7 @@ them is secret. To store only a part of a value, write enc(NAME) in its place.` 
 	o.takesLayers(a, cmd)
 	cmd.Flags().BoolVar(&o.chosen.All, "all", false, "store all plain values")
 	cmd.Flags().StringSliceVar(&o.chosen.Names, "only", nil, "store the plain values of these names; a pattern like 'DB_*' stands for all that match")
-	cmd.Flags().StringSliceVar(&o.chosen.Except, "except", nil, "with --all or --only: the values of these names or patterns are no secrets, and stay readable")
+	cmd.Flags().StringSliceVar(&o.chosen.Except, "except", nil, "with --all or --only: the values of these names or patterns are not secret, and stay readable")
 	cmd.MarkFlagsMutuallyExclusive("all", "only")
 	return cmd
 }

@@ -96,7 +96,7 @@ func (o *envOptions) variableNames(
 	for _, ns := range spaces {
 		all, err := a.names(ctx, c, ns.String(), false, dsv.ListOptions{Deleted: true, Consistency: o.how})
 		if dsv.CodeOf(err) == dsv.CodeDenied {
-			a.note("a whole namespace takes the verb list; with --only or --env-file, read is enough")
+			a.note("a whole namespace needs the list right; with --only or --env-file, read is enough")
 		}
 		if err != nil {
 			return nil, err

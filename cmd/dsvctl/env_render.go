@@ -75,7 +75,7 @@ GitHub, those rules come from their documentation only.`,
 	})
 	o.register(a, cmd)
 	cmd.Flags().StringVar(&o.out.name, "out", "", "write to this file and not to standard output")
-	cmd.Flags().StringVar(&o.out.mode, "mode", "", "mode of that file, like 640 (0600 for a new one)")
+	cmd.Flags().StringVar(&o.out.mode, "mode", "", "permissions of the --out file, like 640 (0600 for a new one)")
 	o.consistencyFlag(cmd)
 	o.takesLayers(a, cmd)
 	o.offline.register(a, cmd)

@@ -134,7 +134,7 @@ func hint(e *dsv.Error) string {
 	case e.Code == client.CodeFingerprint:
 		return "save the new one with dsvctl context add NAME --update --fingerprint, or set DSV_FINGERPRINT"
 	case e.Code == dsv.CodeProtected && slices.Contains([]string{"create", "update", "put", "batch", "env"}, e.Op):
-		return "if this command had a value to store, a gateway has seen it: choose another one"
+		return "if this command had a value to store, a node has seen it: choose another one"
 	case e.Code == dsv.CodeExpired:
 		return "to give it a new value: dsvctl secret put " + secret + "\nto use the old one longer: dsvctl secret undelete " + secret + " --expires 30d"
 	case e.Code == dsv.CodeDeleted:
@@ -174,7 +174,7 @@ func hint(e *dsv.Error) string {
 	case ok && invalid.Reason == x509.Expired:
 		return "if this machine's clock is right, that certificate has expired: dsvctl certs renew --dir DIR makes new ones"
 	case stranger && e.Code == dsv.CodeLogUnavailable:
-		return "a Kafka that others run has an authority of its own: name its certificate in the topology, as log.kafka.ca"
+		return "a Kafka that others run has its own CA: name its certificate in the topology, as log.kafka.ca"
 	case stranger:
 		return "set DSV_CA to the ca.crt of this cluster, or give --ca"
 	}

@@ -36,11 +36,11 @@ secret of a sub-namespace is named sub/namespace:KEY. - writes JSON to standard
 output, or YAML with -o yaml. JSON can hold only text.
 
 A file named like .env, prod.env or .env.local gets a variable for each secret.
---format writes any dialect of dsvctl env render, whatever the name.
+--format writes any format of dsvctl env render, whatever the file's name.
 
 With -n A,B, each secret comes from the last namespace that has it.
 
-An export is no backup: it has no history and is not encrypted.`,
+An export is not a backup: it has no history and is not encrypted.`,
 		Example: "  dsvctl secret export -n shop/dev .env\n  dsvctl secret export -n shop/prod --format k8s:shop - | kubectl apply -f -",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		to := list[0]
@@ -88,7 +88,7 @@ An export is no backup: it has no history and is not encrypted.`,
 	})
 	cmd.Flags().BoolVar(&o.withMetadata, "with-metadata", false, "also write expiries, due dates, labels and JSON marks, as YAML that only dsvctl reads")
 	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also the namespaces below")
-	cmd.Flags().StringVar(&o.format, "format", "", "env, or a dialect such as docker, sh or json (default: by the file's name)")
+	cmd.Flags().StringVar(&o.format, "format", "", "env, or a format such as docker, sh or json (default: by the file's name)")
 	completes(cmd, "format", append(dotenv.Dialects(), "env")...)
 	selectionFlags(cmd, &o.chosen)
 	o.atFlag(cmd, "the values of that time")

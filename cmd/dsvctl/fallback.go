@@ -16,10 +16,10 @@ import (
 
 const fallbackHelp = `
 
-With --fallback, each answer of the cluster is kept in an encrypted file. That is
-used if the cluster is unavailable for 3 seconds, or for --timeout. It is deleted
-when the cluster refuses the caller, or says that a secret is gone. Whoever has
-both the file and its key has the values.`
+With --fallback, the values are also saved in an encrypted file, which is used
+when the cluster has been unavailable for 3 seconds, or for --timeout. The file
+is deleted when the cluster refuses the caller, or says that a secret is gone.
+Anyone who has both the file and its key can read the values.`
 
 // fallbackFlags are the flags of the commands that can work while the cluster is away.
 type fallbackFlags struct {

@@ -27,7 +27,7 @@ type fieldWrite struct {
 }
 
 func fieldFlag(cmd *cobra.Command, name *string) {
-	cmd.Flags().StringVar(name, "field", "", "set only this field of a JSON object, and keep the others; needs the verb read too")
+	cmd.Flags().StringVar(name, "field", "", "set only this field of a JSON object, and keep the others; needs the read right too")
 }
 
 // run begins again if another write comes between its read and its write, unless the caller has named the version,
@@ -62,7 +62,7 @@ func (f fieldWrite) try(ctx context.Context, c *client.Client, p dsv.Path, o cli
 	defer old.Value.Wipe()
 	switch code := dsv.CodeOf(err); {
 	case code == dsv.CodeDenied:
-		return dsv.Written{}, false, withAdvice(err, "--field reads the other fields, so it takes the verb read")
+		return dsv.Written{}, false, withAdvice(err, "--field reads the other fields, so it needs the read right")
 	case code == dsv.CodeExpired:
 		return dsv.Written{}, false, withAdvice(err, "to keep its other fields, first run dsvctl secret undelete "+p.String())
 	case code == dsv.CodeNotFound && read.Version > 0:

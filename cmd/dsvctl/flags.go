@@ -15,7 +15,7 @@ import (
 
 // updateFlag adds --update to a command that makes secrets.
 func updateFlag(cmd *cobra.Command, update *bool) {
-	cmd.Flags().BoolVar(update, "update", false, "a secret that exists with another value gets a new version")
+	cmd.Flags().BoolVar(update, "update", false, "write a new version if the secret exists with another value")
 }
 
 // completes offers words for a flag.

@@ -78,7 +78,7 @@ replaced, such as a mount or one with hard links, is rewritten in place.`,
 	cmd.Flags().Uint64Var(&o.version, "version", 0, "this version instead of the latest")
 	cmd.Flags().StringVar(&o.field, "field", "", "only this field of a value that is a JSON object")
 	cmd.Flags().StringVar(&o.out.name, "out", "", "write the value to this file and not to standard output")
-	cmd.Flags().StringVar(&o.out.mode, "mode", "", "mode of that file, like 640 (default 600)")
+	cmd.Flags().StringVar(&o.out.mode, "mode", "", "permissions of the --out file, like 640 (default 600)")
 	o.atFlag(cmd, "the version of that time")
 	cmd.MarkFlagsMutuallyExclusive("version", "at")
 	o.consistencyFlag(cmd)

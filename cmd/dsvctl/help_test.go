@@ -49,3 +49,22 @@ func TestTheHelpLeadsToEveryCommand(t *testing.T) {
 		}
 	}
 }
+
+// TestUsersHelpAvoidsDesignTerms keeps the words of docs/design/terms.md out of the commands that need no operator.
+// Flags and variables keep their names, so a word after a hyphen or an underscore does not count.
+func TestUsersHelpAvoidsDesignTerms(t *testing.T) {
+	designTerm := regexp.MustCompile(`(?i)[^-\w]((gateway|coordinator|holder|member|learner|partition|epoch|quorum|barrier|snapshot)s?` +
+		`|verbs|(the|a|that)\s+(verb|pass)|share\s+sets?|void|excess|anew)\b`)
+	root := newRoot(&app{})
+	for _, section := range []string{sectionSecrets, sectionLogin, sectionAccess, sectionOther} {
+		for _, top := range commandsIn(root, section) {
+			for _, cmd := range append(below(top), top) {
+				help := strings.Join([]string{"", cmd.Short, cmd.Long, cmd.LocalFlags().FlagUsages()}, "\n")
+				help = strings.ReplaceAll(help, ", verbs: ", " ") // This is a key of the access file.
+				if found := designTerm.FindAllString(help, -1); found != nil {
+					t.Errorf("the help of %s has %q: use the terms of docs/glossary.md", cmd.CommandPath(), found)
+				}
+			}
+		}
+	}
+}

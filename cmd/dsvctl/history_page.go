@@ -21,7 +21,7 @@ type historyPage struct {
 const screenOfVersions = 20
 
 func (p *historyPage) register(cmd *cobra.Command) {
-	cmd.Flags().UintVar(&p.limit, "limit", 0, "only the newest so many; 0 is all (default: 20, but all versions for a script)")
+	cmd.Flags().UintVar(&p.limit, "limit", 0, "how many of the newest to show; 0 shows all (default: 20, but all versions for a script)")
 	cmd.Flags().StringVar(&p.before, "before", "", "for the next page: only versions below this number, or changes before this time")
 }
 

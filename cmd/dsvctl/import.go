@@ -39,8 +39,8 @@ func secretImport(a *app) *cobra.Command {
 		Short: "Store the secrets of a file, a folder, Vault or another DSV",
 		Long: `Store the secrets of a source in the namespace and below it. If one secret
 cannot be stored, none is. An interrupted run can be repeated: secrets that
-already have the same value are skipped. The token needs the verbs read and
-create.
+already have the same value are skipped. The token needs the read and create
+rights.
 
 Sources:
   a file, -       JSON, YAML, TOML, INI, CSV, .env, Java properties or an option
@@ -51,37 +51,37 @@ Sources:
                   Of the JSON or YAML that Kubernetes, AWS, Google Cloud, Azure,
                   Doppler, Infisical or bao kv get prints, only the secrets are
                   taken; --format json:plain or yaml:plain takes each value.
-                  An answer with unknown members needs json:loose or yaml:loose.
+                  Output with unknown fields needs json:loose or yaml:loose.
   a folder        Each file is a secret, byte for byte. Folders are
                   sub-namespaces. Hidden files are left out.
   vault:          The newest version of each entry of a KV engine (version 1
                   or 2) is one secret: a JSON object of its fields.
 
-With --history, all versions come, into names that have none here. The source is
-vault:, or the directory of a running cluster of release 0.1, whose
-namespaces stay as they are unless -n is given. The token needs the verbs
-import, history and read. The names are checked first; then the secrets come one
-by one, and an interrupted run can be repeated. At the end both sides are
-compared, and exit code 5 means that they differ.
+With --history, all versions are imported, into names that have no versions here
+yet. The source is vault:, or the directory of a running cluster of release 0.1,
+whose namespaces stay as they are unless -n is given. The token needs the
+import, history and read rights. The names are checked first; then the secrets
+are imported one by one, and an interrupted run can be repeated. At the end both
+sides are compared, and exit code 5 means that they differ.
 
-With --history and dsv:CONTEXT, another cluster's secrets come with their
-labels, limits and mounts, into the same namespaces unless -n is given. A later
-run brings only what has changed; deletions and destroys need --prune. It
+With --history and dsv:CONTEXT, another cluster's secrets are imported with
+their labels, limits and mounts, into the same namespaces unless -n is given. A
+later run imports only what has changed; deletions and destroys need --prune. It
 refuses a secret that was written or purged here, and exit code 5 means that the
 sides still differ. Both tokens need list, read and history, and this cluster's
 also import, create, update and destroy.
 
 With --mounts, the source's mount is recorded as adopted: see dsvctl mount. A
-path above mounts, or vault: alone, brings each KV mount below it in turn. The
-token also needs the verbs list, update and destroy.
+path above mounts, or vault: alone, imports each KV mount below it in turn. The
+token also needs the list, update and destroy rights.
 
 Vault is reached with VAULT_ADDR, VAULT_TOKEN (or ~/.vault-token), VAULT_CACERT
 (or VAULT_CACERT_BYTES) and VAULT_NAMESPACE, or the same variables with BAO_. If
 Vault is unavailable, requests are retried for 30 s (90 s under a rate limit);
 --timeout changes that.
 
-What sops, dotenvx, Ansible Vault, Rails or a similar tool has encrypted is
-refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
+Files and values encrypted by sops, dotenvx, Ansible Vault, Rails or a similar
+tool are refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
 		Example: "  dsvctl secret import -n team-a vault:secret/team-a --dry-run\n  dsvctl secret import -n team-a/app secrets.json\n" +
 			"  dsvctl secret import -n secret vault:secret --history\n" +
 			"  dsvctl secret import -n / vault: --history --mounts\n" +
@@ -109,7 +109,7 @@ refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
 	completes(cmd, "format", transfer.Formats...)
 	o.allowEmptyFlag(cmd)
 	o.allowEncryptedFlag(cmd)
-	cmd.Flags().BoolVar(&o.history, "history", false, "bring all versions with their numbers, times, deletions and authors")
+	cmd.Flags().BoolVar(&o.history, "history", false, "import all versions with their numbers, times, deletions and authors")
 	cmd.Flags().BoolVar(&o.mounts, "mounts", false, "record the KV mounts of the source, so that Vault's clients find their entries")
 	cmd.Flags().StringVar(&o.sourceToken, "source-token-file", "", "token for the source cluster (default: its context's, or operator.token in its directory)")
 	for _, other := range []string{"update", "format", "literal"} {

@@ -26,9 +26,9 @@ func (o *syncOptions) given() bool { return o.prune || o.verify || o.dropDeleted
 
 func (o *syncOptions) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.prune, "prune", false, "from dsv: repeat the source's deletions, trims, destroys and purges in the copies")
-	cmd.Flags().StringSliceVar(&o.revive, "revive", nil, "from dsv: bring these names or patterns although they were purged or moved here")
-	cmd.Flags().BoolVar(&o.verify, "verify", false, "from dsv: compare every value that earlier runs have brought")
-	cmd.Flags().BoolVar(&o.dropDeleted, "drop-deleted-versions", false, "from dsv: accept that deleted versions come without their values")
+	cmd.Flags().StringSliceVar(&o.revive, "revive", nil, "from dsv: import these names or patterns although they were purged or moved here")
+	cmd.Flags().BoolVar(&o.verify, "verify", false, "from dsv: compare every value that earlier runs have imported")
+	cmd.Flags().BoolVar(&o.dropDeleted, "drop-deleted-versions", false, "from dsv: accept that deleted versions are imported without their values")
 }
 
 // importCluster imports from CONTEXT[/NAMESPACE].

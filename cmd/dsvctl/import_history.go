@@ -47,7 +47,7 @@ func (o *importOptions) importHistory(ctx context.Context, a *app, c *client.Cli
 		}
 	}
 	if dsv.CodeOf(err) == dsv.CodeDenied {
-		a.note("--history takes the verbs import, history and read, and destroy for an entry with max_versions")
+		a.note("--history needs the import, history and read rights, and destroy for an entry with max_versions")
 	}
 	return err
 }

@@ -63,7 +63,7 @@ func (f *initFlags) command(a *app, c *cobra.Command) *cobra.Command {
 		return faultsOnce(err)
 	}
 	fs := c.Flags()
-	fs.StringVar(&f.Dir, "dir", "", "directory of the cluster; made if it is missing")
+	fs.StringVar(&f.Dir, "dir", "", "cluster directory; created if it is missing")
 	fs.StringVar(&f.file, "file", "", "topology of the cluster (YAML), instead of the flags below")
 	fs.StringVar(&f.Topology.Cluster.Name, "cluster", "", "name of the cluster: topics are NAME.log and NAME.control")
 	fs.StringVar(&f.nodes, "nodes", "", "nodes: ID=HOST[:PORT],…; PORT is the API's (8400), the next two are peer and gossip")

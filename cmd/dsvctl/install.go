@@ -39,7 +39,7 @@ machines have failed; 7 all have, or the brokers are not ready.`,
   dsvctl install vault1.example.com.tar`,
 	}
 	o := remoteInstall{app: a}
-	c.Flags().StringVar(&o.dir, "dir", "", "directory of the cluster, made by dsvctl init")
+	c.Flags().StringVar(&o.dir, "dir", "", "cluster directory, made by dsvctl init")
 	root := c.Flags().String("root", "/", "install below this directory, as for an image, and start nothing")
 	c.Flags().BoolVar(&o.NoStart, "no-start", false, "do not enable or start the services")
 	c.Flags().StringSliceVar(&o.Replace, "replace", nil, "installed files to replace, keeping the others: names like dsv.yaml, or certificates, all or none")

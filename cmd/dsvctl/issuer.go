@@ -13,14 +13,17 @@ import (
 var issuerNoun = policyNoun{
 	name: auth.IssuerType, one: "an issuer", arg: "NAME",
 	short: "Manage the issuers whose JWTs can log in",
-	long: `Create an issuer. It admits nobody until it has a binding. For Vault's clients,
+	long: `Create an issuer.
+
+Nobody can log in through an issuer until it has a binding. For Vault's clients,
 its name is the mount: auth/NAME/login.
 
 Each node fetches the issuer's public keys by itself, through OpenID discovery or
 from --jwks-url. If the nodes cannot reach the issuer, give --keys-file.
 
-Logins under a protected prefix need a second issuer, with --end-to-end. Its JWTs
-have an audience of their own, which no gateway may see. Neither can be changed later.`,
+Logins under a protected prefix need a second issuer, with --end-to-end. Its
+JWTs have an audience of their own, and must never be sent to a node. Neither
+the mode nor the audience can be changed later.`,
 	example: `  dsvctl issuer create github
   dsvctl issuer create github-e2e --end-to-end
   dsvctl issuer create gitlab --url https://gitlab.example.com

@@ -14,8 +14,8 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-const twoTokens = `The command needs two tokens: one with the verb observe, to find the nodes, and
-an administrator's, which signs the request and is never sent.`
+const twoTokens = `The command needs two tokens: one with the observe right, to find the nodes, and
+an admin token, which signs the request and is never sent.`
 
 func keepersCommand(a *app) *cobra.Command {
 	var list string
@@ -29,8 +29,8 @@ keeper keeps the old ones; run the command again then.
 
 The nodes remember the new keepers, whatever their configuration files say.
 Still, set keepers in each node's dsv.yaml afterwards, and in cluster.yaml and
-nodes/*/dsv.yaml in the directory of dsvctl init. Stop the old keepers when
-dsvctl status on another node lists only the new ones.
+nodes/*/dsv.yaml in the cluster directory. Stop the old keepers when dsvctl
+status on another node lists only the new ones.
 
 ` + twoTokens,
 		Example: "  dsvctl keepers reshare --threshold 2 \\\n      --keepers k1=keeper1.example.com,k2=keeper2.example.com,k3=new3.example.com",
@@ -47,7 +47,7 @@ dsvctl status on another node lists only the new ones.
 	})
 	a.adminFlag(cmd)
 	cmd.Flags().StringVar(&list, "keepers", "", "all keepers from now on: ID=HOST or ID=HOST:PORT, separated by commas")
-	cmd.Flags().IntVar(&k.Threshold, "threshold", 0, "keepers that are needed to open a node: at least 2 and more than half")
+	cmd.Flags().IntVar(&k.Threshold, "threshold", 0, "keepers that are needed to unseal a node: at least 2 and more than half")
 	_ = cmd.MarkFlagRequired("keepers")
 	_ = cmd.MarkFlagRequired("threshold")
 	return group("keepers", "Change the keepers of the nodes' root keys", cmd)

@@ -136,9 +136,9 @@ search all namespaces that the token may list.
 the value itself: if you store the same value again, the secret may leave the
 list although it is still exposed.
 
---written-before finds the values that gateways have seen before dsvctl protect.
-It also lists each value that was moved or imported with its history, whatever
-its age. It needs the verb history.`,
+--written-before finds the values that nodes saw before dsvctl protect. It also
+lists each value that was moved or imported with its history, whatever its age.
+It needs the history right.`,
 		Example: "  dsvctl secret list team-a/app:\n  dsvctl secret list -r -n / stripe\n" +
 			"  dsvctl secret list -r -n / --expiring 30d --label owner=billing",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -191,9 +191,9 @@ its age. It needs the verb history.`,
 	cmd.Flags().BoolVar(&o.Deleted, "deleted", false, "also deleted and expired secrets")
 	cmd.Flags().StringArrayVarP(&flags.labels, "label", "l", nil, "only secrets that match this selector, as in kubectl: a=b, a!=b, a, !a, 'a in (b,c)'; repeat or separate with commas")
 	cmd.Flags().BoolVar(&flags.showLabels, "show-labels", false, "add a column with the labels")
-	cmd.Flags().Var(&flags.expiring, "expiring", "only secrets that expire or are due by then, or have been: "+expiryForms)
-	cmd.Flags().BoolVar(&flags.stolen, "stolen", false, "only secrets that need a new value, because stolen nodes held k-1 or more of their shards")
-	cmd.Flags().Var(&flags.writtenBefore, "written-before", "only secrets that have got no new value here since then: "+instants)
+	cmd.Flags().Var(&flags.expiring, "expiring", "only secrets that expire or are due by then, including those already past: "+expiryForms)
+	cmd.Flags().BoolVar(&flags.stolen, "stolen", false, "only secrets that need a new value, because stolen nodes held enough shards to read them, or just one too few")
+	cmd.Flags().Var(&flags.writtenBefore, "written-before", "only secrets that have had no new value in this cluster since then: "+instants)
 	flags.consistencyFlag(cmd)
 	return cmd
 }

@@ -10,8 +10,9 @@ import (
 )
 
 const lockHelp = `--no-destroy locks the namespace and all below it against accidents: nothing is
-destroyed, purged, moved away or trimmed there. Deletes and expiry go on. Setting
-and lifting the lock need the verb destroy on all of it.`
+destroyed, purged, moved away or trimmed there. Secrets can still be deleted,
+and still expire. Setting and lifting the lock need the destroy right on all of
+it.`
 
 // confirmTrimming asks before a limit on versions is set on a name. hit says which secrets get it.
 func confirmTrimming(q question, change dsv.LimitsChange, name, hit string) error {
@@ -25,7 +26,7 @@ func confirmTrimming(q question, change dsv.LimitsChange, name, hit string) erro
 // tellOfTrimming says what a new limit on versions lets every writer do.
 func tellOfTrimming(note output.NoteFunc, change dsv.LimitsChange, effective dsv.Limits) {
 	if change.MaxVersions != nil && effective.MaxVersions > 0 && !effective.NoDestroy {
-		note("note: writes now destroy old versions, even if their token lacks the verb destroy. dsvctl ns limits --no-destroy suspends that")
+		note("note: writes now destroy old versions, even if their token lacks the destroy right. dsvctl ns limits --no-destroy suspends that")
 	}
 }
 

@@ -20,7 +20,7 @@ write into them what the nodes have applied. The nodes then resume by
 themselves. The command lists the changes that may be lost; if it lists none,
 nothing is lost.
 
-Run it where the directory of dsvctl init is. --with names an operator key. See
+Run it where the cluster directory is. --with names an operator key. See
 docs/runbooks/log-lost.md.`,
 		Example: "  dsvctl log rebuild --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),

@@ -25,7 +25,7 @@ func memberCommand(a *app) *cobra.Command {
 new node has all its shards, so no secret loses redundancy. An interrupted run
 can be repeated.
 
-Run it where the directory of dsvctl init is. --with names an operator key.`,
+Run it where the cluster directory is. --with names an operator key.`,
 			Example: "  dsvctl member replace n2 n6=10.0.0.6 --dir prod --with /media/safe/operator-1.key",
 			Args:    args(2, 2),
 		}, true, true),
@@ -90,7 +90,7 @@ func memberList(a *app) *cobra.Command {
 	return a.remote(&cobra.Command{
 		Use: "list", Short: "List the nodes and their shards", Args: args(0, 0),
 		Example: "  dsvctl member list",
-		Long: `List the nodes with their addresses, partitions and shards. HOLES counts the
+		Long: `List the nodes with their addresses, partitions and shards. MISSING counts the
 shards that a node is missing.`,
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		s, err := c.Status(cmd.Context())
@@ -98,7 +98,7 @@ shards that a node is missing.`,
 			return err
 		}
 		return a.print(s.Members, func(w io.Writer) {
-			output.Row(w, "NODE", "STATE", "PARTITIONS", "TAKES OVER", "SHARDS", "HOLES", "ADDR")
+			output.Row(w, "NODE", "STATE", "PARTITIONS", "TAKES OVER", "SHARDS", "MISSING", "ADDR")
 			for _, m := range s.Members {
 				output.Row(w, string(m.Node), m.State, fmt.Sprint(m.Owns), fmt.Sprint(m.Inherits), output.Count(m.Shards), output.Count(m.Holes), m.Addr)
 			}

@@ -51,8 +51,8 @@ func secretLabel(a *app) *cobra.Command {
 	change := dsv.MetadataChange{IfExists: true}
 	cmd := a.onSecret(&cobra.Command{
 		Use: "label [NS:]KEY NAME=VALUE… NAME-…", Short: "Set or remove labels of a secret", Args: args(1, 1+dsv.MaxLabels),
-		Long: "Set labels with NAME=VALUE, and remove them with NAME-. This makes no version.\n" +
-			"Labels are not secret: whoever may list, read or write the secret sees them.",
+		Long: `Set labels with NAME=VALUE, and remove them with NAME-. This creates no version.
+Labels are not secret: whoever may list, read or write the secret sees them.`,
 		Example: "  dsvctl secret label team-a/app:DB_PASSWORD owner=billing ticket-",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) (err error) {
 		words := cmd.Flags().Args()[1:]
@@ -96,9 +96,9 @@ func parseLabels(notes io.Writer, words []string) (dsv.Labels, error) {
 	return dsv.LabelsOf(byName)
 }
 
-const limitsHelp = `Limits hold from the next write on. Where a secret and its namespaces each have
-one, the greatest --max-versions and the shortest --ttl count. Changing
---max-versions needs the verb destroy.`
+const limitsHelp = `Limits apply from the next write on. If both a secret and its namespaces have
+limits, the highest --max-versions and the shortest --ttl win. Changing
+--max-versions needs the destroy right.`
 
 func secretLimits(a *app) *cobra.Command {
 	cmd := &cobra.Command{
@@ -185,7 +185,7 @@ func nsLimits(a *app) *cobra.Command {
 func limitFlags(cmd *cobra.Command) func() (dsv.LimitsChange, error) {
 	var ttl time.Duration
 	flags := cmd.Flags()
-	maxVersions := flags.Uint32("max-versions", 0, "a write destroys all but the newest so many versions; 0 removes the limit")
+	maxVersions := flags.Uint32("max-versions", 0, "keep this many versions, and destroy older ones at each write; 0 removes the limit")
 	flags.DurationVar(&ttl, "ttl", 0, "new versions expire after this time at the latest, such as 90d; 0 removes the limit")
 	casRequired := flags.Bool("cas-required", false, "an update or put must give --if-version; --cas-required=false ends that")
 	return func() (c dsv.LimitsChange, _ error) {
@@ -271,13 +271,14 @@ type versionOptions struct {
 	notes   func() io.Writer
 }
 
-const versionHelp = `A new version has no expiry or due date of the version before. A limit of --ttl
-gives it the whole time again, and a certificate in the value sets its due date.`
+const versionHelp = `A new version does not inherit the expiry or due date of the previous one. If a
+--ttl limit is set, its time starts again. If the value contains a certificate,
+that sets the due date.`
 
 func (v *versionOptions) register(cmd *cobra.Command) {
 	v.notes = cmd.ErrOrStderr
 	cmd.Flags().Var(&v.expires, "expires", "when the version expires: "+expiryForms)
-	cmd.Flags().Var(&v.due, "due", "when the value needs a successor, though reads go on: "+dueForms)
+	cmd.Flags().Var(&v.due, "due", "when the value should be replaced; it stays readable: "+dueForms)
 	cmd.Flags().StringArrayVar(&v.labels, "label", nil, "also set a label of the secret, as NAME=VALUE; may be repeated")
 }
 

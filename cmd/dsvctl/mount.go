@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
-const mountRights = `The token needs the verbs read, list, create, update and destroy on all secrets
+const mountRights = `The token needs the read, list, create, update and destroy rights on all secrets
 in and below PATH.`
 
 func mountCommand(a *app) *cobra.Command {
@@ -47,9 +47,11 @@ func (a *app) onMount(cmd *cobra.Command, run func(context.Context, *client.Clie
 func mountCreate(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "create PATH", Short: "Record a namespace as a KV mount",
-		Long: `Record a namespace as a KV mount. Vault's clients need that for a mount with a
-slash in its name, and for KV version 1. No secret moves, and nobody gets a
-right. A mount over existing secrets is adopted: deleting it destroys nothing.
+		Long: `Record a namespace as a KV mount.
+
+Vault's clients need this for a mount with a slash in its name, and for KV
+version 1. It moves no secret, and grants no right. A mount over existing
+secrets is "adopted", which means that deleting it does not destroy them.
 
 ` + mountRights,
 		Example: "  dsvctl mount create kv/prod\n  dsvctl mount create legacy --kv-version 1 --adopt",
@@ -116,7 +118,7 @@ func mountFlags(cmd *cobra.Command) func() (dsv.MountChange, error) {
 
 func mountShow(a *app) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "show NS", Short: "Show the mount in which a namespace lies",
+		Use: "show NS", Short: "Show the mount that contains a namespace",
 		Example: "  dsvctl mount show kv/prod",
 	}
 	return a.onMount(cmd, func(ctx context.Context, c *client.Client, ns dsv.Namespace) error {

@@ -27,18 +27,20 @@ func secretMove(a *app) *cobra.Command {
 	cmd := a.remote(&cobra.Command{
 		Use: "move FROM TO", Short: "Rename a secret or a namespace, with history and labels", Args: args(2, 2), ValidArgsFunction: a.completeKeys,
 		Long: `Move a secret ([NS:]KEY), or every secret of a namespace (NS: with the colon),
-with all versions, dates, labels and its own limits. A TO without a namespace
-stays in that of FROM. The old name is purged once both sides are compared, and
-only if nobody has changed it meanwhile. An interrupted run can be repeated.
+with all versions, dates, labels and its own limits. If TO names no namespace,
+the secret stays in the same one. The old name is purged once both sides are
+compared, and only if nobody has changed it meanwhile. An interrupted run can be
+repeated.
 
-It asks first for a namespace, and after a warning: of callers who would gain
-access, of limits or mounts that would change, or of a rotation. Rights, mounts
-and the limits of a namespace stay with the old name. Audit queries follow the
-secret, and so does its rotation record. A locked namespace lets no secret move away.
+The command asks before it moves a whole namespace. It also warns and asks if
+callers would gain access, if limits or mounts would change, or if a rotation is
+affected. Rights, mounts and the limits of a namespace stay with the old name.
+Audit queries follow the secret, and so does its rotation record. Secrets cannot
+be moved out of a locked namespace.
 
-It takes the verbs read and history on both names, destroy on the old one and
-import on the new one, and list for a namespace. Only with observe can it tell
-who gains access; without it, it asks at a terminal.`,
+It needs the read and history rights on both names, destroy on the old one and
+import on the new one, and list for a namespace. Without observe it cannot tell
+who gains access, so it asks at a terminal.`,
 		Example: "  dsvctl secret move team-a/app:DB_PASS DB_PASSWORD\n  dsvctl secret move --recursive team-a: billing:",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) (err error) {
 		m := &transfer.Move{Client: c, Below: o.below, DropDeleted: o.dropDeleted, Note: a.note}

@@ -36,7 +36,7 @@ dsvctl token list and revoke the tokens that you do not know.`,
 
 // local makes run the body of a command that works in the directory of the cluster.
 func (a *app) local(c *cobra.Command, run func(r *setup.Runner, list []string) error) *cobra.Command {
-	dir := c.Flags().String("dir", "", "directory of the cluster, made by dsvctl init")
+	dir := c.Flags().String("dir", "", "cluster directory, made by dsvctl init")
 	c.RunE = func(_ *cobra.Command, list []string) error {
 		if *dir == "" {
 			return usage("--dir is missing: it names the directory that dsvctl init made")
@@ -70,7 +70,7 @@ func (a *app) asOperator(c *cobra.Command, run func(context.Context, *setup.Runn
 // operatorKey reads the file of --with. The caller clears the key.
 func operatorKey(path string) (ed25519.PrivateKey, error) {
 	if path == "" {
-		return nil, usage("--with is missing: it names the file with a key of the operator")
+		return nil, usage("--with is missing: it names the file with an operator key")
 	}
 	key, err := setup.OperatorKey(path)
 	if err != nil {

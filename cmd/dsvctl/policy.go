@@ -40,7 +40,7 @@ func (n policyNoun) command(a *app) *cobra.Command {
 	create := &cobra.Command{Use: "create " + n.arg, Short: "Create " + n.one, Long: n.long, Example: n.example}
 	update := &cobra.Command{
 		Use: "update " + n.arg, Short: "Replace " + n.one,
-		Long: "Replace " + n.one + ". Give all flags, as for create: nothing is kept.\n" + n.onUpdate,
+		Long: "Replace " + n.one + ". Give all flags, as for create, since no old setting is kept.\n" + n.onUpdate,
 	}
 	commands := []*cobra.Command{n.put(a, update), n.delete(a), n.show(a)}
 	for _, cmd := range commands {

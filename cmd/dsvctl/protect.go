@@ -37,7 +37,7 @@ func protectCommand(a *app) *cobra.Command {
 	o := &protectOptions{app: a}
 	cmd := &cobra.Command{
 		Use:   "protect [PREFIX…] --dir DIR [--with FILE]",
-		Short: "Keep a prefix's values from all nodes, or show the fingerprint",
+		Short: "Turn on end-to-end mode for a prefix, or show the fingerprint",
 		Long: `Under a protected prefix, clients split and combine values themselves, so no
 node sees a value or a token. They need the fingerprint that this command
 prints, and a token from dsvctl token create --end-to-end.
@@ -45,8 +45,8 @@ prints, and a token from dsvctl token create --end-to-end.
 THIS CANNOT BE UNDONE. In and below the prefix, these stop working:
 ` + whatProtectionStops + `
 
-The command first lists the tokens and bindings that lose access. For that it uses
-the directory's first token, or else yours, which needs the verb observe.
+The command first lists the tokens and bindings that lose access. For that it
+uses the directory's first token, or else yours, which needs the observe right.
 
 A prefix is a namespace, or / for all. Without one, the command only shows the
 protected prefixes and the current fingerprint. See docs/operate/protect.md.`,
@@ -148,13 +148,13 @@ func (o *protectOptions) plan(ctx context.Context, r *setup.Runner, list []strin
 func (o *protectOptions) losses(ctx context.Context, r *setup.Runner, added dsv.Protected) ([]protection.Loss, error) {
 	listing, err := listAccessOf(ctx, o.app, r)
 	if err != nil {
-		return nil, fmt.Errorf("it is not known who loses access, which takes a token of this cluster with the verb observe: %v", err)
+		return nil, fmt.Errorf("it is not known who loses access, which takes a token of this cluster with the observe right: %v", err)
 	}
 	return protection.Losses(listing, added), nil
 }
 
 func (o *protectOptions) noteSeenValues(prefixes dsv.Protected) {
-	o.note("Replace the values that are there already: gateways have seen them. An end-to-end context lists those that are left:")
+	o.note("Replace the values that are there already: nodes have seen them. An end-to-end context lists those that are left:")
 	now := dsv.Time{Time: time.Now()}
 	for _, prefix := range prefixes {
 		o.note("  dsvctl secret list -r -n %s --deleted --written-before %v", setup.ShellWord(cmp.Or(prefix, "/")), now)

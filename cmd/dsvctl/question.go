@@ -20,7 +20,7 @@ type question struct {
 func (q *question) register(a *app, cmd *cobra.Command) *cobra.Command {
 	*q = question{a, cmd}
 	if cmd.Flags().Lookup("yes") == nil {
-		cmd.Flags().Bool("yes", false, "at a terminal, do not ask")
+		cmd.Flags().Bool("yes", false, "do not ask for confirmation at a terminal")
 	}
 	return cmd
 }

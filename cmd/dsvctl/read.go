@@ -26,12 +26,12 @@ func secretHistory(a *app) *cobra.Command {
 	var o historyOptions
 	cmd := a.onSecret(&cobra.Command{
 		Use: "history ([NS:]KEY | NS:)", Short: "List the versions of a secret, or the changes of a namespace", Args: args(1, 1),
-		Long: `List the versions of a secret. If the token has the verb audit, also show who has
-read them: on standard error, or as "reads" with -o json or yaml.
+		Long: `List the versions of a secret. If the token has the audit right, also show who
+has read them: on standard error, or as "reads" with -o json or yaml.
 
-For NS:, list who has changed which keys, newest first. What one author has
-changed at nearly the same time is one entry, and -o json has all its keys.
-That takes the verbs list and history, and reads no value.`,
+For NS:, list who has changed which keys, newest first. Changes that one author
+made at nearly the same time form one entry, and -o json shows all of its keys.
+This needs the list and history rights, and reads no value.`,
 		Example: "  dsvctl secret history shop/prod:STRIPE_KEY\n  dsvctl secret history shop/prod: --since 7d",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		h, err := c.History(cmd.Context(), p, &dsv.ReadOptions{Consistency: o.how})

@@ -74,7 +74,7 @@ func (o *readOptions) get(ctx context.Context, a *app, c *client.Client, p dsv.P
 	return found, err
 }
 
-const splayUsage = "with --watch: act on a change after a random part of this time, so that instances take turns"
+const splayUsage = "with --watch: wait a random time up to this long after a change, so that instances take turns"
 
 // checkWatch refuses flags that do not go with --watch, or that need it.
 func (o *readOptions) checkWatch(watch bool, splay time.Duration) error {

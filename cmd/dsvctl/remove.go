@@ -42,10 +42,10 @@ func secretUndelete(a *app) *cobra.Command {
 		Use: "undelete ([NS:]KEY | -r NS:)", Short: "Bring the last version of a deleted or expired secret back", Args: args(1, 1),
 		Long: `Bring the last version of a deleted or expired secret back.
 
-With -r, bring back what was deleted in and below a namespace --since a time.
-Without --since, list the newest run of deletes by one caller, and ask. Expired,
-destroyed and stolen values stay as they are. That takes the verbs list, history
-and undelete.`,
+With -r, bring back what was deleted in and below a namespace since the time of
+--since. Without that flag, list the latest series of deletes by one caller, and
+ask before restoring them. Expired, destroyed and stolen values stay as they
+are. That needs the list, history and undelete rights.`,
 		Example: "  dsvctl secret undelete shop/prod:STRIPE_KEY\n  dsvctl secret undelete -r shop/prod: --since 1h",
 	}, a.printChanged("undeleted", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		o.TTL = expires.after
@@ -55,7 +55,7 @@ and undelete.`,
 		}
 		return c.Undelete(cmd.Context(), p, o)
 	})
-	cmd.Flags().UintSliceVar(&versions, "versions", nil, "these versions instead; name the live one to move its expiry")
+	cmd.Flags().UintSliceVar(&versions, "versions", nil, "these versions instead; name the current one to change its expiry")
 	cmd.Flags().Var(&expires, "expires", "when it expires afterwards: "+expiryForms)
 	cmd.Flags().Var(&tree.since, "since", "with -r, all that was deleted from this time on")
 	tree.takesTrees(a, cmd, "deleted secrets in and below the namespace NS", func(name string) error { return tree.undeleteTree(a, cmd, name) })

@@ -27,15 +27,15 @@ func renderCommand(a *app) *cobra.Command {
 	cmd := a.remote(&cobra.Command{
 		Use: "render TEMPLATE|-", Short: "Fill secrets into any text, such as a configuration file", Args: args(1, 1),
 		Long: `Replace each secret(NAME) of a text by its value, and write the result to
-standard output or atomically to --out FILE. The secrets of a namespace come
-from one snapshot. After an error nothing is written. For a .env file, use
-dsvctl env render.
+standard output or atomically to --out FILE. The secrets of a namespace are all
+read at the same instant. After an error nothing is written. For a .env file,
+use dsvctl env render.
 
 In YAML, JSON, XML, TOML, INI, Java properties and shell scripts, a value is
-escaped for its place. The file's name or beginning tells the language. A value
-that the reading program could take for another is refused, with advice. There is
-a warning for a value that Kubernetes would decode, and for special characters
-in any other language.
+escaped to suit its position. The language is detected from the file's name or
+first lines. If the program that reads the file could misread a value, dsvctl
+refuses it and says what to do. There is a warning for a value that Kubernetes
+would decode, and for special characters in any other language.
 
 A filter names the language or the program, or encodes the value:
   secret(NAME | json)       a string of JSON; also yaml, toml
@@ -52,11 +52,11 @@ A filter names the language or the program, or encodes the value:
 Write secret\( for the text "secret(" itself.
 
 With --watch, dsvctl keeps the file current until it is stopped, and the token
-needs the verb watch. While secrets cannot be read, or after one of them was
+needs the watch right. While secrets cannot be read, or after one of them was
 moved, purged or destroyed, the file stays as it is.
 
-A command of --exec that fails is repeated every 5 seconds. One that runs for 10
-seconds is reported. The file stays current meanwhile, and the command is run
+If the --exec command fails, it is repeated every 5 seconds. One that runs for
+10 seconds is reported. The file stays current meanwhile, and the command is run
 again when it has ended.`,
 		Example: `  dsvctl render -n team-a/app config.yaml.dsv --out config.yaml
   dsvctl render nginx.conf.dsv --out nginx.conf --watch --exec 'nginx -s reload'`,
@@ -71,9 +71,9 @@ again when it has ended.`,
 	})
 	f := cmd.Flags()
 	f.StringVar(&r.out.name, "out", "", "write to this file and not to standard output")
-	f.StringVar(&r.out.mode, "mode", "", "mode of that file, like 640 (0600 for a new one)")
-	f.BoolVar(&r.watch, "watch", false, "stay, and write the file again when a secret changes")
-	f.StringVar(&r.command, "exec", "", "run this line of the shell after the file is written")
+	f.StringVar(&r.out.mode, "mode", "", "permissions of the --out file, like 640 (0600 for a new one)")
+	f.BoolVar(&r.watch, "watch", false, "keep running, and rewrite the file when a secret changes")
+	f.StringVar(&r.command, "exec", "", "run this shell command after the file is written")
 	f.DurationVar(&r.splay, "splay", 0, splayUsage)
 	r.atFlag(cmd, "fill in the values of that time")
 	r.consistencyFlag(cmd)

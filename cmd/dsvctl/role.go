@@ -14,7 +14,9 @@ import (
 var roleNoun = policyNoun{
 	name: auth.RoleType, one: "a role", arg: "NAME",
 	short: "Manage roles, which say what tokens and logins may do",
-	long: `Create a role. Each rule allows verbs on some secrets, and the rules add up:
+	long: `Create a role.
+
+Each rule grants rights on some secrets, and the rules add up:
 
   shop                     all secrets in and below a namespace; / for all
   shop:DB                  one secret
@@ -22,7 +24,7 @@ var roleNoun = policyNoun{
   shop except shop/prod    with an exception, for this rule alone
   apps/{namespace}         with a segment that a binding fills
 
-A preset stands for several verbs:
+A preset stands for several rights:
 
   reader   read, list, history and watch: enough for run and --watch
   writer   also create, update, delete and undelete: to change, and to undo
@@ -34,13 +36,14 @@ dsvctl binding create.`,
   dsvctl role create shop-read --rule 'shop except shop/prod=reader'`,
 	sample: "shop-dev", sampleFlags: "--rule shop/dev=writer --rule shop/staging=reader",
 	onUpdate: "Its tokens and logins have the new rights at once.",
-	onDelete: "Its logins end, and its tokens lose all rights. A new role of that name does\nnot bring them back. So it names its tokens and bindings, and asks at a terminal.",
-	columns:  []string{"rule"},
-	extra:    roleImportCommand,
+	onDelete: "Its logins end, and its tokens lose all rights. A new role of that name does\nnot bring them back. The command therefore lists the role's tokens and bindings\n" +
+		"first, and asks for confirmation at a terminal.",
+	columns: []string{"rule"},
+	extra:   roleImportCommand,
 	flags: func(f *pflag.FlagSet) policyfile.Spec {
 		flags := new(roleFlags)
 		f.StringArrayVar(&flags.rules, "rule", nil,
-			"SECRETS=VERB,…; repeat for more. Verbs: reader, writer, owner, or "+auth.AllVerbs.String())
+			"SECRETS=RIGHT,…; repeat for more. Rights: reader, writer, owner, or "+auth.AllVerbs.String())
 		return flags
 	},
 }
@@ -55,7 +58,7 @@ func (f *roleFlags) Item(name string) (policyfile.Item, error) {
 	for i, rule := range f.rules {
 		prefix, verbs, _ := strings.Cut(rule, "=")
 		if verbs == "" {
-			return policyfile.Item{}, fmt.Errorf("rule %d (%.80q) has no verbs: write it like --rule shop/dev=read,list", i+1, rule)
+			return policyfile.Item{}, fmt.Errorf("rule %d (%.80q) has no rights: write it like --rule shop/dev=read,list", i+1, rule)
 		}
 		spec.Rules = append(spec.Rules, policyfile.RuleSpec{Prefix: prefix, Verbs: strings.Split(verbs, ",")})
 	}

@@ -24,9 +24,10 @@ With vault:, it reads the server in VAULT_ADDR: its KV mounts, its policies, and
 its roles for JWT and Kubernetes logins. Otherwise it reads files or folders of
 HCL or JSON, and --mount names their KV mounts.
 
-The report lists what was left out, and each excess: where DSV allows more than
-Vault did. The file is written only if --accept names each kind that occurs.
-For each AppRole, the report has the dsvctl token create that replaces it.`
+The report lists what was left out, and any extra access, where DSV would allow
+more than Vault did. The file is written only if --accept names each kind of
+extra access in the report. For each AppRole, the report has the dsvctl token
+create that replaces it.`
 
 type roleImport struct {
 	vaultpolicy.Options
@@ -48,7 +49,7 @@ func roleImportCommand(a *app) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&o.out, "out", "", "the access file to write")
 	f.BoolVar(&o.overwrite, "overwrite", false, "replace that file if it exists")
-	f.StringSliceVar(&o.accept, "accept", nil, "kinds of excess to accept: "+strings.Join(excessKinds(), ", "))
+	f.StringSliceVar(&o.accept, "accept", nil, "kinds of extra access to accept: "+strings.Join(excessKinds(), ", "))
 	f.StringSliceVar(&o.mounts, "mount", nil, "for files: a mount of KV version 2; repeat for more")
 	f.StringSliceVar(&o.mountsV1, "mount-v1", nil, "for files: a mount of KV version 1; repeat for more")
 	f.StringVar(&o.namespace, "vault-namespace", "", "for files: the namespace of Vault that has them")
@@ -86,7 +87,7 @@ func (o *roleImport) run(a *app, cmd *cobra.Command, list []string) error {
 	case len(result.File.Roles) == 0:
 		return usage("no policy grants a right in a KV mount, so nothing was written. Check the mounts and their versions")
 	case slices.ContainsFunc(kinds, isOpen):
-		return usage("the file would allow more than Vault does, and was not written. Read the excesses, then give --accept " +
+		return usage("the file would allow more than Vault does, and was not written. Read about the extra access in the report, then give --accept " +
 			strings.Join(kinds, ","))
 	}
 	return o.write(cmd.Context(), a, result)

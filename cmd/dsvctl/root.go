@@ -115,7 +115,7 @@ func args(low, high int) cobra.PositionalArgs {
 func group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	g := &cobra.Command{Use: use, Short: short, Args: onlyVerbs, RunE: func(cmd *cobra.Command, _ []string) error {
 		_ = cmd.Help()
-		return usage("a verb is missing")
+		return usage("a subcommand is missing")
 	}}
 	g.Annotations = map[string]string{groupMark: "yes"}
 	g.AddCommand(commands...)

@@ -21,12 +21,13 @@ import (
 func rotateCommand(a *app) *cobra.Command {
 	var o rotate.Options
 	cmd := a.onRotationFile(&cobra.Command{
-		Use: "rotate FILE [NS:KEY...]", Short: "Give the secrets of a file new passwords when they are due",
-		Long: `Make one pass over the secrets of FILE, or over those that are named, and rotate
-each one that is due. Run it from a timer, on any number of machines.
+		Use: "rotate FILE [NS:KEY...]", Short: "Rotate the passwords that a file lists, when they are due",
+		Long: `Check the secrets of FILE once, or only those that you name, and rotate each one
+that is due. Run it from a timer, on any number of machines.
 
 The published password always works, and the one before works until the next
-rotation. That rotation first waits for callers that have read no later version.
+rotation. That rotation first waits for callers that have not yet read a newer
+version.
 
 The exit code is 6 if a secret has failed. docs/guide/rotation.md has the steps,
 and docs/reference/rotation.md the keys of the file.`,
@@ -63,11 +64,12 @@ func rotateInit(a *app) *cobra.Command {
 		Use: "init FILE [NS:KEY...]", Short: "Check the targets, and print the statements that set them up",
 		Long: `Store the first passwords of each secret, and test them at its target. If a
 database refuses them, print the statements that an administrator runs there.
-They have hashes, unless the file says send_password. The next pass publishes
-the secret.
+The statements contain password hashes, unless the file says send_password. The
+next dsvctl rotate publishes the secret.
 
-A secret that has the password of one of the users keeps it. Run this again
-after a restore, or after somebody has changed a password by hand.`,
+If a secret already holds the password of one of the users, that password is
+kept. Run this again after a restore, or after somebody has changed a password
+by hand.`,
 		Example: "  dsvctl rotate init rotate.yaml shop/prod:DB | psql -U postgres",
 	}, func(cmd *cobra.Command, c *client.Client, entries []rotate.Entry) error {
 		// One server would get the passwords of the others, and lose its own where the users have the same names.
@@ -93,8 +95,8 @@ after a restore, or after somebody has changed a password by hand.`,
 		degraded := a.tellRotation(report)
 		return cmp.Or(err, cmd.Context().Err(), degraded)
 	})
-	cmd.Flags().BoolVar(&o.Reset, "reset", false, "replace all passwords; programs fail from the statements until the next pass")
-	cmd.Flags().BoolVar(&o.Abandon, "abandon", false, "give up an unfinished rotation; stop all workers first")
+	cmd.Flags().BoolVar(&o.Reset, "reset", false, "replace all passwords; once you run the statements, programs fail until the next dsvctl rotate")
+	cmd.Flags().BoolVar(&o.Abandon, "abandon", false, "give up an unfinished rotation; first stop every dsvctl rotate")
 	return q.register(a, cmd)
 }
 

@@ -30,16 +30,17 @@ func runCommand(a *app) *cobra.Command {
 	var r runner
 	cmd := a.remote(&cobra.Command{
 		Use: "run [--env-file FILE] [--only NAME,…] -- PROGRAM [ARGUMENT…]", Short: "Run a program with secrets in its environment", DisableFlagsInUseLine: true,
-		Long: `Run a program with secrets in its environment. With --env-file, the program gets
-that file's plain values and its secret()s. Without it, the program gets all
-secrets of the namespace. "${APP_NAME}" is expanded from an earlier line or from
-the environment; an unset variable is an error. With -n A,B each secret
-comes from the last namespace that has it. A project file can name the
-namespaces and the .env file: see dsvctl setup.
+		Long: `Run a program with secrets in its environment.
 
-TLS_KEY=secret(KEY | file) gives the path of a file with the value. It lies in
-memory, and no other user can read it. dsvctl stays as the parent, and removes
-the file when the program ends.
+With --env-file, the program gets that file's plain values and its secret()s.
+Without it, the program gets all secrets of the namespace. "${APP_NAME}" is
+expanded from an earlier line or from the environment; an unset variable is an
+error. With -n A,B each secret comes from the last namespace that has it. A
+project file can name the namespaces and the .env file: see dsvctl setup.
+
+TLS_KEY=secret(KEY | file) gives the path of a file with the value. The file is
+kept in memory, and no other user can read it. dsvctl stays as the parent, and
+removes the file when the program ends.
 
 The new variables replace existing ones, and most programs prefer them to their
 own .env files. Of dsvctl's variables, the program gets only DSV_CONTEXT. If
@@ -47,11 +48,11 @@ another variable has the token, there is a warning. The program replaces dsvctl,
 so the terminal, signals and exit code are the program's.
 Signals that were ignored, like SIGPIPE under systemd, may no longer be.
 
-With --watch, dsvctl stays as the parent, and the token needs the verb watch:
+With --watch, dsvctl stays as the parent, and the token needs the watch right:
   - When a secret changes, dsvctl restarts the program or sends it --signal.
     A restart also stops the program's children, except daemons.
   - While secrets cannot be read, the program keeps running with its values.
-    So it does once one of them has expired, until that is replaced or deleted.
+    The same holds after a secret expires, until it is replaced or deleted.
   - It also keeps its values if an override is moved, purged or destroyed. Only
     a delete gives it the value of an earlier namespace.
   - The token file is read again when it changes, so the token can be rotated.
@@ -83,7 +84,7 @@ it does not exist.`,
 	f.StringArrayVar(&r.files, "env-file", nil, "take the variables from this file, its secret()s filled in")
 	f.BoolVar(&r.noEnvFile, "no-env-file", false, "do not take the .env file that the project file names")
 	cmd.MarkFlagsMutuallyExclusive("env-file", "no-env-file")
-	f.StringSliceVar(&r.only, "only", nil, "pass the variables of these names alone")
+	f.StringSliceVar(&r.only, "only", nil, "pass only these variables")
 	f.StringSliceVar(&r.allow, "allow", nil, "also pass these names, which can make programs run other code, like PATH or NODE_OPTIONS, or have dsvctl's token")
 	f.BoolVar(&r.watch, "watch", false, "stay as the parent, and restart the program when a secret changes")
 	f.BoolVar(&r.mask, "mask", false, maskUsage)

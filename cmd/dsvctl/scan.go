@@ -34,8 +34,9 @@ func scanCommand(a *app) *cobra.Command {
 	cmd := a.remote(&cobra.Command{
 		Use: "scan [NS:]… [FILE|FOLDER|-]…", Short: "Search files or standard input for the values of secrets",
 		Long: `Search files, folders or standard input for the values of the namespaces NS:, or
-else those of -n or the project. Show each place, the secret, and whether that
-version is live. No value is shown, and the input stays on this machine.
+else those of -n or the project. For each match, show where it is, which secret
+it is, and whether that version is current. No value is shown, and the input
+stays on this machine.
 
 It finds exact copies of whole values, JSON fields and the passwords of URLs,
 also in base64, URL and JSON encoding. It skips and counts those under 8 bytes.
@@ -43,7 +44,8 @@ It searches the names of files too, and unpacks gzip. Archives like zip, links t
 folders elsewhere and an empty standard input count as not read. It skips
 .git/objects: to search a repository's past, pipe git log -p into it.
 
-It reads all values, and needs the verbs list and read; --all-versions also history.
+It reads all values, and needs the list and read rights; --all-versions also
+needs history.
 ` + auditedReadsHelp + `
 
 Exit codes: 0 clean; 5 found; 6 nothing found, but a secret or file was not read.`,

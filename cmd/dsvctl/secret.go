@@ -65,7 +65,7 @@ func (a *app) writingWith(cmd *cobra.Command, printResult func(dsv.Path, dsv.Wri
 
 // ifVersionFlag adds --if-version. The function that it returns gives nil if the flag is absent.
 func ifVersionFlag(cmd *cobra.Command) func() *uint64 {
-	version := cmd.Flags().Uint64("if-version", 0, "only if the live version is this; 0 = only if there is none")
+	version := cmd.Flags().Uint64("if-version", 0, "only if this is the current version; 0 means that there must be none")
 	return func() *uint64 {
 		if !cmd.Flags().Changed("if-version") {
 			return nil
@@ -97,7 +97,7 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 	cmd := a.writing(&cobra.Command{
 		Use: verb + " [NS:]KEY [-|@FILE]", Short: short, Args: args(1, 2),
 		Example: "  dsvctl secret " + verb + " team-a/app:DB_PASSWORD\n  dsvctl secret " + verb + " team-a/app:TLS_KEY @tls.key",
-		Long:    short + ".\n\nThe value comes from standard input (-), from a file (@FILE), or from a prompt on\na terminal. A single line loses its line end, as in $(…); a value of several lines\nkeeps every byte, and so does any value with --exact. An empty input is an\nerror without --allow-empty.\n\n" + versionHelp,
+		Long:    short + ".\n\nThe value comes from standard input (-), from a file (@FILE), or from a prompt on\na terminal. A single line loses its trailing newline, as in $(…). A value of\nseveral lines keeps every byte, and so does any value with --exact. Empty input\nis an error without --allow-empty.\n\n" + versionHelp,
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		o.JSON = flags.isJSON
 		if err := version.addTo(o); err != nil {
@@ -133,7 +133,7 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 	})
 	version.register(cmd)
 	fieldFlag(cmd, &flags.field)
-	cmd.Flags().BoolVar(&flags.isJSON, "json", false, "the value is a JSON object, whose members Vault's clients see as fields")
+	cmd.Flags().BoolVar(&flags.isJSON, "json", false, "the value is a JSON object, and Vault's clients see its fields")
 	flags.allowEmptyFlag(cmd)
 	flags.exactFlag(cmd)
 	flags.trimFlag(cmd)
@@ -216,15 +216,16 @@ func secretRollback(a *app) *cobra.Command {
 	var ifVersion func() *uint64
 	cmd := a.onSecret(&cobra.Command{
 		Use: "rollback ([NS:]KEY | NS:) (--version N | --at TIME)", Short: "Put a secret or a namespace back to how it was", Args: args(1, 1),
-		Long: `Make an earlier value of a secret its newest version. A password that
-a rotation has ended takes --allow-ended.
+		Long: `Make an earlier value of a secret its newest version. To bring back a password
+that a rotation has retired, give --allow-ended.
 
-For NS:, make that one namespace as it was --at a time. Changed values get new
-versions, deleted secrets return, and newer ones are deleted. Labels, limits and
-rotated passwords stay as they are. The command shows its plan and asks.
+For NS:, put that one namespace back to how it was at the time of --at. Changed
+values get new versions, deleted secrets return, and newer ones are deleted.
+Labels, limits and rotated passwords stay as they are. The command shows its
+plan and asks.
 
 If a key cannot be restored safely, nothing changes until --except leaves it
-out. Up to 256 keys and 4 MiB are one transaction.`,
+out. Up to 256 keys and 4 MiB are changed atomically.`,
 		Example: "  dsvctl secret rollback shop/prod:STRIPE_KEY --version 2\n  dsvctl secret rollback shop/prod: --at 2h --dry-run",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		if (flags.version == 0) == flags.at.IsZero() { // "the one before" would go back and forth when it is repeated
@@ -265,7 +266,7 @@ out. Up to 256 keys and 4 MiB are one transaction.`,
 	cmd.Flags().StringSliceVar(&flags.except, "except", nil, "for NS:, leave these keys or patterns as they are")
 	cmd.Flags().BoolVar(&flags.dry, "dry-run", false, "for NS:, only show the plan")
 	cmd.Flags().BoolVar(&flags.yes, "yes", false, "do not ask")
-	cmd.Flags().BoolVar(&flags.allowEnded, "allow-ended", false, "publish even a password that rotation has ended")
+	cmd.Flags().BoolVar(&flags.allowEnded, "allow-ended", false, "publish even a password that a rotation has retired")
 	orNamespace(a, cmd, []string{"version", "if-version", "allow-ended"}, []string{"except", "dry-run"}, flags.ofNamespace)
 	ifVersion = ifVersionFlag(cmd)
 	return cmd
@@ -291,8 +292,12 @@ func secretGenerate(a *app) *cobra.Command {
 	var version versionOptions
 	cmd := a.onSecret(&cobra.Command{
 		Use: "generate [NS:]KEY", Short: "Create a secret with a random value, which is not shown", Args: args(1, 1),
-		Long: "Create a secret with a random value, which is not shown. --update reads the old\n" +
-			"value first, and refuses to replace a JSON object: name one field with --field.\n\n" + versionHelp,
+		Long: `Create a secret with a random value, which is not shown.
+
+--update reads the old value first, and refuses to replace a JSON object: name
+one field with --field.
+
+` + versionHelp,
 		Example: "  dsvctl secret generate team-a/app:SESSION_KEY\n  dsvctl secret generate team-a/app:db --field password --update",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		letters := map[string]string{"hex": "0123456789abcdef", "digits": "0123456789", "alnum": "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"}[flags.alphabet]

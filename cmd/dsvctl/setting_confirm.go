@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
-const notYetConfirmed = "this is not yet confirmed by enough members to hold against k-1 that lie"
+const notYetConfirmed = "this is not yet confirmed by enough nodes to hold if some are compromised"
 
 // administerConfirmed sends a setting that may take rights away, so that compromised nodes cannot drop it unnoticed.
 func (a *app) administerConfirmed(ctx context.Context, s *auth.Setting, sign signer) error {
@@ -42,7 +42,7 @@ func (a *app) administerConfirmed(ctx context.Context, s *auth.Setting, sign sig
 	if err := confirmAtGateways(ctx, a, s, sign); err != nil || levelTooLow {
 		return err
 	}
-	a.note("gateways say that the change is made. Run this again until the members confirm it")
+	a.note("the change is reported as made, but without proof. Run this again until the nodes confirm it")
 	return exitError(exitDegraded)
 }
 

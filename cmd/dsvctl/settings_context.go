@@ -65,7 +65,7 @@ func (a *app) tellUnused() {
 		a.note("note: %s", a.set.context.Note)
 	}
 	if len(a.set.project.Namespaces) > 0 && a.flags.Namespace == "" && a.getenv("DSV_NAMESPACE") != "" {
-		a.note("note: DSV_NAMESPACE goes before the namespaces of %s: unset it to use those", a.set.project.Path)
+		a.note("note: DSV_NAMESPACE overrides the namespaces of %s: unset it to use those", a.set.project.Path)
 	}
 }
 

@@ -57,7 +57,7 @@ func (s *settings) turnToGateway() {
 func (s *settings) checkMode() error {
 	switch {
 	case s.lacksGatewayToken:
-		return needsGateway("this needs a gateway, which must not see an end-to-end token. " +
+		return needsGateway("this command sends its token to a node, which must not see an end-to-end token. " +
 			"Name a second, ordinary token with DSV_GATEWAY_TOKEN_FILE, or with dsvctl context add --gateway-token-file")
 	case s.fingerprint != "" && !s.hasToken() && s.autoLogin == nil && !s.logsIn:
 		return errNoEndToEndToken

@@ -37,16 +37,16 @@ you can commit. Commands in this directory and below it then need none of these
 flags. A new file takes the context and namespace in use, and .env.dsv if that
 exists.
 
-Without these flags, show the nearest project file and ask whether you accept it.
-Before that, a file from somebody else has no effect, and commands below it need
--n or NS:KEY. After a change of its settings, you must accept it again.`,
+Without these flags, show the nearest project file and ask whether you accept
+it. Until you do, a file from somebody else has no effect, and commands below it
+need -n or NS:KEY. After a change of its settings, you must accept it again.`,
 		Example: `  dsvctl setup --context dev -n shop/base,shop/dev --env-file .env.dsv
   dsvctl run -- npm start`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return s.run(cmd.Context()) },
 	}
 	cmd.Flags().StringVar(&s.envFile, "env-file", "", "the template that dsvctl run and dsvctl env take")
 	cmd.Flags().BoolVar(&s.yes, "yes", false, "accept the project file without a question")
-	cmd.Flags().BoolVar(&s.forget, "forget", false, "have commands pass over the file, as if it were not there")
+	cmd.Flags().BoolVar(&s.forget, "forget", false, "make commands ignore the project file")
 	return cmd
 }
 

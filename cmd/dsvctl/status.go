@@ -21,9 +21,11 @@ func statusCommand(a *app) *cobra.Command {
 	var watch bool
 	var margin uint16
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show the quorum, the nodes, the keepers and the log", Args: args(0, 0),
+		Use: "status", Short: "Show whether the cluster is healthy, and what to do if not", Args: args(0, 0),
 		Long: `Show the state of the cluster as one node sees it. Each finding has its cause,
-its effects, the next step and a runbook. What is unknown shows as "?".
+its effects, the next step and a runbook. What is unknown shows as "?". The
+margin is the number of nodes that can still fail before a secret becomes
+unreadable.
 
 Exit codes:
   0  healthy
@@ -93,10 +95,10 @@ func statusTable(w io.Writer, s dsv.Status) {
 		output.Row(w, "protected, for end-to-end clients only: "+s.Protected.String())
 	}
 	if len(s.Members) > 0 && s.Members[0].People != "" {
-		output.Row(w, fmt.Sprintf("people who can open %s: %s", s.Members[0].Node, s.Members[0].People))
+		output.Row(w, fmt.Sprintf("key custodians of %s: %s", s.Members[0].Node, s.Members[0].People))
 	}
 	output.Row(w)
-	output.Row(w, "NODE", "STATE", "SEALED", "POSITION", "LAG", "SHARDS", "HOLES", "STAGED", "DISK FREE", "RTT", "LAST SEEN", "VERSION", "ADDR")
+	output.Row(w, "NODE", "STATE", "SEALED", "POSITION", "LAG", "SHARDS", "MISSING", "STAGED", "DISK FREE", "RTT", "LAST SEEN", "VERSION", "ADDR")
 	for _, m := range s.Members {
 		memberRow(w, s, m)
 	}
@@ -205,7 +207,7 @@ func rtt(ms dsv.Millis) string {
 
 func shardsCommand(a *app) *cobra.Command {
 	return a.remote(&cobra.Command{
-		Use: "shards ([NS:]KEY | NS KEY)", Short: "Show who holds a shard of each version of a secret", Args: args(1, 2),
+		Use: "shards ([NS:]KEY | NS KEY)", Short: "Show which nodes hold a shard of each version of a secret", Args: args(1, 2),
 		Example: "  dsvctl shards team-a/app:DB_PASSWORD",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		name := list[0]
@@ -233,7 +235,7 @@ func shardsCommand(a *app) *cobra.Command {
 
 func operationCommand(a *app) *cobra.Command {
 	return a.remote(&cobra.Command{
-		Use: "operation ID", Short: "Tell what became of an operation", Args: args(1, 1),
+		Use: "operation ID", Short: "Show whether a write took effect, by its operation id", Args: args(1, 1),
 		Example: "  dsvctl operation AAEAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA",
 	},
 		func(cmd *cobra.Command, c *client.Client, list []string) error {

@@ -81,7 +81,7 @@ func ageOf(t dsv.Time) string {
 func backupLine(w io.Writer, s dsv.Status) {
 	line := "backups: too few are known to restore the cluster"
 	if !s.Backup.Restorable.IsZero() {
-		line = "backups: the newest set that can be restored is " + ageOf(s.Backup.Restorable) + " old"
+		line = "backups: the newest complete set is " + ageOf(s.Backup.Restorable) + " old"
 	}
 	ages := lists.Pick(s.Members, func(m dsv.MemberStatus) (string, bool) {
 		return string(m.Node) + " " + ageOf(m.LastBackup), !m.LastBackup.IsZero()
@@ -137,7 +137,7 @@ func (a *app) sealedTable(ctx context.Context) string {
 func stateAfter(err error) string {
 	switch {
 	case err == nil:
-		return "has opened just now"
+		return "was unsealed just now"
 	case dsv.CodeOf(err) == client.CodeUnreachable:
 		return "no answer"
 	case dsv.CodeOf(err) == dsv.CodeSealed:

@@ -17,12 +17,13 @@ import (
 func storeCommand(a *app) *cobra.Command {
 	return group("store", "Check the stores of nodes", a.remote(&cobra.Command{
 		Use: "verify [NODE]", Short: "Compare the tokens and roles in memory with the store", Args: args(0, 1),
-		Long: `Have one node, or each in turn, read all tokens and other settings from its store
-now, and compare them with its memory and its indexes. A node mends what differs.
-If the store itself is damaged, the node takes nothing from it, and exits.
+		Long: `Have one node, or each in turn, read all tokens and other settings from its
+store now, and compare them with its memory and its indexes. A node corrects
+what differs. If the store itself is damaged, the node takes nothing from it,
+and exits.
 
-The token needs the verb observe. The exit code is 6 if a node found a difference
-or was not verified.`,
+The token needs the observe right. The exit code is 6 if a node found a
+difference or was not verified.`,
 		Example: "  dsvctl store verify\n  dsvctl store verify n3",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		if len(list) == 1 {

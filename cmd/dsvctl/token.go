@@ -27,11 +27,11 @@ func tokenCreate(a *app) *cobra.Command {
 	var out string
 	cmd := a.signed(&cobra.Command{
 		Use: "create NAME {--role ROLE | --prefix NS --verb VERB,…}", Short: "Create a token, and show its text once", Args: args(0, 1),
-		Long: `Create a token. An administrator's token signs the change on this machine, and
-is never sent. Name it with --admin-token-file or DSV_ADMIN_TOKEN_FILE.
+		Long: `Create a token. An admin token signs the change on this machine, and is never
+sent. Name it with --admin-token-file or DSV_ADMIN_TOKEN_FILE.
 
-Only an operator key can create an administrator's token, or with --verb manage
-that of an admin for one prefix:
+Only an operator key can create an admin token, or with --verb manage an admin
+token for one prefix:
   dsvctl token create NAME --verb admin --prefix / --admin-token-file operator-1.key`,
 		Example: "  dsvctl token create ci --prefix team-a --verb reader --ttl 30d --out ci.token",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -174,7 +174,7 @@ func (a *app) keepOrdinaryToken() error {
 
 // adminFlag adds the flag of commands that an administrator signs.
 func (a *app) adminFlag(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&a.adminFile, "admin-token-file", "", "file with an administrator's token, which signs the change and is never sent (DSV_ADMIN_TOKEN_FILE)")
+	cmd.Flags().StringVar(&a.adminFile, "admin-token-file", "", "file with an admin token, which signs the change and is never sent (DSV_ADMIN_TOKEN_FILE)")
 }
 
 func (a *app) adminPath() string {
@@ -193,7 +193,7 @@ func (a *app) adminToken() (from string, text dsv.Secret, err error) {
 	if given := a.getenv("DSV_ADMIN_TOKEN"); given != "" {
 		return "DSV_ADMIN_TOKEN", client.TokenOf([]byte(given)), nil
 	}
-	return "", text, usage("this needs an administrator's token: give --admin-token-file, or set DSV_ADMIN_TOKEN_FILE")
+	return "", text, usage("this needs an admin token: give --admin-token-file, or set DSV_ADMIN_TOKEN_FILE")
 }
 
 // asAdmin lends the administrator's token to use, and wipes it afterwards.
@@ -205,7 +205,7 @@ func (a *app) asAdmin(use func(auth.Token) error) error {
 	defer text.Wipe()
 	t, err := auth.ParseToken(text.Reveal())
 	if err != nil {
-		return usage(path + " does not hold a token. Where a key of the operator may sign, it must be in a plain file of mode 0600")
+		return usage(path + " does not hold a token. Where an operator key may sign, it must be in a plain file of mode 0600")
 	}
 	defer t.Secret.Wipe()
 	return use(t)
@@ -237,7 +237,7 @@ func (a *app) administer(ctx context.Context, c *client.Client, s *auth.Setting,
 		sign(auth.Scope(s, scope), s)
 		done, err := putSetting(ctx, c.PutSetting, auth.ToSend(s), a.set.Timeout)
 		if len(done.Missing) > 0 {
-			a.note("these nodes have not applied it, and go by the old tokens until they do, also by one that is revoked; dsvctl status says why: %v", done.Missing)
+			a.note("these nodes have not applied it, and accept the old tokens until they do, even revoked ones; dsvctl status says why: %v", done.Missing)
 		}
 		if e, ok := errors.AsType[*dsv.Error](err); ok && e.Kind == dsv.KindInvalid && e.Field != "" { // It was parsed here before.
 			e.Detail += " (a node of an older release refuses what it does not know yet: upgrade all nodes, then run dsvctl log upgrade)"
@@ -282,19 +282,22 @@ func tokenRevoke(a *app) *cobra.Command {
 	var file string
 	var q question
 	cmd := a.signed(&cobra.Command{Use: "revoke {ID | NAME | ACCESSOR | --file FILE}", Short: "Revoke a token",
-		Long: `Revoke a token. If --addr names several nodes, two must confirm the revocation,
-so that one compromised node cannot drop it. Name each node once, and no load
-balancer. The exit code is 6 if only one node confirms.
+		Long: `Revoke a token.
 
-With a fingerprint, all but k-1 members must confirm it by their keys, or the exit
-code is 6. Revoke an end-to-end token that way.
+If --addr names several nodes, two must confirm the revocation, so that one
+compromised node cannot drop it. Name each node once, and no load balancer. The
+exit code is 6 if only one node confirms.
 
-A name must be unique. To look it up takes a token with the verb observe.
-With that verb, the command also names what a revoked admin has granted.
+In end-to-end mode, so many nodes must confirm it with their keys that the rest
+(k-1 at most) cannot serve a read. Otherwise the exit code is 6. Revoke an
+end-to-end token that way.
 
-A write that began with the token can still take effect for 20 seconds of log
-time. If a node is compromised, remove that node first: that stops such writes
-at once.
+A name must be unique. Looking it up needs a token with the observe right. With
+that right, the command also names what a revoked admin has granted.
+
+A write that began with the token can still take effect for 20 seconds, by the
+clock of the Kafka log. If a node is compromised, remove that node first: that
+stops such writes at once.
 
 A child token needs no administrator. Its parent revokes it by its accessor, and
 anybody by its text in --file.`,
@@ -316,10 +319,10 @@ anybody by its text in --file.`,
 				return err
 			}
 			if s.GetAuthor() == id {
-				a.note("that was the administrator's token that signed this. If there is no other, see dsvctl token create --help")
+				a.note("that was the admin token that signed this. If there is no other, see dsvctl token create --help")
 			}
 			if id != list[0] && a.set.direct != nil {
-				a.note("note: only gateways vouch that %s is the id of %s: compare it with the one that token create has shown", id, list[0])
+				a.note("note: the nodes give no proof that %s is the id of %s: compare it with the one that token create has shown", id, list[0])
 			}
 			noteGrantsOf(cmd.Context(), a, id)
 			return a.printRevoked(id)

@@ -23,8 +23,8 @@ func tokenChild(a *app) *cobra.Command {
 		Long: `Make a child of your token, and show its text once. It needs no administrator.
 The child acts under your name, and ends with your token at the latest.
 
-Keep its accessor, which is no secret. With that you can look the child up or
-revoke it. No node can list children.`,
+Keep the child's accessor, a public id with which you can look it up or revoke
+it. Child tokens cannot be listed.`,
 		Example: "  dsvctl token child --role shop-dev --verb read --ttl 15m --out job.token",
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		for name, values := range map[string][]string{"role": r.Roles, "verb": r.Verbs} {
@@ -67,7 +67,7 @@ revoke it. No node can list children.`,
 	})
 	f := cmd.Flags()
 	f.StringSliceVar(&r.Roles, "role", nil, "role of yours that the child keeps; repeat for more (default all)")
-	f.StringSliceVar(&r.Verbs, "verb", nil, "the only verbs or presets that the child's rules allow (default all of yours)")
+	f.StringSliceVar(&r.Verbs, "verb", nil, "limit the child to these rights or presets (default all of yours)")
 	completesVerbs(cmd, auth.AllVerbs)
 	_ = cmd.RegisterFlagCompletionFunc("role", completeNames(a, ownRoles)) // the flag exists
 	f.DurationVar(&r.Life, "ttl", 0, "lifetime, of at most 24h (default 1h)")
@@ -81,7 +81,7 @@ func tokenShow(a *app) *cobra.Command {
 		Use: "show {ACCESSOR | --file FILE}", Short: "Show a child token's rights and expiry", Args: args(0, 1),
 		Example: "  dsvctl token show --file job.token",
 		Long: `Show a child of your token by its accessor, or any token by its text. The exit
-code is 3 if it has ended.`,
+code is 3 if the token is no longer valid.`,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		ref, err := a.tokenRef(list, file)
 		if err != nil {

@@ -19,9 +19,9 @@ func noteGrantsOf(ctx context.Context, a *app, id string) {
 	switch {
 	case err != nil:
 		a.note("if this was an admin's token, the tokens that it has made still work. "+
-			"List them with the verb observe: dsvctl token list --where created_by=token:%s", id)
+			"List them with the observe right: dsvctl token list --where created_by=token:%s", id)
 	case len(grants) > 0:
-		a.note("warning: what this token has granted stays in force. Revoke or delete what should end too:\n  %s",
+		a.note("warning: what this token has granted stays valid. Revoke or delete what should end too:\n  %s",
 			strings.Join(grants, "\n  "))
 	}
 }

@@ -65,7 +65,7 @@ func (a *app) tokenTable(w io.Writer, list []dsv.Token) {
 		}
 		return t.UTC().Format("2006-01-02T15:04Z") // With seconds, 80 columns would take a third table.
 	}
-	output.Row(w, "ID", "NAME", "PREFIXES", "VERBS", "CREATED", "BY", "EXPIRES")
+	output.Row(w, "ID", "NAME", "PREFIXES", "RIGHTS", "CREATED", "BY", "EXPIRES")
 	for _, t := range list {
 		prefixes := strings.Join(lists.Map(t.Prefixes, func(p string) string { return cmp.Or(p, "(all)") }), ",")
 		verbs := strings.Join(t.Verbs, ",")

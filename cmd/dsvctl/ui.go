@@ -41,7 +41,8 @@ cluster's CA.
 With an end-to-end context it shows and edits protected secrets, and no node sees
 a value. The audit log, tokens and the cluster's state need an ordinary context.
 
-The printed link signs one tab in, within two minutes. Enter prints another.`,
+The printed link signs in one tab, and is valid for two minutes. Press Enter for
+another link.`,
 		Example: `  dsvctl ui
   dsvctl ui --no-browser --port 8480   # behind ssh -L 8480:127.0.0.1:8480`,
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error { return u.run(cmd.Context(), c) })

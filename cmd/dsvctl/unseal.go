@@ -71,7 +71,7 @@ problem; 7 all have.`,
 	fs.StringVar(&o.key.Credential, "key-credential", "", "name of the systemd credential that is the key's file, in place of FILE")
 	fs.BoolVar(&o.check, "check", false, "only check that this key opens its share on every node; safe while the nodes run")
 	fs.BoolVar(&o.wait, "wait", false, "run as a service: watch the nodes, and unseal those that stay sealed")
-	fs.DurationVar(&o.interval, "interval", 5*time.Second, "pause between two looks of --wait")
+	fs.DurationVar(&o.interval, "interval", 5*time.Second, "time between two checks of --wait")
 	return c
 }
 
@@ -132,10 +132,10 @@ func shareState(l people.Look) string {
 func peopleSet(a *app) *cobra.Command {
 	cmd := a.local(&cobra.Command{
 		Use: "set --dir DIR N/NAME,…", Short: "Change the key custodians", Args: args(1, 1),
-		Long: `Change who can unseal the nodes after a total outage, in the directory of dsvctl
-init. Any N of the custodians are needed. An existing NAME keeps its key, and a
-new one gets a key. FILE.pub in place of a name is a public key from dsvctl
-people key. N/M means M custodians named person-1, person-2 and so on.`,
+		Long: `Change who can unseal the nodes after a total outage, in the cluster directory.
+Any N of the custodians are needed. An existing NAME keeps its key, and a new
+one gets a key. FILE.pub in place of a name is a public key from dsvctl people
+key. N/M means M custodians named person-1, person-2 and so on.`,
 		Example: "  dsvctl people set --dir prod 2/alice,bob,carol.pub",
 	}, func(r *setup.Runner, list []string) error { return r.SetPeople(list[0]) })
 	return reportsSteps(a, cmd)

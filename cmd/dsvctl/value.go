@@ -32,7 +32,7 @@ type inputOptions struct {
 // allowEmptyFlag gives cmd the flag of every command that reads a value or a
 // .env file.
 func (o *inputOptions) allowEmptyFlag(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&o.allowEmpty, "allow-empty", false, "take an empty input as it is; without this it is an error")
+	cmd.Flags().BoolVar(&o.allowEmpty, "allow-empty", false, "accept empty input, which is otherwise an error")
 }
 
 // exactFlag gives cmd the flag of every command that reads a value.

@@ -24,15 +24,16 @@ func watchCommand(a *app) *cobra.Command {
 	cmd := a.remote(&cobra.Command{
 		Use: "watch [NS]", Short: "Print each change of a secret, or run a command for it", Args: args(0, 1), ValidArgsFunction: a.completeNamespaces,
 		Long: `Print a line for each secret that changes from now on, or with -o json an object
-on each line. No value is read: the verb watch is enough. With --recursive, /
-stands for all namespaces. After an outage, it goes on where it was.
+on each line. No value is read: the watch right is enough. With --recursive, /
+stands for all namespaces. After an outage, it continues where it stopped.
 
 The events are changed, deleted, expired and purged. Quick changes of one secret
-may give one event. The event missed has no key: any secret may have changed.
+may give one event. A "missed" event has no key, and means that any secret may
+have changed.
 
---exec runs a line of the shell for one event after the other, with
-DSV_WATCH_EVENT, DSV_WATCH_NAMESPACE, DSV_WATCH_KEY and DSV_WATCH_VERSION. It
-does not get dsvctl's token. If it fails, dsvctl warns and goes on.`,
+--exec runs a shell command for each event, one at a time, with DSV_WATCH_EVENT,
+DSV_WATCH_NAMESPACE, DSV_WATCH_KEY and DSV_WATCH_VERSION. It does not get
+dsvctl's token. If it fails, dsvctl warns and continues.`,
 		Example: "  dsvctl watch -r team-a\n  dsvctl watch -r team-a --exec 'logger \"$DSV_WATCH_KEY $DSV_WATCH_EVENT\"'",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) (err error) {
 		if len(list) > 0 {
@@ -48,7 +49,7 @@ does not get dsvctl's token. If it fails, dsvctl warns and goes on.`,
 		return o.watch(cmd.Context(), a, &w)
 	})
 	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also the namespaces below, including new ones")
-	cmd.Flags().StringVar(&o.command, "exec", "", "run this line of the shell for each change, and print nothing")
+	cmd.Flags().StringVar(&o.command, "exec", "", "run this shell command for each change, and print nothing")
 	return cmd
 }
 

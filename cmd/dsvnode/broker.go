@@ -14,8 +14,8 @@ func brokerCommand(h hangups) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "broker --data-dir DIR",
 		Short: "Run the embedded log broker, for one machine",
-		Long: "Run the embedded broker: one machine's ordered log where there is no Apache Kafka. It fsyncs what it\n" +
-			"acknowledges, but does not notice when that fails. It has no replicas: its disk is the log.",
+		Long: "Run the embedded broker, which stands in for Apache Kafka on a single machine. It fsyncs what it\n" +
+			"acknowledges, but does not notice when that fails. It has no replicas, so its disk has the only copy.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if plain {

@@ -30,7 +30,7 @@ func devCommand(h hangups) *cobra.Command {
 		Short: "Run a whole cluster in this process, for development",
 		Long: "Run five nodes, three keepers and the embedded broker in this process.\n" +
 			"Add a context for dsvctl, which is current if no other cluster is configured, and print exports for other clients.\n" +
-			"The data directory survives a restart. INSECURE: the keepers' shares lie on disk, too.\n" +
+			"The data directory survives a restart. INSECURE: the keepers' shares are on disk, too.\n" +
 			"With --memory no file is written, not even a context, and the exports hold the token itself.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -40,10 +40,10 @@ func devCommand(h hangups) *cobra.Command {
 			return runDev(cmd, opt, telemetry, h, !noContext && !opt.Memory)
 		},
 	}
-	c.Flags().StringVar(&opt.Dir, "dir", envOr("DSV_DEV_DIR", defaultDevDir()), "directory of the cluster")
+	c.Flags().StringVar(&opt.Dir, "dir", envOr("DSV_DEV_DIR", defaultDevDir()), "cluster directory")
 	c.Flags().BoolVar(&opt.Memory, "memory", false, "keep everything in memory and write no file; gone when it ends")
 	c.Flags().IntVar(&opt.FirstPort, "port", devPort, "first of 19 ports on loopback, when the cluster is made; 0 takes free ones")
-	c.Flags().StringArrayVar(&opt.Protect, "protect", nil, "prefix to protect for good, to try end-to-end mode; repeat for more")
+	c.Flags().StringArrayVar(&opt.Protect, "protect", nil, "prefix to protect permanently, to try end-to-end mode; repeat for more")
 	c.Flags().BoolVar(&noContext, "no-context", false, "leave the contexts of dsvctl as they are")
 	telemetryFlags(c, &telemetry)
 	return c

@@ -21,7 +21,7 @@ func keeperCommand(h hangups) *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&cfg.Listen, "listen", envOr("DSV_KEEPER_LISTEN", cfg.Listen), "address to listen on")
-	c.Flags().StringVar(&cfg.InsecureShares, "insecure-shares-dir", "", "keep the shares in this folder too, over a restart: whoever copies it from enough keepers has the root keys")
+	c.Flags().StringVar(&cfg.InsecureShares, "insecure-shares-dir", "", "also keep the shares in this folder, so that they survive a restart; whoever copies it from enough keepers has the root keys")
 	identityFlags(c, &cfg.Identity)
 	metricsFlag(c, &cfg.MetricsListen, "DSV_KEEPER_METRICS_LISTEN")
 	telemetryFlags(c, &cfg.Telemetry)

@@ -43,9 +43,9 @@ func bootstrapCommand() *cobra.Command {
 	return onNode(&cobra.Command{
 		Use:   "bootstrap --config FILE",
 		Short: "Make the root key of a new node and give its keepers their shares",
-		Long: "Make the root key of a new node, give every keeper its share, and end. `dsvnode serve` then gets the key\n" +
+		Long: "Make the root key of a new node, give every keeper its share, and exit. `dsvnode serve` then gets the key\n" +
 			"from the keepers. On a node that has a root key it changes nothing, so it can run before each start.\n" +
-			"Exit code 2 says that it did not reach every keeper. DSV_BOOTSTRAP_KEEPER_TIMEOUT (30s for each keeper) and\n" +
+			"Exit code 2 means that it did not reach every keeper. DSV_BOOTSTRAP_KEEPER_TIMEOUT (30s for each keeper) and\n" +
 			"DSV_BOOTSTRAP_KEEPER_MAX_RETRIES (5 attempts within it) set how long it tries.",
 		Args: cobra.NoArgs,
 	}, func(cmd *cobra.Command, _ string, cfg config.Config, world node.World) error {
@@ -74,7 +74,7 @@ func probeCommand() *cobra.Command {
 		Use:   "probe --config FILE | --keeper ADDRESS",
 		Short: "Ask a process on this machine whether it is ready; for health checks",
 		Long: "Ask the node of a configuration file whether it is ready, or whether a keeper takes connections.\n" +
-			"Exit code 0 says so, 1 says no, and why.",
+			"The exit code is 0 if so. Otherwise it is 1, and the reason is printed.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {

@@ -98,7 +98,7 @@ func (g Grant) Validate() error {
 	case len(g.Roles) > 0:
 		faults = append(faults, checkRoles(g.Roles))
 	case g.Verbs&Admin != 0 && g.Verbs != Admin:
-		bad("verbs", "has admin with others: an administrator's token does nothing else, so make a second token for them")
+		bad("verbs", "has admin with others: an admin token does nothing else, so make a second token for them")
 	case g.Verbs&Backup != 0 && g.Verbs != Backup:
 		bad("verbs", "has backup with others: a token for backups does nothing else, so make a second token for them")
 	case g.Verbs&Manage != 0:

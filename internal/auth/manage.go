@@ -29,7 +29,7 @@ func (g Grant) checkManage() error {
 	case g.Verbs != Manage:
 		return dsv.Invalid("verbs", "has manage with others: a prefix admin's token only signs, so make a second token for them")
 	case len(g.Prefixes) != 1 || g.Prefixes[0].all:
-		return dsv.Invalid("prefixes", "must be one namespace for the verb manage. The verb admin is for all namespaces")
+		return dsv.Invalid("prefixes", "must be one namespace for the manage right. The admin right is for all namespaces")
 	}
 	return nil
 }
@@ -76,7 +76,7 @@ func (b *Binding) checkOwner() error {
 // Excess returns what a token has that a prefix admin of p cannot give, or "" if there is nothing.
 func (g Grant) Excess(p Prefix) string {
 	if beyond := g.Verbs & (SigningVerbs | Observe); beyond != 0 {
-		return "the verb " + beyond.Names()[0]
+		return "the " + beyond.Names()[0] + " right"
 	}
 	for _, prefix := range g.Prefixes {
 		switch {

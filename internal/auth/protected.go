@@ -13,7 +13,7 @@ func CheckOrdinary(protected dsv.Protected, ns dsv.Namespace) error {
 		return nil
 	}
 	return explained(dsv.CodeProtected, fmt.Sprintf(
-		"the prefix %v is protected: no node may see its values, so no gateway serves it. "+
+		"the prefix %v is protected: no node may see its values, so it works only in end-to-end mode. "+
 			"Use dsvctl or the Go client with an end-to-end token and the cluster's fingerprint",
 		protected.Touching(ns.String())))
 }

@@ -39,15 +39,15 @@ var ErrOtherStore = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
 
 var (
 	errAdminInactive = dsv.E(dsv.KindDenied, dsv.CodeAdministration,
-		"the administrator's token that signed this is not active, as far as this node has read the log")
+		"the admin token that signed this is not active, as far as this node has read the log")
 	errNotAdmin = dsv.E(dsv.KindDenied, dsv.CodeAdministration, "the token that signed this lacks the right admin")
 )
 
 // errAdminSent refuses an administrator's token that was sent as a bearer token.
 func errAdminSent(id string) error {
 	return dsv.E(dsv.KindDenied, dsv.CodeAdministration,
-		"this is the token of an administrator: it signs changes and is never sent. "+
-			"Others may have seen it now: make a new one with a key of the operator, then dsvctl token revoke "+id)
+		"this is an admin token: it signs changes and is never sent. "+
+			"Others may have seen it now: make a new one with an operator key, then dsvctl token revoke "+id)
 }
 
 // NewTokenSet takes a snapshot of grants. If two have the same id, the later one counts. A grant that

@@ -112,10 +112,10 @@ func ParseVerbs(names []string) (Verb, error) {
 			continue
 		}
 		unknown = append(unknown, shown(name))
-		faults = append(faults, dsv.Fault{Name: shown(name), Code: dsv.CodeInvalid, Detail: "is not a verb"})
+		faults = append(faults, dsv.Fault{Name: shown(name), Code: dsv.CodeInvalid, Detail: "is not a right"})
 	}
 	if unknown != nil {
-		e := dsv.Invalid("verbs", "has unknown verbs: "+strings.Join(unknown, ", ")+"; use "+AllVerbs.String())
+		e := dsv.Invalid("verbs", "has unknown rights: "+strings.Join(unknown, ", ")+"; use "+AllVerbs.String())
 		e.Faults = faults
 		return 0, e
 	}

@@ -57,7 +57,7 @@ func (f File) Choose(r Request) (Choice, error) {
 	case !c.Addr.Covers(given):
 		return Choice{Note: fmt.Sprintf("the context %s is not used, because %s names another address", name, source)}, nil
 	case r.Flag != "" && !c.Addr.Covers(fromEnv):
-		note := "--context goes before DSV_ADDR, so the variables for that other cluster are not used"
+		note := "--context overrides DSV_ADDR, so the variables for that other cluster are not used"
 		return Choice{Context: c, Name: name, Note: note, overrulesEnv: true}, nil
 	}
 	return Choice{Context: c, Name: name}, nil
@@ -68,7 +68,7 @@ func (f File) withoutCurrent(s Set, source string) Choice {
 	if !f.onlyPinIsIn(s.Contexts[s.Current]) {
 		return Choice{}
 	}
-	return Choice{Note: fmt.Sprintf("this command is not end-to-end, because %s goes before the context %s", source, s.Current)}
+	return Choice{Note: fmt.Sprintf("this command is not end-to-end, because %s overrides the context %s", source, s.Current)}
 }
 
 // onlyPinIsIn reports whether a command is end-to-end with a context, and not without it.

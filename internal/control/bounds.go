@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-var errManageLevel = dsv.Invalid("", "the verb manage and names like shop:deploy need level 6: "+
+var errManageLevel = dsv.Invalid("", "the manage right and names like shop:deploy need level 6: "+
 	"upgrade all nodes, then run dsvctl log upgrade")
 
 // checkBounds refuses a setting that the admin of a prefix may not sign. Both what the setting would store and what it

@@ -53,7 +53,7 @@ func itemKindOf(settingType string) *itemKind {
 	return nil
 }
 
-var errPolicyLevel = dsv.Invalid("", "roles, issuers, bindings and the verbs audit and import need level 4: "+
+var errPolicyLevel = dsv.Invalid("", "roles, issuers, bindings and the audit and import rights need level 4: "+
 	"upgrade all nodes, then run dsvctl log upgrade")
 
 // validateItem is Validate for a role, an issuer or a binding whose signature is verified. It returns the row to

@@ -98,11 +98,11 @@ func validateToken(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) 
 	createsAdmin := slices.Contains(created.GetVerbs(), auth.Admin.String())
 	if conf.Level >= meta.OperatorAdminsLevel && createsAdmin && s.GetAuthor() != auth.Operator {
 		return nil, dsv.E(dsv.KindDenied, dsv.CodeAdministration,
-			"only a key of the operator makes an administrator's token: give --admin-token-file operator-1.key")
+			"only an operator key makes an admin token: give --admin-token-file operator-1.key")
 	}
 	if slices.Contains(created.GetVerbs(), auth.Manage.String()) && s.GetAuthor() != auth.Operator {
 		return nil, dsv.E(dsv.KindDenied, dsv.CodeAdministration,
-			"only a key of the operator makes a prefix admin's token: give --admin-token-file operator-1.key")
+			"only an operator key makes a prefix admin's token: give --admin-token-file operator-1.key")
 	}
 	active, err := activeTokens.Get(tx, s.GetId())
 	if err != nil {
@@ -168,7 +168,7 @@ func tokenOf(tx store.Txn, level uint32, s *metapb.Setting, at int64) (*metapb.T
 		return nil, dsv.Invalid("", "an end-to-end token needs level 6: upgrade all nodes, then run dsvctl log upgrade")
 	}
 	if grant.Verbs == auth.Backup && !grant.CountsAt(level) {
-		return nil, dsv.Invalid("", "the verb backup needs level 5: upgrade all nodes, then run dsvctl log upgrade")
+		return nil, dsv.Invalid("", "the backup right needs level 5: upgrade all nodes, then run dsvctl log upgrade")
 	}
 	if len(grant.Roles) > 1 && !grant.CountsAt(level) {
 		return nil, errSeveralRolesLevel
@@ -207,7 +207,7 @@ func verifySigner(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (
 	scope := auth.Scope(s, conf.Scope())
 	if s.GetAuthor() == auth.Operator {
 		if !auth.SignedByAny(conf.Operators, scope, s) {
-			return none, dsv.E(dsv.KindDenied, dsv.CodeAdministration, "no key of the operator that is in force has signed this")
+			return none, dsv.E(dsv.KindDenied, dsv.CodeAdministration, "no current operator key has signed this")
 		}
 		return auth.Everything, nil
 	}

@@ -207,9 +207,9 @@ func (o *obtain) lacks(views []view, have, need int) string {
 	case o.dayZero:
 		return text + "; a new one is made only when every keeper answers and holds nothing unsound"
 	case slices.ContainsFunc(views, func(v view) bool { return v.err != nil }):
-		return text + ": start the keepers that do not answer, and restart none that runs; or let people open this node with `dsvctl unseal`"
+		return text + ": start the keepers that do not answer, and restart none that runs; or let the key custodians run `dsvctl unseal`"
 	}
-	return text + ", and every keeper answers: only a keeper that never restarted has a share. Let people open this node with `dsvctl unseal`"
+	return text + ", and every keeper answers: only a keeper that never restarted has a share. Let the key custodians run `dsvctl unseal`"
 }
 
 func wipeViews(views []view) {

@@ -65,7 +65,7 @@ func (c Config) AppointApart(old, only dsv.NodeID, neighbours Neighbours) (next 
 			})
 			if len(free) == 0 {
 				return c, nil, dsv.E(dsv.KindInvalid, dsv.CodeInvalid, fmt.Sprintf(
-					"nobody can take the place of %s: each secret needs %d holders. Add a member first, "+
+					"nobody can take the place of %s: each secret needs %d nodes. Add a member first, "+
 						"or use dsvctl member replace with a node that holds nothing: see docs/runbooks/member-change-stuck.md",
 					old, c.Q.N))
 			}

@@ -109,9 +109,9 @@ func (g *Gate) answer(person, share []byte) Answer {
 	case err != nil:
 		a.Problem = err.Error()
 	case len(list) == 0:
-		a.Problem = "the people's shares on this node belong to another root key than its data: take both from one backup"
+		a.Problem = "the key custodians' shares on this node belong to another root key than its data: take both from one backup"
 	default:
-		a.Problem = "this key is not among those of the people who can open this node"
+		a.Problem = "this key is not among those of this node's key custodians"
 	}
 	if a.Share == nil || !a.Sealed {
 		return a

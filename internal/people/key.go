@@ -80,7 +80,7 @@ func summary(need int, ids [][]byte) string {
 // than MaxPeople, names or keys that are equal.
 func (g Group) Check() error {
 	if g.Need < 2 || g.Need > len(g.People) || len(g.People) > MaxPeople {
-		return dsv.Invalid("people", fmt.Sprintf("%d of %d: at least 2 must be needed, so that no one can open the nodes alone, and there can be %d people",
+		return dsv.Invalid("people", fmt.Sprintf("%d of %d: at least 2 must be needed, so that no one can unseal the nodes alone, and there can be %d key custodians",
 			g.Need, len(g.People), MaxPeople))
 	}
 	seen := map[string]bool{}
@@ -186,7 +186,7 @@ func ParseKey(source string, text []byte) (k *Key, err error) {
 		return nil, err
 	}
 	if k.key, err = kem.NewPrivateKey(k.Private); err != nil {
-		return nil, fmt.Errorf("%s: it is not the file of a person's private key", source)
+		return nil, fmt.Errorf("%s: it is not the file of a key custodian's private key", source)
 	}
 	return k, nil
 }

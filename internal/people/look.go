@@ -124,7 +124,7 @@ func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, ends tim
 func (c *Cluster) TLS(node dsv.NodeID, protocol string) (*tls.Config, error) {
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM([]byte(c.Authority)) {
-		return nil, errors.New("the person's file has no certificate under cluster.authority: take it from another copy")
+		return nil, errors.New("the key custodian's file has no certificate under cluster.authority: take it from another copy")
 	}
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{protocol},

@@ -147,14 +147,14 @@ func RootCheck(path string) (*keeper.Check, error) {
 func readShares(path string) (list []Share, err error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errors.New("this node has no shares for people: if it ran before, its disk is not mounted, or it is getting a new root key")
+		return nil, errors.New("this node has no shares for key custodians: if it ran before, its disk is not mounted, or it is getting a new root key")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w %s: %w", errUnreadable, filepath.Base(path), errors.Unwrap(err))
 	}
 	list, damaged := parseShares(text)
 	if damaged {
-		err = fmt.Errorf("this node's file %s is damaged: a node that is open makes it anew within seconds. If it is sealed, take the file from a backup, or let other people open the node", filepath.Base(path))
+		err = fmt.Errorf("this node's file %s is damaged: an unsealed node rewrites it within seconds. If it is sealed, take the file from a backup, or let other key custodians unseal the node", filepath.Base(path))
 	}
 	return list, err
 }

@@ -83,7 +83,7 @@ func (h Header) Gap() string {
 func (h Header) Owned() (owned, of int, text string) {
 	conf, _ := h.Config() // Without a CONFIG the node held none.
 	owned, _ = conf.Work(h.Node)
-	text = fmt.Sprintf("%s owned %d of %d partitions, and a restore needs backups of %d owners of each",
+	text = fmt.Sprintf("%s owned %d of %d partitions, and a restore needs backups of %d nodes of each",
 		h.Node, owned, conf.Partitions, conf.Q.K)
 	return owned, conf.Partitions, text
 }

@@ -106,7 +106,7 @@ func (s *Source) writeBackup(w io.Writer, tx store.Txn, h *Header, mayWait bool)
 	}
 	h.Shares, err = s.Backup.Shares()
 	if err != nil {
-		err = fmt.Errorf("without the people's shares of the root key nobody could open a backup: %w", err)
+		err = fmt.Errorf("without the key custodians' shares of the root key nobody could open a backup: %w", err)
 		return writeReport(w, Report{}, err)
 	}
 

@@ -12,7 +12,7 @@ import (
 )
 
 // ErrOther means that two tools rebuild the log at the same time.
-var ErrOther = errors.New("somebody else makes the log anew at the same time: " +
+var ErrOther = errors.New("somebody else is rebuilding the log at the same time: " +
 	"agree on who goes on, then run this again")
 
 // Ahead is how far a generation may be ahead of the newest one that the operator has signed. Generation numbers are

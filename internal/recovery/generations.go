@@ -76,7 +76,7 @@ func isUnused(err error) bool {
 	return ok && settings.Unused
 }
 
-var errForeign = errors.New("the new log is signed by keys of the operator that do not count here")
+var errForeign = errors.New("the new log is signed by operator keys that do not count here")
 
 // controlTopic is what the control topic of a generation says.
 type controlTopic struct {

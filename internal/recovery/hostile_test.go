@@ -272,7 +272,7 @@ func TestAStrangerMakesANodeReadNoRows(t *testing.T) {
 		}
 	}()
 	to := recovery.Node{API: l.Addr().String(), TLS: &tls.Config{InsecureSkipVerify: true}, Cluster: id, Author: auth.Operator, Key: c.Admin.Key(), Member: c.Config().KeyOf(n.ID)}
-	if _, err := to.Report(ctx); err == nil || !strings.Contains(err.Error(), "not signed by a key of the operator") {
+	if _, err := to.Report(ctx); err == nil || !strings.Contains(err.Error(), "not signed by an operator key") {
 		t.Error(err)
 	}
 }

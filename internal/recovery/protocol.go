@@ -65,7 +65,7 @@ var (
 	// ErrNew is the answer of a node with an empty disk.
 	ErrNew = errors.New("the node is new and has nothing yet")
 	// ErrKey is the answer of a node on which the operator's key was replaced, or is not active yet.
-	ErrKey = errors.New("this is not signed by a key of the operator that is in force on this node: " +
+	ErrKey = errors.New("this is not signed by an operator key that this node accepts: " +
 		"if it was off while that key was made, use the other one")
 )
 

@@ -45,7 +45,7 @@ func Read(
 		gone := l.Gone()
 		switch {
 		case gone != "":
-			return fmt.Errorf("the log is gone: %s was deleted or made anew while it was read", gone)
+			return fmt.Errorf("the log is gone: %s was deleted or recreated while it was read", gone)
 		case errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil:
 			continue
 		case err != nil:

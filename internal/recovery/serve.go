@@ -70,7 +70,7 @@ func (s *Source) authorize(q *request, fields [][]byte) error {
 	signedBy := func(key []byte) bool { return proof.Verify(key, q.Signature, proof.Command, s.ClusterID, fields...) }
 	if q.Author != auth.Operator {
 		if q.Want != wantBackup {
-			return errors.New("this needs a key of the operator")
+			return errors.New("this needs an operator key")
 		}
 		if s.Replica == nil {
 			return errors.New("this node does not serve yet: dsvctl status says why")

@@ -104,7 +104,7 @@ func TestASpareAddsNoVoteToLiars(t *testing.T) {
 
 func TestANodeThatLiarsStallLeavesTheLoadBalancer(t *testing.T) {
 	for reason, lie := range map[string]func([]byte) []byte{
-		"too few other holders": func([]byte) []byte { return nil },
+		"too few other nodes": func([]byte) []byte { return nil },
 		"differ": func(answer []byte) []byte {
 			return inspect.EditPulled(answer, func(rec *wire.LogRecord) { rec.Epoch++ })
 		},

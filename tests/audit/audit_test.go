@@ -149,7 +149,7 @@ func (w *world) tampering(t *testing.T) {
 	}
 	must(t, w.WaitAll(ctx))
 	w.healthy(t)
-	has(t, w.ctl(t, 6, "audit", "list", "loot:K0"), `\(everyday\) read loot:K0 1 ok 1 - n5 .*gateway's records are gone`)
+	has(t, w.ctl(t, 6, "audit", "list", "loot:K0"), `\(everyday\) read loot:K0 1 ok 1 - n5 .*this one's records are gone`)
 	has(t, w.ctl(t, 6, "audit", "readers", "loot:K0"), "!UNREPORTED", "WARNING: records of n5 are missing until")
 
 	f := crypt.Must(os.OpenFile(first(1), os.O_WRONLY, 0))

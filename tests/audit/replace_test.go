@@ -34,7 +34,7 @@ func TestHistoryOutlastsReplacements(t *testing.T) {
 	allIsKept := func() {
 		t.Helper()
 		has(t, w.ctl(t, 0, "audit", "exposed", "leaked", "--current"), fmt.Sprintf(`^app:K0 1 current yes %d \S+ \S+ ?$`, reads), "!WARNING")
-		has(t, w.ctl(t, 0, "audit", "list", "--limit", "1000"), "!WARNING", "!UNREPORTED", "!known from the holders")
+		has(t, w.ctl(t, 0, "audit", "list", "--limit", "1000"), "!WARNING", "!UNREPORTED", "!known from other nodes")
 		has(t, w.ctl(t, 0, "audit", "verify"), `^n1 \d+ \S+ n\d.* ok$`)
 		has(t, w.ctl(t, 0, export...), "!WARNING")
 		has(t, w.ctl(t, 0, "status"), "!audit")

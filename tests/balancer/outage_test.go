@@ -51,7 +51,7 @@ func TestOutages(t *testing.T) {
 	must(t, c.Node(3).Kill())
 	steadily(t, func() error {
 		answer, err := fresh[0].call(http.MethodGet, "/readyz?for=read", "")
-		if !strings.Contains(answer, "too few holders") {
+		if !strings.Contains(answer, "too few nodes") {
 			return errors.Join(errors.New("no node has told the cause"), err)
 		}
 		return nil

@@ -217,7 +217,7 @@ func TestStates(t *testing.T) {
 	due := time.After(maxAge)
 	w.backUp("n1", "n2", "n3")
 	restartWith(fmt.Appendf(slices.Clone(config), "backup: {max_age: %v}\n", maxAge))
-	w.says(`can be restored is \w+ old`, "status", "--addr", w.Endpoint(0))
+	w.says(`newest complete set is \w+ old`, "status", "--addr", w.Endpoint(0))
 	<-due
 	w.shows("backups have stopped", "backup-old:warning", dsv.Healthy, "DSVBackupOld DSVWarning")
 	w.backUp("n1", "n2", "n3")
@@ -248,7 +248,7 @@ func TestStates(t *testing.T) {
 		must(t, cluster.Within(ctx, time.Minute, func() error { return w.Ctl(ctx, "unseal", w.Layout().PersonKey(person)).Run() }))
 	}
 	unseal("person-1")
-	w.says(`^UNAVAILABLE.*\n  (\S+, ){4}\S+\n.*needs 1 more person`, "status", "--timeout", "1s")
+	w.says(`^UNAVAILABLE.*\n  (\S+, ){4}\S+\n.*needs 1 more key custodian`, "status", "--timeout", "1s")
 	unseal("person-2")
 	w.heals()
 

@@ -62,7 +62,7 @@ func TestBackupsAndUnaskedFindings(t *testing.T) {
 	w.refuses(w.backupJob("n4", notStored), "no backup of n4 was made")
 	w.says(`too few are known to restore the cluster \(n1 \w+, n2 \w+\)`, "status")
 	w.backUp("n3")
-	w.says(`can be restored is \w+ old \(n1 \w+, n2 \w+, n3 \w+\)`, "status", "--addr", w.Endpoint(4))
+	w.says(`newest complete set is \w+ old \(n1 \w+, n2 \w+, n3 \w+\)`, "status", "--addr", w.Endpoint(4))
 
 	w.refuses(w.Ctl(ctx, "status", "--token-file", w.backupToken), "never sent")
 	w.refuses(w.Ctl(ctx, "token", "create", "--name", "x", "--verb", "backup", "--admin-token-file", w.backupToken), "lacks the right admin")

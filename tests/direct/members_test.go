@@ -73,12 +73,12 @@ func TestUnreachableMembersAreNamed(t *testing.T) {
 		}})
 	}
 	_, err := without(2).Put(t.Context(), p, text("w"), nil)
-	wantError(t, err, dsv.CodeWriteQuorum, "nothing took effect", "n1: no route", "n2: no route", "must reach each member")
+	wantError(t, err, dsv.CodeWriteQuorum, "nothing took effect", "n1: no route", "n2: no route", "must reach each node")
 	if got := must(without(2).Get(t.Context(), p, nil)); !got.Value.Equal(text("v")) {
 		t.Errorf("a failed write has taken effect: %+v", got)
 	}
 	_, err = without(3).Get(t.Context(), p, nil)
-	wantError(t, err, client.CodeUnreachable, "n1: no route", "n3: no route", "must reach each member")
+	wantError(t, err, client.CodeUnreachable, "n1: no route", "n3: no route", "must reach each node")
 }
 
 func TestALostCommitLeavesTheOutcomeUnknown(t *testing.T) {

@@ -168,7 +168,7 @@ func (s *site) openAfterPowerCut() {
 	s.await("grep watching bob.log && mv kms kms-off")
 
 	s.boot()
-	s.await(`test "$(grep -c 'needs 1 more person' alice.log)" = 5 && grep 'trying again' bob.log`)
+	s.await(`test "$(grep -c 'needs 1 more key custodian' alice.log)" = 5 && grep 'trying again' bob.log`)
 	s.expect(0, "mv kms-off kms")
 	s.await("dsvctl status")
 	s.expect(0, "dsvctl secret get -n team/app GREETING", "hello")

@@ -66,9 +66,9 @@ func TestEverythingOff(t *testing.T) {
 		said(t, w, ctl(t, 0, "unseal", key(n), "--check"), "good, 2 of 3 open it")
 	}
 	w.powerCut(t)
-	said(t, w, ctl(t, 0, "unseal", key("3"), "--check"), "needs 2 more people")
-	said(t, w, ctl(t, 0, "unseal", key("3")), "needs 1 more person")
-	said(t, w, ctl(t, 0, "unseal", key("3")), "needs 1 more person")
+	said(t, w, ctl(t, 0, "unseal", key("3"), "--check"), "needs 2 more key custodians")
+	said(t, w, ctl(t, 0, "unseal", key("3")), "needs 1 more key custodian")
+	said(t, w, ctl(t, 0, "unseal", key("3")), "needs 1 more key custodian")
 	said(t, w, ctl(t, 0, "unseal", key("1")), "has its root key")
 	w.mend(t)
 	w.keepersFull(t)
@@ -89,7 +89,7 @@ func TestEverythingOff(t *testing.T) {
 		earlier = now
 		until(t, "status tells who opens the nodes", func() error {
 			out, err := w.Ctl(t.Context(), "status").Output()
-			if (err != nil) != forgotten || strings.Contains(string(out), "could not open all nodes") != forgotten || who == "" || !strings.Contains(string(out), "n1: "+who) {
+			if (err != nil) != forgotten || strings.Contains(string(out), "could not unseal all nodes") != forgotten || who == "" || !strings.Contains(string(out), "n1: "+who) {
 				return fmt.Errorf("%v: %s", err, out)
 			}
 			return nil
@@ -101,7 +101,7 @@ func TestEverythingOff(t *testing.T) {
 	})
 	said(t, w, ctl(t, 7, "unseal", key("1"), "--check"), "not among those")
 	w.powerCut(t)
-	said(t, w, ctl(t, 0, "unseal", w.Layout().PersonKey("dana")), "needs 1 more person")
+	said(t, w, ctl(t, 0, "unseal", w.Layout().PersonKey("dana")), "needs 1 more key custodian")
 	said(t, w, ctl(t, 7, "unseal", key("1")), "not among those")
 	said(t, w, ctl(t, 0, "unseal", key("2")), "has its root key")
 	w.mend(t)

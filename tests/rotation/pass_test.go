@@ -279,7 +279,7 @@ func TestItSaysWhatTheAuditLogCannotTell(t *testing.T) {
 	w.pass(scheduled, rotate.Waiting, "nobody can tell")
 	w.pass(forced, rotate.Rotated, "nobody can tell")
 	w.api = w.clientOf(w.issue("blind", []string{"read", "create", "update", "history"}, w.ns, "rotation/"+w.ns))
-	w.pass(scheduled, rotate.Rotated, "lacks the verb audit")
+	w.pass(scheduled, rotate.Rotated, "lacks the audit right")
 }
 
 func TestARejectedPassword(t *testing.T) {

@@ -168,7 +168,7 @@ func TestAThiefsConfigInOnePartition(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		tool, key := w.openTool(io.Discard)
 		defer tool.Close()
-		if err := tool.ReplaceKey(ctx, key, ""); err == nil || !strings.Contains(err.Error(), "somebody has used a key of the operator") {
+		if err := tool.ReplaceKey(ctx, key, ""); err == nil || !strings.Contains(err.Error(), "somebody has used an operator key") {
 			w.t.Error(err)
 		}
 		time.Sleep(5 * time.Second)

@@ -153,7 +153,7 @@ func TestBackupsThatLackAMovedShardAreNoSet(t *testing.T) {
 		s.checkQuiet()
 		s.backUpNext()
 		status := s.status(0)
-		if !status.Backup.Restorable.IsZero() || !strings.Contains(fmt.Sprintf("%+v", status), "the newest backups are no set") {
+		if !status.Backup.Restorable.IsZero() || !strings.Contains(fmt.Sprintf("%+v", status), "the newest backups do not fit together") {
 			s.t.Errorf("status does not warn: %+v", status)
 		}
 		if !strings.Contains(fmt.Sprintf("%+v", status), "Run all backup jobs again") {

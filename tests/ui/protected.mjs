@@ -33,7 +33,7 @@ test("dsvctl ui edits a protected secret end to end, and says what needs a gatew
   const page = await open(t, await relay.nextLink());
   await page.getByRole("link", { name: "mint", exact: true }).first().click();
   await page.getByRole("link", { name: "SIGNING" }).click();
-  await see(page, "This needs a gateway");
+  await see(page, "This is not available in end-to-end mode");
   await click(page, "Edit");
   await type(page.getByRole("dialog"), "Value", "unseen by nodes");
   await click(page, "Save");
@@ -46,6 +46,6 @@ test("dsvctl ui edits a protected secret end to end, and says what needs a gatew
   await inspect(page, "end-to-end");
   for (const route of ["audit", "access", "cluster"]) {
     await visit(page, route);
-    await see(page, "This needs a gateway");
+    await see(page, "This is not available in end-to-end mode");
   }
 });

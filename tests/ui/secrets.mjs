@@ -38,7 +38,7 @@ test("edit by fields, conflict, roll back, delete and undelete", async (t) => {
   await see(card(page, "Readers"), "everyday");
   await inspect(page, "secret");
   assert.equal(await page.locator(".track span").count(), 5);
-  assert.equal(await card(page, "Holders").locator(".machine").count(), 5);
+  assert.equal(await card(page, "Shards").locator(".machine").count(), 5);
   await click(row(page, "v2"), "View");
   await see(dialog, "theirs");
   await inspect(page, "version", false);

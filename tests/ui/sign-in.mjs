@@ -120,7 +120,7 @@ test("a read-only token is offered no change, and its revocation ends the sessio
   assert.equal(await changes.count(), 0);
   for (const route of ["cluster", "audit", "access", "history?namespace=docs/site"]) {
     await visit(page, route);
-    await see(page, "This needs the verb");
+    await see(page, "right, which you do not have here");
   }
   ctl("token revoke reader");
   await visit(page, "secrets");

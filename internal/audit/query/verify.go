@@ -198,7 +198,7 @@ func (q *Query) judge(h *auditpb.Head) string {
 var accusations = map[string]string{
 	dsv.AuditChanged: "its records up to %d differ from the head that it gave to %s",
 	dsv.AuditLost:    "it no longer has record %d, whose head it gave to %s",
-	dsv.AuditEnded:   "a chain has ended, and no member has its record %d, whose head is kept by %s",
+	dsv.AuditEnded:   "a chain has ended, and no node has its record %d, whose head is kept by %s",
 }
 
 // accuse returns the problem that some heads show. One witness is enough only with the node's signature. Two count

@@ -101,7 +101,7 @@ func (m *Memory) Confirmed(c client.Confirmation) {
 		err := m.File.AdvanceFingerprint(ctx, m.PinnedBy, cmp.Or(m.saved, m.Fingerprint), c.Fingerprint)
 		if err == nil {
 			m.saved = c.Fingerprint
-			m.Note("note: the members or their keys have changed, so the context %s has saved the fingerprint %s", m.PinnedBy, c.Fingerprint)
+			m.Note("note: the nodes or their keys have changed, so the context %s has saved the fingerprint %s", m.PinnedBy, c.Fingerprint)
 			return
 		}
 		m.Note("warning: the context %s cannot save the cluster's new fingerprint: %v", m.PinnedBy, err)

@@ -33,13 +33,13 @@ func (j *job) mayBreakReaders(ctx context.Context, ending versions, patience tim
 	case err == nil:
 		return len(j.result.Readers) > 0
 	case dsv.CodeOf(err) == client.CodeNeedsGateway:
-		j.warn("%s: in end-to-end mode that takes a second, ordinary token with the verb audit, as in DSV_GATEWAY_TOKEN_FILE", unknown)
+		j.warn("%s: in end-to-end mode that takes a second, ordinary token with the audit right, as in DSV_GATEWAY_TOKEN_FILE", unknown)
 		return false
 	case dsv.KindOf(err) == dsv.KindDenied && j.client.EndToEnd():
-		j.warn("%s: the second token lacks the verb audit", unknown)
+		j.warn("%s: the second token lacks the audit right", unknown)
 		return false
 	case dsv.KindOf(err) == dsv.KindDenied:
-		j.warn("%s: this token lacks the verb audit", unknown)
+		j.warn("%s: this token lacks the audit right", unknown)
 		return false
 	default:
 		j.warn("%s: %v", unknown, err)

@@ -51,7 +51,7 @@ func (f *Follower[T]) Start(ctx context.Context, c *client.Client, spaces []dsv.
 			continue
 		}
 		if dsv.CodeOf(err) == dsv.CodeDenied {
-			f.Note("--watch takes the verb watch")
+			f.Note("--watch needs the watch right")
 		}
 		if err != nil {
 			return nil, nil, err

@@ -115,7 +115,7 @@ func (h *HistoryImport) compare(ctx context.Context) error {
 		return err
 	}
 	if slices.ContainsFunc(h.Secrets, func(s *migrate.Secret) bool { return s.Unlimited }) {
-		h.in.Note("WARNING: the mount's max_versions has not come, which takes the verb destroy. Set it with dsvctl ns limits if you want it")
+		h.in.Note("WARNING: the mount's max_versions was not imported, since that needs the destroy right. Set it with dsvctl ns limits if you want it")
 	}
 	differences = slices.DeleteFunc(differences, func(f dsv.Fault) bool { return f.Detail == "" })
 	names, err := h.source.Names(ctx)

@@ -59,7 +59,7 @@ func (l locks) refuse(ctx context.Context, secrets []dsv.Path, outcome string) e
 // DueForTrimming counts the versions in and below a namespace that the next write of each secret will destroy.
 func DueForTrimming(ctx context.Context, c *client.Client, me *auth.Caller, ns dsv.Namespace, note output.NoteFunc) (int, error) {
 	if err := me.AllowTree(auth.List|auth.History, auth.PrefixOf(ns)); err != nil {
-		return 0, dsv.E(dsv.KindDenied, dsv.CodeDenied, "counting them takes the verbs list and history on all of "+ns.String())
+		return 0, dsv.E(dsv.KindDenied, dsv.CodeDenied, "counting them needs the list and history rights on all of "+ns.String())
 	}
 	listed, err := migrate.Cluster{Client: c, Namespace: ns.String(), Below: true}.List(ctx, dsv.ListOptions{Deleted: true})
 	if err != nil {

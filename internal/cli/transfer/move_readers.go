@@ -16,7 +16,7 @@ import (
 func (m *Move) warnOfReaders(ctx context.Context) error {
 	if !m.mayObserve(ctx) {
 		m.ReadersUnknown = true
-		m.Note("note: rules and their exceptions stay with the old name. To tell who gains access takes an ordinary token with the verb observe")
+		m.Note("note: rules and their exceptions stay with the old name. Telling who gains access needs an ordinary token with the observe right")
 		return nil
 	}
 	var mu sync.Mutex

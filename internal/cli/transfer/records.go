@@ -51,7 +51,7 @@ func (r Records) find(ctx context.Context, secret dsv.Path, labels dsv.Labels) (
 	record, err := r.describe(ctx, path)
 	switch isDenied := dsv.KindOf(err) == dsv.KindDenied; {
 	case isDenied && labels.Get(attachment.RecordLabel) != "":
-		return nil, faultOf(path, dsv.CodeDenied, "has the passwords of %s too, and takes a token with the same verbs", secret), nil
+		return nil, faultOf(path, dsv.CodeDenied, "has the passwords of %s too, and takes a token with the same rights", secret), nil
 	case isDenied:
 		r.noteUnseen(secret, path)
 		return nil, nil, nil

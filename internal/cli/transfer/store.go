@@ -106,7 +106,7 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 			f := dsv.Fault{Name: r.Reference, Code: dsv.CodeExists}
 			switch {
 			case first == dsv.CodeDenied || dsv.Code(r.State) == dsv.CodeDenied:
-				f.Code, f.Detail = dsv.CodeDenied, "takes the verbs read and create, or update if it exists"
+				f.Code, f.Detail = dsv.CodeDenied, "needs the read and create rights, or update if it exists"
 			case dsv.Code(r.State) == dsv.CodeExists:
 				f.Detail = "exists already, with another value: " + t.advice("gives it a new version")
 			case r.State == dsv.RefNew && first != dsv.CodeNotFound && !t.Update:

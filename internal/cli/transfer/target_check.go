@@ -60,9 +60,9 @@ func (c targetCheck) warnings(all []arrival) []string {
 	if entering == 0 {
 		return nil
 	}
-	advice := "Gateways have seen the values: replace them afterwards"
+	advice := "Nodes have seen the values: replace them afterwards"
 	if all[0].from.IsZero() {
-		advice = "If a gateway or another server has seen the values, replace them afterwards"
+		advice = "If a node or another server has seen the values, replace them afterwards"
 	}
 	return []string{output.Some(entering, "secret") + " will be protected, and out of reach of ordinary tokens and Vault's clients. " + advice}
 }

@@ -40,7 +40,7 @@ func State(l people.Look) string {
 	case l.Missing == 0 || !l.Good && l.Problem != "":
 		return "sealed"
 	case l.Missing == 1:
-		return "sealed, needs 1 more person"
+		return "sealed, needs 1 more key custodian"
 	}
-	return fmt.Sprintf("sealed, needs %d more people", l.Missing)
+	return fmt.Sprintf("sealed, needs %d more key custodians", l.Missing)
 }

@@ -71,7 +71,7 @@ func (p *pattern) whyOmitted(mounts []Mount) string {
 	}
 	switch first := mounts[0]; {
 	case !matches && p.path == first.Path+"/config":
-		return "has no rule of its own: the verbs on the mount's secrets decide about its limits"
+		return "has no rule of its own: the rights on the mount's secrets decide about its limits"
 	case !matches && first.Version == 2:
 		return fmt.Sprintf("matches no secret, as in Vault: %s is of KV version 2, whose paths go on with data/ or metadata/", first.Path)
 	case p.allows == 0:

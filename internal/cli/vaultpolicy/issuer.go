@@ -65,7 +65,7 @@ func (t *translation) addMethod(m method) error {
 	case m.path == "token", m.isAppRole():
 		return nil
 	case !m.takesJWTs():
-		t.omit(about, "logins by %s do not come: use dsvctl token create for programs, and single sign-on for people", m.Type)
+		t.omit(about, "logins by %s are not imported: use dsvctl token create for programs, and single sign-on for people", m.Type)
 		return nil
 	}
 	issuer, err := t.issuerOf(m)

@@ -23,7 +23,7 @@ var Excesses = map[string]string{
 	"read":            "also reaches subkeys, expired versions, and the earlier values of KV version 1",
 	"list":            "also scans, and shows labels, versions, limits and the folders on the way",
 	"create":          "also writes to a secret whose last version is deleted",
-	"update":          "also sets labels and limits, and with all other verbs manages mounts",
+	"update":          "also sets labels and limits, and with all other rights manages mounts",
 	"delete":          "deletes both the last version and earlier ones",
 	"destroy":         "both destroys versions and purges a secret with its history",
 	excessKubernetes:  "a deleted pod's JWT logs in for up to 2 hours, without a TokenReview",
@@ -81,7 +81,7 @@ func (r *Report) Print(w io.Writer) {
 	printSection(w, "To check", r.Notes)
 	for _, kind := range r.Kinds() {
 		ofKind := lists.Pick(r.Excesses, func(f Finding) (Finding, bool) { return f, f.Kind == kind })
-		printSection(w, fmt.Sprintf("Excess %q: %s", kind, Excesses[kind]), ofKind)
+		printSection(w, fmt.Sprintf("Extra access %q: %s", kind, Excesses[kind]), ofKind)
 	}
 	printSection(w, "Tokens to create after access apply. In dsv.ID.SECRET, ID is the role_id and SECRET the secret_id", r.Tokens)
 }

@@ -67,8 +67,8 @@ func TestLoginsOnOpenBao(t *testing.T) {
 	wantRules(t, result, "team", "secret/{team}=read")
 	wantRules(t, result, "pod", "secret/apps/{service_account_namespace}=read")
 	wantReport(t, result, "auth/approle: ", "role/cidr: it binds", "role/uses: it has", "role/star: the *", "would admit strangers",
-		"role/passing: its policies grant no", "group interns: no binding", "binding ci/plain: Vault restricts", `Excess "kubernetes"`)
-	wantReport(t, result, `Excess "default-role"`, "role plain, or they may also get batch, grouped, joint, team", "jwt_supported_algs",
+		"role/passing: its policies grant no", "group interns: no binding", "binding ci/plain: Vault restricts", `Extra access "kubernetes"`)
+	wantReport(t, result, `Extra access "default-role"`, "role plain, or they may also get batch, grouped, joint, team", "jwt_supported_algs",
 		`role/escape: the \!`, "role/pointer: its user_claim", "role/twice: ", "role/empty: ", "role/anygroup: ")
 
 	want := map[string]string{

@@ -114,7 +114,7 @@ func (o Options) plan(ctx context.Context, files []string, stem string, h recove
 		}
 		err := read(ctx, f, func(r *recovery.Reader) (err error) {
 			if !bytes.Equal(r.Shares, h.Shares) || len(r.Configs) != len(h.Configs) { // the operator will delete that one
-				return errors.New("the root key, the people, or the cluster's keys, members or log have changed since")
+				return errors.New("the root key, the key custodians, or the cluster's keys, members or log have changed since")
 			}
 			base, err = r.Index()
 			return err
@@ -140,7 +140,7 @@ func (o Options) apart(files []string, h recovery.Header) error {
 	if c, err := h.Config(); err != nil || o.Together || len(nodes) < c.Q.K {
 		return err
 	}
-	return dsv.E(dsv.KindConflict, dsv.CodeExists, fmt.Sprintf("with one more in %s, backups of %s would lie in one directory or bucket: with the keys of the people, that is every secret in one place. Keep them apart, or add --together",
+	return dsv.E(dsv.KindConflict, dsv.CodeExists, fmt.Sprintf("with one more in %s, backups of %s would lie in one directory or bucket: with the key custodians' keys, that is every secret in one place. Keep them apart, or add --together",
 		o.Out, strings.Join(slices.Sorted(maps.Keys(nodes)), ", ")))
 }
 

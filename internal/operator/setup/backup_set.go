@@ -51,7 +51,7 @@ func (b Backup) fits(first Backup) error {
 	case b.ClusterID != first.ClusterID:
 		return dsv.Invalid("BACKUP", b.File+" is of another cluster than "+first.File)
 	case b.Generation != first.Generation:
-		return dsv.Invalid("BACKUP", fmt.Sprintf("the log was moved or made anew between %s and %s: "+
+		return dsv.Invalid("BACKUP", fmt.Sprintf("the log was moved or rebuilt between %s and %s: "+
 			"give backups from one side of that only", first.File, b.File))
 	case !slices.Equal(own.Members, other.Members):
 		return dsv.Invalid("BACKUP", fmt.Sprintf("the members have changed between %s and %s: "+

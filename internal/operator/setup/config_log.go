@@ -95,9 +95,9 @@ func (r *Runner) maySign(ctx context.Context, now meta.Config, key ed25519.Priva
 	} else if later = filter(nodes, func(n *reported) bool { return n.Epoch > now.Epoch }); len(later) >= now.Q.K {
 		return conflict("the log", "lacks a change that "+ids(later)+" have read, so nothing was done. If another command has changed the cluster just now, run this again. Else Kafka has lost it: run dsvctl log rebuild --close first")
 	} else if !now.HasOperator(key) {
-		return dsv.Invalid("--with", "is not a key of the operator that is in force")
+		return dsv.Invalid("--with", "is not a current operator key")
 	} else if later = filter(nodes, func(n *reported) bool { return errors.Is(n.err, recovery.ErrKey) }); len(later) >= now.Q.K { // Kafka may have lost its replacement
-		return dsv.Invalid("--with", "does not count for "+ids(later)+", so nothing was done: use the key that has replaced it, or the other key of the operator")
+		return dsv.Invalid("--with", "does not count for "+ids(later)+", so nothing was done: use the key that has replaced it, or the other operator key")
 	}
 	return err
 }
@@ -227,7 +227,7 @@ func (l *configLog) agree(ctx context.Context) error {
 		counts := void == meta.VoidTooOld || void == "" && int64(next.Generation) == rec.Offset/dsv.LogPlaces
 		if counts && next.Sum != l.found.config.Sum {
 			return true, conflict("the log", fmt.Sprintf("partition %d has another CONFIG than the control topic: "+
-				"somebody has used a key of the operator there before it was replaced. "+
+				"somebody has used an operator key there before it was replaced. "+
 				"Cut them off from Kafka: see docs/runbooks/operator-key-stolen.md", rec.Partition))
 		}
 		return counts, nil

@@ -141,7 +141,7 @@ func (w *logWork) do(ctx context.Context) error {
 		if _ = l.Close(); found.config.Generation != cfg.Generation {
 			return gone("its newest control topic is empty or lacks its first records")
 		}
-		w.say("log   it was made anew, so its records are not checked here: dsvctl status tells whether it is sound")
+		w.say("log   it was rebuilt, so its records are not checked here: dsvctl status tells whether it is sound")
 		return nil
 	}
 	l, found, err := w.open(ctx)

@@ -185,7 +185,7 @@ func (r *Runner) announce(key ed25519.PrivateKey, ch MemberChange) ([]*reported,
 		r.say("Copy the block zones from %s into each node's %s, so that they know the zone of %s while it is down.",
 			r.lay.Topology(), configFile, ch.New.ID)
 	}
-	r.say("When this command has ended, give %s to those who can open nodes: "+
+	r.say("When this command has ended, give %s to the key custodians: "+
 		"they need dsvctl unseal KEY --cluster cluster.yaml once half of the nodes in their key files are gone or off.", r.lay.PeopleCluster())
 	r.say("Renew every other copy of %s then. Make new backups too, since older ones cannot be mixed with later ones: "+
 		"see docs/operate/members.md", r.Dir)
@@ -240,7 +240,7 @@ func (r *Runner) finishRemoval(ctx context.Context, l *configLog, ch MemberChang
 	r.tellFingerprint()
 	err = r.dropMember(ch.Old)
 	if c := l.found.config; c.Fewest(wholeOf(askOnce(ctx, nodes, c.Epoch, (*recovery.Node).FreshReport))) < c.Q.N { // nobody knows any more who its heirs were
-		r.say("WARNING: not all owners have their shards yet. Delete nothing of %s before dsvctl status says HEALTHY", ch.Old)
+		r.say("WARNING: not all nodes have their shards yet. Delete nothing of %s before dsvctl status says HEALTHY", ch.Old)
 	}
 	return err
 }

@@ -30,13 +30,13 @@ func (r *Runner) awaitAuditCopies(ctx context.Context, nodes []*reported, old ds
 		case waiting == 0:
 			return nil
 		case least == 0 || waiting < least:
-			r.say("waiting: %s has %d audit records that no other member has", old, waiting)
+			r.say("waiting: %s has %d audit records that no other node has", old, waiting)
 			least, stalled = waiting, 0
 		}
 		if !sleep.For(ctx, time.Second) {
 			break
 		}
 	}
-	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, string(old)+" has audit records that no other member has, so it "+
+	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, string(old)+" has audit records that no other node has, so it "+
 		"was not removed. Run this again, and see docs/runbooks/audit-uncopied.md")
 }

@@ -96,7 +96,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		}
 	}
 	mark := l.theftMark(stored(t, l).Nodes[0].Host)
-	if out, err := change(MemberChange{Old: "n1", Stolen: true}); err != nil || !strings.Contains(out, "WARNING: not all owners") || len(stored(t, l).Nodes) != 5 {
+	if out, err := change(MemberChange{Old: "n1", Stolen: true}); err != nil || !strings.Contains(out, "WARNING: not all nodes") || len(stored(t, l).Nodes) != 5 {
 		t.Errorf("run again after the last CONFIG: %v, %d nodes", err, len(stored(t, l).Nodes))
 	}
 	if !exists(mark) {

@@ -184,7 +184,7 @@ func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node ds
 	next := l.found.config
 	mine := slices.IndexFunc(next.Operators, func(o []byte) bool { return bytes.Equal(o, key.Public().(ed25519.PublicKey)) })
 	if mine < 0 || len(next.Operators) != 2 {
-		return dsv.Invalid("--with", "is not one of the two keys of the operator that are in force")
+		return dsv.Invalid("--with", "is not one of the two current operator keys")
 	}
 	path, keys, i := r.lay.OperatorKey(2-mine), &next.Operators, 1-mine
 	if node != "" {

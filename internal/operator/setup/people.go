@@ -43,7 +43,7 @@ func (r *Runner) people() error {
 		return r.writePeople(g, fresh)
 	}
 	if !reflect.DeepEqual(g, old) {
-		return conflict(r.lay.People(), "has other people than --people "+asked+": change them with dsvctl people set")
+		return conflict(r.lay.People(), "has other key custodians than --people "+asked+": change them with dsvctl people set")
 	}
 	return nil
 }
@@ -74,7 +74,7 @@ func (r *Runner) SetPeople(asked string) error {
 		return err
 	}
 	if reflect.DeepEqual(g, old) {
-		r.say("\nThese are the same people with the same keys. Whoever has lost a key needs a new name.")
+		r.say("\nThese are the same key custodians with the same keys. Whoever has lost a key needs a new name.")
 	}
 	for _, p := range old.People {
 		switch {
@@ -85,11 +85,11 @@ func (r *Runner) SetPeople(asked string) error {
 			r.say("\n%s is no longer one of them.", p.Name)
 		}
 	}
-	r.say("\nNow carry nodes/ID/%s to each node, beside its %s. Until then the earlier people open that node.",
+	r.say("\nNow carry nodes/ID/%s to each node, beside its %s. Until then the earlier key custodians unseal that node.",
 		peopleFile, configFile)
 	r.say("Through SSH, this does it: dsvctl install --dir %s --replace %s", ShellWord(r.Dir), peopleFile)
-	r.say("It is done when dsvctl status says HEALTHY and names these people: %s.", g)
-	r.say("Then let each person run dsvctl unseal FILE --check. Backups made before still open with the earlier keys.")
+	r.say("It is done when dsvctl status says HEALTHY and names these key custodians: %s.", g)
+	r.say("Then let each key custodian run dsvctl unseal FILE --check. Backups made before still open with the earlier keys.")
 	return nil
 }
 
@@ -136,7 +136,7 @@ func (r *Runner) person(name string, old people.Group) (people.Person, *people.K
 	if strings.HasSuffix(name, ".pub") {
 		one, err := people.ReadGroup(name)
 		if err == nil && len(one.People) > 1 {
-			err = fmt.Errorf("%s: it has %d public keys: give one file for each person", name, len(one.People))
+			err = fmt.Errorf("%s: it has %d public keys: give one file for each key custodian", name, len(one.People))
 		}
 		if err != nil {
 			return people.Person{}, nil, dsv.Invalid("--people", err.Error())
@@ -151,7 +151,7 @@ func (r *Runner) person(name string, old people.Group) (people.Person, *people.K
 		return key.Person(), nil, nil
 	}
 	if exists(path) && old.Need > 0 { // of somebody who was dismissed, perhaps, and has a copy
-		return people.Person{}, nil, conflict(path, "is there, but is not the key of one of the people: move it away, and "+name+" gets a new key. Older backups may need it")
+		return people.Person{}, nil, conflict(path, "is there, but is not the key of a key custodian: move it away, and "+name+" gets a new key. Older backups may need it")
 	}
 	key, err := people.NewKey(name)
 	if err != nil {
@@ -197,7 +197,7 @@ func (r *Runner) tellPeople() error {
 		return err
 	}
 	if g.Need == len(g.People) && g.Need > 0 {
-		r.say("\nWARNING all %d people are needed: if one of them loses the key, a power cut of everything loses every secret. Name one more.", g.Need)
+		r.say("\nWARNING all %d key custodians are needed: if one of them loses the key, a power cut of everything loses every secret. Name one more.", g.Need)
 	}
 	var here []string
 	for _, p := range g.People {
@@ -209,9 +209,9 @@ func (r *Runner) tellPeople() error {
 		}
 	}
 	if len(here) > 0 {
-		r.say("\nAfter a power cut of everything, any %d of these %d people open the cluster with dsvctl unseal. "+
+		r.say("\nAfter a power cut of everything, any %d of these %d key custodians unseal the cluster with dsvctl unseal. "+
 			"Without them every secret is lost then.", g.Need, len(g.People))
-		r.say("Give each person one file, to be kept like a password and on no machine of the cluster, "+
+		r.say("Give each key custodian one file, to be kept like a password and on no machine of the cluster, "+
 			"and delete it here:\n  %s", strings.Join(here, "\n  "))
 	}
 	return nil

@@ -50,7 +50,7 @@ func TestPeople(t *testing.T) {
 		t.Errorf("a second run:\n%s", again)
 	}
 	o.People = "2/3"
-	refuse(t, o, dsv.KindConflict, "other people")
+	refuse(t, o, dsv.KindConflict, "other key custodians")
 	for _, wrong := range []string{"3", "1/3", "4/3", "2/99", "2/alice,alice", "2/a b,c", "2/alice,nobody.pub", "x/3"} {
 		refuse(t, Options{Dir: filepath.Join(t.TempDir(), "x"), Topology: o.Topology, People: wrong, Offline: true}, dsv.KindInvalid, "")
 	}

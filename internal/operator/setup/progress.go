@@ -92,5 +92,5 @@ func (w *logWork) checkRecords(found *surveyed) error {
 func gone(why string) error {
 	return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeLogDiverged,
 		Detail: "the log of this cluster is gone, or a part of it: " + why + ". The nodes still have the secrets: " +
-			"do not start anew, stop no node and no keeper, and see docs/runbooks/log-lost.md"}
+			"do not start over, stop no node and no keeper, and see docs/runbooks/log-lost.md"}
 }

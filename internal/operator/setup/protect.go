@@ -218,7 +218,7 @@ func (r *Runner) checkRestoredProtection() error {
 	r.Topology.Protected = spellProtected(all) // They stay even if the node with the newest backup never starts.
 	if later := slices.DeleteFunc(all, conf.Protected.Covers); len(later) > 0 {
 		r.say("WARNING: the backups are older than the protection of %v. "+
-			"Gateways may have seen the values that come back there: replace them.", later)
+			"Nodes may have seen the values that come back there: replace them.", later)
 	}
 	return nil
 }

@@ -297,7 +297,7 @@ func (b *rebuild) run(ctx context.Context, key ed25519.PrivateKey, how Rebuildin
 
 // finishEarlierRun does what is left when an earlier run has completed a generation of the log.
 func (b *rebuild) finishEarlierRun(ctx context.Context, nodes []*reported, generation int, how Rebuilding) error {
-	b.say("log   it is made anew already")
+	b.say("log   it is rebuilt already")
 	if len(how.Keep) > 0 {
 		b.say("--keep-token changes nothing now: the run that made this log has chosen the tokens. " +
 			"Look through dsvctl token list")

@@ -105,7 +105,7 @@ func (b *rebuild) backupSnapshot(
 	holders := countHolders(nodes, conf, p)
 	if holders < k {
 		return nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf(
-			"%d owners of some secrets have told the state of their backup, and it takes %d: "+
+			"for some secrets only %d nodes have told the state of their backup, and it takes %d: "+
 				"start them, and unseal them, then run this again", holders, k))
 	}
 	deciding := b.decidingBackup(ctx, nodes, conf, p)

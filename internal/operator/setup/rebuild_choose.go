@@ -62,7 +62,7 @@ func (b *rebuild) chooseSnapshots(
 func (b *rebuild) errLogInUse(answered, followers []*reported) error {
 	_, conf, _ := newestChain(answered, b.clusterID()) // closedChain reports the errors of these two.
 	_, known, _ := b.dir.known()
-	advice := "If it is to be made anew all the same, add --close: see"
+	advice := "If it is to be rebuilt all the same, add --close: see"
 	switch {
 	case conf.Closed:
 		advice = "It is closed already: run dsvctl log rebuild --close or log move again. Before you use --newest, see"

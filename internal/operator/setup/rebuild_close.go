@@ -131,7 +131,7 @@ func (b *rebuild) closedChain(nodes []*reported, key ed25519.PrivateKey) ([]*met
 				"that the answering nodes lack. Start all nodes and run this again: see docs/runbooks/log-rebuild-refused.md")
 		}
 		if !knownConf.HasOperator(key) {
-			return nil, conf, dsv.Invalid("--with", "was replaced: use the other key of the operator. "+
+			return nil, conf, dsv.Invalid("--with", "was replaced: use the other operator key. "+
 				"If both were replaced, see docs/runbooks/log-rebuild-refused.md")
 		}
 		if !sameKeys(knownConf, conf) {

@@ -116,7 +116,7 @@ func (b *rebuild) checkNodes(ctx context.Context, nodes []*reported, generation 
 	silent := filter(nodes, func(n *reported) bool { return n.err != nil })
 	if len(silent) > 0 && generation == 0 {
 		b.say("%s  cannot be checked: see to it yourself that log.brokers in %s is %s there. "+
-			"Writes wait until %d owners follow the new log",
+			"Writes wait until %d nodes follow the new log",
 			ids(silent), configFile, strings.Join(b.dir.t.Log.Brokers, ","), b.quorum().W)
 	}
 	nodes = without(nodes, silent)

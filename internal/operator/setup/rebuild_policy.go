@@ -111,7 +111,7 @@ func (b *rebuild) policyDeletions(ctx context.Context, nodes []*reported, taken 
 		}
 		deletions = append(deletions, auth.Deletion(item.Type, item.ID))
 	}
-	b.say("All bindings are deleted, so nobody can log in. Make them anew with dsvctl access apply")
+	b.say("All bindings are deleted, so nobody can log in. Create them again with dsvctl access apply")
 	return deletions, nil
 }
 

@@ -47,7 +47,7 @@ func (r *Runner) checkBackups() error {
 	conf, _ := first.Config() // All backups have the same members, and so the same holders.
 	fewest := conf.Fewest(slices.Collect(maps.Keys(r.backups)))
 	if fewest < conf.Q.K {
-		return dsv.Invalid("BACKUP", fmt.Sprintf("names backups of only %d owners of some secrets, and it takes %d. "+
+		return dsv.Invalid("BACKUP", fmt.Sprintf("names backups of only %d nodes for some secrets, and it takes %d. "+
 			"A node that was added, or whose dsvctl member replace had not ended, owns none", fewest, conf.Q.K))
 	}
 	r.asOf = completeUntil(r.Restore, conf)
@@ -134,11 +134,11 @@ func (r *Runner) tellRestore() error {
 	r.say("   ALL OLD TOKENS ARE REVOKED for good, and programs get 401, unless you add --keep-token ID,ID. " +
 		"The command makes two new tokens.")
 	if len(r.Topology.Protected) > 0 {
-		r.say("   Keep no end-to-end token that a gateway has seen: status will not warn of it any more.")
+		r.say("   Keep no end-to-end token that a node has seen: status will not warn of it any more.")
 	}
 	r.say("   The backups are of log %d. If the log was moved or rebuilt since, first write the number at the end of its "+
 		"last topics into %s, so that no number is used twice.", r.Restore[0].Generation, ShellWord(r.lay.used()))
-	r.say("4. Give the people the NEW keys below. From step 2 on, their old keys open only the old backups.")
+	r.say("4. Give the key custodians the NEW keys below. From step 2 on, their old keys open only the old backups.")
 	r.tellPractice()
 	if r.Practice {
 		notes = fmt.Appendln(notes, practiceNote)

@@ -62,7 +62,7 @@ func (w *logWork) tokens(ctx context.Context, l *commitlog.Log, found *surveyed,
 			return err
 		}
 		if w.Operator == nil {
-			return conflict(filepath.Base(Layout{}.OperatorKey(1)), "of this cluster signs the first tokens, and is not in the directory: put it or the other key of the operator back, and run this again")
+			return conflict(filepath.Base(Layout{}.OperatorKey(1)), "of this cluster signs the first tokens, and is not in the directory: put it or the other operator key back, and run this again")
 		}
 		auth.SignAs(auth.Operator, w.Operator, config.ID(), s)
 		if err := appendSetting(ctx, l, s); err != nil {

@@ -200,7 +200,7 @@ func TestAdviceOnKeepers(t *testing.T) {
 		o.self.KeyAtRisk = true
 		expect(t, o.findings(c.Token), "no spare keeper holds a share of the root keys of n1, n3", "n2 needs the key custodians")
 		o.missingKeepers = 1
-		expect(t, o.findings(c.Token), "too few keepers hold a share of the root keys of n1, n2", "people for n3")
+		expect(t, o.findings(c.Token), "too few keepers hold a share of the root keys of n1, n2", "custodians for n3")
 	})
 }
 

@@ -161,7 +161,7 @@ func (h Holder) checkOps(ctx context.Context, p *meta.Prepare, maxValue int) err
 		size += int(op.GetPaddedSize())
 		switch {
 		case op.GetKind() == metapb.OpKind_SET_MOUNT:
-			return dsv.Invalid("kind", "changes a mount, which needs a gateway")
+			return dsv.Invalid("kind", "changes a mount, which is not possible in end-to-end mode")
 		case int(op.GetPaddedSize()) > shard.PaddedSize(maxValue):
 			return request.ValueTooLarge(maxValue)
 		case size > maxPadded:
@@ -232,7 +232,7 @@ func (h Holder) verifyCommit(q direct.Commit, p *meta.Prepare) (*metapb.Commit, 
 			return commit, nil
 		}
 	}
-	return nil, dsv.E(dsv.KindUnavailable, dsv.CodeWriteQuorum, "too few acknowledgements are signed by the holders' stores")
+	return nil, dsv.E(dsv.KindUnavailable, dsv.CodeWriteQuorum, "too few acknowledgements are signed by the nodes' stores")
 }
 
 func (h Holder) recordCommit(p *meta.Prepare, v direct.Verdict) {

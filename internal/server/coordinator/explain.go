@@ -50,7 +50,7 @@ func (a *AccessAdmin) Explain(_ context.Context, s *Session, path dsv.Path, who 
 	rights := auth.Explain(s.Caller, path)
 	narrows := func(l auth.Link) bool { return !l.Keeps.IsZero() }
 	if chain := s.Signer.Chain; chain != nil && slices.ContainsFunc(chain.Links, narrows) {
-		rights.Notes = append(rights.Notes, "this child token has only some of its parent's roles or verbs")
+		rights.Notes = append(rights.Notes, "this child token has only some of its parent's roles or rights")
 	}
 	return a.withProtection(rights, path), nil
 }

@@ -286,7 +286,7 @@ func (r *quorumRead) tooFew(have int) error {
 		Kind:       dsv.KindUnavailable,
 		Code:       dsv.CodeNotEnoughShards,
 		Path:       r.q.path.String(),
-		Detail:     "too few holders answered with a good shard",
+		Detail:     "too few nodes answered with a good shard",
 		Have:       have,
 		Need:       r.k,
 		RetryAfter: time.Second,

@@ -49,7 +49,7 @@ func (c *Coordinator) explainSigner(signer *auth.Signer) string {
 	case chain != nil && chain.Pass != nil && c.cfg.Logins.IsGenuine(signer, nil):
 		return "the login was revoked, or its issuer, binding or role has changed: log in again"
 	case chain != nil && chain.Pass != nil:
-		return "too few of the nodes that signed this login are still members, or it is not genuine: log in again"
+		return "too few of the nodes that signed this login are still in the cluster, or it is not genuine: log in again"
 	}
 	root, _ := replica.Read(c.rep, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, signer.ID) })
 	switch {

@@ -19,7 +19,7 @@ func init() {
 		StartStalled)
 	advise("Start the keepers that are down. If all run and the node stays sealed, let the key custodians run dsvctl unseal.",
 		RootKeyMissing)
-	advise("Give the node its member.key from the cluster's directory.", MemberKeyMismatch)
+	advise("Give the node its member.key from the cluster directory.", MemberKeyMismatch)
 	advise("Check that the data disk is mounted, before you change anything else.", EmptyDisk)
 	advise("Run dsvctl member add or dsvctl member replace.", NotMember)
 	advise("Disable the node's service.", MemberRemoved)

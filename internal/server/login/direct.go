@@ -89,7 +89,7 @@ func (d Direct) Endorse(ctx context.Context, q direct.Login) (signature []byte, 
 		return nil, l, direct.ErrMalformed
 	}
 	if !bytes.Equal(pass.Key[:], d.key) {
-		return nil, l, refusal(dsv.ReasonSignature, "the pass has another key than this connection")
+		return nil, l, refusal(dsv.ReasonSignature, "the login token has another key than this connection")
 	}
 	if err := peer.AwaitSettings(ctx, d.s.rep, pass.Settings); err != nil {
 		return nil, l, err

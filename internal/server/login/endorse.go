@@ -65,7 +65,7 @@ func (s *Service) termsOf(settings *auth.TokenSet, pass *auth.Pass) (auth.Terms,
 		return terms, errTermsChanged
 	}
 	if err := terms.CheckTogether(s.rep.Config().Level); err != nil {
-		return terms, refusal(dsv.ReasonAmbiguous, "the bindings of the pass cannot add up: %v", err)
+		return terms, refusal(dsv.ReasonAmbiguous, "the bindings of the login token cannot add up: %v", err)
 	}
 	return terms, nil
 }
@@ -80,9 +80,9 @@ func checkPass(policy *auth.Policy, pass *auth.Pass, terms auth.Terms, t *jwt.To
 		case len(v.faults) > 0:
 			return dsv.LoginRefused(v.faults[0], v.faults[1:]...)
 		case v.name != pass.Name:
-			return refusal(dsv.ReasonClaim, "the pass has another name than the JWT")
+			return refusal(dsv.ReasonClaim, "the login token has another name than the JWT")
 		case !slices.Equal(v.values, admission.Values):
-			return refusal(dsv.ReasonClaim, "the pass fills a variable otherwise than the JWT")
+			return refusal(dsv.ReasonClaim, "the login token and the JWT fill a variable differently")
 		}
 	}
 	life := terms.Lifetime()
@@ -93,9 +93,9 @@ func checkPass(policy *auth.Policy, pass *auth.Pass, terms auth.Terms, t *jwt.To
 	}
 	switch {
 	case pass.EndMicros > latest.Add(life.TTL).UnixMicro(), !life.Admits(pass.Lease, latest):
-		return refusal(dsv.ReasonNotYetValid, "the pass lasts longer than its binding allows: compare the clocks of %s", clocks)
+		return refusal(dsv.ReasonNotYetValid, "the login token lasts longer than its binding allows: compare the clocks of %s", clocks)
 	case pass.EndMicros <= now.UnixMicro():
-		return refusal(dsv.ReasonExpired, "the pass has ended already: compare the clocks of %s", clocks)
+		return refusal(dsv.ReasonExpired, "the login token has ended already: compare the clocks of %s", clocks)
 	}
 	return checkLogout(policy, terms.Issuer, pass.Name, t, now)
 }

@@ -16,7 +16,7 @@ import (
 func checkMode(issuer *auth.Issuer, t *jwt.Token, endToEnd bool) error {
 	switch {
 	case issuer.EndToEnd && !endToEnd:
-		return refusal(dsv.ReasonIssuer, "the issuer %s is end-to-end, so no gateway serves its logins: "+
+		return refusal(dsv.ReasonIssuer, "the issuer %s is end-to-end, so its logins work only in that mode: "+
 			"use dsvctl or the Go client with the cluster's fingerprint", issuer.Name)
 	case !issuer.EndToEnd && endToEnd:
 		return refusal(dsv.ReasonIssuer, "the issuer %s is an ordinary one: log in without the fingerprint, "+

@@ -67,7 +67,7 @@ func askAll[T any](
 // missed returns the error for too few results, with the causes at the first few members.
 func (q quorum) missed(have int, failures map[dsv.NodeID]error) error {
 	const maxCauses = 4
-	e := unavailable("only %d of the %d members that are needed could %s", have, q.need, q.verb)
+	e := unavailable("only %d of the %d nodes that are needed could %s", have, q.need, q.verb)
 	e.Have = have
 	e.Need = q.need
 	for i, member := range slices.Sorted(maps.Keys(failures)) {

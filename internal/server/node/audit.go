@@ -85,9 +85,9 @@ func auditDropping(s audit.Status) *health.Finding {
 func auditUncopied(s audit.Status) *health.Finding {
 	switch {
 	case s.Copying:
-		return health.AuditUncopied.Newf("has %d audit records that no other member has yet", s.Uncopied)
+		return health.AuditUncopied.Newf("has %d audit records that no other node has yet", s.Uncopied)
 	case s.Refused:
-		return health.AuditUncopied.Newf("has %d audit records of which no other member takes a copy", s.Uncopied)
+		return health.AuditUncopied.Newf("has %d audit records of which no other node takes a copy", s.Uncopied)
 	}
 	return nil
 }

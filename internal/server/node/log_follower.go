@@ -223,7 +223,7 @@ func (f *logFollower) watchTopics(ctx context.Context, l *commitlog.Log) {
 
 // errLogGone returns the cause of the alarm about topics that the node no longer reads.
 func errLogGone(topics string) error {
-	return fmt.Errorf("the log is gone, because these topics were deleted, made anew or closed: %s. "+
+	return fmt.Errorf("the log is gone, because these topics were deleted, recreated or closed: %s. "+
 		"Writes need a new log (dsvctl log rebuild)", topics)
 }
 

@@ -67,16 +67,16 @@ func (f *logFollower) watchGenerations(ctx context.Context, o *opened, current s
 		switch {
 		case found && errors.Is(err, recovery.ErrNoState):
 			alarm = health.NewLogUnfollowed.Newf(
-				"the log was made anew, and this node cannot follow it (%w): run dsvctl log rebuild again", err)
+				"the log was rebuilt, and this node cannot follow it (%w): run dsvctl log rebuild again", err)
 		case ctx.Err() != nil:
 		case found && err != nil, gone && !listed, refused:
 			alarm = health.NewLogUnfollowed.Newf(
-				"this node looks for a log that was made anew, and cannot read it: %w", err)
+				"this node looks for a rebuilt log, and cannot read it: %w", err)
 		case err != nil:
 			continue
 		case found && obstacle != nil:
 			alarm = health.NewLogUnfollowed.Newf(
-				"the log was made anew, or trimmed past what this node has, and this node %w", obstacle)
+				"the log was rebuilt, or trimmed past what this node has, and this node %w", obstacle)
 		case found:
 			node.fail(errNewLog)
 		}

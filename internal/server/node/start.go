@@ -89,7 +89,7 @@ func rootKeyMissing(reason string, people int) *health.Finding {
 	case 0:
 		return health.RootKeyMissing.Newf("%s", reason)
 	case 1:
-		return health.RootKeyMissing.Newf("needs 1 more person to run dsvctl unseal").WithNext(unseal)
+		return health.RootKeyMissing.Newf("needs 1 more key custodian to run dsvctl unseal").WithNext(unseal)
 	}
-	return health.RootKeyMissing.Newf("needs %d more people to run dsvctl unseal", people).WithNext(unseal)
+	return health.RootKeyMissing.Newf("needs %d more key custodians to run dsvctl unseal", people).WithNext(unseal)
 }

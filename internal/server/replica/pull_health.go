@@ -15,9 +15,9 @@ const answerCountsFor = 3 * time.Second
 
 // Why a node that does not read Kafka cannot keep up through its peers.
 var (
-	errTooFewVoters = errors.New("too few other holders read Kafka and send it their records")
-	errEvicted      = errors.New("the other holders no longer have the records that it lacks in memory")
-	errPullsLag     = errors.New("the records of the other holders come too slowly, or differ")
+	errTooFewVoters = errors.New("too few other nodes read Kafka and send it their records")
+	errEvicted      = errors.New("the other nodes no longer have the records that it lacks in memory")
+	errPullsLag     = errors.New("the records of the other nodes come too slowly, or differ")
 )
 
 // errThroughPeers is the cause of health.LogThroughPeers.

@@ -38,12 +38,12 @@ func (r *report) addBackups(answers map[dsv.NodeID]*wire.Info) {
 			b.Restorable.UTC().Format(time.RFC3339), b.Unprotected)
 		r.add(lacks.WithNext("Run all backup jobs now."))
 	case known && time.Since(b.Restorable) > b.MaxAge:
-		r.add(health.BackupOld.Newf("the newest set of backups that can be restored is from %s, and backup.max_age is %v",
+		r.add(health.BackupOld.Newf("the newest complete set of backups is from %s, and backup.max_age is %v",
 			b.Restorable.UTC().Format(time.RFC3339), b.MaxAge))
 	case !known && time.Since(r.started) > b.MaxAge:
-		r.add(health.BackupOld.Newf("no set of backups that can be restored is known: it takes %d nodes", r.st.K))
+		r.add(health.BackupOld.Newf("too few backups are known to restore the cluster: that needs backups of %d nodes", r.st.K))
 	case b.NoSet:
-		noSet := health.BackupOld.Newf("the newest backups are no set: a restore may lose secrets that were moved or trimmed between them")
+		noSet := health.BackupOld.Newf("the newest backups do not fit together: a restore may lose secrets that were moved or trimmed between them")
 		r.add(noSet.WithNext("Run all backup jobs again, at the same time. During an upgrade, first upgrade their nodes."))
 	}
 }

@@ -29,7 +29,7 @@ func (r *report) setMustRun(brokers brokerMap) {
 		reasons = append(reasons, m.MustRun...) // These are what the member says of itself.
 		if m.KeyAtRisk {
 			atRisk := health.RootKeyAtRisk.Newf(
-				"too few keepers hold a share of its root key: it might not start again without people")
+				"too few keepers hold a share of its root key: it might not start again without the key custodians")
 			reasons = append(reasons, atRisk.Cause.Error())
 		}
 		m.MustRun = append(reasons, hazards...)
@@ -76,7 +76,7 @@ func (r *report) neededForQuorum(node dsv.NodeID, unfit map[dsv.NodeID]*health.F
 	}
 	if len(reasons) == 0 {
 		// The status lists this nowhere else, so the message names its page.
-		return []string{health.NoSpareHolder.Newf("writes need %d of %d holders", r.st.W, r.st.N).Error()}
+		return []string{health.NoSpareHolder.Newf("writes need %d of %d nodes", r.st.W, r.st.N).Error()}
 	}
 	return causes(reasons)
 }

@@ -26,7 +26,7 @@ var outages = map[commitlog.Cause]struct{ text, next string }{
 	commitlog.BrokerUnnamed: {"the host name does not resolve in ",
 		"Add the broker's host to DNS."},
 	commitlog.BrokerTLS: {"the TLS handshake with Kafka fails at ",
-		"Check the certificates of the broker and of this node, and their authorities."},
+		"Check the certificates of the broker and of this node, and their CAs."},
 	commitlog.WithholdsRecords: {"Kafka answers, but has not delivered records that other nodes have read",
 		"Check that the node reaches the current leaders in Kafka."},
 }

@@ -32,8 +32,8 @@ var (
 	sealSilent   = seal{", or still starting, with an earlier version of DSV that does not tell which",
 		"%s are sealed, or still starting, with an earlier version of DSV that does not tell which", health.MemberSealed,
 		"Run dsvctl status --addr with the address of that node: it shows the progress, or that its version is too old."}
-	sealTooOld = seal{", since its version of DSV is too old for the level in force",
-		"%s are sealed, since their versions of DSV are too old for the level in force", health.VersionTooOld, ""}
+	sealTooOld = seal{", since its version of DSV is too old for the cluster's format level",
+		"%s are sealed, since their versions of DSV are too old for the cluster's format level", health.VersionTooOld, ""}
 	sealStuck = seal{", and cannot finish its start for now",
 		"%s are sealed, and cannot finish their starts for now", health.MemberSealed, askSealed}
 )

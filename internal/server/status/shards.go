@@ -57,7 +57,7 @@ func (r *report) unreadable() *health.Finding {
 		return nil
 	}
 	counts := lists.Map(lacking, func(m dsv.MemberStatus) string { return fmt.Sprintf("%d on %s", m.Unreadable, m.Node) })
-	text := fmt.Sprintf("some versions cannot be read: too few holders have good shards (%s)", strings.Join(counts, ", "))
+	text := fmt.Sprintf("some versions cannot be read: too few nodes have good shards (%s)", strings.Join(counts, ", "))
 	next := adviceOnUnreadable
 	if !r.allAnswer() {
 		text += ". Start the nodes that are off, and keep all disks"

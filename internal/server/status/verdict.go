@@ -75,7 +75,7 @@ func (r *report) keyAtRisk(m dsv.MemberStatus) *health.Finding {
 			"too few keepers hold a share of its root key. dsvctl status --addr https://%s shows which", m.Node, m.Addr).
 			About(string(m.Node), "too few keepers hold a share of the root keys of %s: a restart needs the key custodians")
 	}
-	return health.RootKeyAtRisk.Newf("one restart from needing people for %s: "+
+	return health.RootKeyAtRisk.Newf("one restart from needing the key custodians for %s: "+
 		"no spare keeper holds a share of its root key. dsvctl status --addr https://%s shows which", m.Node, m.Addr).
 		About(string(m.Node), "no spare keeper holds a share of the root keys of %s")
 }
@@ -86,7 +86,7 @@ func (r *report) plural(m dsv.MemberStatus, kind *health.Kind) string {
 	case kind == health.MemberSealed:
 		return r.sealOf(m).plural
 	case kind == health.MemberStalled && r.tooOld(m):
-		return "%s take no writes: their versions of DSV are too old for the level in force"
+		return "%s take no writes: their versions of DSV are too old for the cluster's format level"
 	}
 	return plurals[kind]
 }
@@ -180,7 +180,7 @@ func (r *report) disagreements() []*health.Finding {
 	var found []*health.Finding
 	if len(custodians) > 1 || custodians[dsv.Nobody] != nil {
 		found = append(found, health.CustodiansDiffer.Newf("after a power cut, "+
-			"one group of people could not open all nodes (%s): "+
+			"one group of key custodians could not unseal all nodes (%s): "+
 			"give each node the same people.pub, and name it in keys.people", custodians))
 	}
 	if len(keepers) > 1 {
@@ -188,7 +188,7 @@ func (r *report) disagreements() []*health.Finding {
 			"stop none of them before dsvctl keepers reshare has reached all nodes", keepers))
 	}
 	if len(authorities) > 1 {
-		found = append(found, health.AuthoritiesDiffer.Newf("nodes and keepers trust different authorities (%s): "+
+		found = append(found, health.AuthoritiesDiffer.Newf("nodes and keepers trust different CAs (%s): "+
 			"carry the newest ca.crt to each; one that was dropped counts until then", authorities))
 	}
 	return found
@@ -229,7 +229,7 @@ func (r *report) upgradeFindings() []*health.Finding {
 	}
 	if level > r.st.Level {
 		found = append(found, health.LevelBehind.Newf("all nodes understand records of level %d, "+
-			"and level %d is in force: once no node has to go back to an older version, run dsvctl log upgrade",
+			"and the cluster uses level %d: once no node has to go back to an older version, run dsvctl log upgrade",
 			level, r.st.Level))
 	}
 	return found
@@ -240,7 +240,7 @@ func (r *report) quorumFindings() []*health.Finding {
 	var found []*health.Finding
 	writable := r.fewest(r.takesWrites)
 	if writable < r.st.W {
-		found = append(found, health.NoWriteQuorum.Newf("of some secrets only %d holders answer and are fit for writes, "+
+		found = append(found, health.NoWriteQuorum.Newf("for some secrets only %d nodes answer and can take writes, "+
 			"and writes need %d. Some writes may succeed all the same", writable, r.st.W))
 	}
 	if !r.logWorks() {
@@ -248,7 +248,7 @@ func (r *report) quorumFindings() []*health.Finding {
 	}
 	if r.st.Margin < 0 {
 		found = append(found, health.NoReadQuorum.Newf(
-			"of some secrets only %d holders answer with a shard and reads need %d", r.st.Margin+r.st.K, r.st.K))
+			"for some secrets only %d nodes answer with a shard and reads need %d", r.st.Margin+r.st.K, r.st.K))
 	}
 	if r.allAnswer() {
 		for i, f := range found {

@@ -64,7 +64,7 @@ func (r *Runner) Run(ctx context.Context, req *Request) (Result, error) {
 		}
 		if try > 0 {
 			return res, &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, Phase: dsv.PhaseOrdering,
-				Detail: "this node or some holders are behind in reading the log, and dsvctl status names them; nothing took effect", RetryAfter: time.Second}
+				Detail: "this node or others are behind in reading the log, and dsvctl status names them; nothing took effect", RetryAfter: time.Second}
 		}
 		if err := r.catchUp(ctx, req.NS, err); err != nil {
 			return res, err

@@ -110,7 +110,7 @@ func FromEnv(c Config) (*Client, error) {
 		text, _ := textfile.Read(file)
 		trust.RootCAs = x509.NewCertPool()
 		if file == c.OwnCA && !ours(family+"ADDR") {
-			c.Note("note: %sCACERT names the authority of DSV, as dsvnode dev exports it: unset it if Vault has another", family)
+			c.Note("note: %sCACERT names the CA of DSV, as dsvnode dev exports it: unset it if Vault has another", family)
 		}
 		if !trust.RootCAs.AppendCertsFromPEM(textfile.PEM(text)) {
 			return nil, dsv.Invalid("", family+"CACERT names no file with a certificate")

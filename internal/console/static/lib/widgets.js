@@ -32,9 +32,9 @@ export const needs = (verb) =>
     ? h(
         "p",
         { class: "muted" },
-        "This needs a gateway, and this console is end-to-end. Run dsvctl ui with an ordinary context.",
+        "This is not available in end-to-end mode. Run dsvctl ui with an ordinary context.",
       )
-    : h("p", { class: "muted" }, "This needs the verb ", h("code", {}, verb), ", which you do not have here.");
+    : h("p", { class: "muted" }, "This needs the ", h("code", {}, verb), " right, which you do not have here.");
 
 /** @param {Content} text @param {string} page @param {Query} query @param {string} [classes] */
 export const link = (text, page, query = {}, classes) => h("a", { href: address(page, query), class: classes }, text);

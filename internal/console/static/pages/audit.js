@@ -140,6 +140,6 @@ export function coverageNotice({ gaps, silent, damaged, reads_complete, reads_co
   const lacking = [...(silent ?? []), ...(damaged ?? [])];
   const missing = gaps?.map(gapText) ?? lacking.map((node) => `Records of ${node} are not available.`);
   const readsComplete = reads_complete ?? reads_complete_since;
-  const reads = readsComplete ? "The other holders still show each read." : "Reads may be missing too.";
+  const reads = readsComplete ? "The other nodes still show each read." : "Reads may be missing too.";
   return missing.length > 0 && notice("warn", [...missing, reads].join(" "));
 }

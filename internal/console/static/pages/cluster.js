@@ -170,8 +170,8 @@ function backupTable({ backup, members, k }) {
   const backedUp = members.filter((m) => m.last_backup);
   return [
     backup?.restorable
-      ? h("p", {}, "The newest set that can be restored: ", when(backup.restorable))
-      : muted(`No set that can be restored is known. It takes backups of ${k} nodes.`),
+      ? h("p", {}, "The newest complete set: ", when(backup.restorable))
+      : muted(`Too few backups are known to restore the cluster. That needs backups of ${k} nodes.`),
     backedUp.length > 0 &&
       table(["Node", "Newest backup"], backedUp, (m) => [m.node, m.last_backup && when(m.last_backup)], Infinity),
     command("dsvctl backup NODE --out DIR --cluster cluster.yaml"),

@@ -85,7 +85,7 @@ async function explanation(path, who, signal) {
       ["May", rights.verbs.join(", ") || "nothing"],
     ]),
     rights.rules.length > 0 &&
-      table(["Rule", "Verbs", "Effect"], rights.rules, (rule) => [
+      table(["Rule", "Rights", "Effect"], rights.rules, (rule) => [
         ruleCell(rule),
         rule.verbs.join(", "),
         rule.effect === "allows"
@@ -105,7 +105,7 @@ async function who(path, signal) {
   /** @type {Rights[]} */
   const all = (await Array.fromAsync(pages("/v1/access/who", path, signal))).flatMap((page) => page.rights);
   all.sort((a, b) => a.kind.localeCompare(b.kind) || a.name.localeCompare(b.name));
-  return table(["Who", "Verbs", "By rule", ""], all, (rights) => [
+  return table(["Who", "Rights", "By rule", ""], all, (rights) => [
     callerCell(rights),
     rights.verbs.join(", "),
     div(

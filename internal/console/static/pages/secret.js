@@ -63,7 +63,7 @@ export function secretPage({ query: { namespace = "", key = "" }, signal }) {
       ),
       div(
         "columns",
-        card("Holders", history ? deferred(() => holders(path, signal)) : needs("history")),
+        card("Shards", history ? deferred(() => holders(path, signal)) : needs("history")),
         card("Readers", may("audit", namespace, key) ? currentReaders(path, signal) : needs("audit")),
       ),
       rightsCards(path, signal),

@@ -248,7 +248,7 @@ func TestMoreNodesThanHolders(t *testing.T) {
 		s.checks(files, 2, 0)
 		s.gives(files[:3], names[0], 0, "zero")
 		s.gives(files[1:], names[1], 0, "one")
-		s.refuses(files[:3], names[1], 0, dsv.KindUnavailable, "3 of its holders n2, n3, n4, n5, n6, and the set has 2")
+		s.refuses(files[:3], names[1], 0, dsv.KindUnavailable, "3 of its nodes n2, n3, n4, n5, n6, and the set has 2")
 		s.checks(files[:3], 1, 1, "lost: a restore refuses partition 1", "lost: version 1 of "+names[1])
 
 		// A node that holds no shard of a secret still knows of its newer version.

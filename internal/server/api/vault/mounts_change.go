@@ -137,7 +137,7 @@ func (c *call) isVersion2Already() bool {
 func (c *call) doneUnrecorded(change dsv.MountChange) error {
 	if change != (dsv.MountChange{Version: 2}) {
 		c.warn("The mount works, but its description and lease times are not stored. " +
-			"That takes records of level 6, and the verbs read, list, create, update and destroy on all of it.")
+			"That takes records of level 6, and the read, list, create, update and destroy rights on all of it.")
 	}
 	return c.done()
 }
