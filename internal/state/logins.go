@@ -10,7 +10,7 @@ const (
 	RevocationRows = "rjr"
 )
 
-// ExposureKey holds that this node has seen an end-to-end credential, which a hash identifies.
+// ExposureKey holds that a gateway has seen an end-to-end credential, which a hash identifies.
 func ExposureKey(id [32]byte) []byte { return append([]byte(ExposureRows), id[:]...) }
 
 // IssuerKeysKey holds the key set that this node last fetched from a source, which a hash identifies.

@@ -2337,6 +2337,8 @@ type NoteList struct {
 	Accessors     [][]byte               `protobuf:"bytes,1,rep,name=accessors,proto3" json:"accessors,omitempty"` // in an answer: of revoked tokens that were never renewed
 	Next          *NoteCursor            `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
 	Renewed       []*Renewed             `protobuf:"bytes,3,rep,name=renewed,proto3" json:"renewed,omitempty"`
+	Exposures     [][]byte               `protobuf:"bytes,4,rep,name=exposures,proto3" json:"exposures,omitempty"` // in an answer: the rows about end-to-end credentials that a gateway has seen
+	Settings      uint64                 `protobuf:"varint,5,opt,name=settings,proto3" json:"settings,omitempty"`  // in an answer: the sender's revision
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2390,6 +2392,20 @@ func (x *NoteList) GetRenewed() []*Renewed {
 		return x.Renewed
 	}
 	return nil
+}
+
+func (x *NoteList) GetExposures() [][]byte {
+	if x != nil {
+		return x.Exposures
+	}
+	return nil
+}
+
+func (x *NoteList) GetSettings() uint64 {
+	if x != nil {
+		return x.Settings
+	}
+	return 0
 }
 
 // Renewed names the notes of a token that was renewed.
@@ -3212,11 +3228,13 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"NoteCursor\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\x04R\aprocess\x12\x16\n" +
-	"\x06number\x18\x02 \x01(\x04R\x06number\"\x85\x01\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\"\xbf\x01\n" +
 	"\bNoteList\x12\x1c\n" +
 	"\taccessors\x18\x01 \x03(\fR\taccessors\x12+\n" +
 	"\x04next\x18\x02 \x01(\v2\x17.dsv.wire.v1.NoteCursorR\x04next\x12.\n" +
-	"\arenewed\x18\x03 \x03(\v2\x14.dsv.wire.v1.RenewedR\arenewed\"V\n" +
+	"\arenewed\x18\x03 \x03(\v2\x14.dsv.wire.v1.RenewedR\arenewed\x12\x1c\n" +
+	"\texposures\x18\x04 \x03(\fR\texposures\x12\x1a\n" +
+	"\bsettings\x18\x05 \x01(\x04R\bsettings\"V\n" +
 	"\aRenewed\x12\x1a\n" +
 	"\baccessor\x18\x01 \x01(\fR\baccessor\x12\x15\n" +
 	"\x06end_us\x18\x02 \x01(\x03R\x05endUs\x12\x18\n" +

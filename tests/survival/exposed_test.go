@@ -7,23 +7,10 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-const (
-	exposureRunbook   = "runbooks/credential-exposed.md"
-	exposureForgotten = "A new store or a restore forgets the warning"
-)
-
-// The audit log keeps the request that the gateway has refused.
-var exposureGoesWithTheStore = loss{
-	page: exposureRunbook, admits: exposureForgotten, told: string(dsv.CodeAdministration),
-	ask: func(c *cell) string {
-		out, _ := c.Ctl(c.ctx, "audit", "list", "--caller", "token:"+c.memo).CombinedOutput()
-		return string(out)
-	},
-}
-
 var exposureIsInNoBackup = loss{
-	page: exposureRunbook, admits: exposureForgotten, told: "Keep no end-to-end token that a gateway has seen",
-	ask: func(c *cell) string { return c.InitOutput() },
+	page: "runbooks/credential-exposed.md", admits: "A restore forgets the warning",
+	told: "Keep no end-to-end token that a gateway has seen",
+	ask:  func(c *cell) string { return c.InitOutput() },
 }
 
 var exposedLines = []line{{
@@ -53,8 +40,5 @@ var exposedLines = []line{{
 		r.note("status warns", slices.ContainsFunc(status.Findings, warns), err)
 	},
 	shows: []string{"status warns: true"},
-	lost: map[*event]loss{
-		newDisks: exposureGoesWithTheStore, newMembers: exposureGoesWithTheStore, storeMove: exposureGoesWithTheStore,
-		restore: exposureIsInNoBackup,
-	},
+	lost:  map[*event]loss{restore: exposureIsInNoBackup},
 }}

@@ -49,6 +49,15 @@ func TestAnExposedTokenIsAFindingUntilItEnds(t *testing.T) {
 		n.Ready()
 		want("after a restart", "token revoke "+id, "--accessor "+chain.Accessor().String())
 
+		c.Hear(3)
+		for _, each := range c.Nodes {
+			each.Wipe()
+			each.Start()
+			each.Ready()
+			c.Hear(3)
+		}
+		want("after new disks for all", string(n.ID)+" has seen", "token revoke "+id)
+
 		time.Sleep(time.Minute)
 		want("after the child's end", "token revoke "+id)
 		c.RevokeToken(id)

@@ -156,7 +156,7 @@ var (
 	AuditDropping = define("audit-dropping", Warning, "runbooks/audit-dropping", noEffect)
 	// IssuerKeys means that the node could not get the keys of an issuer at its last try.
 	IssuerKeys = define("issuer-keys", Warning, "runbooks/issuer-keys", noEffect)
-	// CredentialExposed means that an end-to-end token or JWT was sent to the node, and still counts.
+	// CredentialExposed means that an end-to-end token or JWT was sent to a gateway, and still counts.
 	CredentialExposed = define("credential-exposed", Warning, "runbooks/credential-exposed", noEffect)
 	// BadgerUnpatched means that the program was built without the patch for Badger.
 	BadgerUnpatched = define("badger-unpatched", Warning, "runbooks/badger-unpatched", noEffect)

@@ -10,18 +10,26 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unicode"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/wire"
 )
 
 // maxExposures is the number of rows from which only static tokens get another. Callers can make any number of the
-// other credentials.
+// other credentials. Copies are counted apart, so that no member can crowd out what this node sees itself.
 const maxExposures = 256
 
-// exposure is an end-to-end credential that was sent to this node as a gateway. It holds nothing secret, and has one
+// maxExposureRow bounds the bytes of a row that another member offers.
+const maxExposureRow = 16 << 10
+
+// exposure is an end-to-end credential that was sent to a gateway. It holds nothing secret, and has one
 // of Token, Chain and Issuer.
 type exposure struct {
 	Name   string `json:"name"`             // of the caller
@@ -29,8 +37,10 @@ type exposure struct {
 	Chain  []byte `json:"chain,omitempty"`  // of a pass or a child
 	Issuer string `json:"issuer,omitempty"` // of a JWT
 
-	SeenMicros int64 `json:"seen_us"`
-	EndMicros  int64 `json:"end_us,omitempty"` // 0 = never
+	Node       dsv.NodeID `json:"node"`             // one gateway that has seen it
+	Copied     bool       `json:"copied,omitempty"` // from another member
+	SeenMicros int64      `json:"seen_us"`
+	EndMicros  int64      `json:"end_us,omitempty"` // 0 = never
 
 	chain *auth.Chain
 }
@@ -46,7 +56,33 @@ func (e exposure) remedy() string {
 	return "dsvctl token revoke " + e.Token
 }
 
-func (e exposure) key() []byte { return state.ExposureKey(sha256.Sum256([]byte(e.remedy()))) }
+func (e exposure) id() [sha256.Size]byte { return sha256.Sum256([]byte(e.remedy())) }
+
+func (e exposure) key() []byte { return state.ExposureKey(e.id()) }
+
+func (e exposure) row() store.Row {
+	value, _ := json.Marshal(e) // Plain fields always encode.
+	return store.Row{Key: e.key(), Value: value}
+}
+
+func (e exposure) outlasts(other exposure) bool {
+	return other.EndMicros != 0 && (e.EndMicros == 0 || e.EndMicros > other.EndMicros)
+}
+
+// isWellFormed reports whether an exposure names one credential, in words that a status can show.
+func (e exposure) isWellFormed() bool {
+	_, err := dsv.ParseNodeID(string(e.Node))
+	named := lists.Count([]string{e.Token, string(e.Chain), e.Issuer}, func(s string) bool { return s != "" })
+	return err == nil && named == 1 && !strings.ContainsFunc(e.remedy(), unicode.IsControl)
+}
+
+func parseExposure(row []byte) (e exposure, err error) {
+	err = json.Unmarshal(row, &e)
+	if err == nil && e.Chain != nil {
+		e.chain, err = auth.ParseChain(e.Chain)
+	}
+	return e, err
+}
 
 // exposures mirrors the rows of the store.
 type exposures struct {
@@ -54,19 +90,21 @@ type exposures struct {
 	byKey   sync.Map
 }
 
-func (x *exposures) load(tx store.Txn) error {
+func (s *Service) loadExposures(tx store.Txn) error {
 	return store.Scan(tx, []byte(state.ExposureRows), func(row store.Row) error {
-		var e exposure
-		err := json.Unmarshal(row.Value, &e)
-		if err == nil && e.Chain != nil {
-			e.chain, err = auth.ParseChain(e.Chain)
-		}
+		e, err := parseExposure(row.Value)
 		if err != nil {
 			return state.ErrRow
 		}
-		x.byKey.Store(string(row.Key), e)
+		s.indexExposure(e)
 		return nil
 	})
+}
+
+// indexExposure makes an exposure known to the status and to the other members.
+func (s *Service) indexExposure(e exposure) {
+	s.exposed.byKey.Store(string(e.key()), e)
+	s.notes.offerExposure(e.id(), e.row().Value)
 }
 
 func (x *exposures) all() map[string]exposure {
@@ -95,21 +133,54 @@ func (s *Service) NoteExposedJWT(ctx context.Context, issuer, name string, until
 func (s *Service) noteExposure(ctx context.Context, e exposure) {
 	s.exposed.writing.Lock()
 	defer s.exposed.writing.Unlock()
-	all := s.exposed.all()
-	key := e.key()
-	earlier, known := all[string(key)]
-	if known && earlier.EndMicros >= e.EndMicros && !s.hasEnded(earlier) {
-		return
-	}
-	if !known && e.Token == "" && len(all) >= maxExposures {
-		return
-	}
+	e.Node = s.rep.Node()
 	e.SeenMicros = time.Now().UnixMicro()
-	s.exposed.byKey.Store(string(key), e)
-	value, _ := json.Marshal(e) // Plain fields always encode.
-	if err := s.rep.PutOwn(context.WithoutCancel(ctx), store.Row{Key: key, Value: value}); err != nil {
-		s.logger.Warn("cannot store that an end-to-end credential is exposed, so a restart forgets it", "remedy", e.remedy(), "err", err)
+	if !s.wantsExposure(e) {
+		return
 	}
+	s.indexExposure(e)
+	if err := s.rep.PutOwn(context.WithoutCancel(ctx), e.row()); err != nil {
+		s.logger.Warn("cannot store that an end-to-end credential is exposed, so only other members keep it", "remedy", e.remedy(), "err", err)
+	}
+}
+
+// copyExposures stores what is new among the exposures in another member's list. They carry no proof, since they only warn.
+func (s *Service) copyExposures(ctx context.Context, page *wire.NoteList) error {
+	if len(page.GetExposures()) == 0 {
+		return nil
+	}
+	// A token that this node does not know yet would seem to be revoked.
+	if err := peer.AwaitSettings(ctx, s.rep, page.GetSettings()); err != nil {
+		return err
+	}
+	s.exposed.writing.Lock()
+	defer s.exposed.writing.Unlock()
+	for _, row := range page.GetExposures() {
+		e, err := parseExposure(row)
+		if err != nil || len(row) > maxExposureRow || !e.isWellFormed() {
+			continue
+		}
+		e.Copied = true
+		e.SeenMicros = min(e.SeenMicros, time.Now().UnixMicro()) // The next logout must end it.
+		if s.hasEnded(e) || !s.wantsExposure(e) {
+			continue
+		}
+		if err := s.rep.PutOwn(ctx, e.row()); err != nil {
+			return err
+		}
+		s.indexExposure(e)
+	}
+	return nil
+}
+
+// wantsExposure reports whether an exposure adds to what this node knows, and has room.
+func (s *Service) wantsExposure(e exposure) bool {
+	all := s.exposed.all()
+	if earlier, known := all[string(e.key())]; known {
+		return e.outlasts(earlier) || s.hasEnded(earlier)
+	}
+	maps.DeleteFunc(all, func(_ string, other exposure) bool { return other.Copied != e.Copied })
+	return e.Token != "" || len(all) < maxExposures
 }
 
 // hasEnded reports whether an exposed credential has expired or was revoked. A node that doubts its settings cannot tell.
@@ -130,15 +201,14 @@ func (s *Service) hasEnded(e exposure) bool {
 	return !s.rep.Tokens().Has(e.Token)
 }
 
-// Exposed returns a finding for each end-to-end credential that this node has seen and that still counts. Each cause is
-// in words that follow the node's name.
+// Exposed returns a finding for each end-to-end credential that a gateway has seen and that still counts.
 func (s *Service) Exposed() (found []*health.Finding) {
 	all := s.exposed.all()
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		if e := all[key]; !s.hasEnded(e) {
 			seen := time.UnixMicro(e.SeenMicros).UTC().Format(time.RFC3339)
 			found = append(found, health.CredentialExposed.Newf(
-				"has seen an end-to-end credential of %q at %s. End it: %s", e.Name, seen, e.remedy()))
+				"%s has seen an end-to-end credential of %q at %s. End it: %s", e.Node, e.Name, seen, e.remedy()))
 		}
 	}
 	return found
@@ -156,6 +226,7 @@ func (s *Service) sweepExposures(ctx context.Context) error {
 			return err
 		}
 		s.exposed.byKey.Delete(key)
+		s.notes.withdrawExposure(e.id())
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package login
 
 import (
 	"cmp"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -49,6 +50,7 @@ type noteEntry struct {
 	accessor      auth.Accessor
 	horizonMicros int64
 	caller, root  string
+	exposure      []byte // the row of an exposure, whose id is then in accessor; nil for a token
 }
 
 // noteState only ever grows. Its zero value is that of a token without notes.
@@ -170,11 +172,28 @@ func (ns *notes) merge(chain *auth.Chain, generation int, news noteState) {
 	})
 }
 
+// offerExposure lists the row of an exposure for the other members, in place of an earlier one with its id.
+func (ns *notes) offerExposure(id auth.Accessor, row []byte) {
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	ns.last++
+	ns.enter(&noteEntry{number: ns.last, accessor: id, horizonMicros: math.MaxInt64, exposure: row})
+}
+
+// withdrawExposure lets the next sweep take an exposure off the list.
+func (ns *notes) withdrawExposure(id auth.Accessor) {
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	delete(ns.current, id)
+}
+
 // enter makes an entry the current one of its token. The caller holds ns.mu.
 func (ns *notes) enter(e *noteEntry) {
 	ns.entries = append(ns.entries, e)
 	ns.current[e.accessor] = e
-	ns.charge(e, 1)
+	if e.exposure == nil {
+		ns.charge(e, 1)
+	}
 }
 
 // charge changes the quotas that an entry counts for. The caller holds ns.mu.
@@ -234,9 +253,11 @@ func (ns *notes) count() (revoked, renewed int) {
 	for _, e := range ns.current {
 		if e.revoked {
 			revoked++
+		} else if e.exposure == nil {
+			renewed++
 		}
 	}
-	return revoked, len(ns.current) - revoked
+	return revoked, renewed
 }
 
 // newest returns the cursor after the newest note, or nil if there is no note.
@@ -262,9 +283,12 @@ func (ns *notes) list(after *wire.NoteCursor) *wire.NoteList {
 		return cmp.Compare(e.number, number)
 	})
 	for _, e := range ns.entries[first:min(first+peer.MaxAccessors, len(ns.entries))] {
-		if e.renewedMicros == 0 {
+		switch {
+		case e.exposure != nil:
+			page.Exposures = append(page.Exposures, e.exposure)
+		case e.renewedMicros == 0:
 			page.Accessors = append(page.Accessors, e.accessor[:])
-		} else {
+		default:
 			page.Renewed = append(page.Renewed, &wire.Renewed{Accessor: e.accessor[:], EndUs: e.renewedMicros, Revoked: e.revoked})
 		}
 		page.Next.Number = e.number

@@ -94,7 +94,9 @@ func (s *Service) NewestNote() *wire.NoteCursor { return s.notes.newest() }
 
 // ListNotes implements [peer.Logins].
 func (s *Service) ListNotes(_ context.Context, _ dsv.NodeID, after *wire.NoteCursor) (*wire.NoteList, error) {
-	return s.notes.list(after), nil
+	page := s.notes.list(after)
+	page.Settings = s.rep.Tokens().Revision()
+	return page, nil
 }
 
 // GetNotes implements [peer.Logins].
@@ -135,11 +137,14 @@ func (s *Service) pull(ctx context.Context, member dsv.NodeID, progress noteProg
 		if err != nil {
 			return progress, false
 		}
+		if err := s.copyExposures(ctx, page); err != nil {
+			return progress, false
+		}
 		if passedOver && progress.retryAt.IsZero() {
 			progress.retryAt = time.Now().Add(retryNotesAfter)
 		}
 		progress.cursor = page.GetNext()
-		if len(page.GetAccessors())+len(page.GetRenewed()) < peer.MaxAccessors {
+		if len(page.GetAccessors())+len(page.GetRenewed())+len(page.GetExposures()) < peer.MaxAccessors {
 			return progress, true
 		}
 	}

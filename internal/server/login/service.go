@@ -63,7 +63,7 @@ func New(cfg Config) (*Service, error) {
 		verified: crypt.Must(lru.New[string, *verifiedChain](maxVerified)),
 	}
 	s.keys = newKeyring(s.rep, s.tasks, cfg.Dial, s.logger)
-	if err := errors.Join(s.rep.View(s.keys.load), s.rep.View(s.notes.load), s.rep.View(s.exposed.load)); err != nil {
+	if err := errors.Join(s.rep.View(s.keys.load), s.rep.View(s.notes.load), s.rep.View(s.loadExposures)); err != nil {
 		return nil, err
 	}
 	cfg.Peers.Logins = s

@@ -161,7 +161,8 @@ func (n *Node) findings() []*health.Finding {
 	if f := n.failingIssuers(); f != nil {
 		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
 	}
-	for _, f := range slices.Concat(n.exposedCredentials(), n.auditFindings()) {
+	found = append(found, n.exposedCredentials()...)
+	for _, f := range n.auditFindings() {
 		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
 	}
 	if n.hasUnpatchedStore() {
@@ -188,7 +189,7 @@ func (n *Node) failingIssuers() *health.Finding {
 	return o.logins.Finding()
 }
 
-// exposedCredentials returns the findings about the end-to-end credentials that this node has seen.
+// exposedCredentials returns the findings about the end-to-end credentials that any gateway has seen.
 func (n *Node) exposedCredentials() []*health.Finding {
 	o := n.opened.Load()
 	if o == nil {

@@ -36,12 +36,6 @@ func (n *Node) describe(info *wire.Info) {
 	if f := n.startObstacle(); f != nil {
 		info.Warning = f.Error()
 	}
-	if exposed := n.exposedCredentials(); len(exposed) > 0 { // Peers take only a short text.
-		addWarning(info, exposed[0])
-		if more := len(exposed) - 1; more > 0 {
-			addWarning(info, health.CredentialExposed.Newf("has seen %d more, which its own status names", more))
-		}
-	}
 	n.describeAudit(info)
 	if n.hasUnpatchedStore() {
 		addUnpatchedWarning(info)
