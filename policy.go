@@ -1,5 +1,7 @@
 package dsv
 
+import "strings"
+
 // Policy says who may log in, and with which rights.
 type Policy struct {
 	Roles    []Role    `json:"roles"`
@@ -54,6 +56,12 @@ type Issuer struct {
 
 // EndToEndAudience is the audience of an end-to-end issuer, and the one that its clients ask for, unless another is named.
 const EndToEndAudience = "dsv-e2e"
+
+// IsEndToEndAudience reports whether an audience is [EndToEndAudience], or ends in a dot and that. Clients give no
+// gateway a JWT that has only such an audience.
+func IsEndToEndAudience(audience string) bool {
+	return strings.HasSuffix("."+audience, "."+EndToEndAudience)
+}
 
 // EndToEndKindSuffix follows the kind of an end-to-end issuer in the HTTP API, so that clients of earlier releases cannot
 // take it for an ordinary one, and export it as such. Package client removes it.

@@ -30,6 +30,9 @@ const (
 	EndToEndPodTokenFile = "/var/run/secrets/dsv-e2e/token"
 )
 
+// podRoot precedes the paths of a pod's tokens. Only tests set it.
+var podRoot string
+
 // JWTSource returns a JWT that is valid now. The client calls it for each login, and wipes the result.
 type JWTSource func(ctx context.Context) (dsv.Secret, error)
 
@@ -131,13 +134,13 @@ func askGitHub(req *http.Request) (jwt dsv.Secret, transient bool, err error) {
 //
 // Package client/spiffe has the source for the SPIFFE Workload API.
 func JWTFromEnv(getenv func(string) string, audience string) JWTSource {
-	return jwtFromEnv(getenv, audience, PodTokenFile)
+	return jwtFromEnv(getenv, audience, podRoot+PodTokenFile)
 }
 
 // EndToEndJWTFromEnv is JWTFromEnv for a client with a fingerprint. The empty audience is [dsv.EndToEndAudience], and
 // a pod's token is in [EndToEndPodTokenFile].
 func EndToEndJWTFromEnv(getenv func(string) string, audience string) JWTSource {
-	return jwtFromEnv(getenv, cmp.Or(audience, dsv.EndToEndAudience), EndToEndPodTokenFile)
+	return jwtFromEnv(getenv, cmp.Or(audience, dsv.EndToEndAudience), podRoot+EndToEndPodTokenFile)
 }
 
 func jwtFromEnv(getenv func(string) string, audience, podFile string) JWTSource {
@@ -180,18 +183,4 @@ func isJWT(text []byte) bool {
 	encoded, _, _ := bytes.Cut(text, []byte("."))
 	header, err := base64.RawURLEncoding.AppendDecode(nil, encoded)
 	return err == nil && json.Valid(header)
-}
-
-// isForEndToEnd reports whether [dsv.EndToEndAudience] is the only audience of a JWT.
-func isForEndToEnd(text []byte) bool {
-	_, rest, _ := bytes.Cut(text, []byte("."))
-	encoded, _, _ := bytes.Cut(rest, []byte("."))
-	payload, _ := base64.RawURLEncoding.AppendDecode(nil, encoded)
-	var claims map[string]any
-	_ = json.Unmarshal(payload, &claims) // The node says what is wrong with a malformed one.
-	audience := claims["aud"]
-	if list, ok := audience.([]any); ok && len(list) == 1 {
-		audience = list[0]
-	}
-	return audience == dsv.EndToEndAudience
 }

@@ -14,6 +14,7 @@ import (
 // Login exchanges a JWT for a short-lived token. It neither sends nor changes the client's own token.
 // A refusal has the code [dsv.CodeLoginRefused], and its reasons in the error's Faults.
 // With a fingerprint, the JWT must be of an end-to-end issuer, and no node gets its signature or the token.
+// Without one, such a JWT is refused before it is sent.
 func (c *Client) Login(ctx context.Context, r dsv.LoginRequest) (dsv.Login, error) {
 	if r.JWT.Len() > dsv.MaxJWT {
 		return dsv.Login{}, dsv.Invalid("jwt", "is longer than 16 KiB")
@@ -21,9 +22,10 @@ func (c *Client) Login(ctx context.Context, r dsv.LoginRequest) (dsv.Login, erro
 	if c.EndToEnd() {
 		return c.connected.login(ctx, &c.cfg, c.endpoints, r)
 	}
-	if isForEndToEnd(r.JWT.Reveal()) {
-		return dsv.Login{}, dsv.Invalid("jwt", "has the audience "+dsv.EndToEndAudience+", so it is never sent: "+
-			"it needs the cluster's fingerprint, in DSV_FINGERPRINT or the context")
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
+	defer cancel()
+	if err := c.checkOrdinaryJWT(ctx, r.JWT); err != nil {
+		return dsv.Login{}, err
 	}
 	return c.postCredential(ctx, "/v1/login", map[string]string{
 		"issuer":  r.Issuer,

@@ -112,6 +112,8 @@ func hintOfMode(a *app, e *dsv.Error) string {
 			contexts.For(a.getenv).LearnedPath()
 	case e.Code != dsv.CodeUnauthenticated || !a.set.hasToken():
 		return ""
+	case a.set.fingerprint != "" && a.set.hasShortLivedToken():
+		return "this token is that of a login, or a child: get a new one, or leave it out and run dsvctl login"
 	case a.set.fingerprint != "":
 		return "an administrator makes a new one with dsvctl token create --end-to-end: name it with --token-file or DSV_TOKEN_FILE"
 	case a.set.direct != nil:

@@ -20,7 +20,9 @@ Each node fetches the issuer's public keys by itself, through OpenID discovery o
 from --jwks-url. If the nodes cannot reach the issuer, give --keys-file.
 
 Logins under a protected prefix need a second issuer, with --end-to-end. Its JWTs
-have an audience of their own, which no gateway may see. Neither can be changed later.`,
+have an audience of their own, which no gateway may see. Neither can be changed later.
+If you can choose the audience, end it in .dsv-e2e, which clients recognize by
+themselves. For any other, they have to ask a node and trust its answer.`,
 	example: `  dsvctl issuer create github
   dsvctl issuer create github-e2e --end-to-end
   dsvctl issuer create gitlab --url https://gitlab.example.com

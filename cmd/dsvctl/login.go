@@ -95,7 +95,7 @@ func (l *loginRun) run(ctx context.Context) error {
 		return err
 	}
 	defer jwt.Wipe()
-	login, err := newMemory(l.app).Login(ctx, c, (&client.AutoLogin{Binding: l.way.Binding}).Request(jwt))
+	login, err := c.Login(ctx, (&client.AutoLogin{Binding: l.way.Binding}).Request(jwt))
 	switch {
 	case l.explain:
 		return l.explainLogin(jwt, login, err)

@@ -2,10 +2,13 @@ package main
 
 import (
 	"cmp"
+	"os"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/client/spiffe"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/cli/oidc"
 	"github.com/dsvault/dsv/internal/cli/savedlogin"
 )
@@ -52,6 +55,18 @@ func (a *app) savedLogins() savedlogin.File {
 }
 
 func (s *settings) hasToken() bool { return s.token.Len() > 0 || s.TokenFile != "" }
+
+// hasShortLivedToken reports whether the token that is set is that of a login, or a child.
+func (s *settings) hasShortLivedToken() bool {
+	token := s.token
+	if info, err := os.Stat(s.TokenFile); err == nil && info.Mode().IsRegular() { // A pipe cannot be read again.
+		text, _ := textfile.ReadBytes(s.TokenFile, textfile.MaxSize)
+		defer clear(text)
+		token = client.TokenOf(text)
+	}
+	signer, err := auth.ParseSigner("", token.Reveal())
+	return err == nil && signer.Chain != nil
+}
 
 // defaultClientID returns the ID that the mode's application has at a provider, unless another is named.
 func (s *settings) defaultClientID() string {

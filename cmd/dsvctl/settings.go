@@ -172,7 +172,7 @@ func (a *app) client() (*client.Client, error) {
 		Fingerprint: s.fingerprint,
 	}
 	memory := newMemory(a)
-	cfg.Login = memory.Guard(s.autoLogin)
+	cfg.Login = s.autoLogin
 	cfg.Confirmed = memory.Confirmed
 	cfg.BeforeValue = memory.BeforeValue
 	a.warnIfReadable(s.TokenFile)

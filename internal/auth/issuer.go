@@ -51,7 +51,7 @@ func parseIssuer(m *metapb.PolicyItem) (*Issuer, error) {
 		i.EndToEnd = true
 		i.Issuer = body.GetEndToEndIssuer()
 		i.Audience = body.GetAudience()
-		if err := checkEndToEndAudience(i.Audience); err != nil {
+		if err := checkEndToEndAudience(i.Kind, i.Audience); err != nil {
 			return nil, err
 		}
 	}

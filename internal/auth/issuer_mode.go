@@ -16,9 +16,13 @@ const EndToEndLoginLevel = 7
 // ErrEndToEndLoginLevel refuses an end-to-end issuer or login below EndToEndLoginLevel.
 var ErrEndToEndLoginLevel = dsv.Invalid("", "end-to-end logins need level 7: upgrade all nodes, then run dsvctl log upgrade")
 
-func checkEndToEndAudience(audience string) error {
+// checkEndToEndAudience demands an audience that clients recognize, except of the kind whose providers may assign it.
+func checkEndToEndAudience(kind, audience string) error {
 	if audience == "dsv" {
 		return dsv.Invalid("audience", "is that of ordinary logins, whose JWTs gateways see: use another, such as "+dsv.EndToEndAudience)
+	}
+	if kind != dsv.IssuerJWT && !dsv.IsEndToEndAudience(audience) {
+		return dsv.Invalid("audience", fmt.Sprintf("must be %s or end in .%[1]s, so that clients keep its JWTs from gateways", dsv.EndToEndAudience))
 	}
 	return checkText("audience", audience)
 }

@@ -22,7 +22,6 @@ func (f File) AddDev(ctx context.Context, c Context) (name string, isCurrent boo
 		_ = f.changeLearned(func(l learned) { // Another cluster may have had these ports. A faulty file has nothing to forget.
 			for _, addr := range c.Addr.Canonical() {
 				delete(l.Protected, addr)
-				delete(l.Audiences, addr)
 			}
 		})
 		return nil

@@ -76,8 +76,8 @@ func (e Export) Check() error {
 		return fmt.Errorf("address %d of addr is not https://host:port", badAddr+1)
 	case !validFingerprint().MatchString(e.Fingerprint):
 		return errors.New("fingerprint must be 64 characters of [0-9a-f]")
-	case e.Fingerprint == "" && e.Login != nil && e.Login.ClientID == dsv.EndToEndAudience:
-		return errors.New("the client ID " + dsv.EndToEndAudience + " is for end-to-end logins, so it needs a context with a fingerprint")
+	case e.Fingerprint == "" && e.Login != nil && dsv.IsEndToEndAudience(e.Login.ClientID):
+		return errors.New("the client ID " + e.Login.ClientID + " is for end-to-end logins, so it needs a context with a fingerprint")
 	}
 	return cmp.Or(CheckName(e.Name), e.Login.check())
 }

@@ -22,13 +22,6 @@ type learned struct {
 	// Protected goes by canonical address, so that the contexts of one cluster share it.
 	Protected map[string]dsv.Protected `yaml:"protected,omitempty"`
 	Pins      map[string]pin           `yaml:"fingerprints,omitempty"` // by the name of the context
-	Audiences map[string][]Audience    `yaml:"audiences,omitempty"`    // of end-to-end logins, by canonical address
-}
-
-// Audience has the claims iss and aud of a JWT.
-type Audience struct {
-	Issuer string `yaml:"iss"`
-	Name   string `yaml:"aud"`
 }
 
 // pin links the fingerprint that a context has saved by itself to the one that the user gave it.
@@ -52,13 +45,12 @@ func (f File) loadLearned() (learned, error) {
 	if err == nil {
 		err = yaml.Unmarshal(text, &stored)
 	}
-	l := learned{Protected: map[string]dsv.Protected{}, Pins: map[string]pin{}, Audiences: map[string][]Audience{}}
+	l := learned{Protected: map[string]dsv.Protected{}, Pins: map[string]pin{}}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return l, fmt.Errorf("%s cannot be read: delete it, and the contexts learn anew: %w", f.LearnedPath(), err)
 	}
 	maps.Copy(l.Protected, stored.Protected)
 	maps.Copy(l.Pins, stored.Pins)
-	maps.Copy(l.Audiences, stored.Audiences)
 	return l, nil
 }
 
@@ -80,7 +72,6 @@ func (f File) changeLearned(change func(learned)) error {
 // keepOnly drops what belongs to no context of a set.
 func (l learned) keepOnly(s Set) {
 	maps.DeleteFunc(l.Protected, func(addr string, _ dsv.Protected) bool { return !s.hasAddr(addr) })
-	maps.DeleteFunc(l.Audiences, func(addr string, _ []Audience) bool { return !s.hasAddr(addr) })
 	maps.DeleteFunc(l.Pins, func(name string, p pin) bool { return s.Contexts[name].Fingerprint != p.Saved })
 }
 
@@ -118,29 +109,6 @@ func (f File) LearnProtected(ctx context.Context, at Addrs, prefixes dsv.Protect
 		return f.changeLearned(func(l learned) {
 			for _, addr := range behind {
 				l.Protected[addr] = l.Protected[addr].With(prefixes...)
-			}
-		})
-	})
-}
-
-// EndToEndAudiences returns those of all contexts, since the gateway of another cluster must not see such a JWT either.
-func (f File) EndToEndAudiences() ([]Audience, error) {
-	l, err := f.loadLearned()
-	return slices.Concat(slices.Collect(maps.Values(l.Audiences))...), err
-}
-
-// LearnAudience notes the audience of an end-to-end login for those of the addresses that a context has.
-func (f File) LearnAudience(ctx context.Context, at Addrs, audience Audience) error {
-	s, err := f.Load()
-	if err != nil || !slices.ContainsFunc(at, s.hasAddr) {
-		return err
-	}
-	return f.locked(ctx, func() error {
-		return f.changeLearned(func(l learned) {
-			for _, addr := range at.Canonical() {
-				if s.hasAddr(addr) && !slices.Contains(l.Audiences[addr], audience) {
-					l.Audiences[addr] = append(l.Audiences[addr], audience)
-				}
 			}
 		})
 	})

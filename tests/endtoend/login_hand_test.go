@@ -148,7 +148,8 @@ func TestAJWTAtAGatewayIsAFinding(t *testing.T) {
 	p := s.newProvider(t, time.Hour)
 	gateway := s.ordinary(t)
 	send := func(name, text string) {
-		_, err := gateway.Login(t.Context(), dsv.LoginRequest{Issuer: name, JWT: secret(text)})
+		body := crypt.Must(json.Marshal(map[string]string{"issuer": name, "jwt": text}))
+		_, _, err := gateway.Raw(t.Context(), client.RawRequest{Method: http.MethodPost, Path: "/v1/login", Body: body})
 		wantReason(t, err, dsv.ReasonAudience)
 	}
 	shows := func(want bool) error {
@@ -160,6 +161,9 @@ func TestAJWTAtAGatewayIsAFinding(t *testing.T) {
 	}
 	send("", issuer.NewKey("ES256").Sign(p.claims()))
 	send("", p.Sign(p.claims().With(issuer.Claims{"sub": "stranger"})))
+	if _, err := gateway.Login(t.Context(), dsv.LoginRequest{JWT: secret(p.jwtFor(audience))}); dsv.KindOf(err) != dsv.KindInvalid {
+		t.Errorf("a client without a fingerprint gets %v, want its own refusal", err)
+	}
 	must(t, shows(false))
 
 	seen := p.jwtFor(audience)

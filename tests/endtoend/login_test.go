@@ -29,7 +29,7 @@ import (
 
 const (
 	subject = "deploy-job"
-	// audience is not the default one, whose JWTs no client would send to a gateway.
+	// audience is like one that a provider assigns, which tells a client nothing of the mode.
 	audience = "sealed"
 )
 

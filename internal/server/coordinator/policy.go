@@ -7,6 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/server/health"
 )
 
 // policyPageSize is the size in bytes at which a page of the policy ends.
@@ -64,6 +65,20 @@ func addToPage[T any](page *policyPage, list *[]T, cursor string, describe func(
 // HasIssuer reports whether this node knows an issuer of that name. A refused login tells anybody as much.
 func (a *AccessAdmin) HasIssuer(name string) bool {
 	return a.rep.Tokens().Policy().IssuerNamed(name) != nil
+}
+
+// HasEndToEndIssuer reports whether JWTs with these claims are for an end-to-end issuer. A refused login tells anybody
+// as much.
+func (a *AccessAdmin) HasEndToEndIssuer(iss, audience string) (bool, error) {
+	if err := a.rep.Health().CanAuthenticate(); err != nil {
+		return false, err
+	}
+	for _, i := range a.rep.Tokens().Policy().Issuers() {
+		if i.EndToEnd && i.Issuer == iss && i.Audience == audience {
+			return true, nil
+		}
+	}
+	return false, a.rep.Health().Refusal(health.TokensUnread)
 }
 
 // HasBinding reports whether this node knows a binding. Nobody may learn that before a JWT's signature is verified.

@@ -36,3 +36,6 @@ func (c *Coordinator) DisableMount(context.Context, *coordinator.Session, dsv.Na
 func (c *Coordinator) HasIssuer(string) bool { return false }
 
 func (c *Coordinator) HasBinding(string, string) bool { return false }
+
+// HasEndToEndIssuer reports that there is none.
+func (c *Coordinator) HasEndToEndIssuer(_, _ string) (bool, error) { return false, nil }

@@ -2,6 +2,7 @@ package v1
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"slices"
 
@@ -18,6 +19,21 @@ func (c call) login() error {
 	}
 	q.Issuer, q.Binding = auth.LoginNames(q.Issuer, q.Binding, c.Coord.HasIssuer)
 	return c.replyToken(c.Coord.Login(c.Context(), q))
+}
+
+// issuerModes is the part of a coordinator that loginMode needs.
+type issuerModes interface {
+	HasEndToEndIssuer(iss, audience string) (bool, error)
+}
+
+// loginMode is GET /v1/login/mode.
+func (c call) loginMode() error {
+	claims := c.R.URL.Query()
+	endToEnd, err := c.Coord.(issuerModes).HasEndToEndIssuer(claims.Get("iss"), claims.Get("aud"))
+	if err != nil {
+		return err
+	}
+	return c.Send(http.StatusOK, mediaJSON, fmt.Appendf(nil, `{"end_to_end":%t}`, endToEnd))
 }
 
 // loginAppRole is POST /v1/login/approle.

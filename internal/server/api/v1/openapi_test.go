@@ -282,6 +282,7 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{"POST", "/v1/login", "", `{"issuer":"github","binding":"deploy","jwt":"` + apitest.Credential + `"}`, 200, nil},
 		{"POST", "/v1/login", "", `{"jwt":"another"}`, 403, nil},
 		{"POST", "/v1/login", "", `{}`, 400, nil},
+		{"GET", "/v1/login/mode", "?iss=a&aud=b", "", 200, nil},
 		{"POST", "/v1/login/approle", "", `{"role_id":"0123456789abcdef","secret_id":"` + apitest.Credential + `"}`, 200, nil},
 		{"POST", "/v1/token/children", "", `{"ttl_seconds":9007199254740991}`, 200, nil},
 		{"POST", "/v1/token/children", "", `{"verbs":[]}`, 400, nil},

@@ -63,6 +63,7 @@ func (Protocol) Routes() []api.Route {
 
 		// Logins.
 		{Method: post, Pattern: "/v1/login", Guard: api.Signed, Handle: handler(call.login)},
+		{Method: get, Pattern: "/v1/login/mode", Guard: api.Signed, Handle: handler(call.loginMode, "iss", "aud")},
 		{Method: post, Pattern: "/v1/login/approle", Guard: api.Signed, Handle: handler(call.loginAppRole)},
 		{Method: post, Pattern: "/v1/token/children", Guard: api.Authenticated, Handle: handler(call.createChild)},
 		{Method: post, Pattern: "/v1/token/children/lookup", Guard: api.Authenticated, Handle: handler(call.lookupChild)},
