@@ -55,8 +55,37 @@ func (e envSecrets) recordDenied(ctx context.Context) {
 	}
 }
 
+// Read asks for the caller's rights only after a refusal, to find the questions that have caused it.
 func (e envSecrets) Read(ctx context.Context, ns dsv.Namespace, asked []request.Question, how dsv.Consistency) ([]request.Answer, error) {
-	return e.s.read(ctx, ns, asked, how)
+	answers, refusal := e.s.read(ctx, ns, asked, how)
+	if dsv.KindOf(refusal) != dsv.KindDenied {
+		return answers, refusal
+	}
+	pathOf := func(q request.Question) dsv.Path { return dsv.Path{NS: ns, Key: q.Key} }
+	mayRead, err := e.s.allowed(ctx, auth.Read, lists.Map(asked, pathOf))
+	if err != nil {
+		return nil, err
+	}
+	isDenied := func(q request.Question) bool { return !mayRead(pathOf(q)) }
+	first := slices.IndexFunc(asked, isDenied)
+	if first < 0 {
+		return nil, refusal
+	}
+	if rest := slices.DeleteFunc(slices.Clone(asked), isDenied); len(rest) > 0 {
+		if answers, err = e.s.read(ctx, ns, rest, how); err != nil {
+			return nil, err
+		}
+	}
+	for i, q := range asked {
+		if !isDenied(q) {
+			continue
+		}
+		answers = slices.Insert(answers, i, request.Answer{Err: auth.ErrDenied})
+		if q.Key != asked[first].Key && len(e.denied) < maxDenied { // The holders have recorded the first.
+			e.denied[pathOf(q)] = true
+		}
+	}
+	return answers, nil
 }
 
 func (e envSecrets) Write(ctx context.Context, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error) {
@@ -101,6 +130,8 @@ func (c envCaller) Can(verbs auth.Verb, p dsv.Path) bool { return c.verbs[p].Has
 // Authorize also refuses a value outside the protected prefixes, so that a dry run does.
 func (c envCaller) Authorize(verbs auth.Verb, p dsv.Path) error {
 	switch {
+	case len(c.verbs) == 0 && verbs == auth.Read: // The holders decide: see envSecrets.Read.
+		return nil
 	case !c.Can(verbs, p):
 		if verbs == auth.Read && len(c.denied) < maxDenied {
 			c.denied[p] = true

@@ -97,8 +97,12 @@ func textTooLarge(limit int, unit string) error {
 	return &dsv.Error{Kind: dsv.KindTooLarge, Code: dsv.CodeTooLarge, Field: "text", Detail: fmt.Sprintf("is larger than %d %s", limit, unit)}
 }
 
-// paths returns each secret that the file names, once.
+// paths returns each secret that the file names, once. It returns none if the file only reads, since no right then
+// decides how it is served.
 func (f *file) paths() (all []dsv.Path) {
+	if !slices.ContainsFunc(f.refs, func(r dotenv.Ref) bool { return r.Kind != dotenv.Secret }) {
+		return nil
+	}
 	seen := map[dsv.Path]bool{}
 	for _, r := range f.refs {
 		if p := (dsv.Path{NS: r.NS, Key: r.Key}); !seen[p] {

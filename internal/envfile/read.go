@@ -69,6 +69,9 @@ func (a *attempt) readNamespace(ctx context.Context, ns dsv.Namespace, questions
 		answer := answers[i]
 		id := dotenv.Ref{NS: ns, Key: q.Key, Version: q.Version, At: q.At}.ID()
 		a.found[id] = answer
+		if answer.Err == auth.ErrDenied {
+			continue
+		}
 		if _, stored := a.values[id]; !stored && answer.Err == nil {
 			a.values[id] = answer.Value
 		}

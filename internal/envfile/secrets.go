@@ -16,7 +16,8 @@ type Secrets interface {
 	Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (dsv.BatchResult, error)
 	// Answered returns the state of one of the caller's idempotency keys.
 	Answered(ctx context.Context, ns dsv.Namespace, key string) (request.KeyState, error)
-	// Caller returns the caller, who is then asked only about these secrets.
+	// Caller returns the caller, who is then asked only about these secrets. For a file that only reads there are none.
+	// The caller may then authorize every read, if Read gives the forbidden ones the answer auth.ErrDenied.
 	Caller(ctx context.Context, secrets []dsv.Path) (Caller, error)
 }
 
