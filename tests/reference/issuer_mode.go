@@ -3,6 +3,7 @@ package reference
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
@@ -19,6 +20,9 @@ func soleAudience(i *metapb.Issuer) string {
 func (m *Machine) keepsModesApart(key string, item *metapb.PolicyItem) bool {
 	audience := soleAudience(item.GetIssuer())
 	if audience == "dsv" || audience != "" && m.config.Level < 7 {
+		return false
+	}
+	if audience != "" && item.GetIssuer().GetKind() != "jwt" && audience != "dsv-e2e" && !strings.HasSuffix(audience, ".dsv-e2e") {
 		return false
 	}
 	if old := m.items[key]; old != nil && soleAudience(old.GetIssuer()) != audience {
