@@ -38,7 +38,7 @@ func (p *Page) Add(changes ...Change) {
 		}
 		p.changes = append(p.changes, c)
 		p.added++
-		if p.added == MaxChanges {
+		if p.added == MaxChanges/4 {
 			p.trim()
 		}
 	}

@@ -1,7 +1,9 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -21,12 +23,7 @@ func (h HistoryReader) NamespaceHistory(ctx context.Context, s *Session, ns dsv.
 	out.Namespace = ns.String()
 	out.Position, err = h.scan(ctx, s, ns, o.Consistency, o.MinPosition, func(scan *historyScan) error {
 		page := history.Page{Options: o}
-		err := scan.each(auth.List|auth.History, "", func(path dsv.Path, row *metapb.SecretRow) (bool, error) {
-			changes, err := scan.changes(path, row, page.Horizon())
-			page.Add(changes...)
-			return true, err
-		})
-		if err != nil {
+		if err := scan.fill(&page); err != nil {
 			return err
 		}
 		out.Entries, out.Next = page.Entries()
@@ -55,6 +52,10 @@ func (h HistoryReader) PlanRollback(ctx context.Context, s *Session, ns dsv.Name
 		}
 		rollback := history.Rollback{At: o.At, Now: scan.now}
 		return scan.each(auth.List, o.After, func(path dsv.Path, row *metapb.SecretRow) (bool, error) {
+			untouched, err := scan.untouched.Since(scan.tx, path, row, o.At.UnixMicro())
+			if err != nil || untouched && scan.by.Can(OnSecret(auth.History, path)) {
+				return true, err
+			}
 			secret, err := scan.secret(path, row, inherited, o.At)
 			if err != nil {
 				return false, err
@@ -108,12 +109,17 @@ type historyScan struct {
 	partition dsv.Partition
 	now       time.Time
 
-	names   map[string]string // of authors
-	charged int               // bytes of the longest history so far, since only one is held at a time
+	untouched meta.Untouched
+	names     map[string]string // of authors
+	charged   int               // bytes of the longest history so far, since only one is held at a time
 }
 
 func newHistoryScan(c *Coordinator, s *Session, tx store.Txn, ns dsv.Namespace) *historyScan {
-	return &historyScan{c: c, by: s, tx: meta.InOrder(tx), ns: ns, partition: c.rep.PartitionOf(ns), now: time.Now(), names: map[string]string{}}
+	p := c.rep.PartitionOf(ns)
+	return &historyScan{
+		c: c, by: s, tx: meta.InOrder(tx), ns: ns, partition: p, now: time.Now(),
+		untouched: meta.Untouched{Partition: p}, names: map[string]string{},
+	}
 }
 
 // each visits the names after a key on which the caller has the verbs, also purged ones, until visit returns false.
@@ -139,6 +145,52 @@ func (h *historyScan) each(verbs auth.Verb, after string, visit func(dsv.Path, *
 			return nil
 		}
 	}
+}
+
+// sortedAtOnce is how many names fill holds at a time.
+const sortedAtOnce = 16 << 10
+
+// namedRow is a secret with its row.
+type namedRow struct {
+	path dsv.Path
+	row  *metapb.SecretRow
+}
+
+// fill gives a page the changes that the caller may see.
+func (h *historyScan) fill(page *history.Page) error {
+	var secrets []namedRow
+	err := h.each(auth.List|auth.History, "", func(path dsv.Path, row *metapb.SecretRow) (_ bool, err error) {
+		secrets = append(secrets, namedRow{path, row})
+		if len(secrets) == sortedAtOnce {
+			err = h.addNewestFirst(page, secrets)
+			secrets = secrets[:0]
+		}
+		return true, err
+	})
+	if err != nil {
+		return err
+	}
+	return h.addNewestFirst(page, secrets)
+}
+
+// addNewestFirst begins with the secrets that have changed last. They fill the page, so most others need not be read.
+func (h *historyScan) addNewestFirst(page *history.Page, secrets []namedRow) error {
+	slices.SortStableFunc(secrets, func(a, b namedRow) int { return cmp.Compare(b.row.GetChangedOffset(), a.row.GetChangedOffset()) })
+	for _, s := range secrets {
+		untouched, err := h.untouched.Since(h.tx, s.path, s.row, page.Horizon().UnixMicro())
+		if err != nil {
+			return err
+		}
+		if untouched {
+			continue
+		}
+		changes, err := h.changes(s.path, s.row, page.Horizon())
+		if err != nil {
+			return err
+		}
+		page.Add(changes...)
+	}
+	return nil
 }
 
 // charge returns a function that charges the caller for the versions of one history.
