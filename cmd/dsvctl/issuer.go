@@ -23,7 +23,10 @@ from --jwks-url. If the nodes cannot reach the issuer, give --keys-file.
 
 Logins under a protected prefix need a second issuer, with --end-to-end. Its
 JWTs have an audience of their own, and must never be sent to a node. Neither
-the mode nor the audience can be changed later.`,
+the mode nor the audience can be changed later.
+
+If you can choose the audience, end it in .dsv-e2e, which clients recognize by
+themselves. For any other, they have to ask a node and trust its answer.`,
 	example: `  dsvctl issuer create github
   dsvctl issuer create github-e2e --end-to-end
   dsvctl issuer create gitlab --url https://gitlab.example.com
