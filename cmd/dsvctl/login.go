@@ -34,13 +34,17 @@ func loginCommand(a *app) *cobra.Command {
 	l := &loginRun{app: a}
 	cmd := &cobra.Command{
 		Use: "login [ISSUER/BINDING]", Short: "Log in through your provider, or with a JWT", Args: args(0, 1),
-		Long: `Log in through your provider, or with a JWT. The login is saved for later commands
-in ~/.local/state/dsv, and renewed for as long as the provider or the file allows.
-The provider is remembered. You get the roles of all bindings that admit you. Name
-a binding for its roles alone, which is remembered until you name the issuer alone.
+		Long: `Log in through your provider, or with a JWT.
 
-Programs need no dsvctl login. Without a token, every command logs in by itself,
-with the first of these:
+The login is saved in ~/.local/state/dsv for later commands, and is renewed for
+as long as the provider or the JWT's file allows. The provider is remembered.
+
+You get the roles of all bindings that admit you. To get only those of one
+binding, name it as ISSUER/BINDING. That choice is remembered until you log in
+with just ISSUER.
+
+Programs do not need to run dsvctl login. Without a token, every command logs in
+by itself, with the first of these:
 
   DSV_JWT, DSV_JWT_FILE        a JWT, as from GitLab's id_tokens, or its file
   the saved login

@@ -110,7 +110,7 @@ func (a *app) load(cmd *cobra.Command) error {
 	if t := a.getenv("DSV_TOKEN"); s.TokenFile == "" && t != "" {
 		s.token = client.TokenOf([]byte(t))
 		if file := a.getenv("DSV_TOKEN_FILE"); file != "" {
-			a.note("note: the token is that of DSV_TOKEN, which goes before %s of DSV_TOKEN_FILE", file)
+			a.note("note: the token is that of DSV_TOKEN, which overrides %s of DSV_TOKEN_FILE", file)
 		}
 	} else {
 		s.TokenFile = cmp.Or(s.TokenFile, a.getenv("DSV_TOKEN_FILE"), file.TokenFile)

@@ -19,10 +19,10 @@ var ErrEndToEndLoginLevel = dsv.Invalid("", "end-to-end logins need level 7: upg
 // checkEndToEndAudience demands an audience that clients recognize, except of the kind whose providers may assign it.
 func checkEndToEndAudience(kind, audience string) error {
 	if audience == "dsv" {
-		return dsv.Invalid("audience", "is that of ordinary logins, whose JWTs gateways see: use another, such as "+dsv.EndToEndAudience)
+		return dsv.Invalid("audience", "is that of ordinary logins, whose JWTs the nodes see: use another, such as "+dsv.EndToEndAudience)
 	}
 	if kind != dsv.IssuerJWT && !dsv.IsEndToEndAudience(audience) {
-		return dsv.Invalid("audience", fmt.Sprintf("must be %s or end in .%[1]s, so that clients keep its JWTs from gateways", dsv.EndToEndAudience))
+		return dsv.Invalid("audience", fmt.Sprintf("must be %s or end in .%[1]s, so that clients never send its JWTs to a node", dsv.EndToEndAudience))
 	}
 	return checkText("audience", audience)
 }
@@ -57,7 +57,7 @@ func CheckBindingMode(b dsv.Binding, own *Issuer, all []*Issuer) error {
 	for _, other := range all {
 		if other.EndToEnd && other.Issuer == own.Issuer && slices.Contains(b.Audiences, other.Audience) {
 			return dsv.Invalid("", fmt.Sprintf("the ordinary binding %s and the end-to-end issuer %s cannot share the audience %q, "+
-				"since gateways would see its JWTs: give the end-to-end issuer one that nothing else has used", path, other.Name, other.Audience))
+				"since nodes would see its JWTs: give the end-to-end issuer one that nothing else has used", path, other.Name, other.Audience))
 		}
 	}
 	return nil

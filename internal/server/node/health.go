@@ -76,7 +76,7 @@ func (n *Node) certificateCheck() api.Check {
 func (n *Node) quorumCheck(rep *replica.Replica, need string) api.Check {
 	conf := rep.Config()
 	holders := n.fewestHolders(rep)
-	const tooFew = "too few holders are connected to this node and have joined the log: %d, and %ss need %d"
+	const tooFew = "too few nodes are connected to this node and have joined the log: %d, and %ss need %d"
 
 	var failure *health.Finding
 	switch {
@@ -117,7 +117,7 @@ func (n *Node) startObstacle() *health.Finding {
 		refused = append(refused, "its certificate files, or a certificate from SPIFFE")
 	}
 	if n.custodians.renewal.failed() {
-		refused = append(refused, "its file of the people")
+		refused = append(refused, "its file of key custodians")
 	}
 	free, floor := n.dir.space()
 	switch {
