@@ -125,7 +125,7 @@ func TestLastTokenStaysWhileTheFileHasNone(t *testing.T) {
 			"is empty":        func() { writeToken(t, file, "\n") },
 			"cannot be read":  func() { must(t, os.Remove(file)) },
 			"part of a token": func() { writeToken(t, file, second[:30]) },
-			"administrator's": func() { writeToken(t, file, dsv.AdminPrefix+second) },
+			"an admin token":  func() { writeToken(t, file, dsv.AdminPrefix+second) },
 			"no token":        func() { writeToken(t, file, "a private key") },
 		} {
 			spoil()
