@@ -167,6 +167,11 @@ func TestAdviceOnUnreadableVersions(t *testing.T) {
 			if n := slices.IndexFunc(c.Nodes[2:], func(n *core.Node) bool { return n.Repair.Unreadable() != 2 }); n >= 0 {
 				return fmt.Errorf("n%d does not count both versions", n+3)
 			}
+			for _, i := range []int{0, 2} {
+				if strings.Contains(observe(c, i).findings(c.Token), "[member-down]") {
+					return fmt.Errorf("n%d has not reconnected to all nodes", i+1)
+				}
+			}
 			return nil
 		})
 
