@@ -60,6 +60,7 @@ func TestRollbacks(t *testing.T) {
 			run(mode, fmt.Sprint("model", seed), func(e environment) { e.againstModel(rand.New(rand.NewPCG(uint64(seed), uint64(i)))) })
 		}
 	}
+	run("plain", "untouched", environment.changesThatEndNoInterval)
 	run("plain", "large", environment.severalTransactions)
 }
 
@@ -292,5 +293,23 @@ func (e environment) checkHistorySince(since time.Time) {
 	slices.Sort(parts)
 	if len(whole) == 0 || !slices.Equal(whole, parts) {
 		e.Fatalf("the history has %v, and its parts have %v", whole, parts)
+	}
+}
+
+// changesThatEndNoInterval makes secrets look untouched by their own dates, beside ones that are.
+func (e environment) changesThatEndNoInterval() {
+	e.write(opOn(dsv.OpPut, "DESTROYED", "1"))
+	e.write(opOn(dsv.OpPut, "A", "1"), opOn(dsv.OpPut, "DESTROYED", "2"), opOn(dsv.OpPut, "Z", "1"))
+	at := mark()
+	destroy := opOn(dsv.OpDestroy, "DESTROYED", "")
+	destroy.Versions = []uint64{1}
+	e.write(destroy)
+	backdated := opOn(dsv.OpImport, "IMPORTED", "1")
+	backdated.Value = dsv.SecretOf([]byte("1"))
+	backdated.Import = &dsv.ImportedVersion{Version: 1, Last: true, Intervals: []dsv.Interval{{From: dsv.Time{Time: at.Add(-time.Hour)}}}}
+	e.write(backdated)
+	e.checkHistorySince(at)
+	if steps := e.plan(at).Steps; len(steps) != 1 || steps[0].Reason != dsv.ObstacleImported {
+		e.Fatalf("the steps are %+v", steps)
 	}
 }

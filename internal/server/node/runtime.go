@@ -18,12 +18,16 @@ func tuneRuntime(ctx context.Context, filling func() bool) {
 	defer runtime.GOMAXPROCS(procs)
 	liveHeap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	percent := 0
+	var idle idleHeap
 	for sleep.Tick(ctx, time.Second) {
 		metrics.Read(liveHeap)
 		want := gcPercent(liveHeap[0].Value.Uint64())
 		if want != percent && os.Getenv("GOGC") == "" {
 			percent = want
 			debug.SetGCPercent(percent)
+		}
+		if idle.observe(readHeapUse()) {
+			debug.FreeOSMemory()
 		}
 		if filling() && os.Getenv("GOMAXPROCS") == "" {
 			runtime.GOMAXPROCS((procs + 1) / 2)
@@ -34,9 +38,52 @@ func tuneRuntime(ctx context.Context, filling func() bool) {
 }
 
 // gcPercent returns the GOGC for a heap with so many live bytes. Most of them are buffers without pointers, so a
-// collection costs about the same at any size. The heap may grow by a fixed amount, or by half if that is more.
+// collection costs about the same at any size. The heap may grow by a fixed amount, or by a quarter if that is more.
 func gcPercent(live uint64) int {
-	const headroom = 64 << 20
+	const headroom = 48 << 20
 	percent := int(100 * headroom / (1 + live))
-	return min(max(percent/25*25, 50), 300) // Steps keep changes rare, since each stops the world.
+	return min(max(percent/5*5, 25), 300) // Steps keep changes rare, since each stops the world.
+}
+
+// heapUse has sizes of the heap, in bytes.
+type heapUse struct {
+	allocated uint64 // since the start of the process
+	spare     uint64 // resident beyond what was live at the last collection
+}
+
+func readHeapUse() heapUse {
+	read := func(name string) uint64 {
+		sample := []metrics.Sample{{Name: name}}
+		metrics.Read(sample)
+		return sample[0].Value.Uint64()
+	}
+	resident := read("/memory/classes/heap/objects:bytes") + read("/memory/classes/heap/free:bytes")
+	return heapUse{allocated: read("/gc/heap/allocs:bytes"), spare: resident - min(resident, read("/gc/heap/live:bytes"))}
+}
+
+const (
+	quietBytes   = 1 << 20 // allocated in a second
+	quietSeconds = 20
+	minSpare     = 8 << 20
+)
+
+// idleHeap decides when a quiet node gives its heap's headroom back to the system. Go's runtime would keep it, and a
+// busy node would only have to fault it in again.
+type idleHeap struct {
+	allocated uint64
+	quiet     int // seconds in a row
+}
+
+// observe must be called once a second, and reports whether to give the memory back now.
+func (h *idleHeap) observe(now heapUse) bool {
+	h.quiet++
+	if now.allocated-h.allocated > quietBytes {
+		h.quiet = 0
+	}
+	h.allocated = now.allocated
+	if h.quiet < quietSeconds || now.spare < minSpare {
+		return false
+	}
+	h.quiet = 0
+	return true
 }

@@ -50,6 +50,9 @@ func badgerOptions(opt Options, key []byte) badgerdb.Options {
 	o.IndexCacheSize = 64 << 20
 	o.ValueThreshold = min(valueThreshold, opt.memTable/10)
 	o.ValueLogFileSize = 64 << 20
+	if opt.tune != nil {
+		opt.tune(&o)
+	}
 	return o
 }
 

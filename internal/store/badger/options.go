@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"os"
 
+	badgerdb "github.com/dgraph-io/badger/v4"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/disk"
 )
@@ -31,6 +33,7 @@ type Options struct {
 	memTable int64                       // size of the memtable in bytes; defaults to memTableSize
 	fsync    func(*os.File) error        // defaults to fdatasync
 	free     func(string) (int64, error) // free bytes for a directory; defaults to disk.Free
+	tune     func(*badgerdb.Options)     // may be nil
 }
 
 // complete validates the options and sets the defaults.

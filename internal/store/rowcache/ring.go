@@ -2,16 +2,13 @@ package rowcache
 
 import (
 	"bytes"
+	"maps"
 	"slices"
 )
 
+// A ring grows beyond minChunks only while at least half of its rows are current, so a small store keeps a small
+// cache however often it changes. maxChunks hold the rows of about 100,000 small secrets.
 const (
-	// A chunk is full when it reaches one of these limits.
-	chunkBytes = 1 << 20
-	chunkRows  = 4 << 10
-
-	// A ring grows beyond minChunks only while at least half of its rows are current, so a small store keeps a small
-	// cache however often it changes. maxChunks hold the rows of about 100,000 small secrets.
 	minChunks = 16
 	maxChunks = 96
 )
@@ -19,90 +16,92 @@ const (
 // ring appends rows to its newest chunk, and makes room by dropping the oldest. It has no pointer for each row, so the
 // garbage collector need not visit them. Of two keys with the same hash it keeps the later one.
 type ring struct {
-	index  map[uint64]place // of the current rows, by the hash of the key
-	chunks []chunk          // the oldest first
-	first  uint32           // the number of the oldest chunk; it may wrap around
-	rows   int              // in all chunks, current or not
+	index map[uint32]place // of the current rows, by the hash of the key
+	slots [maxChunks]*chunk
+	order []byte // the slots that have a chunk, the oldest first
+	rows  int    // in all chunks, current or not
 }
 
-type chunk struct {
-	data   []byte   // is only appended to, so a value that was returned stays valid
-	hashes []uint64 // of its rows
-}
+// place is a row's slot times chunkBytes, plus its start in that chunk.
+type place uint32
 
-// place says where a row lies: its key begins at start, and its value follows.
-type place struct {
-	chunk, start, keySize uint32
-	valueSize             uint16
-	exists                bool
-	since                 uint64
-}
+func (p place) slot() byte { return byte(p / chunkBytes) }
+func (p place) start() int { return int(p % chunkBytes) }
 
-func newRing() ring { return ring{index: map[uint64]place{}} }
+func newRing() ring {
+	r := ring{index: map[uint32]place{}, order: []byte{0}}
+	r.slots[0] = new(chunk) // The first one grows as needed, since many stores stay nearly empty.
+	return r
+}
 
 // get appends the row again if it lies in the oldest eighth, so that a row in use is not dropped.
-func (r *ring) get(hash uint64, key []byte) (cached, bool) {
+func (r *ring) get(hash uint32, key []byte) (cached, bool) {
 	p, ok := r.index[hash]
 	if !ok {
 		return cached{}, false
 	}
-	position := int(p.chunk - r.first)
-	data := r.chunks[position].data[p.start:]
-	if !bytes.Equal(key, data[:p.keySize]) {
+	c := r.slots[p.slot()]
+	found, row := c.rowAt(p.start())
+	if !bytes.Equal(key, found) {
 		return cached{}, false
 	}
-	row := cached{since: p.since}
-	if p.exists {
-		row.value = slices.Clip(data[p.keySize:][:p.valueSize])
-	}
-	if position < len(r.chunks)/8 {
+	c.markRead(hash)
+	if slices.Contains(r.order[:len(r.order)/8], p.slot()) {
 		r.put(hash, key, row)
 	}
 	return row, true
 }
 
-func (r *ring) put(hash uint64, key []byte, row cached) {
-	r.makeRoom(len(key) + len(row.value))
-	last := len(r.chunks) - 1
-	c := &r.chunks[last]
-	r.index[hash] = place{
-		chunk:     r.first + uint32(last),
-		start:     uint32(len(c.data)),
-		keySize:   uint32(len(key)),
-		valueSize: uint16(len(row.value)),
-		exists:    row.value != nil,
-		since:     row.since,
+func (r *ring) newest() byte { return r.order[len(r.order)-1] }
+
+func (r *ring) put(hash uint32, key []byte, row cached) {
+	if !r.slots[r.newest()].hasRoom(key, row) {
+		r.beginChunk()
 	}
-	c.data = append(c.data, key...)
-	c.data = append(c.data, row.value...)
-	c.hashes = append(c.hashes, hash)
+	start := r.slots[r.newest()].add(hash, key, row)
+	r.index[hash] = place(r.newest())*chunkBytes + place(start)
 	r.rows++
 }
 
-func (r *ring) remove(hash uint64) { delete(r.index, hash) }
+func (r *ring) remove(hash uint32) { delete(r.index, hash) }
 
-// makeRoom begins a chunk unless the newest has room for a row of this size.
-func (r *ring) makeRoom(size int) {
-	if len(r.chunks) == 0 {
-		r.chunks = []chunk{{}} // The first one grows as needed, since many stores stay nearly empty.
-	}
-	if c := &r.chunks[len(r.chunks)-1]; len(c.hashes) < chunkRows && len(c.data)+size <= chunkBytes {
-		return
-	}
+func (r *ring) beginChunk() {
 	mostlyOutdated := 2*len(r.index) < r.rows
-	if len(r.chunks) == maxChunks || len(r.chunks) >= minChunks && mostlyOutdated {
-		r.dropOldest()
+	if len(r.order) == maxChunks || len(r.order) >= minChunks && mostlyOutdated {
+		r.drop(r.order[0])
 	}
-	r.chunks = append(r.chunks, chunk{data: make([]byte, 0, chunkBytes), hashes: make([]uint64, 0, chunkRows)})
+	slot := slices.Index(r.slots[:], nil)
+	r.slots[slot] = &chunk{data: make([]byte, 0, chunkBytes), hashes: make([]uint32, 0, chunkRows)}
+	r.order = append(r.order, byte(slot))
 }
 
-func (r *ring) dropOldest() {
-	for _, hash := range r.chunks[0].hashes {
-		if r.index[hash].chunk == r.first {
+func (r *ring) drop(slot byte) {
+	for _, hash := range r.slots[slot].hashes {
+		if r.index[hash].slot() == slot {
 			r.remove(hash)
 		}
 	}
-	r.rows -= len(r.chunks[0].hashes)
-	r.chunks = slices.Delete(r.chunks, 0, 1)
-	r.first++
+	r.rows -= len(r.slots[slot].hashes)
+	r.slots[slot] = nil
+	r.order = slices.DeleteFunc(r.order, func(s byte) bool { return s == slot })
+}
+
+// dropIdle drops one idle chunk other than the newest, and reports whether there was one.
+func (r *ring) dropIdle() bool {
+	i := slices.IndexFunc(r.order[:len(r.order)-1], func(slot byte) bool { return r.slots[slot].isIdle() })
+	if i >= 0 {
+		r.drop(r.order[i])
+	}
+	return i >= 0
+}
+
+// endSweep begins the next period in which chunks must show that they are in use.
+func (r *ring) endSweep() {
+	for _, slot := range r.order {
+		r.slots[slot].swept = true
+		clear(r.slots[slot].marks[:])
+	}
+	if len(r.index) <= chunkRows { // A map never shrinks by itself.
+		r.index = maps.Collect(maps.All(r.index))
+	}
 }

@@ -4,6 +4,7 @@ package rowcache
 import (
 	"hash/maphash"
 	"sync"
+	"time"
 )
 
 // Cache holds recently written or read rows, as of the newest commit. Reads from tables or servers
@@ -14,6 +15,7 @@ type Cache struct {
 	mu     sync.Mutex
 	newest uint64 // number of the newest commit
 	rows   ring
+	sweeps bool // a sweep is planned
 }
 
 // cached is the value of a key in every commit from since to the newest.
@@ -32,7 +34,7 @@ func New(newest uint64) *Cache {
 
 // Get returns the value of a key at a commit, if it is cached. The caller must not modify the value.
 func (c *Cache) Get(key []byte, at uint64) (value []byte, known bool) {
-	hash := maphash.Bytes(c.seed, key)
+	hash := uint32(maphash.Bytes(c.seed, key))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	row, ok := c.rows.get(hash, key)
@@ -47,7 +49,8 @@ func (c *Cache) Add(key, value []byte, at uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if at == c.newest && len(value) <= MaxValue {
-		c.rows.put(maphash.Bytes(c.seed, key), key, cached{value, at})
+		c.rows.put(uint32(maphash.Bytes(c.seed, key)), key, cached{value, at})
+		c.planSweep()
 	}
 }
 
@@ -57,7 +60,7 @@ func (c *Cache) Commit(wrote map[string][]byte, at uint64) {
 	defer c.mu.Unlock()
 	c.newest = at
 	for key, value := range wrote {
-		hash := maphash.String(c.seed, key)
+		hash := uint32(maphash.String(c.seed, key))
 		// A deleted key is seldom read again, so it is not cached.
 		if value == nil || len(value) > MaxValue {
 			c.rows.remove(hash)
@@ -65,4 +68,29 @@ func (c *Cache) Commit(wrote map[string][]byte, at uint64) {
 			c.rows.put(hash, []byte(key), cached{value, at})
 		}
 	}
+	c.planSweep()
+}
+
+// sweepEvery is the period after which the cache gives back the memory of rows that nobody reads.
+const sweepEvery = time.Minute
+
+// planSweep sets a timer only while there is memory to give back, so a cache needs no Close. The caller holds c.mu.
+func (c *Cache) planSweep() {
+	if !c.sweeps && len(c.rows.order) > 1 {
+		c.sweeps = true
+		time.AfterFunc(sweepEvery, c.sweep)
+	}
+}
+
+// sweep drops the idle chunks. Their few rows that are in use come back with their next reads, and then lie together.
+func (c *Cache) sweep() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.rows.dropIdle() {
+		time.AfterFunc(time.Millisecond, c.sweep) // A read waits for one chunk at most.
+		return
+	}
+	c.rows.endSweep()
+	c.sweeps = false
+	c.planSweep()
 }

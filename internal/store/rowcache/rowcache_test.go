@@ -2,15 +2,15 @@ package rowcache
 
 import (
 	"fmt"
-	"math"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // age commits one row again and again, until a new chunk has begun.
 func age(c *Cache) {
 	filler := map[string][]byte{"filler": make([]byte, MaxValue)}
-	end := func() uint32 { return c.rows.first + uint32(len(c.rows.chunks)) }
-	for before := end(); end() == before; {
+	for before := c.rows.newest(); c.rows.newest() == before; {
 		c.Commit(filler, c.newest+1)
 	}
 }
@@ -32,7 +32,6 @@ func expect(t *testing.T, c *Cache, key string, at uint64, want string) {
 
 func TestRowsInUseStay(t *testing.T) {
 	c := New(0)
-	c.rows.first = math.MaxUint32 - 3
 	first := []byte("first")
 	c.Commit(map[string][]byte{"used": first, "unused": first, "changed": first, "deleted": first, "grown": first, "empty": {}}, 1)
 	c.Add([]byte("missing"), nil, 1)
@@ -52,25 +51,64 @@ func TestRowsInUseStay(t *testing.T) {
 		age(c)
 	}
 	expect(t, c, "unused", c.newest, "unknown")
-	if len(c.rows.chunks) != minChunks {
-		t.Errorf("a few current rows take %d chunks", len(c.rows.chunks))
+	if len(c.rows.order) != minChunks {
+		t.Errorf("a few current rows take %d chunks", len(c.rows.order))
 	}
 }
 
-func TestCurrentRowsFillTheRingToItsLimit(t *testing.T) {
-	const perChunk = 1000
-	c := New(0)
-	keyOf := func(i int) string { return fmt.Sprintf("%*d", chunkBytes/perChunk-MaxValue, i) }
+// perChunk rows of fill take one chunk.
+const perChunk = 1000
+
+func keyOf(i uint32) []byte { return fmt.Appendf(nil, "%20d", i) }
+
+// fill gives each row its number as its hash, so none collide.
+func fill(r *ring, chunks uint32) {
 	value := make([]byte, MaxValue)
-	for i := range (maxChunks + 1) * perChunk {
-		c.Add([]byte(keyOf(i)), value, 0)
+	for i := range chunks * perChunk {
+		r.put(i, keyOf(i), cached{value: value})
 	}
-	if len(c.rows.chunks) != maxChunks || len(c.rows.index) != maxChunks*perChunk {
-		t.Errorf("%d rows in %d chunks", len(c.rows.index), len(c.rows.chunks))
+}
+
+func has(r *ring, i uint32) bool {
+	row, ok := r.get(i, keyOf(i))
+	return ok && len(row.value) == MaxValue
+}
+
+func TestCurrentRowsFillTheRingToItsLimit(t *testing.T) {
+	r := newRing()
+	fill(&r, maxChunks+1)
+	if len(r.order) != maxChunks || len(r.index) != maxChunks*perChunk {
+		t.Errorf("%d rows in %d chunks", len(r.index), len(r.order))
 	}
-	expect(t, c, keyOf(perChunk-1), 0, "unknown")
-	expect(t, c, keyOf(perChunk), 0, string(value))
-	expect(t, c, keyOf(perChunk), 0, string(value)) // Its first chunk has made room for its second.
+	if has(&r, perChunk-1) || !has(&r, perChunk) {
+		t.Error("the rows that were dropped are not those of the oldest chunk")
+	}
+	if !has(&r, perChunk) {
+		t.Error("a row is lost after its first chunk has made room for its second")
+	}
+}
+
+func TestIdleChunksAreGivenBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := New(0)
+		fill(&c.rows, 6)
+		c.Commit(nil, 1)
+		time.Sleep(sweepEvery / 2)
+		for period, want := range []int{6, 6, 2, 2, 1} {
+			c.mu.Lock()
+			if len(c.rows.order) != want || len(c.rows.index) != want*perChunk || c.sweeps != (want > 1) {
+				t.Errorf("period %d has %d rows in %d chunks, and sweeps is %v", period, len(c.rows.index), len(c.rows.order), c.sweeps)
+			}
+			for i := range uint32(perChunk / 2) {
+				has(&c.rows, 0) // One row does not keep its chunk, however often it is read.
+				if period < 3 && !has(&c.rows, 2*perChunk+i) {
+					t.Errorf("period %d lacks a row of a chunk in use", period)
+				}
+			}
+			c.mu.Unlock()
+			time.Sleep(sweepEvery)
+		}
+	})
 }
 
 func TestKeysWithOneHash(t *testing.T) {

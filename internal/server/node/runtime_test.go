@@ -1,0 +1,28 @@
+package node
+
+import "testing"
+
+func TestOnlyAQuietNodeGivesMemoryBack(t *testing.T) {
+	for name, c := range map[string]struct {
+		perSecond, spare uint64
+		want             int
+	}{
+		"quiet":            {quietBytes, minSpare, 3},
+		"busy":             {quietBytes + 1, minSpare, 0},
+		"nothing to spare": {0, minSpare - 1, 0},
+	} {
+		var idle idleHeap
+		times := 0
+		for second := range uint64(3 * quietSeconds) {
+			if idle.observe(heapUse{allocated: second * c.perSecond, spare: c.spare}) {
+				times++
+			}
+		}
+		if times != c.want {
+			t.Errorf("%s: memory was given back %d times, want %d", name, times, c.want)
+		}
+	}
+	if readHeapUse().allocated == 0 {
+		t.Error("the runtime reports no allocations")
+	}
+}
