@@ -11,11 +11,7 @@ const httpGuide = "../docs/guide/http.md"
 
 func typeHTTPGuide(t *testing.T, exports string) {
 	need.Program(t, "curl")
-	typePage(t, exports, httpGuide, `"version":2`, "hunter2{", `"value":"aHVudGVyMg=="`,
-		`"names":[{"key":"DB_PASSWORD","version":2}]`, `"key":"SEED"`, `"changes":[]`)
-	if got := typeScript(t, exports, "dsvctl secret get demo/http:SEED >/dev/null 2>&1 || echo $?"); got != "3\n" {
-		t.Errorf("a get of the deleted secret exits with %q", got)
-	}
+	typePage(t, exports, httpGuide)
 	firstNodeDown := exports + "\nDSV_ADDR=" + brokenNode(t) + ",$DSV_ADDR"
 	t.Run("python", func(t *testing.T) {
 		need.Program(t, "python3")

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/dsvault/dsv/tests/kit/long"
+	"github.com/dsvault/dsv/tests/kit/need"
 	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
@@ -149,84 +149,50 @@ func brokenNode(t *testing.T) string {
 	return "https://" + listener.Addr().String()
 }
 
-// TestReadme types the commands of the README, as a newcomer would: without the exports.
+// statusOnceHealthy stands for `dsvctl status`, because on a busy machine a node can be behind for a moment.
+const statusOnceHealthy = `for try in $(seq 120); do status=$(dsvctl status 2>&1) && break; sleep 1; done; echo "$status"`
+
+// TestReadme types the README and then the tutorial, as a newcomer would. Only curl gets the exports.
 func TestReadme(t *testing.T) {
-	startDevCluster(t)
-	typePage(t, "", "../README.md", "DB_PASSWORD=secret(DB_PASSWORD)\n", "demo has hunter2\n", "betterhunter2")
+	exports := startDevCluster(t)
+	t.Run("readme", func(t *testing.T) {
+		need.Program(t, "curl")
+		commands := pageCommands(pageText(t, "../README.md"))
+		for i, c := range commands {
+			switch {
+			case strings.Contains(c.text, "curl "):
+				commands[i].text = "(\n" + exports + "\n" + c.text + "\n)"
+			case c.text == "dsvctl status":
+				commands[i].text = statusOnceHealthy
+			}
+		}
+		typeCommands(t, "", commands)
+	})
+	t.Run("tutorial", func(t *testing.T) { typePage(t, "", "../docs/tutorial.md") })
 }
 
-// TestEndToEndGuide types that guide's examples, and in the long form runs its program.
-func TestEndToEndGuide(t *testing.T) {
-	const page = "../docs/guide/end-to-end.md"
-	exports := startDevCluster(t, "--protect", "pay")
-	typePage(t, "", page, "the till has hunter2\n", "the prefix pay is protected")
-	if !long.Enabled() {
-		return
-	}
-	root, err := filepath.Abs("..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("MODULE_ROOT", root)
-	exports += "\n" + regexp.MustCompile(`export DSV_FINGERPRINT=.*`).FindString(exports)
-	runProgram(t, exports, page, "go", "main.go", `go run -C "$MODULE_ROOT" "$1"`, "true hunter2\n")
-}
-
-// TestGuide types the examples of all guides. They share one cluster, as they do for a reader.
+// TestGuide types the guides to everyday tasks. They share one cluster, as they do for a reader.
 // Only a guide that asks for the exports gets them.
 func TestGuide(t *testing.T) {
 	const guide = "../docs/guide/"
 	exports := startDevCluster(t)
 
-	t.Run("secrets", func(t *testing.T) {
-		typePage(t, "", guide+"secrets.md", "shop/dev:STRIPE_KEY", "deleted by token:", "version 4\nsk_test_2sk_test_1")
-	})
-	t.Run("lifecycle", func(t *testing.T) {
-		typePage(t, "", guide+"lifecycle.md", "owner=billing", "is undeleted, expires", "MAIL_KEY is due at")
-	})
-	t.Run("contexts", func(t *testing.T) {
-		typePage(t, "", guide+"contexts.md", "blog/dev:DB_PASSWORD", "the blog has hunter2\n")
-	})
-	t.Run("env-files", func(t *testing.T) {
-		if runtime.GOOS != "linux" {
-			t.Skip("env edit needs a directory in memory")
-		}
-		typePage(t, "", guide+"env-files.md",
-			"postgres://shop:hunter2@db/shop on 8080", "changed  STRIPE_KEY", "updated shop/staging:STRIPE_KEY")
-	})
-	t.Run("running-programs", func(t *testing.T) {
-		typePage(t, "", guide+"running-programs.md", "web has hunter2\n", "only hunter2\n", "started with hunter2\n")
-	})
-	t.Run("files", func(t *testing.T) {
-		if runtime.GOOS != "linux" {
-			t.Skip("secret files need a directory in memory")
-		}
-		typePage(t, "", guide+"files.md", "first line\nsecond line\n", `password: "it: is #1"`)
-	})
-	t.Run("rotation", func(t *testing.T) {
-		typePage(t, "", guide+"rotation.md#Rotate by hand", "accepts [first] []", "accepts [second] [first]", "accepts [second] []")
-	})
-	t.Run("environments", func(t *testing.T) {
-		typePage(t, exports, guide+"environments.md", "stored 1 secret in cafe/prod", "updated DB_PASSWORD", "undeleted 2 secrets")
-	})
-	t.Run("import-export", func(t *testing.T) {
-		typePage(t, exports, guide+"import-export.md", "store/staging:STRIPE_KEY", "exporting 5 secrets")
-	})
-	t.Run("mounts", func(t *testing.T) {
-		typePage(t, "", guide+"mounts.md", "production", "5m0s", "the mount stages/prod is disabled")
-	})
-	t.Run("move", func(t *testing.T) {
-		typePage(t, "", guide+"move.md", "market/dev:DB_PASSWORD", "moved 1 secret", "purged 1 secret")
-	})
-	t.Run("tokens", func(t *testing.T) {
-		typePage(t, "", guide+"tokens.md", "\nDB_PASSWORD", "hunter2", "/=read\n", "revoked the token in job.token")
-	})
-	t.Run("roles", func(t *testing.T) {
-		typePage(t, "", guide+"roles.md", "shop/staging=read", "deleted role shop-dev", "would create binding github/deploy",
-			"role support, rule 2: mall/prod:CA", "none: except mall/prod")
-	})
-	t.Run("team-admins", func(t *testing.T) {
-		typePage(t, exports, guide+"team-admins.md", "created binding github/shop:test", "deleted role shop:dev", "created role shop:deploy")
+	for _, name := range []string{"secrets", "environments", "import-export"} {
+		t.Run(name, func(t *testing.T) { typePage(t, "", guide+name+".md") })
+	}
+	for _, name := range []string{"env-files", "running-programs"} {
+		t.Run(name, func(t *testing.T) {
+			if runtime.GOOS != "linux" {
+				t.Skip("env edit and secret files need a directory in memory")
+			}
+			typePage(t, "", guide+name+".md")
+		})
+	}
+	t.Run("undo", func(t *testing.T) {
+		// The reader copies the time from the newest entry of the history.
+		const copied = `--at "$(dsvctl secret history blog/prod: | awk 'NR == 2 { print $NF }')" --yes`
+		page := regexp.MustCompile(`--at \S+Z --yes`).ReplaceAllLiteralString(pageText(t, guide+"undo.md"), copied)
+		typeCommands(t, "", pageCommands(page))
 	})
 	t.Run("http", func(t *testing.T) { typeHTTPGuide(t, exports) })
 	t.Run("go-client", func(t *testing.T) {
@@ -235,6 +201,6 @@ func TestGuide(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Setenv("MODULE_ROOT", root)
-		runProgram(t, exports, guide+"go-client.md", "go", "main.go", `go run -C "$MODULE_ROOT" "$1"`, "hunter2\n")
+		runProgram(t, exports, httpGuide, "go", "main.go", `go run -C "$MODULE_ROOT" "$1"`, "hunter2\n")
 	})
 }

@@ -98,10 +98,14 @@ func showsOutput(shown, output string) bool {
 	return regexp.MustCompile("^" + pattern.String() + "$").MatchString(steadyLines(output))
 }
 
+// steadyShell keeps the speed of the machine and the developer's variables from changing the output.
+const steadyShell = "export DSV_QUIET=1\nunset COLUMNS VISUAL APP PORT API_KEY DATABASE_URL DB_PASSWORD\n"
+
 // typeCommands types commands into one shell, checks each against its page, and returns all their output.
 func typeCommands(t *testing.T, exports string, commands []typedCommand) string {
 	t.Helper()
 	var script strings.Builder
+	script.WriteString(steadyShell)
 	for _, c := range commands {
 		onError := "set -e"
 		if c.console {

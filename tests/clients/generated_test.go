@@ -18,7 +18,7 @@ func TestGeneratedClients(t *testing.T) {
 	if tools == "" {
 		t.Skip("make test-clients runs this")
 	}
-	const page = "guide/generated-clients.md"
+	const page = "reference/api-clients.md"
 	dir := t.TempDir()
 	check(t, os.CopyFS(dir, os.DirFS("testdata/generated")))
 	check(t, os.Symlink(filepath.Join(tools, "openapi-node", "node_modules"), filepath.Join(dir, "node_modules")))

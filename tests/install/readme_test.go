@@ -23,7 +23,8 @@ func checkBadger(t *testing.T, bin, want string) {
 	}
 }
 
-// typeReadme starts dsvnode dev from the folder bin, and types the sh blocks of a README in an empty folder.
+// typeReadme starts dsvnode dev from the folder bin, and types the commands of a README in an empty folder.
+// It stops before the section on HTTP, which needs curl and another terminal.
 func typeReadme(t *testing.T, bin, readme string) {
 	t.Helper()
 	home := t.TempDir()
@@ -37,12 +38,15 @@ func typeReadme(t *testing.T, bin, readme string) {
 	}}
 	startCluster(sh, bin, filepath.Join(home, "dev"))
 	var script string
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(read(t, readme), -1) {
-		script += block[1]
+	steps, _, _ := strings.Cut(read(t, readme), "\n## Read a secret over HTTP\n")
+	for line := range strings.Lines(steps) {
+		if command, typed := strings.CutPrefix(line, "$ "); typed {
+			script += command
+		}
 	}
 
 	got := sh.run("sh", "-ec", script)
-	for _, want := range []string{"DB_PASSWORD=secret(DB_PASSWORD)\n", "demo has hunter2\n", "betterhunter2"} {
+	for _, want := range []string{"API_KEY=secret(API_KEY)\n", "hunter2 sk_test_1\n"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("the commands of the README did not print %q:\n%s", want, got)
 		}

@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -65,23 +64,23 @@ func readme(m *machine) {
 	text, err := os.ReadFile("../../README.md")
 	check(m.T, err)
 	spelling := strings.NewReplacer(
-		`printf 'APP=demo\nDB_PASSWORD=hunter2\n' >.env`, "echo APP=demo>.env\n>>.env echo DB_PASSWORD=hunter2",
-		"mv ", "ren ", "cat ", "type ", "printf 'better' |", "echo better|",
-		`sh -c 'echo "$APP has $DB_PASSWORD"'`, "probe env APP DB_PASSWORD")
+		`sh -c 'echo "$DB_PASSWORD $API_KEY"'`, "probe env DB_PASSWORD API_KEY",
+		"echo '", "echo ", "' >", ">", " |", "|", "cat ", "type ")
 	script := "@echo off\n"
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(text, -1) {
-		for line := range strings.Lines(spelling.Replace(string(block[1]))) {
-			command, _, _ := strings.Cut(line, " # ")
-			script += strings.TrimSpace(command) + "\nif errorlevel 1 exit 1\n"
+	steps, _, _ := strings.Cut(string(text), "\n## Read a secret over HTTP\n")
+	for line := range strings.Lines(steps) {
+		if command, typed := strings.CutPrefix(line, "$ "); typed {
+			script += spelling.Replace(command) + "if errorlevel 1 exit 1\n"
 		}
 	}
 	m.write("readme.cmd", strings.ReplaceAll(script, "\n", "\r\n"))
 	output := m.expect(0, "", "cmd", "/c", "readme.cmd")
-	for _, want := range []string{"DB_PASSWORD=secret(DB_PASSWORD)\r\n", "APP=\"demo\"\nDB_PASSWORD=\"hunter2\"", "betterhunter2"} {
+	for _, want := range []string{"API_KEY=secret(API_KEY)\r\n", "DB_PASSWORD=\"hunter2\"\nAPI_KEY=\"sk_test_1\""} {
 		if !strings.Contains(output, want) {
 			m.Errorf("the steps did not print %q:\n%s", want, output)
 		}
 	}
+	m.dsvctl(0, "", "env render -n demo .env.dsv --format compose --out .env")
 	m.private(".env", "hunter2")
 }
 
