@@ -58,9 +58,8 @@ func startDevCluster(t *testing.T, flags ...string) string {
 
 var exampleBlock = regexp.MustCompile("(?s)```([a-z]+)\n(.*?)```")
 
-// examples returns the code blocks of a page that are marked with a language, joined in their order.
-// With "FILE#HEADING" as the page, it begins at that heading.
-func examples(t *testing.T, page, language string) string {
+// pageText returns the text of a page. With "FILE#HEADING" as the page, it begins at that heading.
+func pageText(t *testing.T, page string) string {
 	t.Helper()
 	file, section, hasSection := strings.Cut(page, "#")
 	text, err := os.ReadFile(file)
@@ -70,8 +69,14 @@ func examples(t *testing.T, page, language string) string {
 	if hasSection {
 		_, text, _ = bytes.Cut(text, []byte("# "+section+"\n"))
 	}
+	return string(text)
+}
+
+// examples returns the code blocks of a page that are marked with a language, joined in their order.
+func examples(t *testing.T, page, language string) string {
+	t.Helper()
 	var code strings.Builder
-	for _, m := range exampleBlock.FindAllStringSubmatch(string(text), -1) {
+	for _, m := range exampleBlock.FindAllStringSubmatch(pageText(t, page), -1) {
 		if m[1] == language {
 			code.WriteString(m[2])
 		}
@@ -95,10 +100,11 @@ func typeScript(t *testing.T, exports, script string, args ...string) string {
 	return string(output)
 }
 
-// typePage types the shell examples of a page into one shell, and checks that they print each of the texts.
+// typePage types the sh and console blocks of a page into one shell.
+// It checks that they print what the console blocks show, and each of the texts.
 func typePage(t *testing.T, exports, page string, texts ...string) string {
 	t.Helper()
-	output := typeScript(t, exports, examples(t, page, "sh"))
+	output := typeCommands(t, exports, pageCommands(pageText(t, page)))
 	for _, want := range texts {
 		if !strings.Contains(output, want) {
 			t.Errorf("the commands did not print %q:\n%s", want, output)
