@@ -9,10 +9,17 @@ import (
 	"testing"
 )
 
+// readPage returns the text of a page, or for "FILE#HEADING" that of one section.
 func readPage(t *testing.T, page string) string {
-	text, err := os.ReadFile(filepath.Join("..", "..", "docs", page))
+	file, heading, hasHeading := strings.Cut(page, "#")
+	text, err := os.ReadFile(filepath.Join("..", "..", "docs", file))
 	check(t, err)
-	return string(text)
+	if !hasHeading {
+		return string(text)
+	}
+	_, section, _ := strings.Cut(string(text), "\n## "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	return section
 }
 
 // examples returns a page's blocks of code in one language.
@@ -28,7 +35,7 @@ func examples(t *testing.T, page, language string) (blocks []string) {
 
 // runGuide runs the guide's examples. Each must print the password that the first has stored.
 func runGuide(t *testing.T, s site) {
-	const page = "guide/vault-clients.md"
+	const page = "reference/vault-clients.md"
 	dir := t.TempDir()
 	program := filepath.Join(dir, "example")
 	build := exec.Command("go", "build", "-C", "goapi", "-o", program, writeFile(t, dir, "main.go", examples(t, page, "go")[0]))
@@ -36,7 +43,7 @@ func runGuide(t *testing.T, s site) {
 	output(t, build)
 
 	var commands [][]string
-	for _, script := range examples(t, page, "sh") {
+	for _, script := range examples(t, page+"#The command line", "sh") {
 		commands = append(commands, []string{"sh", "-ec", script})
 	}
 	commands = append(commands,

@@ -33,7 +33,7 @@ func (l loginSite) spring(t *testing.T) {
 	cmd := app.commandWithin(t, reading+patience, args[0], args[1:]...)
 	cmd.Dir = t.TempDir()
 	cmd.Env = append(cmd.Env, fmt.Sprint("READ_SECONDS=", reading.Seconds()))
-	writeFile(t, cmd.Dir, "application.yaml", examples(t, "guide/vault-clients.md", "yaml")[0])
+	writeFile(t, cmd.Dir, "application.yaml", examples(t, "reference/vault-clients.md#Spring", "yaml")[0])
 	log := background(t, cmd)
 	await(t, func() error { // On a busy machine, the start can take longer than one TTL.
 		if printed := awaitText(t, log, ""); !strings.Contains(printed, "password=") {

@@ -132,7 +132,7 @@ func (l loginSite) hvac(t *testing.T) {
 func (l loginSite) agent(t *testing.T) {
 	l.bind(t, "jwt/agent --subject agent --ttl 6s")
 	l.must(t, "PUT", "secret/data/shop/db", `{"data":{"password":"before"}}`)
-	config := examples(t, "guide/vault-clients.md", "hcl")[0]
+	config := examples(t, "reference/vault-clients.md#The agent", "hcl")[0]
 	config = strings.Replace(config, "auto_auth {", "auto_auth {\n"+`sink "file" { config = { path = "token" } }`, 1)
 	config += `template_config { static_secret_render_interval = "1s" }`
 

@@ -28,7 +28,7 @@ func TestMove(t *testing.T) {
 	t.Run("before", func(t *testing.T) { runTeamClients(t, bao, jwt) })
 
 	s := startDSV(t)
-	printed := s.moveFrom(t, mover, dir, strings.Join(examples(t, page, "sh"), ""))
+	printed := s.moveFrom(t, mover, dir, consoleScript(t, page))
 	t.Log(printed, "\n", awaitText(t, filepath.Join(dir, "access.yaml"), "ci/jwt/shop"))
 	for _, want := range []string{"transit/encrypt/shop", "prod-2"} {
 		if !strings.Contains(printed, want) {
@@ -41,6 +41,17 @@ func TestMove(t *testing.T) {
 	reports.must(t, "GET", "legacy/smtp", "").want(t, `data.password="mail"`)
 
 	t.Run("pods in a namespace", func(t *testing.T) { movePods(t, bao, loginSite{site: s, issuer: provider}) })
+}
+
+// consoleScript returns the commands of a page's console blocks. A command may fail with the code that its comment states.
+func consoleScript(t *testing.T, page string) string {
+	var script strings.Builder
+	for line := range strings.Lines(strings.Join(examples(t, page, "console"), "")) {
+		if command, ok := strings.CutPrefix(line, "$ "); ok {
+			script.WriteString(strings.Replace(command, "# exits with", "|| test $? =", 1))
+		}
+	}
+	return script.String()
 }
 
 // moveFrom runs a script of DSV's administrator, for whom the variables of Vault name the old server.

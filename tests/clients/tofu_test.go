@@ -12,7 +12,7 @@ import (
 
 // openTofu applies the guide's examples, finds nothing more to change, and destroys them.
 func (l loginSite) openTofu(t *testing.T) {
-	const page = "guide/terraform.md"
+	const page = "reference/vault-clients.md#Terraform"
 	for line := range strings.Lines(examples(t, page, "sh")[0]) {
 		l.dsvctl(t, strings.Fields(line)[1:]...)
 	}
@@ -41,7 +41,7 @@ func (l loginSite) openTofu(t *testing.T) {
 // openTofuMountAndToken does the same with the guide's second configuration.
 func (l loginSite) openTofuMountAndToken(t *testing.T) {
 	dir := t.TempDir()
-	writeFile(t, dir, "main.tf", examples(t, "guide/terraform.md", "terraform")[0])
+	writeFile(t, dir, "main.tf", examples(t, "reference/vault-clients.md#Terraform", "terraform")[0])
 	l.dsvctl(t, "role", "create", "teams", "--rule", "teams=create,update,read,list,destroy")
 	l.dsvctl(t, "role", "create", "blog-read", "--rule", "teams/blog=read")
 	token := l.dsvctl(t, "token", "create", "--name", "tofu", "--role", "teams", "--role", "blog-read")

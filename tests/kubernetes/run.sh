@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Follows docs/install/kubernetes.md, docs/operate/kubernetes.md and docs/guide/login-kubernetes.md on a real Kubernetes
+# Follows docs/install/kubernetes.md, docs/operate/kubernetes.md and docs/guide/logins.md on a real Kubernetes
 # of one machine (machine.sh), as root on Debian. Kubernetes comes from conda-forge, by micromamba;
 # K8S names a folder that has it already. DSV's own broker stands in for Kafka.
 set -Eeuo pipefail
@@ -27,7 +27,7 @@ images
 power_on
 
 # Prints the code block of these pages that begins with the comment $1.
-page() { awk -v name="# $1" '/^```/ { on = 0 } $0 == name { on = 1 } on' "$repo"/docs/{install/,operate/,guide/login-}kubernetes.md | grep .; }
+page() { awk -v name="# $1" '/^```/ { on = 0 } $0 == name { on = 1 } on' "$repo"/docs/{install/kubernetes,operate/kubernetes,guide/logins}.md | grep .; }
 as_the_page_says() { page "$1" >/dev/null && inside env PATH="$repo/bin:$PATH" bash -euc "$(page "$1")"; }
 chart() { helm upgrade --install prod "$repo/deploy/helm/dsv" -f prod/cluster.yaml --set image=example.com/dsv:1,node.resources=null "$@" >/dev/null; }
 pods() { kubectl get pods -o 'jsonpath={range .items[*]}{.metadata.uid} {.status.containerStatuses[0].restartCount}{"\n"}{end}'; }
@@ -67,6 +67,7 @@ check_jobs
 
 step "a pod logs in with a projected token"
 printf from-dsv | dsvctl secret create shop/prod:GREETING -
+dsvctl role create shop --rule shop/prod=reader --admin-token-file prod/admin.token
 DSV_ADMIN_TOKEN_FILE=prod/admin.token as_the_page_says "trust the cluster"
 as_the_page_says "prepare the namespace"
 page pod.yaml | kubectl create -f -

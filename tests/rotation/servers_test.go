@@ -200,9 +200,11 @@ func TestGuide(t *testing.T) {
 	s := newSite(t)
 	page, err := os.ReadFile("../../docs/guide/rotation.md")
 	s.must(err)
-	_, script, _ := strings.Cut(string(page), "```sh\n")
-	script, _, _ = strings.Cut(script, "```")
-	script += regexp.MustCompile(`dsvctl token create .*\n`).FindString(string(page))
+	steps, _, _ := strings.Cut(string(page), "## Rotate by hand")
+	script := ""
+	for _, m := range regexp.MustCompile("(?m)^```sh\n([^`]*)|^[$] (.*\n)").FindAllStringSubmatch(steps, -1) {
+		script += m[1] + m[2] // A match is a whole sh block, or one command of a console block.
+	}
 	script += "DSV_TOKEN= DSV_TOKEN_FILE=token dsvctl rotate rotate.yaml --now\n"
 	script = strings.NewReplacer("db.example.com", server.Config.Addresses[0], "db-ca.crt", server.Config.CA, "database: shop", "database: dsv").Replace(script)
 	s.must(os.Chmod(s.write("server", "#!/bin/sh\necho \"runs as $PGUSER\"\n"), 0o700))
