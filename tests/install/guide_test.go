@@ -20,9 +20,10 @@ import (
 
 var apacheKafka = flag.Bool("apache-kafka", false, "follow the guide with Apache Kafka, and not the embedded broker")
 
-// guideCommands returns the commands of the guide. A here-document belongs to its command.
+// guideCommands returns the commands of the guide's section "Install". A here-document belongs to its command.
 func guideCommands(t *testing.T) []string {
-	page := read(t, filepath.Join(checkout(t), "docs/install/existing-kafka.md"))
+	_, page, _ := strings.Cut(read(t, filepath.Join(checkout(t), "docs/install/kafka.md")), "\n## Install\n")
+	page, _, _ = strings.Cut(page, "\n## ")
 	var commands []string
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(page, -1) {
 		commands = append(commands, regexp.MustCompile(`.*<<EOF\n(?s:.*?)\nEOF|.+`).FindAllString(block[1], -1)...)

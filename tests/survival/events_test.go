@@ -34,7 +34,7 @@ var crash = &event{
 }
 
 var newDisks = &event{
-	name: "new disks", page: "operate/replace-disk.md", what: "Each node in turn gets an empty disk.",
+	name: "new disks", page: "operate/members.md#replace-a-disk", what: "Each node in turn gets an empty disk.",
 	run: func(s *site) {
 		s.restartEach(func(i int) { s.must(os.RemoveAll(s.DataDir(i))) })
 		s.verifyAudit()
@@ -60,7 +60,7 @@ var newMembers = &event{
 }
 
 var storeMove = &event{
-	name: "store move", page: "operate/replace-disk.md#move-to-another-store", what: "Each node in turn moves from Badger to SQLite.",
+	name: "store move", page: "install/stores.md#move-to-another-store", what: "Each node in turn moves from Badger to SQLite.",
 	run: func(s *site) {
 		s.restartEach(func(i int) { s.appendTo(s.Layout().NodeConfig(s.NodeID(i)), "store: {driver: sqlite}\n") })
 		s.awaitMembers("on SQLite", func(m dsv.MemberStatus) bool { return m.Store == "sqlite" })

@@ -12,13 +12,13 @@ import (
 	"github.com/dsvault/dsv/tests/compat/release"
 )
 
-var update = flag.Bool("update", false, "write the tables of docs/operate/survival.md anew")
+var update = flag.Bool("update", false, "write the tables of docs/reference/survival.md anew")
 
 // The tables are all that follows this line of the page.
 const tablesBegin = "<!-- go test ./tests/survival -run Manual -update writes the rest of this page. -->\n"
 
 func TestTheManualShowsTheTable(t *testing.T) {
-	path := filepath.Join(release.Root(t), "docs", "operate", "survival.md")
+	path := filepath.Join(release.Root(t), "docs", "reference", "survival.md")
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ func TestTheManualShowsTheTable(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if string(text) != want {
-		t.Error("docs/operate/survival.md is out of date: run go test ./tests/survival -run Manual -update")
+		t.Error("docs/reference/survival.md is out of date: run go test ./tests/survival -run Manual -update")
 	}
 }
 
@@ -49,7 +49,7 @@ func TestTheManualAdmitsEachLoss(t *testing.T) {
 func tables() string {
 	var b strings.Builder
 	link := func(text, page string) string {
-		relative, _ := filepath.Rel("operate", page)
+		relative, _ := filepath.Rel("reference", page)
 		return fmt.Sprintf("[%s](%s)", text, relative)
 	}
 	b.WriteString("\n| state |")

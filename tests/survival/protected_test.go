@@ -20,7 +20,7 @@ var protectedLines = []line{
 		shows: []string{"secrets/K: 403 protected", "secrets: 403 protected"},
 	},
 	{
-		name:  "end-to-end tokens and their values (new members and a restore need [a new fingerprint](protect.md#when-the-fingerprint-changes))",
+		name:  "end-to-end tokens and their values (new members and a restore need [a new fingerprint](../operate/protect.md#when-the-fingerprint-changes))",
 		level: auth.EndToEndLevel,
 		write: func(c *cell) {
 			request := c.reads()

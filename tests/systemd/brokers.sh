@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Usage: brokers.sh [STEP...]
 #
-# Types docs/install/five-machines.md and then, under load, docs/operate/brokers.md. A workstation and five machines
+# Types docs/install/README.md and then, under load, docs/operate/brokers.md. A workstation and five machines
 # are containers with real systemd, SSH, apt and Kafka, on a network without a way out. It runs as root on Debian, and
 # needs Maven. The steps are power_cut, and functions of workstation.sh. ROOTFS is as in run.sh.
 set -Eeuo pipefail
@@ -83,7 +83,7 @@ add_machine workstation 9
 for name in "${machines[@]}"; do add_machine "$name" "${name#vault}"; done
 make_packages
 go build -o "$home/load" ./tests/systemd/load
-cp tests/systemd/workstation.sh tests/kit/within.sh docs/install/five-machines.md docs/operate/brokers.md "$home"
+cp tests/systemd/workstation.sh tests/kit/within.sh docs/install/README.md docs/operate/brokers.md "$home"
 for name in workstation "${machines[@]}"; do boot "$name"; done
 
 for step in prepare install_cluster start_load $steps check_load; do

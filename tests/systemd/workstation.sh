@@ -59,12 +59,12 @@ settle() {
 }
 
 prepare() {
-	follow five-machines.md '1. Install the packages'
+	follow README.md '1. Install the packages'
 	for host in "${brokers[@]}" vault4; do # Three JVMs share the processors, so they compile less.
 		on "$host" 'mkdir /etc/systemd/system/dsv-kafka.service.d
 			printf "[Service]\nEnvironment=KAFKA_OPTS=-XX:TieredStopAtLevel=1\n" >/etc/systemd/system/dsv-kafka.service.d/test.conf'
 	done
-	follow five-machines.md '2. Create the cluster'
+	follow README.md '2. Create the cluster'
 }
 
 install_cluster() {
@@ -76,9 +76,9 @@ install_cluster() {
 	cp -a prod stale
 	interrupt 'vault1: formatted' dsvctl install --dir prod
 	interrupt 'waiting for the brokers' dsvctl install --dir prod
-	follow five-machines.md '3. Start it' | tee installed
+	follow README.md '3. Start it' | tee installed
 	grep -q 'The cluster is HEALTHY' installed
-	follow five-machines.md '4. Use it'
+	follow README.md '4. Use it'
 
 	local before
 	before=$(broker_runs)
