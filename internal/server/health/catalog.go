@@ -69,9 +69,9 @@ var (
 	// LogDown means that the log does not answer or takes no records.
 	LogDown = define("log-down", ReadOnly, "runbooks/kafka-down", StallsWrites)
 	// LogThroughPeers means that a node does not read Kafka, and keeps up by pulling the records from its peers.
-	LogThroughPeers = define("log-through-peers", Degraded, "runbooks/node-without-kafka", noEffect)
+	LogThroughPeers = define("log-through-peers", Degraded, "runbooks/kafka-down", noEffect)
 	// LogCutOff means that k other holders read Kafka, while the node gets records neither from there nor from them.
-	LogCutOff = define("log-cut-off", Degraded, "runbooks/node-without-kafka", FailsReadiness|StallsWrites)
+	LogCutOff = define("log-cut-off", Degraded, "runbooks/kafka-down", FailsReadiness|StallsWrites)
 	// PartitionSilent means that one partition does not answer, takes no records, or has ended.
 	PartitionSilent = define("partition-silent", ReadOnly, "runbooks/kafka-down", ClosesWrite)
 	// PartitionStopped means that the node's copy of one partition no longer matches the log.
