@@ -34,7 +34,7 @@ on any machine that reaches the nodes. It is safe to repeat. If the members have
 changed since the key was made, it learns the present ones from the nodes.
 
 With --wait it keeps running, and gives the share whenever a node stays sealed.
-Read docs/operate/auto-unseal.md first: it says what you give up.
+Read docs/operate/custodians.md#unseal-automatically first: it says what you give up.
 
 Exit codes: 0 success, even if more custodians are needed; 6 some nodes have a
 problem; 7 all have.`,

@@ -11,7 +11,7 @@ import (
 
 var moveLines = []line{
 	{
-		name:  "moved secrets, under [at least one name](../guide/move.md#moves-and-backups)",
+		name:  "moved secrets, under [at least one name](secrets.md#moves-and-backups)",
 		level: meta.IfUnchangedLevel,
 		write: func(c *cell) {
 			c.ok(c.api().Put(c.ctx, c.station(0), secret("one"), nil))

@@ -84,7 +84,7 @@ func (from KeySource) keyFromCredential(name string) (*people.Key, error) {
 		return nil, dsv.Invalid("", "--key-credential takes the name of a credential, not a path")
 	case dir == "":
 		return nil, dsv.Invalid("", "systemd has passed no credentials: give the unit LoadCredentialEncrypted="+name+
-			":FILE. See docs/operate/auto-unseal.md")
+			":FILE. See docs/operate/custodians.md#unseal-automatically")
 	}
 	return people.ReadKey(filepath.Join(dir, name))
 }
