@@ -248,7 +248,8 @@ func (r *Runner) tellUnaware(ctx context.Context, key ed25519.PrivateKey, now me
 			return n.ID == id && n.err == nil && recovery.Header{ClusterID: now.ClusterID, Configs: n.Configs}.Proves(r.t.Fingerprint)
 		}) {
 			r.say("WARNING: %s may not have read this, so keep strangers from Kafka. Before it starts, delete the topics "+
-				"%s.log.N and %[2]s.control.N with an N above %d, and see docs/runbooks/operator-key-stolen.md.",
+				"%s.log.N and %[2]s.control.N with an N above %d, but none that a later log rebuild or log move of yours has made. "+
+				"See docs/runbooks/operator-key-stolen.md.",
 				id, r.t.topics(), now.Generation)
 		}
 	}

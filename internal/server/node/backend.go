@@ -158,8 +158,8 @@ func (b *backend) dropEarlier(ctx context.Context, o *opened) error {
 			b.log.Warn("the rows under earlier root keys are not deleted yet; this is tried again", "err", err)
 		}
 	}
-	if b.dir.sameDisk() != nil || o.store.Gone() {
-		return nil // The directories may be the only good stores of this node.
+	if !b.dir.holds(o) {
+		return nil
 	}
 	for _, dir := range dirs {
 		if err := os.RemoveAll(dir); err != nil {
@@ -179,3 +179,7 @@ func awaitRepair(ctx context.Context, rep *replica.Replica) bool {
 	}
 	return true
 }
+
+// holds reports whether the directory still belongs to the open store. If not, an earlier store in it may be the only
+// good one of this node, and must stay.
+func (d *dataDir) holds(o *opened) bool { return d.sameDisk() == nil && !o.store.Gone() }

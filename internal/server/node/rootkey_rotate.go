@@ -116,13 +116,13 @@ func (k *rootKey) retireStore() error {
 	return errors.Join(syncErr, renameErr, disk.SyncDir(k.dir.path))
 }
 
-// dropRetired waits until rep has all its shards, and then deletes the retired store, if there is one. It returns
+// dropRetired waits until the replica has all its shards, and then deletes the retired store, if there is one. It returns
 // an error only if the deletion fails, and not when ctx ends.
-func (k *rootKey) dropRetired(ctx context.Context, rep *replica.Replica) error {
+func (k *rootKey) dropRetired(ctx context.Context, o *opened) error {
 	if k.dir.memory || !exists(k.dir.retiredDir()) {
 		return nil
 	}
-	if !awaitRepair(ctx, rep) {
+	if !awaitRepair(ctx, o.rep) || !k.dir.holds(o) {
 		return nil
 	}
 	if err := os.RemoveAll(k.dir.retiredDir()); err != nil {

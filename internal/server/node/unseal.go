@@ -267,7 +267,7 @@ func (n *Node) beginServing(ctx context.Context, o *opened) error {
 	n.wg.Go(func() { n.audit.Witness(ctx, n.auditCluster()) })
 	n.wg.Go(func() { n.audit.Replicate(ctx, n.auditCluster()) })
 	n.wg.Go(func() {
-		if err := errors.Join(n.backend.dropEarlier(ctx, o), n.key.dropRetired(ctx, o.rep)); err != nil {
+		if err := errors.Join(n.backend.dropEarlier(ctx, o), n.key.dropRetired(ctx, o)); err != nil {
 			n.alarms.Raise(health.RetiredStoreRemains.Newf("the store of the old root key or driver is still there (%w): "+
 				"delete it, and restart this node to end this alarm", err))
 		}
