@@ -94,6 +94,11 @@ func (a *app) applyChange(ctx context.Context, c *client.Client, change policyfi
 }
 
 func (a *app) printChanges(changes []policyfile.Change, dryRun bool) error {
+	for _, change := range changes {
+		if change.Admits != "" {
+			a.note("note: the %v admits %s", change.Ref, change.Admits)
+		}
+	}
 	v := map[string]any{"changes": append([]policyfile.Change{}, changes...), "dry_run": dryRun}
 	return a.print(v, func(w io.Writer) {
 		if len(changes) == 0 {

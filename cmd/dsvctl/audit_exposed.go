@@ -52,7 +52,7 @@ values and all current ones, which needs the list, read and history rights.
 			return err
 		}
 		if len(found.Reads) == 0 && readsAreComplete(found.AuditCoverage) {
-			a.note("no read by this caller is recorded: check its name in dsvctl audit list. For a leaked value, use dsvctl scan")
+			a.note("no read by this caller is recorded. If you expected some, look for its name in dsvctl audit list. For a leaked value, use dsvctl scan")
 		}
 		if o.compare {
 			err = o.printRemaining(cmd.Context(), a, found, auditsPart(me, f))

@@ -29,14 +29,15 @@ with a claim of the JWT. So one role gives each namespace its own secrets.
 
 A login ends after --ttl. With --max-ttl or --period, Vault's clients can renew it
 and keep the same token. A renewal does not ask the issuer.`,
-	example: `  dsvctl binding create github/deploy --role shop --repository acme/shop --branch main
+	example: `  dsvctl binding create github/deploy --role shop --repository acme/shop --branch main \
+      --claim event_name=push
   dsvctl binding create gitlab/deploy --role shop --project acme/shop --branch main
   dsvctl binding create kubernetes/web --role shop --service-account shop/web
   dsvctl binding create kubernetes/apps --role app --var namespace=/kubernetes.io/namespace
   dsvctl binding create spiffe/web --role shop --subject spiffe://example.org/shop/web
   dsvctl binding create nomad/web --role shop --claim nomad_namespace=shop --period 30m
   dsvctl binding create sso/developers --role shop-dev --group developers --ttl 8h`,
-	sample: "github/deploy", sampleFlags: "--role shop --repository acme/shop --branch main",
+	sample: "github/deploy", sampleFlags: "--role shop --repository acme/shop --environment production",
 	onUpdate: `From format level 6 on, existing logins stay valid if the update only admits
 more callers, adds roles or raises lifetimes. Any other update ends them, even
 one that changes nothing.`,

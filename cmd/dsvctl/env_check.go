@@ -62,7 +62,7 @@ access is denied; 5 a secret exists already.`,
 				output.Row(out, strconv.Itoa(r.Line), r.Reference, r.State, cmp.Or(strings.TrimLeft(strconv.FormatUint(r.Version, 10), "0"), "-"))
 			}
 		})
-		return cmp.Or(printErr, err)
+		return cmp.Or(printErr, withOutcome(err, "the template cannot be filled in"))
 	})
 	cmd.Flags().BoolVar(&o.strict, "strict", false, "read the values too, and fail for all that dsvctl run would refuse")
 	cmd.Flags().StringSliceVar(&o.allow, "allow", nil, "names that dsvctl run will get with its --allow")

@@ -154,7 +154,7 @@ func hint(e *dsv.Error) string {
 	case e.Code == dsv.CodeNotFound && strings.Contains(e.Path, ":"):
 		return hintOfMissing(e)
 	case slices.ContainsFunc(e.Faults, func(f dsv.Fault) bool { return f.Code == dsv.CodeNotFound }):
-		return "check the names; if a secret was deleted: dsvctl secret undelete NS:KEY"
+		return "check the names, or store what is missing: dsvctl secret put NS:KEY\nif a secret was deleted: dsvctl secret undelete NS:KEY"
 	case e.Field == "verbs" && len(e.Faults) > 0:
 		return "--verb and rules also take the presets reader, writer and owner"
 	case len(e.Silent) > 0 && e.Kind == dsv.KindUnavailable: // a full disk answers

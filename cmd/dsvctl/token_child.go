@@ -125,6 +125,10 @@ func (a *app) revokeChild(ctx context.Context, list []string, file string) error
 		return err
 	}
 	defer ref.Token.Wipe()
+	if token, err := auth.ParseToken(ref.Token.Reveal()); err == nil {
+		token.Secret.Wipe()
+		return usage("this is no child or login token, so an administrator ends it: dsvctl token revoke " + token.ID)
+	}
 	c, err := a.observer().withOwnToken().client()
 	if err != nil {
 		return err

@@ -22,6 +22,8 @@ type Change struct {
 	Removed []Field       `json:"removed,omitempty"`
 	Added   []Field       `json:"added,omitempty"`
 	Setting *auth.Setting `json:"-"` // not signed yet
+	// Admits names the CI jobs that a binding will admit although its author may not expect them.
+	Admits string `json:"-"`
 }
 
 // Put returns the change that replaces last by item, or creates item if last is zero. Of last, only the id and the
@@ -39,6 +41,7 @@ func Put(item, last Item) (Change, error) {
 		Removed: without(last.Fields, item.Fields),
 		Added:   without(item.Fields, last.Fields),
 		Setting: setting,
+		Admits:  admittedJobs(item),
 	}
 	if last.ID == "" {
 		change.Action = Create
