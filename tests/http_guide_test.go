@@ -16,6 +16,10 @@ func typeHTTPGuide(t *testing.T, exports string) {
 	t.Run("python", func(t *testing.T) {
 		need.Program(t, "python3")
 		runProgram(t, firstNodeDown, httpGuide, "python", "get.py", `python3 "$1"`, "hunter2\n")
+		writer := examples(t, httpGuide, "python") + examples(t, httpGuide, "py")
+		if got, want := typeScript(t, firstNodeDown, `python3 -c "$1"`, writer), "hunter2\nAPI_KEY 2\n"; got != want {
+			t.Errorf("with the writes, the program printed %q, want %q", got, want)
+		}
 		runPythonAsPod(t, exports)
 	})
 	t.Run("node", func(t *testing.T) {

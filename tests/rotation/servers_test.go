@@ -200,7 +200,7 @@ func TestGuide(t *testing.T) {
 	s := newSite(t)
 	page, err := os.ReadFile("../../docs/guide/rotation.md")
 	s.must(err)
-	steps, _, _ := strings.Cut(string(page), "## Rotate by hand")
+	steps, _, _ := strings.Cut(string(page), "## Rotate a random API key")
 	script := ""
 	for _, m := range regexp.MustCompile("(?m)^```sh\n([^`]*)|^[$] (.*\n)").FindAllStringSubmatch(steps, -1) {
 		script += m[1] + m[2] // A match is a whole sh block, or one command of a console block.
