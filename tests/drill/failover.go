@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/tests/kafka"
 	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/netns"
 )
 
 var soak = flag.Duration("soak", 0, "in the drill failover, break nothing for so long, and expect no failover")
@@ -52,7 +53,7 @@ func (d *drill) failover() {
 	d.options.Bundled = true
 	d.Step("five machines run five nodes, and three Kafka brokers with TLS", func(ctx context.Context) error {
 		z := zoneDrill{drill: d, layout: zoneLayouts["5"]}
-		if err := d.network.open(z.layout.zones); err != nil {
+		if err := d.network.Open(z.layout.zones); err != nil {
 			return err
 		}
 		return z.begin(ctx, d.options.Logs)
@@ -193,7 +194,7 @@ func (f *failoverDrill) freeze() error                     { return f.c.Kafka().
 func (f *failoverDrill) thaw(context.Context) error        { return f.c.Kafka().Resume(f.leader) }
 
 func (f *failoverDrill) cutMachine() error {
-	f.network.cutOff.Store(f.network.machine(f.leader - 1))
+	f.network.CutOff.Store(f.network.Machine(f.leader - 1))
 	return nil
 }
 
@@ -202,13 +203,13 @@ func (f *failoverDrill) cutFollower() error {
 	if err != nil {
 		return err
 	}
-	f.network.cutLink.Store(&link{from: f.network.machine(nextBroker(f.leader) - 1), to: to})
+	f.network.CutLink.Store(&netns.Link{From: f.network.Machine(nextBroker(f.leader) - 1), To: to})
 	return nil
 }
 
 func (f *failoverDrill) reconnect(context.Context) error {
-	f.network.cutOff.Store(nil)
-	f.network.cutLink.Store(nil)
+	f.network.CutOff.Store(nil)
+	f.network.CutLink.Store(nil)
 	return nil
 }
 

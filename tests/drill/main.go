@@ -24,6 +24,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/disk"
 	"github.com/dsvault/dsv/tests/kit/ledger"
+	"github.com/dsvault/dsv/tests/kit/netns"
 	"github.com/dsvault/dsv/tests/kit/programs"
 	"github.com/dsvault/dsv/tests/stores/servers"
 )
@@ -44,7 +45,7 @@ type drill struct {
 
 	successor *cluster.Cluster // to which c moves
 
-	network  zoneNetwork
+	network  netns.Zones
 	moreTime time.Duration   // beyond limit
 	retired  int             // secrets of earlier clusters, which were all read back
 	closing  []func() string // lines after the count of lost secrets
@@ -179,7 +180,7 @@ func (d *drill) close() error {
 	if d.successor != nil {
 		errs = append(errs, d.successor.Close())
 	}
-	d.network.close()
+	d.network.Close()
 	for _, server := range d.servers {
 		errs = append(errs, server.Close())
 	}

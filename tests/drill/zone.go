@@ -77,7 +77,7 @@ type zoneDrill struct {
 // zone: each layout loses a zone in each way, which must cost what status has said before.
 func (d *drill) zone() {
 	d.moreTime = 2 * limit
-	d.Step("each zone has a network namespace", func(context.Context) error { return d.network.open(5) })
+	d.Step("each zone has a network namespace", func(context.Context) error { return d.network.Open(5) })
 	logs := d.options.Logs
 	for name := range strings.SplitSeq(*layoutNames, ",") {
 		z := &zoneDrill{drill: d, layout: zoneLayouts[name]}
@@ -157,8 +157,7 @@ func (z *zoneDrill) begin(ctx context.Context, logs string) error {
 	o.Kafka = 3
 	o.Java = []string{"-XX:TieredStopAtLevel=1"}
 	o.Machine = func(name string) (string, func(*exec.Cmd) error) {
-		zone := z.zoneOf(name)
-		return hostAddress(zone + 1).String(), func(cmd *exec.Cmd) error { return z.network.machine(zone).Do(cmd.Start) }
+		return z.network.Host(z.zoneOf(name))
 	}
 	return z.start(ctx)
 }
@@ -203,7 +202,7 @@ func (z *zoneDrill) forecast(ctx context.Context, zone int) error {
 func (z *zoneDrill) writeFails(ctx context.Context, zone int) error {
 	cmd := z.c.Ctl(ctx, "secret", "put", "drill/refused:"+zoneName(zone), "-", "--addr", z.c.Endpoint(zone), "--timeout", "6s")
 	cmd.Stdin = strings.NewReader(time.Now().String())
-	return z.network.machine(zone).Do(func() error {
+	return z.network.Machine(zone).Do(func() error {
 		out, err := cmd.CombinedOutput()
 		const exitUnavailable = 7
 		if cmd.ProcessState.ExitCode() != exitUnavailable {
@@ -252,12 +251,12 @@ func (z *zoneDrill) restart(ctx context.Context, zone int) error {
 }
 
 func (z *zoneDrill) split(ctx context.Context, zone int) error {
-	z.network.cutOff.Store(z.network.machine(zone))
+	z.network.CutOff.Store(z.network.Machine(zone))
 	z.Note("a write inside it is refused")
 	return z.writeFails(ctx, zone)
 }
 
 func (z *zoneDrill) rejoin(context.Context, int) error {
-	z.network.cutOff.Store(nil)
+	z.network.CutOff.Store(nil)
 	return nil
 }

@@ -17,7 +17,11 @@ import (
 func compare(ctx context.Context, o options, systems []*system) error {
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	defer table.Flush()
-	fmt.Fprintln(table, "row\tclients\tsystem\tper second\tp50 ms\tp99 ms\tCPU µs: nodes\tbroker\tclient\tratio (range)")
+	fmt.Fprint(table, "row\tclients\tsystem\tper second\tp50 ms\tp99 ms\tCPU µs: nodes\tbroker\tclient\tbusiest process\t")
+	if o.network.zones != nil {
+		fmt.Fprint(table, "p50 in round trips: a\tb\tc\t")
+	}
+	fmt.Fprintln(table, "ratio (range)")
 	for _, r := range o.rows {
 		if r.fault != noFault {
 			continue
@@ -30,6 +34,9 @@ func compare(ctx context.Context, o options, systems []*system) error {
 		for i, s := range systems {
 			fmt.Fprintf(table, "%s\t%d\t%s\t", r.name, r.clients, s.name)
 			printMedians(table, turns[i])
+			if r.zoned() {
+				printRoundTrips(table, turns[i], o.roundTrip)
+			}
 			if i == 0 && len(systems) == 2 {
 				printRatio(table, r, turns[0], turns[1])
 			}
@@ -66,12 +73,21 @@ func takeTurns(ctx context.Context, o options, r row, systems []*system) ([][]tu
 			takeTurn = append(takeTurn, func() (turn, error) { return s.startPrograms(ctx, r.clients) })
 			continue
 		}
-		cs, err := s.connect(ctx, r.clients)
+		count := r.clients
+		if r.zoned() {
+			count = max(count, zoneCount)
+		}
+		cs, err := s.connect(ctx, count)
 		if err != nil {
 			return nil, err
 		}
 		defer cs.close()
-		takeTurn = append(takeTurn, func() (turn, error) { return cs.drive(ctx, r.do, o.phase) })
+		takeTurn = append(takeTurn, func() (turn, error) {
+			if r.zoned() && r.clients == 1 {
+				return cs.driveSingly(ctx, r, o.phase)
+			}
+			return cs.drive(ctx, r.do, o.phase)
+		})
 	}
 	if err := systems[0].profiler.heap(ctx, r.name+".before"); err != nil {
 		return nil, err
@@ -106,6 +122,20 @@ func printMedians(w io.Writer, turns []turn) {
 	column("%.0f", func(t turn) float64 { return t.nodes.Seconds() * 1e6 })
 	column("%.0f", func(t turn) float64 { return t.broker.Seconds() * 1e6 })
 	column("%.0f", func(t turn) float64 { return t.client.Seconds() * 1e6 })
+	column("%.0f", func(t turn) float64 { return t.busiest.Seconds() * 1e6 })
+}
+
+// printRoundTrips prints the median time of each zone's requests over all turns.
+func printRoundTrips(w io.Writer, turns []turn, roundTrip time.Duration) {
+	for zone := range zoneCount {
+		var trips []float64
+		for _, t := range turns {
+			for _, took := range t.byZone[zone] {
+				trips = append(trips, took.Seconds()/roundTrip.Seconds())
+			}
+		}
+		fmt.Fprintf(w, "%.1f\t", median(trips))
+	}
 }
 
 // printRatio compares the median time of a lone client, the whole time of a burst, and otherwise the rate.

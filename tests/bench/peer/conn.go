@@ -19,6 +19,7 @@ import (
 // the goroutines of http.Client.
 type conn struct {
 	net.Conn
+	zone    int
 	reader  *bufio.Reader
 	headers string
 	timeout time.Duration // of one call
@@ -28,13 +29,25 @@ type conn struct {
 }
 
 func (s *system) dial(ctx context.Context, addr string) (*conn, error) {
-	dialer := tls.Dialer{Config: s.tls, NetDialer: &net.Dialer{Timeout: time.Minute}}
-	c, err := dialer.DialContext(ctx, "tcp", addr)
+	return s.dialFrom(ctx, 0, addr)
+}
+
+func (s *system) dialFrom(ctx context.Context, zone int, addr string) (*conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	tcp, err := s.network.dial(ctx, zone, addr)
 	if err != nil {
 		return nil, err
 	}
+	config := s.tls.Clone()
+	config.ServerName, _, _ = net.SplitHostPort(addr)
+	c := tls.Client(tcp, config)
+	if err := c.HandshakeContext(ctx); err != nil {
+		_ = tcp.Close()
+		return nil, err
+	}
 	headers := fmt.Sprintf("Host: %s\r\nAuthorization: Bearer %s\r\n", addr, s.token)
-	return &conn{Conn: c, reader: bufio.NewReader(c), headers: headers, timeout: time.Minute}, nil
+	return &conn{Conn: c, zone: zone, reader: bufio.NewReader(c), headers: headers, timeout: time.Minute}, nil
 }
 
 // call returns the body of a successful response, which is valid until the next call.

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"os/exec"
 	"slices"
 	"strings"
 	"syscall"
@@ -35,7 +36,7 @@ func (b *openBao) revive(ctx context.Context, node int, f fault) error {
 		return old.Process.Signal(syscall.SIGCONT)
 	}
 	_ = old.Wait() // It reports the kill.
-	server, err := startBaoNode(b.program, old.Dir)
+	server, err := startBaoNode(b.program, old.Dir, (*exec.Cmd).Start)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"time"
@@ -20,6 +21,9 @@ type turn struct {
 	p50, p99  time.Duration
 	// These are the processor times for one operation.
 	nodes, broker, client time.Duration
+	busiest               time.Duration // of one node or broker, which limits a cluster on separate machines
+
+	byZone [zoneCount][]time.Duration // the time of each operation
 }
 
 // clients are the connections of one row to one system.
@@ -32,7 +36,8 @@ type clients struct {
 func (s *system) connect(ctx context.Context, n int) (clients, error) {
 	cs := clients{system: s}
 	for i := range n {
-		c, err := s.dial(ctx, s.addrs[i%len(s.addrs)])
+		zone, addr := s.place(i)
+		c, err := s.dialFrom(ctx, zone, addr)
 		if err == nil {
 			cs.conns = append(cs.conns, c)
 			_, err = c.call("GET", "auth/token/lookup-self", nil)
@@ -74,22 +79,55 @@ func (cs clients) drive(ctx context.Context, do operation, length time.Duration)
 	if err := group.Wait(); err != nil {
 		return turn{}, fmt.Errorf("%s: %w", s.name, err)
 	}
-	return finish(slices.Concat(times...)), nil
+	return cs.withZones(finish(slices.Concat(times...)), times), nil
+}
+
+// driveSingly is drive with one client at a time. The last goes first, for its share of the length. The others make
+// as many requests, so that the quick zone of the leader does not outweigh them.
+func (cs clients) driveSingly(ctx context.Context, r row, length time.Duration) (turn, error) {
+	s := cs.system
+	times := make([][]time.Duration, len(cs.conns))
+	share := length / time.Duration(len(cs.conns))
+	finish := s.startTurn()
+	start := time.Now()
+	last := len(cs.conns) - 1
+	for i, c := range slices.Backward(cs.conns) {
+		for len(times[i]) < max(1, len(times[last])) || i == last && time.Since(start) < share {
+			time.Sleep(r.rest + rand.N(r.rest+1)) // A fixed time would keep step with the servers' polls.
+			began := time.Now()
+			if err := cmp.Or(r.do(s, c), ctx.Err()); err != nil {
+				return turn{}, fmt.Errorf("%s: %w", s.name, err)
+			}
+			times[i] = append(times[i], time.Since(began))
+		}
+	}
+	return cs.withZones(finish(slices.Concat(times...)), times), nil
+}
+
+// withZones adds the times of each client to its zone.
+func (cs clients) withZones(t turn, times [][]time.Duration) turn {
+	for i, c := range cs.conns {
+		t.byZone[c.zone] = append(t.byZone[c.zone], times[i]...)
+	}
+	return t
 }
 
 // startTurn reads the clocks. finish reads them again, and takes the time of each operation.
 func (s *system) startTurn() (finish func([]time.Duration) turn) {
-	nodes := usage.CPU(s.nodes...)
-	broker := usage.CPU(s.brokers...)
+	usedByNodes := usage.Watch(s.nodes...)
+	usedByBrokers := usage.Watch(s.brokers...)
 	client := usage.CPU(os.Getpid())
 	start := time.Now()
 	return func(all []time.Duration) turn {
 		count := time.Duration(len(all))
+		nodes, busiestNode := usedByNodes()
+		brokers, busiestBroker := usedByBrokers()
 		t := turn{
 			length:    time.Since(start),
 			perSecond: float64(len(all)) / time.Since(start).Seconds(),
-			nodes:     (usage.CPU(s.nodes...) - nodes) / count,
-			broker:    (usage.CPU(s.brokers...) - broker) / count,
+			nodes:     nodes / count,
+			broker:    brokers / count,
+			busiest:   max(busiestNode, busiestBroker) / count,
 			client:    (usage.CPU(os.Getpid()) - client) / count,
 		}
 		slices.Sort(all)

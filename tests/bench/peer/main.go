@@ -5,6 +5,7 @@
 //	make bench-scale
 //	go run ./tests/bench/peer -alone -rows read -pairs 2 -profile profiles
 //	go run ./tests/bench/peer -against older/bin -rows create,lone-create
+//	go run ./tests/bench/peer -alone -rows zones -round-trip 100ms
 package main
 
 import (
@@ -40,6 +41,8 @@ type options struct {
 	profile        string
 	scale          []int
 	idle           time.Duration
+	roundTrip      time.Duration
+	network        network
 }
 
 func main() {
@@ -52,7 +55,7 @@ func main() {
 }
 
 func parseFlags() (o options) {
-	flag.Func("rows", "rows to measure, by comma (default: most): "+rowNames(), func(list string) (err error) {
+	flag.Func("rows", "rows to measure, by comma (default: most); zones stands for all rows across zones: "+rowNames(), func(list string) (err error) {
 		o.rows, err = rowsNamed(list)
 		return err
 	})
@@ -80,25 +83,59 @@ func parseFlags() (o options) {
 		return nil
 	})
 	flag.DurationVar(&o.idle, "idle", 20*time.Second, "with -scale: how long idle nodes are watched")
+	flag.DurationVar(&o.roundTrip, "round-trip", 30*time.Millisecond, "between two zones, in the rows zones-*, which need root")
 	flag.Parse()
 	return o
 }
 
 func run(ctx context.Context, o options) error {
-	if o.pairs < 1 || o.keys < 1 || o.many < 1 || o.phase <= 0 || o.idle <= 0 {
-		return errors.New("-pairs, -keys, -many, -phase and -idle must be above zero")
+	if o.pairs < 1 || o.keys < 1 || o.many < 1 || o.phase <= 0 || o.idle <= 0 || o.roundTrip <= 0 {
+		return errors.New("-pairs, -keys, -many, -phase, -idle and -round-trip must be above zero")
+	}
+	local, zoned, err := chooseRows(o)
+	if err != nil {
+		return err
 	}
 	dir, err := os.MkdirTemp("", "dsv-bench-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	if o.profile != "" && o.bin == "" {
-		o.bin = filepath.Join(dir, "bin")
-		if err := programs.Build(ctx, o.bin, "-tags", "pprof"); err != nil {
+	if bin := os.Getenv(isolatedVar); bin != "" {
+		o.bin = bin
+		o.rows = zoned
+		return measureZones(ctx, o, dir)
+	}
+	if o.bin, err = findPrograms(ctx, o, dir); err != nil {
+		return err
+	}
+	if len(local) > 0 {
+		o.rows = local
+		if err := measure(ctx, o, dir); err != nil {
 			return err
 		}
 	}
+	if len(zoned) > 0 {
+		return runIsolated(ctx, o.bin)
+	}
+	return nil
+}
+
+// findPrograms returns the folder of dsvnode and dsvctl, and builds them unless -bin names one.
+func findPrograms(ctx context.Context, o options, dir string) (string, error) {
+	switch {
+	case o.bin != "":
+		return o.bin, nil
+	case o.profile != "":
+		bin := filepath.Join(dir, "bin")
+		return bin, programs.Build(ctx, bin, "-tags", "pprof")
+	default:
+		return programs.Dir()
+	}
+}
+
+// measure starts the systems, compares them, and stops them.
+func measure(ctx context.Context, o options, dir string) error {
 	ours, err := startDSV(ctx, o, "DSV", o.bin, dir)
 	if err != nil {
 		return err
@@ -112,11 +149,6 @@ func run(ctx context.Context, o options) error {
 		}
 		defer other.stop()
 		systems = append(systems, other)
-	}
-	if o.rows == nil {
-		if o.rows, err = defaultRows(o.scale != nil); err != nil {
-			return err
-		}
 	}
 	if err := warm(ctx, o, systems); err != nil {
 		return err

@@ -50,7 +50,7 @@ type openBao struct {
 	unseal  object
 }
 
-// startOpenBao starts three raft nodes with the certificate of one of DSV's. Clients get the root token and the active
+// startOpenBao starts three raft nodes with the hosts and certificates of DSV's. Clients get the root token and the active
 // node: a standby would forward their requests.
 func startOpenBao(ctx context.Context, o options, ours *cluster.Cluster, dir string) (_ *system, err error) {
 	step("starting OpenBao")
@@ -58,7 +58,7 @@ func startOpenBao(ctx context.Context, o options, ours *cluster.Cluster, dir str
 	if err != nil {
 		return nil, err
 	}
-	s := &system{name: "OpenBao", tls: ours.Roots()}
+	s := &system{name: "OpenBao", tls: ours.Roots(), network: o.network}
 	b := &openBao{system: s, program: o.bao}
 	s.failover = b
 	s.stop = func() {
@@ -74,16 +74,17 @@ func startOpenBao(ctx context.Context, o options, ours *cluster.Cluster, dir str
 			err = fmt.Errorf("OpenBao: %w\n%s", err, log)
 		}
 	}()
-	files := setup.Identity(ours.Layout().Node(ours.NodeID(0)))
 	for i := range raftNodes {
+		files := setup.Identity(ours.Layout().Node(ours.NodeID(i)))
+		host, start := o.network.machine().Of(string(ours.NodeID(i)))
 		home := filepath.Join(dir, fmt.Sprint("bao", i))
-		api := fmt.Sprint("127.0.0.1:", ports[2*i])
-		raft := fmt.Sprint("127.0.0.1:", ports[2*i+1])
+		api := fmt.Sprint(host, ":", ports[2*i])
+		raft := fmt.Sprint(host, ":", ports[2*i+1])
 		config := fmt.Sprintf(baoConfig, home, api, raft, files.Cert, files.Key, o.raftMultiplier)
 		if err := makeBaoHome(home, config); err != nil {
 			return nil, err
 		}
-		server, err := startBaoNode(o.bao, home)
+		server, err := startBaoNode(o.bao, home, start)
 		if err != nil {
 			return nil, err
 		}
@@ -92,7 +93,7 @@ func startOpenBao(ctx context.Context, o options, ours *cluster.Cluster, dir str
 		b.addrs = append(b.addrs, api)
 	}
 	s.addrs = b.addrs[:1]
-	return s, b.formRaft(ctx, files.CA)
+	return s, b.formRaft(ctx, ours.Layout().CACert())
 }
 
 func makeBaoHome(home, config string) error {
@@ -102,7 +103,7 @@ func makeBaoHome(home, config string) error {
 	return os.WriteFile(filepath.Join(home, "bao.hcl"), []byte(config), 0o600)
 }
 
-func startBaoNode(program, home string) (*exec.Cmd, error) {
+func startBaoNode(program, home string, start func(*exec.Cmd) error) (*exec.Cmd, error) {
 	log, err := os.Create(filepath.Join(home, "log"))
 	if err != nil {
 		return nil, err
@@ -114,7 +115,7 @@ func startBaoNode(program, home string) (*exec.Cmd, error) {
 	server.Stdout = log
 	server.Stderr = log
 	server.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	return server, server.Start()
+	return server, start(server)
 }
 
 type object = map[string]any

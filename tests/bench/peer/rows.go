@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Sizes of values, in bytes.
@@ -26,9 +27,13 @@ type row struct {
 	clients int
 	prepare func(*system, context.Context, options) error // stores what the load needs; may be nil
 	do      operation
-	burst   bool  // in place of do, all clients start once, as programs do
-	fault   fault // in place of do, a node fails
+	burst   bool          // in place of do, all clients start once, as programs do
+	fault   fault         // in place of do, a node fails
+	rest    time.Duration // before each request, a lone client waits between this time and twice as long
 }
+
+// zoned reports whether the row runs across zones. There a lone client visits each zone in turn.
+func (r row) zoned() bool { return strings.HasPrefix(r.name, "zones-") }
 
 // allRows has the rows in the order of a full run, in which the store only grows.
 var allRows = []row{
@@ -49,6 +54,12 @@ var allRows = []row{
 	{name: "large-spread", clients: 16, do: create(manyNamespaces, largeValue)},
 	{name: "kill", clients: 8, fault: kill},
 	{name: "pause", clients: 8, fault: pause},
+	{name: "zones-create", clients: 64, do: create(manyNamespaces, smallValue)},
+	{name: "zones-create-few", clients: 12, do: create(manyNamespaces, smallValue)},
+	{name: "zones-rare-create", clients: 1, do: create(1, smallValue), rest: 300 * time.Millisecond},
+	{name: "zones-lone-create", clients: 1, do: create(1, smallValue)},
+	{name: "zones-rare-update", clients: 1, prepare: (*system).storeUpdated, do: nativeUpdate, rest: 300 * time.Millisecond},
+	{name: "zones-lone-read", clients: 1, prepare: (*system).storeWorkingSet, do: read},
 }
 
 func create(namespaces int64, size int) operation {
@@ -95,6 +106,36 @@ func readAny(s *system, c *conn) error { return c.get(storedPath(rand.IntN(s.rea
 // storedPath names the n-th of the secrets that reads choose from.
 func storedPath(n int) string { return fmt.Sprintf("app%d/KEY%d", n%manyNamespaces, n) }
 
+// chooseRows returns the rows on the loopback, and those across zones. If the latter cannot run, it leaves them out
+// of a default run, and refuses a run that names them.
+func chooseRows(o options) (local, zoned []row, err error) {
+	rows := o.rows
+	if rows == nil {
+		if rows, err = defaultRows(o.scale != nil); err != nil {
+			return nil, nil, err
+		}
+	}
+	for _, r := range rows {
+		if r.zoned() {
+			zoned = append(zoned, r)
+		} else {
+			local = append(local, r)
+		}
+	}
+	if zoned == nil {
+		return local, nil, nil
+	}
+	switch err := checkZones(o); {
+	case err == nil:
+		return local, zoned, nil
+	case o.rows == nil:
+		step("leaving out the rows across zones: %v", err)
+		return local, nil, nil
+	default:
+		return nil, nil, fmt.Errorf("cannot measure the rows across zones: %w", err)
+	}
+}
+
 // defaultRows returns the rows of a run without -rows.
 func defaultRows(scale bool) ([]row, error) {
 	if scale {
@@ -113,6 +154,10 @@ func rowNames() string {
 
 func rowsNamed(list string) (rows []row, err error) {
 	for name := range strings.SplitSeq(list, ",") {
+		if name == "zones" {
+			rows = append(rows, slices.DeleteFunc(slices.Clone(allRows), func(r row) bool { return !r.zoned() })...)
+			continue
+		}
 		i := slices.IndexFunc(allRows, func(r row) bool { return r.name == name })
 		if i < 0 {
 			return nil, fmt.Errorf("there is no row %q", name)

@@ -20,6 +20,7 @@ type system struct {
 	nodes   []int // process ids
 	brokers []int
 	stop    func()
+	network network
 
 	cluster  *cluster.Cluster // nil for OpenBao
 	failover failover
@@ -30,16 +31,19 @@ type system struct {
 	workingSet int
 }
 
-// startDSV starts five nodes, three keepers and one broker, in a new folder below dir.
+// startDSV starts five nodes, three keepers and one broker, in a new folder below dir. Across zones, each has a broker.
 func startDSV(ctx context.Context, o options, name, bin, dir string) (s *system, err error) {
 	step("starting %s", name)
 	options := cluster.Options{Dir: filepath.Join(dir, name), Env: []string{"DSV_LOG_LEVEL=warn", "PPROF_DIR=" + dir}}
-	if bin != "" {
-		if options.Bin, err = filepath.Abs(bin); err != nil {
-			return nil, err
-		}
+	if options.Bin, err = filepath.Abs(bin); err != nil {
+		return nil, err
 	}
-	if !o.embedded {
+	switch {
+	case o.network.zones != nil:
+		options.Kafka = zoneCount
+		options.Machine = o.network.machine()
+		options.Java = []string{"-XX:TieredStopAtLevel=1"} // At these rates, the optimizing compilers would work throughout the run.
+	case !o.embedded:
 		options.Kafka = 1
 	}
 	c, err := cluster.Start(ctx, options)
@@ -47,10 +51,13 @@ func startDSV(ctx context.Context, o options, name, bin, dir string) (s *system,
 		return nil, err
 	}
 	token, err := c.Token()
+	if err == nil && o.network.zones != nil {
+		err = leadFromFirstZone(ctx, c)
+	}
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	s = &system{name: name, tls: c.Roots(), token: string(token.Reveal()), cluster: c}
+	s = &system{name: name, tls: c.Roots(), token: string(token.Reveal()), cluster: c, network: o.network}
 	s.stop = func() {
 		if err := c.Close(); err != nil {
 			step("stopping %s: %v", name, err)

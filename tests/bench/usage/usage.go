@@ -24,6 +24,22 @@ func CPU(pids ...int) (total time.Duration) {
 	return total
 }
 
+// Watch returns a function that tells the processor time from now on: of all processes, and of the busiest.
+func Watch(pids ...int) func() (total, busiest time.Duration) {
+	before := map[int]time.Duration{}
+	for _, pid := range pids {
+		before[pid] = CPU(pid)
+	}
+	return func() (total, busiest time.Duration) {
+		for pid, start := range before {
+			used := max(0, CPU(pid)-start)
+			total += used
+			busiest = max(busiest, used)
+		}
+		return total, busiest
+	}
+}
+
 // Resident returns the resident bytes of the largest of the processes, including mapped files.
 func Resident(pids ...int) int64 { return largest("VmRSS:", pids) }
 

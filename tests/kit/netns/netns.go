@@ -60,6 +60,15 @@ func New(name string, addr netip.Addr) (*Machine, error) {
 	return m, nil
 }
 
+// Check returns why this process cannot make machines, or nil.
+func Check() error {
+	m, err := New("a test machine", hostAddress(0))
+	if err == nil {
+		m.Close()
+	}
+	return err
+}
+
 // Do runs f on the machine. Sockets and processes that f makes stay there.
 func (m *Machine) Do(f func() error) error {
 	done := make(chan error)
