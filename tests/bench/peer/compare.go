@@ -86,7 +86,7 @@ func takeTurns(ctx context.Context, o options, r row, systems []*system) ([][]tu
 			if r.zoned() && r.clients == 1 {
 				return cs.driveSingly(ctx, r, o.phase)
 			}
-			return cs.drive(ctx, r.do, o.phase)
+			return cs.drive(ctx, r, o.phase)
 		})
 	}
 	if err := systems[0].profiler.heap(ctx, r.name+".before"); err != nil {
@@ -138,11 +138,11 @@ func printRoundTrips(w io.Writer, turns []turn, roundTrip time.Duration) {
 	}
 }
 
-// printRatio compares the median time of a lone client, the whole time of a burst, and otherwise the rate.
+// printRatio compares the median time of a lone or resting client, the whole time of a burst, and otherwise the rate.
 func printRatio(w io.Writer, r row, ours, theirs []turn) {
 	what := "rate"
 	figure := func(t turn) float64 { return t.perSecond }
-	if r.clients == 1 {
+	if r.clients == 1 || r.rest > 0 {
 		what = "time"
 		figure = func(t turn) float64 { return t.p50.Seconds() }
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"time"
@@ -56,9 +55,9 @@ func (cs clients) close() {
 	}
 }
 
-// drive has each client repeat an operation for a time, and waits for the last answers. One failure ends it, because a
+// drive has each client repeat a row's operation for a time, and waits for the last answers. One failure ends it, because a
 // system that refuses work cannot be compared.
-func (cs clients) drive(ctx context.Context, do operation, length time.Duration) (turn, error) {
+func (cs clients) drive(ctx context.Context, r row, length time.Duration) (turn, error) {
 	s := cs.system
 	times := make([][]time.Duration, len(cs.conns))
 	finish := s.startTurn()
@@ -67,8 +66,9 @@ func (cs clients) drive(ctx context.Context, do operation, length time.Duration)
 	for i, c := range cs.conns {
 		group.Go(func() error {
 			for {
+				r.wait()
 				began := time.Now()
-				err := cmp.Or(do(s, c), ctx.Err())
+				err := cmp.Or(r.do(s, c), ctx.Err())
 				times[i] = append(times[i], time.Since(began))
 				if err != nil || time.Since(start) >= length {
 					return err
@@ -93,7 +93,7 @@ func (cs clients) driveSingly(ctx context.Context, r row, length time.Duration) 
 	last := len(cs.conns) - 1
 	for i, c := range slices.Backward(cs.conns) {
 		for len(times[i]) < max(1, len(times[last])) || i == last && time.Since(start) < share {
-			time.Sleep(r.rest + rand.N(r.rest+1)) // A fixed time would keep step with the servers' polls.
+			r.wait()
 			began := time.Now()
 			if err := cmp.Or(r.do(s, c), ctx.Err()); err != nil {
 				return turn{}, fmt.Errorf("%s: %w", s.name, err)

@@ -29,7 +29,14 @@ type row struct {
 	do      operation
 	burst   bool          // in place of do, all clients start once, as programs do
 	fault   fault         // in place of do, a node fails
-	rest    time.Duration // before each request, a lone client waits between this time and twice as long
+	rest    time.Duration // before each request, a client waits between this time and twice as long
+}
+
+// wait lets a client rest. A fixed time would keep step with other clients, and with the servers' polls.
+func (r row) wait() {
+	if r.rest > 0 {
+		time.Sleep(r.rest + rand.N(r.rest))
+	}
 }
 
 // zoned reports whether the row runs across zones. There a lone client visits each zone in turn.
@@ -56,6 +63,7 @@ var allRows = []row{
 	{name: "pause", clients: 8, fault: pause},
 	{name: "zones-create", clients: 64, do: create(manyNamespaces, smallValue)},
 	{name: "zones-create-few", clients: 12, do: create(manyNamespaces, smallValue)},
+	{name: "zones-create-paced", clients: 64, do: create(manyNamespaces, smallValue), rest: 300 * time.Millisecond},
 	{name: "zones-rare-create", clients: 1, do: create(1, smallValue), rest: 300 * time.Millisecond},
 	{name: "zones-lone-create", clients: 1, do: create(1, smallValue)},
 	{name: "zones-rare-update", clients: 1, prepare: (*system).storeUpdated, do: nativeUpdate, rest: 300 * time.Millisecond},

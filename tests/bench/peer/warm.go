@@ -20,6 +20,6 @@ func (s *system) warm(ctx context.Context, o options) error {
 		return err
 	}
 	defer cs.close()
-	_, err = cs.drive(ctx, create(manyNamespaces, smallValue), o.warm)
+	_, err = cs.drive(ctx, row{do: create(manyNamespaces, smallValue)}, o.warm)
 	return err
 }
