@@ -69,9 +69,9 @@ var (
 	// LogDown means that the log does not answer or takes no records.
 	LogDown = define("log-down", ReadOnly, "runbooks/kafka-down", StallsWrites)
 	// LogThroughPeers means that a node does not read Kafka, and keeps up by pulling the records from its peers.
-	LogThroughPeers = define("log-through-peers", Degraded, "runbooks/node-without-kafka", noEffect)
+	LogThroughPeers = define("log-through-peers", Degraded, "runbooks/kafka-down", noEffect)
 	// LogCutOff means that k other holders read Kafka, while the node gets records neither from there nor from them.
-	LogCutOff = define("log-cut-off", Degraded, "runbooks/node-without-kafka", FailsReadiness|StallsWrites)
+	LogCutOff = define("log-cut-off", Degraded, "runbooks/kafka-down", FailsReadiness|StallsWrites)
 	// PartitionSilent means that one partition does not answer, takes no records, or has ended.
 	PartitionSilent = define("partition-silent", ReadOnly, "runbooks/kafka-down", ClosesWrite)
 	// PartitionStopped means that the node's copy of one partition no longer matches the log.
@@ -156,7 +156,7 @@ var (
 	AuditDropping = define("audit-dropping", Warning, "runbooks/audit-dropping", noEffect)
 	// IssuerKeys means that the node could not get the keys of an issuer at its last try.
 	IssuerKeys = define("issuer-keys", Warning, "runbooks/issuer-keys", noEffect)
-	// CredentialExposed means that an end-to-end token or JWT was sent to the node, and still counts.
+	// CredentialExposed means that an end-to-end token or JWT was sent to a gateway, and still counts.
 	CredentialExposed = define("credential-exposed", Warning, "runbooks/credential-exposed", noEffect)
 	// BadgerUnpatched means that the program was built without the patch for Badger.
 	BadgerUnpatched = define("badger-unpatched", Warning, "runbooks/badger-unpatched", noEffect)

@@ -76,7 +76,7 @@ func (n *Node) certificateCheck() api.Check {
 func (n *Node) quorumCheck(rep *replica.Replica, need string) api.Check {
 	conf := rep.Config()
 	holders := n.fewestHolders(rep)
-	const tooFew = "too few holders are connected to this node and have joined the log: %d, and %ss need %d"
+	const tooFew = "too few nodes are connected to this node and have joined the log: %d, and %ss need %d"
 
 	var failure *health.Finding
 	switch {
@@ -117,7 +117,7 @@ func (n *Node) startObstacle() *health.Finding {
 		refused = append(refused, "its certificate files, or a certificate from SPIFFE")
 	}
 	if n.custodians.renewal.failed() {
-		refused = append(refused, "its file of the people")
+		refused = append(refused, "its file of key custodians")
 	}
 	free, floor := n.dir.space()
 	switch {
@@ -161,7 +161,8 @@ func (n *Node) findings() []*health.Finding {
 	if f := n.failingIssuers(); f != nil {
 		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
 	}
-	for _, f := range slices.Concat(n.exposedCredentials(), n.auditFindings()) {
+	found = append(found, n.exposedCredentials()...)
+	for _, f := range n.auditFindings() {
 		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
 	}
 	if n.hasUnpatchedStore() {
@@ -188,7 +189,7 @@ func (n *Node) failingIssuers() *health.Finding {
 	return o.logins.Finding()
 }
 
-// exposedCredentials returns the findings about the end-to-end credentials that this node has seen.
+// exposedCredentials returns the findings about the end-to-end credentials that any gateway has seen.
 func (n *Node) exposedCredentials() []*health.Finding {
 	o := n.opened.Load()
 	if o == nil {
