@@ -133,15 +133,19 @@ func (a *appender) tickApplied(p dsv.Partition, nonce uint64) {
 // SyncClock runs a barrier once after the start, and whenever k other holders are ahead. A coordinator calls it before
 // it writes: holders refuse a start time from an old clock, and a write into a log that has lost records is lost.
 func (a *appender) SyncClock(ctx context.Context, p dsv.Partition) error {
-	q := a.barriers[p]
-	if q.synced.Load() && a.parts.Applied(p) >= a.parts.part(p).ahead.Load() {
+	if a.ClockSynced(p) {
 		return nil
 	}
 	_, err := a.Barrier(ctx, p)
 	if err == nil {
-		q.synced.Store(true)
+		a.barriers[p].synced.Store(true)
 	}
 	return err
+}
+
+// ClockSynced reports whether SyncClock would return without a barrier.
+func (a *appender) ClockSynced(p dsv.Partition) bool {
+	return a.barriers[p].synced.Load() && a.parts.Applied(p) >= a.parts.part(p).ahead.Load()
 }
 
 // ClockAhead returns how far the log time t is ahead of this node's clock, or 0 if that is less than 10 s.

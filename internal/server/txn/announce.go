@@ -9,10 +9,15 @@ import (
 
 // Announce says that a request with one value will probably be run after one read. The next group then waits for it,
 // as it would have had the request without that read. The caller must call Withdraw, which Run may do earlier.
+//
+// If the request needs the log whatever the read finds, the log is probed during the read.
 func (r *Runner) Announce(req *Request) {
 	holders, err := r.rep.Holders(req.NS)
 	if err != nil { // Run reports it.
 		return
+	}
+	if req.NeedsLog() {
+		r.prober.askEarly(r.rep.PartitionOf(req.NS))
 	}
 	bytes := shard.EncodedSize(shard.PaddedSize(req.Ops[0].Value.Len()), r.rep.Quorum().K)
 	if q := r.queues.of(holders, bytes); bytes <= maxLargeBytes && q.announce() {

@@ -149,15 +149,15 @@ func (a *attempt) await(ctx context.Context, events <-chan replica.Event) (Resul
 	}
 }
 
-// askLog appends a TICK if the log may be failing. COMMIT then waits until the log has
+// askLog asks for a TICK if the log may be failing. COMMIT then waits until the log has
 // answered: once it is handed over, nobody can say any more that nothing took effect.
 func (a *attempt) askLog() error {
 	if a.probe != probeNone || a.r.rep.Log().Good() {
 		return nil
 	}
 	a.probe = probeSent
-	log := a.log // the log keeps the function for as long as it is away, and a has the caller's key
-	if err := a.r.rep.Append(a.tx.Partition, meta.TickRecord(), func(_ int64, err error) { log <- err }); err != nil {
+	log := a.log // the prober keeps the function for as long as the log is away, and a has the caller's key
+	if err := a.r.prober.ask(a.tx.Partition, func(err error) { log <- err }); err != nil {
 		return replica.LogError(err)
 	}
 	return nil

@@ -134,7 +134,7 @@ func (g *group) probe() {
 			continue
 		}
 		logs := lists.Map(members, func(a *attempt) chan error { return a.log })
-		done := func(_ int64, err error) {
+		done := func(err error) {
 			g.answer(func() {
 				for _, log := range logs {
 					log <- err
@@ -144,8 +144,8 @@ func (g *group) probe() {
 		for _, a := range members {
 			a.probe = probeSent
 		}
-		if err := g.r.rep.Append(members[0].tx.Partition, meta.TickRecord(), done); err != nil {
-			done(0, err)
+		if err := g.r.prober.ask(members[0].tx.Partition, done); err != nil {
+			done(err)
 		}
 	}
 }

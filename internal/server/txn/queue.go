@@ -14,7 +14,9 @@ import (
 const (
 	// A write waits for earlier ones twice as long as those usually take, within these bounds.
 	minQueueWait = 20 * time.Millisecond
-	maxQueueWait = 250 * time.Millisecond
+	maxQueueWait = time.Second
+	// maxUnfinished is the most that writes count for in that usual time while none of them has ended: they may be stuck.
+	maxUnfinished = 250 * time.Millisecond
 	// maxLinger is the longest that a group waits for the callers of the group before it.
 	maxLinger = 20 * time.Millisecond
 	// maxAnnounced is the longest that it waits for writes that are announced.
@@ -166,7 +168,7 @@ func (q *queue) startAfter(wait time.Duration) {
 // startNext starts the writes that wait. Later ones wait only for these, so a write that is stuck delays one group.
 func (q *queue) startNext() {
 	if len(q.started) > 0 && len(q.started) == q.size { // None has ended, so they take at least this long.
-		q.usual = max(q.usual, min(time.Since(q.since), maxQueueWait))
+		q.usual = max(q.usual, min(time.Since(q.since), maxUnfinished))
 	}
 	clear(q.started)
 	for _, a := range q.next.start() {

@@ -25,12 +25,13 @@ type Runner struct {
 	rep    *replica.Replica
 	peers  *peer.Peers
 	tasks  *replica.Tasks
+	prober *prober
 	queues queues
 }
 
 // New returns a runner; the caller closes it.
 func New(rep *replica.Replica, peers *peer.Peers) *Runner {
-	return &Runner{rep: rep, peers: peers, tasks: replica.NewTasks(), queues: queues{byKey: map[queueKey]*queue{}}}
+	return &Runner{rep: rep, peers: peers, tasks: replica.NewTasks(), prober: newProber(rep), queues: queues{byKey: map[queueKey]*queue{}}}
 }
 
 // Close returns when all goroutines of the runner have ended.
