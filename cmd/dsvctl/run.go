@@ -43,10 +43,11 @@ kept in memory, and no other user can read it. dsvctl stays as the parent, and
 removes the file when the program ends.
 
 The new variables replace existing ones, and most programs prefer them to their
-own .env files. Of dsvctl's variables, the program gets only DSV_CONTEXT. If
-another variable has the token, there is a warning. The program replaces dsvctl,
-so the terminal, signals and exit code are the program's.
-Signals that were ignored, like SIGPIPE under systemd, may no longer be.
+own .env files. Of dsvctl's variables, the program gets only DSV_CONTEXT and
+DSV_FINGERPRINT. If another variable has the token, there is a warning. The
+program replaces dsvctl, so the terminal, signals and exit code are the
+program's. Signals that were ignored, like SIGPIPE under systemd, may no longer
+be.
 
 With --watch, dsvctl stays as the parent, and the token needs the watch right:
   - When a secret changes, dsvctl restarts the program or sends it --signal.

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 
@@ -273,12 +274,21 @@ func (r *Runner) tellFolders() {
 		fmt.Fprintf(w, "  %s\t%s\tas /etc/dsv\t%s\n", n.Host, r.lay.Node(n.ID), n.command())
 	}
 	for _, k := range r.t.Keepers.Keepers {
-		fmt.Fprintf(w, "  %s\t%s\tas /etc/dsv-keeper\tcd /etc/dsv-keeper && dsvnode keeper\n", hostOf(k.Addr), r.lay.Keeper(k.Keeper))
+		fmt.Fprintf(w, "  %s\t%s\tas /etc/dsv-keeper\tcd /etc/dsv-keeper && %s\n", hostOf(k.Addr), r.lay.Keeper(k.Keeper), keeperCommand(k.Addr))
 	}
 	if r.t.Log.Kafka.CA == "" {
 		fmt.Fprintf(w, "  the brokers\t%s\tdocs/reference/files.md says what for\t\n", r.lay.Broker())
 	}
 	_ = w.Flush()
+}
+
+// keeperCommand starts the keeper that nodes reach at addr.
+func keeperCommand(addr string) string {
+	_, port, _ := net.SplitHostPort(addr) // The topology is valid.
+	if port == strconv.Itoa(defaultKeeperPort) {
+		return "dsvnode keeper"
+	}
+	return "dsvnode keeper --listen :" + port
 }
 
 // command starts a node. Unless the topology names a data directory, it uses that of the systemd unit.

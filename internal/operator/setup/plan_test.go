@@ -41,3 +41,11 @@ func TestWhoLeavesInheritsNothing(t *testing.T) {
 		t.Errorf("n1 is being replaced, and the heirs of n2 are %v, %v", heirs, err)
 	}
 }
+
+func TestAKeepersCommandNamesAnotherPort(t *testing.T) {
+	for addr, want := range map[string]string{"a:8410": "dsvnode keeper", "[::1]:9000": "dsvnode keeper --listen :9000"} {
+		if got := keeperCommand(addr); got != want {
+			t.Errorf("%s: got %q", addr, got)
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/tests/bench/usage"
 )
 
@@ -43,7 +44,14 @@ func compare(ctx context.Context, o options, systems []*system) error {
 			fmt.Fprintln(table)
 		}
 	}
-	printMemory(table, systems)
+	printMemory(table, "largest node", systems)
+	if o.rest > 0 && o.network.zones == nil {
+		step("resting for %v", o.rest)
+		if !sleep.For(ctx, o.rest) {
+			return ctx.Err()
+		}
+		printMemory(table, "after a rest", systems)
+	}
 	return compareFailures(ctx, table, o, systems)
 }
 
@@ -157,8 +165,8 @@ func printRatio(w io.Writer, r row, ours, theirs []turn) {
 	fmt.Fprintf(w, "%s %.2f (%.2f to %.2f)", what, median(ratios), slices.Min(ratios), slices.Max(ratios))
 }
 
-func printMemory(w io.Writer, systems []*system) {
-	fmt.Fprintln(w, "\nlargest node\tsecrets\tresident MB\twithout mapped files\tpeak\tratio")
+func printMemory(w io.Writer, title string, systems []*system) {
+	fmt.Fprintln(w, "\n"+title+"\tsecrets\tresident MB\twithout mapped files\tpeak\tratio")
 	for i, s := range systems {
 		resident := usage.Resident(s.nodes...)
 		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t", s.name, s.created.Load()+int64(s.readable),

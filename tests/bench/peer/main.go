@@ -41,6 +41,7 @@ type options struct {
 	profile        string
 	scale          []int
 	idle           time.Duration
+	rest           time.Duration
 	roundTrip      time.Duration
 	network        network
 }
@@ -84,6 +85,7 @@ func parseFlags() (o options) {
 	})
 	flag.DurationVar(&o.idle, "idle", 20*time.Second, "with -scale: how long idle nodes are watched")
 	flag.DurationVar(&o.roundTrip, "round-trip", 30*time.Millisecond, "between two zones, in the rows zones-*, which need root")
+	flag.DurationVar(&o.rest, "rest", 0, "print the memory again after this time without load")
 	flag.Parse()
 	return o
 }
