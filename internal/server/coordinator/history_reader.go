@@ -147,8 +147,10 @@ func (h *historyScan) each(verbs auth.Verb, after string, visit func(dsv.Path, *
 	}
 }
 
-// sortedAtOnce is how many names fill holds at a time.
-const sortedAtOnce = 16 << 10
+const (
+	sortedAtOnce  = 16 << 10 // names that fill holds at a time
+	namedRowBytes = 256      // of memory for each
+)
 
 // namedRow is a secret with its row.
 type namedRow struct {
@@ -159,11 +161,16 @@ type namedRow struct {
 // fill gives a page the changes that the caller may see.
 func (h *historyScan) fill(page *history.Page) error {
 	var secrets []namedRow
+	charged := 0
 	err := h.each(auth.List|auth.History, "", func(path dsv.Path, row *metapb.SecretRow) (_ bool, err error) {
 		secrets = append(secrets, namedRow{path, row})
-		if len(secrets) == sortedAtOnce {
+		switch {
+		case len(secrets) == sortedAtOnce:
 			err = h.addNewestFirst(page, secrets)
 			secrets = secrets[:0]
+		case len(secrets) > charged:
+			charged++
+			err = h.by.Reserve(namedRowBytes)
 		}
 		return true, err
 	})

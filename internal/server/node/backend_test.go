@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/internal/store/driver"
 	"github.com/dsvault/dsv/internal/store/sealed"
 	"github.com/dsvault/dsv/internal/store/sqlite"
@@ -124,5 +125,25 @@ func TestDatabaseKeepsTheSharesOfItsRows(t *testing.T) {
 				t.Error("the shares that open the rows are lost")
 			}
 		})
+	}
+}
+
+func TestADirectoryDoesNotHoldAStoreThatWasMovedAway(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "store")
+	st, err := badger.Open(badger.Options{Dir: path, EncryptionKey: dsv.SecretOf(make([]byte, 32))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer st.Close()
+	var dir dataDir
+	o := &opened{store: st}
+	if !dir.holds(o) {
+		t.Error("a store that is in its place keeps earlier ones from being deleted")
+	}
+	if err := os.Rename(path, path+".moved"); err != nil {
+		t.Fatal(err)
+	}
+	if dir.holds(o) {
+		t.Error("earlier stores would be deleted, although the open one is gone")
 	}
 }

@@ -26,7 +26,7 @@ func tuneRuntime(ctx context.Context, filling func() bool) {
 			percent = want
 			debug.SetGCPercent(percent)
 		}
-		if idle.observe(readHeapUse()) {
+		if idle.observe(readHeapUse()) && os.Getenv("GOGC") == "" {
 			debug.FreeOSMemory()
 		}
 		if filling() && os.Getenv("GOMAXPROCS") == "" {
