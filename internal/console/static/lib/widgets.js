@@ -29,11 +29,7 @@ export const failure = (error) => notice("bad", messageOf(error));
 /** @param {string} verb */
 export const needs = (verb) =>
   lacksGateway(verb)
-    ? h(
-        "p",
-        { class: "muted" },
-        "This is not available in end-to-end mode. Run dsvctl ui with an ordinary context.",
-      )
+    ? h("p", { class: "muted" }, "This is not available in end-to-end mode. Run dsvctl ui with an ordinary context.")
     : h("p", { class: "muted" }, "This needs the ", h("code", {}, verb), " right, which you do not have here.");
 
 /** @param {Content} text @param {string} page @param {Query} query @param {string} [classes] */
