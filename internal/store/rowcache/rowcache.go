@@ -71,8 +71,9 @@ func (c *Cache) Commit(wrote map[string][]byte, at uint64) {
 	c.planSweep()
 }
 
-// sweepEvery is the period after which the cache gives back the memory of rows that nobody reads.
-const sweepEvery = time.Minute
+// sweepEvery is the period after which the cache gives back the memory of rows that nobody reads. It is long
+// enough for clients that poll every few minutes.
+const sweepEvery = 10 * time.Minute
 
 // planSweep sets a timer only while there is memory to give back, so a cache needs no Close. The caller holds c.mu.
 func (c *Cache) planSweep() {
