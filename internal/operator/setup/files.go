@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"text/tabwriter"
 
@@ -284,11 +283,11 @@ func (r *Runner) tellFolders() {
 
 // keeperCommand starts the keeper that nodes reach at addr.
 func keeperCommand(addr string) string {
-	_, port, _ := net.SplitHostPort(addr) // The topology is valid.
-	if port == strconv.Itoa(defaultKeeperPort) {
+	port := portOf(addr)
+	if port == defaultKeeperPort {
 		return "dsvnode keeper"
 	}
-	return "dsvnode keeper --listen :" + port
+	return fmt.Sprint("dsvnode keeper --listen :", port)
 }
 
 // command starts a node. Unless the topology names a data directory, it uses that of the systemd unit.

@@ -16,17 +16,16 @@ import (
 func tuneRuntime(ctx context.Context, filling func() bool) {
 	procs := runtime.GOMAXPROCS(0)
 	defer runtime.GOMAXPROCS(procs)
-	liveHeap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	percent := 0
 	var idle idleHeap
 	for sleep.Tick(ctx, time.Second) {
-		metrics.Read(liveHeap)
-		want := gcPercent(liveHeap[0].Value.Uint64())
+		heap := readHeapUse()
+		want := gcPercent(heap.live)
 		if want != percent && os.Getenv("GOGC") == "" {
 			percent = want
 			debug.SetGCPercent(percent)
 		}
-		if idle.observe(readHeapUse()) && os.Getenv("GOGC") == "" {
+		if idle.observe(heap) && os.Getenv("GOGC") == "" {
 			debug.FreeOSMemory()
 		}
 		if filling() && os.Getenv("GOMAXPROCS") == "" {
@@ -48,7 +47,8 @@ func gcPercent(live uint64) int {
 // heapUse has sizes of the heap, in bytes.
 type heapUse struct {
 	allocated uint64 // since the start of the process
-	spare     uint64 // resident beyond what was live at the last collection
+	live      uint64 // at the last collection
+	spare     uint64 // resident beyond that
 }
 
 func readHeapUse() heapUse {
@@ -58,7 +58,8 @@ func readHeapUse() heapUse {
 		return sample[0].Value.Uint64()
 	}
 	resident := read("/memory/classes/heap/objects:bytes") + read("/memory/classes/heap/free:bytes")
-	return heapUse{allocated: read("/gc/heap/allocs:bytes"), spare: resident - min(resident, read("/gc/heap/live:bytes"))}
+	live := read("/gc/heap/live:bytes")
+	return heapUse{allocated: read("/gc/heap/allocs:bytes"), live: live, spare: resident - min(resident, live)}
 }
 
 const (
