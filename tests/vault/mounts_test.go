@@ -30,6 +30,7 @@ func TestMounts(t *testing.T) {
 		"namespaces": testNamespacesInPaths,
 		"refusals":   testRefusals,
 		"mistyped":   testMistypedMount,
+		"unrecorded": testUnrecordedMountsStayApart,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, u) })
 	}
@@ -60,6 +61,34 @@ func testMistypedMount(t *testing.T, u user) {
 	u.want(t, "POST sys/mounts/slip/prod"+version2, 204, "")
 	u.want(t, "PUT slip/prod/data/db"+anyData, 200, `"warnings":null`)
 	u.want(t, "PUT slip/data/db"+anyData, 200, "slip:db, which lies in no recorded mount")
+}
+
+func testUnrecordedMountsStayApart(t *testing.T, u user) {
+	const quiet, warned = `"warnings":null`, "two/prod is no recorded mount"
+	// command returns a new connection on which a client has asked for the mount of a path.
+	command := func(path string) user {
+		u.transport.CloseIdleConnections()
+		u.want(t, whereIs+path, 200, `"path":"two/"`)
+		return u
+	}
+	command("two/prod").want(t, "PUT two/data/db"+anyData, 200, warned)
+	command("two/prod").want(t, "PUT two/data/db"+anyData, 200, warned)
+	for _, change := range []string{"PUT two/data/db" + anyData, "DELETE two/data/db", "DELETE two/metadata/db"} {
+		command("two/test").want(t, change, 400, "two/test and two/prod are no recorded mounts")
+	}
+	rollback := command("two/test")
+	rollback.want(t, "GET two/data/db", 200, "two/test is no recorded mount")
+	rollback.want(t, "PUT two/data/db"+anyData, 400, "two:db")
+	command("two/prod").want(t, "GET two/data/db", 200, `"version":2`)
+	command("two/prod").want(t, "LIST two/metadata", 200, warned)
+
+	for asked, path := range map[string]string{"two": "db", "two/db": "db", "two/data/db": "db", "two/a": "a/db", "two/a%20b/.c": "a%20b/.c"} {
+		command(asked).want(t, "PUT two/data/"+path+anyData, 200, quiet)
+	}
+	program := command("two/db")
+	program.want(t, "GET two/data/db", 200, quiet)
+	program.want(t, whereIs+"two/prod", 200, "")
+	program.want(t, "PUT two/data/other"+anyData, 200, quiet)
 }
 
 func testMountsStayApart(t *testing.T, u user) {

@@ -62,6 +62,27 @@ func (c *Call) Header(name string) string { return strings.Join(c.R.Header[name]
 // SetCode names the outcome of a request that fails although its handler answers it.
 func (c *Call) SetCode(code dsv.Code) { c.W.Header()["Dsv-Code"] = []string{string(code)} }
 
+// OpensConnection reports whether the request is the first on its connection.
+func (c *Call) OpensConnection() bool {
+	conn, ok := connOf(c.R)
+	return ok && conn.arriving.Load()
+}
+
+// SetConnectionNote keeps a small value for the later requests on the same connection, which may be of other callers.
+func (c *Call) SetConnectionNote(note any) {
+	if conn, ok := connOf(c.R); ok {
+		conn.note.Store(&note)
+	}
+}
+
+// ConnectionNote returns what SetConnectionNote has kept, or nil.
+func (c *Call) ConnectionNote() any {
+	if conn, ok := connOf(c.R); ok && conn.note.Load() != nil {
+		return *conn.note.Load()
+	}
+	return nil
+}
+
 // renewDeadline gives the request its full time from now on.
 func (c *Call) renewDeadline() {
 	if c.cancel != nil {

@@ -102,6 +102,7 @@ type clientConn struct {
 	unauthenticated *limit.Conns
 	authenticated   atomic.Bool // the current request has had a valid token
 	arriving        atomic.Bool // the first request has not ended
+	note            atomic.Pointer[any]
 
 	mu      sync.Mutex
 	running int // authenticated requests

@@ -1,6 +1,6 @@
 // Package vault speaks Vault's HTTP API, as far as its clients need it for secrets: the KV engine with its mounts,
 // the routes that describe a server and a token, and logins. It is a [api.Protocol] on the same pipeline as the
-// native API, keeps no state, and decides nothing about who may do what. Start with table.go.
+// native API, stores nothing, and decides nothing about who may do what. Start with table.go.
 //
 // # Names
 //
@@ -9,7 +9,8 @@
 // which clients of this protocol never see (path.go).
 //
 // A mount never changes that name. It tells clients where to put data/ (mounts.go), or in version 1 that all
-// paths below it are entries (resolve.go).
+// paths below it are entries (resolve.go). A client that names an unrecorded mount with a slash loses a part of
+// that name (dropped_mount.go).
 //
 // # Values
 //

@@ -108,6 +108,7 @@ func (c *call) findMount() error {
 	if mount.Disabled { // Only its path is left, which works like an unrecorded one.
 		mount = dsv.Mount{Path: mount.Path, Version: 2}
 	}
+	c.noteQuestion()
 	data := describeMount(mount)
 	data["path"] = c.nameOf(mount.Path) + "/"
 	return c.reply(data)

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"strings"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/server/api"
 )
@@ -15,11 +17,14 @@ type Protocol struct {
 	cluster   func() Cluster
 	routes    []api.Route
 	byPattern map[string][]api.Route
+
+	changedThrough *lru.Cache[dsv.Path, dsv.Namespace] // see keepMountsApart
 }
 
 // New returns the protocol. cluster is called for public routes, also on a sealed node, and must not block.
 func New(cluster func() Cluster) *Protocol {
 	p := &Protocol{cluster: cluster, byPattern: map[string][]api.Route{}}
+	p.changedThrough, _ = lru.New[dsv.Path, dsv.Namespace](maxDroppedMounts) // It fails only without a size.
 	p.routes = p.table()
 	for _, route := range p.routes {
 		p.byPattern[route.Pattern] = append(p.byPattern[route.Pattern], route)
@@ -91,7 +96,7 @@ func (p *Protocol) handler(handle func(*call) error) func(*api.Call) error {
 		}
 		c := &call{Call: request, protocol: p}
 		defer func() { c.body.Wipe() }()
-		return handle(c)
+		return c.keepMountsApart(handle)
 	}
 }
 

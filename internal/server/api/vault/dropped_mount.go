@@ -1,0 +1,77 @@
+package vault
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/dsvault/dsv"
+)
+
+// A command line client asks the same question for the path a/prod as for -mount=a/prod db. Unless a/prod is recorded,
+// the answer must be a/, and the client then writes a/db, as it would for -mount=a/test. Only the connection shows this:
+// it begins with the question, and goes on with a path outside the one that was asked for.
+
+// maxDroppedMounts is for how many secrets a node remembers the mount through which they were changed.
+const maxDroppedMounts = 4096
+
+// mountQuestion is the first request of a connection, if it has asked for the mount of a path with a slash.
+type mountQuestion struct {
+	caller string
+	path   dsv.Namespace // with the client's namespace in front
+}
+
+// noteQuestion keeps the request, which asks for a mount, for the next ones on its connection.
+func (c *call) noteQuestion() {
+	name := strings.TrimSuffix(c.wildcard(), "/")
+	path, err := c.mountPath(name)
+	mayBeMount := err == nil && strings.Contains(name, "/") && parseTarget("", name).endpoint == ""
+	if mayBeMount && c.OpensConnection() {
+		c.SetConnectionNote(mountQuestion{c.Session.Caller.ID, path})
+	}
+}
+
+// droppedMount returns the unrecorded mount that the client has asked for and then left out of its path, or zero.
+// A connection that does anything else belongs to a program or a proxy, and is not looked at again.
+func (c *call) droppedMount() dsv.Namespace {
+	asked, ok := c.ConnectionNote().(mountQuestion)
+	if !ok {
+		return dsv.Namespace{}
+	}
+	t := requestTarget(c.R)
+	path := asked.path.String() + "/"
+	inSameMount := t.endpoint != "" && t.endpoint != "config" && strings.HasPrefix(path, dsv.EscapeSegment(t.mount)+"/")
+	wasAskedFor := strings.HasPrefix(dsv.EscapeSegment(join(t.mount, t.path))+"/", path)
+	if inSameMount && !wasAskedFor && c.Session != nil && c.Session.Caller.ID == asked.caller {
+		if mount, err := c.appliedMount(); err == nil && mount.Path == "" {
+			return asked.path
+		}
+	}
+	c.SetConnectionNote(nil)
+	return dsv.Namespace{}
+}
+
+// keepMountsApart calls handle, and warns a client that has dropped a part of its mount. It refuses to change a secret
+// whose last change on this node came through another such mount. One mount alone goes on working.
+func (c *call) keepMountsApart(handle func(*call) error) error {
+	mount := c.droppedMount()
+	changesSecret := c.Route.Write && !c.Path.Key.IsZero()
+	changedThrough := c.protocol.changedThrough
+	if mount.IsZero() {
+		if changesSecret {
+			changedThrough.Remove(c.Path)
+		}
+		return handle(c)
+	}
+	told := requestTarget(c.R).mount
+	if other, known := changedThrough.Peek(c.Path); changesSecret && known && other != mount {
+		return invalid("%s and %s are no recorded mounts, so both mean %s/, and this would change the other's secret %s. "+
+			"Enable both with dsvctl mount create, and move their secrets into them", mount, other, told, c.Path)
+	}
+	c.warn(fmt.Sprintf("%s is no recorded mount, so -mount=%[1]s means %s/, and shares its secrets with all other such mounts. "+
+		"Enable it with dsvctl mount create, and move its secrets into it.", mount, told))
+	err := handle(c)
+	if err == nil && changesSecret {
+		changedThrough.Add(c.Path, mount)
+	}
+	return err
+}
