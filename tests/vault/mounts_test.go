@@ -31,6 +31,8 @@ func TestMounts(t *testing.T) {
 		"refusals":   testRefusals,
 		"mistyped":   testMistypedMount,
 		"unrecorded": testUnrecordedMountsStayApart,
+		"purges":     testPurgesTakeRecordsAlong,
+		"records":    testRecordsStayWithTheirSecrets,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, u) })
 	}

@@ -74,7 +74,7 @@ func (t *MountTable) emptyMount(ctx context.Context, s *Session, path dsv.Namesp
 		}
 
 		if o.After == "" {
-			if err := t.checkUnlocked(ctx, s, path); err != nil {
+			if err := t.checkPurges(ctx, s, path); err != nil {
 				return err
 			}
 		}
@@ -93,8 +93,9 @@ func (t *MountTable) emptyMount(ctx context.Context, s *Session, path dsv.Namesp
 	}
 }
 
-// checkUnlocked refuses a mount in which any secret is locked, so that the others are not purged either.
-func (t *MountTable) checkUnlocked(ctx context.Context, s *Session, path dsv.Namespace) error {
+// checkPurges refuses a mount in which any secret is locked or would leave its rotation record behind, so that the
+// others are not purged either.
+func (t *MountTable) checkPurges(ctx context.Context, s *Session, path dsv.Namespace) error {
 	for o := (dsv.ListOptions{Prefix: path.String(), Limit: dsv.MaxList, Deleted: true}); ; {
 		page, err := t.secrets.Namespaces(ctx, s, o)
 		if err != nil {
@@ -103,6 +104,13 @@ func (t *MountTable) checkUnlocked(ctx context.Context, s *Session, path dsv.Nam
 		for _, name := range page.Namespaces {
 			ns, _ := dsv.ParseNamespace(name) // It comes from the store.
 			if err := t.rep.Shards().CheckUnlocked(ns); err != nil {
+				return err
+			}
+			err := t.eachPurge(ctx, s, ns, func(purges []dsv.Op) error {
+				_, err := t.secrets.recordsToPurge(s, ns, purges)
+				return err
+			})
+			if err != nil {
 				return err
 			}
 		}
@@ -114,6 +122,14 @@ func (t *MountTable) checkUnlocked(ctx context.Context, s *Session, path dsv.Nam
 }
 
 func (t *MountTable) purgeNamespace(ctx context.Context, s *Session, ns dsv.Namespace, m Meta) error {
+	return t.eachPurge(ctx, s, ns, func(purges []dsv.Op) error {
+		_, err := t.secrets.Batch(ctx, s, ns, purges, m)
+		return err
+	})
+}
+
+// eachPurge calls do with the batches that purge the secrets of a namespace.
+func (t *MountTable) eachPurge(ctx context.Context, s *Session, ns dsv.Namespace, do func([]dsv.Op) error) error {
 	for o := (dsv.ListOptions{Limit: purgeBatch, Deleted: true}); ; {
 		page, err := t.secrets.List(ctx, s, ns, o)
 		if err != nil || len(page.Names) == 0 {
@@ -123,7 +139,7 @@ func (t *MountTable) purgeNamespace(ctx context.Context, s *Session, ns dsv.Name
 			key, _ := dsv.ParseKey(name.Key) // It comes from the store.
 			return dsv.Op{Kind: dsv.OpPurge, Key: key}
 		})
-		_, err = t.secrets.Batch(ctx, s, ns, purges, m)
+		err = do(purges)
 		if dsv.CodeOf(err) == dsv.CodeNotFound { // Somebody else has purged one of them.
 			continue
 		}

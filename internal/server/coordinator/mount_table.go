@@ -39,6 +39,7 @@ type mountContents interface {
 	Namespaces(context.Context, *Session, dsv.ListOptions) (dsv.Namespaces, error)
 	List(context.Context, *Session, dsv.Namespace, dsv.ListOptions, ...parse.Selector) (dsv.Names, error)
 	Batch(context.Context, *Session, dsv.Namespace, []dsv.Op, Meta) (dsv.BatchResult, error)
+	recordsToPurge(*Session, dsv.Namespace, []dsv.Op) ([]rotatedSecret, error)
 	Limits(context.Context, *Session, dsv.Namespace, dsv.ReadOptions) (dsv.NamespaceLimits, error)
 	SetLimits(context.Context, *Session, dsv.Namespace, dsv.LimitsChange, Meta) (dsv.NamespaceLimits, error)
 }

@@ -32,7 +32,7 @@ func (c *Coordinator) Write(ctx context.Context, s *Session, ns dsv.Namespace, o
 		}
 		options.MovedTo = to
 	}
-	out, _, err := c.run(ctx, s, req, request.ComparisonOf(op, m))
+	out, _, err := c.runWithRecords(ctx, s, req, []dsv.Op{op}, request.ComparisonOf(op, m))
 	if err != nil || len(out) == 0 {
 		return dsv.Written{}, request.WithOp(err, string(op.Kind), dsv.Path{NS: ns, Key: op.Key}.String())
 	}
@@ -53,7 +53,7 @@ func (c *Coordinator) Batch(
 	if ops[0].Kind == dsv.OpGet {
 		out, err = c.batchGet(ctx, s, ns, ops)
 	} else {
-		out.Written, out.Position, err = c.run(ctx, s, c.request(s, ns, ops, m), request.CompareNothing)
+		out.Written, out.Position, err = c.runWithRecords(ctx, s, c.request(s, ns, ops, m), ops, request.CompareNothing)
 	}
 	return out, request.WithOp(err, "batch", ns.String())
 }

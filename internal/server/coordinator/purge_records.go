@@ -1,0 +1,97 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/attachment"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/server/txn"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// rotatedSecret is a secret and the record that is attached to it.
+type rotatedSecret struct{ secret, record dsv.Path }
+
+// runWithRecords is run for the request of some operations. It purges the records of the secrets that they purge.
+func (c *Coordinator) runWithRecords(
+	ctx context.Context, s *Session, req *txn.Request, ops []dsv.Op, compare request.Comparison,
+) ([]dsv.Written, dsv.Position, error) {
+	rotated, err := c.recordsToPurge(s, req.NS, ops)
+	if err != nil {
+		return nil, dsv.Position{}, err
+	}
+	written, position, err := c.run(ctx, s, req, compare)
+	if err == nil {
+		err = c.purgeRecords(ctx, s, rotated, Meta{RequestID: req.RequestID})
+	}
+	return written, position, err
+}
+
+// recordOf returns the record that a secret's labels name, and false unless that is attached to it.
+func (c *Coordinator) recordOf(secret dsv.Path) (record dsv.Path, found bool, err error) {
+	err = c.rep.View(func(tx store.Txn) error {
+		labels, err := meta.LookupLabels(tx, c.rep.PartitionOf(secret.NS), secret)
+		if record, found = attachment.RecordOf(secret, labels); !found {
+			return err
+		}
+		owner, isAttached, err := c.rep.Shards().AttachedTo(tx, record)
+		found = isAttached && owner == secret
+		return err
+	})
+	return record, found, err
+}
+
+// recordsToPurge returns the rotated secrets that some operations purge. It refuses if a record would have to stay.
+// A move or a synchronization is left alone, since it treats the record as it does the secret.
+func (c *Coordinator) recordsToPurge(s *Session, ns dsv.Namespace, ops []dsv.Op) (rotated []rotatedSecret, _ error) {
+	for _, op := range ops {
+		if op.Kind != dsv.OpPurge || op.MovedTo != "" || op.SyncMark != "" {
+			continue
+		}
+		secret := dsv.Path{NS: ns, Key: op.Key}
+		record, found, err := c.recordOf(secret)
+		if err != nil {
+			return nil, err
+		}
+		if !found {
+			continue
+		}
+		err = s.Authorize(OnSecret(auth.Destroy, record))
+		if err == nil {
+			err = c.rep.Shards().CheckUnlocked(record.NS)
+		}
+		if obstacle := dsv.AsError(err); obstacle != nil {
+			detail := fmt.Sprintf("%s has the passwords of %s and must be purged with it, but %s", record, secret, obstacle.Detail)
+			return nil, &dsv.Error{Kind: obstacle.Kind, Code: obstacle.Code, Detail: detail, Err: auth.ErrExplained}
+		}
+		rotated = append(rotated, rotatedSecret{secret, record})
+	}
+	return rotated, nil
+}
+
+// purgeRecords purges the records of secrets that are purged now, even if the caller has left. They come second,
+// because a condition may keep the secret. Its error is one that no client retries, as a retry would find no secret.
+func (c *Coordinator) purgeRecords(ctx context.Context, s *Session, rotated []rotatedSecret, m Meta) error {
+	var left []dsv.Path
+	var cause error
+	for _, r := range rotated {
+		_, isBack, err := c.recordOf(r.secret) // An idempotency key also answers for an earlier secret of that name.
+		if err == nil && !isBack {
+			purge := dsv.Op{Kind: dsv.OpPurge, Key: r.record.Key}
+			_, err = c.Write(context.WithoutCancel(ctx), s, r.record.NS, purge, m)
+		}
+		if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
+			left = append(left, r.record)
+			cause = err
+		}
+	}
+	if cause == nil {
+		return nil
+	}
+	return dsv.E(dsv.KindConflict, dsv.CodeExists, fmt.Sprintf(
+		"the purge took effect, but the passwords may be left in %v: purge that too. The cause: %s", left, dsv.AsError(cause).Detail))
+}
