@@ -40,7 +40,7 @@ type Report struct {
 // Scan searches inputs for values, and adds to its report.
 type Scan struct {
 	Report
-	matcher *match.Matcher
+	matcher *match.Finder
 	sources []Source // of the matcher's values
 	listed  map[int]bool
 	buffer  []byte
@@ -74,7 +74,7 @@ func NewScan(versions []Version, except Except) *Scan {
 		}
 	}
 	s.Values = len(values)
-	s.matcher = match.New(values)
+	s.matcher = match.NewFinder(values)
 	return s
 }
 
@@ -166,7 +166,7 @@ func (s *Scan) collector(name string) func(match.Match) {
 // Stream searches one input, which may be compressed with gzip. The name of standard input is "-".
 func (s *Scan) Stream(ctx context.Context, name string, input io.Reader) {
 	s.Files++
-	scanner := s.matcher.Scanner(s.collector(name))
+	scanner := s.matcher.Search(s.collector(name))
 	input, head, err := uncompressed(input)
 	if name == "-" && head == "" && err == io.EOF {
 		err = errors.New("standard input is empty: check the command that should write to it")

@@ -3,10 +3,8 @@ package match
 // Mask stands in the place of a value, or of several that touch or overlap.
 const Mask = "***"
 
-// maxReleased bounds the bytes of a value that show if its writer pauses within them.
-const maxReleased = 3
-
-// Masker replaces the values in one stream. It holds back an end that may be the beginning of a value. Each method
+// Masker replaces the values in one stream. It holds back an end that may be the beginning of a value, however long
+// the writer pauses. No value begins with white space, so a prompt that ends with a space shows whole. Each method
 // returns the next bytes of the output.
 type Masker struct {
 	// Matcher may be replaced between calls by one that knows more values.
@@ -21,15 +19,6 @@ type Masker struct {
 func (k *Masker) Next(text []byte) []byte {
 	k.undecided = append(k.undecided, text...)
 	return k.mask(false)
-}
-
-// Pause releases a very short end, since a prompt can end by chance as a value begins. If the rest of that value
-// follows, it is still masked.
-func (k *Masker) Pause() []byte {
-	if len(k.undecided) > maxReleased {
-		return nil
-	}
-	return k.appendPlain(nil, len(k.undecided))
 }
 
 // End ends the stream.

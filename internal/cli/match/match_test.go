@@ -129,11 +129,34 @@ func TestFindsWrappedBase64(t *testing.T) {
 	}
 }
 
-func TestPauseReleasesOnlyAShortEnd(t *testing.T) {
-	k := Masker{Matcher: matcherOf("sk_live_12345")}
-	for _, step := range [][2]string{{"Name: ", "Name: "}, {"yes", "yes"}, {"k_live", ""}, {"_12345", Mask}, {" sk_li", " "}, {"p", "sk_lip"}} {
-		if got := string(k.Next([]byte(step[0]))) + string(k.Pause()); got != step[1] {
+func TestHoldsBackEveryByteThatMayBeginAValue(t *testing.T) {
+	k := Masker{Matcher: matcherOf(" sk_live_12345")}
+	for _, step := range [][2]string{{"Name: ", "Name: "}, {"s", ""}, {"k_live", ""}, {"_12345", Mask}, {" sk_li", " "}, {"p? ", "sk_lip? "}} {
+		if got := string(k.Next([]byte(step[0]))); got != step[1] {
 			t.Errorf("after %q: %q, want %q", step[0], got, step[1])
+		}
+	}
+}
+
+func TestFindsIndentedValuesInAnyChunks(t *testing.T) {
+	finder := NewFinder(Parts(dsv.SecretOf([]byte("[a]\n\n  - pin: 12\nend\n"))))
+	for text, want := range map[string][]Match{
+		"k: |\n  [a]\n\n    - pin: 12\n  end\nx":          {{0, indented, 7, 31, 2, 3}},
+		"\n+\t[a]\r\n+\t\r\n+\t  - pin: 12\r\n+\tend\r\n": {{0, indented, 3, 32, 2, 3}},
+		"k: '[a]\n\n\n  - pin: 12\n\n  end'":              {{0, indented, 4, 28, 1, 5}},
+		"[a]\n\n  - pin: 12\nend":                         {{0, "plain", 0, 20, 1, 1}, {0, indented, 0, 20, 1, 1}},
+		"  [a]\n\n    - pin: 13\n  end\n":                 nil,
+	} {
+		for size := 1; size <= len(text); size++ {
+			var got []Match
+			search := finder.Search(func(m Match) { got = append(got, m) })
+			for chunk := range slices.Chunk([]byte(text), size) {
+				_, _ = search.Write(chunk)
+			}
+			search.End()
+			if !slices.Equal(got, want) {
+				t.Fatalf("%q in chunks of %d: %v, want %v", text, size, got, want)
+			}
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lazy"
@@ -23,8 +24,8 @@ type Part struct {
 // The pieces of a value or field.
 const (
 	URLPassword = "password of the URL"
-	// KeyLine is the middle line of a private key in PEM. It finds the key where each line has a prefix, as in a diff
-	// or in YAML. The first and the last line can be the same in different keys.
+	// KeyLine is the middle line of a private key in PEM. It finds the key where each line has a prefix, as in a
+	// log. The first and the last line can be the same in different keys.
 	KeyLine = "line of the key"
 	anyLine = "line"
 )
@@ -40,19 +41,21 @@ func (p Part) Name(secret string) string {
 	return secret
 }
 
-// Lines returns the lines of a part that has several, without those that are too short. JSON has its fields instead.
+// Lines returns the lines of a part that has several, without short ones of punctuation. JSON has its fields instead.
 func (p Part) Lines() (lines []Part) {
 	text := p.Text.Reveal()
 	if !bytes.Contains(text, []byte("\n")) || json.Valid(text) {
 		return nil
 	}
 	for line := range bytes.Lines(text) {
-		if line = bytes.TrimSpace(line); len(line) >= MinLength {
+		if line = bytes.TrimSpace(line); len(line) >= MinLength || bytes.ContainsFunc(line, isLetterOrDigit) {
 			lines = append(lines, Part{Field: p.Field, Piece: anyLine, Text: dsv.SecretOf(line)})
 		}
 	}
 	return lines
 }
+
+func isLetterOrDigit(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }
 
 // Parts returns a value, the strings and numbers in it if it is JSON, and the pieces of these. White space around
 // them is left out. They may share the value's memory.

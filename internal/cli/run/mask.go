@@ -40,13 +40,16 @@ func (m *maskedValues) add(secrets map[string]dsv.Secret, note output.NoteFunc) 
 	reported := len(m.short)
 	for _, name := range slices.Sorted(maps.Keys(secrets)) {
 		for _, part := range match.Parts(secrets[name]) {
-			isShort := part.Text.Len() < match.MinLength
+			if isShort(part) {
+				m.noteShort(part.Name(name))
+				continue
+			}
 			isSame := func(p match.Part) bool { return p.Piece == part.Piece && p.Text.Equal(part.Text) }
-			switch {
-			case isShort && !slices.Contains(m.short, part.Name(name)):
-				m.short = append(m.short, part.Name(name))
-			case !isShort && !slices.ContainsFunc(m.values, isSame):
+			if !slices.ContainsFunc(m.values, isSame) {
 				m.values = append(m.values, part)
+			}
+			if lines := part.Lines(); slices.ContainsFunc(lines, isShort) {
+				m.noteShort(part.Name(name) + " (some lines, if they are indented or printed alone)")
 			}
 		}
 	}
@@ -59,4 +62,12 @@ func (m *maskedValues) add(secrets map[string]dsv.Secret, note output.NoteFunc) 
 		all = append(all, part.Lines()...)
 	}
 	m.matcher.Store(match.New(all))
+}
+
+func isShort(p match.Part) bool { return p.Text.Len() < match.MinLength }
+
+func (m *maskedValues) noteShort(name string) {
+	if !slices.Contains(m.short, name) {
+		m.short = append(m.short, name)
+	}
 }

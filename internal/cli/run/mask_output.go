@@ -17,8 +17,6 @@ import (
 )
 
 const (
-	// promptDelay is the silence after which the end of the output may be a prompt.
-	promptDelay = 250 * time.Millisecond
 	// After the program's end, its children may write for so many ticks. Ticks are dropped while a slow reader holds
 	// the output up, so that what the program itself has written always gets through.
 	lingerTicks = 20
@@ -97,7 +95,7 @@ func (m *maskedValues) copy(to io.Writer, from io.ReadCloser, ended <-chan struc
 		}
 	}
 	masker := match.Masker{Matcher: m.matcher.Load()}
-	var silence, tick <-chan time.Time
+	var tick <-chan time.Time
 	for ticksLeft := lingerTicks; ticksLeft > 0 && err == nil; {
 		select {
 		case chunk, open := <-chunks:
@@ -106,9 +104,6 @@ func (m *maskedValues) copy(to io.Writer, from io.ReadCloser, ended <-chan struc
 			}
 			masker.Matcher = m.matcher.Load()
 			write(masker.Next(chunk))
-			silence = time.After(promptDelay)
-		case <-silence:
-			write(masker.Pause())
 		case <-ended:
 			ended = nil
 			tick = time.Tick(lingerTick)
