@@ -125,6 +125,21 @@ func TestAnOldRandomValueStaysOld(t *testing.T) {
 	}
 }
 
+// Vault's clients roll back with an ordinary write, which no command can refuse.
+func TestAPassReportsARandomValueThatWasWrittenBack(t *testing.T) {
+	w := workerOn(newSite(t))
+	w.useRandom()
+	w.entry.Wait = 0
+	w.put(w.secret, "first")
+	w.pass(forced, rotate.Rotated, "")
+	w.put(w.secret, "first")
+	w.pass(scheduled, rotate.Current, "")
+	w.pass(forced, rotate.Rotated, "")
+	w.pass(forced, rotate.Rotated, "")
+	w.put(w.secret, "first")
+	w.pass(scheduled, rotate.Current, "written back the value of version 1")
+}
+
 func TestWhatARandomRotationRefuses(t *testing.T) {
 	w := workerOn(newSite(t))
 	w.useRandom()

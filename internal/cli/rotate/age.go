@@ -43,7 +43,22 @@ func (j *job) inspectRandom(ctx context.Context, secret current) (time.Time, err
 		return since, err
 	}
 	origin, err := j.originOf(ctx, all, found.Value)
+	if j.wasReplacedTwice(all, origin.Version) {
+		j.warn("somebody has written back the value of version %d, which rotation had ended. "+
+			"Unless that was meant, replace it with dsvctl rotate --now", origin.Version)
+	}
 	return firstValid(origin), err
+}
+
+// wasReplacedTwice reports whether workers have drawn two values after a version. The second one has ended it.
+func (e *Entry) wasReplacedTwice(all []dsv.Version, version uint64) bool {
+	drawn := 0
+	for i := 0; i < len(all) && drawn < 2; i++ {
+		if all[i].Version > version && e.endsWithDrawn(all[:i+1]) {
+			drawn++
+		}
+	}
+	return drawn == 2
 }
 
 // upTo returns the versions of a history that end with last.
