@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -37,7 +38,8 @@ func loginCommand(a *app) *cobra.Command {
 		Long: `Log in through your provider, or with a JWT.
 
 The login is saved in ~/.local/state/dsv for later commands, and is renewed for
-as long as the provider or the JWT's file allows. The provider is remembered.
+as long as the provider or the JWT's file allows. The provider is remembered. An
+earlier saved login ends, as with dsvctl logout.
 
 You get the roles of all bindings that admit you. To get only those of one
 binding, name it as ISSUER/BINDING. That choice is remembered until you log in
@@ -112,9 +114,11 @@ func (l *loginRun) run(ctx context.Context) error {
 	// A job's login is not saved: the next job on the same machine would find it.
 	if l.way.JWTFile != "" || l.way.Provider.URL != "" {
 		l.way.Only = l.set.context.Addr
-		if err := l.savedLogins().Save(ctx, l.way, login); err != nil {
+		replaced, err := l.savedLogins().Save(ctx, l.way, login)
+		if err != nil {
 			return err
 		}
+		l.revokeReplaced(ctx, replaced)
 		if l.offlineUnasked {
 			l.note("note: this login has the scope offline_access, so it can outlast your session at the provider. End it with dsvctl logout")
 		}
@@ -124,6 +128,29 @@ func (l *loginRun) run(ctx context.Context) error {
 		}
 	}
 	return l.print(login, func(w io.Writer) { output.Row(w, "logged in "+describeLogin(login)) })
+}
+
+// revokeReplaced ends the login that a new one has replaced. A failure is only a warning, since the new login works.
+func (l *loginRun) revokeReplaced(ctx context.Context, old savedlogin.Entry) {
+	ctx, cancel := context.WithTimeout(ctx, client.DefaultAttemptTimeout)
+	defer cancel()
+	if old.Token != "" && old.Login.Expires.After(time.Now()) {
+		own := *l.app
+		own.set.token = dsv.SecretOf([]byte(old.Token))
+		if old.Only != nil && !old.Only.Covers(own.set.Addr) {
+			own.set.Addr = old.Only
+		}
+		c, err := own.client()
+		if err == nil {
+			err = c.RevokeSelf(ctx)
+		}
+		if err != nil && dsv.KindOf(err) != dsv.KindUnauthenticated {
+			l.note("WARNING: the earlier login is not revoked, so a copy of its token works until %s: %v", output.When(old.Login.Expires), err)
+		}
+	}
+	if err := l.savedLogins().RevokeRefreshToken(ctx, old); err != nil {
+		l.note("WARNING: of the earlier login, %v", err)
+	}
 }
 
 func describeLogin(l dsv.Login) string {
@@ -199,6 +226,9 @@ func (l *loginRun) askProvider(ctx context.Context) (dsv.Secret, error) {
 	provider, err := oidc.Discover(ctx, l.way.Provider)
 	if err != nil {
 		return dsv.Secret{}, err
+	}
+	if !l.explain && !l.printToken {
+		l.savedLogins().EndRenewal(ctx, l.way.Provider.URL)
 	}
 	l.waiting.End() // From here on, the command waits for the person.
 	var tokens oidc.Tokens

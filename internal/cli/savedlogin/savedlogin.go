@@ -94,15 +94,34 @@ func (f File) Load() (Entry, bool) {
 	return saved, saved.Token != ""
 }
 
-// Save replaces the cluster's entry by a new login, and the way in which it was got.
-func (f File) Save(ctx context.Context, way Entry, login dsv.Login) error {
+// Save replaces the cluster's entry by a new login, and the way in which it was got. It returns the old entry for
+// the revocation of its tokens, without those that go on.
+func (f File) Save(ctx context.Context, way Entry, login dsv.Login) (replaced Entry, err error) {
 	way.Addr = f.addr
 	way.JWTFile = lastingPath(way.JWTFile)
 	way.Provider.CAFile = lastingPath(way.Provider.CAFile)
 	way.setLogin(login)
-	return f.update(ctx, func(saved *Entry) error {
+	err = f.update(ctx, func(saved *Entry) error {
+		replaced = *saved
 		*saved = way
 		return nil
+	})
+	if replaced.RefreshToken == way.RefreshToken {
+		replaced.RefreshToken = ""
+	}
+	return replaced, err
+}
+
+// EndRenewal revokes the saved refresh token if it is one of a provider, and keeps it if that fails. It comes before a
+// new login there, because a provider may end the whole session with a refresh token, and so that login too.
+func (f File) EndRenewal(ctx context.Context, provider string) {
+	if all, own := f.read(); all[own].RefreshToken == "" || all[own].Provider.URL != provider {
+		return
+	}
+	_ = f.update(ctx, func(saved *Entry) error { // Save returns a token that is left.
+		err := oidc.Revoke(ctx, saved.Provider, saved.RefreshToken)
+		saved.RefreshToken = ""
+		return err
 	})
 }
 
