@@ -64,6 +64,16 @@ func (all Issuers) PossibleTwins(name string) []string {
 	})
 }
 
+// audienceWarnings tells of an end-to-end issuer whose JWTs clients cannot recognize by themselves.
+func audienceWarnings(i dsv.Issuer) []string {
+	if !i.EndToEnd || i.Audience == "" || dsv.IsEndToEndAudience(i.Audience) {
+		return nil
+	}
+	return []string{"a client without the fingerprint cannot tell that this audience is end-to-end, so a compromised node can get " +
+		"its JWT and read protected secrets. If the provider lets you choose the audience, use an issuer for which you end it in ." +
+		dsv.EndToEndAudience}
+}
+
 // checkModes refuses beforehand the bindings that the log would refuse halfway through a plan.
 func checkModes(items []Item) error {
 	all := IssuersIn(items)

@@ -9,11 +9,13 @@ import (
 )
 
 // RuleWarnings tells of the rules that may not work as they look in a role, or as a binding gives them. It finds the
-// binding's roles in items.
+// binding's roles in items. For an issuer, it tells what its audience does not protect.
 func RuleWarnings(item Item, items []Item) []string {
 	switch value := item.Value.(type) {
 	case dsv.Role:
 		return auth.RoleOf(value).Warnings()
+	case dsv.Issuer:
+		return audienceWarnings(value)
 	case dsv.Binding:
 		roles := rolesNamed(value.Roles, items)
 		return slices.Concat(variableWarnings(value, roles), auth.JointWarnings(roles), auth.EveryPodWarnings(value, roles))
