@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/leaks"
 	"github.com/dsvault/dsv/internal/cli/output"
@@ -32,7 +33,7 @@ current. CALLER is an id or a name. To look for a leaked value, use dsvctl scan.
 A newer version or another secret may have the same value. --compare lists every
 secret and field that still has one, in any namespace. It reads the exposed
 values and all current ones, which needs the list, read and history rights.
-` + auditedReadsHelp + "\n\n" + auditExitCodes + "\nIt is also 6 if --compare could not read something.",
+` + auditedReadsHelp + "\n\n" + auditExitCodes + "\nIt is also 6 if --compare could not read something, or knows no such caller.",
 		Example: "  dsvctl audit exposed ci --compare\n  dsvctl audit exposed token:3f9c1a7be02d4c55 --since 2026-12-01",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		o.caller = list[0]
@@ -55,7 +56,7 @@ values and all current ones, which needs the list, read and history rights.
 			a.note("no read by this caller is recorded. If you expected some, look for its name in dsvctl audit list. For a leaked value, use dsvctl scan")
 		}
 		if o.compare {
-			err = o.printRemaining(cmd.Context(), a, found, auditsPart(me, f))
+			err = o.printRemaining(cmd.Context(), a, found, comparisonGaps(cmd.Context(), c, me, f, found))
 		} else {
 			err = o.printReads(a, found)
 		}
@@ -115,15 +116,38 @@ func exposedTable(w io.Writer, reads []dsv.AuditUse) {
 	}
 }
 
-func (o exposedOptions) printRemaining(ctx context.Context, a *app, found dsv.AuditReads, partial bool) error {
+// comparisonGaps returns why the reads that were found may not be all that the leaked caller has made.
+func comparisonGaps(ctx context.Context, c *client.Client, me *auth.Caller, f dsv.AuditFilter, found dsv.AuditReads) []leaks.Unread {
+	gaps := []leaks.Unread{}
+	if auditsPart(me, f) {
+		gaps = append(gaps, leaks.Unread{Name: "all of the audit log", Reason: "this token may audit only a part"})
+	}
+	if len(found.Reads) == 0 && !isKnownCaller(ctx, c, f) {
+		reason := "the audit log knows no such caller, so nothing was compared. Check CALLER and -n with dsvctl audit list"
+		gaps = append(gaps, leaks.Unread{Name: "the caller's records", Reason: reason})
+	}
+	return gaps
+}
+
+// isKnownCaller reports whether the caller of a filter has an event of any time in its namespace. Without a namespace,
+// a token that was never used counts too. What cannot be looked up counts as unknown.
+func isKnownCaller(ctx context.Context, c *client.Client, f dsv.AuditFilter) bool {
+	is := func(id, name string) bool { return id == f.Caller || name == f.Caller }
+	page, _ := c.AuditEvents(ctx, dsv.AuditFilter{Namespace: f.Namespace, Caller: f.Caller}, "", dsv.DefaultList)
+	hasEvent := slices.ContainsFunc(page.Events, func(e dsv.AuditEvent) bool { return is(e.Caller, e.CallerName) })
+	if hasEvent || f.Namespace != "" {
+		return hasEvent
+	}
+	tokens, _ := c.FindTokens(ctx)
+	return slices.ContainsFunc(tokens, func(t dsv.Token) bool { return is("token:"+t.ID, t.Name) })
+}
+
+func (o exposedOptions) printRemaining(ctx context.Context, a *app, found dsv.AuditReads, gaps []leaks.Unread) error {
 	c, err := a.withOwnToken().client() // In end-to-end mode, no value may pass a gateway.
 	if err != nil {
 		return err
 	}
-	reader := leaks.Reader{Client: c, Except: o.except, Unread: []leaks.Unread{}}
-	if partial {
-		reader.Unread = append(reader.Unread, leaks.Unread{Name: "all of the audit log", Reason: "this token may audit only a part"})
-	}
+	reader := leaks.Reader{Client: c, Except: o.except, Unread: gaps}
 	remaining, err := reader.Compare(ctx, found.Reads)
 	if err != nil {
 		return err
