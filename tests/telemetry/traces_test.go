@@ -118,6 +118,23 @@ func TestTraces(t *testing.T) {
 	w.expect(t, 404, "GET", secret+"_missing", "")
 	w.expect(t, 200, "POST", "/v1/secret/data/hidden/hidden2", `{"data": {"hidden": "hidden"}}`)
 
+	// People search for values that have leaked, and a refusal may repeat its input.
+	for i, search := range []struct {
+		route, query string
+		status       int
+	}{
+		{"/v1/audit/events", "caller=hidden&namespace=hidden&key=hidden", 200},
+		{"/v1/audit/records", "caller=hidden&namespace=hidden/hidden", 200},
+		{"/v1/audit/reads", "caller=hidden&by=secret", 200},
+		{"/v1/audit/events", "operation=hidden&outcome=hidden&after=hidden&since=hidden", 400},
+		{"/v1/audit/reads", "hidden=hidden", 400},
+		{"/v1/tokens", "where=name%3Dhidden", 200},
+		{"/v1/ns", "prefix=hidden", 200},
+	} {
+		w.expect(t, search.status, "GET", search.route+"?"+search.query, "", inTrace(10+i)...)
+		c.await(t, 10+i, " > GET "+search.route+" at n1")
+	}
+
 	// A read of the present instant makes an idle log move its clock.
 	eventually(t, func() error {
 		w.expect(t, 200, "GET", secret+"?at="+time.Now().UTC().Format("2006-01-02T15:04:05.000Z"), "", inTrace(3)...)
