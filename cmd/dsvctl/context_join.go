@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/savedlogin"
 	"github.com/dsvault/dsv/internal/contexts"
+	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 // contextAdder is one run of dsvctl context add. This file has its form that reads the result of dsvctl context export.
@@ -141,12 +142,12 @@ func (d *contextAdder) rememberProvider(ctx context.Context, before *contexts.Se
 	if !isKnown && savedlogin.For(addr, d.getenv, d.note).InMode(e.Fingerprint).SetFirstProvider(ctx, p) {
 		return ""
 	}
-	flags := fmt.Sprintf(" --provider '%s' --client-id '%s'", p.URL, p.ClientID)
+	flags := " --provider " + setup.ShellWord(p.URL) + " --client-id " + setup.ShellWord(p.ClientID)
 	if len(p.Scopes) > 0 {
-		flags += " --scope '" + strings.Join(p.Scopes, ",") + "'"
+		flags += " --scope " + setup.ShellWord(strings.Join(p.Scopes, ","))
 	}
 	if p.CAFile != "" {
-		flags += " --provider-ca '" + strings.ReplaceAll(p.CAFile, "'", `'\''`) + "'"
+		flags += " --provider-ca " + setup.ShellWord(p.CAFile)
 	}
 	return flags
 }

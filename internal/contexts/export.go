@@ -57,7 +57,7 @@ func (e Export) Text() ([]byte, error) {
 	return append([]byte("# This file names a DSV cluster, and holds no secret. Use it with: dsvctl context add FILE\n"), text...), err
 }
 
-// These admit only visible ASCII, so that a terminal shows a text as what it is. A word is also safe in single quotes.
+// These admit only visible ASCII, so that a terminal shows a text as what it is.
 var (
 	validAddr        = lazy.Regexp(`^(?i:https://)?[\w.:%\[\]-]{1,260}/?$`)
 	validWord        = lazy.Regexp(`^[!#-&(-\[\]-~]{1,255}$`)
