@@ -38,7 +38,7 @@ func Render(f *File, lookup func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, [
 		return nil, faults
 	}
 	if to.of() == python { // It fills in variables, but ends each at its first brace.
-		if faults := full.defaultFaults(nested); len(faults) > 0 {
+		if faults := full.defaultFaults(nested()); len(faults) > 0 {
 			return nil, faults
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lazy"
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
@@ -186,7 +187,7 @@ func (f *File) Unfilled() (faults []dsv.Fault) {
 				". "+f.fillAdvice(it)+"; single quotes keep the text"))
 		}
 	}
-	return byLine(append(faults, f.defaultFaults(nestedOrDefault)...))
+	return byLine(append(faults, f.defaultFaults(nestedOrDefault())...))
 }
 
 const plainDefaults = "DSV fills in only ${NAME}, and ${NAME:-default} with plain text as the default"
@@ -204,10 +205,12 @@ func (f *File) fillAdvice(it *item) string {
 	return "Set each once in a line above and write ${NAME}, or write ${NAME:-default}"
 }
 
+const nestedVariable = `\$\{[A-Za-z_][^}]*\$[{\w][^}]*\}`
+
 // These match an active part with one variable inside another, and also one that begins with a variable and its default.
 var (
-	nested          = regexp.MustCompile(`\$\{[A-Za-z_][^}]*\$[{\w][^}]*\}`)
-	nestedOrDefault = regexp.MustCompile(nested.String() + `|^\$\{[A-Za-z_]\w*:?[-=?+][^}]*\}`)
+	nested          = lazy.Regexp(nestedVariable)
+	nestedOrDefault = lazy.Regexp(nestedVariable + `|^\$\{[A-Za-z_]\w*:?[-=?+][^}]*\}`)
 )
 
 // defaultFaults has a fault for each value of that form, which is plainly meant to be expanded, but which

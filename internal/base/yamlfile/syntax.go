@@ -4,9 +4,10 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
 const (
@@ -49,7 +50,7 @@ func explain(err error) string {
 const NoBreakSpace = "has a no-break space, which only looks like a blank"
 
 // falseBlank matches a line with a no-break space in its indentation, or behind its dash or its name.
-var falseBlank = regexp.MustCompile(`^[ -]*(?:[^\s:#]+:)?[\x{a0}\x{2007}\x{202f}]`)
+var falseBlank = lazy.Regexp(`^[ -]*(?:[^\s:#]+:)?[\x{a0}\x{2007}\x{202f}]`)
 
 // syntaxError locates and explains the error of a parser that had read so many bytes. A false blank often shows only
 // in the next line.
@@ -59,7 +60,7 @@ func syntaxError(text []byte, read int, err error) *Error {
 	for line := range bytes.Lines(text) {
 		number++
 		isNear := number == fault.Line || number == fault.Line-1
-		if isNear && falseBlank.Match(line) {
+		if isNear && falseBlank().Match(line) {
 			fault.Cause = fmt.Sprintf("YAML needs ordinary blanks. Line %d %s", number, NoBreakSpace)
 			break
 		}

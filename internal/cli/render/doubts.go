@@ -1,19 +1,19 @@
 package render
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lazy"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
 var (
 	// ordinaryValue matches words, paths, addresses and base64, in which no common language expands anything.
-	ordinaryValue = regexp.MustCompile(`^[\w ./+=:-]*$`)
+	ordinaryValue = lazy.Regexp(`^[\w ./+=:-]*$`)
 
 	// otherLanguages matches the names of files that may parse as a filter's language, and yet are in another.
-	otherLanguages = regexp.MustCompile(`\.(rb|php|p[lm]|py|[cm]?[jt]s|tf|tfvars|hcl|nomad|groovy|gradle|kts?|exs?|nix|ps1|dart|lua|mk|service)(\.|$)|^(make|jenkins|vagrant)file`)
+	otherLanguages = lazy.Regexp(`\.(rb|php|p[lm]|py|[cm]?[jt]s|tf|tfvars|hcl|nomad|groovy|gradle|kts?|exs?|nix|ps1|dart|lua|mk|service)(\.|$)|^(make|jenkins|vagrant)file`)
 )
 
 const (
@@ -36,7 +36,7 @@ func (d *document) doubts(values []string) (all []dsv.Fault) {
 			all = append(all, p.fault(detail))
 		}
 	}
-	isMistaken := !d.told && d.hints.isNamed(otherLanguages)
+	isMistaken := !d.told && d.hints.isNamed(otherLanguages())
 	parsed := map[int]bool{}
 	for _, f := range d.fields {
 		if f.inner != nil && !f.base64 && !isMistaken {
@@ -81,7 +81,7 @@ func (f *field) doubt(p place, value string) string {
 func (p place) doubtInUnknown(value string) string {
 	isComment := strings.HasPrefix(strings.TrimSpace(p.before), "# ")
 	switch {
-	case isComment, p.Encoded && !strings.Contains(value, "%"), ordinaryValue.MatchString(value):
+	case isComment, p.Encoded && !strings.Contains(value, "%"), ordinaryValue().MatchString(value):
 		return ""
 	case p.Encoded:
 		return unknownPercent

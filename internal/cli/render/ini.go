@@ -92,7 +92,7 @@ func (v iniValue) inside() string { return v.raw[len(v.quote) : len(v.raw)-len(v
 var iniValueAt = regexp.MustCompile(`^[ \t]*((""").*"""|(")(?:\\.|[^"\\])*"|(')[^']*'|.*?)(?:\s+[#;].*|\s*)$`)
 
 // continuedJSON matches a further line of a value that is a JSON object. Its colon does not end a key of INI.
-var continuedJSON = regexp.MustCompile(`^[ \t]+[{ ]*"[^"]*" *:`)
+var continuedJSON = lazy.Regexp(`^[ \t]+[{ ]*"[^"]*" *:`)
 
 const iniFilters = "| mysql, | php, | git, | configparser or | goini, or | text if it takes the rest of the line as it is"
 
@@ -112,7 +112,7 @@ func scanINI(s *scan, h hints) error {
 		first := strings.TrimLeft(line, blanks)[0]
 		if first == '#' || first == ';' {
 			s.addComment(line, "")
-		} else if reader != nil && reader.filter == dotenv.ConfigParser && continuedJSON.MatchString(line) {
+		} else if reader != nil && reader.filter == dotenv.ConfigParser && continuedJSON().MatchString(line) {
 			s.addINI(from, strings.TrimRight(line, "\r\n"), reader)
 		} else if first != '[' && separator >= 0 {
 			s.addINI(from+separator+1, strings.TrimRight(line[separator+1:], "\r\n"), reader)

@@ -4,18 +4,18 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
 var (
-	urlStart = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9+.:-]*://`)
+	urlStart = lazy.Regexp(`^[a-zA-Z][a-zA-Z0-9+.:-]*://`)
 	// setting matches a name with a value, as in YAML, a .env file or a connection string, but not the padding of base64.
-	setting = regexp.MustCompile(`(^|[;\s])[\w.-]+ *[:=] *[^=\s]`)
+	setting = lazy.Regexp(`(^|[;\s])[\w.-]+ *[:=] *[^=\s]`)
 )
 
 // refuseStructure fails if the readers of a value expect more of it than random characters.
@@ -42,9 +42,9 @@ func structureOf(value []byte) string {
 		return "is a JSON list"
 	case text[0] == '<' && (bytes.Contains(text, []byte("</")) || bytes.HasSuffix(text, []byte("/>"))):
 		return "is XML"
-	case urlStart.Match(text):
+	case urlStart().Match(text):
 		return "is a URL"
-	case text[0] == '{' && json.Valid(text), len(setting.FindAllIndex(text, 2)) == 2:
+	case text[0] == '{' && json.Valid(text), len(setting().FindAllIndex(text, 2)) == 2:
 		return "has fields"
 	}
 	return ""
