@@ -39,10 +39,11 @@ it is, and whether that version is current. No value is shown, and the input
 stays on this machine.
 
 It finds exact copies of whole values, JSON fields and the passwords of URLs,
-also in base64, URL and JSON encoding. It skips and counts those under 8 bytes.
-It searches the names of files too, and unpacks gzip. Archives like zip, links to
-folders elsewhere and an empty standard input count as not read. It skips
-.git/objects: to search a repository's past, pipe git log -p into it.
+also in base64, URL and JSON encoding, indented, or quoted as in a .env file.
+It skips and counts those under 8 bytes. It searches the names of files too, and
+unpacks gzip. Archives like zip, links to folders elsewhere and an empty standard
+input count as not read. It skips .git/objects: to search a repository's past,
+pipe git log -p into it.
 
 It reads all values, and needs the list and read rights; --all-versions also
 needs history.

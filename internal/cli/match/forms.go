@@ -52,6 +52,17 @@ var forms = []form{
 	{"JSON", inJSON(func(r rune) bool { return strings.ContainsRune("<>&\u2028\u2029", r) })}, // Go
 	{"JSON", inJSON(func(r rune) bool { return r > '~' })},                                    // Python
 	{"JSON", inJSON(func(r rune) bool { return r > '~' || r == '/' })},                        // PHP
+
+	{"quoted", escaping("\\\"$`", "\n")}, // a shell's double quotes, and systemd
+	{"quoted", escaping("\\\"$`", `\n`)}, // a .env file
+	{"quoted", escaping("\\\"$", `\n`)},  // Compose
+	{"quoted", escaping("$", "\n")},      // Next.js
+	{"quoted", escaping("\\'", "\n")},    // fish
+	{"quoted", escaping("\\'", `\n`)},    // single quotes in Python and JavaScript
+	{"quoted", replacing("'", `'\''`)},   // a shell's single quotes
+	{"quoted", replacing("'", `'"'"'`)},
+	{"quoted", replacing("'", "''")}, // YAML, SQL and PowerShell
+	{"quoted", replacing("$", "$$")}, // Compose's YAML, and make
 }
 
 // formsOf returns the first rows of forms that apply to a part. An encoded value is found as a whole, not by a line.
@@ -147,4 +158,26 @@ func inJSON(also func(rune) bool) func([]byte) []byte {
 		}
 		return text
 	}
+}
+
+// escaping puts a backslash before each of some characters, and writes lineEnd for a line feed.
+func escaping(special, lineEnd string) func([]byte) []byte {
+	return func(value []byte) []byte {
+		text := make([]byte, 0, len(value)*5/4)
+		for _, b := range value {
+			switch {
+			case b == '\n':
+				text = append(text, lineEnd...)
+			case strings.IndexByte(special, b) >= 0:
+				text = append(text, '\\', b)
+			default:
+				text = append(text, b)
+			}
+		}
+		return text
+	}
+}
+
+func replacing(old, by string) func([]byte) []byte {
+	return func(value []byte) []byte { return bytes.ReplaceAll(value, []byte(old), []byte(by)) }
 }

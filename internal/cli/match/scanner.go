@@ -5,7 +5,7 @@ import "bytes"
 // Match is one occurrence of a value.
 type Match struct {
 	Value        int    // its index among the matcher's values
-	Form         string // plain, diff, base64, URL, JSON, UTF-16 or indented
+	Form         string // plain, diff, base64, URL, JSON, quoted, UTF-16 or indented
 	Start, End   int64  // offsets in the stream
 	Line, Column int64  // of the start, from 1; a column is a byte
 }
