@@ -202,7 +202,11 @@ func (c *Client) written(ctx context.Context, q *call) (w dsv.Written, err error
 
 // Batch does all operations or none, at one point in the order: either gets or
 // writes. Of an operation that fails, the error holds the 1-based Index.
+// Conditions belong to the operations, so those in o are refused.
 func (c *Client) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o *WriteOptions) (dsv.BatchResult, error) {
+	if o != nil && (o.IfVersion != nil || o.IfLastVersion != nil || o.IfUnchangedSince != nil) {
+		return dsv.BatchResult{}, dsv.Invalid("options", "has a condition, which a batch would not check: give it to each operation")
+	}
 	q := &call{op: "batch", name: ns.String(), method: http.MethodPost, url: nsURL(ns) + "/batch", header: http.Header{"Content-Type": {"application/json"}}}
 	q.overlaps = true
 	q.read = len(ops) > 0 && ops[0].Kind == dsv.OpGet
