@@ -129,7 +129,7 @@ func TestTraces(t *testing.T) {
 		{"/v1/audit/events", "operation=hidden&outcome=hidden&after=hidden&since=hidden", 400},
 		{"/v1/audit/reads", "hidden=hidden", 400},
 		{"/v1/tokens", "where=name%3Dhidden", 200},
-		{"/v1/ns", "prefix=hidden", 200},
+		{"/v1/ns", "below=hidden", 200},
 	} {
 		w.expect(t, search.status, "GET", search.route+"?"+search.query, "", inTrace(10+i)...)
 		c.await(t, 10+i, " > GET "+search.route+" at n1")
