@@ -31,7 +31,9 @@ func testPurgesTakeRecordsAlong(t *testing.T, u user) {
 			check(t, err)
 		},
 	} {
-		purge(u.rotated(t, ns))
+		secret := u.rotated(t, ns)
+		u.want(t, "PUT "+ns+`/destroy/db {"versions":[1]}`, 200, "kept/"+ns+":db has these passwords too")
+		purge(secret)
 		u.want(t, "GET "+ns+"/metadata/db", 404, "")
 		u.want(t, "GET kept/"+ns+"/metadata/db", 404, "")
 	}

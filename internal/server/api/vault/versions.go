@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/attachment"
 	"github.com/dsvault/dsv/internal/base/parse"
 )
 
@@ -52,8 +53,13 @@ func onVersions(kind dsv.OpKind) func(*call) error {
 
 // ensure applies an operation for which a missing secret is no error.
 func (c *call) ensure(op dsv.Op) error {
-	if _, err := c.write(op); err != nil && !isAbsent(err) {
+	written, err := c.write(op)
+	if err != nil && !isAbsent(err) {
 		return err
+	}
+	record, isRotated := attachment.RecordOf(c.Path, written.Labels)
+	if op.Kind == dsv.OpDestroy && isRotated && written.Labels.Get(attachment.RecordLabel) != "" {
+		c.warn("The rotation record " + record.String() + " has these passwords too, and keeps them.")
 	}
 	return c.done()
 }
