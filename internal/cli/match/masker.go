@@ -4,8 +4,8 @@ package match
 const Mask = "***"
 
 // Masker replaces the values in one stream. It holds back an end that may be the beginning of a value, however long
-// the writer pauses. No value begins with white space, so a prompt that ends with a space shows whole. Each method
-// returns the next bytes of the output.
+// the writer pauses. No value begins with white space, so the last space of a prompt is not held back by itself.
+// Each method returns the next bytes of the output.
 type Masker struct {
 	// Matcher may be replaced between calls by one that knows more values.
 	Matcher *Matcher
