@@ -3,11 +3,9 @@ package match
 // Mask stands in the place of a value, or of several that touch or overlap.
 const Mask = "***"
 
-// maxReleased bounds the bytes of a value that show if its writer pauses within them.
-const maxReleased = 3
-
-// Masker replaces the values in one stream. It holds back an end that may be the beginning of a value. Each method
-// returns the next bytes of the output.
+// Masker replaces the values in one stream. It holds back an end that may be the beginning of a value, however long
+// the writer pauses. No value begins with white space, so the last space of a prompt is not held back by itself.
+// Each method returns the next bytes of the output.
 type Masker struct {
 	// Matcher may be replaced between calls by one that knows more values.
 	Matcher *Matcher
@@ -21,15 +19,6 @@ type Masker struct {
 func (k *Masker) Next(text []byte) []byte {
 	k.undecided = append(k.undecided, text...)
 	return k.mask(false)
-}
-
-// Pause releases a very short end, since a prompt can end by chance as a value begins. If the rest of that value
-// follows, it is still masked.
-func (k *Masker) Pause() []byte {
-	if len(k.undecided) > maxReleased {
-		return nil
-	}
-	return k.appendPlain(nil, len(k.undecided))
 }
 
 // End ends the stream.
