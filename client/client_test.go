@@ -403,5 +403,10 @@ func TestABatchDropsNoCondition(t *testing.T) {
 		if e := dsv.AsError(err); e == nil || e.Field != "options" {
 			t.Errorf("%+v: %v", o, err)
 		}
+		for _, op := range []dsv.Op{{Kind: dsv.OpGet}, {Kind: dsv.OpDelete, IfVersion: new(uint64)}} {
+			if _, err := c.Batch(ended, dsv.Namespace{}, []dsv.Op{op}, &o); dsv.AsError(err).Field == "options" {
+				t.Errorf("%+v is refused for options that it does not depend on: %v", op, err)
+			}
+		}
 	}
 }

@@ -45,6 +45,16 @@ func (o *WriteOptions) givesOptions() bool {
 	return o != nil && *o != WriteOptions{IfVersion: o.IfVersion, RequestedAt: o.RequestedAt, IdempotencyKey: o.IdempotencyKey}
 }
 
+// losesCondition reports whether o has a condition, and a batch of ops would write without any.
+func (o *WriteOptions) losesCondition(ops []dsv.Op) bool {
+	if o == nil || o.IfVersion == nil && o.IfLastVersion == nil && o.IfUnchangedSince == nil {
+		return false
+	}
+	return !slices.ContainsFunc(ops, func(op dsv.Op) bool {
+		return op.Kind == dsv.OpGet || op.IfVersion != nil || op.IfLastVersion != nil || op.IfUnchangedSince != ""
+	})
+}
+
 // addTo returns op with those fields.
 func (o *WriteOptions) addTo(op dsv.Op) dsv.Op {
 	if o == nil {
@@ -202,9 +212,9 @@ func (c *Client) written(ctx context.Context, q *call) (w dsv.Written, err error
 
 // Batch does all operations or none, at one point in the order: either gets or
 // writes. Of an operation that fails, the error holds the 1-based Index.
-// Conditions belong to the operations, so those in o are refused.
+// Conditions belong to the operations, so writes that have one only in o are refused.
 func (c *Client) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o *WriteOptions) (dsv.BatchResult, error) {
-	if o != nil && (o.IfVersion != nil || o.IfLastVersion != nil || o.IfUnchangedSince != nil) {
+	if o.losesCondition(ops) {
 		return dsv.BatchResult{}, dsv.Invalid("options", "has a condition, which a batch would not check: give it to each operation")
 	}
 	q := &call{op: "batch", name: ns.String(), method: http.MethodPost, url: nsURL(ns) + "/batch", header: http.Header{"Content-Type": {"application/json"}}}

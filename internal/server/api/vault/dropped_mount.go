@@ -2,6 +2,7 @@ package vault
 
 import (
 	"fmt"
+	"path"
 	"strings"
 
 	"github.com/dsvault/dsv"
@@ -23,10 +24,10 @@ type mountQuestion struct {
 // noteQuestion keeps the request, which asks for a mount, for the next ones on its connection.
 func (c *call) noteQuestion() {
 	name := strings.TrimSuffix(c.wildcard(), "/")
-	path, err := c.mountPath(name)
+	asked, err := c.mountPath(name)
 	mayBeMount := err == nil && strings.Contains(name, "/") && parseTarget("", name).endpoint == ""
 	if mayBeMount && c.OpensConnection() {
-		c.SetConnectionNote(mountQuestion{c.Session.Caller.ID, path})
+		c.SetConnectionNote(mountQuestion{c.Session.Caller.ID, asked})
 	}
 }
 
@@ -38,9 +39,9 @@ func (c *call) droppedMount() dsv.Namespace {
 		return dsv.Namespace{}
 	}
 	t := requestTarget(c.R)
-	path := asked.path.String() + "/"
-	inSameMount := t.endpoint != "" && t.endpoint != "config" && strings.HasPrefix(path, dsv.EscapeSegment(t.mount)+"/")
-	wasAskedFor := strings.HasPrefix(dsv.EscapeSegment(join(t.mount, t.path))+"/", path)
+	folder := asked.path.String() + "/"
+	inSameMount := t.endpoint != "" && t.endpoint != "config" && strings.HasPrefix(folder, dsv.EscapeSegment(t.mount)+"/")
+	wasAskedFor := strings.HasPrefix(dsv.EscapeSegment(join(t.mount, t.path))+"/", folder)
 	if inSameMount && !wasAskedFor && c.Session != nil && c.Session.Caller.ID == asked.caller {
 		if mount, err := c.appliedMount(); err == nil && mount.Path == "" {
 			return asked.path
@@ -63,7 +64,9 @@ func (c *call) keepMountsApart(handle func(*call) error) error {
 		return handle(c)
 	}
 	told := requestTarget(c.R).mount
-	if other, known := changedThrough.Peek(c.Path); changesSecret && known && other != mount {
+	other, known := changedThrough.Peek(c.Path)
+	collides := changesSecret && known && other != mount
+	if collides && !c.isSecret(other) && !c.isSecret(mount) {
 		return invalid("%s and %s are no recorded mounts, so both mean %s/, and this would change the other's secret %s. "+
 			"Enable both with dsvctl mount create, and move their secrets into them", mount, other, told, c.Path)
 	}
@@ -74,4 +77,15 @@ func (c *call) keepMountsApart(handle func(*call) error) error {
 		changedThrough.Add(c.Path, mount)
 	}
 	return err
+}
+
+// isSecret reports whether the path of a question is known to name a secret. Then it was no mount, and the question came
+// from a program whose parallel requests share connections, as Terraform's do.
+func (c *call) isSecret(asked dsv.Namespace) bool {
+	namespace, key := path.Split(asked.String())
+	secret, err := dsv.ParsePath(strings.TrimSuffix(namespace, "/"), key)
+	if err == nil {
+		_, _, err = c.Coord.Entries(c.Context(), c.Session, secret)
+	}
+	return err == nil
 }
