@@ -37,6 +37,7 @@ func scrape(t *testing.T, c *cluster.Cluster) string {
 	t.Helper()
 	var pages strings.Builder
 	for _, endpoint := range c.Endpoints() {
+		request(t, c, http.MethodGet, endpoint+"/livez", "") // Clients ask for it only when a node is slow.
 		status, page := request(t, c, http.MethodGet, endpoint+"/metrics", "")
 		if status != http.StatusOK {
 			t.Fatalf("%s/metrics: %d %s", endpoint, status, page)
