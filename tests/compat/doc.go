@@ -14,6 +14,7 @@
 //	protected_test.go protected prefixes, end-to-end tokens and their secrets in that data
 //	rotation_test.go  the records of finished and unfinished rotations in that data
 //	level_test.go     all that once the level is raised; backups from both sides of an upgrade
+//	unknown_test.go   the old dsvctl beside what it does not know: locks and end-to-end issuers
 //	audit_test.go     audit logs
 //	legacy_test.go    directories of release.Legacy, which are refused and left untouched
 //

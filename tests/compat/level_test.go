@@ -43,6 +43,8 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 		})
 		t.Run("the old dsvctl ends children by their accessors", old.endChildren)
 		t.Run("the old dsvctl extracts from backups of the new level", old.extractAtNewLevel)
+		t.Run("the old dsvctl obeys a lock, and keeps it", old.obeyLocks)
+		t.Run("the old dsvctl makes no end-to-end issuer an ordinary one", old.keepEndToEndIssuer)
 	}
 	t.Run("the old dsvctl works as a client", func(t *testing.T) {
 		written := writeSample(t, s, old.bin, "fourth")
