@@ -77,3 +77,34 @@ func (b *rebuild) checkMoves(ctx context.Context, from [][]*reported, conf meta.
 	return conflict("the backups", "lose secrets that were moved between them, as named above, so nothing was done. Take another set, "+
 		"or accept the loss with --newest: see docs/runbooks/restore-refused.md#a-moved-secret-is-lost")
 }
+
+// tellDoubts names the versions that come back although they may have been destroyed after a move. It takes the word
+// of any backup, since it changes nothing.
+func (b *rebuild) tellDoubts(ctx context.Context, nodes []*reported, from [][]*reported) {
+	var doubts meta.Doubts
+	destroyed := map[meta.Location]bool{}
+	for p := range b.partitions() {
+		for _, same := range slices.Backward(bySnapshot(nodes, p)) {
+			if readSnapshot(ctx, same, dsv.Partition(p), doubts.AddNewest) == nil { // compare has named those that fail.
+				break
+			}
+		}
+		for _, e := range b.destroyed[p] {
+			destroyed[meta.Location{Path: e.Path, Number: e.Number}] = true
+		}
+	}
+	if !doubts.Any() {
+		return
+	}
+	for p := range b.partitions() {
+		if err := readSnapshot(ctx, from[p], dsv.Partition(p), doubts.AddRestored); err != nil {
+			b.say("WARNING: %s could not be searched for versions that were destroyed after a move: %v", b.partitionName(p), err)
+		}
+	}
+	for _, d := range doubts.List() {
+		if !destroyed[d.Location] {
+			b.say("WARNING: version %d of %s comes back, and may have been destroyed under the name %s. If so, destroy it again",
+				d.Public, d.Path, d.NewName)
+		}
+	}
+}

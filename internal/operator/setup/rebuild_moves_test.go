@@ -1,10 +1,13 @@
 package setup
 
 import (
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
@@ -40,6 +43,68 @@ func TestMovesAreFollowedInTheNewestBackupThatCanBeRead(t *testing.T) {
 		}
 		if !b.fates.OnPurpose(core.Path("app", "OLD"), 1) {
 			t.Error("what was destroyed under its new name would come back under the old one")
+		}
+	})
+}
+
+func TestRestoreNamesWhatMayHaveBeenDestroyedAfterAMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{})
+		writeAt := func(asked int64, ns string, ops ...core.Op) int64 {
+			h := c.Begin(ns, ops...)
+			h.AskedAt = asked
+			offset := h.All()
+			for _, n := range c.Nodes {
+				n.Applied(0, offset)
+			}
+			return offset
+		}
+		write := func(ns string, op core.Op) int64 { return writeAt(0, ns, op) }
+		put := func(key string) core.Op { return core.Op{Kind: metapb.OpKind_PUT, Key: key, Value: "v"} }
+		copyAs := func(key string, asked int64, skipped uint32) int64 {
+			in := &metapb.Imported{Version: uint64(skipped) + 1, Skipped: skipped, Last: true, Intervals: []*metapb.Interval{{FromUs: asked}}}
+			return write("new", core.Op{Kind: metapb.OpKind_IMPORT, Key: key, Value: "v", Options: &metapb.OpOptions{Imported: in}})
+		}
+		endMove := func(key string, copied int64) {
+			moved := &metapb.OpOptions{IfUnchangedSince: &copied, MovedTo: &metapb.Copy{Namespace: "new", Key: key, Offset: copied}}
+			write("old", core.Op{Kind: metapb.OpKind_PURGE, Key: key, Options: moved})
+		}
+		destroy := func(key string) { write("new", core.Op{Kind: metapb.OpKind_DESTROY, Key: key, Versions: []uint64{1}}) }
+
+		writeAt(1, "old", put("KEPT"), put("PROVEN"), put("UNTRUSTED"), put("TRIMMED"), put("UNFINISHED"), put("UNMOVED"))
+		writeAt(2, "old", put("RENAMED"))
+		nodes := []*reported{restoredFrom(t, c, c.Nodes[0])}
+		endMove("KEPT", copyAs("KEPT", 1, 0))
+		endMove("PROVEN", copyAs("PROVEN", 1, 0))
+		destroy("PROVEN")
+		trim := put("TRIMMED")
+		trim.Options = &metapb.OpOptions{Metadata: &metapb.MetadataChange{MaxVersions: new(uint32(1)), MayDestroy: true}}
+		writeAt(3, "old", trim)
+		endMove("TRIMMED", copyAs("TRIMMED", 3, 1))
+		destroy("TRIMMED")
+		copyAs("UNFINISHED", 1, 0)
+		destroy("UNFINISHED")
+		copyAs("OTHER", 2, 0)
+		destroy("OTHER")
+		endMove("UNTRUSTED", copyAs("UNTRUSTED", 1, 0))
+		nodes = append(nodes, restoredFrom(t, c, c.Nodes[1]))
+		destroy("UNTRUSTED")
+		nodes = append(nodes, restoredFrom(t, c, c.Nodes[2]))
+
+		said := new(strings.Builder)
+		b := rebuildIn(&Runner{out: said})
+		b.dir.t.Quorum = c.Config().Q
+		b.dir.t.Log.Partitions = 1
+		b.trust = []string{"n1", "n2"}
+		c.Must(b.readFates(t.Context(), nodes, c.Config()))
+		b.destroyed = [][]meta.Ended{b.restorableOf(t.Context(), nodes[:1], nodes, c.Config(), 0).destroyed}
+		b.tellDoubts(t.Context(), nodes, [][]*reported{nodes[:1]})
+		var named []string
+		for _, m := range regexp.MustCompile(`version 1 of old:(\w+) comes back.* new:(\w+)`).FindAllStringSubmatch(said.String(), -1) {
+			named = append(named, m[1]+" "+m[2])
+		}
+		if want := []string{"RENAMED OTHER", "TRIMMED TRIMMED", "UNFINISHED UNFINISHED", "UNTRUSTED UNTRUSTED"}; !slices.Equal(named, want) {
+			t.Errorf("it names %q, want %q:\n%s", named, want, said)
 		}
 	})
 }

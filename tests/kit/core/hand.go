@@ -42,6 +42,7 @@ type Hand struct {
 	Caller   string
 	Idem     string
 	Limits   *metapb.Limits // that it claims to inherit
+	AskedAt  int64          // the time of its request, in µs
 	from     dsv.NodeID
 	ops      []Op
 	sealed   []shard.Sealed
@@ -124,6 +125,7 @@ func (h *Hand) Alter(op int, f func(rank int, shard []byte)) {
 func (h *Hand) Prepare() *meta.Prepare {
 	p := &metapb.Prepare{Txid: h.Tx.Bytes(), Coordinator: string(h.from), Namespace: h.NS.String(), Caller: h.Caller, IdempotencyKey: h.Idem, Epoch: h.c.conf.Epoch}
 	p.Inherited = h.Limits
+	p.RequestedAtUs = h.AskedAt
 	for i, o := range h.ops {
 		op := &metapb.Op{Key: o.Key, Kind: o.Kind, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions}
 		op.Options = o.Options
