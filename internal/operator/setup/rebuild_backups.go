@@ -94,6 +94,7 @@ func (b *rebuild) backupSnapshots(
 		places = append(places, same[0].Places[p])
 		from = append(from, same)
 	}
+	b.tellDoubts(ctx, nodes, from)
 	return places, from, b.checkMoves(ctx, from, conf, newest)
 }
 
