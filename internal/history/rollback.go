@@ -23,8 +23,9 @@ type Secret struct {
 	Limits   dsv.Limits // the effective ones
 	Allows   func(auth.Verb) bool
 
-	Importing bool // an import has begun, and its last version is not in
-	Synced    bool // its newest change has a sync mark
+	Importing bool      // an import has begun, and its last version is not in
+	Synced    bool      // its newest change has a sync mark
+	Amended   time.Time // the last change of its metadata, or of a version by an import
 
 	// These tell what became of a secret that was live under this name at the rollback's time, and has left it.
 	Gone    dsv.Gone
@@ -50,7 +51,7 @@ func (r Rollback) Step(s Secret) (dsv.RollbackStep, bool) {
 	if last.State == dsv.VersionCurrent {
 		step.Current = last.Version
 	}
-	if step.Version == step.Current && s.Gone == "" && !s.Importing && !r.importEnded(s) {
+	if step.Version == step.Current && s.Gone == "" && !s.Importing && !r.importEnded(s) && !r.importAmended(s, last) {
 		return step, false
 	}
 	if detail := s.rotation(); detail != "" {
@@ -81,6 +82,12 @@ func (r Rollback) importedSince(v dsv.Version) bool { return v.ImportedAt.After(
 // importEnded reports whether a later import may have ended the version of that time, and dated that end back.
 func (r Rollback) importEnded(s Secret) bool {
 	return slices.IndexFunc(s.Versions, r.importedSince) > 0
+}
+
+// importAmended reports whether a later import may have deleted or undeleted the last version, and dated that back.
+func (r Rollback) importAmended(s Secret, last dsv.Version) bool {
+	hasEnded := len(last.Intervals) > 1 || !lastInterval(last).To.IsZero()
+	return s.Synced && s.Amended.After(r.At) && hasEnded && !r.importedSince(last)
 }
 
 // rotation says why an old value of the secret would no longer match a system outside, or returns "".

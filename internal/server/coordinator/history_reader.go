@@ -255,6 +255,7 @@ func (h *historyScan) secret(path dsv.Path, row *metapb.SecretRow, inherited *me
 		Allows:    func(verbs auth.Verb) bool { return h.by.Can(OnSecret(verbs, path)) },
 		Importing: row.GetImporting(),
 		Synced:    row.GetSyncMark() != "",
+		Amended:   time.UnixMicro(row.GetLastSetUs()),
 	}
 	if s.Versions, err = h.versionsSince(path, at); err != nil {
 		return s, err
