@@ -30,9 +30,11 @@ func (t Tracker) Absence(tx store.Txn, path dsv.Path) (Absence, error) {
 	}
 	last, _, err := versionOf(s, tx, t.partitionOf(path), path, s.GetLastVersion())
 	destroyedAt := cmp.Or(last.Destruction, last.ofAll).GetAtUs()
-	// An import repeats a destroy at its own time, which does not tell whether a delete came first at the source.
+	// An import repeats a destroy at its own time, and marks the version as deleted if a delete came first at the source.
 	byLaterImport := s.GetSyncMark() != "" && destroyedAt > last.Imported.GetAtUs()
-	deletedBefore := last.Deleted != nil || destroyedAt > s.GetBoundaryUs() && !byLaterImport
+	// An imported version that has expired ends at its expiry, and that is no delete either.
+	endedByDelete := destroyedAt > s.GetBoundaryUs() && !byLaterImport && s.GetBoundaryUs() != last.Expires
+	deletedBefore := last.Deleted != nil || endedByDelete
 	if err != nil || !last.Destroyed || deletedBefore {
 		return Absence{}, err
 	}

@@ -93,7 +93,12 @@ func (c Cluster) History(ctx context.Context, name string) (History, error) {
 		h.Origin.Arrived = imported
 		h.Origin.Imported = true
 	}
-	return h, c.reopenIfExpired(ctx, p, &h.Versions[len(h.Versions)-1])
+	last := &h.Versions[len(h.Versions)-1]
+	destroyedByImport := metadata.SyncMark != "" && last.DestroyedAt.After(stored.Versions[len(h.Versions)-1].ImportedAt.Time)
+	if destroyedByImport && last.DeletedAt.IsZero() { // The later time would pass for a destroy after a delete.
+		last.DestroyedAt = last.Intervals[len(last.Intervals)-1].To
+	}
+	return h, c.reopenIfExpired(ctx, p, last)
 }
 
 // Vacated returns words such as "was purged" for a name that a secret has left, and "" for any other.

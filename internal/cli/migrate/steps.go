@@ -93,6 +93,7 @@ func LossOf(source, copied History) (loss Loss) {
 // Steps returns the operations that bring a copy without Divergence up to its source, still without keys and values.
 // The copy may be the zero History. After any number of them, Steps returns the rest.
 func Steps(source, copied History, mark Mark) []dsv.Op {
+	source = source.markingDelete(copied)
 	have, all := len(copied.Versions), len(source.Versions)
 	inUse := have > 0 && !copied.Origin.Metadata.Importing
 	var ops []dsv.Op
@@ -139,6 +140,26 @@ func Steps(source, copied History, mark Mark) []dsv.Op {
 		ops[len(ops)-1].SyncMark = mark.String()
 	}
 	return ops
+}
+
+// markingDelete returns h with its last version marked as deleted, if a delete has come before its destroy. A copy that
+// repeats the destroy cannot tell that by the times, and only a deleted secret gives way to a lower layer.
+func (h History) markingDelete(copied History) History {
+	last := len(h.Versions) - 1
+	if last < 0 || last >= len(copied.Versions) {
+		return h
+	}
+	v, got := h.Versions[last], copied.Versions[last]
+	end := v.Intervals[len(v.Intervals)-1]
+	deletedFirst := v.gone() && v.DestroyedAt.After(end.To.Time) && !sameInstant(end.To, v.Expires)
+	arrivedDestroyed := got.gone() && got.DeletedAt.IsZero()
+	if !deletedFirst || arrivedDestroyed || !v.DeletedAt.IsZero() {
+		return h
+	}
+	v.DeletedAt = end.To
+	v.DeletedBy = end.DeletedBy
+	h.Versions = append(slices.Clone(h.Versions[:last]), v)
+	return h
 }
 
 // untilReplaced returns a version with its interval open if the import of the next will end it in the same way.
