@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/attachment"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 )
@@ -166,5 +167,84 @@ func (t syncs) exposedVersions() {
 		if time.Now().After(deadline) {
 			t.Fatalf("status has %s and %v", findings, err)
 		}
+	}
+}
+
+// destroyedValues checks what a read of layers goes by: whether a secret without a value was deleted before its destroy.
+func (t syncs) destroyedValues() {
+	ctx := t.Context()
+	gone := func(p dsv.Path) dsv.Gone { return dsv.AsError(errOf(t.c.Get(ctx, p, nil))).Gone }
+	for _, changes := range [][]string{{"delete", "destroy all"}, {"destroy all"}, {"expire", "destroy all"}} {
+		for _, followsEach := range []bool{false, true} {
+			from, to := t.copied()
+			for _, name := range changes {
+				t.must(nil, t.changes()[name](from))
+				if followsEach {
+					t.follows(name, from, to, Sync{Prune: true})
+				}
+			}
+			t.follows(changes, from, to, Sync{Prune: true})
+			t.must(nil, t.changes()["label"](from))
+			t.follows(changes, from, to, Sync{Verify: true})
+			want := gone(from)
+			moved, _ := Under(from.NS.String()+"-moved", "K")
+			t.must(nil, t.mover().move(ctx, from, moved))
+			movedCopy, _ := Under(to.NS.String()+"-moved", "K")
+			got := []dsv.Gone{gone(moved), gone(to)}
+			t.must(nil, t.mover().move(ctx, to, movedCopy))
+			if got = append(got, gone(movedCopy)); !slices.Equal(got, []dsv.Gone{want, want, want}) {
+				t.Errorf("after %q, the moved secret, the copy and the moved copy are %q, want %q", changes, got, want)
+			}
+		}
+	}
+}
+
+func (t syncs) rotationRecords() {
+	ctx := t.Context()
+	from, to := t.secret()
+	record, _ := attachment.RecordUnder("records", from)
+	itsCopy, _ := attachment.RecordUnder("records", to)
+	labels, _ := dsv.LabelsOf(map[string]string{attachment.RecordLabel: "records"})
+	t.must(t.c.SetMetadata(ctx, from, dsv.MetadataChange{Labels: labels}, nil))
+	expect := func(what string, isNamed bool, options Sync) {
+		t.Helper()
+		var notes strings.Builder
+		s := t.between(from, to, options)
+		s.Note = func(format string, list ...any) { fmt.Fprintf(&notes, format+"\n", list...) }
+		t.must(nil, s.Run(ctx))
+		advice := fmt.Sprintf("dsv:CONTEXT/%s -n %s", record.NS, itsCopy.NS)
+		if strings.Contains(notes.String(), record.String()) != isNamed || strings.Contains(notes.String(), advice) != isNamed {
+			t.Errorf("with %s, the notes are:\n%s", what, &notes)
+		}
+	}
+	expect("no record", false, Sync{})
+	t.must(nil, t.put(record, "first", nil))
+	t.must(t.c.SetMetadata(ctx, record, *attachment.Under("records"), nil))
+	expect("a record that is left behind", true, Sync{})
+	expect("a secret that is left out", false, Sync{Except: []string{"K"}})
+	t.follows("the record", record, itsCopy, Sync{})
+	expect("an imported record", false, Sync{})
+	t.must(nil, t.put(record, "second", nil))
+	expect("an outdated copy of the record", true, Sync{})
+}
+
+// lateDeletes rolls a copy back to a time after the delete at its source, and before the import of that delete.
+func (t syncs) lateDeletes() {
+	ctx := t.Context()
+	from, to := t.copied()
+	deleted, err := t.c.Delete(ctx, from, nil)
+	t.must(deleted, err)
+	t.follows("deleted", from, to, Sync{Prune: true})
+	r := Rollback{Undo: Undo{Client: t.c}, Namespace: to.NS, At: deleted.PreviousValidTo.Time}
+	t.must(nil, r.Plan(ctx))
+	if len(r.Steps) != 1 || r.Steps[0].Reason != dsv.ObstacleImported {
+		t.Errorf("the rollback does not name the copy: %+v", r.Steps)
+	}
+	later, _ := Under(to.NS.String(), "LATER")
+	written, err := t.c.Put(ctx, later, dsv.SecretOf([]byte("v")), nil)
+	t.must(written, err)
+	r.At = written.ValidFrom.Time
+	if err := r.Plan(ctx); err != nil || len(r.Steps) != 0 {
+		t.Errorf("a rollback to a time after the import has %+v and %v", r.Steps, err)
 	}
 }

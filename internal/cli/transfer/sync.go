@@ -149,6 +149,9 @@ func (s *Sync) Run(ctx context.Context) error {
 		}
 		faults = append(faults, more...)
 	}
+	if err := s.warnOfRecords(ctx); err != nil {
+		return err
+	}
 	s.tellDifferences(work)
 	s.summarize(len(work))
 	if !s.source.listsAll() {

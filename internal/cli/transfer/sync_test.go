@@ -40,6 +40,9 @@ func TestSyncs(t *testing.T) {
 		"own limits":       syncs.ownLimits,
 		"locked copies":    syncs.lockedCopies,
 		"exposed versions": syncs.exposedVersions,
+		"destroyed values": syncs.destroyedValues,
+		"rotation records": syncs.rotationRecords,
+		"late deletes":     syncs.lateDeletes,
 	} {
 		t.Run(name, func(t *testing.T) { test(syncs{moves{T: t, c: c}}) })
 	}

@@ -1,0 +1,70 @@
+package transfer
+
+import (
+	"context"
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/attachment"
+)
+
+// warnOfRecords names the rotation records that the copies lack, and the imports that bring them. That fails no run,
+// since scripts import the records in a later step, and maybe with other tokens.
+func (s *Sync) warnOfRecords(ctx context.Context) error {
+	roots := map[string]bool{}
+	for _, name := range slices.Sorted(maps.Keys(s.source.secrets)) {
+		secret := s.source.secrets[name]
+		record, isRotated := attachment.RecordOf(secret.Path, secret.Labels)
+		if !isRotated || s.except.match(name) {
+			continue
+		}
+		root := attachment.RootOf(record, secret.Path)
+		wanted, err := Under(path.Join(root, s.To), name)
+		if err == nil && s.decidesOn(record, wanted) {
+			continue
+		}
+		isBehind, err := s.leavesRecord(ctx, name, wanted)
+		if err != nil {
+			return err
+		}
+		if isBehind {
+			roots[root] = true
+			s.Note("WARNING: %s cannot be rotated here without its record %s, which this import does not bring", secret.Path, record)
+		}
+	}
+	for _, root := range slices.Sorted(maps.Keys(roots)) {
+		s.Note("WARNING: to bring those records, also run dsvctl secret import dsv:CONTEXT/%s -n %s --history",
+			path.Join(root, s.From), path.Join(root, s.To))
+	}
+	return nil
+}
+
+// decidesOn reports whether the run itself brings a record to the place where its secret's copy looks for it, or was
+// told to leave it out.
+func (s *Sync) decidesOn(record, wanted dsv.Path) bool {
+	if !s.source.Covers(record.NS) {
+		return false
+	}
+	name := s.source.Name(record)
+	arrives, _ := s.target.Path(name) // plan has refused a name that cannot be stored.
+	return arrives == wanted || s.except.match(name)
+}
+
+// leavesRecord reports whether a secret has a record at the source, of which the target may lack the last version.
+func (s *Sync) leavesRecord(ctx context.Context, name string, wanted dsv.Path) (bool, error) {
+	secret := s.source.secrets[name]
+	original, unreachable, err := Records{s.Source, s.Note}.find(ctx, secret.Path, secret.Labels)
+	if original == nil {
+		return unreachable != nil, atSource(err)
+	}
+	if wanted == (dsv.Path{}) {
+		return true, nil
+	}
+	copied, err := Records{s.Target, s.Note}.describe(ctx, wanted)
+	if dsv.KindOf(err) == dsv.KindDenied {
+		return true, nil
+	}
+	return copied == nil || copied.Version < original.Version, err
+}
