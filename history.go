@@ -125,4 +125,5 @@ const (
 	ObstacleMoved       Obstacle = "moved"
 	ObstacleImported    Obstacle = "imported"
 	ObstacleMaxVersions Obstacle = "max_versions"
+	ObstacleExpiry      Obstacle = "expiry" // the value is as it was, but its expiry may not be
 )

@@ -53,6 +53,16 @@ func TestSteps(t *testing.T) {
 			s.Versions[1].Expires = at(520)
 		}
 	}
+	withExpiry := func(amended int64) func(*Secret) {
+		return func(s *Secret) {
+			s.Versions[1].Expires = at(200)
+			s.Amended = at(amended).Time
+		}
+	}
+	undeleteToExpire := func(s *Secret) {
+		s.Versions[1].Intervals = []dsv.Interval{{From: at(20), To: at(30)}, {From: at(40)}}
+		s.Versions[1].Expires = at(200)
+	}
 	for name, tt := range map[string]struct {
 		at     int64
 		change func(*Secret)
@@ -69,6 +79,9 @@ func TestSteps(t *testing.T) {
 		"will expire":          {15, func(s *Secret) { s.Versions[0].Expires = at(200) }, "restore update expires"},
 		"expires by a limit":   {15, withTTL(510), "restore update compare"},
 		"cut short by a limit": {15, withTTL(900), "restore update compare expires"},
+		"got an expiry":        {25, withExpiry(30), "skip expiry"},
+		"had that expiry":      {35, withExpiry(30), ""},
+		"undeleted to expire":  {25, undeleteToExpire, "skip expiry"},
 		"lost its fields":      {15, func(s *Secret) { s.Versions[0].JSON = true }, "restore update"},
 		"stolen":               {15, func(s *Secret) { s.Versions[0].Stolen = true }, "blocked stolen"},
 		"hidden":               {15, func(s *Secret) { s.Versions[0].DeletedAt = at(50) }, "blocked hidden"},

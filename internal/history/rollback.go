@@ -25,7 +25,7 @@ type Secret struct {
 
 	Importing bool      // an import has begun, and its last version is not in
 	Synced    bool      // its newest change has a sync mark
-	Amended   time.Time // the last change of its metadata, or of a version by an import
+	Amended   time.Time // the last change of its metadata, or of a version in its place
 
 	// These tell what became of a secret that was live under this name at the rollback's time, and has left it.
 	Gone    dsv.Gone
@@ -52,7 +52,7 @@ func (r Rollback) Step(s Secret) (dsv.RollbackStep, bool) {
 		step.Current = last.Version
 	}
 	if step.Version == step.Current && s.Gone == "" && !s.Importing && !r.importEnded(s) && !r.importAmended(s, last) {
-		return step, false
+		return r.keptExpiry(step, s, last)
 	}
 	if detail := s.rotation(); detail != "" {
 		step.Action = dsv.StepSkip
@@ -71,6 +71,19 @@ func (r Rollback) Step(s Secret) (dsv.RollbackStep, bool) {
 		}
 	}
 	return planned, true
+}
+
+// keptExpiry names a secret that has its old value, if an undelete may have set its expiry since. No history has the
+// earlier expiry, so no step can restore it.
+func (r Rollback) keptExpiry(step dsv.RollbackStep, s Secret, last dsv.Version) (dsv.RollbackStep, bool) {
+	mayBeSet := s.Amended.After(r.At) || lastInterval(last).From.After(r.At)
+	if step.Current == 0 || last.Expires.IsZero() || !mayBeSet {
+		return step, false
+	}
+	step.Action = dsv.StepSkip
+	step.Reason = dsv.ObstacleExpiry
+	step.Detail = "it has its old value, but keeps an expiry that may have been set since: " + last.Expires.UTC().Format(time.RFC3339)
+	return step, true
 }
 
 func (r Rollback) covers(iv dsv.Interval) bool {
