@@ -243,6 +243,7 @@ out. Up to 256 keys and 4 MiB are changed atomically.`,
 			}
 		}
 		a.note("taking the value of version %d, of %s", old.Version, output.When(old.ValidFrom))
+		a.warnIfStolen(cmd.Context(), c, p, old.Version)
 		o := writeOptionsOf(carried.OfFound(old))
 		o.IfVersion = ifVersion()
 		switch {

@@ -2,8 +2,10 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -71,6 +73,14 @@ func describeRollback(s transfer.Step) string {
 		return fmt.Sprintf("version %d", s.Version)
 	}
 	return fmt.Sprintf("version %d, in place of %d", s.Version, s.Current)
+}
+
+// warnIfStolen tells of a theft whose mark a new version with the same value will lack. That takes the verb history.
+func (a *app) warnIfStolen(ctx context.Context, c *client.Client, p dsv.Path, version uint64) {
+	history, _ := c.History(ctx, p, nil)
+	if slices.ContainsFunc(history.Versions, func(v dsv.Version) bool { return v.Version == version && v.Stolen }) {
+		a.note("WARNING: a theft has exposed that value, and status and --stolen will not tell of its new version: replace it soon")
+	}
 }
 
 type undeleteOptions struct {
