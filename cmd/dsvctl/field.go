@@ -33,18 +33,26 @@ func fieldFlag(cmd *cobra.Command, name *string) {
 // run begins again if another write comes between its read and its write, unless the caller has named the version,
 // or was prompted.
 func (f fieldWrite) run(ctx context.Context, c *client.Client, p dsv.Path, o client.WriteOptions) (dsv.Written, error) {
-	const patience, longestPause = time.Minute, 500 * time.Millisecond
 	if o.IdempotencyKey != "" && o.IfVersion == nil {
 		return dsv.Written{}, usage("with --field, --idempotency-key needs --if-version: otherwise a repeat is another write")
 	}
+	return repeatIfOvertaken(ctx, p, func() (dsv.Written, bool, error) {
+		w, overtaken, err := f.try(ctx, c, p, o)
+		return w, overtaken && o.IfVersion == nil && f.asked == (dsv.Position{}), err
+	})
+}
+
+// repeatIfOvertaken calls try, which reads a secret and writes it, until no other write comes between the two.
+func repeatIfOvertaken(ctx context.Context, p dsv.Path, try func() (_ dsv.Written, overtaken bool, _ error)) (dsv.Written, error) {
+	const patience, longestPause = time.Minute, 500 * time.Millisecond
 	end := time.Now().Add(patience)
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, longestPause) {
-		w, overtaken, err := f.try(ctx, c, p, o)
-		if !overtaken || o.IfVersion != nil || f.asked != (dsv.Position{}) {
+		w, overtaken, err := try()
+		if !overtaken {
 			return w, err
 		}
 		if time.Now().After(end) || !sleep.For(ctx, rand.N(pause)) {
-			return w, dsv.E(dsv.KindPrecondition, dsv.CodeVersionMismatch, "others kept changing "+p.String()+", so the field was not set: try again")
+			return w, dsv.E(dsv.KindPrecondition, dsv.CodeVersionMismatch, "others kept changing "+p.String()+", so nothing was stored: try again")
 		}
 	}
 }
@@ -120,17 +128,14 @@ func withAdvice(err error, advice string) error {
 // updateUnlessFields is an update after refuseFields. The new value does not depend on the old one, so it checks again
 // if another write comes between the two.
 func updateUnlessFields(c *client.Client, ctx context.Context, p dsv.Path, value dsv.Secret, o *client.WriteOptions) (dsv.Written, error) {
-	const maxTries = 100
-	for try := 1; ; try++ {
+	return repeatIfOvertaken(ctx, p, func() (dsv.Written, bool, error) {
 		read, err := refuseFields(ctx, c, p)
 		if err != nil {
-			return dsv.Written{}, err
+			return dsv.Written{}, false, err
 		}
 		w, err := unchangedSince(read, (*client.Client).Update)(c, ctx, p, value, o)
-		if dsv.CodeOf(err) != dsv.CodeVersionMismatch || o.IfVersion != nil || try == maxTries {
-			return w, err
-		}
-	}
+		return w, dsv.CodeOf(err) == dsv.CodeVersionMismatch && o.IfVersion == nil, err
+	})
 }
 
 // refuseFields refuses to replace a JSON object by a value without fields. What cannot be read passes.

@@ -33,6 +33,12 @@ func SecretOf(record dsv.Path, labels dsv.Labels) (dsv.Path, bool) {
 	return dsv.Path{NS: ns, Key: record.Key}, err == nil
 }
 
+// MayBeRecord also holds for the records of release 0.4 in their default place, which have no label yet.
+func MayBeRecord(p dsv.Path, labels dsv.Labels) bool {
+	_, isAttached := SecretOf(p, labels)
+	return isAttached || strings.HasPrefix(p.NS.String(), DefaultRoot+"/")
+}
+
 // RecordUnder returns the name that the record of a secret has under a root.
 func RecordUnder(root string, secret dsv.Path) (dsv.Path, error) {
 	return dsv.ParsePath(root+"/"+secret.NS.String(), secret.Key.String())

@@ -3,7 +3,6 @@ package history
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -111,7 +110,7 @@ func (s Secret) rotation() string {
 	if secret, isRecord := attachment.SecretOf(s.Path, s.Labels); isRecord {
 		return "it is the rotation record of " + secret.String()
 	}
-	if strings.HasPrefix(s.Path.NS.String(), attachment.DefaultRoot+"/") { // Release 0.4 has attached no record.
+	if attachment.MayBeRecord(s.Path, s.Labels) {
 		return "it lies among the records of dsvctl rotate"
 	}
 	return ""

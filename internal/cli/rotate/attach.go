@@ -5,10 +5,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/attachment"
+	"github.com/dsvault/dsv/internal/meta"
 )
-
-// attachedLevel is the level of records from which only a purge ends an attachment.
-const attachedLevel = 7
 
 func (e *Entry) root() string { return attachment.RootOf(e.Record, e.Secret) }
 
@@ -40,7 +38,7 @@ func (j *job) attach(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if record.Level < attachedLevel {
+	if record.Level < meta.AttachedLevel {
 		j.mayDetach.Store(true)
 	}
 	if change := attachment.Under(j.root()); !record.Labels.Match(change.Labels) {

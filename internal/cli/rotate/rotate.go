@@ -79,7 +79,7 @@ type pass struct {
 	client     *client.Client
 	view       protection.View
 	noDueDates atomic.Bool // The cluster has refused one.
-	mayDetach  atomic.Bool // The cluster is below attachedLevel.
+	mayDetach  atomic.Bool // The cluster is below meta.AttachedLevel.
 }
 
 func (p *pass) changesNothing() bool { return p.DryRun || p.Check }

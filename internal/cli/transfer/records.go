@@ -11,10 +11,8 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/meta"
 )
-
-// goneLevel is the level of records from which the nodes tell where a secret has moved.
-const goneLevel = 7
 
 // Records finds the records of rotations, which have the passwords of their secrets too.
 type Records struct {
@@ -221,7 +219,7 @@ func (m *Move) noteFollowed(ctx context.Context) (found bool) {
 	for _, l := range listed {
 		below := strings.TrimPrefix(l.Path.NS.String(), target.Namespace)
 		from, err := dsv.ParsePath(m.From.NS.String()+below, l.Path.Key.String())
-		if err == nil && mayBeRecord(l.Path, l.Labels) && m.noteIfFollowed(ctx, from, l.Path) {
+		if err == nil && attachment.MayBeRecord(l.Path, l.Labels) && m.noteIfFollowed(ctx, from, l.Path) {
 			found = true
 		}
 	}
@@ -235,18 +233,12 @@ func (m *Move) noteIfFollowed(ctx context.Context, from, to dsv.Path) bool {
 	}
 	movedTo := dsv.AsError(err).MovedTo
 	there, err := migrate.Cluster{Client: m.Client, Namespace: to.NS.String()}.History(ctx, to.Key.String())
-	if err != nil || there.Origin == nil || !there.Origin.Imported || !mayBeRecord(to, there.Labels) {
+	if err != nil || there.Origin == nil || !there.Origin.Imported || !attachment.MayBeRecord(to, there.Labels) {
 		return false
 	}
-	if movedTo != to.String() && (movedTo != "" || there.Origin.Metadata.Level >= goneLevel) {
+	if movedTo != to.String() && (movedTo != "" || there.Origin.Metadata.Level >= meta.GoneLevel) {
 		return false
 	}
 	m.Note("note: the rotation record %s is at %s already, since a record moves with its secret", from, to)
 	return true
-}
-
-// mayBeRecord also holds for the records of release 0.4 in their default place, which have no label yet.
-func mayBeRecord(p dsv.Path, labels dsv.Labels) bool {
-	_, isAttached := attachment.SecretOf(p, labels)
-	return isAttached || strings.HasPrefix(p.NS.String(), attachment.DefaultRoot+"/")
 }

@@ -145,7 +145,7 @@ func (r *Rollback) dropNeedless(ctx context.Context) error {
 
 // read calls got with each value, or with an error that concerns only that value.
 func (r *Rollback) read(ctx context.Context, verb string, wanted []reading, got func(*Step, dsv.Secret, *dsv.Error)) error {
-	count := progress(r.Note, verb, len(wanted))
+	count := r.Note.Counter(verb, len(wanted))
 	get := func(w reading) dsv.Op { return dsv.Op{Kind: dsv.OpGet, Key: w.step.Path.Key, Version: w.version} }
 	for _, batch := range inBatches(wanted, func(w reading) (dsv.Namespace, int) { return r.Namespace, w.step.PaddedSize }) {
 		size := len(batch)

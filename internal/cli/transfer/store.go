@@ -89,7 +89,7 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 	var rows []dsv.Reference
 	vacated := map[dsv.Path]string{}
 	var faults []dsv.Fault
-	count := progress(t.Note, "checked", len(all))
+	count := t.Note.Counter("checked", len(all))
 	for _, q := range parts {
 		try := q.EnvRequest
 		for _, v := range q.Values { // has it ever existed?
@@ -158,7 +158,7 @@ func withoutRenewer(labels dsv.Labels) dsv.Labels {
 // Store stores the secrets, 256 at a time. A secret that has its value already is done, so a run that was cut off can be repeated.
 func (p *Plan) Store(ctx context.Context) error {
 	t := p.target
-	count, done := progress(t.Note, "stored", len(p.Rows)), 0
+	count, done := t.Note.Counter("stored", len(p.Rows)), 0
 	for _, q := range p.parts {
 		stored, err := lifetime.Env(ctx, t.Client, t.Note, q.ns, q.EnvRequest)
 		if err != nil {

@@ -40,15 +40,10 @@ func namespaceOf(name string) dsv.Namespace {
 	return ns
 }
 
-// progress returns a function that counts work, and tells how far it is.
-func progress(note output.NoteFunc, verb string, total int) func(n int) {
-	return note.Counter(verb, total)
-}
-
 // forEach calls do for 0 to n-1, a few at a time, and shows the progress. It stops at the first error.
 func forEach(ctx context.Context, note output.NoteFunc, verb string, n int, do func(ctx context.Context, i int) error) error {
 	var mu sync.Mutex
-	count := progress(note, verb, n)
+	count := note.Counter(verb, n)
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(8)
 	for i := range n {

@@ -84,7 +84,7 @@ func (u *Undo) Run(ctx context.Context) error {
 		return err
 	}
 	total := len(u.Writes())
-	count := progress(u.Note, "changed", total)
+	count := u.Note.Counter("changed", total)
 	done := 0
 	for _, steps := range u.Transactions() {
 		if err := u.commit(ctx, steps); err != nil {
