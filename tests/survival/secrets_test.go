@@ -31,6 +31,22 @@ var secretLines = []line{
 		shows: []string{value("one"), value("two"), value("three"), `"json":true`},
 	},
 	{
+		name:  "the history of a namespace, and the plan of its rollback",
+		level: 7,
+		write: func(c *cell) {
+			c.put("CHANGED", "one")
+			c.put("DELETED", "one")
+			c.put("UNTOUCHED", "one")
+			last, err := c.api().Put(c.ctx, c.path("LAST"), secret("one"), nil)
+			c.ok(last, err)
+			c.memo = last.ValidFrom.String()
+			c.put("CHANGED", "two")
+			c.ok(c.api().Delete(c.ctx, c.path("DELETED"), nil))
+		},
+		read:  func(r *reader) { r.get("history?since="+r.memo, "rollback?at="+r.memo) },
+		shows: []string{`"key":"CHANGED","action":"updated"`, `"key":"CHANGED","action":"restore"`, `"key":"DELETED","action":"undelete"`},
+	},
+	{
 		name:  "batches and concurrent writes",
 		kinds: []string{"record group"},
 		write: func(c *cell) {
