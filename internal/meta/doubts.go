@@ -20,12 +20,12 @@ type Doubt struct {
 // order. The zero value is ready.
 type Doubts struct {
 	fates   Fates
-	imports map[Location]imported
+	imports []imported
 	ended   map[int64][]imported // see endedCopies
 
 	secrets   secretRows
-	found     map[Location]Doubt
-	originals map[imported]map[Doubt]bool // for each of ended, the versions that it may be a copy of, and which of them survive
+	moved     []Doubt    // of moves whose ends are known
+	originals []original // of the versions in ended
 }
 
 // imported is a version that an import or a move has written.
@@ -35,14 +35,20 @@ type imported struct {
 	arrived   int64
 }
 
+// original is a restored version from which an imported one may have been copied.
+type original struct {
+	Doubt
+	of       Location
+	survives bool
+}
+
+func (o original) hasKeyOfCopy() bool { return o.Path.Key == o.of.Path.Key }
+
 // AddNewest takes a piece of a newest state.
 func (d *Doubts) AddNewest(piece *metapb.State) error {
-	if d.imports == nil {
-		d.imports = map[Location]imported{}
-	}
 	secretRows{}.read(piece, func(path dsv.Path, n uint64, v *metapb.VersionRow) {
-		if at := (Location{path, n}); v.GetImported() != nil {
-			d.imports[at] = imported{at, v.GetRequestedAtUs(), v.GetImported().GetAtUs()}
+		if v.GetImported() != nil {
+			d.imports = append(d.imports, imported{Location{path, n}, v.GetRequestedAtUs(), v.GetImported().GetAtUs()})
 		}
 	})
 	return d.fates.Add(piece)
@@ -74,8 +80,6 @@ func (d *Doubts) endedCopies() map[int64][]imported {
 func (d *Doubts) AddRestored(piece *metapb.State) error {
 	if d.secrets == nil {
 		d.secrets = secretRows{}
-		d.found = map[Location]Doubt{}
-		d.originals = map[imported]map[Doubt]bool{}
 	}
 	d.secrets.read(piece, func(path dsv.Path, n uint64, v *metapb.VersionRow) {
 		secret := d.secrets[path]
@@ -83,18 +87,14 @@ func (d *Doubts) AddRestored(piece *metapb.State) error {
 		doubt := Doubt{Location: Location{path, n}, Public: n - secret.GetPurgedTo()}
 		if to, inDoubt := d.newName(doubt.Location); inDoubt && survives {
 			doubt.NewName = to
-			d.found[doubt.Location] = doubt
+			d.moved = append(d.moved, doubt)
 		}
 		for _, c := range d.endedCopies()[v.GetRequestedAtUs()] {
 			isOlder := v.GetImported() == nil || v.GetImported().GetAtUs() < c.arrived && path.Key == c.Path.Key
-			if !isOlder {
-				continue
+			if isOlder {
+				doubt.NewName = c.Path
+				d.originals = append(d.originals, original{doubt, c.Location, survives})
 			}
-			if d.originals[c] == nil {
-				d.originals[c] = map[Doubt]bool{}
-			}
-			doubt.NewName = c.Path
-			d.originals[c][doubt] = survives
 		}
 	})
 	return nil
@@ -114,23 +114,19 @@ func (d *Doubts) newName(at Location) (_ dsv.Path, inDoubt bool) {
 
 // List returns the versions in doubt, by name and number. Without the end of a move, only its requested time ties a
 // copy to its original. So all versions of that transaction are in doubt, unless one of them has the key of the copy.
-func (d *Doubts) List() (list []Doubt) {
-	for c, originals := range d.originals {
-		keptKey := false
-		for doubt := range originals {
-			keptKey = keptKey || doubt.Path.Key == c.Path.Key
-		}
-		for doubt, survives := range originals {
-			if survives && (!keptKey || doubt.Path.Key == c.Path.Key) {
-				d.found[doubt.Location] = doubt
-			}
+func (d *Doubts) List() []Doubt {
+	keptKey := map[Location]bool{}
+	for _, o := range d.originals {
+		keptKey[o.of] = keptKey[o.of] || o.hasKeyOfCopy()
+	}
+	list := slices.Clone(d.moved)
+	for _, o := range d.originals {
+		if o.survives && (o.hasKeyOfCopy() || !keptKey[o.of]) {
+			list = append(list, o.Doubt)
 		}
 	}
-	for _, doubt := range d.found {
-		list = append(list, doubt)
-	}
-	slices.SortFunc(list, func(a, b Doubt) int {
+	slices.SortStableFunc(list, func(a, b Doubt) int {
 		return cmp.Or(cmp.Compare(a.Path.String(), b.Path.String()), cmp.Compare(a.Number, b.Number))
 	})
-	return list
+	return slices.CompactFunc(list, func(a, b Doubt) bool { return a.Location == b.Location })
 }
