@@ -3,7 +3,6 @@ package history
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -23,8 +22,9 @@ type Secret struct {
 	Limits   dsv.Limits // the effective ones
 	Allows   func(auth.Verb) bool
 
-	Importing bool // an import has begun, and its last version is not in
-	Synced    bool // its newest change has a sync mark
+	Importing bool      // an import has begun, and its last version is not in
+	Synced    bool      // its newest change has a sync mark
+	Amended   time.Time // the last change of its metadata, or of a version in its place
 
 	// These tell what became of a secret that was live under this name at the rollback's time, and has left it.
 	Gone    dsv.Gone
@@ -50,8 +50,8 @@ func (r Rollback) Step(s Secret) (dsv.RollbackStep, bool) {
 	if last.State == dsv.VersionCurrent {
 		step.Current = last.Version
 	}
-	if step.Version == step.Current && s.Gone == "" && !s.Importing && !r.importEnded(s) {
-		return step, false
+	if step.Version == step.Current && s.Gone == "" && !s.Importing && !r.importEnded(s) && !r.importAmended(s, last) {
+		return r.keptExpiry(step, s, last)
 	}
 	if detail := s.rotation(); detail != "" {
 		step.Action = dsv.StepSkip
@@ -72,6 +72,19 @@ func (r Rollback) Step(s Secret) (dsv.RollbackStep, bool) {
 	return planned, true
 }
 
+// keptExpiry names a secret that has its old value, if an undelete may have set its expiry since. No history has the
+// earlier expiry, so no step can restore it.
+func (r Rollback) keptExpiry(step dsv.RollbackStep, s Secret, last dsv.Version) (dsv.RollbackStep, bool) {
+	mayBeSet := s.Amended.After(r.At) || lastInterval(last).From.After(r.At)
+	if step.Current == 0 || last.Expires.IsZero() || !mayBeSet {
+		return step, false
+	}
+	step.Action = dsv.StepSkip
+	step.Reason = dsv.ObstacleExpiry
+	step.Detail = "it has its old value, but keeps an expiry that may have been set since: " + last.Expires.UTC().Format(time.RFC3339)
+	return step, true
+}
+
 func (r Rollback) covers(iv dsv.Interval) bool {
 	return !iv.From.After(r.At) && (iv.To.IsZero() || iv.To.After(r.At))
 }
@@ -83,6 +96,12 @@ func (r Rollback) importEnded(s Secret) bool {
 	return slices.IndexFunc(s.Versions, r.importedSince) > 0
 }
 
+// importAmended reports whether a later import may have deleted or undeleted the last version, and dated that back.
+func (r Rollback) importAmended(s Secret, last dsv.Version) bool {
+	hasEnded := len(last.Intervals) > 1 || !lastInterval(last).To.IsZero()
+	return s.Synced && s.Amended.After(r.At) && hasEnded && !r.importedSince(last)
+}
+
 // rotation says why an old value of the secret would no longer match a system outside, or returns "".
 func (s Secret) rotation() string {
 	if renewer := s.Labels.Get(dsv.RenewedByLabel); renewer != "" {
@@ -91,7 +110,7 @@ func (s Secret) rotation() string {
 	if secret, isRecord := attachment.SecretOf(s.Path, s.Labels); isRecord {
 		return "it is the rotation record of " + secret.String()
 	}
-	if strings.HasPrefix(s.Path.NS.String(), attachment.DefaultRoot+"/") { // Release 0.4 has attached no record.
+	if attachment.MayBeRecord(s.Path, s.Labels) {
 		return "it lies among the records of dsvctl rotate"
 	}
 	return ""
