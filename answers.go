@@ -286,4 +286,8 @@ type Token struct {
 // SettingApplied says where a setting does not hold yet.
 type SettingApplied struct {
 	Missing []NodeID `json:"missing"` // members that have not applied it; they do when they are back
+
+	// K is how many members can serve a read by themselves. A revoked token may go on reading while so many are
+	// Missing. It is 0 from a node of release 0.4 or earlier, and in end-to-end mode, where that case is an error.
+	K int `json:"k,omitempty"`
 }

@@ -72,7 +72,10 @@ func memberChange(a *app, c *cobra.Command, leaves, comes bool) *cobra.Command {
 		if a.drawsBars() && terminal.Is(a.steps()) { // A script gets the counts among the steps.
 			ch.Progress = output.NoteFunc(a.note).Countdown("handed over")
 		}
-		return r.ChangeMembers(ctx, key, ch)
+		if err := r.ChangeMembers(ctx, key, ch); err != nil || !leaves || ch.Dry {
+			return err
+		}
+		return a.awaitInForce(ctx, r, key, "")
 	})
 	c.Flags().BoolVar(&ch.Dry, "dry-run", false, "only show what would move, and how many nodes may fail meanwhile")
 	if comes {

@@ -119,7 +119,11 @@ node stops until you copy the new key to it, so do this for one node at a time.`
 		if err := q.ask(list[0], "the cluster of %s will refuse the present key and store of %s for good", r.Dir, list[0]); err != nil {
 			return err
 		}
-		return r.ReplaceKey(ctx, key, dsv.NodeID(list[0]))
+		node := dsv.NodeID(list[0])
+		if err := r.ReplaceKey(ctx, key, node); err != nil {
+			return err
+		}
+		return a.awaitInForce(ctx, r, key, node)
 	})
 	return q.register(a, cmd)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
+	"errors"
 
 	"github.com/spf13/cobra"
 
@@ -29,7 +30,10 @@ dsvctl token list and revoke the tokens that you do not know.`,
 		if err := q.ask(r.Dir, "the cluster of %s will refuse the operator key that --with does not name, for good", r.Dir); err != nil {
 			return err
 		}
-		return r.ReplaceKey(ctx, key, "")
+		if err := r.ReplaceKey(ctx, key, ""); err != nil {
+			return err
+		}
+		return a.awaitInForce(ctx, r, key, "")
 	})
 	return group("operator", "Replace an operator key", q.register(a, c))
 }
@@ -65,6 +69,16 @@ func (a *app) asOperator(c *cobra.Command, run func(context.Context, *setup.Runn
 		return run(c.Context(), r, key, list)
 	})
 	return reportsSteps(a, c)
+}
+
+// awaitInForce ends a command whose change takes a right away. The exit code is 6 while nodes may still grant it.
+func (a *app) awaitInForce(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, lockedOut dsv.NodeID) error {
+	err := r.AwaitInForce(ctx, key, lockedOut)
+	if !errors.Is(err, setup.ErrNotInForce) {
+		return err
+	}
+	a.note("WARNING: %v.\nEach node applies it when it catches up, so you need not repeat the command: see docs/runbooks/node-lagging.md", err)
+	return exitError(exitDegraded)
 }
 
 // operatorKey reads the file of --with. The caller clears the key.

@@ -64,16 +64,18 @@ protected prefixes and the current fingerprint. See docs/operate/protect.md.`,
 			return o.plan(cmd.Context(), r, list)
 		}
 		p, err := o.run(cmd.Context(), r, list)
-		if err != nil {
+		if p.Fingerprint == "" {
 			return err
 		}
-		return a.print(p, func(w io.Writer) {
+		printErr := a.print(p, func(w io.Writer) {
 			output.Row(w, "protected", cmp.Or(p.Prefixes.String(), "(nothing)"))
 			output.Row(w, "fingerprint", p.Fingerprint)
 		})
+		return cmp.Or(printErr, err)
 	})
 }
 
+// run returns what the log protects. That comes together with an error if it is not in force yet.
 func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string) (none setup.Protection, _ error) {
 	if len(list) == 0 && (o.yes || o.with != "") {
 		return none, usage("PREFIX is missing. To only show what is protected, leave out --with and --yes")
@@ -113,7 +115,7 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string
 	o.note("Give each client the fingerprint, and a token from dsvctl token create --end-to-end.")
 	o.noteSeenValues(prefixes)
 	o.note("Then make new backups, and renew all copies of %s.", r.Dir)
-	return p, nil
+	return p, o.awaitInForce(ctx, r, key, "")
 }
 
 // plan prints what run would do.

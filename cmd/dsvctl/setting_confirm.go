@@ -63,22 +63,32 @@ func confirmAtMembers(ctx context.Context, a *app, s *auth.Setting, sign signer)
 
 // confirmAtGateways sends a setting to one address after the other, until two say that it holds, or two that its
 // item does not exist: a node in foreign hands can say either, and drop it. A single address is believed.
+// The setting holds only once it is in force, which is awaited until the timeout.
 func confirmAtGateways(ctx context.Context, a *app, s *auth.Setting, sign signer) (failed error) {
 	defer func(before settings) { a.set = before }(a.set)
 	todo, holds, unknown := slices.Compact(slices.Sorted(slices.Values(a.set.Addr))), 0, 0
 	need, end := min(2, len(todo)), time.Now().Add(cmp.Or(a.set.Timeout, client.DefaultTimeout))
+	mayAskAgain := func() bool { return time.Now().Before(end) && sleep.For(ctx, 200*time.Millisecond) }
+	var unaware []dsv.NodeID // by the last answer in which they were too many
 	for ; len(todo) > 0; todo = todo[1:] {
 		a.set.Addr, a.set.once = todo[:1], need > 1
+		var done dsv.SettingApplied
 		c, err := a.client()
 		if err == nil {
-			err = a.administer(ctx, c, s, sign)
+			done, err = a.signAndSend(ctx, c, s, sign)
 		}
 		switch kind := dsv.KindOf(err); {
-		case err == nil:
+		case err == nil && inForce(done):
+			a.noteMissing(done)
 			holds++
+		case err == nil:
+			unaware = done.Missing
+			if mayAskAgain() {
+				todo = append(todo, todo[0])
+			}
 		case kind == dsv.KindNotFound:
 			unknown++
-		case need > 1 && kind == dsv.KindUnavailable && dsv.CodeOf(err) != client.CodeUnreachable && time.Now().Before(end) && sleep.For(ctx, 200*time.Millisecond):
+		case need > 1 && kind == dsv.KindUnavailable && dsv.CodeOf(err) != client.CodeUnreachable && mayAskAgain():
 			todo = append(todo, todo[0]) // it is asked again after the others
 		case failed == nil || dsv.CodeOf(err) != client.CodeUnreachable: // an answer says more
 			failed = err
@@ -87,9 +97,21 @@ func confirmAtGateways(ctx context.Context, a *app, s *auth.Setting, sign signer
 			return err
 		}
 	}
+	if unaware != nil {
+		a.note("WARNING: the change is in the log, but not in force yet: %v have not applied it, and may serve those whom it shuts out.\n"+
+			"Run this again when they have caught up: see docs/runbooks/node-lagging.md", unaware)
+		return exitError(exitDegraded)
+	}
 	if holds+unknown == 0 {
 		return failed
 	}
 	a.note("one node says that the change is made, but no second node confirms that: %v\nRun this again, or with the --addr of one node that you trust.", cmp.Or(failed, errors.New("their answers differ")))
 	return exitError(exitDegraded)
+}
+
+// inForce reports whether the nodes that lack a setting are too few to serve a read. If the answer does not tell k, the
+// smallest one counts.
+func inForce(done dsv.SettingApplied) bool {
+	const smallestK = 2
+	return len(done.Missing) < max(done.K, smallestK)
 }

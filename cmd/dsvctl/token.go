@@ -224,30 +224,40 @@ func (a *app) withSigner(use func(signer) error) error {
 	return a.asAdmin(func(admin auth.Token) error { return use(admin.Sign) })
 }
 
-// administer signs a setting and sends it. It signs once more if the cluster's CONFIG has changed meanwhile.
+// administer signs a setting, sends it, and names the nodes that have not applied it.
 func (a *app) administer(ctx context.Context, c *client.Client, s *auth.Setting, sign signer) error {
+	done, err := a.signAndSend(ctx, c, s, sign)
+	a.noteMissing(done)
+	return err
+}
+
+func (a *app) noteMissing(done dsv.SettingApplied) {
+	if len(done.Missing) > 0 {
+		a.note("these nodes have not applied it, and accept the old tokens until they do, even revoked ones; dsvctl status says why: %v", done.Missing)
+	}
+}
+
+// signAndSend signs once more if the cluster's CONFIG has changed meanwhile.
+func (a *app) signAndSend(ctx context.Context, c *client.Client, s *auth.Setting, sign signer) (none dsv.SettingApplied, _ error) {
 	scope, err := c.SettingScope(ctx)
 	if err != nil {
-		return err
+		return none, err
 	}
 	for again := true; ; again = false {
 		if scope.Practice {
-			return setup.RefusePractice()
+			return none, setup.RefusePractice()
 		}
 		sign(auth.Scope(s, scope), s)
 		done, err := putSetting(ctx, c.PutSetting, auth.ToSend(s), a.set.Timeout)
-		if len(done.Missing) > 0 {
-			a.note("these nodes have not applied it, and accept the old tokens until they do, even revoked ones; dsvctl status says why: %v", done.Missing)
-		}
 		if e, ok := errors.AsType[*dsv.Error](err); ok && e.Kind == dsv.KindInvalid && e.Field != "" { // It was parsed here before.
 			e.Detail += " (a node of an older release refuses what it does not know yet: upgrade all nodes, then run dsvctl log upgrade)"
 		}
 		if !again || dsv.KindOf(err) != dsv.KindDenied {
-			return err
+			return done, err
 		}
 		now, failed := c.SettingScope(ctx)
 		if failed != nil || now == scope {
-			return err
+			return done, err
 		}
 		scope = now
 	}
@@ -282,7 +292,8 @@ func tokenRevoke(a *app) *cobra.Command {
 	var file string
 	var q question
 	cmd := a.signed(&cobra.Command{Use: "revoke {ID | NAME | ACCESSOR | --file FILE}", Short: "Revoke a token",
-		Long: `Revoke a token.
+		Long: `Revoke a token. The exit code is 6 while k nodes have not applied that, since
+they could still serve the token.
 
 If --addr names several nodes, two must confirm the revocation, so that one
 compromised node cannot drop it. Name each node once, and no load balancer. The

@@ -5,21 +5,12 @@ import (
 	"crypto/ed25519"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-)
-
-const (
-	// protectTime is how long Protect waits for a node that answers to read the change.
-	protectTime = 10 * time.Second
-	// protectPause is the time between two questions to such a node.
-	protectPause = 50 * time.Millisecond
 )
 
 // Protection is what an operator hands out to end-to-end clients.
@@ -118,23 +109,12 @@ func (r *Runner) PlanProtection(ctx context.Context, prefixes dsv.Protected) (ds
 
 // awaitProtection waits until the nodes that answer have read a CONFIG, and warns of the members that have not.
 func (r *Runner) awaitProtection(ctx context.Context, key ed25519.PrivateKey, conf meta.Config) error {
-	nodes, err := r.nodes(key)
+	aware, _, err := r.awaitConfig(ctx, key, conf, conf.Members)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, protectTime)
-	defer cancel()
-	lists.AtOnce(nodes, func(_ int, n *reported) {
-		for {
-			n.Report, n.err = n.Node.Report(ctx)
-			if n.err != nil || n.Epoch >= conf.Epoch || !sleep.For(ctx, protectPause) {
-				return
-			}
-		}
-	})
 	for _, id := range conf.Members {
-		confirms := func(n *reported) bool { return n.ID == id && n.err == nil && n.Epoch >= conf.Epoch }
-		if !slices.ContainsFunc(nodes, confirms) {
+		if !slices.Contains(aware, id) {
 			r.say("WARNING: %s has not confirmed this. Until it has read the log, it gives ordinary callers its shards "+
 				"of the old values, and takes no new ones: see dsvctl status", id)
 		}

@@ -48,6 +48,7 @@ func (a *AccessAdmin) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 		}
 	})
 	out := dsv.SettingApplied{Missing: slices.DeleteFunc(members, func(m dsv.NodeID) bool { return m == "" })}
+	out.K = a.rep.Quorum().K
 	if stray {
 		detail := "no token has this id, and none can be made with it from now on"
 		if len(out.Missing) > 0 {
