@@ -110,6 +110,9 @@ type MemberStatus struct {
 
 	LastBackup Time `json:"last_backup,omitzero"` // when its newest complete backup began
 
+	// RootKey tells its root key from all others. Only the node that answered has it, from release 0.5 on.
+	RootKey string `json:"root_key,omitempty"`
+
 	Stopped []Partition `json:"-"`        // of which it gives no shards: it reads them no more, or judges no caller; Why tells
 	MustRun []string    `json:"must_run"` // why this node may not be stopped now, nor its machine replaced; empty if it may
 

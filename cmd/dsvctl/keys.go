@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,7 +21,8 @@ func keysCommand(a *app) *cobra.Command {
 		Use: "rotate NODE", Short: "Give a node a new root key", Args: args(1, 1),
 		Long: `Restart a node with a new root key and an empty store. The node repairs its
 shards from the other nodes, and then deletes the old store. The command waits
-for that; if you interrupt it, the node continues.
+for that; if you interrupt it, the node continues. The exit code is 5 if the
+node comes back with its old key.
 
 The node refuses unless dsvctl nodes may-stop allows it, all keepers answer, and
 its disk has room for both stores.
@@ -57,7 +59,13 @@ func (a *app) rotate(ctx context.Context, c *client.Client, before dsv.Status) e
 		case err != nil:
 			now = dsv.AsError(err).Detail
 		case s.Store == before.Store || len(s.Members) == 0:
+		case hasSameRootKey(before, s):
+			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, node+" still has its old root key: it has lost its disk, or runs on "+
+				"its old store again. Rotate it again when status says HEALTHY: see docs/runbooks/key-rotation-failed.md")
 		case s.Members[0].Whole:
+			if before.Members[0].RootKey == "" {
+				a.note("warning: a node of release 0.4 does not prove that its key is new. If custodians have unsealed %s meanwhile, rotate it again", node)
+			}
 			a.note("Make a new backup of %s, and delete the earlier ones: the old key opens them.", node)
 			return a.print(map[string]any{"node": node, "shards": s.Members[0].Shards}, func(w io.Writer) {
 				output.Row(w, fmt.Sprintf("%s has a new root key, and all its %d shards", node, s.Members[0].Shards))
@@ -76,4 +84,16 @@ func (a *app) rotate(ctx context.Context, c *client.Client, before dsv.Status) e
 			return ctx.Err()
 		}
 	}
+}
+
+// hasSameRootKey compares two answers of one node. A node of release 0.4 does not name its key. But a new key comes with
+// a later generation at every keeper, so a share of an earlier one belongs to the old key.
+func hasSameRootKey(before, now dsv.Status) bool {
+	if old, key := before.Members[0].RootKey, now.Members[0].RootKey; old != "" && key != "" {
+		return old == key
+	}
+	return slices.ContainsFunc(now.Keepers, func(k dsv.KeeperStatus) bool {
+		isAsOld := func(old dsv.KeeperStatus) bool { return old.Keeper == k.Keeper && old.Generation >= k.Generation }
+		return k.Holds && slices.ContainsFunc(before.Keepers, isAsOld)
+	})
 }

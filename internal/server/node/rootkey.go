@@ -82,6 +82,12 @@ func (k *rootKey) remember(ctx context.Context, known *keeper.Check, check keepe
 	})
 }
 
+// id returns the key as dsv.MemberStatus.RootKey names it. It must be called after collect has succeeded.
+func (k *rootKey) id() string {
+	check := k.root.Check()
+	return fmt.Sprintf("%x", check.Value[:8])
+}
+
 // wipe erases the key from memory. Nothing may use the key any more.
 func (k *rootKey) wipe() {
 	if k.root != nil {

@@ -101,7 +101,7 @@ func (p probe) Certificates() []dsv.Certificate {
 func (p probe) Self() dsv.MemberStatus {
 	var info wire.Info
 	p.n.describe(&info)
-	m := dsv.MemberStatus{Addr: p.n.cfg.Self().API, Software: version.Software()}
+	m := dsv.MemberStatus{Addr: p.n.cfg.Self().API, Software: version.Software(), RootKey: p.n.key.id()}
 	peer.SetStatus(&m, &info)
 	return m
 }
