@@ -15,7 +15,8 @@ import (
 )
 
 const twoTokens = `The command needs two tokens: one with the observe right, to find the nodes, and
-an admin token, which signs the request and is never sent.`
+an admin token, which signs the request and is never sent. A node that --addr
+does not name gets the first only after it has proved its member key.`
 
 func keepersCommand(a *app) *cobra.Command {
 	var list string
@@ -43,7 +44,7 @@ status on another node lists only the new ones.
 		if err != nil {
 			return err
 		}
-		return a.asAdmin(func(admin auth.Token) error { return a.reshareAll(cmd, s, k, admin) })
+		return a.asAdmin(func(admin auth.Token) error { return a.reshareAll(cmd, c, s, k, admin) })
 	})
 	a.adminFlag(cmd)
 	cmd.Flags().StringVar(&list, "keepers", "", "all keepers from now on: ID=HOST or ID=HOST:PORT, separated by commas")
@@ -55,11 +56,11 @@ status on another node lists only the new ones.
 
 // reshareAll changes the keepers of one member after the other, and goes on after one that
 // fails.
-func (a *app) reshareAll(cmd *cobra.Command, s dsv.Status, k dsv.KeeperSet, admin auth.Token) error {
+func (a *app) reshareAll(cmd *cobra.Command, given *client.Client, s dsv.Status, k dsv.KeeperSet, admin auth.Token) error {
 	var done, left []dsv.NodeID
 	var first error
 	for _, m := range s.Members {
-		c, _, err := a.clientOf(cmd.Context(), m)
+		c, _, err := a.clientOf(cmd.Context(), given, m)
 		if err == nil {
 			err = c.ReshareKeepers(cmd.Context(), k, admin.SignCommand)
 		}

@@ -34,7 +34,7 @@ its disk has room for both stores.
 		if err != nil {
 			return err
 		}
-		c, before, err := a.clientOf(cmd.Context(), m)
+		c, before, err := a.clientOf(cmd.Context(), c, m)
 		if err != nil {
 			return err
 		}

@@ -66,10 +66,21 @@ func memberStatus(ctx context.Context, c *client.Client, node string) (dsv.Membe
 	return s.Members[i], nil
 }
 
-// clientOf returns a client of one member alone, and the status that this member gives.
-func (a *app) clientOf(ctx context.Context, m dsv.MemberStatus) (*client.Client, dsv.Status, error) {
-	a.set.Addr, a.set.node = []string{m.Addr}, m.Node
-	c, err := a.client()
+// clientOf returns a client of one member alone, and the status that this member gives. If the user has not named its
+// address, the member must first prove its key in the CONFIG that the nodes of given have.
+func (a *app) clientOf(ctx context.Context, given *client.Client, m dsv.MemberStatus) (*client.Client, dsv.Status, error) {
+	if !a.set.Addr.Covers(addrs{m.Addr}) {
+		scope, err := given.SettingScope(ctx)
+		if err == nil {
+			err = setup.ProveMember(ctx, scope, m.Node, m.Addr)
+		}
+		if err != nil {
+			return nil, dsv.Status{}, err
+		}
+	}
+	alone := *a
+	alone.set.Addr, alone.set.node = []string{m.Addr}, m.Node
+	c, err := alone.client()
 	if err != nil {
 		return nil, dsv.Status{}, err
 	}

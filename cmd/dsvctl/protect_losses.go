@@ -31,8 +31,7 @@ func listAccessOf(ctx context.Context, a *app, r *setup.Runner) (listing auth.Li
 
 // askClusterOf asks the cluster of a directory with its first token, and if that fails with the user's own.
 func askClusterOf(ctx context.Context, a *app, r *setup.Runner, ask func(*client.Client) error) error {
-	files := setup.Layout{Dir: r.Dir}
-	first, err := client.New(client.Config{Endpoints: r.Endpoints(), CAFile: files.CACert(), TokenFile: files.Token(), Once: true})
+	first, err := r.FirstClient(ctx)
 	if err == nil {
 		defer first.Close()
 		if ask(first) == nil {

@@ -31,13 +31,13 @@ difference or was not verified.`,
 			if err != nil {
 				return err
 			}
-			return a.verifyStores(cmd.Context(), m)
+			return a.verifyStores(cmd.Context(), c, m)
 		}
 		s, err := c.Status(cmd.Context())
 		if err != nil {
 			return err
 		}
-		return a.verifyStores(cmd.Context(), s.Members...)
+		return a.verifyStores(cmd.Context(), c, s.Members...)
 	}))
 }
 
@@ -47,12 +47,12 @@ type verification struct {
 	Error string `json:"error,omitempty"`
 }
 
-func (a *app) verifyStores(ctx context.Context, members ...dsv.MemberStatus) error {
+func (a *app) verifyStores(ctx context.Context, given *client.Client, members ...dsv.MemberStatus) error {
 	var all []verification
 	var exit error
 	for _, m := range members {
 		var v verification
-		c, _, err := a.clientOf(ctx, m)
+		c, _, err := a.clientOf(ctx, given, m)
 		if err == nil {
 			v.StoreReport, err = c.VerifyStore(ctx)
 		}

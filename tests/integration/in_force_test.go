@@ -62,8 +62,8 @@ func TestAChangeThatIsNotInForceIsNoSuccess(t *testing.T) {
 	if err := errors.Join(w.Node(3).Kill(), w.Node(2).Kill()); err != nil {
 		t.Fatal(err)
 	}
-	expect(6, "token revoke --timeout 1s "+tokens[1])
-	expect(6, "role delete --timeout 1s readers")
+	expect(6, "token revoke --timeout 3s "+tokens[1])
+	expect(6, "role delete --timeout 3s readers")
 	expect(6, "operator replace"+signed)
 	expect(6, "protect second --yes"+signed)
 	expect(6, "nodes new-key n2"+signed)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
@@ -15,19 +14,20 @@ import (
 // AwaitHealthy asks the nodes with the directory's first token until the cluster is healthy, and says how to reach it.
 func AwaitHealthy(ctx context.Context, r *setup.Runner, say func(format string, a ...any)) error {
 	files := setup.Layout{Dir: r.Dir}
-	addresses := r.Endpoints()
-	c, err := client.New(client.Config{Endpoints: addresses, CAFile: files.CACert(), TokenFile: files.Token()})
-	if err != nil {
-		return err
-	}
-	defer c.Close()
 	var reason error
 	for {
-		status, err := c.Status(ctx)
+		var status dsv.Status
+		c, err := r.FirstClient(ctx)
+		if err == nil {
+			status, err = c.Status(ctx)
+			c.Close()
+		}
 		switch {
+		case dsv.KindOf(err) == dsv.KindInvalid:
+			return err
 		case err == nil && status.State == dsv.Healthy:
 			say("The cluster is HEALTHY. To use it:\n  export DSV_ADDR=%s DSV_CA=%s DSV_TOKEN_FILE=%s",
-				setup.ShellWord(strings.Join(addresses, ",")), setup.ShellWord(files.CACert()), setup.ShellWord(files.Token()))
+				setup.ShellWord(strings.Join(r.Endpoints(), ",")), setup.ShellWord(files.CACert()), setup.ShellWord(files.Token()))
 			return nil
 		case err == nil:
 			reason = fmt.Errorf("it is %s", strings.ToUpper(status.State))

@@ -214,7 +214,7 @@ func (r *Runner) tellRestoredProtection(all dsv.Protected) {
 		"If dsvctl protect has named one since, protect it again: see docs/operate/protect.md#backups-and-recovery", known)
 }
 
-// Endpoints returns the address of each member's API.
+// Endpoints returns the address of each member's API, except on machines that are marked as stolen.
 func (r *Runner) Endpoints() []string {
-	return lists.Map(r.OperatorConfig().Members, func(m config.Member) string { return "https://" + m.API })
+	return lists.Map(r.unstolenMembers(), func(m config.Member) string { return "https://" + m.API })
 }

@@ -48,13 +48,6 @@ func (r *Runner) nodes(key ed25519.PrivateKey) ([]*reported, error) {
 		if err != nil {
 			return nil, err
 		}
-		// The key in the node's folder counts only if it is newer than all known CONFIGs, as after a restore. Otherwise
-		// another copy of the directory may have replaced it. If both are missing, no key counts: somebody has deleted
-		// the known CONFIGs, and the keys of the first one may have been replaced.
-		memberKey := r.memberKey(n.ID)
-		if memberKey == nil || named(configs, memberKey) {
-			memberKey = known.KeyOf(n.ID)
-		}
 		node := recovery.Node{
 			ID:      n.ID,
 			API:     n.API,
@@ -62,12 +55,25 @@ func (r *Runner) nodes(key ed25519.PrivateKey) ([]*reported, error) {
 			Cluster: cluster.ID,
 			Author:  auth.Operator,
 			Key:     key,
-			Member:  memberKey,
+			Member:  r.keyOfMember(n.ID, configs, known),
 			Dial:    r.Dial,
 		}
 		nodes = append(nodes, &reported{Node: node, source: &node})
 	}
 	return nodes, nil
+}
+
+// keyOfMember returns the public key that a node must prove, given what known returns.
+//
+// The key in the node's folder counts only if it is newer than all known CONFIGs, as after a restore. Otherwise
+// another copy of the directory may have replaced it. If both are missing, no key counts: somebody has deleted
+// the known CONFIGs, and the keys of the first one may have been replaced.
+func (r *Runner) keyOfMember(id dsv.NodeID, configs []*metapb.Config, known meta.Config) []byte {
+	key := r.memberKey(id)
+	if key == nil || named(configs, key) {
+		return known.KeyOf(id)
+	}
+	return key
 }
 
 // askOnce gets one report from each node, and returns nodes. A node that has not applied the CONFIG of epoch counts as

@@ -2,9 +2,13 @@ package setup
 
 import (
 	"fmt"
+	"net"
 	"net/url"
 	"path/filepath"
+	"slices"
 	"strings"
+
+	"github.com/dsvault/dsv/internal/config"
 )
 
 // theftMark is the file that marks a host as stolen.
@@ -33,4 +37,12 @@ func (r *Runner) TheftMark(m Machine) string {
 		return path
 	}
 	return ""
+}
+
+// unstolenMembers returns the members whose machines are not marked as stolen.
+func (r *Runner) unstolenMembers() []config.Member {
+	return slices.DeleteFunc(r.OperatorConfig().Members, func(m config.Member) bool {
+		host, _, _ := net.SplitHostPort(m.API) // The topology has made that address.
+		return exists(r.lay.theftMark(host))
+	})
 }
