@@ -66,7 +66,7 @@ func init() {
 	advise("Check that the node reaches the issuer, and trusts its certificate.", IssuerKeys)
 	advise("Give its client a new credential, and end this one with the command that dsvctl status names.", CredentialExposed)
 	advise("Install a released dsvnode, or one from make build.", BadgerUnpatched)
-	advise("Wait, if it has just started: dsvctl status --addr with its address shows the progress.", MemberSealed)
+	advise("Wait, if it has just started. Unless it was stolen, dsvctl status --addr with its address shows the progress.", MemberSealed)
 	advise("Start what is down, or check its network. Stop no other node meanwhile.", MemberDown)
 	advise("Stop no other node until it is back.", MemberStopping)
 	advise("Wait, if the disk is new: the node repairs its shards. Otherwise read the runbook before you mount anything.",

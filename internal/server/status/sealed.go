@@ -25,13 +25,14 @@ type seal struct {
 	next   string       // in place of the kind's
 }
 
-const askSealed = "Run dsvctl status --addr with the address of that node, which names the cause."
+// askSealed has a condition, because only gossip tells of a sealed node, and a thief can still gossip.
+const askSealed = "Unless it was stolen, run dsvctl status --addr with the address of that node, which names the cause."
 
 var (
 	sealStarting = seal{", or still starting", "%s are sealed, or still starting", health.MemberSealed, ""}
 	sealSilent   = seal{", or still starting, with an earlier version of DSV that does not tell which",
 		"%s are sealed, or still starting, with an earlier version of DSV that does not tell which", health.MemberSealed,
-		"Run dsvctl status --addr with the address of that node: it shows the progress, or that its version is too old."}
+		"Unless it was stolen, run dsvctl status --addr with its address: it shows the progress, or that its version is too old."}
 	sealTooOld = seal{", since its version of DSV is too old for the cluster's format level",
 		"%s are sealed, since their versions of DSV are too old for the cluster's format level", health.VersionTooOld, ""}
 	sealStuck = seal{", and cannot finish its start for now",
