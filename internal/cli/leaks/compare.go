@@ -27,6 +27,13 @@ func (r *Reader) Compare(ctx context.Context, reads []dsv.AuditUse) ([]Remaining
 	if err != nil {
 		return nil, err
 	}
+	// The exposed versions are among the candidates, since the token may read a secret that it may not list.
+	candidates := slices.DeleteFunc(slices.Concat(live, exposed), func(v Version) bool { return !v.Live })
+	return append(r.sharedParts(exposed, candidates), dormant...), nil
+}
+
+// sharedParts returns the values and parts of candidates that an exposed version has too.
+func (r *Reader) sharedParts(exposed, candidates []Version) []Remaining {
 	origins := map[string]Source{}
 	for _, v := range slices.Backward(exposed) {
 		for _, part := range r.Except.parts(v) {
@@ -35,18 +42,18 @@ func (r *Reader) Compare(ctx context.Context, reads []dsv.AuditUse) ([]Remaining
 	}
 	remaining := []Remaining{}
 	listed := map[Source]bool{}
-	for _, v := range slices.Concat(live, exposed) { // The token may read a secret that it may not list.
+	for _, v := range candidates {
 		for _, part := range r.Except.parts(v) {
 			origin, isExposed := origins[string(part.Text.Reveal())]
 			source := v.source(part)
 			isListed := listed[source] || listed[v.source(match.Part{Field: part.Field})]
-			if v.Live && isExposed && !isListed {
+			if isExposed && !isListed {
 				listed[source] = true
 				remaining = append(remaining, Remaining{source, origin})
 			}
 		}
 	}
-	return append(remaining, dormant...), nil
+	return remaining
 }
 
 // exposedVersions returns each version that was read, under its name of today. dormant are those that an undelete
