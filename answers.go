@@ -108,6 +108,10 @@ type Version struct {
 	Stolen     bool   `json:"stolen,omitempty"` // as in Name
 
 	Exposure Exposure `json:"exposure,omitempty"` // with Stolen, from records of level 7 on
+
+	// WasStolen says of a destroyed version that it is older than the thefts that would have made it Stolen. It is set
+	// from records of level 7 on.
+	WasStolen bool `json:"was_stolen,omitempty"`
 }
 
 // History is every version of a secret, ascending.

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"path"
 	"slices"
@@ -132,13 +133,14 @@ func secretList(a *app) *cobra.Command {
 ignoring case; * matches any text. With --recursive and -n / or no namespace,
 search all namespaces that the token may list.
 
---stolen looks at the last version of each secret, also of deleted ones. Change
-the value itself: if you store the same value again, the secret may leave the
-list although it is still exposed.
+--stolen lists the secrets that need a new value after a theft, also deleted
+ones. --written-before finds the values that nodes saw before dsvctl protect,
+and each one that was moved or imported with its history, whatever its age.
 
---written-before finds the values that nodes saw before dsvctl protect. It also
-lists each value that was moved or imported with its history, whatever its age.
-It needs the history right.`,
+Both compare the values of the secrets that they search, to find an exposed one
+that was stored again. That needs the history and read rights. They name each
+secret that they cannot clear, and the exit code is 6 then.
+` + auditedReadsHelp,
 		Example: "  dsvctl secret list team-a/app:\n  dsvctl secret list -r -n / stripe\n" +
 			"  dsvctl secret list -r -n / --expiring 30d --label owner=billing",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -163,28 +165,27 @@ It needs the history right.`,
 		}
 		names = slices.DeleteFunc(names, func(n dsv.Name) bool {
 			match, _ := path.Match("*"+strings.ToUpper(text)+"*", strings.ToUpper(n.Key)) // it has no [
-			return !match || flags.stolen && !n.Stolen || !selectors.Matches(n.Labels.Map())
+			return !match || !selectors.Matches(n.Labels.Map())
 		})
-		if at := flags.writtenBefore.Time; !at.IsZero() {
-			if names, err = protection.WrittenBefore(cmd.Context(), c, a.set.Namespace, names, at); err != nil {
-				return err
-			}
-			a.note("note: this goes by dates, so it leaves out an old value that was stored again, rolled back to or copied here")
+		names, err = flags.onlyExposed(cmd.Context(), a, c, names)
+		if _, incomplete := errors.AsType[exitError](err); err != nil && !incomplete {
+			return err
 		}
 		filtered := len(flags.labels) > 0 || !o.ExpiresBy.IsZero() || !flags.writtenBefore.IsZero()
-		if len(names) == 0 && filtered {
+		if len(names) == 0 && filtered && err == nil {
 			a.note("no secret matches")
 			if doubt := cmp.Or(lists.Map(selectors, parse.Selector.Doubt)...); doubt != nil {
 				a.note("note: --label was taken for the text of one label. Otherwise it %v", doubt)
 			}
-		} else if len(names) == 0 && text != "" && !flags.stolen {
+		} else if len(names) == 0 && text != "" && !flags.asksForExposed() {
 			a.note("no key has %q in it%s", text, widerSearch(flags.below, o.Deleted))
-		} else if len(names) == 0 && !flags.stolen {
+		} else if len(names) == 0 && !flags.asksForExposed() {
 			a.tellEmpty(cmd.Context(), c, flags.below)
 		}
-		return a.print(dsv.Names{Namespace: a.set.Namespace, Names: append([]dsv.Name{}, names...)}, func(w io.Writer) {
+		printErr := a.print(dsv.Names{Namespace: a.set.Namespace, Names: append([]dsv.Name{}, names...)}, func(w io.Writer) {
 			nameRows(w, names, flags.below, flags.showLabels)
 		})
+		return cmp.Or(printErr, err)
 	})
 	cmd.Flags().StringVar(&o.Prefix, "key-prefix", "", "only keys that begin with this text")
 	cmd.Flags().BoolVarP(&flags.below, "recursive", "r", false, "also in the namespaces below")

@@ -27,6 +27,7 @@ type Version struct {
 	Destruction *metapb.Destruction // nil if it is not known; only History knows it for all versions
 	ofAll       *metapb.Destruction
 	Stolen      int // how many different shards of it thieves have; only History knows it
+	WasStolen   int // the same at most for a destroyed version, whose Stolen is 0
 	exposure    metapb.Exposure
 
 	JSON     bool
@@ -250,8 +251,10 @@ func readHistory(
 	}
 	add := func(it store.Row) error {
 		v, err := versionOfRow(s, tx, p, it)
-		if !v.Destroyed {
-			v.Stolen = thefts.shardsAt(v.CommittedOffset, v.exposure)
+		if shards := thefts.shardsAt(v.CommittedOffset, v.exposure); v.Destroyed {
+			v.WasStolen = shards
+		} else {
+			v.Stolen = shards
 		}
 		if versions = append(versions, v); err == nil && count != nil {
 			err = count(v)

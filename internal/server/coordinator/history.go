@@ -38,10 +38,13 @@ func (c *Coordinator) History(ctx context.Context, s *Session, path dsv.Path, o 
 		Position:  pos,
 	}
 	now := time.Now().UnixMicro()
+	conf := c.rep.ConfigOf(pos.Partition)
 	for i, v := range versions {
 		out.Versions[i] = describe(v.At(now))
 		out.Versions[i].Stolen = c.isExposed(v.Stolen)
-		out.Versions[i].Exposure = exposureOf(v, c.rep.ConfigOf(pos.Partition))
+		out.Versions[i].Exposure = exposureOf(v, conf)
+		// Below that level some members may not tell, and an end-to-end client needs equal answers.
+		out.Versions[i].WasStolen = conf.Level >= meta.ExposureLevel && c.isExposed(v.WasStolen)
 		noteAuthors(out.Authors, out.Versions[i])
 	}
 	return out, c.nameAuthors(c.rep.PartitionOf(path.NS), out.Authors)

@@ -94,6 +94,9 @@ func TestStolenMachines(t *testing.T) {
 		}
 		older = nil
 		look("the older versions are destroyed", "", "")
+		if h, err := n.Coord.History(ctx, n.Session(), path("A"), dsv.ReadOptions{}); err != nil || !h.Versions[0].WasStolen || h.Versions[2].WasStolen {
+			t.Errorf("the destroyed versions were exposed, and the newest is not: %+v, %v", h, err)
+		}
 		look("all still have", "", "")
 		stolen(1, 7)
 		look("a third one was stolen", "", "4", "A", "C", "D", "E")

@@ -1,0 +1,55 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/leaks"
+)
+
+func (o listOptions) asksForExposed() bool { return o.stolen || !o.writtenBefore.IsZero() }
+
+// onlyExposed applies --stolen and --written-before to a list. If it cannot clear some secrets, it names them, and
+// returns exit code 6 together with the others.
+func (o listOptions) onlyExposed(ctx context.Context, a *app, c *client.Client, names []dsv.Name) ([]dsv.Name, error) {
+	if !o.asksForExposed() {
+		return names, nil
+	}
+	pathOf := func(n dsv.Name) dsv.Path {
+		path, _ := dsv.ParsePath(cmp.Or(n.Namespace, a.set.Namespace), n.Key) // The list has checked its names.
+		return path
+	}
+	reader := leaks.Reader{Client: c}
+	var doubts []leaks.Unread
+	keep := func(exposure leaks.Exposure, isMarked func(dsv.Name) bool) error {
+		found, doubted, err := reader.StillExposed(ctx, lists.Map(names, pathOf), exposure)
+		names = slices.DeleteFunc(names, func(n dsv.Name) bool { return !found[pathOf(n)] && !isMarked(n) })
+		doubts = append(doubts, doubted...)
+		return err
+	}
+	if o.stolen { // The mark in the list needs no right to the history.
+		if err := keep(leaks.ByTheft, func(n dsv.Name) bool { return n.Stolen }); err != nil {
+			return nil, err
+		}
+		for i := range names {
+			names[i].Stolen = true
+		}
+	}
+	if !o.writtenBefore.IsZero() {
+		if err := keep(leaks.WrittenBefore(o.writtenBefore.Time), func(dsv.Name) bool { return false }); err != nil {
+			return nil, err
+		}
+	}
+
+	a.note("note: this compares only with the versions that the searched secrets still have, so it misses a value from elsewhere, or from before a purge")
+	incomplete := tellUnread(a.note, reader.Unread)
+	for _, doubt := range doubts {
+		a.note("WARNING: could not clear %s: %s", doubt.Name, doubt.Reason)
+		incomplete = exitError(exitDegraded)
+	}
+	return names, incomplete
+}

@@ -1,0 +1,109 @@
+package leaks
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+)
+
+// Exposure tells whether somebody may know the value of a version.
+type Exposure func(dsv.Version) bool
+
+// ByTheft is the exposure of the versions that had too many shards on stolen machines.
+func ByTheft(v dsv.Version) bool { return v.Stolen || v.WasStolen }
+
+// WrittenBefore is the exposure of the versions that are older than a time, or came with their history from elsewhere.
+func WrittenBefore(at time.Time) Exposure {
+	return func(v dsv.Version) bool {
+		isOlder := slices.ContainsFunc(v.Intervals, func(i dsv.Interval) bool { return i.From.Before(at) })
+		return isOlder || !v.ImportedAt.IsZero()
+	}
+}
+
+// StillExposed returns those of the secrets whose newest value is that of an exposed version of any of them. It reads
+// values only if some are exposed and others may repeat them. doubts are the secrets that it can neither count nor
+// clear, beside those in Unread.
+func (r *Reader) StillExposed(ctx context.Context, secrets []dsv.Path, isExposed Exposure) (found map[dsv.Path]bool, doubts []Unread, _ error) {
+	histories, err := r.histories(ctx, secrets)
+	if err != nil {
+		return nil, nil, err
+	}
+	found = map[dsv.Path]bool{}
+	doubted := map[dsv.Path]string{}
+	var exposed, others []Version
+	for _, path := range secrets {
+		var newest dsv.Version
+		for _, v := range histories[path] {
+			switch {
+			case v.State == dsv.VersionDestroyed:
+				continue
+			case isExposed(v):
+				exposed = append(exposed, Version{Path: path, Number: v.Version})
+			}
+			newest = v
+		}
+		switch {
+		case newest.Version == 0:
+		case isExposed(newest):
+			found[path] = true
+		default:
+			others = append(others, Version{Path: path, Number: newest.Version})
+			isGone := func(v dsv.Version) bool { return v.State == dsv.VersionDestroyed && isExposed(v) }
+			if i := slices.IndexFunc(histories[path], isGone); i >= 0 {
+				doubted[path] = fmt.Sprintf("it may have the value of version %d, which was destroyed", histories[path][i].Version)
+			}
+		}
+	}
+
+	repeats, err := r.repeats(ctx, exposed, others)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, repeat := range repeats {
+		path, _ := dsv.ParsePath(repeat.Namespace, repeat.Key) // It is one of secrets.
+		if repeat.Source == repeat.whole() {
+			found[path] = true
+		} else { // A field such as a host name may stay for good.
+			doubted[path] = fmt.Sprintf("%s has the value of %s", repeat.Name(), repeat.Exposed.NameWithVersion())
+		}
+	}
+	return found, lists.Pick(secrets, func(path dsv.Path) (Unread, bool) {
+		return Unread{path.String(), doubted[path]}, doubted[path] != "" && !found[path]
+	}), nil
+}
+
+// histories returns the versions of each secret that still exists.
+func (r *Reader) histories(ctx context.Context, secrets []dsv.Path) (map[dsv.Path][]dsv.Version, error) {
+	var mu sync.Mutex
+	histories := map[dsv.Path][]dsv.Version{}
+	all := lists.Map(secrets, func(path dsv.Path) Version { return Version{Path: path} })
+	_, err := r.each(ctx, all, func(ctx context.Context, secret Version) ([]Version, error) {
+		history, err := r.Client.History(ctx, secret.Path, nil)
+		if dsv.KindOf(err) == dsv.KindNotFound {
+			return nil, nil
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		histories[secret.Path] = history.Versions
+		return nil, err
+	})
+	return histories, err
+}
+
+// repeats reads two lists of versions, and returns what others have of the values of exposed.
+func (r *Reader) repeats(ctx context.Context, exposed, others []Version) ([]Remaining, error) {
+	if len(others) == 0 {
+		return nil, nil
+	}
+	exposed, err := r.each(ctx, exposed, r.get)
+	if err != nil || len(exposed) == 0 {
+		return nil, err
+	}
+	others, err = r.each(ctx, others, r.get)
+	return r.sharedParts(exposed, others), err
+}
