@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -35,7 +36,8 @@ func TestNoTokenGoesToAFormerMember(t *testing.T) {
 	if err := errors.Join(err, w.Node(0).Kill()); err != nil {
 		t.Fatal(err)
 	}
-	if out, code := ctl("nodes new-key n1 --dir " + lay.Dir + " --with " + lay.OperatorKey(1)); code != 0 {
+	out, code := ctl("nodes new-key n1 --dir " + lay.Dir + " --with " + lay.OperatorKey(1))
+	if mark := filepath.Join(lay.Dir, "stolen", "127.0.0.1"); code != 0 || !strings.Contains(out, "create the file "+mark) {
 		t.Fatalf("exit code %d\n%s", code, out)
 	}
 	gotToken := w.standIn(t, ed25519.NewKeyFromSeed(seed.Reveal()))

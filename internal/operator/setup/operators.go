@@ -232,6 +232,7 @@ func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node ds
 	} else {
 		r.say("The key of %s is now %s. Carry it to the node, beside its %s, and start the node again: "+
 			"until then the node takes no part.", node, path, configFile)
+		r.warnOfUnmarkedHost(node)
 		r.say("Renew all copies of this directory: in an older one, dsvctl log rebuild believes whoever has the old key. " +
 			"See docs/operate/keys.md.")
 		r.tellFingerprint()

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
 )
 
@@ -29,6 +30,15 @@ func (r *Runner) markTheft(ch MemberChange) error {
 		}
 	}
 	return nil
+}
+
+// warnOfUnmarkedHost follows a new member key, which locks a thief out only as long as it stays away from his machine.
+func (r *Runner) warnOfUnmarkedHost(node dsv.NodeID) {
+	for _, n := range r.t.Nodes {
+		if mark := r.lay.theftMark(n.Host); n.ID == node && !exists(mark) {
+			r.say("IF ITS MACHINE WAS STOLEN: create the file %s now, or dsvctl install and dsvctl certs push send new keys there.", mark)
+		}
+	}
 }
 
 // TheftMark returns the file that marks a machine as stolen, or "" if there is none.
