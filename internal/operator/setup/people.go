@@ -85,6 +85,11 @@ func (r *Runner) SetPeople(asked string) error {
 			r.say("\n%s is no longer one of them.", p.Name)
 		}
 	}
+	hasLeft := func(p people.Person) bool { return !slices.ContainsFunc(g.People, p.SameKey) }
+	if old.Need > 0 && lists.Count(old.People, hasLeft) >= old.Need {
+		r.say("\nWARNING: the keys that count no more are enough to unseal. With shares that they have kept, they open " +
+			"later disks and backups too, until you run dsvctl keys rotate for each node: see docs/operate/keys.md.")
+	}
 	r.say("\nNow carry nodes/ID/%s to each node, beside its %s. Until then the earlier key custodians unseal that node.",
 		peopleFile, configFile)
 	r.say("Through SSH, this does it: dsvctl install --dir %s --replace %s", ShellWord(r.Dir), peopleFile)

@@ -81,6 +81,13 @@ func TestPeople(t *testing.T) {
 	if out := said.String(); err != nil || !strings.Contains(out, "alice has a NEW KEY") || strings.Contains(out, "\n  "+l.PersonKey("alice")) {
 		t.Errorf("a file of public keys replaces the key of alice: %v\n%s", err, out)
 	}
+	if strings.Contains(said.String(), "keys rotate") {
+		t.Errorf("one former key opens nothing:\n%s", &said)
+	}
+	err = setPeople(l.Dir, "2/dana,fay,gus", &said)
+	if err != nil || !strings.Contains(said.String(), "until you run dsvctl keys rotate") {
+		t.Errorf("two former keys open the nodes: %v\n%s", err, &said)
+	}
 	if err := setPeople(t.TempDir(), "2/3", io.Discard); dsv.KindOf(err) != dsv.KindConflict {
 		t.Errorf("people of no cluster: %v", err)
 	}
