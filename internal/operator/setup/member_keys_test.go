@@ -81,6 +81,7 @@ func TestOnlyARestoreHasNewKeys(t *testing.T) {
 	noFault(t, err)
 	first, _, err := r.known()
 	noFault(t, err)
+	r.Restore = make([]Backup, 1)
 	noFault(t, r.tellRestore()) // the directory once came from a restore
 	for _, id := range r.t.members() {
 		noFault(t, r.ReplaceKey(t.Context(), key, id))
