@@ -52,7 +52,7 @@ func TestNoTokenGoesToAFormerMember(t *testing.T) {
 		{"keepers reshare --threshold 2 --keepers " + strings.Join(keepers, ","), "n5  3 keepers hold", 5},
 		{"store verify", refusal, 6},
 		{"store verify n3", "ok", 0},
-		{"protect a --dry-run --dir " + lay.Dir, "would protect a", 0},
+		{"protect a --dry-run --token-file none --dir " + lay.Dir, "would protect a", 0},
 	} {
 		out, code := ctl(c.line)
 		if leaked := gotToken.Swap(false); leaked || code != c.code || !strings.Contains(out, c.says) {
