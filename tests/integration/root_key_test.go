@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
@@ -50,8 +51,10 @@ func TestARotationSucceedsOnlyWithANewKey(t *testing.T) {
 		}
 		return nil
 	})
-	n1.Setenv("DSV_API_DRAIN", "0s")
-	if err := errors.Join(n1.Kill(), os.RemoveAll(disk), n1.Start()); err != nil {
+	file := w.Layout().NodeConfig("n1")
+	conf, err := os.ReadFile(file)
+	noDrain := bytes.Replace(conf, []byte("drain: 30s"), []byte("drain: 0s"), 1)
+	if err := errors.Join(err, n1.Kill(), os.WriteFile(file, noDrain, 0o600), os.RemoveAll(disk), n1.Start()); err != nil {
 		t.Fatal(err)
 	}
 	<-ended
