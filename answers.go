@@ -108,6 +108,10 @@ type Version struct {
 	Stolen     bool   `json:"stolen,omitempty"` // as in Name
 
 	Exposure Exposure `json:"exposure,omitempty"` // with Stolen, from records of level 7 on
+
+	// WasStolen says of a destroyed version that it is older than the thefts that would have made it Stolen. It is set
+	// from records of level 7 on.
+	WasStolen bool `json:"was_stolen,omitempty"`
 }
 
 // History is every version of a secret, ascending.
@@ -286,4 +290,8 @@ type Token struct {
 // SettingApplied says where a setting does not hold yet.
 type SettingApplied struct {
 	Missing []NodeID `json:"missing"` // members that have not applied it; they do when they are back
+
+	// K is how many members can serve a read by themselves. A revoked token may go on reading while so many are
+	// Missing. It is 0 from a node of release 0.4 or earlier, and in end-to-end mode, where that case is an error.
+	K int `json:"k,omitempty"`
 }

@@ -2,9 +2,14 @@ package setup
 
 import (
 	"fmt"
+	"net"
 	"net/url"
 	"path/filepath"
+	"slices"
 	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 )
 
 // theftMark is the file that marks a host as stolen.
@@ -27,10 +32,27 @@ func (r *Runner) markTheft(ch MemberChange) error {
 	return nil
 }
 
+// warnOfUnmarkedHost follows a new member key, which locks a thief out only as long as it stays away from his machine.
+func (r *Runner) warnOfUnmarkedHost(node dsv.NodeID) {
+	for _, n := range r.t.Nodes {
+		if mark := r.lay.theftMark(n.Host); n.ID == node && !exists(mark) {
+			r.say("IF ITS MACHINE WAS STOLEN: create the file %s now, or dsvctl install and dsvctl certs push send new keys there.", mark)
+		}
+	}
+}
+
 // TheftMark returns the file that marks a machine as stolen, or "" if there is none.
 func (r *Runner) TheftMark(m Machine) string {
 	if path := r.lay.theftMark(m.Host); exists(path) {
 		return path
 	}
 	return ""
+}
+
+// unstolenMembers returns the members whose machines are not marked as stolen.
+func (r *Runner) unstolenMembers() []config.Member {
+	return slices.DeleteFunc(r.OperatorConfig().Members, func(m config.Member) bool {
+		host, _, _ := net.SplitHostPort(m.API) // The topology has made that address.
+		return exists(r.lay.theftMark(host))
+	})
 }
