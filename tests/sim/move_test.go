@@ -185,3 +185,37 @@ func TestAPowerCutBeforeAMove(t *testing.T) {
 		w.mustRead(0, "K1", "new")
 	})
 }
+
+// A node is off during a move, and starts with the old brokers, which have the closed log or are off for good.
+func TestANodeThatMissedAMoveRefuses(t *testing.T) {
+	for _, oldRuns := range []bool{true, false}[:long.Choose(1, 2)] {
+		withTLS(t, func(w *world) {
+			w.stopNode(4)
+			from := w.broker.Addrs()[0]
+			old := w.anotherBroker()
+			defer old.Close()
+			to := w.broker.Addrs()[0]
+			w.edit(w.lay.NodeConfig("n5"), to, from)
+			w.must(w.moveTo(w.t.Context(), io.Discard, setup.Rebuilding{Newest: true}))
+			w.restartFor(5 * time.Second)
+			w.put(0, simPath("K1"), "new")
+			if !oldRuns {
+				w.must(old.Close())
+			}
+
+			w.start(4)
+			for range 100 {
+				time.Sleep(100 * time.Millisecond)
+				if w.nodes[4].takes(w.token) {
+					w.t.Fatal("it serves what it had before the move")
+				}
+			}
+			if err := w.nodes[4].replica().Health().CanAuthenticate(); !strings.Contains(fmt.Sprint(err), "log.brokers") {
+				w.t.Errorf("it does not say what to do: %v", err)
+			}
+			w.edit(w.lay.NodeConfig("n5"), from, to)
+			w.restartFor(20 * time.Second)
+			w.mustRead(4, "K1", "new")
+		})
+	}
+}

@@ -48,7 +48,7 @@ var (
 var (
 	// SettingsDiverged means that the control topic has stopped here, while tokens can be revoked elsewhere.
 	SettingsDiverged = define("settings-diverged", Degraded, "runbooks/node-diverged", ClosesAuthenticate)
-	// ReadsOldLog means that the node is LeftBehind and still follows its old log.
+	// ReadsOldLog means that the node is LeftBehind, and is not just waiting for its turn to restart.
 	ReadsOldLog = define("reads-old-log", Degraded, "runbooks/node-diverged", ClosesAuthenticate)
 	// NotJoined means that the node has a new store or key, so its peers do not tell it of revocations yet.
 	NotJoined = define("not-joined", Degraded, "runbooks/node-sealed", ClosesAuthenticate)

@@ -23,8 +23,9 @@ func init() {
 	advise("Check that the data disk is mounted, before you change anything else.", EmptyDisk)
 	advise("Run dsvctl member add or dsvctl member replace.", NotMember)
 	advise("Disable the node's service.", MemberRemoved)
-	advise("Compare dsvctl status at each node, to find the one that differs.",
-		SettingsDiverged, ReadsOldLog, LeftBehind, DigestsDiffer)
+	advise("Compare dsvctl status at each node, to find the one that differs.", SettingsDiverged, DigestsDiffer)
+	advise("Put the brokers of the other nodes into log.brokers. If they are there, remove the obstacle that the node's log names.",
+		ReadsOldLog, LeftBehind)
 	advise("Check this node's connection to Kafka.", TokensStale, LogCutOff)
 	advise("Check that node's connection to Kafka. Stop no other node meanwhile.", LogThroughPeers)
 	advise("Let that node reach Kafka again. Until then, read with --consistency local.", MemberUnjoined)

@@ -40,9 +40,9 @@ func (r *Replica) registerDetectors(cfg Config) {
 	h.Register(r.detectStarting, health.NotMember, health.CatchingUp)
 
 	// Tokens.
-	h.Register(r.peers.detectLeftBehind, health.LeftBehind)
+	r.registerIf(health.LeftBehind, r.peers.leftBehind, errLeftBehind)
 	h.Register(r.detectSettingsDiverged, health.SettingsDiverged)
-	r.registerIf(health.ReadsOldLog, r.readsOldLog, errLeftBehind)
+	r.registerIf(health.ReadsOldLog, r.peers.readsOldLog, errLeftBehind)
 	r.registerIf(health.NotJoined, r.hearsNoRevocations, errNotJoinedYet)
 	r.registerIf(health.TokensStale, r.tokensStale, errTokensStale)
 	r.registerIf(health.CacheStale, r.cacheStale, errCacheStale)
@@ -217,12 +217,6 @@ func (r *Replica) detectSettingsDiverged() *health.Finding {
 	}
 	return health.SettingsDiverged.Because(dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged,
 		"this node's copy of the settings no longer matches the log: "+stop.Detail))
-}
-
-// readsOldLog reports whether this node still follows a log that the others have left. Nobody else would read what
-// it appends there.
-func (r *Replica) readsOldLog() bool {
-	return r.peers.leftBehind.Load() && r.control.complete.Load() && !r.logLost()
 }
 
 // hearsNoRevocations reports whether this node has a new disk or key, with which it cannot know of revocations yet.

@@ -2,9 +2,12 @@ package replica_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
@@ -24,6 +27,24 @@ func TestANodeOnAnOldLogRefuses(t *testing.T) {
 		}
 		if _, _, err := rep.PutSetting(t.Context(), c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting()); dsv.CodeOf(err) != dsv.CodeLogDiverged {
 			t.Errorf("it takes a revocation: %v", err)
+		}
+	})
+}
+
+// The members restart in turn for a new log, and reads need those that still wait for their turn.
+func TestANodeOnAClosedLogServesUntilItsTurnHasPassed(t *testing.T) {
+	bubble(t, core.Options{Partitions: 1}, func(t *testing.T, c *core.Cluster) {
+		n, later := c.Nodes[0], &wire.Info{Positions: []*wire.Position{{Offset: dsv.LogPlaces + 7}}}
+		c.Hear(1)
+		appendConfig(c, func(next *meta.Config) { next.Closed = true }, commitlog.Control, 0)
+		time.Sleep(time.Second)
+		n.Tell(later, later)
+		time.Sleep(time.Minute)
+		n.Tell(later, later, later)
+		c.Must(n.Rep.Health().CanAuthenticate())
+		time.Sleep(10 * time.Second)
+		if err := n.Rep.Health().CanAuthenticate(); dsv.CodeOf(err) != dsv.CodeLogDiverged {
+			t.Errorf("it goes on: %v", err)
 		}
 	})
 }

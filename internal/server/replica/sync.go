@@ -24,8 +24,9 @@ type SyncMonitor struct {
 	health   *health.Monitor
 	recent   *recentRecords
 
-	heard      atomic.Pointer[peerView] // nil before the first call of Observe
-	leftBehind atomic.Bool              // k others have reported a later log
+	heard        atomic.Pointer[peerView]  // nil before the first call of Observe
+	leftBehindAt atomic.Pointer[time.Time] // when k others first reported a later log, or nil
+	followed     atomic.Bool               // this process has been up to date with an open log
 }
 
 // peerView is what the latest reports of the other nodes say about this node as a whole. It is never changed.
@@ -74,7 +75,10 @@ func (s *SyncMonitor) Observe(from map[dsv.NodeID]*wire.Info) {
 
 	reports := slices.Collect(maps.Values(from))
 	if lists.Count(reports, s.followsLaterLog) >= s.quorum.K {
-		s.leftBehind.Store(true)
+		s.leftBehindAt.CompareAndSwap(nil, new(time.Now()))
+	}
+	if s.parts.control.complete.Load() && !s.parts.logLost() {
+		s.followed.Store(true)
 	}
 	next := s.nextView(s.view(), reports)
 	for node, report := range from {
@@ -236,9 +240,19 @@ func (s *SyncMonitor) inSync() bool {
 var errLeftBehind = dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged,
 	"the others follow a newer log than this node. Its own log lines say what keeps it back; else check log.brokers")
 
-func (s *SyncMonitor) detectLeftBehind() *health.Finding {
-	if !s.leftBehind.Load() {
-		return nil
+// turnWithin is how long the members take at most to restart in turn for a new log.
+const turnWithin = 10 * time.Second
+
+// leftBehind reports whether k others have reported a later log.
+func (s *SyncMonitor) leftBehind() bool { return s.leftBehindAt.Load() != nil }
+
+// readsOldLog reports whether this node is left behind, and must not serve: its state is old, and nobody else would
+// read what it appends. One that has seen its log end may wait for its turn to restart, because reads need it meanwhile.
+func (s *SyncMonitor) readsOldLog() bool {
+	since := s.leftBehindAt.Load()
+	if since == nil {
+		return false
 	}
-	return health.LeftBehind.Because(errLeftBehind)
+	awaitsTurn := s.followed.Load() && s.parts.logLost() && time.Since(*since) < turnWithin
+	return !awaitsTurn
 }

@@ -63,7 +63,7 @@ func (r *Replica) needsTick(p *part) bool {
 // barrier then shows whether the log has lost them.
 func (r *Replica) standsBehind(p *part) bool {
 	behind := p.complete.Load() && r.Applied(p.id) < p.ahead.Load()
-	return behind && r.Idle(p.id) >= settleEvery && !r.peers.leftBehind.Load()
+	return behind && r.Idle(p.id) >= settleEvery && !r.peers.leftBehind()
 }
 
 // membersLoop finishes changes of the members. It looks for the missing shards in partitions where this node got a
