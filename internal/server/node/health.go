@@ -76,7 +76,7 @@ func (n *Node) certificateCheck() api.Check {
 func (n *Node) quorumCheck(rep *replica.Replica, need string) api.Check {
 	conf := rep.Config()
 	holders := n.fewestHolders(rep)
-	const tooFew = "too few nodes are connected to this node and have joined the log: %d, and %ss need %d"
+	const tooFew = "too few nodes are connected to this node, accept callers and have joined the log: %d, and %ss need %d"
 
 	var failure *health.Finding
 	switch {
@@ -91,19 +91,20 @@ func (n *Node) quorumCheck(rep *replica.Replica, need string) api.Check {
 	return newCheck(need, failure, nil)
 }
 
-// fewestHolders counts, for each partition, the holders that are connected and have joined it. It returns the
-// smallest count. Nobody can join a partition that has stopped, which is a finding of its own.
+// fewestHolders counts, for each partition, the holders that are connected, accept callers and have joined it. It
+// returns the smallest count. Nobody can join a partition that has stopped, which is a finding of its own.
 func (n *Node) fewestHolders(rep *replica.Replica) int {
 	conf := rep.Config()
 	fewest := conf.Q.N
 	for i, holders := range conf.Owners {
 		p := dsv.Partition(i)
 		fewest = min(fewest, lists.Count(holders, func(id dsv.NodeID) bool {
-			joined := !replica.Unjoined(n.monitor.lastAnswer(id), p)
+			answer := n.monitor.lastAnswer(id)
+			joined := !replica.Unjoined(answer, p)
 			if id == rep.Node() {
 				joined = rep.StoreOf(p, id).ID == rep.Identity().ID()
 			}
-			return n.peers.Reachable(id) && (joined || rep.StopOf(p).Stopped())
+			return n.peers.Reachable(id) && !answer.GetRefusing() && (joined || rep.StopOf(p).Stopped())
 		}))
 	}
 	return fewest

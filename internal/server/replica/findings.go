@@ -44,6 +44,7 @@ func (r *Replica) registerDetectors(cfg Config) {
 	h.Register(r.detectSettingsDiverged, health.SettingsDiverged)
 	r.registerIf(health.ReadsOldLog, r.peers.readsOldLog, errLeftBehind)
 	r.registerIf(health.NotJoined, r.hearsNoRevocations, errNotJoinedYet)
+	h.Register(r.detectMissedSetting, health.TokensStale)
 	r.registerIf(health.TokensStale, r.tokensStale, errTokensStale)
 	r.registerIf(health.CacheStale, r.cacheStale, errCacheStale)
 	h.Register(r.detectDrift, health.CacheDrift)
@@ -229,6 +230,18 @@ func (r *Replica) hearsNoRevocations() bool {
 	// A restore revokes the old tokens ahead of the CONFIG that has this node's new key.
 	conf := r.ConfigOf(commitlog.Control)
 	return conf.Generation < r.env.log.Generation() && (filling || r.identity.checkMemberKey(*conf) != nil)
+}
+
+// detectMissedSetting finds out whether a fault of this node keeps it from applying a setting that another node has.
+// It does not wait for k others, because so many may have the same fault, and then have enough shards for a reader.
+func (r *Replica) detectMissedSetting() *health.Finding {
+	heard := r.peers.view()
+	if heard.missedRevision <= r.Tokens().Revision() {
+		return nil
+	}
+	refusal := *dsv.AsError(heard.stuckBy.Cause)
+	refusal.Detail = "the tokens have changed, and this node cannot apply the change: " + refusal.Detail
+	return health.TokensStale.Because(&refusal).WithNext("Make room on this node's disk, or mend the other fault that it names.")
 }
 
 // tokensStale reports whether other nodes have newer settings than this node may lag behind.

@@ -48,3 +48,21 @@ func TestANodeOnAClosedLogServesUntilItsTurnHasPassed(t *testing.T) {
 		}
 	})
 }
+
+// Full nodes do not restart for a new log, so the few that have room may be alone there, and revoke a token.
+func TestAFullNodeOnAClosedLogBelievesOneOther(t *testing.T) {
+	bubble(t, core.Options{Partitions: 1}, func(t *testing.T, c *core.Cluster) {
+		n, revoked := c.Nodes[0], &wire.Info{Settings: dsv.LogPlaces + 7}
+		disk := n.FillableDisk()
+		appendConfig(c, func(next *meta.Config) { next.Closed = true }, commitlog.Control, 0)
+		time.Sleep(time.Second)
+		n.Tell(revoked, revoked)
+		time.Sleep(time.Minute)
+		c.Must(n.Rep.Health().CanAuthenticate())
+		disk.Full.Store(true)
+		n.Tell(revoked)
+		if err := n.Rep.Health().CanAuthenticate(); dsv.CodeOf(err) != dsv.CodeDiskFull {
+			t.Errorf("it goes on: %v", err)
+		}
+	})
+}

@@ -38,6 +38,10 @@ type peerView struct {
 	// startRevision is the revision that n-w+1 others have, or k if that is fewer. It counts only until this node
 	// has read the log, so that so few liars cannot stop a node that runs.
 	startRevision uint64
+	// missedRevision is the newest revision that any other has reported while this node was stuck, and 0 if it is
+	// not stuck. So one liar can stop only a node whose own fault keeps it from reading the settings.
+	missedRevision uint64
+	stuckBy        *health.Finding // that fault
 	// isolatedSince is since when fewer than k-1 others have vouched for this node's settings, or zero.
 	isolatedSince time.Time
 
@@ -136,6 +140,10 @@ func (s *SyncMonitor) nextView(old peerView, reports []*wire.Info) peerView {
 	}
 	v.revision = revisionOf(q.K)
 	v.startRevision = max(old.startRevision, revisionOf(min(q.K, q.N-q.W+1)))
+	v.stuckBy = s.findStuck()
+	if v.stuckBy != nil {
+		v.missedRevision = max(old.missedRevision, revisionOf(1))
+	}
 	own := s.parts.Tokens().Revision()
 	if old.revision > own {
 		v.revision = max(v.revision, old.revision)
@@ -147,6 +155,15 @@ func (s *SyncMonitor) nextView(old peerView, reports []*wire.Info) peerView {
 		v.isolatedSince = cmp.Or(old.isolatedSince, time.Now())
 	}
 	return v
+}
+
+// findStuck returns the fault of this node that keeps it from applying a revocation, or nil. A node that is short of
+// space may not restart for a new log.
+func (s *SyncMonitor) findStuck() *health.Finding {
+	if s.parts.logLost() {
+		return s.health.Find(health.StopsApplying, health.DiskLow)
+	}
+	return s.health.Find(health.StopsApplying)
 }
 
 // compare checks a partition against the positions of the other holders that have answered.
