@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -73,4 +74,18 @@ func (w *world) status(i int) dsv.Status {
 	st, err := c.Status(context.Background(), s)
 	w.must(err)
 	return st
+}
+
+// Gossip takes seconds to give a node up, and goes by what the node said last until then.
+func TestANodeThatDiesAfterItsStartIsNotCalledSealed(t *testing.T) {
+	withTLS(t, func(w *world) {
+		w.stopNode(4)
+		w.start(4)
+		w.ready(4)
+		time.Sleep(time.Millisecond)
+		w.kill(true, w.nodes[4])
+		if w.hasFinding(0, health.MemberSealed.ID()) || !w.hasFinding(0, health.MemberDown.ID()) {
+			w.t.Errorf("status says %q", w.status(0).Why)
+		}
+	})
 }

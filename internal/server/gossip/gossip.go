@@ -121,7 +121,7 @@ func (g *Gossip) Start(ctx context.Context) error {
 		return errors.Join(err, mc.Transport.Shutdown())
 	}
 	g.wg.Go(func() { g.repeat(g.rejoin, rejoinEvery) })
-	g.wg.Go(func() { g.repeat(g.tell, tellEvery) })
+	g.wg.Go(func() { g.repeat(g.Tell, tellEvery) })
 	return nil
 }
 
@@ -217,7 +217,8 @@ func (g *Gossip) nextProgress() {
 	g.turn++
 }
 
-func (g *Gossip) tell() {
+// Tell sends this node's State to the others now, as it does by itself once a second. Call it after Start.
+func (g *Gossip) Tell() {
 	g.nextProgress()
 	for _, to := range g.those(func(m *member) bool { return m.alive }) {
 		if err := g.ml.SendToAddress(to.addr, g.state(&to)); err != nil && g.ctx.Err() == nil {
@@ -232,8 +233,8 @@ func (g *Gossip) Leave(limit time.Duration) error {
 	g.mu.Lock()
 	g.own.Leaving = true
 	g.mu.Unlock()
-	g.tell()
-	g.tell() // one may be lost
+	g.Tell()
+	g.Tell() // one may be lost
 	return g.ml.Leave(limit)
 }
 

@@ -180,7 +180,7 @@ func (d *delegate) hear(b []byte) {
 	})
 }
 
-// GetBroadcasts has nothing to add to memberlist's packets: see tell.
+// GetBroadcasts has nothing to add to memberlist's packets: see Tell.
 func (d *delegate) GetBroadcasts(int, int) [][]byte { return nil }
 
 // LocalState is this node's half of a push/pull.

@@ -273,6 +273,7 @@ func (n *Node) beginServing(ctx context.Context, o *opened) error {
 		}
 	})
 	n.seal.lift()
+	n.gossip.Tell() // If this node died before its next turn, the others would go on calling it sealed.
 	n.log.Info("open", "store", o.rep.Identity().ID().String())
 	close(n.ready)
 	return nil
