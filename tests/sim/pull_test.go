@@ -439,3 +439,41 @@ func TestWatchesBeginWithoutKafka(t *testing.T) {
 		}
 	})
 }
+
+// The stolen member runs on, and has not read its removal.
+func TestPullsOutlastTheTheftOfAVoter(t *testing.T) {
+	long.Only(t)
+	withTLS(t, func(w *world) {
+		w.put(0, simPath("K1"), "old")
+		w.cutAndPull(4)
+		w.net.CutBoth(host(1), brokerHost)
+		w.net.CutBoth(host(1), "operator")
+		fresh := w.newSlot(5)
+		boot := &hook{on: "waiting: n6", f: func() { w.boot(fresh, false) }}
+		w.must(w.changeMembers(w.t.Context(), boot, setup.MemberChange{Old: "n2", New: fresh.described(), Stolen: true}))
+		w.nodes = append(w.nodes, fresh)
+		time.Sleep(10 * time.Second)
+
+		w.stopNode(2) // The new member has the third vote.
+		_, err := w.nodes[0].replica().Barrier(w.t.Context(), 0)
+		w.must(err)
+		w.awaitSameState(4, time.Second)
+		w.mustRead(4, "K1", "old")
+	})
+}
+
+// The operator does not reach the node either, and so rebuilds the log without it.
+func TestAPullingNodeThatMissedARebuildRefuses(t *testing.T) {
+	long.Only(t)
+	withTLS(t, func(w *world) {
+		w.cutAndPull(4)
+		w.put(0, simPath("K1"), "pulled")
+		w.net.CutBoth(host(4), "operator")
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true, Newest: true}))
+		w.awaitFinding(4, health.ReadsOldLog, 15*time.Second)
+		w.put(0, simPath("K1"), "new")
+		w.healLog()
+		w.restartFor(30 * time.Second)
+		w.mustRead(4, "K1", "new")
+	})
+}

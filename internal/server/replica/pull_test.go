@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/kit/core"
@@ -84,6 +85,21 @@ func TestMalformedPulls(t *testing.T) {
 			if err != nil || len(answer.Ranges[0].Records) > 0 || time.Since(began) > time.Second {
 				t.Errorf("from %d: %v, %v after %v", from, answer, err, time.Since(began))
 			}
+		}
+	})
+}
+
+func TestAHigherLevelIsPulled(t *testing.T) {
+	opt := threeNodes
+	opt.Level = meta.Level - 1
+	bubble(t, opt, func(t *testing.T, c *core.Cluster) {
+		cut := c.Nodes[2]
+		c.CutLog(2)
+		appendConfig(c, func(next *meta.Config) { next.Level = meta.Level }, commitlog.Control, 0, 1)
+		last := c.Tick(0)
+		c.Hear(5)
+		if level := cut.Rep.ConfigOf(0).Level; level != meta.Level || cut.Rep.Applied(0) != last {
+			t.Errorf("it has level %d, and %d of %d records", level, cut.Rep.Applied(0), last)
 		}
 	})
 }
