@@ -24,8 +24,9 @@ type SyncMonitor struct {
 	health   *health.Monitor
 	recent   *recentRecords
 
-	heard      atomic.Pointer[peerView] // nil before the first call of Observe
-	leftBehind atomic.Bool              // k others have reported a later log
+	heard        atomic.Pointer[peerView]  // nil before the first call of Observe
+	leftBehindAt atomic.Pointer[time.Time] // when k others first reported a later log, or nil
+	followed     atomic.Bool               // this process has been up to date with an open log
 }
 
 // peerView is what the latest reports of the other nodes say about this node as a whole. It is never changed.
@@ -37,6 +38,10 @@ type peerView struct {
 	// startRevision is the revision that n-w+1 others have, or k if that is fewer. It counts only until this node
 	// has read the log, so that so few liars cannot stop a node that runs.
 	startRevision uint64
+	// missedRevision is the newest revision that any other has reported while this node was stuck, and 0 if it is
+	// not stuck. So one liar can stop only a node whose own fault keeps it from reading the settings.
+	missedRevision uint64
+	stuckBy        *health.Finding // that fault
 	// isolatedSince is since when fewer than k-1 others have vouched for this node's settings, or zero.
 	isolatedSince time.Time
 
@@ -74,7 +79,10 @@ func (s *SyncMonitor) Observe(from map[dsv.NodeID]*wire.Info) {
 
 	reports := slices.Collect(maps.Values(from))
 	if lists.Count(reports, s.followsLaterLog) >= s.quorum.K {
-		s.leftBehind.Store(true)
+		s.leftBehindAt.CompareAndSwap(nil, new(time.Now()))
+	}
+	if s.parts.control.complete.Load() && !s.parts.logLost() {
+		s.followed.Store(true)
 	}
 	next := s.nextView(s.view(), reports)
 	for node, report := range from {
@@ -132,6 +140,10 @@ func (s *SyncMonitor) nextView(old peerView, reports []*wire.Info) peerView {
 	}
 	v.revision = revisionOf(q.K)
 	v.startRevision = max(old.startRevision, revisionOf(min(q.K, q.N-q.W+1)))
+	v.stuckBy = s.findStuck()
+	if v.stuckBy != nil {
+		v.missedRevision = max(old.missedRevision, revisionOf(1))
+	}
 	own := s.parts.Tokens().Revision()
 	if old.revision > own {
 		v.revision = max(v.revision, old.revision)
@@ -143,6 +155,15 @@ func (s *SyncMonitor) nextView(old peerView, reports []*wire.Info) peerView {
 		v.isolatedSince = cmp.Or(old.isolatedSince, time.Now())
 	}
 	return v
+}
+
+// findStuck returns the fault of this node that keeps it from applying a revocation, or nil. A node that is short of
+// space may not restart for a new log.
+func (s *SyncMonitor) findStuck() *health.Finding {
+	if s.parts.logLost() {
+		return s.health.Find(health.StopsApplying, health.DiskLow)
+	}
+	return s.health.Find(health.StopsApplying)
 }
 
 // compare checks a partition against the positions of the other holders that have answered.
@@ -236,9 +257,19 @@ func (s *SyncMonitor) inSync() bool {
 var errLeftBehind = dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged,
 	"the others follow a newer log than this node. Its own log lines say what keeps it back; else check log.brokers")
 
-func (s *SyncMonitor) detectLeftBehind() *health.Finding {
-	if !s.leftBehind.Load() {
-		return nil
+// turnWithin is how long the members take at most to restart in turn for a new log.
+const turnWithin = 10 * time.Second
+
+// leftBehind reports whether k others have reported a later log.
+func (s *SyncMonitor) leftBehind() bool { return s.leftBehindAt.Load() != nil }
+
+// readsOldLog reports whether this node is left behind, and must not serve: its state is old, and nobody else would
+// read what it appends. One that has seen its log end may wait for its turn to restart, because reads need it meanwhile.
+func (s *SyncMonitor) readsOldLog() bool {
+	since := s.leftBehindAt.Load()
+	if since == nil {
+		return false
 	}
-	return health.LeftBehind.Because(errLeftBehind)
+	awaitsTurn := s.followed.Load() && s.parts.logLost() && time.Since(*since) < turnWithin
+	return !awaitsTurn
 }
