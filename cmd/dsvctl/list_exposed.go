@@ -47,6 +47,13 @@ func (o *listOptions) onlyExposed(ctx context.Context, a *app, c *client.Client,
 
 	a.note("note: this compares only with the versions that the searched secrets still have, so it misses a value from elsewhere, or from before a purge")
 	incomplete := tellUnread(a.note, reader.Unread)
+	if reader.NoHistory {
+		a.note("WARNING: this token lacks the history right on some secrets, so the list may miss their exposed values")
+		// A job that watches for thefts may have only the list right, and must not fail while there is no sign of one.
+		if len(names) > 0 || !o.writtenBefore.IsZero() {
+			incomplete = exitError(exitDegraded)
+		}
+	}
 	for _, doubt := range doubts {
 		a.note("WARNING: could not clear %s: %s", doubt.Name, doubt.Reason)
 		incomplete = exitError(exitDegraded)

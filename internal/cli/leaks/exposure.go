@@ -89,6 +89,10 @@ func (r *Reader) histories(ctx context.Context, secrets []dsv.Path) (map[dsv.Pat
 		}
 		mu.Lock()
 		defer mu.Unlock()
+		if dsv.KindOf(err) == dsv.KindDenied {
+			r.NoHistory = true
+			return nil, nil
+		}
 		histories[secret.Path] = history.Versions
 		return nil, err
 	})

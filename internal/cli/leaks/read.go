@@ -38,6 +38,7 @@ type Reader struct {
 	Unread []Unread
 
 	AllowEmpty bool // a namespace without secrets is no mistake
+	NoHistory  bool // StillExposed has passed over secrets whose history the token may not read
 }
 
 // Namespace reads the live versions in a namespace, and with old all others that still have a value. With below it
