@@ -69,13 +69,15 @@ func (w *world) awaitSameState(i int, limit time.Duration) {
 	})
 }
 
-// awaitKafka waits until node i reads Kafka again, and then writes through it.
+// awaitKafka writes through node i and reads through node 0, once both read Kafka again. Each redials at its own pace.
 func (w *world) awaitKafka(i int) {
 	w.t.Helper()
-	rep := w.nodes[i].replica()
-	w.eventually(15*time.Second, func() error {
-		return rep.Health().Check(health.LogThroughPeers, health.LogDown, health.LogCutOff, health.LogDamaged, health.DelaysStart)
-	})
+	for _, node := range []int{i, 0} {
+		rep := w.nodes[node].replica()
+		w.eventually(15*time.Second, func() error {
+			return rep.Health().Check(health.LogThroughPeers, health.LogDown, health.LogCutOff, health.LogDamaged, health.DelaysStart)
+		})
+	}
 	w.put(i, simPath("K9"), "back")
 	w.mustRead(0, "K9", "back")
 	w.awaitSameState(i, time.Second)
