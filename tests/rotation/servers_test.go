@@ -111,8 +111,9 @@ func (d *database) repair(file string) {
 }
 
 // restoreSecrets leaves the secret and its record as a backup would that has their first versions.
+// The record comes first, because the purge of its secret would take it along.
 func (d *database) restoreSecrets(versions uint64) {
-	for _, p := range []dsv.Path{d.secret, d.record} {
+	for _, p := range []dsv.Path{d.record, d.secret} {
 		var values []string
 		for version := range versions {
 			found, err := d.owner.Get(d.ctx, p, &dsv.ReadOptions{Version: version + 1})
