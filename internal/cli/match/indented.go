@@ -18,7 +18,7 @@ const margin = " \t\r\n+-#/>"
 // it searches a second copy of the stream, from which the margins are left out.
 type Finder struct {
 	*Matcher
-	unindented *Matcher // nil if no value has several lines
+	unindented *Matcher // nil if no value needs the second search
 }
 
 // NewFinder is New for a Finder.
@@ -26,7 +26,8 @@ func NewFinder(values []Part) *Finder {
 	f := &Finder{Matcher: New(values)}
 	bare := make([]Part, len(values))
 	for i, value := range values {
-		if text := value.Text.Reveal(); bytes.Contains(text, []byte("\n")) {
+		// A private key is found by its KeyLine, whatever its margin.
+		if text := value.Text.Reveal(); bytes.Contains(text, []byte("\n")) && keyLine(text) == nil {
 			text = bytes.TrimSpace(new(unindenter).next(text))
 			bare[i] = Part{Piece: anyLine, Text: dsv.SecretOf(text)}
 		}
