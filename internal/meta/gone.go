@@ -31,7 +31,9 @@ func (t Tracker) Absence(tx store.Txn, path dsv.Path) (Absence, error) {
 	last, _, err := versionOf(s, tx, t.partitionOf(path), path, s.GetLastVersion())
 	destroyedAt := cmp.Or(last.Destruction, last.ofAll).GetAtUs()
 	// An import repeats a destroy at its own time, and marks the version as deleted if a delete came first at the source.
-	byLaterImport := s.GetSyncMark() != "" && destroyedAt > last.Imported.GetAtUs()
+	// A later label removes the sync mark. The rows then leave it open who has destroyed, and the safe answer is an import.
+	mayHaveHadMark := s.GetSyncMark() != "" || last.Imported != nil && s.GetLastSetUs() > destroyedAt
+	byLaterImport := mayHaveHadMark && destroyedAt > last.Imported.GetAtUs()
 	// An imported version that has expired ends at its expiry, and that is no delete either.
 	endedByDelete := destroyedAt > s.GetBoundaryUs() && !byLaterImport && s.GetBoundaryUs() != last.Expires
 	deletedBefore := last.Deleted != nil || endedByDelete

@@ -94,7 +94,9 @@ func (c Cluster) History(ctx context.Context, name string) (History, error) {
 		h.Origin.Imported = true
 	}
 	last := &h.Versions[len(h.Versions)-1]
-	destroyedByImport := metadata.SyncMark != "" && last.DestroyedAt.After(stored.Versions[len(h.Versions)-1].ImportedAt.Time)
+	importedAt := stored.Versions[len(h.Versions)-1].ImportedAt
+	mayHaveHadMark := metadata.SyncMark != "" || !importedAt.IsZero() && metadata.Updated.After(last.DestroyedAt.Time)
+	destroyedByImport := mayHaveHadMark && last.DestroyedAt.After(importedAt.Time)
 	if destroyedByImport && last.DeletedAt.IsZero() { // The later time would pass for a destroy after a delete.
 		last.DestroyedAt = last.Intervals[len(last.Intervals)-1].To
 	}

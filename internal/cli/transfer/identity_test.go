@@ -191,9 +191,14 @@ func (t syncs) destroyedValues() {
 			t.must(nil, t.mover().move(ctx, from, moved))
 			movedCopy, _ := Under(to.NS.String()+"-moved", "K")
 			got := []dsv.Gone{gone(moved), gone(to)}
+			if followsEach { // A label of its own takes the sync mark from the copy.
+				labels, _ := dsv.LabelsOf(map[string]string{"set": "here"})
+				t.must(t.c.SetMetadata(ctx, to, dsv.MetadataChange{Labels: labels}, nil))
+			}
+			got = append(got, gone(to))
 			t.must(nil, t.mover().move(ctx, to, movedCopy))
-			if got = append(got, gone(movedCopy)); !slices.Equal(got, []dsv.Gone{want, want, want}) {
-				t.Errorf("after %q, the moved secret, the copy and the moved copy are %q, want %q", changes, got, want)
+			if got = append(got, gone(movedCopy)); !slices.Equal(got, []dsv.Gone{want, want, want, want}) {
+				t.Errorf("after %q, the moved secret, the copy, the labelled copy and the moved copy are %q, want %q", changes, got, want)
 			}
 		}
 	}
