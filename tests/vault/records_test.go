@@ -38,6 +38,22 @@ func testPurgesTakeRecordsAlong(t *testing.T, u user) {
 		u.want(t, "GET kept/"+ns+"/metadata/db", 404, "")
 	}
 
+	// A script for release 0.4 purges the record in a step of its own.
+	for name, label := range map[string]string{"rot/old": attachment.RecordLabel, "rotation/rot/old": attachment.Label} {
+		u.want(t, "PUT "+name+"/data/db"+anyData, 200, "")
+		u.want(t, "PUT "+name+`/metadata/db {"custom_metadata":{"`+label+`":"rotation"}}`, 204, "")
+	}
+	for _, step := range []struct {
+		ns   string
+		want dsv.Code
+	}{{"rot/old", ""}, {"rotation/rot/old", ""}, {"rot/old", dsv.CodeNotFound}, {"rotation/rot/native", dsv.CodeNotFound}} {
+		p, err := dsv.ParsePath(step.ns, "db")
+		check(t, err)
+		if _, err := u.native.Purge(t.Context(), p, nil); dsv.CodeOf(err) != step.want {
+			t.Errorf("the purge of %s: got %v, want the code %q", p, err, step.want)
+		}
+	}
+
 	// A label alone must not make a purge take another secret along.
 	u.want(t, `PUT rot/other/metadata/db {"custom_metadata":{"`+attachment.RecordLabel+`":"kept"}}`, 204, "")
 	u.want(t, "PUT kept/rot/other/data/db"+anyData, 200, "")

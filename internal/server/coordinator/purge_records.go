@@ -45,11 +45,15 @@ func (c *Coordinator) recordOf(secret dsv.Path) (record dsv.Path, found bool, er
 	return record, found, err
 }
 
+// isPlainPurge is false for a move or a synchronization, which treats the record as it does the secret.
+func isPlainPurge(op dsv.Op) bool {
+	return op.Kind == dsv.OpPurge && op.MovedTo == "" && op.SyncMark == ""
+}
+
 // recordsToPurge returns the rotated secrets that some operations purge. It refuses if a record would have to stay.
-// A move or a synchronization is left alone, since it treats the record as it does the secret.
 func (c *Coordinator) recordsToPurge(s *Session, ns dsv.Namespace, ops []dsv.Op) (rotated []rotatedSecret, _ error) {
 	for _, op := range ops {
-		if op.Kind != dsv.OpPurge || op.MovedTo != "" || op.SyncMark != "" {
+		if !isPlainPurge(op) {
 			continue
 		}
 		secret := dsv.Path{NS: ns, Key: op.Key}
@@ -94,4 +98,23 @@ func (c *Coordinator) purgeRecords(ctx context.Context, s *Session, rotated []ro
 	}
 	return dsv.E(dsv.KindConflict, dsv.CodeExists, fmt.Sprintf(
 		"the purge took effect, but the passwords may be left in %v: purge that too. The cause: %s", left, dsv.AsError(cause).Detail))
+}
+
+// purgesRecordAgain reports whether op purges a record in its default place that is purged already, as is its secret.
+// That succeeds, because scripts for release 0.4 purge a record in a step of its own, after its secret.
+func (c *Coordinator) purgesRecordAgain(s *Session, ns dsv.Namespace, op dsv.Op) bool {
+	record := dsv.Path{NS: ns, Key: op.Key}
+	secret, isRecord := attachment.SecretOf(record, attachment.Under(attachment.DefaultRoot).Labels)
+	if !isPlainPurge(op) || !isRecord || !s.Can(OnSecret(auth.Destroy, secret)) {
+		return false
+	}
+	isPurged := func(path dsv.Path) bool {
+		var absence meta.Absence
+		err := c.rep.View(func(tx store.Txn) (err error) {
+			absence, err = meta.NewTracker(c.rep.Partitions()).Absence(tx, path)
+			return err
+		})
+		return err == nil && absence.Gone == dsv.GonePurged
+	}
+	return isPurged(record) && isPurged(secret)
 }

@@ -33,6 +33,11 @@ func (c *Coordinator) Write(ctx context.Context, s *Session, ns dsv.Namespace, o
 		options.MovedTo = to
 	}
 	out, _, err := c.runWithRecords(ctx, s, req, []dsv.Op{op}, request.ComparisonOf(op, m))
+	if err != nil && dsv.KindOf(err) == dsv.KindNotFound && c.purgesRecordAgain(s, ns, op) {
+		p := c.rep.PartitionOf(ns)
+		applied := dsv.Position{Partition: p, Offset: c.rep.Applied(p)}
+		return dsv.Written{Namespace: ns.String(), Key: op.Key.String(), Unchanged: true, Position: applied}, nil
+	}
 	if err != nil || len(out) == 0 {
 		return dsv.Written{}, request.WithOp(err, string(op.Kind), dsv.Path{NS: ns, Key: op.Key}.String())
 	}
