@@ -146,7 +146,7 @@ done
 as_the_page_says "give Kubernetes the folders"
 chart --set insecureOneMachine=true
 sealed() { inside curl -skm 3 "https://prod-$1.dsv.svc:8400/readyz" | grep "seal failed.*$2"; }
-for n in n1 n3 n4; do within 180 sealed $n people; done
+for n in n1 n3 n4; do within 180 sealed $n custodians; done
 for n in n5 n6; do within 180 sealed $n log; done
 for person in 1 2; do dsvctl unseal lost/people/person-$person.key --cluster prod/people/cluster.yaml || true; done
 within 120 dsvctl log rebuild --dir prod --with lost/operator-1.key
@@ -156,7 +156,7 @@ ready
 step "the power is cut, and people open the nodes from outside"
 power_off
 power_on
-for n in n1 n3 n4 n5 n6; do within 180 sealed $n people; done
+for n in n1 n3 n4 n5 n6; do within 180 sealed $n custodians; done
 echo "nameserver 127.0.0.1" >resolv.conf # which answers nothing
 as_the_page_says "reach the nodes from outside" >forward.log 2>&1
 within 30 eval '[ "$(grep -c Forwarding forward.log)" = 5 ]'
