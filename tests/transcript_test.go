@@ -73,12 +73,12 @@ func (c typedCommand) check(output, code string) error {
 var varying = regexp.MustCompile(`\d{4}-\d\d-\d\d([T ]\d\d:\d\d(:[\d.]*\d)?(Z|[+-]\d\d:\d\d)?)?|\b\d\d:\d\d:\d\d\b|` +
 	`\b[0-9a-f]{12,}\b|127\.0\.0\.1:\d+|\b(\d+(\.\d+)?(ms|µs|[dhms]))+\b`)
 
-// slowNodes matches the note about nodes that are late to apply a change of access, as on a busy machine.
-var slowNodes = regexp.MustCompile(`.*these nodes have not applied it.*`)
+// slowNotes matches what only a busy machine prints: that nodes are late to apply a change of access, and progress.
+var slowNotes = regexp.MustCompile(`(?m).*these nodes have not applied it.*|^[a-z]+ \d+ of \d+$`)
 
 // steadyLines returns the lines of a text without empty ones, the widths of columns, and the varying parts.
 func steadyLines(text string) string {
-	text = slowNodes.ReplaceAllString(text, "")
+	text = slowNotes.ReplaceAllString(text, "")
 	var steady strings.Builder
 	for line := range strings.Lines(varying.ReplaceAllString(text, "~")) {
 		if words := strings.Fields(line); len(words) > 0 {
@@ -148,6 +148,7 @@ func TestTranscriptIsCompared(t *testing.T) {
 		{"x\na ... d\n...\nz", "a b c d\ne\nf\nz", "0", true},
 		{"x\ndsvctl: no", "dsvctl: no\n", "3", true},
 		{"x\na", "these nodes have not applied it: [n5]\na\n", "0", true},
+		{"x\na", "stored 1 of 2\na\n", "0", true},
 		{"x\nversion 1", "version 2\n", "0", false},
 		{"x\na ...", "a b\nc\n", "0", false},
 		{"x\na\nb", "a\n", "0", false},
