@@ -46,7 +46,7 @@ func typeReadme(t *testing.T, bin, readme string) {
 	}
 
 	got := sh.run("sh", "-ec", script)
-	for _, want := range []string{"API_KEY=secret(API_KEY)\n", "hunter2 sk_test_1\n"} {
+	for _, want := range []string{"API_KEY=secret(API_KEY)\n", "\nhunter2 sk_test_1"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("the commands of the README did not print %q:\n%s", want, got)
 		}
