@@ -101,6 +101,10 @@ func checkAfterKill(t *testing.T, s *Store, acked map[string]bool) {
 		n, err := tx.Count(fmt.Appendf(nil, "n:%d:", g))
 		must(t, err)
 		last, err := tx.Get(fmt.Append(nil, "last:", g))
+		if n == 0 { // On a busy machine, the end can come before this writer's first commit.
+			wantErr(t, err, store.ErrNotFound)
+			continue
+		}
 		must(t, err)
 		same(t, "transactions", int(binary.BigEndian.Uint64(last)), n-1)
 	}

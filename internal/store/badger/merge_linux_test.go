@@ -59,7 +59,9 @@ func mergeUnder(t *testing.T, fault func(dir string) (end func())) {
 		dir, log := fiveTables(t), new(told)
 		s := openTest(t, dir, Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
 		merged := func() bool { return s.db.Levels()[0].NumTables == 0 }
+		stopMerges(s.db) // On a busy machine, the merge would be over before a slow fault has begun.
 		end := fault(dir)
+		startMerges(s.db)
 		for !log.seen.Load() && !merged() {
 			time.Sleep(10 * time.Millisecond)
 		}
