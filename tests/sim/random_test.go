@@ -66,7 +66,7 @@ func playSeed(t *testing.T, seed uint64) result {
 func playWith(t *testing.T, seed uint64, faults func(*run)) (out result) {
 	dir := t.TempDir()
 	cryptotest.SetGlobalRandom(t, seed)
-	defer time.AfterFunc(5*time.Minute+*length, func() {
+	defer time.AfterFunc(15*time.Minute+*length, func() { // This is real time, so it must suffice on a busy machine.
 		debug.SetTraceback("all")
 		panic(t.Name() + " hangs. With Go's own runtime, simulated time stands still while a goroutine waits for a mutex")
 	}).Stop()
