@@ -94,7 +94,7 @@ demo: ## the main job: nine processes, secrets in and out, nodes killed and heal
 
 .PHONY: test-compat
 test-compat: ## programs and data of earlier releases still work (needs the git history)
-	DSV_TEST_COMPAT=1 $(GOTEST) -count=1 -timeout 30m ./tests/compat ./tests/upgrade
+	DSV_TEST_COMPAT=1 $(GOTEST) -count=1 $(TESTFLAGS) ./tests/compat ./tests/upgrade
 
 .PHONY: test-survival
 test-survival: ## every kind of state outlasts every event, on real processes (needs the git history); LONG=1 for the long form
