@@ -25,6 +25,7 @@ func testRandomOptions(t *testing.T, level uint32) {
 		a := newAuthorAt(seed, level)
 		a.options = true
 		a.write(long.Choose(300, 2000))
+		a.attachAndDetach()
 		for what, n := range agree(t, a.log).Seen {
 			seen[what] += n
 		}
@@ -34,7 +35,16 @@ func testRandomOptions(t *testing.T, level uint32) {
 		dsv.CodeExpired, dsv.CodeCASRequired, dsv.CodeRevisionMismatch, dsv.CodeTooManyLabels, dsv.CodeImporting, dsv.CodeDenied,
 	})...)
 	if level >= meta.AttachedLevel {
-		mustHaveSeen(t, seen, long.Choose(nil, []any{dsv.CodeLocked})...)
+		mustHaveSeen(t, seen, dsv.CodeLocked)
+	}
+}
+
+// attachAndDetach sets and removes the label of a rotation record. Random requests hardly ever do both to one secret.
+func (a *author) attachAndDetach() {
+	for range 10 {
+		change := &metapb.MetadataChange{Labels: []*metapb.Label{{Name: attachedUnder, Value: pick(a, "a", "")}}}
+		op := &metapb.Op{Key: "RECORD", Kind: setMetadata, Options: &metapb.OpOptions{Metadata: change}}
+		a.commit(&metapb.Prepare{Namespace: "a/b", RequestedAtUs: a.now, Caller: "alice", Ops: []*metapb.Op{op}})
 	}
 }
 
