@@ -108,8 +108,12 @@ var edits = []overlay.Edit{
 		sim.turn.set(gp)
 		`),
 	after("runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {\n", "if simWaits(gp) { return }\n"),
-	after("runtime/proc.go", "since waitunlockf can change it.\n\tbubble := gp.bubble\n",
-		"passes := bubble != nil && gp.waitreason != waitReasonSemacquire\nif passes { sim.turn = 0 }\n"), // the collector waits for such semaphores
+	// A goroutine keeps its turn at a semaphore, for which the collector may wait, and at a weak pointer, since the
+	// collector ends that wait without runqput.
+	after("runtime/proc.go", "since waitunlockf can change it.\n\tbubble := gp.bubble\n", `
+		passes := bubble != nil && gp.waitreason != waitReasonSemacquire && gp.waitreason != waitReasonGCWeakToStrongWait
+		if passes { sim.turn = 0 }
+		`),
 	before("runtime/proc.go", "\t\t\texecute(gp, true) // Schedule it back, never returns.\n", "if passes { sim.turn.set(gp) }\n"),
 	edit("runtime/proc.go", "\t\tbubble.decActive()\n\t}\n\n\tschedule()\n", "\t\tbubble.decActive()\n\t}\nif passes { simNext() }\nschedule()\n"),
 	edit("runtime/proc.go", "\tgdestroy(gp)\n\tschedule()\n", "passes := gp.bubble != nil\ngdestroy(gp)\nif passes { simNext() }\nschedule()\n"),
@@ -117,7 +121,7 @@ var edits = []overlay.Edit{
 		if gp.bubble != nil {
 			casgstatus(gp, _Grunning, _Grunnable)
 			dropg()
-			sim.turn = 0
+			sim.turn, sim.taken = 0, true // Nothing else would queue it.
 			simWaits(gp)
 			simNext()
 			schedule()
