@@ -53,6 +53,12 @@ func testPurgesTakeRecordsAlong(t *testing.T, u user) {
 			t.Errorf("the purge of %s: got %v, want the code %q", p, err, step.want)
 		}
 	}
+	old, err := dsv.ParsePath("rotation/rot/old", "db")
+	check(t, err)
+	again, err := u.native.Batch(t.Context(), old.NS, []dsv.Op{{Kind: dsv.OpPurge, Key: old.Key}}, nil)
+	if err != nil || !again.Written[0].Unchanged {
+		t.Errorf("the purge of %s in a batch: got %+v and %v", old, again, err)
+	}
 
 	// A label alone must not make a purge take another secret along.
 	u.want(t, `PUT rot/other/metadata/db {"custom_metadata":{"`+attachment.RecordLabel+`":"kept"}}`, 204, "")

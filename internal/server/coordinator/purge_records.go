@@ -7,8 +7,10 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/attachment"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/server/txn"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -24,7 +26,16 @@ func (c *Coordinator) runWithRecords(
 	if err != nil {
 		return nil, dsv.Position{}, err
 	}
-	written, position, err := c.run(ctx, s, req, compare)
+	written, position, err := c.transact(ctx, s, req, compare)
+	if err != nil && dsv.KindOf(err) == dsv.KindNotFound && c.purgesRecordsAgain(s, req.NS, ops) {
+		p := c.rep.PartitionOf(req.NS)
+		position = dsv.Position{Partition: p, Offset: c.rep.Applied(p)}
+		written = lists.Map(ops, func(op dsv.Op) dsv.Written {
+			return dsv.Written{Namespace: req.NS.String(), Key: op.Key.String(), Unchanged: true, Position: position}
+		})
+		err = nil
+	}
+	s.recordWrites(req, written, err)
 	if err == nil {
 		err = c.purgeRecords(ctx, s, rotated, Meta{RequestID: req.RequestID})
 	}
@@ -100,21 +111,26 @@ func (c *Coordinator) purgeRecords(ctx context.Context, s *Session, rotated []ro
 		"the purge took effect, but the passwords may be left in %v: purge that too. The cause: %s", left, dsv.AsError(cause).Detail))
 }
 
-// purgesRecordAgain reports whether op purges a record in its default place that is purged already, as is its secret.
-// That succeeds, because scripts for release 0.4 purge a record in a step of its own, after its secret.
-func (c *Coordinator) purgesRecordAgain(s *Session, ns dsv.Namespace, op dsv.Op) bool {
-	record := dsv.Path{NS: ns, Key: op.Key}
-	secret, isRecord := attachment.SecretOf(record, attachment.Under(attachment.DefaultRoot).Labels)
-	if !isPlainPurge(op) || !isRecord || !s.Can(OnSecret(auth.Destroy, secret)) {
-		return false
+// purgesRecordsAgain reports whether each operation purges a record in its default place that is purged already, as is its
+// secret. That succeeds, because scripts for release 0.4 purge records in a step of their own, after their secrets.
+func (c *Coordinator) purgesRecordsAgain(s *Session, ns dsv.Namespace, ops []dsv.Op) bool {
+	var paths []dsv.Path
+	for _, op := range ops {
+		record := dsv.Path{NS: ns, Key: op.Key}
+		secret, isRecord := attachment.SecretOf(record, attachment.Under(attachment.DefaultRoot).Labels)
+		if !isPlainPurge(op) || !isRecord || !s.Can(OnSecret(auth.Destroy, secret)) {
+			return false
+		}
+		paths = append(paths, record, secret)
 	}
-	isPurged := func(path dsv.Path) bool {
-		var absence meta.Absence
-		err := c.rep.View(func(tx store.Txn) (err error) {
-			absence, err = meta.NewTracker(c.rep.Partitions()).Absence(tx, path)
-			return err
-		})
-		return err == nil && absence.Gone == dsv.GonePurged
-	}
-	return isPurged(record) && isPurged(secret)
+	arePurged, err := replica.Read(c.rep, func(tx store.Txn) (bool, error) {
+		for _, path := range paths {
+			absence, err := meta.NewTracker(c.rep.Partitions()).Absence(tx, path)
+			if err != nil || absence.Gone != dsv.GonePurged {
+				return false, err
+			}
+		}
+		return true, nil
+	})
+	return err == nil && arePurged
 }

@@ -33,11 +33,6 @@ func (c *Coordinator) Write(ctx context.Context, s *Session, ns dsv.Namespace, o
 		options.MovedTo = to
 	}
 	out, _, err := c.runWithRecords(ctx, s, req, []dsv.Op{op}, request.ComparisonOf(op, m))
-	if err != nil && dsv.KindOf(err) == dsv.KindNotFound && c.purgesRecordAgain(s, ns, op) {
-		p := c.rep.PartitionOf(ns)
-		applied := dsv.Position{Partition: p, Offset: c.rep.Applied(p)}
-		return dsv.Written{Namespace: ns.String(), Key: op.Key.String(), Unchanged: true, Position: applied}, nil
-	}
 	if err != nil || len(out) == 0 {
 		return dsv.Written{}, request.WithOp(err, string(op.Kind), dsv.Path{NS: ns, Key: op.Key}.String())
 	}
@@ -70,18 +65,24 @@ func (c *Coordinator) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta
 	return &txn.Request{Write: request.NewWrite(s.author(), ns, ops, m), Proof: s.proof(0), Sent: new(sync.WaitGroup)}
 }
 
-// run runs a transaction, unless its idempotency key is answered already. With compare, an update to the
+// run is transact with its records in the audit log.
+func (c *Coordinator) run(
+	ctx context.Context, s *Session, req *txn.Request, compare request.Comparison,
+) ([]dsv.Written, dsv.Position, error) {
+	written, position, err := c.transact(ctx, s, req, compare)
+	s.recordWrites(req, written, err)
+	return written, position, err
+}
+
+// transact runs a transaction, unless its idempotency key is answered already. With compare, an update to the
 // value that the secret has writes nothing, except for the answer that an idempotency key keeps.
 //
 // A request with preconditions never gets the answer of an earlier try, because it may have read older
 // versions than that try did. It gets request.ErrReused, and its caller reads again.
-func (c *Coordinator) run(
+func (c *Coordinator) transact(
 	ctx context.Context, s *Session, req *txn.Request, compare request.Comparison,
-) (written []dsv.Written, _ dsv.Position, err error) {
-	defer func() {
-		err = whereabouts{c.rep, s}.explainRejection(&req.Write, err)
-		s.recordWrites(req, written, err)
-	}()
+) (_ []dsv.Written, _ dsv.Position, err error) {
+	defer func() { err = whereabouts{c.rep, s}.explainRejection(&req.Write, err) }()
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
 	first, known, err := c.cfg.Runner.Answered(&req.Write)
