@@ -22,6 +22,7 @@ func (m *machine) change(t *transaction, states []*opState, out *metapb.TxRow) e
 		if t.config.Level >= AuthorsLevel && len(t.Msg.GetCaller()) <= maxAuthor {
 			s.author = t.Msg.GetCaller()
 		}
+		s.byImport = t.config.Level >= GoneLevel && hasSyncMark(s.op)
 		before := datesOf(row)
 		if err := m.setMetadata(s); err != nil {
 			return err
@@ -220,7 +221,7 @@ func (m *machine) destroy(s *opState, res *metapb.OpResult) error {
 	row := s.secret.row
 	var by *metapb.Destruction
 	if s.author != "" {
-		by = &metapb.Destruction{By: s.author, AtUs: m.boundary(s), After: row.GetDestroyedTo()}
+		by = &metapb.Destruction{By: s.author, AtUs: m.boundary(s), After: row.GetDestroyedTo(), ByImport: s.byImport}
 	}
 	res.Version = s.highest
 	if len(s.op.GetVersions()) == 0 {

@@ -29,11 +29,12 @@ func (t Tracker) Absence(tx store.Txn, path dsv.Path) (Absence, error) {
 		return Absence{}, nil
 	}
 	last, _, err := versionOf(s, tx, t.partitionOf(path), path, s.GetLastVersion())
-	destroyedAt := cmp.Or(last.Destruction, last.ofAll).GetAtUs()
+	destruction := cmp.Or(last.Destruction, last.ofAll)
+	destroyedAt := destruction.GetAtUs()
 	// An import repeats a destroy at its own time, and marks the version as deleted if a delete came first at the source.
-	// A later label removes the sync mark. The rows then leave it open who has destroyed, and the safe answer is an import.
+	// Below GoneLevel only the sync mark told of that, and a later label removes it. The safe answer then is an import.
 	mayHaveHadMark := s.GetSyncMark() != "" || last.Imported != nil && s.GetLastSetUs() > destroyedAt
-	byLaterImport := mayHaveHadMark && destroyedAt > last.Imported.GetAtUs()
+	byLaterImport := destruction.GetByImport() || mayHaveHadMark && destroyedAt > last.Imported.GetAtUs()
 	// An imported version that has expired ends at its expiry, and that is no delete either.
 	endedByDelete := destroyedAt > s.GetBoundaryUs() && !byLaterImport && s.GetBoundaryUs() != last.Expires
 	deletedBefore := last.Deleted != nil || endedByDelete

@@ -10,6 +10,7 @@ type opState struct {
 	op        *metapb.Op
 	path      dsv.Path
 	author    string // the caller, if the level in force keeps that
+	byImport  bool   // it has a sync mark, and the level in force keeps that with a destroy
 	secret    secretState
 	inherited *metapb.Limits  // of its namespace
 	named     []*versionState // the versions that it names, without those that are destroyed already

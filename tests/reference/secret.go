@@ -190,7 +190,7 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 	}
 	var destruction *metapb.Destruction
 	if by != "" {
-		destruction = &metapb.Destruction{By: by, AtUs: now, After: s.destroyedTo}
+		destruction = &metapb.Destruction{By: by, AtUs: now, After: s.destroyedTo, ByImport: syncs(op) && m.config.Level >= 7}
 	}
 	added := &version{VersionRow: &metapb.VersionRow{
 		ShareSet: slices.Concat(p.Txid, two(i)), RequestedAtUs: p.RequestedAtUs, Author: p.Caller, PaddedSize: op.PaddedSize,

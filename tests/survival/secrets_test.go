@@ -254,6 +254,30 @@ var secretLines = []line{
 		shows: []string{value("two"), "ada", `"sync_mark":"third"`},
 	},
 	{
+		name:  "destroys that a copy has repeated",
+		level: meta.GoneLevel,
+		write: func(c *cell) {
+			p := c.path("K")
+			past := dsv.ImportedVersion{Version: 1, Intervals: []dsv.Interval{{From: dsv.TimeOf(1), To: dsv.TimeOf(2)}}}
+			last := dsv.ImportedVersion{Version: 2, Intervals: []dsv.Interval{{From: dsv.TimeOf(2), To: dsv.TimeOf(3)}}, Last: true}
+			for _, op := range []dsv.Op{
+				{Kind: dsv.OpImport, Key: p.Key, Value: secret("one"), Import: &past, SyncMark: "mark"},
+				{Kind: dsv.OpImport, Key: p.Key, Value: secret("two"), Import: &last, SyncMark: "mark"},
+				{Kind: dsv.OpDestroy, Key: p.Key, Versions: []uint64{2}, SyncMark: "mark"},
+				{Kind: dsv.OpDestroy, Key: p.Key, Versions: []uint64{1}},
+			} {
+				c.ok(c.api().Batch(c.ctx, p.NS, []dsv.Op{op}, nil))
+			}
+		},
+		read: func(r *reader) {
+			r.secrets(2, "K")
+			if _, err := r.api().Get(r.ctx, r.path("K"), nil); dsv.CodeOf(err) == dsv.CodeNotFound {
+				r.note("K is gone", dsv.AsError(err).Gone, nil)
+			}
+		},
+		shows: []string{`K is gone: "destroyed"`},
+	},
+	{
 		name:  "imported marks of a theft",
 		level: meta.ExposureLevel,
 		write: func(c *cell) {

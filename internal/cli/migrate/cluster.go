@@ -95,12 +95,21 @@ func (c Cluster) History(ctx context.Context, name string) (History, error) {
 	}
 	last := &h.Versions[len(h.Versions)-1]
 	importedAt := stored.Versions[len(h.Versions)-1].ImportedAt
-	mayHaveHadMark := metadata.SyncMark != "" || !importedAt.IsZero() && metadata.Updated.After(last.DestroyedAt.Time)
-	destroyedByImport := mayHaveHadMark && last.DestroyedAt.After(importedAt.Time)
-	if destroyedByImport && last.DeletedAt.IsZero() { // The later time would pass for a destroy after a delete.
-		last.DestroyedAt = last.Intervals[len(last.Intervals)-1].To
+	if !importedAt.IsZero() && last.DestroyedAt.After(importedAt.Time) && last.DeletedAt.IsZero() {
+		return h, c.backdateRepeatedDestroy(ctx, p, metadata, last)
 	}
 	return h, c.reopenIfExpired(ctx, p, last)
+}
+
+// backdateRepeatedDestroy gives a destroy that an import has repeated its time at the source, because the later time
+// would pass for a destroy after a delete. Below level 7, only the sync mark tells of it, and a later label removes that.
+func (c Cluster) backdateRepeatedDestroy(ctx context.Context, p dsv.Path, metadata dsv.Metadata, last *Version) error {
+	_, err := c.Client.Head(ctx, p, nil)
+	mayHaveHadMark := metadata.SyncMark != "" || metadata.Updated.After(last.DestroyedAt.Time)
+	if mayHaveHadMark || err != nil && dsv.AsError(err).Gone == dsv.GoneDestroyed {
+		last.DestroyedAt = last.Intervals[len(last.Intervals)-1].To
+	}
+	return unlessNotFound(err)
 }
 
 // Vacated returns words such as "was purged" for a name that a secret has left, and "" for any other.

@@ -204,6 +204,26 @@ func (t syncs) destroyedValues() {
 	}
 }
 
+// destroysByHand checks that a copy still tells of the destroy of its value after a change of an older version.
+func (t syncs) destroysByHand() {
+	ctx := t.Context()
+	from, to := t.copied()
+	t.must(nil, t.put(from, "last", nil))
+	t.follows("put", from, to, Sync{})
+	last, err := t.c.Head(ctx, from, nil)
+	t.must(nil, err)
+	t.must(t.c.Destroy(ctx, from, []uint64{last.Version}, nil))
+	t.follows("destroy", from, to, Sync{Prune: true})
+	t.must(t.c.Destroy(ctx, to, []uint64{1}, nil))
+	moved, _ := Under(to.NS.String()+"-moved", "K")
+	got := []dsv.Gone{dsv.AsError(errOf(t.c.Get(ctx, to, nil))).Gone}
+	t.must(nil, t.mover().move(ctx, to, moved))
+	got = append(got, dsv.AsError(errOf(t.c.Get(ctx, moved, nil))).Gone)
+	if !slices.Equal(got, []dsv.Gone{dsv.GoneDestroyed, dsv.GoneDestroyed}) {
+		t.Errorf("the copy and the moved copy are %q, want both destroyed", got)
+	}
+}
+
 func (t syncs) rotationRecords() {
 	ctx := t.Context()
 	from, to := t.secret()

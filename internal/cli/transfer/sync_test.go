@@ -41,6 +41,7 @@ func TestSyncs(t *testing.T) {
 		"locked copies":    syncs.lockedCopies,
 		"exposed versions": syncs.exposedVersions,
 		"destroyed values": syncs.destroyedValues,
+		"destroys by hand": syncs.destroysByHand,
 		"rotation records": syncs.rotationRecords,
 		"late deletes":     syncs.lateDeletes,
 	} {

@@ -3777,7 +3777,8 @@ type Destruction struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	By            string                 `protobuf:"bytes,1,opt,name=by,proto3" json:"by,omitempty"`
 	AtUs          int64                  `protobuf:"varint,2,opt,name=at_us,json=atUs,proto3" json:"at_us,omitempty"`
-	After         uint64                 `protobuf:"varint,3,opt,name=after,proto3" json:"after,omitempty"` // of all versions: those up to this one were destroyed before
+	After         uint64                 `protobuf:"varint,3,opt,name=after,proto3" json:"after,omitempty"`                       // of all versions: those up to this one were destroyed before
+	ByImport      bool                   `protobuf:"varint,4,opt,name=by_import,json=byImport,proto3" json:"by_import,omitempty"` // from level 7 on: the operation had a sync mark, so it has repeated an earlier destroy at the source
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3831,6 +3832,13 @@ func (x *Destruction) GetAfter() uint64 {
 		return x.After
 	}
 	return 0
+}
+
+func (x *Destruction) GetByImport() bool {
+	if x != nil {
+		return x.ByImport
+	}
+	return false
 }
 
 type SecretRow struct {
@@ -4634,11 +4642,12 @@ const file_meta_proto_rawDesc = "" +
 	"\x05to_us\x18\x02 \x01(\x03R\x04toUs\x12!\n" +
 	"\fundeleted_by\x18\x03 \x01(\tR\vundeletedBy\x12\x1d\n" +
 	"\n" +
-	"deleted_by\x18\x04 \x01(\tR\tdeletedBy\"H\n" +
+	"deleted_by\x18\x04 \x01(\tR\tdeletedBy\"e\n" +
 	"\vDestruction\x12\x0e\n" +
 	"\x02by\x18\x01 \x01(\tR\x02by\x12\x13\n" +
 	"\x05at_us\x18\x02 \x01(\x03R\x04atUs\x12\x14\n" +
-	"\x05after\x18\x03 \x01(\x04R\x05after\"\xa2\x04\n" +
+	"\x05after\x18\x03 \x01(\x04R\x05after\x12\x1b\n" +
+	"\tby_import\x18\x04 \x01(\bR\bbyImport\"\xa2\x04\n" +
 	"\tSecretRow\x12!\n" +
 	"\flast_version\x18\x01 \x01(\x04R\vlastVersion\x12\x12\n" +
 	"\x04live\x18\x02 \x01(\bR\x04live\x12\x1f\n" +
