@@ -28,8 +28,8 @@ const (
 	kindEndorse = 7
 )
 
-// record keeps all requests that reach a node, by kind.
-func record(n *core.Node) map[byte][][]byte {
+// record keeps all requests that reach a node. Its result returns those that have come so far, by kind.
+func record(n *core.Node) func() map[byte][][]byte {
 	var mu sync.Mutex
 	seen := map[byte][][]byte{}
 	n.Sees.Set(func(kind byte, request []byte) {
@@ -37,7 +37,11 @@ func record(n *core.Node) map[byte][][]byte {
 		defer mu.Unlock()
 		seen[kind] = append(seen[kind], bytes.Clone(request))
 	})
-	return seen
+	return func() map[byte][][]byte {
+		mu.Lock()
+		defer mu.Unlock()
+		return maps.Clone(seen)
+	}
 }
 
 func TestAMemberCannotUseWhatItSees(t *testing.T) {
@@ -47,12 +51,13 @@ func TestAMemberCannotUseWhatItSees(t *testing.T) {
 				w.issuer.SetKeys(issuer.NewKey(algorithm))
 			}
 			member, other := w.Nodes[1], w.Nodes[2]
-			seen := record(member)
+			seenSoFar := record(member)
 			text := w.issuer.Sign(job)
 			l, err := w.tryAs(0, "", "", text)
 			w.Must(err)
 			w.Must(w.askHolder(1, w.signer(l.Token)))
 			synctest.Wait()
+			seen := seenSoFar()
 
 			_, signature, _ := jwt.Parse([]byte(text))
 			passSecret := crypt.Must(base64.RawURLEncoding.DecodeString(string(l.Token.Reveal()[len("dsv.p."):])))[:32]

@@ -39,8 +39,8 @@ type Node struct {
 	Host string
 
 	Store   store.Store // survives Stop and Crash, unless it is lost
-	unclean bool
-	checked func() // tells the store on disk
+	unclean atomic.Bool // the replica's scrubber clears it
+	checked func()      // tells the store on disk
 
 	Log    *commitlog.Log
 	Pool   *peer.Pool
@@ -69,7 +69,7 @@ type Node struct {
 func (n *Node) Config() replica.Config {
 	c := n.c
 	return replica.Config{Node: n.ID, ClusterID: c.conf.ClusterID, Quorum: c.opt.Quorum, Partitions: c.opt.Partitions,
-		RowKey: dsv.SecretOf(rowKey(n.ID)), MemberKey: dsv.SecretOf(c.memberKey(n.ID).Seed()), Clean: !n.unclean, Checked: n.wasChecked, Incarnation: dsv.NewIncarnation(), StagedBytes: c.opt.StagedBytes, KeepLog: c.opt.KeepLog, Logger: c.log, Room: n.hasRoom}
+		RowKey: dsv.SecretOf(rowKey(n.ID)), MemberKey: dsv.SecretOf(c.memberKey(n.ID).Seed()), Clean: !n.unclean.Load(), Checked: n.wasChecked, Incarnation: dsv.NewIncarnation(), StagedBytes: c.opt.StagedBytes, KeepLog: c.opt.KeepLog, Logger: c.log, Room: n.hasRoom}
 }
 
 // rowKey is each node's own.
@@ -191,18 +191,20 @@ func (n *Node) describe(info *wire.Info) {
 }
 
 func (n *Node) openStore() {
-	n.unclean, n.checked = false, func() {}
+	n.unclean.Store(false)
+	n.checked = func() {}
 	if !n.c.opt.Disk {
 		n.Store = badger.OpenMemory()
 		return
 	}
 	b, err := badger.Open(badger.Options{Dir: n.c.storeDir(n), EncryptionKey: dsv.SecretOf(rowKey(n.ID))})
 	n.c.Must(err)
-	n.Store, n.unclean, n.checked = b, !b.Whole(), b.Checked
+	n.Store, n.checked = b, b.Checked
+	n.unclean.Store(!b.Whole())
 }
 
 func (n *Node) wasChecked() {
-	n.unclean = false
+	n.unclean.Store(false)
 	n.checked()
 }
 
@@ -254,7 +256,7 @@ func (n *Node) Crash() {
 	n.c.Net.Crash(n.Host)
 	n.Pool.Close()
 	n.closeAbove()
-	n.unclean = true
+	n.unclean.Store(true)
 	if n.c.opt.Disk {
 		n.dropStore()
 		n.c.Must(os.Remove(filepath.Join(n.c.storeDir(n), "CLEAN")))
