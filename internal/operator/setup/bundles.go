@@ -154,7 +154,7 @@ func readFolder(dir string, onlyCertificates bool) (bundle.Folder, error) {
 
 // hold returns why no node may start yet, or "".
 func (r *Runner) hold() string {
-	if exists(r.lay.restored()) && !exists(r.lay.known()) {
+	if r.restoring() {
 		return "a restore is under way. Fetch the node's backup, and then run systemctl enable --now dsvnode"
 	}
 	if p, _ := r.progress(); p != complete {

@@ -38,12 +38,13 @@ const (
 // Stage reads the stage from the directory.
 func (k OwnKafka) Stage() (Stage, error) {
 	p, err := k.r.progress()
-	restored := exists(k.r.lay.restored())
 	switch {
-	case err != nil, p == complete, restored && exists(k.r.lay.known()):
+	case err != nil:
 		return InService, err
-	case restored:
+	case k.r.restoring(): // A restore also marks the log as complete, so that nobody writes first records.
 		return Restoring, nil
+	case p == complete:
+		return InService, nil
 	case p == configured:
 		return PartialLog, nil
 	}

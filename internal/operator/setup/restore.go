@@ -150,6 +150,9 @@ func (r *Runner) tellRestore() error {
 	return errors.Join(peopleErr, notesErr, progressErr, r.writeRestoredNodes())
 }
 
+// restoring reports whether dsvctl restore has made the directory, and its log is not rebuilt yet.
+func (r *Runner) restoring() bool { return exists(r.lay.restored()) && !exists(r.lay.known()) }
+
 // restoredNodes is PeopleCluster with only the nodes that begin with a backup.
 func (l Layout) restoredNodes() string { return filepath.Join(l.Dir, "people", "restored.yaml") }
 
