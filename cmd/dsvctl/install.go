@@ -26,7 +26,8 @@ machines that run a node or a keeper.
 If the brokers of a new cluster have the package dsv-kafka, --dir without a HOST
 also formats and starts them, creates the log and the first tokens, and waits
 until the cluster is healthy. Each wait lasts up to --timeout, here 5m. Later it
-formats or restarts a broker only if asked: see docs/operate/brokers.md.
+repairs their ACLs and the settings of the topics, but formats or restarts a
+broker only if asked: see docs/operate/brokers.md.
 
 It is safe to repeat. If an installed file differs from the bundle's, it changes
 nothing until --replace says which files to take. See docs/install/bundles.md.

@@ -70,7 +70,12 @@ func (in *remoteInstall) run(ctx context.Context, named []string) error {
 	if !steps.Unasked { // A retry that names hosts would not set up the brokers.
 		d.retry = "dsvctl install --dir " + setup.ShellWord(in.dir)
 	}
-	return in.app.deliver(ctx, d, machines)
+	err = in.app.deliver(ctx, d, machines)
+	if len(named) > 0 || in.NoStart || ctx.Err() != nil {
+		return err
+	}
+	repairErr := steps.Repair(ctx) // Kafka may need it while a machine is off.
+	return cmp.Or(repairErr, err)
 }
 
 func (in *remoteInstall) delivery(r *setup.Runner, start bool) delivery {

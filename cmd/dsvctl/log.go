@@ -34,6 +34,7 @@ docs/runbooks/log-lost.md.`,
 	c.Flags().StringSliceVar(&how.Trust, "trust", nil, "nodes to believe where nodes disagree and no signature decides")
 	c.Flags().BoolVar(&how.Close, "close", false, "close the current log and continue with a new one; writes wait for some seconds")
 	c.Flags().StringSliceVar(&how.Keep, "keep-token", nil, "after dsvctl restore: ids of the old tokens that stay valid; all others are revoked permanently")
+	var kafkaToo bool
 	upgrade := a.asOperator(&cobra.Command{
 		Use:   "upgrade --dir DIR --with FILE",
 		Short: "Enable the record formats of this version, after a rolling upgrade",
@@ -42,15 +43,22 @@ understands. Run this command once all nodes run the new version. You cannot
 downgrade afterwards: older versions can no longer read the log.
 
 The command refuses while a node is too old or does not answer, and names that
-node.`,
+node.
+
+With --kafka, it also enables the formats of the brokers' version of Kafka. You
+then cannot go back to an older package dsv-kafka either.`,
 		Example: "  dsvctl log upgrade --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
 	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
 		if err := upgrading.ask(r.Dir, "after this, the cluster of %s cannot go back to an older release", r.Dir); err != nil {
 			return err
 		}
-		return r.UpgradeLog(ctx, key)
+		if err := r.UpgradeLog(ctx, key); err != nil || !kafkaToo {
+			return err
+		}
+		return r.OwnKafka(a.steps()).Upgrade(ctx)
 	})
+	upgrade.Flags().BoolVar(&kafkaToo, "kafka", false, "also raise the metadata.version of brokers that DSV has installed")
 	move := a.asOperator(&cobra.Command{
 		Use:   "move --brokers LIST --dir DIR --with FILE",
 		Short: "Move the log to another Kafka while the cluster runs",
@@ -74,6 +82,6 @@ could not check.`,
 	move.Flags().AddFlag(c.Flags().Lookup("newest")) // it may ask for these two, once the old log is closed
 	move.Flags().AddFlag(c.Flags().Lookup("trust"))
 	_ = move.MarkFlagRequired("brokers")
-	return group("log", "Rebuild, move or upgrade the log in Kafka",
-		rebuilding.register(a, c), moving.register(a, move), upgrading.register(a, upgrade))
+	return group("log", "Repair, move or upgrade the log in Kafka",
+		rebuilding.register(a, c), logElectCommand(a), logPruneCommand(a), moving.register(a, move), upgrading.register(a, upgrade))
 }

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,15 +15,16 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
-// Admin manages a Kafka that serves one cluster alone, and whose brokers are all KRaft voters. It needs a super user.
+// Admin does an operator's work on the Kafka of a cluster, which takes more rights than a node has.
 type Admin struct {
 	client *kgo.Client
+	cfg    Config
 }
 
 // NewAdmin uses the same fields of cfg as Init. The caller closes the Admin.
 func NewAdmin(cfg Config) (*Admin, error) {
 	client, err := newClient(cfg)
-	return &Admin{client: client}, err
+	return &Admin{client: client, cfg: cfg}, err
 }
 
 // Close ends the connections.
@@ -34,53 +36,45 @@ func (a *Admin) KafkaID(ctx context.Context) (string, error) {
 	return metadata.Cluster, err
 }
 
-// Allow gives a principal the rights of a node on the topics with a prefix, and reports whether it did. It changes
-// nothing if the principal has an ACL already, or if the brokers check none.
-func (a *Admin) Allow(ctx context.Context, principal, prefix string) (bool, error) {
-	filter := kadm.NewACLs().Topics().ResourcePatternType(kadm.ACLPatternAny).Allow(principal).AllowHosts().Operations(kadm.OpAny)
-	found, err := kadm.NewClient(a.client).DescribeACLs(ctx, filter)
+// RaiseMetadataVersion raises Kafka's metadata.version to the highest level that all running brokers support, and
+// returns the levels before and after. Older versions of Kafka then no longer start on the brokers' disks.
+func (a *Admin) RaiseMetadataVersion(ctx context.Context) (from, to int16, _ error) {
+	const feature = "metadata.version"
+	adm := kadm.NewClient(a.client)
+	brokers, err := adm.ApiVersions(ctx)
 	if err != nil {
-		return false, err
+		return 0, 0, err
 	}
-	for _, result := range found {
-		if len(result.Described) > 0 || errors.Is(result.Err, kerr.SecurityDisabled) {
-			return false, nil
+	var supported []int16
+	for _, broker := range brokers {
+		if broker.Err != nil {
+			return 0, 0, fmt.Errorf("broker %d: %w", broker.NodeID, broker.Err)
 		}
-		if result.Err != nil {
-			return false, result.Err
+		for _, f := range broker.Raw().FinalizedFeatures {
+			if f.Name == feature {
+				from = max(from, f.MaxVersionLevel)
+			}
 		}
-	}
-
-	// One request has all ACLs, so that an interruption leaves all or none.
-	request := kmsg.NewPtrCreateACLsRequest()
-	add := func(op kadm.ACLOperation, topics string) {
-		request.Creations = append(request.Creations, kmsg.CreateACLsRequestCreation{
-			ResourceType:        kmsg.ACLResourceTypeTopic,
-			ResourceName:        topics,
-			ResourcePatternType: kadm.ACLPatternPrefixed,
-			Principal:           principal,
-			Host:                "*",
-			Operation:           op,
-			PermissionType:      kmsg.ACLPermissionTypeAllow,
-		})
-	}
-	for _, right := range needed {
-		add(right.op, prefix)
-	}
-	add(kadm.OpDelete, prefix+"log")
-	response, err := request.RequestWith(ctx, a.client)
-	if err != nil {
-		return false, err
-	}
-	for _, result := range response.Results {
-		if err := kerr.ErrorForCode(result.ErrorCode); err != nil {
-			return false, err
+		for _, f := range broker.Raw().SupportedFeatures {
+			if f.Name == feature {
+				supported = append(supported, f.MaxVersion)
+			}
 		}
 	}
-	return true, nil
+	if len(supported) == 0 {
+		return 0, 0, errors.New("the brokers have no " + feature)
+	}
+	to = slices.Min(supported)
+	if to <= from {
+		return from, from, nil
+	}
+	const onlyUpwards = 1
+	results, err := adm.UpdateFeatures(ctx, false, kadm.FeatureUpdate{Feature: feature, MaxVersionLevel: to, UpgradeType: onlyUpwards})
+	return from, to, cmp.Or(err, results.Error())
 }
 
-// AwaitInSync waits until every broker runs, and has all records of its partitions and of Kafka's metadata.
+// AwaitInSync waits until every broker runs, and has all records of its partitions and of Kafka's metadata. It is for
+// a Kafka that serves one cluster alone, and whose brokers are all KRaft voters.
 //
 // With absent brokers, it waits until these are off and nothing depends on their disks: a majority of all voters
 // commits metadata without them, and the other replicas of each partition are in sync. That stays true while they are
@@ -169,8 +163,8 @@ func (v replicationView) checkBrokers(absent []int32) error {
 	}
 	for _, p := range v.partitions {
 		if p.Leader < 0 {
-			return fmt.Errorf("no running broker has all records of %s, partition %d (if the disk that had them is lost, "+
-				"rebuild the log on a new Kafka)", p.Topic, p.Partition)
+			return fmt.Errorf("%s, partition %d, has no leader (if the broker that Kafka waits for cannot come back, "+
+				"run dsvctl log elect)", p.Topic, p.Partition)
 		}
 		for _, id := range p.Replicas {
 			inSync := slices.Contains(p.ISR, id)

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,8 +12,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 func TestBrokerMayComeBackEmpty(t *testing.T) {
@@ -27,7 +30,7 @@ func TestBrokerMayComeBackEmpty(t *testing.T) {
 		"it is controller":     {func(v *replicationView) { v.controller = 3 }, []int32{3}, "broker 3 still runs"},
 		"another is off":       {func(v *replicationView) { v.live = []int32{1} }, []int32{3}, "broker 2 does not run"},
 		"it counts as a copy":  {func(v *replicationView) { v.partitions[0].ISR = []int32{1, 2, 3} }, []int32{3}, "relies on broker 3"},
-		"it was the last copy": {func(v *replicationView) { v.partitions[0].Leader = -1 }, []int32{3}, "no running broker"},
+		"it was the last copy": {func(v *replicationView) { v.partitions[0].Leader = -1 }, []int32{3}, "has no leader"},
 		"a replica lags":       {func(v *replicationView) { v.partitions[0].ISR = []int32{1} }, []int32{3}, "broker 2 lacks records"},
 		"a voter lags":         {func(v *replicationView) { v.ends[2] = 50 }, []int32{3}, "broker 2 lacks the newest"},
 		"nothing commits":      {func(v *replicationView) { v.ends = map[int32]int64{1: 9, 2: 9, 3: 9} }, []int32{3}, "lacks the newest"},
@@ -59,23 +62,84 @@ func TestBrokerMayComeBackEmpty(t *testing.T) {
 	}
 }
 
-func TestAllowKeepsTheOperatorsACLs(t *testing.T) {
+func TestRepairACLs(t *testing.T) {
 	kafka := crypt.Must(kfake.NewCluster(kfake.NumBrokers(1)))
 	defer kafka.Close()
-	admin := crypt.Must(NewAdmin(Config{Brokers: kafka.ListenAddrs()}))
+	admin := crypt.Must(NewAdmin(Config{Brokers: kafka.ListenAddrs(), Cluster: "prod"}))
 	defer admin.Close()
-	for _, prefix := range []string{"prod.", "other."} {
-		if created, err := admin.Allow(t.Context(), "User:node", prefix); err != nil || created != (prefix == "prod.") {
-			t.Fatalf("%s: created %v, %v", prefix, created, err)
+	changed := func(change func(*ACL)) ACL {
+		acl := nodeACLs("User:node", "prod.")[0]
+		change(&acl)
+		return acl
+	}
+	harmful := []ACL{
+		changed(func(a *ACL) { a.Permission = kmsg.ACLPermissionTypeDeny }),
+		changed(func(a *ACL) { a.Name, a.Operation = "pr", kadm.OpAll }),
+		changed(func(a *ACL) { a.Name, a.Pattern, a.Principal = "*", kadm.ACLPatternLiteral, "User:keeper" }),
+	}
+	others := []ACL{
+		changed(func(a *ACL) { a.Principal = "User:exporter" }),
+		changed(func(a *ACL) { a.Name = "other." }),
+	}
+	if err := admin.createACLs(t.Context(), slices.Concat(harmful, others, nodeACLs("User:node", "prod.")[:1])); err != nil {
+		t.Fatal(err)
+	}
+
+	created, deleted, err := admin.RepairACLs(t.Context(), "User:node", "User:keeper")
+	if err != nil || len(created) != 3 || len(deleted) != len(harmful) {
+		t.Errorf("created %v, deleted %v: %v", created, deleted, err)
+	}
+	got := slices.Sorted(slices.Values(lists.Map(crypt.Must(admin.topicACLs(t.Context())), ACL.String)))
+	want := []string{
+		`ALLOW DELETE on "prod.log*" for "User:node"`,
+		`ALLOW DESCRIBE_CONFIGS on "prod.*" for "User:node"`,
+		`ALLOW READ on "other.*" for "User:node"`,
+		`ALLOW READ on "prod.*" for "User:exporter"`,
+		`ALLOW READ on "prod.*" for "User:node"`,
+		`ALLOW WRITE on "prod.*" for "User:node"`,
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if created, deleted, err := admin.RepairACLs(t.Context(), "User:node", "User:keeper"); err != nil || created != nil || deleted != nil {
+		t.Errorf("a second run has created %v and deleted %v: %v", created, deleted, err)
+	}
+}
+
+func TestCorrectTopicsCreatesNone(t *testing.T) {
+	kafka := crypt.Must(kfake.NewCluster(kfake.NumBrokers(1)))
+	defer kafka.Close()
+	cfg := Config{Brokers: kafka.ListenAddrs(), Cluster: "prod", Partitions: 1}
+	admin := crypt.Must(NewAdmin(cfg))
+	defer admin.Close()
+	if err := Init(t.Context(), cfg); err != nil {
+		t.Fatal(err)
+	}
+	retention := []kadm.AlterConfig{{Name: "retention.ms", Value: new("1000")}}
+	crypt.Must(kadm.NewClient(admin.client).AlterTopicConfigs(t.Context(), retention, "prod.log"))
+
+	for _, want := range [][]Setting{{{"prod.log", "retention.ms", "1000", "-1"}}, nil} {
+		if got, err := admin.CorrectTopics(t.Context(), 0); err != nil || !slices.Equal(got, want) {
+			t.Errorf("corrected %v, want %v: %v", got, want, err)
 		}
 	}
-	all := kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny).Allow().AllowHosts().Operations(kadm.OpAny)
-	var got []string
-	for _, acl := range crypt.Must(kadm.NewClient(admin.client).DescribeACLs(t.Context(), all))[0].Described {
-		got = append(got, fmt.Sprint(acl.Operation, " ", acl.Name))
+	if err := admin.DeleteTopic(t.Context(), "prod.control"); err != nil {
+		t.Fatal(err)
 	}
-	slices.Sort(got)
-	if want := []string{"DELETE prod.log", "DESCRIBE_CONFIGS prod.", "READ prod.", "WRITE prod."}; !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+	_, err := admin.CorrectTopics(t.Context(), 0)
+	if wrong, ok := errors.AsType[*SettingsError](err); !ok || wrong.Missing() != "prod.control" {
+		t.Errorf("without a topic: %v", err)
+	}
+}
+
+func TestTheGenerationOfATopic(t *testing.T) {
+	cfg := Config{Cluster: "a.prod"}
+	for topic, want := range map[string]int{
+		"a.prod.log": 0, "a.prod.control": 0, "a.prod.log.12": 12, "a.prod.control.1": 1,
+		"a.prod.log.0": -1, "a.prod.log.01": -1, "a.prod.log.-1": -1, "a.prod.logs": -1, "a.prod.x.log": -1, "prod.log": -1,
+	} {
+		if got, ours := cfg.generationOf(topic); ours != (want >= 0) || ours && got != want {
+			t.Errorf("%s: got %d, %v", topic, got, ours)
+		}
 	}
 }

@@ -5,10 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -59,6 +56,27 @@ func Init(ctx context.Context, cfg Config) error {
 			return err
 		}
 	}
+	return correctTopics(ctx, cl, cfg, st)
+}
+
+// CorrectTopics corrects the settings of the two topics as Init does, and returns those that were wrong. It creates
+// no topic: a missing one is a *SettingsError.
+func (a *Admin) CorrectTopics(ctx context.Context, generation int) ([]Setting, error) {
+	cfg := a.cfg
+	cfg.Generation = generation
+	st, err := inspectUntil(ctx, kadm.NewClient(a.client), cfg, func(*topicState) bool { return true })
+	switch {
+	case err != nil:
+		return nil, err
+	case len(st.missing) > 0 || len(st.unmet) == 0:
+		return nil, st.err()
+	}
+	return st.wrong, correctTopics(ctx, a.client, cfg, st)
+}
+
+// correctTopics sets what st has found unmet, and waits until all brokers report both topics as right.
+func correctTopics(ctx context.Context, cl *kgo.Client, cfg Config, st *topicState) error {
+	adm := kadm.NewClient(cl)
 	settled := time.Now() // A new topic has its settings from the start.
 	for _, topic := range cfg.Topics() {
 		changed, err := correct(ctx, adm, cfg, topic, st.unmet[topic])
@@ -73,7 +91,7 @@ func Init(ctx context.Context, cfg Config) error {
 		}
 	}
 	// Each broker has to report what was asked for: a Log may ask any. What Init cannot set is told at once.
-	st, err = inspectUntil(ctx, adm, cfg, func(st *topicState) bool {
+	st, err := inspectUntil(ctx, adm, cfg, func(st *topicState) bool {
 		final := len(st.unmet) == 0 || !time.Now().Before(settled)
 		return len(st.missing) == 0 && final && knownToAll(ctx, cl, cfg, st)
 	})
@@ -158,27 +176,4 @@ func correct(ctx context.Context, adm *kadm.Client, cfg Config, topic string, al
 		}
 	}
 	return changed, nil
-}
-
-// Generations returns the generations of the log after cfg.Generation that have topics, the newest
-// first. It asks once. A generation may not be complete, or be made by others.
-func Generations(ctx context.Context, cfg Config) (found []int, err error) {
-	cl, err := newClient(cfg)
-	if err != nil {
-		return nil, err
-	}
-	defer cl.Close()
-	md, err := kadm.NewClient(cl).Metadata(ctx) // of all topics
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
-	}
-	for name := range md.Topics {
-		later := cfg
-		later.Generation, _ = strconv.Atoi(strings.TrimPrefix(path.Ext(name), "."))
-		if later.Generation > cfg.Generation && later.controlTopic() == name {
-			found = append(found, later.Generation)
-		}
-	}
-	slices.SortFunc(found, func(a, b int) int { return b - a })
-	return found, nil
 }

@@ -46,6 +46,8 @@ func (l *Log) Outage() Outage {
 		return Outage{Cause: LoginRefused}
 	case h.refused.Load() || h.gone.Load() != nil:
 		return Outage{Cause: TopicsRefused}
+	case slices.ContainsFunc(l.Replicas(), ReplicaSet.leaderless): // The client still asks the last leader that it knew.
+		return Outage{Cause: NoLeader}
 	}
 
 	suspended := slices.ContainsFunc(l.cfg.all(), l.Suspended)

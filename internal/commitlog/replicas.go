@@ -54,6 +54,9 @@ func (st *topicState) addReplicas(cfg Config, t kadm.TopicDetail, settings []kad
 // Size is the number of all replicas.
 func (s ReplicaSet) Size() int { return len(s.InSync) + len(s.OutOfSync) }
 
+// leaderless reports whether the brokers that answer know none that could lead the partition.
+func (s ReplicaSet) leaderless() bool { return len(s.InSync) == 0 }
+
 // Replicas returns a set for each partition, as of the last answer to Inspect. While a replicated log is Down, it
 // returns what the brokers have lately said, or nothing if none answers. The caller must not change the result.
 func (l *Log) Replicas() []ReplicaSet {

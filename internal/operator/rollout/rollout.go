@@ -13,12 +13,16 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/operator/machine"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 // DefaultTimeout bounds each wait for the brokers or the nodes.
 const DefaultTimeout = 5 * time.Minute
+
+// repairTime is long enough for brokers that have just been started.
+const repairTime = time.Minute
 
 // Machines reaches the brokers' machines. machine.SSH implements it.
 type Machines interface {
@@ -32,6 +36,7 @@ type Kafka interface {
 	ID() string
 	AwaitInSync(ctx context.Context, absent ...int32) error
 	AllowNodes(ctx context.Context) error
+	CorrectTopics(ctx context.Context) error
 	CreateLog(ctx context.Context) error
 }
 
@@ -101,6 +106,29 @@ func (r *Rollout) Create(ctx context.Context, hosts []string) (bool, error) {
 	}
 	r.Say("waiting for the nodes, for up to %s", r.Timeout)
 	return true, r.within(ctx, r.AwaitHealthy)
+}
+
+// Repair corrects the ACLs and the topics' settings of a cluster in service, if its brokers have the package.
+func (r *Rollout) Repair(ctx context.Context) error {
+	if r.Stage != setup.InService || !r.survey(ctx).packaged() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, min(r.Timeout, repairTime))
+	defer cancel()
+	for {
+		err := r.Kafka.AllowNodes(ctx)
+		if err == nil {
+			err = r.Kafka.CorrectTopics(ctx)
+		}
+		if dsv.KindOf(err) != dsv.KindUnavailable {
+			return err
+		}
+		if !sleep.For(ctx, time.Second) {
+			// The machines are installed, and that may be the very step that brings Kafka back.
+			r.Say("WARNING: the ACLs and topics were not checked, because Kafka does not answer. Run this again once it does")
+			return nil
+		}
+	}
 }
 
 // Format installs hosts whose brokers have empty disks, and waits until these have copied the log.

@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/operator/machine"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
@@ -80,6 +82,13 @@ func (s *site) FormatBroker(_ context.Context, host, _ string) error {
 func (s *site) RestartBroker(_ context.Context, host string) error { return s.step("restart " + host) }
 func (s *site) ID() string                                         { return "id" }
 func (s *site) AllowNodes(context.Context) error                   { return s.step("allow") }
+
+func (s *site) CorrectTopics(context.Context) error {
+	if s.lagging {
+		return dsv.E(dsv.KindUnavailable, dsv.CodeLogUnavailable, "no answer")
+	}
+	return s.step("correct")
+}
 
 func (s *site) AwaitInSync(_ context.Context, absent ...int32) error {
 	for i, host := range s.hosts {
@@ -202,4 +211,39 @@ func TestStolenBrokerGetsNothing(t *testing.T) {
 	if err := r.Restart(t.Context(), s.hosts); err == nil || len(s.steps) > 0 {
 		t.Errorf("%v after %q", err, s.steps)
 	}
+}
+
+func TestRepair(t *testing.T) {
+	for _, c := range []struct {
+		stage       setup.Stage
+		disks, want string
+	}{
+		{setup.InService, "used used used", "allow correct"},
+		{setup.InService, "used used off", "allow correct"},
+		{setup.InService, "unmanaged unmanaged unmanaged", ""},
+		{setup.Restoring, "used used used", ""},
+	} {
+		s := newSite(c.stage, c.disks)
+		if err := s.rollout().Repair(t.Context()); err != nil || strings.Join(s.steps, " ") != c.want {
+			t.Errorf("%+v: %v after %q", c, err, s.steps)
+		}
+	}
+	s := newSite(setup.InService, "used used used")
+	s.failAt = 2
+	if s.rollout().Repair(t.Context()) == nil {
+		t.Error("a failed repair was hidden")
+	}
+}
+
+func TestRepairSaysThatKafkaDoesNotAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(setup.InService, "used used used")
+		s.lagging = true
+		r := s.rollout()
+		var said string
+		r.Say = func(format string, _ ...any) { said += format }
+		if err := r.Repair(t.Context()); err != nil || !strings.Contains(said, "were not checked") {
+			t.Errorf("%v after %q", err, said)
+		}
+	})
 }

@@ -2,14 +2,18 @@ package setup
 
 import (
 	"context"
+	"errors"
 	"io"
 
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/identity"
 )
 
-// nodePrincipal is what the brokers' settings make of every node's certificate.
-const nodePrincipal = "User:node"
+// The brokers' settings make one principal of all nodes' certificates, and one of all keepers'.
+const (
+	nodePrincipal   = "User:node"
+	keeperPrincipal = "User:keeper"
+	anyPrincipal    = "User:*"
+)
 
 // bundlesBrokers reports whether the brokers use the cluster's certificates, and so get their settings in bundles.
 func (t *Topology) bundlesBrokers() bool { return t.Log.TLS && t.Log.Kafka.CA == "" }
@@ -56,7 +60,31 @@ func (k OwnKafka) ID() string { return k.r.t.kafkaID() }
 
 // AwaitInSync is commitlog.Admin.AwaitInSync.
 func (k OwnKafka) AwaitInSync(ctx context.Context, absent ...int32) error {
-	cfg, err := k.config()
+	admin, err := k.r.kafkaAdmin()
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+	return admin.AwaitInSync(ctx, absent...)
+}
+
+// AllowNodes gives the nodes their ACLs, and takes away those that they and the keepers must not have.
+func (k OwnKafka) AllowNodes(ctx context.Context) error {
+	cfg, err := k.r.adminConfig()
+	if err != nil {
+		return err
+	}
+	return k.r.t.allowNodes(ctx, cfg, k.r.say)
+}
+
+// CorrectTopics corrects the settings of the newest log's topics. It creates none, since that would be an empty log.
+func (k OwnKafka) CorrectTopics(ctx context.Context) error {
+	w, err := k.r.logWork()
+	if err != nil {
+		return err
+	}
+	defer w.Key.Wipe()
+	cfg, err := w.logConfig(ctx)
 	if err != nil {
 		return err
 	}
@@ -65,16 +93,49 @@ func (k OwnKafka) AwaitInSync(ctx context.Context, absent ...int32) error {
 		return err
 	}
 	defer admin.Close()
-	return admin.AwaitInSync(ctx, absent...)
+	corrected, err := admin.CorrectTopics(ctx, cfg.Generation)
+	if wrong, ok := errors.AsType[*commitlog.SettingsError](err); ok && wrong.Missing() != "" {
+		k.r.say("log   the topic %s is missing: see docs/runbooks/log-lost.md", wrong.Missing())
+		return nil
+	}
+	if err != nil {
+		return logError("topics", err)
+	}
+	for _, s := range corrected {
+		k.r.say("log   corrected %s of the topic %s from %s to %s", s.Name, s.Topic, s.Found, s.Wanted)
+	}
+	return nil
 }
 
-// AllowNodes creates the nodes' ACLs, unless they have some.
-func (k OwnKafka) AllowNodes(ctx context.Context) error {
-	cfg, err := k.config()
+// Upgrade raises Kafka's metadata.version as far as all brokers support it. It refuses a Kafka that others may use.
+func (k OwnKafka) Upgrade(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
+	defer cancel()
+	admin, err := k.r.kafkaAdmin()
 	if err != nil {
 		return err
 	}
-	return k.r.t.allowNodes(ctx, cfg, k.r.say)
+	defer admin.Close()
+	id, err := admin.KafkaID(ctx)
+	if err != nil {
+		return logError("Kafka", err)
+	}
+	if id != k.ID() {
+		return conflict("Kafka", "was not set up from this cluster's bundles, so nothing was changed: upgrade it with its own tools")
+	}
+	if err := admin.AwaitInSync(ctx); err != nil {
+		return logError("Kafka", err)
+	}
+	from, to, err := admin.RaiseMetadataVersion(ctx)
+	switch {
+	case err != nil:
+		return logError("Kafka", err)
+	case from == to:
+		k.r.say("log   Kafka's metadata.version is %d, the highest that all brokers support", to)
+	default:
+		k.r.say("log   raised Kafka's metadata.version from %d to %d", from, to)
+	}
+	return nil
 }
 
 // CreateLog creates the topics and the first tokens as Run does, and lifts the hold of the bundles.
@@ -89,17 +150,7 @@ func (k OwnKafka) CreateLog(ctx context.Context) error {
 	return k.r.RefreshBundles()
 }
 
-func (k OwnKafka) config() (commitlog.Config, error) {
-	operator := k.r.OperatorConfig()
-	id, err := identity.Load(operator.Identity)
-	if err != nil {
-		return commitlog.Config{}, err
-	}
-	cfg, _, err := operator.LogClient(id)
-	return cfg, err
-}
-
-// allowNodes creates the nodes' ACLs in a Kafka that was formatted for this cluster. It leaves any other Kafka alone.
+// allowNodes repairs the ACLs of a Kafka that was formatted for this cluster. It leaves any other Kafka alone.
 func (t *Topology) allowNodes(ctx context.Context, cfg commitlog.Config, say func(string, ...any)) error {
 	if !t.bundlesBrokers() {
 		return nil
@@ -113,9 +164,12 @@ func (t *Topology) allowNodes(ctx context.Context, cfg commitlog.Config, say fun
 	if err != nil || id != t.kafkaID() {
 		return logError("ACLs", err)
 	}
-	created, err := admin.Allow(ctx, nodePrincipal, t.topics()+".")
-	if created {
+	created, deleted, err := admin.RepairACLs(ctx, nodePrincipal, keeperPrincipal, anyPrincipal)
+	if len(created) > 0 {
 		say("log   ACLs let the nodes read and write the topics %s.*, and delete old records", t.topics())
+	}
+	for _, acl := range deleted {
+		say("log   deleted the ACL %s", acl)
 	}
 	return logError("ACLs", err)
 }

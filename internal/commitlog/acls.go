@@ -1,0 +1,147 @@
+package commitlog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/dsvault/dsv/internal/base/lists"
+)
+
+// ACL is a rule of Kafka about topics.
+type ACL kadm.DescribedACL
+
+func (a ACL) String() string {
+	name := a.Name
+	if a.Pattern == kadm.ACLPatternPrefixed {
+		name += "*"
+	}
+	return fmt.Sprintf("%s %s on %q for %q", a.Permission, a.Operation, name, a.Principal)
+}
+
+// covers reports whether the rule applies to some topic with a prefix.
+func (a ACL) covers(prefix string) bool {
+	wider := a.Pattern == kadm.ACLPatternPrefixed && strings.HasPrefix(prefix, a.Name)
+	return a.Name == "*" || wider || strings.HasPrefix(a.Name, prefix)
+}
+
+// nodeACLs returns the rights that the nodes need on the topics of all generations.
+func nodeACLs(node, prefix string) []ACL {
+	allow := func(op kadm.ACLOperation, topics string) ACL {
+		return ACL{
+			Principal:  node,
+			Host:       "*",
+			Type:       kmsg.ACLResourceTypeTopic,
+			Name:       topics,
+			Pattern:    kadm.ACLPatternPrefixed,
+			Operation:  op,
+			Permission: kmsg.ACLPermissionTypeAllow,
+		}
+	}
+	var all []ACL
+	for _, right := range needed {
+		all = append(all, allow(right.op, prefix))
+	}
+	return append(all, allow(kadm.OpDelete, prefix+"log"))
+}
+
+// RepairACLs gives the principal node exactly the rights of a node on the cluster's topics, and the principals in
+// others none. It returns the ACLs that it has created and deleted. It leaves alone the ACLs of other principals and
+// topics, and brokers that check none.
+func (a *Admin) RepairACLs(ctx context.Context, node string, others ...string) (created, deleted []ACL, _ error) {
+	found, err := a.topicACLs(ctx)
+	if errors.Is(err, kerr.SecurityDisabled) {
+		return nil, nil, nil
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	prefix := a.cfg.Cluster + "."
+	wanted := nodeACLs(node, prefix)
+	missing := lists.Pick(wanted, func(acl ACL) (ACL, bool) { return acl, !slices.Contains(found, acl) })
+	surplus := lists.Pick(found, func(acl ACL) (ACL, bool) {
+		managed := acl.Principal == node || slices.Contains(others, acl.Principal)
+		return acl, managed && acl.covers(prefix) && !slices.Contains(wanted, acl)
+	})
+
+	// The nodes may be working by a rule that is too wide, so they get the right ones first.
+	if err := a.createACLs(ctx, missing); err != nil {
+		return nil, nil, err
+	}
+	if err := a.deleteACLs(ctx, surplus); err != nil {
+		return missing, nil, err
+	}
+	return missing, surplus, nil
+}
+
+func (a *Admin) topicACLs(ctx context.Context) ([]ACL, error) {
+	all := kadm.NewACLs().Topics().ResourcePatternType(kadm.ACLPatternAny).Operations(kadm.OpAny)
+	results, err := kadm.NewClient(a.client).DescribeACLs(ctx, all.Allow().AllowHosts().Deny().DenyHosts())
+	var found []ACL
+	for _, result := range results {
+		err = cmp.Or(err, result.Err)
+		for _, described := range result.Described {
+			found = append(found, ACL(described))
+		}
+	}
+	return found, err
+}
+
+func (a *Admin) createACLs(ctx context.Context, acls []ACL) error {
+	if len(acls) == 0 {
+		return nil
+	}
+	request := kmsg.NewPtrCreateACLsRequest()
+	for _, acl := range acls {
+		request.Creations = append(request.Creations, kmsg.CreateACLsRequestCreation{
+			ResourceType:        acl.Type,
+			ResourceName:        acl.Name,
+			ResourcePatternType: acl.Pattern,
+			Principal:           acl.Principal,
+			Host:                acl.Host,
+			Operation:           acl.Operation,
+			PermissionType:      acl.Permission,
+		})
+	}
+	response, err := request.RequestWith(ctx, a.client)
+	if err != nil {
+		return err
+	}
+	for _, result := range response.Results {
+		err = cmp.Or(err, kerr.ErrorForCode(result.ErrorCode))
+	}
+	return err
+}
+
+func (a *Admin) deleteACLs(ctx context.Context, acls []ACL) error {
+	if len(acls) == 0 {
+		return nil
+	}
+	request := kmsg.NewPtrDeleteACLsRequest()
+	for _, acl := range acls {
+		request.Filters = append(request.Filters, kmsg.DeleteACLsRequestFilter{
+			ResourceType:        acl.Type,
+			ResourceName:        &acl.Name,
+			ResourcePatternType: acl.Pattern,
+			Principal:           &acl.Principal,
+			Host:                &acl.Host,
+			Operation:           acl.Operation,
+			PermissionType:      acl.Permission,
+		})
+	}
+	response, err := request.RequestWith(ctx, a.client)
+	if err != nil {
+		return err
+	}
+	for _, result := range response.Results {
+		err = cmp.Or(err, kerr.ErrorForCode(result.ErrorCode))
+	}
+	return err
+}

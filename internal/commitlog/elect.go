@@ -1,0 +1,217 @@
+package commitlog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/sleep"
+)
+
+// Errors of Elect that waiting does not end.
+var (
+	// ErrNotDurable means that a topic lacks a setting on which the proof rests.
+	ErrNotDurable = errors.New("the topic does not keep each record on two disks")
+	// ErrForked means that the running brokers have different records, and none can prove that its own are committed.
+	ErrForked = errors.New("the brokers have different records, and nothing proves which of them count")
+	// ErrWrongLeader means that Kafka has elected a broker that may lack committed records.
+	ErrWrongLeader = errors.New("the chosen broker failed during the election, and Kafka took one that may lack records")
+)
+
+// Election is the choice of a partition's leader.
+type Election struct {
+	Topic     string
+	Partition int32
+	Leader    int32
+	End       int64 // of the leader's log
+	Proven    bool  // It is false if only the later leader epoch speaks for the leader.
+}
+
+// Elect gives a leader to each of the cluster's partitions that has none, and returns when all of them take records.
+// It calls elected for each. When ctx ends, the error says what was lacking.
+//
+// After a crash Kafka distrusts a broker's disk, and waits for the last broker that it has not seen crash. But our
+// topics sync each record on two of their three disks before it is committed. So two brokers together have all
+// committed records, and one that covers the other can lead. See docs/design/protocol-log.md for the proof.
+//
+// With newest, a fork that nothing decides goes to the broker with the later leader epoch.
+func (a *Admin) Elect(ctx context.Context, newest bool, elected func(Election)) error {
+	e := elector{Admin: a, newest: newest, elected: elected, unfit: map[topicPartition][]int32{}}
+	var reason error
+	for {
+		err := e.round(ctx)
+		if err == nil || endsElection(err) {
+			return err
+		}
+		if reason == nil || ctx.Err() == nil {
+			reason = err
+		}
+		if !sleep.For(ctx, retryPause) {
+			return reason
+		}
+	}
+}
+
+func endsElection(err error) bool {
+	return errors.Is(err, ErrNotDurable) || errors.Is(err, ErrForked) || errors.Is(err, ErrWrongLeader)
+}
+
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+// elector is one run of Elect.
+type elector struct {
+	*Admin
+	newest  bool
+	elected func(Election)
+	unfit   map[topicPartition][]int32 // the brokers that must not win an election whose result is not known yet
+}
+
+// round takes the next step for each partition, and returns nil if none needs one. Otherwise it returns an error that
+// ends the election if there is one, and else the first.
+func (e *elector) round(ctx context.Context) error {
+	metadata, err := kadm.NewClient(e.client).Metadata(ctx)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrUnreachable, err)
+	}
+	topics := slices.DeleteFunc(metadata.Topics.Sorted(), func(t kadm.TopicDetail) bool {
+		_, ours := e.cfg.generationOf(t.Topic)
+		return !ours
+	})
+	if len(topics) == 0 {
+		return errors.New("the brokers have no topic of this cluster")
+	}
+	var worst error
+	for _, topic := range topics {
+		for _, p := range topic.Partitions.Sorted() {
+			err := e.step(ctx, topic.ID, p, metadata.Brokers.NodeIDs())
+			if err != nil && (worst == nil || endsElection(err)) {
+				worst = fmt.Errorf("%s, partition %d: %w", p.Topic, p.Partition, err)
+			}
+		}
+	}
+	return worst
+}
+
+var errElecting = errors.New("its election has not ended")
+
+// step brings a partition closer to taking records, and returns nil once it does.
+func (e *elector) step(ctx context.Context, id kadm.TopicID, p kadm.PartitionDetail, live []int32) error {
+	key := topicPartition{p.Topic, p.Partition}
+	if p.Leader >= 0 {
+		if slices.Contains(e.unfit[key], p.Leader) {
+			return ErrWrongLeader
+		}
+		delete(e.unfit, key)
+		inSync := lists.Count(p.ISR, func(broker int32) bool { return slices.Contains(live, broker) })
+		if inSync < min(minISR, len(p.Replicas)) {
+			return fmt.Errorf("too few brokers are in sync with its leader, broker %d", p.Leader)
+		}
+		return nil
+	}
+
+	logs, err := e.readReplicas(ctx, id, p, live)
+	if err != nil {
+		return err
+	}
+	if err := e.checkDurable(ctx, p.Topic); err != nil {
+		return err
+	}
+	leader, proven := chooseLeader(logs)
+	if !proven && !e.newest {
+		return ErrForked
+	}
+
+	// Kafka elects the first running broker in the list of replicas. The next round sees the new list, and makes
+	// sure just before the election that the chosen broker still answers.
+	if p.Replicas[0] != leader.broker {
+		return cmp.Or(e.prefer(ctx, p, leader.broker), errElecting)
+	}
+	e.unfit[key] = lists.Pick(logs, func(l replicaLog) (int32, bool) {
+		return l.broker, l.broker != leader.broker && !l.covers(leader)
+	})
+	if err := e.electFirst(ctx, p); err != nil {
+		return err
+	}
+	e.elected(Election{Topic: p.Topic, Partition: p.Partition, Leader: leader.broker, End: leader.end, Proven: proven})
+	return errElecting
+}
+
+// readReplicas returns the logs of so many brokers that each committed record is in one of them.
+func (e *elector) readReplicas(ctx context.Context, id kadm.TopicID, p kadm.PartitionDetail, live []int32) ([]replicaLog, error) {
+	var logs []replicaLog
+	for _, broker := range p.Replicas {
+		if !slices.Contains(live, broker) {
+			continue
+		}
+		l, err := e.readReplica(ctx, broker, id, p)
+		if err != nil {
+			return nil, fmt.Errorf("broker %d does not tell what it has: %w", broker, err)
+		}
+		logs = append(logs, l)
+	}
+	if needed := max(1, len(p.Replicas)-minISR+1); len(logs) < needed {
+		return nil, fmt.Errorf("only %d of its %d brokers run, and it takes %d", len(logs), len(p.Replicas), needed)
+	}
+	return logs, nil
+}
+
+// chooseLeader returns the first log that covers all others. Failing that, it returns the one with the latest leader
+// epoch, and false.
+func chooseLeader(logs []replicaLog) (_ replicaLog, proven bool) {
+	for _, l := range logs {
+		if lists.Count(logs, l.covers) == len(logs) {
+			return l, true
+		}
+	}
+	return slices.MaxFunc(logs, func(a, b replicaLog) int {
+		return cmp.Or(cmp.Compare(a.lastEpoch(), b.lastEpoch()), cmp.Compare(a.end, b.end))
+	}), false
+}
+
+// checkDurable refuses a topic whose committed records need not be on two disks, even if a service vouches for it.
+func (e *elector) checkDurable(ctx context.Context, topic string) error {
+	described, err := kadm.NewClient(e.client).DescribeTopicConfigs(ctx, topic)
+	if err != nil {
+		return err
+	}
+	settings, err := described.On(topic, func(rc *kadm.ResourceConfig) error { return rc.Err })
+	if err != nil {
+		return err
+	}
+	for _, w := range wantedSettings(true) {
+		if w.name != "flush.messages" && w.name != "min.insync.replicas" {
+			continue
+		}
+		isRight := func(c kadm.Config) bool { return c.Key == w.name && w.accepts(c.MaybeValue()) }
+		if !slices.ContainsFunc(settings.Configs, isRight) {
+			return fmt.Errorf("%w, because %s is not %s", ErrNotDurable, w.name, w.demand())
+		}
+	}
+	return nil
+}
+
+// prefer moves a broker to the front of a partition's replicas, which moves no data.
+func (e *elector) prefer(ctx context.Context, p kadm.PartitionDetail, broker int32) error {
+	others := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return id == broker })
+	var request kadm.AlterPartitionAssignmentsReq
+	request.Assign(p.Topic, p.Partition, append([]int32{broker}, others...))
+	responses, err := kadm.NewClient(e.client).AlterPartitionAssignments(ctx, request)
+	return cmp.Or(err, responses.Error())
+}
+
+// electFirst has Kafka elect the first running replica, whether it is in sync or not. Kafka refuses if the partition
+// has got a leader meanwhile.
+func (e *elector) electFirst(ctx context.Context, p kadm.PartitionDetail) error {
+	var set kadm.TopicsSet
+	set.Add(p.Topic, p.Partition)
+	results, err := kadm.NewClient(e.client).ElectLeaders(ctx, kadm.ElectLiveReplica, set)
+	return cmp.Or(err, results[p.Topic][p.Partition].Err)
+}

@@ -1,0 +1,81 @@
+package sim
+
+import (
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+// prune is dsvctl log prune. It returns the topics that the command has asked about.
+func (w *world) prune(how setup.Pruning, answer error) (topics []string, _ error) {
+	tool, key := w.openTool(io.Discard)
+	defer tool.Close()
+	how.Confirm = func(asked []string) error {
+		topics = asked
+		return answer
+	}
+	err := tool.PruneLog(w.t.Context(), key, how)
+	return topics, err
+}
+
+func (w *world) mustPrune(how setup.Pruning, want ...string) {
+	w.t.Helper()
+	if got, err := w.prune(how, nil); err != nil || !slices.Equal(got, want) {
+		w.t.Fatalf("%+v has deleted %q, want %q: %v", how, got, want, err)
+	}
+}
+
+func (w *world) mustNotPrune(how setup.Pruning, words string) {
+	w.t.Helper()
+	if got, err := w.prune(how, nil); got != nil || err == nil || !strings.Contains(err.Error(), words) {
+		w.t.Fatalf("%+v has deleted %q, and says %v", how, got, err)
+	}
+}
+
+func TestPruneKeepsEachLogThatANodeFollows(t *testing.T) {
+	withTLS(t, func(w *world) {
+		w.put(0, simPath("K1"), "old")
+		w.mustPrune(setup.Pruning{})
+
+		// n5 misses the new log, and cannot read it afterwards.
+		w.net.CutBoth(host(4), brokerHost)
+		w.net.CutBoth(host(4), "operator")
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true, Newest: true}))
+		w.mustNotPrune(setup.Pruning{}, "follow: n5. Start them, or add --newest")
+		w.net.HealBoth(host(4), "operator")
+		w.must(w.broker.Fake().CreateTopic("sim.log.7", 1, nil))
+		w.must(w.broker.Fake().CreateTopic("simple.log", 1, nil))
+		w.mustPrune(setup.Pruning{Newest: true}, "sim.log.7")
+
+		w.healLog()
+		w.restartFor(90 * time.Second)
+		declined := errors.New("declined")
+		if _, err := w.prune(setup.Pruning{}, declined); !errors.Is(err, declined) {
+			t.Fatal(err)
+		}
+		w.mustPrune(setup.Pruning{}, "sim.control", "sim.log")
+		w.mustPrune(setup.Pruning{})
+		w.put(4, simPath("K1"), "new")
+
+		// The log in use goes only on request, and only while k nodes can write a new one.
+		for i := range 3 {
+			w.net.CutBoth(host(i), "operator")
+		}
+		w.mustNotPrune(setup.Pruning{All: true, Newest: true}, "at least 3 nodes")
+		for i := range 3 {
+			w.net.HealBoth(host(i), "operator")
+		}
+		w.mustPrune(setup.Pruning{All: true}, "sim.control.1", "sim.log.1")
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
+		if got := w.nodes[0].replica().Log().Generation(); got != 8 {
+			t.Errorf("the new log has the number %d, though 7 was in use", got)
+		}
+		w.restartFor(20 * time.Second)
+		w.mustRead(1, "K1", "new")
+	})
+}
