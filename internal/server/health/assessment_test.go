@@ -37,6 +37,18 @@ func TestCausesHaveNoCycle(t *testing.T) {
 	}
 }
 
+func TestAKnownCauseGoesBeforeTheLikeliest(t *testing.T) {
+	found := new(Assessment).Update(time.Now(), []*Finding{
+		down("n3"),
+		NoReadQuorum.Newf("no reads").DueTo(MemberUnjoined),
+		MemberUnjoined.Newf("the others wait for Kafka"),
+		LogDown.Newf("no leader"),
+	})
+	if found[0].Text != "no leader" || found[0].Severity != "unavailable" || found[3].Text != "n3 does not answer" {
+		t.Errorf("got %+v", found)
+	}
+}
+
 func TestCauseComesFirstAndOnce(t *testing.T) {
 	var got []string
 	for _, f := range new(Assessment).Update(time.Now(), []*Finding{

@@ -24,9 +24,9 @@ var causesOf = map[*Kind][]*Kind{
 }
 
 // rootCause returns the kind that explains k in the end, among those that are present. That may be k itself.
-func rootCause(k *Kind, present map[*Kind]bool) *Kind {
-	for _, cause := range causesOf[k] {
-		if present[cause] {
+func rootCause(k *Kind, present map[*Kind]*Finding) *Kind {
+	for _, cause := range append([]*Kind{present[k].dueTo}, causesOf[k]...) {
+		if present[cause] != nil {
 			return rootCause(cause, present)
 		}
 	}

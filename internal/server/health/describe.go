@@ -12,9 +12,9 @@ import (
 
 // describe returns findings as the API shows them. A cause has the severity of its worst effect.
 func describe(findings []*Finding, since map[identity]time.Time) []dsv.Finding {
-	present := map[*Kind]bool{}
+	present := map[*Kind]*Finding{}
 	for _, f := range findings {
-		present[f.Kind] = true
+		present[f.Kind] = f
 	}
 	worst := map[*Kind]Severity{} // by root cause
 	for k := range present {

@@ -132,6 +132,13 @@ type Finding struct {
 	plural  string
 	next    string
 	alarm   bool
+	dueTo   *Kind
+}
+
+// DueTo returns a copy of f whose cause is known, so that no likelier one is blamed while both are present.
+func (f Finding) DueTo(cause *Kind) *Finding {
+	f.dueTo = cause
+	return &f
 }
 
 // About returns a copy of f that is about one node, keeper or certificate. Findings of one kind with the same plural

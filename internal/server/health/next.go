@@ -37,8 +37,8 @@ func init() {
 	advise("Let dsvctl log rebuild or log move finish, or run it again if it was interrupted.", LogClosed)
 	advise("Check that the brokers have their disks. If the topics are gone for good, run dsvctl log rebuild.",
 		LogLost, TopicsMissing, TopicsGone)
-	advise("Give the nodes the right Delete on the topics.", TrimRefused)
-	advise("Undo the change in Kafka. dsvctl init --dir DIR corrects settings, but is not for a restore.",
+	advise("With dsv-kafka, run dsvctl install --dir DIR. Otherwise give the nodes the right Delete on the topics.", TrimRefused)
+	advise("With dsv-kafka, run dsvctl install --dir DIR. Otherwise undo the change in Kafka.",
 		TopicsUnusable, TopicsChanged)
 	advise("Remove the obstacle that dsvctl status or the node's log names.", NewLogUnfollowed)
 	advise("Ask again in a minute. If it stays, check the load of that node and of Kafka.",

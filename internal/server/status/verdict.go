@@ -240,15 +240,16 @@ func (r *report) quorumFindings() []*health.Finding {
 	var found []*health.Finding
 	writable := r.fewest(r.takesWrites)
 	if writable < r.st.W {
-		found = append(found, health.NoWriteQuorum.Newf("for some secrets only %d nodes answer and can take writes, "+
-			"and writes need %d. Some writes may succeed all the same", writable, r.st.W))
+		f := health.NoWriteQuorum.Newf("for some secrets only %d nodes answer and can take writes, "+
+			"and writes need %d. Some writes may succeed all the same", writable, r.st.W)
+		found = append(found, r.blameUnjoined(f, r.st.W-writable))
 	}
 	if !r.logWorks() {
 		found = append(found, logDown(r.Replica.Log().Outage()))
 	}
 	if r.st.Margin < 0 {
-		found = append(found, health.NoReadQuorum.Newf(
-			"for some secrets only %d nodes answer with a shard and reads need %d", r.st.Margin+r.st.K, r.st.K))
+		f := health.NoReadQuorum.Newf("for some secrets only %d nodes answer with a shard and reads need %d", r.st.Margin+r.st.K, r.st.K)
+		found = append(found, r.blameUnjoined(f, -r.st.Margin))
 	}
 	if r.allAnswer() {
 		for i, f := range found {
@@ -258,4 +259,14 @@ func (r *report) quorumFindings() []*health.Finding {
 		}
 	}
 	return found
+}
+
+// blameUnjoined puts a missing quorum down to the members that wait for Kafka, if they are as many as it lacks. After
+// a power cut, the operator then learns that Kafka is the obstacle, and not a machine that has stayed off.
+func (r *report) blameUnjoined(f *health.Finding, lacking int) *health.Finding {
+	waiting := lists.Count(r.st.Members, func(m dsv.MemberStatus) bool { return r.answers(m) && r.unjoined(m) })
+	if waiting < lacking || r.logWorks() {
+		return f
+	}
+	return f.DueTo(health.MemberUnjoined)
 }
