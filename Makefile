@@ -277,6 +277,10 @@ test-systemd: build ## the package's units and timers under a real systemd, in a
 test-brokers: build ## five containers get both packages, and their brokers are upgraded and replaced under load (root on Debian, Maven)
 	tests/systemd/brokers.sh
 
+.PHONY: test-worst-days
+test-worst-days: build ## the default installation lives through power cuts, lost disks, a lost log and a restore, by the manual (root on Debian, Maven)
+	tests/systemd/worst_days.sh $(DAYS)
+
 .PHONY: test-kubernetes
 test-kubernetes: build ## the Kubernetes pages of docs/ on a real Kubernetes of one machine (root on Debian, micromamba)
 	tests/kubernetes/run.sh

@@ -1,10 +1,10 @@
 # Containers with a real systemd, for the scripts in this folder. The container NAME has its files in $work/NAME.
 # All containers and $work go when the script ends.
 
-if ! type systemd-nspawn mmdebstrap pgrep ip unzip >/dev/null 2>&1; then
+if ! type systemd-nspawn mmdebstrap pgrep ip unzip mkfs.ext4 xfs_io >/dev/null 2>&1; then
 	apt-get -qq update
 	DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends --no-upgrade \
-		systemd-container mmdebstrap procps iproute2 unzip >/dev/null
+		systemd-container mmdebstrap procps iproute2 unzip e2fsprogs xfsprogs >/dev/null
 fi
 work=$(mktemp -d)
 declare -A containers=() # The process of systemd-nspawn, by name.
@@ -66,8 +66,9 @@ finish() {
 	for name in "${!containers[@]}"; do
 		power_off "$name"
 	done
-	for name in "$work"/*/; do
-		! mountpoint -q "$name" || umount "$name"
+	# A machine's root lies on its disk, so the newest mount goes first.
+	for name in $(findmnt -rn -o TARGET | grep "^$work/" | tac); do
+		umount "$name"
 	done
 	rm -rf --one-file-system "$work"
 }

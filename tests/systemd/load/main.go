@@ -1,9 +1,13 @@
-// Command load writes and reads secrets while brokers.sh works on the brokers, and then checks its ledger.
+// Command load writes and reads secrets while a script works on the cluster, and then checks its ledger.
 //
-//	load ACKNOWLEDGED STOP
+//	load NAMESPACE
 //
-// It creates the first file after each acknowledged write that began without it, and goes on until the second exists.
-// It finds the cluster in DSV_ADDR, DSV_CA and DSV_TOKEN_FILE.
+// It finds the cluster in DSV_ADDR, DSV_CA and DSV_TOKEN_FILE, and talks with the script through files in a folder with
+// the name of the namespace:
+//
+//   - It creates acknowledged after each acknowledged write that began without that file.
+//   - When stop appears, it ends the writes and creates stopped.
+//   - From then on, it checks the ledger whenever check appears. It creates held, or exits with an error.
 package main
 
 import (
@@ -11,6 +15,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -22,44 +27,69 @@ import (
 )
 
 const (
-	pause             = 500 * time.Millisecond
+	pause             = 200 * time.Millisecond
 	versionsPerSecret = 5
 )
 
+type load struct {
+	ledger.Ledger
+	namespace string
+}
+
 func main() {
-	if len(os.Args) != 3 {
-		log.Fatal("usage: load ACKNOWLEDGED STOP")
+	if len(os.Args) != 2 {
+		log.Fatal("usage: load NAMESPACE")
 	}
 	ctx := context.Background()
-	addresses := strings.Split(os.Getenv("DSV_ADDR"), ",")
-	nodes := lists.Map(addresses, func(address string) *client.Client {
+	l := load{namespace: os.Args[1]}
+	l.run(ctx)
+	l.create("stopped")
+	for {
+		time.Sleep(pause)
+		if os.Remove(l.file("check")) == nil {
+			l.check(ctx)
+			l.create("held")
+		}
+	}
+}
+
+// connect returns a client for each node. It reads the files again, since a restore replaces the CA and the token.
+func connect() []*client.Client {
+	return lists.Map(strings.Split(os.Getenv("DSV_ADDR"), ","), func(address string) *client.Client {
 		return crypt.Must(client.New(client.Config{Endpoints: []string{address}, CAFile: os.Getenv("DSV_CA"), TokenFile: os.Getenv("DSV_TOKEN_FILE")}))
 	})
+}
 
-	var l ledger.Ledger
+func (l *load) run(ctx context.Context) {
+	nodes := connect()
 	lists.AtOnce(nodes, func(n int, node *client.Client) {
-		for i := 0; !exists(os.Args[2]); i++ {
-			path := crypt.Must(dsv.ParsePath("load", fmt.Sprintf("K%d_%d", n, i/versionsPerSecret)))
-			awaited := !exists(os.Args[1])
+		for i := 0; !l.exists("stop"); i++ {
+			path := crypt.Must(dsv.ParsePath(l.namespace, fmt.Sprintf("K%d_%d", n, i/versionsPerSecret)))
+			awaited := !l.exists("acknowledged")
 			w := l.Write(ctx, node.Put, path, fmt.Sprint(i))
 			if awaited && w.Fate == ledger.Acknowledged {
-				_ = crypt.Must(os.Create(os.Args[1])).Close()
+				l.create("acknowledged")
 			}
 			_ = l.Read(ctx, nodes[(n+1)%len(nodes)], path) // Check reports a wrong answer.
 			time.Sleep(pause)
 		}
 	})
-
 	fmt.Printf("%d writes: %d acknowledged, %d refused, %d of unknown outcome\n", len(l.Writes()),
 		l.Count(ledger.Acknowledged), l.Count(ledger.Refused), l.Count(ledger.Unknown)+l.Count(ledger.Unanswered))
-	report, err := ledger.Check(ctx, &l, nodes, ledger.Options{Patience: 2 * time.Minute, OneNode: true, NoOperations: true})
+}
+
+func (l *load) check(ctx context.Context) {
+	report, err := ledger.Check(ctx, &l.Ledger, connect(), ledger.Options{Patience: 2 * time.Minute, OneNode: true, NoOperations: true})
 	if err != nil {
 		log.Fatal(err)
 	}
 	fmt.Printf("%d versions were read back, and agree with the ledger\n", report.Versions)
 }
 
-func exists(path string) bool {
-	_, err := os.Stat(path)
+func (l *load) file(name string) string { return filepath.Join(l.namespace, name) }
+func (l *load) create(name string)      { _ = crypt.Must(os.Create(l.file(name))).Close() }
+
+func (l *load) exists(name string) bool {
+	_, err := os.Stat(l.file(name))
 	return err == nil
 }

@@ -1,0 +1,127 @@
+# What the operator does in worst_days.sh. workstation.sh has the helpers.
+
+# put_keys_away takes the keys out of the cluster directory, as the checklist says.
+put_keys_away() {
+	mkdir -p /media/safe
+	find prod/ -maxdepth 1 -name 'operator-*.key' -exec mv -t /media/safe {} +
+	mv prod/admin.token prod/people/*.key .
+}
+
+install_cluster() {
+	follow install/README.md '1. Install the packages'
+	follow install/README.md '2. Create the cluster'
+	follow install/README.md '3. Start it'
+	follow install/README.md '4. Use it'
+	put_keys_away
+}
+
+schedule_backups() {
+	local i
+	cp prod/people/cluster.yaml .
+	follow operate/backups.md 'Back up a cluster'
+	for i in 1 2 3; do
+		scp dsv.deb backup.token cluster.yaml "site$i:"
+		on "site$i" "apt-get install -y ./dsv.deb >/dev/null
+			$(commands operate/backups.md 'Schedule backups' | sed "s/n1/n$i/")"
+	done
+	within 60 status_says 'the newest complete set is'
+}
+
+back_up() {
+	local i
+	for i in 1 2 3; do
+		on "site$i" "systemctl start dsv-backup@n$i"
+	done
+}
+
+status_says() {
+	dsvctl status >status 2>&1 || true
+	cat status
+	grep -F -- "$1" status >/dev/null
+}
+
+# leave_behind HOST kills a broker under load, and lets the two others take more writes.
+leave_behind() {
+	on "$1" 'systemctl kill --kill-whom main --signal KILL dsv-kafka; systemctl stop dsv-kafka'
+	within 60 status_says 'are off, or lack records of the log'
+	await_write
+}
+
+# unseal is repeated while a node that runs is still starting. With a machine that is off, the commands exit with 6.
+unseal() {
+	bash -c "$(commands runbooks/power-cut.md 'Power cut: unseal the nodes' 2)" </dev/null || true
+	for host; do
+		dsvctl secret get -n team/app GREETING --consistency local --addr "https://$host:8400" --timeout 2s || return
+	done
+}
+
+writes_or_says() { [ -e running/acknowledged ] || status_says "$1"; }
+
+# recover_without OFF [BEHIND]
+recover_without() {
+	local host running=()
+	for host in vault{1..5}; do
+		[ "$host" = "$1" ] || running+=("$host")
+	done
+	rm -f running/acknowledged
+	within 180 unseal "${running[@]}"
+	within 180 writes_or_says 'dsvctl log elect'
+	if [ ! -e running/acknowledged ]; then
+		cat status
+		sed -n 2p status | grep -q 'a partition has no leader'
+		follow runbooks/power-cut.md 'If one machine stays off' | tee elected
+		[ -z "${2-}" ] || grep -q 'which has all acknowledged records' elected
+	else
+		[ -z "${2-}" ] # With a broker that is behind, Kafka cannot have gone on by itself.
+	fi
+	await_write
+	for host in "${running[@]}"; do
+		within 60 dsvctl secret get -n team/app GREETING --addr "https://$host:8400"
+	done
+}
+
+welcome_back() {
+	within 180 unseal vault{1..5}
+	settle
+}
+
+# The disk is lost already, so the page says to skip may-stop. Its last command only shows the progress.
+replace_node_disk() {
+	on vault2 'systemctl kill --kill-whom main --signal KILL dsvnode'
+	bash -exc "$(commands operate/members.md 'Replace a disk' | sed \
+		-e '/may-stop/d' \
+		-e 's|^# Mount the new, empty disk.*|ssh n2 find /var/lib/dsv -mindepth 1 -delete|' \
+		-e 's/^dsvctl status/& || true/')" </dev/null
+	settle
+}
+
+replace_broker_disk() {
+	on vault2 'systemctl kill --kill-whom main --signal KILL dsv-kafka'
+	follow operate/brokers.md 'Replace a disk' 1
+	on vault2 'find /var/lib/kafka -mindepth 1 -delete'
+	follow operate/brokers.md 'Replace a disk' 2
+	settle
+}
+
+repair_kafka() {
+	./meddle prod
+	within 120 status_says 'dsvctl install --dir'
+	follow runbooks/topics-changed.md 'The topics were changed' | tee repaired
+	grep -q 'ACLs let the nodes' repaired
+	grep -q 'deleted the ACL DENY' repaired
+	grep -q 'corrected retention.ms' repaired
+	settle
+}
+
+rebuild_log() {
+	follow runbooks/log-rebuild-refused.md 'Delete the log in use'
+	within 120 status_says 'the log is gone'
+	follow runbooks/log-lost.md 'Rebuild the log' 1
+	settle
+
+	# A second rebuild closes the first one's log, which leaves topics to delete.
+	bash -exc "$(commands runbooks/log-lost.md 'Rebuild the log' 1) --close" </dev/null
+	follow runbooks/log-lost.md 'Rebuild the log' 2 | tee pruned
+	[ "$(grep -c 'deleted the topic' pruned)" = 2 ]
+	settle
+}
