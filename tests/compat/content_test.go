@@ -13,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/tests/compat/release"
 )
 
 // content is everything that a cluster tells about its secrets and tokens.
@@ -129,6 +130,7 @@ type sample struct {
 	revokedToken string // the file of a token that could
 	roleToken    string // of an extended site: the file of a token whose role may read the namespace
 	rotations    string // of a site of level 6: the folder with rotationFile and its target
+	recordsToken string // of a site of level 7: the file of a token that may read the rotation's record, but not its secret
 }
 
 // writeSample stores a sample with the dsvctl in bin.
@@ -186,6 +188,12 @@ func writeSample(t *testing.T, s site, bin, namespace string) sample {
 		written.writeProtected(t, s, bin)
 		written.writeRotations(t, s, bin)
 	}
+	if s.level7 {
+		written.writeLock(t, s, bin)
+		written.writeEndToEndIssuer(t, s, bin)
+		written.writeRecordsToken(t, s, bin)
+		written.writeTrails(t, s, bin)
+	}
 	return written
 }
 
@@ -197,6 +205,15 @@ func (written sample) commands(t *testing.T, s site, bin string) func(stdin, com
 		_, err := s.ctl(t, bin, stdin, append(args, more...)...)
 		must(t, err)
 	}
+}
+
+// path returns the path of a name in which NS stands for the sample's namespace.
+func (written sample) path(t *testing.T, name string) dsv.Path {
+	t.Helper()
+	namespace, key, _ := strings.Cut(strings.ReplaceAll(name, "NS", written.namespace), ":")
+	path, err := dsv.ParsePath(namespace, key)
+	must(t, err)
+	return path
 }
 
 func tokenID(t *testing.T, s site, name string) string {
@@ -240,10 +257,23 @@ func (written sample) check(t *testing.T, s site, all content) {
 		written.checkMounts(t, s, all)
 		written.checkRotations(t, s, all)
 	}
+	if s.level7 {
+		written.checkLock(t, s)
+		written.checkAttachment(t, s)
+		written.checkTrails(t, s, all)
+	}
 	revoked := s.client(t, written.revokedToken, s.endpoints...)
 	if _, err := revoked.Get(t.Context(), path, nil); dsv.KindOf(err) != dsv.KindUnauthenticated {
 		t.Errorf("the revoked token gets: %v", err)
 	}
+}
+
+// useLevel7 does what depends on the sample's state of level 7, and so changes it. The sample fails check afterwards.
+func (written sample) useLevel7(t *testing.T, s site) {
+	t.Run("a lock keeps versions until it is lifted", func(t *testing.T) { written.writeUnderLock(t, s) })
+	t.Run("a job logs in end to end", func(t *testing.T) { written.logInEndToEnd(t, s, release.Tree.Bin(t)) })
+	t.Run("a purge takes the record along", func(t *testing.T) { written.purgeRotated(t, s) })
+	t.Run("an import goes on with its limits", func(t *testing.T) { written.continueImport(t, s) })
 }
 
 // expectContent fails the test unless each node of the site has exactly the content want, with the given samples.

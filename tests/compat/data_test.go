@@ -55,6 +55,10 @@ func TestData(t *testing.T) {
 				})
 				t.Run("restore backups", func(t *testing.T) {
 					t.Parallel()
+					if r.HasLevel7() { // A practice takes no new binding, so no job could log in there.
+						old.restore(t)
+						return
+					}
 					old.restore(t, "--practice").checkPractice(t, old.Layout().OperatorKey(1))
 				})
 			})
@@ -128,6 +132,9 @@ func TestDevDirectory(t *testing.T) {
 			s.mustCtl(t, bin, "secret", "undelete", "dev:PLAIN")
 			if want.diff(s.content(t)) == "" {
 				t.Error("the comparison does not notice a new interval")
+			}
+			if s.level7 {
+				written.useLevel7(t, s)
 			}
 			stop()
 		})
@@ -214,6 +221,9 @@ func (old *oldCluster) upgrade(t *testing.T) {
 	if s.extended {
 		checks = []check{old.watchVaultRoutes(t), old.watchLogins(t), old.watchAuditLog(t)}
 	}
+	if s.level6 {
+		checks = append(checks, old.watchAccessors(t))
+	}
 	oldMetrics := parseMetrics(scrape(t, old.Cluster))
 
 	const closedCleanly = 2 // The other nodes are killed.
@@ -282,6 +292,16 @@ func (old *oldCluster) upgrade(t *testing.T) {
 	})
 }
 
+// level7Commands are the further commands that compareAnswers runs on a site of level 7.
+var level7Commands = []string{
+	"ns limits first/locked",
+	"secret purge first/locked:KEPT --yes",
+	"issuer show first-e2e",
+	"secret metadata rotation/first:HALF",
+	"secret get first:MOVED",
+	"secret history first/copy:EXPOSED",
+}
+
 // compareAnswers checks that scripts get the same exit codes from both programs, and every JSON field of the old one.
 func compareAnswers(t *testing.T, s site, oldBin, newBin string) {
 	commands := []string{
@@ -305,6 +325,9 @@ func compareAnswers(t *testing.T, s site, oldBin, newBin string) {
 	}
 	if s.level6 {
 		commands = append(commands, "mount list", "secret history first:DONE", "access who first:PLAIN", "secret get protected:first")
+	}
+	if s.level7 {
+		commands = append(commands, level7Commands...)
 	}
 	for _, command := range commands {
 		args := append(strings.Fields(command), "-o", "json")
@@ -413,6 +436,10 @@ func (old *oldCluster) restore(t *testing.T, flags ...string) site {
 	if s.level6 {
 		old.samples[0].finishRotations(t, s, old.bin)
 		s.useEndToEndChild(t, old.bin)
+	}
+	if s.level7 {
+		old.samples[1].bindEndToEnd(t, s, bin)
+		old.samples[1].useLevel7(t, s)
 	}
 	return s
 }

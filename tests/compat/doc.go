@@ -13,6 +13,11 @@
 //	mounts_test.go    mounts in that data
 //	protected_test.go protected prefixes, end-to-end tokens and their secrets in that data
 //	rotation_test.go  the records of finished and unfinished rotations in that data
+//	attached_test.go  the attachment of those records to their secrets
+//	locks_test.go     locks in that data
+//	issuers_test.go   end-to-end issuers in that data, and logins through them
+//	trails_test.go    what moves, purges and imports leave in that data
+//	accessors_test.go the accessors that the old nodes gave out
 //	level_test.go     all that once the level is raised; backups from both sides of an upgrade
 //	unknown_test.go   the old dsvctl beside what it does not know: locks and end-to-end issuers
 //	audit_test.go     audit logs

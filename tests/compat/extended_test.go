@@ -33,6 +33,20 @@ var signingKey = issuer.NewKey("ES256")
 
 func (written sample) issuerURL() string { return "https://" + written.namespace + ".invalid" }
 
+// jwt returns a JWT of the sample's issuer for the subject job.
+func (written sample) jwt(audience string) string {
+	now := time.Now().Unix()
+	return signingKey.Sign(issuer.Claims{"iss": written.issuerURL(), "sub": "job", "aud": audience, "iat": now, "exp": now + 3600})
+}
+
+// keysFile returns a file with the public key of signingKey.
+func keysFile(t *testing.T) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "keys.json")
+	must(t, os.WriteFile(file, []byte(issuer.JWKS(signingKey)), 0o600))
+	return file
+}
+
 // writeExtended adds labels, limits, an expiry, a deleted version, a purge, a role, an issuer and a binding.
 func (written *sample) writeExtended(t *testing.T, s site, bin string) {
 	t.Helper()
@@ -52,12 +66,10 @@ func (written *sample) writeExtended(t *testing.T, s site, bin string) {
 	ctl("gone", "secret put NS:PURGED -")
 	ctl("", "secret purge NS:PURGED --yes")
 
-	keys := filepath.Join(t.TempDir(), "keys.json")
-	must(t, os.WriteFile(keys, []byte(issuer.JWKS(signingKey)), 0o600))
 	written.roleToken = filepath.Join(t.TempDir(), "role")
 	ctl("", "role create NS --rule NS=read")
 	ctl("", "token create --name NS-role --role NS --out", written.roleToken)
-	ctl("", "issuer create NS --url", written.issuerURL(), "--keys-file", keys)
+	ctl("", "issuer create NS --url", written.issuerURL(), "--keys-file", keysFile(t))
 	ctl("", "binding create NS/job --role NS --subject job")
 }
 
@@ -132,9 +144,7 @@ func (old *oldCluster) watchLogins(t *testing.T) check {
 	logIn := func(t *testing.T) {
 		parent := s.client(t, written.activeToken, s.endpoints...)
 		for _, revoke := range []bool{false, true} {
-			now := time.Now().Unix()
-			jwt := signingKey.Sign(issuer.Claims{"iss": written.issuerURL(), "sub": "job", "aud": "dsv", "iat": now, "exp": now + 3600})
-			login, err := parent.Login(t.Context(), dsv.LoginRequest{JWT: dsv.SecretOf([]byte(jwt))})
+			login, err := parent.Login(t.Context(), dsv.LoginRequest{JWT: dsv.SecretOf([]byte(written.jwt("dsv")))})
 			must(t, err)
 			child, err := parent.CreateChildToken(t.Context(), time.Hour)
 			must(t, err)

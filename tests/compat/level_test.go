@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/compat/release"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // raiseLevel takes the last step of an upgrade, and checks what docs/operate/upgrade.md says of the time after it.
@@ -44,7 +45,12 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 		t.Run("the old dsvctl ends children by their accessors", old.endChildren)
 		t.Run("the old dsvctl extracts from backups of the new level", old.extractAtNewLevel)
 		t.Run("the old dsvctl obeys a lock, and keeps it", old.obeyLocks)
+	}
+	if s.level6 && !s.level7 {
 		t.Run("the old dsvctl makes no end-to-end issuer an ordinary one", old.keepEndToEndIssuer)
+	}
+	if s.level7 {
+		old.samples[1].useLevel7(t, s)
 	}
 	t.Run("the old dsvctl works as a client", func(t *testing.T) {
 		written := writeSample(t, s, old.bin, "fourth")
@@ -75,7 +81,10 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 		}
 	})
 	t.Run("extract from backups across the upgrade", across.extract)
-	t.Run("restore backups across the upgrade", func(t *testing.T) { across.restore(t) })
+	// The release's own backups are restored in any case, and this set is extracted. So one second cluster is enough.
+	if old.release == release.LatestBelow(meta.Level) || long.Enabled() {
+		t.Run("restore backups across the upgrade", func(t *testing.T) { across.restore(t) })
+	}
 	t.Run("the old dsvctl backs up after a change only if it can verify that", func(t *testing.T) {
 		s.mustCtl(t, bin, "protect", "payments", "--yes", "--dir", s.lay.Dir, "--with", s.lay.OperatorKey(1))
 		old.settle(t)

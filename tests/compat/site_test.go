@@ -31,6 +31,7 @@ type site struct {
 	lay       setup.Layout
 	extended  bool // whether to write and read what only an Extended release has
 	level6    bool // the same for mounts, protected secrets and rotations
+	level7    bool // the same for locks, end-to-end issuers, attached records and trails
 
 	// A site of level 6 has these for its end-to-end clients.
 	endToEndToken string // a file
@@ -41,6 +42,7 @@ type site struct {
 func (s *site) limitTo(r *release.Release) {
 	s.extended = r.Extended()
 	s.level6 = r.HasLevel6()
+	s.level7 = r.HasLevel7()
 }
 
 // ctl runs the dsvctl in bin against the site, and returns its standard output. An error includes the standard error.

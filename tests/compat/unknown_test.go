@@ -10,7 +10,7 @@ import (
 )
 
 // obeyLocks has the old dsvctl change limits and write beyond them in a locked namespace, as an ordinary client and end
-// to end. In that mode it builds the records itself, and knows nothing of the lock.
+// to end. In that mode it builds the records itself, and that of 0.4 knows nothing of the lock.
 func (old *oldCluster) obeyLocks(t *testing.T) {
 	bin := release.Tree.Bin(t)
 	s := old.site

@@ -64,10 +64,6 @@ var clusterLines = []line{
 			r.note("zones", fmt.Sprint(zones), err)
 		},
 		shows: []string{"[n1:a n2:b n3:c n4:d n5:e]"},
-		lost: map[*event]loss{releaseRestore: {
-			page: "install/zones.md", admits: "Backups of release 0.4 have none", told: "If the cluster had zones, name them again",
-			ask: func(c *cell) string { return c.InitOutput() },
-		}},
 	},
 	{
 		name:  "the mark of a practice restore",

@@ -95,7 +95,7 @@ var restore = &event{
 
 var upgrade = &event{
 	name: "upgrade", page: "operate/upgrade.md", fromRelease: true,
-	what: "A cluster of release " + release.Latest().Name + " gets this version, and its level is raised. Accessors then show check digits, and the old ones keep working.",
+	what: "A cluster of release " + release.Latest().Name + " gets this version, and then `dsvctl log upgrade`.",
 	run: func(s *site) {
 		bin := release.Tree.Bin(s.t)
 		s.restartEach(func(i int) { s.Node(i).Use(bin) })
@@ -113,7 +113,7 @@ var upgrade = &event{
 
 var releaseRestore = &event{
 	name: "old backups", page: "operate/restore.md", fromRelease: true,
-	what: "This version restores backups that release " + release.Latest().Name + " has made, without writes in between, and the level is raised.",
+	what: "This version restores backups that release " + release.Latest().Name + " has made, without writes in between, and `dsvctl log upgrade` follows.",
 	run: func(s *site) {
 		s.awaitLoad()
 		s.stopLoad()

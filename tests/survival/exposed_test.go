@@ -40,5 +40,5 @@ var exposedLines = []line{{
 		r.note("status warns", slices.ContainsFunc(status.Findings, warns), err)
 	},
 	shows: []string{"status warns: true"},
-	lost:  map[*event]loss{restore: exposureIsInNoBackup},
+	lost:  map[*event]loss{restore: exposureIsInNoBackup, releaseRestore: exposureIsInNoBackup},
 }}

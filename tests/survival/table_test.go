@@ -2,7 +2,6 @@ package survival
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -153,9 +152,6 @@ func (c *cell) judge(e *event, waitLeft *time.Duration) (kept bool) {
 	if err != nil {
 		*waitLeft = 0
 	}
-	if e == upgrade && withoutCheckDigits(after) == withoutCheckDigits(c.before) {
-		c.before = after
-	}
 	where := fmt.Sprintf("%s (written before %s), after %s", c.line.name, c.written.name, e.name)
 	l, mayBeLost := c.line.lost[e]
 	switch {
@@ -178,8 +174,3 @@ func (c *cell) judge(e *event, waitLeft *time.Duration) (kept bool) {
 	}
 	return false
 }
-
-var checkDigits = regexp.MustCompile(`("accessor":"[0-9a-f]{16})[0-9a-f]{8}`)
-
-// withoutCheckDigits removes the part of each accessor that level 7 shows differently. Both forms name the same token.
-func withoutCheckDigits(answers string) string { return checkDigits.ReplaceAllString(answers, "$1") }

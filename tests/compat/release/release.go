@@ -27,11 +27,18 @@ var Supported = []*Release{
 	{Name: "0.2", Level: 3, commit: "a7c61bb1f844eed1b40f274e51517f20e98cfbb4"},
 	{Name: "0.3", Level: 5, commit: "cf7dd172fc44541d3895dddd7284924bdaea3ef1"},
 	{Name: "0.4", Level: 6, commit: "6847f10da3874c888cc5be8174147b1e99960cec"},
+	{Name: "0.5", Level: 7, commit: "1eb7fce61712d0cb266c20d7e81192370c008136"},
 }
 
 // Latest returns the newest of the supported releases.
 func Latest() *Release {
 	return Supported[len(Supported)-1]
+}
+
+// LatestBelow returns the newest of the supported releases from which an upgrade to a level raises the level.
+func LatestBelow(level int) *Release {
+	below := slices.DeleteFunc(slices.Clone(Supported), func(r *Release) bool { return r.Level >= level })
+	return below[len(below)-1]
 }
 
 // Named returns the supported release with a number, for a test of something that later ones do differently.
@@ -67,6 +74,12 @@ func (r *Release) Extended() bool {
 // rotations, zones, and copies of audit records.
 func (r *Release) HasLevel6() bool {
 	return r.Level >= 6
+}
+
+// HasLevel7 reports whether a supported release has locks, end-to-end issuers and attached rotation records, and what
+// came with them: trails of moves, imported marks of a theft, check digits in accessors, and practice restores.
+func (r *Release) HasLevel7() bool {
+	return r.Level >= 7
 }
 
 // Short reports whether the tests of a supported release take their short form. Those before 0.3 do, unless the long
