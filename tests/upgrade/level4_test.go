@@ -68,26 +68,38 @@ func (w *world) checkLevel4() {
 	}
 }
 
-// logIn sets up an issuer whose key the nodes get in a file, and logs in with one of its JWTs.
-func (w *world) logIn() dsv.Login {
-	const url = "https://issuer.invalid"
-	key := issuer.NewKey("ES256")
+const issuerURL = "https://issuer.invalid"
+
+var issuerKey = issuer.NewKey("ES256")
+
+// addIssuer sets up an issuer whose key the nodes get in a file, and lets its subject job read what the test writes.
+func (w *world) addIssuer(name string, flags ...string) {
 	keys := filepath.Join(w.t.TempDir(), "keys.json")
-	if err := os.WriteFile(keys, []byte(issuer.JWKS(key)), 0o600); err != nil {
+	if err := os.WriteFile(keys, []byte(issuer.JWKS(issuerKey)), 0o600); err != nil {
 		w.t.Fatal(err)
 	}
 	for _, args := range [][]string{
-		{"role", "create", "reader", "--rule", "upgrade=read"},
-		{"issuer", "create", "jobs", "--url", url, "--keys-file", keys},
-		{"binding", "create", "jobs/job", "--role", "reader", "--subject", "job"},
+		{"role", "create", name, "--rule", "upgrade=read"},
+		append([]string{"issuer", "create", name, "--url", issuerURL, "--keys-file", keys}, flags...),
+		{"binding", "create", name + "/job", "--role", name, "--subject", "job"},
 	} {
 		if out, err := w.Ctl(w.t.Context(), args...).CombinedOutput(); err != nil {
 			w.t.Fatalf("%v\n%s", err, out)
 		}
 	}
+}
+
+// loginRequest has a JWT of the subject job.
+func loginRequest(audience string) dsv.LoginRequest {
 	now := time.Now().Unix()
-	jwt := key.Sign(issuer.Claims{"iss": url, "sub": "job", "aud": "dsv", "iat": now, "exp": now + 3600})
-	login, err := w.all.Login(w.t.Context(), dsv.LoginRequest{JWT: dsv.SecretOf([]byte(jwt))})
+	jwt := issuerKey.Sign(issuer.Claims{"iss": issuerURL, "sub": "job", "aud": audience, "iat": now, "exp": now + 3600})
+	return dsv.LoginRequest{JWT: dsv.SecretOf([]byte(jwt))}
+}
+
+// logIn sets up an ordinary issuer, and logs in with one of its JWTs.
+func (w *world) logIn() dsv.Login {
+	w.addIssuer("jobs")
+	login, err := w.all.Login(w.t.Context(), loginRequest("dsv"))
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -229,6 +229,11 @@ func rollingUpgrade(t *testing.T, old *release.Release, this, after string) {
 		w.useLevel4()
 		login = w.logIn()
 	}
+	var pass dsv.Secret
+	if old.HasLevel7() {
+		w.useLevel7()
+		pass = w.logInEndToEnd(fingerprint)
+	}
 	for i := range w.Nodes() {
 		w.restart(i, after)
 	}
@@ -240,6 +245,9 @@ func rollingUpgrade(t *testing.T, old *release.Release, this, after string) {
 		w.checkAuditLogs()
 		if old.HasLevel6() {
 			w.useEndToEnd(before, "mixed-versions", fingerprint)
+		}
+		if old.HasLevel7() {
+			w.checkLevel7(fingerprint, pass, w.logInEndToEnd(fingerprint))
 		}
 		w.restart(sqlNode, after)
 	} else {
@@ -267,6 +275,9 @@ func rollingUpgrade(t *testing.T, old *release.Release, this, after string) {
 	} else {
 		w.useLevel4()
 	}
+	if old.HasLevel7() {
+		w.checkLevel7(fingerprint, pass)
+	}
 	w.useEndToEnd(after, "later-level", fingerprint)
 	// The other nodes must see through both: the tree's program tells them its level, and the release's may not.
 	if old.Extended() {
@@ -276,6 +287,9 @@ func rollingUpgrade(t *testing.T, old *release.Release, this, after string) {
 		w.fallBehind(this, after)
 	}
 	w.checkLevel4()
+	if old.HasLevel7() { // The first pass may have rested on the disk that n1 has lost.
+		w.checkLevel7(fingerprint, w.logInEndToEnd(fingerprint))
+	}
 	w.end()
 }
 
