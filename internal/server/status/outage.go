@@ -12,7 +12,7 @@ import (
 // outages has the text and the next step for each cause. The addresses of the brokers follow a text.
 var outages = map[commitlog.Cause]struct{ text, next string }{
 	commitlog.TopicsRefused: {"Kafka lacks a topic, or an ACL for it",
-		"Read in the node's log what is missing, and put it back."},
+		"With dsv-kafka, dsvctl install --dir DIR repairs the ACLs. The node's log says what is missing."},
 	commitlog.LoginRefused: {"Kafka refuses this node's login",
 		"Check the node's user and password for Kafka."},
 	commitlog.NoLeader: {"a partition has no leader",
