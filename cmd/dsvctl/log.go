@@ -25,6 +25,9 @@ docs/runbooks/log-lost.md.`,
 		Example: "  dsvctl log rebuild --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
 	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
+		if how.Lists() {
+			return r.RebuildLog(ctx, key, how)
+		}
 		if err := rebuilding.ask(r.Dir, "replacing the log of the cluster of %s cannot be undone", r.Dir); err != nil {
 			return err
 		}
@@ -33,7 +36,7 @@ docs/runbooks/log-lost.md.`,
 	c.Flags().BoolVar(&how.Newest, "newest", false, "continue although some nodes do not answer or have unverifiable changes; what only they have is lost")
 	c.Flags().StringSliceVar(&how.Trust, "trust", nil, "nodes to believe where nodes disagree and no signature decides")
 	c.Flags().BoolVar(&how.Close, "close", false, "close the current log and continue with a new one; writes wait for some seconds")
-	c.Flags().StringSliceVar(&how.Keep, "keep-token", nil, "after dsvctl restore: ids of the old tokens that stay valid; all others are revoked permanently")
+	c.Flags().StringSliceVar(&how.Keep, "keep-token", nil, "after dsvctl restore: ids of the old tokens that stay valid, or none, or list to see them; all others are revoked permanently")
 	var kafkaToo bool
 	upgrade := a.asOperator(&cobra.Command{
 		Use:   "upgrade --dir DIR --with FILE",

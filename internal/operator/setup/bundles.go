@@ -13,6 +13,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 )
@@ -52,6 +53,16 @@ func (m Machine) BrokerID() int32 {
 	return 0
 }
 
+// Node returns the id of the machine's node, or "" if it has none.
+func (m Machine) Node() dsv.NodeID {
+	for _, p := range m.processes {
+		if p.role == bundle.Node {
+			return dsv.NodeID(p.name)
+		}
+	}
+	return ""
+}
+
 // Machines returns the hosts of nodes and keepers, and those of brokers that use the cluster's certificates.
 func (r *Runner) Machines() []Machine {
 	var all []Machine
@@ -88,6 +99,11 @@ func portOf(address string) uint16 {
 // Bundle returns the archive that installs a machine, from its folders as they are now. The caller wipes it.
 func (r *Runner) Bundle(m Machine) ([]byte, error) {
 	return r.archive(m, bundle.Manifest{Host: m.Host, Hold: r.hold()})
+}
+
+// BundleWithoutHold is Bundle for a machine whose node may start, since a restore has given it its backup.
+func (r *Runner) BundleWithoutHold(m Machine) ([]byte, error) {
+	return r.archive(m, bundle.Manifest{Host: m.Host})
 }
 
 // Renewal is Bundle for the certificates alone.
@@ -155,7 +171,7 @@ func readFolder(dir string, onlyCertificates bool) (bundle.Folder, error) {
 // hold returns why no node may start yet, or "".
 func (r *Runner) hold() string {
 	if r.restoring() {
-		return "a restore is under way. Fetch the node's backup, and then run systemctl enable --now dsvnode"
+		return "a restore is under way. Fetch the node's backup if it has one, and then run systemctl enable --now dsvnode"
 	}
 	if p, _ := r.progress(); p != complete {
 		return "the cluster has no log yet. When Kafka runs, run dsvctl init without --offline, and install again"

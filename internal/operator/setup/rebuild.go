@@ -27,7 +27,11 @@ type Rebuilding struct {
 	Newest bool     // go on although nodes are silent, changes are lost, or a snapshot has fewer than k witnesses
 	Trust  []string // the nodes whose word counts where nothing proves a snapshot
 	Close  bool     // first close a log that nodes still read; without it, such a log is an error
-	Keep   []string // the ids of the tokens in backups that are not revoked
+	Keep   []string // the ids of the tokens in backups that are not revoked, or KeepNone or KeepList
+
+	// These replace Keep and Trust in a restore. They are called only by a run that is about to make the log.
+	AskKeep  func([]BackupToken) (ids []string, err error)
+	AskTrust func() (nodes []string, err error)
 }
 
 // RebuildLog makes a new generation of the log from what the nodes have applied, and waits until they follow it. It
@@ -124,17 +128,27 @@ func (b *rebuild) run(ctx context.Context, key ed25519.PrivateKey, how Rebuildin
 
 	// Find out whether this is the first log after a restore.
 	memberKeys := b.restoredKeys(l.configs)
-	if memberKeys == nil && len(l.configs) > 0 && b.midRestore(l.configs) {
+	if memberKeys == nil && len(l.configs) > 0 && b.dir.midRestore(l.configs) {
 		return b.errNoRestore() // A plain rebuild would keep the old tokens.
 	}
 	b.restoring = memberKeys != nil
-	if len(how.Keep) > 0 && !b.restoring {
+	if !how.Close && b.followsRestoredLog(ctx, nodes, cfg, l.now) {
+		b.restoring = true
+		return b.finishEarlierRun(ctx, nodes, cfg.Generation, how)
+	}
+	choosesTokens := len(how.Keep) > 0 || how.AskKeep != nil
+	if choosesTokens && !b.restoring {
 		return dsv.Invalid("--keep-token", "is for the first log after dsvctl restore, and needs the member.key of "+
 			"each node in this directory. Copy them back or leave it out: see docs/runbooks/restore-refused.md")
 	}
 
+	if how.Lists() {
+		_, err := b.tellTokens(ctx, nodes, how.Newest)
+		return err
+	}
+
 	if b.restoring {
-		if err := checkOwnKafka(ctx, cfg); err != nil {
+		if err := b.prepareKafka(ctx, cfg); err != nil {
 			return err
 		}
 	}
@@ -161,6 +175,10 @@ func (b *rebuild) run(ctx context.Context, key ed25519.PrivateKey, how Rebuildin
 		return RefusePractice()
 	}
 	if err := b.checkSameLog(b.answered(nodes)); err != nil {
+		return err
+	}
+
+	if how, err = b.settleChoices(ctx, nodes, how); err != nil {
 		return err
 	}
 

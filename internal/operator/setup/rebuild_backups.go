@@ -3,35 +3,30 @@ package setup
 // This file has the parts of a rebuild that apply to the first log after dsvctl restore.
 
 import (
-	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/recovery"
 )
 
 // restoreNoted reports whether dsvctl restore has noted a word in the directory: the id of a node that has a backup,
-// a member key that it has made, in hex, or practiceNote.
+// the backupNote of that backup, a member key that it has made, in hex, or practiceNote.
 func (r *Runner) restoreNoted(word string) bool {
 	notes, _ := textfile.ReadBytes(r.lay.restored(), textfile.MaxSize) // Without the file, the directory is not from a restore.
 	return slices.Contains(strings.Fields(string(notes)), word)
 }
 
 // midRestore reports whether the directory is from a restore, and none of configs has one of its new keys yet.
-func (b *rebuild) midRestore(configs []*metapb.Config) bool {
-	notes, err := textfile.ReadBytes(b.dir.lay.restored(), textfile.MaxSize)
+func (r *Runner) midRestore(configs []*metapb.Config) bool {
+	notes, err := textfile.ReadBytes(r.lay.restored(), textfile.MaxSize)
 	if err != nil {
 		return false
 	}
@@ -54,6 +49,25 @@ func (b *rebuild) restoredKeys(configs []*metapb.Config) (keys [][]byte) {
 		keys = append(keys, key)
 	}
 	return keys
+}
+
+// followsRestoredLog reports whether a run that broke off has completed the first log of a restore, and nodes read it.
+// cfg is that of the log that conf names.
+func (b *rebuild) followsRestoredLog(ctx context.Context, nodes []*reported, cfg commitlog.Config, conf meta.Config) bool {
+	if b.restoring || !exists(b.dir.lay.restored()) || len(b.following(nodes)) == 0 {
+		return false
+	}
+	cfg.Generation--
+	complete, err := recovery.Newer(ctx, cfg, conf)
+	return err == nil && complete == conf.Generation
+}
+
+// prepareKafka readies the Kafka of a restore for its first log. Brokers that were formatted by hand lack the ACLs.
+func (b *rebuild) prepareKafka(ctx context.Context, cfg commitlog.Config) error {
+	if err := checkOwnKafka(ctx, cfg); err != nil {
+		return err
+	}
+	return b.dir.t.allowNodes(ctx, cfg, b.say)
 }
 
 func (b *rebuild) errNoRestore() error {
@@ -195,82 +209,4 @@ func (b *rebuild) decidingBackup(ctx context.Context, nodes []*reported, conf me
 		return nil
 	}
 	return trusted[len(trusted)-1]
-}
-
-// checkKeptTokens refuses to keep a token unless k backups have it exactly as taken does, the node whose settings are
-// restored, and no backup has its revocation. A mistyped id is an error too, since nothing undoes the revocation of the
-// token that was meant.
-func (b *rebuild) checkKeptTokens(ctx context.Context, nodes []*reported, taken *reported, keep []string) error {
-	if len(keep) == 0 {
-		return nil
-	}
-	rows := map[dsv.NodeID]map[string]string{} // of the tokens to keep, by node and id
-	revokedAt := map[string]dsv.NodeID{}       // by id
-	var toRevoke []string
-	for _, n := range nodes {
-		rows[n.ID] = map[string]string{}
-		err := n.snapshot(ctx, commitlog.Control, func(chunk *metapb.State) error {
-			for _, row := range chunk.GetRows() {
-				if id, revoked := control.RevokedTokenID(row.GetKey()); revoked && slices.Contains(keep, id) {
-					revokedAt[id] = n.ID
-				}
-				id, isToken := control.ActiveTokenID(row.GetKey())
-				switch {
-				case isToken && slices.Contains(keep, id):
-					rows[n.ID][id] = string(row.GetValue())
-				case isToken && n == taken:
-					toRevoke = append(toRevoke, describeToken(id, row.GetValue()))
-				}
-			}
-			return nil
-		})
-		if err != nil {
-			return fmt.Errorf("the tokens of %s: %w", n.ID, err)
-		}
-	}
-	unknown := slices.IndexFunc(keep, func(id string) bool { return rows[taken.ID][id] == "" })
-	if unknown >= 0 { // The message does not quote the argument, which may be a whole token.
-		return dsv.Invalid("--keep-token", fmt.Sprintf(
-			"number %d is no id of a token in the backups, so no log was made. These would be revoked:%s",
-			unknown+1, strings.Join(toRevoke, "")))
-	}
-	if err := sameTokens(rows, taken.ID, b.quorum().K); err != nil {
-		return err
-	}
-	for _, id := range keep {
-		if node, revoked := revokedAt[id]; revoked {
-			return dsv.Invalid("--keep-token", fmt.Sprintf("the backup of %s has token %s as revoked: leave it out", node, id))
-		}
-	}
-	return nil
-}
-
-// sameTokens refuses unless k nodes have each token of taken with the same row. rows is by node and id. A single backup
-// could have a key of its own under a known id.
-func sameTokens(rows map[dsv.NodeID]map[string]string, taken dsv.NodeID, k int) error {
-	for _, id := range slices.Sorted(maps.Keys(rows[taken])) {
-		same := 0
-		for _, tokens := range rows {
-			if tokens[id] == rows[taken][id] {
-				same++
-			}
-		}
-		if same < k {
-			return dsv.Invalid("--keep-token", fmt.Sprintf(
-				"only %d backups have token %s as %s has it, so it was revoked or forged: leave it out", same, id, taken))
-		}
-	}
-	return nil
-}
-
-// describeToken returns a line by which an operator recognizes the token in a row. The row may be forged.
-func describeToken(id string, row []byte) string {
-	token := new(metapb.Token)
-	_ = proto.Unmarshal(row, token) // state.ValidateChunk refuses a damaged row.
-	if roles := auth.RoleNames(auth.TokenRoles(token)); len(roles) > 0 {
-		return fmt.Sprintf("\n  %.40q, named %.64q, with the role %.200q", id, token.GetName(), strings.Join(roles, ","))
-	}
-	verbs := strings.Join(token.GetVerbs(), ",")
-	prefixes := cmp.Or(strings.Join(token.GetPrefixes(), ","), "(all)")
-	return fmt.Sprintf("\n  %.40q, named %.64q, may %.100q below %.200q", id, token.GetName(), verbs, prefixes)
 }

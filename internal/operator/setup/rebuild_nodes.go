@@ -114,7 +114,7 @@ func (b *rebuild) checkNodes(ctx context.Context, nodes []*reported, generation 
 	ctx, cancel := context.WithTimeout(ctx, openTime)
 	defer cancel()
 	silent := filter(nodes, func(n *reported) bool { return n.err != nil })
-	if len(silent) > 0 && generation == 0 {
+	if len(silent) > 0 && generation == 0 && !exists(b.dir.lay.restored()) { // A restore has just written their files.
 		b.say("%s  cannot be checked: see to it yourself that log.brokers in %s is %s there. "+
 			"Writes wait until %d nodes follow the new log",
 			ids(silent), configFile, strings.Join(b.dir.t.Log.Brokers, ","), b.quorum().W)

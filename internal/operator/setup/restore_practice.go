@@ -21,9 +21,13 @@ func RefusePractice() error {
 // checkStillPractice keeps a repeated dsvctl restore from dropping the mark.
 func (r *Runner) checkStillPractice() error {
 	if !r.Practice && r.restoreNoted(practiceNote) {
-		return conflict(r.Dir, "was made for practice: add --practice, or restore into a new directory")
+		return r.errPractice()
 	}
 	return nil
+}
+
+func (r *Runner) errPractice() error {
+	return conflict(r.Dir, "was made for practice: add --practice, or restore into a new directory")
 }
 
 func (r *Runner) tellPractice() {

@@ -66,29 +66,12 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 	o.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
 	r := &Runner{Options: o, lay: Layout{o.Dir}, out: out}
 	if len(o.Restore) > 0 {
-		if exists(r.lay.known()) || exists(r.lay.Token()) { // nodes would follow the log of that cluster, and drop what their backups have
-			return conflict(o.Dir, "is the directory of a cluster that has had a log: restore into a new directory, and with an empty Kafka")
-		}
-		r.Topology.fill()
-		r.Topology.keepQuorumOf(o.Restore[0])
-		if err := r.checkBackups(); err != nil {
-			return err
-		}
-		r.restoreZones()
+		return r.restoreByHand()
 	}
-	if err := r.begin(); err != nil {
+	if err := r.makeDirectory(); err != nil {
 		return err
 	}
 	defer r.unlock()
-	for _, warning := range o.Topology.Warnings {
-		r.say("WARNING: in the topology, %s", warning)
-	}
-	if err := r.files(); err != nil {
-		return err
-	}
-	if len(o.Restore) > 0 {
-		return r.tellRestore()
-	}
 	if !o.Offline {
 		ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 		defer cancel()
@@ -113,6 +96,21 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 		if r.Bundles && r.t.bundlesBrokers() {
 			r.say("With the package dsv-kafka on the brokers' machines, dsvctl install --dir %s does all that.", ShellWord(r.Dir))
 		}
+	}
+	return err
+}
+
+// makeDirectory makes all files that are missing. Unless it fails, it leaves the directory locked.
+func (r *Runner) makeDirectory() error {
+	if err := r.begin(); err != nil {
+		return err
+	}
+	for _, warning := range r.Topology.Warnings {
+		r.say("WARNING: in the topology, %s", warning)
+	}
+	err := r.files()
+	if err != nil {
+		_ = r.unlock()
 	}
 	return err
 }
