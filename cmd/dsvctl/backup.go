@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"math"
 
 	"github.com/spf13/cobra"
 
@@ -127,29 +126,4 @@ func (a *app) chooseBackupToken() error {
 		return usage("this needs a token with the backup right: give --token-file, or set DSV_TOKEN_FILE")
 	}
 	return nil
-}
-
-func restoreCommand(a *app) *cobra.Command {
-	var f initFlags
-	c := f.command(a, &cobra.Command{
-		Use: "restore BACKUP… --fingerprint HEX --dir DIR --file TOPOLOGY.yaml", Short: "Rebuild a cluster from backups, on new machines", Args: args(1, math.MaxInt),
-		Long: `Verify the backups of at least k nodes, and create the cluster directory again
-as dsvctl init would: with new certificates and keys, for new machines and
-another Kafka. The command then prints the steps that bring the secrets back.
-These steps need the old keys of enough key custodians, and an old operator key.
-
---fingerprint proves that the backups are yours. Use the fingerprint that dsvctl
-operator replace printed last. If you never ran that, use the field fingerprint
-of people/cluster.yaml or of a custodian's key file, or the field id if there is
-none.
-
-A topology without zones, a quorum or partitions gets those of the backups. The
-command prints where the two differ.
-
-If the cluster still runs, give --practice. See docs/operate/restore.md.`,
-		Example: "  dsvctl restore --fingerprint 5e1f… --dir new --file topology.yaml \\\n      /mnt/a/A.dsvbackup /mnt/b/B.dsvbackup s3://site-c/C.dsvbackup",
-	})
-	c.Flags().StringVar(&f.fingerprint, "fingerprint", "", "fingerprint of the cluster, which tells your backups from forged ones")
-	c.Flags().BoolVar(&f.Practice, "practice", false, "mark the new cluster for good: dsvctl signs no change for it, and it gives no backups")
-	return c
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -22,7 +23,8 @@ type initFlags struct {
 
 func initCommand(a *app) *cobra.Command {
 	f := initFlags{Options: setup.Options{Bundles: true}}
-	c := f.command(a, &cobra.Command{
+	run := func(ctx context.Context) error { return setup.Run(ctx, f.Options, a.steps()) }
+	c := f.command(a, run, &cobra.Command{
 		Use:   "init --dir DIR (--file TOPOLOGY.yaml | --cluster NAME --nodes … --keepers … --brokers …)",
 		Short: "Create a cluster: certificates, keys, configuration, topics and first tokens",
 		Long: `Create all files of a new cluster in one directory, and write its first records
@@ -46,8 +48,8 @@ For the topology file, see docs/reference/topology.md.`,
 	return c
 }
 
-// command has c make a cluster. Its arguments are the backups to make it from.
-func (f *initFlags) command(a *app, c *cobra.Command) *cobra.Command {
+// command has c make a cluster by calling run. Its arguments are the backups to make it from.
+func (f *initFlags) command(a *app, run func(context.Context) error, c *cobra.Command) *cobra.Command {
 	c.RunE = func(cmd *cobra.Command, backups []string) error {
 		err := f.topology(len(backups) > 0, slices.ContainsFunc([]string{"cluster", "nodes", "keepers", "zone", "quorum", "brokers", "partitions", "broker-plaintext"}, cmd.Flags().Changed))
 		if err == nil && f.dryRun {
@@ -58,7 +60,7 @@ func (f *initFlags) command(a *app, c *cobra.Command) *cobra.Command {
 			f.Restore[i], err = backup.Verify(cmd.Context(), backups[i], f.fingerprint)
 		}
 		if f.Timeout = a.set.Timeout; err == nil {
-			err = setup.Run(cmd.Context(), f.Options, a.steps())
+			err = run(cmd.Context())
 		}
 		return faultsOnce(err)
 	}

@@ -34,14 +34,19 @@ func guideCommands(t *testing.T) []string {
 	return commands
 }
 
-func TestGuide(t *testing.T) {
-	commands := guideCommands(t)
+// newGuideSite returns a site whose workstation has the package that the guide installs.
+func newGuideSite(t *testing.T) *site {
 	s := newSite(t)
 	bin, err := programs.Dir()
 	must(t, err)
 	s.run("install", "-D", "-t", s.path("programs"), filepath.Join(bin, "dsvctl"), filepath.Join(bin, "dsvnode"))
 	write(t, s.path("workstation/dsv.deb"), "")
+	return s
+}
 
+func TestGuide(t *testing.T) {
+	commands := guideCommands(t)
+	s := newGuideSite(t)
 	s.follow(commands)
 	s.renewCertificates()
 	if long.Enabled() {

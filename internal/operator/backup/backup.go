@@ -203,6 +203,17 @@ func Verify(ctx context.Context, file, fingerprint string) (b setup.Backup, err 
 	return b, err
 }
 
+// Copy writes a verified backup to w as one whole file. The receiver compares its SHA-256, since the file may have been
+// replaced meanwhile. No byte of another node's backup is written.
+func Copy(ctx context.Context, b setup.Backup, w io.Writer) error {
+	return read(ctx, b.File, func(r *recovery.Reader) error {
+		if r.ClusterID != b.ClusterID || r.Node != b.Node {
+			return errors.New("somebody has put another backup in its place since it was verified")
+		}
+		return r.Copy(w, nil)
+	})
+}
+
 // copyWhole writes a backup as one whole file, and returns the SHA-256 of that in hex.
 func copyWhole(w io.Writer, r *recovery.Reader) (string, error) {
 	h := sha256.New()

@@ -1,13 +1,15 @@
 package machine
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"os"
 	"os/exec"
 	"regexp"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -37,22 +39,51 @@ func (s SSH) Dsvctl(ctx context.Context, host string, input []byte, args ...stri
 	return s.run(ctx, host, input, asRoot+" dsvctl", args...)
 }
 
-// run appends args to a command line, and runs that on a host.
+// run is stream for a short command with a small input.
 func (s SSH) run(ctx context.Context, host string, input []byte, command string, args ...string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, remoteTime)
+	defer cancel()
+	return s.stream(ctx, host, sending(input), command, args...)
+}
+
+// sending returns the argument of stream that sends input.
+func sending(input []byte) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := w.Write(input)
+		return err
+	}
+}
+
+// stream appends args to a command line, and runs that on a host for as long as it takes. send writes its input.
+func (s SSH) stream(ctx context.Context, host string, send func(io.Writer) error, command string, args ...string) ([]byte, error) {
 	for _, arg := range args {
 		if !plainWord(arg) {
 			return nil, fmt.Errorf("%q cannot be passed to another machine", arg)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, remoteTime)
-	defer cancel()
 	var stdout, stderr boundedOutput
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", "exec "+string(s)+` "$@"`, "sh", host, command+" "+strings.Join(args, " "))
-	cmd.Stdin = bytes.NewReader(input)
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
 	cmd.WaitDelay = time.Second // The master of a shared connection keeps the pipes open.
-	err := cmd.Run()
+	stdin, err := cmd.StdinPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	sent := make(chan error, 1)
+	go func() {
+		defer stdin.Close()
+		sent <- send(stdin)
+	}()
+	err = cmd.Wait() // This closes stdin, which ends send.
+	sendErr := <-sent
+	stoppedReading := errors.Is(sendErr, syscall.EPIPE) || errors.Is(sendErr, os.ErrClosed)
+	if sendErr != nil && !stoppedReading { // The machine can only say that its input has ended.
+		return stdout, sendErr
+	}
 
 	said := strings.TrimPrefix(strings.TrimSpace(string(stderr)), "dsvctl: ")
 	switch code := cmd.ProcessState.ExitCode(); {

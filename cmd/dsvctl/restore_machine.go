@@ -1,0 +1,47 @@
+package main
+
+import (
+	"encoding/json"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/internal/operator/machine"
+)
+
+// restoreInspectCommand tells `dsvctl restore --install` what this machine has. Its input is the machine's bundle.
+func restoreInspectCommand(a *app) *cobra.Command {
+	c := &cobra.Command{Use: machine.InspectCommand, Args: args(0, 0)}
+	return a.onThisMachine(c, func(m *machine.Machine, _ []string) error {
+		b, err := a.readBundle("-")
+		if err != nil {
+			return err
+		}
+		defer b.Wipe()
+		found, err := m.Inspect(c.Context(), b)
+		if err != nil {
+			return err
+		}
+		return json.NewEncoder(a.stdout).Encode(found)
+	})
+}
+
+// restoreReceiveCommand stores the backup that `dsvctl restore --install` sends to this machine's node.
+func restoreReceiveCommand(a *app) *cobra.Command {
+	c := &cobra.Command{Use: machine.ReceiveCommand + " SHA256", Args: args(1, 1)}
+	return a.onThisMachine(c, func(m *machine.Machine, list []string) error { return m.ReceiveBackup(a.stdin, list[0]) })
+}
+
+// onThisMachine makes run the body of a hidden command, which another dsvctl calls through SSH.
+func (a *app) onThisMachine(c *cobra.Command, run func(*machine.Machine, []string) error) *cobra.Command {
+	c.Hidden = true
+	root := c.Flags().String("root", "/", "directory that stands for the machine")
+	c.RunE = func(_ *cobra.Command, list []string) error {
+		a.waiting.End()
+		m, err := a.thisMachine(*root)
+		if err != nil {
+			return err
+		}
+		return run(m, list)
+	}
+	return c
+}

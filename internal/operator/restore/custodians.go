@@ -1,0 +1,85 @@
+package restore
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+const (
+	pollInterval = time.Second
+	// startTime is how long silent nodes are taken to be starting. A custodian who came meanwhile would miss them.
+	startTime = 20 * time.Second
+	// reminderInterval is how often an unchanged state is told again.
+	reminderInterval = 5 * time.Minute
+)
+
+type nodeStates map[dsv.NodeID]setup.NodeState
+
+// in returns the nodes that are in a state, in order.
+func (s nodeStates) in(state setup.NodeState) []string {
+	return lists.Pick(slices.Sorted(maps.Keys(s)), func(id dsv.NodeID) (string, bool) { return string(id), s[id] == state })
+}
+
+// String says what the nodes wait for.
+func (s nodeStates) String() string {
+	var parts []string
+	add := func(what string, state setup.NodeState) {
+		if nodes := s.in(state); len(nodes) > 0 {
+			parts = append(parts, what+": "+strings.Join(nodes, ", "))
+		}
+	}
+	add("still sealed", setup.NodeSealed)
+	add("reading the backup", setup.NodeLoading)
+	add("no answer (see journalctl -u dsvnode there)", setup.NodeSilent)
+	return strings.Join(parts, "; ")
+}
+
+// awaitCustodians waits until the nodes have read their backups. It has no time limit, since people have to travel.
+func (r *Restore) awaitCustodians(ctx context.Context) error {
+	began := time.Now()
+	var invited bool
+	var told string
+	var toldAt time.Time
+	for {
+		var states nodeStates
+		states, err := r.Directory.NodeStates(ctx)
+		if err != nil {
+			return err
+		}
+		if r.canRebuild(states) {
+			return nil
+		}
+		starting := len(states.in(setup.NodeSilent)) > 0 && time.Since(began) < startTime
+		if !starting && !invited && len(states.in(setup.NodeSealed)) > 0 {
+			r.Say("\nNow enough key custodians each run this, with the key that they had when the backups were made:\n  %s\n"+
+				"That file is not secret. This command waits for them; if you stop it, run it again later.", r.Files.UnsealLine())
+			invited = true
+		}
+		isNews := states.String() != told || time.Since(toldAt) >= reminderInterval
+		if !starting && isNews {
+			told = states.String()
+			toldAt = time.Now()
+			r.Say("%s", told)
+		}
+		if !sleep.For(ctx, pollInterval) {
+			return ctx.Err()
+		}
+	}
+}
+
+// canRebuild reports whether all nodes have read their backups. With --newest, k nodes do if the others are silent.
+func (r *Restore) canRebuild(states nodeStates) bool {
+	loaded := len(states.in(setup.NodeLoaded))
+	if r.How.Newest && loaded >= r.Quorum.K {
+		return loaded+len(states.in(setup.NodeSilent)) == len(states)
+	}
+	return loaded == len(states)
+}

@@ -1,0 +1,32 @@
+package restore
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+// tellWhatIsLeft lists what only the operator can do, the most urgent first.
+func (r *Restore) tellWhatIsLeft(protection setup.Protection) {
+	if r.Practice {
+		r.Say("\nThis was a practice. The cluster has all secrets, so give its keys to nobody, and wipe its disks, its Kafka and %s afterwards.",
+			r.Files.Dir)
+		return
+	}
+	clients := fmt.Sprintf("Give all clients %s and, where needed, new tokens. Backup jobs also need %s.", r.Files.CACert(), r.Files.PeopleCluster())
+	if len(protection.Prefixes) > 0 {
+		clients += " End-to-end clients need the fingerprint " + protection.Fingerprint + "."
+	}
+	r.Say("\nLeft to do (docs/operate/restore.md#after-the-restore):")
+	for i, item := range []string{
+		"Give the key custodians their NEW keys from " + filepath.Dir(r.Files.People()) + ". Only these work after the next power cut.",
+		"Repeat what you did after the backups: replaced operator keys first, then destroys, purges, moves and logouts.",
+		"Bring the bindings back: dsvctl access apply FILE --admin-token-file " + setup.ShellWord(r.Files.AdminToken()),
+		clients,
+		"Rotate the root keys, and then make new backups.",
+		"Check the restored passwords before you start dsvctl rotate again.",
+	} {
+		r.Say("%d. %s", i+1, item)
+	}
+}

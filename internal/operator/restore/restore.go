@@ -1,0 +1,201 @@
+// Package restore orders the steps of `dsvctl restore --install`, from verified backups to a healthy cluster.
+//
+// No file records which steps are done. Each run asks the machines and the directory, and does what is missing.
+package restore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/operator/rollout"
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+// Machines reaches the machines of the new cluster.
+type Machines interface {
+	Inspect(ctx context.Context, host string) (machine.Inspection, error)
+	SendBackup(ctx context.Context, host string, b setup.Backup) error
+	// StartNodes enables and starts the nodes of hosts, which rollout.Rollout.Deliver holds back in a restore.
+	StartNodes(ctx context.Context, hosts []string) error
+}
+
+// Directory is the new cluster directory, and reaches the nodes and Kafka. setup.RestoreDirectory implements it.
+type Directory interface {
+	Stage() setup.RestoreStage
+	BackupChanged(node dsv.NodeID) bool
+	NoteBackups() error
+	CheckKafka(ctx context.Context) error
+	NodeStates(ctx context.Context) (map[dsv.NodeID]setup.NodeState, error)
+	Rebuild(ctx context.Context, how setup.Rebuilding) error
+	RefreshBundles() error
+	KnownProtection() (setup.Protection, error)
+}
+
+// Host is a machine of the topology.
+type Host struct {
+	Name string
+	// Node is empty if the machine has none.
+	Node dsv.NodeID
+	// RunsDSV is false if the machine has only a broker.
+	RunsDSV bool
+}
+
+// Restore brings one cluster back from its backups.
+type Restore struct {
+	Hosts    []Host
+	Backups  []setup.Backup
+	Quorum   dsv.Quorum
+	Practice bool
+	How      setup.Rebuilding
+	Files    setup.Layout
+
+	Directory Directory
+	Machines  Machines
+	// Rollout installs the machines and their brokers, and waits for a healthy cluster.
+	Rollout rollout.Rollout
+	// Confirm is called before the first machine is changed.
+	Confirm func() error
+	Say     func(format string, a ...any)
+}
+
+// Run carries the restore out. It can be repeated after an error, and after its end.
+func (r *Restore) Run(ctx context.Context) error {
+	stage := r.Directory.Stage()
+	found, err := r.check(ctx, stage)
+	if err != nil {
+		return err
+	}
+	if stage == setup.BeforeLog {
+		if err := r.setUp(ctx, found); err != nil {
+			return err
+		}
+	}
+	if stage == setup.LogDone {
+		r.Say("The log of %s is rebuilt already, so no backup is read again.", r.Files.Dir)
+	} else if err := r.rebuildLog(ctx); err != nil {
+		return err
+	}
+	if r.Directory.Stage() != setup.LogDone {
+		r.Say("The log is not rebuilt yet. To go on, repeat this command with --keep-token ID,ID or --keep-token %s.", setup.KeepNone)
+		return nil
+	}
+	return r.finish(ctx)
+}
+
+// setUp gives the machines their files and backups, and starts all processes.
+func (r *Restore) setUp(ctx context.Context, found map[string]machine.Inspection) error {
+	begun := slices.ContainsFunc(r.Hosts, func(h Host) bool { return len(found[h.Name].Installed) > 0 })
+	if !begun {
+		if err := r.Confirm(); err != nil {
+			return err
+		}
+	}
+	if err := r.Directory.NoteBackups(); err != nil {
+		return err
+	}
+	if err := r.install(ctx); err != nil {
+		return err
+	}
+	if err := r.sendBackups(ctx, found); err != nil {
+		return err
+	}
+	r.Say("starting the nodes")
+	return r.Machines.StartNodes(ctx, r.hosts(func(h Host) bool { return h.Node != "" }))
+}
+
+// install starts the keepers and the brokers of the package dsv-kafka, but no node.
+func (r *Restore) install(ctx context.Context) error {
+	hosts := r.hosts(func(h Host) bool { return h.RunsDSV })
+	r.Say("setting up %s", strings.Join(hosts, ", "))
+	steps := r.Rollout
+	steps.Machines = reusedMachines{steps.Machines}
+	packaged, err := steps.Create(ctx, hosts)
+	if err == nil && !packaged {
+		err = steps.Deliver(ctx, hosts, true)
+	}
+	if err != nil || len(steps.Brokers) == 0 {
+		return err
+	}
+	if !packaged {
+		r.Say("The package dsv-kafka is not installed, so start the brokers yourself: see docs/install/bundles.md")
+	}
+	return r.Directory.CheckKafka(ctx) // Brokers with the new certificates could not be asked earlier.
+}
+
+// reusedMachines takes a lost disk for a new one. Before its log is begun, a restore has no records to lose, so the
+// broker that ran there was another cluster's.
+type reusedMachines struct{ rollout.Machines }
+
+func (m reusedMachines) BrokerDisk(ctx context.Context, host string) (machine.Disk, error) {
+	disk, err := m.Machines.BrokerDisk(ctx, host)
+	if disk == machine.DiskLost {
+		disk = machine.DiskNew
+	}
+	return disk, err
+}
+
+// sendBackups sends each backup that has not arrived yet to its own node, all at once.
+func (r *Restore) sendBackups(ctx context.Context, found map[string]machine.Inspection) error {
+	missing := lists.Pick(r.Hosts, func(h Host) (Host, bool) {
+		arrived := found[h.Name].NodeStarted || found[h.Name].Backup != ""
+		return h, r.backupOf(h) != nil && !arrived
+	})
+	for _, h := range missing {
+		r.Say("%s: sending %s", h.Name, r.backupOf(h).File)
+	}
+	failures := make([]string, len(missing))
+	lists.AtOnce(missing, func(i int, h Host) {
+		if err := r.Machines.SendBackup(ctx, h.Name, *r.backupOf(h)); err != nil {
+			failures[i] = fmt.Sprintf("\n  %s: %v", h.Name, err)
+		}
+	})
+	if text := strings.Join(failures, ""); text != "" {
+		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "not all backups have arrived. Mend this, and run the command again:"+text)
+	}
+	return nil
+}
+
+func (r *Restore) rebuildLog(ctx context.Context) error {
+	if err := r.awaitCustodians(ctx); err != nil {
+		return err
+	}
+	return r.Directory.Rebuild(ctx, r.How)
+}
+
+// finish waits for a healthy cluster. What is left to do is told in any case, since the nodes serve already.
+func (r *Restore) finish(ctx context.Context) error {
+	if err := r.Directory.RefreshBundles(); err != nil {
+		return err
+	}
+	protection, err := r.Directory.KnownProtection()
+	if err != nil {
+		return err
+	}
+	r.Say("waiting up to %s for the nodes without a backup to repair their shards", r.Rollout.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, r.Rollout.Timeout)
+	defer cancel()
+	err = r.Rollout.AwaitHealthy(ctx)
+	r.tellWhatIsLeft(protection)
+	if err != nil {
+		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("%v. A large cluster may only need longer: watch dsvctl status", err))
+	}
+	return nil
+}
+
+func (r *Restore) hosts(wanted func(Host) bool) []string {
+	return lists.Pick(r.Hosts, func(h Host) (string, bool) { return h.Name, wanted(h) })
+}
+
+// backupOf returns the backup of a host's node, or nil.
+func (r *Restore) backupOf(h Host) *setup.Backup {
+	i := slices.IndexFunc(r.Backups, func(b setup.Backup) bool { return b.Node == h.Node })
+	if i < 0 {
+		return nil
+	}
+	return &r.Backups[i]
+}
