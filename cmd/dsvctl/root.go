@@ -72,9 +72,9 @@ func newRoot(a *app) *cobra.Command {
 	addSection(root, sectionKeys,
 		certsCommand(a), keysCommand(a), keepersCommand(a), operatorCommand(a),
 		group("people", "Manage the key custodians, who unseal the nodes after a total outage", peopleSet(a), peopleKey(a)))
-	addSection(root, sectionRecovery, backupCommand(a), restoreCommand(a), unsealCommand(a), logCommand(a))
+	addSection(root, sectionRecovery, backupCommand(a), restoreCommand(a), unsealCommand(a), logCommand(a),
+		restoreInspectCommand(a), restoreReceiveCommand(a))
 	addSection(root, sectionOther, mountCommand(a), operationCommand(a), versionCommand(a), cleanupCommand(a))
-	root.AddCommand(restoreInspectCommand(a), restoreReceiveCommand(a))
 	setHelp(a, root)
 	eachCommand(root, func(cmd *cobra.Command) {
 		acceptSpellings(cmd)

@@ -19,6 +19,8 @@ import (
 const restoreLine = "dsvctl restore --install --with prod/operator-1.key --fingerprint $FINGERPRINT --dir new " +
 	"--file topology.yaml --people 2/alice,bob,carol site-1/*.until-* site-2/* site-3/*"
 
+const allNodesEnabled = "test $(ls $SITE/127.*/etc/systemd/system/multi-user.target.wants/dsvnode.service | wc -l) = 5"
+
 // TestRestore loses a cluster, and brings it back with one command that is refused, killed and repeated.
 func TestRestore(t *testing.T) {
 	s := newGuideSite(t)
@@ -42,7 +44,7 @@ func TestRestore(t *testing.T) {
 	s.checkBackupsArrived()
 
 	second := s.onTerminal(restoreLine + " --keep-token list")
-	s.await("test $(ls $SITE/127.*/etc/systemd/system/multi-user.target.wants/dsvnode.service | wc -l) = 5")
+	s.await(allNodesEnabled)
 	s.boot()
 	said := second.readUntil("still sealed: n1, n2, n3")
 	if strings.Contains(said, "sending") {
@@ -66,6 +68,33 @@ func TestRestore(t *testing.T) {
 
 	s.expect(0, restoreLine+" --trust n1,n2,n3 --keep-token "+kept, "rebuilt already", "The cluster is HEALTHY", "Left to do")
 	s.checkRestored()
+}
+
+// TestRestoreForPractice gives all choices as flags, as a script does.
+func TestRestoreForPractice(t *testing.T) {
+	long.Only(t)
+	s := newGuideSite(t)
+	s.typeGuide(guideCommands(t))
+	s.backUp()
+	s.loseEverything()
+	s.expect(0, `sed -i 's/kafka: {/&topic_prefix: new., /' topology.yaml`)
+
+	const line = restoreLine + " --keep-token none --trust n1,n2,n3"
+	restore := s.background(line + " --practice >said")
+	s.await(allNodesEnabled)
+	s.boot()
+	s.await("grep 'dsvctl unseal' said")
+	for _, name := range []string{"alice", "bob"} {
+		s.expect(0, "dsvctl unseal prod/people/"+name+".key --cluster new/people/restored.yaml")
+	}
+	s.await("grep 'This was a practice' said")
+	must(t, restore.Wait())
+
+	s.env = append(s.env, "DSV_CA=new/ca/ca.crt")
+	s.expect(0, "dsvctl secret get -n team/app GREETING --token-file new/token", "hello")
+	s.expect(4, "dsvctl secret get -n team/app GREETING --token-file prod/token")
+	s.expect(0, line+" --practice", "rebuilt already", "This was a practice")
+	s.expect(5, line, "was made for practice")
 }
 
 // backUp makes a set whose backups differ. That of n1 is incremental.

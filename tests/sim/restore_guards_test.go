@@ -1,7 +1,9 @@
 package sim
 
 import (
+	"context"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -83,4 +85,32 @@ func TestAPracticeKeepsAwayFromTheLiveCluster(t *testing.T) {
 		defer tool.Close()
 		refused("a new operator key", practice, tool.ReplaceKey(ctx, key, ""))
 	})
+}
+
+// The operator repeats the same command, whether or not the nodes have found the new log meanwhile.
+func TestTheRebuildOfARestoreCanBreakOff(t *testing.T) {
+	for _, at := range []string{"writing into the new topics", "the new topics have all of it"} {
+		withTrimStory(t, func(s *trimStory) {
+			s.puts("K1", "v")
+			s.files = s.backUpAll()
+			s.restore(s.files, func(*slot) {})
+			how := s.trustingAll()
+
+			ctx, interrupt := context.WithCancel(s.t.Context())
+			defer interrupt()
+			tool, key := s.openTool(&hook{on: at, f: interrupt})
+			if err := tool.RebuildLog(ctx, key, how); err == nil {
+				s.t.Fatalf("the rebuild has not broken off at %q", at)
+			}
+			s.must(tool.Close())
+			s.restartFor(30 * time.Second)
+
+			s.must(s.rebuildLog(io.Discard, how))
+			s.restartFor(10 * time.Second)
+			s.wantValues("K1", "v")
+			if _, err := os.Stat(filepath.Join(s.lay.Dir, "restored")); err == nil {
+				s.t.Errorf("after a break at %q, the restore never ends", at)
+			}
+		})
+	}
 }

@@ -24,7 +24,7 @@ func (r *Restore) tellWhatIsLeft(protection setup.Protection) {
 		"Repeat what you did after the backups: replaced operator keys first, then destroys, purges, moves and logouts.",
 		"Bring the bindings back: dsvctl access apply FILE --admin-token-file " + setup.ShellWord(r.Files.AdminToken()),
 		clients,
-		"Rotate the root keys, and then make new backups.",
+		"Rotate the root keys. Then make new backups, and new copies of the cluster directory.",
 		"Check the restored passwords before you start dsvctl rotate again.",
 	} {
 		r.Say("%d. %s", i+1, item)

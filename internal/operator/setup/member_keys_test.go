@@ -81,15 +81,14 @@ func TestOnlyARestoreHasNewKeys(t *testing.T) {
 	noFault(t, err)
 	first, _, err := r.known()
 	noFault(t, err)
-	r.Restore = make([]Backup, 1)
-	noFault(t, r.tellRestore()) // the directory once came from a restore
+	noFault(t, r.noteRestore()) // the directory once came from a restore
 	for _, id := range r.t.members() {
 		noFault(t, r.ReplaceKey(t.Context(), key, id))
 	}
 	if rebuildIn(r).restoredKeys(first) != nil {
 		t.Error("a node that leaves CONFIGs out makes it a restore")
 	}
-	noFault(t, r.tellRestore())
+	noFault(t, r.noteRestore())
 	if rebuildIn(r).restoredKeys(first) == nil {
 		t.Error("the keys of a restore do not count")
 	}

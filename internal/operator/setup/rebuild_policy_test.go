@@ -98,6 +98,13 @@ func TestARestoreEndsWhatAnyBackupHasRevoked(t *testing.T) {
 		if dsv.KindOf(err) != dsv.KindInvalid || !strings.Contains(err.Error(), revoked+" as revoked") {
 			t.Errorf("keeping a revoked token: %v", err)
 		}
+		all, err := readBackupTokens(t.Context(), backups)
+		a.Must(err)
+		tokens, others := all.keepable(3)
+		offered := lists.Map(tokens, func(token BackupToken) string { return token.ID })
+		if !slices.Contains(offered, kept) || slices.Contains(offered, revoked) || others != 1 {
+			t.Errorf("the list has %v, and leaves out %d", tokens, others)
+		}
 		deletions, err := a.tool.policyDeletions(t.Context(), backups, backups[0])
 		a.Must(err)
 		got, want := lists.Map(deletions, (*auth.Setting).GetId), []string{deleted, narrowed}
