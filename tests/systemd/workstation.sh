@@ -45,14 +45,19 @@ refused() {
 	grep -F -- "$1" refusal || { cat refusal && return 1; }
 }
 
-# interrupt TEXT COMMAND... kills the command when it has printed the text.
+# interrupt TEXT COMMAND... kills the command and all that it has started, when it has printed the text.
 interrupt() {
 	local output line
-	exec {output}< <(exec "${@:2}")
+	exec {output}< <(
+		set -m # The command gets a process group of its own.
+		"${@:2}" </dev/null &
+		echo $! >interrupted
+		wait
+	)
 	while read -r -u "$output" line; do
 		echo "$line"
 		if [[ $line == *"$1"* ]]; then
-			kill -KILL $!
+			kill -KILL -- "-$(cat interrupted)"
 			return
 		fi
 	done

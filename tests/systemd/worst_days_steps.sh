@@ -29,6 +29,7 @@ schedule_backups() {
 
 back_up() {
 	local i
+	dsvctl token create kept --prefix team --verb read --out kept.token --admin-token-file admin.token 2>&1 | cut -d ' ' -f 2 >kept.id
 	for i in 1 2 3; do
 		on "site$i" "systemctl start dsv-backup@n$i"
 	done
@@ -124,4 +125,48 @@ rebuild_log() {
 	follow runbooks/log-lost.md 'Rebuild the log' 2 | tee pruned
 	[ "$(grep -c 'deleted the topic' pruned)" = 2 ]
 	settle
+}
+
+# fetch_backups stands for the way from the three places to the workstation.
+fetch_backups() {
+	local place i=0
+	for place in /media/site-{a,b,c}; do
+		mkdir "$place"
+		i=$((i + 1))
+		on "site$i" 'tar -c -C /var/lib/dsv-backup .' | tar -x -C "$place"
+	done
+}
+
+restore_by_the_page() { bash -ec "$(commands operate/restore.md Restore) --keep-token $(cat kept.id) --trust n1,n2,n3" </dev/null; }
+
+# The cluster directory is lost too. The backups, the keys and two tokens are left, of which the restore keeps one.
+restore() {
+	export FINGERPRINT
+	FINGERPRINT=$(grep -m 1 -oE '[0-9a-f]{64}' alice.key)
+	mv prod/token old.token
+	rm -r prod
+	fetch_backups
+	follow install/README.md '1. Install the packages' >/dev/null 2>&1
+
+	on vault4 'mkdir -p /var/lib/dsv; echo precious >/var/lib/dsv/other'
+	refused 'vault4: the node' restore_by_the_page
+	on vault4 'grep -q precious /var/lib/dsv/other; rm /var/lib/dsv/other'
+	on vault1 'test ! -e /etc/dsv/dsv.yaml'
+
+	interrupt 'vault1: formatted' restore_by_the_page
+	interrupt 'dsvctl unseal' restore_by_the_page
+	restore_by_the_page >restored 2>&1 &
+	within 180 grep 'dsvctl unseal' restored
+	for key in alice.key bob.key; do
+		KEY_FILE=$key follow operate/restore.md 'Unseal the nodes'
+	done
+	wait $! || { cat restored && false; }
+	cat restored
+	grep -q 'The cluster is HEALTHY' restored
+	restore_by_the_page | grep 'The cluster is HEALTHY'
+
+	refused 'HTTP 401' dsvctl secret get team/app:GREETING --ca new/ca/ca.crt --token-file old.token
+	mv new prod
+	put_keys_away
+	[ "$(dsvctl secret get team/app:GREETING --token-file kept.token)" = hello ]
 }
