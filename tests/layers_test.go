@@ -69,6 +69,7 @@ var house = []row{
 
 	{pkg: "internal/attachment", floor: helpers, only: []string{""}, why: "the labels that tie a rotation record to its secret; nodes and commands read them alike"},
 	{pkg: "internal/carried", floor: helpers, only: []string{""}, why: "what a version carries beside its value; the client and every transfer pass it on alike"},
+	{pkg: "internal/divergence", floor: helpers, only: []string{""}, why: "whether members disagree about the log; nodes and dsvctl status judge that alike"},
 	{pkg: "client", floor: leaf, why: "Go client of the HTTP API: what an outside program may import, so words only"},
 	{pkg: "client/spiffe", floor: backends, only: []string{"", "client"}, why: "JWT-SVIDs for the client; apart, so that only its users link gRPC"},
 	{pkg: "internal/server/tracing", floor: leaf, outside: []string{"go.opentelemetry.io/otel"}, why: "spans that cost nothing while they are off, and take no name of a secret"},

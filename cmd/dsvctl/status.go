@@ -27,6 +27,9 @@ its effects, the next step and a runbook. What is unknown shows as "?". The
 margin is the number of nodes that can still fail before a secret becomes
 unreadable.
 
+All other members that this machine reaches are asked too. If they disagree
+about the log, that is the first finding.
+
 Exit codes:
   0  healthy
   2  no node answers
@@ -59,7 +62,7 @@ func (a *app) printsTables() bool { return !a.set.asksForData() }
 
 // showStatus prints the status once, and returns its exit code.
 func (a *app) showStatus(ctx context.Context, c *client.Client, margin int) error {
-	s, err := c.Status(ctx)
+	s, err := a.clusterStatus(ctx, c)
 	if dsv.CodeOf(err) == dsv.CodeSealed && a.printsTables() && len(a.set.Addr) > 1 {
 		rows := a.sealedTable(ctx)
 		return cmp.Or[error](a.print(nil, func(w io.Writer) { fmt.Fprint(w, rows) }), exitError(exitUnavailable))
@@ -85,7 +88,8 @@ func (a *app) showStatus(ctx context.Context, c *client.Client, margin int) erro
 	return exitError(exitUnavailable)
 }
 
-func statusTable(w io.Writer, s dsv.Status) {
+func statusTable(w io.Writer, compared comparedStatus) {
+	s := compared.Status
 	output.Row(w, fmt.Sprintf("%s  cluster %s  k=%d n=%d w=%d  reachable %d  margin %d (%s)",
 		strings.ToUpper(s.State), s.Cluster, s.K, s.N, s.W, s.Reachable, s.Margin, marginsText(s)))
 	findingLines(w, s)
@@ -102,6 +106,7 @@ func statusTable(w io.Writer, s dsv.Status) {
 	for _, m := range s.Members {
 		memberRow(w, s, m)
 	}
+	answerLines(w, compared)
 	output.Row(w)
 	output.Row(w, "KEEPER", "REACHABLE", "HOLDS", "GENERATION", "LAST SEEN", "PROBLEM", "ADDR")
 	for _, k := range s.Keepers {

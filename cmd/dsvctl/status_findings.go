@@ -16,7 +16,8 @@ import (
 
 // findingLines prints each cause with its effects, and then its next step.
 func findingLines(w io.Writer, s dsv.Status) {
-	if len(s.Findings) == 0 || s.Findings[0].Since.IsZero() {
+	unordered := slices.ContainsFunc(s.Findings, func(f dsv.Finding) bool { return f.Since.IsZero() && f.Next == "" })
+	if len(s.Findings) == 0 || unordered {
 		reasonLines(w, s)
 		return
 	}
@@ -24,7 +25,11 @@ func findingLines(w io.Writer, s dsv.Status) {
 	for i, f := range s.Findings {
 		if f.CausedBy == "" {
 			cause = f
-			output.Row(w, fmt.Sprintf("  %s%s [%s, %s, for %s]", findingLabel(f), f.Text, f.ID, f.Severity, ageOf(f.Since)))
+			tags := f.ID + ", " + f.Severity
+			if !f.Since.IsZero() { // What this command has found by itself has no age.
+				tags += ", for " + ageOf(f.Since)
+			}
+			output.Row(w, fmt.Sprintf("  %s%s [%s]", findingLabel(f), f.Text, tags))
 		} else {
 			output.Row(w, "    so:    "+findingLabel(f)+f.Text)
 		}

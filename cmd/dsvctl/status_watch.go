@@ -64,7 +64,7 @@ type statusView struct {
 
 // viewStatus asks for the status once. It returns only errors that waiting does not end.
 func (a *app) viewStatus(ctx context.Context, c *client.Client) (statusView, error) {
-	s, err := c.Status(ctx)
+	s, err := a.clusterStatus(ctx, c)
 	if err == nil {
 		gist := fmt.Sprintln(s.State, s.Margin, s.Reachable, len(s.Why), len(s.Warnings))
 		for _, f := range s.Findings {

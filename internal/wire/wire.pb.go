@@ -2608,11 +2608,13 @@ type State struct {
 	Sealed        bool                   `protobuf:"varint,4,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	Leaving       bool                   `protobuf:"varint,5,opt,name=leaving,proto3" json:"leaving,omitempty"` // the node stops on purpose
 	Software      string                 `protobuf:"bytes,6,opt,name=software,proto3" json:"software,omitempty"`
-	Empty         bool                   `protobuf:"varint,7,opt,name=empty,proto3" json:"empty,omitempty"`       // it began with an empty disk, and does not have its shards yet
-	To            []byte                 `protobuf:"bytes,8,opt,name=to,proto3" json:"to,omitempty"`              // incarnations of the processes that it may be sent to, one behind the other
-	Level         uint32                 `protobuf:"varint,9,opt,name=level,proto3" json:"level,omitempty"`       // of records that the node understands; versions up to level 5 do not tell
-	Waiting       string                 `protobuf:"bytes,10,opt,name=waiting,proto3" json:"waiting,omitempty"`   // while it is sealed: the id of the finding that says why
-	Progress      []*Progress            `protobuf:"bytes,11,rep,name=progress,proto3" json:"progress,omitempty"` // of some partitions, in turn
+	Empty         bool                   `protobuf:"varint,7,opt,name=empty,proto3" json:"empty,omitempty"`            // it began with an empty disk, and does not have its shards yet
+	To            []byte                 `protobuf:"bytes,8,opt,name=to,proto3" json:"to,omitempty"`                   // incarnations of the processes that it may be sent to, one behind the other
+	Level         uint32                 `protobuf:"varint,9,opt,name=level,proto3" json:"level,omitempty"`            // of records that the node understands; versions up to level 5 do not tell
+	Waiting       string                 `protobuf:"bytes,10,opt,name=waiting,proto3" json:"waiting,omitempty"`        // while it is sealed: the id of the finding that says why
+	Progress      []*Progress            `protobuf:"bytes,11,rep,name=progress,proto3" json:"progress,omitempty"`      // of some partitions, in turn
+	Generation    uint32                 `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"` // of the log that it reads
+	Stance        uint32                 `protobuf:"varint,13,opt,name=stance,proto3" json:"stance,omitempty"`         // its divergence.Stance; releases up to 0.5 do not tell
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2722,6 +2724,20 @@ func (x *State) GetProgress() []*Progress {
 		return x.Progress
 	}
 	return nil
+}
+
+func (x *State) GetGeneration() uint32 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *State) GetStance() uint32 {
+	if x != nil {
+		return x.Stance
+	}
+	return 0
 }
 
 // Progress is how far a node has applied a partition.
@@ -3247,7 +3263,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x14\n" +
 	"\x05field\x18\x05 \x01(\tR\x05field\x12\x16\n" +
 	"\x06detail\x18\x06 \x01(\tR\x06detail\x12\x19\n" +
-	"\bretry_ms\x18\b \x01(\x03R\aretryMsJ\x04\b\x03\x10\x04J\x04\b\x04\x10\x05J\x04\b\a\x10\bJ\x04\b\t\x10\x0f\"\xae\x02\n" +
+	"\bretry_ms\x18\b \x01(\x03R\aretryMsJ\x04\b\x03\x10\x04J\x04\b\x04\x10\x05J\x04\b\a\x10\bJ\x04\b\t\x10\x0f\"\xe6\x02\n" +
 	"\x05State\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12\x18\n" +
@@ -3260,7 +3276,11 @@ const file_wire_proto_rawDesc = "" +
 	"\x05level\x18\t \x01(\rR\x05level\x12\x18\n" +
 	"\awaiting\x18\n" +
 	" \x01(\tR\awaiting\x121\n" +
-	"\bprogress\x18\v \x03(\v2\x15.dsv.wire.v1.ProgressR\bprogress\"a\n" +
+	"\bprogress\x18\v \x03(\v2\x15.dsv.wire.v1.ProgressR\bprogress\x12\x1e\n" +
+	"\n" +
+	"generation\x18\f \x01(\rR\n" +
+	"generation\x12\x16\n" +
+	"\x06stance\x18\r \x01(\rR\x06stance\"a\n" +
 	"\bProgress\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1f\n" +

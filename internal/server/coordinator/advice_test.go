@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/divergence"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/placement"
 	"github.com/dsvault/dsv/internal/server/coordinator"
@@ -24,11 +25,13 @@ type probe struct {
 	self           dsv.MemberStatus
 	others         []dsv.MemberStatus
 	start          status.Start
+	copies         map[dsv.NodeID]divergence.Copy
 	missingKeepers int
 }
 
 func (p *probe) Self() dsv.MemberStatus                         { return p.self }
 func (p *probe) Members() []dsv.MemberStatus                    { return slices.Clone(p.others) }
+func (p *probe) Copy(id dsv.NodeID) divergence.Copy             { return p.copies[id] }
 func (p *probe) Start(dsv.NodeID) status.Start                  { return p.start }
 func (p *probe) MissingKeepers() int                            { return p.missingKeepers }
 func (*probe) Keepers() []dsv.KeeperStatus                      { return nil }

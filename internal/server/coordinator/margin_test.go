@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/divergence"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/placement"
@@ -30,6 +31,7 @@ func (memberList) Backups(map[dsv.NodeID]*wire.Info) status.Backups { return sta
 
 func (memberList) Placement() (placement.Zones, dsv.KeeperSet) { return nil, dsv.KeeperSet{} }
 func (memberList) Findings() []*health.Finding                 { return nil }
+func (memberList) Copy(dsv.NodeID) divergence.Copy             { return divergence.Copy{} }
 func (memberList) Start(dsv.NodeID) status.Start               { return status.Start{} }
 func (memberList) Self() dsv.MemberStatus                      { return dsv.MemberStatus{} }
 

@@ -48,6 +48,8 @@ type Config struct {
 	Waiting func() string
 	// Empty reports whether this node began with an empty disk, and does not have its shards yet. nil: never.
 	Empty func() bool
+	// Copy returns the generation of this node's log, and its divergence.Stance. It may be nil, and must not block.
+	Copy func() (generation, stance uint32)
 	// Progress returns how far this node is in each partition, and HearProgress takes what another member has said
 	// of some. They may be nil, and must not block.
 	Progress     func() []*wire.Progress
@@ -199,6 +201,9 @@ func (g *Gossip) state(to *member) []byte {
 		g.own.Waiting = g.cfg.Waiting()
 	}
 	g.own.Empty = g.cfg.Empty != nil && g.cfg.Empty()
+	if g.cfg.Copy != nil {
+		g.own.Generation, g.own.Stance = g.cfg.Copy()
+	}
 	return g.sealed(g.own)
 }
 

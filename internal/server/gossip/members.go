@@ -37,6 +37,8 @@ type Member struct {
 	Software string
 	Level    int    // 0 if it has not told
 	Waiting  string // see Config; any text, so look it up and do not show it
+
+	Generation, Stance uint32 // see Config.Copy
 }
 
 // member is another node.
@@ -64,6 +66,8 @@ func (g *Gossip) Member(id dsv.NodeID) Member {
 	out := Member{Status: Alive, LastSeen: m.seen, Sealed: m.said.GetSealed() || m.said.GetCounter() == 0, Empty: m.said.GetEmpty(), Current: m.current(), Software: m.said.GetSoftware()}
 	out.Level = int(m.said.GetLevel())
 	out.Waiting = m.said.GetWaiting()
+	out.Generation = m.said.GetGeneration()
+	out.Stance = m.said.GetStance()
 	switch patience := time.Duration(2*len(g.members)+1) * probeEvery; {
 	case !m.alive && m.said.GetLeaving():
 		out.Status = Left

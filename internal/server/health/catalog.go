@@ -1,5 +1,7 @@
 package health
 
+import "github.com/dsvault/dsv/internal/divergence"
+
 // The replica of a node has stopped, or cannot apply the log.
 var (
 	// ReplicaFailed means that the replica has met an error after which it cannot go on.
@@ -218,6 +220,9 @@ var (
 
 // A status finds something wrong with the cluster as a whole.
 var (
+	// MembersDisagree means that the members' copies of the log contradict each other. It comes before all other
+	// findings, and package divergence says which of them it explains.
+	MembersDisagree = define(divergence.ID, Degraded, "runbooks/node-diverged", noEffect)
 	// NoWriteQuorum means that some secrets have fewer than w holders that take writes.
 	NoWriteQuorum = define("no-write-quorum", ReadOnly, "runbooks/node-down", noEffect)
 	// NoReadQuorum means that some secrets have fewer than k holders that answer with a shard.

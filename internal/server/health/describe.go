@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/divergence"
 )
 
 // describe returns findings as the API shows them. A cause has the severity of its worst effect.
@@ -43,7 +44,7 @@ func describe(findings []*Finding, since map[identity]time.Time) []dsv.Finding {
 		}
 		described = append(described, d)
 	}
-	return described
+	return divergence.Lead(described)
 }
 
 // groupAlike groups the findings that are shown as one. See Finding.About.

@@ -1,5 +1,7 @@
 package health
 
+import "github.com/dsvault/dsv/internal/divergence"
+
 // CheckDatabaseLogin is the next step for a node that cannot open its database at its start.
 const CheckDatabaseLogin = "Read the database's error in that node's log. " +
 	"Check the node's user and password, the server, and the network to it."
@@ -13,7 +15,8 @@ func init() {
 		DiskFull, DiskLow, DiskFillsUp, NoRoomToReopen)
 	advise("Look for disk errors in the kernel's log of that machine.", DiskHangs, DiskHangsAlone, ShardsDamaged)
 	advise("Install the version of DSV that the other nodes run.", VersionTooOld)
-	advise("Read the log of that node, which names the cause.", ApplyRetrying, MemberStalled, MemberDiverged)
+	advise("Read the log of that node, which names the cause.", ApplyRetrying, MemberStalled)
+	advise("Keep that node's disk, which may have records that the others lack. Its log names the cause.", MemberDiverged)
 	advise("Wait: the node goes on by itself.", Starting, Unconfigured, NoTokens, CatchingUp, NotJoined, TokensUnread)
 	advise("Run dsvctl status at another node, and follow its first finding. A cluster that has never run needs dsvctl init.",
 		StartStalled)
@@ -23,7 +26,7 @@ func init() {
 	advise("Check that the data disk is mounted, before you change anything else.", EmptyDisk)
 	advise("Run dsvctl member add or dsvctl member replace.", NotMember)
 	advise("Disable the node's service.", MemberRemoved)
-	advise("Compare dsvctl status at each node, to find the one that differs.", SettingsDiverged, DigestsDiffer)
+	advise(divergence.Next, MembersDisagree, SettingsDiverged, DigestsDiffer)
 	advise("Put the brokers of the other nodes into log.brokers. If they are there, remove the obstacle that the node's log names.",
 		ReadsOldLog, LeftBehind)
 	advise("Check this node's connection to Kafka.", TokensStale, LogCutOff)

@@ -9,9 +9,11 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/divergence"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/server/gossip"
 	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/status"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -26,6 +28,7 @@ func (n *Node) startGossip(ctx context.Context) error {
 		Sealed:       n.seal.isSet,
 		Waiting:      n.start.waiting,
 		Empty:        n.empty,
+		Copy:         n.logCopy,
 		Progress:     n.progress,
 		HearProgress: n.hearProgress,
 		Key:          n.creds.gossipKey,
@@ -39,6 +42,19 @@ func (n *Node) startGossip(ctx context.Context) error {
 	}
 	n.gossip = g
 	return nil
+}
+
+// logCopy returns how this node relates to its log. A sealed node has yet to find out whether it can follow it.
+func (n *Node) logCopy() (generation, stance uint32) {
+	o := n.opened.Load()
+	if o == nil {
+		return 0, uint32(divergence.Unknown)
+	}
+	c := status.CopyOf(o.rep)
+	if c.Stance == divergence.Follows && n.seal.isSet() {
+		c.Stance = divergence.Waits
+	}
+	return uint32(c.Generation), uint32(c.Stance)
 }
 
 func (n *Node) progress() []*wire.Progress {

@@ -6,7 +6,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/divergence"
 	"github.com/dsvault/dsv/internal/placement"
+	"github.com/dsvault/dsv/internal/server/gossip"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/status"
@@ -88,6 +90,14 @@ func (p probe) Placement() (placement.Zones, dsv.KeeperSet) {
 func (p probe) Start(id dsv.NodeID) status.Start {
 	heard := p.n.gossip.Member(id)
 	return status.Start{Level: heard.Level, Waiting: heard.Waiting}
+}
+
+func (p probe) Copy(id dsv.NodeID) divergence.Copy {
+	heard := p.n.gossip.Member(id)
+	if heard.Status != gossip.Alive || !heard.Current {
+		return divergence.Copy{}
+	}
+	return divergence.Copy{Node: id, Generation: int(heard.Generation), Stance: divergence.Stance(heard.Stance)}
 }
 
 func (p probe) Certificates() []dsv.Certificate {

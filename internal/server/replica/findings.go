@@ -157,8 +157,7 @@ func (ps *partitions) damage() error {
 	if len(names) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the log is damaged, and this node refuses what lies there: %s (%s). "+
-		"Run `dsvctl log rebuild --close`", strings.Join(names, ", "), detail)
+	return fmt.Errorf("the log is damaged, and this node refuses what lies there: %s (%s)", strings.Join(names, ", "), detail)
 }
 
 // detectNoState finds out whether this node lacks a state to answer from. It needs settings, at least one partition

@@ -16,6 +16,9 @@ func (r *report) setMustRun(brokers brokerMap) {
 		unfit[m.Node] = r.unfitForWrites(m)
 	}
 	hazards := causes(r.startHazards())
+	if r.alarm(health.MembersDisagree) != nil {
+		hazards = append(hazards, "the nodes disagree about the log, and any of them may have the only copy of the newest records")
+	}
 	for i := range r.st.Members {
 		m := &r.st.Members[i]
 		reasons := r.neededForQuorum(m.Node, unfit)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/divergence"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/placement"
 	"github.com/dsvault/dsv/internal/server/health"
@@ -42,6 +43,8 @@ type Probe interface {
 	LastAnswer(dsv.NodeID) *wire.Info
 	// Start returns what a member has told of its start through gossip, which works while the member is sealed.
 	Start(dsv.NodeID) Start
+	// Copy returns what a running member has told of its copy of the log through gossip, or the zero Copy.
+	Copy(dsv.NodeID) divergence.Copy
 	// Backups takes what the members say of their backups, and returns all that this node knows of them.
 	Backups(answers map[dsv.NodeID]*wire.Info) Backups
 }
@@ -117,6 +120,7 @@ func (rp *Reporter) survey(ctx context.Context, e effort) *report {
 	self.Stalled = replica.Stalled(r.own)
 	r.cutAlone = rep.Health().Has(health.LogThroughPeers, health.LogCutOff)
 	r.addMembers(ctx, self)
+	r.addDisagreement()
 	r.setState()
 	if e == countThefts {
 		r.add(rp.thefts.findings()...)

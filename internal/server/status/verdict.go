@@ -85,6 +85,8 @@ func (r *report) plural(m dsv.MemberStatus, kind *health.Kind) string {
 	switch {
 	case kind == health.MemberSealed:
 		return r.sealOf(m).plural
+	case kind == health.MemberDown && r.runsApart(m):
+		return "%s run, but have no connection to " + string(r.st.Node)
 	case kind == health.MemberStalled && r.tooOld(m):
 		return "%s take no writes: their versions of DSV are too old for the cluster's format level"
 	}
@@ -110,6 +112,8 @@ func (r *report) memberCondition(m dsv.MemberStatus) *health.Finding {
 	switch {
 	case m.Sealed && m.State == stateAlive:
 		return r.sealOf(m).finding(m)
+	case r.runsApart(m):
+		return health.MemberDown.Newf("%s runs, but has no connection to %s", m.Node, r.st.Node)
 	case other && !r.Peers.Reachable(m.Node):
 		return health.MemberDown.Newf("%s does not answer", m.Node)
 	case m.State == stateStopping:

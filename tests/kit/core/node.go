@@ -13,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/divergence"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/placement"
@@ -342,5 +343,6 @@ func (noProbe) Backups(map[dsv.NodeID]*wire.Info) status.Backups { return status
 
 func (noProbe) Placement() (placement.Zones, dsv.KeeperSet) { return nil, dsv.KeeperSet{} }
 func (noProbe) Findings() []*health.Finding                 { return nil }
+func (noProbe) Copy(dsv.NodeID) divergence.Copy             { return divergence.Copy{} }
 func (noProbe) Start(dsv.NodeID) status.Start               { return status.Start{} }
 func (noProbe) Self() dsv.MemberStatus                      { return dsv.MemberStatus{} }

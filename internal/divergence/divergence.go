@@ -1,0 +1,98 @@
+// Package divergence finds out whether members disagree about the log, and says so in a finding. A node compares what
+// gossip and its peers tell it, and dsvctl status compares the members' own answers.
+//
+// No side is called right. After machines went back to snapshots, the larger side is the one that lacks records.
+package divergence
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+)
+
+// Stance says how a member's copy relates to the log that it reads. Gossip carries the numbers, so they never change.
+type Stance uint32
+
+// The stances.
+const (
+	Unknown Stance = iota // It has not told, and counts for nothing.
+	Follows               // It takes the log as it is now for the continuation of its copy.
+	Waits                 // It has no log to follow, for a reason that contradicts nobody.
+	Lost                  // It has applied records that the log no longer has.
+	Refuses               // It has stopped, because the log or other members contradict its copy.
+)
+
+// Copy is what is known of one member's copy of the log.
+type Copy struct {
+	Node       dsv.NodeID
+	Generation int // of its log
+	Stance     Stance
+	Differing  []dsv.NodeID // the members that have another state at the same offset
+}
+
+// Disagreement is one contradiction between the copies.
+type Disagreement struct {
+	Text    string
+	Subject string // the members on both sides, as in dsv.Finding
+}
+
+// Compare returns the most basic disagreement among copies, or nil. Members that merely lag agree, and so do members
+// that all find the log damaged.
+func Compare(copies []Copy) *Disagreement {
+	newest := 0
+	for _, c := range copies {
+		if c.Stance != Unknown {
+			newest = max(newest, c.Generation)
+		}
+	}
+	onNewest := func(stance Stance) []dsv.NodeID {
+		return those(copies, func(c Copy) bool { return c.Generation == newest && c.Stance == stance })
+	}
+
+	// A member that waits on an earlier log is about to follow the new one, or has a finding of its own.
+	earlier := those(copies, func(c Copy) bool { return c.Generation < newest && c.Stance == Follows })
+	if earlier != nil {
+		later := those(copies, func(c Copy) bool { return c.Generation == newest && c.Stance != Unknown })
+		return between("a rebuild or move of the log is known to %s, but not to %s", later, earlier)
+	}
+	following := onNewest(Follows)
+	if lost := onNewest(Lost); lost != nil && following != nil {
+		return between("records that were applied on %s are missing from the log that is followed by %s", lost, following)
+	}
+	if refusing := onNewest(Refuses); refusing != nil && following != nil {
+		return between("the log is refused by %s, and followed by %s", refusing, following)
+	}
+	for _, c := range copies {
+		if len(c.Differing) > 0 {
+			return between("at the same offset, the records on %s differ from those on %s", c.Differing, []dsv.NodeID{c.Node})
+		}
+	}
+	return nil
+}
+
+func those(copies []Copy, match func(Copy) bool) (nodes []dsv.NodeID) {
+	for _, c := range copies {
+		if match(c) {
+			nodes = append(nodes, c.Node)
+		}
+	}
+	return nodes
+}
+
+func between(format string, one, other []dsv.NodeID) *Disagreement {
+	return &Disagreement{
+		Text:    "the nodes disagree about the log: " + fmt.Sprintf(format, Names(one), Names(other)),
+		Subject: Names(slices.Concat(one, other)),
+	}
+}
+
+// Names lists nodes as the subject of a finding does.
+func Names(nodes []dsv.NodeID) string {
+	var names []string
+	for _, node := range slices.Sorted(slices.Values(nodes)) {
+		names = append(names, string(node))
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,69 @@
+package divergence
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+)
+
+// The parts of the finding about a Disagreement that are always the same.
+const (
+	ID      = "members-disagree"
+	Runbook = "docs/runbooks/node-diverged.md"
+	Next    = "Keep every disk, and follow the runbook before you rebuild the log. " +
+		"Either side may have the only copy of the newest records: a majority proves nothing."
+)
+
+// memberDown is the id of the finding about members that have no connection to the reporting node. Nodes on two sides
+// of a disagreement often refuse each other.
+const memberDown = "member-down"
+
+// Symptoms has the ids of the findings that a disagreement explains. Their own next steps would take one side.
+var Symptoms = []string{
+	memberDown, "member-diverged", "member-stalled", "member-unjoined", "member-unsure", "digests-differ", "log-damaged",
+	"topics-gone", "topics-missing", "no-write-quorum", "no-read-quorum",
+}
+
+// severities has those of an alarm, the worst last.
+var severities = []string{dsv.Degraded, dsv.ReadOnly, dsv.KeyAtRisk, dsv.Unavailable}
+
+// Lead returns findings with the one about a disagreement first, if there is one, and its symptoms as its effects. It
+// takes and returns the order of dsv.Status.Findings.
+func Lead(findings []dsv.Finding) []dsv.Finding {
+	i := slices.IndexFunc(findings, func(f dsv.Finding) bool { return f.ID == ID })
+	if i < 0 {
+		return findings
+	}
+	lead := findings[i]
+	var effects, rest []dsv.Finding
+	explained := false // An effect follows its cause, and shares its fate.
+	for _, f := range findings {
+		if f.CausedBy == "" {
+			explained = f.ID == ID || explains(lead, f)
+		}
+		switch {
+		case f.ID == ID:
+		case !explained:
+			rest = append(rest, f)
+		default:
+			if slices.Index(severities, f.Severity) > slices.Index(severities, lead.Severity) {
+				lead.Severity = f.Severity
+			}
+			f.CausedBy = ID
+			f.Next = Next
+			f.Runbook = Runbook
+			effects = append(effects, f)
+		}
+	}
+	return slices.Concat([]dsv.Finding{lead}, effects, rest)
+}
+
+// explains reports whether f is a symptom of a disagreement. A member that is on neither side may really be down.
+func explains(disagreement, f dsv.Finding) bool {
+	if f.ID != memberDown {
+		return slices.Contains(Symptoms, f.ID)
+	}
+	sides := strings.Split(disagreement.Subject, ", ")
+	return !slices.ContainsFunc(strings.Split(f.Subject, ", "), func(node string) bool { return !slices.Contains(sides, node) })
+}

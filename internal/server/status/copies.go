@@ -1,0 +1,69 @@
+package status
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/divergence"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// CopyOf returns how a replica relates to its log. It does not block.
+func CopyOf(rep *replica.Replica) divergence.Copy {
+	stopped := func(reason state.StopReason) bool {
+		return slices.ContainsFunc(rep.Log().Partitions(), func(p dsv.Partition) bool { return rep.StopOf(p).Reason == reason })
+	}
+	c := divergence.Copy{Node: rep.Node(), Generation: rep.Log().Generation(), Stance: divergence.Follows}
+	switch {
+	case stopped(state.RecordsLost):
+		c.Stance = divergence.Lost
+	case stopped(state.Outvoted):
+		c.Stance = divergence.Refuses
+	case rep.Health().Has(health.LogDamaged, health.LogLost, health.LogClosed):
+		c.Stance = divergence.Waits
+	}
+	return c
+}
+
+// addDisagreement raises an alarm if the members disagree about the log.
+func (r *report) addDisagreement() {
+	own := CopyOf(r.Replica)
+	var copies []divergence.Copy
+	for _, m := range r.st.Members[1:] {
+		copies = append(copies, r.copyOf(m))
+		if slices.ContainsFunc(r.told[m.Node].GetPositions(), r.Replica.Sync().Differs) {
+			own.Differing = append(own.Differing, m.Node)
+		}
+	}
+	if d := divergence.Compare(append(copies, own)); d != nil {
+		r.add(health.MembersDisagree.Because(errors.New(d.Text)).About(d.Subject, ""))
+	}
+}
+
+// copyOf returns what is known of another member's copy. Its own answer counts first, because gossip can be forged, and
+// nodes up to release 0.5 tell nothing there. But only gossip reaches a member whose store this node does not know.
+func (r *report) copyOf(m dsv.MemberStatus) divergence.Copy {
+	info := r.told[m.Node]
+	if len(info.GetPositions()) == 0 || info.Positions[0].Offset < 0 {
+		return r.Probe.Copy(m.Node)
+	}
+	c := divergence.Copy{Node: m.Node, Generation: int(info.Positions[0].Offset / dsv.LogPlaces)}
+	switch {
+	case slices.ContainsFunc(info.Positions, (*wire.Position).GetLost):
+		c.Stance = divergence.Lost
+	case !info.Stalled && !info.SettingsStopped && m.Stopped == nil:
+		c.Stance = divergence.Follows
+	default:
+		return r.Probe.Copy(m.Node)
+	}
+	return c
+}
+
+// runsApart reports whether a member that has no connection to this node is known to run, while members disagree.
+func (r *report) runsApart(m dsv.MemberStatus) bool {
+	return r.alarm(health.MembersDisagree) != nil && !r.answers(m) && r.copyOf(m).Stance != divergence.Unknown
+}
