@@ -157,7 +157,7 @@ func state(ts *testscript.TestScript, _ bool, args []string) {
 		Quorum: dsv.Quorum{K: 3, N: 5, W: 4}, Reachable: 4, Margin: 1,
 		Members: []dsv.MemberStatus{
 			{Node: "n1", Addr: "h1:1", State: "alive", Position: 42, Shards: 7, DiskFree: 600 << 20, RTT: 0.4, LastSeen: at, MustRun: []string{"n2 does not answer", "n3 does not have all its shards yet"}},
-			{Node: "n2", Addr: "h2:1", State: "dead", Sealed: true, Position: 40, Lag: 2, Shards: -1, Holes: -1, Staged: -1, DiskFree: -1},
+			{Node: "n2", Addr: "127.0.0.1:0", State: "dead", Sealed: true, Position: 40, Lag: 2, Shards: -1, Holes: -1, Staged: -1, DiskFree: -1},
 		},
 		Keepers:    []dsv.KeeperStatus{{Keeper: "k1", Reachable: true, Holds: true, Generation: 1, LastSeen: at}, {Keeper: "k2", Problem: "connection refused"}},
 		Log:        dsv.LogStatus{Brokers: []string{"b1:9092"}, Available: true, Good: true, Records: 42},

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/terminal"
+	"github.com/dsvault/dsv/internal/divergence"
 	"github.com/dsvault/dsv/internal/placement"
 )
 
@@ -66,6 +67,10 @@ func (a *app) showStatus(ctx context.Context, c *client.Client, margin int) erro
 	if dsv.CodeOf(err) == dsv.CodeSealed && a.printsTables() && len(a.set.Addr) > 1 {
 		rows := a.sealedTable(ctx)
 		return cmp.Or[error](a.print(nil, func(w io.Writer) { fmt.Fprint(w, rows) }), exitError(exitUnavailable))
+	}
+	if dsv.CodeOf(err) == dsv.CodeLogDiverged {
+		a.note("this node disagrees with others about the log. Keep every disk, and name another node with --addr: see %s",
+			divergence.Runbook)
 	}
 	if err != nil {
 		return err

@@ -15,15 +15,15 @@ const (
 		"Either side may have the only copy of the newest records: a majority proves nothing."
 )
 
-// memberDown is the id of the finding about members that have no connection to the reporting node. Nodes on two sides
-// of a disagreement often refuse each other.
-const memberDown = "member-down"
+// absences has the ids of the symptoms that are such only for members on one of the sides. The sides often refuse each
+// other's connections, and a node that starts on a log which contradicts it stays sealed.
+var absences = []string{"member-down", "member-sealed"}
 
 // Symptoms has the ids of the findings that a disagreement explains. Their own next steps would take one side.
-var Symptoms = []string{
-	memberDown, "member-diverged", "member-stalled", "member-unjoined", "member-unsure", "digests-differ", "log-damaged",
+var Symptoms = append([]string{
+	"member-diverged", "member-stalled", "member-unjoined", "member-unsure", "digests-differ", "log-damaged",
 	"topics-gone", "topics-missing", "no-write-quorum", "no-read-quorum",
-}
+}, absences...)
 
 // severities has those of an alarm, the worst last.
 var severities = []string{dsv.Degraded, dsv.ReadOnly, dsv.KeyAtRisk, dsv.Unavailable}
@@ -61,7 +61,7 @@ func Lead(findings []dsv.Finding) []dsv.Finding {
 
 // explains reports whether f is a symptom of a disagreement. A member that is on neither side may really be down.
 func explains(disagreement, f dsv.Finding) bool {
-	if f.ID != memberDown {
+	if !slices.Contains(absences, f.ID) {
 		return slices.Contains(Symptoms, f.ID)
 	}
 	sides := strings.Split(disagreement.Subject, ", ")

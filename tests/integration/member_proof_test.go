@@ -51,6 +51,7 @@ func TestNoTokenGoesToAFormerMember(t *testing.T) {
 		{"keys rotate n1", refusal, 5},
 		{"keepers reshare --threshold 2 --keepers " + strings.Join(keepers, ","), "n5  3 keepers hold", 5},
 		{"store verify", refusal, 6},
+		{"status", "DEGRADED", 6},
 		{"store verify n3", "ok", 0},
 		{"protect a --dry-run --token-file none --dir " + lay.Dir, "would protect a", 0},
 	} {

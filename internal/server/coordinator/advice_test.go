@@ -116,6 +116,19 @@ func TestAdviceOnASealedMember(t *testing.T) {
 	})
 }
 
+func TestAdviceOnAMemberThatClaimsLostRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{})
+		o := observe(c, 0)
+		o.copies = map[dsv.NodeID]divergence.Copy{"n5": {Node: "n5", Stance: divergence.Lost}}
+		expect(t, o.findings(c.Token), "![members-disagree]") // Its own answer counts before gossip.
+
+		c.Nodes[4].Stop()
+		synctest.Wait()
+		expect(t, o.findings(c.Token), "[members-disagree]", "applied on n5 are missing", "n5 runs, but", "!Start what is down")
+	})
+}
+
 func TestAdviceOnAMemberThatServesWithAnOldVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
