@@ -28,7 +28,7 @@ its effects, the next step and a runbook. What is unknown shows as "?". The
 margin is the number of nodes that can still fail before a secret becomes
 unreadable.
 
-All other members that this machine reaches are asked too. If they disagree
+All other nodes that this machine reaches are asked too. If they disagree
 about the log, that is the first finding.
 
 Exit codes:

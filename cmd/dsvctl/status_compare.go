@@ -78,16 +78,31 @@ func (r statusRound) answerOf(node dsv.NodeID) memberAnswer {
 	return r.answers[i]
 }
 
-// unproven reports whether a member has failed its proof, while the named node does not vouch for it. Otherwise its
-// address only leads elsewhere from this machine.
+// asPeer returns what a member has told the named node over their own connection, if it has answered there.
+func (r statusRound) asPeer(node dsv.NodeID) (_ dsv.MemberStatus, answered bool) {
+	i := slices.IndexFunc(r.shown.Members, func(m dsv.MemberStatus) bool { return m.Node == node && m.Shards >= 0 })
+	if i < 0 {
+		return dsv.MemberStatus{}, false
+	}
+	return r.shown.Members[i], true
+}
+
+// unproven reports whether a member has failed its proof, and does not answer the named node either. One that answers
+// it may only be waiting for its turn to follow a new log, or its address may lead elsewhere from this machine.
 func (r statusRound) unproven(m memberAnswer) bool {
-	vouched := func(seen dsv.MemberStatus) bool { return seen.Node == m.node && seen.Whole }
-	return m.unproven && !slices.ContainsFunc(r.shown.Members, vouched)
+	_, answered := r.asPeer(m.node)
+	return m.unproven && !answered
 }
 
 // copyOf returns what a member's answer says of its copy. earlier is its answer in the round before.
 func (r statusRound) copyOf(m, earlier memberAnswer) divergence.Copy {
 	c := divergence.Copy{Node: m.node, Generation: generationOf(m.status.Partitions), Stance: stanceOf(m)}
+	if peer, answered := r.asPeer(m.node); m.unproven && answered && len(r.shown.Partitions) > 0 {
+		// A member on another log has another configuration, so it fails the proof. Its position still tells the log.
+		c.Generation = int(peer.Position / int64(len(r.shown.Partitions)) / dsv.LogPlaces)
+		c.Stance = divergence.Waits
+		return c
+	}
 	if m.err != nil {
 		c.Generation = generationOf(r.shown.Partitions)
 		return c
@@ -213,10 +228,14 @@ var stanceTexts = map[divergence.Stance]string{
 }
 
 func summarize(m memberAnswer, stance divergence.Stance) answerSummary {
-	if m.err != nil {
-		return answerSummary{Node: m.node, Error: m.err.Error(), Code: dsv.CodeOf(m.err), says: dsv.AsError(m.err).Detail}
+	if m.err == nil {
+		return answerSummary{Node: m.node, State: m.status.State, Partitions: m.status.Partitions, says: stanceTexts[stance]}
 	}
-	return answerSummary{Node: m.node, State: m.status.State, Partitions: m.status.Partitions, says: stanceTexts[stance]}
+	says := dsv.AsError(m.err).Detail
+	if m.unproven {
+		says = "got no token, since it has another configuration or member key"
+	}
+	return answerSummary{Node: m.node, Error: m.err.Error(), Code: dsv.CodeOf(m.err), says: says}
 }
 
 // answerLines shows each member's own answer, if a finding says that the answers differ.

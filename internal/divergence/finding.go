@@ -22,7 +22,7 @@ var absences = []string{"member-down", "member-sealed"}
 // Symptoms has the ids of the findings that a disagreement explains. Their own next steps would take one side.
 var Symptoms = append([]string{
 	"member-diverged", "member-stalled", "member-unjoined", "member-unsure", "digests-differ", "log-damaged",
-	"topics-gone", "topics-missing", "no-write-quorum", "no-read-quorum",
+	"log-cut-off", "topics-gone", "topics-missing", "no-write-quorum", "no-read-quorum",
 }, absences...)
 
 // severities has those of an alarm, the worst last.
