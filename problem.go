@@ -56,6 +56,7 @@ var titles = map[Code]string{
 	CodeProtected:        "Only for end-to-end clients",
 	CodeUnprotected:      "Not under a protected prefix",
 	CodeLocked:           "The namespace is locked",
+	CodeLogClockAhead:    "The log is dated in the future",
 	CodePathDecoded:      "The namespace in the path is not encoded",
 }
 

@@ -28,6 +28,12 @@ var errNoToken = dsv.Invalid("value", "is not a token")
 // IsRevocation reports whether a setting revokes a token, or deletes a role, an issuer or a binding.
 func IsRevocation(s *metapb.Setting) bool { return len(s.GetValue()) == 0 }
 
+// CreatesExpiringToken reports whether a setting creates a token whose life counts from the append time.
+func CreatesExpiringToken(s *metapb.Setting) bool {
+	t := new(metapb.Token)
+	return s.GetType() == auth.TokenType && proto.Unmarshal(s.GetValue(), t) == nil && t.GetLifeUs() > 0
+}
+
 // Validate returns a *dsv.Error for a setting that has no effect at the log time at; any other error is the store's.
 //
 // A setting has an effect if an active key of the operator or of an administrator has signed it, and if its revision

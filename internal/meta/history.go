@@ -198,10 +198,16 @@ func AsOf(tx store.Txn, p dsv.Partition, path dsv.Path, t int64) (Version, bool,
 	if err != nil || !ok {
 		return Version{}, false, err
 	}
-	// Only the last version ever gets another interval, so all intervals of one
-	// version lie before those of the next. A binary search finds the last
-	// version that began by t.
-	var found Version
+	found, err := lastBegunBy(s, tx, p, path, t)
+	if err != nil || !slices.ContainsFunc(found.At(t).Intervals, func(iv Interval) bool { return iv.Covers(t) }) {
+		return Version{}, false, err
+	}
+	return found, true, nil
+}
+
+// lastBegunBy returns the last version that began by t, or the zero Version. Only the last version ever gets another
+// interval, so all intervals of one version lie before those of the next, and a binary search finds it.
+func lastBegunBy(s *metapb.SecretRow, tx store.Txn, p dsv.Partition, path dsv.Path, t int64) (found Version, _ error) {
 	lo, hi := s.GetPurgedTo(), s.LastVersion
 	for lo < hi {
 		mid := lo + (hi-lo+1)/2
@@ -210,7 +216,7 @@ func AsOf(tx store.Txn, p dsv.Partition, path dsv.Path, t int64) (Version, bool,
 			err = corrupt(versionKey(p, path, mid), "no version or interval")
 		}
 		if err != nil {
-			return Version{}, false, err
+			return Version{}, err
 		}
 		if v.Intervals[0].From <= t {
 			lo, found = mid, v
@@ -218,10 +224,7 @@ func AsOf(tx store.Txn, p dsv.Partition, path dsv.Path, t int64) (Version, bool,
 			hi = mid - 1
 		}
 	}
-	if !slices.ContainsFunc(found.At(t).Intervals, func(iv Interval) bool { return iv.Covers(t) }) {
-		return Version{}, false, nil
-	}
-	return found, true, nil
+	return found, nil
 }
 
 // History returns the versions of a secret that are not purged, oldest first. If count is not nil, it

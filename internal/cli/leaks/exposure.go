@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/meta"
 )
 
 // Exposure tells whether somebody may know the value of a version.
@@ -18,9 +19,13 @@ type Exposure func(dsv.Version) bool
 func ByTheft(v dsv.Version) bool { return v.Stolen || v.WasStolen }
 
 // WrittenBefore is the exposure of the versions that are older than a time, or came with their history from elsewhere.
+// For a version that a broker's clock has dated in the future, the time of its request counts.
 func WrittenBefore(at time.Time) Exposure {
 	return func(v dsv.Version) bool {
-		isOlder := slices.ContainsFunc(v.Intervals, func(i dsv.Interval) bool { return i.From.Before(at) })
+		isOlder := slices.ContainsFunc(v.Intervals, func(i dsv.Interval) bool {
+			misdated := meta.IsAhead(i.From.UnixMicro(), time.Now().UnixMicro())
+			return i.From.Before(at) || misdated && v.RequestedAt.Before(at)
+		})
 		return isOlder || !v.ImportedAt.IsZero()
 	}
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
 )
 
 // mayBegin reports whether to begin a rotation that ends the password of some versions. Only stored times count, so
@@ -22,6 +24,8 @@ func (j *job) mayBegin(ctx context.Context, secret current, published time.Time,
 	case j.Check && now.After(j.dueDate(published)):
 		return false, failAs(Overdue, "it should have rotated at %s: check that a worker runs, and what it prints", output.When(j.result.Next))
 	case j.Now:
+	case meta.IsAhead(published.UnixMicro(), now.UnixMicro()):
+		return false, request.ClockAhead("the age of the value is not known, unless this machine's clock is behind")
 	case now.Before(next):
 		j.keepDueDate(ctx, secret, published)
 		return false, nil

@@ -11,6 +11,8 @@ import (
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/protection"
 	"github.com/dsvault/dsv/internal/history"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
 )
 
 // Undeletion brings back deleted secrets in and below a namespace. It needs only routes that every release has.
@@ -45,6 +47,11 @@ func (u *Undeletion) Plan(ctx context.Context) error {
 	all, err := u.deletionsOf(ctx, listed)
 	if err != nil {
 		return err
+	}
+	for _, d := range all {
+		if meta.IsAhead(d.At.UnixMicro(), time.Now().UnixMicro()) {
+			return request.ClockAhead("it is not known when " + d.Path.String() + " was deleted, unless this machine's clock is behind")
+		}
 	}
 	if u.Since.IsZero() && len(all) > 0 {
 		all = history.NewestRun(all)

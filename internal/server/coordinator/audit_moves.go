@@ -100,7 +100,7 @@ func (f moveFinder) moveOf(tx store.Txn, m meta.Move, now dsv.Path) (auditquery.
 			return out, err
 		}
 		if n == m.First() && len(original.Intervals) > 0 {
-			out.Since = cmp.Or(original.Imported.GetAtUs(), original.Intervals[0].From)
+			out.Since = notInFuture(cmp.Or(original.Imported.GetAtUs(), original.Intervals[0].From))
 		}
 		if copied.PaddedSize == 0 { // It came without a value, so the move has not read it.
 			continue

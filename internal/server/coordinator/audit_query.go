@@ -137,7 +137,16 @@ func (r *AuditReader) auditSubjectsSince(f dsv.AuditFilter) (caller, secret int6
 		}
 		return nil
 	})
-	return caller, secret
+	return notInFuture(caller), notInFuture(secret)
+}
+
+// notInFuture returns 0 for a log time that lies ahead. Audit records have the times of the nodes, so a query that
+// began there would miss them.
+func notInFuture(t int64) int64 {
+	if t > time.Now().UnixMicro() {
+		return 0
+	}
+	return t
 }
 
 // versionFinder finds versions by their share sets, for one query.

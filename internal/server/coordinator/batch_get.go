@@ -72,7 +72,7 @@ func (c *Coordinator) Read(
 			}
 			out[i] = Answer{Found: found(path, m.version, q.At), Err: m.err}
 			versions[i] = m.version
-			out[i].NotFinal = notFinal(o, head)
+			out[i].NotFinal = c.notFinal(o, head)
 			if q.Value && m.err == nil {
 				size += m.version.PaddedSize
 			}

@@ -179,7 +179,7 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 	progress.Pending = r.pending
 	progress.Lag = c.rep.Lag(p)
 	for i, o := range options {
-		if notFinal(o, *h.s.Direct.Snapshot) {
+		if c.notFinal(o, *h.s.Direct.Snapshot) {
 			progress.NotFinal = append(progress.NotFinal, i)
 		}
 	}

@@ -179,7 +179,10 @@ func (h Holder) checkOps(ctx context.Context, p *meta.Prepare, maxValue int) err
 			return dsv.Invalid("moved_to", "names a copy that has changed meanwhile")
 		}
 	}
-	return new(request.WriteOf(p)).CheckExpiries()
+	if err := new(request.WriteOf(p)).CheckExpiries(); err != nil {
+		return err
+	}
+	return h.c.rep.CheckWriteTime(ctx, p)
 }
 
 // Commit appends the COMMIT of an undecided transaction if it would count, and is Outcome from then on. The holder that

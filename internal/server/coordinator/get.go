@@ -9,7 +9,6 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/request"
-	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -48,7 +47,7 @@ func (c *Coordinator) get(
 	if !fresh {
 		c.moveClock(ctx, o, p)
 	}
-	mayChange := notFinal(o, c.rep.Head(p))
+	mayChange := c.notFinal(o, c.rep.Head(p))
 	q := &query{path: path, by: s, verb: auth.Read, lookup: c.withLabels(c.version(s, path, o)), value: value, fresh: fresh, hold: s.Hold}
 	q.version = o.Version
 	r, err := c.read(ctx, q)
@@ -72,7 +71,7 @@ func asksForLatest(o dsv.ReadOptions) bool { return o.Version == 0 && o.At.IsZer
 
 // moveClock appends a TICK if the log clock has not passed the instant that a read asks for.
 func (c *Coordinator) moveClock(ctx context.Context, o dsv.ReadOptions, p dsv.Partition) {
-	if notFinal(o, c.rep.Head(p)) && c.rep.Idle(p) >= clockEvery {
+	if c.notFinal(o, c.rep.Head(p)) && c.rep.Idle(p) >= clockEvery {
 		_, _ = c.rep.Barrier(ctx, p)
 	}
 }
@@ -80,8 +79,8 @@ func (c *Coordinator) moveClock(ctx context.Context, o dsv.ReadOptions, p dsv.Pa
 // notFinal reports whether a read asks for an instant that the log clock, as
 // applied here, has not passed: its answer may still change. While that clock is wrong, none is
 // final.
-func notFinal(o dsv.ReadOptions, head meta.Head) bool {
-	return !o.At.IsZero() && (o.At.UnixMicro() >= head.T || replica.ClockAhead(head.T) > 0)
+func (c *Coordinator) notFinal(o dsv.ReadOptions, head meta.Head) bool {
+	return !o.At.IsZero() && (o.At.UnixMicro() >= head.T || c.rep.ClockAhead(head.T) > 0)
 }
 
 // version is the lookup of the version that o asks for.
@@ -93,6 +92,9 @@ func (c *Coordinator) version(s *Session, path dsv.Path, o dsv.ReadOptions) func
 		case o.Version > 0:
 			m.version, ok, err = meta.LookupPublic(tx, p, path, o.Version)
 		case !o.At.IsZero():
+			if err := c.rep.CheckReadTime(tx, path, o.At); err != nil {
+				return match{}, err
+			}
 			m.version, ok, err = meta.AsOf(tx, p, path, o.At.UnixMicro())
 		default:
 			m.version, ok, err = meta.Newest(tx, p, path)

@@ -22,6 +22,11 @@ type HistoryReader struct{ c *Coordinator }
 func (h HistoryReader) NamespaceHistory(ctx context.Context, s *Session, ns dsv.Namespace, o dsv.HistoryOptions) (out dsv.NamespaceHistory, err error) {
 	out.Namespace = ns.String()
 	out.Position, err = h.scan(ctx, s, ns, o.Consistency, o.MinPosition, func(scan *historyScan) error {
+		if !o.Since.IsZero() {
+			if err := h.c.rep.CheckHistoryTime(scan.tx, scan.partition); err != nil {
+				return err
+			}
+		}
 		page := history.Page{Options: o}
 		if err := scan.fill(&page); err != nil {
 			return err
@@ -44,6 +49,9 @@ func (h HistoryReader) NamespaceHistory(ctx context.Context, s *Session, ns dsv.
 func (h HistoryReader) PlanRollback(ctx context.Context, s *Session, ns dsv.Namespace, o dsv.RollbackOptions) (dsv.RollbackPlan, error) {
 	var out dsv.RollbackPlan
 	position, err := h.scan(ctx, s, ns, o.Consistency, o.MinPosition, func(scan *historyScan) error {
+		if err := h.c.rep.CheckHistoryTime(scan.tx, scan.partition); err != nil {
+			return err
+		}
 		out = dsv.RollbackPlan{Namespace: ns.String(), At: dsv.Time{Time: o.At}, Steps: []dsv.RollbackStep{}}
 		out.Partial = !scan.by.Can(OnNamespace(auth.List, ns))
 		inherited, err := meta.EffectiveLimits(scan.tx, h.c.rep.Partitions(), ns)

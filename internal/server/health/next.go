@@ -44,7 +44,8 @@ func init() {
 	advise("Ask again in a minute. If it stays, check the load of that node and of Kafka.",
 		Lagging, MemberSlow, MemberUnsure)
 	advise("Start the brokers that are down, and stop no other.", BrokersOutOfSync)
-	advise("Check the time service on the nodes and the brokers.", LogClockAhead, ClockSkew)
+	advise("Correct the brokers' clocks. If the log stays over a minute ahead, run dsvctl log rebuild --close.", LogClockAhead)
+	advise("Check the time service on the nodes and the brokers.", ClockSkew)
 	advise("Start the nodes that are down.", OwnersUnconfirmed, NoWriteQuorum)
 	advise("Start the nodes that are down, and keep all disks.", NoReadQuorum, Unreadable, UnreadableClaimed)
 	advise("Find out who started this node on another disk.", StoreReplaced)

@@ -307,6 +307,9 @@ func (a *applier) applySetting(tx store.Txn, rec entry, out *applied) error {
 	if err != nil {
 		return err
 	}
+	if tick := rec.m.GetTick(); tick != nil {
+		a.onTick(rec.Partition, tick.GetNonce())
+	}
 	if setting.Config != nil {
 		out.confs[commitlog.Control] = *setting.Config
 	}

@@ -65,6 +65,9 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (revision u
 		return 0, false, err
 	}
 	if offset < 0 {
+		if err := r.checkSettingTime(ctx, s); err != nil {
+			return 0, false, err
+		}
 		var sent bool
 		offset, sent, err = r.send(ctx, commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
 		if !sent {
@@ -88,7 +91,11 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (revision u
 		}
 	}
 
-	if !tookEffect { // Its author was revoked first, or its new token is revoked already.
+	if !tookEffect {
+		if err := r.explainVoidSetting(s); err != nil {
+			return 0, false, err
+		}
+		// Its author was revoked first, or its new token is revoked already.
 		return 0, false, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch,
 			"another change of the tokens or members came first, and nothing took effect. "+
 				"Or somebody tampers with the log: so revoke a new token that you cannot use")

@@ -48,6 +48,8 @@ type peerView struct {
 	diskHangs  bool // this node's disk hangs
 	hangsAlone bool // and k others take writes
 
+	othersLead time.Duration // see the function
+
 	repairing []dsv.NodeID // the others that report wire.Info.Repairing
 }
 
@@ -124,6 +126,7 @@ func (s *SyncMonitor) nextView(old peerView, reports []*wire.Info) peerView {
 		following:   lists.Count(reports, func(i *wire.Info) bool { return !i.GetSettingsStopped() }),
 		behindSince: time.Now(),
 		diskHangs:   s.health.Has(health.DiskHangs),
+		othersLead:  othersLead(reports),
 	}
 	if v.diskHangs && old.diskHangs { // If all disks hang, the others have noticed that by the second report.
 		takesWrites := func(i *wire.Info) bool { return !i.GetSettingsStopped() && !Stalled(i) }

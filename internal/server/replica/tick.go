@@ -147,12 +147,3 @@ func (a *appender) SyncClock(ctx context.Context, p dsv.Partition) error {
 func (a *appender) ClockSynced(p dsv.Partition) bool {
 	return a.barriers[p].synced.Load() && a.parts.Applied(p) >= a.parts.part(p).ahead.Load()
 }
-
-// ClockAhead returns how far the log time t is ahead of this node's clock, or 0 if that is less than 10 s.
-func ClockAhead(t int64) time.Duration {
-	d := time.Until(time.UnixMicro(t))
-	if d < 10*time.Second {
-		return 0
-	}
-	return d
-}

@@ -17,16 +17,16 @@ import (
 func (r *report) addLog(ctx context.Context, partitions []replica.PartitionStats, self *dsv.MemberStatus) {
 	log := r.Replica.Log()
 	ends := r.askEnds(ctx)
-	var clockAhead time.Duration
+	latest := r.Replica.Tokens().LatestDate()
 	for _, p := range partitions {
-		clockAhead = max(clockAhead, replica.ClockAhead(p.Head.T))
+		latest = max(latest, p.Head.T)
 		r.addPartition(p, ends, self)
 	}
 	self.Lag += max(0, ends[commitlog.Control]-1-r.Replica.Applied(commitlog.Control))
 
-	if clockAhead > 0 {
-		r.add(health.LogClockAhead.Newf("the log has records that are dated %v later than it is on this node. "+
-			"Check the clocks of the brokers and nodes", clockAhead.Round(time.Second)))
+	if lead := r.Replica.ClockAhead(latest); lead > 0 {
+		r.add(health.LogClockAhead.Newf("a broker has dated the log %v ahead of the nodes' clocks. "+
+			"Beyond a minute, nodes refuse what depends on its time, such as expiries and rollbacks", lead.Round(time.Second)))
 	}
 	if r.effort > fromMemory && r.hasBacklog(ctx, ends) {
 		r.add(health.Lagging.Newf("this node is behind in reading the log, Kafka is slow, or a topic is gone, " +

@@ -143,6 +143,9 @@ func (r *Runner) attempt(ctx context.Context, req *Request) (res Result, err err
 	if err := a.seal(conf); err != nil {
 		return Result{}, err
 	}
+	if err := r.rep.CheckWriteTime(ctx, a.prepare); err != nil {
+		return Result{}, err
+	}
 	return a.run(ctx, conf)
 }
 

@@ -1,0 +1,104 @@
+package meta
+
+// This file tells which requests would get a wrong result while T is ahead of the true time. Nodes ask before they
+// serve a request, so the answers decide no record.
+
+import (
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// MaxLead is how far a date in the log may lie in the future, in microseconds. Beyond that, nodes refuse what depends
+// on it, and a log rebuild sets it back.
+const MaxLead = 60 * dsv.MicrosPerSecond
+
+// IsAhead reports whether a date lies more than MaxLead after now.
+func IsAhead(date, now int64) bool { return date-now > MaxLead }
+
+// CarriesExpiry reports whether an operation or the limits of its namespace give a version an expiry.
+func (p *Prepare) CarriesExpiry() bool {
+	return slices.ContainsFunc(p.Msg.GetOps(), func(op *metapb.Op) bool {
+		o := op.GetOptions()
+		given := o.GetExpiresUs() != 0 || o.GetTtlS() != 0 || o.GetMetadata().GetTtlS() != 0
+		return ObeysLimits(op) && (given || p.Msg.GetInherited().GetTtlS() != 0)
+	})
+}
+
+// MisjudgedKey returns the first key for which a transaction would have another effect at the log time t than at the
+// true time now. It returns the zero Key if there is none.
+func (p *Prepare) MisjudgedKey(tx store.Txn, now, t int64) (dsv.Key, error) {
+	m := &machine{tx: tx, p: p.Tx.Partition}
+	skipped := span{now, t}
+	for i, op := range p.Msg.GetOps() {
+		if p.Keys[i].IsZero() {
+			continue
+		}
+		s, err := m.loadOp(p.Path(i), op)
+		if err != nil {
+			return dsv.Key{}, err
+		}
+		s.inherited = p.Msg.GetInherited()
+		misjudged, err := m.misjudges(s, skipped)
+		if err != nil || misjudged {
+			return p.Keys[i], err
+		}
+	}
+	for _, key := range p.Checks {
+		row, _, err := LookupSecret(tx, m.p, dsv.Path{NS: p.NS, Key: key})
+		if err != nil || skipped.has(row.GetExpiresUs()) {
+			return key, err
+		}
+	}
+	return dsv.Key{}, nil
+}
+
+// span is the time that has passed for the log, and not in truth.
+type span struct{ after, through int64 }
+
+func (s span) has(t int64) bool { return s.after < t && t <= s.through }
+
+// misjudges reports whether an operation would take a live secret for expired, or give a version a wrong expiry.
+func (m *machine) misjudges(s *opState, skipped span) (bool, error) {
+	kind, o := s.op.GetKind(), s.op.GetOptions()
+	undeletes := kind == metapb.OpKind_UNDELETE || kind == metapb.OpKind_UNDELETE_VERSIONS
+	asksIfLive := undeletes || kind == metapb.OpKind_CREATE || kind == metapb.OpKind_UPDATE || s.op.IfVersion != nil
+	if asksIfLive && skipped.has(s.secret.row.GetExpiresUs()) {
+		return true, nil
+	}
+	if !ObeysLimits(s.op) {
+		return false, nil
+	}
+	own := s.secret.row.GetLimits()
+	if change := o.GetMetadata(); change != nil {
+		own = limitsAfter(own, change)
+	}
+	if o.GetTtlS() != 0 || CombineLimits(own, s.inherited).GetTtlS() != 0 {
+		return true, nil
+	}
+	if o.GetExpiresUs() != 0 || !undeletes {
+		return skipped.has(o.GetExpiresUs()), nil
+	}
+
+	// An undeleted version would lose an expiry that the log has passed.
+	numbers := s.op.GetVersions()
+	if len(numbers) == 0 {
+		numbers = []uint64{LastPublic(s.secret.row)}
+	}
+	_, err := m.loadNamed(s, numbers)
+	return slices.ContainsFunc(s.named, func(v *versionState) bool { return skipped.has(v.row.GetExpiresUs()) }), err
+}
+
+// Misdated reports whether AsOf may be wrong about an instant, because a change of the secret is dated ahead of now.
+// Such a change can have happened at any time after the last interval that has a true date.
+func Misdated(tx store.Txn, p dsv.Partition, path dsv.Path, at, now int64) (bool, error) {
+	s, _, err := LookupSecret(tx, p, path)
+	if err != nil || !IsAhead(s.GetBoundaryUs(), now) {
+		return false, err
+	}
+	v, err := lastBegunBy(s, tx, p, path, now)
+	beganLater := func(iv Interval) bool { return at < iv.From && iv.From <= now }
+	return !slices.ContainsFunc(v.Intervals, beganLater), err
+}

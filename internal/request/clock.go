@@ -1,0 +1,10 @@
+package request
+
+import "github.com/dsvault/dsv"
+
+// ClockAhead refuses a request because the log has dates in the future. consequence says what would go wrong.
+// The text has no figure, since an end-to-end client needs equal answers from all holders.
+func ClockAhead(consequence string) error {
+	return dsv.E(dsv.KindConflict, dsv.CodeLogClockAhead, "a broker's clock has dated the log in the future, so "+consequence+
+		". Correct that clock, then run dsvctl log rebuild --close: see docs/runbooks/clock-skew.md")
+}

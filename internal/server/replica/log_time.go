@@ -1,0 +1,131 @@
+package replica
+
+// This file compares the log's time with the clocks of the nodes, and refuses what would be wrong by it.
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/control"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+const (
+	// sameClocks is by how much two clocks may differ and still agree.
+	sameClocks = 10 * time.Second
+	// appendTimeAge is how long the newest record of a partition tells what its broker's clock shows.
+	appendTimeAge = time.Second
+)
+
+// othersLead returns how far the median of all nodes' clocks is ahead of this node's. Of two in the middle it takes the
+// later one, by which less is refused.
+func othersLead(reports []*wire.Info) time.Duration {
+	leads := []time.Duration{0}
+	for _, report := range reports {
+		if report.GetClock() != 0 {
+			leads = append(leads, time.Until(time.Unix(report.GetClock(), 0)))
+		}
+	}
+	slices.Sort(leads)
+	median := leads[len(leads)/2]
+	if median.Abs() < sameClocks {
+		return 0
+	}
+	return median
+}
+
+// agreedNow returns the time that most nodes have, in microseconds. So a node with a wrong clock of its own does not
+// blame the log.
+func (r *Replica) agreedNow() int64 { return time.Now().Add(r.peers.view().othersLead).UnixMicro() }
+
+// ClockAhead returns how far the log time t is ahead of the nodes' clocks, or 0 if they agree with it.
+func (r *Replica) ClockAhead(t int64) time.Duration {
+	lead := time.UnixMicro(t).Sub(time.UnixMicro(r.agreedNow()))
+	if lead < sameClocks {
+		return 0
+	}
+	return lead
+}
+
+// learnAppendTime appends a TICK to a quiet partition, since only a record shows that a broker's clock has jumped.
+// If none comes soon, the caller goes by the last record.
+func (r *Replica) learnAppendTime(ctx context.Context, p dsv.Partition) {
+	if r.Idle(p) < appendTimeAge {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxRecordsWait)
+	defer cancel()
+	_, _ = r.Barrier(ctx, p)
+}
+
+// CheckWriteTime refuses a write to which the log's time would give a wrong expiry or verdict.
+func (r *Replica) CheckWriteTime(ctx context.Context, p *meta.Prepare) error {
+	if p.CarriesExpiry() {
+		r.learnAppendTime(ctx, p.Tx.Partition)
+	}
+	now, t := r.agreedNow(), r.Head(p.Tx.Partition).T
+	if !meta.IsAhead(t, now) {
+		return nil
+	}
+	key, err := Read(r, func(tx store.Txn) (dsv.Key, error) { return p.MisjudgedKey(tx, now, t) })
+	if err != nil || key.IsZero() {
+		return err
+	}
+	return request.ClockAhead("this write would go by a wrong expiry of " + key.String())
+}
+
+// CheckReadTime refuses a read at an instant, if a change of the secret may be dated to the wrong side of it.
+func (r *Replica) CheckReadTime(tx store.Txn, path dsv.Path, at time.Time) error {
+	misdated, err := meta.Misdated(tx, r.PartitionOf(path.NS), path, at.UnixMicro(), r.agreedNow())
+	if err != nil || !misdated {
+		return err
+	}
+	return request.ClockAhead("it is not known which version " + path.Key.String() + " had at that time")
+}
+
+// CheckHistoryTime refuses a question about what has changed in a partition since some time, while its time is ahead.
+func (r *Replica) CheckHistoryTime(tx store.Txn, p dsv.Partition) error {
+	head, err := meta.ReadHead(tx, p)
+	if err != nil || !meta.IsAhead(head.T, r.agreedNow()) {
+		return err
+	}
+	return request.ClockAhead("it is not known what has changed since that time")
+}
+
+// checkSettingTime refuses a token that would get a wrong expiry. The control topic has no T, so only the present
+// clock of its broker matters.
+func (r *Replica) checkSettingTime(ctx context.Context, s *metapb.Setting) error {
+	if !control.CreatesExpiringToken(s) {
+		return nil
+	}
+	r.learnAppendTime(ctx, commitlog.Control)
+	if !meta.IsAhead(r.Head(commitlog.Control).At, r.agreedNow()) {
+		return nil
+	}
+	return request.ClockAhead("this token would expire too late")
+}
+
+// explainVoidSetting returns an error if a setting had no effect only because its author had expired by the broker's
+// clock, and otherwise nil.
+func (r *Replica) explainVoidSetting(s *metapb.Setting) error {
+	now, at := r.agreedNow(), r.Head(commitlog.Control).At
+	if !meta.IsAhead(at, now) {
+		return nil
+	}
+	byClock, err := Read(r, func(tx store.Txn) (bool, error) {
+		conf, _, err := meta.ReadConfig(tx, commitlog.Control)
+		return control.Validate(tx, conf, s, now) == nil && control.Validate(tx, conf, s, at) != nil, err
+	})
+	if err != nil || !byClock {
+		return err
+	}
+	return request.ClockAhead("the admin token counts as expired, and nothing took effect. " +
+		"To make this change now, give --admin-token-file operator-1.key")
+}
