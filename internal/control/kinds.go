@@ -33,6 +33,8 @@ type anyKind interface {
 
 	readRow(id string, row []byte, d *digest, visit func(auth.Change)) error
 	validateRow(id string, row []byte) error
+	dateInRow(row []byte) int64
+	redate(s *step, id string, now int64) (proto.Message, error)
 }
 
 // kindOf returns the kind of a row and its id, or nil if the row is of no kind.

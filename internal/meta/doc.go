@@ -16,6 +16,9 @@
 // idempotency key or asks for an operation. The outcomes of the last 17,000
 // records are always there.
 //
+// No record sets T back. After a broker's clock has jumped ahead, a log rebuild does that with a Redating,
+// which must know every field of a row that has a log time.
+//
 // # What a record does
 //
 // Each record first moves the clocks. Then outcomes older than 24 h are removed, 64 at most;

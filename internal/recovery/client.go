@@ -101,6 +101,7 @@ func (n *Node) report(ctx context.Context, q request, body ...[]byte) (Report, e
 	var r Report
 	err = decodeJSON(answer, &r)
 	r.sanitize()
+	r.ClockLead = time.Until(time.UnixMicro(r.Clock))
 	if err != nil {
 		return r, err
 	}

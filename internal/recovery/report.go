@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/dsvault/dsv"
@@ -51,6 +52,11 @@ type Report struct {
 	Managed []string `json:"managed,omitempty"` // the topic settings that the node leaves to Brokers
 	// LacksKeepers is how many more keepers must hold the node's root key before it restarts for a rebuilt log.
 	LacksKeepers int `json:"lacks_keepers"`
+
+	// Clock is the node's time when it sent the report, in microseconds. Earlier versions leave it 0.
+	Clock int64 `json:"clock_us,omitempty"`
+	// ClockLead is how far Clock was ahead of the receiver's clock.
+	ClockLead time.Duration `json:"-"`
 }
 
 // PartitionAt returns the partition at index i of Report.Places, in a log with so many partitions.
@@ -98,6 +104,7 @@ func (s *Source) Report() (Report, error) {
 		}
 		return s.reportPartitions(tx, &r)
 	})
+	r.Clock = time.Now().UnixMicro()
 	return r, err
 }
 

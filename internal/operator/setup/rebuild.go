@@ -180,6 +180,9 @@ func (b *rebuild) run(ctx context.Context, key ed25519.PrivateKey, how Rebuildin
 		if err := b.checkNodes(ctx, nodes, l.cfg.Generation, true); err != nil {
 			return err
 		}
+		if err := b.checkClocks(ctx, &l, nodes); err != nil {
+			return err
+		}
 		if err := b.closeLog(ctx, nodes, configs, cfg); err != nil {
 			return err
 		}
@@ -221,6 +224,9 @@ func (b *rebuild) run(ctx context.Context, key ed25519.PrivateKey, how Rebuildin
 		return err
 	}
 	if err := b.markDestroyed(ctx, copies, places, from); err != nil {
+		return err
+	}
+	if err := b.setTimeBack(ctx, &l, nodes, copies, places, from); err != nil {
 		return err
 	}
 

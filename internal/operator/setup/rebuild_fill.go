@@ -26,6 +26,7 @@ type newLog struct {
 	used           int              // see rebuild.usedGeneration
 	configs        []*metapb.Config // those of the old log
 	now            meta.Config      // the newest of them
+	clocks         *clocks          // nil before readClocks
 }
 
 // begin creates and claims the topics of a generation after cfg.Generation. The caller closes l.Log.

@@ -1,0 +1,69 @@
+package control
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// DateInRow returns the append time that a row of a snapshot has kept. It is 0 if the row has none, or is damaged.
+func DateInRow(row *metapb.Row) int64 {
+	k, _ := kindOf(row.GetKey())
+	if k == nil {
+		return 0
+	}
+	return k.dateInRow(row.GetValue())
+}
+
+// Redate gives the date now to a row of the copy of a snapshot, for which DateInRow is later than that. It returns what
+// the row has afterwards. The life of a token counts from now, so it ends earlier than it would have. No record says
+// so, so the result can only be the state with which a new log begins.
+func Redate(tx store.Txn, row *metapb.Row, now int64) (proto.Message, error) {
+	k, id := kindOf(row.GetKey())
+	if k == nil {
+		return nil, errRow
+	}
+	s := &step{tx: tx}
+	m, err := k.redate(s, id, now)
+	if err != nil {
+		return nil, err
+	}
+	return m, s.delta.addToStored(tx)
+}
+
+func (k *kind[M]) dateInRow(row []byte) int64 {
+	m, err := k.Decode(row)
+	if err != nil {
+		return 0
+	}
+	return *dateIn(m)
+}
+
+func (k *kind[M]) redate(s *step, id string, now int64) (proto.Message, error) {
+	m, found, err := k.Lookup(s.tx, id)
+	if err != nil {
+		return nil, err
+	}
+	if !found || k.ID(m) != id {
+		return nil, errRow
+	}
+	*dateIn(m) = now
+	if t, isToken := any(m).(*metapb.Token); isToken && t.GetExpiresUs() != 0 {
+		t.ExpiresUs = min(t.GetExpiresUs(), now+t.GetLifeUs())
+	}
+	return m, k.put(s, m)
+}
+
+// dateIn returns the field of a row that has the append time of its setting.
+func dateIn(m proto.Message) *int64 {
+	switch m := m.(type) {
+	case *metapb.Token:
+		return &m.CreatedUs
+	case *metapb.PolicyItem:
+		return &m.UpdatedUs
+	case *metapb.Logout:
+		return &m.UpdatedUs
+	}
+	return new(int64)
+}
