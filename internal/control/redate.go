@@ -19,6 +19,9 @@ func DateInRow(row *metapb.Row) int64 {
 // Redate gives the date now to a row of the copy of a snapshot, for which DateInRow is later than that. It returns what
 // the row has afterwards. The life of a token counts from now, so it ends earlier than it would have. No record says
 // so, so the result can only be the state with which a new log begins.
+//
+// The change takes an offset, as a record would: nodes that still have the old settings at the same offset would outvote
+// the new ones.
 func Redate(tx store.Txn, row *metapb.Row, now int64) (proto.Message, error) {
 	k, id := kindOf(row.GetKey())
 	if k == nil {
@@ -27,6 +30,13 @@ func Redate(tx store.Txn, row *metapb.Row, now int64) (proto.Message, error) {
 	s := &step{tx: tx}
 	m, err := k.redate(s, id, now)
 	if err != nil {
+		return nil, err
+	}
+	offset, revision, err := ReadPosition(tx)
+	if err != nil {
+		return nil, err
+	}
+	if err := putPosition(tx, offset+1, revision); err != nil {
 		return nil, err
 	}
 	return m, s.delta.addToStored(tx)

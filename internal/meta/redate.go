@@ -84,6 +84,7 @@ func PlanRedating(tx store.Txn, p dsv.Partition, now int64) (*Redating, error) {
 }
 
 // Step writes some of the changes, and reports whether more are left. Each step needs a transaction of its own.
+// It takes an offset, as a record would: nodes that still have the old state at the same offset would outvote the new one.
 func (r *Redating) Step(tx store.Txn) (more bool, err error) {
 	m := &machine{tx: tx, p: r.p}
 	if _, err := m.loadHead(); err != nil {
@@ -102,6 +103,7 @@ func (r *Redating) Step(tx store.Txn) (more bool, err error) {
 			return false, err
 		}
 	}
+	m.head.Offset++
 	m.head.TUs = min(m.head.GetTUs(), r.now)
 	m.head.LastAppendUs = min(m.head.GetLastAppendUs(), r.now)
 	return len(r.edits) > 0, m.storeHead()

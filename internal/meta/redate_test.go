@@ -28,8 +28,11 @@ func (w *world) jumpOnce() {
 func (w *world) redate() (plan *Redating) {
 	w.t.Helper()
 	w.read(func(tx store.Txn) { plan = must(PlanRedating(tx, w.p, w.now))(w.t) })
-	for more := true; more; {
+	for more := true; more; w.off++ {
 		w.write(func(tx store.Txn) { more = must(plan.Step(tx))(w.t) })
+	}
+	if offset := w.head().Offset; offset != w.off {
+		w.t.Errorf("the new state has the offset %d, want %d", offset, w.off)
 	}
 	w.read(func(tx store.Txn) {
 		if must(DigestOf(tx, w.p))(w.t) != must(ReadHead(tx, w.p))(w.t).Digest {
