@@ -106,7 +106,7 @@ const (
 
 	CodeLocked Code = "locked" // 403: the namespace has Limits.NoDestroy
 
-	CodeLogClockAhead Code = "log_clock_ahead" // 409: the log is dated in the future, so the result would be wrong
+	CodeLogClockAhead Code = "log_clock_ahead" // 422: the log is dated in the future, so the result would be wrong
 
 	// CodePathDecoded is a 404 for a path whose namespace has a plain "/", as a proxy leaves it that decodes %2F.
 	// It tells nothing about a secret, so package client reports it with KindInternal.

@@ -3,8 +3,9 @@ package request
 import "github.com/dsvault/dsv"
 
 // ClockAhead refuses a request because the log has dates in the future. consequence says what would go wrong.
-// The text has no figure, since an end-to-end client needs equal answers from all holders.
+// An end-to-end client needs equal answers from the holders, so the text has no figure. It is no conflict either,
+// since that client would try again.
 func ClockAhead(consequence string) error {
-	return dsv.E(dsv.KindConflict, dsv.CodeLogClockAhead, "a broker's clock has dated the log in the future, so "+consequence+
+	return dsv.E(dsv.KindUnprocessable, dsv.CodeLogClockAhead, "a broker's clock has dated the log in the future, so "+consequence+
 		". Correct that clock, then run dsvctl log rebuild --close: see docs/runbooks/clock-skew.md")
 }
