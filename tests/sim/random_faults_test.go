@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/tests/kit/faults"
 )
 
@@ -359,8 +360,16 @@ func aStep(rnd *rand.Rand) time.Duration {
 	return pick(rnd, []time.Duration{time.Second, 8 * time.Second, time.Minute, 25 * time.Hour}) * pick(rnd, []time.Duration{1, -1})
 }
 
+// stepClock sets the broker's clock wrong. After a large step ahead, the operator rebuilds the log in a while.
 func (r *run) stepClock(rnd *rand.Rand) string {
 	d := aStep(rnd)
 	r.broker.Jump(d)
+	if d > time.Minute {
+		r.after(aWhile(rnd), func() {
+			if !r.command && !r.mending {
+				r.rebuild(rnd, setup.Rebuilding{Close: true}, func() { r.done.add("(time is set back)") })
+			}
+		})
+	}
 	return fmt.Sprint("by ", d)
 }

@@ -28,6 +28,8 @@ type lifecycle struct {
 }
 
 type lifecycleVersion struct {
+	datedAhead bool // The log has given it a date in the future.
+
 	value   string // "" if it is destroyed
 	deleted bool
 	expires dsv.Time
@@ -151,7 +153,8 @@ func (l *lifecycle) step(m coordinator.Meta) {
 	default:
 		due := dsv.TimeOf(int64(choice % 3))
 		w := l.write(dsv.Op{Kind: dsv.OpPut, Value: value, TTLSeconds: l.rnd.Int64N(3), Due: due}, m)
-		l.versions = append(l.versions, lifecycleVersion{value: text, expires: w.Expires, due: due})
+		datedAhead := w.ValidFrom.After(time.Now())
+		l.versions = append(l.versions, lifecycleVersion{value: text, expires: w.Expires, due: due, datedAhead: datedAhead})
 		if choice > 9 { // Even a version that has expired meanwhile takes another date.
 			due = dsv.TimeOf(int64(choice - 10))
 			m.IdempotencyKey += "-due"
@@ -184,8 +187,10 @@ func (l *lifecycle) check() {
 
 func (v lifecycleVersion) fits(e coordinator.Entry, asked time.Time) bool {
 	expired := func(at time.Time) bool { return !e.Expires.IsZero() && !at.Before(e.Expires.Time) }
+	// A rebuild moves an expiry back that was dated ahead.
+	setBack := v.datedAhead && !e.Expires.IsZero() && e.Expires.Before(v.expires.Time)
 	switch {
-	case !v.expires.IsZero() && e.Expires != v.expires, e.Due != v.due:
+	case !v.expires.IsZero() && e.Expires != v.expires && !setBack, e.Due != v.due:
 		return false
 	case v.value == "" || v.deleted || expired(asked):
 		return !e.Readable

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/tests/kit/faults"
@@ -44,6 +45,9 @@ func (r *run) operate(rnd *rand.Rand, command func(context.Context, *setup.Runne
 	r.wg.Go(func() {
 		for err := once(); err != nil && r.ctx.Err() == nil; err = once() {
 			_, _ = fmt.Fprintln(r.story, time.Now().UTC().Format("15:04:05.000"), "dsvctl:", err)
+			if dsv.CodeOf(err) == dsv.CodeLogClockAhead {
+				r.broker.CorrectClock()
+			}
 			limit = time.Minute
 			time.Sleep(2 * time.Second)
 		}

@@ -38,3 +38,6 @@ func (b *Broker) Fake() *kfake.Cluster { return b.fake }
 
 // Jump puts the broker's clock forward.
 func (b *Broker) Jump(d time.Duration) { b.ahead.Add(int64(d)) }
+
+// CorrectClock undoes all jumps.
+func (b *Broker) CorrectClock() { b.ahead.Store(0) }
