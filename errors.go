@@ -106,11 +106,11 @@ const (
 
 	CodeLocked Code = "locked" // 403: the namespace has Limits.NoDestroy
 
-	CodeLogClockAhead Code = "log_clock_ahead" // 422: the log is dated in the future, so the result would be wrong
-
 	// CodePathDecoded is a 404 for a path whose namespace has a plain "/", as a proxy leaves it that decodes %2F.
 	// It tells nothing about a secret, so package client reports it with KindInternal.
 	CodePathDecoded Code = "path_decoded"
+
+	CodeLogClockAhead Code = "log_clock_ahead" // 422: the log is dated in the future, so the result would be wrong
 )
 
 // Codes returns the codes above. A later release may answer with others.
