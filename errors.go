@@ -109,6 +109,8 @@ const (
 	// CodePathDecoded is a 404 for a path whose namespace has a plain "/", as a proxy leaves it that decodes %2F.
 	// It tells nothing about a secret, so package client reports it with KindInternal.
 	CodePathDecoded Code = "path_decoded"
+
+	CodeLogClockAhead Code = "log_clock_ahead" // 422: the log is dated in the future, so the result would be wrong
 )
 
 // Codes returns the codes above. A later release may answer with others.
@@ -120,6 +122,7 @@ func Codes() []Code {
 		CodeNotEnoughShards, CodeLogUnavailable, CodeLogDiverged, CodeWriteQuorum, CodeSealed, CodeNotReady,
 		CodeOutcomeUnknown, CodeDiskFull, CodeExpired, CodeDeleted, CodeCASRequired, CodeRevisionMismatch,
 		CodeTooManyLabels, CodeImporting, CodeProtected, CodeUnprotected, CodeLocked, CodePathDecoded,
+		CodeLogClockAhead,
 	}
 }
 
