@@ -18,7 +18,8 @@ func logCommand(a *app) *cobra.Command {
 		Long: `After the Kafka topics were deleted, emptied or truncated, create new topics and
 write into them what the nodes have applied. The nodes then resume by
 themselves. The command lists the changes that may be lost; if it lists none,
-nothing is lost.
+nothing is lost. With --close, it also sets back the time of a log that a broker
+has dated in the future.
 
 Run it where the cluster directory is. --with names an operator key. See
 docs/runbooks/log-lost.md.`,

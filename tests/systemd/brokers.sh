@@ -26,7 +26,7 @@ make_workstation tests/systemd/brokers_steps.sh
 for name in "${machines[@]}"; do add_machine "$name" "${name#vault}"; done
 for name in workstation "${machines[@]}"; do boot "$name"; done
 
-for step in install_cluster start_load $steps stop_load check_load; do
+for step in install_cluster start_load $steps stop_load check_loads; do
 	play "$step"
 done
 echo "== all held"

@@ -14,7 +14,7 @@ home=$work/workstation/root
 # `ssh n1` is a login as root on the machine of the node n1.
 make_system() {
 	local system=$work/system
-	unpack_system "$system" apt,default-jre-headless,openssh-server,sudo
+	unpack_system "$system" apt,default-jre-headless,libfaketime,openssh-server,sudo
 	chroot "$system" sh -e <<-'EOF'
 		useradd --create-home admin
 		echo 'admin ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/admin

@@ -64,9 +64,9 @@ interrupt() {
 	return 1
 }
 
-# start_load [NAMESPACE] writes and reads until stop_load. A folder of that name has the files of the program load.
+# start_load writes and reads in a new namespace until stop_load. A folder of that name has the files of the program load.
 start_load() {
-	local name=${1:-first}
+	local name=load$EPOCHSECONDS
 	mkdir "$name"
 	ln -sfn "$name" running
 	(./load "$name" || touch "$name/broken") >"$name/log" 2>&1 </dev/null &
@@ -78,14 +78,23 @@ stop_load() {
 	within 120 test -e running/stopped
 }
 
-# check_load [NAMESPACE] reads every version of a load that has stopped, and compares it with the ledger.
-check_load() {
-	local name=${1:-first}
-	rm -f "$name/held"
-	touch "$name/check"
-	within 600 test -e "$name/held" -o -e "$name/broken"
-	cat "$name/log"
-	[ -e "$name/held" ]
+# abandon_load stops a load whose writes may be lost, and leaves it out of all checks.
+abandon_load() {
+	touch running/stop
+	mv running/log running/abandoned
+}
+
+# check_loads reads every version that the loads have written, and compares it with their ledgers. All must have stopped.
+check_loads() {
+	local log name
+	for log in load*/log; do
+		name=${log%/log}
+		rm -f "$name/held"
+		touch "$name/check"
+		within 600 test -e "$name/held" -o -e "$name/broken"
+		cat "$log"
+		[ -e "$name/held" ]
+	done
 	[ "$(dsvctl secret get -n team/app GREETING)" = hello ]
 }
 

@@ -10,7 +10,7 @@ set -Eeuo pipefail
 cd "$(dirname "$0")/../.."
 script=tests/systemd/worst_days.sh
 . tests/systemd/site.sh
-days=${*:-power_cuts node_disk broker_disk kafka_changed log_lost everything_lost}
+days=${*:-power_cuts node_disk broker_disk kafka_changed log_lost clock_jump snapshots everything_lost}
 sites=(site1 site2 site3)
 
 new_disk() {
@@ -71,24 +71,44 @@ node_disk() { play replace_node_disk; }
 broker_disk() { play replace_broker_disk; }
 kafka_changed() { play repair_kafka; }
 log_lost() { play rebuild_log; }
+clock_jump() { play correct_clock_jump; }
 
-# The first load ends before the last backups, so the restore must bring back all of it. The second one writes until
-# the disaster, and the third one afterwards.
+# The machines with all brokers and k nodes go back to snapshots. The newer disk of one is found again.
+snapshots() {
+	local name reverted=(vault1 vault2 vault3)
+	for name in "${reverted[@]}"; do fsfreeze --freeze "$work/$name.disk"; done
+	for name in "${reverted[@]}"; do cp --sparse=always "$work/$name.img" "$work/$name.snapshot"; done
+	for name in "${reverted[@]}"; do fsfreeze --unfreeze "$work/$name.disk"; done
+	play write_and_revoke
+	cut_power "${reverted[@]}"
+	mount_disk vault3
+	cp -a "$work/vault3.disk/upper/var/lib/dsv" "$work/newer"
+	umount "$work/vault3.disk"
+	for name in "${reverted[@]}"; do mv "$work/$name.snapshot" "$work/$name.img"; done
+	restore_power "${reverted[@]}"
+	cp -a "$work/newer" "$work/vault3/var/lib/dsv.newer"
+	play keep_newest_records
+	play check_loads
+	play start_load
+}
+
+# The loads so far end before the last backups, so the restore must bring back all of them. Another writes until the
+# disaster.
 everything_lost() {
 	play stop_load
-	play check_load
-	play start_load second
+	play check_loads
+	play start_load
 	play back_up
 	cut_power "${machines[@]}"
-	play stop_load
+	play abandon_load
 	for name in "${machines[@]}"; do
 		new_disk "$name"
 		umount "$work/$name.disk"
 	done
 	restore_power "${machines[@]}"
 	play restore
-	play check_load
-	play start_load third
+	play check_loads
+	play start_load
 	power_cut vault2 vault1
 }
 
@@ -109,5 +129,5 @@ for day in $days; do
 	"$day"
 done
 play stop_load
-play check_load running
+play check_loads
 echo "== all held"

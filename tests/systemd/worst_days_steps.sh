@@ -13,6 +13,7 @@ install_cluster() {
 	follow install/README.md '3. Start it'
 	follow install/README.md '4. Use it'
 	put_keys_away
+	dsvctl token create leaked --prefix team --verb read --out leaked.token --admin-token-file admin.token
 }
 
 schedule_backups() {
@@ -125,6 +126,60 @@ rebuild_log() {
 	follow runbooks/log-lost.md 'Rebuild the log' 2 | tee pruned
 	[ "$(grep -c 'deleted the topic' pruned)" = 2 ]
 	settle
+}
+
+# set_broker_clocks OFFSET restarts the brokers with clocks that are off by so much.
+set_broker_clocks() {
+	for host in vault{1..3}; do
+		on "$host" "printf '[Service]\nEnvironment=LD_PRELOAD=%s FAKETIME=$1 %s\n' /usr/lib/*/faketime/libfaketime.so.1 \\
+			'FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME_FORCE_MONOTONIC_FIX=0' >/etc/systemd/system/dsv-kafka.service.d/clock.conf
+			[ $1 != +0 ] || rm /etc/systemd/system/dsv-kafka.service.d/clock.conf
+			systemctl daemon-reload"
+	done
+	follow operate/brokers.md Restart >/dev/null
+	await_write
+}
+
+has_expired() { refused expired dsvctl secret get "$1"; }
+
+correct_clock_jump() {
+	local before
+	set_broker_clocks +200d
+	printf good | dsvctl secret put app:K -
+	set_broker_clocks +0
+	before=$(date -u +%FT%T.%NZ)
+	printf oops | dsvctl secret put app:K -
+	status_says 'dsvctl log rebuild --close' >/dev/null
+	refused "a broker's clock" dsvctl secret rollback app: --at "$before" --yes
+	refused "a broker's clock" dsvctl secret put short:K - --expires 5s <<<value
+
+	follow runbooks/clock-skew.md 'The log is ahead'
+	settle
+	dsvctl secret rollback app: --at "$before" --yes
+	[ "$(dsvctl secret get app:K)" = good ]
+	dsvctl secret put short:K - --expires 5s <<<value
+	within 30 has_expired short:K
+}
+
+# write_and_revoke makes the changes that the snapshots lack.
+write_and_revoke() {
+	await_write
+	dsvctl token revoke leaked --yes --admin-token-file admin.token
+	await_write
+	stop_load
+	within 60 dsvctl status
+}
+
+keep_newest_records() {
+	export DSV_ADDR=https://vault1:8400,https://vault2:8400
+	within 180 unseal vault{1..3}
+	within 120 status_says 'the nodes disagree about the log'
+	cat status
+	sed -n 2p status | grep -q 'ALARM the nodes disagree'
+	on vault3 'systemctl stop dsvnode; mv /var/lib/dsv /var/lib/dsv.older; mv /var/lib/dsv.newer /var/lib/dsv; systemctl start dsvnode'
+	follow runbooks/node-diverged.md 'Keep the newest records'
+	within 300 dsvctl status
+	refused 'HTTP 401' dsvctl secret get team/app:GREETING --token-file leaked.token
 }
 
 # fetch_backups stands for the way from the three places to the workstation.

@@ -190,6 +190,9 @@ func (b *rebuild) awaitNodes(ctx context.Context, nodes []*reported, generation 
 		}
 		b.say("%s  follows the new log", n.ID)
 	}
+	if !b.restoring && !b.moving {
+		b.say("If Kafka still has the old log, delete it with dsvctl log prune --dir %s --with OPERATOR_KEY", ShellWord(b.dir.Dir))
+	}
 	return os.RemoveAll(b.dir.lay.restored()) // No later run may be taken for a restore.
 }
 
