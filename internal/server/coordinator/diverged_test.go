@@ -114,7 +114,7 @@ func TestDivergedPartition(t *testing.T) {
 				})
 				n.Ready()
 				st, err := n.Coord.Status(ctx, n.Session())
-				if say := fmt.Sprintf("partition %d (", p); err != nil || len(st.Alarms) != 2 || !strings.Contains(st.Alarms[1], say) || !strings.Contains(st.Alarms[1], "dsvctl log rebuild") {
+				if say := fmt.Sprintf("partition %d (", p); err != nil || len(st.Alarms) != 2 || !strings.Contains(st.Alarms[1], say) || !advisesRebuild(st) {
 					t.Errorf("%s, %s: the alarms are %q, %v", n.ID, when, st.Alarms, err)
 				}
 				if m := st.Members[0]; m.Whole || len(m.MustRun) == 0 {
@@ -269,7 +269,7 @@ func TestDivergedSettings(t *testing.T) {
 					t.Errorf("%s, %s: a write: %v", n.ID, when, err)
 				}
 				st, err := n.Coord.Status(ctx, n.Session())
-				if err != nil || len(st.Alarms) != 2 || !strings.Contains(st.Alarms[1], "dsvctl log rebuild") || len(st.Members[0].MustRun) == 0 {
+				if err != nil || len(st.Alarms) != 2 || !advisesRebuild(st) || len(st.Members[0].MustRun) == 0 {
 					t.Errorf("%s, %s: the alarms are %q, and it may stop; %v", n.ID, when, st.Alarms, err)
 				}
 			}
@@ -307,5 +307,12 @@ func TestRevocationNamesStoppedSettings(t *testing.T) {
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("it waits %v for a node that reads nothing more", took)
 		}
+	})
+}
+
+// advisesRebuild reports whether the next step for the damaged log is a rebuild.
+func advisesRebuild(st dsv.Status) bool {
+	return slices.ContainsFunc(st.Findings, func(f dsv.Finding) bool {
+		return f.ID == "log-damaged" && f.Alarm && strings.Contains(f.Next, "dsvctl log rebuild")
 	})
 }

@@ -65,7 +65,7 @@ func TestALogCutShortIsUnavailable(t *testing.T) {
 			time.Sleep(time.Second)
 		})
 		time.Sleep(time.Minute)
-		if s := stateOfFirst(c); s.State != dsv.Unavailable || !strings.Contains(fmt.Sprint(s.Alarms), "log rebuild") {
+		if s := stateOfFirst(c); s.State != dsv.Unavailable || !advisesRebuild(s) {
 			t.Errorf("%s, margin %d, %q", s.State, s.Margin, s.Why)
 		}
 	})
