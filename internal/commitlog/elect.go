@@ -33,7 +33,7 @@ type Election struct {
 }
 
 // Elect gives a leader to each of the cluster's partitions that has none, and returns when all of them take records.
-// It calls elected for each. When ctx ends, the error says what was lacking.
+// It calls elected for each. A refusal for one partition holds up no other. When ctx ends, the error says what was lacking.
 //
 // After a crash Kafka distrusts a broker's disk, and waits for the last broker that it has not seen crash. But our
 // topics sync each record on two of their three disks before it is committed. So two brokers together have all
@@ -44,12 +44,12 @@ func (a *Admin) Elect(ctx context.Context, newest bool, elected func(Election)) 
 	e := elector{Admin: a, newest: newest, elected: elected, unfit: map[topicPartition][]int32{}}
 	var reason error
 	for {
-		err := e.round(ctx)
-		if err == nil || endsElection(err) {
-			return err
+		pending, refused := e.round(ctx)
+		if pending == nil {
+			return refused
 		}
 		if reason == nil || ctx.Err() == nil {
-			reason = err
+			reason = cmp.Or(refused, pending)
 		}
 		if !sleep.For(ctx, retryPause) {
 			return reason
@@ -57,7 +57,7 @@ func (a *Admin) Elect(ctx context.Context, newest bool, elected func(Election)) 
 	}
 }
 
-func endsElection(err error) bool {
+func isRefusal(err error) bool {
 	return errors.Is(err, ErrNotDurable) || errors.Is(err, ErrForked) || errors.Is(err, ErrWrongLeader)
 }
 
@@ -74,30 +74,35 @@ type elector struct {
 	unfit   map[topicPartition][]int32 // the brokers that must not win an election whose result is not known yet
 }
 
-// round takes the next step for each partition, and returns nil if none needs one. Otherwise it returns an error that
-// ends the election if there is one, and else the first.
-func (e *elector) round(ctx context.Context) error {
+// round takes the next step for each partition. pending is the error of one that needs another round, and refused that
+// of one for which no round would help.
+func (e *elector) round(ctx context.Context) (pending, refused error) {
 	metadata, err := kadm.NewClient(e.client).Metadata(ctx)
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrUnreachable, err)
+		return fmt.Errorf("%w: %w", ErrUnreachable, err), nil
 	}
 	topics := slices.DeleteFunc(metadata.Topics.Sorted(), func(t kadm.TopicDetail) bool {
 		_, ours := e.cfg.generationOf(t.Topic)
 		return !ours
 	})
 	if len(topics) == 0 {
-		return errors.New("the brokers have no topic of this cluster")
+		return errors.New("the brokers have no topic of this cluster"), nil
 	}
-	var worst error
 	for _, topic := range topics {
 		for _, p := range topic.Partitions.Sorted() {
 			err := e.step(ctx, topic.ID, p, metadata.Brokers.NodeIDs())
-			if err != nil && (worst == nil || endsElection(err)) {
-				worst = fmt.Errorf("%s, partition %d: %w", p.Topic, p.Partition, err)
+			if err == nil {
+				continue
+			}
+			err = fmt.Errorf("%s, partition %d: %w", p.Topic, p.Partition, err)
+			if isRefusal(err) {
+				refused = cmp.Or(refused, err)
+			} else {
+				pending = cmp.Or(pending, err)
 			}
 		}
 	}
-	return worst
+	return pending, refused
 }
 
 var errElecting = errors.New("its election has not ended")

@@ -19,7 +19,7 @@ func Occupied(ctx context.Context, cfg commitlog.Config) (topics []string, _ err
 		return nil, err
 	}
 	for _, cfg.Generation = range generations {
-		other, err := hasOtherKey(ctx, cfg)
+		other, err := HasOtherKey(ctx, cfg)
 		if err != nil && !lacksTopic(err) && !isUnused(err) {
 			return nil, err
 		}
@@ -30,8 +30,8 @@ func Occupied(ctx context.Context, cfg commitlog.Config) (topics []string, _ err
 	return topics, nil
 }
 
-// hasOtherKey reports whether the control topic begins with a record that cfg.Key does not open.
-func hasOtherKey(ctx context.Context, cfg commitlog.Config) (other bool, _ error) {
+// HasOtherKey reports whether the control topic begins with a record that cfg.Key does not open.
+func HasOtherKey(ctx context.Context, cfg commitlog.Config) (other bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*kafkaTimeout)
 	defer cancel()
 	l, err := commitlog.Open(ctx, cfg)

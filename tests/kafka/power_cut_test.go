@@ -56,7 +56,7 @@ func TestElectionAfterAPowerCutKeepsEveryRecord(t *testing.T) {
 	c.must(errors.Join(failures...))
 	c.await("no partition has a leader", func() bool { return c.allPartitions(func(p kadm.PartitionDetail) bool { return p.Leader < 0 }) })
 
-	c.setFlush("100")
+	c.setFlush("100") // This leaves the control topic to be elected.
 	if err := c.admin.Elect(c.ctx, true, func(commitlog.Election) {}); !errors.Is(err, commitlog.ErrNotDurable) {
 		t.Fatalf("with a topic that does not sync: %v", err)
 	}

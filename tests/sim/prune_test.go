@@ -37,6 +37,47 @@ func (w *world) mustNotPrune(how setup.Pruning, words string) {
 	}
 }
 
+// Once the first topics are gone, their names are free for another cluster.
+func TestPruneKeepsTheLogOfANamesake(t *testing.T) {
+	withTLS(t, func(w *world) {
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
+		w.mustPrune(setup.Pruning{}, "sim.control", "sim.log")
+		namesake := setup.Options{Dir: w.lay.Dir + "-namesake", Topology: w.topo, Dial: w.net.DialFrom("init"), Logger: w.log}
+		w.must(setup.Run(w.t.Context(), namesake, io.Discard))
+		w.mustPrune(setup.Pruning{})
+		w.mustPrune(setup.Pruning{All: true}, "sim.control.1", "sim.log.1")
+	})
+}
+
+// The command asks about the unfinished topics of a rebuild, which is complete when the operator answers.
+func TestPruneLooksAgainAfterItsQuestion(t *testing.T) {
+	withTLS(t, func(w *world) {
+		key, err := setup.OperatorKey(w.lay.OperatorKey(1))
+		w.must(err)
+		tool, err := setup.View(w.lay.Dir) // It takes no lock, like a command in another copy of the directory.
+		w.must(err)
+		tool.Dial = w.net.DialFrom("operator")
+		asked, answered, done := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+		confirm := func([]string) error {
+			close(asked)
+			<-answered
+			return nil
+		}
+		w.must(w.rebuildLog(onLine(func(line string) {
+			if strings.Contains(line, "writing into the new topics") {
+				go func() { done <- tool.PruneLog(w.t.Context(), key, setup.Pruning{Confirm: confirm}) }()
+				<-asked
+			}
+		}), setup.Rebuilding{Close: true}))
+		close(answered)
+		if err := <-done; err == nil || !strings.Contains(err.Error(), "has changed meanwhile") {
+			t.Errorf("got %v", err)
+		}
+		w.restartFor(20 * time.Second)
+		w.put(0, simPath("K1"), "new")
+	})
+}
+
 func TestPruneKeepsEachLogThatANodeFollows(t *testing.T) {
 	withTLS(t, func(w *world) {
 		w.put(0, simPath("K1"), "old")

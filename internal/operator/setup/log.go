@@ -103,6 +103,20 @@ func (r *Runner) logWork() (w *logWork, err error) {
 	return w, err
 }
 
+// newestLog returns the client configuration for the newest log, and the newest CONFIG that the directory knows. The
+// caller wipes the configuration's Key.
+func (r *Runner) newestLog(ctx context.Context) (commitlog.Config, meta.Config, error) {
+	w, err := r.logWork()
+	if err != nil {
+		return commitlog.Config{}, meta.Config{}, err
+	}
+	cfg, err := w.logConfig(ctx)
+	if err != nil {
+		w.Key.Wipe()
+	}
+	return cfg, w.known, err
+}
+
 // logWork makes the topics and appends those of the first records that are missing.
 type logWork struct {
 	LogOptions

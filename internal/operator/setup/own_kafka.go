@@ -79,15 +79,11 @@ func (k OwnKafka) AllowNodes(ctx context.Context) error {
 
 // CorrectTopics corrects the settings of the newest log's topics. It creates none, since that would be an empty log.
 func (k OwnKafka) CorrectTopics(ctx context.Context) error {
-	w, err := k.r.logWork()
+	cfg, _, err := k.r.newestLog(ctx)
 	if err != nil {
 		return err
 	}
-	defer w.Key.Wipe()
-	cfg, err := w.logConfig(ctx)
-	if err != nil {
-		return err
-	}
+	defer cfg.Key.Wipe()
 	admin, err := commitlog.NewAdmin(cfg)
 	if err != nil {
 		return err

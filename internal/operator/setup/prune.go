@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
@@ -21,139 +23,193 @@ type Pruning struct {
 	Confirm func(topics []string) error
 }
 
-// PruneLog deletes the topics of all logs but the newest complete one and those that some node follows. It deletes
-// nothing unless k nodes answer, because the log may then be the only other copy of their state.
+// PruneLog deletes the topics of the cluster's logs, except the newest complete one and those that some node follows.
+// It deletes nothing unless k nodes answer, because the log may then be the only other copy of their state.
 func (r *Runner) PruneLog(ctx context.Context, key ed25519.PrivateKey, how Pruning) error {
 	if r.restoring() {
 		return conflict(r.Dir, "is the directory of an unfinished restore, so any topics belong to another cluster. Nothing was deleted")
 	}
-	w, err := r.logWork()
+	cfg, known, err := r.newestLog(ctx)
 	if err != nil {
 		return err
 	}
-	defer w.Key.Wipe()
-	cfg, err := w.logConfig(ctx)
-	if err != nil {
-		return err
-	}
+	defer cfg.Key.Wipe()
 	admin, err := commitlog.NewAdmin(cfg)
 	if err != nil {
 		return err
 	}
 	defer admin.Close()
+	p := pruner{Runner: r, how: how, key: key, cfg: cfg, signed: known, admin: admin}
 
-	// The topics are listed first, so that none of a rebuild that begins meanwhile is among them.
-	asking, cancel := context.WithTimeout(ctx, DefaultTimeout)
-	defer cancel()
-	topics, err := admin.Topics(asking)
-	if err != nil {
-		return logError("topics", err)
+	topics, notes, err := p.choose(ctx)
+	for _, note := range notes {
+		r.say("%s", note)
 	}
-	followers, err := r.followers(ctx, key, how.Newest)
 	if err != nil {
 		return err
-	}
-	if !how.All {
-		newest, err := newestComplete(ctx, cfg, w)
-		if err != nil {
-			return err
-		}
-		r.spareLogsInUse(topics, followers, newest)
 	}
 	if len(topics) == 0 {
 		r.say("log   there is no topic to delete")
 		return nil
 	}
+	if err := how.Confirm(topics.names()); err != nil {
+		return err
+	}
+	// A person may take long to answer, and another copy of the directory may have finished a rebuild meanwhile.
+	again, _, err := p.choose(ctx)
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(again.names(), topics.names()) {
+		return conflict("the log", "has changed meanwhile, so nothing was deleted. Let any rebuild finish, and run this again")
+	}
+	if err := p.retire(topics); err != nil {
+		return err
+	}
+	return p.delete(ctx, topics.names())
+}
 
-	generations := slices.Sorted(maps.Keys(topics))
-	var names []string
-	for _, generation := range generations {
-		names = append(names, topics[generation]...)
+// pruner is one run of PruneLog.
+type pruner struct {
+	*Runner
+	how    Pruning
+	key    ed25519.PrivateKey
+	cfg    commitlog.Config
+	signed meta.Config // the newest CONFIG that the directory knows
+	admin  *commitlog.Admin
+}
+
+// logTopics has the names of topics by the generation of their log.
+type logTopics map[int][]string
+
+func (t logTopics) names() (names []string) {
+	for _, generation := range slices.Sorted(maps.Keys(t)) {
+		names = append(names, t[generation]...)
 	}
-	if err := how.Confirm(names); err != nil {
-		return err
+	return names
+}
+
+// choose returns the topics to delete, and a note for each log that stays although it is not the newest.
+func (p pruner) choose(ctx context.Context) (topics logTopics, notes []string, _ error) {
+	// The topics are listed first, so that none of a rebuild that begins meanwhile is among them.
+	asking, cancel := context.WithTimeout(ctx, DefaultTimeout)
+	defer cancel()
+	topics, err := p.admin.Topics(asking)
+	if err != nil {
+		return nil, nil, logError("topics", err)
 	}
-	if err := r.retireGenerations(generations, cfg.Generation); err != nil {
-		return err
+	followers, err := p.followers(ctx)
+	if err != nil {
+		return nil, nil, err
 	}
-	return r.deleteTopics(ctx, admin, names, how.All)
+	if !p.how.All {
+		newest, err := p.newestComplete(ctx)
+		if err != nil {
+			return nil, nil, err
+		}
+		delete(topics, newest)
+	}
+	for _, generation := range slices.Sorted(maps.Keys(topics)) {
+		reason, err := p.reasonToKeep(ctx, generation, followers[generation])
+		if err != nil {
+			return nil, nil, err
+		}
+		if reason != "" {
+			notes = append(notes, fmt.Sprintf("log   keeping %s: %s", strings.Join(topics[generation], " and "), reason))
+			delete(topics, generation)
+		}
+	}
+	return topics, notes, nil
+}
+
+// reasonToKeep returns why the topics of a generation must stay, or "".
+func (p pruner) reasonToKeep(ctx context.Context, generation int, followers []*reported) (string, error) {
+	switch {
+	case len(followers) > 0 && p.how.All: // This log may be too damaged to read.
+		return "", nil
+	case len(followers) > 0:
+		return "that log is still followed by " + ids(followers), nil
+	}
+	cfg := p.cfg
+	cfg.Generation = generation
+	cfg.Partitions = 1 // Another cluster may have fewer.
+	foreign, err := recovery.HasOtherKey(ctx, cfg)
+	if foreign {
+		return "another cluster of the same name has begun that log", nil
+	}
+	return "", logError("topics", unlessWrongSettings(err))
 }
 
 // followers returns the nodes that have answered, by the generation of the log that they follow.
-func (r *Runner) followers(ctx context.Context, key ed25519.PrivateKey, skipSilent bool) (map[int][]*reported, error) {
-	nodes, err := r.nodes(key)
+func (p pruner) followers(ctx context.Context) (map[int][]*reported, error) {
+	nodes, err := p.nodes(p.key)
 	if err != nil {
 		return nil, err
 	}
 	followers := map[int][]*reported{}
 	var silent []*reported
+	var causes string
 	for _, n := range askOnce(ctx, nodes, 0, (*recovery.Node).Report) {
 		if n.err != nil {
-			r.say("%s  %v", n.ID, n.err)
 			silent = append(silent, n)
+			causes += fmt.Sprintf("\n  %s: %v", n.ID, n.err)
 			continue
 		}
 		followers[n.Generation] = append(followers[n.Generation], n)
 	}
 	next := "Start them, or add --newest if they cannot start"
-	tooFew := len(nodes)-len(silent) < r.t.Quorum.K
+	tooFew := len(nodes)-len(silent) < p.t.Quorum.K
 	if tooFew {
-		next = fmt.Sprintf("Start and unseal at least %d nodes", r.t.Quorum.K)
+		next = fmt.Sprintf("Start and unseal at least %d nodes", p.t.Quorum.K)
 	}
-	if tooFew || len(silent) > 0 && !skipSilent {
+	if tooFew || len(silent) > 0 && !p.how.Newest {
 		return nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
-			fmt.Sprintf("nothing was deleted, because these nodes do not tell which log they follow: %s. %s", ids(silent), next))
+			fmt.Sprintf("nothing was deleted, because these nodes do not tell which log they follow: %s. %s%s", ids(silent), next, causes))
 	}
 	return followers, nil
 }
 
-// newestComplete returns the newest complete generation. It overlooks later topics with wrong settings, since no node
-// can follow those, and they may be the reason for the command.
-func newestComplete(ctx context.Context, cfg commitlog.Config, w *logWork) (int, error) {
-	newest, err := recovery.Newer(ctx, cfg, w.known)
+// newestComplete returns the newest complete generation.
+func (p pruner) newestComplete(ctx context.Context) (int, error) {
+	newest, err := recovery.Newer(ctx, p.cfg, p.signed)
+	return newest, logError("topics", unlessWrongSettings(err))
+}
+
+// unlessWrongSettings drops an error about topics that are incomplete or have wrong settings. No node begins to follow
+// those, and they may be the reason for the command.
+func unlessWrongSettings(err error) error {
 	if _, wrong := errors.AsType[*commitlog.SettingsError](err); wrong {
-		return newest, nil
+		return nil
 	}
-	return newest, logError("topics", err)
+	return err
 }
 
-// spareLogsInUse takes out of topics the newest generation and those with followers.
-func (r *Runner) spareLogsInUse(topics map[int][]string, followers map[int][]*reported, newest int) {
-	delete(topics, newest)
-	for _, generation := range slices.Sorted(maps.Keys(followers)) {
-		for _, topic := range topics[generation] {
-			r.say("log   the topic %s stays, because it is still followed by %s", topic, ids(followers[generation]))
-		}
-		delete(topics, generation)
-	}
-}
-
-// retireGenerations notes the numbers of topics that are about to go, so that no rebuild uses one of them again.
-func (r *Runner) retireGenerations(generations []int, newest int) error {
-	b := &rebuild{dir: r}
+// retire notes the numbers of topics that are about to go, so that no rebuild uses one of them again.
+func (p pruner) retire(topics logTopics) error {
+	b := &rebuild{dir: p.Runner}
 	used, err := b.usedGeneration()
 	if err != nil {
 		return err
 	}
-	for _, generation := range generations {
-		if generation <= newest+recovery.Ahead { // No rebuild would get as far as a higher one.
+	for generation := range topics {
+		if generation <= p.cfg.Generation+recovery.Ahead { // No rebuild would get as far as a higher one.
 			used = max(used, generation)
 		}
 	}
 	return b.saveUsedGeneration(used)
 }
 
-func (r *Runner) deleteTopics(ctx context.Context, admin *commitlog.Admin, topics []string, all bool) error {
+func (p pruner) delete(ctx context.Context, topics []string) error {
 	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
 	defer cancel()
 	for _, topic := range topics {
-		if err := admin.DeleteTopic(ctx, topic); err != nil {
+		if err := p.admin.DeleteTopic(ctx, topic); err != nil {
 			return logError(topic, err)
 		}
-		r.say("log   deleted the topic %s", topic)
+		p.say("log   deleted the topic %s", topic)
 	}
-	if all {
-		r.say("The cluster has no log now. Stop no node, and run dsvctl log rebuild --dir %s --with OPERATOR_KEY", ShellWord(r.Dir))
+	if p.how.All {
+		p.say("The cluster has no log now. Stop no node, and run dsvctl log rebuild --dir %s --with OPERATOR_KEY", ShellWord(p.Dir))
 	}
 	return nil
 }

@@ -135,15 +135,11 @@ func (d *RestoreDirectory) NoteBackups() error {
 
 // CheckKafka refuses a Kafka that does not answer, or has the topics of another cluster of this name.
 func (d *RestoreDirectory) CheckKafka(ctx context.Context) error {
-	w, err := d.logWork()
+	cfg, _, err := d.newestLog(ctx)
 	if err != nil {
 		return err
 	}
-	defer w.Key.Wipe()
-	cfg, err := w.logConfig(ctx)
-	if err != nil {
-		return err
-	}
+	defer cfg.Key.Wipe()
 	return checkOwnKafka(ctx, cfg)
 }
 
