@@ -18,15 +18,6 @@ const MaxLead = 60 * dsv.MicrosPerSecond
 // IsAhead reports whether a date lies more than MaxLead after now.
 func IsAhead(date, now int64) bool { return date-now > MaxLead }
 
-// CarriesExpiry reports whether an operation or the limits of its namespace give a version an expiry.
-func (p *Prepare) CarriesExpiry() bool {
-	return slices.ContainsFunc(p.Msg.GetOps(), func(op *metapb.Op) bool {
-		o := op.GetOptions()
-		given := o.GetExpiresUs() != 0 || o.GetTtlS() != 0 || o.GetMetadata().GetTtlS() != 0
-		return ObeysLimits(op) && (given || p.Msg.GetInherited().GetTtlS() != 0)
-	})
-}
-
 // MisjudgedKey returns the first key for which a transaction would have another effect at the log time t than at the
 // true time now. It returns the zero Key if there is none.
 func (p *Prepare) MisjudgedKey(tx store.Txn, now, t int64) (dsv.Key, error) {

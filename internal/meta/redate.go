@@ -34,6 +34,7 @@ func TimeInRow(row *metapb.Row) (t int64, isHead bool) {
 type Redating struct {
 	Secrets  int          // how many get new dates
 	Expiries []LiveExpiry // of those, in the order of their names
+	Deletes  []LateDelete // likewise
 
 	p        dsv.Partition
 	now      int64
@@ -50,6 +51,12 @@ type LiveExpiry struct {
 	// Doubtful says that the expiry stays as it is, and may be too late: the rows do not tell what was asked for.
 	// Otherwise it was a time to live, which counts from the new date of its version.
 	Doubtful bool
+}
+
+// LateDelete is a delete that gets the latest date that it can have had, since no row tells its true time.
+type LateDelete struct {
+	Path dsv.Path
+	At   int64
 }
 
 // rowEdit replaces a row. old is nil for a new one, and value is nil for one that is removed.
@@ -245,6 +252,7 @@ func (r *Redating) planSecret(tx store.Txn, path dsv.Path, stored store.Row, sec
 	}
 	dates := newSecretDates(times, written, r.timeline.dateOf(secret.GetChangedOffset()), r.now)
 	r.dates[path] = dates
+	r.noteDeletes(path, versions, dates)
 
 	for _, v := range versions {
 		expires := dates.expiryOf(v)
@@ -265,6 +273,25 @@ func (r *Redating) planSecret(tx store.Txn, path dsv.Path, stored store.Row, sec
 	return r.planRow(stored, secret)
 }
 
+// noteDeletes finds the intervals that end in the future without a successor. The versions still have their old dates.
+func (r *Redating) noteDeletes(path dsv.Path, versions []*storedVersion, dates *secretDates) {
+	begins := map[int64]bool{}
+	for _, v := range versions {
+		for _, iv := range v.intervals {
+			begins[iv.GetFromUs()] = true
+		}
+	}
+	for i, v := range versions {
+		for _, iv := range v.intervals {
+			end := iv.GetToUs()
+			replaced := begins[end] || end == v.row.GetExpiresUs() && i < len(versions)-1
+			if end > r.now && !replaced {
+				r.Deletes = append(r.Deletes, LateDelete{path, dates.of(end)})
+			}
+		}
+	}
+}
+
 // planLiveExpiry gives a live secret the new expiry of its last version, which still has its old dates.
 func (r *Redating) planLiveExpiry(path dsv.Path, secret *metapb.SecretRow, last *storedVersion, expires int64) {
 	old := secret.GetExpiresUs()
@@ -280,11 +307,10 @@ func (r *Redating) planLiveExpiry(path dsv.Path, secret *metapb.SecretRow, last 
 
 	// The log raises an expiry that it has passed to just after the start of its version, or after an undelete of it.
 	// An undelete of a live version also counts the time to live anew, and leaves no interval.
-	undeletes := []int64{secret.GetLastSetUs(), secret.GetBoundaryUs() + 1}
+	starts := []int64{last.row.GetInterval().GetFromUs(), secret.GetLastSetUs(), secret.GetBoundaryUs() + 1}
 	raised := func(t int64) bool { return t > r.now && old == t+1 }
 	counted := func(t int64) bool { return t > r.now && isTimeToLive(old-t) }
-	report.Doubtful = raised(last.row.GetInterval().GetFromUs()) ||
-		slices.ContainsFunc(undeletes, raised) || slices.ContainsFunc(undeletes, counted)
+	report.Doubtful = slices.ContainsFunc(starts, raised) || slices.ContainsFunc(starts, counted)
 	if report.Doubtful {
 		r.Expiries = append(r.Expiries, report)
 	}

@@ -95,9 +95,13 @@ func (d *secretDates) redate(times []*int64) {
 // lies a whole number of seconds after an append time only by chance.
 func isTimeToLive(micros int64) bool { return micros > 0 && micros%dsv.MicrosPerSecond == 0 }
 
-// expiryOf returns the new expiry of a version that still has its old dates. Only a time to live changes it.
+// expiryOf returns the new expiry of a version that still has its old dates. Only a time to live changes it. An expiry
+// on a whole second stays, because people give their dates so, and a secret must not end earlier than they have said.
 func (d *secretDates) expiryOf(v *storedVersion) int64 {
 	expires := v.row.GetExpiresUs()
+	if expires%dsv.MicrosPerSecond == 0 {
+		return expires
+	}
 	for _, iv := range slices.Backward(v.intervals) {
 		if from := iv.GetFromUs(); from > d.now && isTimeToLive(expires-from) {
 			return d.of(from) + expires - from

@@ -371,3 +371,63 @@ func TestALostLogIsRebuiltOnAWrongClock(t *testing.T) {
 		})
 	}
 }
+
+// No record has shown the jump yet, and the write itself names no expiry.
+func TestTheFirstWriteAfterAClockJumpIsRefused(t *testing.T) {
+	for _, deleted := range []bool{false, true} {
+		withTLS(t, func(w *world) {
+			ctx, c, path := w.t.Context(), w.apiClient(), core.Path("app", "K")
+			defer c.Close()
+			_, err := c.Put(ctx, path, text("live"), &client.WriteOptions{TTL: 24 * time.Hour})
+			w.must(err)
+			if deleted {
+				_, err = c.Delete(ctx, path, nil)
+				w.must(err)
+			}
+			time.Sleep(20 * time.Second)
+			w.broker.Jump(clockJump)
+			if deleted {
+				_, err = c.Undelete(ctx, path, nil)
+			} else {
+				_, err = c.Create(ctx, path, text("other"), nil)
+			}
+			w.wantClockRefusal("the first write", err)
+		})
+	}
+}
+
+// The jump lands on a whole second, so a date lies a whole number of seconds after the start of its version.
+func TestTheCureKeepsADateAndNamesDeletes(t *testing.T) {
+	withTLS(t, func(w *world) {
+		ctx, c := w.t.Context(), w.apiClient()
+		defer c.Close()
+		dated, leaked := core.Path("app", "DATED"), core.Path("app", "LEAKED")
+		w.put(0, leaked, "v")
+		w.put(0, core.Path("app", "REPLACED"), "v")
+		time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
+		w.broker.Jump(clockJump)
+		w.put(0, core.Path("app", "REPLACED"), "w")
+		w.broker.CorrectClock()
+		end := time.Now().Truncate(time.Hour).Add(clockJump + 24*time.Hour)
+		_, err := c.Put(ctx, dated, text("v"), &client.WriteOptions{Expires: end})
+		w.must(err)
+		_, err = c.Delete(ctx, leaked, nil)
+		w.must(err)
+
+		said := w.cure()
+		if !strings.Contains(said, "WARNING: app:LEAKED was deleted at") || strings.Contains(said, "REPLACED") {
+			t.Errorf("the cure says:\n%s", said)
+		}
+		if f, err := c.Get(ctx, dated, nil); err != nil || !f.Expires.Equal(end) {
+			t.Errorf("the expiry %v has become %v: %v", end, f.Expires, err)
+		}
+	})
+}
+
+// cure rebuilds the log as the runbook says, and returns what the command has printed.
+func (w *world) cure() string {
+	var said strings.Builder
+	w.must(w.rebuildLog(&said, setup.Rebuilding{Close: true}))
+	w.restartFor(10 * time.Second)
+	return said.String()
+}

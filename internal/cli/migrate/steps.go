@@ -25,7 +25,7 @@ func Divergence(source, copied History) string {
 	metadata := copied.Origin.Metadata
 	ahead := have > len(source.Versions) || have == len(source.Versions) && metadata.Importing
 	if ahead || ParseMark(metadata.SyncMark).Lineage != source.lineage(have) {
-		return "has versions that the source has lost by a purge or a restore"
+		return "has versions that the source has lost by a purge or a restore, or has given new dates after a clock jump"
 	}
 	for i, got := range copied.Versions {
 		want := source.Versions[i]

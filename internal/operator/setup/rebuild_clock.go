@@ -179,6 +179,12 @@ func (b *rebuild) redateSecrets(ctx context.Context, st store.Store, p dsv.Parti
 	}
 
 	b.say("%s: secrets whose changes get new dates: %d", state.PartitionName(p), plan.Secrets)
+	for _, d := range plan.Deletes {
+		b.say("WARNING: %s was deleted at %s or earlier. A rollback to a time before that brings it back", d.Path, dsv.TimeOf(d.At))
+	}
+	if plan.Secrets > 0 {
+		b.say("If dsvctl secret import has copied one of them since the jump, it needs --prune once that secret changes again")
+	}
 	for _, e := range plan.Expiries {
 		switch at := dsv.TimeOf(e.Expires); {
 		case e.Doubtful:

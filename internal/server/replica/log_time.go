@@ -4,6 +4,7 @@ package replica
 
 import (
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -67,14 +68,21 @@ func (r *Replica) learnAppendTime(ctx context.Context, p dsv.Partition) {
 
 // CheckWriteTime refuses a write to which the log's time would give a wrong expiry or verdict.
 func (r *Replica) CheckWriteTime(ctx context.Context, p *meta.Prepare) error {
-	if p.CarriesExpiry() {
+	misjudgedAt := func(t int64) (dsv.Key, error) {
+		return Read(r, func(tx store.Txn) (dsv.Key, error) { return p.MisjudgedKey(tx, r.agreedNow(), t) })
+	}
+	if r.Idle(p.Tx.Partition) >= appendTimeAge { // A jump may be unseen, which matters if any jump would harm this write.
+		key, err := misjudgedAt(math.MaxInt64)
+		if err != nil || key.IsZero() {
+			return err
+		}
 		r.learnAppendTime(ctx, p.Tx.Partition)
 	}
-	now, t := r.agreedNow(), r.Head(p.Tx.Partition).T
-	if !meta.IsAhead(t, now) {
+	t := r.Head(p.Tx.Partition).T
+	if !meta.IsAhead(t, r.agreedNow()) {
 		return nil
 	}
-	key, err := Read(r, func(tx store.Txn) (dsv.Key, error) { return p.MisjudgedKey(tx, now, t) })
+	key, err := misjudgedAt(t)
 	if err != nil || key.IsZero() {
 		return err
 	}
