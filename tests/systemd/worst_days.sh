@@ -93,7 +93,7 @@ snapshots() {
 }
 
 # The loads so far end before the last backups, so the restore must bring back all of them. Another writes until the
-# disaster.
+# disaster. The power fails once more while the restore waits for the custodians.
 everything_lost() {
 	play stop_load
 	play check_loads
@@ -106,7 +106,10 @@ everything_lost() {
 		umount "$work/$name.disk"
 	done
 	restore_power "${machines[@]}"
-	play restore
+	play begin_restore
+	cut_power "${machines[@]}"
+	restore_power "${machines[@]}"
+	play end_restore
 	play check_loads
 	play start_load
 	power_cut vault2 vault1

@@ -192,12 +192,21 @@ fetch_backups() {
 	done
 }
 
-restore_by_the_page() { bash -ec "$(commands operate/restore.md Restore) --keep-token $(cat kept.id) --trust n1,n2,n3" </dev/null; }
+restore_by_the_page() {
+	FINGERPRINT=$(grep -m 1 -oE '[0-9a-f]{64}' alice.key) \
+		bash -ec "$(commands operate/restore.md Restore) --keep-token $(cat kept.id) --trust n1,n2,n3" </dev/null
+}
+
+has_root_key() { { dsvctl unseal new/people/alice.key --check || true; } | grep "$1:8400 *has its root key"; }
+
+unseal_with_old_keys() {
+	for key in alice.key bob.key; do
+		KEY_FILE=$key follow operate/restore.md 'Unseal the nodes' || return
+	done
+}
 
 # The cluster directory is lost too. The backups, the keys and two tokens are left, of which the restore keeps one.
-restore() {
-	export FINGERPRINT
-	FINGERPRINT=$(grep -m 1 -oE '[0-9a-f]{64}' alice.key)
+begin_restore() {
 	mv prod/token old.token
 	rm -r prod
 	fetch_backups
@@ -210,12 +219,21 @@ restore() {
 
 	interrupt 'vault1: formatted' restore_by_the_page
 	interrupt 'dsvctl unseal' restore_by_the_page
-	restore_by_the_page >restored 2>&1 &
-	within 180 grep 'dsvctl unseal' restored
-	for key in alice.key bob.key; do
-		KEY_FILE=$key follow operate/restore.md 'Unseal the nodes'
+	for host in vault4 vault5; do
+		within 60 has_root_key $host
 	done
-	wait $! || { cat restored && false; }
+}
+
+end_restore() {
+	local restore
+	restore_by_the_page >restored 2>&1 &
+	restore=$!
+	within 180 grep 'dsvctl unseal' restored
+	within 60 unseal_with_old_keys
+	within 300 grep 'Still sealed: n4, n5' restored
+	dsvctl unseal new/people/alice.key
+	dsvctl unseal new/people/bob.key
+	wait $restore || { cat restored && false; }
 	cat restored
 	grep -q 'The cluster is HEALTHY' restored
 	restore_by_the_page | grep 'The cluster is HEALTHY'

@@ -3,6 +3,7 @@ package restore
 import (
 	"context"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -60,7 +61,8 @@ func (r *Restore) awaitCustodians(ctx context.Context) error {
 		starting := len(states.in(setup.NodeSilent)) > 0 && time.Since(began) < startTime
 		if !starting && !invited && len(states.in(setup.NodeSealed)) > 0 {
 			r.Say("\nNow enough key custodians each run this, with the key that they had when the backups were made:\n  %s\n"+
-				"That file is not secret. This command waits for them; if you stop it, run it again later.", r.Files.UnsealLine())
+				"That file is not secret. This command waits for them; if you stop it, run it again later.\n"+
+				"A node that was unsealed once, and has lost its power since, needs their new keys instead.", r.Files.UnsealLine())
 			invited = true
 		}
 		isNews := states.String() != told || time.Since(toldAt) >= reminderInterval
@@ -68,6 +70,26 @@ func (r *Restore) awaitCustodians(ctx context.Context) error {
 			told = states.String()
 			toldAt = time.Now()
 			r.Say("%s", told)
+		}
+		if !sleep.For(ctx, pollInterval) {
+			return ctx.Err()
+		}
+	}
+}
+
+// awaitUnsealed waits for the nodes that a power cut during the restore has sealed. The custodians' first command has
+// not reached those without a backup, which know only the new keys.
+func (r *Restore) awaitUnsealed(ctx context.Context) error {
+	nextCall := time.Now().Add(startTime) // The keepers unseal a node that has only restarted.
+	for {
+		sealed, err := r.Directory.SealedNodes(ctx)
+		if err != nil || len(sealed) == 0 {
+			return err
+		}
+		if !time.Now().Before(nextCall) {
+			r.Say("\nStill sealed: %s. Enough key custodians each run this, with their NEW key from %s:\n  dsvctl unseal KEY_FILE",
+				strings.Join(sealed, ", "), filepath.Dir(r.Files.People()))
+			nextCall = time.Now().Add(reminderInterval)
 		}
 		if !sleep.For(ctx, pollInterval) {
 			return ctx.Err()

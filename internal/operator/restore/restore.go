@@ -31,6 +31,7 @@ type Directory interface {
 	NoteBackups() error
 	CheckKafka(ctx context.Context) error
 	NodeStates(ctx context.Context) (map[dsv.NodeID]setup.NodeState, error)
+	SealedNodes(ctx context.Context) ([]string, error)
 	Rebuild(ctx context.Context, how setup.Rebuilding) error
 	RefreshBundles() error
 	KnownProtection() (setup.Protection, error)
@@ -112,31 +113,17 @@ func (r *Restore) setUp(ctx context.Context, found map[string]machine.Inspection
 func (r *Restore) install(ctx context.Context) error {
 	hosts := r.hosts(func(h Host) bool { return h.RunsDSV })
 	r.Say("setting up %s", strings.Join(hosts, ", "))
-	steps := r.Rollout
-	steps.Machines = reusedMachines{steps.Machines}
-	packaged, err := steps.Create(ctx, hosts)
+	packaged, err := r.Rollout.Create(ctx, hosts)
 	if err == nil && !packaged {
-		err = steps.Deliver(ctx, hosts, true)
+		err = r.Rollout.Deliver(ctx, hosts, true)
 	}
-	if err != nil || len(steps.Brokers) == 0 {
+	if err != nil || len(r.Rollout.Brokers) == 0 {
 		return err
 	}
 	if !packaged {
 		r.Say("The package dsv-kafka is not installed, so start the brokers yourself: see docs/install/bundles.md")
 	}
 	return r.Directory.CheckKafka(ctx) // Brokers with the new certificates could not be asked earlier.
-}
-
-// reusedMachines takes a lost disk for a new one. Before its log is begun, a restore has no records to lose, so the
-// broker that ran there was another cluster's.
-type reusedMachines struct{ rollout.Machines }
-
-func (m reusedMachines) BrokerDisk(ctx context.Context, host string) (machine.Disk, error) {
-	disk, err := m.Machines.BrokerDisk(ctx, host)
-	if disk == machine.DiskLost {
-		disk = machine.DiskNew
-	}
-	return disk, err
 }
 
 // sendBackups sends each backup that has not arrived yet to its own node, all at once.
@@ -174,6 +161,9 @@ func (r *Restore) finish(ctx context.Context) error {
 	}
 	protection, err := r.Directory.KnownProtection()
 	if err != nil {
+		return err
+	}
+	if err := r.awaitUnsealed(ctx); err != nil {
 		return err
 	}
 	r.Say("waiting up to %s for the nodes without a backup to repair their shards", r.Rollout.Timeout)

@@ -42,6 +42,7 @@ type site struct {
 	brokers []string
 	stage   setup.RestoreStage
 	states  func() map[dsv.NodeID]setup.NodeState
+	cutEnds time.Time // Until then, a power cut keeps the nodes without a backup sealed.
 	changed dsv.NodeID
 	topics  error
 	allowed bool
@@ -183,6 +184,13 @@ func (s *site) NodeStates(context.Context) (map[dsv.NodeID]setup.NodeState, erro
 	return s.states(), nil
 }
 
+func (s *site) SealedNodes(context.Context) ([]string, error) {
+	if time.Now().Before(s.cutEnds) {
+		return []string{"c", "d"}, nil
+	}
+	return nil, nil
+}
+
 func (s *site) ID() string                                  { return "id" }
 func (s *site) AwaitInSync(context.Context, ...int32) error { return s.step("in sync") }
 func (s *site) Stage() setup.RestoreStage                   { return s.stage }
@@ -318,6 +326,21 @@ func TestCustodiansMayTakeHours(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestNodesWithoutABackupAreUnsealedAfterAPowerCut(t *testing.T) {
+	for sealedFor, calls := range map[time.Duration]int{5 * time.Second: 0, 7 * time.Minute: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSite(t, machine.DiskNew)
+			s.cutEnds = time.Now().Add(sealedFor)
+			if err := s.restore().Run(t.Context()); err != nil || time.Now().Before(s.cutEnds) {
+				t.Fatalf("%v, %v too early", err, time.Until(s.cutEnds))
+			}
+			if got := strings.Count(s.said.String(), "Still sealed: c, d. Enough key custodians"); got != calls {
+				t.Errorf("it has called the custodians %d times, want %d:\n%s", got, calls, &s.said)
+			}
+		})
+	}
 }
 
 func TestOnlyNewestGoesOnWithoutASilentNode(t *testing.T) {

@@ -84,7 +84,8 @@ func (r *Rollout) Create(ctx context.Context, hosts []string) (bool, error) {
 		return true, err
 	}
 	empty := disks.in(machine.DiskNew, machine.DiskLost)
-	hasRun := r.Stage == setup.PartialLog || len(disks.in(machine.DiskUsed, machine.DiskLost)) > 0
+	lostOwn := len(disks.in(machine.DiskLost)) > 0 && r.Stage != setup.Restoring // A restore may reuse the old machines.
+	hasRun := r.Stage == setup.PartialLog || len(disks.in(machine.DiskUsed)) > 0 || lostOwn
 	if hasRun && len(empty) < len(disks) && 2*len(empty) > len(disks) {
 		return true, refusal("these brokers have run before, and the disk is empty on %s. Mount these; if they are lost, "+
 			"empty the others too, and add \"--format-broker %s\"", empty, disks)

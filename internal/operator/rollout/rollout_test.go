@@ -141,8 +141,11 @@ func TestOnlyANewKafkaIsFormattedUnasked(t *testing.T) {
 			a, b, c := i%6, i/6%6, i/36
 			disks := states[a] + " " + states[b] + " " + states[c]
 			want := 0
-			if max(a, b, c) < 2 && (stage == setup.NoLog || stage == setup.Restoring) {
+			if max(a, b, c) < 2 && stage == setup.NoLog {
 				want = strings.Count(disks, "new")
+			}
+			if max(a, b, c) < 4 && !strings.Contains(disks, "used") && stage == setup.Restoring {
+				want = strings.Count(disks, "new") + strings.Count(disks, "lost")
 			}
 			s := newSite(stage, disks)
 			err := s.install(t.Context())

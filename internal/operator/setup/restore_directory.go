@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 )
@@ -156,16 +157,12 @@ const (
 
 // NodeStates asks the nodes that have a backup. It fails if one gives an answer that no waiting would change.
 func (d *RestoreDirectory) NodeStates(ctx context.Context) (map[dsv.NodeID]NodeState, error) {
-	stranger, err := people.NewKey("operator") // A node tells anybody whether it is sealed.
+	looks, err := d.lookAt(ctx, d.lay.restoredNodes())
 	if err != nil {
 		return nil, err
 	}
-	stranger.Dial = d.Dial
-	if stranger.Cluster, err = people.ReadCluster(d.lay.restoredNodes()); err != nil {
-		return nil, err
-	}
 	states := map[dsv.NodeID]NodeState{}
-	for _, l := range stranger.Look(ctx, false) {
+	for _, l := range looks {
 		switch {
 		case !l.Reached:
 			states[l.Node] = NodeSilent
@@ -190,6 +187,25 @@ func (d *RestoreDirectory) NodeStates(ctx context.Context) (map[dsv.NodeID]NodeS
 		}
 	}
 	return states, nil
+}
+
+// SealedNodes returns the nodes that wait for their root keys, with or without a backup.
+func (d *RestoreDirectory) SealedNodes(ctx context.Context) ([]string, error) {
+	looks, err := d.lookAt(ctx, d.lay.PeopleCluster())
+	return lists.Pick(looks, func(l people.Look) (string, bool) { return string(l.Node), l.Sealed }), err
+}
+
+// lookAt asks the nodes of a custodians' cluster file whether they are sealed, which a node tells anybody.
+func (d *RestoreDirectory) lookAt(ctx context.Context, clusterFile string) ([]people.Look, error) {
+	stranger, err := people.NewKey("operator")
+	if err != nil {
+		return nil, err
+	}
+	stranger.Dial = d.Dial
+	if stranger.Cluster, err = people.ReadCluster(clusterFile); err != nil {
+		return nil, err
+	}
+	return stranger.Look(ctx, false), nil
 }
 
 // Rebuild is RebuildLog with the key of OpenRestore.
