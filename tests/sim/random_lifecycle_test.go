@@ -63,6 +63,9 @@ func (l *lifecycle) insist(ask func(*coordinator.Gateway, *coordinator.Session) 
 		if ok && err == nil {
 			return
 		}
+		if dsv.CodeOf(err) == dsv.CodeLogClockAhead {
+			l.clockRefused.Store(true)
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -159,6 +160,20 @@ func (r *run) rebuild(rnd *rand.Rand, how setup.Rebuilding, ended func()) {
 		}
 		return err
 	}, ended)
+}
+
+// setTimeBack cures a log that is still ahead when all faults have ended, since that alone would not end its refusals.
+func (r *run) setTimeBack() {
+	r.broker.CorrectClock()
+	r.rebuild(r.random(98), setup.Rebuilding{Close: true}, func() { r.done.add("(time is set back)") })
+	r.until(10*time.Minute, "the time is not set back", func() error {
+		if r.command {
+			return errors.New("dsvctl log rebuild has not ended")
+		}
+		return nil
+	})
+	r.checkServes()
+	r.clockRefused.Store(false)
 }
 
 func (r *run) closeLog(rnd *rand.Rand) string {

@@ -126,14 +126,17 @@ type run struct {
 	ctx     context.Context // ends with the run
 	cancel  context.CancelFunc
 
-	todo      []func() bool // each is called again and again, until it says that it is done
-	mending   bool          // all faults end now
-	ghosts    []*slot       // processes that go on though they were removed or replaced
-	slots     int           // made so far
-	filling   []*slot       // no more shards may be lost until these have theirs
-	command   bool          // one of the operator is under way
-	calm      bool          // no node may be off
-	fullAt    time.Time     // when a full disk last got room
+	todo    []func() bool // each is called again and again, until it says that it is done
+	mending bool          // all faults end now
+
+	clockRefused atomic.Bool // A client has been told that the log is ahead.
+
+	ghosts    []*slot   // processes that go on though they were removed or replaced
+	slots     int       // made so far
+	filling   []*slot   // no more shards may be lost until these have theirs
+	command   bool      // one of the operator is under way
+	calm      bool      // no node may be off
+	fullAt    time.Time // when a full disk last got room
 	fullDisks int
 	enemy     *enemy // nil if all nodes are honest
 	seen      seen
@@ -238,8 +241,12 @@ func (r *run) play(faults func(*run)) {
 	}
 	var answered atomic.Bool
 	r.wg.Go(func() { asking.Wait(); answered.Store(true) })
+	r.clockRefused.Store(false)
 	for !answered.Load() {
 		r.pass(time.Second)
+		if r.clockRefused.Load() {
+			r.setTimeBack()
+		}
 	}
 	r.checkEnd()
 }
