@@ -119,14 +119,14 @@ func TestCorrectTopicsCreatesNone(t *testing.T) {
 	crypt.Must(kadm.NewClient(admin.client).AlterTopicConfigs(t.Context(), retention, "prod.log"))
 
 	for _, want := range [][]Setting{{{"prod.log", "retention.ms", "1000", "-1"}}, nil} {
-		if got, err := admin.CorrectTopics(t.Context(), 0); err != nil || !slices.Equal(got, want) {
+		if got, err := admin.CorrectTopics(t.Context()); err != nil || !slices.Equal(got, want) {
 			t.Errorf("corrected %v, want %v: %v", got, want, err)
 		}
 	}
 	if err := admin.DeleteTopic(t.Context(), "prod.control"); err != nil {
 		t.Fatal(err)
 	}
-	_, err := admin.CorrectTopics(t.Context(), 0)
+	_, err := admin.CorrectTopics(t.Context())
 	if wrong, ok := errors.AsType[*SettingsError](err); !ok || wrong.Missing() != "prod.control" {
 		t.Errorf("without a topic: %v", err)
 	}

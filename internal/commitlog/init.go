@@ -61,17 +61,15 @@ func Init(ctx context.Context, cfg Config) error {
 
 // CorrectTopics corrects the settings of the two topics as Init does, and returns those that were wrong. It creates
 // no topic: a missing one is a *SettingsError.
-func (a *Admin) CorrectTopics(ctx context.Context, generation int) ([]Setting, error) {
-	cfg := a.cfg
-	cfg.Generation = generation
-	st, err := inspectUntil(ctx, kadm.NewClient(a.client), cfg, func(*topicState) bool { return true })
+func (a *Admin) CorrectTopics(ctx context.Context) ([]Setting, error) {
+	st, err := inspectUntil(ctx, kadm.NewClient(a.client), a.cfg, func(*topicState) bool { return true })
 	switch {
 	case err != nil:
 		return nil, err
 	case len(st.missing) > 0 || len(st.unmet) == 0:
 		return nil, st.err()
 	}
-	return st.wrong, correctTopics(ctx, a.client, cfg, st)
+	return st.wrong, correctTopics(ctx, a.client, a.cfg, st)
 }
 
 // correctTopics sets what st has found unmet, and waits until all brokers report both topics as right.

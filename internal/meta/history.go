@@ -307,3 +307,18 @@ func ShareSets(tx store.Txn, p dsv.Partition, path dsv.Path, after uint64, limit
 	}
 	return sets, err
 }
+
+// eachSecret calls visit for each secret of a partition in the order of their keys, with its stored and its decoded row.
+func eachSecret(tx store.Txn, p dsv.Partition, visit func(store.Row, dsv.Path, *metapb.SecretRow) error) error {
+	return store.Scan(tx, rowKey(p, kindSecret, 0), func(it store.Row) error {
+		row, err := unmarshal[metapb.SecretRow](it)
+		if err != nil {
+			return err
+		}
+		path, ok := pathOf(it.Key[prefixLen:])
+		if !ok {
+			return corrupt(it.Key, "not a secret")
+		}
+		return visit(it, path, row)
+	})
+}

@@ -69,15 +69,7 @@ func PlanRedating(tx store.Txn, p dsv.Partition, now int64) (*Redating, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = store.Scan(tx, rowKey(p, kindSecret, 0), func(it store.Row) error {
-		row, err := unmarshal[metapb.SecretRow](it)
-		if err != nil {
-			return err
-		}
-		path, ok := pathOf(it.Key[prefixLen:])
-		if !ok {
-			return corrupt(it.Key, "not a secret")
-		}
+	err = eachSecret(tx, p, func(it store.Row, path dsv.Path, row *metapb.SecretRow) error {
 		if !misdated[path] && !r.anyFuture(secretTimes(row)) {
 			return nil
 		}

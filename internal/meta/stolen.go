@@ -154,15 +154,7 @@ func ListExposed(tx store.Txn, p dsv.Partition, k int, clean int64) (out []Expos
 	if theft = t.newest(); theft == clean {
 		return nil, theft, nil
 	}
-	err = store.Scan(tx, rowKey(p, kindSecret, 0), func(it store.Row) error {
-		row, err := unmarshal[metapb.SecretRow](it)
-		if err != nil {
-			return err
-		}
-		path, ok := pathOf(it.Key[prefixLen:])
-		if !ok {
-			return corrupt(it.Key, "not a secret")
-		}
+	err = eachSecret(tx, p, func(_ store.Row, path dsv.Path, row *metapb.SecretRow) error {
 		e := Exposed{NS: path.NS}
 		if len(out) > 0 && out[len(out)-1].NS == path.NS {
 			e, out = out[len(out)-1], out[:len(out)-1]

@@ -196,7 +196,7 @@ func TestANumberIsTakenOnce(t *testing.T) {
 	cfg, err := old.w.logConfig(ctx)
 	noFault(t, err)
 	next := newLog{now: old.found.config}
-	next.used, err = rebuildIn(r).usedGeneration()
+	next.used, err = r.usedGeneration()
 	noFault(t, errors.Join(err, next.begin(ctx, cfg, key)))
 	defer next.Close()
 	if next.cfg.Generation != 2 {

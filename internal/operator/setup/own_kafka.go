@@ -89,7 +89,7 @@ func (k OwnKafka) CorrectTopics(ctx context.Context) error {
 		return err
 	}
 	defer admin.Close()
-	corrected, err := admin.CorrectTopics(ctx, cfg.Generation)
+	corrected, err := admin.CorrectTopics(ctx)
 	if wrong, ok := errors.AsType[*commitlog.SettingsError](err); ok && wrong.Missing() != "" {
 		k.r.say("log   the topic %s is missing: see docs/runbooks/log-lost.md", wrong.Missing())
 		return nil

@@ -186,8 +186,7 @@ func unlessWrongSettings(err error) error {
 
 // retire notes the numbers of topics that are about to go, so that no rebuild uses one of them again.
 func (p pruner) retire(topics logTopics) error {
-	b := &rebuild{dir: p.Runner}
-	used, err := b.usedGeneration()
+	used, err := p.usedGeneration()
 	if err != nil {
 		return err
 	}
@@ -196,7 +195,7 @@ func (p pruner) retire(topics logTopics) error {
 			used = max(used, generation)
 		}
 	}
-	return b.saveUsedGeneration(used)
+	return p.saveUsedGeneration(used)
 }
 
 func (p pruner) delete(ctx context.Context, topics []string) error {

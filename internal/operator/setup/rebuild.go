@@ -114,7 +114,7 @@ func (b *rebuild) run(ctx context.Context, key ed25519.PrivateKey, how Rebuildin
 	if err != nil {
 		return err
 	}
-	l.used, err = b.usedGeneration()
+	l.used, err = b.dir.usedGeneration()
 	if err != nil {
 		return err
 	}
@@ -232,7 +232,7 @@ func (b *rebuild) run(ctx context.Context, key ed25519.PrivateKey, how Rebuildin
 	}
 	brokersErr := b.saveBrokers()
 	configsErr := b.dir.remember(l.configs)
-	usedErr := b.saveUsedGeneration(l.cfg.Generation)
+	usedErr := b.dir.saveUsedGeneration(l.cfg.Generation)
 	if err := cmp.Or(brokersErr, configsErr, usedErr); err != nil {
 		return err
 	}
@@ -345,8 +345,8 @@ func (b *rebuild) saveBrokers() error {
 // usedGeneration returns the highest generation for which this directory has signed a CONFIG, or 0. No generation is
 // used twice, even if its topics are gone: with the CONFIG of a run that broke off, a node could open the new log
 // before the old tokens are revoked there.
-func (b *rebuild) usedGeneration() (int, error) {
-	path := b.dir.lay.used()
+func (r *Runner) usedGeneration() (int, error) {
+	path := r.lay.used()
 	text, err := textfile.ReadBytes(path, textfile.MaxSize)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
@@ -358,8 +358,8 @@ func (b *rebuild) usedGeneration() (int, error) {
 	return generation, local(path, err)
 }
 
-func (b *rebuild) saveUsedGeneration(generation int) error {
-	return identity.WriteWhole(b.dir.lay.used(), fmt.Appendln(nil, generation), 0o600)
+func (r *Runner) saveUsedGeneration(generation int) error {
+	return identity.WriteWhole(r.lay.used(), fmt.Appendln(nil, generation), 0o600)
 }
 
 // forgetIfUnusable reports whether somebody has deleted records of a complete generation that no node follows yet, so

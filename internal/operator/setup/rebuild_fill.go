@@ -23,7 +23,7 @@ import (
 type newLog struct {
 	*commitlog.Log                  // nil before begin
 	cfg            commitlog.Config // of the new generation
-	used           int              // see rebuild.usedGeneration
+	used           int              // see Runner.usedGeneration
 	configs        []*metapb.Config // those of the old log
 	now            meta.Config      // the newest of them
 	clocks         *clocks          // nil before readClocks
