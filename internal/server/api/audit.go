@@ -8,20 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
-	"github.com/dsvault/dsv/internal/server/coordinator"
 )
-
-// Auditor is the part of a [Coordinator] that serves the audit log.
-type Auditor interface {
-	RefusedCaller(token dsv.Secret) audit.Caller
-	ExplainRefusal(token dsv.Secret) string
-	AuditEvents(ctx context.Context, s *coordinator.Session, f dsv.AuditFilter, after string,
-		limit int) (dsv.AuditEvents, error)
-	AuditRecords(ctx context.Context, s *coordinator.Session, f dsv.AuditFilter, after string,
-		limit int) (dsv.AuditRecords, error)
-	AuditReads(ctx context.Context, s *coordinator.Session, f dsv.AuditFilter, by dsv.AuditGrouping) (dsv.AuditReads, error)
-	AuditVerify(ctx context.Context, s *coordinator.Session) (dsv.AuditChains, error)
-}
 
 // beginTrail starts the audit trail of a request. The address is that of the connection, since a client can write any
 // header.
@@ -37,7 +24,7 @@ func (c *Call) beginTrail() {
 func (c *Call) describeRefusal(token dsv.Secret, err error) {
 	kind := dsv.KindOf(err)
 	if c.trail != nil && (kind == dsv.KindUnauthenticated || kind == dsv.KindDenied) {
-		c.trail.Describe(audit.Entry{Caller: c.Coord.RefusedCaller(token)})
+		c.trail.Describe(audit.Entry{Caller: c.Gateway.Auth.RefusedCaller(token)})
 	}
 }
 

@@ -24,7 +24,7 @@ type Call struct {
 	ID    string              // the request's id, for answers and logs
 	Route *Route
 
-	Coord   Coordinator          // nil with the guards Public and Retired
+	Gateway *Gateway             // nil with the guards Public and Retired
 	Session *coordinator.Session // nil with those, and with Signed
 	Path    dsv.Path             // what Protocol.Names has returned
 
@@ -39,8 +39,8 @@ type Call struct {
 	status   int                 // 0 until the answer has begun
 }
 
-// Context returns the context for requests to the coordinator. ReadBody and EndChunk replace it with one that
-// has the full time again, so do not keep it. It is nil if Coord is.
+// Context returns the context for requests to the gateway. ReadBody and EndChunk replace it with one that
+// has the full time again, so do not keep it. It is nil if Gateway is.
 func (c *Call) Context() context.Context { return c.ctx }
 
 // MaxValue returns the size of the largest value that the node accepts, in bytes.

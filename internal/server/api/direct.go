@@ -2,41 +2,27 @@ package api
 
 import (
 	"cmp"
-	"context"
 	"encoding/hex"
 	"net"
 	"net/http"
 	"strconv"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
-// Member is the part of a [coordinator.Coordinator] that serves end-to-end clients. With Config.Direct, the
-// Coordinator of Config.State must have it.
-type Member interface {
-	AuthenticateDirect(ctx context.Context, d *coordinator.Direct, trail *audit.Trail) (*coordinator.Session, error)
-	DirectLogin(d *coordinator.Direct, address string) (coordinator.DirectLogin, error)
-	Configs() ([][]byte, error)
-	Holder(s *coordinator.Session) coordinator.Holder
-}
-
-// Member returns Coord for a request on a direct connection.
-func (c *Call) Member() Member { return c.Coord.(Member) }
-
-// withDirect serves direct connections with the routes of Config.Direct alone, and all others with gateway.
-func (s *Server) withDirect(gateway http.Handler) http.Handler {
+// withDirect serves direct connections with the routes of Config.Direct alone, and all others with ordinary.
+func (s *Server) withDirect(ordinary http.Handler) http.Handler {
 	if s.cfg.Direct == nil {
-		return gateway
+		return ordinary
 	}
 	holder := newRouter([]Protocol{s.cfg.Direct}, s.serve)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if direct.PeerKey(r.TLS) != nil {
 			holder.ServeHTTP(w, r)
 		} else {
-			gateway.ServeHTTP(w, r)
+			ordinary.ServeHTTP(w, r)
 		}
 	})
 }
@@ -54,14 +40,14 @@ func (c *Call) sessionOf(credential string) (*coordinator.Session, error) {
 		}
 		c.direct = &coordinator.Direct{Caller: credential, Key: key, Floor: floor}
 	}
-	return c.Member().AuthenticateDirect(c.ctx, c.direct, c.trail)
+	return c.Gateway.EndToEnd.AuthenticateDirect(c.ctx, c.direct, c.trail)
 }
 
 // DirectLogin returns what serves a step of a login on a direct connection.
 func (c *Call) DirectLogin() (coordinator.DirectLogin, error) {
 	c.direct = &coordinator.Direct{Key: direct.PeerKey(c.R.TLS)}
 	address, _, _ := net.SplitHostPort(c.R.RemoteAddr)
-	return c.Member().DirectLogin(c.direct, address)
+	return c.Gateway.EndToEnd.DirectLogin(c.direct, address)
 }
 
 // stamp tells an end-to-end client what state the answer comes from.

@@ -32,7 +32,7 @@ func Metrics(c *Call) error {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(s.duration, runtimeCollector())
 	add := addTo(registry)
-	if status, err := c.Coord.Status(c.ctx, c.Session); err == nil {
+	if status, err := c.Gateway.Cluster.Status(c.ctx, c.Session); err == nil {
 		addClusterMetrics(add, status)
 		addFindingMetrics(add, status.Findings)
 		addBackupMetrics(add, status.Backup)

@@ -111,11 +111,11 @@ func (c *Call) resolve() error {
 	return err
 }
 
-// CheckSeal fails if the node is sealed, and sets Coord otherwise. The pipeline calls it before the handler.
+// CheckSeal fails if the node is sealed, and sets Gateway otherwise. The pipeline calls it before the handler.
 // A handler that outlives one deadline calls it again.
 func (c *Call) CheckSeal() error {
-	coord, reason := c.server.cfg.State()
-	if coord == nil {
+	gw, reason := c.server.cfg.State()
+	if gw == nil {
 		return &dsv.Error{
 			Kind:       dsv.KindUnavailable,
 			Code:       dsv.CodeSealed,
@@ -123,7 +123,7 @@ func (c *Call) CheckSeal() error {
 			RetryAfter: time.Second,
 		}
 	}
-	c.Coord = coord
+	c.Gateway = gw
 	return nil
 }
 
@@ -150,13 +150,13 @@ func (c *Call) Authenticate() (err error) {
 func (c *Call) sessionOfBearer(token string) (*coordinator.Session, error) {
 	secret := dsv.SecretOf([]byte(token))
 	defer secret.Wipe()
-	session, err := c.Coord.Authenticate(c.ctx, secret)
+	session, err := c.Gateway.Auth.Authenticate(c.ctx, secret)
 	if err == nil {
 		return session, nil
 	}
 	c.describeRefusal(secret, err)
 	if dsv.KindOf(err) == dsv.KindUnauthenticated {
-		return nil, coordinator.Unauthenticated(c.Coord.ExplainRefusal(secret))
+		return nil, coordinator.Unauthenticated(c.Gateway.Auth.ExplainRefusal(secret))
 	}
 	return nil, err
 }

@@ -80,8 +80,8 @@ func writeFindings(out *bytes.Buffer, findings []dsv.Finding) {
 // Checks returns all checks of /readyz, the seal first. need is "", "read" or "write".
 func (c *Call) Checks(need string) []Check {
 	s := c.server
-	coord, reason := s.cfg.State()
-	checks := []Check{{Name: "seal", OK: coord != nil, Reason: reason}}
+	gw, reason := s.cfg.State()
+	checks := []Check{{Name: "seal", OK: gw != nil, Reason: reason}}
 	if s.draining.Load() {
 		checks = append(checks, Check{Name: "running", Reason: "the node is stopping"})
 	}

@@ -34,9 +34,9 @@ type Config struct {
 	// Direct, if set, is served on the connections of end-to-end clients, which alone show a certificate.
 	Direct Protocol
 
-	// State returns the node's coordinator, or nil and the reason why the node is sealed. It is called for
+	// State returns the node's gateway, or nil and the reason why the node is sealed. It is called for
 	// every request and must not block.
-	State func() (c Coordinator, sealed string)
+	State func() (g *Gateway, sealed string)
 	// Checks returns the checks of /readyz other than the seal. need is "", "read" or "write".
 	Checks func(need string) []Check
 	// Findings returns the latest findings, for /readyz?verbose. It may be nil.
@@ -47,7 +47,7 @@ type Config struct {
 	Log *slog.Logger
 	// Audit gets the gateway's records. With nil there are none.
 	Audit *audit.Log
-	// Tracer traces the requests that need a coordinator. With nil there are no traces.
+	// Tracer traces the requests that need a gateway. With nil there are no traces.
 	Tracer *tracing.Tracer
 
 	// Other has the handlers of protocols other than HTTP, by their ALPN names, which the TLS configuration
@@ -59,7 +59,7 @@ type Config struct {
 	RequestTimeout time.Duration // until the coordinator must have answered
 }
 
-// Server serves the API. While the node is sealed, it answers 503 on all routes that need a coordinator.
+// Server serves the API. While the node is sealed, it answers 503 on all routes that need a gateway.
 type Server struct {
 	cfg      Config
 	http     *http.Server

@@ -196,12 +196,12 @@ func authorizeBearer(caller *auth.Caller) error { return caller.AllowGateway() }
 
 // reauthorize is Authorize after a wait, in which the token may have ended or its rights changed. It returns the
 // session with the rights of now.
-func (c *Coordinator) reauthorize(ctx context.Context, s *Session, a Access) (*Session, error) {
-	caller, err := c.callerOf(ctx, s.Signer, s.Signer.Chain)
+func (au *Authenticator) reauthorize(ctx context.Context, s *Session, a Access) (*Session, error) {
+	caller, err := au.callerOf(ctx, s.Signer, s.Signer.Chain)
 	if err != nil {
 		return nil, err
 	}
-	protected := c.rep.Protected()
+	protected := au.rep.Protected()
 	if caller.Revision == s.Caller.Revision && slices.Equal(protected, s.Protected) {
 		return s, nil
 	}
@@ -225,7 +225,7 @@ type Command struct {
 
 // authorizeCommand is Authorize for a Command, which has a signature instead of a session.
 // Signed settings do not come here: every node verifies them when it applies the log.
-func (c *Coordinator) authorizeCommand(m Command) error {
+func (c *Cluster) authorizeCommand(m Command) error {
 	store := c.rep.Identity().ID()
 	return c.rep.VerifyAdmin(m.Author, func(key []byte) bool {
 		return proof.Verify(key, m.Signature, proof.Command, c.rep.ClusterID(), store[:], m.Connection, m.Text)

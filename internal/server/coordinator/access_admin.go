@@ -17,6 +17,14 @@ type AccessAdmin struct {
 	polling singleflight.Group // by member: see hasSettings
 }
 
+func newAccessAdmin(cfg Config) *AccessAdmin {
+	return &AccessAdmin{
+		rep:     cfg.Replica,
+		peers:   cfg.Peers,
+		timeout: cfg.Timeout,
+	}
+}
+
 // admit returns nil if a caller may see everybody's access, and reserves so many bytes for the answer.
 func (a *AccessAdmin) admit(s *Session, bytes int) error {
 	if err := s.Authorize(OnCluster()); err != nil {

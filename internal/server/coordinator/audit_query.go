@@ -30,6 +30,14 @@ type AuditReader struct {
 	queries limit.Queue   // by account
 }
 
+func newAuditReader(cfg Config) *AuditReader {
+	return &AuditReader{
+		rep:   cfg.Replica,
+		peers: cfg.Peers,
+		keep:  cfg.AuditKeep,
+	}
+}
+
 // AuditEvents returns one page of events, the newest first.
 func (r *AuditReader) AuditEvents(
 	ctx context.Context, s *Session, f dsv.AuditFilter, after string, limit int,

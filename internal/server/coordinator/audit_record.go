@@ -135,7 +135,7 @@ func (a *AccessAdmin) describeSetting(ctx context.Context, set *metapb.Setting, 
 }
 
 // admitCommand authorizes a command, and tells the request's trail of it.
-func (c *Coordinator) admitCommand(ctx context.Context, m Command, name string) error {
+func (c *Cluster) admitCommand(ctx context.Context, m Command, name string) error {
 	e := audit.Entry{Operation: dsv.AuditAdmin, Detail: name}
 	err := c.authorizeCommand(m)
 	if err == nil {
@@ -155,24 +155,24 @@ func authorOf(rep *replica.Replica, id string) audit.Caller {
 // RefusedCaller returns whom to record for a token that Authenticate has refused. That is nobody unless the token is
 // genuine, since anybody can present the id of another. Its records have a budget of their own, so that a revoked child
 // cannot use up that of its parent.
-func (c *Coordinator) RefusedCaller(token dsv.Secret) audit.Caller {
-	signer, err := auth.ParseSigner(c.rep.ClusterID(), token.Reveal())
+func (au *Authenticator) RefusedCaller(token dsv.Secret) audit.Caller {
+	signer, err := auth.ParseSigner(au.rep.ClusterID(), token.Reveal())
 	if err != nil {
 		return audit.Caller{}
 	}
-	return c.refusedSigner(signer)
+	return au.refusedSigner(signer)
 }
 
 // refusedSigner is RefusedCaller for a caller who has the signer's key.
-func (c *Coordinator) refusedSigner(signer *auth.Signer) audit.Caller {
+func (au *Authenticator) refusedSigner(signer *auth.Signer) audit.Caller {
 	if chain := signer.Chain; chain != nil && chain.Pass != nil {
-		if !c.cfg.Logins.IsGenuine(signer, nil) {
+		if !au.loginService.IsGenuine(signer, nil) {
 			return audit.Caller{}
 		}
 		return audit.Caller{ID: chain.CallerID(), Name: chain.LoginName(), Account: "binding:" + chain.RootID(), Refused: true}
 	}
-	root, _ := replica.Read(c.rep, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, signer.ID) })
-	if !c.cfg.Logins.IsGenuine(signer, auth.TokenKey(root)) {
+	root, _ := replica.Read(au.rep, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, signer.ID) })
+	if !au.loginService.IsGenuine(signer, auth.TokenKey(root)) {
 		return audit.Caller{}
 	}
 	caller := audit.Named("token", signer.ID)

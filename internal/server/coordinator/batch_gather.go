@@ -21,7 +21,7 @@ const batchHedge = time.Second / 4
 // batchRead reads small values of one namespace with one message to each holder. Their versions are known, so it
 // confirms nothing.
 type batchRead struct {
-	c       *Coordinator
+	secrets *Secrets
 	by      *Session
 	wanted  []wantedValue
 	shards  []combiner // for each wanted value
@@ -34,22 +34,22 @@ type batchRead struct {
 }
 
 // readTogether fills in up to peer.MaxBatch small values. answered is as for readValues.
-func (c *Coordinator) readTogether(ctx context.Context, s *Session, wanted []wantedValue, answered map[int]state.ShardState) error {
+func (sec *Secrets) readTogether(ctx context.Context, s *Session, wanted []wantedValue, answered map[int]state.ShardState) error {
 	ns := wanted[0].version.Path.NS
-	holders, err := c.rep.Holders(ns)
+	holders, err := sec.rep.Holders(ns)
 	if err != nil {
 		return wanted[0].failure(err)
 	}
-	release, err := acquireTransit(ctx, &c.reads, s, int64(min(len(wanted), getsAtOnce))*batchTransit)
+	release, err := acquireTransit(ctx, &sec.reads, s, int64(min(len(wanted), getsAtOnce))*batchTransit)
 	if err != nil {
 		return wanted[0].failure(err)
 	}
 	defer release()
-	r := &batchRead{c: c, by: s, wanted: wanted, holders: holders, quorum: c.rep.Quorum()}
+	r := &batchRead{secrets: sec, by: s, wanted: wanted, holders: holders, quorum: sec.rep.Quorum()}
 	if err := r.reauthorize(ctx); err != nil {
 		return err
 	}
-	if reachable := lists.Count(holders, c.peers.Reachable); reachable < r.quorum.K {
+	if reachable := lists.Count(holders, sec.peers.Reachable); reachable < r.quorum.K {
 		return wanted[0].failure(r.single(0).tooFew(reachable))
 	}
 	r.ask(ctx, ns, answered)
@@ -61,7 +61,7 @@ func (c *Coordinator) readTogether(ctx context.Context, s *Session, wanted []wan
 // reauthorize applies the rights that the caller has now, since the request may have waited.
 func (r *batchRead) reauthorize(ctx context.Context) error {
 	for _, w := range r.wanted {
-		now, err := r.c.reauthorize(ctx, r.by, OnSecret(auth.Read, w.version.Path))
+		now, err := r.secrets.authn.reauthorize(ctx, r.by, OnSecret(auth.Read, w.version.Path))
 		if err != nil {
 			return w.failure(err)
 		}
@@ -78,7 +78,7 @@ func (r *batchRead) ask(ctx context.Context, ns dsv.Namespace, answered map[int]
 		return state.ShardRef{Path: w.version.Path, Version: w.version.Number, Set: w.version.ShareSet}
 	})
 	req := replica.FetchRequest{Path: dsv.Path{NS: ns}, Local: true, Batch: batch}
-	r.gathering = r.c.peers.Gather(ctx, r.holders, req, r.by.proof(auth.Read))
+	r.gathering = r.secrets.peers.Gather(ctx, r.holders, req, r.by.proof(auth.Read))
 	for _, w := range r.wanted {
 		r.gathering.ShardSize += w.version.PaddedSize / r.quorum.K
 		r.shards = append(r.shards, newCombiner())
@@ -138,7 +138,7 @@ func (r *batchRead) take(reply peer.Reply) (whole bool) {
 		version := r.wanted[i].version
 		found := r.shards[i].add(r.quorum, version, reply.Rank, reported, b)
 		if found != reported {
-			r.c.warnOfShard(reply.Node, version.Path)
+			r.secrets.warnOfShard(reply.Node, version.Path)
 		}
 		whole = whole && found == state.ShardGood
 	}
@@ -170,7 +170,7 @@ func (r *batchRead) combineAll(ctx context.Context) (first error) {
 func (r *batchRead) combine(ctx context.Context, i int) (dsv.Secret, error) {
 	shards := &r.shards[i]
 	if version := r.wanted[i].version; shards.count() >= r.quorum.K {
-		return shards.combine(r.quorum, r.c.rep.ClusterID(), version.Path, version)
+		return shards.combine(r.quorum, r.secrets.rep.ClusterID(), version.Path, version)
 	}
 	single := r.single(i)
 	single.shards = *shards
@@ -180,7 +180,7 @@ func (r *batchRead) combine(ctx context.Context, i int) (dsv.Secret, error) {
 
 // single returns the read of one value alone as it would stand now, so that both fail with the same errors.
 func (r *batchRead) single(i int) *quorumRead {
-	single := r.c.newQuorumRead(r.c.queryOf(r.by, r.wanted[i]), r.holders)
+	single := r.secrets.newQuorumRead(r.secrets.queryOf(r.by, r.wanted[i]), r.holders)
 	single.gathering = r.gathering
 	single.failed = r.failed
 	return single

@@ -24,8 +24,8 @@ const getsAtOnce = 16
 const maxPadded = 2 * dsv.MaxBatchBytes
 
 // batchGet reads many secrets as of one point in the order. All must exist.
-func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op) (dsv.BatchResult, error) {
-	answers, err := c.Read(ctx, s, ns, request.QuestionsOf(ops), dsv.Strict)
+func (sec *Secrets) batchGet(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op) (dsv.BatchResult, error) {
+	answers, err := sec.Read(ctx, s, ns, request.QuestionsOf(ops), dsv.Strict)
 	if err != nil {
 		return dsv.BatchResult{}, err
 	}
@@ -34,24 +34,24 @@ func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace
 
 // Read answers one or more questions about a namespace as of one point in the order: a snapshot says which
 // versions to read. The caller wipes the values.
-func (c *Coordinator) Read(
+func (sec *Secrets) Read(
 	ctx context.Context, s *Session, ns dsv.Namespace, asked []Question, how dsv.Consistency,
 ) ([]Answer, error) {
 	if err := s.authorizeKeys(auth.Read, ns, lists.Map(asked, func(q Question) dsv.Key { return q.Key })); err != nil {
 		return nil, err
 	}
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
-	p := c.rep.PartitionOf(ns)
-	fresh, err := c.waitFresh(ctx, p, how, nil)
+	p := sec.rep.PartitionOf(ns)
+	fresh, err := sec.waitFresh(ctx, p, how, nil)
 	if err != nil {
 		return nil, err
 	}
 	if !fresh {
 		last := slices.MaxFunc(asked, func(a, b Question) int { return a.At.Compare(b.At) })
-		c.moveClock(ctx, dsv.ReadOptions{At: last.At}, p)
+		sec.moveClock(ctx, dsv.ReadOptions{At: last.At}, p)
 	}
-	head := c.rep.Head(p) // before the snapshot
+	head := sec.rep.Head(p) // before the snapshot
 	out := make([]Answer, len(asked))
 	versions := make([]meta.Version, len(asked)) // A purge may give the public numbers to other versions meanwhile.
 	size := 0
@@ -60,9 +60,9 @@ func (c *Coordinator) Read(
 		for i, q := range asked {
 			path := dsv.Path{NS: ns, Key: q.Key}
 			o := dsv.ReadOptions{Version: q.Version, At: q.At}
-			m, err := c.version(s, path, o)(tx)
+			m, err := sec.version(s, path, o)(tx)
 			if err == nil && q.Value {
-				err = attachmentGuard{c.rep, s}.authorize(tx, m)
+				err = attachmentGuard{sec.rep, s}.authorize(tx, m)
 			}
 			if err != nil {
 				return match{}, err
@@ -72,7 +72,7 @@ func (c *Coordinator) Read(
 			}
 			out[i] = Answer{Found: found(path, m.version, q.At), Err: m.err}
 			versions[i] = m.version
-			out[i].NotFinal = c.notFinal(o, head)
+			out[i].NotFinal = sec.notFinal(o, head)
 			if q.Value && m.err == nil {
 				size += m.version.PaddedSize
 			}
@@ -80,12 +80,12 @@ func (c *Coordinator) Read(
 		return match{}, nil
 	}
 	q := &query{path: dsv.Path{NS: ns}, by: s, verb: auth.Read, fresh: fresh, lookup: lookup}
-	snapshot, err := c.read(ctx, q)
+	snapshot, err := sec.read(ctx, q)
 	if dsv.CodeOf(err) == dsv.CodeLogUnavailable && !fresh {
 		// The undecided write may be to a secret that nobody asks for.
-		if err = c.confirmEach(ctx, s, ns, asked); err == nil {
+		if err = sec.confirmEach(ctx, s, ns, asked); err == nil {
 			q.fresh = true
-			snapshot, err = c.read(ctx, q)
+			snapshot, err = sec.read(ctx, q)
 		}
 	}
 	if err != nil {
@@ -101,30 +101,30 @@ func (c *Coordinator) Read(
 	readings := make([]repair.Reading, len(asked)) // The first ones belong to wanted.
 	for i, q := range asked {
 		out[i].Position = snapshot.position
-		out[i].TTLSeconds = c.limitTTL(versions[i])
+		out[i].TTLSeconds = sec.limitTTL(versions[i])
 		if q.Value && out[i].Err == nil {
 			reading := &readings[len(wanted)]
 			reading.Version = &versions[i]
 			wanted = append(wanted, wantedValue{version: &versions[i], into: &out[i].Value, reading: reading, index: i + 1})
 		}
 	}
-	if err := c.readValues(ctx, s, p, wanted, snapshot.states); err != nil {
+	if err := sec.readValues(ctx, s, p, wanted, snapshot.states); err != nil {
 		request.Wipe(out)
 		return nil, err
 	}
-	if c.cfg.Repair != nil {
-		c.cfg.Repair.Observe(ctx, readings[:len(wanted)]...)
+	if sec.repair != nil {
+		sec.repair.Observe(ctx, readings[:len(wanted)]...)
 	}
 	return out, nil
 }
 
 // confirmEach returns once this node has applied every acknowledged write that could change an answer.
-func (c *Coordinator) confirmEach(ctx context.Context, s *Session, ns dsv.Namespace, asked []Question) error {
+func (sec *Secrets) confirmEach(ctx context.Context, s *Session, ns dsv.Namespace, asked []Question) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(getsAtOnce)
 	for _, q := range asked {
 		group.Go(func() error {
-			_, err := c.read(ctx, &query{
+			_, err := sec.read(ctx, &query{
 				path:       dsv.Path{NS: ns, Key: q.Key},
 				version:    q.Version,
 				by:         s,
@@ -160,28 +160,28 @@ func (w wantedValue) failure(err error) error {
 
 // readValues fills in values of one namespace: the small ones together, and each other one alone. answered has the ranks
 // of the holders that have just answered.
-func (c *Coordinator) readValues(
+func (sec *Secrets) readValues(
 	ctx context.Context, s *Session, p dsv.Partition, wanted []wantedValue, answered map[int]state.ShardState,
 ) error {
 	var group errgroup.Group
 	group.SetLimit(getsAtOnce)
-	together := len(wanted) > 1 && c.rep.ConfigOf(p).Level >= meta.BatchFetchLevel
+	together := len(wanted) > 1 && sec.rep.ConfigOf(p).Level >= meta.BatchFetchLevel
 	var small []wantedValue
 	for _, w := range wanted {
-		if together && w.version.PaddedSize/c.rep.Quorum().K <= smallRead {
+		if together && w.version.PaddedSize/sec.rep.Quorum().K <= smallRead {
 			small = append(small, w)
 		} else {
-			group.Go(func() error { return c.readAlone(ctx, s, w) })
+			group.Go(func() error { return sec.readAlone(ctx, s, w) })
 		}
 	}
 	for part := range slices.Chunk(small, peer.MaxBatch) {
-		group.Go(func() error { return c.readTogether(ctx, s, part, answered) })
+		group.Go(func() error { return sec.readTogether(ctx, s, part, answered) })
 	}
 	return group.Wait()
 }
 
-func (c *Coordinator) readAlone(ctx context.Context, s *Session, w wantedValue) error {
-	r, err := c.read(ctx, c.queryOf(s, w))
+func (sec *Secrets) readAlone(ctx context.Context, s *Session, w wantedValue) error {
+	r, err := sec.read(ctx, sec.queryOf(s, w))
 	*w.into = r.value
 	w.reading.States = r.states
 	if err != nil {
@@ -190,12 +190,12 @@ func (c *Coordinator) readAlone(ctx context.Context, s *Session, w wantedValue) 
 	return nil
 }
 
-func (c *Coordinator) queryOf(s *Session, w wantedValue) *query {
+func (sec *Secrets) queryOf(s *Session, w wantedValue) *query {
 	return &query{
 		path:       w.version.Path,
 		by:         s,
 		verb:       auth.Read,
-		lookup:     c.stored(w.version.Path, w.version.Number),
+		lookup:     sec.stored(w.version.Path, w.version.Number),
 		value:      true,
 		fresh:      true,
 		minTransit: batchTransit,

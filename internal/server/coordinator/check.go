@@ -6,7 +6,7 @@ import (
 	"github.com/dsvault/dsv/internal/request"
 )
 
-// The types of package request that the methods of a Coordinator take and return.
+// The types of package request that the parts of a Gateway take and return.
 type (
 	Meta     = request.Meta
 	Question = request.Question

@@ -19,8 +19,8 @@ var (
 
 // CreateChild returns a new token with the caller's identity, and with all or some of its rights. Its end is fixed.
 // The caller wipes it.
-func (c *Coordinator) CreateChild(ctx context.Context, s *Session, q dsv.ChildRequest) (dsv.Login, error) {
-	return c.CreateChildFor(ctx, s, ChildSpec{Life: auth.Lifetime{TTL: q.Life}, Roles: q.Roles, Verbs: q.Verbs})
+func (lg *Logins) CreateChild(ctx context.Context, s *Session, q dsv.ChildRequest) (dsv.Login, error) {
+	return lg.CreateChildFor(ctx, s, ChildSpec{Life: auth.Lifetime{TTL: q.Life}, Roles: q.Roles, Verbs: q.Verbs})
 }
 
 // ChildSpec is a [dsv.ChildRequest] with what only Vault's API can ask for.
@@ -31,7 +31,7 @@ type ChildSpec struct {
 }
 
 // CreateChildFor is CreateChild for a ChildSpec.
-func (c *Coordinator) CreateChildFor(_ context.Context, s *Session, q ChildSpec) (dsv.Login, error) {
+func (lg *Logins) CreateChildFor(_ context.Context, s *Session, q ChildSpec) (dsv.Login, error) {
 	s.Trail.Describe(audit.Entry{Operation: dsv.AuditLogin, Detail: "child token"})
 	if q.Life.TTL < 0 {
 		return dsv.Login{}, dsv.Invalid("ttl", "is negative")
@@ -40,25 +40,25 @@ func (c *Coordinator) CreateChildFor(_ context.Context, s *Session, q ChildSpec)
 	if err != nil {
 		return dsv.Login{}, err
 	}
-	if err := c.checkLoginLevel(); err != nil {
+	if err := lg.checkLoginLevel(); err != nil {
 		return dsv.Login{}, err
 	}
-	if err := c.rep.CheckIsolation(); err != nil {
+	if err := lg.rep.CheckIsolation(); err != nil {
 		return dsv.Login{}, err
 	}
-	if !keeps.IsZero() && c.rep.Config().Level < auth.ChildrenLevel {
+	if !keeps.IsZero() && lg.rep.Config().Level < auth.ChildrenLevel {
 		return dsv.Login{}, errChildrenLevel
 	}
-	link, err := c.childEnds(s, q.Life)
+	link, err := lg.childEnds(s, q.Life)
 	if err != nil {
 		return dsv.Login{}, err
 	}
 	link.Keeps = keeps
-	if c.rep.Config().Level >= auth.ChildrenLevel {
+	if lg.rep.Config().Level >= auth.ChildrenLevel {
 		link.Label = auth.CleanLabel(q.Label)
 		link.Label = link.Label[:min(len(link.Label), auth.MaxLabel)]
 	}
-	token, chain, err := c.cfg.Logins.Child(s.Signer, link)
+	token, chain, err := lg.loginService.Child(s.Signer, link)
 	if err != nil {
 		return dsv.Login{}, err
 	}
@@ -71,10 +71,10 @@ func (c *Coordinator) CreateChildFor(_ context.Context, s *Session, q ChildSpec)
 
 // childEnds returns a link with the first end and the lease of a new child. A fixed end lies no later than the parent's
 // present one, and a hard end no later than the parent's hard end.
-func (c *Coordinator) childEnds(s *Session, life auth.Lifetime) (link auth.Link, _ error) {
+func (lg *Logins) childEnds(s *Session, life auth.Lifetime) (link auth.Link, _ error) {
 	life.TTL = min(cmp.Or(life.TTL, auth.DefaultTTL), auth.MaxTTL)
 	parentEnd := s.Caller.ExpiresMicros
-	canRenew := c.rep.Config().Level >= auth.RenewalLevel
+	canRenew := lg.rep.Config().Level >= auth.RenewalLevel
 	switch {
 	case life.Periodic && !canRenew:
 		return link, errPeriodLevel
@@ -90,14 +90,14 @@ func (c *Coordinator) childEnds(s *Session, life auth.Lifetime) (link auth.Link,
 }
 
 // LookupToken describes a valid token: any by its text, and by its accessor the session's own or one of its children.
-func (c *Coordinator) LookupToken(ctx context.Context, s *Session, ref dsv.TokenRef) (Bearer, error) {
-	ctx, cancel := c.deadline(ctx)
+func (lg *Logins) LookupToken(ctx context.Context, s *Session, ref dsv.TokenRef) (Bearer, error) {
+	ctx, cancel := context.WithTimeout(ctx, lg.timeout)
 	defer cancel()
-	signer, chain, err := c.resolve(s, ref)
+	signer, chain, err := lg.resolve(s, ref)
 	if err != nil {
 		return Bearer{}, err
 	}
-	caller, err := c.callerOfRef(ctx, ref, signer, chain)
+	caller, err := lg.callerOfRef(ctx, ref, signer, chain)
 	if dsv.KindOf(err) == dsv.KindUnauthenticated {
 		return Bearer{}, request.ErrNoToken
 	}
@@ -106,45 +106,45 @@ func (c *Coordinator) LookupToken(ctx context.Context, s *Session, ref dsv.Token
 
 // RevokeToken ends a pass or a child that LookupToken finds, and all its children. It also succeeds for one that has
 // ended already.
-func (c *Coordinator) RevokeToken(ctx context.Context, s *Session, ref dsv.TokenRef) error {
-	ctx, cancel := c.deadline(ctx)
+func (lg *Logins) RevokeToken(ctx context.Context, s *Session, ref dsv.TokenRef) error {
+	ctx, cancel := context.WithTimeout(ctx, lg.timeout)
 	defer cancel()
-	signer, chain, err := c.resolve(s, ref)
+	signer, chain, err := lg.resolve(s, ref)
 	if err != nil {
 		return err
 	}
-	if chain != signer.Chain && c.rep.Config().Level < auth.ChildrenLevel {
+	if chain != signer.Chain && lg.rep.Config().Level < auth.ChildrenLevel {
 		return errChildrenLevel
 	}
-	_, err = c.callerOfRef(ctx, ref, signer, chain)
+	_, err = lg.callerOfRef(ctx, ref, signer, chain)
 	switch {
 	case err == nil && chain == nil:
 		return errStaticToken
 	case err != nil && dsv.KindOf(err) != dsv.KindUnauthenticated:
 		return err
-	case err != nil && chain != nil && c.cfg.Logins.MayBeRenewed(chain): // Only a note makes sure that it has ended.
-	case err != nil && c.hasLapsed(ref, chain):
+	case err != nil && chain != nil && lg.loginService.MayBeRenewed(chain): // Only a note makes sure that it has ended.
+	case err != nil && lg.hasLapsed(ref, chain):
 		return nil
-	case err != nil && (chain == nil || !c.cfg.Logins.HasNote(chain)):
+	case err != nil && (chain == nil || !lg.loginService.HasNote(chain)):
 		return request.ErrNoToken
 	}
 	// A note that this node has is sent again, since an earlier try may have reached too few members.
 	s.describeRevocation(chain)
-	return c.cfg.Logins.Revoke(ctx, signer, chain)
+	return lg.loginService.Revoke(ctx, signer, chain)
 }
 
 // callerOfRef is callerOf for what resolve has returned. The text of an end-to-end token is exposed in a body too.
-func (c *Coordinator) callerOfRef(ctx context.Context, ref dsv.TokenRef, signer *auth.Signer, chain *auth.Chain) (*auth.Caller, error) {
-	caller, err := c.callerOf(ctx, signer, chain)
+func (lg *Logins) callerOfRef(ctx context.Context, ref dsv.TokenRef, signer *auth.Signer, chain *auth.Chain) (*auth.Caller, error) {
+	caller, err := lg.authn.callerOf(ctx, signer, chain)
 	if err == nil && caller.EndToEnd && ref.Token.Len() > 0 {
-		c.cfg.Logins.NoteExposedToken(ctx, caller, signer)
+		lg.loginService.NoteExposedToken(ctx, caller, signer)
 	}
 	return caller, err
 }
 
 // resolve returns the chain of the token that ref names, which is nil for a static one, and the signer that may act
 // for it. It verifies no signature.
-func (c *Coordinator) resolve(s *Session, ref dsv.TokenRef) (*auth.Signer, *auth.Chain, error) {
+func (lg *Logins) resolve(s *Session, ref dsv.TokenRef) (*auth.Signer, *auth.Chain, error) {
 	switch {
 	case (ref.Token.Len() == 0) == (ref.Accessor == ""):
 		return nil, nil, request.ErrTokenRef
@@ -156,7 +156,7 @@ func (c *Coordinator) resolve(s *Session, ref dsv.TokenRef) (*auth.Signer, *auth
 		chain, err := s.Signer.ChainOf(ref.Accessor)
 		return s.Signer, chain, err
 	}
-	signer, err := auth.ParseSigner(c.rep.ClusterID(), ref.Token.Reveal())
+	signer, err := auth.ParseSigner(lg.rep.ClusterID(), ref.Token.Reveal())
 	if err != nil {
 		return nil, nil, request.ErrNoToken
 	}
@@ -165,13 +165,13 @@ func (c *Coordinator) resolve(s *Session, ref dsv.TokenRef) (*auth.Signer, *auth
 
 // hasLapsed reports whether the time or the settings have ended a token that is refused. A mistyped text is refused
 // too, while its token lives on, so the text must be genuine. An accessor has been checked by its hash.
-func (c *Coordinator) hasLapsed(ref dsv.TokenRef, chain *auth.Chain) bool {
-	if ref.Accessor == "" && c.RefusedCaller(ref.Token).ID == "" {
+func (lg *Logins) hasLapsed(ref dsv.TokenRef, chain *auth.Chain) bool {
+	if ref.Accessor == "" && lg.authn.RefusedCaller(ref.Token).ID == "" {
 		return false
 	}
 	if chain == nil {
 		return true
 	}
-	_, err := c.rep.Tokens().CallerOf(chain, time.Now().UnixMicro())
-	return err != nil || hasPassed(c.cfg.Logins.EndOf(chain))
+	_, err := lg.rep.Tokens().CallerOf(chain, time.Now().UnixMicro())
+	return err != nil || hasPassed(lg.loginService.EndOf(chain))
 }

@@ -2,28 +2,52 @@ package coordinator
 
 import (
 	"context"
+	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/server/status"
 )
 
+// Cluster reports the status of the cluster, and carries out the commands that an admin sends to this node.
+type Cluster struct {
+	rep     *replica.Replica
+	status  *status.Reporter
+	repair  *repair.Repairer
+	reshare func(context.Context, dsv.KeeperSet) error
+	rotate  func(mustRun func() []string) error
+	timeout time.Duration // of one request
+}
+
+func newCluster(cfg Config) *Cluster {
+	return &Cluster{
+		rep:     cfg.Replica,
+		status:  cfg.Status,
+		repair:  cfg.Repair,
+		reshare: cfg.Reshare,
+		rotate:  cfg.Rotate,
+		timeout: cfg.Timeout,
+	}
+}
+
 // Reshare splits this node's root key again, for other keepers or another threshold.
-func (c *Coordinator) Reshare(ctx context.Context, m Command, k dsv.KeeperSet) error {
+func (c *Cluster) Reshare(ctx context.Context, m Command, k dsv.KeeperSet) error {
 	if err := c.admitCommand(ctx, m, "keepers reshare"); err != nil {
 		return err
 	}
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	return request.WithOp(c.cfg.Reshare(ctx, k), "keepers reshare", "")
+	return request.WithOp(c.reshare(ctx, k), "keepers reshare", "")
 }
 
 // Rotate restarts this node with a new root key and an empty store, if the cluster can spare the node for now.
-func (c *Coordinator) Rotate(ctx context.Context, m Command) error {
+func (c *Cluster) Rotate(ctx context.Context, m Command) error {
 	if err := c.admitCommand(ctx, m, "keys rotate"); err != nil {
 		return err
 	}
-	return c.cfg.Rotate(func() []string {
+	return c.rotate(func() []string {
 		st, err := c.status.Report(ctx)
 		if err != nil {
 			return []string{err.Error()}
@@ -33,16 +57,13 @@ func (c *Coordinator) Rotate(ctx context.Context, m Command) error {
 }
 
 // Status returns the state of the cluster as this node sees it. It names only secrets whose names the caller may know.
-func (c *Coordinator) Status(ctx context.Context, s *Session) (dsv.Status, error) {
+func (c *Cluster) Status(ctx context.Context, s *Session) (dsv.Status, error) {
 	if err := s.Authorize(OnCluster()); err != nil {
 		return dsv.Status{}, err
 	}
 	st, err := c.status.Report(ctx)
-	if c.cfg.Repair != nil {
-		status.NameUnreadable(&st, c.cfg.Repair.UnreadableVersions(), s.mayLearnOfLoss)
+	if c.repair != nil {
+		status.NameUnreadable(&st, c.repair.UnreadableVersions(), s.mayLearnOfLoss)
 	}
 	return st, err
 }
-
-// Reporter returns the source of Status, for the node's own use. It authorizes nobody.
-func (c *Coordinator) Reporter() *status.Reporter { return c.status }

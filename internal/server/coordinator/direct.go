@@ -6,6 +6,7 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"fmt"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
@@ -13,9 +14,12 @@ import (
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/login"
 	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/server/txn"
 )
 
 // Direct is the request of an end-to-end client, which compares the answers of several members itself. So this node
@@ -33,43 +37,68 @@ type Direct struct {
 var errOrdinaryToken = dsv.E(dsv.KindDenied, dsv.CodeAdministration,
 	"this is no end-to-end token: use it without a fingerprint, or get one from dsvctl token create")
 
-// AuthenticateDirect is Authenticate for an end-to-end client. It tells the trail of a genuine token that it refuses.
-func (c *Coordinator) AuthenticateDirect(ctx context.Context, d *Direct, trail *audit.Trail) (*Session, error) {
-	if d.Snapshot == nil {
-		d.Config = c.rep.Config().Sum
+// EndToEnd serves end-to-end clients, which send each request to several members on direct connections.
+type EndToEnd struct {
+	rep          *replica.Replica
+	authn        *Authenticator
+	secrets      *Secrets
+	logins       *Logins
+	loginService *login.Service
+	runner       *txn.Runner
+	repair       *repair.Repairer
+	timeout      time.Duration // of one request
+}
+
+func newEndToEnd(cfg Config, authn *Authenticator, secrets *Secrets, logins *Logins) *EndToEnd {
+	return &EndToEnd{
+		rep:          cfg.Replica,
+		authn:        authn,
+		secrets:      secrets,
+		logins:       logins,
+		loginService: cfg.Logins,
+		runner:       cfg.Runner,
+		repair:       cfg.Repair,
+		timeout:      cfg.Timeout,
 	}
-	if err := c.rep.Health().CanAuthenticate(); err != nil {
+}
+
+// AuthenticateDirect is Authenticate for an end-to-end client. It tells the trail of a genuine token that it refuses.
+func (e *EndToEnd) AuthenticateDirect(ctx context.Context, d *Direct, trail *audit.Trail) (*Session, error) {
+	if d.Snapshot == nil {
+		d.Config = e.rep.Config().Sum
+	}
+	if err := e.rep.Health().CanAuthenticate(); err != nil {
 		return nil, err
 	}
-	signer, err := auth.SignerOf(c.rep.ClusterID(), d.Caller, d.Key)
+	signer, err := auth.SignerOf(e.rep.ClusterID(), d.Caller, d.Key)
 	if err != nil {
 		return nil, Unauthenticated(unknownToken)
 	}
-	caller, err := c.callerOf(ctx, signer, signer.Chain)
+	caller, err := e.authn.callerOf(ctx, signer, signer.Chain)
 	if err == nil && caller.EndToEnd {
-		return &Session{Caller: caller, Signer: signer, Protected: c.rep.Protected(), Direct: d, rep: c.rep}, nil
+		return &Session{Caller: caller, Signer: signer, Protected: e.rep.Protected(), Direct: d, rep: e.rep}, nil
 	}
-	trail.Describe(audit.Entry{Caller: c.refusedSigner(signer)})
+	trail.Describe(audit.Entry{Caller: e.authn.refusedSigner(signer)})
 	if dsv.KindOf(err) == dsv.KindUnauthenticated {
-		err = Unauthenticated(c.explainSigner(signer))
+		err = Unauthenticated(e.authn.explainSigner(signer))
 	}
-	return nil, cmp.Or(c.rep.Health().Refusal(health.TokensUnread), err, error(errOrdinaryToken))
+	return nil, cmp.Or(e.rep.Health().Refusal(health.TokensUnread), err, error(errOrdinaryToken))
 }
 
 // Configs returns all CONFIGs up to the active one, as meta.ReadChain reads them. They are public.
-func (c *Coordinator) Configs() ([][]byte, error) {
-	all, err := replica.Read(c.rep, control.Configs)
+func (e *EndToEnd) Configs() ([][]byte, error) {
+	all, err := replica.Read(e.rep, control.Configs)
 	return meta.WriteChain(all), err
 }
 
 // Holder serves the messages of package direct. Its session is that of an end-to-end client.
 type Holder struct {
-	c *Coordinator
-	s *Session
+	server *EndToEnd
+	s      *Session
 }
 
 // Holder returns this node as it serves a session of AuthenticateDirect.
-func (c *Coordinator) Holder(s *Session) Holder { return Holder{c, s} }
+func (e *EndToEnd) Holder(s *Session) Holder { return Holder{e, s} }
 
 var errTooManyQuestions = request.BatchTooLarge(fmt.Sprintf("ask about more than %d secrets", direct.MaxQuestions))
 
@@ -78,7 +107,7 @@ func (h Holder) Rights(ctx context.Context, names []direct.Name) ([]auth.Verb, e
 	if len(names) > direct.MaxQuestions {
 		return nil, errTooManyQuestions
 	}
-	end, err := h.c.Turn(ctx, h.s)
+	end, err := h.server.secrets.Turn(ctx, h.s)
 	if err != nil {
 		return nil, err
 	}

@@ -12,14 +12,14 @@ import (
 
 // DirectLogin serves the steps of an end-to-end login, and tells the request's trail of each that ends it.
 type DirectLogin struct {
-	c     *Coordinator
-	steps login.Direct
+	server *EndToEnd
+	steps  login.Direct
 }
 
 // DirectLogin returns this node as it serves an end-to-end client that has no token yet.
-func (c *Coordinator) DirectLogin(d *Direct, address string) (DirectLogin, error) {
-	d.Config = c.rep.Config().Sum
-	return DirectLogin{c, c.cfg.Logins.Direct(d.Key, address)}, c.rep.Health().CanAuthenticate()
+func (e *EndToEnd) DirectLogin(d *Direct, address string) (DirectLogin, error) {
+	d.Config = e.rep.Config().Sum
+	return DirectLogin{e, e.loginService.Direct(d.Key, address)}, e.rep.Health().CanAuthenticate()
 }
 
 // Keys is [login.Direct.Keys].
@@ -50,5 +50,5 @@ func (l DirectLogin) failure(ctx context.Context, known dsv.Login, err error) er
 		return nil
 	}
 	describeLogin(ctx, "jwt", known, err)
-	return cmp.Or(l.c.rep.Health().Refusal(health.TokensUnread), err)
+	return cmp.Or(l.server.rep.Health().Refusal(health.TokensUnread), err)
 }

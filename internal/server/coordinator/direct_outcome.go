@@ -17,21 +17,21 @@ import (
 // Outcome waits for the verdict of one of the caller's transactions, for half the time of a request at most.
 func (h Holder) Outcome(ctx context.Context, q direct.Outcome) (direct.Verdict, error) {
 	t, err := dsv.ParseTxID(q.Operation)
-	if err != nil || int(t.Partition) >= h.c.rep.Partitions() {
+	if err != nil || int(t.Partition) >= h.server.rep.Partitions() {
 		return direct.Verdict{}, direct.ErrMalformed
 	}
 	return h.awaitVerdict(ctx, t, q.Epoch)
 }
 
 func (h Holder) awaitVerdict(ctx context.Context, t dsv.TxID, epoch uint64) (direct.Verdict, error) {
-	ctx, cancel := context.WithTimeout(ctx, h.c.cfg.Timeout/2)
+	ctx, cancel := context.WithTimeout(ctx, h.server.timeout/2)
 	defer cancel()
 	for {
-		next := dsv.Position{Partition: t.Partition, Offset: h.c.rep.Applied(t.Partition) + 1}
+		next := dsv.Position{Partition: t.Partition, Offset: h.server.rep.Applied(t.Partition) + 1}
 		if v, err := h.verdict(t, epoch); err != nil || v.Status.State != meta.TxNone {
 			return v, err
 		}
-		if ctx.Err() != nil || h.c.rep.WaitApplied(ctx, next) != nil {
+		if ctx.Err() != nil || h.server.rep.WaitApplied(ctx, next) != nil {
 			return direct.Verdict{}, request.UnknownOutcome(t)
 		}
 	}
@@ -40,9 +40,9 @@ func (h Holder) awaitVerdict(ctx context.Context, t dsv.TxID, epoch uint64) (dir
 // verdict returns what this node has applied of a transaction whose PREPARE has an epoch.
 func (h Holder) verdict(t dsv.TxID, epoch uint64) (direct.Verdict, error) {
 	// The epoch is read first. A COMMIT that the later snapshot lacks then comes after that CONFIG, and is void.
-	superseded := epoch != 0 && h.c.rep.ConfigOf(t.Partition).Epoch > epoch
-	st, err := h.c.lookupTx(t)
-	if err = cmp.Or(h.c.rep.Health().CanRead(t.Partition), err); err != nil {
+	superseded := epoch != 0 && h.server.rep.ConfigOf(t.Partition).Epoch > epoch
+	st, err := h.server.secrets.lookupTx(t)
+	if err = cmp.Or(h.server.rep.Health().CanRead(t.Partition), err); err != nil {
 		return direct.Verdict{}, err
 	}
 	decided := st.State == meta.TxCommitted || st.State == meta.TxRejected
@@ -63,9 +63,9 @@ func (h Holder) verdict(t dsv.TxID, epoch uint64) (direct.Verdict, error) {
 	switch {
 	case err != nil:
 	case result.GetKind() == metapb.OpKind_SET_LIMITS:
-		v.Limits, err = h.c.appliedLimits(path.NS, v.Position())
+		v.Limits, err = h.server.secrets.appliedLimits(path.NS, v.Position())
 	case result.GetLabeled():
-		v.Labels, err = replica.Read(h.c.rep, func(tx store.Txn) (dsv.Labels, error) { return meta.LookupLabels(tx, t.Partition, path) })
+		v.Labels, err = replica.Read(h.server.rep, func(tx store.Txn) (dsv.Labels, error) { return meta.LookupLabels(tx, t.Partition, path) })
 	}
 	return v, err
 }
@@ -79,10 +79,10 @@ func (h Holder) Key(ctx context.Context, q direct.Key) (direct.Verdict, error) {
 	if err := h.s.Authorize(AnyOnNamespace(auth.SecretVerbs, w.NS)); err != nil {
 		return direct.Verdict{}, err
 	}
-	if _, err := h.c.snapshot(ctx, h.s, auth.SecretVerbs, w.NS, false, lookupNothing); err != nil {
+	if _, err := h.server.secrets.snapshot(ctx, h.s, auth.SecretVerbs, w.NS, false, lookupNothing); err != nil {
 		return direct.Verdict{}, err
 	}
-	first, used, err := h.c.cfg.Runner.Answered(w)
+	first, used, err := h.server.runner.Answered(w)
 	if !used {
 		return direct.Verdict{}, err
 	}

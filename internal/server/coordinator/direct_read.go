@@ -25,7 +25,7 @@ import (
 // runAlone is run for an end-to-end client. The only evidence is this holder's own: it waits for the verdicts of what
 // it has staged and for the client's floor, or else for a barrier. It combines no value.
 func (r *quorumRead) runAlone(ctx context.Context) (result, error) {
-	rep, d := r.c.rep, r.q.by.Direct
+	rep, d := r.secrets.rep, r.q.by.Direct
 	r.ownersChangedAt = rep.Head(r.partition).OwnersChangedAt
 	d.Config = rep.ConfigOf(r.partition).Sum
 	if !rep.CurrentStore(r.partition, rep.Node(), rep.Identity().ID()) {
@@ -129,18 +129,17 @@ func readOptionsOf(q direct.Question) dsv.ReadOptions {
 
 // look finds the version of each question, and fills in progress.
 func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys []dsv.Key, progress *direct.Progress) ([]match, error) {
-	c := h.c
-	p := c.rep.PartitionOf(ns)
+	p := h.server.rep.PartitionOf(ns)
 	if err := h.s.Reserve(len(keys) * 2 * versionBytes); err != nil {
 		return nil, err
 	}
-	fresh, err := c.waitFresh(ctx, p, q.Consistency, q.MinPosition)
+	fresh, err := h.server.secrets.waitFresh(ctx, p, q.Consistency, q.MinPosition)
 	if err != nil {
 		return nil, err
 	}
 	options := lists.Map(q.Questions, readOptionsOf)
 	if !fresh {
-		c.moveClock(ctx, slices.MaxFunc(options, func(a, b dsv.ReadOptions) int { return a.At.Compare(b.At) }), p)
+		h.server.secrets.moveClock(ctx, slices.MaxFunc(options, func(a, b dsv.ReadOptions) int { return a.At.Compare(b.At) }), p)
 	}
 	matches := make([]match, len(keys))
 	type pair struct{ record, secret dsv.Path }
@@ -148,17 +147,17 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 	lookup := func(tx store.Txn) (_ match, err error) {
 		for i, key := range keys {
 			path := dsv.Path{NS: ns, Key: key}
-			find := c.version(h.s, path, options[i])
+			find := h.server.secrets.version(h.s, path, options[i])
 			if number := q.Questions[i].Number; number != 0 {
-				find = c.stored(path, number)
+				find = h.server.secrets.stored(path, number)
 			}
 			if q.Labels {
-				find = c.withLabels(find)
+				find = h.server.secrets.withLabels(find)
 			}
 			if matches[i], err = find(tx); err != nil {
 				break
 			}
-			secret, isAttached, err := attachmentGuard{c.rep, h.s}.secretOf(tx, matches[i])
+			secret, isAttached, err := attachmentGuard{h.server.rep, h.s}.secretOf(tx, matches[i])
 			if err != nil {
 				return match{}, err
 			}
@@ -172,24 +171,24 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 	if q.SkipPuts {
 		narrowed.onlyVersions = lists.Map(options, func(o dsv.ReadOptions) uint64 { return o.Version })
 	}
-	r, err := c.read(ctx, narrowed)
+	r, err := h.server.secrets.read(ctx, narrowed)
 	if err != nil {
 		return nil, err
 	}
 	progress.Pending = r.pending
-	progress.Lag = c.rep.Lag(p)
+	progress.Lag = h.server.rep.Lag(p)
 	for i, o := range options {
-		if c.notFinal(o, *h.s.Direct.Snapshot) {
+		if h.server.secrets.notFinal(o, *h.s.Direct.Snapshot) {
 			progress.NotFinal = append(progress.NotFinal, i)
 		}
 	}
-	now, err := c.reauthorize(ctx, h.s, AnyOnNamespace(auth.Read, ns)) // Nobody else checks the caller after the waits.
+	now, err := h.server.authn.reauthorize(ctx, h.s, AnyOnNamespace(auth.Read, ns)) // Nobody else checks the caller after the waits.
 	if err == nil && now != h.s {
 		err = now.authorizeKeys(auth.Read, ns, keys)
 	}
 	for _, p := range attached {
 		if err == nil {
-			err = attachmentGuard{c.rep, now}.authorizePair(p.record, p.secret)
+			err = attachmentGuard{h.server.rep, now}.authorizePair(p.record, p.secret)
 		}
 	}
 	return matches, err
@@ -212,7 +211,7 @@ func (h Holder) item(path dsv.Path, q direct.Read, index int, m match) (direct.I
 		return item, err
 	}
 	item.Found.Labels = m.labels
-	item.Found.TTLSeconds = h.c.limitTTL(m.version)
+	item.Found.TTLSeconds = h.server.secrets.limitTTL(m.version)
 	if q.Questions[index].Shard {
 		item.ShareSet = m.version.ShareSet.Bytes()
 		item.Digests = m.version.Digests
@@ -220,7 +219,7 @@ func (h Holder) item(path dsv.Path, q direct.Read, index int, m match) (direct.I
 	if !q.Current {
 		return item, nil
 	}
-	inherited, err := h.c.rep.Shards().InheritedLimits(path.NS)
+	inherited, err := h.server.rep.Shards().InheritedLimits(path.NS)
 	item.Current = new(request.CurrentOf(m.version, inherited))
 	return item, err
 }
@@ -261,10 +260,10 @@ func (h Holder) shards(ctx context.Context, items []direct.Item, matches []match
 // needs this answer to turn to another holder.
 func (h Holder) triggerRepair(items []direct.Item, matches []match, shards [][]byte) {
 	first := slices.IndexFunc(items, func(item direct.Item) bool { return item.ShareSet != nil })
-	if first < 0 || h.c.cfg.Repair == nil {
+	if first < 0 || h.server.repair == nil {
 		return
 	}
-	rank, err := h.c.rep.Rank(matches[first].version.Path.NS)
+	rank, err := h.server.rep.Rank(matches[first].version.Path.NS)
 	if err != nil { // This node has lost its rank meanwhile.
 		return
 	}
@@ -277,13 +276,13 @@ func (h Holder) triggerRepair(items []direct.Item, matches []match, shards [][]b
 		if len(shards[i]) == 0 {
 			own[rank] = state.ShardMissing
 		}
-		h.c.cfg.Repair.Trigger(repair.Reading{Version: &matches[i].version, States: own})
+		h.server.repair.Trigger(repair.Reading{Version: &matches[i].version, States: own})
 	}
 }
 
 // fetchShards reads the small shards in one batch, and each other one by itself.
 func (h Holder) fetchShards(ctx context.Context, items []direct.Item, matches []match) ([][]byte, error) {
-	rep := h.c.rep
+	rep := h.server.rep
 	shards := make([][]byte, len(items))
 	batch := replica.FetchRequest{Local: true, EndToEnd: true}
 	var places []int

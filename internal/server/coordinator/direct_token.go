@@ -19,13 +19,13 @@ func (h Holder) Child(_ context.Context, q direct.Child) (terms direct.ChildTerm
 	}
 	terms.Login = h.s.bearerOf(h.s.Caller.Narrowed(terms.Keeps), h.s.Signer, h.s.Signer.Chain).Describe()
 	terms.Login.TTL = 0 // It depends on this node's clock.
-	terms.Restore, err = replica.Read(h.c.rep, control.LastRestore)
+	terms.Restore, err = replica.Read(h.server.rep, control.LastRestore)
 	return terms, err
 }
 
 // Lookup describes the caller's token or one of its children.
 func (h Holder) Lookup(ctx context.Context, q direct.Token) (dsv.Identity, error) {
-	found, err := h.c.LookupToken(ctx, h.s, dsv.TokenRef{Accessor: q.Accessor})
+	found, err := h.server.logins.LookupToken(ctx, h.s, dsv.TokenRef{Accessor: q.Accessor})
 	if err != nil {
 		return dsv.Identity{}, err
 	}
@@ -35,7 +35,7 @@ func (h Holder) Lookup(ctx context.Context, q direct.Token) (dsv.Identity, error
 // Revoke stores at this node a revocation that the client has signed. It also succeeds for a child that has ended.
 func (h Holder) Revoke(ctx context.Context, q direct.Token) (ended bool, _ error) {
 	ref := dsv.TokenRef{Accessor: q.Accessor}
-	_, chain, err := h.c.resolve(h.s, ref)
+	_, chain, err := h.server.logins.resolve(h.s, ref)
 	switch {
 	case err != nil:
 		return false, err
@@ -43,11 +43,11 @@ func (h Holder) Revoke(ctx context.Context, q direct.Token) (ended bool, _ error
 		return false, errStaticToken
 	}
 	h.s.describeRevocation(chain)
-	err = h.c.cfg.Logins.TakeRevocation(ctx, chain, q.Revocation)
+	err = h.server.loginService.TakeRevocation(ctx, chain, q.Revocation)
 	switch {
 	case dsv.KindOf(err) != dsv.KindUnauthenticated:
 		return err == nil, err
-	case h.c.hasLapsed(ref, chain):
+	case h.server.logins.hasLapsed(ref, chain):
 		return true, nil
 	}
 	return false, request.ErrNoToken

@@ -25,7 +25,7 @@ import (
 // Begin returns what a client needs to build PREPARE. It fails if the log does not answer, since that is the last
 // moment at which the client can be told that nothing took effect.
 func (h Holder) Begin(ctx context.Context, q direct.Begin) (out direct.Begun, _ error) {
-	rep := h.c.rep
+	rep := h.server.rep
 	w, err := h.authorizeBegin(q)
 	if err != nil {
 		return out, err
@@ -34,7 +34,7 @@ func (h Holder) Begin(ctx context.Context, q direct.Begin) (out direct.Begun, _ 
 	p := rep.PartitionOf(w.NS)
 	conf := rep.ConfigOf(p)
 	h.s.Direct.Config = conf.Sum
-	if _, out.KeyUsed, err = h.c.cfg.Runner.Answered(w); err != nil {
+	if _, out.KeyUsed, err = h.server.runner.Answered(w); err != nil {
 		return out, err
 	}
 	if !out.KeyUsed {
@@ -92,7 +92,7 @@ func (h Holder) writeUnder(key direct.Key) (*request.Write, error) {
 
 // probeLog returns nil if this node may append to a partition, and the log has just answered.
 func (h Holder) probeLog(ctx context.Context, p dsv.Partition) error {
-	rep := h.c.rep
+	rep := h.server.rep
 	if err := rep.Health().CanWrite(p); err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func (h Holder) Copy(ctx context.Context, q direct.Move) (*metapb.Copy, error) {
 		return nil, err
 	}
 	h.s.Trail.OmitSuccess()
-	return h.c.findCopy(ctx, h.s, from, q.Options)
+	return h.server.secrets.findCopy(ctx, h.s, from, q.Options)
 }
 
 // Stage durably stores this holder's part of a write, after the checks of a gateway and those of a holder. maxValue is
@@ -127,7 +127,7 @@ func (h Holder) Stage(ctx context.Context, q direct.Stage, prepare []byte, shard
 		return nil, err
 	}
 	h.s.Trail.OmitSuccess()
-	return h.c.rep.Shards().Stage(ctx, replica.StageRequest{
+	return h.server.rep.Shards().Stage(ctx, replica.StageRequest{
 		Prepare:  p,
 		From:     dsv.NodeID(p.Msg.GetCoordinator()),
 		Shards:   shards,
@@ -139,12 +139,12 @@ func (h Holder) Stage(ctx context.Context, q direct.Stage, prepare []byte, shard
 // readPrepare returns a PREPARE of the caller, who has the rights for it. It decodes one of each caller at a time,
 // because a forged one takes much time and memory.
 func (h Holder) readPrepare(ctx context.Context, b []byte) (*meta.Prepare, error) {
-	unlock, err := h.c.cpu.Lock(ctx, h.s.Caller.Account+" prepares")
+	unlock, err := h.server.secrets.cpu.Lock(ctx, h.s.Caller.Account+" prepares")
 	if err != nil {
 		return nil, errBusy
 	}
 	defer unlock()
-	p, err := h.c.rep.Shards().ReadPrepare(bytes.Clone(b)) // The request's body gets wiped.
+	p, err := h.server.rep.Shards().ReadPrepare(bytes.Clone(b)) // The request's body gets wiped.
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +171,7 @@ func (h Holder) checkOps(ctx context.Context, p *meta.Prepare, maxValue int) err
 		case len(p.Keys) > 1:
 			return dsv.Invalid("moved_to", "is not for a batch")
 		}
-		to, err := h.c.findCopy(ctx, h.s, p.Path(i), op.GetOptions())
+		to, err := h.server.secrets.findCopy(ctx, h.s, p.Path(i), op.GetOptions())
 		if err != nil {
 			return err
 		}
@@ -182,7 +182,7 @@ func (h Holder) checkOps(ctx context.Context, p *meta.Prepare, maxValue int) err
 	if err := new(request.WriteOf(p)).CheckExpiries(); err != nil {
 		return err
 	}
-	return h.c.rep.CheckWriteTime(ctx, p)
+	return h.server.rep.CheckWriteTime(ctx, p)
 }
 
 // Commit appends the COMMIT of an undecided transaction if it would count, and is Outcome from then on. The holder that
@@ -199,13 +199,13 @@ func (h Holder) Commit(ctx context.Context, q direct.Commit, prepare []byte) (di
 	if err != nil {
 		return direct.Verdict{}, err
 	}
-	if err := h.c.rep.Health().CanWrite(p.Tx.Partition); err != nil {
+	if err := h.server.rep.Health().CanWrite(p.Tx.Partition); err != nil {
 		return direct.Verdict{}, err
 	}
-	if err := h.c.rep.SyncClock(ctx, p.Tx.Partition); err != nil {
+	if err := h.server.rep.SyncClock(ctx, p.Tx.Partition); err != nil {
 		return direct.Verdict{}, err
 	}
-	if err := h.c.rep.Append(p.Tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: commit}}, nil); err != nil {
+	if err := h.server.rep.Append(p.Tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: commit}}, nil); err != nil {
 		return direct.Verdict{}, replica.LogError(err)
 	}
 	v, err := h.awaitVerdict(context.WithoutCancel(ctx), p.Tx, p.Msg.GetEpoch()) // A client that leaves is recorded too.
@@ -215,7 +215,7 @@ func (h Holder) Commit(ctx context.Context, q direct.Commit, prepare []byte) (di
 
 // verifyCommit returns a COMMIT with w acknowledgements that the holders' current stores have signed.
 func (h Holder) verifyCommit(q direct.Commit, p *meta.Prepare) (*metapb.Commit, error) {
-	rep := h.c.rep
+	rep := h.server.rep
 	holders, err := rep.Holders(p.NS)
 	if err != nil {
 		return nil, err

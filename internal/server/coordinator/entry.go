@@ -24,7 +24,7 @@ type Entry struct {
 	Labels       dsv.Labels   // of the secret
 	DeletionTime dsv.Time     // when it was deleted, or else its expiry, which may lie ahead
 	Readable     bool         // it is not deleted, expired or destroyed
-	Limits       dsv.Limits   // the secret's own; Coordinator.Limits has those of its namespace
+	Limits       dsv.Limits   // the secret's own; Secrets.Limits has those of its namespace
 	Position     dsv.Position // of the read; Entries leaves it zero
 }
 
@@ -32,17 +32,17 @@ type Entry struct {
 var errUnreadable = dsv.E(dsv.KindNotFound, dsv.CodeDeleted, "the version is deleted, expired or destroyed")
 
 // Entry reads one version strictly, with its value if it is readable. Version 0 is the last one, live or not.
-func (c *Coordinator) Entry(ctx context.Context, s *Session, path dsv.Path, version uint64) (out Entry, err error) {
+func (sec *Secrets) Entry(ctx context.Context, s *Session, path dsv.Path, version uint64) (out Entry, err error) {
 	defer func() { err = request.WithOp(err, "get", path.String()) }()
 	if err := s.Authorize(OnSecret(auth.Read, path)); err != nil {
 		return out, err
 	}
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
 	lookup := func(tx store.Txn) (match, error) {
-		v, ok, err := meta.LookupPublic(tx, c.rep.PartitionOf(path.NS), path, version)
+		v, ok, err := meta.LookupPublic(tx, sec.rep.PartitionOf(path.NS), path, version)
 		if !ok || v.Trimmed {
-			return match{err: whereabouts{c.rep, s}.notFound(tx, path)}, err
+			return match{err: whereabouts{sec.rep, s}.notFound(tx, path)}, err
 		}
 		out = entryOf(v, time.Now().UnixMicro())
 		if !out.Readable {
@@ -50,12 +50,12 @@ func (c *Coordinator) Entry(ctx context.Context, s *Session, path dsv.Path, vers
 		}
 		return match{version: v}, nil
 	}
-	r, err := c.read(ctx, &query{path: path, version: version, by: s, verb: auth.Read, lookup: c.withLabels(lookup), value: true, hold: s.Hold})
+	r, err := sec.read(ctx, &query{path: path, version: version, by: s, verb: auth.Read, lookup: sec.withLabels(lookup), value: true, hold: s.Hold})
 	if err != nil && err != errUnreadable {
 		return Entry{}, err
 	}
-	if out.Readable && c.cfg.Repair != nil {
-		c.cfg.Repair.Observe(ctx, repair.Reading{Version: &r.version, States: r.states})
+	if out.Readable && sec.repair != nil {
+		sec.repair.Observe(ctx, repair.Reading{Version: &r.version, States: r.states})
 	}
 	out.Value = r.value
 	out.Labels = r.labels
@@ -65,7 +65,7 @@ func (c *Coordinator) Entry(ctx context.Context, s *Session, path dsv.Path, vers
 
 // WriteEntry is Write for an entry, which op has as a JSON object. If the secret is plain and plain is not the zero
 // Secret, it writes that value instead, so that the secret stays plain. It also reports whether the secret was plain.
-func (c *Coordinator) WriteEntry(
+func (sec *Secrets) WriteEntry(
 	ctx context.Context, s *Session, ns dsv.Namespace, op dsv.Op, plain dsv.Secret, m Meta,
 ) (_ dsv.Written, wasPlain bool, err error) {
 	if err := s.CheckWrite(ns, op, m); err != nil {
@@ -73,20 +73,20 @@ func (c *Coordinator) WriteEntry(
 	}
 	path := dsv.Path{NS: ns, Key: op.Key}
 	defer func() { err = request.WithOp(err, string(op.Kind), path.String()) }()
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
 
 	// This node may be behind. The log checks what it assumes, or else it has to catch up first.
-	p := c.rep.PartitionOf(ns)
+	p := sec.rep.PartitionOf(ns)
 	hasPlain := plain.Reveal() != nil
-	checked := hasPlain && c.rep.ConfigOf(p).Level >= meta.IfPlainLevel
+	checked := hasPlain && sec.rep.ConfigOf(p).Level >= meta.IfPlainLevel
 	if hasPlain && !checked {
-		if _, err := c.waitFresh(ctx, p, dsv.Index, nil); err != nil {
+		if _, err := sec.waitFresh(ctx, p, dsv.Index, nil); err != nil {
 			return dsv.Written{}, false, err
 		}
 	}
 	isPlain := func() (bool, error) {
-		return replica.Read(c.rep, func(tx store.Txn) (bool, error) { return meta.IsPlain(tx, p, path) })
+		return replica.Read(sec.rep, func(tx store.Txn) (bool, error) { return meta.IsPlain(tx, p, path) })
 	}
 	if wasPlain, err = isPlain(); err != nil {
 		return dsv.Written{}, false, err
@@ -96,12 +96,12 @@ func (c *Coordinator) WriteEntry(
 		if wasPlain && hasPlain {
 			try.Value, try.JSON = plain, false
 		}
-		req := c.request(s, ns, []dsv.Op{try}, m)
+		req := sec.request(s, ns, []dsv.Op{try}, m)
 		if checked {
 			req.Ops[0].Options = cmp.Or(req.Ops[0].Options, new(metapb.OpOptions))
 			req.Ops[0].Options.IfPlain = new(wasPlain)
 		}
-		written, _, refusal := c.run(ctx, s, req, request.CompareNothing)
+		written, _, refusal := sec.run(ctx, s, req, request.CompareNothing)
 		if refusal == nil {
 			return written[0], wasPlain, nil
 		}
@@ -118,11 +118,11 @@ func (c *Coordinator) WriteEntry(
 }
 
 // Entries reads the metadata of a secret and its entries, strictly and without values.
-func (c *Coordinator) Entries(ctx context.Context, s *Session, path dsv.Path) (dsv.Metadata, []Entry, error) {
+func (sec *Secrets) Entries(ctx context.Context, s *Session, path dsv.Path) (dsv.Metadata, []Entry, error) {
 	var versions []meta.Version
 	charge := chargeVersions(s)
-	metadata, err := c.readMetadata(ctx, s, path, dsv.ReadOptions{}, func(tx store.Txn, row *metapb.SecretRow) (err error) {
-		versions, err = meta.HistoryAfter(tx, c.rep.PartitionOf(path.NS), path, row.GetTrimmedTo(), charge)
+	metadata, err := sec.readMetadata(ctx, s, path, dsv.ReadOptions{}, func(tx store.Txn, row *metapb.SecretRow) (err error) {
+		versions, err = meta.HistoryAfter(tx, sec.rep.PartitionOf(path.NS), path, row.GetTrimmedTo(), charge)
 		return err
 	})
 	if err != nil {

@@ -11,10 +11,10 @@ import (
 // waitFresh waits until this node has applied as much of a partition as a read
 // asks for. It returns false for a strict read, for which no position is known
 // to be enough: that one needs the holders' answers or a barrier.
-func (c *Coordinator) waitFresh(
+func (sec *Secrets) waitFresh(
 	ctx context.Context, p dsv.Partition, how dsv.Consistency, from *dsv.Position,
 ) (bool, error) {
-	if err := c.rep.Health().CanRead(p); err != nil {
+	if err := sec.rep.Health().CanRead(p); err != nil {
 		return false, err
 	}
 	switch {
@@ -22,15 +22,15 @@ func (c *Coordinator) waitFresh(
 		return false, dsv.Invalid("DSV-Min-Position",
 			"comes from another namespace: send the one that a write to this namespace returned")
 	case from != nil:
-		return true, c.waitApplied(ctx, *from)
+		return true, sec.waitApplied(ctx, *from)
 	case how == dsv.Index:
-		return true, c.waitEnd(ctx, p, nil)
+		return true, sec.waitEnd(ctx, p, nil)
 	}
 	return how == dsv.Local, nil
 }
 
-func (c *Coordinator) waitApplied(ctx context.Context, pos dsv.Position) error {
-	err := c.rep.WaitApplied(ctx, pos)
+func (sec *Secrets) waitApplied(ctx context.Context, pos dsv.Position) error {
+	err := sec.rep.WaitApplied(ctx, pos)
 	if err == nil || dsv.KindOf(err) == dsv.KindUnavailable { // Such an error names its cause.
 		return err
 	}
@@ -46,10 +46,10 @@ func (c *Coordinator) waitApplied(ctx context.Context, pos dsv.Position) error {
 
 // waitEnd waits for everything that a broker says is in the log now. It fails if k other nodes have read further.
 // It asks for the end unless ends has it.
-func (c *Coordinator) waitEnd(ctx context.Context, p dsv.Partition, ends map[dsv.Partition]int64) (err error) {
+func (sec *Secrets) waitEnd(ctx context.Context, p dsv.Partition, ends map[dsv.Partition]int64) (err error) {
 	end, told := ends[p]
 	if !told {
-		if end, err = c.rep.Log().EndOffset(ctx, p); err != nil { // it fails at once if the log is silent
+		if end, err = sec.rep.Log().EndOffset(ctx, p); err != nil { // it fails at once if the log is silent
 			e := *dsv.AsError(replica.LogError(err))
 			if e.Code == dsv.CodeLogUnavailable {
 				e.Detail = mayLackState
@@ -57,10 +57,10 @@ func (c *Coordinator) waitEnd(ctx context.Context, p dsv.Partition, ends map[dsv
 			return &e
 		}
 	}
-	if err := c.waitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1}); err != nil {
+	if err := sec.waitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1}); err != nil {
 		return err
 	}
-	if c.rep.Ended(p) || c.rep.Sync().Behind(p) {
+	if sec.rep.Ended(p) || sec.rep.Sync().Behind(p) {
 		return replica.ErrLogSilent
 	}
 	return nil

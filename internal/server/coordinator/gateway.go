@@ -1,23 +1,70 @@
 package coordinator
 
-// Gateway is all that serves the requests which reach one node. It has no methods of its own.
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/repair"
+	"github.com/dsvault/dsv/internal/server/login"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/server/status"
+	"github.com/dsvault/dsv/internal/server/txn"
+)
+
+// Config configures a Gateway.
+type Config struct {
+	Replica *replica.Replica
+	Peers   *peer.Peers
+	Runner  *txn.Runner
+	Repair  *repair.Repairer
+	Logins  *login.Service
+	Status  *status.Reporter
+	Reshare func(context.Context, dsv.KeeperSet) error // changes the keepers of this node
+	Rotate  func(mustRun func() []string) error        // gives this node a new root key
+	Timeout time.Duration                              // of one request; 0 = DefaultTimeout
+	Logger  *slog.Logger
+
+	AuditKeep time.Duration // how long every node must keep its audit records
+}
+
+// DefaultTimeout is how long one request may take if Config.Timeout is 0.
+const DefaultTimeout = 4 * time.Second
+
+// Gateway has the parts that serve the requests which reach one node. Each part is safe for concurrent use.
 type Gateway struct {
-	*Coordinator
-	*MountTable
-	*AccessAdmin
-	*AuditReader
-	HistoryReader
+	Auth     *Authenticator
+	Secrets  *Secrets
+	Watches  *Watcher
+	History  *HistoryReader
+	Mounts   *MountTable
+	Logins   *Logins
+	Access   *AccessAdmin
+	Audit    *AuditReader
+	Cluster  *Cluster
+	EndToEnd *EndToEnd
 }
 
 // New assembles a gateway.
 func New(cfg Config) *Gateway {
-	c := newCoordinator(cfg)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.Timeout = cmp.Or(cfg.Timeout, DefaultTimeout)
+	authn := newAuthenticator(cfg)
+	secrets := newSecrets(cfg, authn)
+	logins := newLogins(cfg, authn)
 	return &Gateway{
-		HistoryReader: HistoryReader{c},
-
-		Coordinator: c,
-		MountTable:  newMountTable(cfg.Replica, cfg.Peers, c),
-		AccessAdmin: &AccessAdmin{rep: cfg.Replica, peers: cfg.Peers, timeout: c.cfg.Timeout},
-		AuditReader: &AuditReader{rep: cfg.Replica, peers: cfg.Peers, keep: cfg.AuditKeep},
+		Auth:     authn,
+		Secrets:  secrets,
+		Watches:  newWatcher(cfg, authn, secrets),
+		History:  newHistoryReader(cfg, secrets),
+		Mounts:   newMountTable(cfg, secrets),
+		Logins:   logins,
+		Access:   newAccessAdmin(cfg),
+		Audit:    newAuditReader(cfg),
+		Cluster:  newCluster(cfg),
+		EndToEnd: newEndToEnd(cfg, authn, secrets, logins),
 	}
 }

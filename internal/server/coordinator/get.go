@@ -13,21 +13,21 @@ import (
 )
 
 // Get reads one version with its value.
-func (c *Coordinator) Get(ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
-	return c.get(ctx, s, path, o, true)
+func (sec *Secrets) Get(ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
+	return sec.get(ctx, s, path, o, true)
 }
 
 // Head reads one version without its value. With dsv.Local this node answers
 // alone.
-func (c *Coordinator) Head(ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
-	return c.get(ctx, s, path, o, false)
+func (sec *Secrets) Head(ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
+	return sec.get(ctx, s, path, o, false)
 }
 
 // clockEvery is how often questions about an instant may move the clock of a partition that
 // gets no records. However many ask, the log grows no faster.
 const clockEvery = time.Second
 
-func (c *Coordinator) get(
+func (sec *Secrets) get(
 	ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions, value bool,
 ) (_ dsv.Found, err error) {
 	defer func() { err = request.WithOp(err, "get", path.String()) }()
@@ -37,62 +37,62 @@ func (c *Coordinator) get(
 	if err := o.Check(); err != nil {
 		return dsv.Found{}, err
 	}
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
-	p := c.rep.PartitionOf(path.NS)
-	fresh, err := c.waitFresh(ctx, p, o.Consistency, o.MinPosition)
+	p := sec.rep.PartitionOf(path.NS)
+	fresh, err := sec.waitFresh(ctx, p, o.Consistency, o.MinPosition)
 	if err != nil {
 		return dsv.Found{}, err
 	}
 	if !fresh {
-		c.moveClock(ctx, o, p)
+		sec.moveClock(ctx, o, p)
 	}
-	mayChange := c.notFinal(o, c.rep.Head(p))
-	q := &query{path: path, by: s, verb: auth.Read, lookup: c.withLabels(c.version(s, path, o)), value: value, fresh: fresh, hold: s.Hold}
+	mayChange := sec.notFinal(o, sec.rep.Head(p))
+	q := &query{path: path, by: s, verb: auth.Read, lookup: sec.withLabels(sec.version(s, path, o)), value: value, fresh: fresh, hold: s.Hold}
 	q.version = o.Version
-	r, err := c.read(ctx, q)
+	r, err := sec.read(ctx, q)
 	if err != nil {
 		return dsv.Found{}, err
 	}
-	if value && c.cfg.Repair != nil {
-		c.cfg.Repair.Observe(ctx, repair.Reading{Version: &r.version, States: r.states})
+	if value && sec.repair != nil {
+		sec.repair.Observe(ctx, repair.Reading{Version: &r.version, States: r.states})
 	}
 	f := found(path, r.version, o.At)
 	f.Value = r.value
 	f.Labels = r.labels
-	f.TTLSeconds = c.limitTTL(r.version)
+	f.TTLSeconds = sec.limitTTL(r.version)
 	f.Position = r.position
 	f.NotFinal = mayChange
-	f.Lag = c.rep.Lag(p)
+	f.Lag = sec.rep.Lag(p)
 	return f, nil
 }
 
 func asksForLatest(o dsv.ReadOptions) bool { return o.Version == 0 && o.At.IsZero() }
 
 // moveClock appends a TICK if the log clock has not passed the instant that a read asks for.
-func (c *Coordinator) moveClock(ctx context.Context, o dsv.ReadOptions, p dsv.Partition) {
-	if c.notFinal(o, c.rep.Head(p)) && c.rep.Idle(p) >= clockEvery {
-		_, _ = c.rep.Barrier(ctx, p)
+func (sec *Secrets) moveClock(ctx context.Context, o dsv.ReadOptions, p dsv.Partition) {
+	if sec.notFinal(o, sec.rep.Head(p)) && sec.rep.Idle(p) >= clockEvery {
+		_, _ = sec.rep.Barrier(ctx, p)
 	}
 }
 
 // notFinal reports whether a read asks for an instant that the log clock, as
 // applied here, has not passed: its answer may still change. While that clock is wrong, none is
 // final.
-func (c *Coordinator) notFinal(o dsv.ReadOptions, head meta.Head) bool {
-	return !o.At.IsZero() && (o.At.UnixMicro() >= head.T || c.rep.ClockAhead(head.T) > 0)
+func (sec *Secrets) notFinal(o dsv.ReadOptions, head meta.Head) bool {
+	return !o.At.IsZero() && (o.At.UnixMicro() >= head.T || sec.rep.ClockAhead(head.T) > 0)
 }
 
 // version is the lookup of the version that o asks for.
-func (c *Coordinator) version(s *Session, path dsv.Path, o dsv.ReadOptions) func(store.Txn) (match, error) {
-	p := c.rep.PartitionOf(path.NS)
+func (sec *Secrets) version(s *Session, path dsv.Path, o dsv.ReadOptions) func(store.Txn) (match, error) {
+	p := sec.rep.PartitionOf(path.NS)
 	return func(tx store.Txn) (m match, err error) {
 		var ok bool
 		switch {
 		case o.Version > 0:
 			m.version, ok, err = meta.LookupPublic(tx, p, path, o.Version)
 		case !o.At.IsZero():
-			if err := c.rep.CheckReadTime(tx, path, o.At); err != nil {
+			if err := sec.rep.CheckReadTime(tx, path, o.At); err != nil {
 				return match{}, err
 			}
 			m.version, ok, err = meta.AsOf(tx, p, path, o.At.UnixMicro())
@@ -102,7 +102,7 @@ func (c *Coordinator) version(s *Session, path dsv.Path, o dsv.ReadOptions) func
 		m.version = m.version.At(time.Now().UnixMicro())
 		switch {
 		case !ok:
-			m.err = whereabouts{c.rep, s}.explain(tx, errNotFound, path, o.At)
+			m.err = whereabouts{sec.rep, s}.explain(tx, errNotFound, path, o.At)
 		case m.version.Destroyed:
 			m.err = errDestroyed
 		case m.version.Deleted != nil:
@@ -115,9 +115,9 @@ func (c *Coordinator) version(s *Session, path dsv.Path, o dsv.ReadOptions) func
 }
 
 // stored is the lookup of a version that was found before, by its meta.Version.Number.
-func (c *Coordinator) stored(path dsv.Path, number uint64) func(store.Txn) (match, error) {
+func (sec *Secrets) stored(path dsv.Path, number uint64) func(store.Txn) (match, error) {
 	return func(tx store.Txn) (match, error) {
-		v, ok, err := meta.LookupVersion(tx, c.rep.PartitionOf(path.NS), path, number)
+		v, ok, err := meta.LookupVersion(tx, sec.rep.PartitionOf(path.NS), path, number)
 		switch {
 		case !ok:
 			return match{err: errNotFound}, err

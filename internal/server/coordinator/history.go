@@ -16,17 +16,17 @@ import (
 
 // History returns every version of a secret without values, also of a deleted
 // one.
-func (c *Coordinator) History(ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions) (dsv.History, error) {
+func (sec *Secrets) History(ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions) (dsv.History, error) {
 	if err := s.Authorize(OnSecret(auth.History, path)); err != nil {
 		return dsv.History{}, err
 	}
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
-	fresh, err := c.waitFresh(ctx, c.rep.PartitionOf(path.NS), o.Consistency, o.MinPosition)
+	fresh, err := sec.waitFresh(ctx, sec.rep.PartitionOf(path.NS), o.Consistency, o.MinPosition)
 	if err != nil {
 		return dsv.History{}, request.WithOp(err, "history", path.String())
 	}
-	versions, pos, err := c.versions(ctx, s, path, fresh)
+	versions, pos, err := sec.versions(ctx, s, path, fresh)
 	if err != nil {
 		return dsv.History{}, request.WithOp(err, "history", path.String())
 	}
@@ -38,16 +38,16 @@ func (c *Coordinator) History(ctx context.Context, s *Session, path dsv.Path, o 
 		Position:  pos,
 	}
 	now := time.Now().UnixMicro()
-	conf := c.rep.ConfigOf(pos.Partition)
+	conf := sec.rep.ConfigOf(pos.Partition)
 	for i, v := range versions {
 		out.Versions[i] = describe(v.At(now))
-		out.Versions[i].Stolen = c.isExposed(v.Stolen)
+		out.Versions[i].Stolen = sec.isExposed(v.Stolen)
 		out.Versions[i].Exposure = exposureOf(v, conf)
 		// Below that level some members may not tell, and an end-to-end client needs equal answers.
-		out.Versions[i].WasStolen = conf.Level >= meta.ExposureLevel && c.isExposed(v.WasStolen)
+		out.Versions[i].WasStolen = conf.Level >= meta.ExposureLevel && sec.isExposed(v.WasStolen)
 		noteAuthors(out.Authors, out.Versions[i])
 	}
-	return out, c.nameAuthors(c.rep.PartitionOf(path.NS), out.Authors)
+	return out, sec.nameAuthors(sec.rep.PartitionOf(path.NS), out.Authors)
 }
 
 // exposureOf returns no exposure while an import could not take it.
@@ -107,8 +107,8 @@ func noteAuthors(authors map[string]string, v dsv.Version) {
 }
 
 // nameAuthors sets the value of each author in the map to the name of the author's token or login.
-func (c *Coordinator) nameAuthors(p dsv.Partition, authors map[string]string) error {
-	return c.rep.View(func(tx store.Txn) error {
+func (sec *Secrets) nameAuthors(p dsv.Partition, authors map[string]string) error {
+	return sec.rep.View(func(tx store.Txn) error {
 		for author := range authors {
 			name, err := authorName(tx, p, author)
 			if err != nil {
@@ -148,18 +148,18 @@ func chargeVersions(s *Session) func(meta.Version) error {
 
 // versions reads every version of a secret, the oldest first. With an error, it still returns the versions
 // that this node knows, if it has read them all.
-func (c *Coordinator) versions(
+func (sec *Secrets) versions(
 	ctx context.Context, s *Session, path dsv.Path, fresh bool,
 ) (list []meta.Version, _ dsv.Position, _ error) {
 	charge := chargeVersions(s)
 	lookup := func(tx store.Txn) (m match, err error) {
-		list, err = meta.History(tx, c.rep.PartitionOf(path.NS), path, charge)
+		list, err = meta.History(tx, sec.rep.PartitionOf(path.NS), path, charge)
 		if err != nil || len(list) == 0 {
 			list = nil // A part of the list would lack the newest version.
-			m.err = whereabouts{c.rep, s}.notFound(tx, path)
+			m.err = whereabouts{sec.rep, s}.notFound(tx, path)
 		}
 		return m, err
 	}
-	r, err := c.read(ctx, &query{path: path, by: s, verb: auth.History, fresh: fresh, lookup: lookup})
+	r, err := sec.read(ctx, &query{path: path, by: s, verb: auth.History, fresh: fresh, lookup: lookup})
 	return list, r.position, err
 }

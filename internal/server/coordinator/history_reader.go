@@ -12,18 +12,29 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
 
 // HistoryReader answers questions about the past of a whole namespace, by the rules of package history. It reads no value.
-type HistoryReader struct{ c *Coordinator }
+type HistoryReader struct {
+	rep     *replica.Replica
+	secrets *Secrets
+}
+
+func newHistoryReader(cfg Config, secrets *Secrets) *HistoryReader {
+	return &HistoryReader{
+		rep:     cfg.Replica,
+		secrets: secrets,
+	}
+}
 
 // NamespaceHistory returns one page of the changes to the keys on which the caller has the verbs list and history.
-func (h HistoryReader) NamespaceHistory(ctx context.Context, s *Session, ns dsv.Namespace, o dsv.HistoryOptions) (out dsv.NamespaceHistory, err error) {
+func (h *HistoryReader) NamespaceHistory(ctx context.Context, s *Session, ns dsv.Namespace, o dsv.HistoryOptions) (out dsv.NamespaceHistory, err error) {
 	out.Namespace = ns.String()
 	out.Position, err = h.scan(ctx, s, ns, o.Consistency, o.MinPosition, func(scan *historyScan) error {
 		if !o.Since.IsZero() {
-			if err := h.c.rep.CheckHistoryTime(scan.tx, scan.partition); err != nil {
+			if err := h.rep.CheckHistoryTime(scan.tx, scan.partition); err != nil {
 				return err
 			}
 		}
@@ -46,15 +57,15 @@ func (h HistoryReader) NamespaceHistory(ctx context.Context, s *Session, ns dsv.
 }
 
 // PlanRollback returns one page of the steps for the keys that the caller may list. It changes nothing.
-func (h HistoryReader) PlanRollback(ctx context.Context, s *Session, ns dsv.Namespace, o dsv.RollbackOptions) (dsv.RollbackPlan, error) {
+func (h *HistoryReader) PlanRollback(ctx context.Context, s *Session, ns dsv.Namespace, o dsv.RollbackOptions) (dsv.RollbackPlan, error) {
 	var out dsv.RollbackPlan
 	position, err := h.scan(ctx, s, ns, o.Consistency, o.MinPosition, func(scan *historyScan) error {
-		if err := h.c.rep.CheckHistoryTime(scan.tx, scan.partition); err != nil {
+		if err := h.rep.CheckHistoryTime(scan.tx, scan.partition); err != nil {
 			return err
 		}
 		out = dsv.RollbackPlan{Namespace: ns.String(), At: dsv.Time{Time: o.At}, Steps: []dsv.RollbackStep{}}
 		out.Partial = !scan.by.Can(OnNamespace(auth.List, ns))
-		inherited, err := meta.EffectiveLimits(scan.tx, h.c.rep.Partitions(), ns)
+		inherited, err := meta.EffectiveLimits(scan.tx, h.rep.Partitions(), ns)
 		if err != nil {
 			return err
 		}
@@ -86,7 +97,7 @@ func (h HistoryReader) PlanRollback(ctx context.Context, s *Session, ns dsv.Name
 
 // scan calls look with a snapshot of a namespace, maybe more than once. The verb history alone reveals no names, so
 // the caller needs list too.
-func (h HistoryReader) scan(
+func (h *HistoryReader) scan(
 	ctx context.Context, s *Session, ns dsv.Namespace, how dsv.Consistency, from *dsv.Position, look func(*historyScan) error,
 ) (dsv.Position, error) {
 	for _, verb := range []auth.Verb{auth.List, auth.History} {
@@ -94,23 +105,23 @@ func (h HistoryReader) scan(
 			return dsv.Position{}, err
 		}
 	}
-	ctx, cancel := h.c.deadline(ctx)
+	ctx, cancel := h.secrets.deadline(ctx)
 	defer cancel()
-	fresh, err := h.c.waitFresh(ctx, h.c.rep.PartitionOf(ns), how, from)
+	fresh, err := h.secrets.waitFresh(ctx, h.rep.PartitionOf(ns), how, from)
 	if err != nil {
 		return dsv.Position{}, err
 	}
-	if s, err = h.c.reauthorize(ctx, s, AnyOnNamespace(auth.List, ns)); err != nil {
+	if s, err = h.secrets.authn.reauthorize(ctx, s, AnyOnNamespace(auth.List, ns)); err != nil {
 		return dsv.Position{}, err
 	}
-	return h.c.snapshot(ctx, s, auth.History, ns, fresh, func(tx store.Txn) (match, error) {
-		return match{}, look(newHistoryScan(h.c, s, tx, ns))
+	return h.secrets.snapshot(ctx, s, auth.History, ns, fresh, func(tx store.Txn) (match, error) {
+		return match{}, look(newHistoryScan(h.secrets, s, tx, ns))
 	})
 }
 
 // historyScan reads the secrets of a namespace from one snapshot, in the forms that package history takes.
 type historyScan struct {
-	c         *Coordinator
+	secrets   *Secrets
 	by        *Session
 	tx        store.Txn
 	ns        dsv.Namespace
@@ -122,10 +133,10 @@ type historyScan struct {
 	charged   int               // bytes of the longest history so far, since only one is held at a time
 }
 
-func newHistoryScan(c *Coordinator, s *Session, tx store.Txn, ns dsv.Namespace) *historyScan {
-	p := c.rep.PartitionOf(ns)
+func newHistoryScan(sec *Secrets, s *Session, tx store.Txn, ns dsv.Namespace) *historyScan {
+	p := sec.rep.PartitionOf(ns)
 	return &historyScan{
-		c: c, by: s, tx: meta.InOrder(tx), ns: ns, partition: p, now: time.Now(),
+		secrets: sec, by: s, tx: meta.InOrder(tx), ns: ns, partition: p, now: time.Now(),
 		untouched: meta.Untouched{Partition: p}, names: map[string]string{},
 	}
 }
@@ -232,7 +243,7 @@ func (h *historyScan) describe(versions []meta.Version) []dsv.Version {
 	out := make([]dsv.Version, len(versions))
 	for i, v := range versions {
 		out[i] = describe(v.At(h.now.UnixMicro()))
-		out[i].Stolen = h.c.isExposed(v.Stolen)
+		out[i].Stolen = h.secrets.isExposed(v.Stolen)
 	}
 	return out
 }
@@ -273,9 +284,9 @@ func (h *historyScan) secret(path dsv.Path, row *metapb.SecretRow, inherited *me
 			return s, err
 		}
 	}
-	absence, err := meta.NewTracker(h.c.rep.Partitions()).AbsenceAt(h.tx, path, at.UnixMicro())
+	absence, err := meta.NewTracker(h.secrets.rep.Partitions()).AbsenceAt(h.tx, path, at.UnixMicro())
 	s.Gone = absence.Gone
-	s.MovedTo = whereabouts{h.c.rep, h.by}.shown(absence.To)
+	s.MovedTo = whereabouts{h.secrets.rep, h.by}.shown(absence.To)
 	return s, err
 }
 

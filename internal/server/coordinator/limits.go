@@ -38,13 +38,13 @@ func acquireTransit(ctx context.Context, direction *limit.Queue, s *Session, byt
 // Turn waits until the caller may do CPU-heavy work. Call end when the work is done. The token's next turn
 // begins after a pause as long as this turn, in whole milliseconds and 2 s at most. So a token gets about
 // half a processor, and never more than one.
-func (c *Coordinator) Turn(ctx context.Context, s *Session) (end func(), _ error) {
-	return c.turn(ctx, s.Caller.Account)
+func (sec *Secrets) Turn(ctx context.Context, s *Session) (end func(), _ error) {
+	return sec.turn(ctx, s.Caller.Account)
 }
 
 // turn is Turn for a named queue. With an error, end does nothing.
-func (c *Coordinator) turn(ctx context.Context, queue string) (end func(), _ error) {
-	unlock, err := c.cpu.Lock(ctx, queue)
+func (sec *Secrets) turn(ctx context.Context, queue string) (end func(), _ error) {
+	unlock, err := sec.cpu.Lock(ctx, queue)
 	if err != nil {
 		return func() {}, errBusy
 	}
@@ -57,17 +57,17 @@ func (c *Coordinator) turn(ctx context.Context, queue string) (end func(), _ err
 
 // view calls f with a snapshot of the store. The first freeScans scans run at once. Later scans run in a
 // turn of the named queue, and fail with request.ErrLate once ctx has ended.
-func (c *Coordinator) view(ctx context.Context, queue string, freeScans int, f func(store.Txn) error) error {
+func (sec *Secrets) view(ctx context.Context, queue string, freeScans int, f func(store.Txn) error) error {
 	end := func() {}
 	defer func() { end() }()
-	return c.rep.View(func(tx store.Txn) error {
+	return sec.rep.View(func(tx store.Txn) error {
 		return f(pacedTxn{tx, func() (err error) {
 			freeScans--
 			switch {
 			case freeScans < 0 && ctx.Err() != nil:
 				err = request.ErrLate
 			case freeScans == -1:
-				end, err = c.turn(ctx, queue)
+				end, err = sec.turn(ctx, queue)
 			}
 			return err
 		}})

@@ -17,21 +17,21 @@ import (
 
 // List returns one page of the names of a namespace, all from one snapshot. o.Limit must be set.
 // Keys on which the caller lacks the verb list are left out, and so are those that a selector does not match.
-func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o dsv.ListOptions, selectors ...parse.Selector) (dsv.Names, error) {
+func (sec *Secrets) List(ctx context.Context, s *Session, ns dsv.Namespace, o dsv.ListOptions, selectors ...parse.Selector) (dsv.Names, error) {
 	out := dsv.Names{Namespace: ns.String()}
 	access := AnyOnNamespace(auth.List, ns)
 	if err := s.Authorize(access); err != nil {
 		return out, err
 	}
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
-	p := c.rep.PartitionOf(ns)
-	fresh, err := c.waitFresh(ctx, p, o.Consistency, o.MinPosition)
+	p := sec.rep.PartitionOf(ns)
+	fresh, err := sec.waitFresh(ctx, p, o.Consistency, o.MinPosition)
 	if err == nil {
-		s, err = c.reauthorize(ctx, s, access)
+		s, err = sec.authn.reauthorize(ctx, s, access)
 	}
 	if err == nil {
-		out.Position, err = c.snapshot(ctx, s, auth.List, ns, fresh, func(tx store.Txn) (match, error) {
+		out.Position, err = sec.snapshot(ctx, s, auth.List, ns, fresh, func(tx store.Txn) (match, error) {
 			names, more, err := meta.List(tx, p, meta.ListQuery{
 				NS:         ns,
 				Prefix:     o.Prefix,
@@ -47,9 +47,9 @@ func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o 
 				},
 				Hides: s.hides(auth.List, ns),
 			})
-			out.Names = append([]dsv.Name{}, lists.Map(names, c.name)...)
+			out.Names = append([]dsv.Name{}, lists.Map(names, sec.name)...)
 			if o.SyncMarks && err == nil {
-				out.Moves, err = whereabouts{c.rep, s}.movesFrom(tx, ns, names)
+				out.Moves, err = whereabouts{sec.rep, s}.movesFrom(tx, ns, names)
 				for i, n := range names {
 					out.Names[i].Changed = n.Changed
 					out.Names[i].SyncMark = n.SyncMark
@@ -57,7 +57,7 @@ func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o 
 				}
 			}
 			if o.LastChange && err == nil {
-				err = newHistoryScan(c, s, tx, ns).addLastChanges(out.Names, names)
+				err = newHistoryScan(sec, s, tx, ns).addLastChanges(out.Names, names)
 			}
 			out.Next = ""
 			if more {
@@ -66,16 +66,16 @@ func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o 
 			return match{}, err
 		})
 	}
-	out.Lag = c.rep.Lag(p)
+	out.Lag = sec.rep.Lag(p)
 	return out, request.WithOp(err, "list", "") // An error may be logged, and the text of a search must not be.
 }
 
-func (c *Coordinator) name(n meta.Listed) dsv.Name {
+func (sec *Secrets) name(n meta.Listed) dsv.Name {
 	return dsv.Name{
 		Key:     n.Key.String(),
 		Version: n.Version,
 		Deleted: !n.Live,
-		Stolen:  c.isExposed(n.Stolen),
+		Stolen:  sec.isExposed(n.Stolen),
 		Expires: dsv.TimeOf(n.Expires),
 		Due:     dsv.TimeOf(n.Due),
 		Labels:  n.Labels,
@@ -83,35 +83,35 @@ func (c *Coordinator) name(n meta.Listed) dsv.Name {
 }
 
 // isExposed reports whether a version needs a successor if thieves have so many of its shards.
-func (c *Coordinator) isExposed(stolen int) bool { return stolen >= c.rep.Quorum().K-1 }
+func (sec *Secrets) isExposed(stolen int) bool { return stolen >= sec.rep.Quorum().K-1 }
 
 // Namespaces returns one page of the namespaces in which the caller may list a secret. o.Limit must be set.
 // Namespaces lie in all partitions, so unless o asks for a local answer, it waits for the end of each.
-func (c *Coordinator) Namespaces(ctx context.Context, s *Session, o dsv.ListOptions) (out dsv.Namespaces, err error) {
+func (sec *Secrets) Namespaces(ctx context.Context, s *Session, o dsv.ListOptions) (out dsv.Namespaces, err error) {
 	roots, err := s.Listable(o.Prefix)
 	if err != nil {
 		return out, err
 	}
-	if err := c.rep.CheckIsolation(); err != nil {
+	if err := sec.rep.CheckIsolation(); err != nil {
 		return out, err
 	}
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
 	var ends map[dsv.Partition]int64
 	if o.Consistency != dsv.Local {
-		ends = c.rep.Log().Ends(ctx)
+		ends = sec.rep.Log().Ends(ctx)
 	}
-	for p := range dsv.Partition(c.rep.Partitions()) {
-		err := c.rep.Health().CanRead(p)
+	for p := range dsv.Partition(sec.rep.Partitions()) {
+		err := sec.rep.Health().CanRead(p)
 		if err == nil && o.Consistency != dsv.Local {
-			err = c.waitEnd(ctx, p, ends)
+			err = sec.waitEnd(ctx, p, ends)
 		}
 		if err != nil {
 			return out, err
 		}
 		for _, root := range roots {
 			var found []string
-			err := c.view(ctx, s.Caller.Account, 0, func(tx store.Txn) (err error) {
+			err := sec.view(ctx, s.Caller.Account, 0, func(tx store.Txn) (err error) {
 				found, err = namespacesOf(ctx, s, tx, p, root, o)
 				return err
 			})
@@ -157,10 +157,10 @@ func namespacesOf(
 // snapshot looks up something about a whole namespace, and returns the log position of the
 // state where it found that. It is the newest state, which the holders confirm as for one secret;
 // with fresh, this node's own is recent enough. lookup may be called more than once.
-func (c *Coordinator) snapshot(
+func (sec *Secrets) snapshot(
 	ctx context.Context, s *Session, verb auth.Verb, ns dsv.Namespace, fresh bool,
 	lookup func(store.Txn) (match, error),
 ) (dsv.Position, error) {
-	r, err := c.read(ctx, &query{path: dsv.Path{NS: ns}, by: s, verb: verb, fresh: fresh, lookup: lookup})
+	r, err := sec.read(ctx, &query{path: dsv.Path{NS: ns}, by: s, verb: verb, fresh: fresh, lookup: lookup})
 	return r.position, err
 }

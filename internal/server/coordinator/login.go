@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"strings"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/login"
+	"github.com/dsvault/dsv/internal/server/replica"
 )
 
 var (
@@ -22,52 +24,69 @@ var (
 		"does not come from a login, so it cannot revoke itself: an administrator ends it with dsvctl token revoke")
 )
 
+// Logins issues, describes, renews and revokes short-lived tokens: those of logins, and children of other tokens.
+type Logins struct {
+	rep          *replica.Replica
+	authn        *Authenticator
+	loginService *login.Service
+	timeout      time.Duration // of one request
+}
+
+func newLogins(cfg Config, authn *Authenticator) *Logins {
+	return &Logins{
+		rep:          cfg.Replica,
+		authn:        authn,
+		loginService: cfg.Logins,
+		timeout:      cfg.Timeout,
+	}
+}
+
 // Login exchanges a JWT for a pass, which the caller wipes. A refusal is a [dsv.LoginRefused]. With an error, the
 // result still names issuer, binding and caller, as far as they are known.
-func (c *Coordinator) Login(ctx context.Context, q dsv.LoginRequest) (l dsv.Login, err error) {
+func (lg *Logins) Login(ctx context.Context, q dsv.LoginRequest) (l dsv.Login, err error) {
 	defer func() { describeLogin(ctx, "jwt", l, err) }()
-	if err := cmp.Or(c.rep.Health().CanAuthenticate(), c.checkLoginLevel()); err != nil {
+	if err := cmp.Or(lg.rep.Health().CanAuthenticate(), lg.checkLoginLevel()); err != nil {
 		return dsv.Login{}, err
 	}
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := context.WithTimeout(ctx, lg.timeout)
 	defer cancel()
-	l, err = c.cfg.Logins.Login(ctx, q)
+	l, err = lg.loginService.Login(ctx, q)
 	if err != nil {
-		return l, cmp.Or(c.rep.Health().Refusal(health.TokensUnread), err)
+		return l, cmp.Or(lg.rep.Health().Refusal(health.TokensUnread), err)
 	}
 	return l, nil
 }
 
 // LoginAppRole returns a child of the static token dsv.ROLE_ID.SECRET_ID. Wrong guesses lock nobody out.
-func (c *Coordinator) LoginAppRole(ctx context.Context, roleID string, secretID dsv.Secret, life auth.Lifetime) (l dsv.Login, err error) {
+func (lg *Logins) LoginAppRole(ctx context.Context, roleID string, secretID dsv.Secret, life auth.Lifetime) (l dsv.Login, err error) {
 	defer func() { describeLogin(ctx, "approle", l, err) }()
 	token, err := auth.JoinAppRole(strings.TrimSpace(roleID), secretID)
 	if err != nil {
 		return dsv.Login{}, errAppRole
 	}
 	defer token.Wipe()
-	s, err := c.Authenticate(ctx, token)
+	s, err := lg.authn.Authenticate(ctx, token)
 	if dsv.KindOf(err) == dsv.KindUnauthenticated {
 		return dsv.Login{}, errAppRole
 	}
 	if err != nil {
 		return dsv.Login{}, err
 	}
-	return c.CreateChildFor(ctx, s, ChildSpec{Life: life})
+	return lg.CreateChildFor(ctx, s, ChildSpec{Life: life})
 }
 
 // RevokeSelf ends the session's pass or child, and all its children. Other logins of the same caller go on.
-func (c *Coordinator) RevokeSelf(ctx context.Context, s *Session) error {
+func (lg *Logins) RevokeSelf(ctx context.Context, s *Session) error {
 	if s.Signer.Chain == nil {
 		return errStaticToken
 	}
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := context.WithTimeout(ctx, lg.timeout)
 	defer cancel()
-	return c.cfg.Logins.Revoke(ctx, s.Signer, s.Signer.Chain)
+	return lg.loginService.Revoke(ctx, s.Signer, s.Signer.Chain)
 }
 
-func (c *Coordinator) checkLoginLevel() error {
-	if c.rep.Config().Level < auth.PolicyLevel {
+func (lg *Logins) checkLoginLevel() error {
+	if lg.rep.Config().Level < auth.PolicyLevel {
 		return errLoginLevel
 	}
 	return nil

@@ -15,50 +15,50 @@ import (
 )
 
 // Metadata returns the labels and limits of a secret, also of one that is deleted or has no version.
-func (c *Coordinator) Metadata(
+func (sec *Secrets) Metadata(
 	ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions,
 ) (dsv.Metadata, error) {
-	return c.readMetadata(ctx, s, path, o, nil)
+	return sec.readMetadata(ctx, s, path, o, nil)
 }
 
 // readMetadata is Metadata. It calls also, unless that is nil, to read more from the same snapshot.
-func (c *Coordinator) readMetadata(
+func (sec *Secrets) readMetadata(
 	ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions, also func(store.Txn, *metapb.SecretRow) error,
 ) (out dsv.Metadata, err error) {
 	defer func() { err = request.WithOp(err, "metadata", path.String()) }()
 	if err := s.Authorize(OnSecret(auth.History, path)); err != nil {
 		return out, err
 	}
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
-	p := c.rep.PartitionOf(path.NS)
-	fresh, err := c.waitFresh(ctx, p, o.Consistency, o.MinPosition)
+	p := sec.rep.PartitionOf(path.NS)
+	fresh, err := sec.waitFresh(ctx, p, o.Consistency, o.MinPosition)
 	if err != nil {
 		return out, err
 	}
 	lookup := func(tx store.Txn) (match, error) {
 		row, _, err := meta.LookupSecret(tx, p, path)
 		if err != nil || !meta.Exists(row) {
-			return match{err: whereabouts{c.rep, s}.notFound(tx, path)}, err
+			return match{err: whereabouts{sec.rep, s}.notFound(tx, path)}, err
 		}
-		out, err = c.metadataOf(tx, path, row)
+		out, err = sec.metadataOf(tx, path, row)
 		if err == nil && also != nil {
 			err = also(tx, row)
 		}
 		return match{}, err
 	}
-	r, err := c.read(ctx, &query{path: path, by: s, verb: auth.History, fresh: fresh, lookup: lookup})
+	r, err := sec.read(ctx, &query{path: path, by: s, verb: auth.History, fresh: fresh, lookup: lookup})
 	if err != nil {
 		return dsv.Metadata{}, err
 	}
 	out.Position = r.position
-	out.Level = c.rep.ConfigOf(p).Level
+	out.Level = sec.rep.ConfigOf(p).Level
 	return out, nil
 }
 
-func (c *Coordinator) metadataOf(tx store.Txn, path dsv.Path, row *metapb.SecretRow) (dsv.Metadata, error) {
-	p := c.rep.PartitionOf(path.NS)
-	inherited, err := meta.EffectiveLimits(tx, c.rep.Partitions(), path.NS)
+func (sec *Secrets) metadataOf(tx store.Txn, path dsv.Path, row *metapb.SecretRow) (dsv.Metadata, error) {
+	p := sec.rep.PartitionOf(path.NS)
+	inherited, err := meta.EffectiveLimits(tx, sec.rep.Partitions(), path.NS)
 	if err != nil {
 		return dsv.Metadata{}, err
 	}
@@ -98,11 +98,11 @@ func limitsOf(l *metapb.Limits) dsv.Limits {
 }
 
 // limitTTL returns the time to live of the limit that has set a version's expiry, or 0 if no limit in force has.
-func (c *Coordinator) limitTTL(v meta.Version) int64 {
+func (sec *Secrets) limitTTL(v meta.Version) int64 {
 	if v.Expires == 0 || len(v.Intervals) == 0 {
 		return 0
 	}
-	inherited, _ := c.rep.Shards().InheritedLimits(v.Path.NS) // Without them, the expiry counts as the writer's own.
+	inherited, _ := sec.rep.Shards().InheritedLimits(v.Path.NS) // Without them, the expiry counts as the writer's own.
 	ttl := int64(meta.CombineLimits(v.Limits, inherited).GetTtlS())
 	if v.Expires != v.Intervals[len(v.Intervals)-1].From+ttl*dsv.MicrosPerSecond {
 		return 0
@@ -111,22 +111,22 @@ func (c *Coordinator) limitTTL(v meta.Version) int64 {
 }
 
 // withLabels makes the lookup of a version find the labels of its secret too.
-func (c *Coordinator) withLabels(lookup func(store.Txn) (match, error)) func(store.Txn) (match, error) {
+func (sec *Secrets) withLabels(lookup func(store.Txn) (match, error)) func(store.Txn) (match, error) {
 	return func(tx store.Txn) (match, error) {
 		m, err := lookup(tx)
 		if err == nil && m.version.Labeled {
-			m.labels, err = meta.LookupLabels(tx, c.rep.PartitionOf(m.version.Path.NS), m.version.Path)
+			m.labels, err = meta.LookupLabels(tx, sec.rep.PartitionOf(m.version.Path.NS), m.version.Path)
 		}
 		return m, err
 	}
 }
 
 // written returns the answers of a committed request. That of a single write has the secret's labels.
-func (c *Coordinator) written(req *txn.Request, st meta.TxStatus, tx dsv.TxID, pos dsv.Position) []dsv.Written {
+func (sec *Secrets) written(req *txn.Request, st meta.TxStatus, tx dsv.TxID, pos dsv.Position) []dsv.Written {
 	out := request.Results(req.NS, st, tx, pos)
 	if len(out) == 1 && st.Results[0].GetLabeled() {
 		// The write has taken effect, so it must not fail if the labels cannot be read.
-		out[0].Labels, _ = replica.Read(c.rep, func(tx store.Txn) (dsv.Labels, error) {
+		out[0].Labels, _ = replica.Read(sec.rep, func(tx store.Txn) (dsv.Labels, error) {
 			return meta.LookupLabels(tx, pos.Partition, dsv.Path{NS: req.NS, Key: req.Ops[0].Key})
 		})
 	}
@@ -135,7 +135,7 @@ func (c *Coordinator) written(req *txn.Request, st meta.TxStatus, tx dsv.TxID, p
 
 // Limits returns the limits of a namespace, to a caller who may list or read a key of it. Those of the namespaces
 // above it are as this node has applied them.
-func (c *Coordinator) Limits(
+func (sec *Secrets) Limits(
 	ctx context.Context, s *Session, ns dsv.Namespace, o dsv.ReadOptions,
 ) (_ dsv.NamespaceLimits, err error) {
 	defer func() { err = request.WithOp(err, "limits", ns.String()) }()
@@ -146,31 +146,31 @@ func (c *Coordinator) Limits(
 	if err := s.Authorize(AnyOnNamespace(verb, ns)); err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
-	fresh, err := c.waitFresh(ctx, c.rep.PartitionOf(ns), o.Consistency, o.MinPosition)
+	fresh, err := sec.waitFresh(ctx, sec.rep.PartitionOf(ns), o.Consistency, o.MinPosition)
 	if err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
-	pos, err := c.snapshot(ctx, s, verb, ns, fresh, lookupNothing)
+	pos, err := sec.snapshot(ctx, s, verb, ns, fresh, lookupNothing)
 	if err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
-	return c.appliedLimits(ns, pos)
+	return sec.appliedLimits(ns, pos)
 }
 
 // appliedLimits returns the limits of a namespace from this node's state, which has reached pos.
-func (c *Coordinator) appliedLimits(ns dsv.Namespace, pos dsv.Position) (dsv.NamespaceLimits, error) {
-	return replica.Read(c.rep, func(tx store.Txn) (dsv.NamespaceLimits, error) {
+func (sec *Secrets) appliedLimits(ns dsv.Namespace, pos dsv.Position) (dsv.NamespaceLimits, error) {
+	return replica.Read(sec.rep, func(tx store.Txn) (dsv.NamespaceLimits, error) {
 		own, err := meta.LookupLimits(tx, pos.Partition, ns)
 		if err != nil {
 			return dsv.NamespaceLimits{}, err
 		}
-		all, err := meta.EffectiveLimits(tx, c.rep.Partitions(), ns)
+		all, err := meta.EffectiveLimits(tx, sec.rep.Partitions(), ns)
 		if err != nil {
 			return dsv.NamespaceLimits{}, err
 		}
-		lock, err := meta.LockOver(tx, c.rep.Partitions(), ns)
+		lock, err := meta.LockOver(tx, sec.rep.Partitions(), ns)
 		return dsv.NamespaceLimits{
 			Namespace: ns.String(),
 			Limits:    limitsOf(own),
@@ -183,7 +183,7 @@ func (c *Coordinator) appliedLimits(ns dsv.Namespace, pos dsv.Position) (dsv.Nam
 }
 
 // SetLimits changes the limits of a namespace, which hold for later writes in and below it.
-func (c *Coordinator) SetLimits(
+func (sec *Secrets) SetLimits(
 	ctx context.Context, s *Session, ns dsv.Namespace, change dsv.LimitsChange, m Meta,
 ) (_ dsv.NamespaceLimits, err error) {
 	defer func() { err = request.WithOp(err, "set limits", ns.String()) }()
@@ -200,11 +200,11 @@ func (c *Coordinator) SetLimits(
 	if err := cmp.Or(m.Validate(), request.CheckLimits(change)); err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
-	req := c.request(s, ns, nil, m)
+	req := sec.request(s, ns, nil, m)
 	req.Ops = []request.Op{s.author().SetLimits(ns, change)}
-	_, pos, err := c.run(ctx, s, req, request.CompareNothing)
+	_, pos, err := sec.run(ctx, s, req, request.CompareNothing)
 	if err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
-	return c.appliedLimits(ns, pos)
+	return sec.appliedLimits(ns, pos)
 }

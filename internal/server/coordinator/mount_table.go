@@ -23,7 +23,7 @@ type MountTable struct {
 	cache   *lru.Cache[dsv.Namespace, cachedMount]
 }
 
-// mountRows is the part of a Coordinator that reads and writes the rows of mounts, by the same protocol as secrets.
+// mountRows is the part of Secrets that reads and writes the rows of mounts, by the same protocol as secrets.
 type mountRows interface {
 	deadline(context.Context) (context.Context, context.CancelFunc)
 	read(context.Context, *query) (result, error)
@@ -34,7 +34,7 @@ type mountRows interface {
 	run(context.Context, *Session, *txn.Request, request.Comparison) ([]dsv.Written, dsv.Position, error)
 }
 
-// mountContents is the part of a Coordinator that finds and removes what lies in a mount, with the caller's rights.
+// mountContents is the part of Secrets that finds and removes what lies in a mount, with the caller's rights.
 type mountContents interface {
 	Namespaces(context.Context, *Session, dsv.ListOptions) (dsv.Namespaces, error)
 	List(context.Context, *Session, dsv.Namespace, dsv.ListOptions, ...parse.Selector) (dsv.Names, error)
@@ -44,7 +44,13 @@ type mountContents interface {
 	SetLimits(context.Context, *Session, dsv.Namespace, dsv.LimitsChange, Meta) (dsv.NamespaceLimits, error)
 }
 
-func newMountTable(rep *replica.Replica, peers *peer.Peers, c *Coordinator) *MountTable {
+func newMountTable(cfg Config, secrets *Secrets) *MountTable {
 	cache, _ := lru.New[dsv.Namespace, cachedMount](maxCachedMounts) // It fails only without a size.
-	return &MountTable{rep: rep, peers: peers, rows: c, secrets: c, cache: cache}
+	return &MountTable{
+		rep:     cfg.Replica,
+		peers:   cfg.Peers,
+		rows:    secrets,
+		secrets: secrets,
+		cache:   cache,
+	}
 }

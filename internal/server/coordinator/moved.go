@@ -11,7 +11,7 @@ import (
 
 // findCopy returns the secret that the moved_to of a purge names, as the log notes it. Backups count only if they
 // reach the offset in it, so that is never the caller's word.
-func (c *Coordinator) findCopy(ctx context.Context, s *Session, from dsv.Path, o *metapb.OpOptions) (*metapb.Copy, error) {
+func (sec *Secrets) findCopy(ctx context.Context, s *Session, from dsv.Path, o *metapb.OpOptions) (*metapb.Copy, error) {
 	to, err := dsv.ParsePath(o.GetMovedTo().GetNamespace(), o.GetMovedTo().GetKey())
 	switch {
 	case err != nil, to == from:
@@ -22,17 +22,17 @@ func (c *Coordinator) findCopy(ctx context.Context, s *Session, from dsv.Path, o
 	if err := s.Authorize(OnSecret(auth.History, to)); err != nil {
 		return nil, err
 	}
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
 	var read dsv.ReadOptions
 	if s.Direct != nil { // This node need not hold the copy, and asks no other.
 		read.Consistency = dsv.Index
 	}
-	fresh, err := c.waitFresh(ctx, c.rep.PartitionOf(to.NS), read.Consistency, read.MinPosition)
+	fresh, err := sec.waitFresh(ctx, sec.rep.PartitionOf(to.NS), read.Consistency, read.MinPosition)
 	if err != nil {
 		return nil, err
 	}
-	versions, _, err := c.versions(ctx, s, to, fresh)
+	versions, _, err := sec.versions(ctx, s, to, fresh)
 	if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
 		return nil, err
 	}

@@ -19,25 +19,25 @@ var errOutcomeForgotten = dsv.E(dsv.KindGone, dsv.CodeForgotten,
 // observe may ask; for anybody else it does not exist. If the write is undecided, this node first
 // applies what is in the log, so "pending" means: not decided when the question was asked. The
 // question itself writes nothing: anybody can ask about ids that never existed.
-func (c *Coordinator) Operation(ctx context.Context, s *Session, t dsv.TxID) (dsv.Outcome, error) {
-	ctx, cancel := c.deadline(ctx)
+func (sec *Secrets) Operation(ctx context.Context, s *Session, t dsv.TxID) (dsv.Outcome, error) {
+	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
-	if int(t.Partition) >= c.rep.Partitions() {
+	if int(t.Partition) >= sec.rep.Partitions() {
 		return dsv.Outcome{}, dsv.Invalid("operation", "is not an operation id of this cluster")
 	}
-	if err := c.rep.Health().CanRead(t.Partition); err != nil {
+	if err := sec.rep.Health().CanRead(t.Partition); err != nil {
 		return dsv.Outcome{}, err
 	}
-	st, err := c.lookupTx(t)
+	st, err := sec.lookupTx(t)
 	if err == nil && !st.State.Final() && st.State != meta.TxForgotten {
-		if err = c.waitEnd(ctx, t.Partition, nil); err == nil {
-			st, err = c.lookupTx(t)
+		if err = sec.waitEnd(ctx, t.Partition, nil); err == nil {
+			st, err = sec.lookupTx(t)
 		}
 	}
 	asked := t
 	if err == nil && st.Code == meta.CodeDuplicate { // an earlier try under the same idempotency key was decided
 		t = st.DuplicateOf
-		st, err = c.lookupTx(t)
+		st, err = sec.lookupTx(t)
 		st.Code = cmp.Or(st.Code, meta.CodeDuplicate)
 	}
 	switch {
@@ -76,6 +76,6 @@ func (s *Session) mayHaveWritten(st meta.TxStatus) bool {
 	return len(s.Signer.Chain.Narrowings()) == 0 || s.Can(AnyOnNamespace(writes, ns))
 }
 
-func (c *Coordinator) lookupTx(t dsv.TxID) (meta.TxStatus, error) {
-	return replica.Read(c.rep, func(tx store.Txn) (meta.TxStatus, error) { return meta.LookupTx(tx, t) })
+func (sec *Secrets) lookupTx(t dsv.TxID) (meta.TxStatus, error) {
+	return replica.Read(sec.rep, func(tx store.Txn) (meta.TxStatus, error) { return meta.LookupTx(tx, t) })
 }

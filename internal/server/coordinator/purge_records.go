@@ -19,17 +19,17 @@ import (
 type rotatedSecret struct{ secret, record dsv.Path }
 
 // runWithRecords is run for the request of some operations. It purges the records of the secrets that they purge.
-func (c *Coordinator) runWithRecords(
+func (sec *Secrets) runWithRecords(
 	ctx context.Context, s *Session, req *txn.Request, ops []dsv.Op, compare request.Comparison,
 ) ([]dsv.Written, dsv.Position, error) {
-	rotated, err := c.recordsToPurge(s, req.NS, ops)
+	rotated, err := sec.recordsToPurge(s, req.NS, ops)
 	if err != nil {
 		return nil, dsv.Position{}, err
 	}
-	written, position, err := c.transact(ctx, s, req, compare)
-	if err != nil && dsv.KindOf(err) == dsv.KindNotFound && c.purgesRecordsAgain(s, req.NS, ops) {
-		p := c.rep.PartitionOf(req.NS)
-		position = dsv.Position{Partition: p, Offset: c.rep.Applied(p)}
+	written, position, err := sec.transact(ctx, s, req, compare)
+	if err != nil && dsv.KindOf(err) == dsv.KindNotFound && sec.purgesRecordsAgain(s, req.NS, ops) {
+		p := sec.rep.PartitionOf(req.NS)
+		position = dsv.Position{Partition: p, Offset: sec.rep.Applied(p)}
 		written = lists.Map(ops, func(op dsv.Op) dsv.Written {
 			return dsv.Written{Namespace: req.NS.String(), Key: op.Key.String(), Unchanged: true, Position: position}
 		})
@@ -37,19 +37,19 @@ func (c *Coordinator) runWithRecords(
 	}
 	s.recordWrites(req, written, err)
 	if err == nil {
-		err = c.purgeRecords(ctx, s, rotated, Meta{RequestID: req.RequestID})
+		err = sec.purgeRecords(ctx, s, rotated, Meta{RequestID: req.RequestID})
 	}
 	return written, position, err
 }
 
 // recordOf returns the record that a secret's labels name, and false unless that is attached to it.
-func (c *Coordinator) recordOf(secret dsv.Path) (record dsv.Path, found bool, err error) {
-	err = c.rep.View(func(tx store.Txn) error {
-		labels, err := meta.LookupLabels(tx, c.rep.PartitionOf(secret.NS), secret)
+func (sec *Secrets) recordOf(secret dsv.Path) (record dsv.Path, found bool, err error) {
+	err = sec.rep.View(func(tx store.Txn) error {
+		labels, err := meta.LookupLabels(tx, sec.rep.PartitionOf(secret.NS), secret)
 		if record, found = attachment.RecordOf(secret, labels); !found {
 			return err
 		}
-		owner, isAttached, err := c.rep.Shards().AttachedTo(tx, record)
+		owner, isAttached, err := sec.rep.Shards().AttachedTo(tx, record)
 		found = isAttached && owner == secret
 		return err
 	})
@@ -62,13 +62,13 @@ func isPlainPurge(op dsv.Op) bool {
 }
 
 // recordsToPurge returns the rotated secrets that some operations purge. It refuses if a record would have to stay.
-func (c *Coordinator) recordsToPurge(s *Session, ns dsv.Namespace, ops []dsv.Op) (rotated []rotatedSecret, _ error) {
+func (sec *Secrets) recordsToPurge(s *Session, ns dsv.Namespace, ops []dsv.Op) (rotated []rotatedSecret, _ error) {
 	for _, op := range ops {
 		if !isPlainPurge(op) {
 			continue
 		}
 		secret := dsv.Path{NS: ns, Key: op.Key}
-		record, found, err := c.recordOf(secret)
+		record, found, err := sec.recordOf(secret)
 		if err != nil {
 			return nil, err
 		}
@@ -77,7 +77,7 @@ func (c *Coordinator) recordsToPurge(s *Session, ns dsv.Namespace, ops []dsv.Op)
 		}
 		err = s.Authorize(OnSecret(auth.Destroy, record))
 		if err == nil {
-			err = c.rep.Shards().CheckUnlocked(record.NS)
+			err = sec.rep.Shards().CheckUnlocked(record.NS)
 		}
 		if obstacle := dsv.AsError(err); obstacle != nil {
 			detail := fmt.Sprintf("%s has the passwords of %s and must be purged with it, but %s", record, secret, obstacle.Detail)
@@ -90,14 +90,14 @@ func (c *Coordinator) recordsToPurge(s *Session, ns dsv.Namespace, ops []dsv.Op)
 
 // purgeRecords purges the records of secrets that are purged now, even if the caller has left. They come second,
 // because a condition may keep the secret. Its error is one that no client retries, as a retry would find no secret.
-func (c *Coordinator) purgeRecords(ctx context.Context, s *Session, rotated []rotatedSecret, m Meta) error {
+func (sec *Secrets) purgeRecords(ctx context.Context, s *Session, rotated []rotatedSecret, m Meta) error {
 	var left []dsv.Path
 	var cause error
 	for _, r := range rotated {
-		_, isBack, err := c.recordOf(r.secret) // An idempotency key also answers for an earlier secret of that name.
+		_, isBack, err := sec.recordOf(r.secret) // An idempotency key also answers for an earlier secret of that name.
 		if err == nil && !isBack {
 			purge := dsv.Op{Kind: dsv.OpPurge, Key: r.record.Key}
-			_, err = c.Write(context.WithoutCancel(ctx), s, r.record.NS, purge, m)
+			_, err = sec.Write(context.WithoutCancel(ctx), s, r.record.NS, purge, m)
 		}
 		if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
 			left = append(left, r.record)
@@ -113,7 +113,7 @@ func (c *Coordinator) purgeRecords(ctx context.Context, s *Session, rotated []ro
 
 // purgesRecordsAgain reports whether each operation purges a record in its default place that is purged already, as is its
 // secret. That succeeds, because scripts for release 0.4 purge records in a step of their own, after their secrets.
-func (c *Coordinator) purgesRecordsAgain(s *Session, ns dsv.Namespace, ops []dsv.Op) bool {
+func (sec *Secrets) purgesRecordsAgain(s *Session, ns dsv.Namespace, ops []dsv.Op) bool {
 	var paths []dsv.Path
 	for _, op := range ops {
 		record := dsv.Path{NS: ns, Key: op.Key}
@@ -123,9 +123,9 @@ func (c *Coordinator) purgesRecordsAgain(s *Session, ns dsv.Namespace, ops []dsv
 		}
 		paths = append(paths, record, secret)
 	}
-	arePurged, err := replica.Read(c.rep, func(tx store.Txn) (bool, error) {
+	arePurged, err := replica.Read(sec.rep, func(tx store.Txn) (bool, error) {
 		for _, path := range paths {
-			absence, err := meta.NewTracker(c.rep.Partitions()).Absence(tx, path)
+			absence, err := meta.NewTracker(sec.rep.Partitions()).Absence(tx, path)
 			if err != nil || absence.Gone != dsv.GonePurged {
 				return false, err
 			}

@@ -79,7 +79,7 @@ type result struct {
 // quorumRead is one read in progress. It asks the holders for two things at once: shards, which go to its
 // combiner, and evidence that this node's state is the newest, which goes to its confirmation.
 type quorumRead struct {
-	c         *Coordinator
+	secrets   *Secrets
 	q         *query
 	partition dsv.Partition
 	holders   []dsv.NodeID
@@ -114,26 +114,26 @@ const maxRounds = 8
 const smallRead = 4 << 10
 
 // read answers a query. With an error that is a 404 or 410, the result has the position.
-func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
-	p := c.rep.PartitionOf(q.path.NS)
-	err := c.rep.Health().CanRead(p)
+func (sec *Secrets) read(ctx context.Context, q *query) (result, error) {
+	p := sec.rep.PartitionOf(q.path.NS)
+	err := sec.rep.Health().CanRead(p)
 	if err == nil && q.verb != auth.Read && !q.mounts { // any node answers HEAD alone
-		err = c.rep.CheckIsolation()
+		err = sec.rep.CheckIsolation()
 	}
 	if err != nil {
 		return result{}, err
 	}
-	if q.path.Extended() && c.rep.ConfigOf(p).Level < meta.OptionsLevel { // Older holders cannot parse the name.
+	if q.path.Extended() && sec.rep.ConfigOf(p).Level < meta.OptionsLevel { // Older holders cannot parse the name.
 		return result{}, request.ErrLevel
 	}
-	if _, err := c.reauthorize(ctx, q.by, q.access()); err != nil { // The request may have waited for a position.
+	if _, err := sec.authn.reauthorize(ctx, q.by, q.access()); err != nil { // The request may have waited for a position.
 		return result{}, err
 	}
-	holders, err := c.rep.Holders(q.path.NS)
+	holders, err := sec.rep.Holders(q.path.NS)
 	if err != nil {
 		return result{}, err
 	}
-	r := c.newQuorumRead(q, holders)
+	r := sec.newQuorumRead(q, holders)
 	defer r.close()
 	if q.by.Direct != nil {
 		return r.runAlone(ctx)
@@ -143,13 +143,13 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	} else if err := r.look(ctx); err != nil {
 		return result{}, err
 	}
-	reachable := lists.Count(holders, c.peers.Reachable)
+	reachable := lists.Count(holders, sec.peers.Reachable)
 	if reachable < r.k && r.needsShards() {
 		return result{}, r.tooFew(reachable)
 	}
 	size := max(r.shardSize(), q.minTransit)
 	if size > smallRead {
-		release, err := acquireTransit(ctx, &c.reads, q.by, int64(size))
+		release, err := acquireTransit(ctx, &sec.reads, q.by, int64(size))
 		if err != nil {
 			return result{}, err
 		}
@@ -160,13 +160,13 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	return res, err
 }
 
-func (c *Coordinator) newQuorumRead(q *query, holders []dsv.NodeID) *quorumRead {
+func (sec *Secrets) newQuorumRead(q *query, holders []dsv.NodeID) *quorumRead {
 	return &quorumRead{
-		c:            c,
+		secrets:      sec,
 		q:            q,
-		partition:    c.rep.PartitionOf(q.path.NS),
+		partition:    sec.rep.PartitionOf(q.path.NS),
 		holders:      holders,
-		k:            c.rep.Quorum().K,
+		k:            sec.rep.Quorum().K,
 		confirmation: confirmation{confirmed: q.fresh, decided: -1, staged: stagedWrites{}},
 		shards:       newCombiner(),
 	}
@@ -182,7 +182,7 @@ func (r *quorumRead) close() {
 
 // look evaluates the query on a new snapshot.
 func (r *quorumRead) look(ctx context.Context) error {
-	r.applied = r.c.rep.Applied(r.partition)
+	r.applied = r.secrets.rep.Applied(r.partition)
 	queue := r.q.by.Caller.Account
 	freeScans := 0
 	switch {
@@ -191,14 +191,14 @@ func (r *quorumRead) look(ctx context.Context) error {
 	case r.q.verb == auth.Read || !r.q.path.Key.IsZero():
 		freeScans = 4 // for the intervals of versions that were undeleted, or a short history
 	}
-	return r.c.view(ctx, queue, freeScans, func(tx store.Txn) (err error) {
+	return r.secrets.view(ctx, queue, freeScans, func(tx store.Txn) (err error) {
 		r.offset, err = meta.ReadOffset(tx, r.partition)
 		if err != nil {
 			return err
 		}
 		r.match, err = r.q.lookup(tx)
 		if err == nil && r.q.value {
-			err = attachmentGuard{r.c.rep, r.q.by}.authorize(tx, r.match)
+			err = attachmentGuard{r.secrets.rep, r.q.by}.authorize(tx, r.match)
 		}
 		if err != nil {
 			return err
@@ -258,7 +258,7 @@ func (r *quorumRead) run(ctx context.Context) (result, error) {
 }
 
 func (r *quorumRead) resultWithValue() (result, error) {
-	value, err := r.shards.combine(r.c.rep.Quorum(), r.c.rep.ClusterID(), r.q.path, &r.match.version)
+	value, err := r.shards.combine(r.secrets.rep.Quorum(), r.secrets.rep.ClusterID(), r.q.path, &r.match.version)
 	if err != nil {
 		return result{}, err
 	}
@@ -297,7 +297,7 @@ func (r *quorumRead) tooFew(have int) error {
 	}
 	asked := r.gathering != nil
 	for rank, h := range r.holders {
-		if !r.shards.answered(rank) && (asked || !r.c.peers.Reachable(h)) {
+		if !r.shards.answered(rank) && (asked || !r.secrets.peers.Reachable(h)) {
 			e.Silent = append(e.Silent, string(h))
 		}
 	}

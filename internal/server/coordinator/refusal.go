@@ -23,8 +23,8 @@ func Unauthenticated(cause string) *dsv.Error {
 
 // ExplainRefusal says why Authenticate has refused a token. Only who has the whole token learns what became of it.
 // So the answer does not tell whether an id exists.
-func (c *Coordinator) ExplainRefusal(token dsv.Secret) string {
-	signer, err := auth.ParseSigner(c.rep.ClusterID(), token.Reveal())
+func (au *Authenticator) ExplainRefusal(token dsv.Secret) string {
+	signer, err := auth.ParseSigner(au.rep.ClusterID(), token.Reveal())
 	switch {
 	case err != nil && bytes.HasPrefix(token.Reveal(), []byte("eyJ")):
 		return "this is a JWT and no token: log in with it to get one"
@@ -35,32 +35,32 @@ func (c *Coordinator) ExplainRefusal(token dsv.Secret) string {
 	case err != nil:
 		return unknownToken
 	}
-	return c.explainSigner(signer)
+	return au.explainSigner(signer)
 }
 
 // explainSigner is ExplainRefusal for a caller who has the signer's key.
-func (c *Coordinator) explainSigner(signer *auth.Signer) string {
+func (au *Authenticator) explainSigner(signer *auth.Signer) string {
 	chain := signer.Chain
 	switch {
 	case chain != nil && hasPassed(chain.HardEndMicros()):
 		return expiredAt(chain.HardEndMicros())
-	case chain != nil && hasPassed(c.cfg.Logins.EndOf(chain)):
+	case chain != nil && hasPassed(au.loginService.EndOf(chain)):
 		return "the token has expired, since it or one that it was made from was not renewed in time: get a new one"
-	case chain != nil && chain.Pass != nil && c.cfg.Logins.IsGenuine(signer, nil):
+	case chain != nil && chain.Pass != nil && au.loginService.IsGenuine(signer, nil):
 		return "the login was revoked, or its issuer, binding or role has changed: log in again"
 	case chain != nil && chain.Pass != nil:
 		return "too few of the nodes that signed this login are still in the cluster, or it is not genuine: log in again"
 	}
-	root, _ := replica.Read(c.rep, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, signer.ID) })
+	root, _ := replica.Read(au.rep, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, signer.ID) })
 	switch {
-	case !c.cfg.Logins.IsGenuine(signer, auth.TokenKey(root)):
+	case !au.loginService.IsGenuine(signer, auth.TokenKey(root)):
 		return unknownToken
 	case root.GetExpiresUs() != 0 && hasPassed(root.GetExpiresUs()):
 		return expiredAt(root.GetExpiresUs())
 	case chain != nil:
 		return "the token was revoked, or one that it was made from: get a new one"
 	}
-	revoked, _ := replica.Read(c.rep, func(tx store.Txn) (*metapb.Token, error) { return control.RevokedToken(tx, signer.ID) })
+	revoked, _ := replica.Read(au.rep, func(tx store.Txn) (*metapb.Token, error) { return control.RevokedToken(tx, signer.ID) })
 	if revoked == nil {
 		return "the token has only just reached this node: try again"
 	}

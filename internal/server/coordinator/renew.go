@@ -11,13 +11,13 @@ import (
 
 // RenewToken extends the token with a text, or the session's own if the text is empty. increment is how long it should
 // last from now on, or 0 for its TTL. A token with a fixed end is only described.
-func (c *Coordinator) RenewToken(ctx context.Context, s *Session, text dsv.Secret, increment time.Duration) (Bearer, error) {
+func (lg *Logins) RenewToken(ctx context.Context, s *Session, text dsv.Secret, increment time.Duration) (Bearer, error) {
 	if increment < 0 {
 		return Bearer{}, dsv.Invalid("increment", "is negative")
 	}
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := context.WithTimeout(ctx, lg.timeout)
 	defer cancel()
-	own, err := c.sessionOf(ctx, s, text)
+	own, err := lg.sessionOf(ctx, s, text)
 	if err != nil {
 		return Bearer{}, err
 	}
@@ -27,16 +27,16 @@ func (c *Coordinator) RenewToken(ctx context.Context, s *Session, text dsv.Secre
 	}
 	s.Trail.Describe(audit.Entry{Operation: dsv.AuditLogin, Detail: "renew " + chain.Accessor().String() + " of " + chain.CallerID()})
 	renewed := *own.Caller
-	renewed.ExpiresMicros, err = c.cfg.Logins.Renew(ctx, own.Signer, increment)
+	renewed.ExpiresMicros, err = lg.loginService.Renew(ctx, own.Signer, increment)
 	return s.bearerOf(&renewed, own.Signer, chain), err
 }
 
 // sessionOf returns the session of the token with a text, or s if the text is empty.
-func (c *Coordinator) sessionOf(ctx context.Context, s *Session, text dsv.Secret) (*Session, error) {
+func (lg *Logins) sessionOf(ctx context.Context, s *Session, text dsv.Secret) (*Session, error) {
 	if text.Len() == 0 {
 		return s, nil
 	}
-	other, err := c.Authenticate(ctx, text)
+	other, err := lg.authn.Authenticate(ctx, text)
 	if dsv.KindOf(err) == dsv.KindUnauthenticated {
 		return nil, request.ErrNoToken
 	}

@@ -11,47 +11,47 @@ import (
 )
 
 // Answered returns the state of one of the caller's idempotency keys, as far as this node has applied the log.
-func (c *Coordinator) Answered(s *Session, ns dsv.Namespace, key string) (request.KeyState, error) {
-	first, ok, err := c.cfg.Runner.Answered(&request.Write{NS: ns, Caller: s.Caller.ID, IdempotencyKey: request.ScopedKey(s.Signer.Chain, key)})
+func (sec *Secrets) Answered(s *Session, ns dsv.Namespace, key string) (request.KeyState, error) {
+	first, ok, err := sec.runner.Answered(&request.Write{NS: ns, Caller: s.Caller.ID, IdempotencyKey: request.ScopedKey(s.Signer.Chain, key)})
 	if !ok {
 		return request.KeyOpen, err
 	}
-	st, err := c.lookupTx(first)
+	st, err := sec.lookupTx(first)
 	return request.KeyStateOf(st), err
 }
 
 // repeat answers a repeated request from the outcome of the first. Both must have the same operations, and
 // the same values as far as the caller may read them and they can be read in time.
-func (c *Coordinator) repeat(
+func (sec *Secrets) repeat(
 	ctx context.Context, s *Session, req *txn.Request, first dsv.TxID,
 ) ([]dsv.Written, dsv.Position, error) {
-	st, err := c.lookupTx(first)
-	if err = cmp.Or(c.rep.Health().CanRead(first.Partition), err); err != nil { // The log may have lost that outcome.
+	st, err := sec.lookupTx(first)
+	if err = cmp.Or(sec.rep.Health().CanRead(first.Partition), err); err != nil { // The log may have lost that outcome.
 		return nil, dsv.Position{}, err
 	}
 	stored := func(path dsv.Path, version uint64) (dsv.Secret, error) {
-		return c.valueToCompare(ctx, s, path, version)
+		return sec.valueToCompare(ctx, s, path, version)
 	}
 	if err := req.Repeats(st, stored); err != nil {
 		return nil, dsv.Position{}, err
 	}
 	pos := dsv.Position{Partition: first.Partition, Offset: st.DecidedOffset}
-	return c.written(req, st, first, pos), pos, nil
+	return sec.written(req, st, first, pos), pos, nil
 }
 
 // valueToCompare returns the value of a version. It returns none if the caller may not read it, or if it cannot be
 // read in time, unless the caller's own limits were the cause.
-func (c *Coordinator) valueToCompare(ctx context.Context, s *Session, path dsv.Path, version uint64) (dsv.Secret, error) {
+func (sec *Secrets) valueToCompare(ctx context.Context, s *Session, path dsv.Path, version uint64) (dsv.Secret, error) {
 	if !s.Can(OnSecret(auth.Read, path)) {
 		return dsv.Secret{}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, request.CompareTimeout)
 	defer cancel()
-	got, err := c.read(ctx, &query{
+	got, err := sec.read(ctx, &query{
 		path:    path,
 		by:      s,
 		verb:    auth.Read,
-		lookup:  c.stored(path, version),
+		lookup:  sec.stored(path, version),
 		value:   true,
 		fresh:   true,
 		hold:    s.Hold,

@@ -19,20 +19,20 @@ const holderWait = time.Second
 
 // Shards tells, for every version of a secret, what each holder says of its
 // shard. It combines no value. An end-to-end client is told only of this holder, and asks the others itself.
-func (c *Coordinator) Shards(ctx context.Context, s *Session, path dsv.Path) (dsv.Shards, error) {
+func (sec *Secrets) Shards(ctx context.Context, s *Session, path dsv.Path) (dsv.Shards, error) {
 	out := dsv.Shards{Namespace: path.NS.String(), Key: path.Key.String(), Versions: []dsv.VersionShards{}}
 	if err := s.Authorize(OnSecret(auth.History, path)); err != nil {
 		return out, err
 	}
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
-	holders, err := c.rep.Holders(path.NS)
+	holders, err := sec.rep.Holders(path.NS)
 	if err != nil {
 		return out, err
 	}
 	strict, stop := context.WithTimeout(ctx, holderWait)
 	defer stop()
-	versions, _, err := c.versions(strict, s, path, false)
+	versions, _, err := sec.versions(strict, s, path, false)
 	if err != nil && (len(versions) == 0 || dsv.KindOf(err) != dsv.KindUnavailable) {
 		return out, request.WithOp(err, "shards", path.String())
 	}
@@ -40,28 +40,28 @@ func (c *Coordinator) Shards(ctx context.Context, s *Session, path dsv.Path) (ds
 	// The newest come first, as the time may not be enough for all.
 	for _, v := range slices.Backward(versions) {
 		if !v.Destroyed {
-			out.Versions = append(out.Versions, c.shardsOf(ctx, s, path, v, holders))
+			out.Versions = append(out.Versions, sec.shardsOf(ctx, s, path, v, holders))
 		}
 	}
 	slices.Reverse(out.Versions)
 	return out, nil
 }
 
-func (c *Coordinator) shardsOf(
+func (sec *Secrets) shardsOf(
 	ctx context.Context, s *Session, path dsv.Path, v meta.Version, holders []dsv.NodeID,
 ) dsv.VersionShards {
 	out := dsv.VersionShards{Version: v.Public(), ShareSet: v.ShareSet.String()}
 	// No shard is sent, but each holder decrypts its own, so the probe counts like a read.
-	release, err := acquireTransit(ctx, &c.reads, s, int64(v.PaddedSize/c.rep.Quorum().K))
+	release, err := acquireTransit(ctx, &sec.reads, s, int64(v.PaddedSize/sec.rep.Quorum().K))
 	if err == nil {
 		defer release()
 	}
 	probe := replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number, Probe: true, Local: true}
 	if s.Direct != nil {
-		out.Holders = []dsv.HolderShard{c.probeOwn(ctx, probe, holders)}
+		out.Holders = []dsv.HolderShard{sec.probeOwn(ctx, probe, holders)}
 		return out
 	}
-	g := c.peers.Gather(ctx, holders, probe, s.proof(auth.History))
+	g := sec.peers.Gather(ctx, holders, probe, s.proof(auth.History))
 	defer g.Close()
 	if ctx.Err() == nil {
 		g.More(len(holders))
@@ -83,13 +83,13 @@ func (c *Coordinator) shardsOf(
 }
 
 // probeOwn returns the state of this node's shard for an end-to-end client.
-func (c *Coordinator) probeOwn(ctx context.Context, probe replica.FetchRequest, holders []dsv.NodeID) dsv.HolderShard {
-	own := dsv.HolderShard{Node: c.rep.Node(), Rank: slices.Index(holders, c.rep.Node()), State: state.ShardNotAsked.String()}
+func (sec *Secrets) probeOwn(ctx context.Context, probe replica.FetchRequest, holders []dsv.NodeID) dsv.HolderShard {
+	own := dsv.HolderShard{Node: sec.rep.Node(), Rank: slices.Index(holders, sec.rep.Node()), State: state.ShardNotAsked.String()}
 	if ctx.Err() != nil {
 		return own
 	}
 	probe.EndToEnd = true
-	if answer, err := c.rep.Shards().Fetch(ctx, probe); err == nil {
+	if answer, err := sec.rep.Shards().Fetch(ctx, probe); err == nil {
 		own.State = answer.State.String()
 	}
 	return own

@@ -23,11 +23,28 @@ const (
 var errPositionGone = dsv.E(dsv.KindGone, dsv.CodeForgotten,
 	"the changes since this position cannot be told: watch without one, then read what you need again")
 
+// Watcher reports which secrets have changed in a namespace, or in a tree of namespaces. It reads no value.
+type Watcher struct {
+	rep     *replica.Replica
+	authn   *Authenticator
+	secrets *Secrets
+	timeout time.Duration // of one request
+}
+
+func newWatcher(cfg Config, authn *Authenticator, secrets *Secrets) *Watcher {
+	return &Watcher{
+		rep:     cfg.Replica,
+		authn:   authn,
+		secrets: secrets,
+		timeout: cfg.Timeout,
+	}
+}
+
 // Changes is Watch for a caller who is told only of the expiries during this request.
-func (c *Coordinator) Changes(
+func (wt *Watcher) Changes(
 	ctx context.Context, s *Session, ns dsv.Namespace, prefix string, from *dsv.Position,
 ) (dsv.Changes, error) {
-	return c.Watch(ctx, s, ns, prefix, from, time.Time{})
+	return wt.Watch(ctx, s, ns, prefix, from, time.Time{})
 }
 
 // Watch waits for secrets of a namespace to change after from, for half the time of a request at most.
@@ -38,54 +55,54 @@ func (c *Coordinator) Changes(
 //
 // An expiry has no position. It counts as a change once this node's clock has reached it, if it comes after asOf:
 // the AsOf of the answer before, or zero for now.
-func (c *Coordinator) Watch(
+func (wt *Watcher) Watch(
 	ctx context.Context, s *Session, ns dsv.Namespace, prefix string, from *dsv.Position, asOf time.Time,
 ) (out dsv.Changes, err error) {
 	access := AnyOnNamespace(auth.Watch, ns)
 	if err := s.Authorize(access); err != nil {
 		return out, err
 	}
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := context.WithTimeout(ctx, wt.timeout)
 	defer cancel()
-	p := c.rep.PartitionOf(ns)
+	p := wt.rep.PartitionOf(ns)
 	out.Changes = []dsv.Name{}
 	told := cmp.Or(request.Micros(asOf), time.Now().UnixMicro())
 	out.AsOf = dsv.TimeOf(told)
 	if from == nil {
-		out.Position, err = c.presentPosition(ctx, s, ns)
+		out.Position, err = wt.presentPosition(ctx, s, ns)
 		return out, err
 	}
-	if from.Partition != p || from.Offset < c.rep.Log().First()-1 {
+	if from.Partition != p || from.Offset < wt.rep.Log().First()-1 {
 		return out, errPositionGone
 	}
-	if _, err := c.waitFresh(ctx, p, dsv.Local, from); err != nil {
+	if _, err := wt.secrets.waitFresh(ctx, p, dsv.Local, from); err != nil {
 		return out, err
 	}
-	nextExpiry, err := replica.Read(c.rep, func(tx store.Txn) (int64, error) { return meta.NextExpiry(tx, p, ns, told) })
+	nextExpiry, err := replica.Read(wt.rep, func(tx store.Txn) (int64, error) { return meta.NextExpiry(tx, p, ns, told) })
 	if err != nil {
 		return out, err
 	}
-	for end := time.Now().Add(c.cfg.Timeout / 2); ctx.Err() == nil; {
+	for end := time.Now().Add(wt.timeout / 2); ctx.Err() == nil; {
 		time.Sleep(watchEvery) // also at first: a watcher of a busy namespace does not read it all the time
-		if s, err = c.reauthorize(ctx, s, access); err != nil {
+		if s, err = wt.authn.reauthorize(ctx, s, access); err != nil {
 			return out, err
 		}
-		if c.rep.Touched(ns) > from.Offset || meta.Expired(nextExpiry, time.Now().UnixMicro()) {
+		if wt.rep.Touched(ns) > from.Offset || meta.Expired(nextExpiry, time.Now().UnixMicro()) {
 			break
 		}
 		if !time.Now().After(end) {
 			continue
 		}
-		if c.rep.Lag(p) > 0 || c.rep.Ended(p) { // Another node may know of more changes.
+		if wt.rep.Lag(p) > 0 || wt.rep.Ended(p) { // Another node may know of more changes.
 			return out, replica.ErrLogSilent
 		}
 		out.Position = *from
-		return out, c.rep.CheckIsolation()
+		return out, wt.rep.CheckIsolation()
 	}
 	now := time.Now().UnixMicro()
 	out.AsOf = dsv.TimeOf(now)
 	var changed []meta.Listed
-	out.Position, err = c.snapshot(ctx, s, auth.Watch, ns, true, func(tx store.Txn) (m match, err error) {
+	out.Position, err = wt.secrets.snapshot(ctx, s, auth.Watch, ns, true, func(tx store.Txn) (m match, err error) {
 		q := changesQuery(s, ns, from.Offset, told, now)
 		q.Prefix = prefix
 		var more bool
@@ -101,24 +118,24 @@ func (c *Coordinator) Watch(
 	if err := s.Reserve(len(changed) * 4 * dsv.MaxKey); err != nil {
 		return out, err
 	}
-	if s, err = c.reauthorize(ctx, s, access); err != nil { // The scan may have waited too.
+	if s, err = wt.authn.reauthorize(ctx, s, access); err != nil { // The scan may have waited too.
 		return out, err
 	}
 	hides := s.hides(auth.Watch, ns)
 	changed = slices.DeleteFunc(changed, func(l meta.Listed) bool { return hides(l.Key) })
 	slices.SortStableFunc(changed, byNewestChange)
-	out.Changes = append(out.Changes, lists.Map(changed, c.name)...)
+	out.Changes = append(out.Changes, lists.Map(changed, wt.secrets.name)...)
 	return out, nil
 }
 
 // presentPosition returns where a new watch begins. A write that the log leaves undecided does not block that: its
 // record comes after the position, so the watch will report it.
-func (c *Coordinator) presentPosition(ctx context.Context, s *Session, ns dsv.Namespace) (dsv.Position, error) {
+func (wt *Watcher) presentPosition(ctx context.Context, s *Session, ns dsv.Namespace) (dsv.Position, error) {
 	q := query{path: dsv.Path{NS: ns}, by: s, verb: auth.Watch, lookup: lookupNothing}
-	r, err := c.read(ctx, &q)
+	r, err := wt.secrets.read(ctx, &q)
 	if dsv.CodeOf(err) == dsv.CodeLogUnavailable {
 		q.ignoreStaged = true
-		r, err = c.read(ctx, &q)
+		r, err = wt.secrets.read(ctx, &q)
 	}
 	return r.position, err
 }

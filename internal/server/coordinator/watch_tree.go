@@ -16,19 +16,19 @@ import (
 
 // WatchTree is Watch for a namespace and all below it, or with "" for all namespaces. These lie in all partitions, so
 // a cursor takes the place of a position. Without one, it returns the present one at once.
-func (c *Coordinator) WatchTree(ctx context.Context, s *Session, below, cursor string) (dsv.TreeChanges, error) {
+func (wt *Watcher) WatchTree(ctx context.Context, s *Session, below, cursor string) (dsv.TreeChanges, error) {
 	tree, err := auth.ParsePrefix(below)
 	if err != nil {
 		return dsv.TreeChanges{}, err
 	}
-	w := &treeWatch{c: c, s: s, access: Access{Scope: ScopeTree, Verbs: auth.Watch, Tree: tree}}
+	w := &treeWatch{watcher: wt, s: s, access: Access{Scope: ScopeTree, Verbs: auth.Watch, Tree: tree}}
 	if err := s.Authorize(w.access); err != nil {
 		return dsv.TreeChanges{}, err
 	}
-	if err := c.rep.CheckIsolation(); err != nil {
+	if err := wt.rep.CheckIsolation(); err != nil {
 		return dsv.TreeChanges{}, err
 	}
-	ctx, cancel := c.deadline(ctx)
+	ctx, cancel := context.WithTimeout(ctx, wt.timeout)
 	defer cancel()
 	if cursor == "" {
 		err = w.begin(ctx)
@@ -43,9 +43,9 @@ func (c *Coordinator) WatchTree(ctx context.Context, s *Session, below, cursor s
 
 // treeWatch is one request of WatchTree.
 type treeWatch struct {
-	c      *Coordinator
-	s      *Session
-	access Access
+	watcher *Watcher
+	s       *Session
+	access  Access
 
 	cursor     request.TreeCursor
 	nextExpiry []int64 // in the tree, by partition; 0 before the first scan
@@ -60,14 +60,14 @@ type treeChange struct {
 // begin sets the cursor to the end of the log. A node that pulls begins at what it has, and so may also report a
 // change of the moment before.
 func (w *treeWatch) begin(ctx context.Context) error {
-	rep := w.c.rep
+	rep := w.watcher.rep
 	w.cursor = request.TreeCursor{AsOf: time.Now().UnixMicro(), First: rep.Log().First()}
 	ends := rep.Log().Ends(ctx)
 	for p := range dsv.Partition(rep.Partitions()) {
 		if err := rep.Health().CanRead(p); err != nil {
 			return err
 		}
-		if err := w.c.waitEnd(ctx, p, ends); err != nil && !rep.Pulling(p) {
+		if err := w.watcher.secrets.waitEnd(ctx, p, ends); err != nil && !rep.Pulling(p) {
 			return err
 		}
 		w.cursor.Offsets = append(w.cursor.Offsets, rep.Applied(p))
@@ -77,15 +77,15 @@ func (w *treeWatch) begin(ctx context.Context) error {
 
 // resume waits until this node has reached a cursor, which another node may have returned.
 func (w *treeWatch) resume(ctx context.Context, cursor string) (err error) {
-	if w.cursor, err = request.ParseTreeCursor(cursor, w.c.rep.Partitions()); err != nil {
+	if w.cursor, err = request.ParseTreeCursor(cursor, w.watcher.rep.Partitions()); err != nil {
 		return err
 	}
-	if w.cursor.First < w.c.rep.Log().First() {
+	if w.cursor.First < w.watcher.rep.Log().First() {
 		return errPositionGone
 	}
 	for p, offset := range w.cursor.Offsets {
 		from := dsv.Position{Partition: dsv.Partition(p), Offset: offset}
-		if _, err := w.c.waitFresh(ctx, from.Partition, dsv.Local, &from); err != nil {
+		if _, err := w.watcher.secrets.waitFresh(ctx, from.Partition, dsv.Local, &from); err != nil {
 			return err
 		}
 	}
@@ -95,36 +95,36 @@ func (w *treeWatch) resume(ctx context.Context, cursor string) (err error) {
 
 // wait advances the cursor until there are changes, for half the time of a request at most.
 func (w *treeWatch) wait(ctx context.Context) error {
-	for end := time.Now().Add(w.c.cfg.Timeout / 2); ctx.Err() == nil && time.Now().Before(end); {
+	for end := time.Now().Add(w.watcher.timeout / 2); ctx.Err() == nil && time.Now().Before(end); {
 		time.Sleep(watchEvery)
 		if err := w.advance(ctx); err != nil || len(w.changes) > 0 {
 			return err
 		}
 	}
-	for p := range dsv.Partition(w.c.rep.Partitions()) {
-		if w.c.rep.Lag(p) > 0 || w.c.rep.Ended(p) { // Another node may know of more changes.
+	for p := range dsv.Partition(w.watcher.rep.Partitions()) {
+		if w.watcher.rep.Lag(p) > 0 || w.watcher.rep.Ended(p) { // Another node may know of more changes.
 			return replica.ErrLogSilent
 		}
 	}
-	return w.c.rep.CheckIsolation()
+	return w.watcher.rep.CheckIsolation()
 }
 
 // advance scans each partition that has new records, or an expiry that has come.
 func (w *treeWatch) advance(ctx context.Context) (err error) {
-	if w.s, err = w.c.reauthorize(ctx, w.s, w.access); err != nil {
+	if w.s, err = w.watcher.authn.reauthorize(ctx, w.s, w.access); err != nil {
 		return err
 	}
 	now := max(time.Now().UnixMicro(), w.cursor.AsOf)
-	for p := range dsv.Partition(w.c.rep.Partitions()) {
-		if err := w.c.rep.Health().CanRead(p); err != nil {
+	for p := range dsv.Partition(w.watcher.rep.Partitions()) {
+		if err := w.watcher.rep.Health().CanRead(p); err != nil {
 			return err
 		}
-		applied := w.c.rep.Applied(p)
+		applied := w.watcher.rep.Applied(p)
 		if applied <= w.cursor.Offsets[p] && now < w.nextExpiry[p] {
 			continue
 		}
 		scan := func(tx store.Txn) error { return w.scan(tx, p, applied, now) }
-		if err := w.c.view(ctx, w.s.Caller.Account+" watches", 0, scan); err != nil {
+		if err := w.watcher.secrets.view(ctx, w.s.Caller.Account+" watches", 0, scan); err != nil {
 			return err
 		}
 	}
@@ -149,7 +149,7 @@ func (w *treeWatch) scan(tx store.Txn, p dsv.Partition, applied, now int64) erro
 		if expiry != 0 {
 			w.nextExpiry[p] = min(w.nextExpiry[p], expiry)
 		}
-		if w.c.rep.Touched(ns) <= since && !meta.Expired(expiry, now) {
+		if w.watcher.rep.Touched(ns) <= since && !meta.Expired(expiry, now) {
 			continue
 		}
 		changed, more, err := meta.List(tx, p, changesQuery(w.s, ns, since, w.cursor.AsOf, now))
@@ -217,14 +217,14 @@ func (w *treeWatch) answer(ctx context.Context) (dsv.TreeChanges, error) {
 	if err := w.s.Reserve(len(w.changes) * 8 * dsv.MaxKey); err != nil {
 		return dsv.TreeChanges{}, err
 	}
-	s, err := w.c.reauthorize(ctx, w.s, w.access)
+	s, err := w.watcher.authn.reauthorize(ctx, w.s, w.access)
 	if err != nil {
 		return dsv.TreeChanges{}, err
 	}
 	out := dsv.TreeChanges{Changes: []dsv.Name{}, Cursor: w.cursor.String()}
 	for _, change := range w.changes {
 		if s.Can(OnSecret(auth.Watch, dsv.Path{NS: change.ns, Key: change.Key})) {
-			name := w.c.name(change.Listed)
+			name := w.watcher.secrets.name(change.Listed)
 			name.Namespace = change.ns.String()
 			out.Changes = append(out.Changes, name)
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
-// Secrets is what Process needs of a [coordinator.Coordinator].
+// Secrets is what Process needs of [coordinator.Secrets].
 type Secrets interface {
 	Read(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, asked []request.Question, how dsv.Consistency) ([]request.Answer, error)
 	Write(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error)
@@ -22,45 +22,45 @@ type Secrets interface {
 
 // Process is [envfile.Process] for the caller of a session.
 func Process(ctx context.Context, secrets Secrets, s *coordinator.Session, req envfile.Request) (dsv.Env, error) {
-	g := gateway{secrets, s}
-	req.Quota = g
-	return envfile.Process(ctx, g, req)
+	c := caller{secrets, s}
+	req.Quota = c
+	return envfile.Process(ctx, c, req)
 }
 
-// gateway implements the interfaces of package envfile.
-type gateway struct {
+// caller implements the interfaces of package envfile for one session.
+type caller struct {
 	secrets Secrets
 	session *coordinator.Session
 }
 
-func (g gateway) Read(ctx context.Context, ns dsv.Namespace, asked []request.Question, how dsv.Consistency) ([]request.Answer, error) {
-	return g.secrets.Read(ctx, g.session, ns, asked, how)
+func (c caller) Read(ctx context.Context, ns dsv.Namespace, asked []request.Question, how dsv.Consistency) ([]request.Answer, error) {
+	return c.secrets.Read(ctx, c.session, ns, asked, how)
 }
 
-func (g gateway) Write(ctx context.Context, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error) {
-	return g.secrets.Write(ctx, g.session, ns, op, m)
+func (c caller) Write(ctx context.Context, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error) {
+	return c.secrets.Write(ctx, c.session, ns, op, m)
 }
 
-func (g gateway) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (dsv.BatchResult, error) {
-	return g.secrets.Batch(ctx, g.session, ns, ops, m)
+func (c caller) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (dsv.BatchResult, error) {
+	return c.secrets.Batch(ctx, c.session, ns, ops, m)
 }
 
-func (g gateway) Answered(_ context.Context, ns dsv.Namespace, key string) (request.KeyState, error) {
-	return g.secrets.Answered(g.session, ns, key)
+func (c caller) Answered(_ context.Context, ns dsv.Namespace, key string) (request.KeyState, error) {
+	return c.secrets.Answered(c.session, ns, key)
 }
 
-func (g gateway) Caller(context.Context, []dsv.Path) (envfile.Caller, error) { return g, nil }
+func (c caller) Caller(context.Context, []dsv.Path) (envfile.Caller, error) { return c, nil }
 
-func (g gateway) Authorize(verbs auth.Verb, p dsv.Path) error {
-	return g.session.Authorize(coordinator.OnSecret(verbs, p))
+func (c caller) Authorize(verbs auth.Verb, p dsv.Path) error {
+	return c.session.Authorize(coordinator.OnSecret(verbs, p))
 }
 
-func (g gateway) Can(verbs auth.Verb, p dsv.Path) bool {
-	return g.session.Can(coordinator.OnSecret(verbs, p))
+func (c caller) Can(verbs auth.Verb, p dsv.Path) bool {
+	return c.session.Can(coordinator.OnSecret(verbs, p))
 }
 
-func (g gateway) String() string { return g.session.Caller.String() }
+func (c caller) String() string { return c.session.Caller.String() }
 
-func (g gateway) Turn(ctx context.Context) (func(), error) { return g.secrets.Turn(ctx, g.session) }
+func (c caller) Turn(ctx context.Context) (func(), error) { return c.secrets.Turn(ctx, c.session) }
 
-func (g gateway) Reserve(bytes int) error { return g.session.Reserve(bytes) }
+func (c caller) Reserve(bytes int) error { return c.session.Reserve(bytes) }

@@ -19,7 +19,7 @@ func (n *Node) watchFindings(ctx context.Context) {
 	journal.Log = n.log
 	for sleep.For(ctx, assessEvery) && !n.stopping.Load() && n.Err() == nil {
 		if !n.seal.isSet() {
-			n.Coordinator().Reporter().Refresh(ctx)
+			n.Reporter().Refresh(ctx)
 		}
 		journal.Write(n.assessment())
 	}
@@ -30,7 +30,7 @@ func (n *Node) assessment() []dsv.Finding {
 	now := time.Now()
 	f := n.sealFinding()
 	if f == nil {
-		return n.Coordinator().Reporter().Findings()
+		return n.Reporter().Findings()
 	}
 	n.start.kind.Store(f.Kind)
 	return n.start.assessment.Update(now, append(n.raised(), f))

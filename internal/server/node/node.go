@@ -105,13 +105,13 @@ func (n *Node) Start(ctx context.Context) error {
 	return nil
 }
 
-// state gives the API its coordinator, or the reason why the node is sealed.
-func (n *Node) state() (api.Coordinator, string) {
+// state gives the API its gateway, or the reason why the node is sealed.
+func (n *Node) state() (*api.Gateway, string) {
 	switch f := n.sealFinding(); {
 	case n.audit.Leaving():
 		return nil, "it is being removed from the cluster"
 	case f == nil:
-		return n.opened.Load().coord, ""
+		return n.opened.Load().served, ""
 	case f.Kind == health.Starting: // It needs no runbook.
 		return nil, f.Cause.Error()
 	default:

@@ -8,9 +8,11 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/repair"
+	"github.com/dsvault/dsv/internal/server/api"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/server/login"
 	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/server/status"
 	"github.com/dsvault/dsv/internal/server/txn"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/sealed"
@@ -23,20 +25,25 @@ type opened struct {
 	database   *sealed.Store // the same as store, or nil if that is not in a database
 	savedFiles fileCopies    // what the database has of copiedFiles
 
-	store  store.Backend
-	log    *commitlog.Log
-	rep    *replica.Replica
-	logins *login.Service
-	runner *txn.Runner
-	repair *repair.Repairer
-	coord  *coordinator.Gateway
+	store   store.Backend
+	log     *commitlog.Log
+	rep     *replica.Replica
+	logins  *login.Service
+	runner  *txn.Runner
+	repair  *repair.Repairer
+	status  *status.Reporter
+	gateway *coordinator.Gateway
+	served  *api.Gateway // gateway, as the API takes it
 }
 
 // parts returns the opened parts. All fields are nil before the store is open.
 func (n *Node) parts() *opened { return cmp.Or(n.opened.Load(), &opened{}) }
 
-// Coordinator returns the part that serves requests, nil before Ready; for tests.
-func (n *Node) Coordinator() *coordinator.Gateway { return n.parts().coord }
+// Gateway returns the part that serves requests, nil before Ready; for tests.
+func (n *Node) Gateway() *coordinator.Gateway { return n.parts().gateway }
+
+// Reporter returns what describes the cluster, nil before Ready. It authorizes nobody.
+func (n *Node) Reporter() *status.Reporter { return n.parts().status }
 
 // Logins returns the part that knows passes and children, nil before Ready; for tests.
 func (n *Node) Logins() *login.Service { return n.parts().logins }

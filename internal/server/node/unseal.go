@@ -10,10 +10,12 @@ import (
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/repair"
+	"github.com/dsvault/dsv/internal/server/api"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/login"
 	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/server/status"
 	"github.com/dsvault/dsv/internal/server/txn"
 	"github.com/dsvault/dsv/internal/state"
 )
@@ -116,7 +118,7 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (_ *opened, generati
 	o.rep.Health().Register(o.detectDatabaseAway, health.DatabaseAway)
 	n.source.Store(n.replicaSource(source, o.rep))
 	n.peers.Connect(o.rep)
-	n.openCoordinator(o)
+	n.openGateway(o)
 	n.opened.Store(o)
 	return o, generation, nil
 }
@@ -160,8 +162,8 @@ func (n *Node) openReplica(ctx context.Context, o *opened) error {
 	return n.dir.withRoom(ctx, read)
 }
 
-// openCoordinator sets the parts of o that work on top of its replica.
-func (n *Node) openCoordinator(o *opened) {
+// openGateway sets the parts of o that work on top of its replica.
+func (n *Node) openGateway(o *opened) {
 	o.runner = txn.New(o.rep, n.peers)
 	o.repair = repair.New(repair.Config{
 		Replica:       o.rep,
@@ -170,19 +172,26 @@ func (n *Node) openCoordinator(o *opened) {
 		Deadline:      n.cfg.Repair.Deadline,
 		Logger:        n.log,
 	})
-	o.coord = coordinator.New(coordinator.Config{
+	o.status = status.New(status.Config{
+		Replica: o.rep,
+		Peers:   n.peers,
+		Probe:   probe{n},
+		Timeout: n.cfg.API.RequestTimeout,
+	})
+	o.gateway = coordinator.New(coordinator.Config{
 		Replica:   o.rep,
 		Peers:     n.peers,
 		Runner:    o.runner,
 		Repair:    o.repair,
 		Logins:    o.logins,
-		Probe:     probe{n},
+		Status:    o.status,
 		Reshare:   n.key.reshare,
 		AuditKeep: n.cfg.Audit.Keep,
 		Rotate:    n.rotate,
 		Timeout:   n.cfg.API.RequestTimeout,
 		Logger:    n.log,
 	})
+	o.served = api.GatewayOf(o.gateway)
 }
 
 // followLog starts the goroutines that feed the replica and watch the log. It returns a channel that is closed when

@@ -59,7 +59,7 @@ func (p Protocol) Routes() []api.Route {
 }
 
 func (p Protocol) config(c *api.Call) error {
-	configs, err := c.Member().Configs()
+	configs, err := c.Gateway.EndToEnd.Configs()
 	return send(c, direct.Cluster{Configs: configs, Addresses: p.Addresses()}, err)
 }
 
@@ -67,7 +67,7 @@ func (p Protocol) config(c *api.Call) error {
 func withParts[Q any](path string, handle func(*api.Call, coordinator.Holder, Q, [][]byte) error) api.Route {
 	return api.Route{Method: http.MethodPost, Pattern: path, Guard: api.Authenticated, Handle: func(c *api.Call) error {
 		return receive(c, direct.MaxBody, func(q Q, parts [][]byte) error {
-			return handle(c, c.Member().Holder(c.Session), q, parts)
+			return handle(c, c.Gateway.EndToEnd.Holder(c.Session), q, parts)
 		})
 	}}
 }

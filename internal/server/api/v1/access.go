@@ -11,7 +11,7 @@ func (c call) who() error {
 	if err != nil {
 		return err
 	}
-	rights, next, err := c.Coord.Who(c.Context(), c.Session, path, c.query.Get("after"))
+	rights, next, err := c.Gateway.Access.Who(c.Context(), c.Session, path, c.query.Get("after"))
 	return c.reply(struct {
 		Rights []dsv.Rights `json:"rights"`
 		Next   string       `json:"next"`
@@ -29,5 +29,5 @@ func (c call) explain() error {
 	if given > 1 || given == 1 && who == (dsv.Subject{}) { // An empty name must not get the caller's own rights as the answer.
 		return dsv.Invalid("", "name one token, binding or role, or none for the caller")
 	}
-	return c.reply(c.Coord.Explain(c.Context(), c.Session, path, who))
+	return c.reply(c.Gateway.Access.Explain(c.Context(), c.Session, path, who))
 }

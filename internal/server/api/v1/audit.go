@@ -42,7 +42,7 @@ func (c call) auditEvents() (any, error) {
 	if err := cmp.Or(filterErr, limitErr); err != nil {
 		return nil, err
 	}
-	return c.Coord.AuditEvents(c.Context(), c.Session, f, c.query.Get("after"), cmp.Or(limit, dsv.DefaultList))
+	return c.Gateway.Audit.AuditEvents(c.Context(), c.Session, f, c.query.Get("after"), cmp.Or(limit, dsv.DefaultList))
 }
 
 // auditRecords is GET /v1/audit/records.
@@ -52,7 +52,7 @@ func (c call) auditRecords() (any, error) {
 	if err := cmp.Or(filterErr, limitErr); err != nil {
 		return nil, err
 	}
-	return c.Coord.AuditRecords(c.Context(), c.Session, f, c.query.Get("after"), cmp.Or(limit, dsv.DefaultList))
+	return c.Gateway.Audit.AuditRecords(c.Context(), c.Session, f, c.query.Get("after"), cmp.Or(limit, dsv.DefaultList))
 }
 
 // auditReads is GET /v1/audit/reads.
@@ -65,11 +65,11 @@ func (c call) auditReads() (any, error) {
 	if by != dsv.AuditByCaller && by != dsv.AuditBySecret {
 		return nil, dsv.Invalid("by", "must be caller or secret")
 	}
-	return c.Coord.AuditReads(c.Context(), c.Session, f, by)
+	return c.Gateway.Audit.AuditReads(c.Context(), c.Session, f, by)
 }
 
 // auditChains is GET /v1/audit/chains.
-func (c call) auditChains() (any, error) { return c.Coord.AuditVerify(c.Context(), c.Session) }
+func (c call) auditChains() (any, error) { return c.Gateway.Audit.AuditVerify(c.Context(), c.Session) }
 
 func (c call) auditFilter() (dsv.AuditFilter, error) {
 	f := dsv.AuditFilter{

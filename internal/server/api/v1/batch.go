@@ -20,7 +20,7 @@ func (c call) batch() error {
 	if err != nil {
 		return err
 	}
-	r, err := c.Coord.Batch(c.Context(), c.Session, c.Path.NS, ops, m)
+	r, err := c.Gateway.Secrets.Batch(c.Context(), c.Session, c.Path.NS, ops, m)
 	if err != nil {
 		return err
 	}

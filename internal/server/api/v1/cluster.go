@@ -14,7 +14,7 @@ import (
 func (c call) metrics() error { return api.Metrics(c.Call) }
 
 // cluster is GET /v1/cluster.
-func (c call) cluster() error { return c.reply(c.Coord.Status(c.Context(), c.Session)) }
+func (c call) cluster() error { return c.reply(c.Gateway.Cluster.Status(c.Context(), c.Session)) }
 
 // operation is GET /v1/operations/{id}.
 func (c call) operation() error {
@@ -22,7 +22,7 @@ func (c call) operation() error {
 	if err != nil {
 		return err
 	}
-	o, err := c.Coord.Operation(c.Context(), c.Session, id)
+	o, err := c.Gateway.Secrets.Operation(c.Context(), c.Session, id)
 	return c.replyAt(o, err, o.Position, 0, false)
 }
 
@@ -40,7 +40,7 @@ func (c call) reshare() error {
 	if err != nil {
 		return err
 	}
-	if err := c.Coord.Reshare(c.Context(), command, k); err != nil {
+	if err := c.Gateway.Cluster.Reshare(c.Context(), command, k); err != nil {
 		return err
 	}
 	return c.SendEmpty(http.StatusNoContent)
@@ -73,7 +73,7 @@ func (c call) rotate() error {
 	if err != nil {
 		return err
 	}
-	if err := c.Coord.Rotate(c.Context(), command); err != nil {
+	if err := c.Gateway.Cluster.Rotate(c.Context(), command); err != nil {
 		return err
 	}
 	return c.SendEmpty(http.StatusNoContent)

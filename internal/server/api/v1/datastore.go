@@ -16,7 +16,7 @@ func (c call) listTokens() (err error) {
 	if q.Count, err = c.boolParam("count"); err != nil {
 		return err
 	}
-	return c.reply(c.Coord.ListTokens(c.Context(), c.Session, q))
+	return c.reply(c.Gateway.Access.ListTokens(c.Context(), c.Session, q))
 }
 
 // verifyStore is POST /v1/store/verify.
@@ -25,5 +25,5 @@ func (c call) verifyStore() error {
 	if err != nil && c.query.Has("reload") {
 		return dsv.Invalid("reload", "must be the number from an earlier answer")
 	}
-	return c.reply(c.Coord.VerifyStore(c.Context(), c.Session, reload))
+	return c.reply(c.Gateway.Access.VerifyStore(c.Context(), c.Session, reload))
 }

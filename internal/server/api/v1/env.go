@@ -26,7 +26,7 @@ func (c call) env() error {
 	if err := c.readEnv(q); err != nil {
 		return err
 	}
-	e, err := gatewayenv.Process(c.Context(), c.Coord, c.Session, req)
+	e, err := gatewayenv.Process(c.Context(), c.Gateway.Secrets, c.Session, req)
 	if err != nil {
 		return err
 	}

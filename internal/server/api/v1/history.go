@@ -24,7 +24,7 @@ func (c call) namespaceHistory() (err error) {
 	if o.Consistency, o.MinPosition, err = c.consistency(); err != nil {
 		return err
 	}
-	h, err := c.Coord.NamespaceHistory(c.Context(), c.Session, c.Path.NS, o)
+	h, err := c.Gateway.History.NamespaceHistory(c.Context(), c.Session, c.Path.NS, o)
 	return c.replyAt(h, err, h.Position, 0, false)
 }
 
@@ -41,6 +41,6 @@ func (c call) planRollback() error {
 	if _, err := dsv.ParseKey(o.After); err != nil && o.After != "" {
 		return dsv.Invalid("after", dsv.AsError(err).Detail)
 	}
-	plan, err := c.Coord.PlanRollback(c.Context(), c.Session, c.Path.NS, o)
+	plan, err := c.Gateway.History.PlanRollback(c.Context(), c.Session, c.Path.NS, o)
 	return c.replyAt(plan, err, plan.Position, 0, false)
 }

@@ -17,19 +17,14 @@ func (c call) login() error {
 	if err := c.credentialBody("jwt", &q.JWT, map[string]any{"issuer": &q.Issuer, "binding": &q.Binding}); err != nil {
 		return err
 	}
-	q.Issuer, q.Binding = auth.LoginNames(q.Issuer, q.Binding, c.Coord.HasIssuer)
-	return c.replyToken(c.Coord.Login(c.Context(), q))
-}
-
-// issuerModes is the part of a coordinator that loginMode needs.
-type issuerModes interface {
-	HasEndToEndIssuer(iss, audience string) (bool, error)
+	q.Issuer, q.Binding = auth.LoginNames(q.Issuer, q.Binding, c.Gateway.Access.HasIssuer)
+	return c.replyToken(c.Gateway.Logins.Login(c.Context(), q))
 }
 
 // loginMode is GET /v1/login/mode.
 func (c call) loginMode() error {
 	claims := c.R.URL.Query()
-	endToEnd, err := c.Coord.(issuerModes).HasEndToEndIssuer(claims.Get("iss"), claims.Get("aud"))
+	endToEnd, err := c.Gateway.Access.HasEndToEndIssuer(claims.Get("iss"), claims.Get("aud"))
 	if err != nil {
 		return err
 	}
@@ -44,7 +39,7 @@ func (c call) loginAppRole() error {
 	if err := c.credentialBody("secret_id", &secretID, map[string]any{"role_id": &roleID}); err != nil {
 		return err
 	}
-	return c.replyToken(c.Coord.LoginAppRole(c.Context(), roleID, secretID, auth.Lifetime{}))
+	return c.replyToken(c.Gateway.Logins.LoginAppRole(c.Context(), roleID, secretID, auth.Lifetime{}))
 }
 
 // credentialBody reads a JSON body that must have one secret field, which the caller wipes. others is as in into.

@@ -22,7 +22,7 @@ func (c call) metadata() error {
 	if err != nil {
 		return err
 	}
-	m, err := c.Coord.Metadata(c.Context(), c.Session, c.Path, o)
+	m, err := c.Gateway.Secrets.Metadata(c.Context(), c.Session, c.Path, o)
 	if err == nil {
 		c.W.Header().Set("DSV-Level", strconv.FormatUint(uint64(m.Level), 10))
 	}
@@ -35,7 +35,7 @@ func (c call) limits() error {
 	if err != nil {
 		return err
 	}
-	l, err := c.Coord.Limits(c.Context(), c.Session, c.Path.NS, o)
+	l, err := c.Gateway.Secrets.Limits(c.Context(), c.Session, c.Path.NS, o)
 	return c.replyAt(l, err, l.Position, 0, isLocal(o))
 }
 
@@ -51,7 +51,7 @@ func (c call) setLimits() error {
 	if err := c.jsonBody(0, into(fields)); err != nil {
 		return err
 	}
-	l, err := c.Coord.SetLimits(c.Context(), c.Session, c.Path.NS, change, m)
+	l, err := c.Gateway.Secrets.SetLimits(c.Context(), c.Session, c.Path.NS, change, m)
 	return c.replyAt(l, err, l.Position, 0, false)
 }
 

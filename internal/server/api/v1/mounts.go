@@ -10,14 +10,14 @@ import (
 
 // mounts is GET /v1/cluster/mounts.
 func (c call) mounts() error {
-	mounts, err := c.Coord.Mounts(c.Context(), c.Session, c.query.Get("below"), dsv.Strict)
+	mounts, err := c.Gateway.Mounts.Mounts(c.Context(), c.Session, c.query.Get("below"), dsv.Strict)
 	enabled := slices.DeleteFunc(mounts, func(m dsv.Mount) bool { return m.Disabled })
 	return c.reply(dsv.Mounts{Mounts: enabled}, err)
 }
 
 // mount is GET …/mount.
 func (c call) mount() error {
-	mount, err := c.Coord.MountOf(c.Context(), c.Session, c.Path.NS)
+	mount, err := c.Gateway.Mounts.MountOf(c.Context(), c.Session, c.Path.NS)
 	if err == nil && (mount.Path == "" || mount.Disabled) {
 		return coordinator.ErrNoMount
 	}
@@ -45,9 +45,9 @@ func (c call) setMount() error {
 	if err != nil {
 		return err
 	}
-	set := c.Coord.EnableMount
+	set := c.Gateway.Mounts.EnableMount
 	if c.Route.Method == http.MethodPatch {
-		set = c.Coord.TuneMount
+		set = c.Gateway.Mounts.TuneMount
 	}
 	return c.reply(set(c.Context(), c.Session, c.Path.NS, change, coordinator.Meta{RequestID: c.ID}))
 }
@@ -59,7 +59,7 @@ func (c call) disableMount() error {
 		return err
 	}
 	ctx := c.Extend(coordinator.DisableTimeout)
-	if err := c.Coord.DisableMount(ctx, c.Session, c.Path.NS, keep, coordinator.Meta{RequestID: c.ID}); err != nil {
+	if err := c.Gateway.Mounts.DisableMount(ctx, c.Session, c.Path.NS, keep, coordinator.Meta{RequestID: c.ID}); err != nil {
 		return err
 	}
 	return c.SendEmpty(http.StatusNoContent)

@@ -4,7 +4,7 @@ import "github.com/dsvault/dsv"
 
 // listPolicy is GET /v1/policy.
 func (c call) listPolicy() error {
-	policy, next, err := c.Coord.ListPolicy(c.Context(), c.Session, c.query.Get("after"))
+	policy, next, err := c.Gateway.Access.ListPolicy(c.Context(), c.Session, c.query.Get("after"))
 	return c.reply(struct {
 		dsv.Policy
 		Next string `json:"next"`

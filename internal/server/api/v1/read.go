@@ -13,7 +13,7 @@ func (c call) get() error {
 	if err != nil {
 		return err
 	}
-	f, err := c.Coord.Get(c.Context(), c.Session, c.Path, o)
+	f, err := c.Gateway.Secrets.Get(c.Context(), c.Session, c.Path, o)
 	if err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (c call) head() error {
 	if err != nil {
 		return err
 	}
-	f, err := c.Coord.Head(c.Context(), c.Session, c.Path, o)
+	f, err := c.Gateway.Secrets.Head(c.Context(), c.Session, c.Path, o)
 	if err != nil {
 		return err
 	}
@@ -53,12 +53,14 @@ func (c call) history() error {
 	if err != nil {
 		return err
 	}
-	h, err := c.Coord.History(c.Context(), c.Session, c.Path, o)
+	h, err := c.Gateway.Secrets.History(c.Context(), c.Session, c.Path, o)
 	return c.replyAt(h, err, h.Position, 0, isLocal(o))
 }
 
 // shards is GET …/secrets/{key}/shards.
-func (c call) shards() error { return c.reply(c.Coord.Shards(c.Context(), c.Session, c.Path)) }
+func (c call) shards() error {
+	return c.reply(c.Gateway.Secrets.Shards(c.Context(), c.Session, c.Path))
+}
 
 // namespaces is GET /v1/ns.
 func (c call) namespaces() error {
@@ -66,7 +68,7 @@ func (c call) namespaces() error {
 	if err != nil {
 		return err
 	}
-	list, err := c.Coord.Namespaces(c.Context(), c.Session, o)
+	list, err := c.Gateway.Secrets.Namespaces(c.Context(), c.Session, o)
 	if err != nil {
 		return err
 	}
@@ -83,7 +85,7 @@ func (c call) list() error {
 	if err != nil {
 		return err
 	}
-	names, err := c.Coord.List(c.Context(), c.Session, c.Path.NS, o, selectors...)
+	names, err := c.Gateway.Secrets.List(c.Context(), c.Session, c.Path.NS, o, selectors...)
 	return c.replyAt(names, err, names.Position, names.Lag, o.Consistency == dsv.Local || o.MinPosition != nil)
 }
 

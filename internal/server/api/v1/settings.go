@@ -5,7 +5,7 @@ import (
 )
 
 // settingScope is GET /v1/settings.
-func (c call) settingScope() error { return c.reply(c.Coord.SettingScope()) }
+func (c call) settingScope() error { return c.reply(c.Gateway.Access.SettingScope()) }
 
 // putSetting is POST /v1/settings.
 func (c call) putSetting() error {
@@ -21,5 +21,5 @@ func (c call) putSetting() error {
 	if err != nil {
 		return err
 	}
-	return c.reply(c.Coord.PutSetting(c.Context(), q))
+	return c.reply(c.Gateway.Access.PutSetting(c.Context(), q))
 }

@@ -30,7 +30,7 @@ func (c call) createChild() error {
 		}
 	}
 	q.Life = time.Duration(min(seconds, uint64(auth.MaxTTL/time.Second))) * time.Second
-	return c.replyToken(c.Coord.CreateChild(c.Context(), c.Session, q))
+	return c.replyToken(c.Gateway.Logins.CreateChild(c.Context(), c.Session, q))
 }
 
 // someNames reads a list of strings. An empty one is refused, since it would give all rights to who has asked for none.
@@ -48,7 +48,7 @@ func (d *decoder) someNames(field string, names *[]string) error {
 
 // revokeSelf is POST /v1/token/revoke.
 func (c call) revokeSelf() error {
-	if err := c.Coord.RevokeSelf(c.Context(), c.Session); err != nil {
+	if err := c.Gateway.Logins.RevokeSelf(c.Context(), c.Session); err != nil {
 		return err
 	}
 	return c.SendEmpty(http.StatusNoContent)
@@ -61,7 +61,7 @@ func (c call) lookupChild() error {
 	if err != nil {
 		return err
 	}
-	found, err := c.Coord.LookupToken(c.Context(), c.Session, ref)
+	found, err := c.Gateway.Logins.LookupToken(c.Context(), c.Session, ref)
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (c call) revokeChild() error {
 	if err != nil {
 		return err
 	}
-	if err := c.Coord.RevokeToken(c.Context(), c.Session, ref); err != nil {
+	if err := c.Gateway.Logins.RevokeToken(c.Context(), c.Session, ref); err != nil {
 		return err
 	}
 	return c.SendEmpty(http.StatusNoContent)

@@ -27,7 +27,7 @@ func (c call) watch() error {
 		return err
 	}
 	for {
-		got, err := c.Coord.Watch(c.Context(), c.Session, c.Path.NS, o.Prefix, from, asOf)
+		got, err := c.Gateway.Watches.Watch(c.Context(), c.Session, c.Path.NS, o.Prefix, from, asOf)
 		if err != nil {
 			return err
 		}
@@ -58,7 +58,7 @@ func (c call) watchTree() error {
 	if err != nil {
 		return err
 	}
-	got, err := c.Coord.WatchTree(c.Context(), c.Session, o.Prefix, c.query.Get("cursor"))
+	got, err := c.Gateway.Watches.WatchTree(c.Context(), c.Session, o.Prefix, c.query.Get("cursor"))
 	if err != nil {
 		return err
 	}

@@ -74,7 +74,7 @@ func (c call) write(kind dsv.OpKind, success int) error {
 		return dsv.Invalid("if_version", "differs from If-Match")
 	}
 	r.IfVersion = cmp.Or(ifMatch, r.IfVersion)
-	w, err := c.Coord.Write(c.Context(), c.Session, c.Path.NS, r.Op, m)
+	w, err := c.Gateway.Secrets.Write(c.Context(), c.Session, c.Path.NS, r.Op, m)
 	if err != nil {
 		return err
 	}

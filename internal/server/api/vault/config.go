@@ -52,7 +52,7 @@ func limitsChange(body *params) dsv.LimitsChange {
 
 // readConfig is GET {mount}/config.
 func (c *call) readConfig() error {
-	limits, err := c.Coord.Limits(c.Context(), c.Session, c.Path.NS, dsv.ReadOptions{})
+	limits, err := c.Gateway.Secrets.Limits(c.Context(), c.Session, c.Path.NS, dsv.ReadOptions{})
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (c *call) writeConfig() error {
 	if change == (dsv.LimitsChange{}) {
 		return c.done()
 	}
-	_, err = c.Coord.SetLimits(c.Context(), c.Session, c.Path.NS, change, coordinator.Meta{RequestID: c.ID})
+	_, err = c.Gateway.Secrets.SetLimits(c.Context(), c.Session, c.Path.NS, change, coordinator.Meta{RequestID: c.ID})
 	if err != nil {
 		return err
 	}
@@ -94,6 +94,6 @@ func (c *call) mountRequiresCAS() bool {
 
 // inheritedLimits returns the limits that the request's secret has from its namespaces, as this node knows them.
 func (c *call) inheritedLimits() (dsv.Limits, error) {
-	limits, err := c.Coord.Limits(c.Context(), c.Session, c.Path.NS, dsv.ReadOptions{Consistency: dsv.Local})
+	limits, err := c.Gateway.Secrets.Limits(c.Context(), c.Session, c.Path.NS, dsv.ReadOptions{Consistency: dsv.Local})
 	return limits.Effective, err
 }

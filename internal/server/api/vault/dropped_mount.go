@@ -85,7 +85,7 @@ func (c *call) isSecret(asked dsv.Namespace) bool {
 	namespace, key := path.Split(asked.String())
 	secret, err := dsv.ParsePath(strings.TrimSuffix(namespace, "/"), key)
 	if err == nil {
-		_, _, err = c.Coord.Entries(c.Context(), c.Session, secret)
+		_, _, err = c.Gateway.Secrets.Entries(c.Context(), c.Session, secret)
 	}
 	return err == nil
 }

@@ -40,7 +40,7 @@ func (c *call) loginAppRole(body *params) (dsv.Login, error) {
 	case secretID.Len() == 0:
 		return dsv.Login{}, invalid("missing secret_id")
 	}
-	token, err := c.Coord.LoginAppRole(c.Context(), roleID, secretID, appRoleLifetime)
+	token, err := c.Gateway.Logins.LoginAppRole(c.Context(), roleID, secretID, appRoleLifetime)
 	if dsv.CodeOf(err) == dsv.CodeLoginRefused {
 		return token, reworded(err, dsv.KindInvalid, "invalid role or secret ID")
 	}
@@ -51,7 +51,7 @@ func (c *call) loginAppRole(body *params) (dsv.Login, error) {
 // loginJWT serves the methods jwt and kubernetes. The mount is the name of an issuer, and the role that of a binding.
 func (c *call) loginJWT(body *params) (dsv.Login, error) {
 	issuer, role := c.issuer(), body.text("role")
-	isBinding := func(name string) bool { return c.Coord.HasBinding(issuer, name) }
+	isBinding := func(name string) bool { return c.Gateway.Access.HasBinding(issuer, name) }
 	request := dsv.LoginRequest{Issuer: issuer, Binding: storedName(role, isBinding), JWT: body.credential("jwt")}
 	defer request.JWT.Wipe()
 	switch {
@@ -65,7 +65,7 @@ func (c *call) loginJWT(body *params) (dsv.Login, error) {
 	default:
 		return dsv.Login{}, invalid("missing token: %s", ownLogins)
 	}
-	token, err := c.Coord.Login(c.Context(), request)
+	token, err := c.Gateway.Logins.Login(c.Context(), request)
 	if dsv.CodeOf(err) != dsv.CodeLoginRefused {
 		return token, err
 	}
@@ -88,7 +88,7 @@ func storedName(name string, exists func(string) bool) string {
 
 // issuer returns the issuer that a login's mount stands for. One with the client's namespace in its name comes first.
 func (c *call) issuer() string {
-	if inNamespace := join(c.namespace(), c.wildcard()); c.Coord.HasIssuer(inNamespace) {
+	if inNamespace := join(c.namespace(), c.wildcard()); c.Gateway.Access.HasIssuer(inNamespace) {
 		return inNamespace
 	}
 	return c.wildcard()

@@ -18,7 +18,7 @@ func (c *call) readMetadata() error {
 }
 
 func (c *call) metadataOf(path dsv.Path) (object, error) {
-	m, entries, err := c.Coord.Entries(c.Context(), c.Session, path)
+	m, entries, err := c.Gateway.Secrets.Entries(c.Context(), c.Session, path)
 	if err != nil {
 		return nil, err
 	}

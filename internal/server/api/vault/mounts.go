@@ -44,7 +44,7 @@ func (c *call) mountOf(path string) (dsv.Mount, error) {
 	if err := c.Session.Authorize(coordinator.InMount(first)); err != nil {
 		return dsv.Mount{}, err
 	}
-	mount, err := c.Coord.MountOf(c.Context(), c.Session, mountScope(c.namespace(), path))
+	mount, err := c.Gateway.Mounts.MountOf(c.Context(), c.Session, mountScope(c.namespace(), path))
 	switch {
 	case err != nil:
 		return dsv.Mount{}, err

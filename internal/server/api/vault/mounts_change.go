@@ -106,7 +106,7 @@ func (c *call) enableMount() error {
 	if q.change.Version == 2 && !c.Session.Can(coordinator.OnMount(q.path)) && c.isVersion2Already() {
 		return c.doneUnrecorded(q.change)
 	}
-	mount, err := c.Coord.EnableMount(c.Context(), c.Session, q.path, q.change, coordinator.Meta{RequestID: c.ID})
+	mount, err := c.Gateway.Mounts.EnableMount(c.Context(), c.Session, q.path, q.change, coordinator.Meta{RequestID: c.ID})
 	if err == coordinator.ErrMountLevel && q.change.Version == 2 && c.isVersion2Already() {
 		return c.doneUnrecorded(q.change)
 	}
@@ -160,10 +160,10 @@ func (c *call) tuneMount() error {
 	case mount.Version == 2 && q.change.Version == 1:
 		return invalid("cannot downgrade mount from version 2")
 	}
-	_, err = c.Coord.TuneMount(c.Context(), c.Session, q.path, q.change, coordinator.Meta{RequestID: c.ID})
+	_, err = c.Gateway.Mounts.TuneMount(c.Context(), c.Session, q.path, q.change, coordinator.Meta{RequestID: c.ID})
 	if dsv.KindOf(err) == dsv.KindNotFound {
 		q.change.Adopt = true // Nobody has enabled it, so nobody expects it to own its secrets.
-		_, err = c.Coord.EnableMount(c.Context(), c.Session, q.path, q.change, coordinator.Meta{RequestID: c.ID})
+		_, err = c.Gateway.Mounts.EnableMount(c.Context(), c.Session, q.path, q.change, coordinator.Meta{RequestID: c.ID})
 	}
 	if err != nil {
 		return err
@@ -178,7 +178,7 @@ func (c *call) disableMount() error {
 		return err
 	}
 	ctx := c.Extend(coordinator.DisableTimeout)
-	if err := c.Coord.DisableMount(ctx, c.Session, path, false, coordinator.Meta{RequestID: c.ID}); err != nil {
+	if err := c.Gateway.Mounts.DisableMount(ctx, c.Session, path, false, coordinator.Meta{RequestID: c.ID}); err != nil {
 		return err
 	}
 	return c.done()

@@ -35,7 +35,7 @@ func (c *call) mounts() (object, error) {
 	}
 	t := &tree{call: c}
 	recorded, err := catchingUp(t, func(how dsv.Consistency) ([]dsv.Mount, error) {
-		return c.Coord.Mounts(c.Context(), c.Session, root.String(), how)
+		return c.Gateway.Mounts.Mounts(c.Context(), c.Session, root.String(), how)
 	})
 	if err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func (c *call) mounts() (object, error) {
 			continue
 		}
 		if hasRecords[name] { // Beside kv/prod/, kv/ is a mount only while it has secrets of its own.
-			outside, err := c.Coord.Unmounted(c.Context(), c.Session, path)
+			outside, err := c.Gateway.Mounts.Unmounted(c.Context(), c.Session, path)
 			if err != nil {
 				return nil, err
 			}

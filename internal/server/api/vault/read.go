@@ -44,7 +44,7 @@ func timestamp(t dsv.Time) string {
 // entry reads a version, or the last one if version is not positive. Its value is the JSON object that clients see,
 // and the caller wipes it.
 func (c *call) entry(version int) (coordinator.Entry, error) {
-	e, err := c.Coord.Entry(c.Context(), c.Session, c.Path, uint64(max(version, 0)))
+	e, err := c.Gateway.Secrets.Entry(c.Context(), c.Session, c.Path, uint64(max(version, 0)))
 	if err != nil || !e.Readable {
 		return e, err
 	}

@@ -44,10 +44,10 @@ func (p *Protocol) resolveLogin(c *api.Call, scope dsv.Namespace) *api.Route {
 	}
 	token := dsv.SecretOf([]byte(text))
 	defer token.Wipe()
-	if _, err := c.Coord.Authenticate(c.Context(), token); err != nil {
+	if _, err := c.Gateway.Auth.Authenticate(c.Context(), token); err != nil {
 		return c.Route
 	}
-	if mount, err := c.Coord.AppliedMount(scope); err == nil && mount.Version != 1 {
+	if mount, err := c.Gateway.Mounts.AppliedMount(scope); err == nil && mount.Version != 1 {
 		return c.Route
 	}
 	return p.route(anyMethod, kv1)
@@ -60,14 +60,14 @@ func kv1Mount(c *api.Call, scope dsv.Namespace, hasRoute bool) (dsv.Mount, error
 		return dsv.Mount{}, nil
 	}
 	if hasRoute {
-		if known, err := c.Coord.AppliedMount(scope); err != nil || known.Version != 1 {
+		if known, err := c.Gateway.Mounts.AppliedMount(scope); err != nil || known.Version != 1 {
 			return dsv.Mount{}, err
 		}
 	}
 	if !c.Session.Can(coordinator.BesideMount(scope)) {
 		return dsv.Mount{}, nil
 	}
-	mount, err := c.Coord.MountOf(c.Context(), c.Session, scope)
+	mount, err := c.Gateway.Mounts.MountOf(c.Context(), c.Session, scope)
 	if mount.Version != 1 || mount.Disabled {
 		return dsv.Mount{}, err
 	}
@@ -100,5 +100,5 @@ func (c *call) appliedMount() (dsv.Mount, error) {
 	if scope.IsZero() {
 		return dsv.Mount{}, nil
 	}
-	return c.Coord.AppliedMount(scope)
+	return c.Gateway.Mounts.AppliedMount(scope)
 }

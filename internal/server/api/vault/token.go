@@ -123,7 +123,7 @@ func (c *call) createChild() error {
 	if err := cmp.Or(err, checkChild(body)); err != nil {
 		return err
 	}
-	child, err := c.Coord.CreateChildFor(c.Context(), c.Session, coordinator.ChildSpec{Life: life, Roles: roles, Label: label})
+	child, err := c.Gateway.Logins.CreateChildFor(c.Context(), c.Session, coordinator.ChildSpec{Life: life, Roles: roles, Label: label})
 	if err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func checkChild(body *params) error {
 
 // revokeSelf is POST auth/token/revoke-self.
 func (c *call) revokeSelf() error {
-	if err := c.Coord.RevokeSelf(c.Context(), c.Session); err != nil {
+	if err := c.Gateway.Logins.RevokeSelf(c.Context(), c.Session); err != nil {
 		return err
 	}
 	return c.done()

@@ -43,7 +43,7 @@ func onToken(parameter string, handle func(*call, *params, dsv.TokenRef) error) 
 
 // lookupToken is POST auth/token/lookup and auth/token/lookup-accessor.
 func (c *call) lookupToken(_ *params, ref dsv.TokenRef) error {
-	bearer, err := c.Coord.LookupToken(c.Context(), c.Session, ref)
+	bearer, err := c.Gateway.Logins.LookupToken(c.Context(), c.Session, ref)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (c *call) lookupToken(_ *params, ref dsv.TokenRef) error {
 
 // revokeToken is POST auth/token/revoke and auth/token/revoke-accessor.
 func (c *call) revokeToken(_ *params, ref dsv.TokenRef) error {
-	if err := c.Coord.RevokeToken(c.Context(), c.Session, ref); err != nil {
+	if err := c.Gateway.Logins.RevokeToken(c.Context(), c.Session, ref); err != nil {
 		return err
 	}
 	return c.done()

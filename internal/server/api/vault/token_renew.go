@@ -29,7 +29,7 @@ func (c *call) renewToken(body *params, ref dsv.TokenRef) error {
 	if body.err != nil {
 		return body.err
 	}
-	bearer, err := c.Coord.RenewToken(c.Context(), c.Session, ref.Token, increment)
+	bearer, err := c.Gateway.Logins.RenewToken(c.Context(), c.Session, ref.Token, increment)
 	if err != nil {
 		return err
 	}

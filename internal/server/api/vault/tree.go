@@ -30,7 +30,7 @@ func (t *tree) showsDeleted() bool { return t.Route.Pattern != kv1 }
 func (t *tree) namespaces(root, after string) (dsv.Namespaces, error) {
 	return catchingUp(t, func(how dsv.Consistency) (dsv.Namespaces, error) {
 		o := dsv.ListOptions{Prefix: root, After: after, Limit: dsv.MaxList, Deleted: t.showsDeleted(), Consistency: how}
-		return t.Coord.Namespaces(t.Context(), t.Session, o)
+		return t.Gateway.Secrets.Namespaces(t.Context(), t.Session, o)
 	})
 }
 
@@ -90,7 +90,7 @@ func (t *tree) keys(ns dsv.Namespace, dir string, consistency dsv.Consistency) (
 	var keys []string
 	o := dsv.ListOptions{Limit: dsv.MaxList, Deleted: t.showsDeleted(), Consistency: consistency}
 	for {
-		page, err := t.Coord.List(t.Context(), t.Session, ns, o)
+		page, err := t.Gateway.Secrets.List(t.Context(), t.Session, ns, o)
 		if err != nil {
 			return nil, err
 		}

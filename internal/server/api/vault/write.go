@@ -43,7 +43,7 @@ func writeKind(c *api.Call) dsv.OpKind {
 // write applies an operation to the request's secret.
 func (c *call) write(op dsv.Op) (dsv.Written, error) {
 	op.Key = c.Path.Key
-	return c.Coord.Write(c.Context(), c.Session, c.Path.NS, op, coordinator.Meta{RequestID: c.ID})
+	return c.Gateway.Secrets.Write(c.Context(), c.Session, c.Path.NS, op, coordinator.Meta{RequestID: c.ID})
 }
 
 // readEntry reads the body of a write or a patch. cas is nil if it has none.
@@ -102,7 +102,7 @@ func (c *call) store(op dsv.Op, entry node) error {
 	plain := dsv.SecretOf(plainOf(entry))
 	defer plain.Wipe()
 	op.Key = c.Path.Key
-	written, wasPlain, err := c.Coord.WriteEntry(c.Context(), c.Session, c.Path.NS, op, plain, coordinator.Meta{RequestID: c.ID})
+	written, wasPlain, err := c.Gateway.Secrets.WriteEntry(c.Context(), c.Session, c.Path.NS, op, plain, coordinator.Meta{RequestID: c.ID})
 	switch {
 	case dsv.CodeOf(err) == dsv.CodeVersionMismatch:
 		return errCASMismatch
@@ -135,11 +135,11 @@ func (c *call) store(op dsv.Op, entry node) error {
 // warnOfFallback says if a secret lies beside recorded mounts with a slash, and in none. That is where a mistyped mount
 // leads, and its client drops the mistyped part before it writes.
 func (c *call) warnOfFallback() {
-	if mount, err := c.Coord.AppliedMount(c.Path.NS); err != nil || mount.Path != "" {
+	if mount, err := c.Gateway.Mounts.AppliedMount(c.Path.NS); err != nil || mount.Path != "" {
 		return
 	}
 	first, _, _ := strings.Cut(c.Path.NS.String(), "/")
-	mounts, _ := c.Coord.Mounts(c.Context(), c.Session, first, dsv.Local) // The write has taken effect, and must not fail.
+	mounts, _ := c.Gateway.Mounts.Mounts(c.Context(), c.Session, first, dsv.Local) // The write has taken effect, and must not fail.
 	if i := slices.IndexFunc(mounts, func(m dsv.Mount) bool { return !m.Disabled }); i >= 0 {
 		c.warn("This has created " + c.Path.String() + ", which lies in no recorded mount. If you meant one like " + mounts[i].Path +
 			", check how it is written.")

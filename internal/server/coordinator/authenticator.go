@@ -1,0 +1,90 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"sync/atomic"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/login"
+	"github.com/dsvault/dsv/internal/server/replica"
+)
+
+const (
+	// maxSigners is how many signers are cached at a time.
+	maxSigners = 4096
+	// keepSigners is how long a signer is cached at most. Whoever compromises a node can act for its callers.
+	keepSigners = time.Minute
+)
+
+// Authenticator turns the token of a request into a [Session], and explains why it refuses one.
+type Authenticator struct {
+	rep          *replica.Replica
+	loginService *login.Service
+
+	signers      *lru.Cache[[sha256.Size]byte, *auth.Signer] // by SHA-256 of the token's text
+	purgePending atomic.Bool                                 // a timer will empty signers
+}
+
+func newAuthenticator(cfg Config) *Authenticator {
+	signers, _ := lru.New[[sha256.Size]byte, *auth.Signer](maxSigners) // It fails only without a size.
+	return &Authenticator{
+		rep:          cfg.Replica,
+		loginService: cfg.Logins,
+		signers:      signers,
+	}
+}
+
+// Authenticate returns the session of the bearer of a token. It reads only the settings that this node has
+// applied.
+func (au *Authenticator) Authenticate(ctx context.Context, token dsv.Secret) (*Session, error) {
+	if err := au.rep.Health().CanAuthenticate(); err != nil {
+		return nil, err
+	}
+	sum := sha256.Sum256(token.Reveal())
+	signer, cached := au.signers.Get(sum)
+	if !cached {
+		var err error
+		signer, err = auth.ParseSigner(au.rep.ClusterID(), token.Reveal())
+		if err != nil {
+			return nil, cmp.Or(au.loginService.RefuseEndToEndJWT(ctx, token), err)
+		}
+	}
+	caller, err := au.callerOf(ctx, signer, signer.Chain)
+	if err != nil {
+		return nil, cmp.Or(au.rep.Health().Refusal(health.TokensUnread), err)
+	}
+	if err := authorizeBearer(caller); err != nil {
+		au.loginService.NoteExposedToken(ctx, caller, signer)
+		return nil, err
+	}
+	if !cached {
+		au.cacheSigner(sum, signer)
+	}
+	return &Session{Caller: caller, Signer: signer, Protected: au.rep.Protected(), level: au.rep.Config().Level, rep: au.rep}, nil
+}
+
+// callerOf returns the caller of a chain, or without one that of the signer's static token.
+func (au *Authenticator) callerOf(ctx context.Context, signer *auth.Signer, chain *auth.Chain) (*auth.Caller, error) {
+	if chain != nil {
+		return au.loginService.Authenticate(ctx, chain)
+	}
+	return au.rep.Tokens().Authenticate(signer, time.Now().UnixMicro())
+}
+
+// cacheSigner keeps a signer for a while, because deriving its key takes longer than reading a secret.
+func (au *Authenticator) cacheSigner(sum [sha256.Size]byte, signer *auth.Signer) {
+	au.signers.Add(sum, signer)
+	if !au.purgePending.Swap(true) {
+		time.AfterFunc(keepSigners, func() {
+			au.purgePending.Store(false) // This comes first, so that a signer added from now on starts a new timer.
+			au.signers.Purge()
+		})
+	}
+}

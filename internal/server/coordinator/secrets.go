@@ -1,0 +1,46 @@
+package coordinator
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/dsvault/dsv/internal/base/limit"
+	"github.com/dsvault/dsv/internal/repair"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/server/txn"
+)
+
+// Secrets reads, lists and writes secrets and their metadata. The other parts of a gateway that need the data of a
+// namespace read it through Secrets, so that every read is confirmed by the same protocol.
+type Secrets struct {
+	rep     *replica.Replica
+	authn   *Authenticator
+	peers   *peer.Peers
+	runner  *txn.Runner
+	repair  *repair.Repairer
+	timeout time.Duration // of one request
+	logger  *slog.Logger
+
+	cpu    limit.Queue // one CPU-heavy task per token at a time
+	reads  limit.Queue // bytes in transit from each holder, by token
+	writes limit.Queue // bytes in transit to each holder, by token
+	lines  limit.Lines
+}
+
+func newSecrets(cfg Config, authn *Authenticator) *Secrets {
+	return &Secrets{
+		rep:     cfg.Replica,
+		authn:   authn,
+		peers:   cfg.Peers,
+		runner:  cfg.Runner,
+		repair:  cfg.Repair,
+		timeout: cfg.Timeout,
+		logger:  cfg.Logger,
+	}
+}
+
+func (sec *Secrets) deadline(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, sec.timeout)
+}
