@@ -32,7 +32,7 @@ type nodeKey struct{}
 
 // served is the node behind one script.
 type served struct {
-	*apitest.Coordinator
+	*apitest.Gateway
 	*apitest.Node
 }
 
@@ -76,7 +76,7 @@ func TestScripts(t *testing.T) {
 			"seal":  seal,
 
 			"outcome": func(ts *testscript.TestScript, _ bool, args []string) {
-				ts.Value(nodeKey{}).(served).Coordinator.SetOutcome(args[0])
+				ts.Value(nodeKey{}).(served).Gateway.SetOutcome(args[0])
 			},
 		},
 	})
@@ -126,7 +126,7 @@ func mode(ts *testscript.TestScript, _ bool, args []string) {
 // fail without arguments ends it.
 // Several pairs of status and code are given in turn, and "200 ok" lets a call through.
 func fail(ts *testscript.TestScript, _ bool, args []string) {
-	v := ts.Value(nodeKey{}).(served).Coordinator
+	v := ts.Value(nodeKey{}).(served).Gateway
 	if len(args) == 0 {
 		v.FailWith(nil)
 		return
@@ -152,7 +152,7 @@ func fail(ts *testscript.TestScript, _ bool, args []string) {
 // state sets what status answers: state degraded
 func state(ts *testscript.TestScript, _ bool, args []string) {
 	at := dsv.Time{Time: apitest.Epoch}
-	ts.Value(nodeKey{}).(served).Coordinator.SetState(dsv.Status{
+	ts.Value(nodeKey{}).(served).Gateway.SetState(dsv.Status{
 		Cluster: "test", Node: "n1", Software: "0.1", State: args[0], Why: []string{"n2 does not answer"},
 		Quorum: dsv.Quorum{K: 3, N: 5, W: 4}, Reachable: 4, Margin: 1,
 		Members: []dsv.MemberStatus{

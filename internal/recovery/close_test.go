@@ -125,13 +125,13 @@ func TestClosedDamagedLog(t *testing.T) {
 		c.Must(closeLog(c, c.Nodes[0]))
 		lost(c)
 		for _, n := range c.Nodes {
-			if _, err := n.Coord.Get(ctx, n.Session(), k, dsv.ReadOptions{Consistency: dsv.Index}); dsv.CodeOf(err) != dsv.CodeLogUnavailable {
+			if _, err := n.Gateway.Secrets.Get(ctx, n.Session(), k, dsv.ReadOptions{Consistency: dsv.Index}); dsv.CodeOf(err) != dsv.CodeLogUnavailable {
 				t.Errorf("%s reads the end of a log that has ended: %v", n.ID, err)
 			}
 			if _, err := n.Put(k, "w"); dsv.CodeOf(err) != dsv.CodeLogUnavailable {
 				t.Errorf("%s begins a write behind the end: %v", n.ID, err)
 			}
-			if _, err := n.Coord.Get(ctx, n.Session(), k, dsv.ReadOptions{}); err != nil {
+			if _, err := n.Gateway.Secrets.Get(ctx, n.Session(), k, dsv.ReadOptions{}); err != nil {
 				t.Errorf("%s: %v", n.ID, err)
 			}
 		}

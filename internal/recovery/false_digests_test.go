@@ -119,7 +119,7 @@ func TestRepairForgesNoValue(t *testing.T) {
 			n.Start()
 			n.Ready()
 			time.Sleep(5 * time.Second)
-			if f, err := n.Coord.Get(ctx, n.Session(), path, dsv.ReadOptions{}); err == nil {
+			if f, err := n.Gateway.Secrets.Get(ctx, n.Session(), path, dsv.ReadOptions{}); err == nil {
 				t.Fatalf("%s reads %q", n.ID, f.Value.Reveal())
 			}
 			a, err := n.Rep.Shards().Fetch(ctx, replica.FetchRequest{Path: path, Set: h.Set(0), Version: 1, Local: true})

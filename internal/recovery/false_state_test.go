@@ -155,7 +155,7 @@ func storeOfAnother(t *testing.T, late int) {
 		rebuildFrom(c, st, c.Nodes[late:4]...)
 		for p := range dsv.Partition(2) { // a caller reads other secrets, at another node
 			c.Eventually(5*time.Second, func() error {
-				_, err := gateway.Coord.Get(ctx, gateway.Session(), secretIn(c, p+1), dsv.ReadOptions{})
+				_, err := gateway.Gateway.Secrets.Get(ctx, gateway.Session(), secretIn(c, p+1), dsv.ReadOptions{})
 				return err
 			})
 		}

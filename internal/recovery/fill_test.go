@@ -42,7 +42,7 @@ func TestLateShardsNeedARightToWrite(t *testing.T) {
 			liar.Peers.Stage(ctx, n.ID, q, peer.Proof{Caller: c.Signer(token)}, func(*metapb.Ack, error) {})
 		}
 		time.Sleep(time.Second)
-		if f, err := c.Nodes[0].Coord.Get(ctx, c.Nodes[0].Session(), path, dsv.ReadOptions{}); err == nil {
+		if f, err := c.Nodes[0].Gateway.Secrets.Get(ctx, c.Nodes[0].Session(), path, dsv.ReadOptions{}); err == nil {
 			t.Errorf("n1 reads %q", f.Value.Reveal())
 		}
 	})

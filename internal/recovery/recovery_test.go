@@ -153,7 +153,7 @@ func follow(c *core.Cluster, n *core.Node) {
 
 func read(c *core.Cluster, n *core.Node, want string) {
 	c.T.Helper()
-	f, err := n.Coord.Get(ctx, n.Session(), core.Path("app", "K"), dsv.ReadOptions{})
+	f, err := n.Gateway.Secrets.Get(ctx, n.Session(), core.Path("app", "K"), dsv.ReadOptions{})
 	if err != nil || string(f.Value.Reveal()) != want {
 		c.T.Errorf("%s reads %s, %v; want %s", n.ID, f.Value.Reveal(), err, want)
 	}
@@ -252,14 +252,14 @@ func TestPlacesOfTwoLogs(t *testing.T) {
 		off.Start() // the old log is still there
 		time.Sleep(time.Second)
 		for name, o := range map[string]dsv.ReadOptions{"strict": {}, "from a place": {MinPosition: &w.Position}} {
-			if f, err := off.Coord.Get(ctx, off.Session(), core.Path("app", "K"), o); dsv.CodeOf(err) != dsv.CodeLogUnavailable {
+			if f, err := off.Gateway.Secrets.Get(ctx, off.Session(), core.Path("app", "K"), o); dsv.CodeOf(err) != dsv.CodeLogUnavailable {
 				t.Errorf("%s: a node that follows the old log reads %s, %v", name, f.Value.Reveal(), err)
 			}
 		}
-		if _, err := off.Coord.History(ctx, off.Session(), core.Path("app", "K"), dsv.ReadOptions{}); dsv.CodeOf(err) != dsv.CodeLogUnavailable {
+		if _, err := off.Gateway.Secrets.History(ctx, off.Session(), core.Path("app", "K"), dsv.ReadOptions{}); dsv.CodeOf(err) != dsv.CodeLogUnavailable {
 			t.Errorf("it tells a history: %v", err)
 		}
-		f, err := a.Coord.Get(ctx, a.Session(), core.Path("app", "K"), dsv.ReadOptions{MinPosition: &dsv.Position{Offset: lost}})
+		f, err := a.Gateway.Secrets.Get(ctx, a.Session(), core.Path("app", "K"), dsv.ReadOptions{MinPosition: &dsv.Position{Offset: lost}})
 		if err != nil || string(f.Value.Reveal()) != "new" {
 			t.Errorf("from a place that is lost: %s, %v", f.Value.Reveal(), err)
 		}

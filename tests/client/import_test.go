@@ -6,13 +6,14 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/server/api"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 func TestImportHistory(t *testing.T) {
 	cluster := core.New(t, core.Options{})
-	node := apitest.Serve(t, cluster.Nodes[0].Coord, nil)
+	node := apitest.ServeGateway(t, api.GatewayOf(cluster.Nodes[0].Gateway), nil)
 	c, err := client.New(client.Config{Endpoints: []string{node.URL}, CAFile: node.CAFile, Token: cluster.Token})
 	cluster.Must(err)
 	ctx, p := t.Context(), core.Path("app", "K")

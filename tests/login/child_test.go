@@ -24,7 +24,7 @@ func TestThreeGenerationsFitAToken(t *testing.T) {
 			}
 			w.works(l.Token)
 		}
-		_, err = w.Nodes[0].Coord.CreateChild(t.Context(), w.Nodes[0].As(l.Token), dsv.ChildRequest{})
+		_, err = w.Nodes[0].Gateway.Logins.CreateChild(t.Context(), w.Nodes[0].As(l.Token), dsv.ChildRequest{})
 		w.wantKind(err, dsv.KindInvalid)
 	})
 }
@@ -54,7 +54,7 @@ func TestAppRole(t *testing.T) {
 		time.Sleep(time.Second)
 		half := func(token dsv.Secret) string { return strings.Split(string(token.Reveal()), ".")[2] }
 		login := func(roleID, secretID string) (dsv.Login, error) {
-			return w.Nodes[0].Coord.LoginAppRole(t.Context(), roleID, dsv.SecretOf([]byte(secretID)), auth.Lifetime{})
+			return w.Nodes[0].Gateway.Logins.LoginAppRole(t.Context(), roleID, dsv.SecretOf([]byte(secretID)), auth.Lifetime{})
 		}
 		for range 10 {
 			_, err := login(id, half(auth.NewToken().Text()))

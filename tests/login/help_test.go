@@ -93,7 +93,7 @@ func (w *world) paste(name, kind, iss string, keys ...*issuer.Key) {
 }
 
 func (w *world) tryAs(node int, issuer, binding, jwt string) (dsv.Login, error) {
-	return w.Nodes[node].Coord.Login(w.t.Context(), dsv.LoginRequest{Issuer: issuer, Binding: binding, JWT: dsv.SecretOf([]byte(jwt))})
+	return w.Nodes[node].Gateway.Logins.Login(w.t.Context(), dsv.LoginRequest{Issuer: issuer, Binding: binding, JWT: dsv.SecretOf([]byte(jwt))})
 }
 
 // try logs in at the first node.
@@ -112,21 +112,21 @@ func (w *world) login(node int) dsv.Login {
 
 func (w *world) child(parent dsv.Secret, life time.Duration) dsv.Login {
 	w.t.Helper()
-	l, err := w.Nodes[0].Coord.CreateChild(w.t.Context(), w.Nodes[0].As(parent), dsv.ChildRequest{Life: life})
+	l, err := w.Nodes[0].Gateway.Logins.CreateChild(w.t.Context(), w.Nodes[0].As(parent), dsv.ChildRequest{Life: life})
 	w.Must(err)
 	return l
 }
 
 func (w *world) revoke(token dsv.Secret) error {
-	return w.Nodes[0].Coord.RevokeSelf(w.t.Context(), w.Nodes[0].As(token))
+	return w.Nodes[0].Gateway.Logins.RevokeSelf(w.t.Context(), w.Nodes[0].As(token))
 }
 
 func (w *world) read(n *core.Node, token dsv.Secret) error {
-	s, err := n.Coord.Authenticate(w.t.Context(), token)
+	s, err := n.Gateway.Auth.Authenticate(w.t.Context(), token)
 	if err != nil {
 		return err
 	}
-	found, err := n.Coord.Get(w.t.Context(), s, secret, dsv.ReadOptions{})
+	found, err := n.Gateway.Secrets.Get(w.t.Context(), s, secret, dsv.ReadOptions{})
 	if err == nil && string(found.Value.Reveal()) != "hunter2" {
 		w.t.Errorf("%s has read %q", n.ID, found.Value.Reveal())
 	}
@@ -135,7 +135,7 @@ func (w *world) read(n *core.Node, token dsv.Secret) error {
 
 func (w *world) write(s *coordinator.Session, path dsv.Path, key string) (dsv.Written, error) {
 	op := dsv.Op{Kind: dsv.OpCreate, Key: path.Key, Value: dsv.SecretOf([]byte("new"))}
-	return w.Nodes[0].Coord.Write(w.t.Context(), s, path.NS, op, coordinator.Meta{IdempotencyKey: key})
+	return w.Nodes[0].Gateway.Secrets.Write(w.t.Context(), s, path.NS, op, coordinator.Meta{IdempotencyKey: key})
 }
 
 // works checks that a token reads the secret through every node that runs.
@@ -152,7 +152,7 @@ func (w *world) works(token dsv.Secret) {
 func (w *world) ended(token dsv.Secret, atHolders dsv.Kind) {
 	w.t.Helper()
 	for i, n := range w.Nodes {
-		_, err := n.Coord.Authenticate(w.t.Context(), token)
+		_, err := n.Gateway.Auth.Authenticate(w.t.Context(), token)
 		w.wantKind(err, dsv.KindUnauthenticated)
 		w.wantKind(w.askHolder(i, w.signer(token)), atHolders)
 	}

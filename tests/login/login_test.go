@@ -57,7 +57,7 @@ func TestTheCallerOutlivesItsPasses(t *testing.T) {
 
 		w.set(auth.Deletion(auth.BindingType, w.policy().Bindings()[0].ID), nil)
 		w.restart(4, (*core.Node).Crash)
-		history, err := w.Nodes[4].Coord.History(t.Context(), w.Nodes[4].Session(), path, dsv.ReadOptions{})
+		history, err := w.Nodes[4].Gateway.Secrets.History(t.Context(), w.Nodes[4].Session(), path, dsv.ReadOptions{})
 		w.Must(err)
 		if len(history.Versions) != 1 || history.Versions[0].Author != first.Caller || history.Authors[first.Caller] != subject {
 			t.Errorf("%+v", history)

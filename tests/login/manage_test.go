@@ -24,7 +24,7 @@ func teamRole(name string) (*auth.Setting, error) {
 // put signs a setting with a token, and sends it to the first node.
 func (w *world) put(by auth.Token, s *auth.Setting) error {
 	by.Sign(auth.Scope(s, w.Config().Scope()), s)
-	_, err := w.Nodes[0].Coord.PutSetting(w.t.Context(), auth.ToSend(s))
+	_, err := w.Nodes[0].Gateway.Access.PutSetting(w.t.Context(), auth.ToSend(s))
 	return err
 }
 
@@ -35,7 +35,7 @@ func TestAPrefixAdminOnlySigns(t *testing.T) {
 		w.set(prefixAdmin(lead))
 
 		signed := func([]byte) bool { return true }
-		_, err := w.Nodes[0].Coord.Authenticate(t.Context(), lead.Text())
+		_, err := w.Nodes[0].Gateway.Auth.Authenticate(t.Context(), lead.Text())
 		w.wantKind(err, dsv.KindDenied)
 		w.wantKind(w.askHolder(0, w.signer(lead.Text())), dsv.KindDenied)
 		w.wantKind(w.Nodes[0].Rep.VerifyAdmin(lead.ID, signed), dsv.KindDenied)
@@ -93,20 +93,20 @@ func TestPrefixAdminsAndNarrowChildrenNeedTheirLevel(t *testing.T) {
 		w := &world{Cluster: core.New(t, core.Options{Level: auth.ManageLevel - 1}), t: t}
 		node := w.Nodes[0]
 		child := w.child(w.Token, 0)
-		_, narrowErr := node.Coord.CreateChild(t.Context(), node.As(w.Token), dsv.ChildRequest{Verbs: []string{"read"}})
-		_, appointErr := node.Coord.PutSetting(t.Context(), auth.ToSend(w.Signed(crypt.Must(prefixAdmin(auth.NewToken()))).GetSetting()))
+		_, narrowErr := node.Gateway.Logins.CreateChild(t.Context(), node.As(w.Token), dsv.ChildRequest{Verbs: []string{"read"}})
+		_, appointErr := node.Gateway.Access.PutSetting(t.Context(), auth.ToSend(w.Signed(crypt.Must(prefixAdmin(auth.NewToken()))).GetSetting()))
 		for what, err := range map[string]error{
 			"a prefix admin":           appointErr,
 			"a role of a prefix":       w.put(w.Admin, crypt.Must(teamRole("shop:read"))),
 			"a narrow child":           narrowErr,
 			"one that signs itself":    w.read(node, w.signedChild(w.Token, auth.Narrowing{Verbs: auth.Read})),
-			"a revocation by accessor": node.Coord.RevokeToken(t.Context(), node.As(w.Token), dsv.TokenRef{Accessor: child.Accessor}),
+			"a revocation by accessor": node.Gateway.Logins.RevokeToken(t.Context(), node.As(w.Token), dsv.TokenRef{Accessor: child.Accessor}),
 		} {
 			if err == nil || !strings.Contains(err.Error(), "level 6") {
 				t.Errorf("%s: %v", what, err)
 			}
 		}
-		w.Must(node.Coord.RevokeToken(t.Context(), node.As(w.Token), dsv.TokenRef{Token: child.Token}))
+		w.Must(node.Gateway.Logins.RevokeToken(t.Context(), node.As(w.Token), dsv.TokenRef{Token: child.Token}))
 		w.ended(child.Token, dsv.KindUnauthenticated)
 	})
 }

@@ -149,8 +149,8 @@ func TestLoginsNeedTheirLevel(t *testing.T) {
 		token, _ := c.Grant("reader", auth.Read, "")
 		time.Sleep(time.Second)
 		n := c.Nodes[0]
-		_, loginErr := n.Coord.Login(t.Context(), dsv.LoginRequest{})
-		_, childErr := n.Coord.CreateChild(t.Context(), n.As(token), dsv.ChildRequest{})
+		_, loginErr := n.Gateway.Logins.Login(t.Context(), dsv.LoginRequest{})
+		_, childErr := n.Gateway.Logins.CreateChild(t.Context(), n.As(token), dsv.ChildRequest{})
 		for _, err := range []error{loginErr, childErr} {
 			if err == nil || !strings.Contains(err.Error(), "dsvctl log upgrade") {
 				t.Errorf("got %v", err)

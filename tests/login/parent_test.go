@@ -14,15 +14,15 @@ import (
 )
 
 func (w *world) lookUp(as dsv.Secret, ref dsv.TokenRef) (coordinator.Bearer, error) {
-	return w.Nodes[1].Coord.LookupToken(w.t.Context(), w.Nodes[1].As(as), ref)
+	return w.Nodes[1].Gateway.Logins.LookupToken(w.t.Context(), w.Nodes[1].As(as), ref)
 }
 
 func (w *world) revokeOther(as dsv.Secret, ref dsv.TokenRef) error {
-	return w.Nodes[1].Coord.RevokeToken(w.t.Context(), w.Nodes[1].As(as), ref)
+	return w.Nodes[1].Gateway.Logins.RevokeToken(w.t.Context(), w.Nodes[1].As(as), ref)
 }
 
 func (w *world) narrow(parent dsv.Secret, q dsv.ChildRequest) (dsv.Login, error) {
-	return w.Nodes[0].Coord.CreateChild(w.t.Context(), w.Nodes[0].As(parent), q)
+	return w.Nodes[0].Gateway.Logins.CreateChild(w.t.Context(), w.Nodes[0].As(parent), q)
 }
 
 // signedChild makes a child without a node, and so without its checks.
@@ -165,9 +165,9 @@ func TestANarrowChildHasItsOwnKeysAndOutcomes(t *testing.T) {
 		if again := crypt.Must(w.write(as("create"), core.Path("shop", "A"), "key")); again.Operation != byChild.Operation {
 			t.Errorf("the next child's retry is %s, and not %s", again.Operation, byChild.Operation)
 		}
-		_, err := w.Nodes[0].Coord.Operation(t.Context(), as("read"), crypt.Must(dsv.ParseTxID(byParent.Operation)))
+		_, err := w.Nodes[0].Gateway.Secrets.Operation(t.Context(), as("read"), crypt.Must(dsv.ParseTxID(byParent.Operation)))
 		w.wantKind(err, dsv.KindNotFound)
-		_, err = w.Nodes[0].Coord.Operation(t.Context(), as("create"), crypt.Must(dsv.ParseTxID(byChild.Operation)))
+		_, err = w.Nodes[0].Gateway.Secrets.Operation(t.Context(), as("create"), crypt.Must(dsv.ParseTxID(byChild.Operation)))
 		w.Must(err)
 	})
 }

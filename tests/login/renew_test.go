@@ -35,7 +35,7 @@ func (w *world) periodicPass() dsv.Secret {
 
 func (w *world) childFor(parent dsv.Secret, life auth.Lifetime) dsv.Secret {
 	w.t.Helper()
-	l, err := w.Nodes[0].Coord.CreateChildFor(w.t.Context(), w.Nodes[0].As(parent), coordinator.ChildSpec{Life: life})
+	l, err := w.Nodes[0].Gateway.Logins.CreateChildFor(w.t.Context(), w.Nodes[0].As(parent), coordinator.ChildSpec{Life: life})
 	w.Must(err)
 	return l.Token
 }
@@ -43,7 +43,7 @@ func (w *world) childFor(parent dsv.Secret, life auth.Lifetime) dsv.Secret {
 // renew renews a token at the first node, and checks the time that it has left.
 func (w *world) renew(token dsv.Secret, increment, want time.Duration) {
 	w.t.Helper()
-	renewed, err := w.Nodes[0].Coord.RenewToken(w.t.Context(), w.Nodes[0].As(token), dsv.Secret{}, increment)
+	renewed, err := w.Nodes[0].Gateway.Logins.RenewToken(w.t.Context(), w.Nodes[0].As(token), dsv.Secret{}, increment)
 	w.Must(err)
 	if left := time.Until(time.UnixMicro(renewed.Caller.ExpiresMicros)); (left - want).Abs() > time.Second {
 		w.t.Errorf("the token has %v left, want %v", left, want)
@@ -173,7 +173,7 @@ func TestAGatewayThatMissedARenewalDoesNotRefuseTheToken(t *testing.T) {
 		}
 		w.renew(child, 10*time.Minute, 10*time.Minute)
 		time.Sleep(step)
-		_, err := w.Nodes[4].Coord.Authenticate(t.Context(), child)
+		_, err := w.Nodes[4].Gateway.Auth.Authenticate(t.Context(), child)
 		w.wantKind(err, dsv.KindUnavailable)
 		for i := range 4 {
 			w.Heal(i, 4)
@@ -218,7 +218,7 @@ func TestAWithheldRenewalDoesNotOutlastARevocation(t *testing.T) {
 		}
 		w.Must(w.revoke(early))
 		time.Sleep(2 * time.Second)
-		w.Must(w.Nodes[0].Coord.RevokeToken(t.Context(), w.Nodes[0].Session(), dsv.TokenRef{Token: late}))
+		w.Must(w.Nodes[0].Gateway.Logins.RevokeToken(t.Context(), w.Nodes[0].Session(), dsv.TokenRef{Token: late}))
 		time.Sleep(step + jwt.Leeway - 3*time.Second)
 		for chain, r := range withheld {
 			if accepted := w.offer(chain, r); accepted != len(w.Nodes) {
@@ -282,7 +282,7 @@ func TestNothingLastsLongerBelowLevel6(t *testing.T) {
 		w.ended(pass, dsv.KindUnauthenticated)
 
 		w.renew(w.childFor(w.Token, auth.Lifetime{TTL: step, Max: time.Hour}), time.Hour, step)
-		_, err := w.Nodes[0].Coord.CreateChildFor(t.Context(), w.Nodes[0].Session(), coordinator.ChildSpec{Life: periodic})
+		_, err := w.Nodes[0].Gateway.Logins.CreateChildFor(t.Context(), w.Nodes[0].Session(), coordinator.ChildSpec{Life: periodic})
 		w.wantKind(err, dsv.KindInvalid)
 		end, lease := periodic.OfChild(time.Now(), 0)
 		chain, text, err := w.signer(w.Token).Child("", auth.Link{EndMicros: end, Lease: lease})

@@ -158,7 +158,7 @@ func writeAtRandom(t *testing.T, n *core.Node, r *rand.Rand) {
 		if op.All = op.Kind == dsv.OpDestroy; op.HasValue() {
 			op.Value = dsv.SecretOf(fmt.Append(nil, r.IntN(2)))
 		}
-		_, _ = n.Coord.Write(t.Context(), n.Session(), path.NS, op, coordinator.Meta{IdempotencyKey: fmt.Sprint(r.IntN(200))})
+		_, _ = n.Gateway.Secrets.Write(t.Context(), n.Session(), path.NS, op, coordinator.Meta{IdempotencyKey: fmt.Sprint(r.IntN(200))})
 		time.Sleep(time.Duration(r.IntN(3)) * time.Millisecond)
 	}
 }

@@ -42,7 +42,7 @@ func TestRepairsForReadsFillNoLink(t *testing.T) {
 			for range 64 {
 				wg.Go(func() {
 					for ; attack.Err() == nil; time.Sleep(100 * time.Millisecond) {
-						_, _ = n.Coord.Get(attack, s, p, dsv.ReadOptions{})
+						_, _ = n.Gateway.Secrets.Get(attack, s, p, dsv.ReadOptions{})
 					}
 				})
 			}
@@ -51,7 +51,7 @@ func TestRepairsForReadsFillNoLink(t *testing.T) {
 		for i := range 12 {
 			time.Sleep(173 * time.Millisecond)
 			n := c.Nodes[1+i%4]
-			if _, err := n.Coord.Get(ctx, n.Session(), path("A"), dsv.ReadOptions{}); err != nil {
+			if _, err := n.Gateway.Secrets.Get(ctx, n.Session(), path("A"), dsv.ReadOptions{}); err != nil {
 				t.Errorf("a read of another namespace at %s: %v", n.ID, err)
 			}
 		}

@@ -25,7 +25,7 @@ func TestNewDisk(t *testing.T) {
 				put(t, n, fmt.Sprint("K", i), fmt.Sprint("v", v))
 			}
 		}
-		_, err := n.Coord.Write(ctx, n.Session(), path("K3").NS, dsv.Op{Kind: dsv.OpDelete, Key: path("K3").Key}, coordinator.Meta{})
+		_, err := n.Gateway.Secrets.Write(ctx, n.Session(), path("K3").NS, dsv.Op{Kind: dsv.OpDelete, Key: path("K3").Key}, coordinator.Meta{})
 		c.Must(err)
 		settle(c)
 		all(t, c, 12)

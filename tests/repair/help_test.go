@@ -35,7 +35,7 @@ func put(t *testing.T, n *core.Node, key, value string) dsv.Written {
 
 func get(t *testing.T, n *core.Node, key, want string, version uint64) dsv.Found {
 	t.Helper()
-	f, err := n.Coord.Get(ctx, n.Session(), path(key), dsv.ReadOptions{})
+	f, err := n.Gateway.Secrets.Get(ctx, n.Session(), path(key), dsv.ReadOptions{})
 	if err != nil || string(f.Value.Reveal()) != want || f.Version != version {
 		t.Fatalf("%s at %s: %q (version %d), %v; want %q (version %d)", key, n.ID, f.Value.Reveal(), f.Version, err, want, version)
 	}

@@ -109,7 +109,7 @@ func TestHolesThatStay(t *testing.T) {
 			t.Errorf("after a restart it tries %d times, and a minute later has tried %d times", tried, later)
 		}
 		for _, key := range keys {
-			_, err := c.Nodes[0].Coord.Write(ctx, c.Nodes[0].Session(), path(key).NS, dsv.Op{Kind: dsv.OpDestroy, Key: path(key).Key, Versions: []uint64{1}}, coordinator.Meta{})
+			_, err := c.Nodes[0].Gateway.Secrets.Write(ctx, c.Nodes[0].Session(), path(key).NS, dsv.Op{Kind: dsv.OpDestroy, Key: path(key).Key, Versions: []uint64{1}}, coordinator.Meta{})
 			c.Must(err)
 		}
 		time.Sleep(time.Second)

@@ -90,7 +90,7 @@ func replaced(t *testing.T, late bool) {
 		c.Nodes[2].Stop()
 		began := time.Now()
 		for _, p := range written {
-			got, err := fresh.Coord.Get(t.Context(), fresh.Session(), p, dsv.ReadOptions{})
+			got, err := fresh.Gateway.Secrets.Get(t.Context(), fresh.Session(), p, dsv.ReadOptions{})
 			if err != nil || string(got.Value.Reveal()) != p.String() {
 				t.Fatalf("%s: %v", p, err)
 			}

@@ -46,14 +46,14 @@ func TestAMuteHolderKeepsNoKeyInMemory(t *testing.T) {
 				}
 				s := n.As(text)
 				caller, key := s.Caller, weak.Make(s.Signer)
-				_, err := n.Coord.Get(ctx, s, path("K"), dsv.ReadOptions{})
+				_, err := n.Gateway.Secrets.Get(ctx, s, path("K"), dsv.ReadOptions{})
 				c.Must(err)
 				s = nil
 				time.Sleep(10 * time.Minute)
 				runtime.GC()
 				runtime.GC()
 				if signer := key.Value(); signer != nil {
-					got, err := n.Coord.Get(ctx, &coordinator.Session{Caller: caller, Signer: signer}, path("OTHER"), dsv.ReadOptions{})
+					got, err := n.Gateway.Secrets.Get(ctx, &coordinator.Session{Caller: caller, Signer: signer}, path("OTHER"), dsv.ReadOptions{})
 					t.Errorf("ten minutes later n1 has the token's key, and reads with it: %q, %v", got.Value.Reveal(), err)
 				}
 			})

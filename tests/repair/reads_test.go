@@ -44,19 +44,19 @@ func oneByOne(read func(*core.Node, dsv.Path, uint64) error) reader {
 
 func readSingle(how dsv.Consistency) reader {
 	return oneByOne(func(n *core.Node, p dsv.Path, version uint64) error {
-		_, err := n.Coord.Get(ctx, n.Session(), p, dsv.ReadOptions{Version: version, Consistency: how})
+		_, err := n.Gateway.Secrets.Get(ctx, n.Session(), p, dsv.ReadOptions{Version: version, Consistency: how})
 		return err
 	})
 }
 
 func readEntry(n *core.Node, p dsv.Path, version uint64) error {
-	_, err := n.Coord.Entry(ctx, n.Session(), p, version)
+	_, err := n.Gateway.Secrets.Entry(ctx, n.Session(), p, version)
 	return err
 }
 
 func readBatch(n *core.Node, keys []string, version uint64) error {
 	ops := lists.Map(keys, func(key string) dsv.Op { return dsv.Op{Kind: dsv.OpGet, Key: path(key).Key, Version: version} })
-	_, err := n.Coord.Batch(ctx, n.Session(), app, ops, coordinator.Meta{})
+	_, err := n.Gateway.Secrets.Batch(ctx, n.Session(), app, ops, coordinator.Meta{})
 	return err
 }
 
@@ -66,7 +66,7 @@ func readEnv(n *core.Node, keys []string, version uint64) error {
 		ref := strings.TrimSuffix(fmt.Sprint(key, "@", version), "@0")
 		req.Text = fmt.Appendf(req.Text, "%s=secret(%s)\n", key, ref)
 	}
-	_, err := gatewayenv.Process(ctx, n.Coord, n.Session(), req)
+	_, err := gatewayenv.Process(ctx, n.Gateway.Secrets, n.Session(), req)
 	return err
 }
 
@@ -77,12 +77,12 @@ func readEndToEnd(c *core.Cluster) reader {
 	signer := c.Signer(token.Text())
 	return func(n *core.Node, keys []string, version uint64) error {
 		caller := &coordinator.Direct{Caller: signer.Name(), Key: signer.Key().Public().(ed25519.PublicKey)}
-		s, err := n.Coord.AuthenticateDirect(ctx, caller, nil)
+		s, err := n.Gateway.EndToEnd.AuthenticateDirect(ctx, caller, nil)
 		if err != nil {
 			return err
 		}
 		questions := lists.Map(keys, func(key string) direct.Question { return direct.Question{Key: key, Version: version, Shard: true} })
-		_, err = n.Coord.Holder(s).Read(ctx, direct.Read{Namespace: app.String(), Questions: questions})
+		_, err = n.Gateway.EndToEnd.Holder(s).Read(ctx, direct.Read{Namespace: app.String(), Questions: questions})
 		return err
 	}
 }
@@ -134,7 +134,7 @@ func putAll(c *core.Cluster, keys []string, value string) {
 	ops := lists.Map(keys, func(key string) dsv.Op {
 		return dsv.Op{Kind: dsv.OpPut, Key: path(key).Key, Value: dsv.SecretOf([]byte(value))}
 	})
-	_, err := c.Nodes[0].Coord.Batch(ctx, c.Nodes[0].Session(), app, ops, coordinator.Meta{})
+	_, err := c.Nodes[0].Gateway.Secrets.Batch(ctx, c.Nodes[0].Session(), app, ops, coordinator.Meta{})
 	c.Must(err)
 }
 
@@ -192,7 +192,7 @@ func TestEveryLatestReadRepairs(t *testing.T) {
 		c.Hear(1)
 		for _, r := range cases {
 			r.read(1)
-			_, err := r.gateway.Coord.Head(ctx, r.gateway.Session(), path(r.keys[0]), dsv.ReadOptions{})
+			_, err := r.gateway.Gateway.Secrets.Head(ctx, r.gateway.Session(), path(r.keys[0]), dsv.ReadOptions{})
 			c.Must(err)
 		}
 		c.Hear(1)

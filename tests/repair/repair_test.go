@@ -116,7 +116,7 @@ func TestNoReasonToRepair(t *testing.T) {
 		settle(c)
 		lose(c, versionSet(c, "OLD", 1), 1, 2)
 		for _, q := range []dsv.ReadOptions{{Version: 1}, {At: at}} {
-			f, err := c.Nodes[0].Coord.Get(ctx, c.Nodes[0].Session(), path("OLD"), q)
+			f, err := c.Nodes[0].Gateway.Secrets.Get(ctx, c.Nodes[0].Session(), path("OLD"), q)
 			if err != nil || string(f.Value.Reveal()) != "one" {
 				t.Errorf("%q, %v", f.Value.Reveal(), err)
 			}
@@ -138,7 +138,7 @@ func TestNoReasonToRepair(t *testing.T) {
 				wg.Go(func() {
 					for i := range *reads / 16 {
 						n := c.Nodes[(w+i)%nodes]
-						if _, err := n.Coord.Get(ctx, n.Session(), path(fmt.Sprint("K", i%10)), dsv.ReadOptions{}); err != nil {
+						if _, err := n.Gateway.Secrets.Get(ctx, n.Session(), path(fmt.Sprint("K", i%10)), dsv.ReadOptions{}); err != nil {
 							t.Errorf("%v", err)
 							return
 						}
@@ -186,7 +186,7 @@ func TestRepairBesideDestroy(t *testing.T) {
 			for _, i := range []int{0, 1, 3} {
 				wg.Go(func() {
 					n := c.Nodes[i]
-					if f, err := n.Coord.Get(ctx, n.Session(), path(key), dsv.ReadOptions{}); err == nil && string(f.Value.Reveal()) != "v" {
+					if f, err := n.Gateway.Secrets.Get(ctx, n.Session(), path(key), dsv.ReadOptions{}); err == nil && string(f.Value.Reveal()) != "v" {
 						t.Errorf("%q", f.Value.Reveal())
 					}
 				})
@@ -194,7 +194,7 @@ func TestRepairBesideDestroy(t *testing.T) {
 			wg.Go(func() {
 				time.Sleep(time.Duration(round) * time.Millisecond / 4)
 				n := c.Nodes[2]
-				if _, err := n.Coord.Write(ctx, n.Session(), path(key).NS, dsv.Op{Kind: dsv.OpDestroy, Key: path(key).Key, All: true}, coordinator.Meta{}); err != nil {
+				if _, err := n.Gateway.Secrets.Write(ctx, n.Session(), path(key).NS, dsv.Op{Kind: dsv.OpDestroy, Key: path(key).Key, All: true}, coordinator.Meta{}); err != nil {
 					t.Errorf("destroy: %v", err)
 				}
 			})
@@ -216,7 +216,7 @@ func TestWhatIsLostForGood(t *testing.T) {
 		lose(c, versionSet(c, "A", 1), 0, 1, 2) // 2 of 5 left
 		lose(c, versionSet(c, "B", 1), 0)
 		for _, key := range []string{"A", "B"} { // whoever reads sees it
-			_, _ = c.Nodes[0].Coord.Get(ctx, c.Nodes[0].Session(), path(key), dsv.ReadOptions{})
+			_, _ = c.Nodes[0].Gateway.Secrets.Get(ctx, c.Nodes[0].Session(), path(key), dsv.ReadOptions{})
 		}
 		time.Sleep(time.Minute)
 		if st := c.Nodes[0].Rep.Stats(); st.Missing != 1 {
@@ -231,7 +231,7 @@ func TestWhatIsLostForGood(t *testing.T) {
 			t.Errorf("%d questions in ten minutes", n)
 		}
 		get(t, c.Nodes[0], "B", "v", 1)
-		if _, err := c.Nodes[0].Coord.Get(ctx, c.Nodes[0].Session(), path("A"), dsv.ReadOptions{}); dsv.CodeOf(err) != dsv.CodeNotEnoughShards {
+		if _, err := c.Nodes[0].Gateway.Secrets.Get(ctx, c.Nodes[0].Session(), path("A"), dsv.ReadOptions{}); dsv.CodeOf(err) != dsv.CodeNotEnoughShards {
 			t.Errorf("%v", err)
 		}
 		v, _ := c.Version(0, path("A"), 1) // an old disk is found

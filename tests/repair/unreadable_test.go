@@ -19,12 +19,12 @@ func TestUnreadableVersionIsNamedAsCallersKnowIt(t *testing.T) {
 	bubble(t, core.Options{Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		put(t, n, "A", "purged")
-		_, err := n.Coord.Write(t.Context(), n.Session(), path("A").NS, dsv.Op{Kind: dsv.OpPurge, Key: path("A").Key}, coordinator.Meta{})
+		_, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), path("A").NS, dsv.Op{Kind: dsv.OpPurge, Key: path("A").Key}, coordinator.Meta{})
 		c.Must(err)
 		put(t, n, "A", "lost")
 		settle(c)
 		lose(c, versionSet(c, "A", 2), 0, 1, 2)
-		_, _ = n.Coord.Get(t.Context(), n.Session(), path("A"), dsv.ReadOptions{}) // A read notices the loss.
+		_, _ = n.Gateway.Secrets.Get(t.Context(), n.Session(), path("A"), dsv.ReadOptions{}) // A read notices the loss.
 		time.Sleep(time.Minute)
 
 		st := dsv.Status{Members: []dsv.MemberStatus{{Unreadable: 1}}, Findings: []dsv.Finding{{ID: health.Unreadable.ID()}}}

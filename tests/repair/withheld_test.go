@@ -26,13 +26,13 @@ func TestWithheldToken(t *testing.T) {
 		kept := auth.ToSend(c.Signed(s).GetSetting())
 		c.CutLog(4)
 		for range 2 {
-			_, err = n.Coord.PutSetting(ctx, auth.ToSend(c.Signed(auth.Revocation(tok.ID)).GetSetting()))
+			_, err = n.Gateway.Access.PutSetting(ctx, auth.ToSend(c.Signed(auth.Revocation(tok.ID)).GetSetting()))
 			if dsv.KindOf(err) != dsv.KindNotFound || !strings.Contains(err.Error(), "n5") {
 				t.Errorf("the revocation: %v", err)
 			}
 		}
-		_, err = n.Coord.PutSetting(ctx, kept)
-		if _, refused := n.Coord.Authenticate(ctx, tok.Text()); err == nil || refused == nil {
+		_, err = n.Gateway.Access.PutSetting(ctx, kept)
+		if _, refused := n.Gateway.Auth.Authenticate(ctx, tok.Text()); err == nil || refused == nil {
 			t.Errorf("the token counts: %v", err)
 		}
 	})

@@ -34,9 +34,9 @@ func TestMembersRefuseByThemselves(t *testing.T) {
 		for _, lax := range []bool{false, true} {
 			as := func(token dsv.Secret) client {
 				if lax {
-					return newClient(t, unchecked{c.gateway.Coord}, token)
+					return newClient(t, c.unchecked(), token)
 				}
-				return newClient(t, c.gateway.Coord, token)
+				return newClient(t, c.checked(), token)
 			}
 			as(one).want("GET "+native, mine, 200, "")
 			as(one).want("GET "+native, sibling, 403, "")
@@ -52,14 +52,14 @@ func TestMembersRefuseByThemselves(t *testing.T) {
 		}
 
 		// A precondition tells the version of its secret.
-		s, err := unchecked{c.gateway.Coord}.Authenticate(t.Context(), one)
+		s, err := c.unchecked().Auth.Authenticate(t.Context(), one)
 		c.Must(err)
 		op := dsv.Op{Kind: dsv.OpPut, Key: mine.Key, Value: dsv.SecretOf([]byte("guess"))}
 		guess := coordinator.Meta{Preconditions: []request.Precondition{{Key: sibling.Key, Version: 1}}}
-		if _, err := c.gateway.Coord.Batch(t.Context(), s, mine.NS, []dsv.Op{op}, guess); dsv.KindOf(err) != dsv.KindDenied {
+		if _, err := c.gateway.Gateway.Secrets.Batch(t.Context(), s, mine.NS, []dsv.Op{op}, guess); dsv.KindOf(err) != dsv.KindDenied {
 			t.Errorf("a precondition on a sibling: %v", err)
 		}
-		owner := newClient(t, c.gateway.Coord, c.Token)
+		owner := newClient(t, c.checked(), c.Token)
 		owner.want("GET "+native, mine, 200, `"version":1`)
 		owner.want("GET /v1/ns/NS/limits", prod, 200, "")
 	})
@@ -68,7 +68,7 @@ func TestMembersRefuseByThemselves(t *testing.T) {
 func TestRefusalsSayWhatIsMissing(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c cluster) {
 		token, _ := c.TokenWith("r", core.Rules("shop:DB=read", "shop except shop/prod=update"))
-		as := newClient(t, c.gateway.Coord, token)
+		as := newClient(t, c.checked(), token)
 		as.want("GET "+native, sibling, 403, "lacks the right read on shop:OTHER")
 		as.want("GET "+native, prod, 403, "lacks the right read in namespace shop/prod")
 		as.want(`PATCH /v1/ns/NS/limits {"ttl_seconds":60}`, mine, 403, "update on a part of what lies in and below namespace shop")
@@ -81,7 +81,7 @@ func TestEnvFilesAreCheckedKeyByKey(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c cluster) {
 		c.put(mine, sibling)
 		token, _ := c.TokenWith("r", core.Rules("shop:DB=read", "shop:NEW*=create,update", "shop:NEW1=read"))
-		as := newClient(t, c.gateway.Coord, token)
+		as := newClient(t, c.checked(), token)
 		as.want(env+`{"text":"A=secret(DB)\nB=secret(OTHER)"}`, mine, 403, "OTHER")
 		as.want(env+`{"text":"NEW1=enc('x')\nOTHER=enc('x')"}`, mine, 403, "OTHER")
 		as.want("GET "+native, core.Path("shop", "NEW1"), 404, "")
@@ -97,7 +97,7 @@ func TestAWatchFollowsItsRights(t *testing.T) {
 		token, role := c.TokenWith("r", core.Rules("shop=watch"))
 		stream := make(chan string)
 		go func() {
-			stream <- newClient(t, c.gateway.Coord, token).send("GET /v1/ns/NS/watch", mine, "Accept", "text/event-stream").Body.String()
+			stream <- newClient(t, c.checked(), token).send("GET /v1/ns/NS/watch", mine, "Accept", "text/event-stream").Body.String()
 		}()
 		change := func(rule string, keys ...string) {
 			role = c.PutRole(role, core.Rules(rule))
@@ -126,7 +126,7 @@ func TestAListThatWaitsHasTheNewRights(t *testing.T) {
 		next.Offset++
 		listed := make(chan dsv.Names)
 		go func() {
-			names, _ := c.gateway.Coord.List(t.Context(), s, mine.NS, dsv.ListOptions{Limit: 9, MinPosition: &next})
+			names, _ := c.gateway.Gateway.Secrets.List(t.Context(), s, mine.NS, dsv.ListOptions{Limit: 9, MinPosition: &next})
 			listed <- names
 		}()
 		c.PutRole(role, core.Rules("shop:DB=list"))
@@ -144,7 +144,7 @@ func TestPatternsNeedTheirLevel(t *testing.T) {
 			s, err := auth.RoleSetting(dsv.Role{PolicyItem: dsv.PolicyItem{Name: "r"}, Rules: core.Rules("/=list", rule)})
 			c.Must(err)
 			record := c.Signed(s)
-			_, err = c.gateway.Coord.PutSetting(t.Context(), auth.ToSend(s))
+			_, err = c.gateway.Gateway.Access.PutSetting(t.Context(), auth.ToSend(s))
 			if dsv.KindOf(err) != dsv.KindInvalid || !strings.Contains(err.Error(), "rule 2, which needs level 6") {
 				t.Errorf("%s: %v", rule, err)
 			}

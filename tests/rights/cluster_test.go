@@ -41,11 +41,21 @@ func (c cluster) put(paths ...dsv.Path) {
 	}
 }
 
-// unchecked is a gateway whose checks are off. Its holders still see the caller's own token.
-type unchecked struct{ *coordinator.Gateway }
+// checked returns the gateway of the cluster as it is.
+func (c *cluster) checked() *api.Gateway { return api.GatewayOf(c.gateway.Gateway) }
 
-func (u unchecked) Authenticate(ctx context.Context, token dsv.Secret) (*coordinator.Session, error) {
-	s, err := u.Gateway.Authenticate(ctx, token)
+// unchecked returns the gateway with its checks off. Its holders still see the caller's own token.
+func (c *cluster) unchecked() *api.Gateway {
+	gw := c.checked()
+	gw.Auth = allRights{gw.Auth}
+	return gw
+}
+
+// allRights gives every caller all rights.
+type allRights struct{ api.Authenticator }
+
+func (u allRights) Authenticate(ctx context.Context, token dsv.Secret) (*coordinator.Session, error) {
+	s, err := u.Authenticator.Authenticate(ctx, token)
 	if err == nil {
 		s.Caller = new(*s.Caller)
 		s.Caller.Rights = []auth.RuleSet{auth.NewRuleSet(auth.Rule{Pattern: auth.Everything.Pattern(), Verbs: auth.AllVerbs})}
@@ -60,10 +70,10 @@ type client struct {
 	token   dsv.Secret
 }
 
-func newClient(t *testing.T, gateway api.Coordinator, token dsv.Secret) client {
+func newClient(t *testing.T, gw *api.Gateway, token dsv.Secret) client {
 	server := api.New(api.Config{
 		Protocols:      []api.Protocol{v1.Protocol{}, vault.New(func() vault.Cluster { return vault.Cluster{} })},
-		State:          func() (api.Coordinator, string) { return gateway, "" },
+		State:          func() (*api.Gateway, string) { return gw, "" },
 		Checks:         func(string) []api.Check { return nil },
 		Log:            slog.New(slog.DiscardHandler),
 		MaxValue:       dsv.MaxValue,

@@ -65,19 +65,19 @@ func TestRandomRulesOnEveryRoute(t *testing.T) {
 		var all []dsv.Path
 		began := map[string]dsv.Position{}
 		for _, ns := range namespaces {
-			first, err := c.gateway.Coord.Changes(t.Context(), c.gateway.Session(), secretsOf(ns)[0].NS, "", nil)
+			first, err := c.gateway.Gateway.Watches.Changes(t.Context(), c.gateway.Session(), secretsOf(ns)[0].NS, "", nil)
 			c.Must(err)
 			began[ns] = first.Position
 			all = append(all, secretsOf(ns)...)
 		}
-		tree, err := c.gateway.Coord.WatchTree(t.Context(), c.gateway.Session(), "", "")
+		tree, err := c.gateway.Gateway.Watches.WatchTree(t.Context(), c.gateway.Session(), "", "")
 		c.Must(err)
 		c.put(all...)
 		answers := map[bool]int{}
 		for round := range rounds {
 			rules := randomRules(r, auth.AllVerbs)
 			token, _ := c.TokenWith(fmt.Sprint("r", round), rules)
-			honest, lax := newClient(t, c.gateway.Coord, token), newClient(t, unchecked{c.gateway.Coord}, token)
+			honest, lax := newClient(t, c.checked(), token), newClient(t, c.unchecked(), token)
 			checkLists(honest, rules, all, began)
 			checkHistories(honest, rules)
 			checkTreeWatch(honest, rules, all, tree.Cursor)

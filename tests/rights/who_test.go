@@ -20,9 +20,9 @@ func TestWhoAndExplainAgreeWithTheRules(t *testing.T) {
 			name := fmt.Sprint("r", i)
 			rules[name] = randomRules(r, auth.Read|auth.Update|auth.List)
 			token, _ := c.TokenWith(name, rules[name])
-			clients[name] = newClient(t, c.gateway.Coord, token)
+			clients[name] = newClient(t, c.checked(), token)
 		}
-		owner := newClient(t, c.gateway.Coord, c.Token)
+		owner := newClient(t, c.checked(), c.Token)
 		for _, ns := range namespaces {
 			for _, path := range secretsOf(ns) {
 				listed := map[string][]string{}
@@ -50,9 +50,9 @@ func TestWhoHasPages(t *testing.T) {
 			c.Must(err)
 			c.gateway.Applied(commitlog.Control, c.Append(commitlog.Control, c.Signed(s)))
 		}
-		first, next, err := c.gateway.Coord.Who(t.Context(), c.gateway.Session(), mine, "")
+		first, next, err := c.gateway.Gateway.Access.Who(t.Context(), c.gateway.Session(), mine, "")
 		c.Must(err)
-		second, last, err := c.gateway.Coord.Who(t.Context(), c.gateway.Session(), mine, next)
+		second, last, err := c.gateway.Gateway.Access.Who(t.Context(), c.gateway.Session(), mine, next)
 		c.Must(err)
 		ids := map[string]bool{}
 		for _, rights := range append(first, second...) {

@@ -95,7 +95,7 @@ func TestNothingStaysInMemory(t *testing.T) {
 			t.Helper()
 			value := dsv.SecretOf(bytes.Repeat(mark, times))
 			defer value.Wipe()
-			_, err := n.Coord.Write(context.Background(), n.Session(), path.NS, dsv.Op{Kind: kind, Key: path.Key, Value: value}, coordinator.Meta{})
+			_, err := n.Gateway.Secrets.Write(context.Background(), n.Session(), path.NS, dsv.Op{Kind: kind, Key: path.Key, Value: value}, coordinator.Meta{})
 			c.Must(err)
 		}
 		write(dsv.OpCreate, 100)
@@ -120,7 +120,7 @@ func TestNothingStaysInMemory(t *testing.T) {
 			t.Errorf("after the writes, shards are in memory at %d places", left)
 		}
 		for range 5 {
-			f, err := n.Coord.Get(context.Background(), n.Session(), path, dsv.ReadOptions{})
+			f, err := n.Gateway.Secrets.Get(context.Background(), n.Session(), path, dsv.ReadOptions{})
 			c.Must(err)
 			f.Value.Wipe()
 		}

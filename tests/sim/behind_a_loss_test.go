@@ -88,7 +88,7 @@ func TestARevocationBehindALoss(t *testing.T) {
 		for try := range 2 { // the second finds the first one's record
 			w.start(4)
 			w.ready(4)
-			out, err := w.nodes[4].get().Coordinator().PutSetting(context.Background(), w.signed(auth.Revocation(stolen)))
+			out, err := w.nodes[4].get().Gateway().Access.PutSetting(context.Background(), w.signed(auth.Revocation(stolen)))
 			if w.stopNode(4); err == nil && len(out.Missing) == 0 {
 				t.Error("it says that all nodes have the revocation, at try", try+1)
 			}
@@ -142,7 +142,7 @@ func (w *world) mustRefuse(i int, write bool) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 450*time.Millisecond)
 	defer cancel()
-	if f, err := c.Get(ctx, s, simPath("K1"), dsv.ReadOptions{}); err == nil && string(f.Value.Reveal()) == "old" {
+	if f, err := c.Secrets.Get(ctx, s, simPath("K1"), dsv.ReadOptions{}); err == nil && string(f.Value.Reveal()) == "old" {
 		w.t.Fatal("it reads the old value")
 	}
 	if p := simPath("K2"); write && w.write(i, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte("w"))}) == nil {

@@ -46,7 +46,7 @@ func unknownField(t *testing.T, dir string) {
 			return fmt.Errorf("n1 does not serve")
 		}
 		p, _ := dsv.ParsePath("app", "K")
-		_, err := c.Write(ctx, s, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{})
+		_, err := c.Secrets.Write(ctx, s, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{})
 		return err
 	}
 	w.must(put())

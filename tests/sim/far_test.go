@@ -42,7 +42,7 @@ func TestFarApart(t *testing.T) {
 					if err := w.write(i, path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf(fmt.Append(nil, after, i))}); err != nil {
 						return fmt.Errorf("after %s, a write at n%d: %w", after, i+1, err)
 					}
-					if got, err := c.Namespaces(ctx, s, dsv.ListOptions{Limit: 10}); err != nil || len(got.Namespaces) != 1 {
+					if got, err := c.Secrets.Namespaces(ctx, s, dsv.ListOptions{Limit: 10}); err != nil || len(got.Namespaces) != 1 {
 						return fmt.Errorf("after %s, the namespaces at n%d: %v, %w", after, i+1, got, err)
 					}
 					if st := w.status(i); st.State != dsv.Healthy || len(st.Members[3].MustRun) > 0 {

@@ -132,7 +132,7 @@ func (f *forked) write(i int, value string) {
 	if !ok {
 		return
 	}
-	_, err := c.Write(context.Background(), s, p.NS, op, coordinator.Meta{})
+	_, err := c.Secrets.Write(context.Background(), s, p.NS, op, coordinator.Meta{})
 	f.say(op.Kind, " ", key, " at n", i+1, ": ", dsv.CodeOf(err))
 	if err == nil {
 		o.kept = nil
@@ -199,9 +199,9 @@ func (f *forked) checkEnd() {
 			if !ok {
 				f.t.Fatalf("n%d does not serve", i+1)
 			}
-			got, err := c.Get(context.Background(), s, p, dsv.ReadOptions{})
+			got, err := c.Secrets.Get(context.Background(), s, p, dsv.ReadOptions{})
 			if named && dsv.CodeOf(err) == dsv.CodeNotEnoughShards { // as the nodes' logs say
-				_, err = c.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpDestroy, Key: p.Key, All: true}, coordinator.Meta{})
+				_, err = c.Secrets.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpDestroy, Key: p.Key, All: true}, coordinator.Meta{})
 				f.must(err)
 				f.say(key, " is unreadable")
 				break
@@ -211,7 +211,7 @@ func (f *forked) checkEnd() {
 			}
 		}
 		if c, s, _ := f.session(0); named { // an earlier version may have too few shards
-			_, _ = c.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpDestroy, Key: p.Key, All: true}, coordinator.Meta{})
+			_, _ = c.Secrets.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpDestroy, Key: p.Key, All: true}, coordinator.Meta{})
 		}
 	}
 	f.put(0, simPath("K1-last"), "v")
@@ -249,7 +249,7 @@ func TestHoldersOnAFalseLogKeepTheirShards(t *testing.T) {
 		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true, Newest: true, Trust: []string{"n1", "n4", "n5"}}))
 		w.restartFor(time.Minute)
 		c, s, _ := w.session(1)
-		if got, err := c.Get(context.Background(), s, p, dsv.ReadOptions{}); string(got.Value.Reveal()) != "new" {
+		if got, err := c.Secrets.Get(context.Background(), s, p, dsv.ReadOptions{}); string(got.Value.Reveal()) != "new" {
 			w.t.Errorf("reads %q, %v", got.Value.Reveal(), err)
 		}
 	})

@@ -67,12 +67,12 @@ func TestIndexReadsGoOnWhileKafkaIsFull(t *testing.T) {
 		w.full.Store(true)
 		defer w.full.Store(false)
 		c, s, _ := w.session(0)
-		if _, err := c.Write(ctx, s, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte("x"))}, coordinator.Meta{}); err == nil {
+		if _, err := c.Secrets.Write(ctx, s, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte("x"))}, coordinator.Meta{}); err == nil {
 			w.t.Fatal("Kafka takes records")
 		}
 		time.Sleep(time.Minute)
 		c, s, _ = w.session(0)
-		if out, err := c.Namespaces(ctx, s, dsv.ListOptions{Limit: 10}); err != nil || len(out.Namespaces) != 1 {
+		if out, err := c.Secrets.Namespaces(ctx, s, dsv.ListOptions{Limit: 10}); err != nil || len(out.Namespaces) != 1 {
 			w.t.Errorf("%v, %v", out.Namespaces, err)
 		}
 	})

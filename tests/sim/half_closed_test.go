@@ -77,7 +77,7 @@ func TestAHalfClosedLog(t *testing.T) {
 		for i := range 3 {
 			if c, s, ok := w.session(i); !ok {
 				w.t.Errorf("n%d does not serve", i+1)
-			} else if got, err := c.Get(ctx, s, simPath("K1"), dsv.ReadOptions{}); string(got.Value.Reveal()) != "v" {
+			} else if got, err := c.Secrets.Get(ctx, s, simPath("K1"), dsv.ReadOptions{}); string(got.Value.Reveal()) != "v" {
 				w.t.Errorf("n%d: %v", i+1, err)
 			}
 		}

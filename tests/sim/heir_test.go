@@ -126,7 +126,7 @@ func (c heirCase) play(w *world) {
 	}
 	time.Sleep(time.Minute)
 	co, s, _ := w.session(0)
-	if got, err := co.Get(ctx, s, simPath("K1"), dsv.ReadOptions{}); string(got.Value.Reveal()) != "v" {
+	if got, err := co.Secrets.Get(ctx, s, simPath("K1"), dsv.ReadOptions{}); string(got.Value.Reveal()) != "v" {
 		w.t.Fatalf("K1: %v", err)
 	}
 	if st := w.status(0); !strings.Contains(fmt.Sprint(st.Alarms), "cannot be read") {

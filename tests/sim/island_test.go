@@ -132,18 +132,18 @@ func TestAWatchEndsAtADeposedLeader(t *testing.T) {
 		w.put(0, p, "old")
 		time.Sleep(20 * time.Second)
 		c, s, _ := w.session(4)
-		first, err := c.Changes(ctx, s, p.NS, "", nil)
+		first, err := c.Watches.Changes(ctx, s, p.NS, "", nil)
 		w.must(err)
 		defer w.depose(4)()
 		w.withoutPulls(func() { w.put(0, p, "new") })
 		time.Sleep(20 * time.Second)
-		if ch, err := c.Changes(ctx, s, p.NS, "", &first.Position); err == nil {
+		if ch, err := c.Watches.Changes(ctx, s, p.NS, "", &first.Position); err == nil {
 			w.t.Errorf("the watch goes on, with %d changes", len(ch.Changes))
 		}
-		if f, err := c.Get(ctx, s, p, dsv.ReadOptions{Consistency: dsv.Local}); err == nil && f.Lag == 0 {
+		if f, err := c.Secrets.Get(ctx, s, p, dsv.ReadOptions{Consistency: dsv.Local}); err == nil && f.Lag == 0 {
 			w.t.Errorf("a local read gives %q without lag", f.Value.Reveal())
 		}
-		if out, err := c.Namespaces(ctx, s, dsv.ListOptions{Limit: 10}); err == nil {
+		if out, err := c.Secrets.Namespaces(ctx, s, dsv.ListOptions{Limit: 10}); err == nil {
 			w.t.Errorf("it lists namespaces, and may lack some: %v", out.Namespaces)
 		}
 	})

@@ -33,7 +33,7 @@ type withholder struct {
 // write makes one change through node i.
 func (w *world) write(i int, ns dsv.Namespace, op dsv.Op) error {
 	c, s, _ := w.session(i)
-	_, err := c.Write(context.Background(), s, ns, op, coordinator.Meta{})
+	_, err := c.Secrets.Write(context.Background(), s, ns, op, coordinator.Meta{})
 	return err
 }
 
@@ -122,7 +122,7 @@ func TestACommitThatIsKeptBackDestroysNothingLater(t *testing.T) {
 				w.put(1, path, "later")
 				k.bring(w)
 				c, s, _ := w.session(2)
-				got, err := c.Get(ctx, s, path, dsv.ReadOptions{})
+				got, err := c.Secrets.Get(ctx, s, path, dsv.ReadOptions{})
 				if string(got.Value.Reveal()) != "later" || warns() {
 					w.t.Errorf("reads %q, %v; warnings: %q", got.Value.Reveal(), err, w.status(2).Warnings)
 				}
@@ -169,7 +169,7 @@ func TestAnAnsweredDestroyTakesNoLaterValue(t *testing.T) {
 				w.put(1, path, "later")
 				k.bring(w)
 				c, s, _ := w.session(2)
-				if got, err := c.Get(ctx, s, path, dsv.ReadOptions{}); string(got.Value.Reveal()) != "later" {
+				if got, err := c.Secrets.Get(ctx, s, path, dsv.ReadOptions{}); string(got.Value.Reveal()) != "later" {
 					w.t.Errorf("reads %q, %v", got.Value.Reveal(), err)
 				}
 			})
@@ -185,7 +185,7 @@ func TestANewLogLeavesNoSecretFrozen(t *testing.T) {
 		path := simPath("DB")
 		write := func() error {
 			c, s, _ := w.session(0)
-			_, err := c.Write(context.Background(), s, path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("new"))}, coordinator.Meta{})
+			_, err := c.Secrets.Write(context.Background(), s, path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("new"))}, coordinator.Meta{})
 			return err
 		}
 		w.put(0, path, "v")
@@ -227,7 +227,7 @@ func TestSpareMembersThatAreOffFreezeNoSecret(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		k := w.keepBack()
 		c, s, _ := w.session(0)
-		if _, err := c.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpDestroy, Key: p.Key, All: true}, coordinator.Meta{}); err == nil {
+		if _, err := c.Secrets.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpDestroy, Key: p.Key, All: true}, coordinator.Meta{}); err == nil {
 			w.t.Fatal("the destroy was not kept back")
 		}
 		k.left.Store(true)
@@ -246,7 +246,7 @@ func TestADestroyOfAVersionOfAFalseLog(t *testing.T) {
 		w.put(0, p, "only there")
 		for _, op := range []dsv.Op{{Kind: dsv.OpDestroy, Key: p.Key, All: true}, {Kind: dsv.OpDestroy, Key: p.Key, Versions: []uint64{2}}} {
 			c, s, _ := w.session(0)
-			if _, err := c.Write(context.Background(), s, p.NS, op, coordinator.Meta{}); !strings.Contains(fmt.Sprint(err), "has not read of a version") {
+			if _, err := c.Secrets.Write(context.Background(), s, p.NS, op, coordinator.Meta{}); !strings.Contains(fmt.Sprint(err), "has not read of a version") {
 				w.t.Errorf("the holders sign it: %v", err)
 			}
 		}

@@ -122,7 +122,7 @@ func (l *life) read(i int, key string) (int, error) {
 	if !ok {
 		return 0, fmt.Errorf("%s does not serve", l.nodes[i].id)
 	}
-	f, err := c.Get(context.Background(), session, simPath(key), dsv.ReadOptions{})
+	f, err := c.Secrets.Get(context.Background(), session, simPath(key), dsv.ReadOptions{})
 	if err != nil {
 		return 0, err
 	}

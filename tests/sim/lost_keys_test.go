@@ -65,7 +65,7 @@ func TestKafkaLosesNewKeys(t *testing.T) {
 		if !ok {
 			t.Fatal("n2 does not serve")
 		}
-		if got, err := c.Get(ctx, s, path, dsv.ReadOptions{}); string(got.Value.Reveal()) != "new" {
+		if got, err := c.Secrets.Get(ctx, s, path, dsv.ReadOptions{}); string(got.Value.Reveal()) != "new" {
 			t.Errorf("it reads %q, %v", got.Value.Reveal(), err)
 		}
 	})

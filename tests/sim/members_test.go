@@ -37,14 +37,14 @@ type serving struct {
 }
 
 type asked struct {
-	*coordinator.Gateway
+	*coordinator.Secrets
 	session *coordinator.Session
 }
 
 func (s *serving) add(n *core.Node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.nodes = append(s.nodes, asked{n.Coord, n.Session()})
+	s.nodes = append(s.nodes, asked{n.Gateway.Secrets, n.Session()})
 }
 
 func (s *serving) any(r *rand.Rand) asked {

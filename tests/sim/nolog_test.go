@@ -48,7 +48,7 @@ func TestStartWithoutTheLog(t *testing.T) {
 				w.ready(4)
 				c, s, _ := w.session(4)
 				read := func(p dsv.Path, how dsv.Consistency) string {
-					f, err := c.Get(context.Background(), s, p, dsv.ReadOptions{Consistency: how})
+					f, err := c.Secrets.Get(context.Background(), s, p, dsv.ReadOptions{Consistency: how})
 					return fmt.Sprintf("%s %s %v", f.Value.Reveal(), dsv.CodeOf(err), f.Lag > 0)
 				}
 				check := func(what, got, want string) {
@@ -60,7 +60,7 @@ func TestStartWithoutTheLog(t *testing.T) {
 				check("strict, changed meanwhile", read(changed, ""), " log_unavailable false")
 				check("local, unchanged", read(same, dsv.Local), "one  true")
 				check("local, changed meanwhile", read(changed, dsv.Local), "one  true")
-				_, err := c.Write(context.Background(), s, same.NS, dsv.Op{Kind: dsv.OpPut, Key: same.Key, Value: dsv.SecretOf([]byte("x"))}, coordinator.Meta{})
+				_, err := c.Secrets.Write(context.Background(), s, same.NS, dsv.Op{Kind: dsv.OpPut, Key: same.Key, Value: dsv.SecretOf([]byte("x"))}, coordinator.Meta{})
 				if e := dsv.AsError(err); e == nil || e.Kind != dsv.KindUnavailable || e.Code != dsv.CodeLogUnavailable {
 					t.Errorf("a write without the log: %v", err)
 				}
@@ -89,7 +89,7 @@ func TestStartWhileTheLogTakesNothing(t *testing.T) {
 		w.start(4)
 		w.ready(4)
 		c, s, _ := w.session(4)
-		f, err := c.Get(context.Background(), s, p, dsv.ReadOptions{})
+		f, err := c.Secrets.Get(context.Background(), s, p, dsv.ReadOptions{})
 		if string(f.Value.Reveal()) != "one" {
 			t.Errorf("a strict read: %v", err)
 		}
@@ -153,11 +153,11 @@ func TestAllStartWithoutTheLogAndOneMissedARevocation(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		refused := func() bool {
-			o := w.nodes[4].get().Coordinator()
+			o := w.nodes[4].get().Gateway()
 			if _, _, serves := w.session(4); !serves {
 				return true
 			}
-			_, err := o.Authenticate(context.Background(), thief.Text())
+			_, err := o.Auth.Authenticate(context.Background(), thief.Text())
 			return err != nil
 		}
 		if !refused() {
@@ -187,7 +187,7 @@ func TestRevokedWhileOneNodeHasNoLog(t *testing.T) {
 		w.administer(s)
 		time.Sleep(time.Second)
 		enter := func() error {
-			_, err := w.nodes[4].get().Coordinator().Authenticate(context.Background(), thief.Text())
+			_, err := w.nodes[4].get().Gateway().Auth.Authenticate(context.Background(), thief.Text())
 			return err
 		}
 		w.must(enter())
@@ -210,7 +210,7 @@ func TestRevokedWhileOneNodeHasNoLog(t *testing.T) {
 func (w *world) put(i int, p dsv.Path, value string) {
 	w.t.Helper()
 	c, s, _ := w.session(i)
-	_, err := c.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte(value))}, coordinator.Meta{})
+	_, err := c.Secrets.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte(value))}, coordinator.Meta{})
 	w.must(err)
 }
 
@@ -224,7 +224,7 @@ func TestTheLogEndsUnderAWrite(t *testing.T) {
 			w.net.DelayBoth(host(0), host(i), 400*time.Millisecond)
 		}
 		time.AfterFunc(600*time.Millisecond, func() { w.closeOnly(0) })
-		_, err := c.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: simPath("K2").Key, Value: dsv.SecretOf([]byte("w"))}, coordinator.Meta{})
+		_, err := c.Secrets.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: simPath("K2").Key, Value: dsv.SecretOf([]byte("w"))}, coordinator.Meta{})
 		if dsv.CodeOf(err) != dsv.CodeLogUnavailable {
 			w.t.Errorf("%s: %v", dsv.CodeOf(err), err)
 		}
@@ -242,19 +242,19 @@ func TestANodeThatIsCutOffTellsNoNames(t *testing.T) {
 			c, s, _ := w.session(4)
 			list, read := dsv.ListOptions{Consistency: dsv.Local, Limit: 10}, dsv.ReadOptions{Consistency: dsv.Local}
 			var errs [5]error
-			_, errs[0] = c.List(ctx, s, p.NS, list)
-			_, errs[1] = c.Namespaces(ctx, s, list)
-			_, errs[2] = c.History(ctx, s, p, read)
-			_, errs[3] = c.Shards(ctx, s, p)
-			_, errs[4] = c.Changes(ctx, s, p.NS, "", &dsv.Position{})
+			_, errs[0] = c.Secrets.List(ctx, s, p.NS, list)
+			_, errs[1] = c.Secrets.Namespaces(ctx, s, list)
+			_, errs[2] = c.Secrets.History(ctx, s, p, read)
+			_, errs[3] = c.Secrets.Shards(ctx, s, p)
+			_, errs[4] = c.Watches.Changes(ctx, s, p.NS, "", &dsv.Position{})
 			for i, err := range errs {
 				if want && err != nil || !want && dsv.CodeOf(err) != dsv.CodeNotReady {
 					w.t.Errorf("%s, request %d: %v", when, i, err)
 				}
 			}
-			_, err := c.Head(ctx, s, p, read)
+			_, err := c.Secrets.Head(ctx, s, p, read)
 			w.must(err)
-			_, err = c.Status(ctx, s)
+			_, err = c.Cluster.Status(ctx, s)
 			w.must(err)
 		}
 		for _, to := range []string{brokerHost, host(0), host(1)} {
@@ -273,7 +273,7 @@ func TestANodeThatIsCutOffTellsNoNames(t *testing.T) {
 		defer w.depose(4)()
 		time.Sleep(70 * time.Second)
 		c, s, _ := w.session(4)
-		if _, err := c.Changes(ctx, s, p.NS, "", &dsv.Position{Offset: w.nodes[4].replica().Applied(0)}); err == nil {
+		if _, err := c.Watches.Changes(ctx, s, p.NS, "", &dsv.Position{Offset: w.nodes[4].replica().Applied(0)}); err == nil {
 			w.t.Error("with a leader that was deposed, a watch says that nothing has changed")
 		}
 		tells("with a leader that was deposed", false)

@@ -74,8 +74,8 @@ func TestWhatKOutvotedNodesHaveIsKept(t *testing.T) {
 				w.must(err)
 				w.restartFor(30 * time.Second)
 				c, s, _ := w.session(q.N - 1)
-				f, err := c.Get(ctx, s, path, dsv.ReadOptions{})
-				if _, refused := c.Authenticate(ctx, token.Text()); string(f.Value.Reveal()) != "new" || refused == nil {
+				f, err := c.Secrets.Get(ctx, s, path, dsv.ReadOptions{})
+				if _, refused := c.Auth.Authenticate(ctx, token.Text()); string(f.Value.Reveal()) != "new" || refused == nil {
 					w.t.Errorf("the secret is %q, %v; the revoked token: %v\n%s", f.Value.Reveal(), err, refused, said)
 				}
 			})

@@ -145,7 +145,7 @@ func TestStatusCountsNoHolderWithOldTokens(t *testing.T) {
 		w.must(err)
 		w.administer(s)
 		c, session, _ := w.session(0)
-		_, err = c.Get(context.Background(), session, simPath("K1"), dsv.ReadOptions{})
+		_, err = c.Secrets.Get(context.Background(), session, simPath("K1"), dsv.ReadOptions{})
 		if st := w.status(0); err == nil || st.State != dsv.Unavailable {
 			w.t.Errorf("a read gives %v, and status says %s", err, st.State)
 		}

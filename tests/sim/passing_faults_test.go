@@ -22,7 +22,7 @@ func (w *world) mustRead(i int, key, want string) {
 	if !ok {
 		w.t.Fatalf("%s does not serve", w.nodes[i].id)
 	}
-	if f, err := c.Get(context.Background(), s, simPath(key), dsv.ReadOptions{}); err != nil || string(f.Value.Reveal()) != want {
+	if f, err := c.Secrets.Get(context.Background(), s, simPath(key), dsv.ReadOptions{}); err != nil || string(f.Value.Reveal()) != want {
 		w.t.Fatalf("%s is %q, not %q: %v", key, f.Value.Reveal(), want, err)
 	}
 }

@@ -67,7 +67,7 @@ func TestPowerCutOfEverything(t *testing.T) {
 						t.Errorf("%s serves nobody without the log", w.nodes[i].id)
 						continue
 					}
-					f, err := c.Get(context.Background(), s, simPath(key), dsv.ReadOptions{Consistency: dsv.Local})
+					f, err := c.Secrets.Get(context.Background(), s, simPath(key), dsv.ReadOptions{Consistency: dsv.Local})
 					if want, known := versions[f.Version]; err != nil && dsv.KindOf(err) != dsv.KindNotFound || known && want != string(f.Value.Reveal()) {
 						t.Errorf("%s@%d on %s without the log: %q, %v; want %q", key, f.Version, w.nodes[i].id, f.Value.Reveal(), err, want)
 					}

@@ -135,7 +135,7 @@ func keepsUp(w *world) {
 
 	c, s, _ := w.session(cut)
 	local := func(key string, version uint64) (dsv.Found, error) {
-		return c.Head(w.t.Context(), s, simPath(key), dsv.ReadOptions{Consistency: dsv.Local, Version: version})
+		return c.Secrets.Head(w.t.Context(), s, simPath(key), dsv.ReadOptions{Consistency: dsv.Local, Version: version})
 	}
 	if f, err := local("K1", 1); err != nil || f.ValidTo.IsZero() || f.Lag != 0 {
 		w.t.Errorf("the replaced version is %+v, %v", f, err)
@@ -417,10 +417,10 @@ func TestWatchesBeginWithoutKafka(t *testing.T) {
 		w.put(0, p, "old")
 		w.cutAndPull(4)
 		c, s, _ := w.session(4)
-		tree, err := c.WatchTree(ctx, s, "", "")
+		tree, err := c.Watches.WatchTree(ctx, s, "", "")
 		w.must(err)
 		w.put(0, p, "pulled")
-		if tree, err = c.WatchTree(ctx, s, "", tree.Cursor); err != nil || len(tree.Changes) != 1 {
+		if tree, err = c.Watches.WatchTree(ctx, s, "", tree.Cursor); err != nil || len(tree.Changes) != 1 {
 			w.t.Errorf("the watch at the node that pulls gives %+v, %v", tree, err)
 		}
 
@@ -432,11 +432,11 @@ func TestWatchesBeginWithoutKafka(t *testing.T) {
 		if dsv.KindOf(err) != dsv.KindUnknownOutcome {
 			w.t.Fatalf("the write is not in flight: %v", err)
 		}
-		first, err := c.Changes(ctx, s, p.NS, "", nil)
+		first, err := c.Watches.Changes(ctx, s, p.NS, "", nil)
 		w.must(err)
 		w.healLog()
 		w.awaitKafka(4)
-		if got, err := c.Changes(ctx, s, p.NS, "", &first.Position); err != nil || len(got.Changes) != 1 {
+		if got, err := c.Watches.Changes(ctx, s, p.NS, "", &first.Position); err != nil || len(got.Changes) != 1 {
 			w.t.Errorf("the watch that began beside the write gives %+v, %v", got, err)
 		}
 	})

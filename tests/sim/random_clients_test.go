@@ -154,15 +154,15 @@ func (r *run) ask(at *slot, q history.Request, m coordinator.Meta, limit time.Du
 	var names dsv.Names
 	switch {
 	case len(q.Ops) == 0:
-		names, got.err = c.List(ctx, s, q.NS, dsv.ListOptions{Deleted: true, Limit: 100})
+		names, got.err = c.Secrets.List(ctx, s, q.NS, dsv.ListOptions{Deleted: true, Limit: 100})
 	case len(q.Ops) > 1:
-		b, got.err = c.Batch(ctx, s, q.NS, q.Ops, m)
+		b, got.err = c.Secrets.Batch(ctx, s, q.NS, q.Ops, m)
 	case q.Writes():
 		b.Written = make([]dsv.Written, 1)
-		b.Written[0], got.err = c.Write(ctx, s, q.NS, q.Ops[0], m)
+		b.Written[0], got.err = c.Secrets.Write(ctx, s, q.NS, q.Ops[0], m)
 	default:
 		b.Found = make([]dsv.Found, 1)
-		b.Found[0], got.err = c.Get(ctx, s, dsv.Path{NS: q.NS, Key: q.Ops[0].Key}, dsv.ReadOptions{Version: q.Ops[0].Version})
+		b.Found[0], got.err = c.Secrets.Get(ctx, s, dsv.Path{NS: q.NS, Key: q.Ops[0].Key}, dsv.ReadOptions{Version: q.Ops[0].Version})
 	}
 	if got.err == nil {
 		return reply{answer: history.Listed(names.Names...) + history.Wrote(b.Written...) + history.Read(b.Found...), written: b.Written}
@@ -237,7 +237,7 @@ func (r *run) settle(rnd *rand.Rand, q history.Request, m coordinator.Meta, oper
 				return got.answer
 			}
 		} else if c, s, ok := r.sessionAt(at); ok {
-			switch out, _ := c.Operation(r.ctx, s, tx); out.State {
+			switch out, _ := c.Secrets.Operation(r.ctx, s, tx); out.State {
 			case dsv.Committed:
 				return history.Wrote(out.Results...)
 			case dsv.Rejected:

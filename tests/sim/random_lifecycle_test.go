@@ -73,7 +73,7 @@ func (l *lifecycle) write(op dsv.Op, m coordinator.Meta) (w dsv.Written) {
 	op.Key = lifecyclePath.Key
 	op.IfLastVersion = new(uint64(len(l.versions)))
 	l.insist(func(c *coordinator.Gateway, s *coordinator.Session) (err error) {
-		w, err = c.Write(l.ctx, s, lifecyclePath.NS, op, m)
+		w, err = c.Secrets.Write(l.ctx, s, lifecyclePath.NS, op, m)
 		return err
 	})
 	l.written = w.Position
@@ -86,7 +86,7 @@ func (l *lifecycle) purge(m coordinator.Meta) {
 	op := dsv.Op{Kind: dsv.OpPurge, Key: lifecyclePath.Key, IfUnchangedSince: l.written.String()}
 	refused := false
 	l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
-		_, err := c.Write(l.ctx, s, lifecyclePath.NS, op, m)
+		_, err := c.Secrets.Write(l.ctx, s, lifecyclePath.NS, op, m)
 		refused = dsv.CodeOf(err) == dsv.CodeVersionMismatch
 		if refused {
 			return nil
@@ -108,7 +108,7 @@ func (l *lifecycle) purge(m coordinator.Meta) {
 // purgeInVain requires that the lock refuses a purge, whichever node gets it.
 func (l *lifecycle) purgeInVain(m coordinator.Meta) {
 	l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
-		_, err := c.Write(l.ctx, s, lifecyclePath.NS, dsv.Op{Kind: dsv.OpPurge, Key: lifecyclePath.Key}, m)
+		_, err := c.Secrets.Write(l.ctx, s, lifecyclePath.NS, dsv.Op{Kind: dsv.OpPurge, Key: lifecyclePath.Key}, m)
 		if err == nil {
 			l.t.Error("lifecycle: a locked secret was purged")
 		}
@@ -141,7 +141,7 @@ func (l *lifecycle) step(m coordinator.Meta) {
 		l.keep = 1 + l.rnd.IntN(4)
 		l.locked = l.rnd.IntN(3) == 0
 		l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
-			_, err := c.SetLimits(l.ctx, s, pathOf("life/limited", "K").NS, dsv.LimitsChange{MaxVersions: new(int64(l.keep)), NoDestroy: &l.locked}, m)
+			_, err := c.Secrets.SetLimits(l.ctx, s, pathOf("life/limited", "K").NS, dsv.LimitsChange{MaxVersions: new(int64(l.keep)), NoDestroy: &l.locked}, m)
 			return err
 		})
 		l.done.add("(lifecycle: limits)")
@@ -175,7 +175,7 @@ func (l *lifecycle) check() {
 	n := l.rnd.IntN(len(l.versions) + 1)
 	l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
 		asked := time.Now() // by the node's clock
-		e, err := c.Entry(l.ctx, s, lifecyclePath, uint64(n+1))
+		e, err := c.Secrets.Entry(l.ctx, s, lifecyclePath, uint64(n+1))
 		if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
 			return err
 		}

@@ -22,7 +22,7 @@ func (r *run) mountClient(ctx context.Context) {
 			l.insist(ask)
 			want.Path = path.String()
 			l.insist(func(c gateway, s *coordinator.Session) error {
-				got, err := c.MountOf(l.ctx, s, secret.NS)
+				got, err := c.Mounts.MountOf(l.ctx, s, secret.NS)
 				if err == nil && fmt.Sprint(got) != fmt.Sprint(want) {
 					l.t.Errorf("the mount is %+v, want %+v", got, want)
 				}
@@ -30,23 +30,23 @@ func (r *run) mountClient(ctx context.Context) {
 			})
 		}
 		step(dsv.Mount{Version: 1}, func(c gateway, s *coordinator.Session) error {
-			_, err := c.EnableMount(l.ctx, s, path, dsv.MountChange{Version: 1}, coordinator.Meta{})
+			_, err := c.Mounts.EnableMount(l.ctx, s, path, dsv.MountChange{Version: 1}, coordinator.Meta{})
 			return err
 		})
 		l.insist(func(c gateway, s *coordinator.Session) error {
 			put := dsv.Op{Kind: dsv.OpPut, Key: secret.Key, Value: dsv.SecretOf([]byte("c9-0K is secret"))}
-			_, err := c.Write(l.ctx, s, secret.NS, put, coordinator.Meta{IdempotencyKey: "mounted"})
+			_, err := c.Secrets.Write(l.ctx, s, secret.NS, put, coordinator.Meta{IdempotencyKey: "mounted"})
 			return err
 		})
 		step(dsv.Mount{Version: 2}, func(c gateway, s *coordinator.Session) error {
-			_, err := c.TuneMount(l.ctx, s, path, dsv.MountChange{Version: 2}, coordinator.Meta{})
+			_, err := c.Mounts.TuneMount(l.ctx, s, path, dsv.MountChange{Version: 2}, coordinator.Meta{})
 			return err
 		})
 		step(dsv.Mount{Version: 2, Disabled: true}, func(c gateway, s *coordinator.Session) error {
-			return c.DisableMount(l.ctx, s, path, false, coordinator.Meta{})
+			return c.Mounts.DisableMount(l.ctx, s, path, false, coordinator.Meta{})
 		})
 		l.insist(func(c gateway, s *coordinator.Session) error {
-			_, err := c.Entry(l.ctx, s, secret, 0)
+			_, err := c.Secrets.Entry(l.ctx, s, secret, 0)
 			if err == nil {
 				l.t.Errorf("%s has outlasted its mount", secret)
 			}

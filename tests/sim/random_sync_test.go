@@ -35,14 +35,14 @@ func (r *run) syncClient(ctx context.Context) {
 			time.Sleep(time.Duration(l.rnd.IntN(2000)) * time.Millisecond)
 			step.op.Key = p.Key
 			l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
-				_, err := c.Write(l.ctx, s, p.NS, step.op, coordinator.Meta{IdempotencyKey: fmt.Sprint("sync-", round, "-", i)})
+				_, err := c.Secrets.Write(l.ctx, s, p.NS, step.op, coordinator.Meta{IdempotencyKey: fmt.Sprint("sync-", round, "-", i)})
 				if step.refused && dsv.CodeOf(err) == dsv.CodeExists {
 					return nil
 				}
 				return err
 			})
 			l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
-				found, err := c.Get(l.ctx, s, p, dsv.ReadOptions{})
+				found, err := c.Secrets.Get(l.ctx, s, p, dsv.ReadOptions{})
 				if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
 					return err
 				}

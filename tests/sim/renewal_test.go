@@ -117,7 +117,7 @@ func (r *renewalRun) setUp() {
 	}))
 	c, s, _ := r.session(0)
 	path := simPath("K1-1")
-	_, err := c.Write(r.ctx, s, path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{})
+	_, err := c.Secrets.Write(r.ctx, s, path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{})
 	r.must(err)
 }
 
@@ -177,15 +177,15 @@ func (r *renewalRun) add() {
 	switch kind := r.rnd.IntN(3); {
 	case kind == 0:
 		jwt := r.key.Sign(issuer.Claims{"iss": "a", "aud": "dsv", "sub": "a", "exp": time.Now().Add(time.Hour).Unix()})
-		made, err = c.Login(r.ctx, dsv.LoginRequest{JWT: dsv.SecretOf([]byte(jwt))})
+		made, err = c.Logins.Login(r.ctx, dsv.LoginRequest{JWT: dsv.SecretOf([]byte(jwt))})
 		r.passes = append(r.passes, l)
 	case kind == 1 && len(r.tokens) > 0:
 		l.parent = r.tokens[len(r.tokens)-1]
-		if s, err = c.Authenticate(r.ctx, l.parent.text); err == nil {
-			made, err = c.CreateChildFor(r.ctx, s, spec)
+		if s, err = c.Auth.Authenticate(r.ctx, l.parent.text); err == nil {
+			made, err = c.Logins.CreateChildFor(r.ctx, s, spec)
 		}
 	default:
-		made, err = c.CreateChildFor(r.ctx, s, spec)
+		made, err = c.Logins.CreateChildFor(r.ctx, s, spec)
 	}
 	if err == nil {
 		l.text = made.Token
@@ -199,7 +199,7 @@ func (r *renewalRun) add() {
 func (r *renewalRun) each(f func(l *leased, c *coordinator.Gateway, die int) (outcome string)) {
 	outcomes := make(chan string)
 	for _, l := range r.tokens {
-		c, die := r.nodes[r.running()].get().Coordinator(), r.rnd.IntN(10)
+		c, die := r.nodes[r.running()].get().Gateway(), r.rnd.IntN(10)
 		go func() { outcomes <- f(l, c, die) }()
 	}
 	for range r.tokens {
@@ -211,20 +211,20 @@ func (r *renewalRun) each(f func(l *leased, c *coordinator.Gateway, die int) (ou
 func (r *renewalRun) act() {
 	r.each(func(l *leased, c *coordinator.Gateway, die int) string {
 		ended := !time.Now().Before(l.possible)
-		s, err := c.Authenticate(r.ctx, l.text)
+		s, err := c.Auth.Authenticate(r.ctx, l.text)
 		if err != nil || die > 7 {
 			return "left alone"
 		}
 		if die == 0 {
 			l.promised = time.Time{}
-			if c.RevokeSelf(r.ctx, s) != nil {
+			if c.Logins.RevokeSelf(r.ctx, s) != nil {
 				return "failed"
 			}
 			l.possible = time.Time{}
 			return "revoked"
 		}
 		end := time.Now().Add(renewalPeriod)
-		_, err = c.RenewToken(r.ctx, s, dsv.Secret{}, 0)
+		_, err = c.Logins.RenewToken(r.ctx, s, dsv.Secret{}, 0)
 		if !ended {
 			l.possible = end
 		}
@@ -244,9 +244,9 @@ func (r *renewalRun) check() {
 	r.each(func(l *leased, c *coordinator.Gateway, _ int) string {
 		began := time.Now()
 		promised, possible := l.bounds()
-		s, err := c.Authenticate(r.ctx, l.text)
+		s, err := c.Auth.Authenticate(r.ctx, l.text)
 		if err == nil {
-			_, err = c.Get(r.ctx, s, simPath("K1-1"), dsv.ReadOptions{})
+			_, err = c.Secrets.Get(r.ctx, s, simPath("K1-1"), dsv.ReadOptions{})
 		}
 		switch {
 		case err == nil && !began.Before(possible):

@@ -41,7 +41,7 @@ func TestACheckpointOfAReorderedLog(t *testing.T) {
 				})
 				c, s, _ := w.session(4)
 				first.Key = p.Key
-				_, err := c.Write(ctx, s, p.NS, first, coordinator.Meta{})
+				_, err := c.Secrets.Write(ctx, s, p.NS, first, coordinator.Meta{})
 				w.must(err)
 				time.Sleep(time.Second)
 				w.put(4, p, "precious")
@@ -82,7 +82,7 @@ func TestACheckpointOfAReorderedLog(t *testing.T) {
 				w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true, Newest: true}))
 				w.restartFor(20 * time.Second)
 				c, s, _ = w.session(4)
-				if got, err := c.Get(ctx, s, p, dsv.ReadOptions{}); string(got.Value.Reveal()) != "precious" {
+				if got, err := c.Secrets.Get(ctx, s, p, dsv.ReadOptions{}); string(got.Value.Reveal()) != "precious" {
 					w.t.Errorf("reads %q, %v", got.Value.Reveal(), err)
 				}
 			})
@@ -110,7 +110,7 @@ func TestARefusedWriteThatIsMovedBehindTheNext(t *testing.T) {
 				time.Sleep(2 * time.Second)
 				co, s, _ := w.session(0)
 				c.refused.Key = p.Key
-				if _, err := co.Write(ctx, s, p.NS, c.refused, coordinator.Meta{}); dsv.KindOf(err) != dsv.KindNotFound {
+				if _, err := co.Secrets.Write(ctx, s, p.NS, c.refused, coordinator.Meta{}); dsv.KindOf(err) != dsv.KindNotFound {
 					w.t.Fatal(err)
 				}
 				w.put(0, p, "precious")
@@ -147,7 +147,7 @@ func TestARefusedWriteThatIsMovedBehindTheNext(t *testing.T) {
 				w.must(err)
 				w.restartFor(30 * time.Second)
 				co, s, _ = w.session(0)
-				if got, err := co.Get(ctx, s, p, dsv.ReadOptions{}); string(got.Value.Reveal()) != "precious" {
+				if got, err := co.Secrets.Get(ctx, s, p, dsv.ReadOptions{}); string(got.Value.Reveal()) != "precious" {
 					w.t.Errorf("reads %q, %v", got.Value.Reveal(), err)
 				}
 			})
@@ -173,7 +173,7 @@ func TestASpareMemberGivesNoMajority(t *testing.T) {
 		defer leave()
 		time.Sleep(2 * time.Second)
 		c, s, _ := w.session(0)
-		if _, err := c.Write(ctx, s, p.NS, dsv.Op{Kind: dsv.OpDelete, Key: p.Key}, coordinator.Meta{}); dsv.KindOf(err) != dsv.KindNotFound {
+		if _, err := c.Secrets.Write(ctx, s, p.NS, dsv.Op{Kind: dsv.OpDelete, Key: p.Key}, coordinator.Meta{}); dsv.KindOf(err) != dsv.KindNotFound {
 			w.t.Fatal(err)
 		}
 		w.put(0, p, "precious")
@@ -188,7 +188,7 @@ func TestASpareMemberGivesNoMajority(t *testing.T) {
 		w.must(w.rebuildLog(&hook{on: "new topics have", f: leave}, setup.Rebuilding{Close: true, Newest: true}))
 		w.restartFor(30 * time.Second)
 		c, s, _ = w.session(0)
-		if got, err := c.Get(ctx, s, p, dsv.ReadOptions{}); string(got.Value.Reveal()) != "precious" {
+		if got, err := c.Secrets.Get(ctx, s, p, dsv.ReadOptions{}); string(got.Value.Reveal()) != "precious" {
 			w.t.Errorf("reads %q, %v", got.Value.Reveal(), err)
 		}
 	})

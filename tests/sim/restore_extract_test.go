@@ -45,7 +45,7 @@ func (s *trimStory) extractAll() (compare func(said string)) {
 			path, err := dsv.ParsePath(ns, key)
 			s.must(err)
 			got, _, extractErr := set.Secret(ctx, path, 0)
-			want, readErr := c.Get(ctx, session, path, dsv.ReadOptions{})
+			want, readErr := c.Secrets.Get(ctx, session, path, dsv.ReadOptions{})
 			if (extractErr == nil) != (readErr == nil) || got.Version != want.Version || !got.Value.Equal(want.Value) {
 				s.t.Errorf("%s is extracted as %q (%v), and restored as %q (%v)",
 					path, got.Value.Reveal(), extractErr, want.Value.Reveal(), readErr)

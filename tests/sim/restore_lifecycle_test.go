@@ -38,10 +38,10 @@ func lifecycleStates() map[string][]dsv.Op {
 // describeEntries returns all that the first node tells of a secret, with its values.
 func (w *world) describeEntries(key string) string {
 	c, s, _ := w.session(0)
-	m, entries, err := c.Entries(context.Background(), s, simPath(key))
+	m, entries, err := c.Secrets.Entries(context.Background(), s, simPath(key))
 	text := fmt.Sprintln(m.Labels, m.LastVersion, dsv.CodeOf(err))
 	for _, listed := range entries {
-		e, err := c.Entry(context.Background(), s, simPath(key), listed.Version.Version)
+		e, err := c.Secrets.Entry(context.Background(), s, simPath(key), listed.Version.Version)
 		w.must(err)
 		text += fmt.Sprintf("%d %v %v %v %q\n", e.Version.Version, e.Intervals, e.DeletionTime, e.Limits, e.Value.Reveal())
 	}
@@ -70,10 +70,10 @@ func TestLifecycleStatesOutlastRepairAndRestore(t *testing.T) {
 		}
 		c, s, _ := w.session(0)
 		for _, name := range []string{"kv/prod", "kv/test"} {
-			_, err := c.EnableMount(context.Background(), s, pathOf(name, "K").NS, dsv.MountChange{Version: 1}, coordinator.Meta{})
+			_, err := c.Mounts.EnableMount(context.Background(), s, pathOf(name, "K").NS, dsv.MountChange{Version: 1}, coordinator.Meta{})
 			w.must(err)
 		}
-		w.must(c.DisableMount(context.Background(), s, pathOf("kv/test", "K").NS, false, coordinator.Meta{}))
+		w.must(c.Mounts.DisableMount(context.Background(), s, pathOf("kv/test", "K").NS, false, coordinator.Meta{}))
 
 		// The restore has only k backups, so it needs each shard that the first node has repaired.
 		w.crash(0, true)
@@ -88,7 +88,7 @@ func TestLifecycleStatesOutlastRepairAndRestore(t *testing.T) {
 
 		c, s, _ = w.session(0)
 		for name, disabled := range map[string]bool{"kv/prod": false, "kv/test": true} {
-			got, err := c.MountOf(context.Background(), s, pathOf(name+"/app", "K").NS)
+			got, err := c.Mounts.MountOf(context.Background(), s, pathOf(name+"/app", "K").NS)
 			if err != nil || got.Path != name || got.Version != 1 || got.Disabled != disabled {
 				w.t.Errorf("the mount %s is %+v, %v", name, got, err)
 			}

@@ -42,7 +42,7 @@ func (s *trimStory) imports(key string, values ...string) {
 // move writes what dsvctl secret move does.
 func (s *trimStory) move(from, to string, values ...string) {
 	c, session, _ := s.session(0)
-	history, err := c.History(context.Background(), session, simPath(from), dsv.ReadOptions{})
+	history, err := c.Secrets.History(context.Background(), session, simPath(from), dsv.ReadOptions{})
 	s.must(err)
 	s.imports(to, values...)
 	s.do(from, dsv.Op{Kind: dsv.OpPurge, IfUnchangedSince: history.Position.String(), MovedTo: simPath(to).String()})
@@ -52,7 +52,7 @@ func (s *trimStory) wantNoValue(keys ...string) {
 	s.t.Helper()
 	c, session, _ := s.session(0)
 	for _, key := range keys {
-		_, err := c.Get(context.Background(), session, simPath(key), dsv.ReadOptions{})
+		_, err := c.Secrets.Get(context.Background(), session, simPath(key), dsv.ReadOptions{})
 		if kind := dsv.KindOf(err); kind != dsv.KindNotFound && kind != dsv.KindGone {
 			s.t.Errorf("a read of %s: %v", key, err)
 		}

@@ -43,7 +43,7 @@ func TestARestoreDeletesBindingsAndKeepsRoles(t *testing.T) {
 			w.t.Errorf("the operator is not told:\n%s", &said)
 		}
 		for _, s := range w.nodes {
-			session, err := s.get().Coordinator().Authenticate(context.Background(), kept.Text())
+			session, err := s.get().Gateway().Auth.Authenticate(context.Background(), kept.Text())
 			w.must(err)
 			policy := s.replica().Tokens().Policy()
 			if len(policy.Bindings()) != 0 || len(policy.Issuers()) != 1 || len(session.Caller.Rules()) != 1 {
@@ -69,7 +69,7 @@ func TestARestoreKeepsTheModeOfAnIssuer(t *testing.T) {
 			if i := s.replica().Tokens().Policy().IssuerNamed("sealed"); i == nil || !i.EndToEnd || i.Issuer != "a" || i.Audience != "x" {
 				w.t.Errorf("%s has the issuer as %+v", s.id, i)
 			}
-			_, err := s.get().Coordinator().Login(context.Background(), dsv.LoginRequest{JWT: jwt})
+			_, err := s.get().Gateway().Logins.Login(context.Background(), dsv.LoginRequest{JWT: jwt})
 			if !strings.Contains(fmt.Sprint(err), "must never be sent") {
 				w.t.Errorf("as a gateway, %s answers its JWT with %v", s.id, err)
 			}
@@ -112,7 +112,7 @@ func TestLogoutsAndSeveralRolesOutlastARestore(t *testing.T) {
 			w.t.Errorf("the operator is told:\n%s", &said)
 		}
 		for _, s := range w.nodes {
-			session, err := s.get().Coordinator().Authenticate(context.Background(), kept.Text())
+			session, err := s.get().Gateway().Auth.Authenticate(context.Background(), kept.Text())
 			w.must(err)
 			if roles := session.Caller.RoleNames(); len(roles) != 2 {
 				w.t.Errorf("%s gives the kept token the roles %v", s.id, roles)
@@ -133,19 +133,19 @@ func TestARestoreEndsTheChildrenOfKeptTokens(t *testing.T) {
 		w.must(err)
 		w.administer(s)
 		as := func(node int, token dsv.Secret) (*coordinator.Session, error) {
-			return w.nodes[node].get().Coordinator().Authenticate(ctx, token)
+			return w.nodes[node].get().Gateway().Auth.Authenticate(ctx, token)
 		}
 		child := func() dsv.Secret {
 			session, err := as(0, parent.Text())
 			w.must(err)
-			login, err := w.nodes[0].get().Coordinator().CreateChild(ctx, session, dsv.ChildRequest{})
+			login, err := w.nodes[0].get().Gateway().Logins.CreateChild(ctx, session, dsv.ChildRequest{})
 			w.must(err)
 			return login.Token
 		}
 		revoked := child()
 		session, err := as(0, revoked)
 		w.must(err)
-		w.must(w.nodes[0].get().Coordinator().RevokeSelf(ctx, session))
+		w.must(w.nodes[0].get().Gateway().Logins.RevokeSelf(ctx, session))
 		time.Sleep(15 * time.Second)
 		w.restore(w.backUpAll(), func(*slot) {})
 		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Keep: []string{parent.ID}}))

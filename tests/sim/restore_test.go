@@ -76,7 +76,7 @@ func (w *world) restore(files []string, move func(*slot)) {
 func (s *slot) takes(token dsv.Secret) bool {
 	select {
 	case <-s.get().Ready():
-		_, err := s.get().Coordinator().Authenticate(context.Background(), token)
+		_, err := s.get().Gateway().Auth.Authenticate(context.Background(), token)
 		return err == nil
 	default:
 		return false

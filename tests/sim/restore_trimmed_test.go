@@ -95,7 +95,7 @@ func (s *trimStory) wantValues(key string, values ...string) {
 	s.t.Helper()
 	c, session, _ := s.session(0)
 	for i, want := range values {
-		e, err := c.Entry(context.Background(), session, simPath(key), uint64(i+1))
+		e, err := c.Secrets.Entry(context.Background(), session, simPath(key), uint64(i+1))
 		if got := string(e.Value.Reveal()); err != nil || got != want || (e.Version.State == dsv.VersionDestroyed) != (want == "") {
 			s.t.Errorf("version %d of %s is %q (%v), want %q", i+1, key, got, err, want)
 		}

@@ -68,7 +68,7 @@ func (w *world) zeroShards(next func(*world)) {
 	w.ready(last)
 	c, session, _ := w.session(last)
 	for i := range secrets {
-		if got, err := c.Get(context.Background(), session, key(i), dsv.ReadOptions{}); err != nil || string(got.Value.Reveal()) != value {
+		if got, err := c.Secrets.Get(context.Background(), session, key(i), dsv.ReadOptions{}); err != nil || string(got.Value.Reveal()) != value {
 			w.t.Errorf("%s has %d bytes: %v", key(i), got.Value.Len(), err)
 		}
 	}

@@ -44,7 +44,7 @@ func TestFourOldStatesDoNotOutvoteThreeNewOnes(t *testing.T) {
 		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Trust: []string{"n1"}}))
 		w.restartFor(20 * time.Second)
 		w.put(6, simPath("DB"), "later")
-		if _, err := w.nodes[6].get().Coordinator().Authenticate(context.Background(), token.Text()); err == nil {
+		if _, err := w.nodes[6].get().Gateway().Auth.Authenticate(context.Background(), token.Text()); err == nil {
 			w.t.Error("the revoked token counts")
 		}
 	})

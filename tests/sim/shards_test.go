@@ -71,7 +71,7 @@ func TestANodeThatIsCutOffDoesNotCountAsWhole(t *testing.T) {
 
 func (w *world) status(i int) dsv.Status {
 	c, s, _ := w.session(i)
-	st, err := c.Status(context.Background(), s)
+	st, err := c.Cluster.Status(context.Background(), s)
 	w.must(err)
 	return st
 }

@@ -121,7 +121,7 @@ func (w *world) list(i int, key string, acked *ackedVersions) {
 	}
 	acked.mu.Unlock()
 	path := simPath(key)
-	names, err := c.List(context.Background(), s, path.NS, dsv.ListOptions{Deleted: true, Limit: 100})
+	names, err := c.Secrets.List(context.Background(), s, path.NS, dsv.ListOptions{Deleted: true, Limit: 100})
 	if err != nil {
 		return
 	}
@@ -194,10 +194,10 @@ func (w *world) ask(i int, in history.Input) history.Output {
 		var f dsv.Found
 		var err error
 		if len(in.Value)%2 == 0 {
-			f, err = c.Get(ctx, s, path, dsv.ReadOptions{Version: in.Version})
+			f, err = c.Secrets.Get(ctx, s, path, dsv.ReadOptions{Version: in.Version})
 		} else {
 			var b dsv.BatchResult
-			if b, err = c.Batch(ctx, s, path.NS, []dsv.Op{{Kind: dsv.OpGet, Key: path.Key, Version: in.Version}}, coordinator.Meta{}); err == nil {
+			if b, err = c.Secrets.Batch(ctx, s, path.NS, []dsv.Op{{Kind: dsv.OpGet, Key: path.Key, Version: in.Version}}, coordinator.Meta{}); err == nil {
 				f = b.Found[0]
 			}
 		}
@@ -206,7 +206,7 @@ func (w *world) ask(i int, in history.Input) history.Output {
 		}
 		return history.Output{Version: f.Version, Value: string(f.Value.Reveal())}
 	}
-	wr, err := c.Write(ctx, s, path.NS, op, coordinator.Meta{})
+	wr, err := c.Secrets.Write(ctx, s, path.NS, op, coordinator.Meta{})
 	if err != nil {
 		return history.Output{Outcome: outcomeOf(err)}
 	}
@@ -340,7 +340,7 @@ func (w *world) checkAcked(a *ackedVersions) {
 				if !ok {
 					w.t.Fatalf("node %d does not serve", i)
 				}
-				f, err := c.Get(context.Background(), s, simPath(key), dsv.ReadOptions{Version: v})
+				f, err := c.Secrets.Get(context.Background(), s, simPath(key), dsv.ReadOptions{Version: v})
 				if err != nil || string(f.Value.Reveal()) != want {
 					w.t.Errorf("%s@%d on %s: %q, %v; acknowledged %q", key, v, w.nodes[i].id, f.Value.Reveal(), err, want)
 				}

@@ -70,7 +70,7 @@ func sleeper(t *testing.T, dir string, seed uint64) {
 			if !ok {
 				return fmt.Errorf("no session")
 			}
-			_, err := c.Write(ctx, s, p.NS, op, coordinator.Meta{})
+			_, err := c.Secrets.Write(ctx, s, p.NS, op, coordinator.Meta{})
 			return err
 		})
 	}
@@ -90,10 +90,10 @@ func sleeper(t *testing.T, dir string, seed uint64) {
 			if !ok {
 				return fmt.Errorf("no session")
 			}
-			sc, err := c.SettingScope()
+			sc, err := c.Access.SettingScope()
 			if err == nil {
 				a.Sign(auth.Scope(s, sc), s)
-				_, err = c.PutSetting(ctx, auth.ToSend(s))
+				_, err = c.Access.PutSetting(ctx, auth.ToSend(s))
 			}
 			return err
 		})
@@ -201,16 +201,16 @@ func sleeper(t *testing.T, dir string, seed uint64) {
 			return
 		}
 		for _, tok := range revoked {
-			if s, err := c.Authenticate(ctx, tok.Text()); err == nil {
+			if s, err := c.Auth.Authenticate(ctx, tok.Text()); err == nil {
 				for k := range want {
-					if _, err := c.Get(ctx, s, simPath(k), dsv.ReadOptions{Consistency: dsv.Local}); err == nil {
+					if _, err := c.Secrets.Get(ctx, s, simPath(k), dsv.ReadOptions{Consistency: dsv.Local}); err == nil {
 						t.Errorf("n%d: a revoked token reads", i+1)
 					}
 				}
 			}
 		}
 		for k, v := range want {
-			f, err := c.Get(ctx, s, simPath(k), dsv.ReadOptions{})
+			f, err := c.Secrets.Get(ctx, s, simPath(k), dsv.ReadOptions{})
 			switch {
 			case err != nil && dsv.KindOf(err) != dsv.KindNotFound && !must:
 			case gone[k] && dsv.KindOf(err) != dsv.KindNotFound, !gone[k] && (err != nil || string(f.Value.Reveal()) != v):

@@ -158,8 +158,8 @@ func (w *world) sessionAt(at *slot) (*coordinator.Gateway, *coordinator.Session,
 	default:
 		return nil, nil, false
 	}
-	c := n.Coordinator()
-	s, err := c.Authenticate(context.Background(), w.token)
+	c := n.Gateway()
+	s, err := c.Auth.Authenticate(context.Background(), w.token)
 	return c, s, err == nil
 }
 

@@ -104,7 +104,7 @@ func spoiled(w *world, follow int) {
 	})
 	w.put(0, core.Path("app", "NEW"), "v")
 	c, s, _ := w.session(0)
-	got, err := c.Get(t.Context(), s, core.Path("app", "K"), dsv.ReadOptions{})
+	got, err := c.Secrets.Get(t.Context(), s, core.Path("app", "K"), dsv.ReadOptions{})
 	if err != nil || string(got.Value.Reveal()) != "v" {
 		t.Errorf("n1 reads %v", err)
 	}

@@ -118,7 +118,7 @@ func TestANewDiskReadsTheTokensFirst(t *testing.T) {
 		w.newDiskTakesState(4)
 		w.cutLog()
 		time.Sleep(time.Minute)
-		if _, err := w.nodes[4].get().Coordinator().Authenticate(context.Background(), thief.Text()); err == nil {
+		if _, err := w.nodes[4].get().Gateway().Auth.Authenticate(context.Background(), thief.Text()); err == nil {
 			w.t.Error("it takes a revoked token")
 		}
 		w.healLog()

@@ -212,7 +212,7 @@ func (w *world) ready(i int) {
 func (w *world) administer(s *metapb.Setting) {
 	w.t.Helper()
 	c, _, _ := w.session(0)
-	_, err := c.PutSetting(context.Background(), w.signed(s))
+	_, err := c.Access.PutSetting(context.Background(), w.signed(s))
 	w.must(err)
 }
 

@@ -40,7 +40,7 @@ func TestMounts(t *testing.T) {
 
 func TestMountsBelowTheirLevel(t *testing.T) {
 	c := core.New(t, core.Options{Level: meta.MountLevel - 1})
-	n := apitest.Serve(t, c.Nodes[0].Coord, func(c *api.Config) { c.Protocols = append(c.Protocols, vault.New(nil)) })
+	n := apitest.ServeGateway(t, api.GatewayOf(c.Nodes[0].Gateway), func(c *api.Config) { c.Protocols = append(c.Protocols, vault.New(nil)) })
 	for request, status := range map[string]int{"kv" + version2: 204, "kv/prod" + version2: 400, "kv" + version1: 400} {
 		name, body, _ := strings.Cut(request, " ")
 		r := apitest.Call(t, n, "POST", "/v1/sys/mounts/"+name, string(c.Token.Reveal()), body)

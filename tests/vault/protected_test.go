@@ -12,7 +12,7 @@ import (
 
 func TestRefusalsNameTheProtectedPrefix(t *testing.T) {
 	c := core.New(t, core.Options{})
-	n := apitest.Serve(t, c.Nodes[0].Coord, func(c *api.Config) { c.Protocols = append(c.Protocols, vault.New(nil)) })
+	n := apitest.ServeGateway(t, api.GatewayOf(c.Nodes[0].Gateway), func(c *api.Config) { c.Protocols = append(c.Protocols, vault.New(nil)) })
 	want := func(request string, status int, words string) {
 		method, rest, _ := strings.Cut(request, " ")
 		path, body, _ := strings.Cut(rest, " ")

@@ -157,7 +157,7 @@ func TestOutvotedNodesDoNotWin(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			c.Hear(3)
 		}
-		_, err = c.Nodes[0].Coord.Get(t.Context(), c.Nodes[0].Session(), k, dsv.ReadOptions{})
+		_, err = c.Nodes[0].Gateway.Secrets.Get(t.Context(), c.Nodes[0].Session(), k, dsv.ReadOptions{})
 		c.Must(err)
 		r, out := closeCore(c)
 		_, from, _, err := r.chooseSnapshots(t.Context(), reportsOf(c), true)

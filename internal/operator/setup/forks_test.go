@@ -73,7 +73,7 @@ func (a *apart) rebuild(nodes []*reported) {
 
 func (a *apart) read(i int, p dsv.Path) string {
 	n := a.Nodes[i]
-	f, err := n.Coord.Get(a.T.Context(), n.Session(), p, dsv.ReadOptions{})
+	f, err := n.Gateway.Secrets.Get(a.T.Context(), n.Session(), p, dsv.ReadOptions{})
 	if err != nil {
 		return "error: " + err.Error()
 	}
@@ -243,7 +243,7 @@ func TestALiarWindsNoClock(t *testing.T) {
 		a, k := newApart(t), core.Path("app", "K")
 		put := func() (dsv.Written, error) {
 			n := a.Nodes[0]
-			return n.Coord.Write(t.Context(), n.Session(), k.NS, dsv.Op{Kind: dsv.OpPut, Key: k.Key, Value: dsv.SecretOf([]byte("first"))}, coordinator.Meta{IdempotencyKey: "abcdefghijklmnop"})
+			return n.Gateway.Secrets.Write(t.Context(), n.Session(), k.NS, dsv.Op{Kind: dsv.OpPut, Key: k.Key, Value: dsv.SecretOf([]byte("first"))}, coordinator.Meta{IdempotencyKey: "abcdefghijklmnop"})
 		}
 		_, err := put()
 		a.Must(err)

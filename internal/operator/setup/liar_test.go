@@ -119,12 +119,12 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 		}
 		time.Sleep(15 * time.Second)
 		n := c.Nodes[0]
-		s, err := n.Coord.Authenticate(ctx, reader.Text())
+		s, err := n.Gateway.Auth.Authenticate(ctx, reader.Text())
 		if dsv.KindOf(err) == dsv.KindUnauthenticated {
 			return
 		}
 		c.Must(err)
-		f, err := n.Coord.Get(ctx, s, k, dsv.ReadOptions{})
+		f, err := n.Gateway.Secrets.Get(ctx, s, k, dsv.ReadOptions{})
 		t.Errorf("n5's own token reads %q at n1 (%v); the tool said:\n%s", f.Value.Reveal(), err, out)
 	})
 }

@@ -23,7 +23,7 @@ func TestRebuildNamesLostLimits(t *testing.T) {
 		as = recovery.Node{ID: "n1", Cluster: c.Config().ClusterID, Author: auth.Operator, Key: slices.Clone(c.Operator)}
 		limit := func(namespace string, versions int64) []*metapb.State {
 			change := dsv.LimitsChange{MaxVersions: &versions}
-			_, err := n.Coord.SetLimits(t.Context(), n.Session(), core.Path(namespace, "K").NS, change, coordinator.Meta{})
+			_, err := n.Gateway.Secrets.SetLimits(t.Context(), n.Session(), core.Path(namespace, "K").NS, change, coordinator.Meta{})
 			c.Must(err)
 			time.Sleep(time.Second)
 			return rowsOf(n)

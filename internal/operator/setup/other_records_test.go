@@ -53,7 +53,7 @@ func TestARefusedWriteStaysRefused(t *testing.T) {
 			n := a.Nodes[2]
 			write := func(op dsv.Op) error {
 				op.Key = k.Key
-				_, err := n.Coord.Write(t.Context(), n.Session(), k.NS, op, coordinator.Meta{})
+				_, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), k.NS, op, coordinator.Meta{})
 				return err
 			}
 			first, second := dsv.Op{Kind: dsv.OpDestroy, All: true}, dsv.Op{Kind: dsv.OpCreate, Value: dsv.SecretOf([]byte("v"))}

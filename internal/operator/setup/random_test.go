@@ -158,7 +158,7 @@ func (f *forking) try(c *acked) error {
 	case dsv.OpDestroy:
 		op.Versions, f.destroyed[fmt.Sprint(c.path, c.version)] = []uint64{c.version}, true
 	}
-	_, err := n.Coord.Write(f.T.Context(), n.Session(), c.path.NS, op, coordinator.Meta{})
+	_, err := n.Gateway.Secrets.Write(f.T.Context(), n.Session(), c.path.NS, op, coordinator.Meta{})
 	return err
 }
 
@@ -205,7 +205,7 @@ func (f *forking) check(said string, silent []int, newest bool) {
 	}
 	n := f.Nodes[f.IntN(5)]
 	for i, c := range f.acked {
-		got, err := n.Coord.Get(f.T.Context(), n.Session(), c.path, dsv.ReadOptions{Version: c.version})
+		got, err := n.Gateway.Secrets.Get(f.T.Context(), n.Session(), c.path, dsv.ReadOptions{Version: c.version})
 		var kept bool
 		switch c.kind {
 		case dsv.OpPut:
@@ -213,7 +213,7 @@ func (f *forking) check(said string, silent []int, newest bool) {
 		case dsv.OpDestroy:
 			kept = err != nil
 		default:
-			_, err = n.Coord.Get(f.T.Context(), n.Session(), c.path, dsv.ReadOptions{})
+			_, err = n.Gateway.Secrets.Get(f.T.Context(), n.Session(), c.path, dsv.ReadOptions{})
 			kept = dsv.KindOf(err) == dsv.KindNotFound || slices.ContainsFunc(f.acked[i:], func(a acked) bool { return a.kind == dsv.OpPut && a.path == c.path })
 		}
 		excused := (newest || f.closed) && (strings.Contains(said, c.path.String()) || slices.Contains(silent, c.by))

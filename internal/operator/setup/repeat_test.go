@@ -16,7 +16,7 @@ func TestNoRepeatedAnswerFromADamagedLog(t *testing.T) {
 		a, k := newApartWith(t, core.Options{Disk: true}), core.Path("app", "K")
 		n := a.Nodes[0]
 		put := func(v string) (dsv.Written, error) {
-			return n.Coord.Write(t.Context(), n.Session(), k.NS, dsv.Op{Kind: dsv.OpPut, Key: k.Key, Value: dsv.SecretOf([]byte(v))}, coordinator.Meta{IdempotencyKey: "abcdefghijklmnop"})
+			return n.Gateway.Secrets.Write(t.Context(), n.Session(), k.NS, dsv.Op{Kind: dsv.OpPut, Key: k.Key, Value: dsv.SecretOf([]byte(v))}, coordinator.Meta{IdempotencyKey: "abcdefghijklmnop"})
 		}
 		_, err := n.Put(k, "old")
 		a.Must(err)

@@ -41,7 +41,7 @@ func TestAHoleAtANodeThatWentNoFurther(t *testing.T) {
 		a.rebuild(nodes)
 		time.Sleep(5 * time.Minute)
 		n4 := a.Nodes[3]
-		_, err = n4.Coord.Get(t.Context(), n4.Session(), k, dsv.ReadOptions{Version: 1})
+		_, err = n4.Gateway.Secrets.Get(t.Context(), n4.Session(), k, dsv.ReadOptions{Version: 1})
 		if v := a.read(3, k); strings.HasPrefix(v, "error") && !strings.HasPrefix(got, "refused") {
 			t.Errorf("without flags it takes %s and says %q; then: %s; version 1: %v", got, said, v, err)
 		}
@@ -65,7 +65,7 @@ func TestTrustDoesNotDestroyTheLastValue(t *testing.T) {
 			}
 			a.CutShort(func() {
 				a.Eventually(time.Minute, func() error { _, err := n1.Put(k, "new"); return err })
-				_, err := n1.Coord.Write(t.Context(), n1.Session(), k.NS, dsv.Op{Kind: dsv.OpDestroy, Key: k.Key, Versions: []uint64{1}}, coordinator.Meta{})
+				_, err := n1.Gateway.Secrets.Write(t.Context(), n1.Session(), k.NS, dsv.Op{Kind: dsv.OpDestroy, Key: k.Key, Versions: []uint64{1}}, coordinator.Meta{})
 				a.Must(err)
 				time.Sleep(time.Second)
 			})
@@ -84,7 +84,7 @@ func TestTrustDoesNotDestroyTheLastValue(t *testing.T) {
 			a.rebuild(nodes)
 			time.Sleep(5 * time.Minute)
 			n4 := a.Nodes[3]
-			_, err = n4.Coord.Get(t.Context(), n4.Session(), k, dsv.ReadOptions{Version: 1})
+			_, err = n4.Gateway.Secrets.Get(t.Context(), n4.Session(), k, dsv.ReadOptions{Version: 1})
 			v := a.read(3, k)
 			t.Logf("--trust %s: takes %s, says %q; reads %s; version 1: %v", trust, got, said, v, err)
 			if strings.HasPrefix(v, "error") && !strings.HasPrefix(got, "refused") {
@@ -110,7 +110,7 @@ func TestAStagedDestroyIsNoShard(t *testing.T) {
 			a.Eventually(time.Minute, func() error { _, err := n1.Put(k, "new"); return err })
 			time.Sleep(200 * time.Millisecond)
 			n2 := a.Nodes[1]
-			_, err := n2.Coord.Write(t.Context(), n2.Session(), k.NS, dsv.Op{Kind: dsv.OpDestroy, Key: k.Key, Versions: []uint64{1}}, coordinator.Meta{})
+			_, err := n2.Gateway.Secrets.Write(t.Context(), n2.Session(), k.NS, dsv.Op{Kind: dsv.OpDestroy, Key: k.Key, Versions: []uint64{1}}, coordinator.Meta{})
 			a.Must(err)
 			time.Sleep(time.Second)
 		})
@@ -127,7 +127,7 @@ func TestAStagedDestroyIsNoShard(t *testing.T) {
 		a.rebuild(nodes)
 		time.Sleep(5 * time.Minute)
 		n4 := a.Nodes[3]
-		_, err = n4.Coord.Get(t.Context(), n4.Session(), k, dsv.ReadOptions{Version: 1})
+		_, err = n4.Gateway.Secrets.Get(t.Context(), n4.Session(), k, dsv.ReadOptions{Version: 1})
 		if v := a.read(3, k); strings.HasPrefix(v, "error") {
 			t.Errorf("takes %s, says %q; reads %s; version 1: %v", got, said, v, err)
 		}

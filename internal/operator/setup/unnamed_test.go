@@ -18,7 +18,7 @@ import (
 )
 
 func writeOp(n *core.Node, t *testing.T, k dsv.Path, kind dsv.OpKind, v ...uint64) error {
-	_, err := n.Coord.Write(t.Context(), n.Session(), k.NS, dsv.Op{Kind: kind, Key: k.Key, Versions: v}, coordinator.Meta{})
+	_, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), k.NS, dsv.Op{Kind: kind, Key: k.Key, Versions: v}, coordinator.Meta{})
 	return err
 }
 

@@ -26,7 +26,7 @@ func TestAWitnessIsNoShard(t *testing.T) {
 		a.CutLog(4)
 		a.CutShort(func() {
 			a.Eventually(time.Minute, func() error { _, err := n1.Put(k, "new"); return err })
-			_, err := n1.Coord.Write(t.Context(), n1.Session(), k.NS, dsv.Op{Kind: dsv.OpDestroy, Key: k.Key, Versions: []uint64{1}}, coordinator.Meta{})
+			_, err := n1.Gateway.Secrets.Write(t.Context(), n1.Session(), k.NS, dsv.Op{Kind: dsv.OpDestroy, Key: k.Key, Versions: []uint64{1}}, coordinator.Meta{})
 			a.Must(err)
 			time.Sleep(time.Second)
 		})
@@ -40,7 +40,7 @@ func TestAWitnessIsNoShard(t *testing.T) {
 		}
 		a.rebuild(nodes)
 		n4 := a.Nodes[3]
-		_, err = n4.Coord.Get(t.Context(), n4.Session(), k, dsv.ReadOptions{Version: 1})
+		_, err = n4.Gateway.Secrets.Get(t.Context(), n4.Session(), k, dsv.ReadOptions{Version: 1})
 		if got := a.read(3, k); got != "old" {
 			t.Errorf("n4 reads %q, and version 1: %v", got, err)
 		}

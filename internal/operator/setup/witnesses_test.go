@@ -384,7 +384,7 @@ func TestNewLogLostInOnePartition(t *testing.T) {
 			})
 			for _, n := range a.Nodes {
 				a.Eventually(time.Minute, func() error { _, err := n.Put(core.Path("app", "NEW"), string(n.ID)); return err })
-				_, err := n.Coord.Get(t.Context(), n.Session(), core.Path("app", "OLD"), dsv.ReadOptions{})
+				_, err := n.Gateway.Secrets.Get(t.Context(), n.Session(), core.Path("app", "OLD"), dsv.ReadOptions{})
 				a.Must(err)
 				if epoch := n.Rep.Config().Epoch; epoch != 5 {
 					t.Errorf("%s: %s has CONFIG %d", topic, n.ID, epoch)

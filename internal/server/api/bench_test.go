@@ -22,7 +22,7 @@ import (
 
 // instant answers reads and writes at once.
 type instant struct {
-	*apitest.Coordinator
+	*apitest.Gateway
 	found dsv.Found
 }
 

@@ -47,7 +47,7 @@ func (plain) WriteError(c *api.Call, e *dsv.Error) {
 }
 
 func plainGet(c *api.Call) error {
-	f, err := c.Coord.Get(c.Context(), c.Session, c.Path, dsv.ReadOptions{})
+	f, err := c.Gateway.Secrets.Get(c.Context(), c.Session, c.Path, dsv.ReadOptions{})
 	if err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ func plainCreate(c *api.Call) error {
 	}
 	defer value.Wipe()
 	op := dsv.Op{Kind: dsv.OpCreate, Key: c.Path.Key, Value: value}
-	if _, err := c.Coord.Write(c.Context(), c.Session, c.Path.NS, op, coordinator.Meta{}); err != nil {
+	if _, err := c.Gateway.Secrets.Write(c.Context(), c.Session, c.Path.NS, op, coordinator.Meta{}); err != nil {
 		return err
 	}
 	return c.SendEmpty(http.StatusNoContent)

@@ -106,14 +106,14 @@ func TestVaultGetsADeadline(t *testing.T) {
 }
 
 type deadlines struct {
-	*apitest.Coordinator
+	*apitest.Gateway
 	left *time.Duration
 }
 
 func (d deadlines) Status(ctx context.Context, s *coordinator.Session) (dsv.Status, error) {
 	end, _ := ctx.Deadline()
 	*d.left = time.Until(end)
-	return d.Coordinator.Status(ctx, s)
+	return d.Gateway.Status(ctx, s)
 }
 
 func TestOtherMethodsAndPaths(t *testing.T) {

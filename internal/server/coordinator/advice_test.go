@@ -45,9 +45,10 @@ func (*probe) Placement() (placement.Zones, dsv.KeeperSet) { return nil, dsv.Kee
 // observer asks one node for the status.
 type observer struct {
 	probe
-	c     *core.Cluster
-	node  *core.Node
-	coord *coordinator.Gateway
+	c        *core.Cluster
+	node     *core.Node
+	gw       *coordinator.Gateway
+	reporter *status.Reporter
 }
 
 func observe(c *core.Cluster, i int) *observer {
@@ -58,13 +59,15 @@ func observe(c *core.Cluster, i int) *observer {
 			o.others = append(o.others, dsv.MemberStatus{Node: other.ID, State: "alive", Addr: string(other.ID) + ":8400"})
 		}
 	}
-	o.coord = coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Repair: n.Repair, Probe: &o.probe})
+	cfg := n.GatewayConfig(&o.probe)
+	o.gw = coordinator.New(cfg)
+	o.reporter = cfg.Status
 	return o
 }
 
 // findings returns the findings for a token, one on each line.
 func (o *observer) findings(token dsv.Secret) string {
-	st, err := o.coord.Status(o.c.T.Context(), o.node.As(token))
+	st, err := o.gw.Cluster.Status(o.c.T.Context(), o.node.As(token))
 	o.c.Must(err)
 	return lines(st.Findings)
 }
@@ -199,7 +202,7 @@ func TestAdviceOnUnreadableVersions(t *testing.T) {
 		expect(t, o.findings(appOnly), "app:K version 1, and 1 more", "!other:K")
 		expect(t, o.findings(blind), "A token that may list", "!:K")
 		o.findings(c.Token)
-		expect(t, lines(o.coord.Reporter().Findings()), "[unreadable]", "!:K") // Probes and the log show these.
+		expect(t, lines(o.reporter.Findings()), "[unreadable]", "!:K") // Probes and the log show these.
 
 		c.Protect("app")
 		time.Sleep(5 * time.Second)

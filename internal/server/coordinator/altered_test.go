@@ -50,10 +50,10 @@ func TestAlteredRows(t *testing.T) {
 		alter(binary.BigEndian.AppendUint64(append(meta.Prefix(0), "vapp\x00GONE\x00"...), 1), version, func() { version.Destroyed = true })
 		his := n.As(text)
 		c.Must(his.Caller.Allow(auth.Read, path("K").NS, path("K").Key))
-		if f, err := n.Coord.Get(ctx, his, path("K"), dsv.ReadOptions{}); err == nil {
+		if f, err := n.Gateway.Secrets.Get(ctx, his, path("K"), dsv.ReadOptions{}); err == nil {
 			t.Errorf("he reads %q", f.Value.Reveal())
 		}
-		if _, err := n.Coord.Write(ctx, his, path("K").NS, dsv.Op{Kind: dsv.OpDestroy, Key: path("K").Key, All: true}, coordinator.Meta{}); err == nil {
+		if _, err := n.Gateway.Secrets.Write(ctx, his, path("K").NS, dsv.Op{Kind: dsv.OpDestroy, Key: path("K").Key, All: true}, coordinator.Meta{}); err == nil {
 			t.Error("he destroys a secret")
 		}
 		time.Sleep(time.Minute)

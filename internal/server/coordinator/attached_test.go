@@ -19,7 +19,7 @@ var attachedRecord = core.Path("rotation/app/pay", "K")
 
 func changeRecord(n *core.Node, s *coordinator.Session, op dsv.Op) error {
 	op.Key = attachedRecord.Key
-	return errOf(n.Coord.Write(ctx, s, attachedRecord.NS, op, coordinator.Meta{}))
+	return errOf(n.Gateway.Secrets.Write(ctx, s, attachedRecord.NS, op, coordinator.Meta{}))
 }
 
 // attachRecord writes two versions and attaches them. It returns a token with all verbs on the record alone.
@@ -41,11 +41,11 @@ func TestAnAttachedRecordTakesTheRightToItsSecret(t *testing.T) {
 			t.Helper()
 			both := []coordinator.Question{{Key: attachedRecord.Key, Value: true}, {Key: attachedRecord.Key, Version: 1, Value: true}}
 			for what, err := range map[string]error{
-				"get":     errOf(n.Coord.Get(ctx, s, attachedRecord, dsv.ReadOptions{})),
-				"version": errOf(n.Coord.Get(ctx, s, attachedRecord, dsv.ReadOptions{Version: 1, Consistency: dsv.Local})),
-				"time":    errOf(n.Coord.Get(ctx, s, attachedRecord, dsv.ReadOptions{At: time.Now().Add(-time.Millisecond)})),
-				"batch":   errOf(n.Coord.Read(ctx, s, attachedRecord.NS, both, dsv.Strict)),
-				"entry":   errOf(n.Coord.Entry(ctx, s, attachedRecord, 1)),
+				"get":     errOf(n.Gateway.Secrets.Get(ctx, s, attachedRecord, dsv.ReadOptions{})),
+				"version": errOf(n.Gateway.Secrets.Get(ctx, s, attachedRecord, dsv.ReadOptions{Version: 1, Consistency: dsv.Local})),
+				"time":    errOf(n.Gateway.Secrets.Get(ctx, s, attachedRecord, dsv.ReadOptions{At: time.Now().Add(-time.Millisecond)})),
+				"batch":   errOf(n.Gateway.Secrets.Read(ctx, s, attachedRecord.NS, both, dsv.Strict)),
+				"entry":   errOf(n.Gateway.Secrets.Entry(ctx, s, attachedRecord, 1)),
 			} {
 				if dsv.CodeOf(err) != want || err != nil && !strings.Contains(err.Error(), "passwords of app/pay:K") {
 					t.Errorf("%s: %v, want %q", what, err, want)

@@ -17,10 +17,10 @@ func TestErrorsOfSearchesLackTheirText(t *testing.T) {
 		ns := core.Path(pasted, "K").NS
 		unreached := &dsv.Position{Offset: 1 << 40}
 		errs := map[string]error{}
-		_, errs["list"] = n.Coord.List(ctx, n.Session(), ns, dsv.ListOptions{Prefix: pasted, Limit: 1, MinPosition: unreached})
-		_, errs["history"] = n.Coord.NamespaceHistory(ctx, n.Session(), ns, dsv.HistoryOptions{Limit: 1, MinPosition: unreached})
-		_, errs["rollback"] = n.Coord.PlanRollback(ctx, n.Session(), ns, dsv.RollbackOptions{After: pasted, MinPosition: unreached})
-		_, errs["watch"] = n.Coord.Watch(ctx, n.Session(), ns, pasted, unreached, time.Time{})
+		_, errs["list"] = n.Gateway.Secrets.List(ctx, n.Session(), ns, dsv.ListOptions{Prefix: pasted, Limit: 1, MinPosition: unreached})
+		_, errs["history"] = n.Gateway.History.NamespaceHistory(ctx, n.Session(), ns, dsv.HistoryOptions{Limit: 1, MinPosition: unreached})
+		_, errs["rollback"] = n.Gateway.History.PlanRollback(ctx, n.Session(), ns, dsv.RollbackOptions{After: pasted, MinPosition: unreached})
+		_, errs["watch"] = n.Gateway.Watches.Watch(ctx, n.Session(), ns, pasted, unreached, time.Time{})
 		for name, err := range errs {
 			if err == nil || strings.Contains(err.Error(), pasted) {
 				t.Errorf("%s: %v", name, err)

@@ -31,11 +31,11 @@ func storeForBatch(t *testing.T, c *core.Cluster, small int) (read func(dsv.Cons
 		ops = append(ops, dsv.Op{Kind: dsv.OpCreate, Key: key, Value: dsv.SecretOf([]byte(v))})
 		asked = append(asked, coordinator.Question{Key: key, Value: true})
 	}
-	_, err := n.Coord.Batch(ctx, n.Session(), path("K").NS, ops, coordinator.Meta{})
+	_, err := n.Gateway.Secrets.Batch(ctx, n.Session(), path("K").NS, ops, coordinator.Meta{})
 	c.Must(err)
 	time.Sleep(time.Second)
 	return func(how dsv.Consistency) error {
-		answers, err := n.Coord.Read(ctx, n.Session(), path("K").NS, asked, how)
+		answers, err := n.Gateway.Secrets.Read(ctx, n.Session(), path("K").NS, asked, how)
 		for i, a := range answers {
 			if string(a.Value.Reveal()) != values[i] {
 				t.Errorf("K%d is %.20q", i, a.Value.Reveal())

@@ -26,7 +26,7 @@ func TestWatchAtALateNode(t *testing.T) {
 			w := put(t, c.Nodes[0], "K", strings.Repeat("v", i+1))
 			time.AfterFunc(2500*time.Millisecond, func() { c.HealLog(1) })
 			n := c.Nodes[1]
-			if _, err := n.Coord.Changes(ctx, n.Session(), path("K").NS, "", &w.Position); dsv.KindOf(err) == dsv.KindTooMany {
+			if _, err := n.Gateway.Watches.Changes(ctx, n.Session(), path("K").NS, "", &w.Position); dsv.KindOf(err) == dsv.KindTooMany {
 				busy++
 			}
 		}
@@ -85,7 +85,7 @@ func TestShardsOfALongHistory(t *testing.T) {
 		}
 		c.AllHold(path("K").NS, 100)
 		c.Net.DelayBoth(n.Host, c.Nodes[4].Host, 30*time.Millisecond)
-		got, err := n.Coord.Shards(ctx, n.Session(), path("K"))
+		got, err := n.Gateway.Secrets.Shards(ctx, n.Session(), path("K"))
 		c.Must(err)
 		if oldest, newest := got.Versions[0], got.Versions[99]; oldest.Holders[0].State != "not-asked" || newest.Holders[4].State != "good" || newest.Version != 100 {
 			t.Errorf("%+v, %+v", oldest, newest)
@@ -103,7 +103,7 @@ func TestQuestionsAboutShardsTakeAShare(t *testing.T) {
 		began := time.Now()
 		var wg sync.WaitGroup
 		for range 60 { // 20 fit
-			wg.Go(func() { _, _ = n.Coord.Shards(ctx, n.Session(), path("K")) })
+			wg.Go(func() { _, _ = n.Gateway.Secrets.Shards(ctx, n.Session(), path("K")) })
 		}
 		if wg.Wait(); time.Since(began) < 600*time.Millisecond {
 			t.Errorf("all were asked within %v", time.Since(began))

@@ -34,7 +34,7 @@ func TestSpoiledRevocation(t *testing.T) {
 			t.Fatal("the revocation was not spoiled")
 		}
 		c.Hear(3)
-		if _, err := n.Coord.Authenticate(ctx, text); dsv.CodeOf(err) != dsv.CodeLogDiverged || n.Rep.Whole() {
+		if _, err := n.Gateway.Auth.Authenticate(ctx, text); dsv.CodeOf(err) != dsv.CodeLogDiverged || n.Rep.Whole() {
 			t.Errorf("the revoked token gets %v, or the node counts as whole", err)
 		}
 		c.Must(c.Nodes[1].Rep.Health().Check(health.LogDamaged)) // one node contradicts nobody
@@ -49,12 +49,12 @@ func TestNodeWithoutLogSavesNothing(t *testing.T) {
 		for _, m := range c.Nodes[1:] {
 			others = append(others, dsv.MemberStatus{Node: m.ID})
 		}
-		coord := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: others})
+		gw := coordinator.New(n.GatewayConfig(others))
 		is := func(state string, margin int) {
 			t.Helper()
 			c.Eventually(time.Minute, func() error {
 				c.Hear(1)
-				s, err := coord.Status(ctx, n.Session())
+				s, err := gw.Cluster.Status(ctx, n.Session())
 				if mayStop := len(s.Members[1].MustRun) == 0; s.State != state || s.Margin != margin || mayStop != (state == dsv.Healthy) {
 					return fmt.Errorf("%s, margin %d, %q, n2 may stop: %v", s.State, s.Margin, s.Why, mayStop)
 				}

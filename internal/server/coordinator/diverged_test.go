@@ -98,10 +98,10 @@ func TestDivergedPartition(t *testing.T) {
 		c.LoseRecords(p)
 		uses := func(n *core.Node, path dsv.Path) map[string]error {
 			s, errs := n.Session(), map[string]error{}
-			_, errs["get"] = n.Coord.Get(ctx, s, path, dsv.ReadOptions{})
-			_, errs["local"] = n.Coord.Get(ctx, s, path, dsv.ReadOptions{Consistency: dsv.Local})
+			_, errs["get"] = n.Gateway.Secrets.Get(ctx, s, path, dsv.ReadOptions{})
+			_, errs["local"] = n.Gateway.Secrets.Get(ctx, s, path, dsv.ReadOptions{Consistency: dsv.Local})
 			_, errs["put"] = n.Put(path, "w")
-			_, errs["list"] = n.Coord.List(ctx, s, path.NS, dsv.ListOptions{Limit: 1})
+			_, errs["list"] = n.Gateway.Secrets.List(ctx, s, path.NS, dsv.ListOptions{Limit: 1})
 			return errs
 		}
 		for _, when := range []string{"running", "restarted"} {
@@ -113,7 +113,7 @@ func TestDivergedPartition(t *testing.T) {
 					return nil
 				})
 				n.Ready()
-				st, err := n.Coord.Status(ctx, n.Session())
+				st, err := n.Gateway.Cluster.Status(ctx, n.Session())
 				if say := fmt.Sprintf("partition %d (", p); err != nil || len(st.Alarms) != 2 || !strings.Contains(st.Alarms[1], say) || !advisesRebuild(st) {
 					t.Errorf("%s, %s: the alarms are %q, %v", n.ID, when, st.Alarms, err)
 				}
@@ -178,7 +178,7 @@ func TestShortLogProvesNothing(t *testing.T) {
 			"head at": func() error { _, err := head(late, dsv.ReadOptions{At: time.Now()}); return err },
 			"get":     func() error { _, err := get(late, dsv.ReadOptions{}, path("L")); return err },
 			"list": func() error {
-				_, err := late.Coord.List(ctx, late.Session(), path("K").NS, dsv.ListOptions{Limit: 9})
+				_, err := late.Gateway.Secrets.List(ctx, late.Session(), path("K").NS, dsv.ListOptions{Limit: 9})
 				return err
 			},
 		} {
@@ -241,7 +241,7 @@ func TestDivergedSettings(t *testing.T) {
 				})
 				n.Ready()
 				n.Tell(make([]*wire.Info, 3)...)
-				if _, err := n.Coord.Authenticate(ctx, c.Token); dsv.CodeOf(err) != dsv.CodeLogDiverged {
+				if _, err := n.Gateway.Auth.Authenticate(ctx, c.Token); dsv.CodeOf(err) != dsv.CodeLogDiverged {
 					t.Errorf("%s, %s, while three read on: %v", n.ID, when, err)
 				}
 			}
@@ -259,7 +259,7 @@ func TestDivergedSettings(t *testing.T) {
 				n.Tell(make([]*wire.Info, 2)...)
 			}
 			for _, n := range c.Nodes {
-				if _, err := n.Coord.Authenticate(ctx, c.Token); err != nil {
+				if _, err := n.Gateway.Auth.Authenticate(ctx, c.Token); err != nil {
 					t.Errorf("%s, %s: %v", n.ID, when, err)
 				}
 				if f, err := get(n, dsv.ReadOptions{}); err != nil || string(f.Value.Reveal()) != "v" {
@@ -268,7 +268,7 @@ func TestDivergedSettings(t *testing.T) {
 				if _, err := n.Put(path("K"), "v"); err != nil {
 					t.Errorf("%s, %s: a write: %v", n.ID, when, err)
 				}
-				st, err := n.Coord.Status(ctx, n.Session())
+				st, err := n.Gateway.Cluster.Status(ctx, n.Session())
 				if err != nil || len(st.Alarms) != 2 || !advisesRebuild(st) || len(st.Members[0].MustRun) == 0 {
 					t.Errorf("%s, %s: the alarms are %q, and it may stop; %v", n.ID, when, st.Alarms, err)
 				}
@@ -300,7 +300,7 @@ func TestRevocationNamesStoppedSettings(t *testing.T) {
 			return nil
 		})
 		began := time.Now()
-		done, err := c.Nodes[0].Coord.PutSetting(ctx, auth.ToSend(c.Signed(auth.Revocation(id)).GetSetting()))
+		done, err := c.Nodes[0].Gateway.Access.PutSetting(ctx, auth.ToSend(c.Signed(auth.Revocation(id)).GetSetting()))
 		if err != nil || !slices.Equal(done.Missing, []dsv.NodeID{"n5"}) {
 			t.Errorf("not applied by %q, %v", done.Missing, err)
 		}

@@ -20,7 +20,7 @@ func TestADueDateBelongsToItsValue(t *testing.T) {
 		s := n.Session()
 		listed := func(want ...dsv.Time) {
 			t.Helper()
-			got, err := n.Coord.List(t.Context(), s, p.NS, dsv.ListOptions{Limit: 9, ExpiresBy: time.Now().Add(time.Hour)})
+			got, err := n.Gateway.Secrets.List(t.Context(), s, p.NS, dsv.ListOptions{Limit: 9, ExpiresBy: time.Now().Add(time.Hour)})
 			if err != nil || len(got.Names) != len(want) || len(want) > 0 && got.Names[0].Due != want[0] {
 				t.Fatalf("%+v, %v, want %v", got, err, want)
 			}
@@ -68,13 +68,13 @@ func TestADueDateNeedsItsLevel(t *testing.T) {
 func TestAReadTellsWhetherALimitHasSetTheExpiry(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, p := c.Nodes[0], path("K")
-		_, err := n.Coord.SetLimits(t.Context(), n.Session(), p.NS, dsv.LimitsChange{TTLSeconds: new(int64(3600))}, coordinator.Meta{})
+		_, err := n.Gateway.Secrets.SetLimits(t.Context(), n.Session(), p.NS, dsv.LimitsChange{TTLSeconds: new(int64(3600))}, coordinator.Meta{})
 		c.Must(err)
 		for own, want := range map[int64]int64{0: 3600, 60: 0, 7200: 3600} {
 			do(t, n, n.Session(), dsv.Op{Kind: dsv.OpPut, TTLSeconds: own}, "")
 			f, err := get(n, dsv.ReadOptions{})
 			c.Must(err)
-			batch, err := n.Coord.Batch(t.Context(), n.Session(), p.NS, []dsv.Op{{Kind: dsv.OpGet, Key: p.Key}}, coordinator.Meta{})
+			batch, err := n.Gateway.Secrets.Batch(t.Context(), n.Session(), p.NS, []dsv.Op{{Kind: dsv.OpGet, Key: p.Key}}, coordinator.Meta{})
 			c.Must(err)
 			if f.TTLSeconds != want || batch.Found[0].TTLSeconds != want {
 				t.Errorf("written for %d s: %d and %d, want %d", own, f.TTLSeconds, batch.Found[0].TTLSeconds, want)

@@ -17,7 +17,7 @@ func TestAPlainSecretStaysPlainAtANodeThatIsBehind(t *testing.T) {
 			c.DelayLog(1, 300*time.Millisecond)
 			put(t, n, "K", "old")
 			op := dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte(`{"value":"new"}`)), JSON: true}
-			_, wasPlain, err := slow.Coord.WriteEntry(t.Context(), slow.Session(), p.NS, op, dsv.SecretOf([]byte("new")), coordinator.Meta{})
+			_, wasPlain, err := slow.Gateway.Secrets.WriteEntry(t.Context(), slow.Session(), p.NS, op, dsv.SecretOf([]byte("new")), coordinator.Meta{})
 			if err != nil || !wasPlain {
 				t.Fatalf("level %d: %v, %v", level, wasPlain, err)
 			}

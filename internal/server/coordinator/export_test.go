@@ -10,14 +10,14 @@ import (
 
 // ReadWithLiar is a strict read that has already heard of a decided change at
 // an offset that no log has.
-func (c *Coordinator) ReadWithLiar(s *Session, path dsv.Path, d int64) (dsv.Secret, error) {
+func (sec *Secrets) ReadWithLiar(s *Session, path dsv.Path, d int64) (dsv.Secret, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	holders, err := c.rep.Holders(path.NS)
+	holders, err := sec.rep.Holders(path.NS)
 	if err != nil {
 		return dsv.Secret{}, err
 	}
-	r := c.newQuorumRead(&query{path: path, by: s, verb: auth.Read, value: true, lookup: c.version(s, path, dsv.ReadOptions{})}, holders)
+	r := sec.newQuorumRead(&query{path: path, by: s, verb: auth.Read, value: true, lookup: sec.version(s, path, dsv.ReadOptions{})}, holders)
 	r.decided = d
 	defer r.close()
 	if err := r.look(ctx); err != nil {
@@ -28,6 +28,6 @@ func (c *Coordinator) ReadWithLiar(s *Session, path dsv.Path, d int64) (dsv.Secr
 }
 
 // Signers is for how many callers this node can sign.
-func (c *Coordinator) Signers() int {
-	return c.signers.Len()
+func (au *Authenticator) Signers() int {
+	return au.signers.Len()
 }

@@ -38,12 +38,12 @@ func TestAnExposedTokenIsAFindingUntilItEnds(t *testing.T) {
 
 		guess := auth.NewToken()
 		guess.ID = id
-		_, _ = n.Coord.Authenticate(ctx, guess.EndToEndText())
+		_, _ = n.Gateway.Auth.Authenticate(ctx, guess.EndToEndText())
 		want("after a wrong secret")
 
-		_, _ = n.Coord.Authenticate(ctx, token)
-		_, _ = n.Coord.Authenticate(ctx, token)
-		_, _ = n.Coord.LookupToken(ctx, n.Session(), dsv.TokenRef{Token: chain.EndToEndText(secret)})
+		_, _ = n.Gateway.Auth.Authenticate(ctx, token)
+		_, _ = n.Gateway.Auth.Authenticate(ctx, token)
+		_, _ = n.Gateway.Logins.LookupToken(ctx, n.Session(), dsv.TokenRef{Token: chain.EndToEndText(secret)})
 		n.Stop()
 		n.Start()
 		n.Ready()

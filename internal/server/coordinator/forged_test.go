@@ -98,15 +98,15 @@ func TestForgedVoid(t *testing.T) {
 					op = dsv.Op{Kind: dsv.OpDestroy, Key: path.Key, All: true}
 				}
 				play := steal(c, times)
-				_, err = n.Coord.Write(ctx, n.Session(), path.NS, op, m)
+				_, err = n.Gateway.Secrets.Write(ctx, n.Session(), path.NS, op, m)
 				t.Logf("%s answers: %v", op.Kind, err)
 				time.Sleep(time.Second)
 				w, err := n.Put(path, "new")
 				c.Must(err)
 				play()
-				f, err := c.Nodes[1].Coord.Get(ctx, c.Nodes[1].Session(), path, dsv.ReadOptions{})
+				f, err := c.Nodes[1].Gateway.Secrets.Get(ctx, c.Nodes[1].Session(), path, dsv.ReadOptions{})
 				if string(f.Value.Reveal()) != "new" {
-					_, e := c.Nodes[1].Coord.Get(ctx, c.Nodes[1].Session(), path, dsv.ReadOptions{Version: w.Version})
+					_, e := c.Nodes[1].Gateway.Secrets.Get(ctx, c.Nodes[1].Session(), path, dsv.ReadOptions{Version: w.Version})
 					t.Errorf("last write: version %d \"new\" (now: %v); read: version %d %q, %v", w.Version, e, f.Version, f.Value.Reveal(), err)
 				}
 			})
@@ -120,7 +120,7 @@ func TestRequestedAtOutOfRange(t *testing.T) {
 		ctx, n, path := context.Background(), c.Nodes[0], core.Path("app", "K")
 		at, err := time.Parse(time.RFC3339Nano, "9999-12-31T23:59:59-01:00")
 		c.Must(err)
-		_, err = n.Coord.Write(ctx, n.Session(), path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{RequestedAt: at.UTC()})
+		_, err = n.Gateway.Secrets.Write(ctx, n.Session(), path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{RequestedAt: at.UTC()})
 		c.Must(err)
 		trip := func(v, into any) {
 			b, err := json.Marshal(v)
@@ -131,14 +131,14 @@ func TestRequestedAtOutOfRange(t *testing.T) {
 				t.Errorf("%T: %v", v, err)
 			}
 		}
-		f, err := n.Coord.Head(ctx, n.Session(), path, dsv.ReadOptions{})
+		f, err := n.Gateway.Secrets.Head(ctx, n.Session(), path, dsv.ReadOptions{})
 		c.Must(err)
 		trip(f.RequestedAt, new(dsv.Time))
-		_, err = n.Coord.Write(ctx, n.Session(), path.NS, dsv.Op{Kind: dsv.OpDestroy, Key: path.Key, All: true}, coordinator.Meta{})
+		_, err = n.Gateway.Secrets.Write(ctx, n.Session(), path.NS, dsv.Op{Kind: dsv.OpDestroy, Key: path.Key, All: true}, coordinator.Meta{})
 		c.Must(err)
 		_, err = n.Put(path, "good")
 		c.Must(err)
-		h, err := n.Coord.History(ctx, n.Session(), path, dsv.ReadOptions{})
+		h, err := n.Gateway.Secrets.History(ctx, n.Session(), path, dsv.ReadOptions{})
 		c.Must(err)
 		trip(h, new(dsv.History))
 	})
@@ -160,8 +160,8 @@ func TestForged404(t *testing.T) {
 				}
 			}
 			time.Sleep(time.Second)
-			_, err = n.Coord.Get(context.Background(), n.Session(), path, dsv.ReadOptions{})
-			_, err2 := n.Coord.Head(context.Background(), n.Session(), path, dsv.ReadOptions{})
+			_, err = n.Gateway.Secrets.Get(context.Background(), n.Session(), path, dsv.ReadOptions{})
+			_, err2 := n.Gateway.Secrets.Head(context.Background(), n.Session(), path, dsv.ReadOptions{})
 			if dsv.KindOf(err) != dsv.KindUnavailable || dsv.KindOf(err2) == dsv.KindNotFound {
 				t.Errorf("%d liars: GET %v; HEAD %d", liars, err, dsv.KindOf(err2).Status())
 			}
@@ -179,7 +179,7 @@ func TestReusedKeyIsRejected(t *testing.T) {
 			h.Idem, h.Caller = "key", n.Session().Caller.ID
 			n.Applied(0, h.All())
 		}
-		o, err := n.Coord.Operation(context.Background(), n.Session(), h.Tx)
+		o, err := n.Gateway.Secrets.Operation(context.Background(), n.Session(), h.Tx)
 		if _, ok := c.Newest(0, core.Path("app", "B")); ok || o.State != dsv.Rejected {
 			t.Errorf("log: %s; B does not exist; operation: %s %v", h.Status(0).Code, o.State, err)
 		}
@@ -199,14 +199,14 @@ func TestRepeatSettlesAsCommitted(t *testing.T) {
 		}
 		for _, m := range c.Nodes[:2] {
 			short, cancel := context.WithTimeout(ctx, 60*time.Millisecond)
-			_, err := m.Coord.Write(short, m.Session(), p.NS, op(), coordinator.Meta{IdempotencyKey: "x"})
+			_, err := m.Gateway.Secrets.Write(short, m.Session(), p.NS, op(), coordinator.Meta{IdempotencyKey: "x"})
 			cancel()
 			ids = append(ids, dsv.AsError(err).Operation)
 		}
 		time.Sleep(5 * time.Second)
 		id, err := dsv.ParseTxID(ids[1])
 		c.Must(err)
-		o, err := n.Coord.Operation(ctx, n.Session(), id)
+		o, err := n.Gateway.Secrets.Operation(ctx, n.Session(), id)
 		if _, has := c.Newest(0, p); !has || o.State != dsv.Committed {
 			t.Errorf("the secret is there, and the last 504 settles as %+v, %v", o, err)
 		}

@@ -38,14 +38,14 @@ func TestNodeThatAppliesNothing(t *testing.T) {
 			"at an instant": func() error { _, err := get(n, dsv.ReadOptions{At: time.Now().Add(time.Hour)}); return err },
 			"index":         func() error { _, err := get(n, dsv.ReadOptions{Consistency: dsv.Index}); return err },
 			"min position":  func() error { _, err := get(n, dsv.ReadOptions{MinPosition: &w.Position}); return err },
-			"list":          func() error { _, err := n.Coord.List(ctx, s, ns, dsv.ListOptions{Limit: 10}); return err },
-			"operation":     func() error { _, err := n.Coord.Operation(ctx, s, id); return err },
+			"list":          func() error { _, err := n.Gateway.Secrets.List(ctx, s, ns, dsv.ListOptions{Limit: 10}); return err },
+			"operation":     func() error { _, err := n.Gateway.Secrets.Operation(ctx, s, id); return err },
 			"create a token": func() error {
-				_, err := n.Coord.PutSetting(ctx, auth.ToSend(c.Signed(auth.Revocation(c.Admin.ID)).GetSetting()))
+				_, err := n.Gateway.Access.PutSetting(ctx, auth.ToSend(c.Signed(auth.Revocation(c.Admin.ID)).GetSetting()))
 				return err
 			},
 			"batch of gets": func() error {
-				_, err := n.Coord.Batch(ctx, s, ns, []dsv.Op{{Kind: dsv.OpGet, Key: path("K").Key}}, request{}.Meta)
+				_, err := n.Gateway.Secrets.Batch(ctx, s, ns, []dsv.Op{{Kind: dsv.OpGet, Key: path("K").Key}}, request{}.Meta)
 				return err
 			},
 		} {

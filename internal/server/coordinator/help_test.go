@@ -26,11 +26,11 @@ func path(key string) dsv.Path { return core.Path("app", key) }
 func at(p []dsv.Path) dsv.Path { return append(p, path("K"))[0] }
 
 func get(n *core.Node, o dsv.ReadOptions, p ...dsv.Path) (dsv.Found, error) {
-	return n.Coord.Get(context.Background(), n.Session(), at(p), o)
+	return n.Gateway.Secrets.Get(context.Background(), n.Session(), at(p), o)
 }
 
 func head(n *core.Node, o dsv.ReadOptions, p ...dsv.Path) (dsv.Found, error) {
-	return n.Coord.Head(context.Background(), n.Session(), at(p), o)
+	return n.Gateway.Secrets.Head(context.Background(), n.Session(), at(p), o)
 }
 
 // request is one write with what goes with it.
@@ -45,7 +45,7 @@ type request struct {
 
 func send(n *core.Node, kind dsv.OpKind, s *coordinator.Session, r request) (dsv.Written, error) {
 	op := dsv.Op{Kind: kind, Key: r.Path.Key, Value: r.Value, Versions: r.Versions, All: r.All, IfVersion: r.IfVersion}
-	return n.Coord.Write(context.Background(), s, r.Path.NS, op, r.Meta)
+	return n.Gateway.Secrets.Write(context.Background(), s, r.Path.NS, op, r.Meta)
 }
 
 func write(key, value string) request {

@@ -56,7 +56,7 @@ func TestAnAnswerThatDoesNotCountStillWarns(t *testing.T) {
 		c.Nodes[1].Lie.Set(hideWrites)
 		for _, d := range []time.Duration{2 * time.Second, 2 * time.Minute} { // by then they refuse its proofs
 			time.Sleep(d)
-			if f, err := reader.Coord.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); err == nil {
+			if f, err := reader.Gateway.Secrets.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); err == nil {
 				t.Errorf("after %v a strict read gives %q", d, f.Value.Reveal())
 			}
 		}
@@ -74,7 +74,7 @@ func TestANewerLogWarnsAReader(t *testing.T) {
 		for _, n := range c.Nodes[:2] {
 			n.Lie.Set(changeAnswers(func(m *wire.Answer) { m.Decided = dsv.LogPlaces + 10 }))
 		}
-		if _, err := reader.Coord.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); !strings.Contains(fmt.Sprint(err), "rebuilt") {
+		if _, err := reader.Gateway.Secrets.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); !strings.Contains(fmt.Sprint(err), "rebuilt") {
 			t.Errorf("a strict read: %v", err)
 		}
 	})
@@ -101,7 +101,7 @@ func TestOneLiarAmongFourOrSevenHidesNoWrite(t *testing.T) {
 				c.Nodes[1].Lie.Set(hideWrites)
 				_, err = c.Nodes[0].Put(path, "new")
 				c.Must(err)
-				if f, err := reader.Coord.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); string(f.Value.Reveal()) != "new" {
+				if f, err := reader.Gateway.Secrets.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); string(f.Value.Reveal()) != "new" {
 					t.Errorf("a strict read gives %q, %v", f.Value.Reveal(), err)
 				}
 			})
@@ -122,7 +122,7 @@ func TestKHoldersStillConfirmARead(t *testing.T) {
 			c.Net.DelayBoth(far.Host, n.Host, time.Minute)
 		}
 		began := time.Now()
-		if _, err := n.Coord.Get(t.Context(), n.Session(), path, dsv.ReadOptions{}); err != nil || time.Since(began) > 300*time.Millisecond {
+		if _, err := n.Gateway.Secrets.Get(t.Context(), n.Session(), path, dsv.ReadOptions{}); err != nil || time.Since(began) > 300*time.Millisecond {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 	})
@@ -136,7 +136,7 @@ func TestAKeepIsNoChange(t *testing.T) {
 		_, err := n.Put(path, "v")
 		c.Must(err)
 		keep := c.Begin("app", core.Op{Kind: metapb.OpKind_KEEP, Key: "K", Version: 1, Asked: metapb.OpKind_PUT}).Stage(0, 1, 2, 3)
-		_, err = n.Coord.Write(t.Context(), n.Session(), path.NS, dsv.Op{Kind: dsv.OpDelete, Key: path.Key}, coordinator.Meta{})
+		_, err = n.Gateway.Secrets.Write(t.Context(), n.Session(), path.NS, dsv.Op{Kind: dsv.OpDelete, Key: path.Key}, coordinator.Meta{})
 		c.Must(err)
 		n.Applied(0, keep.Commit())
 		if v, live := c.Newest(0, path); live {
@@ -168,7 +168,7 @@ func TestAnOverdueWriteOutlastsRestarts(t *testing.T) {
 		n := c.Nodes[0]
 		for _, value := range []string{"new", "old"} {
 			op := dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte(value))}
-			if _, err := n.Coord.Write(t.Context(), n.Session(), path.NS, op, coordinator.Meta{}); !strings.Contains(fmt.Sprint(err), "earlier write") {
+			if _, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), path.NS, op, coordinator.Meta{}); !strings.Contains(fmt.Sprint(err), "earlier write") {
 				t.Errorf("the update to %q: %v", value, err)
 			}
 		}
@@ -177,11 +177,11 @@ func TestAnOverdueWriteOutlastsRestarts(t *testing.T) {
 			c.Net.DelayBoth(far.Host, n.Host, 2*time.Millisecond)
 		}
 		c.Nodes[1].Lie.Set(changeAnswers(func(m *wire.Answer) { m.Decided = 1 << 30 }))
-		if _, err := n.Coord.Write(t.Context(), n.Session(), path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("old"))}, coordinator.Meta{}); err == nil {
+		if _, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("old"))}, coordinator.Meta{}); err == nil {
 			t.Error("the update passes beside a liar")
 		}
 		n.Applied(0, destroy.Commit())
-		if _, err := n.Coord.Get(t.Context(), n.Session(), path, dsv.ReadOptions{}); err == nil {
+		if _, err := n.Gateway.Secrets.Get(t.Context(), n.Session(), path, dsv.ReadOptions{}); err == nil {
 			t.Error("the destroy has expired, so this test shows nothing")
 		}
 	})
@@ -236,8 +236,8 @@ func TestALoneNodeThatAppliesNothingTellsNoNames(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			c.RevokeToken(id)
 			hearNobody(n, 70)
-			_, err1 := n.Coord.List(ctx, n.As(token), path("K").NS, dsv.ListOptions{Limit: 9, Consistency: dsv.Local})
-			_, err2 := n.Coord.ListTokens(ctx, n.As(token), dsv.TokenQuery{})
+			_, err1 := n.Gateway.Secrets.List(ctx, n.As(token), path("K").NS, dsv.ListOptions{Limit: 9, Consistency: dsv.Local})
+			_, err2 := n.Gateway.Access.ListTokens(ctx, n.As(token), dsv.TokenQuery{})
 			for i, err := range []error{err1, err2, n.Rep.VerifyAdmin(c.Admin.ID, anyKey)} {
 				if dsv.CodeOf(err) != dsv.CodeNotReady {
 					t.Errorf("%s, request %d: %v", fault, i, err)

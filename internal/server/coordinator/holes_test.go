@@ -15,7 +15,7 @@ import (
 )
 
 func stateOfFirst(c *core.Cluster) dsv.Status {
-	s, err := firstOfFive(c.Nodes[0]).Status(ctx, c.Nodes[0].Session())
+	s, err := firstOfFive(c.Nodes[0]).Cluster.Status(ctx, c.Nodes[0].Session())
 	c.Must(err)
 	return s
 }
@@ -75,7 +75,7 @@ func unavailableIfUnreadable(t *testing.T, c *core.Cluster, k dsv.Path, at int) 
 	readable := false
 	for _, n := range c.Nodes {
 		if n.Rep != nil {
-			_, err := n.Coord.Get(ctx, n.Session(), k, dsv.ReadOptions{})
+			_, err := n.Gateway.Secrets.Get(ctx, n.Session(), k, dsv.ReadOptions{})
 			readable = readable || err == nil
 		}
 	}
@@ -85,7 +85,7 @@ func unavailableIfUnreadable(t *testing.T, c *core.Cluster, k dsv.Path, at int) 
 			others = append(others, dsv.MemberStatus{Node: o.ID})
 		}
 	}
-	s, err := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: others}).Status(ctx, n.Session())
+	s, err := coordinator.New(n.GatewayConfig(others)).Cluster.Status(ctx, n.Session())
 	c.Must(err)
 	if readable == (s.State == dsv.Unavailable) {
 		t.Errorf("readable %v; status says %s, margin %d, %q, alarms %q", readable, s.State, s.Margin, s.Why, s.Alarms)

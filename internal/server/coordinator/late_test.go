@@ -138,7 +138,7 @@ func TestRepairAfterAFruitlessScan(t *testing.T) {
 			for j := range 256 {
 				ops = append(ops, dsv.Op{Kind: dsv.OpCreate, Key: path(fmt.Sprintf("K%d_%d", i, j)).Key, Value: dsv.SecretOf([]byte("x"))})
 			}
-			_, err := a.Coord.Batch(context.Background(), a.Session(), path("K").NS, ops, coordinator.Meta{})
+			_, err := a.Gateway.Secrets.Batch(context.Background(), a.Session(), path("K").NS, ops, coordinator.Meta{})
 			c.Must(err)
 		}
 		var on atomic.Bool
@@ -175,7 +175,7 @@ func TestRevokeAgainWhileTheDiskSyncs(t *testing.T) {
 		on.Store(true)
 		c.RevokeToken(id)
 		time.Sleep(100 * time.Millisecond)
-		done, err := n.Coord.PutSetting(ctx, auth.ToSend(c.Signed(auth.Revocation(id)).GetSetting()))
+		done, err := n.Gateway.Access.PutSetting(ctx, auth.ToSend(c.Signed(auth.Revocation(id)).GetSetting()))
 		if err != nil || fmt.Sprint(done.Missing) != "[n5]" || n.Rep.Tokens().Has(id) {
 			t.Errorf("missing %v, %v", done.Missing, err)
 		}
@@ -202,7 +202,10 @@ func TestBatchGetBesideRotation(t *testing.T) {
 			}
 		}
 		done := make(chan error)
-		go func() { _, err := b.Coord.Batch(ctx, b.Session(), path("K").NS, ops, coordinator.Meta{}); done <- err }()
+		go func() {
+			_, err := b.Gateway.Secrets.Batch(ctx, b.Session(), path("K").NS, ops, coordinator.Meta{})
+			done <- err
+		}()
 		time.Sleep(25 * time.Millisecond)
 		put(t, a, "K", "new")
 		_, err := send(a, dsv.OpDestroy, a.Session(), request{Path: path("K"), Versions: []uint64{1}})
@@ -224,7 +227,7 @@ func TestThiefIsSeen(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			n.Start()
 			time.Sleep(10 * time.Second)
-			s, err := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: memberList{}}).Status(ctx, n.Session())
+			s, err := coordinator.New(n.GatewayConfig(memberList{})).Cluster.Status(ctx, n.Session())
 			if err != nil || strings.Contains(fmt.Sprint(s.Warnings), "n2 has found that another data directory") != (i == 2) {
 				t.Errorf("case %d: %q, %v", i, s.Warnings, err)
 			}
@@ -244,7 +247,7 @@ func TestRepeatedRevocationsShareTheirQuestions(t *testing.T) {
 		var wg sync.WaitGroup
 		for range 100 {
 			wg.Go(func() {
-				if done, err := c.Nodes[0].Coord.PutSetting(ctx, again); err != nil || len(done.Missing) > 0 {
+				if done, err := c.Nodes[0].Gateway.Access.PutSetting(ctx, again); err != nil || len(done.Missing) > 0 {
 					t.Errorf("missing %v, %v", done.Missing, err)
 				}
 			})

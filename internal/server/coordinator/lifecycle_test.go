@@ -21,7 +21,7 @@ func do(t *testing.T, n *core.Node, s *coordinator.Session, op dsv.Op, want dsv.
 	if op.HasValue() {
 		op.Value = dsv.SecretOf([]byte("v"))
 	}
-	w, err := n.Coord.Write(t.Context(), s, path("K").NS, op, coordinator.Meta{})
+	w, err := n.Gateway.Secrets.Write(t.Context(), s, path("K").NS, op, coordinator.Meta{})
 	if dsv.CodeOf(err) != want {
 		t.Fatalf("%s: %v, want the code %q", op.Kind, err, want)
 	}
@@ -37,7 +37,7 @@ func TestExpiryHoldsWithoutTheLog(t *testing.T) {
 			t.Fatalf("%+v", w)
 		}
 		c.Settled(time.Second)
-		before, err := n.Coord.Changes(t.Context(), n.Session(), p.NS, "", nil)
+		before, err := n.Gateway.Watches.Changes(t.Context(), n.Session(), p.NS, "", nil)
 		c.Must(err)
 		for i := range c.Nodes {
 			c.CutLog(i)
@@ -53,16 +53,16 @@ func TestExpiryHoldsWithoutTheLog(t *testing.T) {
 		value(t, "by an earlier time", f, err, "v", 2)
 		_, err = get(n, dsv.ReadOptions{At: w.Expires.Time, Consistency: dsv.Local})
 		kind(t, "by the time of the expiry", err, dsv.KindNotFound)
-		if e, err := n.Coord.Entry(t.Context(), n.Session(), p, 0); err != nil || e.Readable || e.Value.Len() > 0 || e.DeletionTime != w.Expires {
+		if e, err := n.Gateway.Secrets.Entry(t.Context(), n.Session(), p, 0); err != nil || e.Readable || e.Value.Len() > 0 || e.DeletionTime != w.Expires {
 			t.Fatalf("%+v, %v", e, err)
 		}
-		got, err := n.Coord.Watch(t.Context(), n.Session(), p.NS, "", &before.Position, before.AsOf.Time)
+		got, err := n.Gateway.Watches.Watch(t.Context(), n.Session(), p.NS, "", &before.Position, before.AsOf.Time)
 		if err != nil || len(got.Changes) != 1 || !got.Changes[0].Deleted {
 			t.Fatalf("%+v, %v", got, err)
 		}
 		endsAtExpiry := func() {
 			t.Helper()
-			h, err := n.Coord.History(t.Context(), n.Session(), p, dsv.ReadOptions{})
+			h, err := n.Gateway.Secrets.History(t.Context(), n.Session(), p, dsv.ReadOptions{})
 			if err != nil || h.Versions[1].Intervals[0].To != w.Expires || h.Versions[1].State != dsv.VersionPast {
 				t.Fatalf("%+v, %v", h, err)
 			}
@@ -73,7 +73,7 @@ func TestExpiryHoldsWithoutTheLog(t *testing.T) {
 			c.HealLog(i)
 		}
 		time.Sleep(30 * time.Second)
-		if again, err := n.Coord.Watch(t.Context(), n.Session(), p.NS, "", &got.Position, got.AsOf.Time); err != nil || len(again.Changes) > 0 {
+		if again, err := n.Gateway.Watches.Watch(t.Context(), n.Session(), p.NS, "", &got.Position, got.AsOf.Time); err != nil || len(again.Changes) > 0 {
 			t.Fatalf("the expiry is reported twice: %+v, %v", again, err)
 		}
 		do(t, n, n.Session(), dsv.Op{Kind: dsv.OpUpdate}, dsv.CodeExpired)
@@ -93,7 +93,7 @@ func TestAWriteObeysTheNewestLimit(t *testing.T) {
 			p = core.Path(fmt.Sprint("app/", i), "K")
 		}
 		limit := func(versions int64) {
-			_, err := n.Coord.SetLimits(t.Context(), n.Session(), mount, dsv.LimitsChange{MaxVersions: &versions}, coordinator.Meta{})
+			_, err := n.Gateway.Secrets.SetLimits(t.Context(), n.Session(), mount, dsv.LimitsChange{MaxVersions: &versions}, coordinator.Meta{})
 			c.Must(err)
 		}
 		limit(2)
@@ -106,7 +106,7 @@ func TestAWriteObeysTheNewestLimit(t *testing.T) {
 		limit(3)
 		_, err := slow.Put(p, "5")
 		c.Must(err)
-		m, entries, err := n.Coord.Entries(t.Context(), n.Session(), p)
+		m, entries, err := n.Gateway.Secrets.Entries(t.Context(), n.Session(), p)
 		if err != nil || m.OldestVersion != 3 || len(entries) != 3 {
 			t.Fatalf("%+v, %d entries, %v", m, len(entries), err)
 		}
@@ -137,7 +137,7 @@ func TestRightsOfLimitsAndImports(t *testing.T) {
 		do(t, n, n.Session(), keep(5), "")
 		do(t, n, writer, keep(5), "")
 		do(t, n, writer, keep(0), dsv.CodeDenied)
-		_, err := n.Coord.SetLimits(t.Context(), writer, path("K").NS, keep(1).Metadata.LimitsChange, coordinator.Meta{})
+		_, err := n.Gateway.Secrets.SetLimits(t.Context(), writer, path("K").NS, keep(1).Metadata.LimitsChange, coordinator.Meta{})
 		kind(t, "the limit of a namespace", err, dsv.KindDenied)
 
 		// Holders decide for themselves, whatever rights the coordinator grants.
@@ -161,16 +161,16 @@ func TestNumbersAfterAPurge(t *testing.T) {
 		old := put(t, n, "K", "old")
 		held := c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "K", Versions: []uint64{1}}).Stage(0, 1, 2, 3, 4)
 		do(t, n, n.Session(), dsv.Op{Kind: dsv.OpPurge}, "")
-		if names, err := n.Coord.List(t.Context(), n.Session(), p.NS, dsv.ListOptions{Limit: 9, Deleted: true}); err != nil || len(names.Names) > 0 {
+		if names, err := n.Gateway.Secrets.List(t.Context(), n.Session(), p.NS, dsv.ListOptions{Limit: 9, Deleted: true}); err != nil || len(names.Names) > 0 {
 			t.Fatalf("%+v, %v", names, err)
 		}
-		if got, err := n.Coord.Changes(t.Context(), n.Session(), p.NS, "", &old.Position); err != nil || len(got.Changes) != 1 {
+		if got, err := n.Gateway.Watches.Changes(t.Context(), n.Session(), p.NS, "", &old.Position); err != nil || len(got.Changes) != 1 {
 			t.Fatalf("%+v, %v", got, err)
 		}
 		do(t, n, n.Session(), dsv.Op{Kind: dsv.OpPut, IfLastVersion: num(0)}, "")
 		held.Commit()
 		c.AllHold(p.NS, 1)
-		b, err := n.Coord.Batch(t.Context(), n.Session(), p.NS, []dsv.Op{{Kind: dsv.OpGet, Key: p.Key, Version: 1}}, coordinator.Meta{})
+		b, err := n.Gateway.Secrets.Batch(t.Context(), n.Session(), p.NS, []dsv.Op{{Kind: dsv.OpGet, Key: p.Key, Version: 1}}, coordinator.Meta{})
 		c.Must(err)
 		value(t, "the new version", b.Found[0], nil, "v", 1)
 		_, err = get(n, dsv.ReadOptions{At: old.ValidFrom.Time})
@@ -179,12 +179,12 @@ func TestNumbersAfterAPurge(t *testing.T) {
 		same := dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte("v")), IfVersion: num(1)}
 		once := coordinator.Meta{IdempotencyKey: "once"}
 		for range 2 {
-			if w, err := n.Coord.Write(t.Context(), n.Session(), p.NS, same, once); err != nil || !w.Unchanged || w.Version != 1 {
+			if w, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), p.NS, same, once); err != nil || !w.Unchanged || w.Version != 1 {
 				t.Fatalf("%+v, %v", w, err)
 			}
 		}
 		same.TTLSeconds = 60
-		_, err = n.Coord.Write(t.Context(), n.Session(), p.NS, same, once)
+		_, err = n.Gateway.Secrets.Write(t.Context(), n.Session(), p.NS, same, once)
 		kind(t, "other options under one idempotency key", err, dsv.KindUnprocessable)
 	})
 }

@@ -25,7 +25,7 @@ func TestNamespaces(t *testing.T) {
 			}
 		}
 		some, _ := c.Grant("some", auth.List, "a/b", "a/b/c", "b/y")
-		c.Eventually(time.Minute, func() error { _, err := c.Nodes[1].Coord.Authenticate(ctx, some); return err })
+		c.Eventually(time.Minute, func() error { _, err := c.Nodes[1].Gateway.Auth.Authenticate(ctx, some); return err })
 		for _, x := range []struct {
 			token dsv.Secret
 			dsv.ListOptions
@@ -38,7 +38,7 @@ func TestNamespaces(t *testing.T) {
 		} {
 			var got []string
 			for x.Limit = 2; ; {
-				page, err := c.Nodes[1].Coord.Namespaces(ctx, c.Nodes[1].As(x.token), x.ListOptions)
+				page, err := c.Nodes[1].Gateway.Secrets.Namespaces(ctx, c.Nodes[1].As(x.token), x.ListOptions)
 				c.Must(err)
 				if got, x.After = append(got, page.Namespaces...), page.Next; page.Next == "" {
 					break

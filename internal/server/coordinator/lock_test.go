@@ -16,9 +16,9 @@ func TestHoldersKeepALockThatTheGatewayHasNotSeen(t *testing.T) {
 		put(t, slow, "K", "v")
 		c.DelayLog(1, 300*time.Millisecond)
 		for _, want := range []dsv.Code{dsv.CodeLocked, ""} {
-			_, err := n.Coord.SetLimits(ctx, n.Session(), p.NS, dsv.LimitsChange{NoDestroy: new(want != "")}, coordinator.Meta{})
+			_, err := n.Gateway.Secrets.SetLimits(ctx, n.Session(), p.NS, dsv.LimitsChange{NoDestroy: new(want != "")}, coordinator.Meta{})
 			c.Must(err)
-			_, err = slow.Coord.Write(ctx, slow.Session(), p.NS, dsv.Op{Kind: dsv.OpPurge, Key: p.Key}, coordinator.Meta{})
+			_, err = slow.Gateway.Secrets.Write(ctx, slow.Session(), p.NS, dsv.Op{Kind: dsv.OpPurge, Key: p.Key}, coordinator.Meta{})
 			if dsv.CodeOf(err) != want {
 				t.Errorf("got %v, want the code %q", err, want)
 			}
@@ -30,10 +30,10 @@ func TestLocksAndConditionsOfPutsNeedTheirLevel(t *testing.T) {
 	bubble(t, core.Options{Level: meta.LockLevel - 1}, func(t *testing.T, c *core.Cluster) {
 		n, p := c.Nodes[0], path("K")
 		since := put(t, n, "K", "v").Position.String()
-		_, err := n.Coord.SetLimits(ctx, n.Session(), p.NS, dsv.LimitsChange{NoDestroy: new(true)}, coordinator.Meta{})
+		_, err := n.Gateway.Secrets.SetLimits(ctx, n.Session(), p.NS, dsv.LimitsChange{NoDestroy: new(true)}, coordinator.Meta{})
 		kind(t, "a lock", err, dsv.KindInvalid)
 		op := dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte("v")), IfUnchangedSince: since}
-		_, err = n.Coord.Write(ctx, n.Session(), p.NS, op, coordinator.Meta{})
+		_, err = n.Gateway.Secrets.Write(ctx, n.Session(), p.NS, op, coordinator.Meta{})
 		kind(t, "a conditional put", err, dsv.KindInvalid)
 	})
 }
@@ -46,7 +46,7 @@ func TestASlowComparisonTrimsNothing(t *testing.T) {
 			c.Net.DelayBoth(o.Host, n.Host, 300*time.Millisecond)
 		}
 		for _, limit := range []int64{0, 2} {
-			_, err := n.Coord.SetLimits(ctx, n.Session(), path("K").NS, dsv.LimitsChange{MaxVersions: &limit}, coordinator.Meta{})
+			_, err := n.Gateway.Secrets.SetLimits(ctx, n.Session(), path("K").NS, dsv.LimitsChange{MaxVersions: &limit}, coordinator.Meta{})
 			c.Must(err)
 			time.Sleep(5 * time.Second)
 			if w := put(t, n, "K", "v"); w.Unchanged != (limit > 0) {

@@ -37,7 +37,7 @@ func (memberList) Self() dsv.MemberStatus                      { return dsv.Memb
 
 // firstOfFive returns a coordinator of n1 that knows of n2 to n5.
 func firstOfFive(n *core.Node) *coordinator.Gateway {
-	return coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: memberList{{Node: "n2"}, {Node: "n3"}, {Node: "n4"}, {Node: "n5"}}})
+	return coordinator.New(n.GatewayConfig(memberList{{Node: "n2"}, {Node: "n3"}, {Node: "n4"}, {Node: "n5"}}))
 }
 
 // With more members than n, all that are away may hold the same secret: status
@@ -49,7 +49,7 @@ func TestMarginWithMoreMembersThanHolders(t *testing.T) {
 		for _, m := range c.Nodes[1:] {
 			others = append(others, dsv.MemberStatus{Node: m.ID})
 		}
-		coord := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: others})
+		gw := coordinator.New(n.GatewayConfig(others))
 		for down, want := range []string{dsv.Healthy, dsv.Degraded, dsv.ReadOnly, dsv.Unavailable} {
 			if down > 0 {
 				gone := c.Nodes[len(c.Nodes)-down]
@@ -62,7 +62,7 @@ func TestMarginWithMoreMembersThanHolders(t *testing.T) {
 					return nil
 				})
 			}
-			s, err := coord.Status(ctx, n.Session())
+			s, err := gw.Cluster.Status(ctx, n.Session())
 			if err != nil || s.Reachable != 6-down || s.Margin != 2-down || s.State != want {
 				t.Errorf("%d of 6 down: %d reachable, margin %d, %s, %q, %v", down, s.Reachable, s.Margin, s.State, s.Why, err)
 			}
@@ -75,7 +75,7 @@ func TestMarginWithMoreMembersThanHolders(t *testing.T) {
 func TestMarginWithEmptyDisks(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		coord := firstOfFive(n)
+		gw := firstOfFive(n)
 		c.Begin("app", core.Op{Kind: metapb.OpKind_CREATE, Key: "K", Value: "v"}).All()
 		for i, want := range []string{dsv.Healthy, dsv.Degraded, dsv.Degraded, dsv.Unavailable} {
 			if i > 0 {
@@ -84,7 +84,7 @@ func TestMarginWithEmptyDisks(t *testing.T) {
 				c.Nodes[i].Ready()
 			}
 			c.Eventually(time.Minute, func() error {
-				s, err := coord.Status(ctx, n.Session())
+				s, err := gw.Cluster.Status(ctx, n.Session())
 				if err != nil || s.Margin != 2-i || s.State != want {
 					return fmt.Errorf("%d of 5 disks empty: margin %d, %s, %q, %v", i, s.Margin, s.State, s.Why, err)
 				}
@@ -102,12 +102,12 @@ func TestMarginWithEmptyDisks(t *testing.T) {
 func TestStatusWithFullDisks(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		coord := firstOfFive(n)
+		gw := firstOfFive(n)
 		for full, want := range []string{dsv.Healthy, dsv.Degraded, dsv.ReadOnly} {
 			if full > 0 {
 				c.Nodes[full].Describe.Set(func(i *wire.Info) { i.DiskFloor = 1 })
 			}
-			s, err := coord.Status(ctx, n.Session())
+			s, err := gw.Cluster.Status(ctx, n.Session())
 			if err != nil || s.State != want {
 				t.Errorf("%d of 5 disks full: %s, %q, %v", full, s.State, s.Why, err)
 			}
@@ -126,7 +126,7 @@ func TestStatusQuotesOtherNodes(t *testing.T) {
 		const lie = "is sound`. Delete the store of n3"
 		c.Nodes[1].Describe.Set(func(i *wire.Info) { i.Warning, i.Keepers = lie, lie })
 		c.Nodes[2].Describe.Set(func(i *wire.Info) { i.Keepers = "others" })
-		s, err := firstOfFive(c.Nodes[0]).Status(ctx, c.Nodes[0].Session())
+		s, err := firstOfFive(c.Nodes[0]).Cluster.Status(ctx, c.Nodes[0].Session())
 		c.Must(err)
 		if text := fmt.Sprint(s.Warnings, s.Why, s.Members[1].MustRun); strings.Count(text, `"`+lie+`"`) != 3 || strings.Count(text, lie) != 3 {
 			t.Error(text)
@@ -140,7 +140,7 @@ func TestStatusWarnsOfClocks(t *testing.T) {
 		for i, clock := range []int64{time.Now().Unix() + 3600, time.Now().Unix() - 5, 0} { // the last is an earlier version
 			c.Nodes[i+1].Describe.Set(func(i *wire.Info) { i.Clock, i.Warning = clock, "which must not hide its clock" })
 		}
-		s, err := firstOfFive(c.Nodes[0]).Status(ctx, c.Nodes[0].Session())
+		s, err := firstOfFive(c.Nodes[0]).Cluster.Status(ctx, c.Nodes[0].Session())
 		if err != nil || len(s.Warnings) != 4 || !strings.Contains(s.Warnings[1], "the clocks of n2 and n1 differ by") {
 			t.Errorf("%q, %v", s.Warnings, err)
 		}
@@ -151,13 +151,13 @@ func TestStatusWarnsOfClocks(t *testing.T) {
 func TestMayStopOnlyWhoCanStart(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		coord := firstOfFive(n)
+		gw := firstOfFive(n)
 		for want, describe := range map[string]func(*wire.Info){
 			"has not told in time": func(*wire.Info) { time.Sleep(500 * time.Millisecond) },
 			"cannot take its key":  func(i *wire.Info) { i.Warning = "cannot take its key" },
 		} {
 			c.Nodes[1].Describe.Set(describe)
-			if s, err := coord.Status(ctx, n.Session()); err != nil || !strings.Contains(fmt.Sprint(s.Members[1].MustRun), want) {
+			if s, err := gw.Cluster.Status(ctx, n.Session()); err != nil || !strings.Contains(fmt.Sprint(s.Members[1].MustRun), want) {
 				t.Errorf("n2 %s, and must run: %q, %v", want, s.Members[1].MustRun, err)
 			}
 			time.Sleep(time.Second)
@@ -169,13 +169,13 @@ func TestMayStopOnlyWhoCanStart(t *testing.T) {
 func TestMayStopBesideOneThatStops(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		coord := firstOfFive(n)
+		gw := firstOfFive(n)
 		c.Nodes[4].Describe.Set(func(i *wire.Info) { i.Stopping = true })
-		if s, err := coord.Status(ctx, n.Session()); err != nil || s.State != dsv.Degraded || fmt.Sprint(s.Members[1].MustRun) != "[n5 is stopping]" {
+		if s, err := gw.Cluster.Status(ctx, n.Session()); err != nil || s.State != dsv.Degraded || fmt.Sprint(s.Members[1].MustRun) != "[n5 is stopping]" {
 			t.Errorf("%s, n2 must run: %q, %v", s.State, s.Members[1].MustRun, err)
 		}
 		c.Nodes[4].Describe.Set(func(i *wire.Info) { i.KeeperAlarm = true }) // and what another one knows of a theft shows here
-		if s, err := coord.Status(ctx, n.Session()); err != nil || s.State != dsv.Degraded || !strings.Contains(fmt.Sprint(s.Why), "n5 has an ALARM") {
+		if s, err := gw.Cluster.Status(ctx, n.Session()); err != nil || s.State != dsv.Degraded || !strings.Contains(fmt.Sprint(s.Why), "n5 has an ALARM") {
 			t.Errorf("%s, %q, %v", s.State, s.Why, err)
 		}
 	})
@@ -191,8 +191,8 @@ func TestStatusOfACutLog(t *testing.T) {
 				c.Must(c.Broker.Fake().DeleteRecords("test.log", 0, 1))
 			}
 			c.Must(n.Log.Inspect(ctx))
-			coord := firstOfFive(n)
-			s, err := coord.Status(ctx, n.Session())
+			gw := firstOfFive(n)
+			s, err := gw.Cluster.Status(ctx, n.Session())
 			if err != nil || s.State != want || len(s.Members[1].MustRun) != cut {
 				t.Errorf("%d records are lost: %s, %q, n2 must run: %q, %v", cut, s.State, s.Why, s.Members[1].MustRun, err)
 			}
@@ -204,8 +204,8 @@ func TestStatusOfACutLog(t *testing.T) {
 func TestStatusNamesOtherVersions(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		coord := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: memberList{{Node: "n2"}, {Node: "n3", Software: "dsv v9"}, {Node: "n4"}, {Node: "n5"}}})
-		s, err := coord.Status(ctx, n.Session())
+		gw := coordinator.New(n.GatewayConfig(memberList{{Node: "n2"}, {Node: "n3", Software: "dsv v9"}, {Node: "n4"}, {Node: "n5"}}))
+		s, err := gw.Cluster.Status(ctx, n.Session())
 		if err != nil || s.State != dsv.Healthy || len(s.Why) != 1 || !strings.Contains(s.Why[0], `n3 runs "dsv v9`) || s.Level != meta.Level || s.Members[2].Level != meta.Level {
 			t.Errorf("%s, level %d, %+v, %q, %v", s.State, s.Level, s.Members, s.Why, err)
 		}
@@ -218,7 +218,7 @@ func TestStatusOfUnreadableVersions(t *testing.T) {
 		n := c.Nodes[0]
 		for i, want := range []string{dsv.Degraded, dsv.Unavailable} {
 			c.Nodes[i+1].Describe.Set(func(i *wire.Info) { i.Unreadable = 7 })
-			s, err := firstOfFive(n).Status(ctx, n.Session())
+			s, err := firstOfFive(n).Cluster.Status(ctx, n.Session())
 			if err != nil || s.State != want || len(s.Alarms) != 1 || !strings.Contains(s.Alarms[0], "7 on n2") || strings.Contains(s.Alarms[0], "destroy") {
 				t.Errorf("%d nodes say so: %s, %q, %v", i+1, s.State, s.Alarms, err)
 			}
@@ -233,7 +233,7 @@ func TestStatusOfNodesThatNobodyCanOpen(t *testing.T) {
 			for _, n := range c.Nodes {
 				n.Describe.Set(func(i *wire.Info) { i.People = people })
 			}
-			if s, err := firstOfFive(c.Nodes[0]).Status(ctx, c.Nodes[0].Session()); err != nil || s.State != want {
+			if s, err := firstOfFive(c.Nodes[0]).Cluster.Status(ctx, c.Nodes[0].Session()); err != nil || s.State != want {
 				t.Errorf("%s: %s, %q, %v", people, s.State, s.Why, err)
 			}
 		}

@@ -15,13 +15,13 @@ import (
 func namespace(name string) dsv.Namespace { return core.Path(name, "K").NS }
 
 func enable(n *core.Node, s *coordinator.Session, mount string) error {
-	_, err := n.Coord.EnableMount(ctx, s, namespace(mount), dsv.MountChange{Version: 1}, coordinator.Meta{})
+	_, err := n.Gateway.Mounts.EnableMount(ctx, s, namespace(mount), dsv.MountChange{Version: 1}, coordinator.Meta{})
 	return err
 }
 
 func wantMount(t *testing.T, n *core.Node, ns, want string, disabled bool) {
 	t.Helper()
-	if got, err := n.Coord.MountOf(ctx, n.Session(), namespace(ns)); err != nil || got.Path != want || got.Disabled != disabled {
+	if got, err := n.Gateway.Mounts.MountOf(ctx, n.Session(), namespace(ns)); err != nil || got.Path != want || got.Disabled != disabled {
 		t.Fatalf("the mount of %s is %+v, %v", ns, got, err)
 	}
 }
@@ -42,16 +42,16 @@ func TestOneOfTwoRacingMountsWins(t *testing.T) {
 func TestALaggingNodeTellsNoOtherMount(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, slow := c.Nodes[0], c.Nodes[1]
-		_, err := slow.Coord.AppliedMount(namespace("kv/prod")) // This fills its cache.
+		_, err := slow.Gateway.Mounts.AppliedMount(namespace("kv/prod")) // This fills its cache.
 		c.Must(err)
 		c.DelayLog(1, 200*time.Millisecond)
 		c.Must(enable(n, n.Session(), "kv/prod"))
-		if got, err := slow.Coord.AppliedMount(namespace("kv/prod")); err != nil || got.Version != 1 {
+		if got, err := slow.Gateway.Mounts.AppliedMount(namespace("kv/prod")); err != nil || got.Version != 1 {
 			t.Fatalf("enabling has not waited: %+v, %v", got, err)
 		}
 		c.CutLog(1)
 		c.Must(enable(n, n.Session(), "kv/test"))
-		_, err = slow.Coord.MountOf(ctx, slow.Session(), namespace("kv/test/db"))
+		_, err = slow.Gateway.Mounts.MountOf(ctx, slow.Session(), namespace("kv/test/db"))
 		kind(t, "at a node that lacks the record", err, dsv.KindUnavailable)
 	})
 }
@@ -99,7 +99,7 @@ func TestDisablingResumesAfterACrash(t *testing.T) {
 			c.Must(err)
 		}
 		left := func() int {
-			page, err := other.Coord.Namespaces(ctx, other.Session(), dsv.ListOptions{Limit: folders, Deleted: true})
+			page, err := other.Gateway.Secrets.Namespaces(ctx, other.Session(), dsv.ListOptions{Limit: folders, Deleted: true})
 			c.Must(err)
 			return len(page.Namespaces)
 		}
@@ -108,7 +108,7 @@ func TestDisablingResumesAfterACrash(t *testing.T) {
 		request, cut := context.WithCancel(ctx)
 		ended := make(chan error)
 		go func() {
-			ended <- n.Coord.DisableMount(request, n.Session(), namespace("kv/prod"), false, coordinator.Meta{})
+			ended <- n.Gateway.Mounts.DisableMount(request, n.Session(), namespace("kv/prod"), false, coordinator.Meta{})
 		}()
 		for try := 0; try < 1000 && left() == folders; try++ {
 			time.Sleep(10 * time.Millisecond)
@@ -121,7 +121,7 @@ func TestDisablingResumesAfterACrash(t *testing.T) {
 		}
 		wantMount(t, other, "kv/prod", "kv/prod", false)
 
-		c.Must(other.Coord.DisableMount(ctx, other.Session(), namespace("kv/prod"), false, coordinator.Meta{}))
+		c.Must(other.Gateway.Mounts.DisableMount(ctx, other.Session(), namespace("kv/prod"), false, coordinator.Meta{}))
 		wantMount(t, other, "kv/prod", "kv/prod", true)
 		if left() != 0 {
 			t.Fatalf("%d secrets are left", left())

@@ -216,7 +216,7 @@ func TestNewStoresWaitForTheLastOne(t *testing.T) {
 		for _, n := range c.Nodes[:4] {
 			n.Ready()
 		}
-		_, err := c.Nodes[0].Coord.Write(ctx, c.Nodes[0].Session(), core.Path("app", "K").NS, dsv.Op{Kind: dsv.OpPut, Key: core.Path("app", "K").Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{})
+		_, err := c.Nodes[0].Gateway.Secrets.Write(ctx, c.Nodes[0].Session(), core.Path("app", "K").NS, dsv.Op{Kind: dsv.OpPut, Key: core.Path("app", "K").Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{})
 		if e := dsv.AsError(err); dsv.CodeOf(err) != dsv.CodeWriteQuorum || !strings.Contains(e.Detail, "which are off or slow. Start those") {
 			t.Errorf("%v", err)
 		}

@@ -23,11 +23,11 @@ func TestPolicyIsListedInPages(t *testing.T) {
 			c.Must(err)
 			n.Applied(commitlog.Control, c.Append(commitlog.Control, c.Signed(s)))
 		}
-		session, err := n.Coord.Authenticate(t.Context(), c.Token)
+		session, err := n.Gateway.Auth.Authenticate(t.Context(), c.Token)
 		c.Must(err)
-		first, next, err := n.Coord.ListPolicy(t.Context(), session, "")
+		first, next, err := n.Gateway.Access.ListPolicy(t.Context(), session, "")
 		c.Must(err)
-		second, next, err := n.Coord.ListPolicy(t.Context(), session, next)
+		second, next, err := n.Gateway.Access.ListPolicy(t.Context(), session, next)
 		c.Must(err)
 		if len(first.Issuers) != 5 || len(second.Issuers) != 2 || second.Issuers[0].Name != "f" || next != "" {
 			t.Errorf("pages of %d and %d, then %q", len(first.Issuers), len(second.Issuers), next)

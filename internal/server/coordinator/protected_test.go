@@ -26,14 +26,14 @@ func errOf[T any](_ T, err error) error { return err }
 func TestAGatewaySaysWhyItRefusesAProtectedPrefix(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, above, none := c.Nodes[0], path("K").NS, coordinator.Meta{}
-		c.Must(errOf(n.Coord.EnableMount(ctx, n.Session(), above, dsv.MountChange{}, none)))
-		cursor, err := n.Coord.WatchTree(ctx, n.Session(), "app", "")
+		c.Must(errOf(n.Gateway.Mounts.EnableMount(ctx, n.Session(), above, dsv.MountChange{}, none)))
+		cursor, err := n.Gateway.Watches.WatchTree(ctx, n.Session(), "app", "")
 		c.Must(err)
 		put(t, n, "K", "open")
 		written, err := n.Put(guarded, "old")
 		c.Must(err)
 		waiting, before := make(chan error), n.Session()
-		go func() { waiting <- errOf(n.Coord.Changes(ctx, before, guarded.NS, "", &written.Position)) }()
+		go func() { waiting <- errOf(n.Gateway.Watches.Changes(ctx, before, guarded.NS, "", &written.Position)) }()
 		c.Protect("app/pay")
 		time.Sleep(time.Second)
 
@@ -44,12 +44,12 @@ func TestAGatewaySaysWhyItRefusesAProtectedPrefix(t *testing.T) {
 			"local head":    errOf(head(n, dsv.ReadOptions{Consistency: dsv.Local}, guarded)),
 			"put below":     errOf(n.Put(core.Path("app/pay/eu", "K"), "v")),
 			"purge":         errOf(send(n, dsv.OpPurge, s, request{Path: guarded})),
-			"history":       errOf(n.Coord.History(ctx, s, guarded, dsv.ReadOptions{})),
-			"list":          errOf(n.Coord.List(ctx, s, guarded.NS, dsv.ListOptions{Limit: 9})),
-			"namespaces":    errOf(n.Coord.Namespaces(ctx, s, dsv.ListOptions{Prefix: "app/pay", Limit: 9})),
-			"limits above":  errOf(n.Coord.SetLimits(ctx, s, above, dsv.LimitsChange{TTLSeconds: new(int64(60))}, none)),
-			"mount":         errOf(n.Coord.EnableMount(ctx, s, guarded.NS, dsv.MountChange{}, none)),
-			"disable above": n.Coord.DisableMount(ctx, s, above, false, none),
+			"history":       errOf(n.Gateway.Secrets.History(ctx, s, guarded, dsv.ReadOptions{})),
+			"list":          errOf(n.Gateway.Secrets.List(ctx, s, guarded.NS, dsv.ListOptions{Limit: 9})),
+			"namespaces":    errOf(n.Gateway.Secrets.Namespaces(ctx, s, dsv.ListOptions{Prefix: "app/pay", Limit: 9})),
+			"limits above":  errOf(n.Gateway.Secrets.SetLimits(ctx, s, above, dsv.LimitsChange{TTLSeconds: new(int64(60))}, none)),
+			"mount":         errOf(n.Gateway.Mounts.EnableMount(ctx, s, guarded.NS, dsv.MountChange{}, none)),
+			"disable above": n.Gateway.Mounts.DisableMount(ctx, s, above, false, none),
 		} {
 			if dsv.CodeOf(err) != dsv.CodeProtected || !strings.Contains(err.Error(), "prefix app/pay") {
 				t.Errorf("%s: %v", what, err)
@@ -58,17 +58,17 @@ func TestAGatewaySaysWhyItRefusesAProtectedPrefix(t *testing.T) {
 
 		found, err := get(n, dsv.ReadOptions{})
 		value(t, "the mount's other secret", found, err, "open", 1)
-		listed, err := n.Coord.Namespaces(ctx, s, dsv.ListOptions{Limit: 9})
+		listed, err := n.Gateway.Secrets.Namespaces(ctx, s, dsv.ListOptions{Limit: 9})
 		if err != nil || !slices.Equal(listed.Namespaces, []string{"app"}) {
 			t.Errorf("a list above: %v, %v", listed, err)
 		}
-		changed, err := n.Coord.WatchTree(ctx, s, "app", cursor.Cursor)
+		changed, err := n.Gateway.Watches.WatchTree(ctx, s, "app", cursor.Cursor)
 		if err != nil || len(changed.Changes) != 1 || changed.Changes[0].Namespace != "app" {
 			t.Errorf("a watch above: %v, %v", changed, err)
 		}
 		c.Must(errOf(n.Put(core.Path("app/payroll", "K"), "v")))
 		c.Must(s.Authorize(coordinator.OnSecret(auth.Audit, guarded)))
-		c.Must(n.Coord.DisableMount(ctx, s, above, true, none))
+		c.Must(n.Gateway.Mounts.DisableMount(ctx, s, above, true, none))
 	})
 }
 
@@ -176,14 +176,14 @@ func TestAGatewayRefusesAnEndToEndTokenInAnySpelling(t *testing.T) {
 		c.Must(err)
 		for _, text := range [][]byte{token.Reveal(), chain.EndToEndText(secret).Reveal()} {
 			for _, sent := range [][]byte{text, text[len(dsv.EndToEndPrefix):]} {
-				if _, err := n.Coord.Authenticate(ctx, dsv.SecretOf(sent)); err == nil || !strings.Contains(err.Error(), "revoke it") {
+				if _, err := n.Gateway.Auth.Authenticate(ctx, dsv.SecretOf(sent)); err == nil || !strings.Contains(err.Error(), "revoke it") {
 					t.Errorf("%.10s…: %v", sent, err)
 				}
 			}
 		}
 		c.RevokeToken(id)
 		n.Applied(commitlog.Control, c.Tick(commitlog.Control))
-		if why := n.Coord.ExplainRefusal(token); !strings.Contains(why, "revoked") {
+		if why := n.Gateway.Auth.ExplainRefusal(token); !strings.Contains(why, "revoked") {
 			t.Errorf("after its revocation: %s", why)
 		}
 	})

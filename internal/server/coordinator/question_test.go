@@ -25,12 +25,12 @@ func TestQuestionsWriteNoRecords(t *testing.T) {
 			ask  func() error
 		}{
 			"get":  {0, func() error { _, err := get(n, dsv.ReadOptions{}); return err }},
-			"list": {0, func() error { _, err := n.Coord.List(ctx, s, ns, dsv.ListOptions{Limit: 10}); return err }},
+			"list": {0, func() error { _, err := n.Gateway.Secrets.List(ctx, s, ns, dsv.ListOptions{Limit: 10}); return err }},
 			"batch of gets": {0, func() error {
-				_, err := n.Coord.Batch(ctx, s, ns, []dsv.Op{{Kind: dsv.OpGet, Key: path("K").Key}}, coordinator.Meta{})
+				_, err := n.Gateway.Secrets.Batch(ctx, s, ns, []dsv.Op{{Kind: dsv.OpGet, Key: path("K").Key}}, coordinator.Meta{})
 				return err
 			}},
-			"operation": {0, func() error { _, err := n.Coord.Operation(ctx, s, dsv.TxIDOf(0, 0, "n1", nil)); return err }},
+			"operation": {0, func() error { _, err := n.Gateway.Secrets.Operation(ctx, s, dsv.TxIDOf(0, 0, "n1", nil)); return err }},
 			"instant":   {3, func() error { _, err := get(n, dsv.ReadOptions{At: time.Now().Add(time.Hour)}); return err }},
 		} {
 			before := c.Tick(0)
@@ -56,7 +56,7 @@ func TestListAsksHolders(t *testing.T) {
 		alone(c)
 		list := make(chan dsv.Names)
 		go func() {
-			l, err := c.Nodes[0].Coord.List(ctx, c.Nodes[0].Session(), path("K").NS, dsv.ListOptions{Limit: 10})
+			l, err := c.Nodes[0].Gateway.Secrets.List(ctx, c.Nodes[0].Session(), path("K").NS, dsv.ListOptions{Limit: 10})
 			if err != nil {
 				t.Error(err)
 			}
@@ -86,7 +86,7 @@ func TestListBesideALargeBatch(t *testing.T) {
 		c.Nodes[0].Applied(0, c.Begin("app", ops...).Stage(1, 2, 3).Commit())
 		alone(c)
 		before := c.Tick(0)
-		l, err := c.Nodes[0].Coord.List(ctx, c.Nodes[0].Session(), path("K").NS, dsv.ListOptions{Limit: 1000})
+		l, err := c.Nodes[0].Gateway.Secrets.List(ctx, c.Nodes[0].Session(), path("K").NS, dsv.ListOptions{Limit: 1000})
 		if err != nil || len(l.Names) != dsv.MaxBatchOps {
 			t.Errorf("%d names, %v", len(l.Names), err)
 		}
@@ -137,7 +137,7 @@ func TestBatchBesideAnUndecidedWrite(t *testing.T) {
 			for _, key := range keys {
 				ops = append(ops, dsv.Op{Kind: dsv.OpGet, Key: path(key).Key})
 			}
-			return n.Coord.Batch(ctx, n.Session(), path("K").NS, ops, coordinator.Meta{})
+			return n.Gateway.Secrets.Batch(ctx, n.Session(), path("K").NS, ops, coordinator.Meta{})
 		}
 		if r, err := read("A", "B"); err != nil || len(r.Found) != 2 || string(r.Found[1].Value.Reveal()) != "old" {
 			t.Errorf("the others: %d, %v", len(r.Found), err)

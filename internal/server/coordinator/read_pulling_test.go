@@ -16,7 +16,7 @@ var strictReads = map[string]func(*core.Node) (uint64, error){
 		return f.Version, err
 	},
 	"list": func(n *core.Node) (uint64, error) {
-		page, err := n.Coord.List(ctx, n.Session(), path("K").NS, dsv.ListOptions{Limit: 1})
+		page, err := n.Gateway.Secrets.List(ctx, n.Session(), path("K").NS, dsv.ListOptions{Limit: 1})
 		if err != nil {
 			return 0, err
 		}
@@ -25,7 +25,7 @@ var strictReads = map[string]func(*core.Node) (uint64, error){
 	"end-to-end": func(n *core.Node) (uint64, error) {
 		s := n.Session()
 		s.Direct = new(coordinator.Direct)
-		f, err := n.Coord.Head(ctx, s, path("K"), dsv.ReadOptions{})
+		f, err := n.Gateway.Secrets.Head(ctx, s, path("K"), dsv.ReadOptions{})
 		return f.Version, err
 	},
 }

@@ -93,9 +93,9 @@ func TestNumberedVersionsBesideStagedWrites(t *testing.T) {
 				for version := range uint64(5) {
 					f, err := get(n, dsv.ReadOptions{Version: version})
 					_, headErr := head(n, dsv.ReadOptions{Version: version})
-					_, entryErr := n.Coord.Entry(ctx, n.Session(), path("K"), version)
+					_, entryErr := n.Gateway.Secrets.Entry(ctx, n.Session(), path("K"), version)
 					asked := []coordinator.Question{{Key: path("K").Key, Version: version, Value: true}}
-					_, batchErr := n.Coord.Read(ctx, n.Session(), path("K").NS, asked, dsv.Strict)
+					_, batchErr := n.Gateway.Secrets.Read(ctx, n.Session(), path("K").NS, asked, dsv.Strict)
 					for _, other := range []error{headErr, entryErr, batchErr} {
 						if dsv.CodeOf(other) != dsv.CodeOf(err) {
 							t.Errorf("version %d: a get has %v, and another read %v", version, err, other)
@@ -185,9 +185,9 @@ func TestABlockedReadNamesTheKeyAndTheWayOut(t *testing.T) {
 		hot := path("HOT")
 		for _, n := range c.Nodes[:2] { // The first has not staged the write.
 			_, getErr := get(n, dsv.ReadOptions{}, hot)
-			_, historyErr := n.Coord.History(ctx, n.Session(), hot, dsv.ReadOptions{})
-			_, listErr := n.Coord.List(ctx, n.Session(), hot.NS, dsv.ListOptions{Limit: 9})
-			_, batchErr := n.Coord.Read(ctx, n.Session(), hot.NS, []coordinator.Question{{Key: path("COLD").Key}, {Key: hot.Key}}, dsv.Strict)
+			_, historyErr := n.Gateway.Secrets.History(ctx, n.Session(), hot, dsv.ReadOptions{})
+			_, listErr := n.Gateway.Secrets.List(ctx, n.Session(), hot.NS, dsv.ListOptions{Limit: 9})
+			_, batchErr := n.Gateway.Secrets.Read(ctx, n.Session(), hot.NS, []coordinator.Question{{Key: path("COLD").Key}, {Key: hot.Key}}, dsv.Strict)
 			for _, err := range []error{getErr, historyErr, listErr, batchErr} {
 				for _, want := range []string{"a write to HOT", "--only", "consistency=local"} {
 					if text := blocked(t, err); !strings.Contains(text, want) {
@@ -195,7 +195,7 @@ func TestABlockedReadNamesTheKeyAndTheWayOut(t *testing.T) {
 					}
 				}
 			}
-			_, err := n.Coord.List(ctx, n.As(narrow), hot.NS, dsv.ListOptions{Limit: 9})
+			_, err := n.Gateway.Secrets.List(ctx, n.As(narrow), hot.NS, dsv.ListOptions{Limit: 9})
 			if text := blocked(t, err); strings.Contains(err.Error(), "HOT") || !strings.Contains(text, "consistency=local") {
 				t.Errorf("%s tells a caller who may not see the key: %v", n.ID, err)
 			}
@@ -213,7 +213,7 @@ func TestOneHolderCannotChooseTheBlockingKey(t *testing.T) {
 		c.Nodes[3].Stop()
 		cutAllFromLog(c)
 		n := c.Nodes[0]
-		_, err := n.Coord.List(ctx, n.Session(), path("K").NS, dsv.ListOptions{Limit: 9})
+		_, err := n.Gateway.Secrets.List(ctx, n.Session(), path("K").NS, dsv.ListOptions{Limit: 9})
 		if text := blocked(t, err); strings.Contains(text, "INVENTED") {
 			t.Error(text)
 		}

@@ -36,7 +36,7 @@ func TestWeakerReads(t *testing.T) {
 		other := dsv.Position{Partition: 1 - w.Position.Partition, Offset: 0}
 		_, err = get(b, dsv.ReadOptions{MinPosition: &other})
 		kind(t, "a position of another partition", err, dsv.KindInvalid)
-		_, err = b.Coord.List(ctx, b.Session(), path("K").NS, dsv.ListOptions{Limit: 1, MinPosition: &other})
+		_, err = b.Gateway.Secrets.List(ctx, b.Session(), path("K").NS, dsv.ListOptions{Limit: 1, MinPosition: &other})
 		kind(t, "a list from a position of another partition", err, dsv.KindInvalid)
 		far := dsv.Position{Partition: w.Position.Partition, Offset: 1 << 40}
 		began := time.Now()
@@ -70,7 +70,7 @@ func TestListsAndBatchReads(t *testing.T) {
 		if _, err := send(a, dsv.OpDelete, a.Session(), request{Path: path("K0")}); err != nil {
 			t.Fatal(err)
 		}
-		l, err := b.Coord.List(ctx, b.Session(), path("K").NS, dsv.ListOptions{Limit: 3})
+		l, err := b.Gateway.Secrets.List(ctx, b.Session(), path("K").NS, dsv.ListOptions{Limit: 3})
 		var names []string
 		for err == nil {
 			for _, x := range l.Names {
@@ -79,13 +79,13 @@ func TestListsAndBatchReads(t *testing.T) {
 			if l.Next == "" {
 				break
 			}
-			l, err = b.Coord.List(ctx, b.Session(), path("K").NS, dsv.ListOptions{Limit: 3, After: l.Next})
+			l, err = b.Gateway.Secrets.List(ctx, b.Session(), path("K").NS, dsv.ListOptions{Limit: 3, After: l.Next})
 		}
 		if got := strings.Join(names, " "); err != nil || got != "K1 K2 K3 K4 K9" {
 			t.Errorf("%q, %v", got, err)
 		}
 		put(t, a, "K9", "newer")
-		one, err := b.Coord.Batch(ctx, b.Session(), path("K").NS, []dsv.Op{{Kind: dsv.OpGet, Key: path("K9").Key}}, coordinator.Meta{})
+		one, err := b.Gateway.Secrets.Batch(ctx, b.Session(), path("K").NS, []dsv.Op{{Kind: dsv.OpGet, Key: path("K9").Key}}, coordinator.Meta{})
 		if err != nil || string(one.Found[0].Value.Reveal()) != "newer" {
 			t.Errorf("a batch of reads on a node that lags: %+v, %v", one, err)
 		}
@@ -106,7 +106,7 @@ func TestListsAndBatchReads(t *testing.T) {
 					ops = append(ops, dsv.Op{Kind: dsv.OpPut, Key: path(fmt.Sprint("X", k)).Key, Value: dsv.SecretOf([]byte(fmt.Sprint(i)))})
 				}
 				n := c.Nodes[i%5]
-				if _, err := n.Coord.Batch(ctx, n.Session(), path("X").NS, ops, coordinator.Meta{}); err != nil {
+				if _, err := n.Gateway.Secrets.Batch(ctx, n.Session(), path("X").NS, ops, coordinator.Meta{}); err != nil {
 					t.Error(err)
 				}
 				time.Sleep(time.Millisecond)
@@ -118,7 +118,7 @@ func TestListsAndBatchReads(t *testing.T) {
 		}
 		reads := 0
 		for running := true; running; {
-			out, err := b.Coord.Batch(ctx, b.Session(), path("X").NS, ops, coordinator.Meta{})
+			out, err := b.Gateway.Secrets.Batch(ctx, b.Session(), path("X").NS, ops, coordinator.Meta{})
 			if err == nil {
 				reads++
 				for _, x := range out.Found {
@@ -155,7 +155,7 @@ func TestListGoesOnElsewhere(t *testing.T) {
 			}
 		})
 		list := func(n *core.Node, from *dsv.Position) dsv.Names {
-			l, err := n.Coord.List(ctx, n.Session(), path("K").NS, dsv.ListOptions{Limit: 100, MinPosition: from})
+			l, err := n.Gateway.Secrets.List(ctx, n.Session(), path("K").NS, dsv.ListOptions{Limit: 100, MinPosition: from})
 			c.Must(err)
 			return l
 		}
@@ -256,11 +256,11 @@ func TestEmptyListsAreNotNull(t *testing.T) {
 			t.Fatal(err)
 		}
 		for name, f := range map[string]func() (any, error){
-			"status": func() (any, error) { return n.Coord.Status(ctx, s) },
+			"status": func() (any, error) { return n.Gateway.Cluster.Status(ctx, s) },
 			"list": func() (any, error) {
-				return n.Coord.List(ctx, s, core.Path("empty", "K").NS, dsv.ListOptions{Limit: 1})
+				return n.Gateway.Secrets.List(ctx, s, core.Path("empty", "K").NS, dsv.ListOptions{Limit: 1})
 			},
-			"shards": func() (any, error) { return n.Coord.Shards(ctx, s, path("K")) },
+			"shards": func() (any, error) { return n.Gateway.Secrets.Shards(ctx, s, path("K")) },
 		} {
 			v, err := f()
 			if err != nil {
@@ -289,19 +289,19 @@ func TestLargeAnswersAreCountedFirst(t *testing.T) {
 		}
 		for name, ask := range map[string]func(*coordinator.Session) error{
 			"batch": func(s *coordinator.Session) error {
-				_, err := n.Coord.Batch(ctx, s, path("K").NS, []dsv.Op{{Kind: dsv.OpGet, Key: path("K").Key}}, coordinator.Meta{})
+				_, err := n.Gateway.Secrets.Batch(ctx, s, path("K").NS, []dsv.Op{{Kind: dsv.OpGet, Key: path("K").Key}}, coordinator.Meta{})
 				return err
 			},
 			"get": func(s *coordinator.Session) error {
-				_, err := n.Coord.Get(ctx, s, path("K"), dsv.ReadOptions{})
+				_, err := n.Gateway.Secrets.Get(ctx, s, path("K"), dsv.ReadOptions{})
 				return err
 			},
 			"history": func(s *coordinator.Session) error {
-				_, err := n.Coord.History(ctx, s, path("K"), dsv.ReadOptions{})
+				_, err := n.Gateway.Secrets.History(ctx, s, path("K"), dsv.ReadOptions{})
 				return err
 			},
 			"shards": func(s *coordinator.Session) error {
-				_, err := n.Coord.Shards(ctx, s, path("K"))
+				_, err := n.Gateway.Secrets.Shards(ctx, s, path("K"))
 				return err
 			},
 		} {

@@ -30,7 +30,7 @@ func TestDeniedBeforeAnyLookup(t *testing.T) {
 		tokens["another namespace"], _ = c.Grant("a", auth.AllVerbs&^auth.Observe, "appendix")
 		tokens["no verb that fits"], _ = c.Grant("b", auth.Watch, "app")
 		for _, tok := range tokens {
-			c.Eventually(time.Minute, func() error { _, err := n.Coord.Authenticate(ctx, tok); return err })
+			c.Eventually(time.Minute, func() error { _, err := n.Gateway.Auth.Authenticate(ctx, tok); return err })
 		}
 		c.Settled(time.Minute)
 		before, asked := n.Log.Stats().Appended, c.Asked.Load()
@@ -40,18 +40,18 @@ func TestDeniedBeforeAnyLookup(t *testing.T) {
 				"create": func(p dsv.Path) error { _, err := send(n, dsv.OpCreate, s, request{Path: p}); return err },
 				"update": func(p dsv.Path) error { _, err := send(n, dsv.OpUpdate, s, request{Path: p}); return err },
 				"put":    func(p dsv.Path) error { _, err := send(n, dsv.OpPut, s, request{Path: p}); return err },
-				"get":    func(p dsv.Path) error { _, err := n.Coord.Get(ctx, s, p, dsv.ReadOptions{}); return err },
+				"get":    func(p dsv.Path) error { _, err := n.Gateway.Secrets.Get(ctx, s, p, dsv.ReadOptions{}); return err },
 				"version": func(p dsv.Path) error {
-					_, err := n.Coord.Get(ctx, s, p, dsv.ReadOptions{Version: 1})
+					_, err := n.Gateway.Secrets.Get(ctx, s, p, dsv.ReadOptions{Version: 1})
 					return err
 				},
 				"local": func(p dsv.Path) error {
-					_, err := n.Coord.Get(ctx, s, p, dsv.ReadOptions{Consistency: dsv.Local})
+					_, err := n.Gateway.Secrets.Get(ctx, s, p, dsv.ReadOptions{Consistency: dsv.Local})
 					return err
 				},
-				"head":     func(p dsv.Path) error { _, err := n.Coord.Head(ctx, s, p, dsv.ReadOptions{}); return err },
-				"history":  func(p dsv.Path) error { _, err := n.Coord.History(ctx, s, p, dsv.ReadOptions{}); return err },
-				"shards":   func(p dsv.Path) error { _, err := n.Coord.Shards(ctx, s, p); return err },
+				"head":     func(p dsv.Path) error { _, err := n.Gateway.Secrets.Head(ctx, s, p, dsv.ReadOptions{}); return err },
+				"history":  func(p dsv.Path) error { _, err := n.Gateway.Secrets.History(ctx, s, p, dsv.ReadOptions{}); return err },
+				"shards":   func(p dsv.Path) error { _, err := n.Gateway.Secrets.Shards(ctx, s, p); return err },
 				"delete":   func(p dsv.Path) error { _, err := send(n, dsv.OpDelete, s, request{Path: p}); return err },
 				"undelete": func(p dsv.Path) error { _, err := send(n, dsv.OpUndelete, s, request{Path: p}); return err },
 				"destroy": func(p dsv.Path) error {
@@ -59,21 +59,21 @@ func TestDeniedBeforeAnyLookup(t *testing.T) {
 					return err
 				},
 				"list": func(p dsv.Path) error {
-					_, err := n.Coord.List(ctx, s, p.NS, dsv.ListOptions{Limit: 1})
+					_, err := n.Gateway.Secrets.List(ctx, s, p.NS, dsv.ListOptions{Limit: 1})
 					return err
 				},
 				"batch": func(p dsv.Path) error {
-					_, err := n.Coord.Batch(ctx, s, p.NS, []dsv.Op{{Kind: dsv.OpPut, Key: p.Key}}, coordinator.Meta{})
+					_, err := n.Gateway.Secrets.Batch(ctx, s, p.NS, []dsv.Op{{Kind: dsv.OpPut, Key: p.Key}}, coordinator.Meta{})
 					return err
 				},
 				"batch of reads": func(p dsv.Path) error {
-					_, err := n.Coord.Batch(ctx, s, p.NS, []dsv.Op{{Kind: dsv.OpGet, Key: p.Key}}, coordinator.Meta{})
+					_, err := n.Gateway.Secrets.Batch(ctx, s, p.NS, []dsv.Op{{Kind: dsv.OpGet, Key: p.Key}}, coordinator.Meta{})
 					return err
 				},
-				"status": func(dsv.Path) error { _, err := n.Coord.Status(ctx, s); return err },
-				"tokens": func(dsv.Path) error { _, err := n.Coord.ListTokens(ctx, s, dsv.TokenQuery{}); return err },
+				"status": func(dsv.Path) error { _, err := n.Gateway.Cluster.Status(ctx, s); return err },
+				"tokens": func(dsv.Path) error { _, err := n.Gateway.Access.ListTokens(ctx, s, dsv.TokenQuery{}); return err },
 				"namespaces": func(p dsv.Path) error {
-					_, err := n.Coord.Namespaces(ctx, s, dsv.ListOptions{Prefix: p.NS.String(), Limit: 1})
+					_, err := n.Gateway.Secrets.Namespaces(ctx, s, dsv.ListOptions{Prefix: p.NS.String(), Limit: 1})
 					return err
 				},
 			}
@@ -88,7 +88,7 @@ func TestDeniedBeforeAnyLookup(t *testing.T) {
 		if n.Log.Stats().Appended != before || c.Asked.Load() != asked {
 			t.Errorf("%d records and %d requests to other nodes for refusals", n.Log.Stats().Appended-before, c.Asked.Load()-asked)
 		}
-		if _, err := n.Coord.Authenticate(ctx, dsv.SecretOf([]byte("dsv.rubbish"))); dsv.KindOf(err) != dsv.KindUnauthenticated {
+		if _, err := n.Gateway.Auth.Authenticate(ctx, dsv.SecretOf([]byte("dsv.rubbish"))); dsv.KindOf(err) != dsv.KindUnauthenticated {
 			t.Errorf("%v", err)
 		}
 	})
@@ -109,12 +109,12 @@ func TestHoldersJudgeTheCaller(t *testing.T) {
 			} else {
 				liar = n
 			}
-			c.Eventually(time.Minute, func() error { _, err := n.Coord.Authenticate(ctx, away); return err })
+			c.Eventually(time.Minute, func() error { _, err := n.Gateway.Auth.Authenticate(ctx, away); return err })
 		}
 		c.RevokeToken(goneID)
 		for _, n := range c.Nodes {
 			c.Eventually(time.Minute, func() error {
-				if _, err := n.Coord.Authenticate(ctx, gone); err == nil {
+				if _, err := n.Gateway.Auth.Authenticate(ctx, gone); err == nil {
 					return errors.New("not revoked yet")
 				}
 				return nil
@@ -197,7 +197,7 @@ func TestHoldersJudgeTheCaller(t *testing.T) {
 			return <-done
 		}
 		writer, _ := c.Grant("updater", auth.Update, "app")
-		c.Eventually(time.Minute, func() error { _, err := c.Nodes[to].Coord.Authenticate(ctx, writer); return err })
+		c.Eventually(time.Minute, func() error { _, err := c.Nodes[to].Gateway.Auth.Authenticate(ctx, writer); return err })
 		kind(t, "update only, for a put", stage(liar, peer.Proof{Caller: c.Signer(writer), Verbs: auth.Update}, metapb.OpKind_PUT), dsv.KindDenied)
 		kind(t, "revoked", stage(liar, peer.Proof{Caller: c.Signer(gone), Verbs: auth.AllVerbs}, metapb.OpKind_PUT), dsv.KindUnauthenticated)
 		kind(t, "an unknown kind", stage(liar, peer.Proof{Caller: c.Signer(c.Token)}, 77), dsv.KindInvalid)
@@ -225,8 +225,8 @@ func TestHoldersWaitForTheRevision(t *testing.T) {
 		}
 		n := c.Nodes[0]
 		token, _ := c.Grant("fresh", auth.AllVerbs&^auth.Observe, "app")
-		c.Eventually(time.Second, func() error { _, err := n.Coord.Authenticate(ctx, token); return err })
-		f, err := n.Coord.Get(ctx, n.As(token), path("K"), dsv.ReadOptions{})
+		c.Eventually(time.Second, func() error { _, err := n.Gateway.Auth.Authenticate(ctx, token); return err })
+		f, err := n.Gateway.Secrets.Get(ctx, n.As(token), path("K"), dsv.ReadOptions{})
 		value(t, "a token that the holders have not heard of", f, err, "v", 1)
 		if _, err := send(n, dsv.OpPut, n.As(token), write("K", "w")); err != nil {
 			t.Error(err)
@@ -240,11 +240,11 @@ func TestRevokeThroughANodeThatLags(t *testing.T) {
 		c.DelayLog(1, 200*time.Millisecond)
 		token, id := c.Grant("fresh", auth.AllVerbs, "app")
 		revocation := auth.ToSend(c.Signed(auth.Revocation(id)).GetSetting())
-		if _, err := c.Nodes[1].Coord.PutSetting(ctx, revocation); err != nil {
+		if _, err := c.Nodes[1].Gateway.Access.PutSetting(ctx, revocation); err != nil {
 			t.Error(err)
 		}
 		for _, n := range c.Nodes {
-			_, err := n.Coord.Authenticate(ctx, token)
+			_, err := n.Gateway.Auth.Authenticate(ctx, token)
 			kind(t, "revoked", err, dsv.KindUnauthenticated)
 		}
 	})
@@ -256,9 +256,9 @@ func TestKeysOfCallersAreForgotten(t *testing.T) {
 		n := c.Nodes[0]
 		for range 2 {
 			n.Session()
-			before := n.Coord.Signers()
+			before := n.Gateway.Auth.Signers()
 			time.Sleep(time.Minute + time.Second)
-			if after := n.Coord.Signers(); before != 1 || after != 0 {
+			if after := n.Gateway.Auth.Signers(); before != 1 || after != 0 {
 				t.Errorf("it has the keys of %d callers, and a minute later of %d", before, after)
 			}
 		}
@@ -282,9 +282,9 @@ func TestAnAdministratorCanBeDismissed(t *testing.T) {
 		for range 250 {
 			issue(auth.Request{Name: "long", Verbs: slices.Repeat([]string{"read"}, 100), Prefixes: []string{""}})
 		}
-		page, err := n.Coord.ListTokens(ctx, n.Session(), dsv.TokenQuery{})
+		page, err := n.Gateway.Access.ListTokens(ctx, n.Session(), dsv.TokenQuery{})
 		c.Must(err)
-		second, err := n.Coord.ListTokens(ctx, n.Session(), dsv.TokenQuery{After: page.Next})
+		second, err := n.Gateway.Access.ListTokens(ctx, n.Session(), dsv.TokenQuery{After: page.Next})
 		first, rest, last := page.Tokens, second.Tokens, second.Next
 		if err != nil || len(first) != 200 || len(rest) != 52 || last != "" || slices.ContainsFunc(first, func(t dsv.Token) bool { return len(t.Verbs) > 20 }) {
 			t.Errorf("%d and %d tokens, then %q: %v", len(first), len(rest), last, err)
@@ -300,12 +300,12 @@ func TestRevokedWhileItWaits(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		token, id := c.Grant("lister", auth.List, "app")
-		c.Eventually(time.Minute, func() error { _, err := n.Coord.Authenticate(ctx, token); return err })
+		c.Eventually(time.Minute, func() error { _, err := n.Gateway.Auth.Authenticate(ctx, token); return err })
 		s, at := n.As(token), put(t, n, "A", "1").Position
 		at.Offset++
 		got := make(chan error)
 		go func() {
-			_, err := n.Coord.List(ctx, s, path("K").NS, dsv.ListOptions{Limit: 9, MinPosition: &at})
+			_, err := n.Gateway.Secrets.List(ctx, s, path("K").NS, dsv.ListOptions{Limit: 9, MinPosition: &at})
 			got <- err
 		}()
 		c.RevokeToken(id)
@@ -322,11 +322,11 @@ func TestATokenEndsWhileItWaits(t *testing.T) {
 		made, err := auth.Issue(token, auth.Request{Name: "lister", Prefixes: []string{"app"}, Verbs: []string{"list"}, Life: 2 * time.Second})
 		c.Must(err)
 		c.Append(commitlog.Control, c.Signed(made))
-		c.Eventually(time.Second, func() error { _, err := n.Coord.Authenticate(ctx, token.Text()); return err })
+		c.Eventually(time.Second, func() error { _, err := n.Gateway.Auth.Authenticate(ctx, token.Text()); return err })
 		s, got := n.As(token.Text()), make(chan error)
 		at.Offset++
 		go func() {
-			_, err := n.Coord.List(ctx, s, path("K").NS, dsv.ListOptions{Limit: 9, MinPosition: &at})
+			_, err := n.Gateway.Secrets.List(ctx, s, path("K").NS, dsv.ListOptions{Limit: 9, MinPosition: &at})
 			got <- err
 		}()
 		time.Sleep(3 * time.Second)

@@ -59,7 +59,7 @@ func rob(c *core.Cluster, old, heir int, in ...dsv.Partition) {
 }
 
 func warnings(c *core.Cluster, n *core.Node) string {
-	st, err := n.Coord.Status(ctx, n.Session())
+	st, err := n.Gateway.Cluster.Status(ctx, n.Session())
 	c.Must(err)
 	return strings.Join(st.Warnings, "\n")
 }
@@ -128,7 +128,7 @@ func TestStrictListsAtOnce(t *testing.T) {
 			var good atomic.Int32
 			for range 64 {
 				wg.Go(func() {
-					if _, err := n.Coord.List(ctx, n.Session(), ns, dsv.ListOptions{Limit: 1000}); err == nil {
+					if _, err := n.Gateway.Secrets.List(ctx, n.Session(), ns, dsv.ListOptions{Limit: 1000}); err == nil {
 						good.Add(1)
 					}
 				})
@@ -155,7 +155,7 @@ func deletedNames(c *core.Cluster, n *core.Node, ns dsv.Namespace) {
 					ops[j].Value = dsv.SecretOf([]byte("v"))
 				}
 			}
-			_, err := n.Coord.Batch(ctx, n.Session(), ns, ops, coordinator.Meta{})
+			_, err := n.Gateway.Secrets.Batch(ctx, n.Session(), ns, ops, coordinator.Meta{})
 			c.Must(err)
 		}
 	}
@@ -169,20 +169,20 @@ func TestScansTakeTurns(t *testing.T) {
 		s, page := slowed(n), dsv.ListOptions{Limit: 1000, Consistency: dsv.Local}
 		from := put(t, n, "K", "v").Position
 		for _, kind := range []dsv.OpKind{dsv.OpDelete, dsv.OpUndelete} { // now it has intervals to scan
-			_, err := n.Coord.Write(ctx, n.Session(), ns, dsv.Op{Kind: kind, Key: path("K").Key}, coordinator.Meta{})
+			_, err := n.Gateway.Secrets.Write(ctx, n.Session(), ns, dsv.Op{Kind: kind, Key: path("K").Key}, coordinator.Meta{})
 			c.Must(err)
 		}
 		deletedNames(c, n, ns)
 		for name, ask := range map[string]func() (any, error){
-			"list":       func() (any, error) { return n.Coord.List(ctx, n.Session(), ns, page) },
-			"namespaces": func() (any, error) { return n.Coord.Namespaces(ctx, n.Session(), page) },
-			"watch":      func() (any, error) { return n.Coord.Changes(ctx, n.Session(), ns, "K1_", &from) },
-			"get":        func() (any, error) { return n.Coord.Get(ctx, n.Session(), path("K"), dsv.ReadOptions{}) },
+			"list":       func() (any, error) { return n.Gateway.Secrets.List(ctx, n.Session(), ns, page) },
+			"namespaces": func() (any, error) { return n.Gateway.Secrets.Namespaces(ctx, n.Session(), page) },
+			"watch":      func() (any, error) { return n.Gateway.Watches.Changes(ctx, n.Session(), ns, "K1_", &from) },
+			"get":        func() (any, error) { return n.Gateway.Secrets.Get(ctx, n.Session(), path("K"), dsv.ReadOptions{}) },
 			"batch": func() (any, error) {
-				return n.Coord.Batch(ctx, n.Session(), ns, []dsv.Op{{Kind: dsv.OpGet, Key: path("K").Key}}, coordinator.Meta{})
+				return n.Gateway.Secrets.Batch(ctx, n.Session(), ns, []dsv.Op{{Kind: dsv.OpGet, Key: path("K").Key}}, coordinator.Meta{})
 			},
 		} {
-			end, err := n.Coord.Turn(ctx, n.Session())
+			end, err := n.Gateway.Secrets.Turn(ctx, n.Session())
 			c.Must(err)
 			time.AfterFunc(time.Second, end)
 			began := time.Now()
@@ -194,7 +194,7 @@ func TestScansTakeTurns(t *testing.T) {
 		time.Sleep(time.Minute)
 		s.takes.Store(int64(time.Second))
 		began := time.Now()
-		if _, err := n.Coord.List(ctx, n.Session(), ns, page); dsv.KindOf(err) != dsv.KindUnavailable || time.Since(began) > 5*time.Second {
+		if _, err := n.Gateway.Secrets.List(ctx, n.Session(), ns, page); dsv.KindOf(err) != dsv.KindUnavailable || time.Since(began) > 5*time.Second {
 			t.Errorf("ten slow pages: %v after %v", err, time.Since(began))
 		}
 	})
@@ -211,18 +211,18 @@ func TestAWriterDoesNotTakeAnotherTokensTurn(t *testing.T) {
 		var wg sync.WaitGroup
 		var answered atomic.Int32
 		for range 150 {
-			wg.Go(func() { _, _ = n.Coord.Changes(ctx, n.Session(), ns, "K", &from); answered.Add(1) })
+			wg.Go(func() { _, _ = n.Gateway.Watches.Changes(ctx, n.Session(), ns, "K", &from); answered.Add(1) })
 		}
 		time.Sleep(time.Second)
 		began := time.Now()
 		// This is what a .env file does: a turn to parse it, a read, and a turn to render it.
 		takeTurn := func() {
-			end, err := n.Coord.Turn(ctx, n.Session())
+			end, err := n.Gateway.Secrets.Turn(ctx, n.Session())
 			c.Must(err)
 			end()
 		}
 		takeTurn()
-		answers, err := n.Coord.Read(ctx, n.Session(), ns, []coordinator.Question{{Key: path("K").Key, Value: true}}, dsv.Strict)
+		answers, err := n.Gateway.Secrets.Read(ctx, n.Session(), ns, []coordinator.Question{{Key: path("K").Key, Value: true}}, dsv.Strict)
 		c.Must(err)
 		takeTurn()
 		err = answers[0].Err
@@ -245,7 +245,7 @@ func TestShardsOfAHistoryThatIsCutShort(t *testing.T) {
 		}
 		s.versions.Store(true)
 		s.takes.Store(int64(210 * time.Millisecond))
-		if got, err := n.Coord.Shards(ctx, n.Session(), path("K")); dsv.KindOf(err) != dsv.KindUnavailable {
+		if got, err := n.Gateway.Secrets.Shards(ctx, n.Session(), path("K")); dsv.KindOf(err) != dsv.KindUnavailable {
 			t.Errorf("%d versions, %v", len(got.Versions), err)
 		}
 		time.Sleep(5 * time.Second)

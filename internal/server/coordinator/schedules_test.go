@@ -29,10 +29,10 @@ func seenAt(n *core.Node, how int) string {
 		f, err := get(n, dsv.ReadOptions{Version: 1})
 		return fmt.Sprint(f.Version, f.State, dsv.CodeOf(err))
 	case 4:
-		l, err := n.Coord.List(ctx, n.Session(), path("K").NS, dsv.ListOptions{Limit: 10, Deleted: true})
+		l, err := n.Gateway.Secrets.List(ctx, n.Session(), path("K").NS, dsv.ListOptions{Limit: 10, Deleted: true})
 		return fmt.Sprint(l.Names, dsv.CodeOf(err))
 	}
-	h, err := n.Coord.History(ctx, n.Session(), path("K"), dsv.ReadOptions{})
+	h, err := n.Gateway.Secrets.History(ctx, n.Session(), path("K"), dsv.ReadOptions{})
 	return fmt.Sprint(h.Versions, dsv.CodeOf(err))
 }
 
@@ -54,7 +54,7 @@ func TestEachReadAtALaggingNode(t *testing.T) {
 						n.Start()
 						n.Ready()
 					}
-					if _, err := w.Coord.Write(ctx, w.Session(), path("K").NS, op, coordinator.Meta{}); err != nil {
+					if _, err := w.Gateway.Secrets.Write(ctx, w.Session(), path("K").NS, op, coordinator.Meta{}); err != nil {
 						t.Fatal(how, mode, i, err)
 					}
 					if got, want := seenAt(r, how), seenAt(w, how); got != want {
@@ -79,8 +79,8 @@ func TestCounterBesideCrashes(t *testing.T) {
 			}
 			var at [5]atomic.Pointer[handle]
 			note := func(i int) {
-				if s, err := c.Nodes[i].Coord.Authenticate(ctx, c.Token); err == nil {
-					at[i].Store(&handle{c.Nodes[i].Coord, s})
+				if s, err := c.Nodes[i].Gateway.Auth.Authenticate(ctx, c.Token); err == nil {
+					at[i].Store(&handle{c.Nodes[i].Gateway, s})
 				}
 			}
 			for i := range at {
@@ -96,7 +96,7 @@ func TestCounterBesideCrashes(t *testing.T) {
 					for try := 0; !stop.Load(); try++ {
 						time.Sleep(time.Duration(rnd.IntN(400)) * time.Millisecond)
 						h, floor := at[rnd.IntN(5)].Load(), seen.Load()
-						f, err := h.co.Get(ctx, h.s, path("K"), dsv.ReadOptions{})
+						f, err := h.co.Secrets.Get(ctx, h.s, path("K"), dsv.ReadOptions{})
 						if err != nil {
 							if dsv.KindOf(err) != dsv.KindUnavailable {
 								t.Logf("read: %v", err)
@@ -109,7 +109,7 @@ func TestCounterBesideCrashes(t *testing.T) {
 						seen.Store(max(seen.Load(), f.Version))
 						for n := 0; ; n++ {
 							h = at[rnd.IntN(5)].Load()
-							w, err := h.co.Write(ctx, h.s, path("K").NS, dsv.Op{Kind: dsv.OpUpdate, Key: path("K").Key, IfVersion: &f.Version,
+							w, err := h.co.Secrets.Write(ctx, h.s, path("K").NS, dsv.Op{Kind: dsv.OpUpdate, Key: path("K").Key, IfVersion: &f.Version,
 								Value: dsv.SecretOf([]byte(fmt.Sprint(f.Version + 1)))}, coordinator.Meta{IdempotencyKey: fmt.Sprint(cl, "-", try)})
 							if err == nil {
 								if won.Add(1); w.Version != f.Version+1 {
@@ -202,7 +202,7 @@ func TestStatusWithFarKafka(t *testing.T) {
 			})
 			yes := 0
 			for range 10 {
-				s, err := firstOfFive(n).Status(ctx, n.Session())
+				s, err := firstOfFive(n).Cluster.Status(ctx, n.Session())
 				c.Must(err)
 				if len(s.Members[1].MustRun) == 0 {
 					yes++
@@ -241,7 +241,7 @@ func TestDifferentPartitionsStopped(t *testing.T) {
 			_, err = get(n, dsv.ReadOptions{}, at)
 			c.Must(err)
 		}
-		if s, _ := firstOfFive(n).Status(ctx, n.Session()); s.State != dsv.Degraded {
+		if s, _ := firstOfFive(n).Cluster.Status(ctx, n.Session()); s.State != dsv.Degraded {
 			t.Errorf("all is read and written, and status says %s, margin %d: %q", s.State, s.Margin, s.Why)
 		}
 	})
@@ -257,7 +257,7 @@ func TestLargestMessages(t *testing.T) {
 			ops = append(ops, dsv.Op{Kind: dsv.OpPut, Key: path(fmt.Sprint("K", i)).Key, Value: dsv.SecretOf([]byte("v"))})
 			staged = append(staged, update(fmt.Sprint("K", i), "w"))
 		}
-		_, err := n.Coord.Batch(ctx, n.Session(), path("K").NS, ops, coordinator.Meta{})
+		_, err := n.Gateway.Secrets.Batch(ctx, n.Session(), path("K").NS, ops, coordinator.Meta{})
 		c.Must(err)
 		h := c.Begin("app", staged...).Stage(0, 1, 2, 3)
 		for range 300 {
@@ -294,7 +294,7 @@ func TestSettingsStoppedOnTwo(t *testing.T) {
 		}
 		c.Hear(30)
 		_, err := n.Put(path("K"), "w")
-		if s, _ := firstOfFive(n).Status(ctx, n.Session()); err != nil && s.State != dsv.ReadOnly {
+		if s, _ := firstOfFive(n).Cluster.Status(ctx, n.Session()); err != nil && s.State != dsv.ReadOnly {
 			t.Errorf("a write gets %v, and status says %s: %q", err, s.State, s.Why)
 		}
 	})

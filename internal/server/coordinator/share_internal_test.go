@@ -23,7 +23,7 @@ func TestAnEmptyShareIsNotTooMany(t *testing.T) {
 // A request that runs out of time behind its own token's work is a 429, and a token that has gone quiet is forgotten.
 func TestLimitsRefuseLateWaitersAndForgetTokens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := new(Coordinator)
+		c := new(Secrets)
 		s := &Session{Caller: &auth.Caller{ID: "x"}}
 		for name, take := range map[string]func(context.Context) (func(), error){
 			"turn":  func(ctx context.Context) (func(), error) { return c.Turn(ctx, s) },

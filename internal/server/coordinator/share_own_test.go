@@ -89,7 +89,10 @@ func TestRefusedWritesKeepNoShare(t *testing.T) {
 				for j := range 200 {
 					ops = append(ops, dsv.Op{Kind: dsv.OpPut, Key: core.Path("his", fmt.Sprint("N", j)).Key, Value: dsv.SecretOf(make([]byte, 4000))})
 				}
-				within(g.t, 100*time.Millisecond, dsv.CodeWriteQuorum, func() error { _, err := g.n.Coord.Batch(ctx, g.session, g.his.NS, ops, coordinator.Meta{}); return err })
+				within(g.t, 100*time.Millisecond, dsv.CodeWriteQuorum, func() error {
+					_, err := g.n.Gateway.Secrets.Batch(ctx, g.session, g.his.NS, ops, coordinator.Meta{})
+					return err
+				})
 			})
 		}
 		var asked []coordinator.Question
@@ -97,7 +100,10 @@ func TestRefusedWritesKeepNoShare(t *testing.T) {
 			asked = append(asked, coordinator.Question{Key: g.his.Key, Value: true})
 		}
 		g.repeat(0, 930*time.Millisecond, 20*time.Second, func() {
-			within(g.t, 500*time.Millisecond, "", func() error { _, err := g.n.Coord.Read(ctx, g.session, g.his.NS, asked, dsv.Strict); return err })
+			within(g.t, 500*time.Millisecond, "", func() error {
+				_, err := g.n.Gateway.Secrets.Read(ctx, g.session, g.his.NS, asked, dsv.Strict)
+				return err
+			})
 		})
 	})
 }
@@ -109,6 +115,6 @@ func TestReadsThatWereGivenUpHoldNobodyUp(t *testing.T) {
 			g.read(time.Millisecond)
 			time.Sleep(10 * time.Millisecond)
 		}
-		within(g.t, 100*time.Millisecond, "", func() error { _, err := g.n.Coord.Get(ctx, g.session, g.his, dsv.ReadOptions{}); return err })
+		within(g.t, 100*time.Millisecond, "", func() error { _, err := g.n.Gateway.Secrets.Get(ctx, g.session, g.his, dsv.ReadOptions{}); return err })
 	})
 }

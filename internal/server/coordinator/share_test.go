@@ -53,7 +53,7 @@ func (g *greedy) delay(d time.Duration) {
 
 // read and write are requests of the token. It hangs up after that time, if it is not 0.
 func (g *greedy) read(hangUp time.Duration) {
-	_, _ = g.n.Coord.Get(hangingUp(hangUp), g.session, g.his, dsv.ReadOptions{})
+	_, _ = g.n.Gateway.Secrets.Get(hangingUp(hangUp), g.session, g.his, dsv.ReadOptions{})
 }
 
 func (g *greedy) write(hangUp time.Duration) {
@@ -70,7 +70,7 @@ func hangingUp(after time.Duration) context.Context {
 }
 
 func createZeros(ctx context.Context, n *core.Node, s *coordinator.Session, p dsv.Path, size int) error {
-	_, err := n.Coord.Write(ctx, s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf(make([]byte, size))}, coordinator.Meta{})
+	_, err := n.Gateway.Secrets.Write(ctx, s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf(make([]byte, size))}, coordinator.Meta{})
 	return err
 }
 
@@ -171,7 +171,7 @@ func TestOneCallerLeavesRoom(t *testing.T) {
 			for range 500 {
 				g.Go(func() {
 					for range 3 {
-						_, _ = g.n.Coord.Read(ctx, g.session, g.his.NS, asked, dsv.Strict)
+						_, _ = g.n.Gateway.Secrets.Read(ctx, g.session, g.his.NS, asked, dsv.Strict)
 					}
 				})
 			}
@@ -193,7 +193,7 @@ func TestAReaderAtAllNodesLeavesRoom(t *testing.T) {
 		}
 		for _, n := range g.Nodes {
 			s := n.As(g.text)
-			g.repeat(0, 25*time.Millisecond, 8*time.Second, func() { _, _ = n.Coord.Get(hangingUp(5*time.Millisecond), s, g.his, dsv.ReadOptions{}) })
+			g.repeat(0, 25*time.Millisecond, 8*time.Second, func() { _, _ = n.Gateway.Secrets.Get(hangingUp(5*time.Millisecond), s, g.his, dsv.ReadOptions{}) })
 			g.repeat(2*time.Second, time.Second, 8*time.Second, func() {
 				if _, err := get(n, dsv.ReadOptions{}, path("K")); err != nil {
 					g.t.Error(err)

@@ -59,7 +59,7 @@ func TestAMemberWithAnotherStateSavesNothing(t *testing.T) {
 		for _, m := range c.Nodes[1:] {
 			others = append(others, dsv.MemberStatus{Node: m.ID})
 		}
-		s, err := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: others}).Status(ctx, n.Session())
+		s, err := coordinator.New(n.GatewayConfig(others)).Cluster.Status(ctx, n.Session())
 		if c.Must(err); !odd.Rep.Whole() || s.Margin != 1 || len(s.Members[1].MustRun) == 0 {
 			t.Errorf("it says whole: %v; margin %d; n2 must run: %q", odd.Rep.Whole(), s.Margin, s.Members[1].MustRun)
 		}

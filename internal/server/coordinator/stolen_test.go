@@ -20,7 +20,7 @@ func TestStolenMachines(t *testing.T) {
 		var older []string // the warnings about versions before the last
 		look := func(when string, read, near string, names ...string) {
 			t.Helper()
-			s, err := n.Coord.Status(ctx, n.Session())
+			s, err := n.Gateway.Cluster.Status(ctx, n.Session())
 			c.Must(err)
 			var want []string
 			if read != "" {
@@ -33,7 +33,7 @@ func TestStolenMachines(t *testing.T) {
 			if !slices.EqualFunc(s.Warnings, want, strings.HasPrefix) {
 				t.Errorf("%s: %q, want %q", when, s.Warnings, want)
 			}
-			list, err := n.Coord.List(ctx, n.Session(), core.Path("app", "A").NS, dsv.ListOptions{Limit: 10, Deleted: true})
+			list, err := n.Gateway.Secrets.List(ctx, n.Session(), core.Path("app", "A").NS, dsv.ListOptions{Limit: 10, Deleted: true})
 			c.Must(err)
 			var got []string
 			for _, name := range list.Names {
@@ -72,7 +72,7 @@ func TestStolenMachines(t *testing.T) {
 		c.Must(err)
 		older = []string{"thieves have 1 shards of 1 older versions in app"}
 		look("one has a new value, and one is destroyed", "", "2", "C", "D")
-		if h, err := n.Coord.History(ctx, n.Session(), path("A"), dsv.ReadOptions{}); err != nil || !h.Versions[0].Stolen || h.Versions[1].Stolen {
+		if h, err := n.Gateway.Secrets.History(ctx, n.Session(), path("A"), dsv.ReadOptions{}); err != nil || !h.Versions[0].Stolen || h.Versions[1].Stolen {
 			t.Errorf("only the first version is exposed: %+v, %v", h, err)
 		}
 		stolen(4, 5)
@@ -94,7 +94,7 @@ func TestStolenMachines(t *testing.T) {
 		}
 		older = nil
 		look("the older versions are destroyed", "", "")
-		if h, err := n.Coord.History(ctx, n.Session(), path("A"), dsv.ReadOptions{}); err != nil || !h.Versions[0].WasStolen || h.Versions[2].WasStolen {
+		if h, err := n.Gateway.Secrets.History(ctx, n.Session(), path("A"), dsv.ReadOptions{}); err != nil || !h.Versions[0].WasStolen || h.Versions[2].WasStolen {
 			t.Errorf("the destroyed versions were exposed, and the newest is not: %+v, %v", h, err)
 		}
 		look("all still have", "", "")

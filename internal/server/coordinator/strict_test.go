@@ -122,7 +122,7 @@ func TestAmnesiacIsSilent(t *testing.T) {
 		answered := 0
 		for c.Nodes[1].Rep.Health().Has(health.DelaysStart) {
 			ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
-			f, err := c.Nodes[0].Coord.Get(ctx, c.Nodes[0].Session(), path("K"), dsv.ReadOptions{})
+			f, err := c.Nodes[0].Gateway.Secrets.Get(ctx, c.Nodes[0].Session(), path("K"), dsv.ReadOptions{})
 			cancel()
 			if err == nil {
 				t.Fatalf("%q with the word of a store that has not joined", f.Value.Reveal())
@@ -287,7 +287,7 @@ func TestTooFewHolders(t *testing.T) {
 		if _, err := get(c.Nodes[0], dsv.ReadOptions{}, path("NONE")); dsv.KindOf(err) != dsv.KindNotFound {
 			t.Errorf("404: %v", err)
 		}
-		if v, err := c.Nodes[0].Coord.History(context.Background(), c.Nodes[0].Session(), path("K"), dsv.ReadOptions{}); err != nil || len(v.Versions) != 2 {
+		if v, err := c.Nodes[0].Gateway.Secrets.History(context.Background(), c.Nodes[0].Session(), path("K"), dsv.ReadOptions{}); err != nil || len(v.Versions) != 2 {
 			t.Errorf("history: %v, %v", v, err)
 		}
 		c.CutLog(0)
@@ -306,10 +306,10 @@ func TestTooFewHolders(t *testing.T) {
 		if _, err := head(c.Nodes[0], dsv.ReadOptions{Consistency: dsv.Local}, path("NONE")); dsv.KindOf(err) != dsv.KindNotFound {
 			t.Errorf("local 404, all alone: %v", err)
 		}
-		if v, err := c.Nodes[0].Coord.History(context.Background(), c.Nodes[0].Session(), path("K"), dsv.ReadOptions{Consistency: dsv.Local}); err != nil || len(v.Versions) != 2 {
+		if v, err := c.Nodes[0].Gateway.Secrets.History(context.Background(), c.Nodes[0].Session(), path("K"), dsv.ReadOptions{Consistency: dsv.Local}); err != nil || len(v.Versions) != 2 {
 			t.Errorf("local history, all alone: %v, %v", v, err)
 		}
-		if l, err := c.Nodes[0].Coord.List(context.Background(), c.Nodes[0].Session(), path("K").NS, dsv.ListOptions{Limit: 10, Consistency: dsv.Local}); err != nil || len(l.Names) != 1 {
+		if l, err := c.Nodes[0].Gateway.Secrets.List(context.Background(), c.Nodes[0].Session(), path("K").NS, dsv.ListOptions{Limit: 10, Consistency: dsv.Local}); err != nil || len(l.Names) != 1 {
 			t.Errorf("local list, all alone: %v, %v", l, err)
 		}
 	})
@@ -342,7 +342,7 @@ func TestHedge(t *testing.T) {
 func TestLyingPosition(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
-		r, err := c.Nodes[0].Coord.ReadWithLiar(c.Nodes[0].Session(), path("K"), 1<<40)
+		r, err := c.Nodes[0].Gateway.Secrets.ReadWithLiar(c.Nodes[0].Session(), path("K"), 1<<40)
 		if err != nil || string(r.Reveal()) != "v" {
 			t.Errorf("%q, %v", r.Reveal(), err)
 		}

@@ -58,7 +58,7 @@ func TestAListIsAsNewAsItsPosition(t *testing.T) {
 		on.Store(true)
 		w := put(t, c.Nodes[0], "K", "v")
 		time.Sleep(300 * time.Millisecond)
-		page, err := n.Coord.List(t.Context(), n.Session(), path("K").NS, dsv.ListOptions{Consistency: dsv.Local})
+		page, err := n.Gateway.Secrets.List(t.Context(), n.Session(), path("K").NS, dsv.ListOptions{Consistency: dsv.Local})
 		c.Must(err)
 		on.Store(false)
 		if len(page.Names) != 2 || page.Position.Offset < w.Position.Offset {

@@ -16,11 +16,11 @@ func TestTheLogDecidesWhetherASecretIsUnchanged(t *testing.T) {
 			n, slow, p := c.Nodes[0], c.Nodes[1], path("K")
 			purge := func(since dsv.Position) error {
 				op := dsv.Op{Kind: dsv.OpPurge, Key: p.Key, IfUnchangedSince: since.String()}
-				_, err := slow.Coord.Write(ctx, slow.Session(), p.NS, op, coordinator.Meta{})
+				_, err := slow.Gateway.Secrets.Write(ctx, slow.Session(), p.NS, op, coordinator.Meta{})
 				return err
 			}
 			put(t, n, "K", "v")
-			read, err := slow.Coord.Metadata(ctx, slow.Session(), p, dsv.ReadOptions{})
+			read, err := slow.Gateway.Secrets.Metadata(ctx, slow.Session(), p, dsv.ReadOptions{})
 			if err != nil || read.Level != level {
 				t.Fatalf("%+v, %v", read, err)
 			}
@@ -30,7 +30,7 @@ func TestTheLogDecidesWhetherASecretIsUnchanged(t *testing.T) {
 			}
 			c.DelayLog(1, 300*time.Millisecond)
 			change := dsv.Op{Kind: dsv.OpSetMetadata, Key: p.Key, Metadata: new(dsv.MetadataChange)}
-			written, err := n.Coord.Write(ctx, n.Session(), p.NS, change, coordinator.Meta{})
+			written, err := n.Gateway.Secrets.Write(ctx, n.Session(), p.NS, change, coordinator.Meta{})
 			c.Must(err)
 			at := written.Position
 			kind(t, "a change that the node has not seen", purge(read.Position), dsv.KindPrecondition)

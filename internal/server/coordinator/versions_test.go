@@ -61,7 +61,7 @@ func TestVersionsAndInstants(t *testing.T) {
 			value(t, "in the second", f, err, "two", 2)
 			f, err = get(m, dsv.ReadOptions{At: back})
 			value(t, "after the undelete", f, err, "two", 2)
-			h, err := m.Coord.History(ctx, m.Session(), path("K"), dsv.ReadOptions{})
+			h, err := m.Gateway.Secrets.History(ctx, m.Session(), path("K"), dsv.ReadOptions{})
 			if err != nil || f.NotFinal || len(h.Versions[1].Intervals) != 2 || !f.ValidFrom.After(gone) || f.ValidTo.Before(back) {
 				t.Errorf("after the undelete: %+v, %+v, %v", f, h, err)
 			}
@@ -87,7 +87,7 @@ func TestVersionsAndInstants(t *testing.T) {
 			_, err = get(m, dsv.ReadOptions{At: in1, Version: 1})
 			kind(t, "both", err, dsv.KindInvalid)
 		}
-		h, err := n.Coord.History(ctx, s, path("K"), dsv.ReadOptions{})
+		h, err := n.Gateway.Secrets.History(ctx, s, path("K"), dsv.ReadOptions{})
 		if v := h.Versions; err != nil || len(v) != 3 || len(v[1].Intervals) != 2 || v[2].State != dsv.VersionCurrent || v[1].State != dsv.VersionPast {
 			t.Errorf("%+v, %v", h, err)
 		}
@@ -223,7 +223,7 @@ func TestLogClockAhead(t *testing.T) {
 			n := c.Nodes[0]
 			f, err := get(n, dsv.ReadOptions{At: time.Now().Add(-time.Millisecond)})
 			c.Must(err)
-			st, err := n.Coord.Status(ctx, n.Session())
+			st, err := n.Gateway.Cluster.Status(ctx, n.Session())
 			c.Must(err)
 			if f.NotFinal != wrong || len(st.Warnings) > 0 != wrong || len(st.Alarms) > 0 {
 				t.Errorf("%s: not final: %v, warnings: %q, alarms: %q", when, f.NotFinal, st.Warnings, st.Alarms)

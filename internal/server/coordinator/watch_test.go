@@ -16,7 +16,7 @@ func TestChanges(t *testing.T) {
 		var from *dsv.Position
 		next := func(n *core.Node, want string) {
 			t.Helper()
-			got, err := n.Coord.Changes(ctx, n.Session(), path("K").NS, "", from)
+			got, err := n.Gateway.Watches.Changes(ctx, n.Session(), path("K").NS, "", from)
 			changes := lists.Map(got.Changes, func(n dsv.Name) []any { return []any{n.Key, n.Version, n.Deleted} })
 			if from = &got.Position; err != nil || fmt.Sprint(changes) != want {
 				t.Fatalf("%v, %v; want %s", got.Changes, err, want)
@@ -42,7 +42,7 @@ func TestChanges(t *testing.T) {
 		c.CutLog(2)
 		time.Sleep(time.Minute)
 		put(t, n, "C", "1")
-		_, err = c.Nodes[2].Coord.Changes(ctx, c.Nodes[2].Session(), path("K").NS, "", from)
+		_, err = c.Nodes[2].Gateway.Watches.Changes(ctx, c.Nodes[2].Session(), path("K").NS, "", from)
 		kind(t, "a node that cannot read the log", err, dsv.KindUnavailable)
 		c.HealLog(2)
 		next(n, "[[C 1 false]]")

@@ -17,7 +17,7 @@ func TestWatchTree(t *testing.T) {
 		cursor := ""
 		next := func(n *core.Node, want ...string) {
 			t.Helper()
-			answer, err := n.Coord.WatchTree(ctx, n.Session(), "app", cursor)
+			answer, err := n.Gateway.Watches.WatchTree(ctx, n.Session(), "app", cursor)
 			cursor = answer.Cursor
 			var got []string
 			for _, name := range answer.Changes {
@@ -31,7 +31,7 @@ func TestWatchTree(t *testing.T) {
 		write := func(ns string, op dsv.Op) {
 			p := core.Path(ns, "K")
 			op.Key = p.Key
-			_, err := n.Coord.Write(ctx, n.Session(), p.NS, op, coordinator.Meta{})
+			_, err := n.Gateway.Secrets.Write(ctx, n.Session(), p.NS, op, coordinator.Meta{})
 			c.Must(err)
 		}
 		put := dsv.Op{Kind: dsv.OpPut, Value: dsv.SecretOf([]byte("v"))}
@@ -52,11 +52,11 @@ func TestWatchTree(t *testing.T) {
 		next(n, "app/a/b:K 1 true")
 		next(n)
 
-		_, err := c.Nodes[2].Coord.WatchTree(ctx, c.Nodes[2].Session(), "app", cursor)
+		_, err := c.Nodes[2].Gateway.Watches.WatchTree(ctx, c.Nodes[2].Session(), "app", cursor)
 		kind(t, "a node that cannot read the log", err, dsv.KindUnavailable)
 		c.HealLog(2)
 		for _, bad := range []string{"1", "?", cursor + ".0", cursor + "zzzzzzzzzzzzzzz"} {
-			_, err = n.Coord.WatchTree(ctx, n.Session(), "app", bad)
+			_, err = n.Gateway.Watches.WatchTree(ctx, n.Session(), "app", bad)
 			kind(t, bad, err, dsv.KindInvalid)
 		}
 	})
@@ -65,14 +65,14 @@ func TestWatchTree(t *testing.T) {
 func TestWatchTreeCallsNoArrivingSecretRemoved(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		answer, err := n.Coord.WatchTree(ctx, n.Session(), "app", "")
+		answer, err := n.Gateway.Watches.WatchTree(ctx, n.Session(), "app", "")
 		c.Must(err)
 		after := func(want string, ops ...dsv.Op) {
 			t.Helper()
 			for _, op := range ops {
 				do(t, n, n.Session(), op, "")
 			}
-			answer, err = n.Coord.WatchTree(ctx, n.Session(), "app", answer.Cursor)
+			answer, err = n.Gateway.Watches.WatchTree(ctx, n.Session(), "app", answer.Cursor)
 			got := ""
 			for _, name := range answer.Changes {
 				got += fmt.Sprint(name.Version, name.Deleted)

@@ -19,7 +19,7 @@ func TestBatchIsAtomic(t *testing.T) {
 		n := c.Nodes[0]
 		put(t, n, "THERE", "v")
 		b := func(ops ...dsv.Op) (dsv.BatchResult, error) {
-			return n.Coord.Batch(ctx, n.Session(), path("K").NS, ops, coordinator.Meta{})
+			return n.Gateway.Secrets.Batch(ctx, n.Session(), path("K").NS, ops, coordinator.Meta{})
 		}
 		op := func(k dsv.OpKind, key string) dsv.Op {
 			return dsv.Op{Kind: k, Key: path(key).Key, Value: dsv.SecretOf([]byte("v"))}
@@ -92,7 +92,7 @@ func TestUnchangedIsProven(t *testing.T) {
 		// A caller who may not read is not told that a value is the same.
 		token, _ := c.Grant("blind", auth.Update, "app")
 		c.DelayLog(0, 0)
-		c.Eventually(time.Minute, func() error { _, err := n.Coord.Authenticate(ctx, token); return err })
+		c.Eventually(time.Minute, func() error { _, err := n.Gateway.Auth.Authenticate(ctx, token); return err })
 		f, err := get(n, dsv.ReadOptions{})
 		if err != nil {
 			t.Fatal(err)
@@ -205,7 +205,7 @@ func TestIdempotencyKeys(t *testing.T) {
 
 		// The same key of another caller, and in another namespace, is another key.
 		token, _ := c.Grant("other", auth.AllVerbs&^auth.Observe, "")
-		c.Eventually(time.Minute, func() error { _, err := m.Coord.Authenticate(ctx, token); return err })
+		c.Eventually(time.Minute, func() error { _, err := m.Gateway.Auth.Authenticate(ctx, token); return err })
 		_, err = send(m, dsv.OpCreate, m.As(token), key(write("K", "v"), "k1"))
 		kind(t, "another caller", err, dsv.KindConflict)
 		far := key(request{Path: core.Path("elsewhere", "K"), Value: dsv.SecretOf([]byte("v"))}, "k1")
@@ -270,19 +270,19 @@ func TestOperations(t *testing.T) {
 		c.Must(err)
 		token, _ := c.Grant("other", auth.AllVerbs&^auth.Observe, "")
 		for _, m := range c.Nodes {
-			out, err := m.Coord.Operation(ctx, m.Session(), id)
+			out, err := m.Gateway.Secrets.Operation(ctx, m.Session(), id)
 			if err != nil || out.State != "committed" || len(out.Results) != 1 || out.Results[0].Version != 1 || out.Position != w.Position {
 				t.Errorf("%s: %+v, %v", m.ID, out, err)
 			}
-			c.Eventually(time.Minute, func() error { _, err := m.Coord.Authenticate(ctx, token); return err })
-			_, err = m.Coord.Operation(ctx, m.As(token), id)
+			c.Eventually(time.Minute, func() error { _, err := m.Gateway.Auth.Authenticate(ctx, token); return err })
+			_, err = m.Gateway.Secrets.Operation(ctx, m.As(token), id)
 			kind(t, "somebody else's", err, dsv.KindNotFound)
 		}
 		end := func() int64 { e, err := n.Log.EndOffset(ctx, id.Partition); c.Must(err); return e }
 		before := end()
 		for range 5 { // nobody fills the log with questions
 			unknown := dsv.TxIDOf(id.Partition, id.T0+1e6, "n1", nil)
-			if out, err := n.Coord.Operation(ctx, n.Session(), unknown); err != nil || out.State != "pending" {
+			if out, err := n.Gateway.Secrets.Operation(ctx, n.Session(), unknown); err != nil || out.State != "pending" {
 				t.Errorf("an operation that never was: %+v, %v", out, err)
 			}
 		}
@@ -290,14 +290,14 @@ func TestOperations(t *testing.T) {
 			t.Errorf("questions about operations wrote %d records", after-before)
 		}
 		h := c.Begin("app", update("K", "w")).Stage(0)
-		if out, err := n.Coord.Operation(ctx, n.Session(), h.Tx); err != nil || out.State != "pending" {
+		if out, err := n.Gateway.Secrets.Operation(ctx, n.Session(), h.Tx); err != nil || out.State != "pending" {
 			t.Errorf("%+v, %v", out, err)
 		}
 		c.Settled(time.Minute)
-		if out, err := n.Coord.Operation(ctx, n.Session(), h.Tx); err != nil || out.State != "expired" {
+		if out, err := n.Gateway.Secrets.Operation(ctx, n.Session(), h.Tx); err != nil || out.State != "expired" {
 			t.Errorf("%+v, %v", out, err)
 		}
-		_, err = n.Coord.Operation(ctx, n.Session(), dsv.TxID{Partition: 9})
+		_, err = n.Gateway.Secrets.Operation(ctx, n.Session(), dsv.TxID{Partition: 9})
 		kind(t, "of a partition that is not", err, dsv.KindInvalid)
 	})
 }

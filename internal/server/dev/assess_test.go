@@ -13,7 +13,7 @@ func BenchmarkIdleAssessment(b *testing.B) {
 	}
 	defer c.Close()
 	time.Sleep(5 * time.Second) // The polls must have seen all nodes whole.
-	reporter := c.nodes["n1"].Coordinator().Reporter()
+	reporter := c.nodes["n1"].Reporter()
 	for b.Loop() {
 		reporter.Refresh(b.Context())
 	}

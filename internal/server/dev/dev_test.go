@@ -61,8 +61,8 @@ func token(t testing.TB, c *dev.Cluster) dsv.Secret {
 
 func session(t *testing.T, c *dev.Cluster, id dsv.NodeID) (*coordinator.Gateway, *coordinator.Session) {
 	t.Helper()
-	co := c.Node(id).Coordinator()
-	s, err := co.Authenticate(t.Context(), token(t, c))
+	co := c.Node(id).Gateway()
+	s, err := co.Auth.Authenticate(t.Context(), token(t, c))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestCreateIsReadOnEveryNode(t *testing.T) {
 	c := cluster(t, dev.Options{})
 	co, s := session(t, c, "n1")
 	p := path(t, "team-a/app", "DB_PASSWORD")
-	w, err := co.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("hunter2"))}, coordinator.Meta{})
+	w, err := co.Secrets.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("hunter2"))}, coordinator.Meta{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +92,7 @@ func TestCreateIsReadOnEveryNode(t *testing.T) {
 	for i := 1; i <= 5; i++ {
 		co, s := session(t, c, dsv.NodeID(fmt.Sprintf("n%d", i)))
 		start := time.Now()
-		f, err := co.Get(t.Context(), s, p, dsv.ReadOptions{})
+		f, err := co.Secrets.Get(t.Context(), s, p, dsv.ReadOptions{})
 		if err != nil {
 			t.Fatalf("n%d: %v", i, err)
 		}
@@ -112,12 +112,12 @@ func TestMemory(t *testing.T) {
 	wantNames(t, c)
 	co, s := session(t, c, "n1")
 	p := path(t, "team-a/app", "DB_PASSWORD")
-	if _, err := co.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("hunter2"))}, coordinator.Meta{}); err != nil {
+	if _, err := co.Secrets.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("hunter2"))}, coordinator.Meta{}); err != nil {
 		t.Fatal(err)
 	}
 	for _, id := range []dsv.NodeID{"n1", "n2", "n3"} {
 		co, s := session(t, c, id)
-		f, err := co.Get(t.Context(), s, p, dsv.ReadOptions{})
+		f, err := co.Secrets.Get(t.Context(), s, p, dsv.ReadOptions{})
 		if err != nil || string(f.Value.Reveal()) != "hunter2" {
 			t.Fatalf("%s: %v, %v", id, f.Version, err)
 		}
@@ -183,7 +183,7 @@ func TestAStartAfterARebuild(t *testing.T) {
 	}
 	co, s := session(t, cluster(t, opt), "n1")
 	p := path(t, "a", "K")
-	if _, err := co.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{}); err != nil {
+	if _, err := co.Secrets.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{}); err != nil {
 		t.Error(err)
 	}
 }

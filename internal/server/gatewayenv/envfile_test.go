@@ -17,13 +17,13 @@ import (
 
 // between lets something happen between the reads of a file and its write.
 type between struct {
-	*coordinator.Gateway
+	*coordinator.Secrets
 	then func()
 }
 
 func (b between) Batch(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, ops []dsv.Op, m coordinator.Meta) (dsv.BatchResult, error) {
 	b.then()
-	return b.Gateway.Batch(ctx, s, ns, ops, m)
+	return b.Secrets.Batch(ctx, s, ns, ops, m)
 }
 
 // What a file reads and what it stores is one point in the order, also under an idempotency key.
@@ -32,7 +32,7 @@ func TestAFileIsOnePointInTheOrder(t *testing.T) {
 		n := c.Nodes[0]
 		run := func(text string, times int, other func(try int)) (dsv.Env, error) {
 			try := 0
-			return gatewayenv.Process(ctx, between{n.Coord, func() {
+			return gatewayenv.Process(ctx, between{n.Gateway.Secrets, func() {
 				if try++; try <= times {
 					other(try)
 				}
@@ -86,9 +86,9 @@ func TestAFileNeedsTheRightsOfItsLines(t *testing.T) {
 		n := c.Nodes[0]
 		put(t, n, "THERE", "guess")
 		writer, _ := c.Grant("writer", auth.Create, "app")
-		c.Eventually(time.Minute, func() error { _, err := n.Coord.Authenticate(ctx, writer); return err })
+		c.Eventually(time.Minute, func() error { _, err := n.Gateway.Auth.Authenticate(ctx, writer); return err })
 		states := func(text string) (list []string) {
-			e, err := gatewayenv.Process(ctx, n.Coord, n.As(writer), request(dsv.EnvRequest{Text: []byte(text), DryRun: true, Answer: dsv.AnswerValues}, ""))
+			e, err := gatewayenv.Process(ctx, n.Gateway.Secrets, n.As(writer), request(dsv.EnvRequest{Text: []byte(text), DryRun: true, Answer: dsv.AnswerValues}, ""))
 			c.Must(err)
 			for _, r := range e.References {
 				list = append(list, fmt.Sprint(r.State, r.Version, r.Value.Len()))
@@ -100,18 +100,18 @@ func TestAFileNeedsTheRightsOfItsLines(t *testing.T) {
 				t.Errorf("%s: %v if it exists, else %v", text, there, none)
 			}
 		}
-		_, err := gatewayenv.Process(ctx, n.Coord, n.As(writer), plain(`THERE=enc("guess")`))
+		_, err := gatewayenv.Process(ctx, n.Gateway.Secrets, n.As(writer), plain(`THERE=enc("guess")`))
 		kind(t, "a create of what exists", err, dsv.KindConflict)
 		for range 2 { // the second time it is deleted, and the try is a late one
-			_, err = gatewayenv.Process(ctx, n.Coord, n.As(writer), request(dsv.EnvRequest{Text: []byte(`THERE=enc("old")`)}, "k"))
+			_, err = gatewayenv.Process(ctx, n.Gateway.Secrets, n.As(writer), request(dsv.EnvRequest{Text: []byte(`THERE=enc("old")`)}, "k"))
 			kind(t, "under a key that was refused", err, dsv.KindConflict)
 			_ = remove(n, "THERE")
 		}
 		put(t, n, "BIG", strings.Repeat("x", dsv.MaxValue))
-		_, err = gatewayenv.Process(ctx, n.Coord, n.Session(), plain(strings.Repeat("A=secret(BIG)\n", 2000)))
+		_, err = gatewayenv.Process(ctx, n.Gateway.Secrets, n.Session(), plain(strings.Repeat("A=secret(BIG)\n", 2000)))
 		kind(t, "two gigabytes", err, dsv.KindTooLarge)
 		slow := "U=http://h/?" + strings.Repeat(`a=secret(X|default 'a b'|urlencode)&`, 300) + "\n" + strings.Repeat("B=${U}&b=1\n", 2000)
-		_, err = gatewayenv.Process(ctx, n.Coord, n.Session(), plain(slow))
+		_, err = gatewayenv.Process(ctx, n.Gateway.Secrets, n.Session(), plain(slow))
 		kind(t, "minutes of work", err, dsv.KindTooLarge)
 	})
 }

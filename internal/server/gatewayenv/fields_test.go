@@ -13,7 +13,7 @@ func TestANodeRendersFieldsAndEarlierVersions(t *testing.T) {
 		n := c.Nodes[0]
 		put(t, n, "db", `{"password": "old"}`)
 		put(t, n, "db", `{"password": "new", "port": 5432}`)
-		got, err := gatewayenv.Process(ctx, n.Coord, n.Session(), plain("A=secret(db#password@-1)\nB=secret(db#password)\nC=secret(db#port)\n"))
+		got, err := gatewayenv.Process(ctx, n.Gateway.Secrets, n.Session(), plain("A=secret(db#password@-1)\nB=secret(db#password)\nC=secret(db#port)\n"))
 		if err != nil || got.Rendered != "A=old\nB=new\nC=5432\n" {
 			t.Errorf("%q, %v", got.Rendered, err)
 		}
@@ -23,7 +23,7 @@ func TestANodeRendersFieldsAndEarlierVersions(t *testing.T) {
 			"A=secret(db | file)": dsv.KindUnprocessable,
 			"A=secret(db | raw)":  dsv.KindUnprocessable,
 		} {
-			_, err := gatewayenv.Process(ctx, n.Coord, n.Session(), plain(text))
+			_, err := gatewayenv.Process(ctx, n.Gateway.Secrets, n.Session(), plain(text))
 			kind(t, text, err, want)
 		}
 	})
@@ -35,7 +35,7 @@ func TestAnOptionOfAValueIsNotIgnored(t *testing.T) {
 		key, _ := dsv.ParseKey("A")
 		q := plain("A=enc(A)\n")
 		q.Values = []dsv.Op{{Key: key, Value: dsv.SecretOf([]byte("a")), TTLSeconds: 60}}
-		_, err := gatewayenv.Process(ctx, n.Coord, n.Session(), q)
+		_, err := gatewayenv.Process(ctx, n.Gateway.Secrets, n.Session(), q)
 		kind(t, "ttl_seconds", err, dsv.KindInvalid)
 	})
 }

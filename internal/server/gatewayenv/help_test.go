@@ -30,7 +30,7 @@ func plain(s string) envfile.Request { return request(dsv.EnvRequest{Text: []byt
 func put(t *testing.T, n *core.Node, key, value string) dsv.Written {
 	t.Helper()
 	op := dsv.Op{Kind: dsv.OpPut, Key: path(key).Key, Value: dsv.SecretOf([]byte(value))}
-	w, err := n.Coord.Write(ctx, n.Session(), path(key).NS, op, coordinator.Meta{})
+	w, err := n.Gateway.Secrets.Write(ctx, n.Session(), path(key).NS, op, coordinator.Meta{})
 	if err != nil {
 		t.Fatalf("put %s at %s: %v", key, n.ID, err)
 	}
@@ -39,12 +39,12 @@ func put(t *testing.T, n *core.Node, key, value string) dsv.Written {
 
 func remove(n *core.Node, key string) error {
 	op := dsv.Op{Kind: dsv.OpDelete, Key: path(key).Key}
-	_, err := n.Coord.Write(ctx, n.Session(), path(key).NS, op, coordinator.Meta{})
+	_, err := n.Gateway.Secrets.Write(ctx, n.Session(), path(key).NS, op, coordinator.Meta{})
 	return err
 }
 
 func get(n *core.Node, key string) (dsv.Found, error) {
-	return n.Coord.Get(ctx, n.Session(), path(key), dsv.ReadOptions{})
+	return n.Gateway.Secrets.Get(ctx, n.Session(), path(key), dsv.ReadOptions{})
 }
 
 func kind(t *testing.T, what string, err error, k dsv.Kind) {

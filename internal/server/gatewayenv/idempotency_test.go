@@ -21,7 +21,7 @@ func TestTheKeyOfAFileOutlastsRefusals(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, i := c.Nodes[0], 0
 		run := func(other func()) error {
-			_, err := gatewayenv.Process(ctx, between{n.Coord, other}, n.Session(), request(dsv.EnvRequest{Text: []byte("A=enc(\"a\")\nU=secret(U)\n")}, "k"))
+			_, err := gatewayenv.Process(ctx, between{n.Gateway.Secrets, other}, n.Session(), request(dsv.EnvRequest{Text: []byte("A=enc(\"a\")\nU=secret(U)\n")}, "k"))
 			return err
 		}
 		put(t, n, "U", "0")
@@ -34,13 +34,13 @@ func TestTheKeyOfAFileOutlastsRefusals(t *testing.T) {
 
 // overtaken lets something happen just after a file has first found its idempotency key unused.
 type overtaken struct {
-	*coordinator.Gateway
+	*coordinator.Secrets
 	by func()
 }
 
 func (o overtaken) Answered(s *coordinator.Session, ns dsv.Namespace, key string) (shared.KeyState, error) {
 	defer o.by()
-	return o.Gateway.Answered(s, ns, key)
+	return o.Secrets.Answered(s, ns, key)
 }
 
 // A file that is sent twice is not answered with the write of its twin, and with what it has read before that.
@@ -50,10 +50,10 @@ func TestAFileThatItsTwinOvertakesReadsAgain(t *testing.T) {
 		_, err := a.Put(y, "y1")
 		c.Must(err)
 		q := request(dsv.EnvRequest{Text: []byte("X=enc(\"x\")\nY=secret(Y)\n")}, "k")
-		e, err := gatewayenv.Process(ctx, overtaken{b.Coord, sync.OnceFunc(func() {
+		e, err := gatewayenv.Process(ctx, overtaken{b.Gateway.Secrets, sync.OnceFunc(func() {
 			_, err := a.Put(y, "y2")
 			c.Must(err)
-			_, err = gatewayenv.Process(ctx, a.Coord, a.Session(), q)
+			_, err = gatewayenv.Process(ctx, a.Gateway.Secrets, a.Session(), q)
 			c.Must(err)
 			time.Sleep(10 * time.Millisecond)
 		})}, b.Session(), q)

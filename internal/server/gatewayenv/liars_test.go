@@ -44,7 +44,7 @@ func TestLiarsLoseNoUpdateOfAFile(t *testing.T) {
 					}
 					put(t, c.Nodes[0], "K", "new")
 					q := dsv.EnvRequest{Text: []byte("A=enc('a')\nK=enc('old')\n"), Update: true}
-					_, err := gatewayenv.Process(ctx, n.Coord, n.Session(), request(q, key))
+					_, err := gatewayenv.Process(ctx, n.Gateway.Secrets, n.Session(), request(q, key))
 					c.Must(err)
 					time.Sleep(5 * time.Second)
 					if f, err := get(c.Nodes[0], "K"); string(f.Value.Reveal()) != "old" {

@@ -32,7 +32,7 @@ func TestLargeFilesAreRendered(t *testing.T) {
 				if dialect == "docker" && text != many { // it has no line ends
 					continue
 				}
-				if e, err := gatewayenv.Process(ctx, n.Coord, n.Session(), request(dsv.EnvRequest{Text: []byte(text), Dialect: dialect}, "")); err != nil || len(e.Rendered) < 100_000 {
+				if e, err := gatewayenv.Process(ctx, n.Gateway.Secrets, n.Session(), request(dsv.EnvRequest{Text: []byte(text), Dialect: dialect}, "")); err != nil || len(e.Rendered) < 100_000 {
 					t.Errorf("%s, %.10q: %d bytes, %.200v", dialect, text, len(e.Rendered), err)
 				}
 			}
@@ -55,7 +55,7 @@ func TestWorkOnAFileEndsWithTheRequest(t *testing.T) {
 				}
 				return nil
 			}
-			_, err := gatewayenv.Process(ctx, n.Coord, s, plain(strings.Repeat("A=x\n", 1000)))
+			_, err := gatewayenv.Process(ctx, n.Gateway.Secrets, s, plain(strings.Repeat("A=x\n", 1000)))
 			if hangUp(); err != want || calls != 3000 {
 				t.Errorf("%v after %d passes, want %v", err, calls, want)
 			}
@@ -72,7 +72,7 @@ func TestRenderingEnds(t *testing.T) {
 		text += fmt.Sprintf("W%d=${V}x\n", i)
 	}
 	n, began := c.Nodes[0], time.Now()
-	_, err := gatewayenv.Process(ctx, n.Coord, n.Session(), plain(text))
+	_, err := gatewayenv.Process(ctx, n.Gateway.Secrets, n.Session(), plain(text))
 	if took := time.Since(began); dsv.KindOf(err) != dsv.KindTooLarge || took > time.Minute {
 		t.Errorf("after %v: %.200v", took, err)
 	}

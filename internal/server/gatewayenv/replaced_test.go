@@ -13,13 +13,13 @@ import (
 
 // beforeWrite lets something happen just before a file uses up its idempotency key.
 type beforeWrite struct {
-	*coordinator.Gateway
+	*coordinator.Secrets
 	do func()
 }
 
 func (b beforeWrite) Write(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m coordinator.Meta) (dsv.Written, error) {
 	b.do()
-	return b.Gateway.Write(ctx, s, ns, op, m)
+	return b.Secrets.Write(ctx, s, ns, op, m)
 }
 
 func TestAnUnchangedFileSparesASecretThatHasTakenTheName(t *testing.T) {
@@ -28,13 +28,13 @@ func TestAnUnchangedFileSparesASecretThatHasTakenTheName(t *testing.T) {
 			n, p := c.Nodes[0], path("K")
 			put(t, n, "K", "mine")
 			replace := sync.OnceFunc(func() {
-				_, err := n.Coord.Write(ctx, n.Session(), p.NS, dsv.Op{Kind: dsv.OpPurge, Key: p.Key}, coordinator.Meta{})
+				_, err := n.Gateway.Secrets.Write(ctx, n.Session(), p.NS, dsv.Op{Kind: dsv.OpPurge, Key: p.Key}, coordinator.Meta{})
 				c.Must(err)
 				put(t, n, "K", "theirs")
 			})
-			var secrets gatewayenv.Secrets = overtaken{n.Coord, replace}
+			var secrets gatewayenv.Secrets = overtaken{n.Gateway.Secrets, replace}
 			if when == "before the write" {
-				secrets = beforeWrite{n.Coord, replace}
+				secrets = beforeWrite{n.Gateway.Secrets, replace}
 			}
 			_, err := gatewayenv.Process(ctx, secrets, n.Session(), request(dsv.EnvRequest{Text: []byte(`K=enc("mine")`)}, "k"))
 			kind(t, when, err, dsv.KindConflict)

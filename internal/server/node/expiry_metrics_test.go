@@ -28,7 +28,7 @@ func TestDueDatesAreCountedOnce(t *testing.T) {
 	} {
 		p := core.Path("app", key)
 		op.Kind, op.Key, op.Value = dsv.OpPut, p.Key, dsv.SecretOf([]byte("v"))
-		_, err := n.Coord.Write(t.Context(), n.Session(), p.NS, op, coordinator.Meta{})
+		_, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), p.NS, op, coordinator.Meta{})
 		c.Must(err)
 	}
 	got, err := replica.Read(n.Rep, func(tx store.Txn) (expiryCounts, error) { return countExpiries(tx, n.Rep.Partitions(), now) })

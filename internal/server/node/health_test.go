@@ -31,7 +31,7 @@ func TestARevocationBesideFullDisks(t *testing.T) {
 			wantFromFull := func(want dsv.Code) {
 				t.Helper()
 				for _, n := range c.Nodes[:full] {
-					if _, err := n.Coord.Authenticate(t.Context(), c.Token); dsv.CodeOf(err) != want {
+					if _, err := n.Gateway.Auth.Authenticate(t.Context(), c.Token); dsv.CodeOf(err) != want {
 						t.Errorf("of %d full nodes, %s answers the token with %v, want %q", full, n.ID, err, want)
 					}
 				}
@@ -47,7 +47,7 @@ func TestARevocationBesideFullDisks(t *testing.T) {
 				t.Error("full disks alone end the reads")
 			}
 
-			_, err := roomy.Coord.PutSetting(t.Context(), auth.ToSend(c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting()))
+			_, err := roomy.Gateway.Access.PutSetting(t.Context(), auth.ToSend(c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting()))
 			c.Must(err)
 			c.Hear(1)
 			wantFromFull(dsv.CodeDiskFull)

@@ -147,7 +147,7 @@ func TestSettingsRevision(t *testing.T) {
 		if got := n.Rep.Tokens().Revision(); got != uint64(last)+2 {
 			t.Errorf("revision %d, want %d", got, last+2)
 		}
-		if _, err := n.Coord.Authenticate(context.Background(), token); dsv.KindOf(err) != dsv.KindUnauthenticated {
+		if _, err := n.Gateway.Auth.Authenticate(context.Background(), token); dsv.KindOf(err) != dsv.KindUnauthenticated {
 			t.Errorf("a revoked token: %v", err)
 		}
 		n.Stop()

@@ -46,7 +46,7 @@ func TestCacheOfASilentStoreRefusesCallers(t *testing.T) {
 		s := mute(n)
 		for _, seconds := range []time.Duration{9, 10, 0} {
 			s.silence.Store(int64(seconds * time.Second))
-			_, err := n.Coord.Authenticate(t.Context(), c.Token)
+			_, err := n.Gateway.Auth.Authenticate(t.Context(), c.Token)
 			refuses := dsv.KindOf(err) == dsv.KindUnavailable
 			if refuses != (seconds == 10) || refuses != n.Rep.Health().Has(health.FailsReadiness) {
 				t.Errorf("after %d s: %v", seconds, err)
@@ -58,7 +58,7 @@ func TestCacheOfASilentStoreRefusesCallers(t *testing.T) {
 func TestCacheDriftIsAFinding(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		_, err := n.Coord.VerifyStore(t.Context(), n.Session(), 0)
+		_, err := n.Gateway.Access.VerifyStore(t.Context(), n.Session(), 0)
 		c.Must(errors.Join(err, n.Rep.Health().Check(health.CacheDrift)))
 
 		place := func() meta.Place {
@@ -75,11 +75,11 @@ func TestCacheDriftIsAFinding(t *testing.T) {
 			t.Error("the snapshot depends on index rows")
 		}
 
-		report, err := n.Coord.VerifyStore(t.Context(), n.Session(), 0)
+		report, err := n.Gateway.Access.VerifyStore(t.Context(), n.Session(), 0)
 		if report.Differences != 2 || !n.Rep.Health().Has(health.CacheDrift) {
 			t.Errorf("%+v, %v", report, err)
 		}
-		page, err := n.Coord.ListTokens(t.Context(), n.Session(), dsv.TokenQuery{Where: []string{"verb=admin", "prefix=/"}})
+		page, err := n.Gateway.Access.ListTokens(t.Context(), n.Session(), dsv.TokenQuery{Where: []string{"verb=admin", "prefix=/"}})
 		if len(page.Tokens) != 1 || page.Tokens[0].ID != c.Admin.ID {
 			t.Errorf("%+v, %v", page, err)
 		}
@@ -91,7 +91,7 @@ func TestCacheStopsANodeWithDamagedSettings(t *testing.T) {
 		n := c.Nodes[0]
 		s := mute(n)
 		change(c, n, func(tx store.Txn) error { return control.Tokens().Delete(tx, c.Admin.ID) })
-		if _, err := n.Coord.VerifyStore(t.Context(), n.Session(), 0); dsv.KindOf(err) != dsv.KindConflict {
+		if _, err := n.Gateway.Access.VerifyStore(t.Context(), n.Session(), 0); dsv.KindOf(err) != dsv.KindConflict {
 			t.Fatal(err)
 		}
 		<-n.Rep.Failed()
@@ -102,7 +102,7 @@ func TestCacheStopsANodeWithDamagedSettings(t *testing.T) {
 		n.Store = s.Store
 		n.Start()
 		n.Ready()
-		if report, err := n.Coord.VerifyStore(t.Context(), n.Session(), 0); report.Settings != 2 || report.Differences != 0 {
+		if report, err := n.Gateway.Access.VerifyStore(t.Context(), n.Session(), 0); report.Settings != 2 || report.Differences != 0 {
 			t.Errorf("after a restart: %+v, %v", report, err)
 		}
 	})

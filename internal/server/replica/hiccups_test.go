@@ -21,7 +21,7 @@ func TestFetchErrorsPass(t *testing.T) {
 			for _, d := range []time.Duration{2 * time.Second, 6 * time.Second} { // further apart than errors may go on
 				end := faults.FailFetches(c.Broker, e)
 				time.Sleep(d)
-				_, err = n.Coord.Get(t.Context(), n.Session(), path, dsv.ReadOptions{})
+				_, err = n.Gateway.Secrets.Get(t.Context(), n.Session(), path, dsv.ReadOptions{})
 				c.Must(err)
 				end()
 				time.Sleep(50 * time.Second)

@@ -13,7 +13,7 @@ func TestPendingCountsUndecidedTransactions(t *testing.T) {
 		c := core.New(t, core.Options{})
 		n := c.Nodes[0]
 		pending := func() int {
-			st, err := n.Coord.Status(t.Context(), n.Session())
+			st, err := n.Gateway.Cluster.Status(t.Context(), n.Session())
 			c.Must(err)
 			return st.Partitions[0].Pending
 		}

@@ -21,27 +21,27 @@ var complete = dsv.AuditCoverage{
 	ReadsCompleteSince: dsv.Time{Time: Epoch},
 }
 
-func (c *Coordinator) AuditEvents(_ context.Context, s *coordinator.Session, f dsv.AuditFilter, _ string, _ int) (dsv.AuditEvents, error) {
+func (c *Gateway) AuditEvents(_ context.Context, s *coordinator.Session, f dsv.AuditFilter, _ string, _ int) (dsv.AuditEvents, error) {
 	return dsv.AuditEvents{Events: []dsv.AuditEvent{}, AuditCoverage: complete}, s.CheckAudit(f)
 }
 
-func (c *Coordinator) AuditRecords(_ context.Context, s *coordinator.Session, f dsv.AuditFilter, after string, _ int) (dsv.AuditRecords, error) {
+func (c *Gateway) AuditRecords(_ context.Context, s *coordinator.Session, f dsv.AuditFilter, after string, _ int) (dsv.AuditRecords, error) {
 	page := dsv.AuditRecords{Records: []dsv.AuditRecord{}, Cursor: after, Silent: []dsv.NodeID{}, Gaps: []dsv.AuditProblem{}}
 	return page, s.CheckAudit(f)
 }
 
-func (c *Coordinator) AuditReads(_ context.Context, s *coordinator.Session, f dsv.AuditFilter, _ dsv.AuditGrouping) (dsv.AuditReads, error) {
+func (c *Gateway) AuditReads(_ context.Context, s *coordinator.Session, f dsv.AuditFilter, _ dsv.AuditGrouping) (dsv.AuditReads, error) {
 	return dsv.AuditReads{Reads: []dsv.AuditUse{}, AuditCoverage: complete}, s.CheckAudit(f)
 }
 
-func (c *Coordinator) AuditVerify(_ context.Context, s *coordinator.Session) (dsv.AuditChains, error) {
+func (c *Gateway) AuditVerify(_ context.Context, s *coordinator.Session) (dsv.AuditChains, error) {
 	return dsv.AuditChains{Chains: []dsv.AuditChain{}}, s.Authorize(coordinator.OnEverything(auth.Audit))
 }
 
 // RefusedCaller knows no token that has ended.
-func (c *Coordinator) RefusedCaller(dsv.Secret) audit.Caller { return audit.Caller{} }
+func (c *Gateway) RefusedCaller(dsv.Secret) audit.Caller { return audit.Caller{} }
 
 // ExplainRefusal has one answer for all tokens.
-func (c *Coordinator) ExplainRefusal(dsv.Secret) string {
+func (c *Gateway) ExplainRefusal(dsv.Secret) string {
 	return "this cluster does not know the token"
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
-func (c *Coordinator) NamespaceHistory(_ context.Context, s *coordinator.Session, ns dsv.Namespace, o dsv.HistoryOptions) (dsv.NamespaceHistory, error) {
+func (c *Gateway) NamespaceHistory(_ context.Context, s *coordinator.Session, ns dsv.Namespace, o dsv.HistoryOptions) (dsv.NamespaceHistory, error) {
 	err := c.enter("history")
 	defer c.mu.Unlock()
 	page := history.Page{Options: o}
@@ -22,14 +22,14 @@ func (c *Coordinator) NamespaceHistory(_ context.Context, s *coordinator.Session
 	return dsv.NamespaceHistory{Namespace: ns.String(), Entries: entries, Next: next, Position: c.position()}, err
 }
 
-func (c *Coordinator) PlanRollback(_ context.Context, s *coordinator.Session, ns dsv.Namespace, o dsv.RollbackOptions) (dsv.RollbackPlan, error) {
+func (c *Gateway) PlanRollback(_ context.Context, s *coordinator.Session, ns dsv.Namespace, o dsv.RollbackOptions) (dsv.RollbackPlan, error) {
 	err := c.enter("rollback")
 	defer c.mu.Unlock()
 	steps := append([]dsv.RollbackStep{}, lists.Pick(c.secretsIn(s, ns), history.Rollback{At: o.At, Now: time.Now()}.Step)...)
 	return dsv.RollbackPlan{Namespace: ns.String(), At: dsv.Time{Time: o.At}, Steps: steps, Position: c.position()}, err
 }
 
-func (c *Coordinator) secretsIn(s *coordinator.Session, ns dsv.Namespace) (all []history.Secret) {
+func (c *Gateway) secretsIn(s *coordinator.Session, ns dsv.Namespace) (all []history.Secret) {
 	for p, list := range c.secrets {
 		if p.NS == ns {
 			all = append(all, history.Secret{

@@ -15,25 +15,25 @@ import (
 // everything: real passes need the nodes of package core or dev.
 const Credential = "header.payload.signature"
 
-func (c *Coordinator) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, error) {
+func (c *Gateway) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, error) {
 	l, err := c.logIn(ctx, q.JWT, dsv.ReasonSignature)
 	l.Issuer = q.Issuer
 	l.Binding = q.Binding
 	return l, err
 }
 
-func (c *Coordinator) LoginAppRole(ctx context.Context, _ string, secretID dsv.Secret, _ auth.Lifetime) (dsv.Login, error) {
+func (c *Gateway) LoginAppRole(ctx context.Context, _ string, secretID dsv.Secret, _ auth.Lifetime) (dsv.Login, error) {
 	return c.logIn(ctx, secretID, dsv.ReasonCredentials)
 }
 
-func (c *Coordinator) logIn(ctx context.Context, credential dsv.Secret, otherwise dsv.Code) (dsv.Login, error) {
+func (c *Gateway) logIn(ctx context.Context, credential dsv.Secret, otherwise dsv.Code) (dsv.Login, error) {
 	if string(credential.Reveal()) != Credential {
 		return dsv.Login{}, dsv.LoginRefused(dsv.Fault{Code: otherwise, Detail: "the credential is wrong"})
 	}
 	return c.CreateChild(ctx, nil, dsv.ChildRequest{})
 }
 
-func (c *Coordinator) CreateChild(ctx context.Context, _ *coordinator.Session, q dsv.ChildRequest) (dsv.Login, error) {
+func (c *Gateway) CreateChild(ctx context.Context, _ *coordinator.Session, q dsv.ChildRequest) (dsv.Login, error) {
 	token := dsv.SecretOf([]byte(c.Token(auth.AllVerbs, "")))
 	s, err := c.Authenticate(ctx, token)
 	if err != nil {
@@ -46,12 +46,12 @@ func (c *Coordinator) CreateChild(ctx context.Context, _ *coordinator.Session, q
 }
 
 // CreateChildFor gives every child a fixed end.
-func (c *Coordinator) CreateChildFor(ctx context.Context, s *coordinator.Session, q coordinator.ChildSpec) (dsv.Login, error) {
+func (c *Gateway) CreateChildFor(ctx context.Context, s *coordinator.Session, q coordinator.ChildSpec) (dsv.Login, error) {
 	return c.CreateChild(ctx, s, dsv.ChildRequest{Life: q.Life.TTL})
 }
 
 // RenewToken only describes a token, since all are static here.
-func (c *Coordinator) RenewToken(ctx context.Context, s *coordinator.Session, text dsv.Secret, _ time.Duration) (coordinator.Bearer, error) {
+func (c *Gateway) RenewToken(ctx context.Context, s *coordinator.Session, text dsv.Secret, _ time.Duration) (coordinator.Bearer, error) {
 	if text.Len() == 0 {
 		return s.Bearer(), nil
 	}
@@ -59,14 +59,14 @@ func (c *Coordinator) RenewToken(ctx context.Context, s *coordinator.Session, te
 }
 
 // RevokeSelf only counts the call.
-func (c *Coordinator) RevokeSelf(context.Context, *coordinator.Session) error {
+func (c *Gateway) RevokeSelf(context.Context, *coordinator.Session) error {
 	err := c.enter("revoke-self")
 	defer c.mu.Unlock()
 	return err
 }
 
 // LookupToken knows a token by its text, and takes every accessor for the session's own.
-func (c *Coordinator) LookupToken(ctx context.Context, s *coordinator.Session, ref dsv.TokenRef) (_ coordinator.Bearer, err error) {
+func (c *Gateway) LookupToken(ctx context.Context, s *coordinator.Session, ref dsv.TokenRef) (_ coordinator.Bearer, err error) {
 	if ref.Accessor == "" {
 		if s, err = c.Authenticate(ctx, ref.Token); err != nil {
 			return coordinator.Bearer{}, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no such token")
@@ -76,6 +76,6 @@ func (c *Coordinator) LookupToken(ctx context.Context, s *coordinator.Session, r
 }
 
 // RevokeToken only counts the call.
-func (c *Coordinator) RevokeToken(ctx context.Context, s *coordinator.Session, _ dsv.TokenRef) error {
+func (c *Gateway) RevokeToken(ctx context.Context, s *coordinator.Session, _ dsv.TokenRef) error {
 	return c.RevokeSelf(ctx, s)
 }

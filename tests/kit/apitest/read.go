@@ -14,17 +14,17 @@ import (
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
-func (c *Coordinator) Get(_ context.Context, _ *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
+func (c *Gateway) Get(_ context.Context, _ *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
 	return c.read("get", p, o)
 }
 
-func (c *Coordinator) Head(_ context.Context, _ *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
+func (c *Gateway) Head(_ context.Context, _ *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
 	f, err := c.read("head", p, o)
 	f.Value = dsv.Secret{}
 	return f, err
 }
 
-func (c *Coordinator) read(op string, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
+func (c *Gateway) read(op string, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
 	if err := o.Check(); err != nil {
 		return dsv.Found{}, err
 	}
@@ -37,7 +37,7 @@ func (c *Coordinator) read(op string, p dsv.Path, o dsv.ReadOptions) (dsv.Found,
 	return c.find(p, o)
 }
 
-func (c *Coordinator) find(p dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
+func (c *Gateway) find(p dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
 	asked := func(v version, iv dsv.Interval) bool {
 		switch {
 		case o.Version != 0:
@@ -66,7 +66,7 @@ func (c *Coordinator) find(p dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
 	return dsv.Found{}, errNotFound
 }
 
-func (c *Coordinator) History(_ context.Context, _ *coordinator.Session, p dsv.Path, _ dsv.ReadOptions) (dsv.History, error) {
+func (c *Gateway) History(_ context.Context, _ *coordinator.Session, p dsv.Path, _ dsv.ReadOptions) (dsv.History, error) {
 	err := c.enter("history")
 	defer c.mu.Unlock()
 	out := dsv.History{Namespace: p.NS.String(), Key: p.Key.String(), Position: c.position()}
@@ -80,7 +80,7 @@ func (c *Coordinator) History(_ context.Context, _ *coordinator.Session, p dsv.P
 	return out, err
 }
 
-func (c *Coordinator) Shards(_ context.Context, _ *coordinator.Session, p dsv.Path) (dsv.Shards, error) {
+func (c *Gateway) Shards(_ context.Context, _ *coordinator.Session, p dsv.Path) (dsv.Shards, error) {
 	err := c.enter("shards")
 	defer c.mu.Unlock()
 	out := dsv.Shards{Namespace: p.NS.String(), Key: p.Key.String()}
@@ -94,7 +94,7 @@ func (c *Coordinator) Shards(_ context.Context, _ *coordinator.Session, p dsv.Pa
 	return out, err
 }
 
-func (c *Coordinator) List(_ context.Context, _ *coordinator.Session, ns dsv.Namespace, o dsv.ListOptions, _ ...parse.Selector) (dsv.Names, error) {
+func (c *Gateway) List(_ context.Context, _ *coordinator.Session, ns dsv.Namespace, o dsv.ListOptions, _ ...parse.Selector) (dsv.Names, error) {
 	err := c.enter("list")
 	defer c.mu.Unlock()
 	out := dsv.Names{Namespace: ns.String(), Names: []dsv.Name{}, Position: c.position()}
@@ -111,7 +111,7 @@ func (c *Coordinator) List(_ context.Context, _ *coordinator.Session, ns dsv.Nam
 	return out, err
 }
 
-func (c *Coordinator) Operation(_ context.Context, _ *coordinator.Session, id dsv.TxID) (dsv.Outcome, error) {
+func (c *Gateway) Operation(_ context.Context, _ *coordinator.Session, id dsv.TxID) (dsv.Outcome, error) {
 	err := c.enter("operation")
 	defer c.mu.Unlock()
 	if err == nil && id.T0 > c.offset {
@@ -124,7 +124,7 @@ func (c *Coordinator) Operation(_ context.Context, _ *coordinator.Session, id ds
 	return out, err
 }
 
-func (c *Coordinator) Read(_ context.Context, _ *coordinator.Session, ns dsv.Namespace, asked []coordinator.Question, how dsv.Consistency) (out []coordinator.Answer, err error) {
+func (c *Gateway) Read(_ context.Context, _ *coordinator.Session, ns dsv.Namespace, asked []coordinator.Question, how dsv.Consistency) (out []coordinator.Answer, err error) {
 	err = c.enter("read")
 	defer c.mu.Unlock()
 	for _, q := range asked {
@@ -138,7 +138,7 @@ func (c *Coordinator) Read(_ context.Context, _ *coordinator.Session, ns dsv.Nam
 	return out, err
 }
 
-func (c *Coordinator) Namespaces(_ context.Context, s *coordinator.Session, o dsv.ListOptions) (dsv.Namespaces, error) {
+func (c *Gateway) Namespaces(_ context.Context, s *coordinator.Session, o dsv.ListOptions) (dsv.Namespaces, error) {
 	roots, err := s.Listable(o.Prefix)
 	if err != nil {
 		return dsv.Namespaces{}, err
@@ -158,7 +158,7 @@ func (c *Coordinator) Namespaces(_ context.Context, s *coordinator.Session, o ds
 	return dsv.Namespaces{Namespaces: all}, err
 }
 
-func (c *Coordinator) Changes(_ context.Context, _ *coordinator.Session, ns dsv.Namespace, prefix string, from *dsv.Position) (dsv.Changes, error) {
+func (c *Gateway) Changes(_ context.Context, _ *coordinator.Session, ns dsv.Namespace, prefix string, from *dsv.Position) (dsv.Changes, error) {
 	if from != nil {
 		time.Sleep(50 * time.Millisecond)
 	}
@@ -173,10 +173,10 @@ func (c *Coordinator) Changes(_ context.Context, _ *coordinator.Session, ns dsv.
 	return out, err
 }
 
-func (c *Coordinator) Answered(*coordinator.Session, dsv.Namespace, string) (request.KeyState, error) {
+func (c *Gateway) Answered(*coordinator.Session, dsv.Namespace, string) (request.KeyState, error) {
 	return request.KeyOpen, nil
 }
 
-func (c *Coordinator) Turn(context.Context, *coordinator.Session) (func(), error) {
+func (c *Gateway) Turn(context.Context, *coordinator.Session) (func(), error) {
 	return func() {}, nil
 }

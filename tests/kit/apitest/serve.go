@@ -35,16 +35,40 @@ func (*Node) Routes() []api.Route { return v1.Protocol{}.Routes() }
 // MaxInFlight is how many requests a Node serves at a time.
 const MaxInFlight = 1024
 
-// Serve serves v over TLS on the loopback until the test ends. change, where
+// Fake is one value that stands in for all parts of a gateway: a *Gateway, or a type that wraps one.
+type Fake interface {
+	api.Authenticator
+	api.Secrets
+	api.Watcher
+	api.HistoryReader
+	api.MountTable
+	api.Logins
+	api.AccessAdmin
+	api.AuditReader
+	api.Cluster
+}
+
+// Parts returns a gateway whose parts are all v. It serves no end-to-end clients.
+func Parts(v Fake) *api.Gateway {
+	return &api.Gateway{Auth: v, Secrets: v, Watches: v, History: v, Mounts: v, Logins: v, Access: v, Audit: v, Cluster: v}
+}
+
+// Serve is ServeGateway for a fake.
+func Serve(t testing.TB, v Fake, change func(*api.Config)) *Node {
+	t.Helper()
+	return ServeGateway(t, Parts(v), change)
+}
+
+// ServeGateway serves v over TLS on the loopback until the test ends. change, where
 // not nil, may change the configuration.
-func Serve(t testing.TB, v api.Coordinator, change func(*api.Config)) *Node {
+func ServeGateway(t testing.TB, v *api.Gateway, change func(*api.Config)) *Node {
 	t.Helper()
 	n := &Node{Roots: x509.NewCertPool()}
 	cfg := api.Config{
 		Protocols: []api.Protocol{v1.Protocol{}},
 		Checks:    func(string) []api.Check { return nil },
 		Metrics:   func(api.AddMetric) {},
-		State: func() (api.Coordinator, string) {
+		State: func() (*api.Gateway, string) {
 			if reason := n.Sealed.Load(); reason != nil {
 				return nil, *reason
 			}

@@ -11,7 +11,7 @@ import (
 )
 
 // WatchTree has the offset of the one partition as its cursor.
-func (c *Coordinator) WatchTree(_ context.Context, s *coordinator.Session, below, cursor string) (dsv.TreeChanges, error) {
+func (c *Gateway) WatchTree(_ context.Context, s *coordinator.Session, below, cursor string) (dsv.TreeChanges, error) {
 	tree, _ := auth.ParsePrefix(below) // The route has checked it.
 	if err := s.Authorize(coordinator.Access{Scope: coordinator.ScopeTree, Verbs: auth.Watch, Tree: tree}); err != nil {
 		return dsv.TreeChanges{}, err

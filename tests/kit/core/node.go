@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/sha256"
@@ -43,15 +44,15 @@ type Node struct {
 	unclean atomic.Bool // the replica's scrubber clears it
 	checked func()      // tells the store on disk
 
-	Log    *commitlog.Log
-	Pool   *peer.Pool
-	Peers  *peer.Peers
-	Rep    *replica.Replica
-	Logins *login.Service
-	Runner *txn.Runner
-	Repair *repair.Repairer
-	Coord  *coordinator.Gateway
-	inc    dsv.Incarnation
+	Log     *commitlog.Log
+	Pool    *peer.Pool
+	Peers   *peer.Peers
+	Rep     *replica.Replica
+	Logins  *login.Service
+	Runner  *txn.Runner
+	Repair  *repair.Repairer
+	Gateway *coordinator.Gateway
+	inc     dsv.Incarnation
 
 	running    atomic.Pointer[replica.Replica] // Rep, for other goroutines
 	endHearing func()
@@ -146,7 +147,7 @@ func (n *Node) Open(rc replica.Config) error {
 		buffer = 1
 	}
 	n.Repair = repair.New(repair.Config{Replica: n.Rep, Peers: n.Peers, TriggerBuffer: buffer, Logger: c.log})
-	n.Coord = coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Repair: n.Repair, Logins: n.Logins, Probe: noProbe{}, Timeout: c.opt.Timeout, Logger: c.log})
+	n.Gateway = coordinator.New(n.GatewayConfig(noProbe{}))
 	n.Pool.Start(context.Background())
 	n.endHearing = n.keepHearing()
 	from, err := n.Rep.Cursors()
@@ -162,6 +163,26 @@ func (n *Node) Open(rc replica.Config) error {
 		n.Repair.Start()
 	}
 	return nil
+}
+
+// GatewayConfig returns the configuration of a gateway on this node, whose status asks probe about the members.
+func (n *Node) GatewayConfig(probe status.Probe) coordinator.Config {
+	timeout := cmp.Or(n.c.opt.Timeout, coordinator.DefaultTimeout)
+	return coordinator.Config{
+		Replica: n.Rep,
+		Peers:   n.Peers,
+		Runner:  n.Runner,
+		Repair:  n.Repair,
+		Logins:  n.Logins,
+		Status: status.New(status.Config{
+			Replica: n.Rep,
+			Peers:   n.Peers,
+			Probe:   probe,
+			Timeout: timeout,
+		}),
+		Timeout: timeout,
+		Logger:  n.c.log,
+	}
 }
 
 // KindPull is the kind of a request for records, as package peer has it.
@@ -248,7 +269,7 @@ func (n *Node) closeAbove() {
 	if err := n.Log.Close(); err != nil {
 		n.c.T.Errorf("close %s: %v", n.ID, err)
 	}
-	n.Log, n.Pool, n.Peers, n.Rep, n.Runner, n.Repair, n.Coord = nil, nil, nil, nil, nil, nil, nil
+	n.Log, n.Pool, n.Peers, n.Rep, n.Runner, n.Repair, n.Gateway = nil, nil, nil, nil, nil, nil, nil
 }
 
 // Crash ends the process as a kill does: its connections break, and its store
@@ -293,14 +314,14 @@ func (n *Node) Session() *coordinator.Session { return n.As(n.c.Token) }
 // As is a caller by the text of its token.
 func (n *Node) As(token dsv.Secret) *coordinator.Session {
 	n.c.T.Helper()
-	s, err := n.Coord.Authenticate(context.Background(), token)
+	s, err := n.Gateway.Auth.Authenticate(context.Background(), token)
 	n.c.Must(err)
 	return s
 }
 
 // Put stores a secret through the node.
 func (n *Node) Put(path dsv.Path, value string) (dsv.Written, error) {
-	return n.Coord.Write(context.Background(), n.Session(), path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte(value))}, coordinator.Meta{})
+	return n.Gateway.Secrets.Write(context.Background(), n.Session(), path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte(value))}, coordinator.Meta{})
 }
 
 // Rank is the node's among the holders of a namespace, -1 if it is none.

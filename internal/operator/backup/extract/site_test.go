@@ -97,7 +97,7 @@ func (s *site) write(name string, op dsv.Op) {
 	s.t.Helper()
 	op.Key = pathOf(name).Key
 	n := s.Nodes[0]
-	_, err := n.Coord.Write(s.t.Context(), n.Session(), pathOf(name).NS, op, coordinator.Meta{})
+	_, err := n.Gateway.Secrets.Write(s.t.Context(), n.Session(), pathOf(name).NS, op, coordinator.Meta{})
 	s.Must(err)
 }
 

@@ -22,7 +22,7 @@ import (
 
 // impatient does not wait for changes. It derives the key of its one token only once: that takes longer than a request.
 type impatient struct {
-	*apitest.Coordinator
+	*apitest.Gateway
 	token   dsv.Secret
 	session coordinator.Session
 }
@@ -31,7 +31,7 @@ func (c impatient) Authenticate(ctx context.Context, token dsv.Secret) (*coordin
 	if token.Equal(c.token) {
 		return &c.session, nil
 	}
-	return c.Coordinator.Authenticate(ctx, token)
+	return c.Gateway.Authenticate(ctx, token)
 }
 
 func (impatient) Changes(context.Context, *coordinator.Session, dsv.Namespace, string, *dsv.Position) (dsv.Changes, error) {
@@ -71,7 +71,8 @@ func FuzzRequest(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	s := api.New(api.Config{State: func() (api.Coordinator, string) { return impatient{c, token, *session}, "" }, Log: slog.New(slog.DiscardHandler),
+	gw := apitest.Parts(impatient{c, token, *session})
+	s := api.New(api.Config{State: func() (*api.Gateway, string) { return gw, "" }, Log: slog.New(slog.DiscardHandler),
 		Protocols: []api.Protocol{v1.Protocol{}},
 		Checks:    func(string) []api.Check { return nil },
 		Metrics:   func(api.AddMetric) {},

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dsvault/dsv/internal/server/api"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
@@ -11,7 +12,7 @@ import (
 // playMetadata holds the answers of the routes that need a real log against the document, and notes them in got.
 func playMetadata(t *testing.T, d doc, got map[string]bool) {
 	c := core.New(t, core.Options{})
-	n := apitest.Serve(t, c.Nodes[0].Coord, nil)
+	n := apitest.ServeGateway(t, api.GatewayOf(c.Nodes[0].Gateway), nil)
 	const (
 		secret = secretPattern
 		list   = "/v1/ns/{ns}/secrets"

@@ -15,7 +15,7 @@ import (
 
 // witness notes the values that it is given, not copies of them.
 type witness struct {
-	*apitest.Coordinator
+	*apitest.Gateway
 	mu    sync.Mutex
 	given []dsv.Secret
 }
@@ -28,20 +28,20 @@ func (w *witness) note(s dsv.Secret) {
 
 func (w *witness) Write(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m coordinator.Meta) (dsv.Written, error) {
 	w.note(op.Value)
-	return w.Coordinator.Write(ctx, s, ns, op, m)
+	return w.Gateway.Write(ctx, s, ns, op, m)
 }
 
 func (w *witness) Batch(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, ops []dsv.Op, m coordinator.Meta) (dsv.BatchResult, error) {
 	for _, op := range ops {
 		w.note(op.Value)
 	}
-	return w.Coordinator.Batch(ctx, s, ns, ops, m)
+	return w.Gateway.Batch(ctx, s, ns, ops, m)
 }
 
 // A value that was written is not left in the node's memory, whatever became of
 // the write.
 func TestWrittenValuesAreWiped(t *testing.T) {
-	w := &witness{Coordinator: apitest.New()}
+	w := &witness{Gateway: apitest.New()}
 	n := apitest.Serve(t, w, nil)
 	token := w.Token(auth.AllVerbs, "")
 	const secrets, raw = "/v1/ns/app/secrets/", "Content-Type: application/octet-stream"

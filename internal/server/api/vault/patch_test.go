@@ -18,13 +18,13 @@ import (
 
 // afterRead lets something happen between the read and the write of a patch.
 type afterRead struct {
-	*coordinator.Gateway
+	*coordinator.Secrets
 	do func()
 }
 
 func (a afterRead) Entry(ctx context.Context, s *coordinator.Session, p dsv.Path, version uint64) (coordinator.Entry, error) {
 	defer a.do()
-	return a.Gateway.Entry(ctx, s, p, version)
+	return a.Secrets.Entry(ctx, s, p, version)
 }
 
 func TestAnOvertakenPatchBeginsAgain(t *testing.T) {
@@ -40,13 +40,15 @@ func TestAnOvertakenPatchBeginsAgain(t *testing.T) {
 		n := c.Nodes[0]
 		write := func(ops ...dsv.Op) {
 			for _, op := range ops {
-				if _, err := n.Coord.Write(t.Context(), n.Session(), p.NS, op, coordinator.Meta{}); err != nil {
+				if _, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), p.NS, op, coordinator.Meta{}); err != nil {
 					t.Error(err)
 				}
 			}
 		}
 		write(put(`{"first":"1"}`))
-		server := apitest.Serve(t, afterRead{n.Coord, sync.OnceFunc(func() { write(between...) })}, func(cfg *api.Config) {
+		gw := api.GatewayOf(n.Gateway)
+		gw.Secrets = afterRead{n.Gateway.Secrets, sync.OnceFunc(func() { write(between...) })}
+		server := apitest.ServeGateway(t, gw, func(cfg *api.Config) {
 			cfg.Protocols = append(cfg.Protocols, vault.New(nil))
 		})
 		const route = "/v1/app/data/K"

@@ -1,5 +1,5 @@
-// Package apitest serves the API over real TLS in front of a coordinator in
-// memory, for tests of what stands above the coordinator: routes, client,
+// Package apitest serves the API over real TLS in front of a gateway in
+// memory, for tests of what stands above the gateway: routes, client,
 // dsvctl. Callers and requests are checked by the real code; versions, intervals
 // and conditions are kept in the simplest way, without shards, log or peers.
 package apitest
@@ -29,8 +29,8 @@ type version struct {
 	value []byte
 }
 
-// Coordinator is a coordinator in memory, safe for concurrent use.
-type Coordinator struct {
+// Gateway is a gateway in memory, safe for concurrent use.
+type Gateway struct {
 	mu      sync.Mutex
 	offset  int64
 	secrets map[dsv.Path][]version
@@ -46,14 +46,14 @@ type Coordinator struct {
 	LastRead dsv.ReadOptions  // of the last Get or Head
 }
 
-// New is an empty coordinator that knows nobody.
-func New() *Coordinator {
-	return &Coordinator{secrets: map[dsv.Path][]version{}, tokens: map[string]*metapb.Token{}, done: map[string]dsv.Written{},
+// New is an empty gateway that knows nobody.
+func New() *Gateway {
+	return &Gateway{secrets: map[dsv.Path][]version{}, tokens: map[string]*metapb.Token{}, done: map[string]dsv.Written{},
 		changed: map[dsv.Path]int64{}, calls: map[string]int{}, outcome: dsv.Committed}
 }
 
 // Token makes a token for verbs under prefixes and returns its text.
-func (c *Coordinator) Token(verbs auth.Verb, prefixes ...string) string {
+func (c *Gateway) Token(verbs auth.Verb, prefixes ...string) string {
 	t := auth.NewToken()
 	q, err := auth.Issue(t, auth.Request{Name: "test", Verbs: verbs.Names(), Prefixes: prefixes})
 	if err != nil {
@@ -66,7 +66,7 @@ func (c *Coordinator) Token(verbs auth.Verb, prefixes ...string) string {
 }
 
 // put makes or removes a token.
-func (c *Coordinator) put(q *metapb.Setting) {
+func (c *Gateway) put(q *metapb.Setting) {
 	delete(c.tokens, q.Id)
 	if len(q.Value) == 0 {
 		return
@@ -82,7 +82,7 @@ func (c *Coordinator) put(q *metapb.Setting) {
 	c.tokens[q.Id] = t
 }
 
-func (c *Coordinator) tokenSet() *auth.TokenSet {
+func (c *Gateway) tokenSet() *auth.TokenSet {
 	var grants []auth.Grant
 	for _, t := range c.tokens {
 		g, err := auth.FromProto(t)
@@ -96,28 +96,28 @@ func (c *Coordinator) tokenSet() *auth.TokenSet {
 
 // FailWith has f asked before every call by its name ("create", "get", …); an
 // error fails the call. nil ends it.
-func (c *Coordinator) FailWith(f func(op string) error) {
+func (c *Gateway) FailWith(f func(op string) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.fail = f
 }
 
 // SetState sets what Status answers.
-func (c *Coordinator) SetState(s dsv.Status) {
+func (c *Gateway) SetState(s dsv.Status) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.state = s
 }
 
 // SetOutcome sets the state that Operation tells of every operation.
-func (c *Coordinator) SetOutcome(state string) {
+func (c *Gateway) SetOutcome(state string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.outcome = state
 }
 
 // Count is how many calls of that name got through, "" for all.
-func (c *Coordinator) Count(op string) int {
+func (c *Gateway) Count(op string) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if op != "" {
@@ -131,7 +131,7 @@ func (c *Coordinator) Count(op string) int {
 }
 
 // enter locks c for a call and counts it, or fails it. The caller unlocks.
-func (c *Coordinator) enter(op string) error {
+func (c *Gateway) enter(op string) error {
 	c.mu.Lock()
 	if c.fail != nil {
 		if err := c.fail(op); err != nil {
@@ -142,7 +142,7 @@ func (c *Coordinator) enter(op string) error {
 	return nil
 }
 
-func (c *Coordinator) position() dsv.Position { return dsv.Position{Partition: 3, Offset: c.offset} }
+func (c *Gateway) position() dsv.Position { return dsv.Position{Partition: 3, Offset: c.offset} }
 
 var (
 	errExists   = dsv.E(dsv.KindConflict, dsv.CodeExists, "the secret exists")
@@ -151,8 +151,8 @@ var (
 	errMoved    = dsv.E(dsv.KindPrecondition, dsv.CodeVersionMismatch, "the live version is another")
 )
 
-// Authenticate implements api.Coordinator, as do all that follow.
-func (c *Coordinator) Authenticate(_ context.Context, proof dsv.Secret) (*coordinator.Session, error) {
+// Authenticate implements an interface of api.Gateway, as do all that follow.
+func (c *Gateway) Authenticate(_ context.Context, proof dsv.Secret) (*coordinator.Session, error) {
 	t, err := auth.ParseToken(proof.Reveal())
 	if err != nil {
 		return nil, err
@@ -164,7 +164,7 @@ func (c *Coordinator) Authenticate(_ context.Context, proof dsv.Secret) (*coordi
 	return &coordinator.Session{Caller: caller, Signer: signer}, err
 }
 
-func (c *Coordinator) Write(_ context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m coordinator.Meta) (dsv.Written, error) {
+func (c *Gateway) Write(_ context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m coordinator.Meta) (dsv.Written, error) {
 	if err := s.CheckWrite(ns, op, m); err != nil {
 		return dsv.Written{}, err
 	}
@@ -187,7 +187,7 @@ func (c *Coordinator) Write(_ context.Context, s *coordinator.Session, ns dsv.Na
 	return w, nil
 }
 
-func (c *Coordinator) Batch(_ context.Context, s *coordinator.Session, ns dsv.Namespace, ops []dsv.Op, m coordinator.Meta) (out dsv.BatchResult, err error) {
+func (c *Gateway) Batch(_ context.Context, s *coordinator.Session, ns dsv.Namespace, ops []dsv.Op, m coordinator.Meta) (out dsv.BatchResult, err error) {
 	if err := s.CheckBatch(ns, ops, m); err != nil {
 		return out, err
 	}
@@ -222,7 +222,7 @@ func live(list []version) bool {
 }
 
 // precondition returns why the log would reject an operation, or nil.
-func (c *Coordinator) precondition(ns dsv.Namespace, op dsv.Op) error {
+func (c *Gateway) precondition(ns dsv.Namespace, op dsv.Op) error {
 	p := dsv.Path{NS: ns, Key: op.Key}
 	list := c.secrets[p]
 	current := uint64(0)
@@ -245,7 +245,7 @@ func (c *Coordinator) precondition(ns dsv.Namespace, op dsv.Op) error {
 	return nil
 }
 
-func (c *Coordinator) apply(s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m coordinator.Meta) dsv.Written {
+func (c *Gateway) apply(s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m coordinator.Meta) dsv.Written {
 	p := dsv.Path{NS: ns, Key: op.Key}
 	list := c.secrets[p]
 	out := dsv.Written{Namespace: ns.String(), Key: op.Key.String(), Version: uint64(len(list))}
@@ -284,13 +284,13 @@ func (c *Coordinator) apply(s *coordinator.Session, ns dsv.Namespace, op dsv.Op,
 	return out
 }
 
-func (c *Coordinator) Status(context.Context, *coordinator.Session) (dsv.Status, error) {
+func (c *Gateway) Status(context.Context, *coordinator.Session) (dsv.Status, error) {
 	err := c.enter("status")
 	defer c.mu.Unlock()
 	return c.state, err
 }
 
-func (c *Coordinator) Reshare(_ context.Context, _ coordinator.Command, k dsv.KeeperSet) error {
+func (c *Gateway) Reshare(_ context.Context, _ coordinator.Command, k dsv.KeeperSet) error {
 	err := c.enter("keepers reshare")
 	defer c.mu.Unlock()
 	c.state.Keepers = nil
@@ -300,18 +300,18 @@ func (c *Coordinator) Reshare(_ context.Context, _ coordinator.Command, k dsv.Ke
 	return err
 }
 
-func (c *Coordinator) Rotate(context.Context, coordinator.Command) error {
+func (c *Gateway) Rotate(context.Context, coordinator.Command) error {
 	defer c.mu.Unlock()
 	return c.enter("keys rotate")
 }
 
-func (c *Coordinator) SettingScope() (dsv.SettingScope, error) {
+func (c *Gateway) SettingScope() (dsv.SettingScope, error) {
 	err := c.enter("settings")
 	defer c.mu.Unlock()
 	return dsv.SettingScope{Cluster: c.state.Cluster, Config: c.state.Cluster}, err
 }
 
-func (c *Coordinator) PutSetting(_ context.Context, s dsv.Setting) (dsv.SettingApplied, error) {
+func (c *Gateway) PutSetting(_ context.Context, s dsv.Setting) (dsv.SettingApplied, error) {
 	err := c.enter(s.Type)
 	defer c.mu.Unlock()
 	q := &metapb.Setting{Type: s.Type, Id: s.ID, Revision: s.Revision, Value: s.Value, Author: s.Author, Signature: s.Signature}
@@ -327,7 +327,7 @@ func (c *Coordinator) PutSetting(_ context.Context, s dsv.Setting) (dsv.SettingA
 	return dsv.SettingApplied{Missing: []dsv.NodeID{}}, err
 }
 
-func (c *Coordinator) ListTokens(context.Context, *coordinator.Session, dsv.TokenQuery) (dsv.TokenPage, error) {
+func (c *Gateway) ListTokens(context.Context, *coordinator.Session, dsv.TokenQuery) (dsv.TokenPage, error) {
 	err := c.enter("token list")
 	defer c.mu.Unlock()
 	out := []dsv.Token{}
@@ -338,7 +338,7 @@ func (c *Coordinator) ListTokens(context.Context, *coordinator.Session, dsv.Toke
 }
 
 // VerifyStore needs two requests, as a long reload does, and finds one difference.
-func (c *Coordinator) VerifyStore(_ context.Context, _ *coordinator.Session, reload uint64) (dsv.StoreReport, error) {
+func (c *Gateway) VerifyStore(_ context.Context, _ *coordinator.Session, reload uint64) (dsv.StoreReport, error) {
 	err := c.enter("store verify")
 	defer c.mu.Unlock()
 	report := dsv.StoreReport{Node: c.state.Node, Reload: 7}
